@@ -11,11 +11,11 @@ import (
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/backup"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cert"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/dev"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/importer"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/inspect"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/server"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func main() { os.Exit(execute(root())) }
@@ -23,7 +23,7 @@ func main() { os.Exit(execute(root())) }
 // execute runs the command, prints its error if it fails, and returns the exit status.
 func execute(cmd *cobra.Command) int {
 	if err := cmd.Execute(); err != nil {
-		cmd.PrintErrln("redoubt:", cli.ErrorText(err)+client.FlagHint(err))
+		cmd.PrintErrln("redoubt:", terminal.ErrorText(err)+client.FlagHint(err))
 		return 1
 	}
 	return 0
@@ -43,7 +43,7 @@ func root() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cli.SetHelp(cmd)
-	cmd.AddCommand(server.Command(version), admin.Command(), dev.Command(), inspect.Command(), importer.Command(), backup.ExportCommand(), cert.Command(),
+	cmd.AddCommand(server.Command(version), admin.Command(), dev.Command(), inspect.Command(), importCommand(), backup.ExportCommand(), cert.Command(),
 		backup.Command(), backup.RestoreCommand(), admin.TopCommand(), versionCommand(), server.ResetAdminCommand())
 	for _, more := range taggedCommands {
 		cmd.AddCommand(more())
@@ -53,3 +53,7 @@ func root() *cobra.Command {
 
 // taggedCommands holds the commands that are enabled by build tags.
 var taggedCommands []func() *cobra.Command
+
+func newUI(cmd *cobra.Command) *terminal.UI {
+	return terminal.New(cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+}

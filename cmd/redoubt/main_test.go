@@ -21,9 +21,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // runMainEnv makes the test binary behave as the program, so that tests run real processes of what was just compiled.
@@ -306,7 +306,9 @@ func (n *node) awaitReply(want string, words ...string) {
 	n.await(strings.Join(words, " ")+" returns "+want, func() bool { return n.ask(words...) == want })
 }
 
-func (n *node) admin() *client.Admin { return &client.Admin{Addr: n.resp, Output: cli.OutputTable} }
+func (n *node) admin() *client.Admin {
+	return &client.Admin{Addr: n.resp, Output: terminal.OutputTable}
+}
 
 // awaitCluster waits until there is a leader and ok holds.
 func (n *node) awaitCluster(what string, ok func(*cluster.ClusterStatus) bool) (st *cluster.ClusterStatus) {

@@ -14,7 +14,7 @@ import (
 // The release script builds the program once with the man tag to generate the man pages. The tag keeps the generator
 // out of the released binary.
 func init() {
-	extra = append(extra, func() *cobra.Command {
+	taggedCommands = append(taggedCommands, func() *cobra.Command {
 		return &cobra.Command{
 			Use: "man DIR", Short: "Write the man pages", Hidden: true, Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {

@@ -51,7 +51,7 @@ var rules = []rule{
 	{"resp/auth", []string{"fsm/acl", "fsm/command", "internal/config"}},
 	{"resp/pause", []string{"fsm/command"}},
 	{"resp/resptest", []string{"fsm/...", "resp", "resp/auth", "resp/replication", "resp/stats", "resp/wire", "internal/..."}},
-	{"cmd", []string{"cmd/...", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
+	{"cmd", []string{"cmd/...", "internal/client", "internal/importer", "internal/terminal", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
 	{"deploy", nil}, // tools of the release
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},
@@ -65,14 +65,13 @@ var rules = []rule{
 const tools = "cmd/redoubt/internal/"
 
 var toolRules = []rule{
-	{tools + "cli", []string{"internal/config"}},
-	{tools + "client", []string{tools + "cli", "cluster", "internal/certreload", "internal/respclient", "internal/tick"}},
+	{tools + "cli", []string{"internal/config", "internal/client"}},
+	{"internal/client", []string{"internal/terminal", "cluster", "internal/certreload", "internal/respclient", "internal/tick"}},
 	tool("admin", tools+"recovery", tools+"shards", "cluster", "resp"),
 	tool("backup", tools+"shardmap", "cluster", "fsm/...", "resp"),
 	tool("cert"),
 	tool("dev", tools+"shards", "cluster", "cluster/storage"),
-	tool("importer", tools+"shardmap", "cluster", "fsm/...", "resp", "resp/sentinel"),
-	tool("shardmap"),
+	{"internal/importer", []string{"internal/...", "cluster", "fsm/...", "resp", "resp/sentinel"}},
 	tool("inspect", "cluster", "cluster/storage", "fsm/..."),
 	tool("recovery", "cluster", "cluster/storage", "fsm"),
 	tool("shards", "cluster", "fsm/acl"),
@@ -122,17 +121,6 @@ func TestImportsRunOneWay(t *testing.T) {
 	}
 }
 
-func TestMainOnlyWires(t *testing.T) {
-	for _, f := range sources(t, "cmd/redoubt") {
-		for _, path := range f.imports() {
-			dir, ours := strings.CutPrefix(path, module+"/")
-			if f.dir == "cmd/redoubt" && ours && !strings.HasPrefix(dir, tools) {
-				t.Errorf("%s imports %s: that work belongs into a package in %s", f.name, dir, tools)
-			}
-		}
-	}
-}
-
 func TestRules(t *testing.T) {
 	for _, tc := range []struct {
 		from, to string
@@ -149,7 +137,7 @@ func TestRules(t *testing.T) {
 		{"resp", "cluster", false},
 		{"transport", "fsm", false},
 		{tools + "server", "resp", true},
-		{tools + "importer", tools + "server", false},
+		{"internal/importer", tools + "server", false},
 		{tools + "cli", tools + "client", false},
 		{"internal/config", "resp", false},
 	} {

@@ -5,9 +5,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/recovery"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Command returns "redoubt cluster".
@@ -40,8 +41,8 @@ process list, set ` + client.PasswordEnv + ` or ` + client.RedisPasswordEnv + ` 
 		},
 	}
 	f := cmd.PersistentFlags()
-	a.ConnectionFlags(f)
-	f.StringVar(&a.Output, "output", cli.OutputTable, "output `format`: table or json")
+	cli.ConnectionFlags(a, f)
+	f.StringVar(&a.Output, "output", terminal.OutputTable, "output `format`: table or json")
 	cmd.AddCommand(
 		statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a, cluster.OpDrain), drainCommand(a, cluster.OpUndrain), snapshotCommand(a), recovery.Command(a),

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -51,7 +51,7 @@ func TestHostileText(t *testing.T) {
 	}}
 	var status, top, said bytes.Buffer
 	err := errors.Join(printStatus(&status, st), printTop(&top, st, 80), report(&client.Admin{Out: &said}, "drain", bad, "%s is drained", bad))
-	said.WriteString(cli.ErrorText(&client.Refusal{Text: bad}) + "\n")
+	said.WriteString(terminal.ErrorText(&client.Refusal{Text: bad}) + "\n")
 	for _, out := range []struct {
 		lines int
 		text  string

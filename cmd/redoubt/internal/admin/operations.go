@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -23,10 +23,10 @@ type outcome struct {
 }
 
 func report(a *client.Admin, op, node, format string, args ...any) error {
-	if a.Output == cli.OutputJSON {
-		return cli.PrintJSON(a.Out, outcome{op, node, fmt.Sprintf(format, args...)})
+	if a.Output == terminal.OutputJSON {
+		return terminal.PrintJSON(a.Out, outcome{op, node, fmt.Sprintf(format, args...)})
 	}
-	return cli.PrintText(a.Out, format+"\n", args...)
+	return terminal.PrintText(a.Out, format+"\n", args...)
 }
 
 // changeMember returns the RunE of a command that applies op to the member named by its argument. The done function

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func (r *roller) restartCommand(m cluster.MemberStatus) (text string, env []string) {
@@ -57,7 +57,7 @@ func expandPlaceholders(command string, values map[string]string) (text string, 
 				variable := "REDOUBT_NODE_" + strings.ToUpper(name)
 				env = append(env, variable+"="+value)
 				switch {
-				case cli.ShellQuote(value) == value:
+				case terminal.ShellQuote(value) == value:
 					out.WriteString(value)
 				case quote == '"':
 					out.WriteString("${" + variable + "}")

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shards"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // roll is a rolling restart of all shards, one after another.
@@ -148,7 +148,7 @@ func (r *roll) resumeHint() string {
 	if len(r.done) == 0 {
 		return "; once the node is healthy, run the same command again"
 	}
-	return "; once the node is healthy, run the same command again with --skip " + cli.ShellQuote(strings.Join(r.done, ","))
+	return "; once the node is healthy, run the same command again with --skip " + terminal.ShellQuote(strings.Join(r.done, ","))
 }
 
 // rollOrder puts the leader last, so that leadership moves only once.
@@ -243,8 +243,8 @@ func (r *roller) await(ctx context.Context, blocker func(*cluster.ClusterStatus)
 // printf prints a progress line. With JSON output it goes to stderr.
 func (r *roller) printf(format string, args ...any) error {
 	to := r.Out
-	if r.Output == cli.OutputJSON {
+	if r.Output == terminal.OutputJSON {
 		to = os.Stderr
 	}
-	return cli.PrintText(to, format+"\n", args...)
+	return terminal.PrintText(to, format+"\n", args...)
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shards"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
@@ -96,9 +96,9 @@ func (o *overview) printStatus(w io.Writer) (err error) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		cli.PrintText(w, "shard %s, slots %s\n", shards.Name(s.Shard), shards.Ranges(s.Slots))
+		terminal.PrintText(w, "shard %s, slots %s\n", shards.Name(s.Shard), shards.Ranges(s.Slots))
 		if s.Status == nil {
-			err = cmp.Or(err, cli.PrintText(w, "%s\n", s.Error))
+			err = cmp.Or(err, terminal.PrintText(w, "%s\n", s.Error))
 		} else {
 			err = cmp.Or(err, printStatus(w, s.Status))
 		}
@@ -122,6 +122,6 @@ func (o *overview) printTop(w io.Writer, width int) error {
 			members = append(members, m)
 		}
 	}
-	fmt.Fprintf(w, "cluster of %s\n\n", cli.Count(len(o.Shards), "shard"))
+	fmt.Fprintf(w, "cluster of %s\n\n", terminal.Count(len(o.Shards), "shard"))
 	return cmp.Or(printTopTable(w, members, width), shards.PrintProblems(w, o.ShardProblems))
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func statusCommand(a *client.Admin) *cobra.Command {
@@ -44,8 +44,8 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 			if err != nil {
 				return fmt.Errorf("status: %w", err)
 			}
-			if a.Output == cli.OutputJSON {
-				return cli.PrintJSON(a.Out, st)
+			if a.Output == terminal.OutputJSON {
+				return terminal.PrintJSON(a.Out, st)
 			}
 			if err := st.printStatus(a.Out); err != nil {
 				return err
@@ -66,16 +66,16 @@ func printImport(ctx context.Context, a *client.Admin, st *cluster.ClusterStatus
 	if err != nil || info["role"] != "slave" {
 		return nil
 	}
-	return cli.PrintText(a.Out, "\ncluster: importing from the Redis at %s:%s (link %s); writes are refused until \"redoubt import --cut-over\" or REPLICAOF NO ONE\n",
+	return terminal.PrintText(a.Out, "\ncluster: importing from the Redis at %s:%s (link %s); writes are refused until \"redoubt import --cut-over\" or REPLICAOF NO ONE\n",
 		info["master_host"], info["master_port"], info["master_link_status"])
 }
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if len(st.Members) == 0 {
-		return cli.PrintText(w, "node %s is in no cluster yet\n", st.NodeID)
+		return terminal.PrintText(w, "node %s is in no cluster yet\n", st.NodeID)
 	}
 	if _, in := st.Member(st.NodeID); !in && st.NodeID != "" {
-		err := cli.PrintText(w, "node %s was removed from this cluster, so this view is out of date; to rejoin, empty its data directory and restart it\n\n", st.NodeID)
+		err := terminal.PrintText(w, "node %s was removed from this cluster, so this view is out of date; to rejoin, empty its data directory and restart it\n\n", st.NodeID)
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 			voters++
 		}
 	}
-	err := cli.PrintText(w, "cluster %s, leader %s, term %d, majority %d of %d voters\n\n",
+	err := terminal.PrintText(w, "cluster %s, leader %s, term %d, majority %d of %d voters\n\n",
 		cmp.Or(st.ClusterID, "?"), cmp.Or(st.LeaderID, "none"), st.Term, st.Quorum, voters)
 	if err != nil {
 		return err
@@ -95,8 +95,8 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	fmt.Fprintln(t, "ID\tRESP\tRAFT\tROLE\tVOTER\tSTATE\tCONTACT\tAPPLIED\tLAG\tVERSION")
 	for _, m := range st.Members {
 		contact, applied, lag := progressColumns(m)
-		cli.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Role,
-			cli.YesNo(m.Voter), stateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Role,
+			terminal.YesNo(m.Voter), stateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -108,11 +108,11 @@ func printProblems(w io.Writer, st *cluster.ClusterStatus) error {
 	var out strings.Builder
 	for _, m := range st.Members {
 		for _, p := range m.Problems {
-			cli.PrintText(&out, "%s: %s\n", m.ID, p)
+			terminal.PrintText(&out, "%s: %s\n", m.ID, p)
 		}
 	}
 	for _, p := range st.Problems {
-		cli.PrintText(&out, "cluster: %s\n", p)
+		terminal.PrintText(&out, "cluster: %s\n", p)
 	}
 	if out.Len() == 0 {
 		return nil

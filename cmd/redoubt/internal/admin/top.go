@@ -18,13 +18,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
 // TopCommand returns "redoubt top".
 func TopCommand() *cobra.Command {
-	a, once := &client.Admin{Output: cli.OutputTable}, false
+	a, once := &client.Admin{Output: terminal.OutputTable}, false
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live statistics of all nodes",
@@ -48,7 +49,7 @@ or Ctrl-C to quit. With several shards, nodes are shown as SHARD/ID.`,
 			return watch(cmd.Context(), a, out)
 		},
 	}
-	a.ConnectionFlags(cmd.Flags())
+	cli.ConnectionFlags(a, cmd.Flags())
 	cmd.Flags().BoolVar(&once, "once", false, "print once and exit (the default if the output is not a terminal)")
 	return cmd
 }
@@ -95,7 +96,7 @@ func watch(ctx context.Context, a *client.Admin, out io.Writer) error {
 			return nil
 		}
 		if err != nil {
-			fmt.Fprintf(&b, "%s: %s\n", a.Addr, cli.ErrorText(err))
+			fmt.Fprintf(&b, "%s: %s\n", a.Addr, terminal.ErrorText(err))
 		}
 		fmt.Fprint(out, home, strings.ReplaceAll(b.String(), "\n", lineEnd), screenEnd)
 		select {
@@ -118,7 +119,7 @@ func printTop(w io.Writer, st *cluster.ClusterStatus, width int) error {
 	if len(st.Members) == 0 {
 		return printStatus(w, st)
 	}
-	cli.PrintText(w, "cluster %.8s, leader %s, term %d\n\n", st.ClusterID, cmp.Or(st.LeaderID, "none"), st.Term)
+	terminal.PrintText(w, "cluster %.8s, leader %s, term %d\n\n", st.ClusterID, cmp.Or(st.LeaderID, "none"), st.Term)
 	return printTopTable(w, st.Members, width)
 }
 
@@ -130,7 +131,7 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 	recent := make([][]resp.Sample, len(members))
 	for i, m := range members {
 		if len(m.Dashboard) == 0 {
-			cli.PrintText(t, "%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s\t\n", m.ID, stateText(m), formatCount(float64(m.Lag)))
+			terminal.PrintText(t, "%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s\t\n", m.ID, stateText(m), formatCount(float64(m.Lag)))
 			continue
 		}
 		var p resp.Dashboard
@@ -142,7 +143,7 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 			last = p.Recent[n-1]
 		}
 		recent[i] = p.Recent
-		cli.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", m.ID, stateText(m), formatCount(p.OpsPerSecond), formatMicros(last.P50), formatMicros(last.P99),
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", m.ID, stateText(m), formatCount(p.OpsPerSecond), formatMicros(last.P50), formatMicros(last.P99),
 			formatCount(float64(p.Clients)), formatCount(float64(p.Keys)), formatMemory(p.Memory), formatMemory(p.Resident), formatCount(float64(m.Lag)))
 	}
 	if err := t.Flush(); err != nil {

@@ -12,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // backupJob holds the state of one run of "redoubt backup".
@@ -22,12 +23,12 @@ type backupJob struct {
 	follower  bool
 	thisShard bool
 	path      string
-	progress  *cli.Progress
+	progress  *terminal.Progress
 }
 
 // Command returns "redoubt backup".
 func Command() *cobra.Command {
-	b := &backupJob{Admin: &client.Admin{Output: cli.OutputTable}}
+	b := &backupJob{Admin: &client.Admin{Output: terminal.OutputTable}}
 	cmd := &cobra.Command{
 		Use:   "backup -o FILE",
 		Short: "Back up a running cluster to a file",
@@ -48,11 +49,11 @@ standard output.`,
 			if err := b.Check(); err != nil {
 				return err
 			}
-			b.progress = cli.NewProgress(cmd.ErrOrStderr())
+			b.progress = terminal.NewProgress(cmd.ErrOrStderr())
 			return b.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	b.ConnectionFlags(cmd.Flags())
+	cli.ConnectionFlags(b.Admin, cmd.Flags())
 	cmd.Flags().BoolVar(&b.follower, "follower", false, "back up the most up-to-date follower instead of the node at --addr")
 	cmd.Flags().BoolVar(&b.thisShard, "this-shard", false, "back up only the shard of the node at --addr")
 	cmd.Flags().StringVarP(&b.path, "out", "o", "", "`file` to write, - for standard output")
@@ -71,14 +72,14 @@ func (b *backupJob) run(ctx context.Context, out io.Writer) error {
 	var meta backup.Meta
 	err := writeAtomically(b.path, "."+filepath.Base(b.path)+".part-", func(w *syncedWriter) (err error) {
 		if size, err = b.fetch(ctx, w); err == nil {
-			meta, err = check(w.file, size, cli.NewProgress(io.Discard))
+			meta, err = check(w.file, size, terminal.NewProgress(io.Discard))
 		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("%w; no backup was written", err)
 	}
-	fmt.Fprintf(out, "%s: %s in %s\n%s", b.path, cli.FormatBytes(float64(size)), time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+	fmt.Fprintf(out, "%s: %s in %s\n%s", b.path, terminal.FormatBytes(float64(size)), time.Since(start).Round(10*time.Millisecond), metaText(&meta))
 	return nil
 }
 

@@ -16,10 +16,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // exporter holds the state of one run of "redoubt export". It connects as a replica that wants only the RDB file.
@@ -31,7 +32,7 @@ type exporter struct {
 
 // ExportCommand returns "redoubt export".
 func ExportCommand() *cobra.Command {
-	e := &exporter{Admin: &client.Admin{Output: cli.OutputTable}}
+	e := &exporter{Admin: &client.Admin{Output: terminal.OutputTable}}
 	cmd := &cobra.Command{
 		Use:   "export -o FILE",
 		Short: "Export a running node's data as an RDB file",
@@ -55,7 +56,7 @@ The file appears under its name only once it is complete, verified and on disk.`
 			return e.toFile(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
-	e.ConnectionFlags(cmd.Flags())
+	cli.ConnectionFlags(e.Admin, cmd.Flags())
 	cmd.Flags().BoolVar(&e.thisShard, "this-shard", false, "export only the shard of the node at --addr")
 	cmd.Flags().StringVarP(&e.path, "out", "o", "", "`file` to write; - for standard output")
 	_ = cmd.MarkFlagRequired("out") // This fails only for an undefined flag.
@@ -171,7 +172,7 @@ func (m *eofMarkReader) Read(p []byte) (int, error) {
 type countingWriter struct {
 	w        io.Writer
 	n        int64
-	progress *cli.Progress // optional
+	progress *terminal.Progress // optional
 }
 
 // Write implements io.Writer.

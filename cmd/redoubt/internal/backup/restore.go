@@ -11,10 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shardmap"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shardmap"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // restorer holds the state of one run of "redoubt restore".
@@ -22,13 +23,13 @@ type restorer struct {
 	*client.Admin
 	yes       bool
 	thisShard bool
-	progress  *cli.Progress
+	progress  *terminal.Progress
 	stdin     io.Reader
 }
 
 // RestoreCommand returns "redoubt restore".
 func RestoreCommand() *cobra.Command {
-	r := &restorer{Admin: &client.Admin{Output: cli.OutputTable}}
+	r := &restorer{Admin: &client.Admin{Output: terminal.OutputTable}}
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Replace a running cluster's data with a backup",
@@ -51,11 +52,11 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 			if err := r.Check(); err != nil {
 				return err
 			}
-			r.Out, r.stdin, r.progress = cmd.OutOrStdout(), cmd.InOrStdin(), cli.NewProgress(cmd.ErrOrStderr())
+			r.Out, r.stdin, r.progress = cmd.OutOrStdout(), cmd.InOrStdin(), terminal.NewProgress(cmd.ErrOrStderr())
 			return r.run(cmd.Context(), args[0])
 		},
 	}
-	r.ConnectionFlags(cmd.Flags())
+	cli.ConnectionFlags(r.Admin, cmd.Flags())
 	cmd.Flags().BoolVar(&r.yes, "yes", false, "replace the cluster's data without asking")
 	cmd.Flags().BoolVar(&r.thisShard, "this-shard", false, "restore only the slots of the shard of the node at --addr")
 	return cmd
@@ -105,11 +106,11 @@ func (r *restorer) confirmReplace(ctx context.Context, shards shardmap.Map, path
 	if err != nil || keyspace == "" || r.yes {
 		return err
 	}
-	if !cli.IsTerminal(r.stdin) {
+	if !terminal.IsTerminal(r.stdin) {
 		return errors.New("the cluster holds data, which the backup would replace: use --yes to allow that; nothing was changed")
 	}
 	fmt.Fprintf(r.Out, "The cluster of %s holds\n%s%s has\n%sThe data listed first will be replaced. Type yes to continue: ", r.Addr, keyspace, path, metaText(meta))
-	if !cli.Confirm(r.stdin, "yes") {
+	if !terminal.Confirm(r.stdin, "yes") {
 		return errors.New("nothing was changed")
 	}
 	return nil

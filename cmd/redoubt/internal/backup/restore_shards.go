@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shardmap"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/shardmap"
 )
 
 // Each shard receives the keys of its own slots, and none switches before all have loaded theirs. Nothing keeps slots

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -90,7 +90,7 @@ func TestRestoreOfShardsIsInterrupted(t *testing.T) {
 		f.mu.Unlock()
 		var out bytes.Buffer
 		admin := &client.Admin{Addr: f.status.Shards[0].Nodes[0].RespAddr, Out: &out}
-		err := (&restorer{Admin: admin, stdin: bytes.NewReader(file.Bytes()), progress: cli.NewProgress(&out)}).run(t.Context(), "-")
+		err := (&restorer{Admin: admin, stdin: bytes.NewReader(file.Bytes()), progress: terminal.NewProgress(&out)}).run(t.Context(), "-")
 		f.mu.Lock()
 		if got := fmt.Sprint(&out, err); (err == nil) != (tc.refusal == "") || f.switched != tc.switched || !strings.Contains(got, tc.want) {
 			t.Errorf("%+v: %d shards have switched: %s", tc, f.switched, got)

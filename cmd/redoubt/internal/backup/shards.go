@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shardmap"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shardmap"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func verifyCommand() *cobra.Command {
@@ -44,11 +44,11 @@ func verify(cmd *cobra.Command, path string) error {
 		return err
 	}
 	defer f.Close()
-	meta, err := check(f, size, cli.NewProgress(cmd.ErrOrStderr()))
+	meta, err := check(f, size, terminal.NewProgress(cmd.ErrOrStderr()))
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s: whole, %s\n%s", path, cli.FormatBytes(float64(size)), metaText(&meta))
+	fmt.Fprintf(cmd.OutOrStdout(), "%s: whole, %s\n%s", path, terminal.FormatBytes(float64(size)), metaText(&meta))
 	return nil
 }
 
@@ -109,7 +109,7 @@ func tempFile() (*os.File, error) {
 }
 
 // check verifies a backup's checksums and returns its metadata.
-func check(f *os.File, size int64, progress *cli.Progress) (backup.Meta, error) {
+func check(f *os.File, size int64, progress *terminal.Progress) (backup.Meta, error) {
 	progress.Begin("checked", size)
 	defer progress.End()
 	if err := backup.Check(f, size, func(at int64) { progress.Update(at, 0) }); err != nil {
@@ -121,7 +121,7 @@ func check(f *os.File, size int64, progress *cli.Progress) (backup.Meta, error) 
 // metaText describes a backup in indented lines.
 func metaText(m *backup.Meta) string {
 	var b strings.Builder
-	line := func(format string, args ...any) { _ = cli.PrintText(&b, "  "+format+"\n", args...) }
+	line := func(format string, args ...any) { _ = terminal.PrintText(&b, "  "+format+"\n", args...) }
 	made := time.UnixMilli(m.TimeMilli).UTC().Format("2006-01-02 15:04:05Z")
 	if len(m.Shards) == 0 {
 		line("%d keys of cluster %s at log index %d of term %d", m.Keys, m.ClusterID, m.Index, m.Term)

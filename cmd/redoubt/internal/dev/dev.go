@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 const (
@@ -178,7 +178,7 @@ func (d *dev) supervise(signals <-chan os.Signal) error {
 				unit = "Its shard"
 			}
 			d.printf("%s accepts writes as long as %d of %d nodes are running. To restart %s in the\nbackground (Ctrl-C here will not stop it), run:\n  %s >>%s 2>&1 &",
-				unit, d.o.nodes/2+1, d.o.nodes, e.node.id, d.commandLine(e.node), cli.ShellQuote(e.node.logPath))
+				unit, d.o.nodes/2+1, d.o.nodes, e.node.id, d.commandLine(e.node), terminal.ShellQuote(e.node.logPath))
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (d *dev) welcome() {
 	other := d.nodes[max(0, slices.IndexFunc(d.nodes, func(n *devNode) bool { return n != lead }))]
 	d.printf("\nReady: %d nodes, %s leads. Data and logs are in %s.\n", len(d.nodes), lead.id, d.o.dir)
 	d.printNodes(d.shards[0])
-	self := cli.ShellQuote(os.Args[0])
+	self := terminal.ShellQuote(os.Args[0])
 	d.printf("\nTry:\n  redis-cli -p %s SET greeting hello     # the leader takes writes", lead.port())
 	if other != lead {
 		d.printf("  redis-cli -p %s GET greeting           # a follower has them too", other.port())
@@ -215,7 +215,7 @@ func (d *dev) printNodes(s *devShard) {
 }
 
 func (d *dev) printMonitors(top, console *devNode) {
-	d.printf("  %s top --addr %s", cli.ShellQuote(os.Args[0]), top.respAddr)
+	d.printf("  %s top --addr %s", terminal.ShellQuote(os.Args[0]), top.respAddr)
 	if console.httpPort != 0 {
 		d.printf("  http://%s                    # the console, in a browser", devAddr(console.httpPort))
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // devNode is one child process.
@@ -115,9 +115,9 @@ func (d *dev) markExited(e nodeExit) {
 
 // commandLine returns the shell command that restarts a node.
 func (d *dev) commandLine(n *devNode) string {
-	words := []string{cli.ShellQuote(os.Args[0])}
+	words := []string{terminal.ShellQuote(os.Args[0])}
 	for _, a := range n.serverArgs() {
-		words = append(words, cli.ShellQuote(a))
+		words = append(words, terminal.ShellQuote(a))
 	}
 	return strings.Join(words, " ")
 }

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/shards"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // devShard is one Raft cluster. Without --shards it is the only one.
@@ -92,7 +92,7 @@ func (s *devShard) leaderNode() *devNode {
 
 // welcomeShards prints the shards and some commands to try.
 func (d *dev) welcomeShards(st *slots.Status) {
-	d.printf("\nReady: %d shards of %s each. Data and logs are in %s.", len(d.shards), cli.Count(d.o.nodes, "node"), d.o.dir)
+	d.printf("\nReady: %d shards of %s each. Data and logs are in %s.", len(d.shards), terminal.Count(d.o.nodes, "node"), d.o.dir)
 	slot := slots.Of([]byte("greeting"))
 	owner, other := d.shards[0], (*devShard)(nil)
 	for _, s := range d.shards {
@@ -110,7 +110,7 @@ func (d *dev) welcomeShards(st *slots.Status) {
 		}
 	}
 	other = cmp.Or(other, owner)
-	self, entry := cli.ShellQuote(os.Args[0]), other.leaderNode()
+	self, entry := terminal.ShellQuote(os.Args[0]), other.leaderNode()
 	d.printf("\nTry:\n  redis-cli -c -p %s SET greeting hello  # -c follows the redirection to the key's shard", entry.port())
 	d.printf("  %s cluster shards --addr %s", self, entry.respAddr)
 	d.printMonitors(entry, entry)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // inspector prints the contents of a data directory.
@@ -32,10 +33,10 @@ status is then 1.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			i.out = cmd.OutOrStdout()
-			return cli.CheckOutput(i.output)
+			return terminal.CheckOutput(i.output)
 		},
 	}
-	cmd.PersistentFlags().StringVar(&i.output, "output", cli.OutputTable, "output `format`: table or json")
+	cmd.PersistentFlags().StringVar(&i.output, "output", terminal.OutputTable, "output `format`: table or json")
 	cmd.AddCommand(logCommand(i), snapshotCommand(i), stableCommand(i))
 	return cmd
 }

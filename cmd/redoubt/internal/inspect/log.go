@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Limits on how much of an entry is shown.
@@ -70,7 +70,7 @@ stable" shows the last index known to be.`,
 const entryLine = "%-10v %-6v %-14v %-24v %-8v %s\n"
 
 func (i *inspector) log(v *storage.View, from, to uint64, limit int) error {
-	if i.output == cli.OutputTable {
+	if i.output == terminal.OutputTable {
 		fmt.Fprintf(i.out, entryLine, "INDEX", "TERM", "TYPE", "TIME", "KIND", "WHAT")
 	}
 	shown := 0
@@ -87,7 +87,7 @@ func (i *inspector) log(v *storage.View, from, to uint64, limit int) error {
 }
 
 func (i *inspector) entry(e Entry) error {
-	if i.output == cli.OutputJSON {
+	if i.output == terminal.OutputJSON {
 		return json.NewEncoder(i.out).Encode(e)
 	}
 	return e.print(i.out)
@@ -102,7 +102,7 @@ func (e *Entry) print(w io.Writer) error {
 	if more := e.Calls - len(e.What); more > 0 {
 		what += fmt.Sprintf("; and %d more", more)
 	}
-	return cli.PrintText(w, entryLine, e.Index, e.Term, e.Type, at, cmp.Or(e.Kind, "-"), what)
+	return terminal.PrintText(w, entryLine, e.Index, e.Term, e.Type, at, cmp.Or(e.Kind, "-"), what)
 }
 
 func describeEntry(l *storage.LogEntry) Entry {

@@ -7,9 +7,9 @@ import (
 	"io"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // describeStep summarizes the body of an fsm.EntrySlots.
@@ -62,10 +62,10 @@ func printSlots(w io.Writer, s *slots.State) {
 	}
 	line := func(label, text string) {
 		if text != "" {
-			cli.PrintText(w, "    %s: %s\n", label, text)
+			terminal.PrintText(w, "    %s: %s\n", label, text)
 		}
 	}
-	cli.PrintText(w, "  %s\n", describeReport(&s.Report))
+	terminal.PrintText(w, "  %s\n", describeReport(&s.Report))
 	line("other shards", strings.Join(s.Others(), ", "))
 	line("waiting for", strings.Join(s.WaitingFor(), ", "))
 	line("slots hidden by the fence", s.Copied().String())

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Snapshot is the printed form of a snapshot.
@@ -98,8 +98,8 @@ func (i *inspector) snapshots(v *storage.View, largest int) error {
 		}
 		texts = append(texts, t)
 	}
-	if i.output == cli.OutputJSON {
-		errs = append(errs, cli.PrintJSON(i.out, texts))
+	if i.output == terminal.OutputJSON {
+		errs = append(errs, terminal.PrintJSON(i.out, texts))
 	} else {
 		errs = append(errs, printSnapshots(i.out, texts))
 	}
@@ -157,14 +157,14 @@ func printSnapshots(w io.Writer, all []Snapshot) error {
 		return err
 	}
 	for _, s := range all {
-		cli.PrintText(w, "snapshot %s\n  entry %d of term %d, %d bytes, members: %s\n", s.ID, s.Index, s.Term, s.Bytes, strings.Join(s.Members, ", "))
+		terminal.PrintText(w, "snapshot %s\n  entry %d of term %d, %d bytes, members: %s\n", s.ID, s.Index, s.Term, s.Bytes, strings.Join(s.Members, ", "))
 		if s.Damage != "" {
 			fmt.Fprintln(w, "  DAMAGED, see below")
 		}
 		if s.State == nil {
 			continue
 		}
-		cli.PrintText(w, "  cluster %s, log time %s\n\n", s.State.ClusterID, s.State.LogTime.Format("2006-01-02 15:04:05Z"))
+		terminal.PrintText(w, "  cluster %s, log time %s\n\n", s.State.ClusterID, s.State.LogTime.Format("2006-01-02 15:04:05Z"))
 		printSlots(w, s.State.Slots)
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(t, "  DB\tTYPE\tKEYS\tEXPIRING\tBYTES")

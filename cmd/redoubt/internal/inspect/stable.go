@@ -13,7 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // stableState is the printed form of a data directory's metadata.
@@ -50,8 +50,8 @@ func (i *inspector) stable(v *storage.View) error {
 	s.Committed = v.Committed()
 	errs[3] = v.Book(&s.Book)
 	err := errors.Join(errs[:]...)
-	if i.output == cli.OutputJSON {
-		return errors.Join(cli.PrintJSON(i.out, s), err)
+	if i.output == terminal.OutputJSON {
+		return errors.Join(terminal.PrintJSON(i.out, s), err)
 	}
 	return errors.Join(s.print(i.out), err)
 }
@@ -59,17 +59,17 @@ func (i *inspector) stable(v *storage.View) error {
 func (s *stableState) print(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	id := s.Identity
-	cli.PrintText(t, "node\t%s\n", cmp.Or(id.NodeID, "?"))
-	cli.PrintText(t, "instance\t%s, created %s\n", cmp.Or(id.Instance, "?"), id.Created.Format("2006-01-02 15:04:05Z"))
-	cli.PrintText(t, "cluster\t%s\n", cmp.Or(id.ClusterID, "none yet"))
-	cli.PrintText(t, "log store\t%s\n", cmp.Or(id.LogStore, "?"))
+	terminal.PrintText(t, "node\t%s\n", cmp.Or(id.NodeID, "?"))
+	terminal.PrintText(t, "instance\t%s, created %s\n", cmp.Or(id.Instance, "?"), id.Created.Format("2006-01-02 15:04:05Z"))
+	terminal.PrintText(t, "cluster\t%s\n", cmp.Or(id.ClusterID, "none yet"))
+	terminal.PrintText(t, "log store\t%s\n", cmp.Or(id.LogStore, "?"))
 	fmt.Fprintf(t, "term\t%d\n", s.Vote.Term)
-	cli.PrintText(t, "voted for\t%s in term %d\n", cmp.Or(s.Vote.VotedFor, "nobody"), s.Vote.VotedTerm)
+	terminal.PrintText(t, "voted for\t%s in term %d\n", cmp.Or(s.Vote.VotedFor, "nobody"), s.Vote.VotedTerm)
 	weak := ""
 	if s.Weak {
 		weak = " (lose-acknowledged-writes: later entries were not synced one by one)"
 	}
-	cli.PrintText(t, "log durable to\t%d%s\n", s.Durable, weak)
+	terminal.PrintText(t, "log durable to\t%d%s\n", s.Durable, weak)
 	if s.Committed == 0 {
 		fmt.Fprintln(t, "committed to\tnot known")
 	} else {
@@ -77,7 +77,7 @@ func (s *stableState) print(w io.Writer) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Book.Nodes)) {
 		e := s.Book.Nodes[name]
-		cli.PrintText(t, "address of %s\t%s, clients %s\n", name, e.Addr, cmp.Or(e.Resp, "?"))
+		terminal.PrintText(t, "address of %s\t%s, clients %s\n", name, e.Addr, cmp.Or(e.Resp, "?"))
 	}
 	return t.Flush()
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Command returns "redoubt cluster recover".
@@ -57,8 +57,8 @@ this command also on a shard whose directories were put back from a copy, before
 
 func confirmAndRecover(a *client.Admin, s *Survivor, yes, force bool, in io.Reader) error {
 	var err error
-	if a.Output == cli.OutputJSON {
-		err = cli.PrintJSON(a.Out, s)
+	if a.Output == terminal.OutputJSON {
+		err = terminal.PrintJSON(a.Out, s)
 	} else {
 		err = s.print(a.Out)
 	}
@@ -67,7 +67,7 @@ func confirmAndRecover(a *client.Admin, s *Survivor, yes, force bool, in io.Read
 		return err
 	case len(s.Problems) > 0 && (!force || s.self == nil):
 		return errors.New("recover: refused: " + strings.Join(s.Problems, "; "))
-	case !yes && (a.Output == cli.OutputJSON || !cli.IsTerminal(in)):
+	case !yes && (a.Output == terminal.OutputJSON || !terminal.IsTerminal(in)):
 		return a.Printf("\nNothing was changed. To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes\n", s.Dir)
 	case !yes && !confirmed(a, s, in):
 		return a.Printf("Nothing was changed.\n")
@@ -84,12 +84,12 @@ Start it as before, then start every other node with --rejoin --join and the cli
 
 // confirmed asks for the node's id rather than "yes", which is typed out of habit.
 func confirmed(a *client.Admin, s *Survivor, in io.Reader) bool {
-	cli.PrintText(a.Out, "\nTo rebuild the cluster from this directory, type the node's id (%s): ", s.NodeID)
-	return cli.Confirm(in, s.NodeID)
+	terminal.PrintText(a.Out, "\nTo rebuild the cluster from this directory, type the node's id (%s): ", s.NodeID)
+	return terminal.Confirm(in, s.NodeID)
 }
 
 func (s *Survivor) print(w io.Writer) error {
-	cli.PrintText(w, "%s in %s, of cluster %s\n\n", s.NodeID, s.Dir, s.ClusterID)
+	terminal.PrintText(w, "%s in %s, of cluster %s\n\n", s.NodeID, s.Dir, s.ClusterID)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if s.SnapshotIndex > 0 {
 		fmt.Fprintf(t, "snapshot\tentry %d of term %d\n", s.SnapshotIndex, s.SnapshotTerm)
@@ -106,12 +106,12 @@ func (s *Survivor) print(w io.Writer) error {
 	t = tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "MEMBER\tVOTER\tRESP\tRAFT\tNOW")
 	for _, m := range s.Members {
-		cli.PrintText(t, "%s\t%s\t%s\t%s\t%s\n", m.ID, cli.YesNo(m.Voter), cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Now)
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\n", m.ID, terminal.YesNo(m.Voter), cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Now)
 	}
 	if err := t.Flush(); err != nil || s.Shard == "" {
 		return err
 	}
-	return cli.PrintText(w, fenceNotice, s.Shard)
+	return terminal.PrintText(w, fenceNotice, s.Shard)
 }
 
 const fenceNotice = `

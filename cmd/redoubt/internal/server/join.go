@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/join"
 	"github.com/redoubtdb/redoubt/internal/respclient"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -52,7 +52,7 @@ loses its old passwords.`,
 			if err := writeAdminFile(path, name, password); err != nil {
 				return fmt.Errorf("reset-admin: %w", err)
 			}
-			if err := cli.PrintText(out, "user %s\npassword %s\n", name, password); err != nil {
+			if err := terminal.PrintText(out, "user %s\npassword %s\n", name, password); err != nil {
 				return err
 			}
 			return awaitConsumed(cmd.Context(), path)

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/gctuner"
 	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
 )
@@ -89,7 +89,7 @@ func loadConfig(cmd *cobra.Command, file string) (cfg *config.Config, warnings [
 // printCheck prints the warnings for --check-config and passes the error on.
 func printCheck(out io.Writer, warnings []config.Warning, err error) error {
 	for _, w := range warnings {
-		if err := cli.PrintText(out, "%s\n", w.String()); err != nil {
+		if err := terminal.PrintText(out, "%s\n", w.String()); err != nil {
 			return err
 		}
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 const newPasswordEnv = "REDOUBT_NEW_PASSWORD"
@@ -58,7 +58,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 
 // Grow adds the clusters at addrs as shards and spreads the slots evenly, without output or questions.
 func Grow(ctx context.Context, a *client.Admin, addrs []string, patience time.Duration) error {
-	o := &operation{Admin: a, yes: true, reached: true, patience: patience, progress: cli.NewProgress(io.Discard)}
+	o := &operation{Admin: a, yes: true, reached: true, patience: patience, progress: terminal.NewProgress(io.Discard)}
 	_, err := o.add(ctx, addrs, "")
 	if err == nil {
 		_, err = o.rebalance(ctx, bySlots)
@@ -118,7 +118,7 @@ func (o *operation) describe(c *candidate, want *profile) {
 		o.printf("Shard %s will be reconnected at %s.", Name(c.shard.Shard), c.admin.Addr)
 		return
 	}
-	o.printf("The cluster at %s (%s) will become shard %s.", c.admin.Addr, cli.Count(len(c.shard.Nodes), "node"), Name(c.shard.Shard))
+	o.printf("The cluster at %s (%s) will become shard %s.", c.admin.Addr, terminal.Count(len(c.shard.Nodes), "node"), Name(c.shard.Shard))
 	if users := differing(c.profile.users, want.users); len(users) > 0 {
 		o.printf("  Users to copy: %s", strings.Join(users, ", "))
 	}

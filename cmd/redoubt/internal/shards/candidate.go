@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // candidate is a cluster that is about to become a shard.
@@ -63,7 +63,7 @@ func (c *candidate) examine(ctx context.Context, ours *slots.Status, want *profi
 	case theirs.Cluster != "":
 		return errors.New("it is a shard of another cluster")
 	case c.shard.Keys > 0:
-		return fmt.Errorf("it has %s, but a new shard must be empty", cli.Count(c.shard.Keys, "key"))
+		return fmt.Errorf("it has %s, but a new shard must be empty", terminal.Count(c.shard.Keys, "key"))
 	}
 	if c.profile, err = readProfile(ctx, c.admin.ForShard(c.shard)); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (c *candidate) checkFormed() error {
 		}
 	}
 	if voters < min(expected, 3) { // Three survive a failure, and further nodes may never vote.
-		return notYetf("cluster %s has %s so far, and its bootstrap-expect is %d", Name(c.shard.Shard), cli.Count(voters, "voter"), expected)
+		return notYetf("cluster %s has %s so far, and its bootstrap-expect is %d", Name(c.shard.Shard), terminal.Count(voters, "voter"), expected)
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Commands returns the subcommands of "redoubt cluster" that deal with shards.
@@ -29,7 +29,7 @@ type operation struct {
 	patience    time.Duration
 	in          io.Reader
 	// progress has the writer for everything that is meant for people, which is stderr if the output is JSON.
-	progress *cli.Progress
+	progress *terminal.Progress
 	// reached is set once a failure to connect is more likely a failover than a wrong address.
 	reached bool
 	outcome outcome
@@ -60,9 +60,9 @@ func (o *operation) command(cmd *cobra.Command, run func(ctx context.Context, ar
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the plan and change nothing")
 	f.DurationVar(&o.patience, "patience", defaultPatience, "how long to wait for a shard that is unavailable or makes no progress")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o.in, o.progress = cmd.InOrStdin(), cli.NewProgress(cmd.OutOrStdout())
-		if o.Output == cli.OutputJSON {
-			o.progress = cli.NewProgress(cmd.ErrOrStderr())
+		o.in, o.progress = cmd.InOrStdin(), terminal.NewProgress(cmd.OutOrStdout())
+		if o.Output == terminal.OutputJSON {
+			o.progress = terminal.NewProgress(cmd.ErrOrStderr())
 		}
 		o.outcome = outcome{Operation: cmd.Name(), DryRun: o.dryRun, Shards: []string{}, Moves: []move{}}
 		result, err := run(cmd.Context(), args)
@@ -71,11 +71,11 @@ func (o *operation) command(cmd *cobra.Command, run func(ctx context.Context, ar
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
 		}
-		if o.Output == cli.OutputJSON {
+		if o.Output == terminal.OutputJSON {
 			o.outcome.Result = result
-			return cli.PrintJSON(cmd.OutOrStdout(), o.outcome)
+			return terminal.PrintJSON(cmd.OutOrStdout(), o.outcome)
 		}
-		return cli.PrintText(cmd.OutOrStdout(), "%s\n", result)
+		return terminal.PrintText(cmd.OutOrStdout(), "%s\n", result)
 	}
 	return cmd
 }
@@ -83,7 +83,7 @@ func (o *operation) command(cmd *cobra.Command, run func(ctx context.Context, ar
 // printf prints a line above the progress bar.
 func (o *operation) printf(format string, args ...any) {
 	o.progress.Clear()
-	cli.PrintText(o.progress.Out, format+"\n", args...)
+	terminal.PrintText(o.progress.Out, format+"\n", args...)
 }
 
 // confirm returns nil if the plan that was just printed may be carried out. The operator must type answer.
@@ -94,11 +94,11 @@ func (o *operation) confirm(answer string) error {
 		return errDryRun
 	case o.yes:
 		return nil
-	case !cli.IsTerminal(o.in):
+	case !terminal.IsTerminal(o.in):
 		return errors.New("nothing was changed, because there is no terminal to confirm in; add --yes")
 	}
-	cli.PrintText(o.progress.Out, "Type %s to continue: ", answer)
-	if !cli.Confirm(o.in, answer) {
+	terminal.PrintText(o.progress.Out, "Type %s to continue: ", answer)
+	if !terminal.Confirm(o.in, answer) {
 		return errors.New("not confirmed; nothing was changed")
 	}
 	return nil

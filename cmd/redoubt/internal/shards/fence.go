@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func fenceCommand(o *operation) *cobra.Command {
@@ -94,7 +94,7 @@ func (o *operation) awaitUnfenced(ctx context.Context, id string) (string, error
 		return "", err
 	}
 	s := client.FindShard(st, id)
-	result := fmt.Sprintf("Shard %s serves %s: %s.", Name(id), cli.Count(s.Owned.Len(), "slot"), Ranges(s.Owned))
+	result := fmt.Sprintf("Shard %s serves %s: %s.", Name(id), terminal.Count(s.Owned.Len(), "slot"), Ranges(s.Owned))
 	if !s.Lost.Empty() {
 		result += fmt.Sprintf(" The keys of slots %s are lost.", s.Lost)
 	}

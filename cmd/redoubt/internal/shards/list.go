@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func listCommand(a *client.Admin) *cobra.Command {
@@ -34,8 +34,8 @@ whenever the node at --addr answers.`,
 				return fmt.Errorf("shards: %w", err)
 			}
 			l := listing{st, append(Problems(st), compareProfiles(cmd.Context(), a, st)...)}
-			if a.Output == cli.OutputJSON {
-				return cli.PrintJSON(a.Out, l)
+			if a.Output == terminal.OutputJSON {
+				return terminal.PrintJSON(a.Out, l)
 			}
 			return l.print(a.Out)
 		},
@@ -58,11 +58,11 @@ func (l listing) print(w io.Writer) error {
 		} else if s.MaxMemory > 0 {
 			memory += " of " + size(s.MaxMemory)
 		}
-		cli.PrintText(t, "%s\t%s\t%d\t%s\t%s\t%s\n", Name(s.Shard), state(&s), s.Owned.Len(), keys, memory, Ranges(s.Owned))
+		terminal.PrintText(t, "%s\t%s\t%d\t%s\t%s\t%s\n", Name(s.Shard), state(&s), s.Owned.Len(), keys, memory, Ranges(s.Owned))
 	}
 	fmt.Fprintln(t, "\nSHARD\tLEADER\tOTHER NODES")
 	for _, s := range l.Shards {
-		cli.PrintText(t, "%s\t%s\t%s\n", Name(s.Shard), leaderAddr(&s), otherNodes(&s))
+		terminal.PrintText(t, "%s\t%s\t%s\n", Name(s.Shard), leaderAddr(&s), otherNodes(&s))
 	}
 	err := t.Flush()
 	if migrations := pending(l.Status); len(migrations) > 0 {
@@ -116,12 +116,12 @@ func printMigrations(w io.Writer, all []slots.Migration) error {
 		progress := cmp.Or(m.Error, "-")
 		if m.Phase != slots.Queued {
 			took := time.Duration(m.UpdatedAt-m.StartedAt) * time.Millisecond
-			progress = fmt.Sprintf("%.0f%% of %s, %s", 100*copied(&m), cli.Count(m.TotalKeys, "key"), rate(m.Bytes, m.Keys, took))
+			progress = fmt.Sprintf("%.0f%% of %s, %s", 100*copied(&m), terminal.Count(m.TotalKeys, "key"), rate(m.Bytes, m.Keys, took))
 		}
 		if m.Attempts > 1 {
 			progress += fmt.Sprintf(" (attempt %d)", m.Attempts)
 		}
-		cli.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\n", Name(m.ID), Name(m.Source), Name(m.Target), Ranges(m.Slots), string(m.Phase), progress)
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\n", Name(m.ID), Name(m.Source), Name(m.Target), Ranges(m.Slots), string(m.Phase), progress)
 	}
 	return t.Flush()
 }

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // migrationBytesMax bounds the work that is lost when a failover restarts the copy of a migration.
@@ -82,10 +82,10 @@ func (o *operation) migrateAll(ctx context.Context, all []move) (string, error) 
 		o.printf("[%d/%d] Moved slots %s from %s to %s.", i+1, len(all), Ranges(m.Slots), Name(m.Source), Name(m.Target))
 	}
 	if total.Keys == 0 {
-		return fmt.Sprintf("Moved %s.", cli.Count(total.Slots.Len(), "empty slot")), nil
+		return fmt.Sprintf("Moved %s.", terminal.Count(total.Slots.Len(), "empty slot")), nil
 	}
 	took := time.Since(o.progress.Start)
-	return fmt.Sprintf("Moved %s with %s (%s) in %s: %s.", cli.Count(total.Slots.Len(), "slot"), cli.Count(total.Keys, "key"),
+	return fmt.Sprintf("Moved %s with %s (%s) in %s: %s.", terminal.Count(total.Slots.Len(), "slot"), terminal.Count(total.Keys, "key"),
 		size(total.Bytes), took.Round(10*time.Millisecond), rate(total.Bytes, total.Keys, took)), nil
 }
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Problems describes what keeps slots from being served. The result is never nil, so its JSON is an array.
@@ -40,7 +40,7 @@ func PrintProblems(w io.Writer, problems []string) (err error) {
 		_, err = fmt.Fprintln(w)
 	}
 	for _, p := range problems {
-		err = cmp.Or(err, cli.PrintText(w, "%s\n", p))
+		err = cmp.Or(err, terminal.PrintText(w, "%s\n", p))
 	}
 	return err
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 const migrationHelp = `
@@ -138,5 +138,5 @@ func (o *operation) cancel(ctx context.Context, prefix string) (string, error) {
 			errs = append(errs, fmt.Errorf("migration %s: %w", Name(m.ID), err))
 		}
 	}
-	return fmt.Sprintf("Canceled %s.", cli.Count(len(chosen), "migration")), errors.Join(errs...)
+	return fmt.Sprintf("Canceled %s.", terminal.Count(len(chosen), "migration")), errors.Join(errs...)
 }

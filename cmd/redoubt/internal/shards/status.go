@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // Status returns the status of all shards, in the order of their lowest slots. Those without slots follow in the order
@@ -121,9 +121,9 @@ func Ranges(set slots.Set) string {
 	return fmt.Sprintf("%s and %d more ranges", strings.Join(shown, ","), len(all)-len(shown))
 }
 
-func size(bytes int64) string { return cli.FormatBytes(float64(bytes)) }
+func size(bytes int64) string { return terminal.FormatBytes(float64(bytes)) }
 
 func rate(bytes, keys int64, took time.Duration) string {
 	seconds := max(took.Seconds(), 0.001)
-	return fmt.Sprintf("%s/s, %.0f keys/s", cli.FormatBytes(float64(bytes)/seconds), float64(keys)/seconds)
+	return fmt.Sprintf("%s/s, %.0f keys/s", terminal.FormatBytes(float64(bytes)/seconds), float64(keys)/seconds)
 }

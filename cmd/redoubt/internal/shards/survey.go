@@ -8,9 +8,9 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // survey is the state of the cluster that a plan starts from.
@@ -163,14 +163,14 @@ func (v *survey) printPlan(w io.Writer, moves []move, next layout) error {
 		if m.Migration != "" {
 			ranges += " (already started)"
 		}
-		cli.PrintText(t, "%s\t%s\t%d\t%d\t%s\t%s\n", Name(m.Source), Name(m.Target), m.Slots.Len(), m.Keys, size(m.Bytes), ranges)
+		terminal.PrintText(t, "%s\t%s\t%d\t%d\t%s\t%s\n", Name(m.Source), Name(m.Target), m.Slots.Len(), m.Keys, size(m.Bytes), ranges)
 	}
 	fmt.Fprintln(t, "\nSHARD\tLEADER\tSLOTS\tDATA")
 	for i, s := range v.Shards {
 		if s.Owned != next[i] {
 			_, before := v.usage.sum(s.Owned)
 			_, after := v.usage.sum(next[i])
-			cli.PrintText(t, "%s\t%s\t%d -> %d\t%s -> %s\n", Name(s.Shard), leaderAddr(&s), s.Owned.Len(), next[i].Len(), size(before), size(after))
+			terminal.PrintText(t, "%s\t%s\t%d -> %d\t%s -> %s\n", Name(s.Shard), leaderAddr(&s), s.Owned.Len(), next[i].Len(), size(before), size(after))
 		}
 	}
 	return t.Flush()

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
+	"github.com/redoubtdb/redoubt/internal/certreload"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/importer"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+func importCommand() *cobra.Command {
+	a := &client.Admin{Output: terminal.OutputTable}
+	var o importer.Options
+	stop := false
+	cmd := &cobra.Command{
+		Use:   "import FILE|redis://[[user]:password@]host[:port]|rediss://...|--stop",
+		Short: "Import Redis data into a running cluster",
+		Long: `Import Redis data into a running cluster from a dump.rdb, an appendonlydir or its manifest, the
+appendonly.aof of Redis 6 and older, or standard input (-). Files may be gzipped. Expired keys are skipped,
+and the others keep their expiry times.
+
+If the cluster already holds data, a file import needs --replace or --merge to decide which value wins.
+Importing a running Redis replaces all data, and then needs --remove-all-data.
+
+An RDB file is streamed. An append-only file is first replayed in this process, which needs as much memory as
+Redis did, and only the result is sent. Nothing is sent from a damaged append-only file.
+
+Given a running Redis, the cluster replicates from it and takes no other writes. The command exits once the
+cluster has caught up, and replication continues until --cut-over or --stop. With --cut-over, the source's
+writers are paused briefly, the cluster takes over, and the source refuses writes from then on. The source's
+Sentinels are pointed to the cluster's leader, also after later leader changes, and their clients follow.
+--check is a dry run. A source without PSYNC, such as a managed service, is copied key by key.
+
+If the source is a Redis Cluster, or the cluster has several shards, this command does the replication itself
+and must keep running. Name any node on each side. Run it a second time with --cut-over or --stop to end it.
+
+The source's password can also be given in ` + importer.SourcePasswordEnv + `.
+
+rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certificate, and --cut-over uses
+--cacert, --cert and --key.`,
+		Example: `  redoubt import /var/lib/redis/dump.rdb --addr 10.0.0.1:6379
+  redoubt import /var/lib/redis/appendonlydir --merge
+  redoubt import redis://:secret@10.0.0.9:6379 --addr 10.0.0.1:6379 --check
+  redoubt import redis://:secret@10.0.0.9:6379 --addr 10.0.0.1:6379
+  redoubt import redis://:secret@10.0.0.9:6379 --addr 10.0.0.1:6379 --cut-over`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if stop {
+				return cobra.NoArgs(cmd, args)
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			source := cmp.Or(args...)
+			if o.SourceFiles = a.Options.Files; !a.Options.TLS && strings.HasPrefix(source, "rediss://") {
+				a.Options.Files = certreload.Paths{} // The files are meant for the source only.
+			}
+			if err := a.Check(); err != nil {
+				return err
+			}
+			if stop {
+				return importer.Stop(cmd.Context(), a, newUI(cmd))
+			}
+			return importer.Run(cmd.Context(), a, newUI(cmd), source, o)
+		},
+	}
+	cli.ConnectionFlags(a, cmd.Flags())
+	cmd.Flags().BoolVar(&o.Replace, "replace", false, "overwrite existing keys")
+	cmd.Flags().BoolVar(&o.Merge, "merge", false, "keep existing keys")
+	cmd.Flags().BoolVar(&o.CutOver, "cut-over", false, "take over from the running Redis once the cluster has caught up")
+	cmd.Flags().DurationVar(&o.MaxPause, "max-pause", importer.MaxPauseDefault, "cancel a cut-over that pauses the source's writers for longer")
+	cmd.Flags().BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "skip unsupported data, such as module values")
+	cmd.Flags().BoolVar(&o.CheckOnly, "check", false, "check whether a running Redis can be imported, and change nothing")
+	cmd.Flags().BoolVar(&o.RemoveAllData, "remove-all-data", false, "allow the import of a running Redis to remove all data of the cluster")
+	cmd.Flags().BoolVar(&o.LoseFailedWrites, "lose-failed-writes", false, "cut over even if some replicated writes failed on the cluster")
+	cmd.Flags().BoolVar(&o.LeaveSentinels, "leave-sentinels", false, "do not notify the source's Sentinels of the cut-over")
+	cmd.Flags().BoolVar(&stop, "stop", false, "abort the import of a running Redis and remove the imported data")
+	cmd.MarkFlagsMutuallyExclusive("replace", "merge")
+	cmd.MarkFlagsMutuallyExclusive("remove-all-data", "merge")
+	cmd.MarkFlagsMutuallyExclusive("stop", "cut-over", "check")
+	return cmd
+}

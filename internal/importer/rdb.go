@@ -1,0 +1,127 @@
+package importer
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+)
+
+// unsupportedItems collects the source's values and commands that Redoubt does not support.
+type unsupportedItems struct {
+	n      int
+	first  []string
+	warned bool // avoids a second warning when the file is read again
+}
+
+const unsupportedShownMax = 10
+
+func (f *unsupportedItems) add(db int, key []byte, what string) {
+	if f.n++; f.n <= unsupportedShownMax {
+		f.first = append(f.first, fmt.Sprintf("database %d, key %.100q: %s", db, key, what))
+	}
+}
+
+func (f *unsupportedItems) String() string {
+	text := strings.Join(f.first, "; ")
+	if more := f.n - len(f.first); more > 0 {
+		text += fmt.Sprintf("; and %d more", more)
+	}
+	return text
+}
+
+// checkUnsupported fails if anything unsupported was found, or only warns with --skip-unsupported.
+func (im *importer) checkUnsupported() error {
+	switch {
+	case im.unsupported.n == 0:
+	case !im.opts.SkipUnsupported:
+		return fmt.Errorf("the source has unsupported data (%s); --skip-unsupported skips it", &im.unsupported)
+	case !im.unsupported.warned:
+		im.ui.Warnf("unsupported data was left out: %s", &im.unsupported)
+	}
+	im.unsupported = unsupportedItems{warned: im.unsupported.n > 0}
+	return nil
+}
+
+// validateRDB reads the whole RDB file first, so that problems are reported before the cluster is changed. It skips a
+// pipe, which can be read only once.
+func (im *importer) validateRDB(in *dump) error {
+	f := in.files[0]
+	if f.rewind() != nil {
+		return nil
+	}
+	im.ui.Progress.Begin("checked", f.size)
+	_, err := im.read(f, im.unsupported.add, func(*redisimport.Call) error { return nil })
+	if err == nil {
+		err = im.checkUnsupported()
+	}
+	if err == nil {
+		err = f.rewind()
+	}
+	return err
+}
+
+// send sends the keys of an RDB file to the cluster.
+func (im *importer) send(src io.Reader) (*redisimport.File, error) {
+	var note func(int, []byte, string)
+	if im.opts.SkipUnsupported {
+		note = im.unsupported.add
+	}
+	return im.read(src, note, im.sender.enqueue)
+}
+
+func sendOptions(replace bool) redisimport.Options {
+	return redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, TempInSlot: true, Replace: replace}
+}
+
+func (im *importer) checkDatabase(db int) error {
+	if db >= im.databases {
+		return fmt.Errorf("database %d has keys, the cluster has %d databases (databases)", db, im.databases)
+	}
+	return nil
+}
+
+// read passes the keys of an RDB file to take. The returned file is nil if the header is invalid.
+func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take redisimport.Sink) (*redisimport.File, error) {
+	o := sendOptions(im.opts.Replace)
+	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut
+	f, err := redisimport.OpenFile(src, o, func(c *redisimport.Call) error {
+		if err := im.checkDatabase(c.DB); err != nil {
+			return err
+		}
+		return take(c)
+	})
+	if err != nil {
+		return nil, err
+	}
+	for more := true; more; {
+		if more, err = f.Next(); err != nil {
+			return f, err
+		}
+		im.ui.Progress.Update(f.Offset(), f.Keys)
+	}
+	return f, nil
+}
+
+// report prints the summary of a file import.
+func (im *importer) report(out io.Writer, done *redisimport.File, took time.Duration) {
+	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the import has already failed.
+	fmt.Fprintf(out, "%d keys imported in %s", done.Keys-im.sender.kept, took.Round(10*time.Millisecond))
+	for _, more := range []struct {
+		n    uint64
+		text string
+	}{
+		{done.Expired, "%d had expired"}, {done.Empty, "%d empty collections were skipped"},
+		{im.sender.kept, "%d were in the cluster already and were kept"},
+	} {
+		if more.n > 0 {
+			fmt.Fprintf(out, ", "+more.text, more.n)
+		}
+	}
+	if done.Keys+done.Expired+done.Empty == 0 {
+		fmt.Fprint(out, ": the source is empty")
+	}
+	fmt.Fprintln(out)
+}

@@ -1,0 +1,237 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/signal"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+// restBytesPerSecond limits the rate at which one key is copied again and again, since each DUMP blocks its master.
+const restBytesPerSecond = 64 << 10
+
+func (r *relay) closeFeeds() {
+	for _, f := range r.feeds {
+		f.close()
+	}
+	r.feeds = nil
+}
+
+// connect requests a full sync from every master.
+func (r *relay) connect(ctx context.Context) error {
+	r.closeFeeds()
+	r.changes, r.unverified, r.resting = new(changeSet), nil, map[dbKey]time.Time{}
+	if err := r.source.discover(ctx); err != nil {
+		return err
+	}
+	for _, m := range r.source.masters {
+		c, err := r.source.conn(ctx, m.addr)
+		if err == nil {
+			err = c.checkNotCutOver()
+		}
+		if err == nil && r.im.opts.CutOver {
+			err = c.checkFence()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	errs := make([]error, len(r.source.masters))
+	var all sync.WaitGroup
+	for i, m := range r.source.masters {
+		f := &feed{changes: r.changes, skipUnsupported: r.im.opts.SkipUnsupported}
+		r.feeds = append(r.feeds, f)
+		all.Go(func() {
+			err := f.dial(ctx, m.addr, r.source.opts)
+			if err == nil {
+				err = f.link.RequestFullSync()
+			}
+			if err != nil {
+				errs[i] = sourceError{fmt.Errorf("%s: %w", m.addr, err)}
+			}
+		})
+	}
+	all.Wait()
+	return cmp.Or(errs...)
+}
+
+// fullSync empties the cluster and loads the dumps of all masters at once. A key that migrates meanwhile may be in two
+// dumps or in none, but then it is also in a stream.
+func (r *relay) fullSync(ctx context.Context) (err error) {
+	if err := r.marker.emptyCluster(); err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var mu sync.Mutex
+	loaded := make(chan error, len(r.feeds))
+	for i, f := range r.feeds {
+		o := sendOptions(true)
+		o.Temp += ":" + strconv.Itoa(i)
+		if r.im.opts.SkipUnsupported {
+			o.OnUnsupported = func(db int, key []byte, what string) {
+				mu.Lock()
+				defer mu.Unlock()
+				r.im.unsupported.add(db, key, what)
+			}
+		}
+		go func() { loaded <- r.loadDump(ctx, f, &r.source.masters[i].slots, o) }()
+	}
+	r.im.ui.Progress.Begin("copied", 0)
+	for left := len(r.feeds); left > 0; {
+		select {
+		case result := <-loaded:
+			left, err = left-1, cmp.Or(err, result)
+		case <-time.After(pollInterval):
+		}
+		err = cmp.Or(context.Cause(ctx), err)
+		size, keys := int64(0), uint64(0)
+		for _, f := range r.feeds {
+			if size, keys = size+f.bytes.Load(), keys+f.keys.Load(); err != nil {
+				f.hangUp()
+			}
+		}
+		r.im.ui.Progress.UpdateNow(size, keys)
+	}
+	r.im.ui.Progress.End()
+	return cmp.Or(err, r.im.checkUnsupported())
+}
+
+func (r *relay) loadDump(ctx context.Context, f *feed, owned *slots.Set, o redisimport.Options) error {
+	out := newSender(ctx, r.im.Admin, r.im.ui)
+	defer out.close()
+	var refused error
+	err := f.load(o, func(c *redisimport.Call) error {
+		switch {
+		case c.Global:
+			r.changes.functions.Store(true)
+		case !owned.Has(slots.Of(c.Key)): // The key is migrating or left over, so its master decides.
+			r.changes.add(c.DB, string(c.Key))
+		default:
+			if refused = r.im.checkDatabase(c.DB); refused == nil {
+				refused = out.enqueue(c)
+			}
+		}
+		return refused
+	})
+	switch {
+	case err == nil:
+		return out.finish()
+	case errors.Is(err, rdb.ErrUnsupported):
+		return fmt.Errorf("%s: %w; --skip-unsupported skips such values", f.addr, err)
+	case refused != nil, redisimport.IsPermanent(err):
+		return fmt.Errorf("%s: %w", f.addr, err)
+	}
+	return resyncError(fmt.Sprintf("the full sync from %s failed: %s", f.addr, err))
+}
+
+// round brings everything to the cluster that was written to the masters before the call, except for resting keys.
+func (r *relay) round(ctx context.Context) (err error) {
+	began := time.Now()
+	defer func() {
+		if r.lag = time.Since(began); err != nil {
+			r.changes.addAll(r.unverified)
+			r.source.disconnect()
+		}
+	}()
+	offsets, err := r.awaitFeeds(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(r.resting, func(_ dbKey, until time.Time) bool { return until.Before(began) })
+	if r.unverified, err = r.changes.take(r.resting); err != nil {
+		return err
+	}
+	if err := r.copyChanged(ctx, r.unverified); err != nil {
+		return err
+	}
+	if r.changes.functions.Swap(false) {
+		if err := r.copyFunctions(ctx); err != nil {
+			r.changes.functions.Store(true)
+			return err
+		}
+	}
+	for f, offset := range offsets {
+		f.acked.Store(offset)
+	}
+	return nil
+}
+
+// completeRound is a round without exceptions.
+func (r *relay) completeRound(ctx context.Context) error {
+	clear(r.resting)
+	if err := r.round(ctx); err != nil {
+		return err
+	}
+	return cmp.Or(r.source.checkSettled(ctx), r.im.checkUnsupported())
+}
+
+// rest defers the next copy of a large key.
+func (r *relay) rest(k dbKey, size int) {
+	if size >= restBytesPerSecond {
+		r.resting[k] = time.Now().Add(time.Duration(size/restBytesPerSecond) * time.Second)
+	}
+}
+
+// awaitFeeds matches the feeds with the current masters, and waits until each has reached its master's offset.
+func (r *relay) awaitFeeds(ctx context.Context) (map[*feed]int64, error) {
+	if err := r.source.discover(ctx); err != nil {
+		return nil, err
+	}
+	offsets := map[*feed]int64{}
+	for _, m := range r.source.masters {
+		c, err := r.source.fresh(ctx, m.addr)
+		if err != nil {
+			return nil, err
+		}
+		f, err := r.feedOf(ctx, c)
+		if err == nil {
+			err = f.await(c.offset())
+		}
+		if err != nil {
+			return nil, err
+		}
+		offsets[f] = c.offset()
+	}
+	if len(offsets) != len(r.feeds) || len(offsets) != len(r.source.masters) {
+		return nil, resyncError("the number of the source's masters has changed")
+	}
+	return offsets, nil
+}
+
+// feedOf returns the running feed of a master. A promoted replica remembers the replication id of its predecessor.
+func (r *relay) feedOf(ctx context.Context, c *sourceConn) (*feed, error) {
+	if c.info["role"] != "master" || c.info["loading"] == "1" {
+		return nil, sourceError{fmt.Errorf("%s is not serving as a master", c.addr)}
+	}
+	for _, f := range r.feeds {
+		switch {
+		case f.replID == c.replicationID() && f.addr == c.addr && f.up():
+			return f, nil
+		case f.replID == c.replicationID(), f.replID == c.info["master_replid2"]:
+			r.changes.addAll(r.unverified)
+			return f, f.resume(ctx, c.addr, r.source.opts)
+		}
+	}
+	return nil, resyncError(c.addr + " is a new master or has restarted")
+}
+
+// copyFunctions gives every shard the libraries of all masters.
+func (r *relay) copyFunctions(ctx context.Context) error {
+	libraries, err := r.source.libraries(ctx)
+	if err != nil {
+		return err
+	}
+	return r.restoreFunctions(libraries, "FLUSH")
+}

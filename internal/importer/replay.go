@@ -1,0 +1,183 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+)
+
+// replayBytes is the size of the batches in which commands are applied.
+const replayBytes = 1 << 20
+
+// replay applies an AOF to a state machine in this process. As in a live import, keys expire only when the stream
+// deletes them.
+type replay struct {
+	machine       *fsm.Machine
+	index         uint64
+	step          fsm.ImportStep
+	units         redisimport.Batch
+	keys          uint64
+	before        int64 // total size of the files already read
+	report        func(bytes int64, keys uint64)
+	onUnsupported func(db int, key []byte, what string)
+	warn          func(format string, a ...any)
+}
+
+// importAOF replays the AOF and sends the resulting dataset to the cluster.
+func (im *importer) importAOF(in *dump) (*redisimport.File, error) {
+	machine, err := im.replay(in)
+	if err != nil {
+		return nil, err
+	}
+	im.ui.Progress.Begin("sent", 0)
+	from, to := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		_ = to.CloseWithError(machine.WriteRDB(to)) // the reader gets the error
+	}()
+	f, err := im.send(from)
+	_ = from.Close()
+	<-written
+	return f, err
+}
+
+// replay returns the state that results from the AOF.
+func (im *importer) replay(in *dump) (*fsm.Machine, error) {
+	im.ui.Progress.Begin("read", in.size())
+	r := &replay{
+		machine: fsm.New(), report: im.ui.Progress.Update, units: redisimport.Batch{DatabasesMax: im.databases, BytesMax: 1 << 30}, onUnsupported: im.unsupported.add,
+		warn: im.ui.Warnf,
+	}
+	if err := r.begin(im.databases); err != nil {
+		return nil, err
+	}
+	for i, f := range in.files {
+		if err := r.file(f, i == len(in.files)-1); err != nil {
+			return nil, fmt.Errorf("%s: %w", filepath.Base(f.name), err)
+		}
+	}
+	if made := r.machine.Import(); made.Failed > 0 {
+		r.warn("%d commands of the file failed, the first with %q", made.Failed, made.Failure)
+	}
+	return r.machine, im.checkUnsupported()
+}
+
+func (r *replay) apply(kind fsm.EntryKind, body []byte) error {
+	r.index++
+	data := fsm.AppendEntryHeader(make([]byte, 0, fsm.EntryHeaderBytes+len(body)), fsm.EntryHeader{Kind: kind, Time: time.Now().UnixMilli(), Seed: r.index})
+	return r.machine.Apply(r.index, append(data, body...), nil)
+}
+
+func (r *replay) begin(databases int) error {
+	genesis := fmt.Appendf(nil, `{"cluster_id":"import","hash_key_0":1,"hash_key_1":2,"databases":%d}`, databases)
+	if err := r.apply(fsm.EntryInit, genesis); err != nil {
+		return err
+	}
+	r.step.Begin = &fsm.ImportSource{}
+	err := r.flush()
+	r.step.Begin, r.step.ID = nil, r.machine.Import().ID
+	return err
+}
+
+// flush applies the current batch.
+func (r *replay) flush() error {
+	body, err := fsm.AppendImport(nil, &r.step)
+	if err != nil {
+		return err
+	}
+	r.step.Step++
+	err = r.apply(fsm.EntryImport, append(body, r.units.Body...))
+	r.units.Reset()
+	return err
+}
+
+// file replays one file. It holds commands, an RDB, or (from Redis 4 to 6) an RDB followed by commands.
+func (r *replay) file(f *dumpFile, last bool) error {
+	var src io.Reader = f
+	offset := int64(0)
+	if head, _ := f.Peek(peekBytes); rdb.IsFile(head) {
+		var err error
+		if src, offset, err = r.rdb(src); err != nil {
+			return err
+		}
+	}
+	r.units.DB = 0
+	offset, err := r.commands(src, offset, last)
+	r.before += offset
+	return err
+}
+
+func (r *replay) rdb(src io.Reader) (rest io.Reader, offset int64, err error) {
+	f, err := redisimport.OpenFile(src, redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault, Replace: true, OnUnsupported: r.onUnsupported}, func(c *redisimport.Call) error {
+		if err := r.units.AddCall(c); err != nil || len(r.units.Body) < replayBytes {
+			return err
+		}
+		return r.flush()
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	for more := true; more; {
+		if more, err = f.Next(); err != nil {
+			return nil, 0, err
+		}
+		r.report(r.before+f.Offset(), f.Keys)
+	}
+	r.keys += f.Keys
+	return f.Rest(), f.Offset(), r.flush()
+}
+
+// commands replays commands up to the end of a file. A killed Redis can leave a partial command or transaction at the
+// end of the last file. It is dropped, as Redis does.
+func (r *replay) commands(src io.Reader, offset int64, last bool) (end int64, err error) {
+	c := redisimport.NewCommandReader(src, offset, fsm.StringBytesMax)
+	// These mark the end of the last complete command or transaction, in the file and in the batch.
+	fileEnd, batchEnd := c.Offset(), 0
+	for {
+		args, err := c.Next()
+		if errors.Is(err, io.EOF) && r.units.Complete() {
+			return c.Offset(), r.flush()
+		}
+		if errors.Is(err, io.EOF) {
+			err = fmt.Errorf("%w at offset %d, in the middle of a transaction", redisimport.ErrTruncated, c.Offset())
+		}
+		if last && errors.Is(err, redisimport.ErrTruncated) {
+			r.warn("the append-only file ends within a command or a transaction: the part before offset %d is imported, as in Redis", fileEnd)
+			r.units.Body = r.units.Body[:batchEnd]
+			return c.Offset(), r.flush()
+		}
+		if err == nil {
+			err = r.add(args)
+		}
+		if err == nil && len(r.units.Body) >= replayBytes && r.units.Complete() {
+			err = r.flush()
+		}
+		if err != nil {
+			return 0, fmt.Errorf("%w (the file is intact before offset %d)", err, c.StartOffset())
+		}
+		if r.units.Complete() {
+			fileEnd, batchEnd = c.Offset(), len(r.units.Body)
+		}
+		r.report(r.before+c.Offset(), r.keys)
+	}
+}
+
+// add appends a command to the batch, or records it as unsupported.
+func (r *replay) add(args [][]byte) error {
+	if fsm.Importable(args, fsm.LevelNewest) {
+		return r.units.Add(args)
+	}
+	key := []byte(nil)
+	if len(args) > 1 {
+		key = args[1]
+	}
+	r.onUnsupported(r.units.DB, key, fmt.Sprintf("the command %.32q", args[0]))
+	return nil
+}

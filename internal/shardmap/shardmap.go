@@ -1,0 +1,153 @@
+// Package shardmap tells the tools that move data which shard owns which slots. A cluster without other shards is one
+// shard that owns all of them. A Map does not change, but each shard's Admin belongs to one goroutine at a time.
+package shardmap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/tick"
+)
+
+// Shard is the status of a shard and the way to reach it. Its id is empty in a cluster without other shards.
+type Shard struct {
+	slots.ShardStatus
+	Admin *client.Admin
+	// Asked is set for the shard of the node that supplied the map.
+	Asked bool
+}
+
+// Map lists the shards of a cluster.
+type Map []*Shard
+
+// Fetch asks the cluster for its shards.
+func Fetch(ctx context.Context, a *client.Admin) (Map, error) {
+	st, err := client.Shards(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	if st.Cluster == "" && len(st.Shards) == 1 {
+		only := &Shard{Admin: a.ForShard(&st.Shards[0]), Asked: true}
+		if only.Owned = slots.All(); only.Admin.Addr == "" { // The node knows no members yet.
+			only.Admin.Addr = a.Addr
+		}
+		return Map{only}, nil
+	}
+	var m Map
+	for i := range st.Shards {
+		s := &st.Shards[i]
+		m = append(m, &Shard{*s, a.ForShard(s), s.Shard == st.Self})
+	}
+	if len(m) == 0 {
+		return nil, fmt.Errorf("the node at %s knows no shards", a.Addr)
+	}
+	return m, nil
+}
+
+// awaitTimeout covers an election, or the hand-over and sweep of a small move.
+const awaitTimeout = time.Minute
+
+// Await fetches the map until check accepts it, and returns the last error if it never does.
+func Await(ctx context.Context, a *client.Admin, check func(Map) error) (Map, error) {
+	for end := time.Now().Add(awaitTimeout); ; {
+		m, err := Fetch(ctx, a)
+		if err == nil {
+			err = check(m)
+		}
+		if err == nil || time.Now().After(end) || !tick.Sleep(ctx, client.PollInterval) {
+			return m, err
+		}
+	}
+}
+
+// Sharded reports whether the rules of a cluster of shards apply.
+func (m Map) Sharded() bool { return m[0].Shard != "" }
+
+// CheckAnswered fails if the leader of a shard did not answer, so that its slots may be outdated.
+func (m Map) CheckAnswered() error {
+	for _, s := range m {
+		if s.Error != "" {
+			return s.Wrap(errors.New(s.Error))
+		}
+	}
+	return nil
+}
+
+// CheckCovered fails unless each slot has exactly one owner.
+func (m Map) CheckCovered() error {
+	var owned slots.Set
+	for _, s := range m {
+		if twice := owned.Intersect(s.Owned); !twice.Empty() {
+			return fmt.Errorf("two shards claim slots %s", twice)
+		}
+		owned = owned.Union(s.Owned)
+	}
+	if rest := slots.All().Minus(owned); !rest.Empty() {
+		return fmt.Errorf("no shard owns slots %s", rest)
+	}
+	return nil
+}
+
+// CheckIdle fails unless all shards have answered and none takes part in a move or a recovery.
+func (m Map) CheckIdle() error {
+	for _, s := range m {
+		if s.Busy {
+			return fmt.Errorf(`shard %s is moving slots or being recovered; see "redoubt cluster shards"`, s.Shard)
+		}
+	}
+	return m.CheckAnswered()
+}
+
+// Unchanged reports whether the shards of m have neither gained nor lost a slot up to a later map. The epoch reveals a
+// slot that has left and returned.
+func (m Map) Unchanged(later Map) bool {
+	return !slices.ContainsFunc(m, func(s *Shard) bool {
+		return !slices.ContainsFunc(later, func(l *Shard) bool {
+			return l.Shard == s.Shard && l.Epoch == s.Epoch && l.Owned == s.Owned
+		})
+	})
+}
+
+// Each calls do for all shards at once, and joins their errors.
+func (m Map) Each(do func(i int, s *Shard) error) error {
+	errs := make([]error, len(m))
+	var all sync.WaitGroup
+	for i, s := range m {
+		all.Go(func() { errs[i] = s.Wrap(do(i, s)) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// Wrap adds the shard's id to an error, which may be nil.
+func (s *Shard) Wrap(err error) error {
+	if err == nil || s.Shard == "" {
+		return err
+	}
+	return fmt.Errorf("shard %s: %w", s.Shard, err)
+}
+
+// Keyspace is client.Admin.Keyspace for the leaders of all shards.
+func (m Map) Keyspace(ctx context.Context) (text string, err error) {
+	for _, s := range m {
+		leader, err := s.Admin.LeaderAddr(ctx)
+		if err != nil {
+			return "", s.Wrap(err)
+		}
+		lines, err := s.Admin.Keyspace(ctx, leader)
+		if err != nil {
+			return "", s.Wrap(err)
+		}
+		if lines != "" && m.Sharded() {
+			text += fmt.Sprintf(" shard %q\n", s.Shard)
+		}
+		text += lines
+	}
+	return text, nil
+}
