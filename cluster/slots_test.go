@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"testing"
@@ -34,7 +35,9 @@ func TestUpgradeWaitsForApproval(t *testing.T) {
 // Whichever comes first, a cluster never has both shards and a node that cannot apply their entries.
 func TestOldNodeRacesWithSharding(t *testing.T) {
 	for _, lead := range []time.Duration{-5 * time.Millisecond, -time.Millisecond, 0, time.Millisecond} {
-		simtest.Run(t, simtest.Options{DiskDelay: 20 * time.Millisecond}, func(s *simtest.Sim) {
+		// A later level would keep the old node out from the start.
+		tune := func(_ string, c *cluster.Config) { c.Level = cmp.Or(c.Level, fsm.LevelShards) }
+		simtest.Run(t, simtest.Options{DiskDelay: 20 * time.Millisecond, Tune: tune}, func(s *simtest.Sim) {
 			s.Start(1)
 			n, old := s.Leader().Node(), s.NewMember("n2")
 			old.Level = fsm.LevelCommands

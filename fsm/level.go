@@ -30,11 +30,13 @@ const (
 	LevelSkips Level = 5
 	// LevelCommands has the commands and options of Redis 7.4 to 8.10 and of Valkey 9 that the first release lacks.
 	LevelCommands Level = engine.LevelCommands
-	// LevelShards has slot ownership and migrations. A cluster reaches it only by becoming one shard of several.
+	// LevelShards has slot ownership and migrations. A cluster without other shards skips it.
 	LevelShards Level = 7
+	// LevelCompat corrects replies and effects of the commands newer than Redis 7.0 to those of Redis 8.8.
+	LevelCompat Level = engine.LevelCompat
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = LevelShards
+	LevelNewest = LevelCompat
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

@@ -60,7 +60,7 @@ func TestRefusedAddChangesNothing(t *testing.T) {
 		for why, change := range map[string]func(*cluster.Config){
 			"databases":             func(c *cluster.Config) { c.Databases = 2 },
 			"upgrade all nodes":     func(c *cluster.Config) { c.Level = fsm.LevelCommands },
-			"auto-finalize-upgrade": func(c *cluster.Config) { c.AutoFinalize = func() bool { return false } },
+			"auto-finalize-upgrade": func(c *cluster.Config) { c.Level, c.AutoFinalize = fsm.LevelShards, func() bool { return false } },
 		} {
 			tune = change
 			other := c.NewShard(1)

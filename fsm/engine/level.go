@@ -4,6 +4,7 @@ package engine
 const (
 	LevelScriptRollback = 3
 	LevelCommands       = 6
+	LevelCompat         = 8
 )
 
 // FromLevel marks a command as one that exists once the cluster has reached a level.
