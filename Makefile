@@ -94,6 +94,13 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
 	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard)
 
+# The levels come first, because they are compiled into the rest.
+.PHONY: rewrite
+rewrite: test-deps ## regenerate the levels of commands, the reference pages and the replies in the scripts
+	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
+	$(GO) test -vet=off ./internal/cmddocs ./internal/config ./internal/metrics -rewrite
+	$(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
+
 fuzz: ## every fuzz target for FUZZTIME
 	scripts/fuzz.sh $(FUZZTIME)
 

@@ -185,7 +185,7 @@ func TestLeaderReadNeedsTick(t *testing.T) {
 func TestContainersTakeSubcommandsOfOthers(t *testing.T) {
 	for range 2 { // the first table must not affect the second
 		tab := command.NewTable()
-		Commands(tab, &command.Spec{Name: "memory|doctor", Arity: 2})
+		Commands(tab, &command.Spec{Syntax: "memory|doctor", Arity: 2})
 		doctor := tab.Lookup(words("MEMORY", "doctor"))
 		if doctor == nil || doctor.Name != "memory|doctor" || doctor.Parent != tab.Get("memory") || doctor.InFSM() {
 			t.Fatalf("memory|doctor: %+v", doctor)

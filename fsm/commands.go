@@ -21,6 +21,13 @@ func init() {
 		generic.Commands, script.Commands)
 	engine.AddContainers(slices.Concat(generic.Containers, streams.Containers, script.Containers))
 	engine.AddPropagationRules(streams.PropagationRules)
+	for level, names := range commandLevels {
+		for name := range strings.FieldsSeq(names) {
+			if spec := engine.Table.Get(name); spec != nil {
+				spec.Level = uint32(level)
+			}
+		}
+	}
 }
 
 // Commands adds the state machine's commands to t. The caller may supply more subcommands for its containers, such as
@@ -41,7 +48,7 @@ func withSubcommands(s *command.Spec, more []*command.Spec) *command.Spec {
 		c.Subcommands = append(c.Subcommands, new(*sub))
 	}
 	for _, sub := range more {
-		if strings.HasPrefix(sub.Name, s.Name+"|") {
+		if strings.HasPrefix(sub.Syntax, s.Name+"|") {
 			c.Subcommands = append(c.Subcommands, sub)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // the leader proposes once every member supports it (docs/adr/0028).
 type Level uint32
 
-// The levels and what each introduces. A number never changes its meaning.
+// The levels and what each introduces. A number never changes its meaning. Levels that only add commands have no
+// name, and are listed in command_levels.go.
 const (
 	// LevelFirst is the first release. Level 0 behaves the same.
 	LevelFirst Level = 1
@@ -36,7 +37,7 @@ const (
 	LevelCompat Level = engine.LevelCompat
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = LevelCompat
+	LevelNewest = max(LevelCompat, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

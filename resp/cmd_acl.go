@@ -16,24 +16,27 @@ import (
 var aclCommands = []entry{{
 	Spec: containerSpec("server", "acl", "6.0.0", "Manages users and their permissions."),
 	subs: []entry{
-		aclEntry("cat", -2, unscripted, "6.0.0", aclCat, "Lists the categories, or the commands of one."),
-		aclEntry("deluser", -3, adminAnyTime, "6.0.0", aclDelUser, "Deletes users, and ends their connections."),
-		aclEntry("dryrun", -4, adminAnyTime, "7.0.0", aclDryRun, "Checks whether a user may run a command."),
-		aclEntry("genpass", -2, unscripted, "6.0.0", aclGenPass, "Generates a random password."),
-		aclEntry("getuser", 3, adminAnyTime, "6.0.0", aclGetUser, "Describes a user."),
+		aclEntry("cat [categoryname]",
+			-2, unscripted, "6.0.0", aclCat, "Lists the categories, or the commands of one."),
+		aclEntry("deluser username...",
+			-3, adminAnyTime, "6.0.0", aclDelUser, "Deletes users, and ends their connections."),
+		aclEntry("dryrun username command [arg...]",
+			-4, adminAnyTime, "7.0.0", aclDryRun, "Checks whether a user may run a command."),
+		aclEntry("genpass [bits]", -2, unscripted, "6.0.0", aclGenPass, "Generates a random password."),
+		aclEntry("getuser username", 3, adminAnyTime, "6.0.0", aclGetUser, "Describes a user."),
 		aclEntry("help", 2, anyTime, "6.0.0", help("ACL", aclHelp...), "Lists the subcommands."),
 		aclEntry("list", 2, adminAnyTime, "6.0.0", aclList, "Lists all users with their rules."),
 		aclEntry("load", 2, adminAnyTime, "6.0.0", aclLoad, "Replaces all users with those in this node's ACL file."),
-		aclEntry("log", -2, adminAnyTime, "6.0.0", aclLogCommand, "Lists recent ACL denials."),
+		aclEntry("log operation[count | RESET]", -2, adminAnyTime, "6.0.0", aclLogCommand, "Lists recent ACL denials."),
 		aclEntry("save", 2, adminAnyTime, "6.0.0", aclSave, "Writes the users into this node's file."),
-		aclEntry("setuser", -3, adminAnyTime, "6.0.0", aclSetUser, "Creates or modifies a user."),
+		aclEntry("setuser username [rule...]", -3, adminAnyTime, "6.0.0", aclSetUser, "Creates or modifies a user."),
 		aclEntry("users", 2, adminAnyTime, "6.0.0", aclUsers, "Lists the names of all users."),
 		aclEntry("whoami", 2, unscripted, "6.0.0", aclWhoAmI, "Returns the connection's user."),
 	},
 }}
 
-func aclEntry(sub string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return serverEntry("acl|"+sub, arity, f, since, run, summary).withComplexity("O(N) for N users or rules")
+func aclEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
+	return serverEntry("acl|"+syntax, arity, f, since, run, summary).withComplexity("O(N) for N users or rules")
 }
 
 var aclHelp = []string{

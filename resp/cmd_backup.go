@@ -37,7 +37,9 @@ var backupCommands = []entry{
 	newEntry("cluster", "redoubt|backup", 2, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", sendBackup,
 		"Returns a backup of this node's data as strings, one reply behind the other, of which the last is empty.").
 		withComplexity("O(N) for N keys"),
-	newEntry("cluster", "redoubt|restore", -3, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", restoreBackup,
+	newEntry("cluster", "redoubt|restore (BEGIN id:integer bytes:integer | PART id:integer offset data | "+
+		"END id:integer | DROP id:integer | STATUS)",
+		-3, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", restoreBackup,
 		"Brings a backup into the cluster, part by part, and then puts it in the place of the data.").
 		withComplexity("O(N) for N bytes"),
 }

@@ -12,32 +12,57 @@ import (
 var clientCommands = []entry{{
 	Spec: containerSpec("connection", "client", "2.4.0", "Inspects and controls client connections."),
 	subs: []entry{
-		clientEntry("caching", 3, unscripted, "6.0.0", clientCaching, "Sets whether the next command's keys are tracked."),
-		clientEntry("capa", -3, unscripted, "8.0.0", clientCapa, "Declares the client's capabilities."),
+		clientEntry("caching mode(YES | NO)",
+			3, unscripted, "6.0.0", clientCaching, "Sets whether the next command's keys are tracked."),
+		clientEntry("capa capability...", -3, unscripted, "8.0.0", clientCapa, "Declares the client's capabilities."),
 		clientEntry("getname", 2, unscripted, "2.6.9", clientGetName, "Returns the connection's name."),
 		clientEntry("getredir", 2, unscripted, "6.0.0", clientGetRedir, "Returns the connection that invalidations are sent to."),
 		clientEntry("help", 2, anyTime, "5.0.0", help("CLIENT", clientHelp...), "Lists the subcommands."),
 		clientEntry("id", 2, unscripted, "5.0.0", clientID, "Returns the connection's id."),
 		clientEntry("info", 2, unscripted, "6.2.0", clientInfo, "Describes this connection.").withTips(tipsNondeterministic...),
-		clientEntry("kill", -3, adminAnyTime, "2.4.0", clientKill, "Closes connections.").withComplexity("O(N) where N is the number of connections"),
-		clientEntry("list", -2, adminAnyTime, "2.4.0", clientList, "Describes connections.").withTips(tipsNondeterministic...).
+		clientEntry("kill filter(ip:port@-2.8.12 | new-format([ID client-id]@2.8.12 | "+
+			"[TYPE normal_master_slave_pubsub(NORMAL | MASTER@3.2.0 | SLAVE | REPLICA@5.0.0 | PUBSUB)]@2.8.12 | "+
+			"[USER username] | [ADDR ip:port] | [LADDR ip:port]@6.2.0 | [SKIPME yes/no] | [MAXAGE maxage]@7.4.0 | "+
+			"[NAME name]@9.0.0 | [IDLE seconds]@9.0.0 | [FLAGS flags]@9.0.0 | [LIB-NAME lib-name]@9.0.0 | "+
+			"[LIB-VER lib-ver]@9.0.0 | [DB db]@9.0.0 | [CAPA capa]@9.0.0 | [IP ip]@9.0.0 | "+
+			"[NOT-ID not-id(client-id...)]@9.0.0 | [NOT-TYPE not-type]@9.0.0 | [NOT-USER not-user]@9.0.0 | "+
+			"[NOT-ADDR not-addr]@9.0.0 | [NOT-LADDR not-laddr]@9.0.0 | [NOT-NAME not-name]@9.0.0 | "+
+			"[NOT-FLAGS not-flags]@9.0.0 | [NOT-LIB-NAME not-lib-name]@9.0.0 | [NOT-LIB-VER not-lib-ver]@9.0.0 | "+
+			"[NOT-DB not-db:integer]@9.0.0 | [NOT-CAPA not-capa]@9.0.0 | [NOT-IP not-ip]@9.0.0)...)",
+			-3, adminAnyTime, "2.4.0", clientKill, "Closes connections.").withComplexity("O(N) where N is the number of connections"),
+		clientEntry("list [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)]@5.0.0 [ID id(client-id...)]@6.2.0 "+
+			"[USER username]@8.1.0 [ADDR addr]@8.1.0 [LADDR laddr]@8.1.0 [SKIPME yes/no]@8.1.0 [MAXAGE maxage]@8.1.0 "+
+			"[NAME name]@9.0.0 [IDLE seconds]@9.0.0 [FLAGS flags]@9.0.0 [LIB-NAME lib-name]@9.0.0 "+
+			"[LIB-VER lib-ver]@9.0.0 [DB db]@9.0.0 [CAPA capa]@9.0.0 [IP ip]@9.0.0 "+
+			"[NOT-ID not-id(client-id...)]@9.0.0 [NOT-TYPE not-type]@9.0.0 [NOT-USER not-user]@9.0.0 "+
+			"[NOT-ADDR not-addr]@9.0.0 [NOT-LADDR not-laddr]@9.0.0 [NOT-NAME not-name]@9.0.0 "+
+			"[NOT-FLAGS not-flags]@9.0.0 [NOT-LIB-NAME not-lib-name]@9.0.0 [NOT-LIB-VER not-lib-ver]@9.0.0 "+
+			"[NOT-DB not-db:integer]@9.0.0 [NOT-CAPA not-capa]@9.0.0 [NOT-IP not-ip]@9.0.0",
+			-2, adminAnyTime, "2.4.0", clientList, "Describes connections.").withTips(tipsNondeterministic...).
 			withComplexity("O(N) where N is the number of connections"),
-		clientEntry("no-evict", 3, adminAnyTime, "7.0.0", clientNoEvict, "Exempts the connection from client eviction."),
-		clientEntry("no-touch", 3, unscripted, "7.2.0", clientNoTouch, "Stops reads from updating LRU and LFU data."),
-		clientEntry("pause", -3, adminAnyTime, "2.9.50", clientPause, "Suspends command processing."),
-		clientEntry("reply", 3, unscripted, "3.2.0", clientReply, "Turns replies on or off."),
-		clientEntry("setinfo", 4, unscripted, "7.2.0", clientSetInfo, "Sets the client library's name or version."),
-		clientEntry("setname", 3, unscripted, "2.6.9", clientSetName, "Gives the connection a name."),
-		clientEntry("tracking", -3, unscripted, "6.0.0", clientTracking, "Turns key tracking on or off."),
+		clientEntry("no-evict enabled(ON | OFF)",
+			3, adminAnyTime, "7.0.0", clientNoEvict, "Exempts the connection from client eviction."),
+		clientEntry("no-touch enabled(ON | OFF)",
+			3, unscripted, "7.2.0", clientNoTouch, "Stops reads from updating LRU and LFU data."),
+		clientEntry("pause timeout:integer mode[WRITE | ALL]@6.2.0",
+			-3, adminAnyTime, "2.9.50", clientPause, "Suspends command processing."),
+		clientEntry("reply (ON | OFF | SKIP)", 3, unscripted, "3.2.0", clientReply, "Turns replies on or off."),
+		clientEntry("setinfo attribute(LIB-NAME name | LIB-VER version:string)",
+			4, unscripted, "7.2.0", clientSetInfo, "Sets the client library's name or version."),
+		clientEntry("setname connection-name", 3, unscripted, "2.6.9", clientSetName, "Gives the connection a name."),
+		clientEntry("tracking status(ON | OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] "+
+			"[NOLOOP]",
+			-3, unscripted, "6.0.0", clientTracking, "Turns key tracking on or off."),
 		clientEntry("trackinginfo", 2, unscripted, "6.2.0", clientTrackingInfo, "Returns the tracking options."),
-		clientEntry("unblock", -3, adminAnyTime, "5.0.0", clientUnblock, "Ends another connection's blocking command.").
+		clientEntry("unblock client-id [TIMEOUT | ERROR]",
+			-3, adminAnyTime, "5.0.0", clientUnblock, "Ends another connection's blocking command.").
 			withComplexity("O(log N) where N is the number of connections"),
 		clientEntry("unpause", 2, adminAnyTime, "6.2.0", clientUnpause, "Ends a pause.").withComplexity("O(N) where N is the number of paused connections"),
 	},
 }}
 
-func clientEntry(sub string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return newEntry("connection", "client|"+sub, arity, f, since, run, summary)
+func clientEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
+	return newEntry("connection", "client|"+syntax, arity, f, since, run, summary)
 }
 
 var clientHelp = []string{

@@ -22,13 +22,15 @@ var clusterCommands = []entry{
 			clusterEntry("cancelslotmigrations", 2, migrationFlags, "9.0.0", withTopology(clusterCancelExports),
 				"Cancels the migrations from this shard.").
 				withComplexity(linearInNodes),
-			clusterEntry("count-failure-reports", 3, command.Admin, "3.0.0", withTopology(clusterFailureReports),
+			clusterEntry("count-failure-reports node-id",
+				3, command.Admin, "3.0.0", withTopology(clusterFailureReports),
 				"Counts the nodes that report a member as failed.").
 				withTips(tipsNondeterministic...),
-			clusterEntry("countkeysinslot", 3, 0, "3.0.0", whenLoaded(clusterCountKeys),
+			clusterEntry("countkeysinslot slot", 3, 0, "3.0.0", whenLoaded(clusterCountKeys),
 				"Counts the keys of a slot.").withComplexity("O(N) for N keys in the database"),
-			clusterEntry("failover", -2, command.Admin|command.NoAsyncLoading, "3.0.0", clusterFailover, "Makes this node the leader."),
-			clusterEntry("getkeysinslot", 4, 0, "3.0.0", whenLoaded(clusterGetKeys),
+			clusterEntry("failover options[FORCE | TAKEOVER]",
+				-2, command.Admin|command.NoAsyncLoading, "3.0.0", clusterFailover, "Makes this node the leader."),
+			clusterEntry("getkeysinslot slot count", 4, 0, "3.0.0", whenLoaded(clusterGetKeys),
 				"Returns keys of a slot.").withTips(tipsNondeterministic...).
 				withComplexity("O(N) for N keys in the database"),
 			clusterEntry("getslotmigrations", 2, migrationFlags, "9.0.0", withTopology(clusterGetMigrations),
@@ -37,13 +39,16 @@ var clusterCommands = []entry{
 			clusterEntry("help", 2, command.Loading, "5.0.0", help("CLUSTER", clusterHelp...), "Lists the subcommands."),
 			clusterEntry("info", 2, 0, "3.0.0", withTopology(clusterInfo),
 				"Returns the state of the cluster.").withTips(tipsNondeterministic...),
-			clusterEntry("keyslot", 3, 0, "3.0.0", clusterKeySlot, "Returns the slot of a key.").
+			clusterEntry("keyslot key:string", 3, 0, "3.0.0", clusterKeySlot, "Returns the slot of a key.").
 				withComplexity("O(N) where N is the number of bytes in the key"),
 			clusterEntry("links", 2, 0, "7.0.0", clusterLinks, "Lists the connections to the other nodes.").withTips(tipsNondeterministic...).withComplexity(linearInNodes),
-			clusterEntry("migrateslots", -4, migrationFlags, "9.0.0", withTopology(clusterMigrateSlots),
+			clusterEntry("migrateslots migration-group(SLOTSRANGE range(start-slot end-slot)... NODE node-id)...",
+				-4, migrationFlags, "9.0.0", withTopology(clusterMigrateSlots),
 				"Moves slots to other shards.").
 				withComplexity(linearInNodes),
-			clusterEntry("migration", -4, migrationFlags, "8.4.0", withTopology(clusterMigration),
+			clusterEntry("migration subcommand(IMPORT range(start-slot end-slot)... | "+
+				"CANCEL cancel(ID task-id | ALL) | STATUS status(ID task-id | ALL))",
+				-4, migrationFlags, "8.4.0", withTopology(clusterMigration),
 				"Moves slots to this shard, or lists or cancels migrations.").
 				withComplexity(linearInNodes),
 			clusterEntry("myid", 2, 0, "3.0.0", withTopology(clusterMyID),
@@ -53,26 +58,35 @@ var clusterCommands = []entry{
 				withTips(tipsNondeterministic...),
 			clusterEntry("nodes", 2, 0, "3.0.0", withTopology(clusterNodes),
 				"Lists the nodes, a line each.").withTips(tipsNondeterministic...).withComplexity(linearInNodes),
-			clusterEntry("replicas", 3, command.Admin, "5.0.0", withTopology(clusterReplicas),
+			clusterEntry("replicas node-id", 3, command.Admin, "5.0.0", withTopology(clusterReplicas),
 				"Lists the followers.").withTips(tipsNondeterministic...),
 			clusterEntry("shards", 2, 0, "7.0.0", withTopology(clusterShards),
 				"Describes the shards and their nodes.").withTips(tipsNondeterministic...).withComplexity(linearInNodes),
-			clusterEntry("slaves", 3, command.Admin, "3.0.0", withTopology(clusterReplicas),
+			clusterEntry("slaves node-id", 3, command.Admin, "3.0.0", withTopology(clusterReplicas),
 				"Lists the followers.").withTips(tipsNondeterministic...).
 				replaced("5.0.0", "`CLUSTER REPLICAS`"),
-			clusterEntry("slot-stats", -4, command.Loading, "8.2.0", whenLoaded(clusterSlotStats),
+			clusterEntry("slot-stats filter(SLOTSRANGE range(start-slot end-slot) | "+
+				"ORDERBY orderby(metric [LIMIT limit] order[ASC | DESC]))",
+				-4, command.Loading, "8.2.0", whenLoaded(clusterSlotStats),
 				"Returns the usage of slots.").
 				withTips("nondeterministic_output", "request_policy:all_shards").withComplexity("O(N) for N keys in the database"),
 			clusterEntry("slots", 2, 0, "3.0.0", withTopology(clusterSlots),
 				"Maps slots to nodes.").withTips(tipsNondeterministic...).withComplexity(linearInNodes).
 				replaced("7.0.0", "`CLUSTER SHARDS`"),
-			unsupportedEntry("addslots", -3, "3.0.0", slotsMigrate), unsupportedEntry("addslotsrange", -4, "7.0.0", slotsMigrate),
-			unsupportedEntry("bumpepoch", 2, "3.0.0", epochsAreLogged).withTips(tipsNondeterministic...), unsupportedEntry("delslots", -3, "3.0.0", slotsMigrate),
-			unsupportedEntry("delslotsrange", -4, "7.0.0", slotsMigrate), unsupportedEntry("flushslots", 2, "3.0.0", slotsMigrate),
-			unsupportedEntry("forget", 3, "3.0.0", membersAreRafts), unsupportedEntry("meet", -4, "3.0.0", membersAreRafts),
-			unsupportedEntry("replicate", 3, "3.0.0", membersAreRafts), unsupportedEntry("reset", -2, "3.0.0", membersAreRafts).unscripted(),
+			unsupportedEntry("addslots slot...", -3, "3.0.0", slotsMigrate),
+			unsupportedEntry("addslotsrange (start-slot end-slot)...", -4, "7.0.0", slotsMigrate),
+			unsupportedEntry("bumpepoch", 2, "3.0.0", epochsAreLogged).withTips(tipsNondeterministic...),
+			unsupportedEntry("delslots slot...", -3, "3.0.0", slotsMigrate),
+			unsupportedEntry("delslotsrange (start-slot end-slot)...", -4, "7.0.0", slotsMigrate),
+			unsupportedEntry("flushslots", 2, "3.0.0", slotsMigrate),
+			unsupportedEntry("forget node-id", 3, "3.0.0", membersAreRafts),
+			unsupportedEntry("meet ip port [cluster_bus_port]@4.0.0", -4, "3.0.0", membersAreRafts),
+			unsupportedEntry("replicate node-id", 3, "3.0.0", membersAreRafts),
+			unsupportedEntry("reset [HARD | SOFT]", -2, "3.0.0", membersAreRafts).unscripted(),
 			unsupportedEntry("saveconfig", 2, "3.0.0", "the cluster's state stands in the Raft log"),
-			unsupportedEntry("set-config-epoch", 3, "3.0.0", epochsAreLogged), unsupportedEntry("setslot", -4, "3.0.0", slotsMigrate),
+			unsupportedEntry("set-config-epoch config-epoch", 3, "3.0.0", epochsAreLogged),
+			unsupportedEntry("setslot slot subcommand(IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE)",
+				-4, "3.0.0", slotsMigrate),
 		},
 	},
 }
@@ -87,14 +101,15 @@ const (
 // migrationFlags are the flags of the migration commands. They wait for other shards, which a script must not.
 const migrationFlags = command.Admin | command.NoAsyncLoading | command.NoScript
 
-func clusterEntry(sub string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return newEntry("cluster", "cluster|"+sub, arity, f|command.Stale, since, inCluster(run), summary)
+func clusterEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
+	return newEntry("cluster", "cluster|"+syntax, arity, f|command.Stale, since, inCluster(run), summary)
 }
 
 // unsupportedEntry returns an entry that refuses a subcommand which would change slots, epochs or members.
-func unsupportedEntry(sub string, arity int, since, why string) entry {
+func unsupportedEntry(syntax string, arity int, since, why string) entry {
+	sub, _, _ := strings.Cut(syntax, " ")
 	f := command.Admin | command.NoAsyncLoading
-	return clusterEntry(sub, arity, f, since, func(c *conn, _ [][]byte) {
+	return clusterEntry(syntax, arity, f, since, func(c *conn, _ [][]byte) {
 		c.w.Error("ERR CLUSTER " + strings.ToUpper(sub) + " is not supported: " + why)
 	}, "Is refused: "+why+".")
 }

@@ -13,25 +13,30 @@ var tipsUnordered = []string{"nondeterministic_output_order"}
 // All replies of COMMAND are derived from the command table.
 var commandCommands = []entry{{
 	Spec: command.Spec{
-		Name: "command", Arity: -1, Flags: anyTime, Group: "server", Since: "2.8.13", Categories: []string{"connection"},
+		Syntax: "command", Arity: -1, Flags: anyTime, Group: "server", Since: "2.8.13", Categories: []string{"connection"},
 		Tips: tipsUnordered, Summary: "Describes all commands.", Complexity: "O(N) where N is the number of commands",
 	},
 	run: commandAll,
 	subs: []entry{
 		commandEntry("count", 2, "2.8.13", commandCount, "Counts the commands.").withComplexity("O(1)"),
-		commandEntry("docs", -2, "7.0.0", commandDocs, "Documents commands.").withTips(tipsUnordered...),
-		commandEntry("getkeys", -4, "2.8.13", commandGetKeys, "Finds the keys in a command's arguments.").
+		commandEntry("docs [command-name...]",
+			-2, "7.0.0", commandDocs, "Documents commands.").withTips(tipsUnordered...),
+		commandEntry("getkeys command [arg...]",
+			-4, "2.8.13", commandGetKeys, "Finds the keys in a command's arguments.").
 			withComplexity("O(N) where N is the number of arguments"),
-		commandEntry("getkeysandflags", -4, "7.0.0", commandGetKeysAndFlags, "Finds the keys in a command's arguments, and what is done with them.").
+		commandEntry("getkeysandflags command [arg...]",
+			-4, "7.0.0", commandGetKeysAndFlags, "Finds the keys in a command's arguments, and what is done with them.").
 			withComplexity("O(N) where N is the number of arguments"),
 		commandEntry("help", 2, "5.0.0", help("COMMAND", commandHelp...), "Lists the subcommands.").withComplexity("O(1)"),
-		commandEntry("info", -2, "2.8.13", commandInfo, "Describes commands.").withTips(tipsUnordered...),
-		commandEntry("list", -2, "7.0.0", commandList, "Lists the names of commands.").withTips(tipsUnordered...),
+		commandEntry("info [command-name...]",
+			-2, "2.8.13", commandInfo, "Describes commands.").withTips(tipsUnordered...),
+		commandEntry("list [FILTERBY filterby(MODULE module-name | ACLCAT category | PATTERN pattern)]",
+			-2, "7.0.0", commandList, "Lists the names of commands.").withTips(tipsUnordered...),
 	},
 }}
 
-func commandEntry(sub string, arity int, since string, run handler, summary string) entry {
-	return serverEntry("command|"+sub, arity, anyTime, since, run, summary).
+func commandEntry(syntax string, arity int, since string, run handler, summary string) entry {
+	return serverEntry("command|"+syntax, arity, anyTime, since, run, summary).
 		withCategories("connection").withComplexity("O(N) where N is the number of commands")
 }
 

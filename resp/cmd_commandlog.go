@@ -8,7 +8,8 @@ import (
 var slowlogCommands = []entry{{
 	Spec: containerSpec("server", "slowlog", "2.2.12", "Reads the log of slow commands."),
 	subs: []entry{
-		serverEntry("slowlog|get", -2, command.Admin|anyTime, "2.2.12", slowlogGet, "Returns the newest entries.").
+		serverEntry("slowlog|get [count]",
+			-2, command.Admin|anyTime, "2.2.12", slowlogGet, "Returns the newest entries.").
 			withComplexity("O(N) where N is the number of entries returned").withTips("request_policy:all_nodes", "nondeterministic_output"),
 		serverEntry("slowlog|help", 2, anyTime, "6.2.0", help("SLOWLOG", slowlogHelp...), "Lists the subcommands."),
 		serverEntry("slowlog|len", 2, command.Admin|anyTime, "2.2.12", slowlogLen, "Counts the entries.").
@@ -21,12 +22,15 @@ var slowlogCommands = []entry{{
 var commandlogCommands = []entry{{
 	Spec: containerSpec("server", "commandlog", "8.1.0", "Reads the logs of slow and of large commands."),
 	subs: []entry{
-		serverEntry("commandlog|get", 4, command.Admin|anyTime, "8.1.0", commandlogGet, "Returns the newest entries.").
+		serverEntry("commandlog|get count type(SLOW | LARGE-REQUEST | LARGE-REPLY)",
+			4, command.Admin|anyTime, "8.1.0", commandlogGet, "Returns the newest entries.").
 			withComplexity("O(N) for N entries returned").withTips("request_policy:all_nodes", "nondeterministic_output"),
 		serverEntry("commandlog|help", 2, anyTime, "8.1.0", commandlogHelp, "Lists the subcommands."),
-		serverEntry("commandlog|len", 3, command.Admin|anyTime, "8.1.0", commandlogLen, "Counts the entries.").
+		serverEntry("commandlog|len type(SLOW | LARGE-REQUEST | LARGE-REPLY)",
+			3, command.Admin|anyTime, "8.1.0", commandlogLen, "Counts the entries.").
 			withTips("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"),
-		serverEntry("commandlog|reset", 3, command.Admin|anyTime, "8.1.0", commandlogReset, "Empties a log.").
+		serverEntry("commandlog|reset type(SLOW | LARGE-REQUEST | LARGE-REPLY)",
+			3, command.Admin|anyTime, "8.1.0", commandlogReset, "Empties a log.").
 			withTips("request_policy:all_nodes", "response_policy:all_succeeded"),
 	},
 }}

@@ -13,12 +13,14 @@ import (
 var configCommands = []entry{{
 	Spec: containerSpec("server", "config", "2.0.0", "Reads and changes this node's settings."),
 	subs: []entry{
-		serverEntry("config|get", -3, adminAnyTime, "2.0.0", configGet, "Returns settings and their values.").
+		serverEntry("config|get parameter(parameter)...",
+			-3, adminAnyTime, "2.0.0", configGet, "Returns settings and their values.").
 			withComplexity("O(N) where N is the number of settings"),
 		serverEntry("config|help", 2, anyTime, "5.0.0", help("CONFIG", configHelp...), "Lists the subcommands."),
 		serverEntry("config|resetstat", 2, adminAnyTime, "2.0.0", configResetStat, "Sets INFO's counters to zero."),
 		serverEntry("config|rewrite", 2, adminAnyTime, "2.8.0", configRewrite, "Writes the settings in use into the configuration file."),
-		serverEntry("config|set", -4, adminAnyTime, "2.0.0", configSet, "Changes settings atomically.").
+		serverEntry("config|set (parameter value)...",
+			-4, adminAnyTime, "2.0.0", configSet, "Changes settings atomically.").
 			withComplexity("O(N) where N is the number of settings").withTips("request_policy:all_nodes", "response_policy:all_succeeded"),
 	},
 }}

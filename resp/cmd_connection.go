@@ -14,18 +14,20 @@ const RedisVersion = "7.0.15"
 
 // These are the commands of Redis's connection group, except CLIENT.
 var connectionCommands = []entry{
-	newEntry("connection", "ping", -1, command.Fast, "1.0.0", ping, "Answers PONG, or the message it was sent.").
+	newEntry("connection", "ping [message]",
+		-1, command.Fast, "1.0.0", ping, "Answers PONG, or the message it was sent.").
 		withTips("request_policy:all_shards", "response_policy:all_succeeded"),
-	newEntry("connection", "echo", 2, anyTime|command.Fast, "1.0.0", echo, "Answers the message it was sent."),
-	newEntry("connection", "select", 2, anyTime|command.Fast, "1.0.0", selectDB,
+	newEntry("connection", "echo message", 2, anyTime|command.Fast, "1.0.0", echo, "Answers the message it was sent."),
+	newEntry("connection", "select index", 2, anyTime|command.Fast, "1.0.0", selectDB,
 		"Changes the database of the connection."),
 	newEntry("connection", "quit", -1, sessionFlags|command.NoAuth, "1.0.0", quit, "Closes the connection."),
 	newEntry("connection", "reset", 1, sessionFlags|command.NoAuth, "6.2.0", reset,
 		"Resets the connection."),
-	newEntry("connection", "auth", -2, sessionFlags|command.NoAuth, "1.0.0", authCommand,
+	newEntry("connection", "auth [username]@6.0.0 password", -2, sessionFlags|command.NoAuth, "1.0.0", authCommand,
 		"Authenticates the connection.").
 		withComplexity("O(N) where N is the number of passwords defined for the user"),
-	newEntry("connection", "hello", -1, sessionFlags|command.NoAuth, "6.0.0", hello,
+	newEntry("connection", "hello arguments[protover [AUTH username password] [SETNAME clientname]]",
+		-1, sessionFlags|command.NoAuth, "6.0.0", hello,
 		"Negotiates the protocol version and authenticates."),
 }
 

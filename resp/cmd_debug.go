@@ -16,7 +16,7 @@ import (
 // DEBUG has the subcommands that test suites need. It is disabled unless enable-debug-command allows it.
 var debugCommands = []entry{{
 	Spec: command.Spec{
-		Name: "debug", Arity: -2, Flags: adminAnyTime, Group: "server", Since: "1.0.0",
+		Syntax: "debug", Arity: -2, Flags: adminAnyTime, Group: "server", Since: "1.0.0",
 		Summary: "Helps to test a server.", Complexity: "Depends on subcommand.",
 	}, run: debugCommand,
 }}

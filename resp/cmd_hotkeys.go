@@ -14,7 +14,9 @@ var hotkeysCommands = []entry{{
 		serverEntry("hotkeys|help", 2, anyTime, "8.6.1", hotkeysHelp, "Lists the subcommands."),
 		serverEntry("hotkeys|reset", 2, hotkeysFlags, "8.6.0", hotkeysReset, "Drops the results.").
 			withTips("request_policy:special"),
-		serverEntry("hotkeys|start", -2, hotkeysFlags, "8.6.0", hotkeysStart, "Starts tracking keys.").
+		serverEntry("hotkeys|start METRICS count [CPU] [NET] [COUNT k:integer] [DURATION seconds] "+
+			"[SAMPLE ratio:integer] [SLOTS slots(count slot...)]",
+			-2, hotkeysFlags, "8.6.0", hotkeysStart, "Starts tracking keys.").
 			withTips("request_policy:special"),
 		serverEntry("hotkeys|stop", 2, hotkeysFlags, "8.6.0", hotkeysStop, "Stops tracking keys.").
 			withTips("request_policy:special"),

@@ -16,13 +16,16 @@ var latencyCommands = []entry{{
 	Spec: containerSpec("server", "latency", "2.8.13", "Reports latency spikes."),
 	subs: []entry{
 		serverEntry("latency|doctor", 2, adminAnyTime, "2.8.13", latencyDoctor, "Explains the latencies seen.").withTips(tipsLatency...),
-		serverEntry("latency|graph", 3, adminAnyTime, "2.8.13", latencyGraph, "Draws an event's latencies.").withTips(tipsLatency...),
+		serverEntry("latency|graph event",
+			3, adminAnyTime, "2.8.13", latencyGraph, "Draws an event's latencies.").withTips(tipsLatency...),
 		serverEntry("latency|help", 2, anyTime, "2.8.13", help("LATENCY", latencyHelp...), "Lists the subcommands."),
-		serverEntry("latency|histogram", -2, adminAnyTime, "7.0.0", latencyHistogram, "Returns how the times of commands are distributed.").
+		serverEntry("latency|histogram [command...]",
+			-2, adminAnyTime, "7.0.0", latencyHistogram, "Returns how the times of commands are distributed.").
 			withComplexity("O(N) where N is the number of commands").withTips(tipsLatency...),
-		serverEntry("latency|history", 3, adminAnyTime, "2.8.13", latencyHistory, "Returns an event's latencies.").withTips(tipsLatency...),
+		serverEntry("latency|history event",
+			3, adminAnyTime, "2.8.13", latencyHistory, "Returns an event's latencies.").withTips(tipsLatency...),
 		serverEntry("latency|latest", 2, adminAnyTime, "2.8.13", latencyLatest, "Returns every event's last latency.").withTips(tipsLatency...),
-		serverEntry("latency|reset", -2, adminAnyTime, "2.8.13", latencyReset, "Forgets events.").
+		serverEntry("latency|reset [event...]", -2, adminAnyTime, "2.8.13", latencyReset, "Forgets events.").
 			withTips("request_policy:all_nodes", "response_policy:all_succeeded"),
 	},
 }}

@@ -11,7 +11,8 @@ import (
 // Programs parse the version from the last line of LOLWUT. As in Redis, it is flagged as a read.
 var lolwutCommands = []entry{{
 	Spec: command.Spec{
-		Name: "lolwut", Arity: -1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "5.0.0",
+		Syntax: "lolwut [VERSION version]",
+		Arity:  -1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "5.0.0",
 		Summary: "Draws a redoubt and prints the version.", Complexity: "O(1)",
 	}, run: lolwut,
 }}

@@ -26,8 +26,8 @@ var memoryCommands = []entry{{
 	},
 }}
 
-func memoryEntry(sub string, f command.Flags, run handler, summary string) entry {
-	return serverEntry("memory|"+sub, 2, f, "4.0.0", run, summary)
+func memoryEntry(syntax string, f command.Flags, run handler, summary string) entry {
+	return serverEntry("memory|"+syntax, 2, f, "4.0.0", run, summary)
 }
 
 var memoryHelp = []string{

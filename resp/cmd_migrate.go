@@ -12,7 +12,10 @@ import (
 // MIGRATE moves keys to another server with DUMP and RESTORE. Unlike Redis, the cluster keeps serving meanwhile, so a
 // key is deleted only if the target has accepted it and it has not changed since it was read.
 var migrateCommands = []entry{{Spec: command.Spec{
-	Name: "migrate", Arity: -6, Flags: command.Write | command.MovableKeys, Group: "generic", Since: "2.6.0", Categories: []string{"dangerous"},
+	Syntax: `migrate host port key_or_empty_string(key | empty_string("")) destination-db timeout:integer ` +
+		`[COPY]@3.0.0 [REPLACE]@3.0.0 authentication[[AUTH password]@4.0.7 | [AUTH2 username password]@6.0.0] ` +
+		`[KEYS key...]@3.0.6`,
+	Arity: -6, Flags: command.Write | command.MovableKeys, Group: "generic", Since: "2.6.0", Categories: []string{"dangerous"},
 	Keys: []command.KeySpec{
 		{Flags: migrate.KeyFlags, Index: 3, Step: 1},
 		{Flags: migrate.KeyFlags | command.Incomplete, Keyword: "KEYS", StartFrom: -2, Last: -1, Step: 1},

@@ -20,7 +20,7 @@ var transactionCommands = []entry{
 	newEntry("transactions", "discard", 1, sessionFlags, "2.0.0", discard, "Discards a transaction.").
 		withComplexity("O(N), when N is the number of queued commands"),
 	{Spec: command.Spec{
-		Name: "watch", Arity: -2, Flags: sessionFlags,
+		Syntax: "watch key...", Arity: -2, Flags: sessionFlags,
 		Group: "transactions", Since: "2.2.0", Summary: "Makes EXEC depend on keys staying as they are.", Complexity: "O(1) for every key.",
 		Keys: []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
 	}, run: watch},

@@ -9,28 +9,37 @@ import (
 
 // PUBLISH and SPUBLISH belong to the state machine. Shard channels are a separate namespace, and are routed like keys.
 var pubsubCommands = []entry{
-	subscriptionEntry("subscribe", -2, "2.0.0", subscribe, "Subscribes to channels.", "O(N) for N channels"),
-	subscriptionEntry("unsubscribe", -1, "2.0.0", unsubscribe, "Ends subscriptions to channels, or all of them.", "O(N) for N channels"),
-	subscriptionEntry("psubscribe", -2, "2.0.0", psubscribe, "Subscribes to the channels that patterns match.", "O(N) for N patterns"),
-	subscriptionEntry("punsubscribe", -1, "2.0.0", punsubscribe, "Ends subscriptions by patterns, or all of them.", "O(N) for N patterns"),
-	subscriptionEntry("ssubscribe", -2, "7.0.0", ssubscribe, "Subscribes to shard channels.", "O(N) for N channels").onShards(),
-	subscriptionEntry("sunsubscribe", -1, "7.0.0", sunsubscribe, "Ends subscriptions to shard channels, or all of them.", "O(N) for N channels").onShards(),
+	subscriptionEntry("subscribe channel...", -2, "2.0.0", subscribe, "Subscribes to channels.", "O(N) for N channels"),
+	subscriptionEntry("unsubscribe [channel...]",
+		-1, "2.0.0", unsubscribe, "Ends subscriptions to channels, or all of them.", "O(N) for N channels"),
+	subscriptionEntry("psubscribe pattern(pattern)...",
+		-2, "2.0.0", psubscribe, "Subscribes to the channels that patterns match.", "O(N) for N patterns"),
+	subscriptionEntry("punsubscribe [pattern...]",
+		-1, "2.0.0", punsubscribe, "Ends subscriptions by patterns, or all of them.", "O(N) for N patterns"),
+	subscriptionEntry("ssubscribe shardchannel...",
+		-2, "7.0.0", ssubscribe, "Subscribes to shard channels.", "O(N) for N channels").onShards(),
+	subscriptionEntry("sunsubscribe [shardchannel...]",
+		-1, "7.0.0", sunsubscribe, "Ends subscriptions to shard channels, or all of them.", "O(N) for N channels").onShards(),
 	{
 		Spec: containerSpec("pubsub", "pubsub", "2.8.0", "Inspects this node's subscriptions."),
 		subs: []entry{
-			pubsubEntry("channels", -2, "2.8.0", pubsubChannels(pubsub.Channel), "Lists the channels that have subscribers.", "O(N) for N channels"),
+			pubsubEntry("channels [pattern]",
+				-2, "2.8.0", pubsubChannels(pubsub.Channel), "Lists the channels that have subscribers.", "O(N) for N channels"),
 			newEntry("pubsub", "pubsub|help", 2, anyTime, "6.2.0", help("PUBSUB", pubsubHelp...),
 				"Lists the subcommands."),
 			pubsubEntry("numpat", 2, "2.8.0", pubsubNumPat, "Counts the patterns that have subscribers.", "O(1)"),
-			pubsubEntry("numsub", -2, "2.8.0", pubsubNumSub(pubsub.Channel), "Counts the subscribers of channels.", "O(N) for N channels"),
-			pubsubEntry("shardchannels", -2, "7.0.0", pubsubChannels(pubsub.ShardChannel), "Lists the shard channels that have subscribers.", "O(N) for N channels"),
-			pubsubEntry("shardnumsub", -2, "7.0.0", pubsubNumSub(pubsub.ShardChannel), "Counts the subscribers of shard channels.", "O(N) for N channels"),
+			pubsubEntry("numsub [channel...]",
+				-2, "2.8.0", pubsubNumSub(pubsub.Channel), "Counts the subscribers of channels.", "O(N) for N channels"),
+			pubsubEntry("shardchannels [pattern]",
+				-2, "7.0.0", pubsubChannels(pubsub.ShardChannel), "Lists the shard channels that have subscribers.", "O(N) for N channels"),
+			pubsubEntry("shardnumsub [shardchannel...]",
+				-2, "7.0.0", pubsubNumSub(pubsub.ShardChannel), "Counts the subscribers of shard channels.", "O(N) for N channels"),
 		},
 	},
 }
 
-func subscriptionEntry(name string, arity int, since string, run handler, summary, complexity string) entry {
-	return newEntry("pubsub", name, arity, command.PubSub|unscripted, since, run, summary).withComplexity(complexity)
+func subscriptionEntry(syntax string, arity int, since string, run handler, summary, complexity string) entry {
+	return newEntry("pubsub", syntax, arity, command.PubSub|unscripted, since, run, summary).withComplexity(complexity)
 }
 
 func (e entry) onShards() entry {
@@ -38,8 +47,8 @@ func (e entry) onShards() entry {
 	return e
 }
 
-func pubsubEntry(sub string, arity int, since string, run handler, summary, complexity string) entry {
-	return newEntry("pubsub", "pubsub|"+sub, arity, command.PubSub|anyTime, since, run, summary).withComplexity(complexity)
+func pubsubEntry(syntax string, arity int, since string, run handler, summary, complexity string) entry {
+	return newEntry("pubsub", "pubsub|"+syntax, arity, command.PubSub|anyTime, since, run, summary).withComplexity(complexity)
 }
 
 // changesSubscriptions reports whether a command changes subscriptions. Its replies are pushes, which CLIENT REPLY does

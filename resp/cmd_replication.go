@@ -15,17 +15,20 @@ import (
 var replicationCommands = []entry{
 	serverEntry("role", 1, unscripted|command.Fast, "2.8.12", role,
 		"Returns the replication role.").withCategories("admin", "dangerous"),
-	serverEntry("replicaof", 3, command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", replicaOf,
+	serverEntry("replicaof args(host-port(host port) | no-one(NO ONE))",
+		3, command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", replicaOf,
 		"Joins a cluster, transfers leadership, or imports from a Redis server."),
-	serverEntry("slaveof", 3, command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "1.0.0", replicaOf,
+	serverEntry("slaveof args(host-port(host port) | no-one(NO ONE))",
+		3, command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "1.0.0", replicaOf,
 		"Joins a cluster, transfers leadership, or imports from a Redis server.").
 		replaced("5.0.0", "`REPLICAOF`"),
-	serverEntry("failover", -1, command.Admin|command.NoScript|command.Stale, "6.2.0", failover,
+	serverEntry("failover [TO target(host port [FORCE])] [ABORT] [TIMEOUT milliseconds]",
+		-1, command.Admin|command.NoScript|command.Stale, "6.2.0", failover,
 		"Hands leadership to another member."),
-	newEntry("generic", "wait", 3, command.NoScript, "3.0.0", wait,
+	newEntry("generic", "wait numreplicas timeout:integer", 3, command.NoScript, "3.0.0", wait,
 		"Waits until followers have the connection's writes, and counts them.").withCategories("connection").
 		withTips("request_policy:all_shards", "response_policy:agg_min"),
-	newEntry("generic", "waitaof", 4, command.NoScript, "7.2.0", waitAOF,
+	newEntry("generic", "waitaof numlocal:integer numreplicas timeout:integer", 4, command.NoScript, "7.2.0", waitAOF,
 		"Waits until the connection's writes are on disks, and counts them.").withCategories("connection").
 		withTips("request_policy:all_shards", "response_policy:agg_min"),
 }

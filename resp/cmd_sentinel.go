@@ -16,40 +16,53 @@ import (
 // SENTINEL works on every client port. Each node acts as a Sentinel that monitors the leader.
 var sentinelCommands = []entry{{
 	Spec: command.Spec{
-		Name: "sentinel", Arity: -2, Flags: command.Admin, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on subcommand.",
+		Syntax: "sentinel", Arity: -2, Flags: command.Admin, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on subcommand.",
 		Summary: "Tells clients of Redis Sentinel where the leader is.",
 	},
 	subs: []entry{
-		sentinelEntry("ckquorum", 3, "2.8.4", withMaster(sentinelCkQuorum), "Tells whether another leader could be elected."),
-		sentinelEntry("config", -3, "6.2.0", sentinelConfig, "Returns what Sentinel's settings would be; they cannot be set here."),
-		sentinelEntry("debug", -2, "7.0.0", sentinelRefuses("the times are those of raft-profile"), "Is refused: the times are Raft's."),
-		sentinelEntry("failover", 3, "2.8.4", withMaster(sentinelFailover), "Hands leadership to another node."),
+		sentinelEntry("ckquorum master-name",
+			3, "2.8.4", withMaster(sentinelCkQuorum), "Tells whether another leader could be elected."),
+		sentinelEntry("config set_or_get(SET set_param_value(parameter value)... | GET parameter...)",
+			-3, "6.2.0", sentinelConfig, "Returns what Sentinel's settings would be; they cannot be set here."),
+		sentinelEntry("debug (parameter value)...",
+			-2, "7.0.0", sentinelRefuses("the times are those of raft-profile"), "Is refused: the times are Raft's."),
+		sentinelEntry("failover master-name",
+			3, "2.8.4", withMaster(sentinelFailover), "Hands leadership to another node."),
 		sentinelEntry("flushconfig", 2, "2.8.4", answerOK, "Does nothing: the cluster's state stands in the log."),
-		sentinelEntry("get-master-addr-by-name", 3, "2.8.4", sentinelAddr, "Returns the leader's address."),
+		sentinelEntry("get-master-addr-by-name master-name", 3, "2.8.4", sentinelAddr, "Returns the leader's address."),
 		newEntry("sentinel", "sentinel|help", 2, anyTime, "6.2.0", help("SENTINEL", sentinelHelp...),
 			"Lists the subcommands."),
-		sentinelEntry("info-cache", -3, "3.2.0", sentinelInfoCache, "Returns this node's INFO."),
-		sentinelEntry("is-master-down-by-addr", 6, "2.8.4", sentinelIsDown, "Tells whether the leader at an address is heard of."),
-		sentinelEntry("master", 3, "2.8.4", withMaster(sentinelMaster), "Describes the leader."),
+		sentinelEntry("info-cache nodename...", -3, "3.2.0", sentinelInfoCache, "Returns this node's INFO."),
+		sentinelEntry("is-master-down-by-addr ip port current-epoch runid",
+			6, "2.8.4", sentinelIsDown, "Tells whether the leader at an address is heard of."),
+		sentinelEntry("master master-name", 3, "2.8.4", withMaster(sentinelMaster), "Describes the leader."),
 		sentinelEntry("masters", 2, "2.8.4", sentinelMasters, "Describes the leader, in a list of one."),
-		sentinelEntry("monitor", 6, "2.8.4", sentinelRefuses(oneMaster), "Is refused: a node watches its own cluster."),
+		sentinelEntry("monitor name ip port quorum",
+			6, "2.8.4", sentinelRefuses(oneMaster), "Is refused: a node watches its own cluster."),
 		sentinelEntry("myid", 2, "6.2.0", sentinelMyID, "Returns this node's id."),
 		sentinelEntry("pending-scripts", 2, "2.8.4", clusterLinks, "Lists nothing: there are no scripts."),
-		sentinelEntry("remove", 3, "2.8.4", sentinelRefuses(oneMaster), "Is refused: a node watches its own cluster."),
-		sentinelEntry("replicas", 3, "5.0.0", withMaster(sentinelReplicas), "Describes the followers.").withComplexity(linearInNodes),
-		sentinelEntry("reset", 3, "2.8.4", sentinelReset, "Counts the masters that match; nothing is remembered that could be forgotten."),
-		sentinelEntry("sentinels", 3, "2.8.4", withMaster(sentinelSentinels), "Describes the other nodes as Sentinels.").withComplexity(linearInNodes),
-		sentinelEntry("set", -5, "2.8.4", sentinelRefuses("use the node's own settings"), "Is refused: the node has settings of its own."),
-		sentinelEntry("simulate-failure", -3, "3.2.0", sentinelRefuses("end the node's process instead"), "Is refused."),
-		sentinelEntry("slaves", 3, "2.8.0", withMaster(sentinelReplicas), "Describes the followers.").withComplexity(linearInNodes).
+		sentinelEntry("remove master-name",
+			3, "2.8.4", sentinelRefuses(oneMaster), "Is refused: a node watches its own cluster."),
+		sentinelEntry("replicas master-name",
+			3, "5.0.0", withMaster(sentinelReplicas), "Describes the followers.").withComplexity(linearInNodes),
+		sentinelEntry("reset pattern",
+			3, "2.8.4", sentinelReset, "Counts the masters that match; nothing is remembered that could be forgotten."),
+		sentinelEntry("sentinels master-name",
+			3, "2.8.4", withMaster(sentinelSentinels), "Describes the other nodes as Sentinels.").withComplexity(linearInNodes),
+		sentinelEntry("set master-name (option value)...",
+			-5, "2.8.4", sentinelRefuses("use the node's own settings"), "Is refused: the node has settings of its own."),
+		sentinelEntry("simulate-failure mode[CRASH-AFTER-ELECTION | CRASH-AFTER-PROMOTION | HELP]...",
+			-3, "3.2.0", sentinelRefuses("end the node's process instead"), "Is refused."),
+		sentinelEntry("slaves master-name",
+			3, "2.8.0", withMaster(sentinelReplicas), "Describes the followers.").withComplexity(linearInNodes).
 			replaced("5.0.0", "`SENTINEL REPLICAS`"),
 	},
 }}
 
 const oneMaster = "a node watches the leader of its own cluster, and no other"
 
-func sentinelEntry(sub string, arity int, since string, run handler, summary string) entry {
-	return newEntry("sentinel", "sentinel|"+sub, arity, command.Admin, since, run, summary)
+func sentinelEntry(syntax string, arity int, since string, run handler, summary string) entry {
+	return newEntry("sentinel", "sentinel|"+syntax, arity, command.Admin, since, run, summary)
 }
 
 func sentinelRefuses(why string) handler {

@@ -21,12 +21,13 @@ var serverCommands = []entry{
 		"Returns when the newest snapshot was finished.").withCategories("admin", "dangerous").withTips(tipsNondeterministic...),
 	serverEntry("save", 1, saveFlags|command.NoMulti, "1.0.0", save, "Takes a snapshot and waits for it.").
 		withComplexity("O(N) where N is the number of keys of all databases"),
-	serverEntry("bgsave", -1, saveFlags, "1.0.0", bgSave, "Starts a snapshot in the background."),
+	serverEntry("bgsave [SCHEDULE]@3.2.2", -1, saveFlags, "1.0.0", bgSave, "Starts a snapshot in the background."),
 	serverEntry("bgrewriteaof", 1, saveFlags, "1.0.0", bgRewriteAOF,
 		"Starts a snapshot, which compacts the log."),
 	serverEntry("monitor", 1, adminAnyTime, "1.0.0", monitor,
 		"Shows the commands of all clients of this node from now on."),
-	serverEntry("shutdown", -1, adminAnyTime|command.NoMulti|command.AllowBusy, "1.0.0", shutdown,
+	serverEntry("shutdown [NOSAVE | SAVE] [NOW]@7.0.0 [FORCE]@7.0.0 [ABORT]@7.0.0",
+		-1, adminAnyTime|command.NoMulti|command.AllowBusy, "1.0.0", shutdown,
 		"Transfers leadership and stops this node."),
 	{
 		Spec: containerSpec("server", "module", "4.0.0", "Modules, of which there are none."),

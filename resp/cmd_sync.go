@@ -15,7 +15,8 @@ import (
 var syncCommands = []entry{
 	serverEntry("sync", 1, command.Admin|command.NoScript|command.NoMulti|command.NoAsyncLoading, "1.0.0", func(c *conn, _ [][]byte) { c.becomeReplica("", 0, true) },
 		"Starts replication with a full sync.").withComplexity("O(N) for N keys"),
-	serverEntry("psync", -3, command.Admin|command.NoScript|command.NoMulti|command.NoAsyncLoading, "2.8.0", psync,
+	serverEntry("psync replicationid offset",
+		-3, command.Admin|command.NoScript|command.NoMulti|command.NoAsyncLoading, "2.8.0", psync,
 		"Resumes replication at an offset, or starts with a full sync.").
 		withComplexity("O(N) for N keys"),
 	serverEntry("replconf", -1, adminAnyTime|command.AllowBusy, "3.0.0", replconf,

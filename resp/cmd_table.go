@@ -67,14 +67,14 @@ func BuildTable(fsmCommands func(t *command.Table, more ...*command.Spec)) *comm
 }
 
 // newEntry returns the table entry of a command whose complexity is O(1). The with methods add the rarer fields.
-func newEntry(group, name string, arity int, f command.Flags, since string, run handler, summary string) entry {
+func newEntry(group, syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
 	return entry{run: run, Spec: command.Spec{
-		Name: name, Arity: arity, Flags: f, Group: group, Since: since, Summary: summary, Complexity: "O(1)",
+		Syntax: syntax, Arity: arity, Flags: f, Group: group, Since: since, Summary: summary, Complexity: "O(1)",
 	}}
 }
 
-func serverEntry(name string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return newEntry("server", name, arity, f, since, run, summary)
+func serverEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
+	return newEntry("server", syntax, arity, f, since, run, summary)
 }
 
 // containerSpec describes a command that only has subcommands.

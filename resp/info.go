@@ -8,7 +8,7 @@ import (
 )
 
 var infoCommands = []entry{
-	serverEntry("info", -1, anyTime, "1.0.0", info, "Describes the server, by sections.").
+	serverEntry("info [section...]", -1, anyTime, "1.0.0", info, "Describes the server, by sections.").
 		withCategories("dangerous").
 		withTips("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),
 }

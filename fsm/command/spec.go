@@ -99,7 +99,9 @@ type KeySpec struct {
 // Spec describes one command. The arity check, routing, COMMAND, ACL categories and the reference page are all derived
 // from it.
 type Spec struct {
-	// Name is in lower case; a subcommand's is "container|sub".
+	// Syntax is the name followed by the arguments, such as "hget key field". Package syntax explains the notation.
+	Syntax string
+	// Name is in lower case; a subcommand's is "container|sub". Table.Add takes it from Syntax.
 	Name string
 	// Arity includes the command name. A negative value is a minimum.
 	Arity int
@@ -125,7 +127,7 @@ type Spec struct {
 	// Parent is the container of a subcommand. Table.Add sets it.
 	Parent *Spec
 	// Level is the lowest cluster level (fsm.Level) at which the command exists. An older build would stop if it found
-	// the command in the log.
+	// the command in the log. Package fsm sets it.
 	Level uint32
 	// FSM is set if the state machine executes the command, and Executor is then an engine.Executor, a type that this
 	// package cannot import. engine.Bind sets both.
@@ -170,15 +172,18 @@ func (t *Table) Add(s *Spec) {
 	t.put(s)
 	t.list = append(t.list, s)
 	for _, sub := range s.Subcommands {
+		t.put(sub)
 		sub.Parent = s
 		if !strings.HasPrefix(sub.Name, s.Name+"|") {
 			panic("command: subcommand " + sub.Name + " does not start with " + s.Name + "|")
 		}
-		t.put(sub)
 	}
 }
 
 func (t *Table) put(s *Spec) {
+	if s.Name == "" {
+		s.Name, _, _ = strings.Cut(s.Syntax, " ")
+	}
 	if _, dup := t.byName[s.Name]; dup {
 		panic("command: " + s.Name + " registered twice")
 	}
@@ -187,6 +192,17 @@ func (t *Table) put(s *Spec) {
 
 // All returns the commands in the order of registration, without subcommands.
 func (t *Table) All() []*Spec { return t.list }
+
+// Each yields every command, followed by its subcommands.
+func (t *Table) Each(yield func(*Spec) bool) {
+	for _, s := range t.list {
+		for _, s := range append([]*Spec{s}, s.Subcommands...) {
+			if !yield(s) {
+				return
+			}
+		}
+	}
+}
 
 // Get finds a command or ("container|sub") a subcommand by its lower-case name.
 func (t *Table) Get(name string) *Spec { return t.byName[name] }

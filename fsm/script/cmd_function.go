@@ -11,8 +11,9 @@ import (
 )
 
 var fcallCommands = []engine.Command{
-	evalCommand("fcall", "7.0.0", fcall, command.MayReplicate, "Calls a function."),
-	evalCommand("fcall_ro", "7.0.0", fcall, command.ReadOnly, "Calls a function that only reads."),
+	evalCommand("fcall function numkeys [key...] [arg...]", "7.0.0", fcall, command.MayReplicate, "Calls a function."),
+	evalCommand("fcall_ro function numkeys [key...] [arg...]",
+		"7.0.0", fcall, command.ReadOnly, "Calls a function that only reads."),
 }
 
 var (
@@ -21,21 +22,26 @@ var (
 )
 
 var functionSubcommands = []engine.Command{
-	functionCommand("function|delete", 3, command.Write, functionDelete, tipsAllShards, "Deletes a library."),
+	functionCommand("function|delete library-name",
+		3, command.Write, functionDelete, tipsAllShards, "Deletes a library."),
 	functionCommand("function|dump", 2, 0, functionDump, nil, "Returns all libraries as a serialized payload."),
-	functionCommand("function|flush", -2, command.Write, functionFlush, tipsAllShards, "Deletes all libraries."),
+	functionCommand("function|flush async[ASYNC | SYNC]",
+		-2, command.Write, functionFlush, tipsAllShards, "Deletes all libraries."),
 	group.Help("function|help", "7.0.0", cmdutil.ReplyLines(functionHelpLines)),
 	functionCommand("function|kill", 2, command.AllowBusy, scriptKill, tipsOneShard, "Stops a long-running function that has not written."),
-	functionCommand("function|list", -2, 0, functionList, engine.TipsUnordered, "Describes the libraries."),
-	functionCommand("function|load", -3, command.Write|command.DenyOOM, functionLoad, tipsAllShards, "Loads a library."),
-	functionCommand("function|restore", -3, command.Write|command.DenyOOM, functionRestore, tipsAllShards, "Loads the libraries of a dump."),
+	functionCommand("function|list [LIBRARYNAME library-name-pattern] [WITHCODE]",
+		-2, 0, functionList, engine.TipsUnordered, "Describes the libraries."),
+	functionCommand("function|load [REPLACE] function-code",
+		-3, command.Write|command.DenyOOM, functionLoad, tipsAllShards, "Loads a library."),
+	functionCommand("function|restore serialized-value policy[FLUSH | APPEND | REPLACE]",
+		-3, command.Write|command.DenyOOM, functionRestore, tipsAllShards, "Loads the libraries of a dump."),
 	functionCommand("function|stats", 2, command.AllowBusy, functionStats,
 		[]string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}, "Counts libraries and functions."),
 }
 
-func functionCommand(name string, arity int, f command.Flags, run engine.Executor, tips []string, summary string) engine.Command {
+func functionCommand(syntax string, arity int, f command.Flags, run engine.Executor, tips []string, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: f | command.NoScript, Group: "scripting", Since: "7.0.0", Tips: tips,
+		Syntax: syntax, Arity: arity, Flags: f | command.NoScript, Group: "scripting", Since: "7.0.0", Tips: tips,
 		Summary: summary, Complexity: "O(N) for N libraries or functions",
 	}, Run: run}
 }

@@ -13,20 +13,23 @@ import (
 // EVAL, EVALSHA and FCALL are flagged MayReplicate, because whether a script writes is known only once it runs. The _RO
 // variants are plain reads.
 var evalCommands = []engine.Command{
-	evalCommand("eval", "2.6.0", eval, command.MayReplicate, "Runs a script."),
-	evalCommand("evalsha", "2.6.0", evalsha, command.MayReplicate, "Runs a script that was loaded, by its SHA-1."),
-	evalCommand("eval_ro", "7.0.0", eval, command.ReadOnly, "Runs a script that only reads."),
-	evalCommand("evalsha_ro", "7.0.0", evalsha, command.ReadOnly, "Runs a loaded script that only reads, by its SHA-1."),
+	evalCommand("eval script numkeys [key...] [arg...]", "2.6.0", eval, command.MayReplicate, "Runs a script."),
+	evalCommand("evalsha sha1 numkeys [key...] [arg...]",
+		"2.6.0", evalsha, command.MayReplicate, "Runs a script that was loaded, by its SHA-1."),
+	evalCommand("eval_ro script numkeys [key...] [arg...]",
+		"7.0.0", eval, command.ReadOnly, "Runs a script that only reads."),
+	evalCommand("evalsha_ro sha1 numkeys [key...] [arg...]",
+		"7.0.0", evalsha, command.ReadOnly, "Runs a loaded script that only reads, by its SHA-1."),
 }
 
 // evalCommand describes a command with the arguments "script numkeys key... arg...".
-func evalCommand(name, since string, run engine.Executor, f command.Flags, summary string) engine.Command {
+func evalCommand(syntax, since string, run engine.Executor, f command.Flags, summary string) engine.Command {
 	keys := command.RW | command.Access | command.Update
 	if f == command.ReadOnly {
 		keys = command.RO | command.Access
 	}
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Group: "scripting", Since: since,
+		Syntax: syntax, Arity: -3, Group: "scripting", Since: since,
 		Flags: f | command.NoScript | command.Stale | command.SkipMonitor | command.NoMandatoryKeys | command.MovableKeys,
 		Keys:  cmdutil.CountedKeys(2, keys),
 
@@ -35,25 +38,27 @@ func evalCommand(name, since string, run engine.Executor, f command.Flags, summa
 }
 
 var scriptSubcommands = []engine.Command{
-	scriptCommand("script|debug", 3, 0, "3.2.0", scriptDebug, nil, "Sets the debug mode; only NO is supported."),
-	scriptCommand("script|exists", -3, 0, "2.6.0", scriptExists,
+	scriptCommand("script|debug mode(YES | SYNC | NO)",
+		3, 0, "3.2.0", scriptDebug, nil, "Sets the debug mode; only NO is supported."),
+	scriptCommand("script|exists sha1...", -3, 0, "2.6.0", scriptExists,
 		[]string{"request_policy:all_shards", "response_policy:agg_logical_and"}, "Checks which scripts are loaded."),
-	scriptCommand("script|flush", -2, command.MayReplicate, "2.6.0", scriptFlush,
+	scriptCommand("script|flush async[ASYNC | SYNC]@6.2.0", -2, command.MayReplicate, "2.6.0", scriptFlush,
 		[]string{"request_policy:all_nodes", "response_policy:all_succeeded"}, "Empties the script cache."),
 	group.Help("script|help", "5.0.0", scriptHelp),
 	scriptCommand("script|kill", 2, command.AllowBusy, "2.6.0", scriptKill,
 		[]string{"request_policy:all_shards", "response_policy:one_succeeded"}, "Stops a long-running script that has not written."),
-	scriptCommand("script|load", 3, command.Stale|command.MayReplicate, "2.6.0", scriptLoad,
+	scriptCommand("script|load script", 3, command.Stale|command.MayReplicate, "2.6.0", scriptLoad,
 		[]string{"request_policy:all_nodes", "response_policy:all_succeeded"}, "Loads a script, and returns its SHA-1."),
 	{Spec: command.Spec{
-		Name: "script|show", Arity: 3, Flags: command.NoScript | command.Stale, Group: "scripting", Since: "8.0.0",
-		Summary: "Returns the source of a loaded script.", Complexity: "O(1)", Level: engine.LevelCommands,
+		Syntax: "script|show sha1",
+		Arity:  3, Flags: command.NoScript | command.Stale, Group: "scripting", Since: "8.0.0",
+		Summary: "Returns the source of a loaded script.", Complexity: "O(1)",
 	}, Run: scriptShow},
 }
 
-func scriptCommand(name string, arity int, f command.Flags, since string, run engine.Executor, tips []string, summary string) engine.Command {
+func scriptCommand(syntax string, arity int, f command.Flags, since string, run engine.Executor, tips []string, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: f | command.NoScript, Group: "scripting", Since: since, Tips: tips,
+		Syntax: syntax, Arity: arity, Flags: f | command.NoScript, Group: "scripting", Since: since, Tips: tips,
 		Summary: summary, Complexity: "O(N) for N scripts or bytes of source",
 	}, Run: run}
 }

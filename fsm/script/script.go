@@ -16,11 +16,11 @@ var Commands = slices.Concat(evalCommands, fcallCommands)
 // Containers are SCRIPT and FUNCTION.
 var Containers = []engine.Container{
 	{Spec: command.Spec{
-		Name: "script", Arity: -2, Group: "scripting", Since: "2.6.0",
+		Syntax: "script", Arity: -2, Group: "scripting", Since: "2.6.0",
 		Summary: "Manages the scripts that are loaded.", Complexity: "Depends on the subcommand.",
 	}, Subs: scriptSubcommands},
 	{Spec: command.Spec{
-		Name: "function", Arity: -2, Group: "scripting", Since: "7.0.0",
+		Syntax: "function", Arity: -2, Group: "scripting", Since: "7.0.0",
 		Summary: "Manages the libraries of functions.", Complexity: "Depends on the subcommand.",
 	}, Subs: functionSubcommands},
 }

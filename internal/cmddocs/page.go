@@ -30,7 +30,7 @@ and options follow the Redis documentation. Clients can list the commands with C
 - ` + "`maxmemory`" + ` is compared with the size of the dataset; clients' buffers don't count, and evict nothing. Give the process 2.5 times as
   much: a follower that is sent a snapshot holds the old data and the new for a moment. Set it on every node: the leader uses its own value.
 
-This page is generated from the table of commands by ` + "`go test ./internal/cmddocs -rewrite`" + `; a test fails when it is out of date.
+This page is generated from the table of commands by ` + "`make rewrite`" + `; a test fails when it is out of date.
 `
 
 const allCommands = `
@@ -46,7 +46,7 @@ func Page(t *command.Table) string {
 	b.WriteString(intro)
 	groups := redisGroups()
 	known := make(map[string]bool)
-	for _, g := range slices.Concat(groups, newerGroups()) {
+	for _, g := range groups {
 		for _, name := range g.commands {
 			known[name] = true
 		}
@@ -93,7 +93,7 @@ func writeGroup(b *strings.Builder, t *command.Table, group string) {
 
 func usage(s *command.Spec) string {
 	line := display(s.Name)
-	if args, _ := syntax.Arguments(s.Name); len(args) > 0 {
+	if args := syntax.Arguments(s.Syntax); len(args) > 0 {
 		line += " " + syntax.Usage(args)
 	}
 	if newerThanOracle(s.Since) {
@@ -112,7 +112,7 @@ func newerThanOracle(since string) bool {
 func writeOwn(b *strings.Builder, t *command.Table, known map[string]bool) {
 	b.WriteString("\n## Redoubt's own, and Sentinel's\n\n| command | since | what it does |\n| --- | --- | --- |\n")
 	for _, s := range t.All() {
-		if known[s.Name] {
+		if known[s.Name] || newerThanOracle(s.Since) {
 			continue
 		}
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {

@@ -32,7 +32,7 @@ func TestPageIsFresh(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(there) != page {
-		t.Error("docs/COMMANDS.md is out of date: go test ./internal/cmddocs -rewrite")
+		t.Error("docs/COMMANDS.md is out of date: run make rewrite")
 	}
 }
 
@@ -62,18 +62,16 @@ func TestNotesFit(t *testing.T) {
 	}
 }
 
-// A new command needs a line in fsm/command/syntax/commands.txt.
-func TestEveryCommandHasSyntax(t *testing.T) {
-	for _, s := range table.All() {
-		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
-			args, ok := syntax.Arguments(s.Name)
-			if !ok {
-				t.Errorf("add the arguments of %s to fsm/command/syntax/commands.txt, whose first lines explain how", s.Name)
-			}
-			for i := range args {
-				if n, ok := args[i].KeySpec(); ok && n >= len(s.Keys) {
-					t.Errorf("%s has no key specification %d for %s", s.Name, n, args[i].Name)
-				}
+func TestSyntaxFitsArityAndKeys(t *testing.T) {
+	for s := range table.Each {
+		args := syntax.Arguments(s.Syntax)
+		needsArgs := !s.ArityOK(1+strings.Count(s.Name, "|")) && len(s.Subcommands) == 0
+		if needsArgs && len(args) == 0 && s.Name != "debug" { // Redis does not document DEBUG either
+			t.Errorf("the table must give the arguments of %s after its name", s.Name)
+		}
+		for i := range args {
+			if n, ok := args[i].KeySpec(); ok && n >= len(s.Keys) {
+				t.Errorf("%s has no key specification %d for %s", s.Name, n, args[i].Name)
 			}
 		}
 	}
@@ -94,13 +92,6 @@ func TestGroups(t *testing.T) {
 			}
 		}
 	}
-	for _, g := range newerGroups() {
-		for _, name := range g.commands {
-			if s := table.Get(name); seen[name] || s == nil || s.Group != g.name {
-				t.Errorf("%s of group %s is not in the table, or no newer command", name, g.name)
-			}
-		}
-	}
 	if len(groups) != 16 || len(seen) != 366 {
 		t.Errorf("%d groups with %d commands, Redis 7.0 has 16 with 366", len(groups), len(seen))
 	}
@@ -108,9 +99,10 @@ func TestGroups(t *testing.T) {
 
 func TestPageOfATable(t *testing.T) {
 	tab := command.NewTable()
-	tab.Add(&command.Spec{Name: "get", Group: "string", Since: "1.0.0"})
+	tab.Add(&command.Spec{Syntax: "get key", Group: "string", Since: "1.0.0"})
 	tab.Add(&command.Spec{Name: "client", Arity: -2, Group: "connection", Since: "2.4.0", Subcommands: []*command.Spec{
-		{Name: "client|id", Since: "5.0.0"}, {Name: "client|setname", Since: "2.6.9"}, {Name: "client|setinfo", Since: "7.2.0"},
+		{Name: "client|id", Since: "5.0.0"}, {Syntax: "client|setname connection-name", Since: "2.6.9"},
+		{Syntax: "client|setinfo (LIB-NAME name | LIB-VER version)", Since: "7.2.0"},
 	}})
 	tab.Add(&command.Spec{Name: "ours", Since: "0.1.0", Summary: "Does much."})
 	page := Page(tab)

@@ -38,31 +38,16 @@ cluster: asking cluster[addslots addslotsrange bumpepoch count-failure-reports c
 	set-config-epoch setslot shards slaves slots] readonly readwrite
 `
 
-// newerCommands lists the supported commands of later versions, in the same format.
-const newerCommands = `
-generic: waitaof
-server: commandlog[get help len reset] hotkeys[get help reset start stop]
-hash: hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl
-string: delex delifeq digest increx msetex
-list: blmovem lmovem
-set: sdiffcard sunioncard
-stream: xackdel xcfgset xdelex xidmprecord xnack
-`
-
 // group is one of Redis's groups with its commands, a subcommand as "container|sub".
 type group struct {
 	name     string
 	commands []string
 }
 
-func redisGroups() []group { return parseGroups(redisCommands) }
-
-func newerGroups() []group { return parseGroups(newerCommands) }
-
-func parseGroups(text string) []group {
+func redisGroups() []group {
 	var out []group
 	container := ""
-	for _, w := range strings.Fields(text) {
+	for _, w := range strings.Fields(redisCommands) {
 		if name, ok := strings.CutSuffix(w, ":"); ok {
 			out = append(out, group{name: name})
 			continue

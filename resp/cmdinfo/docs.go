@@ -27,8 +27,7 @@ func documentOne(w *wire.Writer, s *command.Spec) {
 	d.Flags("doc_flags", docFlags(s))
 	d.Text("deprecated_since", s.Deprecated)
 	d.Text("replaced_by", s.ReplacedBy)
-	args, _ := syntax.Arguments(s.Name)
-	documentArguments(w, &d, args)
+	documentArguments(w, &d, syntax.Arguments(s.Syntax))
 	if len(s.Subcommands) > 0 {
 		d.Add("subcommands", func() { WriteDocs(w, s.Subcommands) })
 	}

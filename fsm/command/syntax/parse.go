@@ -1,54 +1,40 @@
 package syntax
 
 import (
-	_ "embed"
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 )
 
-//go:embed commands.txt
-var text string
+// defaultTypes has the types of common argument names.
+var defaultTypes = map[string]Type{}
 
-var commands = sync.OnceValue(func() map[string][]Argument { return parseCommands(text) })
-
-// Arguments returns the arguments of a command such as "client|kill". ok is false if commands.txt lacks it.
-func Arguments(command string) (args []Argument, ok bool) {
-	args, ok = commands()[command]
-	return args, ok
-}
-
-// parseCommands parses the notation of commands.txt. That file is embedded, so a syntax error panics.
-func parseCommands(text string) map[string][]Argument {
-	out, types := map[string][]Argument{}, map[string]Type{}
-	for line := range strings.Lines(strings.ReplaceAll(text, "\n\t", " ")) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		if list, ok := strings.CutPrefix(line, ":"); ok {
-			words := strings.Fields(list)
-			for _, name := range words[1:] {
-				types[name] = typeNamed(words[0])
-			}
-			continue
-		}
-		names, rest, _ := strings.Cut(line, ":")
-		p := parser{rest: rest, types: types}
-		args := p.list()
-		if p.rest != "" {
-			p.fail("a bracket that nothing opens")
-		}
-		for name := range strings.SplitSeq(names, ",") {
-			name = strings.ReplaceAll(strings.TrimSpace(name), " ", "|")
-			if _, twice := out[name]; twice {
-				panic("syntax: " + name + " stands twice")
-			}
-			out[name] = args
+func init() {
+	add := func(t Type, names string) {
+		for name := range strings.FieldsSeq(names) {
+			defaultTypes[name] = t
 		}
 	}
-	return out
+	add(Key, "key key1 key2 newkey source sourcekey src destination destkey dst")
+	add(Integer, `bit bits client-id cluster_bus_port config-epoch count current-epoch cursor db decrement
+		destination-db end-slot entries_added entries_read frequency index index1 index2 len limit maxage milliseconds
+		ms num-matches numfields numids numkeys numreplicas offset port protover quorum rank seconds slot start-slot
+		ttl version weight`)
+	add(Double, "height latitude longitude radius score width")
+	add(Pattern, "pattern")
+	add(UnixTime, "unix-time-seconds unix-time-milliseconds")
+	add(String, "ip:port")
+}
+
+// Arguments parses what follows the command's name. The text is a constant of the program, so a mistake panics.
+func Arguments(syntax string) []Argument {
+	var p parser
+	_, p.rest, _ = strings.Cut(syntax, " ")
+	args := p.list()
+	if p.rest != "" {
+		p.fail("unmatched bracket")
+	}
+	return args
 }
 
 func typeNamed(name string) Type {
@@ -61,9 +47,8 @@ func typeNamed(name string) Type {
 
 // parser reads the arguments of one command.
 type parser struct {
-	rest  string // unread input
-	types map[string]Type
-	keys  int // number of key arguments so far
+	rest string // unread input
+	keys int    // number of key arguments so far
 }
 
 func (p *parser) fail(what string) { panic(fmt.Sprintf("syntax: %s, before %q", what, p.rest)) }
@@ -131,7 +116,7 @@ func isToken(word string) bool { return word == strings.ToUpper(word) }
 // plain parses a named argument and its optional "...".
 func (p *parser) plain(word string) Argument {
 	word, spec, ofSpec := strings.Cut(word, "#")
-	a := Argument{Name: word, Type: p.types[word]}
+	a := Argument{Name: word, Type: defaultTypes[word]}
 	if a.Type == "" {
 		name, typ, typed := strings.Cut(word, ":")
 		if a.Name, a.Type = name, String; typed {

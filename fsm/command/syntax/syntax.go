@@ -1,5 +1,16 @@
-// Package syntax describes the arguments of every command, for COMMAND DOCS and the reference page. They are defined in
-// commands.txt, whose first lines explain the notation. Results are shared between goroutines and must not be modified.
+// Package syntax parses command.Spec.Syntax, for COMMAND DOCS and the reference page. Its functions are pure. The
+// notation is nearly that of Redis's manual:
+//
+//	set key value [GET] [EX seconds | PX milliseconds]
+//
+// Words in capitals are keywords, and the others name arguments. Square brackets mark what is optional, | separates
+// alternatives (in parentheses if one is required), and ... means once or more. A few commands need more:
+//
+//	start:integer      the Type of an argument; the default follows from its name (defaultTypes), or is string
+//	order[ASC | DESC]  the name of a group; the default joins the names within, as in asc_desc
+//	[GET pattern]...   GET precedes each pattern, whereas [WEIGHTS weight...] has WEIGHTS once
+//	[GET]@6.2.0        added in that version; @-2.8.12 means deprecated since that version
+//	destination#2      belongs to key specification 2; by default the first key belongs to 0, the second to 1
 package syntax
 
 import "strings"

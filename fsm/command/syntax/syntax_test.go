@@ -6,8 +6,6 @@ import (
 	"testing"
 )
 
-const testTypes = ":key key dst\n:integer count\n"
-
 // describe renders every attribute of an argument tree.
 func describe(args []Argument) string {
 	words := make([]string, len(args))
@@ -45,7 +43,7 @@ func TestNotation(t *testing.T) {
 		{"how(UP | DOWN)", "how:oneof{up:pure-token UP, down:pure-token DOWN}", "(UP | DOWN)"},
 		{"[COUNT count] [LIMIT from count]@7.2.0",
 			"count:integer COUNT[optional], from_count:block LIMIT since 7.2.0[optional]{from:string, count:integer}", "[COUNT count] [LIMIT from count]"},
-		{"EX seconds@6.2.0 old@-2.8.0", "seconds:string EX since 6.2.0, old:string deprecated 2.8.0", "EX seconds old"},
+		{"EX seconds@6.2.0 old@-2.8.0", "seconds:integer EX since 6.2.0, old:string deprecated 2.8.0", "EX seconds old"},
 		{"NO ONE", "no:pure-token NO, one:pure-token ONE", "NO ONE"},
 		{`change[CH] empty("") id(*)`, "change:pure-token CH[optional], empty:pure-token, id:pure-token *", `[CH] "" *`},
 		{"(field value)... member...", "field_value:block[multiple]{field:string, value:string}, member:string[multiple]", "(field value)... member..."},
@@ -56,10 +54,10 @@ func TestNotation(t *testing.T) {
 			"streams:block STREAMS{key:key#0[multiple], id:string[multiple]}, how:oneof BY{up:pure-token UP, down:pure-token DOWN}",
 			"STREAMS key... id... BY (UP | DOWN)"},
 		{"SIZE width unit(M | KM) (SIZE width) height",
-			"width:string SIZE, unit:oneof{m:pure-token M, km:pure-token KM}, width:string SIZE, height:string", "SIZE width (M | KM) SIZE width height"},
+			"width:double SIZE, unit:oneof{m:pure-token M, km:pure-token KM}, width:double SIZE, height:double", "SIZE width (M | KM) SIZE width height"},
 		{"all(one) rest[one [two]]", "all:block{one:string}, rest:block[optional]{one:string, two:string[optional]}", "one [one [two]]"},
 	} {
-		args := parseCommands(testTypes + "cmd: " + tc.line)["cmd"]
+		args := Arguments("cmd " + tc.line)
 		if got := describe(args); got != tc.tree {
 			t.Errorf("%s\n is %s\nnot %s", tc.line, got, tc.tree)
 		}
@@ -69,22 +67,15 @@ func TestNotation(t *testing.T) {
 	}
 }
 
-func TestSharedAndContinuedLines(t *testing.T) {
-	got := parseCommands("# note\n\nget, object help: a\n\tb\nset:\n")
-	if len(got) != 3 || describe(got["get"]) != "a:string, b:string" || describe(got["object|help"]) != describe(got["get"]) || got["set"] != nil {
-		t.Errorf("%v", got)
-	}
-}
-
 func TestMistakes(t *testing.T) {
-	for _, line := range []string{"a: [b", "a: b)", "a: [b)", "a: ()", "a: (b | )", "a: b:text", "a: b#x", "a:\na:", ":text b", "a: @6.2.0"} {
+	for _, line := range []string{"a [b", "a b)", "a [b)", "a ()", "a (b | )", "a b:text", "a b#x", "a @6.2.0"} {
 		func() {
 			defer func() {
 				if recover() == nil {
 					t.Errorf("%q is taken", line)
 				}
 			}()
-			parseCommands(line)
+			Arguments(line)
 		}()
 	}
 }

@@ -18,29 +18,29 @@ import (
 type Group string
 
 // Write describes a write command whose only key is its first argument.
-func (g Group) Write(name string, arity int, since string, flags command.Flags, use command.KeyFlags,
+func (g Group) Write(syntax string, arity int, since string, flags command.Flags, use command.KeyFlags,
 	run engine.Executor, summary, cost string, tips ...string,
 ) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: command.Write | flags, Group: string(g), Since: since,
+		Syntax: syntax, Arity: arity, Flags: command.Write | flags, Group: string(g), Since: since,
 		Keys: engine.OneKey(command.RW | use), Tips: tips, Summary: summary, Complexity: cost,
 	}, Run: run}
 }
 
 // Read describes a read-only command whose only key is its first argument.
-func (g Group) Read(name string, arity int, since string, flags command.Flags, use command.KeyFlags,
+func (g Group) Read(syntax string, arity int, since string, flags command.Flags, use command.KeyFlags,
 	run engine.Executor, summary, cost string, tips ...string,
 ) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: command.ReadOnly | flags, Group: string(g), Since: since,
+		Syntax: syntax, Arity: arity, Flags: command.ReadOnly | flags, Group: string(g), Since: since,
 		Keys: engine.OneKey(command.RO | use), Tips: tips, Summary: summary, Complexity: cost,
 	}, Run: run}
 }
 
 // Help describes a HELP subcommand.
-func (g Group) Help(name, since string, run engine.Executor) engine.Command {
+func (g Group) Help(syntax, since string, run engine.Executor) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: 2, Flags: command.Loading | command.Stale, Group: string(g), Since: since,
+		Syntax: syntax, Arity: 2, Flags: command.Loading | command.Stale, Group: string(g), Since: since,
 		Summary: "Lists the subcommands.", Complexity: "O(1)",
 	}, Run: run}
 }

@@ -11,17 +11,21 @@ import (
 // DUMP and RESTORE transfer values between servers in the RDB encoding (package rdb).
 var dumpCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "dump", Arity: 2, Flags: command.ReadOnly, Group: "generic", Since: "2.6.0",
+		Syntax: "dump key", Arity: 2, Flags: command.ReadOnly, Group: "generic", Since: "2.6.0",
 		Keys: []command.KeySpec{engine.KeyAt(1, command.RO|command.Access)}, Tips: engine.TipsVaries,
 		Summary: "Returns the serialized value of a key.", Complexity: "O(N) for a value of N elements or bytes",
 	}, Run: dump},
 	{Spec: command.Spec{
-		Name: "restore", Arity: -4, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "2.6.0", Categories: []string{"dangerous"},
+		Syntax: "restore key ttl serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 [IDLETIME seconds]@5.0.0 " +
+			"[FREQ frequency]@5.0.0",
+		Arity: -4, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "2.6.0", Categories: []string{"dangerous"},
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update)},
 		Summary: "Creates a key from a serialized value.", Complexity: "O(N) for a value of N elements or bytes, O(N*log(N)) for a sorted set",
 	}, Run: restore},
 	{Spec: command.Spec{
-		Name: "restore-asking", Arity: -4, Flags: command.Write | command.DenyOOM | command.Asking, Group: "server", Since: "3.0.0",
+		Syntax: "restore-asking key ttl serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 [IDLETIME seconds]@5.0.0 " +
+			"[FREQ frequency]@5.0.0",
+		Arity: -4, Flags: command.Write | command.DenyOOM | command.Asking, Group: "server", Since: "3.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Keys: []command.KeySpec{engine.KeyAt(1, command.OW|command.Update)},
 		Summary: "Restores a key during a Redis Cluster slot migration.", Complexity: "O(N) for a value of N elements or bytes, O(N*log(N)) for a sorted set",
 	}, Run: restore},

@@ -8,24 +8,30 @@ import (
 )
 
 var expireCommands = []engine.Command{
-	expireCommand("expire", "1.0.0", expire, "Sets the time to live of a key, in seconds."),
-	expireCommand("pexpire", "2.6.0", pexpire, "Sets the time to live of a key, in milliseconds."),
-	expireCommand("expireat", "1.2.0", expireat, "Sets the expiration time of a key as a Unix timestamp in seconds."),
-	expireCommand("pexpireat", "2.6.0", pexpireat, "Sets the expiration time of a key as a Unix timestamp in milliseconds."),
-	ttlCommand("ttl", "1.0.0", ttl, engine.TipsVaries, "Returns the time to live of a key, in seconds."),
-	ttlCommand("pttl", "2.6.0", pttl, engine.TipsVaries, "Returns the time to live of a key, in milliseconds."),
-	ttlCommand("expiretime", "7.0.0", expiretime, nil, "Returns the expiration time of a key as a Unix timestamp in seconds."),
-	ttlCommand("pexpiretime", "7.0.0", pexpiretime, nil, "Returns the expiration time of a key as a Unix timestamp in milliseconds."),
-	group.Write("persist", 2, "2.2.0", command.Fast, command.Update, persist,
+	expireCommand("expire key seconds condition[NX | XX | GT | LT]@7.0.0",
+		"1.0.0", expire, "Sets the time to live of a key, in seconds."),
+	expireCommand("pexpire key milliseconds condition[NX | XX | GT | LT]@7.0.0",
+		"2.6.0", pexpire, "Sets the time to live of a key, in milliseconds."),
+	expireCommand("expireat key unix-time-seconds condition[NX | XX | GT | LT]@7.0.0",
+		"1.2.0", expireat, "Sets the expiration time of a key as a Unix timestamp in seconds."),
+	expireCommand("pexpireat key unix-time-milliseconds condition[NX | XX | GT | LT]@7.0.0",
+		"2.6.0", pexpireat, "Sets the expiration time of a key as a Unix timestamp in milliseconds."),
+	ttlCommand("ttl key", "1.0.0", ttl, engine.TipsVaries, "Returns the time to live of a key, in seconds."),
+	ttlCommand("pttl key", "2.6.0", pttl, engine.TipsVaries, "Returns the time to live of a key, in milliseconds."),
+	ttlCommand("expiretime key",
+		"7.0.0", expiretime, nil, "Returns the expiration time of a key as a Unix timestamp in seconds."),
+	ttlCommand("pexpiretime key",
+		"7.0.0", pexpiretime, nil, "Returns the expiration time of a key as a Unix timestamp in milliseconds."),
+	group.Write("persist key", 2, "2.2.0", command.Fast, command.Update, persist,
 		"Removes the expiration time of a key.", "O(1)"),
 }
 
-func expireCommand(name, since string, run engine.Executor, summary string) engine.Command {
-	return group.Write(name, -3, since, command.Fast, command.Update, run, summary, "O(1)")
+func expireCommand(syntax, since string, run engine.Executor, summary string) engine.Command {
+	return group.Write(syntax, -3, since, command.Fast, command.Update, run, summary, "O(1)")
 }
 
-func ttlCommand(name, since string, run engine.Executor, tips []string, summary string) engine.Command {
-	return group.Read(name, 2, since, command.Fast, command.Access, run, summary, "O(1)", tips...)
+func ttlCommand(syntax, since string, run engine.Executor, tips []string, summary string) engine.Command {
+	return group.Read(syntax, 2, since, command.Fast, command.Access, run, summary, "O(1)", tips...)
 }
 
 func expire(tx *engine.Tx, c *command.Call, r command.Reply)    { expireGeneric(tx, c, r, tx.Clock, 1000) }

@@ -9,17 +9,19 @@ import (
 
 var flushCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "flushdb", Arity: -1, Flags: command.Write, Group: "server", Since: "1.0.0",
+		Syntax: "flushdb async[ASYNC@4.0.0 | SYNC@6.2.0]",
+		Arity:  -1, Flags: command.Write, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Tips: engine.TipsFlush,
 		Summary: "Removes all keys of the database.", Complexity: "O(1)",
 	}, Run: flushdb},
 	{Spec: command.Spec{
-		Name: "flushall", Arity: -1, Flags: command.Write, Group: "server", Since: "1.0.0",
+		Syntax: "flushall async[ASYNC@4.0.0 | SYNC@6.2.0]",
+		Arity:  -1, Flags: command.Write, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Tips: engine.TipsFlush,
 		Summary: "Removes all keys of all databases.", Complexity: "O(D) for D databases",
 	}, Run: flushall},
 	{Spec: command.Spec{
-		Name: "swapdb", Arity: 3, Flags: command.Write | command.Fast, Group: "server", Since: "4.0.0",
+		Syntax: "swapdb index1 index2", Arity: 3, Flags: command.Write | command.Fast, Group: "server", Since: "4.0.0",
 		Categories: []string{"keyspace", "dangerous"},
 		Summary:    "Swaps two databases.", Complexity: "O(1)",
 	}, Run: swapdb},

@@ -8,43 +8,44 @@ import (
 
 var genericCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "del", Arity: -2, Flags: command.Write, Group: "generic", Since: "1.0.0",
+		Syntax: "del key...", Arity: -2, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RM|command.Delete), Tips: engine.TipsSum,
 		Summary: "Removes keys.", Complexity: "O(N) for N keys",
 	}, Run: del},
 	{Spec: command.Spec{
-		Name: "unlink", Arity: -2, Flags: command.Write | command.Fast, Group: "generic", Since: "4.0.0",
+		Syntax: "unlink key...", Arity: -2, Flags: command.Write | command.Fast, Group: "generic", Since: "4.0.0",
 		Keys: engine.ManyKeys(1, command.RM|command.Delete), Tips: engine.TipsSum,
 		Summary: "Removes keys. Memory is freed in the background, as with `DEL`.", Complexity: "O(N) for N keys",
 	}, Run: del},
 	{Spec: command.Spec{
-		Name: "exists", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "1.0.0",
+		Syntax: "exists key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO), Tips: engine.TipsSum,
 		Summary: "Counts the given keys that exist.", Complexity: "O(N) for N keys",
 	}, Run: exists},
 	{Spec: command.Spec{
-		Name: "touch", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "3.2.1",
+		Syntax: "touch key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "3.2.1",
 		Keys: engine.ManyKeys(1, command.RO), Tips: engine.TipsSum,
 		Summary: "Counts the given keys that exist and updates their access time.", Complexity: "O(N) for N keys",
 	}, Run: touch},
-	group.Read("type", 2, "1.0.0", command.Fast, 0, typeOf,
+	group.Read("type key", 2, "1.0.0", command.Fast, 0, typeOf,
 		"Returns the type of a key's value.", "O(1)"),
 	{Spec: command.Spec{
-		Name: "rename", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
+		Syntax: "rename key newkey", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Renames a key and overwrites the destination.", Complexity: "O(1)",
 	}, Run: rename},
 	{Spec: command.Spec{
-		Name: "renamenx", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
+		Syntax: "renamenx key newkey", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Insert)},
 		Summary: "Renames a key if the destination does not exist.", Complexity: "O(1)",
 	}, Run: renamenx},
 	{Spec: command.Spec{
-		Name: "copy", Arity: -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
+		Syntax: "copy source destination [DB destination-db] [REPLACE]",
+		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RO|command.Access), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Copies a key's value to another key.", Complexity: "O(N) for a collection of N elements, O(1) for a short string",
 	}, Run: copyKey},
-	group.Write("move", 3, "1.0.0", command.Fast, command.Access|command.Update, move,
+	group.Write("move key db", 3, "1.0.0", command.Fast, command.Access|command.Update, move,
 		"Moves a key to another database.", "O(1)"),
 }
 

@@ -10,23 +10,25 @@ import (
 )
 
 var objectCommands = []engine.Command{
-	objectCommand("object|encoding", "2.2.3", objectEncoding, "Returns how a value is encoded."),
-	objectCommand("object|freq", "4.0.0", objectFreq, "Returns the access frequency of a key under an LFU policy."),
-	objectCommand("object|idletime", "2.2.3", objectIdletime, "Returns the seconds since a key was last accessed on this node."),
-	objectCommand("object|refcount", "2.2.3", objectRefcount, "Returns the reference count that Redis would report for a value."),
+	objectCommand("object|encoding key", "2.2.3", objectEncoding, "Returns how a value is encoded."),
+	objectCommand("object|freq key", "4.0.0", objectFreq, "Returns the access frequency of a key under an LFU policy."),
+	objectCommand("object|idletime key",
+		"2.2.3", objectIdletime, "Returns the seconds since a key was last accessed on this node."),
+	objectCommand("object|refcount key",
+		"2.2.3", objectRefcount, "Returns the reference count that Redis would report for a value."),
 	group.Help("object|help", "6.2.0", cmdutil.ReplyLines(objectHelpLines)),
 }
 
-func objectCommand(name, since string, run engine.Executor, summary string) engine.Command {
+func objectCommand(syntax, since string, run engine.Executor, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: 3, Flags: command.ReadOnly, Group: "generic", Since: since,
+		Syntax: syntax, Arity: 3, Flags: command.ReadOnly, Group: "generic", Since: since,
 		Keys: []command.KeySpec{engine.KeyAt(2, command.RO)}, Tips: engine.TipsVaries, Summary: summary, Complexity: "O(1)",
 	}, Run: run}
 }
 
 var memoryCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "memory|usage", Arity: -3, Flags: command.ReadOnly, Group: "server", Since: "4.0.0",
+		Syntax: "memory|usage key [SAMPLES count]", Arity: -3, Flags: command.ReadOnly, Group: "server", Since: "4.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(2, command.RO)},
 		Summary: "Estimates how many bytes of memory a key and its value take.", Complexity: "O(1)",
 	}, Run: memoryUsage},

@@ -9,12 +9,14 @@ import (
 // only after the publisher's earlier writes are visible. The other Pub/Sub commands are in package resp.
 var publishCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "publish", Arity: 3, Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+		Syntax: "publish channel message",
+		Arity:  3, Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
 		Group: "pubsub", Since: "2.0.0",
 		Summary: "Sends a message to the subscribers of a channel, on all nodes.", Complexity: "O(N+M) for N subscribers of the channel and M patterns",
 	}, Run: publish},
 	{Spec: command.Spec{
-		Name: "spublish", Arity: 3, Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
+		Syntax: "spublish shardchannel message",
+		Arity:  3, Flags: command.PubSub | command.Loading | command.Stale | command.Fast | command.MayReplicate,
 		Group: "pubsub", Since: "7.0.0",
 		Keys:    engine.OneKey(command.NotKey),
 		Summary: "Sends a message to the subscribers of a shard channel, on all nodes.", Complexity: "O(N) for N subscribers of the channel",

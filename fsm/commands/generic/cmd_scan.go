@@ -12,22 +12,23 @@ import (
 
 var scanCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "keys", Arity: 2, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
+		Syntax: "keys pattern", Arity: 2, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
 		Categories: []string{"dangerous"}, Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"},
 		Summary: "Lists the keys that match a pattern.", Complexity: "O(N) for N keys in the database",
 	}, Run: keys},
 	{Spec: command.Spec{
-		Name: "scan", Arity: -2, Flags: command.ReadOnly, Group: "generic", Since: "2.8.0",
+		Syntax: "scan cursor [MATCH pattern] [COUNT count] [TYPE type]@6.0.0",
+		Arity:  -2, Flags: command.ReadOnly, Group: "generic", Since: "2.8.0",
 		Tips:    []string{"nondeterministic_output", "request_policy:special"},
 		Summary: "Iterates over the keys, some at a time.", Complexity: "O(1) a call, O(N) for all N keys",
 	}, Run: scan},
 	{Spec: command.Spec{
-		Name: "randomkey", Arity: 1, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
+		Syntax: "randomkey", Arity: 1, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
 		Tips:    engine.TipsAllVaries,
 		Summary: "Returns a random key.", Complexity: "O(log N) for N keys in the database",
 	}, Run: randomkey},
 	{Spec: command.Spec{
-		Name: "dbsize", Arity: 1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "1.0.0",
+		Syntax: "dbsize", Arity: 1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace"}, Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"},
 		Summary: "Counts the keys of the database.", Complexity: "O(1)",
 	}, Run: dbsize},

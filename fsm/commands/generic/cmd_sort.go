@@ -10,14 +10,17 @@ import (
 
 var sortCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "sort", Arity: -2, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "generic", Since: "1.0.0",
+		Syntax: "sort key [BY pattern#1] [LIMIT offset count] [GET pattern#1]... order[ASC | DESC] sorting[ALPHA] " +
+			"[STORE destination#2]",
+		Arity: -2, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "generic", Since: "1.0.0",
 		Keys: append(sortKeys(), command.KeySpec{Flags: command.OW | command.Update}), KeysFunc: findSortKeys,
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set, and returns or stores them.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
 	}, Run: sortOrStore},
 	{Spec: command.Spec{
-		Name: "sort_ro", Arity: -2, Flags: command.ReadOnly | command.MovableKeys, Group: "generic", Since: "7.0.0",
+		Syntax: "sort_ro key [BY pattern#1] [LIMIT offset count] [GET pattern#1]... order[ASC | DESC] sorting[ALPHA]",
+		Arity:  -2, Flags: command.ReadOnly | command.MovableKeys, Group: "generic", Since: "7.0.0",
 		Keys: sortKeys(), KeysFunc: func(args [][]byte) []command.KeyRef { return findSortKeys(args)[:1] },
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set.",

@@ -18,11 +18,11 @@ var Commands = slices.Concat(genericCommands, dumpCommands, expireCommands, scan
 // Containers lists the commands that have subcommands.
 var Containers = []engine.Container{
 	{Spec: command.Spec{
-		Name: "object", Arity: -2, Group: "generic", Since: "2.2.3",
+		Syntax: "object", Arity: -2, Group: "generic", Since: "2.2.3",
 		Summary: "Inspects the internals of values.", Complexity: "Depends on the subcommand.",
 	}, Subs: objectCommands},
 	{Spec: command.Spec{
-		Name: "memory", Arity: -2, Group: "server", Since: "4.0.0",
+		Syntax: "memory", Arity: -2, Group: "server", Since: "4.0.0",
 		Summary: "Inspects memory usage.", Complexity: "Depends on the subcommand.",
 	}, Subs: memoryCommands},
 }

@@ -9,29 +9,34 @@ import (
 )
 
 var listBlockCommands = []engine.Command{
-	blockingPopSpec("blpop", quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one."),
-	blockingPopSpec("brpop", quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one."),
+	blockingPopSpec("blpop key... timeout:double",
+		quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one."),
+	blockingPopSpec("brpop key... timeout:double",
+		quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one."),
 	{Spec: command.Spec{
-		Name: "blmove", Arity: 6, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "6.2.0",
+		Syntax: "blmove source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) timeout:double",
+		Arity:  6, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "6.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
 		Summary: "Moves an element from an end of a list to an end of another list and returns it, or waits for one.", Complexity: "O(1)",
 	}, Run: blmove},
 	engine.Deprecated(engine.Command{Spec: command.Spec{
-		Name: "brpoplpush", Arity: 4, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "2.2.0",
+		Syntax: "brpoplpush source destination timeout:double",
+		Arity:  4, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "2.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
 		Summary: "Moves the element at the right end of a list to the left end of another and returns it, or waits for one.", Complexity: "O(1)",
 	}, Run: brpoplpush}, "6.2.0", "`BLMOVE` with `RIGHT` and `LEFT`"),
 	{Spec: command.Spec{
-		Name: "blmpop", Arity: -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "list", Since: "7.0.0",
+		Syntax: "blmpop timeout:double numkeys key... where(LEFT | RIGHT) [COUNT count]",
+		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "list", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(2, command.RW|command.Access|command.Delete),
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
 		Summary: "Removes and returns elements at an end of the first list that has some, or waits for some.", Complexity: "O(N+M) for N keys and M elements",
 	}, Run: blmpop},
 }
 
-func blockingPopSpec(name string, e quicklist.End, summary string) engine.Command {
+func blockingPopSpec(syntax string, e quicklist.End, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking, Group: "list", Since: "2.0.0",
+		Syntax: syntax, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking, Group: "list", Since: "2.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Last: -2, Step: 1}},
 		Timeout: engine.TimeoutLast, Categories: []string{"blocking"}, Summary: summary, Complexity: "O(N) for N keys",
 	}, Run: blockingPop(e)}

@@ -12,17 +12,20 @@ import (
 
 var listMoveCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "lmove", Arity: 5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "6.2.0",
+		Syntax: "lmove source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT)",
+		Arity:  5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "6.2.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves an element from an end of a list to an end of another list, or of the same, and returns it.", Complexity: "O(1)",
 	}, Run: lmove},
 	engine.Deprecated(engine.Command{Spec: command.Spec{
-		Name: "rpoplpush", Arity: 3, Flags: command.Write | command.DenyOOM, Group: "list", Since: "1.2.0",
+		Syntax: "rpoplpush source destination",
+		Arity:  3, Flags: command.Write | command.DenyOOM, Group: "list", Since: "1.2.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves the element at the right end of a list to the left end of another list, or of the same, and returns it.", Complexity: "O(1)",
 	}, Run: rpoplpush}, "6.2.0", "`LMOVE` with `RIGHT` and `LEFT`"),
 	{Spec: command.Spec{
-		Name: "lmpop", Arity: -4, Flags: command.Write | command.MovableKeys, Group: "list", Since: "7.0.0",
+		Syntax: "lmpop numkeys key... where(LEFT | RIGHT) [COUNT count]",
+		Arity:  -4, Flags: command.Write | command.MovableKeys, Group: "list", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(1, command.RW|command.Access|command.Delete),
 		Summary: "Removes and returns elements at an end of the first list of several that exists.", Complexity: "O(N+M) for N keys and M elements",
 	}, Run: lmpop},

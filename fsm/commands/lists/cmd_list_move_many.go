@@ -14,13 +14,17 @@ import (
 
 var listMoveManyCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "lmovem", Arity: -5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "8.10.0",
-		Keys: listMoveKeys, Level: engine.LevelCommands,
+		Syntax: "lmovem source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) " +
+			"how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",
+		Arity: -5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "8.10.0",
+		Keys:    listMoveKeys,
 		Summary: "Moves elements from an end of a list to an end of another list and returns them.", Complexity: "O(N) for N elements",
 	}, Run: lmovem},
 	{Spec: command.Spec{
-		Name: "blmovem", Arity: -6, Flags: command.Write | command.DenyOOM | command.Blocking, Group: "list", Since: "8.10.0",
-		Keys: listMoveKeys, Level: engine.LevelCommands, Categories: []string{"blocking"},
+		Syntax: "blmovem source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) " +
+			"timeout:double how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",
+		Arity: -6, Flags: command.Write | command.DenyOOM | command.Blocking, Group: "list", Since: "8.10.0",
+		Keys: listMoveKeys, Categories: []string{"blocking"},
 		Timeout: func(args [][]byte) (int64, bool) { return engine.TimeoutOf(args[5]) },
 		Summary: "Moves elements from a list to another list and returns them, or waits for them.", Complexity: "O(N) for N elements",
 	}, Run: blmovem},

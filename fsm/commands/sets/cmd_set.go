@@ -8,24 +8,25 @@ import (
 )
 
 var setCommands = []engine.Command{
-	group.Write("sadd", -3, "1.0.0", command.DenyOOM|command.Fast, command.Insert, sadd,
+	group.Write("sadd key member...", -3, "1.0.0", command.DenyOOM|command.Fast, command.Insert, sadd,
 		"Adds members to a set.", "O(N) for N members"),
-	group.Write("srem", -3, "1.0.0", command.Fast, command.Delete, srem,
+	group.Write("srem key member...", -3, "1.0.0", command.Fast, command.Delete, srem,
 		"Removes members of a set.", "O(N) for N members"),
-	group.Read("smembers", 2, "1.0.0", 0, command.Access, smembers,
+	group.Read("smembers key", 2, "1.0.0", 0, command.Access, smembers,
 		"Returns all members of a set.", "O(N) for N members of the set", engine.TipsUnordered...),
-	group.Read("sismember", 3, "1.0.0", command.Fast, 0, sismember,
+	group.Read("sismember key member", 3, "1.0.0", command.Fast, 0, sismember,
 		"Checks whether a set has a member.", "O(1)"),
-	group.Read("smismember", -3, "6.2.0", command.Fast, command.Access, smismember,
+	group.Read("smismember key member...", -3, "6.2.0", command.Fast, command.Access, smismember,
 		"Checks which of several members a set has.", "O(N) for N members"),
-	group.Read("scard", 2, "1.0.0", command.Fast, 0, scard,
+	group.Read("scard key", 2, "1.0.0", command.Fast, 0, scard,
 		"Returns the number of members of a set.", "O(1)"),
 	{Spec: command.Spec{
-		Name: "smove", Arity: 4, Flags: command.Write | command.Fast, Group: "set", Since: "1.0.0",
+		Syntax: "smove source destination member",
+		Arity:  4, Flags: command.Write | command.Fast, Group: "set", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.RW|command.Insert)},
 		Summary: "Moves a member from one set to another.", Complexity: "O(1)",
 	}, Run: smove},
-	group.Read("sscan", -3, "2.8.0", 0, command.Access, sscan,
+	group.Read("sscan key cursor [MATCH pattern] [COUNT count]", -3, "2.8.0", 0, command.Access, sscan,
 		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...),
 }
 

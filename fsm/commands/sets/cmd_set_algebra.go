@@ -12,44 +12,50 @@ import (
 )
 
 var setAlgebraCommands = []engine.Command{
-	setAlgebra("sinter", "Returns the members of the intersection of sets.", "O(N*M) for M sets, the smallest of which has N members", intersectSets),
-	setAlgebra("sunion", "Returns the members of the union of sets.", "O(N) for N members of all sets", unionSets),
-	setAlgebra("sdiff", "Returns the members of the first set that are in no other set.", "O(N) for N members of all sets", diffSets),
-	setStore("sinterstore", command.RW, "Stores the members of the intersection of sets in a key.",
+	setAlgebra("sinter key...",
+		"Returns the members of the intersection of sets.", "O(N*M) for M sets, the smallest of which has N members", intersectSets),
+	setAlgebra("sunion key...",
+		"Returns the members of the union of sets.", "O(N) for N members of all sets", unionSets),
+	setAlgebra("sdiff key...",
+		"Returns the members of the first set that are in no other set.", "O(N) for N members of all sets", diffSets),
+	setStore("sinterstore destination key...", command.RW, "Stores the members of the intersection of sets in a key.",
 		"O(N*M) for M sets, the smallest of which has N members", intersectSets),
-	setStore("sunionstore", command.OW, "Stores the members of the union of sets in a key.", "O(N) for N members of all sets", unionSets),
-	setStore("sdiffstore", command.OW, "Stores the members of the first set that are in no other set.", "O(N) for N members of all sets", diffSets),
-	setCount("sintercard", "7.0.0", "Counts the members of the intersection of sets.",
+	setStore("sunionstore destination key...",
+		command.OW, "Stores the members of the union of sets in a key.", "O(N) for N members of all sets", unionSets),
+	setStore("sdiffstore destination key...",
+		command.OW, "Stores the members of the first set that are in no other set.", "O(N) for N members of all sets", diffSets),
+	setCount("sintercard numkeys key... [LIMIT limit]", "7.0.0", "Counts the members of the intersection of sets.",
 		"O(N*M) for M sets, the smallest of which has N members", intersectSets),
-	engine.FromLevel(engine.LevelCommands, setCount("sunioncard", "8.10.0", "Counts the members of the union of sets.",
-		"O(N) for N members of all sets", unionSets)),
-	engine.FromLevel(engine.LevelCommands, setCount("sdiffcard", "8.10.0", "Counts the members of the first set that are in no other set.",
-		"O(N) for N members of all sets", diffSets)),
+	setCount("sunioncard numkeys key... [APPROX] [LIMIT limit]", "8.10.0", "Counts the members of the union of sets.",
+		"O(N) for N members of all sets", unionSets),
+	setCount("sdiffcard numkeys key... [LIMIT limit]",
+		"8.10.0", "Counts the members of the first set that are in no other set.",
+		"O(N) for N members of all sets", diffSets),
 }
 
 // setOperation yields the result of an intersection, union or difference. A nil set stands for a missing key.
 type setOperation func(sets []*store.Set) iter.Seq[string]
 
-func setCount(name, since, summary, cost string, of setOperation) engine.Command {
+func setCount(syntax, since, summary, cost string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "set", Since: since,
+		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "set", Since: since,
 		Keys:    cmdutil.CountedKeys(1, command.RO|command.Access),
 		Summary: summary, Complexity: cost,
 	}, Run: of.count}
 }
 
-func setAlgebra(name, summary, cost string, of setOperation) engine.Command {
+func setAlgebra(syntax, summary, cost string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
+		Syntax: syntax, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered, Summary: summary, Complexity: cost,
 	}, Run: of.reply}
 }
 
 // setStore describes a STORE variant. use exists because Redis 7.0 flags the destination of SINTERSTORE as RW, although
 // the command only overwrites it.
-func setStore(name string, use command.KeyFlags, summary, cost string, of setOperation) engine.Command {
+func setStore(syntax string, use command.KeyFlags, summary, cost string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Flags: command.Write | command.DenyOOM, Group: "set", Since: "1.0.0",
+		Syntax: syntax, Arity: -3, Flags: command.Write | command.DenyOOM, Group: "set", Since: "1.0.0",
 		Keys: []command.KeySpec{
 			engine.KeyAt(1, use|command.Update),
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1},

@@ -9,19 +9,23 @@ import (
 )
 
 var xgroupCommands = []engine.Command{
-	xgroupCommand("xgroup|create", -5, "5.0.0", command.DenyOOM, command.Insert, xgroupCreate, "Creates a consumer group.", "O(1)"),
-	xgroupCommand("xgroup|setid", -5, "5.0.0", 0, command.Update, xgroupSetID, "Sets the last-delivered ID of a consumer group.", "O(1)"),
-	xgroupCommand("xgroup|destroy", 4, "5.0.0", 0, command.Delete, xgroupDestroy, "Removes a consumer group.", "O(1)"),
-	xgroupCommand("xgroup|createconsumer", 5, "6.2.0", command.DenyOOM, command.Insert, xgroupCreateConsumer,
+	xgroupCommand("xgroup|create key groupname id(id | new_id($)) [MKSTREAM] [ENTRIESREAD entries_read]",
+		-5, "5.0.0", command.DenyOOM, command.Insert, xgroupCreate, "Creates a consumer group.", "O(1)"),
+	xgroupCommand("xgroup|setid key groupname id(id | new_id($)) [ENTRIESREAD entries_read]",
+		-5, "5.0.0", 0, command.Update, xgroupSetID, "Sets the last-delivered ID of a consumer group.", "O(1)"),
+	xgroupCommand("xgroup|destroy key groupname",
+		4, "5.0.0", 0, command.Delete, xgroupDestroy, "Removes a consumer group.", "O(1)"),
+	xgroupCommand("xgroup|createconsumer key groupname consumername",
+		5, "6.2.0", command.DenyOOM, command.Insert, xgroupCreateConsumer,
 		"Creates a consumer in a group.", "O(1)"),
-	xgroupCommand("xgroup|delconsumer", 5, "5.0.0", 0, command.Delete, xgroupDelConsumer,
+	xgroupCommand("xgroup|delconsumer key groupname consumername", 5, "5.0.0", 0, command.Delete, xgroupDelConsumer,
 		"Removes a consumer and its pending entries from a group.", "O(N) for N entries that are pending"),
 	group.Help("xgroup|help", "5.0.0", cmdutil.ReplyLines(xgroupHelpLines)),
 }
 
-func xgroupCommand(name string, arity int, since string, more command.Flags, use command.KeyFlags, run engine.Executor, summary, cost string) engine.Command {
+func xgroupCommand(syntax string, arity int, since string, more command.Flags, use command.KeyFlags, run engine.Executor, summary, cost string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: command.Write | more, Group: "stream", Since: since,
+		Syntax: syntax, Arity: arity, Flags: command.Write | more, Group: "stream", Since: since,
 		Keys: []command.KeySpec{engine.KeyAt(2, command.RW|use)}, Summary: summary, Complexity: cost,
 	}, Run: run}
 }

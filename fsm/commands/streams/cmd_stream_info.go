@@ -11,15 +11,17 @@ import (
 )
 
 var xinfoCommands = []engine.Command{
-	xinfoCommand("xinfo|stream", -3, nil, xinfoStream, "Returns information about a stream."),
-	xinfoCommand("xinfo|groups", 3, nil, xinfoGroups, "Lists the groups of a stream."),
-	xinfoCommand("xinfo|consumers", 4, engine.TipsVaries, xinfoConsumers, "Lists the consumers of a group."),
+	xinfoCommand("xinfo|stream key [FULL full([COUNT count])]",
+		-3, nil, xinfoStream, "Returns information about a stream."),
+	xinfoCommand("xinfo|groups key", 3, nil, xinfoGroups, "Lists the groups of a stream."),
+	xinfoCommand("xinfo|consumers key groupname",
+		4, engine.TipsVaries, xinfoConsumers, "Lists the consumers of a group."),
 	group.Help("xinfo|help", "5.0.0", cmdutil.ReplyLines(xinfoHelpLines)),
 }
 
-func xinfoCommand(name string, arity int, tips []string, run engine.Executor, summary string) engine.Command {
+func xinfoCommand(syntax string, arity int, tips []string, run engine.Executor, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: command.ReadOnly, Group: "stream", Since: "5.0.0",
+		Syntax: syntax, Arity: arity, Flags: command.ReadOnly, Group: "stream", Since: "5.0.0",
 		Keys: []command.KeySpec{engine.KeyAt(2, command.RO|command.Access)}, Tips: tips, Summary: summary,
 		Complexity: "O(N) for N that are listed",
 	}, Run: run}

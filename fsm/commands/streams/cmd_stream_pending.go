@@ -11,15 +11,18 @@ import (
 
 var streamPendingCommands = []engine.Command{
 	{Spec: command.Spec{
-		Name: "xreadgroup", Arity: -7, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
+		Syntax: "xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] " +
+			"[CLAIM min-idle-time:integer]@8.4.0 [NOACK] STREAMS streams(key... id...)",
+		Arity: -7, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(4), KeysFunc: findStreamKeys,
 		Timeout:    blockOption,
 		Summary:    "Returns new entries of streams, or pending ones, to a consumer of a group.",
 		Complexity: "O(log N + M) a stream of N entries, M of which are returned",
 	}, Run: xreadgroup},
-	group.Write("xack", -4, "5.0.0", command.Fast, command.Update, xack,
+	group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
 		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending"),
-	group.Read("xpending", -3, "5.0.0", 0, command.Access, xpending,
+	group.Read("xpending key group filters[[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
+		-3, "5.0.0", 0, command.Access, xpending,
 		"Returns which entries are pending in a group.", "O(log N + M) for N pending entries, M of which are returned; O(C) for C consumers where none are", engine.TipsVaries...),
 }
 

@@ -15,10 +15,12 @@ import (
 
 // With the idempotent producers of Redis 8.6, XADD IDMP and IDMPAUTO add a message only once even if it is resent.
 var streamProducerCommands = []engine.Command{
-	engine.FromLevel(engine.LevelCommands, group.Write("xcfgset", -2, "8.6.0", command.Fast, command.Update, xcfgset,
-		"Sets how long a stream remembers idempotent IDs, and how many of each producer.", "O(1)")),
-	engine.FromLevel(engine.LevelCommands, group.Write("xidmprecord", 5, "8.6.2", command.DenyOOM|command.Fast, command.Update, xidmprecord,
-		"Gives an entry of a stream an idempotent ID. For internal use.", "O(log N) for N idempotent IDs")),
+	group.Write("xcfgset key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]",
+		-2, "8.6.0", command.Fast, command.Update, xcfgset,
+		"Sets how long a stream remembers idempotent IDs, and how many of each producer.", "O(1)"),
+	group.Write("xidmprecord key pid iid stream-id",
+		5, "8.6.2", command.DenyOOM|command.Fast, command.Update, xidmprecord,
+		"Gives an entry of a stream an idempotent ID. For internal use.", "O(log N) for N idempotent IDs"),
 }
 
 // parseProducer parses IDMP or IDMPAUTO at args[i] and returns the index of its last argument.

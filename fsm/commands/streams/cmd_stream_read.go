@@ -12,12 +12,13 @@ import (
 )
 
 var streamReadCommands = []engine.Command{
-	group.Read("xrange", -4, "5.0.0", 0, command.Access, xrange,
+	group.Read("xrange key start end [COUNT count]", -4, "5.0.0", 0, command.Access, xrange,
 		"Returns the entries of a stream from one ID to another.", "O(log N + M) for N entries, M of which are returned"),
-	group.Read("xrevrange", -4, "5.0.0", 0, command.Access, xrevrange,
+	group.Read("xrevrange key end start [COUNT count]", -4, "5.0.0", 0, command.Access, xrevrange,
 		"Returns the entries of a stream from one ID to another, the last one first.", "O(log N + M) for N entries, M of which are returned"),
 	{Spec: command.Spec{
-		Name: "xread", Arity: -4, Flags: command.ReadOnly | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
+		Syntax: "xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)",
+		Arity:  -4, Flags: command.ReadOnly | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(1), KeysFunc: findStreamKeys, Timeout: blockOption,
 		Summary: "Returns the entries of streams after the given IDs.", Complexity: "O(log N + M) a stream of N entries, M of which are returned",
 	}, Run: xread},

@@ -21,11 +21,11 @@ var Commands = slices.Concat(
 // Containers lists the commands that have subcommands.
 var Containers = []engine.Container{
 	{Spec: command.Spec{
-		Name: "xgroup", Arity: -2, Group: "stream", Since: "5.0.0",
+		Syntax: "xgroup", Arity: -2, Group: "stream", Since: "5.0.0",
 		Summary: "Manages the consumer groups of a stream.", Complexity: "Depends on the subcommand.",
 	}, Subs: xgroupCommands},
 	{Spec: command.Spec{
-		Name: "xinfo", Arity: -2, Group: "stream", Since: "5.0.0",
+		Syntax: "xinfo", Arity: -2, Group: "stream", Since: "5.0.0",
 		Summary: "Inspects streams and consumer groups.", Complexity: "Depends on the subcommand.",
 	}, Subs: xinfoCommands},
 }

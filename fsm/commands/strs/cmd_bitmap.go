@@ -9,23 +9,32 @@ import (
 
 // Bitmaps are strings. Bit 0 is the most significant bit of the first byte.
 var bitmapCommands = []engine.Command{
-	bitmapGroup.Write("setbit", 4, "2.2.0", command.DenyOOM, command.Access|command.Update, setbit,
+	bitmapGroup.Write("setbit key offset value:integer",
+		4, "2.2.0", command.DenyOOM, command.Access|command.Update, setbit,
 		"Sets or clears a bit of the string value of a key.", "O(1)"),
-	bitmapGroup.Read("getbit", 3, "2.2.0", command.Fast, command.Access, getbit,
+	bitmapGroup.Read("getbit key offset", 3, "2.2.0", command.Fast, command.Access, getbit,
 		"Returns a bit of the string value of a key.", "O(1)"),
-	bitmapGroup.Read("bitcount", -2, "2.6.0", 0, command.Access, bitcount,
+	bitmapGroup.Read("bitcount key index[start:integer end:integer index_unit[BYTE | BIT]@7.0.0]",
+		-2, "2.6.0", 0, command.Access, bitcount,
 		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes"),
-	bitmapGroup.Read("bitpos", -3, "2.8.7", 0, command.Access, bitpos,
+	bitmapGroup.Read("bitpos key bit index[start:integer end_index[end:integer index_unit[BYTE | BIT]@7.0.0]]",
+		-3, "2.8.7", 0, command.Access, bitpos,
 		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes"),
 	{Spec: command.Spec{
-		Name: "bitop", Arity: -4, Flags: command.Write | command.DenyOOM, Group: "bitmap", Since: "2.6.0",
+		Syntax: "bitop operation(AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0) " +
+			"destkey key...",
+		Arity: -4, Flags: command.Write | command.DenyOOM, Group: "bitmap", Since: "2.6.0",
 		Keys: []command.KeySpec{engine.KeyAt(2, command.OW|command.Update),
 			{Flags: command.RO | command.Access, Index: 3, Last: -1, Step: 1}},
 		Summary: "Stores the bitwise AND, OR, XOR or NOT of strings.", Complexity: "O(N) for N bytes of all strings",
 	}, Run: bitop},
-	bitmapGroup.Write("bitfield", -2, "3.2.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, bitfield,
+	bitmapGroup.Write("bitfield key operation[GET encoding offset | "+
+		"write([OVERFLOW (WRAP | SAT | FAIL)] write_operation(SET encoding offset value:integer | "+
+		"INCRBY encoding offset increment:integer))]...",
+		-2, "3.2.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, bitfield,
 		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation"),
-	bitmapGroup.Read("bitfield_ro", -2, "6.0.0", command.Fast, command.Access, bitfieldReadOnly,
+	bitmapGroup.Read("bitfield_ro key [GET encoding offset]...",
+		-2, "6.0.0", command.Fast, command.Access, bitfieldReadOnly,
 		"Reads integers of any width in a string.", "O(1) for each operation"),
 }
 

@@ -10,21 +10,25 @@ import (
 )
 
 var counterCommands = []engine.Command{
-	counterCommand("incr", 2, incr, "Adds one to the integer value of a key."),
-	counterCommand("decr", 2, decr, "Subtracts one from the integer value of a key."),
-	counterCommand("incrby", 3, incrby, "Adds to the integer value of a key."),
-	counterCommand("decrby", 3, decrby, "Subtracts from the integer value of a key."),
-	group.Write("incrbyfloat", 3, "2.6.0", command.DenyOOM|command.Fast, command.Access|command.Update, incrbyfloat,
+	counterCommand("incr key", 2, incr, "Adds one to the integer value of a key."),
+	counterCommand("decr key", 2, decr, "Subtracts one from the integer value of a key."),
+	counterCommand("incrby key increment:integer", 3, incrby, "Adds to the integer value of a key."),
+	counterCommand("decrby key decrement", 3, decrby, "Subtracts from the integer value of a key."),
+	group.Write("incrbyfloat key increment:double",
+		3, "2.6.0", command.DenyOOM|command.Fast, command.Access|command.Update, incrbyfloat,
 		"Adds to the floating point value of a key.", "O(1)"),
 	{Spec: command.Spec{
-		Name: "increx", Arity: -2, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "8.8.0",
-		Keys: engine.OneKey(command.RW | command.Access | command.Update), Level: engine.LevelCommands,
+		Syntax: "increx key increment[BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] " +
+			"[UBOUND upperbound] expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | " +
+			"PXAT unix-time-milliseconds | PERSIST] [ENX]",
+		Arity: -2, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "8.8.0",
+		Keys:    engine.OneKey(command.RW | command.Access | command.Update),
 		Summary: "Adds to the number at a key within bounds, and sets or clears its time to live.", Complexity: "O(1)",
 	}, Run: increx},
 }
 
-func counterCommand(name string, arity int, run engine.Executor, summary string) engine.Command {
-	return group.Write(name, arity, "1.0.0", command.DenyOOM|command.Fast, command.Access|command.Update, run, summary, "O(1)")
+func counterCommand(syntax string, arity int, run engine.Executor, summary string) engine.Command {
+	return group.Write(syntax, arity, "1.0.0", command.DenyOOM|command.Fast, command.Access|command.Update, run, summary, "O(1)")
 }
 
 func incr(tx *engine.Tx, c *command.Call, r command.Reply) { addInteger(tx, c.Args[1], 1, r) }

@@ -9,26 +9,29 @@ import (
 
 // A HyperLogLog is stored as a string, byte for byte as in Redis.
 var hllCommands = []engine.Command{
-	hllGroup.Write("pfadd", -2, "2.8.9", command.DenyOOM|command.Fast, command.Insert, pfadd,
+	hllGroup.Write("pfadd key [element...]", -2, "2.8.9", command.DenyOOM|command.Fast, command.Insert, pfadd,
 		"Adds elements to a HyperLogLog.", "O(N) for N elements"),
 	{Spec: command.Spec{
-		Name: "pfcount", Arity: -2, Flags: command.ReadOnly | command.MayReplicate, Group: "hyperloglog", Since: "2.8.9",
+		Syntax: "pfcount key...",
+		Arity:  -2, Flags: command.ReadOnly | command.MayReplicate, Group: "hyperloglog", Since: "2.8.9",
 		Keys:    engine.ManyKeys(1, command.RW|command.Access),
 		Summary: "Estimates how many different elements were added to HyperLogLogs.", Complexity: "O(N) for N keys",
 	}, Run: pfcount},
 	{Spec: command.Spec{
-		Name: "pfmerge", Arity: -2, Flags: command.Write | command.DenyOOM, Group: "hyperloglog", Since: "2.8.9",
+		Syntax: "pfmerge destkey sourcekey...",
+		Arity:  -2, Flags: command.Write | command.DenyOOM, Group: "hyperloglog", Since: "2.8.9",
 		Keys: []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Insert),
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1}},
 		Summary: "Merges HyperLogLogs into the first of them.", Complexity: "O(N) for N keys",
 	}, Run: pfmerge},
 	{Spec: command.Spec{
-		Name: "pfdebug", Arity: 3, Flags: command.Write | command.DenyOOM | command.Admin, Group: "hyperloglog", Since: "2.8.9",
+		Syntax: "pfdebug subcommand key",
+		Arity:  3, Flags: command.Write | command.DenyOOM | command.Admin, Group: "hyperloglog", Since: "2.8.9",
 		Keys:    []command.KeySpec{engine.KeyAt(2, command.RW|command.Access)},
 		Summary: "Inspects a HyperLogLog.", Complexity: "O(1)",
 	}, Run: pfdebug},
 	{Spec: command.Spec{
-		Name: "pfselftest", Arity: 1, Flags: command.Admin, Group: "hyperloglog", Since: "2.8.9",
+		Syntax: "pfselftest", Arity: 1, Flags: command.Admin, Group: "hyperloglog", Since: "2.8.9",
 		Summary: "Tests the estimates of HyperLogLogs.", Complexity: "O(1)",
 	}, Run: pfselftest},
 }

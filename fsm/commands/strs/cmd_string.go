@@ -7,48 +7,60 @@ import (
 )
 
 var stringCommands = []engine.Command{
-	group.Read("get", 2, "1.0.0", command.Fast, command.Access, get,
+	group.Read("get key", 2, "1.0.0", command.Fast, command.Access, get,
 		"Returns the string value of a key.", "O(1)"),
-	group.Write("set", -3, "1.0.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, set,
+	group.Write("set key value condition[NX | XX | IFEQ ifeq-match-value@8.4.0 | IFNE ifne-match-value@8.4.0 | "+
+		"IFDEQ ifdeq-match-digest@8.4.0 | IFDNE ifdne-match-digest@8.4.0]@2.6.12 "+
+		"[GET]@6.2.0 expiration[EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | "+
+		"PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
+		-3, "1.0.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, set,
 		"Sets the string value of a key, whatever it held before.", "O(1)"),
 	{Spec: command.Spec{
-		Name: "setnx", Arity: 3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",
+		Syntax: "setnx key value",
+		Arity:  3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",
 		Keys:    engine.OneKey(command.OW | command.Insert),
 		Summary: "Sets the string value of a key that does not exist.", Complexity: "O(1)",
 	}, Run: setnx},
 	{Spec: command.Spec{
-		Name: "setex", Arity: 4, Flags: command.Write | command.DenyOOM, Group: "string", Since: "2.0.0",
+		Syntax: "setex key seconds value",
+		Arity:  4, Flags: command.Write | command.DenyOOM, Group: "string", Since: "2.0.0",
 		Keys:    engine.OneKey(command.OW | command.Update),
 		Summary: "Sets the string value and the time to live of a key, in seconds.", Complexity: "O(1)",
 	}, Run: setex},
 	{Spec: command.Spec{
-		Name: "psetex", Arity: 4, Flags: command.Write | command.DenyOOM, Group: "string", Since: "2.6.0",
+		Syntax: "psetex key milliseconds value",
+		Arity:  4, Flags: command.Write | command.DenyOOM, Group: "string", Since: "2.6.0",
 		Keys:    engine.OneKey(command.OW | command.Update),
 		Summary: "Sets the string value and the time to live of a key, in milliseconds.", Complexity: "O(1)",
 	}, Run: psetex},
 	{Spec: command.Spec{
-		Name: "getset", Arity: 3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",
+		Syntax: "getset key value",
+		Arity:  3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",
 		Keys:       engine.OneKey(command.RW | command.Access | command.Update),
 		Deprecated: "6.2.0", ReplacedBy: "`SET` with the `GET` option",
 		Summary: "Sets the string value of a key and returns what it was.", Complexity: "O(1)",
 	}, Run: getset},
-	group.Write("getdel", 2, "6.2.0", command.Fast, command.Access|command.Delete, getdel,
+	group.Write("getdel key", 2, "6.2.0", command.Fast, command.Access|command.Delete, getdel,
 		"Returns the string value of a key and removes the key.", "O(1)"),
-	group.Write("getex", -2, "6.2.0", command.Fast, command.Access|command.Update, getex,
+	group.Write("getex key expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | "+
+		"PXAT unix-time-milliseconds | PERSIST]",
+		-2, "6.2.0", command.Fast, command.Access|command.Update, getex,
 		"Returns the string value of a key and sets or clears its time to live.", "O(1)"),
 	{Spec: command.Spec{
-		Name: "mget", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "string", Since: "1.0.0",
+		Syntax: "mget key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "string", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: []string{"request_policy:multi_shard"},
 		Summary: "Returns the string values of several keys.", Complexity: "O(N) for N keys",
 	}, Run: mget},
 	{Spec: command.Spec{
-		Name: "mset", Arity: -3, Flags: command.Write | command.DenyOOM, Group: "string", Since: "1.0.1",
+		Syntax: "mset (key value)...",
+		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "string", Since: "1.0.1",
 		Keys:    engine.ManyKeys(2, command.OW|command.Update),
 		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary: "Sets the string values of several keys at once.", Complexity: "O(N) for N keys",
 	}, Run: mset},
 	{Spec: command.Spec{
-		Name: "msetnx", Arity: -3, Flags: command.Write | command.DenyOOM, Group: "string", Since: "1.0.1",
+		Syntax: "msetnx (key value)...",
+		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "string", Since: "1.0.1",
 		Keys:    engine.ManyKeys(2, command.OW|command.Insert),
 		Tips:    []string{"request_policy:multi_shard", "response_policy:agg_min"},
 		Summary: "Sets the string values of several keys at once, unless one of them exists.", Complexity: "O(N) for N keys",

@@ -13,17 +13,22 @@ import (
 
 // These conditional string commands come from Redis 8.4 and Valkey 9.
 var stringIfCommands = []engine.Command{
-	group.Read("digest", 2, "8.4.0", command.Fast, command.Access, digest,
+	group.Read("digest key", 2, "8.4.0", command.Fast, command.Access, digest,
 		"Returns a digest of the string value of a key.", "O(N) for N bytes"),
-	group.Write("delex", -2, "8.4.0", command.Fast, command.Delete, delex,
+	group.Write("delex key condition[IFEQ ifeq-match-value | IFNE ifne-match-value | IFDEQ ifdeq-match-digest | "+
+		"IFDNE ifdne-match-digest]",
+		-2, "8.4.0", command.Fast, command.Delete, delex,
 		"Removes a key if its string value is, or is not, what is expected.", "O(N) for N bytes of the value"),
 	{Spec: command.Spec{
-		Name: "delifeq", Arity: 3, Flags: command.Write | command.Fast, Group: "string", Since: "9.0.0",
-		Keys: engine.OneKey(command.RM | command.Delete), Level: engine.LevelCommands,
+		Syntax: "delifeq key value", Arity: 3, Flags: command.Write | command.Fast, Group: "string", Since: "9.0.0",
+		Keys:    engine.OneKey(command.RM | command.Delete),
 		Summary: "Removes a key if its string value is what is expected.", Complexity: "O(N) for N bytes of the value",
 	}, Run: delifeq},
 	{Spec: command.Spec{
-		Name: "msetex", Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "string", Since: "8.4.0",
+		Syntax: "msetex numkeys data(key value)... condition[NX | XX] " +
+			"expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | " +
+			"KEEPTTL]",
+		Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "string", Since: "8.4.0",
 		Keys:    []command.KeySpec{{Flags: command.OW | command.Update, Index: 1, KeyNum: true, FirstKey: 1, Step: 2}},
 		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary: "Sets the string values of several keys at once, and their time to live.", Complexity: "O(N) for N keys",

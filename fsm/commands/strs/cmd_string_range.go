@@ -8,22 +8,24 @@ import (
 )
 
 var stringRangeCommands = []engine.Command{
-	group.Write("append", 3, "2.0.0", command.DenyOOM|command.Fast, command.Insert, appendTo,
+	group.Write("append key value", 3, "2.0.0", command.DenyOOM|command.Fast, command.Insert, appendTo,
 		"Appends to the string value of a key, or sets it.", "O(1) amortized"),
-	group.Read("strlen", 2, "2.2.0", command.Fast, 0, strlen,
+	group.Read("strlen key", 2, "2.2.0", command.Fast, 0, strlen,
 		"Returns the length of the string value of a key.", "O(1)"),
-	group.Write("setrange", 4, "2.2.0", command.DenyOOM, command.Update, setrange,
+	group.Write("setrange key offset value", 4, "2.2.0", command.DenyOOM, command.Update, setrange,
 		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written"),
-	group.Read("getrange", 4, "2.4.0", 0, command.Access, getrange,
+	group.Read("getrange key start:integer end:integer", 4, "2.4.0", 0, command.Access, getrange,
 		"Returns a part of the string value of a key.", "O(N) for N bytes returned"),
 	{Spec: command.Spec{
-		Name: "substr", Arity: 4, Flags: command.ReadOnly, Group: "string", Since: "1.0.0",
+		Syntax: "substr key start:integer end:integer",
+		Arity:  4, Flags: command.ReadOnly, Group: "string", Since: "1.0.0",
 		Keys:       engine.OneKey(command.RO | command.Access),
 		Deprecated: "2.0.0", ReplacedBy: "`GETRANGE`",
 		Summary: "Returns a part of the string value of a key.", Complexity: "O(N) for N bytes returned",
 	}, Run: getrange},
 	{Spec: command.Spec{
-		Name: "lcs", Arity: -3, Flags: command.ReadOnly, Group: "string", Since: "7.0.0",
+		Syntax: "lcs key1 key2#0 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
+		Arity:  -3, Flags: command.ReadOnly, Group: "string", Since: "7.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Last: 1, Step: 1}},
 		Summary: "Finds the longest common subsequence of two strings.", Complexity: "O(N*M) for strings of N and M bytes",
 	}, Run: lcs},

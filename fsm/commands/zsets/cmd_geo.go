@@ -12,24 +12,44 @@ import (
 
 // A geospatial index is a sorted set whose scores are geohashes.
 var geoCommands = []engine.Command{
-	geoGroup.Write("geoadd", -5, "3.2.0", command.DenyOOM, command.Update, geoadd,
+	geoGroup.Write("geoadd key condition[NX | XX]@6.2.0 change[CH]@6.2.0 (longitude latitude member)...",
+		-5, "3.2.0", command.DenyOOM, command.Update, geoadd,
 		"Adds members with their coordinates to a sorted set.", "O(log(N)) a member, for N members of the set"),
-	geoRead("geodist", -4, "3.2.0", geodist, "Returns the distance between two members.", "O(log(N)) for N members"),
-	geoRead("geohash", -2, "3.2.0", geohashes, "Returns the positions of members as geohash strings.", costPosition),
-	geoRead("geopos", -2, "3.2.0", geopos, "Returns the longitudes and latitudes of members.", costPosition),
-	geoRead("geosearch", -7, "6.2.0", geosearch, "Returns the members in a circle or a box.", costSearch),
+	geoRead("geodist key member1 member2 unit[M | KM | FT | MI]",
+		-4, "3.2.0", geodist, "Returns the distance between two members.", "O(log(N)) for N members"),
+	geoRead("geohash key member...",
+		-2, "3.2.0", geohashes, "Returns the positions of members as geohash strings.", costPosition),
+	geoRead("geopos key member...",
+		-2, "3.2.0", geopos, "Returns the longitudes and latitudes of members.", costPosition),
+	geoRead("geosearch key from[FROMMEMBER member | FROMLONLAT longitude latitude] "+
+		"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | "+
+		"polygon((BYPOLYGON num-vertices:integer) vertices(longitude latitude)...)@9.0.0) order[ASC | DESC] "+
+		"count[COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
+		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", costSearch),
 	{Spec: command.Spec{
-		Name: "geosearchstore", Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
+		Syntax: "geosearchstore destination source from[FROMMEMBER member | FROMLONLAT longitude latitude] " +
+			"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | " +
+			"polygon((BYPOLYGON num-vertices:integer) vertices(longitude latitude)...)@9.0.0) order[ASC | DESC] " +
+			"count[COUNT count [ANY]] [STOREDIST]",
+		Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members in a circle or a box.", Complexity: costSearch,
 	}, Run: geosearchstore},
-	engine.Deprecated(radiusCommand("georadius", -6, georadius, "Returns or stores the members in a radius around a position."),
+	engine.Deprecated(radiusCommand("georadius key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
+		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC] [STORE key] [STOREDIST key]",
+		-6, georadius, "Returns or stores the members in a radius around a position."),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS`"),
-	engine.Deprecated(radiusCommand("georadiusbymember", -5, georadiusbymember, "Returns or stores the members in a radius around a member."),
+	engine.Deprecated(radiusCommand("georadiusbymember key member radius unit(M | KM | FT | MI) [WITHCOORD] "+
+		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]] order[ASC | DESC] [STORE key] [STOREDIST key]",
+		-5, georadiusbymember, "Returns or stores the members in a radius around a member."),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS` and `FROMMEMBER`"),
-	engine.Deprecated(geoRead("georadius_ro", -6, "3.2.10", georadius, "Returns the members in a radius around a position.", costSearch),
+	engine.Deprecated(geoRead("georadius_ro key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
+		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC]",
+		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", costSearch),
 		"6.2.0", "`GEOSEARCH` with `BYRADIUS`"),
-	engine.Deprecated(geoRead("georadiusbymember_ro", -5, "3.2.10", georadiusbymember,
+	engine.Deprecated(geoRead("georadiusbymember_ro key member radius unit(M | KM | FT | MI) [WITHCOORD] [WITHDIST] "+
+		"[WITHHASH] count[COUNT count [ANY]] order[ASC | DESC]",
+		-5, "3.2.10", georadiusbymember,
 		"Returns the members in a radius around a member.", costSearch), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
 }
 
@@ -38,18 +58,18 @@ const (
 	costSearch   = "O(log(N)^2 + M) for N members, M of which are in the cells that the area touches"
 )
 
-func geoRead(name string, arity int, since string, run engine.Executor, summary, cost string) engine.Command {
-	return geoGroup.Read(name, arity, since, 0, command.Access, run, summary, cost)
+func geoRead(syntax string, arity int, since string, run engine.Executor, summary, cost string) engine.Command {
+	return geoGroup.Read(syntax, arity, since, 0, command.Access, run, summary, cost)
 }
 
 // radiusCommand describes GEORADIUS or GEORADIUSBYMEMBER, which count as writes because of their STORE option.
-func radiusCommand(name string, arity int, run engine.Executor, summary string) engine.Command {
+func radiusCommand(syntax string, arity int, run engine.Executor, summary string) engine.Command {
 	keys := engine.OneKey(command.RO | command.Access)
 	for _, word := range []string{"STORE", "STOREDIST"} {
 		keys = append(keys, command.KeySpec{Flags: command.OW | command.Update, Keyword: word, StartFrom: -arity, Step: 1})
 	}
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: arity, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "geo", Since: "3.2.0",
+		Syntax: syntax, Arity: arity, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "geo", Since: "3.2.0",
 		Keys: keys, KeysFunc: func(args [][]byte) []command.KeyRef { return findRadiusKeys(args, -arity) },
 		Summary: summary, Complexity: costSearch,
 	}, Run: run}

@@ -15,13 +15,24 @@ import (
 
 // These commands also accept plain sets, whose members have the score 1.
 var zsetAlgebraCommands = []engine.Command{
-	zsetAlgebra("zunion", "6.2.0", zunion.reply, "Returns the union of sorted sets.", costMerge),
-	zsetAlgebra("zinter", "6.2.0", zinter.reply, "Returns the intersection of sorted sets.", costInter),
-	zsetAlgebra("zdiff", "6.2.0", zdiff.reply, "Returns the members of a sorted set that are in no other.", costDiff),
-	zsetAlgebra("zintercard", "7.0.0", zintercard, "Counts the members of the intersection of sorted sets.", costInter),
-	zsetStore("zunionstore", "2.0.0", zunion.store, "Stores the union of sorted sets.", costMerge),
-	zsetStore("zinterstore", "2.0.0", zinter.store, "Stores the intersection of sorted sets.", costInter),
-	zsetStore("zdiffstore", "6.2.0", zdiff.store, "Stores the members of a sorted set that are in no other.", costDiff),
+	zsetAlgebra("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)] "+
+		"[WITHSCORES]",
+		"6.2.0", zunion.reply, "Returns the union of sorted sets.", costMerge),
+	zsetAlgebra("zinter numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)] "+
+		"[WITHSCORES]",
+		"6.2.0", zinter.reply, "Returns the intersection of sorted sets.", costInter),
+	zsetAlgebra("zdiff numkeys key... [WITHSCORES]",
+		"6.2.0", zdiff.reply, "Returns the members of a sorted set that are in no other.", costDiff),
+	zsetAlgebra("zintercard numkeys key... [LIMIT limit]",
+		"7.0.0", zintercard, "Counts the members of the intersection of sorted sets.", costInter),
+	zsetStore("zunionstore destination numkeys key... [WEIGHTS weight...] "+
+		"[AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)]",
+		"2.0.0", zunion.store, "Stores the union of sorted sets.", costMerge),
+	zsetStore("zinterstore destination numkeys key... [WEIGHTS weight...] "+
+		"[AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)]",
+		"2.0.0", zinter.store, "Stores the intersection of sorted sets.", costInter),
+	zsetStore("zdiffstore destination numkeys key...",
+		"6.2.0", zdiff.store, "Stores the members of a sorted set that are in no other.", costDiff),
 }
 
 const (
@@ -30,16 +41,16 @@ const (
 	costDiff  = "O(N*K) + O(M*log(M)) for N members of the first of K sets, M of which are left"
 )
 
-func zsetAlgebra(name, since string, run engine.Executor, summary, cost string) engine.Command {
+func zsetAlgebra(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "sorted-set", Since: since,
+		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys: cmdutil.CountedKeys(1, command.RO|command.Access), Summary: summary, Complexity: cost,
 	}, Run: run}
 }
 
-func zsetStore(name, since string, run engine.Executor, summary, cost string) engine.Command {
+func zsetStore(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
+		Syntax: syntax, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys:    append(engine.OneKey(command.OW|command.Update), cmdutil.CountedKeys(2, command.RO|command.Access)...),
 		Summary: summary, Complexity: cost,
 	}, Run: run}

@@ -8,10 +8,13 @@ import (
 )
 
 var zsetBlockCommands = []engine.Command{
-	blockingZpopSpec("bzpopmin", false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one."),
-	blockingZpopSpec("bzpopmax", true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one."),
+	blockingZpopSpec("bzpopmin key... timeout:double",
+		false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one."),
+	blockingZpopSpec("bzpopmax key... timeout:double",
+		true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one."),
 	{Spec: command.Spec{
-		Name: "bzmpop", Arity: -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
+		Syntax: "bzmpop timeout:double numkeys key... where(MIN | MAX) [COUNT count]",
+		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(2, command.RW|command.Access|command.Delete),
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
 		Summary:    "Removes and returns members at an end of the first sorted set that has some, or waits for some.",
@@ -19,9 +22,9 @@ var zsetBlockCommands = []engine.Command{
 	}, Run: bzmpop},
 }
 
-func blockingZpopSpec(name string, highest bool, summary string) engine.Command {
+func blockingZpopSpec(syntax string, highest bool, summary string) engine.Command {
 	return engine.Command{Spec: command.Spec{
-		Name: name, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking | command.Fast, Group: "sorted-set", Since: "5.0.0",
+		Syntax: syntax, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking | command.Fast, Group: "sorted-set", Since: "5.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Last: -2, Step: 1}},
 		Timeout: engine.TimeoutLast, Categories: []string{"blocking"}, Summary: summary, Complexity: "O(log(N)) for N members",
 	}, Run: blockingZpop(highest)}
