@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // gatedStore is a log store whose writes wait for the test.
@@ -30,9 +31,7 @@ func pendingLog(t *testing.T) (logs *logtail.Log, writeNext func()) {
 	go logs.Run()
 	t.Cleanup(func() { logs.Stop(); close(store.gate) })
 	for i := range uint64(2) {
-		if err := logs.StoreLog(&raft.Log{Index: i + 1}); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, logs.StoreLog(&raft.Log{Index: i + 1}))
 		synctest.Wait()
 	}
 	return logs, func() { store.gate <- struct{}{}; synctest.Wait() }
@@ -44,16 +43,12 @@ func TestSentCommitIndexIsDurable(t *testing.T) {
 		inner := &recordingPipeline{}
 		trans := guardedTransport{peerTransport: recordingTransport{pipe: inner}, logs: logs, pipelines: &pipelines{idleSleep: func() time.Duration { return 0 }}}
 		pipe, err := trans.AppendEntriesPipeline("n", "a")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		for want := range uint64(3) {
 			inner.sent = nil
 			err1 := trans.AppendEntries("n", "a", &raft.AppendEntriesRequest{LeaderCommitIndex: 2}, nil)
 			_, err2 := pipe.AppendEntries(&raft.AppendEntriesRequest{LeaderCommitIndex: 2}, nil)
-			if err := errors.Join(err1, err2); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, errors.Join(err1, err2))
 			if a, b := inner.sent[0].LeaderCommitIndex, inner.sent[1].LeaderCommitIndex; a != want || b != want {
 				t.Errorf("sent commit indexes %d and %d, want %d", a, b, want)
 			}

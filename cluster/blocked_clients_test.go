@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // startWaiters starts n blocking pops on the leader, and waits until they are blocked on every node.
@@ -83,9 +84,7 @@ func TestWaitersAtTransfer(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
 		w := startWaiters(s, l, 2)
-		if err := l.Node().TransferLeadership(context.Background(), ""); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().TransferLeadership(context.Background(), ""))
 		for _, p := range w {
 			wantWrite(s, p, command.Applied, unblockedByRole)
 		}
@@ -128,9 +127,7 @@ func TestWaiterServedByAnEntryInFlight(t *testing.T) {
 			s.Net.Heal()
 			s.WaitConverged()
 			left, err := s.WaitLeader().Read(simtest.Strong, "LLEN", "list")
-			if err != nil {
-				s.T.Fatal(err)
-			}
+			testenv.Must(s.T, err)
 			served := got.Outcome == command.Applied && slices.Equal(got.Replies, []string{"*2", "$list", "$a"})
 			refused := got.Outcome == command.Applied && slices.Equal(got.Replies, []string{unblockedByRole})
 			switch {
@@ -156,9 +153,7 @@ func TestWaitersCrossSnapshots(t *testing.T) {
 		for i := range 500 {
 			s.MustWrite("SET", fmt.Sprint("k", i%10), "v")
 		}
-		if err := l.Node().Snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().Snapshot())
 		away.Start()
 		s.WaitConverged()
 		if got := away.Node().Machine().BlockedCount(); got != 3 {
@@ -179,9 +174,7 @@ func TestWaitersOfAClosingNode(t *testing.T) {
 	runCluster(t, 1, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
 		w := startWaiters(s, l, 1)[0]
-		if err := l.Node().Close(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().Close())
 		wantWrite(s, w, command.Unknown)
 	})
 }

@@ -98,9 +98,7 @@ func TestWaitersOfARemovedNode(t *testing.T) {
 		l := s.WaitLeader()
 		f := restOf(s, l)[0]
 		w := forwardedWaiter(s, l, f)
-		if err := l.Node().Admin(context.Background(), cluster.AdminRequest{Op: cluster.OpRemove, Node: f.ID}); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().Admin(context.Background(), cluster.AdminRequest{Op: cluster.OpRemove, Node: f.ID}))
 		wantWrite(s, w, command.Unknown)
 		s.WaitFor("the end of the wait", 2*time.Second, func() bool { return l.Node().Machine().BlockedCount() == 0 })
 	})

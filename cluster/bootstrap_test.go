@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A node that crashed between writing the first term and the first entry can bootstrap again.
@@ -20,14 +21,10 @@ func bootstrapAfterCrash(t *testing.T, bootstrap bool) {
 	simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
 		first := s.NewMember("n1")
 		first.Bootstrap = bootstrap
-		if err := first.Disk().Stable().SetUint64([]byte("CurrentTerm"), 1); err != nil {
-			s.T.Fatal(err)
-		}
+		testenv.Must(s.T, first.Disk().Stable().SetUint64([]byte("CurrentTerm"), 1))
 		first.Start()
 		if !bootstrap {
-			if err := first.Node().Bootstrap(); err != nil {
-				s.T.Fatal(err)
-			}
+			testenv.Must(s.T, first.Node().Bootstrap())
 		}
 		s.WaitLeader()
 		s.MustWrite("SET", "k", "v")
@@ -38,9 +35,7 @@ func TestBootstrapOnlyOnce(t *testing.T) {
 	simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
 		first := s.NewMember("n1")
 		first.Start()
-		if err := first.Node().Bootstrap(); err != nil {
-			s.T.Fatal(err)
-		}
+		testenv.Must(s.T, first.Node().Bootstrap())
 		s.WaitLeader()
 		s.Join("n2")
 		s.WaitVoters(2)

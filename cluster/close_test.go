@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -51,9 +52,7 @@ func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 			}
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	<-leading
 	return n
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/defaults"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const (
@@ -120,9 +121,7 @@ func TestFullFollower(t *testing.T) {
 		s.WaitFor("the node to notice", time.Second, func() bool { return refusing(m) })
 		at := m.Node().Status().LastIndex
 		fill(s, "meanwhile", 400)
-		if err := l.Node().Snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().Snapshot())
 		fill(s, "after", 10)
 		if st := m.Node().Status(); st.LastIndex > at || st.State != "follower" || m.Fatal() != nil {
 			t.Errorf("a node without room is %s at %d, after %d: %v", st.State, st.LastIndex, at, m.Fatal())
@@ -215,9 +214,7 @@ func TestBurstAtNearlyFullFollower(t *testing.T) {
 		s.WaitFor("the follower to notice", time.Second, func() bool { return refusing(f) })
 		s.MustWrite("SET", "k", strings.Repeat("v", 700<<10))
 		time.Sleep(time.Second)
-		if err := f.Fatal(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, f.Fatal())
 		f.Disk().Occupy(0)
 		s.WaitConverged()
 	})

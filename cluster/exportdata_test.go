@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // Each node exports its state as of the reported index while writes continue.
@@ -25,9 +26,7 @@ func TestExport(t *testing.T) {
 			}
 			fill(s, "later"+m.ID, 20) // none of it may be in the file
 			size, err := e.WriteTo(io.Discard)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			var file bytes.Buffer
 			if n, err := e.WriteTo(&file); err != nil || n != size || int64(file.Len()) != size {
 				t.Errorf("%s: the second file has %d bytes (%v), the first %d", m.ID, n, err, size)

@@ -286,9 +286,7 @@ func TestNewLeaderKnowsReachablePeers(t *testing.T) {
 		first := s.WaitLeader()
 		for _, m := range restOf(s, first) {
 			ctx, cancel := ctxFor(10 * time.Second)
-			if err := m.Node().AcquireLeadership(ctx); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, m.Node().AcquireLeadership(ctx))
 			cancel()
 			time.Sleep(50 * time.Millisecond) // longer than a round trip
 			for _, r := range m.Node().Replicas() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -22,9 +23,7 @@ func TestDuplicateOfRefusedForward(t *testing.T) {
 	}
 	ask := func() forwardResult {
 		answer, err := n.handleForward(transport.Identity{NodeID: "n2"}, body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		return decodeForwardResult(answer)
 	}
 	if e := ask(); e.outcome != command.Refused || !e.retryable {

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var forwarding = simtest.Options{Forward: true}
@@ -135,9 +136,7 @@ func TestTransferFailsNoWrite(t *testing.T) {
 			for len(moved) == 0 {
 				write()
 			}
-			if err := <-moved; err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, <-moved)
 			waits := old.ProposeBlocking("BLPOP", "list", "0")
 			for range 20 {
 				write()
@@ -178,9 +177,7 @@ func relay(m *simtest.Member, patience time.Duration, words ...string) *command.
 func readCounter(t testing.TB, m *simtest.Member, how simtest.Consistency, key string) int {
 	t.Helper()
 	got, err := m.Read(how, "GET", key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	n, _ := strconv.Atoi(got[0][1:])
 	return n
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // runCluster runs f on a new simulated cluster with the given number of voters.
@@ -118,9 +119,7 @@ func smallLogs(_ string, c *cluster.Config) {
 func value(s *simtest.Sim, m *simtest.Member, how simtest.Consistency) string {
 	s.T.Helper()
 	got, err := m.Read(how, "GET", "k")
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	testenv.Must(s.T, err)
 	return got[0]
 }
 

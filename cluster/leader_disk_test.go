@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // In these tests the leader's disk lags behind its followers'; see package logtail.
@@ -32,9 +33,7 @@ func writeWithHungDisk(s *simtest.Sim, l *simtest.Member, followers ...*simtest.
 func lastIndex(s *simtest.Sim, m *simtest.Member) uint64 {
 	s.T.Helper()
 	last, err := m.Disk().Log().LastIndex()
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	testenv.Must(s.T, err)
 	return last
 }
 
@@ -150,9 +149,7 @@ func TestDeposedLeaderStillWriting(t *testing.T) {
 		f := restOf(s, l)
 		w := writeWithHungDisk(s, l, f...)
 		var entry raft.Log
-		if err := f[0].Disk().Log().GetLog(lastIndex(s, f[0]), &entry); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, f[0].Disk().Log().GetLog(lastIndex(s, f[0]), &entry))
 		for _, m := range f {
 			s.Net.Cut(l.ID, m.ID)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A lease is void as soon as Raft's term changes, even before the node has stepped down.
@@ -54,9 +55,7 @@ func TestLeaseOfASuspendedMachine(t *testing.T) {
 func TestTermOfAnotherNode(t *testing.T) {
 	n := openSingleNode(t)
 	defer n.Close()
-	if err := n.BeginTerm(99, "other"); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, n.BeginTerm(99, "other"))
 	if c := n.Machine().Cluster(); c.LeadID != "n1" {
 		t.Errorf("began term %d as %s's", c.LeadTerm, c.LeadID)
 	}

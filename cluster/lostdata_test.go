@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A node that returns with an empty disk cannot vote, and can rejoin after being removed.
@@ -72,9 +73,7 @@ func TestStaleNodeFollowsRejoinedLeader(t *testing.T) {
 		fill(s, "a", 400)
 		s.WaitConverged()
 		l, away := s.WaitLeader(), follower(s)
-		if err := away.Node().Snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, away.Node().Snapshot())
 		away.Crash()
 		again := restOf(s, l, away)[0]
 		s.Join("n4")
@@ -85,9 +84,7 @@ func TestStaleNodeFollowsRejoinedLeader(t *testing.T) {
 		again.Start()
 		s.Admit(again)
 		s.WaitVoters(4)
-		if err := again.Node().AcquireLeadership(within(s, 5*time.Second)); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, again.Node().AcquireLeadership(within(s, 5*time.Second)))
 		s.MustWrite("SET", "k", "v")
 		away.Start()
 		s.WaitConverged()

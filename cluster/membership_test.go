@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -302,9 +303,7 @@ func TestHalfJoinedNodeStaysRemoved(t *testing.T) {
 		newcomer.Start()
 		self := newcomer.Self()
 		newcomer.Crash()
-		if err := l.BeginJoin(self); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.BeginJoin(self))
 		s.Admin(op(cluster.OpRemove, self.ID))
 		if err := l.HandleJoining(self); err != nil || len(l.Voters()) != 3 {
 			t.Errorf("after a late announcement: members %v, %v", l.Voters(), err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -264,9 +265,7 @@ func TestRetiredInstanceIsRejected(t *testing.T) {
 		s.WaitConverged()
 		check("at once")
 		for _, m := range restOf(s, back) {
-			if err := m.Node().Snapshot(); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, m.Node().Snapshot())
 		}
 		for _, m := range restOf(s, back) {
 			m.Restart(0)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // The function must not run on the caller's goroutine, which may hold a lock that it needs.
@@ -104,9 +106,7 @@ func TestFailedTermAtStart(t *testing.T) {
 func TestGapAtStart(t *testing.T) {
 	s := newStartStores()
 	for index := uint64(5); index < 8; index++ {
-		if err := s.logs.StoreLog(&raft.Log{Index: index, Term: 1, Type: raft.LogNoop}); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, s.logs.StoreLog(&raft.Log{Index: index, Term: 1, Type: raft.LogNoop}))
 	}
 	if text := openExpectingError(t, s).Error(); !strings.Contains(text, "--rejoin") {
 		t.Error(text)

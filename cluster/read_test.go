@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // In these tests the leader applies the log later than its followers.
@@ -50,9 +51,7 @@ func TestReadOnLaggingLeader(t *testing.T) {
 							}
 						}
 						s.WaitConverged()
-						if err := l.Node().ConfirmLease(); err != nil {
-							t.Fatal(err)
-						}
+						testenv.Must(t, l.Node().ConfirmLease())
 						stallApplier(s, l, stallTime)
 						tell(s, l, restOf(s, l)[0])
 						if hasApplied(s, l) {

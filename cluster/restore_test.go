@@ -56,9 +56,7 @@ func (b *restoreClient) next() (done bool) {
 func backupFrom(t testing.TB, m *simtest.Member) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	if err := m.Node().WriteBackup(&file); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, m.Node().WriteBackup(&file))
 	return file.Bytes()
 }
 

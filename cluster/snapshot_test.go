@@ -117,18 +117,14 @@ func TestSnapshotNotNeeded(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l, f := s.WaitLeader(), follower(s)
 		s.MustWrite("SET", "before", "1")
-		if err := l.Node().Snapshot(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, l.Node().Snapshot())
 		for range 20 {
 			s.MustWrite("INCR", "after")
 		}
 		s.WaitConverged()
 		first, _ := f.Disk().Log().LastIndex()
 		for range 3 {
-			if err := l.SendSnapshot(f); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, l.SendSnapshot(f))
 		}
 		if last, err := f.Disk().Log().LastIndex(); err != nil || last < first {
 			t.Fatalf("the follower's log ended at %d and ends at %d now (%v)", first, last, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // recoverFrom recovers the cluster from a stopped member, as the recover command does.
@@ -21,9 +22,7 @@ func recoverFrom(s *simtest.Sim, m *simtest.Member) {
 	id := cluster.NextGeneration(d.ClusterID(), time.Now(), 0, 0)
 	entries, err2 := cluster.RecoveryEntries(last, term, time.Now().UnixMilli(), id, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(self.RaftAddr)})
 	err = errors.Join(err, err2, d.Stable().SetUint64([]byte("CurrentTerm"), term), d.Log().StoreLogs(entries), d.SetClusterID(id))
-	if err != nil {
-		s.T.Fatal(err)
-	}
+	testenv.Must(s.T, err)
 	m.Start()
 	s.WaitFor("the recovered member to lead", 10*time.Second, m.Node().Leading)
 }

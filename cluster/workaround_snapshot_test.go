@@ -67,9 +67,7 @@ func without697(t *testing.T) {
 			snap: func() {
 				for _, b := range rest {
 					s.WaitFor("everything applied", time.Second, func() bool { return b.Has("after4") })
-					if err := b.Wait(b.Raft.Snapshot(), time.Second); err != nil {
-						s.T.Fatal(err)
-					}
+					testenv.Must(s.T, b.Wait(b.Raft.Snapshot(), time.Second))
 				}
 			},
 			ends: func() (uint64, uint64) { last, _ := old.Disk().Log().LastIndex(); return last, l.SnapshotIndex() },
@@ -108,9 +106,7 @@ func with697(t *testing.T) {
 					s.WaitFor("everything applied", time.Second, func() bool {
 						return m.Node().Machine().Index() == l.Node().Machine().Index()
 					})
-					if err := m.Node().Snapshot(); err != nil {
-						t.Fatal(err)
-					}
+					testenv.Must(t, m.Node().Snapshot())
 				}
 			},
 			ends: func() (uint64, uint64) {

@@ -94,9 +94,7 @@ func TestWorkaroundLateSnapshot(t *testing.T) {
 			all := s.StartBare(simtest.BareConfig{}, 3, 0)
 			l := bareLeader(s, all)
 			mustApply(s, l, "before")
-			if err := l.Wait(l.Raft.Snapshot(), time.Second); err != nil {
-				s.T.Fatal(err)
-			}
+			testenv.Must(s.T, l.Wait(l.Raft.Snapshot(), time.Second))
 			f := others(all, l)[0]
 			mustApply(s, l, "after")
 			s.WaitFor("the follower to have it", time.Second, func() bool { return f.Has("after") })
@@ -106,9 +104,7 @@ func TestWorkaroundLateSnapshot(t *testing.T) {
 			s.Net.Heal()
 			s.Net.Cut(f.ID, others(all, f, l)[0].ID)
 			acked, _ := f.Disk().Log().LastIndex()
-			if err := f.InstallFrom(l); err != nil {
-				s.T.Fatal(err)
-			}
+			testenv.Must(s.T, f.InstallFrom(l))
 			if last, _ := f.Disk().Log().LastIndex(); last >= acked {
 				s.T.Errorf("the follower's log still ends at %d: the bug did not reproduce", last)
 			}

@@ -10,13 +10,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func openBackups(t *testing.T, files ...[]byte) (parts []*BackupReader) {
 	t.Helper()
 	for _, file := range files {
 		r, err := OpenBackup(bytes.NewReader(file))
-		check(t, err)
+		testenv.Must(t, err)
 		parts = append(parts, r)
 	}
 	return parts
@@ -24,9 +25,9 @@ func openBackups(t *testing.T, files ...[]byte) (parts []*BackupReader) {
 
 func loadBackup(t *testing.T, file []byte) *Machine {
 	t.Helper()
-	check(t, backup.Check(bytes.NewReader(file), int64(len(file)), nil))
+	testenv.Must(t, backup.Check(bytes.NewReader(file), int64(len(file)), nil))
 	m := New()
-	check(t, m.Restore(bytes.NewReader(file)))
+	testenv.Must(t, m.Restore(bytes.NewReader(file)))
 	return m
 }
 
@@ -49,10 +50,10 @@ func TestSplitAndMergeBackups(t *testing.T) {
 	whole := backupOf(t, source)
 	var low, high, merged bytes.Buffer
 	shares := []BackupShare{{Slots: slots.Range(0, 7999), To: &low}, {Slots: slots.Range(8000, slots.Count-1), To: &high}}
-	check(t, openBackups(t, whole)[0].Split(shares))
+	testenv.Must(t, openBackups(t, whole)[0].Split(shares))
 	backupAs := func(m *Machine, owned *slots.Set) []byte {
 		var b bytes.Buffer
-		check(t, m.Snapshot().WriteBackup(&b, BackupMeta{Cluster: "c", Slots: owned}))
+		testenv.Must(t, m.Snapshot().WriteBackup(&b, BackupMeta{Cluster: "c", Slots: owned}))
 		return b.Bytes()
 	}
 	const other = "#!lua name=lib\nredis.register_function('f', function() return 2 end)"
@@ -69,7 +70,7 @@ func TestSplitAndMergeBackups(t *testing.T) {
 		t.Error("a truncated part was merged")
 	}
 	meta, err := MergeBackups(&merged, openBackups(t, a, b))
-	check(t, err)
+	testenv.Must(t, err)
 	if meta.Shards[0].Keys != shares[0].Keys || shares[0].Keys*shares[1].Keys == 0 || !slices.Equal(meta.Conflicts, []string{other}) {
 		t.Errorf("%+v", meta)
 	}

@@ -15,7 +15,7 @@ import (
 func backupOf(t testing.TB, m *Machine) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	check(t, m.Snapshot().WriteBackup(&b, BackupMeta{NodeID: "n1", Term: 3, Version: "v", TimeMilli: testTime}))
+	testenv.Must(t, m.Snapshot().WriteBackup(&b, BackupMeta{NodeID: "n1", Term: 3, Version: "v", TimeMilli: testTime}))
 	return b.Bytes()
 }
 
@@ -47,7 +47,7 @@ func otherCluster(t testing.TB) *Machine {
 func restoreStep(t *testing.T, r *replicas, s RestoreStep, part []byte) (*Restoring, *Restored) {
 	t.Helper()
 	body, err := AppendRestore(nil, s)
-	check(t, err)
+	testenv.Must(t, err)
 	r.apply(EntryRestore, append(body, part...))
 	r.agree()
 	return r.m[0].Restoring()
@@ -81,7 +81,7 @@ func TestRestoreBackup(t *testing.T) {
 	if got := r.run("GET", "own").Text(); got != "1" {
 		t.Errorf("own is %q before the end", got)
 	}
-	check(t, r.m[0].LoadBackup(7))
+	testenv.Must(t, r.m[0].LoadBackup(7))
 	now, last := restoreStep(t, r, RestoreStep{Op: RestoreEnd, ID: 7}, nil)
 	if now != nil || last == nil || last.ID != 7 || last.Index != r.index {
 		t.Errorf("after the end: %+v, %+v", now, last)
@@ -207,7 +207,7 @@ func TestRestoreDatabases(t *testing.T) {
 func TestBackupFile(t *testing.T) {
 	m := otherCluster(t)
 	file := backupOf(t, m)
-	check(t, backup.Check(bytes.NewReader(file), int64(len(file)), nil))
+	testenv.Must(t, backup.Check(bytes.NewReader(file), int64(len(file)), nil))
 	got, err := backup.ReadMeta(bytes.NewReader(file))
 	want := BackupMeta{ClusterID: "c1", NodeID: "n1", Index: 1100, Term: 3, TimeMilli: testTime, Version: "v", Keys: m.Snapshot().Keys()}
 	if err != nil || !reflect.DeepEqual(got, want) {

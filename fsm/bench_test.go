@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // The benchmarks apply entries of benchCalls calls to a machine with benchKeys keys. One operation is one call.
@@ -169,7 +170,7 @@ func BenchmarkRestore(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for n := 0; n < b.N; n += benchKeys {
-		check(b, New().Restore(bytes.NewReader(data)))
+		testenv.Must(b, New().Restore(bytes.NewReader(data)))
 	}
 }
 

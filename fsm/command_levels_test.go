@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var rewrite = flag.Bool("rewrite", false, "give new commands a level in command_levels.go")
@@ -36,12 +38,11 @@ func TestCommandLevelsAreFresh(t *testing.T) {
 		levels[level] = append(levels[level], spec.Name)
 	}
 	want, err := formatCommandLevels(levels[:])
-	check(t, err)
+	testenv.Must(t, err)
 	if *rewrite {
-		check(t, os.WriteFile("command_levels.go", want, 0o644))
+		testenv.Must(t, os.WriteFile("command_levels.go", want, 0o644))
 	}
-	got, err := os.ReadFile("command_levels.go")
-	check(t, err)
+	got := testenv.ReadFile(t, "command_levels.go")
 	if string(got) != string(want) {
 		t.Error("command_levels.go is out of date: run make rewrite")
 	}

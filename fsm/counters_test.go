@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // localReply discards everything but differs from command.Discard, so the machine treats it as a local client.
@@ -18,7 +19,7 @@ func TestCounters(t *testing.T) {
 			calls = append(calls, command.Call{Args: splitWords(line)})
 		}
 		data := rawEntry(EntryCalls, 1000, command.AppendTxn(nil, nil, calls))
-		check(t, m.Apply(m.Index()+1, data, []Target{{Units: 1, Reply: reply}}))
+		testenv.Must(t, m.Apply(m.Index()+1, data, []Target{{Units: 1, Reply: reply}}))
 	}
 	expect := func(what string, want engine.Counters) {
 		t.Helper()

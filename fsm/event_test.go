@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // recordingPublisher records when it is asked for the number of receivers.
@@ -70,7 +71,7 @@ func TestMessageOrder(t *testing.T) {
 	b, units := encodeCalls("SET a 1", "PUBLISH ch one", "SET b 2", "SPUBLISH ch two", "SET c 3")
 	reply := &recordingPublisher{emitted: emitted}
 	entry := AppendEntryHeader(nil, EntryHeader{Kind: EntryCalls, Time: testTime, Seed: 1})
-	check(t, r.m[0].Apply(r.index+1, append(entry, b...), []Target{{Units: units, Reply: reply}}))
+	testenv.Must(t, r.m[0].Apply(r.index+1, append(entry, b...), []Target{{Units: units, Reply: reply}}))
 	want := []string{"0 set a", "0  ch one", "count", "0 set b", "0  ch two", "count", "0 set c"}
 	if !slices.Equal(*emitted, want) {
 		t.Errorf("got %q, want %q", *emitted, want)
@@ -181,7 +182,7 @@ func TestTrackingEvents(t *testing.T) {
 	entry := rawEntry(EntryCalls, testTime, slices.Concat(other, mine.Body, last))
 	r.m[0].SetBlockedClients(oneClient{own})
 	targets := []Target{{Units: otherUnits, Reply: command.Discard}, {Units: mine.Units, Reply: own, OnBlocked: func(uint64) {}}}
-	check(t, r.m[0].Apply(r.index+1, entry, targets))
+	testenv.Must(t, r.m[0].Apply(r.index+1, entry, targets))
 	want := []string{
 		"change a", "change a", "change h", "change h", "change list", "change s",
 		"read b own", "change b own", "read b own", "read c own",

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // program interprets fuzzer input as a sequence of choices, which are 0 once the input runs out. Every input is thus a
@@ -95,7 +96,7 @@ var loadVocabulary = sync.OnceValues(func() (*vocabulary, error) {
 func newVocabulary(t testing.TB) *vocabulary {
 	t.Helper()
 	v, err := loadVocabulary()
-	check(t, err)
+	testenv.Must(t, err)
 	return v
 }
 

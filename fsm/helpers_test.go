@@ -16,19 +16,12 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
-
-// check ends the test if err is not nil.
-func check(t testing.TB, err error) {
-	if err != nil {
-		t.Helper()
-		t.Fatal(err)
-	}
-}
 
 func toJSON(t testing.TB, v any) []byte {
 	b, err := json.Marshal(v)
-	check(t, err)
+	testenv.Must(t, err)
 	return b
 }
 
@@ -52,7 +45,7 @@ func itemOf(m *Machine, key string) *store.Item { return m.core.At(engine.DBKey{
 func snapshotBytes(t testing.TB, s *Snapshot) []byte {
 	var b bytes.Buffer
 	_, err := s.WriteTo(&b)
-	check(t, err)
+	testenv.Must(t, err)
 	return b.Bytes()
 }
 
@@ -60,7 +53,7 @@ func snapshotBytes(t testing.TB, s *Snapshot) []byte {
 func restored(t testing.TB, snapshot []byte) *Machine {
 	t.Helper()
 	m := New()
-	check(t, m.Restore(bytes.NewReader(snapshot)))
+	testenv.Must(t, m.Restore(bytes.NewReader(snapshot)))
 	return m
 }
 
@@ -143,7 +136,7 @@ func applyUnit(t testing.TB, m *Machine, unit []byte) respclient.Value {
 	t.Helper()
 	data := AppendEntryHeader(nil, EntryHeader{Kind: EntryCalls, Time: testTime, Seed: m.Index() * 7919})
 	rec := &replytest.Recorder{}
-	check(t, m.Apply(m.Index()+1, append(data, unit...), []Target{{Units: 1, Reply: rec}}))
+	testenv.Must(t, m.Apply(m.Index()+1, append(data, unit...), []Target{{Units: 1, Reply: rec}}))
 	got, ok := rec.Take()
 	if !ok || len(got) != 1 {
 		t.Fatalf("%.100q: %d replies", unit, len(got))

@@ -8,13 +8,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // importStep applies a step of an import to all replicas.
 func importStep(t *testing.T, r *replicas, s ImportStep, calls ...[]string) *Import {
 	t.Helper()
 	body, err := AppendImport(nil, &s)
-	check(t, err)
+	testenv.Must(t, err)
 	for _, words := range calls {
 		body = command.AppendCall(body, 0, callOf(words...).Args)
 	}
@@ -89,13 +90,13 @@ func TestWriteRDB(t *testing.T) {
 		r.run(strings.Fields(words)...)
 	}
 	var file bytes.Buffer
-	check(t, r.m[0].WriteRDB(&file))
+	testenv.Must(t, r.m[0].WriteRDB(&file))
 	in, err := rdb.NewReader(&file)
-	check(t, err)
+	testenv.Must(t, err)
 	keys := 0
 	for {
 		rec, err := in.Next()
-		check(t, err)
+		testenv.Must(t, err)
 		if rec.Op == rdb.End {
 			break
 		}

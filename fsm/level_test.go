@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // levelNext is one that no build knows yet.
@@ -41,7 +42,7 @@ func TestLevelGatesCommands(t *testing.T) {
 	}
 	r := New()
 	r.SetMaxLevel(levelNext)
-	check(t, r.Restore(bytes.NewReader(snapshotOf(t, m))))
+	testenv.Must(t, r.Restore(bytes.NewReader(snapshotOf(t, m))))
 	for _, m := range []*Machine{m, r} {
 		mustApply(t, m, 3, levelEntry(levelNext))
 		mustApply(t, m, 4, levelEntry(LevelNewest)) // a late entry from an earlier leader
@@ -88,7 +89,7 @@ func TestLevelHashes(t *testing.T) {
 	if want := map[string]bool{"a": true, "b": true, "c": false, "d": false}; !maps.Equal(big, want) {
 		t.Errorf("big ones: %v, want %v", big, want)
 	}
-	check(t, m.Reload())
+	testenv.Must(t, m.Reload())
 }
 
 // The reply that a logged script gets for a node-level command depends on the level and not on the build.

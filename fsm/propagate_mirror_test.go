@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/streams"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A machine that executes only the replication stream must hold the same data after every entry. The stream may use
@@ -31,7 +32,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 		for i, data := range fl.log {
 			m.now = fl.timeOf(i)
 			m.acked = m.acked || bytes.Contains(data, []byte("ACKED")) && (bytes.Contains(data, []byte("MAXLEN")) || bytes.Contains(data, []byte("MINID")))
-			check(t, source.Apply(uint64(i+1), bytes.Clone(data), nil))
+			testenv.Must(t, source.Apply(uint64(i+1), bytes.Clone(data), nil))
 			if what := source.TakePanic(); what != "" {
 				fl.fatal("entry %d: %s", i+1, what)
 			}
@@ -44,7 +45,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 
 func (fl *fleet) timeOf(i int) int64 {
 	h, _, err := DecodeEntry(fl.log[i])
-	check(fl.t, err)
+	testenv.Must(fl.t, err)
 	return h.Time
 }
 
@@ -74,7 +75,7 @@ func (m *mirror) apply(k EntryKind, body []byte) {
 func (m *mirror) step(s *ImportStep, units []byte) {
 	m.t.Helper()
 	body, err := AppendImport(nil, s)
-	check(m.t, err)
+	testenv.Must(m.t, err)
 	m.apply(EntryImport, append(body, units...))
 }
 
@@ -128,7 +129,7 @@ func nextCommand(t testing.TB, b []byte) (args [][]byte, rest []byte) {
 			t.Fatalf("%.100q is no command", b)
 		}
 		n, err := strconv.Atoi(string(line[1:]))
-		check(t, err)
+		testenv.Must(t, err)
 		b = after
 		return n
 	}

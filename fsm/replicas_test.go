@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // replicas are three machines that apply the same log in different ways. Replica 0 simply applies it. Replica 1 holds a
@@ -50,7 +51,7 @@ func (r *replicas) apply(k EntryKind, body []byte, units ...int) (first []respcl
 			targets = append(targets, Target{Units: n, Reply: rec, OnBlocked: func(id uint64) { r.waiter = id }})
 		}
 		m.SetBlockedClients(oneClient{rec})
-		check(r.t, m.Apply(r.index, bytes.Clone(data), targets))
+		testenv.Must(r.t, m.Apply(r.index, bytes.Clone(data), targets))
 		got, ok := rec.Take()
 		if i == 0 {
 			first = got

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // tryAsRead runs a call as a read of the leader.
@@ -65,5 +66,5 @@ func TestReload(t *testing.T) {
 	r.run("SET", "k", "v", "EX", "100")
 	r.run("XADD", "s", "1-1", "f", "v")
 	r.run("ZADD", "z", "1", "a")
-	check(t, r.m[0].Reload())
+	testenv.Must(t, r.m[0].Reload())
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // machineTarget runs scripts on replicas.
@@ -39,7 +40,7 @@ func (c *machineConn) Do(args ...string) (v respclient.Value, err error) {
 func loadScripts(t testing.TB) []*replytest.Script {
 	t.Helper()
 	scripts, err := replytest.Load("testdata/script")
-	check(t, err)
+	testenv.Must(t, err)
 	return scripts
 }
 
@@ -53,7 +54,7 @@ func TestScripts(t *testing.T) {
 			}
 			r := newReplicas(t)
 			res, err := s.Run(machineTarget{r})
-			check(t, err)
+			testenv.Must(t, err)
 			for _, d := range res.Differences {
 				t.Error(d)
 			}

@@ -61,7 +61,7 @@ func (x *transfer) connect() {
 
 func (x *transfer) encode(step slots.Step) []byte {
 	body, err := AppendSlots(nil, step)
-	check(x.t, err)
+	testenv.Must(x.t, err)
 	return body
 }
 
@@ -85,7 +85,7 @@ func (x *transfer) logTarget(kind EntryKind, body []byte) {
 func (x *transfer) open() {
 	var err error
 	x.export, err = x.source.ExportSlots(x.move)
-	check(x.t, err)
+	testenv.Must(x.t, err)
 	x.t.Cleanup(x.export.Close)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var makeShardFormat = flag.String("make-format", "", "write testdata/shards-`N` with this build")
@@ -61,10 +62,8 @@ func TestShardFormats(t *testing.T) {
 
 // replayShard applies a recorded log, and checks that starting from the snapshot leads to the same state.
 func replayShard(t *testing.T, name string) (m *Machine, events string) {
-	log, err := os.ReadFile(name + ".log")
-	check(t, err)
-	snapshot, err := os.ReadFile(name + ".rdb")
-	check(t, err)
+	log := testenv.ReadFile(t, name+".log")
+	snapshot := testenv.ReadFile(t, name+".rdb")
 	m, resumed := New(), restored(t, snapshot)
 	m.OnEvents(^command.EventClass(0), func(_ uint64, all []command.Event) {
 		for _, e := range all {
@@ -73,7 +72,7 @@ func replayShard(t *testing.T, name string) (m *Machine, events string) {
 	})
 	for line := range strings.Lines(string(log)) {
 		entry, err := strconv.Unquote(strings.TrimSpace(line))
-		check(t, err)
+		testenv.Must(t, err)
 		if applyNext(t, m, []byte(entry)); m.Index() > resumed.Index() {
 			applyNext(t, resumed, []byte(entry))
 		}
@@ -116,8 +115,8 @@ func recordMove(t *testing.T, dir string) {
 		x.atSource(slots.Step{Op: slots.OpSweep})
 	}
 	x.logTarget(EntryMessages, []byte("\x04news\x05hello"))
-	check(t, os.Mkdir(dir, 0o755))
+	testenv.Must(t, os.Mkdir(dir, 0o755))
 	for name, data := range files {
-		check(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
+		testenv.Must(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // mockPeer takes a shard through the slot protocol by making up the reports of a second shard.
@@ -49,7 +50,7 @@ func slotsOfKeys(keys ...string) (set slots.Set) {
 
 func (p *mockPeer) logStep(step slots.Step) []respclient.Value {
 	body, err := AppendSlots(nil, step)
-	check(p.t, err)
+	testenv.Must(p.t, err)
 	return p.log(EntrySlots, body)
 }
 
@@ -57,7 +58,7 @@ func (p *mockPeer) logStep(step slots.Step) []respclient.Value {
 func (p *mockPeer) step(step slots.Step) []respclient.Value {
 	p.t.Helper()
 	_, err := p.shard.CheckSlots(step)
-	check(p.t, err)
+	testenv.Must(p.t, err)
 	return p.logStep(step)
 }
 

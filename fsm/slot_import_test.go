@@ -178,10 +178,10 @@ func TestSlotExportFails(t *testing.T) {
 			x.send(1 << 20)
 			x.send(1 << 20)
 		}},
-		{"were replaced", func(x *transfer) { check(x.t, x.source.Restore(bytes.NewReader(snapshotOf(x.t, x.source)))) }},
+		{"were replaced", func(x *transfer) { testenv.Must(x.t, x.source.Restore(bytes.NewReader(snapshotOf(x.t, x.source)))) }},
 		{"were replaced", func(x *transfer) {
 			var backup bytes.Buffer
-			check(x.t, x.source.Snapshot().WriteBackup(&backup, BackupMeta{}))
+			testenv.Must(x.t, x.source.Snapshot().WriteBackup(&backup, BackupMeta{}))
 			for _, op := range []RestoreOp{RestoreBegin, RestorePart, RestoreEnd} {
 				body, _ := AppendRestore(nil, RestoreStep{Op: op, Bytes: int64(backup.Len())})
 				applyNext(x.t, x.source, rawEntry(EntryRestore, testTime, append(body, backup.Bytes()...)))

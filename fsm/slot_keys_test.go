@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // setMany sets n keys whose names begin with prefix.
@@ -41,9 +42,9 @@ func TestHiddenKeysAreInvisible(t *testing.T) {
 		t.Errorf("the released slot lists %q of %d keys", keys, n)
 	}
 	visible, err := m.Snapshot().Visible()
-	check(t, err)
+	testenv.Must(t, err)
 	var plain bytes.Buffer
-	check(t, m.WriteRDB(&plain))
+	testenv.Must(t, m.WriteRDB(&plain))
 	export, saved := snapshotBytes(t, visible), backupOf(t, m)
 	if bytes.Contains(slices.Concat(plain.Bytes(), export, saved), []byte("secret")) || visible.Keys() != 1 {
 		t.Error("a hidden key was exported")

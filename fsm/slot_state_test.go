@@ -7,11 +7,12 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestFirstSlotStateRaisesTheLevel(t *testing.T) {
 	found, err := AppendSlots(nil, slots.Step{Op: slots.OpFound})
-	check(t, err)
+	testenv.Must(t, err)
 	for known, want := range map[Level]error{LevelCommands: ErrLevel, LevelShards: nil} {
 		m := New()
 		m.SetMaxLevel(known)
@@ -31,7 +32,7 @@ func TestOnlyAnIdleEmptyClusterJoins(t *testing.T) {
 	join := slots.Step{Op: slots.OpJoin, Report: &slots.Report{Cluster: "peer", Shard: "peer", Revision: slots.Revision{Version: 1}}}
 	liveImport := func(s ImportStep) {
 		body, err := AppendImport(nil, &s)
-		check(t, err)
+		testenv.Must(t, err)
 		r.apply(EntryImport, body)
 	}
 	r.run("SET", "a", "1")
@@ -69,7 +70,7 @@ func TestShardRestoresOnlyItsSlots(t *testing.T) {
 	before := r.m[0].Slots()
 	stageBackup(t, r, 2, backupOf(t, source))
 	p.refuse(p.releaseStep(slotsOfKeys("b")), "being restored")
-	check(t, r.m[0].LoadBackup(2))
+	testenv.Must(t, r.m[0].LoadBackup(2))
 	restoreStep(t, r, RestoreStep{Op: RestoreEnd, ID: 2}, nil)
 	r.answers("GET b", `"2"`)
 	if usage := r.m[0].SlotUsage(slots.All()); len(usage) != 1 || itemOf(r.m[0], "a") != nil || r.m[0].Slots() != before {

@@ -193,7 +193,7 @@ func TestSnapshotStopsNobody(t *testing.T) {
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		check(t, err)
+		testenv.Must(t, err)
 		call(t, m, "SET", fmt.Sprintf("key:%012d", n*7919%keys), "changed")
 	}
 	if !bytes.Equal(got.Bytes(), want) {

@@ -126,7 +126,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("the backup is of another node: %s", output)
 	}
 	redis := dial(t, startRedis(t, "--enable-debug-command", "yes"))
-	loadRDB(t, redis, readFile(t, file))
+	loadRDB(t, redis, testenv.ReadFile(t, file))
 	load.check(t, "redis-server with the backup", func(args ...string) respclient.Value { return mustDo(t, redis, args...) }, false)
 	offset := scaled(7_000_000)
 	flipped, want := flipBit(t, file, offset), fmt.Sprintf("at byte %d: bit 4 was flipped", offset)
@@ -200,9 +200,9 @@ func restoreAndKill(t *testing.T, c *testcluster.Cluster, file, victim string) {
 // flipBit copies a file with bit 4 of one byte flipped, and returns the path of the copy.
 func flipBit(t *testing.T, path string, at int) string {
 	t.Helper()
-	b := readFile(t, path)
+	b := testenv.ReadFile(t, path)
 	b[at] ^= 1 << 4
-	must(t, os.WriteFile(path+".flipped", b, 0o600))
+	testenv.Must(t, os.WriteFile(path+".flipped", b, 0o600))
 	return path + ".flipped"
 }
 
@@ -210,7 +210,7 @@ func flipBit(t *testing.T, path string, at int) string {
 func loadRDB(t *testing.T, redis *respclient.Conn, b []byte) {
 	t.Helper()
 	to := filepath.Join(dirOf(t, redis), "dump.rdb")
-	must(t, os.WriteFile(to, b, 0o600))
+	testenv.Must(t, os.WriteFile(to, b, 0o600))
 	if output, err := exec.Command("redis-check-rdb", to).CombinedOutput(); err != nil {
 		t.Errorf("redis-check-rdb: %v\n%s", err, output)
 	}
@@ -231,7 +231,7 @@ func TestRestoreIntoNewCluster(t *testing.T) {
 		t.Error("a backup without the password")
 	}
 	mustRun(t, "backup", "--addr", from.RespAddr, "--password", "secret", "-o", file)
-	loadRDB(t, redis, readFile(t, file))
+	loadRDB(t, redis, testenv.ReadFile(t, file))
 
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	mustRun(t, "restore", file, "--addr", c.Nodes[0].RespAddr)

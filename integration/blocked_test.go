@@ -56,7 +56,7 @@ func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
 			mustDo(t, c, "FLUSHALL")
 			mustDo(t, c, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 			nc, err := net.Dial("tcp", workersAt)
-			must(t, err)
+			testenv.Must(t, err)
 			worker := nc.(*net.TCPConn)
 			if _, err := worker.Write(respclient.AppendCommand(nil, call...)); err != nil {
 				t.Fatal(err)
@@ -120,7 +120,7 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 		var conns []*respclient.Conn
 		for _, call := range waits {
 			w := n.Dial()
-			must(t, w.Send(call...))
+			testenv.Must(t, w.Send(call...))
 			conns = append(conns, w)
 		}
 		c.Await("three calls to wait", func() bool { return n.Info("clients", "blocked_clients") == "3" })

@@ -156,7 +156,7 @@ func testDNSDiscovery(t *testing.T, named bool, networks ...string) {
 			n.RespAddr, n.RaftAddr = ip+":"+port, ip+":"+raftPort
 			text += ip + " " + n.ID + ".test all.test\n"
 		}
-		must(t, os.WriteFile(hosts, []byte(text), 0o644))
+		testenv.Must(t, os.WriteFile(hosts, []byte(text), 0o644))
 		c.LaunchAll()
 		c.AwaitVoters(3)
 		c.Do("INCR", "networks")

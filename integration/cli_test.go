@@ -34,8 +34,8 @@ func redisCLI(t *testing.T, n *testcluster.Node, input string, args ...string) s
 func startRedisFrom(t *testing.T, file string) *respclient.Conn {
 	t.Helper()
 	dir := t.TempDir()
-	b := readFile(t, file)
-	must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), b, 0o600))
+	b := testenv.ReadFile(t, file)
+	testenv.Must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), b, 0o600))
 	return dial(t, startRedis(t, "--dir", dir, "--enable-debug-command", "yes"))
 }
 
@@ -93,8 +93,8 @@ func checkStat(t *testing.T, n *testcluster.Node) {
 	host, port, _ := net.SplitHostPort(n.RespAddr)
 	cmd := exec.Command("redis-cli", "-h", host, "-p", port, "--stat", "-i", "0.01")
 	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	testenv.Must(t, err)
+	testenv.Must(t, cmd.Start())
 	defer func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
@@ -116,7 +116,7 @@ func testExport(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "export.rdb")
 	output := mustRun(t, "export", "--addr", n.RespAddr, "-o", file)
-	mustContain(t, output, "log index ", fmt.Sprintf("%d bytes", len(readFile(t, file))))
+	testenv.Contains(t, output, "log index ", fmt.Sprintf("%d bytes", len(testenv.ReadFile(t, file))))
 	cmd := exec.Command(testcluster.Binary(t), "export", "--addr", n.RespAddr, "-o", "-")
 	out, err := cmd.Output()
 	if err != nil || !bytes.HasPrefix(out, []byte("REDIS0010")) {

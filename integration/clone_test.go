@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // TestClonedNode starts a copy of a node's data directory at other addresses. The copy must exit with an explanation.
@@ -22,7 +23,7 @@ func TestClonedNode(t *testing.T) {
 	original.Restart()
 	c.AwaitVoters(3)
 	for _, state := range []string{"runs", "is gone"} {
-		mustContain(t, mustNotStart(t, clone), "this node is a copy of one that runs: ", original.RaftAddr)
+		testenv.Contains(t, mustNotStart(t, clone), "this node is a copy of one that runs: ", original.RaftAddr)
 		if state == "runs" {
 			original.Kill9()
 		}

@@ -92,7 +92,7 @@ func newCrowd(t *testing.T, addr string) *crowd {
 func (c *crowd) join(i int) {
 	c.t.Helper()
 	nc, err := net.Dial("tcp", c.addr)
-	must(c.t, err)
+	testenv.Must(c.t, err)
 	v := mustDo(c.t, respclient.NewConn(nc), "CLIENT", "ID")
 	_ = nc.SetDeadline(time.Time{})
 	g := &crowdClient{nc: nc.(*net.TCPConn), id: v.Text(), done: make(chan struct{}), sum: fnv.New64a()}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // TestMajorityLost loses two of three nodes under load and recovers the cluster from the third. Acknowledged writes
@@ -23,12 +24,12 @@ func TestMajorityLost(t *testing.T) {
 		n.Kill9()
 	}
 	survivor.Kill9()
-	must(t, os.RemoveAll(lost[0].Dir))
+	testenv.Must(t, os.RemoveAll(lost[0].Dir))
 	out, err := exec.Command(testcluster.Binary(t), "cluster", "recover", survivor.Dir, "--yes").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	mustContain(t, string(out), "surely committed", "does not answer", "is a cluster of its own now")
+	testenv.Contains(t, string(out), "surely committed", "does not answer", "is a cluster of its own now")
 	survivor.Flags = nil
 	survivor.Restart()
 	c.AwaitVoters(1)
@@ -37,7 +38,7 @@ func TestMajorityLost(t *testing.T) {
 	lost[0].Flags = []string{"--join", survivor.RespAddr}
 	lost[0].Launch()
 	lost[1].Flags = nil
-	mustContain(t, mustNotStart(t, lost[1]), "recovered without it", "--rejoin")
+	testenv.Contains(t, mustNotStart(t, lost[1]), "recovered without it", "--rejoin")
 	lost[1].Restart("--rejoin") // it finds the others through its address book
 	c.AwaitVoters(3)
 	load.AwaitAcks(scaled(100))
@@ -58,13 +59,13 @@ func TestRejoin(t *testing.T) {
 	victim.AwaitCaughtUp()
 	victim.Term()
 	segment := newestSegment(t, victim)
-	flipData(t, segment, "SET")
+	testenv.FlipBit(t, segment, "SET")
 	victim.Flags = nil
-	mustContain(t, mustNotStart(t, victim), "damaged", filepath.Dir(segment), "--rejoin")
+	testenv.Contains(t, mustNotStart(t, victim), "damaged", filepath.Dir(segment), "--rejoin")
 
 	if !testing.Short() { // this refusal takes seconds; TestRejoinAlone has a quick one
 		other.Kill9()
-		mustContain(t, mustNotStart(t, victim, "--rejoin"), "rejoin is refused", "majority")
+		testenv.Contains(t, mustNotStart(t, victim, "--rejoin"), "rejoin is refused", "majority")
 		if _, err := os.Stat(segment); err != nil {
 			t.Errorf("the data of a node that could not rejoin were touched: %v", err)
 		}
@@ -94,8 +95,8 @@ func TestRejoinAlone(t *testing.T) {
 	n.Do("SET", "k", "v")
 	n.Term()
 	segment := newestSegment(t, n)
-	flipData(t, segment, "SET")
-	mustContain(t, mustNotStart(t, n, "--rejoin"), "rejoin is refused", "the only copy of the data")
+	testenv.FlipBit(t, segment, "SET")
+	testenv.Contains(t, mustNotStart(t, n, "--rejoin"), "rejoin is refused", "the only copy of the data")
 	if _, err := os.Stat(segment); err != nil {
 		t.Error(err)
 	}

@@ -122,7 +122,7 @@ func checkCluster(t *testing.T, c *testcluster.Cluster, at *testcluster.Node, up
 	t.Helper()
 	c.Await("the node knows who is there", func() bool { return len(at.Do("CLUSTER", "SLOTS").Elems[0].Elems) == 2+up })
 	check := redisCLI(t, at, "", "--cluster", "check", at.RespAddr)
-	mustContain(t, check, "[OK] 1 keys in 1 masters.", "[OK] All nodes agree about slots configuration.",
+	testenv.Contains(t, check, "[OK] 1 keys in 1 masters.", "[OK] All nodes agree about slots configuration.",
 		"[OK] All 16384 slots covered.", fmt.Sprintf("%d additional replica(s)", up-1))
 }
 

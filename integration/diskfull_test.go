@@ -1,11 +1,8 @@
 package integration
 
 import (
-	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -30,23 +27,6 @@ type smallDisk struct {
 	dir string
 }
 
-func newSmallDisk(t *testing.T) *smallDisk {
-	t.Helper()
-	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
-		testenv.Skipf(t, "mounting a small file system takes root on Linux")
-	}
-	d := &smallDisk{t, t.TempDir()}
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", smallDiskBytes()), "tmpfs", d.dir).CombinedOutput(); err != nil {
-		testenv.Skipf(t, "no small file system can be mounted here: %v %s", err, out)
-	}
-	t.Cleanup(func() {
-		if out, err := exec.Command("umount", d.dir).CombinedOutput(); err != nil {
-			t.Errorf("umount: %v %s", err, out)
-		}
-	})
-	return d
-}
-
 func (d *smallDisk) enlarge() {
 	d.t.Helper()
 	if out, err := exec.Command("mount", "-o", "remount,size=2g", d.dir).CombinedOutput(); err != nil {
@@ -60,7 +40,7 @@ func startOnSmallDisks(t *testing.T, small int, flags ...string) (*testcluster.C
 	t.Helper()
 	var disks []*smallDisk
 	for range small {
-		disks = append(disks, newSmallDisk(t))
+		disks = append(disks, &smallDisk{t, testenv.SmallDisk(t, smallDiskBytes())})
 	}
 	c := testcluster.New(t, testcluster.Options{Flags: append([]string{"--snapshot-interval", "1000"}, flags...)})
 	for i := range 3 {

@@ -128,7 +128,7 @@ func TestPausedLeader(t *testing.T) {
 	}
 	writing := old.Dial()
 	old.Pause()
-	must(t, writing.Send("SET", "late", "1"))
+	testenv.Must(t, writing.Send("SET", "late", "1"))
 	if err := conn.Send("GET", "k"); err != nil { // waits in the paused leader's socket
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var makeFormat = flag.String("make-format", "", "write the data directory and the replies of testdata/format-`N` with this build")
@@ -99,13 +100,13 @@ func startFromBackup(t *testing.T, file string) *testcluster.Cluster {
 // runScriptOnData runs a script on a server's existing data. With -make-format it rewrites the expected replies.
 func runScriptOnData(t *testing.T, file, addr string) {
 	t.Helper()
-	text := readFile(t, file)
+	text := testenv.ReadFile(t, file)
 	s, err := replytest.Parse(filepath.Base(file), bytes.NewReader(text))
-	must(t, err)
+	testenv.Must(t, err)
 	res, err := s.Run(noFlushTarget{serverTarget{addr}})
-	must(t, err)
+	testenv.Must(t, err)
 	if *makeFormat != "" {
-		must(t, os.WriteFile(file, res.Rewritten, 0o644))
+		testenv.Must(t, os.WriteFile(file, res.Rewritten, 0o644))
 		return
 	}
 	for _, d := range res.Differences {
@@ -174,17 +175,17 @@ func pack(t *testing.T, dir, file string) {
 		}
 		return err
 	})
-	must(t, errors.Join(err, w.Close(), z.Close()))
-	must(t, os.WriteFile(file, packed.Bytes(), 0o644))
+	testenv.Must(t, errors.Join(err, w.Close(), z.Close()))
+	testenv.Must(t, os.WriteFile(file, packed.Bytes(), 0o644))
 }
 
 func unpack(t *testing.T, file, dir string) {
 	t.Helper()
 	f, err := os.Open(file)
-	must(t, err)
+	testenv.Must(t, err)
 	defer f.Close()
 	z, err := gzip.NewReader(f)
-	must(t, err)
+	testenv.Must(t, err)
 	r := tar.NewReader(z)
 	for {
 		h, err := r.Next()
@@ -206,6 +207,6 @@ func unpack(t *testing.T, file, dir string) {
 		if err = errors.Join(err, sizeErr); err == nil {
 			err = os.Truncate(path, size)
 		}
-		must(t, err)
+		testenv.Must(t, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // TestFollowerWritesForward checks that with follower-writes forward a client needs only one follower. Its writes must
@@ -23,7 +24,7 @@ func TestFollowerWritesForward(t *testing.T) {
 	rdb := redis.NewClient(&redis.Options{Addr: f.RespAddr, MaxRetries: -1, ReadTimeout: testcluster.AwaitTimeout})
 	defer rdb.Close()
 
-	must(t, rdb.Set(ctx, "k", "v", 0).Err())
+	testenv.Must(t, rdb.Set(ctx, "k", "v", 0).Err())
 	if got := rdb.Get(ctx, "k").Val(); got != "v" {
 		t.Errorf("the follower has %q right after the write", got)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // pageRunner runs the commands of a documentation page in a shell and compares their output with the page.
@@ -28,8 +29,8 @@ type pageRunner struct {
 func newPageRunner(t *testing.T, page string, pairs ...string) *pageRunner {
 	t.Helper()
 	r := &pageRunner{t: t, page: page, home: t.TempDir()}
-	must(t, os.Mkdir(filepath.Join(r.home, "bin"), 0o700))
-	must(t, os.Symlink(testcluster.Binary(t), filepath.Join(r.home, "bin", "redoubt")))
+	testenv.Must(t, os.Mkdir(filepath.Join(r.home, "bin"), 0o700))
+	testenv.Must(t, os.Symlink(testcluster.Binary(t), filepath.Join(r.home, "bin", "redoubt")))
 	var back []string
 	for i := 0; i < len(pairs); i += 2 {
 		back = append(back, pairs[i+1], pairs[i])
@@ -60,7 +61,7 @@ func commands(part string) (all []step) {
 // follow runs the commands that the page has between two markers.
 func (r *pageRunner) follow(from, to string) {
 	r.t.Helper()
-	text := readFile(r.t, r.page)
+	text := testenv.ReadFile(r.t, r.page)
 	_, part, found := strings.Cut(string(text), from)
 	part, _, ends := strings.Cut(part, to)
 	if !found || !ends || len(commands(part)) == 0 {
@@ -119,7 +120,7 @@ func TestReadme(t *testing.T) {
 
 func awaitText(t *testing.T, file, text string) {
 	t.Helper()
-	testcluster.Await(t, file+" contains "+text, func() bool { return bytes.Contains(readFile(t, file), []byte(text)) })
+	testcluster.Await(t, file+" contains "+text, func() bool { return bytes.Contains(testenv.ReadFile(t, file), []byte(text)) })
 }
 
 // TestSecurityPage runs the commands of docs/SECURITY.md that create users and reset a lost password, and then joins a second node.
@@ -144,7 +145,7 @@ func TestSecurityPage(t *testing.T) {
 func TestHAProxyExample(t *testing.T) {
 	t.Parallel()
 	c := testcluster.New(t, testcluster.Options{DefaultTimeouts: true})
-	conf := readFile(t, "../deploy/haproxy.cfg")
+	conf := testenv.ReadFile(t, "../deploy/haproxy.cfg")
 	text := string(conf)
 	for i, more := range [][]string{{"--bootstrap"}, nil, {"--witness"}} {
 		n, http := c.Add(), portsInARow(t, 1)
@@ -159,7 +160,7 @@ func TestHAProxyExample(t *testing.T) {
 	fronts := map[string]string{"master": testcluster.FreeAddr(t), "slave": testcluster.FreeAddr(t)}
 	text = strings.NewReplacer("bind :6400", "bind "+fronts["master"], "bind :6401", "bind "+fronts["slave"]).Replace(text)
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
-	must(t, os.WriteFile(file, []byte(text), 0o600))
+	testenv.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	testcluster.Execute(t, "haproxy", file+".log", lookPath(t, "haproxy"), "-db", "-f", file)
 	role := func(addr string) string {
 		v, err := testcluster.Ask(addr, "ROLE")

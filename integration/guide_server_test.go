@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // guide simulates the servers 10.0.0.x of a page. Each consists of a loopback address, a directory and a shell.
@@ -52,8 +53,8 @@ func newGuide(t *testing.T) *guide {
 	g := &guide{t: t, dir: t.TempDir(), servers: make(map[string]*guideServer)}
 	g.network = fmt.Sprintf("127.%d.%d.", 1+os.Getpid()%250, 1+os.Getpid()/250%250)
 	t.Cleanup(g.end)
-	must(t, os.Mkdir(filepath.Join(g.dir, "bin"), 0o700))
-	must(t, os.Symlink(testcluster.Binary(t), filepath.Join(g.dir, "bin", "redoubt")))
+	testenv.Must(t, os.Mkdir(filepath.Join(g.dir, "bin"), 0o700))
+	testenv.Must(t, os.Symlink(testcluster.Binary(t), filepath.Join(g.dir, "bin", "redoubt")))
 	return g
 }
 
@@ -63,15 +64,15 @@ func (g *guide) server(name string) *guideServer {
 		return s
 	}
 	s := &guideServer{g: g, name: name, root: filepath.Join(g.dir, name)}
-	must(g.t, os.MkdirAll(filepath.Join(s.root, "etc", "redoubt"), 0o700))
-	must(g.t, os.MkdirAll(filepath.Join(s.root, "var", "lib", "redoubt"), 0o700))
+	testenv.Must(g.t, os.MkdirAll(filepath.Join(s.root, "etc", "redoubt"), 0o700))
+	testenv.Must(g.t, os.MkdirAll(filepath.Join(s.root, "var", "lib", "redoubt"), 0o700))
 	shell := exec.Command("bash", "--norc", "--noprofile")
 	shell.Env = append(os.Environ(), "GUIDE="+g.dir, "PATH="+filepath.Join(g.dir, "bin")+":"+os.Getenv("PATH"))
 	in, err := shell.StdinPipe()
-	must(g.t, err)
+	testenv.Must(g.t, err)
 	out, w := io.Pipe()
 	shell.Stdout, shell.Stderr = w, w
-	must(g.t, shell.Start())
+	testenv.Must(g.t, shell.Start())
 	g.t.Cleanup(func() { _ = in.Close(); _ = out.Close(); _ = shell.Wait() })
 	s.in, s.out = in, bufio.NewReader(out)
 	g.servers[name] = s
@@ -93,7 +94,7 @@ func (s *guideServer) toPage(text string) string {
 }
 
 func (s *guideServer) write(path, text string) {
-	must(s.g.t, os.WriteFile(s.toLocal(path), []byte(s.toLocal(text)), 0o600))
+	testenv.Must(s.g.t, os.WriteFile(s.toLocal(path), []byte(s.toLocal(text)), 0o600))
 }
 
 // run executes or simulates a command of the page and returns its output.
@@ -140,7 +141,7 @@ func (s *guideServer) start() {
 	if s.node != nil {
 		return
 	}
-	unit := readFile(s.g.t, unitFile)
+	unit := testenv.ReadFile(s.g.t, unitFile)
 	line := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/redoubt (.*)$`).FindSubmatch(unit)
 	if line == nil {
 		s.g.t.Fatalf("%s starts no redoubt", unitFile)
@@ -150,15 +151,15 @@ func (s *guideServer) start() {
 	socket := filepath.Join(s.g.dir, s.name+".notify")
 	_ = os.Remove(socket) // left by the previous start
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
-	must(s.g.t, err)
+	testenv.Must(s.g.t, err)
 	defer l.Close()
 	log, err := os.OpenFile(s.root+".log", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	must(s.g.t, err)
+	testenv.Must(s.g.t, err)
 	defer log.Close()
 	node := exec.Command(filepath.Join(s.g.dir, "bin", "redoubt"), args...)
 	node.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
 	node.Stdout, node.Stderr = log, log
-	must(s.g.t, node.Start())
+	testenv.Must(s.g.t, node.Start())
 	s.node, s.exited = node, make(chan struct{})
 	go func(exited chan struct{}) {
 		_ = node.Wait() // the exit status does not matter

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const guidePage = "../docs/GETTING_STARTED.md"
@@ -25,7 +26,7 @@ var (
 // TestReplicationGuide follows the getting-started guide on simulated servers and compares the output.
 func TestReplicationGuide(t *testing.T) {
 	t.Parallel()
-	page := readFile(t, guidePage)
+	page := testenv.ReadFile(t, guidePage)
 	g := newGuide(t)
 	blocks := fence.FindAllStringSubmatch(string(page), -1)
 	if len(blocks) < 10 {

@@ -2,22 +2,14 @@ package integration
 
 import (
 	"net"
-	"os"
 	"os/exec"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func lookPath(t *testing.T, program string) string {
 	t.Helper()
@@ -31,38 +23,22 @@ func lookPath(t *testing.T, program string) string {
 func splitAddr(t testing.TB, addr string) (host, port string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(addr)
-	must(t, err)
+	testenv.Must(t, err)
 	return host, port
 }
 
 func atoi(t *testing.T, s string) int {
 	t.Helper()
 	n, err := strconv.Atoi(s)
-	must(t, err)
+	testenv.Must(t, err)
 	return n
-}
-
-func readFile(t *testing.T, path string) []byte {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	must(t, err)
-	return b
-}
-
-func mustContain(t *testing.T, output string, all ...string) {
-	t.Helper()
-	for _, want := range all {
-		if !strings.Contains(output, want) {
-			t.Errorf("%q is not in:\n%s", want, output)
-		}
-	}
 }
 
 // dial connects to a server. The connection is closed when the test ends.
 func dial(t *testing.T, addr string) *respclient.Conn {
 	t.Helper()
 	c, err := respclient.Dial(addr)
-	must(t, err)
+	testenv.Must(t, err)
 	c.Timeout = testcluster.AwaitTimeout
 	t.Cleanup(func() { _ = c.Close() })
 	return c
@@ -95,9 +71,7 @@ func pipeline(t *testing.T, c *respclient.Conn, batch [][]string) []respclient.V
 	for _, args := range batch {
 		buf = respclient.AppendCommand(buf, args...)
 	}
-	if err := c.SendRaw(buf); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, c.SendRaw(buf))
 	out := make([]respclient.Value, len(batch))
 	for i := range out {
 		var err error
@@ -106,23 +80,4 @@ func pipeline(t *testing.T, c *respclient.Conn, batch [][]string) []respclient.V
 		}
 	}
 	return out
-}
-
-// startMock listens on a loopback port until the test ends, serves each connection on its own goroutine, and returns
-// the address.
-func startMock(t *testing.T, serve func(net.Conn)) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serve(conn)
-		}
-	}()
-	return l.Addr().String()
 }

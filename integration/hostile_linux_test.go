@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // limitFiles sets a process's soft limit on file descriptors and returns the previous one.
@@ -43,7 +44,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 		return err == nil && strings.Contains(string(identity), cluster)
 	})
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
-	must(t, err)
+	testenv.Must(t, err)
 	before := limitFiles(t, n.Pid(), uint64(len(open)+spare))
 	measureAttack(t, c, cpuMax, func() {
 		var conns []net.Conn

@@ -23,7 +23,7 @@ const hostileTimeout = 20 * time.Second
 func dialRaw(t *testing.T, n *testcluster.Node) net.Conn {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", n.RespAddr, hostileTimeout)
-	must(t, err)
+	testenv.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	_ = c.SetDeadline(time.Now().Add(hostileTimeout))
 	return c
@@ -296,7 +296,7 @@ func TestManyClients(t *testing.T) {
 	measuresTime(t)
 	count := testenv.Size(1000, 10_000)
 	var limit syscall.Rlimit
-	must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	testenv.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	if most := int(min(limit.Cur, 1<<20)) - 500; most < count { // Go has raised it to the hard limit
 		t.Logf("only %d connections: RLIMIT_NOFILE is %d", most, limit.Cur)
 		count = most
@@ -318,7 +318,7 @@ func TestManyClients(t *testing.T) {
 	start := time.Now()
 	for i := range count {
 		conn, err := net.DialTimeout("tcp", n.RespAddr, hostileTimeout)
-		must(t, err)
+		testenv.Must(t, err)
 		idle = append(idle, conn)
 		if i%2 == 0 { // every other client sends a partial command
 			if _, err := io.WriteString(conn, "*1\r\n$4\r\nPI"); err != nil {

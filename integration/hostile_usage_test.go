@@ -47,14 +47,14 @@ func usageOf(t *testing.T, pid int) usage {
 			continue
 		}
 		kb, err := strconv.ParseInt(f[1], 10, 64)
-		must(t, err)
+		testenv.Must(t, err)
 		*into = kb << 10
 	}
-	stat := readFile(t, fmt.Sprintf("/proc/%d/stat", pid))
+	stat := testenv.ReadFile(t, fmt.Sprintf("/proc/%d/stat", pid))
 	f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // from the third field on
 	for _, s := range f[11:13] {
 		ticks, err := strconv.ParseInt(s, 10, 64)
-		must(t, err)
+		testenv.Must(t, err)
 		u.cpu += time.Duration(ticks) * 10 * time.Millisecond
 	}
 	return u
@@ -63,7 +63,7 @@ func usageOf(t *testing.T, pid int) usage {
 // resetPeak resets the peak RSS of a process, so that even short-lived allocations from now on show in usage.peak.
 func resetPeak(t *testing.T, pid int) {
 	t.Helper()
-	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
+	testenv.Must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 }
 
 // pinger is a well-behaved client that measures latency. It sends at least one PING.

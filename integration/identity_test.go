@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // relocate assigns new ports to a stopped node.
@@ -53,7 +54,7 @@ func TestDamagedAddressBook(t *testing.T) {
 			bytes.Contains(b, []byte(c.Nodes[2].RaftAddr))
 	})
 	n.Term()
-	flipData(t, book, "addr")
+	testenv.FlipBit(t, book, "addr")
 	n.Restart()
 	c.AwaitVoters(3)
 	if log := n.Log(); !strings.Contains(log, "ignoring the address book") || !strings.Contains(log, book) {
@@ -86,7 +87,7 @@ func TestStaleDirectory(t *testing.T) {
 	c.Await("it has the write", func() bool { return n.Do("GET", "k").Str == "v" })
 	n.Term()
 	old := n.Dir + ".old"
-	must(t, os.Rename(n.Dir, old))
+	testenv.Must(t, os.Rename(n.Dir, old))
 	mustCLI(t, lead, "remove", n.ID)
 	n.Flags = []string{"--join", lead.RespAddr}
 	n.Restart()
@@ -126,7 +127,7 @@ func TestBootstrapTwice(t *testing.T) {
 	// The node listens for members for half a second only, and misses a leader that stalls for that long.
 	c.Await("the node refuses to start", func() bool {
 		first.Kill9()
-		must(t, os.RemoveAll(first.Dir))
+		testenv.Must(t, os.RemoveAll(first.Dir))
 		c.Leader()
 		first.Launch()
 		c.Await("the node has decided", func() bool { return !first.Running() || first.State() == "leader" })
@@ -176,7 +177,7 @@ func TestStatusOfPausedMember(t *testing.T) {
 				Stale     int64  `json:"stale_ms"`
 			}
 		}
-		must(t, json.Unmarshal([]byte(lead.Do("REDOUBT", "STATUS").Str), &st))
+		testenv.Must(t, json.Unmarshal([]byte(lead.Do("REDOUBT", "STATUS").Str), &st))
 		for _, m := range st.Members {
 			if m.ID == paused.ID && (m.State != "unreachable" || m.Applied == 0 || m.Stale <= 0) {
 				t.Errorf("%+v", m)

@@ -183,7 +183,7 @@ func TestLeaderDiesAtCutOver(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), testcluster.Binary(t), "import", master, "--addr", lead.RespAddr, "--cut-over")
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
-	must(t, cmd.Start())
+	testenv.Must(t, cmd.Start())
 	c.Await("the Sentinel names the leader", func() bool { return masterOf(t, sentinel) == lead.RespAddr })
 	lead.Kill9()
 	c.Await("the Sentinel names the next leader", func() bool { return masterOf(t, sentinel) == c.Leader().RespAddr })
@@ -286,7 +286,7 @@ func TestImportWithoutPsync(t *testing.T) {
 	cmd := exec.Command(testcluster.Binary(t), "import", "redis://"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
-	must(t, cmd.Start())
+	testenv.Must(t, cmd.Start())
 	sendAll(t, redoubt, []string{"SELECT", "3"})
 	c.Await("the copy has the database's last key", func() bool { return mustDo(t, redoubt, "EXISTS", "stays", "goes").Int == 2 })
 	sendAll(t, source, []string{"SET", "stays", "2"}, []string{"DEL", "goes"}, []string{"RPUSH", "new", "a"})

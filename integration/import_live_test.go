@@ -214,7 +214,7 @@ func TestImportCutOver(t *testing.T) {
 	mustRun(t, "import", "redis://"+addr, "--addr", to)
 	load.awaitRounds(c, 50)
 	worker := dial(t, addr)
-	must(t, worker.Send("BLPOP", "jobs", "0"))
+	testenv.Must(t, worker.Send("BLPOP", "jobs", "0"))
 	awaitBlocked(t, addr)
 	mustRun(t, "import", "redis://"+addr, "--addr", to, "--cut-over")
 	if v, err := worker.Receive(); err != nil || !v.IsError() {

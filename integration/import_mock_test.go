@@ -23,7 +23,6 @@ const (
 
 // answerReplica imitates a Redis 8 that sends foreignCopy and then one write to each of its keys.
 func answerReplica(c net.Conn) {
-	defer c.Close()
 	info := "redis_version:8.0.0\r\nrole:master\r\nmaster_replid:" + foreignReplID + "\r\n"
 	calls := redisimport.NewCommandReader(c, 0, 1<<20)
 	for {
@@ -49,7 +48,7 @@ func answerReplica(c net.Conn) {
 // TestImportSkips checks that an unsupported type stops a live import, or is counted with --skip-unsupported.
 func TestImportSkips(t *testing.T) {
 	t.Parallel()
-	addr, c := startMock(t, answerReplica), testcluster.Start(t, testcluster.Options{Nodes: 1})
+	addr, c := testenv.Serve(t, answerReplica), testcluster.Start(t, testcluster.Options{Nodes: 1})
 	to := c.Leader().RespAddr
 	if output, status := runImport(t, "redis://"+addr, "--addr", to); status != 1 || !strings.Contains(output, `key "vs"`) || !strings.Contains(output, "--skip-unsupported") {
 		t.Errorf("exit status %d: %s", status, output)
@@ -87,7 +86,7 @@ func TestStopWhileASourceIsSilent(t *testing.T) {
 	reached := source.silentAt("INFO") // sent before the import begins
 	w := n.Dial()
 	defer w.Close()
-	must(t, w.Send("REPLICAOF", "127.0.0.1", source.port))
+	testenv.Must(t, w.Send("REPLICAOF", "127.0.0.1", source.port))
 	stop("INFO", reached)
 	for i, command := range testenv.Size([]string{"its stream"}, []string{"PSYNC", "its data", "its stream", "PING"}) {
 		reached := source.silentAt(command)
@@ -113,7 +112,7 @@ type silentSource struct {
 
 func startSilentSource(t *testing.T) *silentSource {
 	s := &silentSource{}
-	_, s.port = splitAddr(t, startMock(t, s.serve))
+	_, s.port = splitAddr(t, testenv.Serve(t, s.serve))
 	return s
 }
 
@@ -141,7 +140,6 @@ func (s *silentSource) silent(command string) bool {
 }
 
 func (s *silentSource) serve(nc net.Conn) {
-	defer nc.Close()
 	const emptyRDB = "REDIS0011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	replica := respclient.NewConn(nc) // commands parse as array replies
 	for {

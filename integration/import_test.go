@@ -172,7 +172,7 @@ func TestImportFiles(t *testing.T) {
 func oldAppendOnlyFile(t *testing.T, dir string) string {
 	t.Helper()
 	parts, err := filepath.Glob(filepath.Join(dir, "appendonlydir", "*.aof*"))
-	must(t, err)
+	testenv.Must(t, err)
 	slices.SortFunc(parts, func(a, b string) int {
 		return strings.Compare(strings.ReplaceAll(a, ".base.", ".0."), strings.ReplaceAll(b, ".base.", ".0."))
 	})
@@ -181,11 +181,11 @@ func oldAppendOnlyFile(t *testing.T, dir string) string {
 		if strings.HasSuffix(part, ".manifest") {
 			continue
 		}
-		b := readFile(t, part)
+		b := testenv.ReadFile(t, part)
 		all = append(all, b...)
 	}
 	path := filepath.Join(dir, "appendonly.aof")
-	must(t, os.WriteFile(path, all, 0o600))
+	testenv.Must(t, os.WriteFile(path, all, 0o600))
 	return path
 }
 
@@ -219,7 +219,7 @@ func TestImportDamaged(t *testing.T) {
 		sendAll(t, redis, []string{"SET", fmt.Sprint("key ", i), strings.Repeat("v", 100+i)})
 	}
 	sendAll(t, redis, []string{"SAVE"})
-	full := readFile(t, filepath.Join(dirOf(t, redis), "dump.rdb"))
+	full := testenv.ReadFile(t, filepath.Join(dirOf(t, redis), "dump.rdb"))
 	flipped := bytes.Clone(full)
 	flipped[len(flipped)/2] ^= 1
 	command := "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
@@ -230,7 +230,7 @@ func TestImportDamaged(t *testing.T) {
 		"unknown.aof": []byte("*2\r\n$9\r\nJSON.SETX\r\n$1\r\nk\r\n"),
 	} {
 		path := filepath.Join(t.TempDir(), name)
-		must(t, os.WriteFile(path, content, 0o600))
+		testenv.Must(t, os.WriteFile(path, content, 0o600))
 		output, status := runImport(t, path, "--addr", addr, "--replace")
 		place := "offset"
 		if name == "unknown.aof" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func join(t *testing.T, c *testcluster.Cluster, by *testcluster.Node, voters int) *testcluster.Node {
@@ -185,7 +186,7 @@ func TestLostDirectory(t *testing.T) {
 	c.Do("SET", "k", "v")
 	lost := c.Followers()[0]
 	lost.Term()
-	must(t, os.RemoveAll(lost.Dir))
+	testenv.Must(t, os.RemoveAll(lost.Dir))
 	by := c.Leader()
 	lost.Restart("--join", by.RespAddr)
 	c.Await("the node is told why it may not join", func() bool {

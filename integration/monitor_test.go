@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // monitoredSteps are the commands of the clients a and b and of the monitoring client m.
@@ -66,7 +67,7 @@ func monitoredBy(t *testing.T, addr string) (lines []string) {
 		for _, w := range words {
 			args = append(args, string(w))
 		}
-		must(t, conns[name].Send(args...))
+		testenv.Must(t, conns[name].Send(args...))
 		switch {
 		case i == 1, args[0] == "BLPOP": // no reply, or a later one
 			awaited = awaited || i != 1

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write redis-server's replies into the scripts")
@@ -54,9 +55,7 @@ func checkReplies(t *testing.T, s *replytest.Script, target serverTarget) {
 	for _, d := range res.Differences {
 		t.Error(d)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 }
 
 // TestScriptsOnRedis checks that the scripts expect what real Redis replies.
@@ -74,9 +73,7 @@ func TestScriptsOnRedis(t *testing.T) {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(scriptDir, s.Name), res.Rewritten, 0o644)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 	})
 }
 
@@ -126,7 +123,7 @@ func versionOf(t *testing.T, addr string) string {
 func serverField(t *testing.T, addr, name string) string {
 	t.Helper()
 	c, err := respclient.Dial(addr)
-	must(t, err)
+	testenv.Must(t, err)
 	defer c.Close()
 	_, rest, _ := strings.Cut(mustDo(t, c, "INFO", "server").Str, "\n"+name+":")
 	value, _, _ := strings.Cut(rest, "\r\n")

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -134,7 +135,7 @@ func mustNotStart(t *testing.T, n *testcluster.Node, flags ...string) string {
 func mustStatus(t *testing.T, n *testcluster.Node) *testcluster.Status {
 	t.Helper()
 	st, err := n.Status()
-	must(t, err)
+	testenv.Must(t, err)
 	return st
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // subscriber is a subscriber that records its messages.
@@ -27,7 +28,7 @@ type subscriber struct {
 func subscribe(t *testing.T, n *testcluster.Node, args ...string) *subscriber {
 	t.Helper()
 	l := &subscriber{node: n, conn: n.Dial(), ended: make(chan struct{})}
-	must(t, l.conn.Send(args...))
+	testenv.Must(t, l.conn.Send(args...))
 	if v, err := l.conn.Receive(); err != nil || !strings.EqualFold(v.Elems[0].Str, args[0]) {
 		t.Fatal(v, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // valuesOfAllEncodings returns named command sequences that create the key k in each encoding of Redis 7.0, including
@@ -131,7 +132,7 @@ func TestFilesOfRedis(t *testing.T) {
 	sendAll(t, c, []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 1 end)"})
 	before := contentOf(t, c)
 	sendAll(t, c, []string{"SAVE"})
-	loadRDB(t, c, rewritten(t, readFile(t, filepath.Join(dirOf(t, c), "dump.rdb"))))
+	loadRDB(t, c, rewritten(t, testenv.ReadFile(t, filepath.Join(dirOf(t, c), "dump.rdb"))))
 	if after := contentOf(t, c); after != before {
 		t.Errorf("it is loaded as %s, want %s", after, before)
 	}
@@ -159,13 +160,13 @@ func contentOf(t *testing.T, c *respclient.Conn) string {
 func rewritten(t *testing.T, saved []byte) []byte {
 	t.Helper()
 	r, err := rdb.NewReader(bytes.NewReader(saved))
-	must(t, err)
+	testenv.Must(t, err)
 	var out bytes.Buffer
 	w := rdb.NewWriter(&out)
 	db := 0
 	for {
 		rec, err := r.Next()
-		must(t, err)
+		testenv.Must(t, err)
 		switch rec.Op {
 		case rdb.Aux:
 			w.Aux(string(rec.Name), string(rec.Value))
@@ -251,7 +252,7 @@ func TestRedisLoadsSnapshots(t *testing.T) {
 	if err != nil || len(states) == 0 {
 		t.Fatal("there is no snapshot", err)
 	}
-	loadRDB(t, redis, readFile(t, slices.Max(states)))
+	loadRDB(t, redis, testenv.ReadFile(t, slices.Max(states)))
 	if got := contentOf(t, redis); got != want {
 		t.Errorf("Redis loads\n%s\nwant\n%s", got, want)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // awaitFollower waits until INFO and ROLE show n as a connected replica of lead, at the leader's offset.
@@ -135,7 +136,7 @@ func TestWaitEndsOnDisconnect(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	lead := c.Nodes[0]
 	conn := lead.Dial()
-	must(t, conn.Send("WAIT", "1", "0"))
+	testenv.Must(t, conn.Send("WAIT", "1", "0"))
 	c.Await("the client is blocked", func() bool { return lead.Info("clients", "blocked_clients") == "1" })
 	_ = conn.Close()
 	c.Await("the connection ends", func() bool { return lead.Info("clients", "blocked_clients") == "0" })

@@ -3,18 +3,10 @@ package integration
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -27,6 +19,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testcert"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const secret = "correct horse battery staple"
@@ -81,7 +75,7 @@ func forge(t *testing.T, c *testcluster.Cluster, byTLS bool) {
 	sum, term := c.CheckDigests(), mustStatus(t, lead).Term
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testenv.Must(t, err)
 	attacker := raft.NewNetworkTransport(attackLayer{l, byTLS}, 1, 2*time.Second, io.Discard)
 	defer attacker.Close()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(lead.ID), Addr: []byte(lead.RaftAddr)}
@@ -171,58 +165,19 @@ func TestUnprotectedNodePort(t *testing.T) {
 
 // authority signs certificates.
 type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	*testcert.Cert
 	file string
 }
 
 func newAuthority(t *testing.T, dir, name string) *authority {
-	t.Helper()
-	a := &authority{file: filepath.Join(dir, name+".crt")}
-	a.key = newKey(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &a.key.PublicKey, a.key)
-	must(t, err)
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	writePEM(t, a.file, "CERTIFICATE", der)
-	return a
+	ca := testcert.SelfSigned(t, name, time.Hour)
+	file, _ := ca.Write(filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"))
+	return &authority{ca, file}
 }
 
-// issue writes a server and client certificate for the loopback address, and returns the paths of the files.
-func (a *authority) issue(t *testing.T, dir, name string) (cert, key string) {
-	t.Helper()
-	k := newKey(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		DNSNames:    []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &k.PublicKey, a.key)
-	must(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(k)
-	must(t, err)
-	cert, key = filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
-	writePEM(t, cert, "CERTIFICATE", der)
-	writePEM(t, key, "PRIVATE KEY", keyDER)
-	return cert, key
-}
-
-func newKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	return k
-}
-
-func writePEM(t *testing.T, path, kind string, der []byte) {
-	t.Helper()
-	must(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
+// issue writes a certificate for 127.0.0.1 and its key, and returns their paths.
+func (a *authority) issue(dir, name string) (cert, key string) {
+	return a.Issue(name, net.IPv4(127, 0, 0, 1)).Write(filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"))
 }
 
 func tlsFlags(ca, cert, key string) []string {
@@ -234,9 +189,9 @@ func TestTLSClients(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca := newAuthority(t, dir, "ca")
-	cert, key := ca.issue(t, dir, "node")
-	clientCert, clientKey := ca.issue(t, dir, "client")
-	foreignCert, foreignKey := newAuthority(t, dir, "foreign-ca").issue(t, dir, "foreign")
+	cert, key := ca.issue(dir, "node")
+	clientCert, clientKey := ca.issue(dir, "client")
+	foreignCert, foreignKey := newAuthority(t, dir, "foreign-ca").issue(dir, "foreign")
 
 	for auth, tc := range map[string]struct{ none, own, foreign bool }{
 		"yes":      {none: false, own: true, foreign: false},
@@ -278,11 +233,10 @@ func redisCLITLS(addr, ca, cert, key string) (string, error) {
 
 func goRedisTLS(t *testing.T, addr string, ca *authority, cert, key string) (string, error) {
 	t.Helper()
-	conf := &tls.Config{RootCAs: x509.NewCertPool()}
-	conf.RootCAs.AddCert(ca.cert)
+	conf := &tls.Config{RootCAs: ca.Pool()}
 	if cert != "" {
 		pair, err := tls.LoadX509KeyPair(cert, key)
-		must(t, err)
+		testenv.Must(t, err)
 		conf.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	rdb := redis.NewClient(&redis.Options{Addr: addr, TLSConfig: conf, MaxRetries: -1, DialerRetries: 1})
@@ -293,7 +247,7 @@ func goRedisTLS(t *testing.T, addr string, ca *authority, cert, key string) (str
 // startNodeTLS starts three nodes that use mutual TLS, and also returns the TLS client address of the first.
 func startNodeTLS(t *testing.T, ca *authority, dir string, o testcluster.Options) (c *testcluster.Cluster, securePort string) {
 	t.Helper()
-	cert, key := ca.issue(t, dir, "node")
+	cert, key := ca.issue(dir, "node")
 	o.Flags = slices.Concat(o.Flags, tlsFlags(ca.file, cert, key), []string{"--node-tls"})
 	c = testcluster.New(t, o)
 	for i := range 3 {
@@ -331,7 +285,7 @@ func TestTLSBetweenNodes(t *testing.T) {
 	record.Verify(c)
 
 	other := newAuthority(t, dir, "other-ca")
-	otherCert, otherKey := other.issue(t, dir, "other")
+	otherCert, otherKey := other.issue(dir, "other")
 	stranger := testcluster.New(t, testcluster.Options{Unchecked: true, Flags: append(tlsFlags(other.file, otherCert, otherKey), "--node-tls")}).Add()
 	stranger.ID, stranger.Flags = "stranger", []string{"--join", securePort}
 	stranger.Launch()

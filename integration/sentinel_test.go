@@ -27,7 +27,7 @@ func startSentinel(t *testing.T, master string) string {
 	return runRedis(t, func(host, port, dir string) []string {
 		file := filepath.Join(dir, "sentinel.conf")
 		text := fmt.Sprintf("port %s\nbind %s\ndir %s\nsentinel monitor mymaster %s %s 1\n", port, host, dir, masterHost, masterPort)
-		must(t, os.WriteFile(file, []byte(text), 0o600))
+		testenv.Must(t, os.WriteFile(file, []byte(text), 0o600))
 		return []string{file, "--sentinel"}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // anyAddr returns the address of a node of the last shard.
@@ -32,11 +33,11 @@ func TestBackupOfShards(t *testing.T) {
 	mustRun(t, "restore", file, "--addr", anyAddr(s))
 
 	mustRun(t, "export", "--addr", anyAddr(s), "-o", file)
-	loadRDB(t, redis, readFile(t, file))
+	loadRDB(t, redis, testenv.ReadFile(t, file))
 	sameData(t, redis, dial(t, single))
 
 	mustRun(t, "backup", "--addr", anyAddr(s), "-o", file)
-	mustContain(t, mustRun(t, "backup", "verify", file), "in 2 shards", "consistent in itself", s.All[0].ID, s.All[1].ID)
+	testenv.Contains(t, mustRun(t, "backup", "verify", file), "in 2 shards", "consistent in itself", s.All[0].ID, s.All[1].ID)
 	s.All[1].Do("FLUSHALL")
 	if _, status := runRedoubt(t, "restore", file, "--addr", anyAddr(s)); status != 1 {
 		t.Error("the keys of another shard were replaced without confirmation")
@@ -46,15 +47,15 @@ func TestBackupOfShards(t *testing.T) {
 	s.AwaitIdle() // The move may come after the restore, and the steps below need fixed slots.
 
 	part := filepath.Join(t.TempDir(), "part.rdb")
-	mustContain(t, mustRun(t, "backup", "--this-shard", "--addr", anyAddr(s), "-o", part), "only one shard")
+	testenv.Contains(t, mustRun(t, "backup", "--this-shard", "--addr", anyAddr(s), "-o", part), "only one shard")
 	for want, args := range map[string][]string{
 		"holds only one shard":   {"--addr", anyAddr(s)},
 		"the backup lacks slots": {"--addr", s.All[0].Leader().RespAddr, "--this-shard"},
 	} {
 		output, _ := runRedoubt(t, append([]string{"restore", part, "--yes"}, args...)...)
-		mustContain(t, output, want)
+		testenv.Contains(t, output, want)
 	}
 	s.All[1].Do("FLUSHALL")
-	mustContain(t, mustRun(t, "restore", file, "--this-shard", "--addr", anyAddr(s)), "left out")
+	testenv.Contains(t, mustRun(t, "restore", file, "--this-shard", "--addr", anyAddr(s)), "left out")
 	sameData(t, redis, gatherShards(t, s))
 }

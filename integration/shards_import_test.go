@@ -44,7 +44,7 @@ func TestRelayIntoShards(t *testing.T) {
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
 	relay := startRelay(t, source, anyAddr(s))
 	output, _ := runImport(t, source, "--addr", anyAddr(s), "--remove-all-data")
-	mustContain(t, output, "is running")
+	testenv.Contains(t, output, "is running")
 	for _, line := range []string{
 		"MSET a 1 b 2 c 3 d 4", "RENAME a b", "MOVE c 3", "CLIENT KILL TYPE replica", "COPY d e DB 4", "INCR d", "EXPIRE d 9000", "FUNCTION DELETE lib",
 	} {
@@ -54,7 +54,7 @@ func TestRelayIntoShards(t *testing.T) {
 	if relay.Wait().Code != 0 || !strings.Contains(output, "takes writes now") || strings.Contains(output, "warning") {
 		t.Fatal(output)
 	}
-	mustContain(t, mustDo(t, redis, "SET", "late", "1").Str, "NOREPLICAS")
+	testenv.Contains(t, mustDo(t, redis, "SET", "late", "1").Str, "NOREPLICAS")
 	sendAll(t, redis, []string{"CONFIG", "SET", "min-replicas-to-write", "0"})
 	sameData(t, redis, gatherShards(t, s))
 }
@@ -89,7 +89,7 @@ func TestRelayFromRedisCluster(t *testing.T) {
 		t.Helper()
 		c.Await(fmt.Sprintf("a and b are %q", want), func() bool { return slices.Equal(c.Do("MGET", "a", "b").Strings(), want) })
 	}
-	mustContain(t, mustRun(t, "import", addrs[0], "--addr", target, "--check"), addrs...)
+	testenv.Contains(t, mustRun(t, "import", addrs[0], "--addr", target, "--check"), addrs...)
 	relay := startRelay(t, addrs[0], target)
 	await("1", "1")
 	sendAll(t, masters[1], []string{"FLUSHALL"})
@@ -117,7 +117,7 @@ func TestScanRedisClusterIntoShards(t *testing.T) {
 	sendAll(t, masters[0], []string{"SET", "b", "2"})
 	sendAll(t, masters[1], []string{"SET", "a", "1"}, []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"})
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
-	mustContain(t, mustRun(t, "import", addrs[0], "--addr", anyAddr(s)), "SCAN")
+	testenv.Contains(t, mustRun(t, "import", addrs[0], "--addr", anyAddr(s)), "SCAN")
 	for key, want := range map[string]string{"a": "1", "b": "2"} {
 		if owner := s.Owner(key); owner.Do("GET", key).Str != want || owner.Do("FCALL", "f", "0").Int != 7 {
 			t.Errorf("the shard of %s lacks its value or the function", key)

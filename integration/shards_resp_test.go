@@ -69,9 +69,9 @@ func TestRestartedShardClaimsNoSlots(t *testing.T) {
 	n.Term()
 	other.Kill9()
 	n.Restart()
-	mustContain(t, redisCLI(t, n, "", "INFO", "cluster"), "cluster_enabled:1")
-	mustContain(t, redisCLI(t, n, "", "CLUSTER", "SLOTS"), "LOADING")
-	mustContain(t, redisCLI(t, n, "", "GET", "a"), "CLUSTERDOWN")
+	testenv.Contains(t, redisCLI(t, n, "", "INFO", "cluster"), "cluster_enabled:1")
+	testenv.Contains(t, redisCLI(t, n, "", "CLUSTER", "SLOTS"), "LOADING")
+	testenv.Contains(t, redisCLI(t, n, "", "GET", "a"), "CLUSTERDOWN")
 	if st, err := n.Try("REDOUBT", "SHARDS", "STATUS"); err == nil && strings.Contains(st.Str, `"0-16383"`) {
 		t.Errorf("the status gives all slots to one shard: %s", st.Str)
 	}

@@ -191,9 +191,9 @@ func damageSnapshot(t *testing.T, trailing string) (*testcluster.Cluster, *testc
 	record := load.Stop()
 	newest := snapshots(t, victim)[0]
 	path := filepath.Join(newest, "state")
-	state := readFile(t, path)
+	state := testenv.ReadFile(t, path)
 	state[len(state)/2] ^= 4
-	must(t, os.WriteFile(path, state, 0o600))
+	testenv.Must(t, os.WriteFile(path, state, 0o600))
 	victim.Launch()
 	c.Await("the node's log names the damaged snapshot", func() bool {
 		return strings.Contains(victim.Log(), "damaged") && strings.Contains(victim.Log(), newest)
@@ -216,7 +216,7 @@ func rejoin(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) {
 func snapshots(t *testing.T, n *testcluster.Node) []string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
-	must(t, err)
+	testenv.Must(t, err)
 	all = slices.DeleteFunc(all, func(p string) bool {
 		_, err := os.Stat(filepath.Join(p, "meta"))
 		return err != nil || strings.HasSuffix(p, ".tmp")

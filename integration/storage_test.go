@@ -32,7 +32,7 @@ func TestStorageRefusals(t *testing.T) {
 		if strings.Count(out, "\n") != 1 || !strings.HasPrefix(out, "redoubt: ") {
 			t.Errorf("%s: not one line that begins with the program's name:\n%s", what, out)
 		}
-		mustContain(t, out, want...)
+		testenv.Contains(t, out, want...)
 	}
 
 	second := c.Add()
@@ -42,8 +42,8 @@ func TestStorageRefusals(t *testing.T) {
 	second.ID = "n2"
 
 	foreign := c.Add()
-	must(t, os.MkdirAll(foreign.Dir, 0o700))
-	must(t, os.WriteFile(filepath.Join(foreign.Dir, "letters.txt"), []byte("dear"), 0o600))
+	testenv.Must(t, os.MkdirAll(foreign.Dir, 0o700))
+	testenv.Must(t, os.WriteFile(filepath.Join(foreign.Dir, "letters.txt"), []byte("dear"), 0o600))
 	refused("somebody else's directory", foreign, "letters.txt", "empty directory")
 	if entries, err := os.ReadDir(foreign.Dir); err != nil || len(entries) != 1 {
 		t.Errorf("somebody else's directory has %v now, %v", entries, err)
@@ -65,7 +65,7 @@ func TestStorageRefusals(t *testing.T) {
 	owner.Term()
 
 	log := newestSegment(t, owner)
-	flipData(t, log, "SET")
+	testenv.FlipBit(t, log, "SET")
 	refused("a log with a flipped bit", owner, filepath.Dir(log), "damaged")
 }
 
@@ -77,18 +77,6 @@ func newestSegment(t *testing.T, n *testcluster.Node) string {
 		t.Fatalf("no log segments in %s: %v", n.Dir, err)
 	}
 	return slices.Max(all)
-}
-
-// flipData flips a bit in the last occurrence of word in a file.
-func flipData(t *testing.T, path, word string) {
-	t.Helper()
-	b := readFile(t, path)
-	i := strings.LastIndex(string(b), word)
-	if i < 0 {
-		t.Fatalf("%s does not hold %q", path, word)
-	}
-	b[i] ^= 4
-	must(t, os.WriteFile(path, b, 0o600))
 }
 
 // logStores returns the log stores to test. The short run has boltdb in TestSnapshotReachesFollower.
@@ -115,7 +103,7 @@ func TestFsyncFails(t *testing.T) {
 				t.Errorf("exit status %d", exit.Code)
 			}
 			lines := strings.Split(strings.TrimSpace(failing.Log()), "\n")
-			mustContain(t, lines[len(lines)-1], "redoubt: ", "storage has failed", file, "input/output error")
+			testenv.Contains(t, lines[len(lines)-1], "redoubt: ", "storage has failed", file, "input/output error")
 			t.Logf("writes elsewhere %s after strace attached", load.AwaitAckAfter(moment, failing.RespAddr))
 			load.AwaitAcks(scaled(50))
 			failing.Restart()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // secureNode is a TLS-only node that requires client certificates and the password "secret".
@@ -58,7 +59,7 @@ func TestDataOverTLS(t *testing.T) {
 	run("backup", "-o", saved)
 	run("export", "-o", exported)
 	redis := dial(t, startRedis(t, "--enable-debug-command", "yes"))
-	loadRDB(t, redis, readFile(t, exported))
+	loadRDB(t, redis, testenv.ReadFile(t, exported))
 	if n := sameData(t, redis, s.Conn); n == 0 {
 		t.Error("there was nothing to compare")
 	}

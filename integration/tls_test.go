@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // runCert runs redoubt cert.
@@ -60,7 +61,7 @@ func TestCertificatesReplaced(t *testing.T) {
 	old := dialTLS(t, tlsAddr[lead], at("tls"))
 
 	t.Log("a broken file changes nothing, and the log says so")
-	key := readFile(t, at("tls", lead.ID+".key"))
+	key := testenv.ReadFile(t, at("tls", lead.ID+".key"))
 	replaceFile(t, []byte("nonsense"), at("tls", lead.ID+".key"))
 	c.Await("the log complains", func() bool {
 		if out, err := asked("tls"); err != nil || out != "v" {
@@ -73,7 +74,7 @@ func TestCertificatesReplaced(t *testing.T) {
 	t.Log("another authority: first it is trusted beside the old one, then it signs")
 	runCert(t, "ca", "--dir", at("next"), "--name", "Next CA")
 	runCert(t, "client", "app", "--dir", at("next"))
-	both := append(readFile(t, at("tls", "ca.crt")), readFile(t, at("next", "ca.crt"))...)
+	both := append(testenv.ReadFile(t, at("tls", "ca.crt")), testenv.ReadFile(t, at("next", "ca.crt"))...)
 	replaceFile(t, both, at("tls", "ca.crt"))
 	for _, n := range c.Nodes {
 		c.Await(n.ID+" trusts the next authority", func() bool {
@@ -84,7 +85,7 @@ func TestCertificatesReplaced(t *testing.T) {
 	for _, n := range c.Nodes {
 		runCert(t, "node", n.ID, "--host", "127.0.0.1", "--dir", at("next"))
 		for _, end := range []string{".crt", ".key"} {
-			replaceFile(t, readFile(t, at("next", n.ID+end)), at("tls", n.ID+end))
+			replaceFile(t, testenv.ReadFile(t, at("next", n.ID+end)), at("tls", n.ID+end))
 		}
 	}
 	c.Await("new connections see the new certificate", func() bool {
@@ -120,7 +121,7 @@ func TestCertificatesReplaced(t *testing.T) {
 func issuer(t *testing.T, addr string) string {
 	t.Helper()
 	conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
-	must(t, err)
+	testenv.Must(t, err)
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].Issuer.CommonName
 }
@@ -128,19 +129,19 @@ func issuer(t *testing.T, addr string) string {
 // replaceFile replaces a file atomically.
 func replaceFile(t *testing.T, b []byte, path string) {
 	t.Helper()
-	must(t, os.WriteFile(path+".new", b, 0o600))
-	must(t, os.Rename(path+".new", path))
+	testenv.Must(t, os.WriteFile(path+".new", b, 0o600))
+	testenv.Must(t, os.Rename(path+".new", path))
 }
 
 // dialTLS connects with the client certificate in dir. The connection is closed when the test ends.
 func dialTLS(t *testing.T, addr, dir string) *respclient.Conn {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "app.crt"), filepath.Join(dir, "app.key"))
-	must(t, err)
+	testenv.Must(t, err)
 	conf := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
-	conf.RootCAs.AppendCertsFromPEM(readFile(t, filepath.Join(dir, "ca.crt")))
+	conf.RootCAs.AppendCertsFromPEM(testenv.ReadFile(t, filepath.Join(dir, "ca.crt")))
 	nc, err := tls.DialWithDialer(&net.Dialer{Timeout: testcluster.AwaitTimeout}, "tcp", addr, conf)
-	must(t, err)
+	testenv.Must(t, err)
 	conn := respclient.NewConn(nc)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn

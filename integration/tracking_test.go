@@ -223,7 +223,7 @@ func TestNoStaleCaches(t *testing.T) {
 				_, err = writer.Do("INCR", key)
 				_, _ = writer.Do("APPEND", key, "1")
 			}
-			must(t, err)
+			testenv.Must(t, err)
 		}
 		for key := range keys { // expiry must be complete before the final write
 			c.Await("it expires", func() bool {

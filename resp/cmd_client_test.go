@@ -155,7 +155,7 @@ func TestClientKillStuck(t *testing.T) {
 			}
 		}
 	}()
-	eventually(t, "replies pile up", func() bool {
+	testenv.Eventually(t, "replies pile up", func() bool {
 		for _, line := range strings.Split(text(t, admin, "CLIENT", "LIST"), "\n") {
 			if f := fields(line); f["events"] == "w" && f["obl"] != "0" {
 				return true
@@ -229,7 +229,7 @@ func TestClientUnblock(t *testing.T) {
 	text(t, c, "SET", "k", "v")
 	for reason, want := range map[string]string{"TIMEOUT": "0", "ERROR": "UNBLOCKED client unblocked via CLIENT UNBLOCK"} {
 		send(t, c, "WAIT", "1", "0")
-		eventually(t, "WAIT is unblocked", func() bool { return text(t, admin, "CLIENT", "UNBLOCK", id, reason) == "1" })
+		testenv.Eventually(t, "WAIT is unblocked", func() bool { return text(t, admin, "CLIENT", "UNBLOCK", id, reason) == "1" })
 		if v, err := c.Receive(); err != nil || v.Text() != want {
 			t.Fatalf("%s: %v %v", reason, v, err)
 		}
@@ -237,9 +237,9 @@ func TestClientUnblock(t *testing.T) {
 	expect(t, admin, "0", "CLIENT", "UNBLOCK", id)
 	// A kill ends a wait as well.
 	send(t, c, "WAIT", "1", "0")
-	eventually(t, "WAIT waits", func() bool { return strings.Contains(text(t, admin, "CLIENT", "LIST", "ID", id), "flags=b") })
+	testenv.Eventually(t, "WAIT waits", func() bool { return strings.Contains(text(t, admin, "CLIENT", "LIST", "ID", id), "flags=b") })
 	expect(t, admin, "1", "CLIENT", "KILL", "ID", id)
-	eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
+	testenv.Eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
 }
 
 // Killing a paused client cancels its waiting command and the rest of its pipeline.
@@ -258,7 +258,7 @@ func TestKillWhilePaused(t *testing.T) {
 		awaitInfo(t, admin, "blocked_clients:1")
 		expect(t, admin, "1", "CLIENT", "KILL", "ID", id)
 		expect(t, admin, "OK", "CLIENT", "UNPAUSE")
-		eventually(t, "the connection of "+name+" ends", func() bool { _, err := victim.Receive(); return err != nil })
+		testenv.Eventually(t, "the connection of "+name+" ends", func() bool { _, err := victim.Receive(); return err != nil })
 		expect(t, admin, "", "GET", "k")
 	}
 }

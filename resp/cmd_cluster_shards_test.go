@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var withIDs = strings.NewReplacer(
@@ -21,13 +22,13 @@ func TestClusterDescribesAllShards(t *testing.T) {
 		CLUSTER MYSHARDID => "test"
 		CLUSTER SLOTS => [[0, 0, `+other+`], [1, 8191, ["127.0.0.1", 11, "$me", []]], [8192, 16383, `+other+`]]
 		CLUSTER REPLICAS $master => ["$replica 127.0.0.1:22@32 slave $master 0 ~ 3 connected"]`))
-	expectContains(t, text(t, c, "CLUSTER", "NODES"), "myself,master - 0 0 1 connected 1-8191\n", " 3 connected 0 8192-16383\n")
-	expectContains(t, rendered(t, c, "CLUSTER", "SHARDS"), `["slots", [1, 8191], `, `["slots", [0, 0, 8192, 16383], `)
-	expectContains(t, text(t, c, "CLUSTER", "INFO"), "slots_ok:16384", "known_nodes:3", "size:2", "current_epoch:3", "my_epoch:1")
+	testenv.Contains(t, text(t, c, "CLUSTER", "NODES"), "myself,master - 0 0 1 connected 1-8191\n", " 3 connected 0 8192-16383\n")
+	testenv.Contains(t, rendered(t, c, "CLUSTER", "SHARDS"), `["slots", [1, 8191], `, `["slots", [0, 0, 8192, 16383], `)
+	testenv.Contains(t, text(t, c, "CLUSTER", "INFO"), "slots_ok:16384", "known_nodes:3", "size:2", "current_epoch:3", "my_epoch:1")
 
 	s.writeBook(s.Backend.Slots(), true)
-	expectContains(t, text(t, c, "CLUSTER", "NODES"), "127.0.0.1:21@31 master,fail")
-	expectContains(t, text(t, c, "CLUSTER", "INFO"), "state:ok", "slots_ok:8191", "slots_fail:8193")
+	testenv.Contains(t, text(t, c, "CLUSTER", "NODES"), "127.0.0.1:21@31 master,fail")
+	testenv.Contains(t, text(t, c, "CLUSTER", "INFO"), "state:ok", "slots_ok:8191", "slots_fail:8193")
 }
 
 func TestKeysInSlotOfShard(t *testing.T) {
@@ -115,7 +116,7 @@ func TestMigrationCommands(t *testing.T) {
 		{ID: "in", Source: "other", Target: "test", Slots: only(9000), Phase: slots.Queued, CreatedAt: 2000},
 		{ID: "foreign", Source: "third", Target: "other", Slots: only(9002), Phase: slots.Queued, CreatedAt: 4000},
 	}}}})
-	expectContains(t, rendered(t, c, "CLUSTER", "GETSLOTMIGRATIONS"), `"in", "operation", "IMPORT"`, `"state", "success"`, withIDs(
+	testenv.Contains(t, rendered(t, c, "CLUSTER", "GETSLOTMIGRATIONS"), `"in", "operation", "IMPORT"`, `"state", "success"`, withIDs(
 		`[["name", "out", "operation", "EXPORT", "slot_ranges", "1-1 5-9", "target_node", "$master", "source_node", "$me", "create_time", 3, `))
 	expectAll(t, c, withIDs(`
 		CLUSTER MIGRATION STATUS ID done => [["id", "done", "slots", "9001-9001", "source", "$me", "dest", "$master", `+

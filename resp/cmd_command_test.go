@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -74,20 +75,14 @@ func startRedis(t *testing.T) string {
 		t.Skipf("redis-server 7.0 is needed to compare with: %s %v", v, err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	addr := l.Addr().String()
 	_ = l.Close()
 	_, port, _ := net.SplitHostPort(addr)
 	cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
+	testenv.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -220,13 +215,9 @@ func TestGetKeysLikeRedis(t *testing.T) {
 		for _, sub := range []string{"GETKEYS", "GETKEYSANDFLAGS"} {
 			call := append([]string{"COMMAND", sub}, words...)
 			want, err := redis.Do(call...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			got, err := ours.Do(call...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			if a, b := describe(want), describe(got); a != b {
 				t.Errorf("%q: %s, in Redis %s", call, b, a)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // phase returns master_failover_state from INFO.
@@ -19,7 +20,7 @@ func phase(s *roleServer) string {
 // expectPhase waits for a phase, because FAILOVER runs in the background.
 func (s *roleServer) expectPhase(want string) {
 	s.t.Helper()
-	Eventually(s.t, "the failover state is "+want, func() bool { return phase(s) == want })
+	testenv.Eventually(s.t, "the failover state is "+want, func() bool { return phase(s) == want })
 }
 
 func TestFailoverRefusals(t *testing.T) {

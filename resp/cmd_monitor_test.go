@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -113,7 +114,7 @@ func TestMonitorLimits(t *testing.T) {
 		m = respclient.NewConn(dialSmall(t, s, nil))
 		expect(t, m, "OK", "MONITOR")
 		id := text(t, m, "CLIENT", "ID")
-		eventually(t, "it is cut off", func() bool {
+		testenv.Eventually(t, "it is cut off", func() bool {
 			text(t, c, "SET", "k", strings.Repeat("v", 32<<10))
 			return text(t, c, "CLIENT", "LIST", "ID", id) == ""
 		})

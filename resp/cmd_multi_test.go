@@ -60,13 +60,9 @@ var serverSpecific = regexp.MustCompile(`(version\r\n)\$\d+\r\n[^\r]*|(\r\nid\r\
 func rawReplies(t *testing.T, addr string, session []string) string {
 	t.Helper()
 	nc, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer nc.Close()
-	if err := nc.SetDeadline(time.Now().Add(testTimeout)); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, nc.SetDeadline(time.Now().Add(testTimeout)))
 	const end = "end of the session"
 	if _, err := fmt.Fprintf(nc, "%s\r\nECHO \"%s\"\r\n", strings.Join(session, "\r\n"), end); err != nil {
 		t.Fatal(err)

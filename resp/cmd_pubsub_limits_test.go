@@ -45,7 +45,7 @@ func TestSubscriberIsShown(t *testing.T) {
 // awaitGone waits until no connection has a subscription.
 func awaitGone(t *testing.T, admin *respclient.Conn) {
 	t.Helper()
-	eventually(t, "no subscription is left", func() bool {
+	testenv.Eventually(t, "no subscription is left", func() bool {
 		v, err := admin.Do("PUBSUB", "CHANNELS")
 		w, err2 := admin.Do("PUBSUB", "SHARDCHANNELS")
 		return errors.Join(err, err2) == nil && len(v.Elems)+len(w.Elems) == 0 && text(t, admin, "PUBSUB", "NUMPAT") == "0"
@@ -76,7 +76,7 @@ func TestSlowSubscriber(t *testing.T) {
 			stuck := dialSmall(t, s, nil)
 			write(t, stuck, "CLIENT SETNAME stuck\r\nSUBSCRIBE ch\r\n")
 			subscribe(t, good, "SUBSCRIBE", "ch")
-			eventually(t, "both have subscribed", func() bool { return numSub(t, admin) == 2 })
+			testenv.Eventually(t, "both have subscribed", func() bool { return numSub(t, admin) == 2 })
 			payload := strings.Repeat("x", 32<<10)
 			for sent := 0; sent < slowMessagesMax && numSub(t, admin) == 2; sent++ {
 				text(t, admin, "PUBLISH", "ch", payload)
@@ -84,7 +84,7 @@ func TestSlowSubscriber(t *testing.T) {
 					t.Fatal("another message")
 				}
 			}
-			eventually(t, "it is cut off", func() bool { return numSub(t, admin) == 1 })
+			testenv.Eventually(t, "it is cut off", func() bool { return numSub(t, admin) == 1 })
 			awaitInfo(t, admin, outputLimitCounter+":1")
 			awaitClients(t, admin, 2)
 			expect(t, admin, "1", "PUBLISH", "ch", "end")
@@ -111,9 +111,7 @@ func TestSubscriptionBytesAreBounded(t *testing.T) {
 	name := strings.Repeat("n", 1<<20)
 	for n := range 70 {
 		v, err := c.Do("SUBSCRIBE", name+fmt.Sprint(n))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		if v.IsError() {
 			if n < 60 {
 				t.Errorf("%d subscriptions, and then %s", n, v.Str)

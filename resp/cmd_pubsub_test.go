@@ -44,9 +44,7 @@ func (t target) Wait(time.Duration)            { t.t.Error("a script waits for t
 // TestPushScripts runs the reply scripts that involve pushes. Package integration checks them against Redis.
 func TestPushScripts(t *testing.T) {
 	scripts, err := replytest.Load("../fsm/testdata/script")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	inBothModes(t, func(t *testing.T, s *resptest.Server) {
 		for _, sc := range scripts {
 			if !slices.Contains([]string{"server_pubsub.txt", "server_tracking.txt", "server_acl.txt"}, sc.Name) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestRole(t *testing.T) {
@@ -162,9 +164,7 @@ func blockedWait(t *testing.T, s *roleServer, f *fakeRoles, timeout string) (rep
 	t.Helper()
 	c := s.dial()
 	do(t, c, "SET", "a", "b")
-	if err := c.Send("WAIT", "2", timeout); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, c.Send("WAIT", "2", timeout))
 	f.await(t, "WAIT waits", func(f *fakeRoles) bool { return f.waiting > 0 })
 	return func() (string, error) {
 		v, err := c.Receive()
@@ -220,7 +220,7 @@ func TestWaitClientGone(t *testing.T) {
 	} {
 		_, closeClient := blockedWait(t, s, f, "0")
 		gone(closeClient)
-		Eventually(t, "the "+name+" connection is released", func() bool { return s.OpenConns() == 0 })
+		testenv.Eventually(t, "the "+name+" connection is released", func() bool { return s.OpenConns() == 0 })
 		f.set(func(f *fakeRoles) { f.node.AppliedIndex = 100 })
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestSentinelCommands(t *testing.T) {
@@ -121,9 +122,7 @@ func TestSentinelEvents(t *testing.T) {
 	if v, err := all.Receive(); err != nil || !slices.Equal(v.Strings(), []string{"pmessage", "*", "+switch-master", text}) {
 		t.Errorf("a subscriber to everything: %q, %v", v.Strings(), err)
 	}
-	if err := all.Send("PING"); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, all.Send("PING"))
 	if v, err := all.Receive(); err != nil || !slices.Equal(v.Strings(), []string{"pong", ""}) {
 		t.Errorf("a subscriber to everything got %q, %v", v.Strings(), err)
 	}
@@ -164,9 +163,7 @@ func TestRoleOnSentinelPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	users, err := acl.NewUsers().WithDefinition("app", strings.Fields("on nopass +@all -@dangerous"), s.userDefaults())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	s.users.update(users)
 	c := s.dial()
 	for _, x := range []struct{ cmd, want string }{

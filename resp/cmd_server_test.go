@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -23,15 +24,15 @@ func TestSaves(t *testing.T) {
 	expect(t, c, "-ERR Background save already in progress", "SAVE")
 	expect(t, c, "Background append only file rewriting scheduled", "BGREWRITEAOF")
 	release()
-	eventually(t, "the snapshot ends", func() bool { return text(t, c, "SAVE") == "OK" })
+	testenv.Eventually(t, "the snapshot ends", func() bool { return text(t, c, "SAVE") == "OK" })
 	release = s.Backend.HoldSnapshots()
 	send(t, c, "SAVE")
-	eventually(t, "SAVE is under way", func() bool { return text(t, o, "BGSAVE") == "-ERR Background save already in progress" })
+	testenv.Eventually(t, "SAVE is under way", func() bool { return text(t, o, "BGSAVE") == "-ERR Background save already in progress" })
 	// A hung snapshot blocks neither CLIENT KILL nor the server.
 	expect(t, o, "1", "CLIENT", "KILL", "TYPE", "normal")
-	eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
+	testenv.Eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
 	release()
-	eventually(t, "the snapshot ends", func() bool { return text(t, o, "BGREWRITEAOF") == "Background append only file rewriting started" })
+	testenv.Eventually(t, "the snapshot ends", func() bool { return text(t, o, "BGREWRITEAOF") == "Background append only file rewriting started" })
 }
 
 func TestSavesInARow(t *testing.T) {
@@ -48,7 +49,7 @@ func TestSavesInARow(t *testing.T) {
 		t.Error(got)
 	}
 	release()
-	eventually(t, "both snapshots end", func() bool { return text(t, c, "SAVE") == "OK" })
+	testenv.Eventually(t, "both snapshots end", func() bool { return text(t, c, "SAVE") == "OK" })
 }
 
 func TestShutdown(t *testing.T) {
@@ -57,7 +58,7 @@ func TestShutdown(t *testing.T) {
 	s.SetTimeouts(testTimeout)
 	c := s.Dial(t)
 	sendRaw(t, c, "SET k v\r\nSHUTDOWN NOSAVE NOW FORCE\r\nSET k w\r\n")
-	eventually(t, "SHUTDOWN arrives", func() bool { return s.Backend.Shutdowns() == 1 })
+	testenv.Eventually(t, "SHUTDOWN arrives", func() bool { return s.Backend.Shutdowns() == 1 })
 	s.Close(testTimeout)
 	if v, err := c.Receive(); err != nil || v.Text() != "OK" {
 		t.Fatalf("the reply before SHUTDOWN: %v %v", v, err)
@@ -231,9 +232,7 @@ func TestConfigRewrite(t *testing.T) {
 	c := s.Dial(t)
 	expect(t, c, "-ERR The server is running without a config file", "CONFIG", "REWRITE")
 	path := filepath.Join(t.TempDir(), "redoubt.conf")
-	if err := os.WriteFile(path, []byte("# mine\nmaxclients 50\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(path, []byte("# mine\nmaxclients 50\n"), 0o600))
 	if _, err := s.Config.ParseFile(path); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -78,7 +79,7 @@ func TestHotKeys(t *testing.T) {
 		SET a 1 => OK
 		SET b 1 => OK`)
 	seconds.Store(5)
-	eventually(t, "the session ends", func() bool { return strings.Contains(rendered(t, c, "HOTKEYS", "GET"), `active", 0`) })
+	testenv.Eventually(t, "the session ends", func() bool { return strings.Contains(rendered(t, c, "HOTKEYS", "GET"), `active", 0`) })
 	expectAll(t, c, `
 		SET a 1 => OK
 		HOTKEYS GET => [["tracking-active", 0, "sample-ratio", 1, "selected-slots", [[1, 3], [15495]], `+

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -81,9 +82,7 @@ func (r *externalReplica) sync() (file string) {
 func (r *externalReplica) ack() {
 	r.t.Helper()
 	offset := strconv.FormatInt(r.offset, 10)
-	if err := r.Send("REPLCONF", "ACK", offset, "FACK", offset); err != nil {
-		r.t.Fatal(err)
-	}
+	testenv.Must(r.t, r.Send("REPLCONF", "ACK", offset, "FACK", offset))
 }
 
 // next returns the next command of the stream, skipping PING.
@@ -91,9 +90,7 @@ func (r *externalReplica) next() string {
 	r.t.Helper()
 	for {
 		v, err := r.Receive()
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		testenv.Must(r.t, err)
 		words := v.Strings()
 		r.offset += int64(len(respclient.AppendCommand(nil, words...)))
 		if words[0] != "PING" {
@@ -140,7 +137,7 @@ func TestExternalReplica(t *testing.T) {
 		a.expect("SELECT 0", "SET k 1")
 		b.expect("SELECT 0", "SET k 1")
 		a.ack()
-		eventually(t, "it is acknowledged", func() bool {
+		testenv.Eventually(t, "it is acknowledged", func() bool {
 			f := replicationInfo(t, c)
 			// The stream's only PING may have come after the acknowledged write.
 			unacked := must(strconv.Atoi(f["redis_repl_offset"])) - int(a.offset)
@@ -179,7 +176,7 @@ func TestExternalReplicaLimits(t *testing.T) {
 	s := resptest.Start(t, "client-output-buffer-limit replica 1mb 0 0", "repl-backlog-size 100kb")
 	c := s.Dial(t)
 	newExternalReplica(t, s, "eof").sync()
-	eventually(t, "it is cut off", func() bool {
+	testenv.Eventually(t, "it is cut off", func() bool {
 		text(t, c, "SET", "k", strings.Repeat("v", 1<<19))
 		return replicationInfo(t, c)["redis_replicas"] == "0"
 	})

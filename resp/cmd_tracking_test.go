@@ -88,7 +88,7 @@ func TestTrackingRedirected(t *testing.T) {
 		text(t, c, "HELLO", "3")
 		expectNoPush(t, c)
 		_ = to.Close()
-		eventually(t, "the connection is gone", func() bool { return text(t, w, "CLIENT", "LIST", "ID", id) == "" })
+		testenv.Eventually(t, "the connection is gone", func() bool { return text(t, w, "CLIENT", "LIST", "ID", id) == "" })
 		for range 2 {
 			text(t, w, "SET", "k", "4")
 			expectNext(t, c, "tracking-redir-broken "+id)
@@ -163,7 +163,7 @@ func TestTrackingTable(t *testing.T) {
 			t.Errorf("%s", got)
 		}
 		_ = a.Close()
-		eventually(t, "the prefix is gone", func() bool { return tracked(t, w) == "1 0 0 1" })
+		testenv.Eventually(t, "the prefix is gone", func() bool { return tracked(t, w) == "1 0 0 1" })
 	})
 }
 
@@ -242,7 +242,7 @@ func TestTrackingWhileBlocked(t *testing.T) {
 			expectNext(t, c, "one")
 			text(t, w, "SET", "k", "v")
 			expectNext(t, c, "invalidate k")
-			eventually(t, "it is unblocked", func() bool { return text(t, w, "CLIENT", "UNBLOCK", id) == "1" })
+			testenv.Eventually(t, "it is unblocked", func() bool { return text(t, w, "CLIENT", "UNBLOCK", id) == "1" })
 			c.Timeout = testTimeout
 			if _, err := c.Receive(); err != nil {
 				t.Fatal(err)
@@ -261,7 +261,7 @@ func TestTrackingOfOwnMove(t *testing.T) {
 		for range 50 {
 			text(t, c, "LRANGE", "to", "0", "-1")
 			sendRaw(t, c, "BLMOVE from to LEFT LEFT 0\r\n")
-			eventually(t, "it waits", func() bool { return s.Backend.Blocked() == 1 })
+			testenv.Eventually(t, "it waits", func() bool { return s.Backend.Blocked() == 1 })
 			text(t, w, "RPUSH", "from", "element")
 			expectNext(t, c, "element")
 			expectNext(t, c, "invalidate to")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // BenchmarkAccess measures the ACL check that every command pays for.
@@ -13,9 +14,7 @@ func BenchmarkAccess(b *testing.B) {
 	s := &Server{cfg: config.New(), table: roleTable}
 	s.users.init(s.table, nil)
 	users, err := acl.NewUsers().WithDefinition("app", strings.Fields("on nopass ~app:* ~shared:* +@all -@dangerous"), s.userDefaults())
-	if err != nil {
-		b.Fatal(err)
-	}
+	testenv.Must(b, err)
 	users.Changed = 1
 	s.users.update(users)
 	args := [][]byte{[]byte("SET"), []byte("app:000000000001"), []byte("v")}

@@ -7,22 +7,19 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // tcp-keepalive 0 disables probes, and the setting also applies to TLS connections.
 func TestKeepAlive(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer listener.Close()
 	for _, seconds := range []string{"0", "300"} {
 		for _, secured := range []bool{false, true} {
 			client, accepted := SocketPair(t, listener)
 			cfg := config.New()
-			if err := cfg.Set([][2]string{{"tcp-keepalive", seconds}}, true); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, cfg.Set([][2]string{{"tcp-keepalive", seconds}}, true))
 			c := &conn{nc: accepted, srv: &Server{cfg: cfg}}
 			if secured {
 				c.nc = tls.Server(accepted, &tls.Config{})
@@ -41,9 +38,7 @@ func TestKeepAlive(t *testing.T) {
 func socketOption(t *testing.T, nc net.Conn, level, option int) (value int) {
 	t.Helper()
 	raw, err := nc.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	if cerr := raw.Control(func(fd uintptr) { value, err = syscall.GetsockoptInt(int(fd), level, option) }); cerr != nil || err != nil {
 		t.Fatal(cerr, err)
 	}

@@ -90,9 +90,7 @@ func TestLoopAnswersAsGoroutines(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, uint64(client)))
 		text := conversation(rng, client)
 		want, err := talk(plain.DialRaw(t), rng, text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		nc := loops.DialRaw(t)
 		all.Go(func() {
 			got, err := talk(nc, rng, text)
@@ -134,7 +132,7 @@ func TestClosingConnectionsNeedNoGoroutines(t *testing.T) {
 		t.Errorf("%d more goroutines for %d closing connections", more, clients)
 	}
 	write(t, conns[0], "SET k v\r\n")
-	eventually(t, "the connections are released", func() bool { return s.OpenConns() == 1 })
+	testenv.Eventually(t, "the connections are released", func() bool { return s.OpenConns() == 1 })
 	expect(t, admin, "0", "EXISTS", "k")
 }
 

@@ -20,7 +20,7 @@ import (
 func TestPipelineSentBeforeItIsRead(t *testing.T) {
 	calls, value := testenv.Size(300, 15_000), strings.Repeat("v", testenv.Size(8000, 1000))
 	bulk := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		admin := s.Dial(t)
 		text(t, admin, "SET", "k", value)
 		before := heap()
@@ -55,7 +55,7 @@ func TestPipelineSentBeforeItIsRead(t *testing.T) {
 			_ = nc.Close()
 		}
 		awaitClients(t, admin, 1)
-		eventually(t, "the memory is released", func() bool { return heap()-before < int64(calls*len(value)/2) })
+		testenv.Eventually(t, "the memory is released", func() bool { return heap()-before < int64(calls*len(value)/2) })
 	})
 }
 
@@ -71,7 +71,7 @@ func TestClientThatNeverReads(t *testing.T) {
 		{fmt.Sprintf("maxmemory 100mb\nmaxmemory-clients %d%%", mb), clientsLimit, "evicted_clients"},
 	} {
 		t.Run(c.setting, func(t *testing.T) {
-			inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, log *logBuffer) {
+			inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, log *testenv.Output) {
 				admin, stuck := s.Dial(t), dial()
 				text(t, admin, "SET", key, strings.Repeat("v", 64<<10))
 				before := heap()
@@ -83,16 +83,16 @@ func TestClientThatNeverReads(t *testing.T) {
 						_, err = stuck.Write(get)
 					}
 				}()
-				eventually(t, "the client is closed", func() bool {
+				testenv.Eventually(t, "the client is closed", func() bool {
 					expect(t, admin, "PONG", "PING")
 					return ended.Load()
 				})
 				awaitClients(t, admin, 1)
-				if n := log.count(c.line); n != 1 {
-					t.Errorf("%d lines of it in the log: %s", n, &log.text)
+				if n := strings.Count(log.String(), c.line); n != 1 {
+					t.Errorf("%d lines of it in the log: %s", n, log)
 				}
 				awaitInfo(t, admin, c.counter+":1")
-				eventually(t, "the memory is released", func() bool { return heap()-before < int64(mb)<<19 })
+				testenv.Eventually(t, "the memory is released", func() bool { return heap()-before < int64(mb)<<19 })
 			}, strings.Split(c.setting, "\n")...)
 		})
 	}
@@ -102,7 +102,7 @@ func TestClientThatNeverReads(t *testing.T) {
 func TestBackpressure(t *testing.T) {
 	clients, calls := testenv.Size(2, 5), testenv.Size(32, 100)
 	value := strings.Repeat("v", testenv.Size(256<<10, 1<<20))
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		admin := s.Dial(t)
 		text(t, admin, "SET", "k", value)
 		before := heap()
@@ -112,7 +112,7 @@ func TestBackpressure(t *testing.T) {
 			write(t, nc, bytes.Repeat(respclient.AppendCommand(nil, "GET", "k"), calls))
 			all = append(all, nc)
 		}
-		eventually(t, "they are waited for", func() bool {
+		testenv.Eventually(t, "they are waited for", func() bool {
 			return strings.Count(text(t, admin, "CLIENT", "LIST"), " events=w ") == clients
 		})
 		if grown := heap() - before; grown > int64(clients)*5<<20 {
@@ -135,14 +135,12 @@ func TestBackpressure(t *testing.T) {
 func TestHalfClosed(t *testing.T) {
 	calls := testenv.Size(2000, 15_000)
 	value := strings.Repeat("v", 1000)
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		text(t, s.Dial(t), "SET", "k", value)
 		nc := dial()
 		_ = nc.SetDeadline(time.Now().Add(testTimeout))
 		write(t, nc, bytes.Repeat(respclient.AppendCommand(nil, "GET", "k"), calls))
-		if err := nc.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, nc.(interface{ CloseWrite() error }).CloseWrite())
 		if got, err := io.ReadAll(nc); len(got) != calls*(len(value)+9) {
 			t.Errorf("%d bytes: %v", len(got), err)
 		}
@@ -151,7 +149,7 @@ func TestHalfClosed(t *testing.T) {
 
 // After the reply to QUIT the connection is not listed, even if the client keeps its end open.
 func TestQuitEndsAtOnce(t *testing.T) {
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		admin := s.Dial(t)
 		nc := dial()
 		_ = nc.SetDeadline(time.Now().Add(testTimeout))
@@ -171,7 +169,7 @@ func TestQuitEndsAtOnce(t *testing.T) {
 
 // Replies to the commands before a paused one are sent during the pause.
 func TestAnsweredAheadOfAPause(t *testing.T) {
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		admin := s.Dial(t)
 		for held, reply := range map[string]string{
 			"SET a 2": "+OK\r\n", "GET a": "$1\r\n1\r\n", "EVAL return{redis.call('get','a')} 0": "*1\r\n$1\r\n1\r\n", "MULTI\nGET a\nEXEC": "*1\r\n$1\r\n1\r\n",
@@ -216,12 +214,12 @@ func TestTheLargestClientIsEvicted(t *testing.T) {
 		}
 		return sizes
 	}
-	eventually(t, "their replies are queued", func() bool {
+	testenv.Eventually(t, "their replies are queued", func() bool {
 		return strings.Count(text(t, admin, "CLIENT", "LIST"), " events=w ") == 3
 	})
 	m := memory()
 	expect(t, admin, "OK", "CONFIG", "SET", "maxmemory-clients", strconv.Itoa(m["small"]+m["kept"]+4*size))
-	eventually(t, "the largest is gone", func() bool { return memory()["large"] == 0 })
+	testenv.Eventually(t, "the largest is gone", func() bool { return memory()["large"] == 0 })
 	if m := memory(); m["small"] == 0 || m["kept"] == 0 {
 		t.Errorf("%v", m)
 	}

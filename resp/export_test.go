@@ -37,15 +37,3 @@ func SocketPair(t *testing.T, l net.Listener) (client, server net.Conn) {
 	}
 	return client, server
 }
-
-// Eventually polls until ok returns true.
-func Eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(testTimeout); !ok(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}

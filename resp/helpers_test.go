@@ -1,7 +1,6 @@
 package resp_test
 
 import (
-	"bytes"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -31,8 +30,6 @@ func TestMain(m *testing.M) {
 
 const outputLimitCounter = "client_output_buffer_limit_disconnections"
 
-var eventually = resp.Eventually
-
 func send(t *testing.T, c *respclient.Conn, args ...string) {
 	t.Helper()
 	sendRaw(t, c, string(respclient.AppendCommand(nil, args...)))
@@ -40,9 +37,7 @@ func send(t *testing.T, c *respclient.Conn, args ...string) {
 
 func sendRaw(t *testing.T, c *respclient.Conn, data string) {
 	t.Helper()
-	if err := c.SendRaw([]byte(data)); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, c.SendRaw([]byte(data)))
 }
 
 func write[T string | []byte](t *testing.T, nc net.Conn, data T) {
@@ -56,9 +51,7 @@ func receive(t *testing.T, c *respclient.Conn) respclient.Value {
 	t.Helper()
 	c.Timeout = testTimeout
 	v, err := c.Receive()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return v
 }
 
@@ -74,13 +67,13 @@ func encode(lines ...string) string {
 // awaitInfo waits for a line of INFO clients or INFO stats.
 func awaitInfo(t *testing.T, c *respclient.Conn, line string) {
 	t.Helper()
-	eventually(t, line, func() bool { return strings.Contains(text(t, c, "INFO", "clients", "stats"), line+"\r\n") })
+	testenv.Eventually(t, line, func() bool { return strings.Contains(text(t, c, "INFO", "clients", "stats"), line+"\r\n") })
 }
 
 // awaitClients waits until CLIENT LIST has n lines.
 func awaitClients(t *testing.T, c *respclient.Conn, n int) {
 	t.Helper()
-	eventually(t, fmt.Sprint(n, " clients are listed"), func() bool {
+	testenv.Eventually(t, fmt.Sprint(n, " clients are listed"), func() bool {
 		return strings.Count(text(t, c, "CLIENT", "LIST"), "\n") == n
 	})
 }
@@ -94,9 +87,7 @@ func dialSmall(t *testing.T, s *resptest.Server, secure *tls.Config) net.Conn {
 	client, server := resp.SocketPair(t, l)
 	t.Cleanup(func() { _ = client.Close() })
 	for _, nc := range []*net.TCPConn{client.(*net.TCPConn), server.(*net.TCPConn)} {
-		if err := errors.Join(nc.SetReadBuffer(128<<10), nc.SetWriteBuffer(128<<10)); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, errors.Join(nc.SetReadBuffer(128<<10), nc.SetWriteBuffer(128<<10)))
 	}
 	if secure == nil {
 		s.Admit(server)
@@ -174,9 +165,7 @@ func elems(t *testing.T, c *respclient.Conn, args ...string) []respclient.Value 
 func rendered(t *testing.T, c *respclient.Conn, args ...string) string {
 	t.Helper()
 	v, err := c.Do(args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return replytest.Render(v)
 }
 
@@ -225,30 +214,12 @@ func heap() int64 {
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// logBuffer captures the server's log.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *logBuffer) count(text string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.text.String(), text)
-}
-
 // inAllModes runs a test with connections in an event loop, on a goroutine, and with TLS. dial uses small socket
 // buffers.
-func inAllModes(t *testing.T, test func(t *testing.T, s *resptest.Server, dial func() net.Conn, log *logBuffer), lines ...string) {
+func inAllModes(t *testing.T, test func(t *testing.T, s *resptest.Server, dial func() net.Conn, log *testenv.Output), lines ...string) {
 	for _, way := range []string{"loop", "goroutine", "TLS"} {
 		t.Run(way, func(t *testing.T) {
-			log, secure := &logBuffer{}, (*tls.Config)(nil)
+			log, secure := &testenv.Output{}, (*tls.Config)(nil)
 			if way == "TLS" {
 				secure = serverTLS(t)
 			}
@@ -257,14 +228,5 @@ func inAllModes(t *testing.T, test func(t *testing.T, s *resptest.Server, dial f
 			}, lines...)
 			test(t, s, func() net.Conn { return dialSmall(t, s, secure) }, log)
 		})
-	}
-}
-
-func expectContains(t *testing.T, got string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(got, part) {
-			t.Errorf("%q is missing from:\n%s", part, got)
-		}
 	}
 }

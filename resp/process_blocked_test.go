@@ -17,13 +17,13 @@ import (
 
 // An element that is pushed right after a blocked client has disconnected must not go to that client.
 func TestBlockedClientDisconnects(t *testing.T) {
-	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *logBuffer) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		c, lost := s.Dial(t), 0
 		const rounds = 20
 		for range rounds {
 			worker := dial()
 			write(t, worker, respclient.AppendCommand(nil, "BLPOP", "q", "0"))
-			eventually(t, "the worker is blocked", func() bool { return s.Backend.Blocked() == 1 })
+			testenv.Eventually(t, "the worker is blocked", func() bool { return s.Backend.Blocked() == 1 })
 			_ = worker.Close()
 			text(t, c, "RPUSH", "q", "job")
 			if text(t, c, "LLEN", "q") != "1" {

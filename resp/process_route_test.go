@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -135,7 +136,7 @@ func TestHoldTimesOut(t *testing.T) {
 	s.exchange()
 	expectAll(t, s.Dial(t), "INCR a => (error) TRYAGAIN the slot is passing from one shard to another; nothing was done")
 	s.here(slots.Step{Op: slots.OpFence})
-	expectContains(t, text(t, s.Dial(t), "INCR", "b"), "-CLUSTERDOWN this shard was recovered")
+	testenv.Contains(t, text(t, s.Dial(t), "INCR", "b"), "-CLUSTERDOWN this shard was recovered")
 }
 
 func TestPipelineIsHeldOnce(t *testing.T) {
@@ -178,8 +179,8 @@ func TestReleaseOvertakesCommand(t *testing.T) {
 				receive(t, c)
 			}
 			expectReplies(t, c, movedB)
-			expectContains(t, text(t, c, "CLIENT", "INFO"), " db=0 ", " multi=-1 ", " resp=2")
-			expectContains(t, text(t, c, "INFO", "errorstats"), "errorstat_MOVED:count=1\r")
+			testenv.Contains(t, text(t, c, "CLIENT", "INFO"), " db=0 ", " multi=-1 ", " resp=2")
+			testenv.Contains(t, text(t, c, "INFO", "errorstats"), "errorstat_MOVED:count=1\r")
 		})
 	}
 }
@@ -201,5 +202,5 @@ func TestSlotLeavesDuringMigrate(t *testing.T) {
 	host, port, _ := strings.Cut(resptest.Fake(t, func([]string) string { s.here(step); return "+OK\r\n" }), ":")
 	c := s.Dial(t)
 	expect(t, c, "OK", "SET", "b", "1")
-	expectContains(t, text(t, c, "MIGRATE", host, port, "b", "0", "30000"), "-ERR the target has the keys")
+	testenv.Contains(t, text(t, c, "MIGRATE", host, port, "b", "0", "30000"), "-ERR the target has the keys")
 }

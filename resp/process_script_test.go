@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -45,11 +46,7 @@ func TestScriptsThatRead(t *testing.T) {
 			}
 		}
 		stats := text(t, c, "INFO", "commandstats")
-		for _, line := range []string{"cmdstat_eval:calls=6,", "cmdstat_incr:calls=3,", "cmdstat_get:calls=6,", "cmdstat_fcall:calls=2,"} {
-			if !strings.Contains(stats, line) {
-				t.Errorf("no %s in\n%s", line, stats)
-			}
-		}
+		testenv.Contains(t, stats, "cmdstat_eval:calls=6,", "cmdstat_incr:calls=3,", "cmdstat_get:calls=6,", "cmdstat_fcall:calls=2,")
 	})
 }
 
@@ -96,7 +93,7 @@ func TestKillScript(t *testing.T) {
 			expect(t, other, "-NOTBUSY No scripts in execution right now.", k.kill, "KILL")
 			what := map[string]string{"EVAL": "local f = function() while true do end end while true do pcall(f) end", "FCALL": "f"}[k.name]
 			send(t, c, k.name, what, "0")
-			eventually(t, "others are refused", func() bool { return text(t, other, "PING") == k.busy })
+			testenv.Eventually(t, "others are refused", func() bool { return text(t, other, "PING") == k.busy })
 			expect(t, other, k.busy, "SHUTDOWN")
 			expect(t, other, "OK", "MULTI")
 			expect(t, other, k.busy, "GET", "k")

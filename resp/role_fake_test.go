@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -272,9 +273,7 @@ func newRoleServer(t *testing.T, f *fakeRoles, settings ...[2]string) *roleServe
 		t.Fatal(err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	s := &roleServer{Server: NewServer(Options{Config: cfg, Backend: f, Table: roleTable, EntryBytesMax: 1 << 20}), t: t, listen: l}
 	s.SetTimeouts(testTimeout)
 	s.Serve()

@@ -36,7 +36,7 @@ func TestMaxClients(t *testing.T) {
 	expect(t, c, "PONG", "PING")
 	turnedAway()
 	_ = c.Close()
-	eventually(t, "room for another", func() bool {
+	testenv.Eventually(t, "room for another", func() bool {
 		v, err := s.Dial(t).Do("PING")
 		return err == nil && v.Str == "PONG"
 	})
@@ -54,7 +54,7 @@ func TestIdleTimeout(t *testing.T) {
 		// The timeout is set last, so that it cannot hit the set-up. Half a command counts as idle.
 		start := time.Now()
 		write(t, half, "CONFIG SET timeout 1\r\n*2\r\n$3\r\nGET\r\n$5\r\nab")
-		eventually(t, "the timeout is set", func() bool { return s.Config.Duration("timeout") > 0 })
+		testenv.Eventually(t, "the timeout is set", func() bool { return s.Config.Duration("timeout") > 0 })
 		text(t, subscriber, "PING")
 		_, _ = idle.Do("PING") // This fails if it has timed out already.
 		if got := readToEOF(t, half); got != "+OK\r\n" || time.Since(start) < time.Second {
@@ -64,9 +64,7 @@ func TestIdleTimeout(t *testing.T) {
 		if !testing.Short() {
 			expectClosed(t, s.Dial(t)) // The subscriber has now outlived a second check.
 		}
-		if err := s.Config.Set([][2]string{{"timeout", "0"}}, true); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, s.Config.Set([][2]string{{"timeout", "0"}}, true))
 		expect(t, s.Dial(t), "1", "PUBLISH", "ch", "x")
 		expectNext(t, subscriber, "message ch x")
 	})
@@ -104,7 +102,7 @@ func TestQueryBufferLimit(t *testing.T) {
 	expect(t, c, "OK", "MSET", "a", strings.Repeat("v", 400<<10), "b", strings.Repeat("v", 400<<10))
 	// The write may fail, because the server closes without a reply, as Redis does.
 	_ = c.Send("MSET", "a", strings.Repeat("v", 700<<10), "b", strings.Repeat("v", 700<<10))
-	eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
+	testenv.Eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
 	o := s.Dial(t)
 	awaitInfo(t, o, "client_query_buffer_limit_disconnections:1")
 	if n := text(t, o, "STRLEN", "a"); n != strconv.Itoa(400<<10) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // refuseSomewhere calls Refuse on a free port, and retries if another process takes the port first.
@@ -21,9 +22,7 @@ func refuseSomewhere(t *testing.T) *RefusingServer {
 	t.Helper()
 	for range 5 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		port := l.Addr().(*net.TCPAddr).Port
 		l.Close()
 		cfg, lines := config.New(), fmt.Sprintf("bind 127.0.0.1\nport %d\n", port)
@@ -42,16 +41,12 @@ func TestRefuse(t *testing.T) {
 	t.Parallel()
 	r := refuseSomewhere(t)
 	silent, err := net.Dial("tcp", r.listeners[0].Addr().String()) // must hold up neither the others nor Close
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer silent.Close()
 	for answered := 0; answered < 2*refusingConnsMax; {
 		start := time.Now()
 		nc, err := net.Dial("tcp", silent.RemoteAddr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		_, _ = io.WriteString(nc, "*1\r\n$4\r\nPING\r\n")
 		got, err := io.ReadAll(nc)
 		nc.Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -181,8 +182,8 @@ func TestShardIsInClusterMode(t *testing.T) {
 		CONFIG GET cluster-enabled => ["cluster-enabled", "yes"]
 		READONLY => OK
 		REPLICAOF 127.0.0.1 0 => (error) ERR 127.0.0.1:0 is not a member of this shard; use 'redoubt import' to bring the data of a Redis to all shards`)
-	expectContains(t, text(t, c, "INFO"), "redis_mode:cluster", "cluster_enabled:1", "cluster_shards:2", "shard_slots:8192")
-	expectContains(t, rendered(t, c, "HELLO"), `"mode", "cluster"`)
+	testenv.Contains(t, text(t, c, "INFO"), "redis_mode:cluster", "cluster_enabled:1", "cluster_shards:2", "shard_slots:8192")
+	testenv.Contains(t, rendered(t, c, "HELLO"), `"mode", "cluster"`)
 }
 
 func TestShardSubscriptionsEndWithTheirSlot(t *testing.T) {
@@ -208,6 +209,6 @@ func TestShardsCommand(t *testing.T) {
 		REDOUBT SHARDS ADMIN { => (error) ERR invalid request: unexpected end of JSON input
 		REDOUBT SHARDS ADMIN => (error) ERR syntax error
 		SET b 1 => OK`)
-	expectContains(t, text(t, c, "REDOUBT", "SHARDS", "USAGE"), `[{"slot":3300,"keys":1,`)
-	expectContains(t, text(t, c, "REDOUBT", "SHARDS", "STATUS"), `"self":"test"`)
+	testenv.Contains(t, text(t, c, "REDOUBT", "SHARDS", "USAGE"), `[{"slot":3300,"keys":1,`)
+	testenv.Contains(t, text(t, c, "REDOUBT", "SHARDS", "STATUS"), `"self":"test"`)
 }

@@ -9,9 +9,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testcert"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -78,9 +81,7 @@ func TestACLLog(t *testing.T) {
 		text(t, c, "INCR", "a")
 		text(t, c, "EXEC")
 		v, err := admin.Do("ACL", "LOG")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		var got []string
 		for _, e := range v.Elems {
 			f := e.Strings()
@@ -166,9 +167,7 @@ func TestLastAdministrator(t *testing.T) {
 			t.Errorf("%q became an administrator", bad)
 		}
 	}
-	if err := s.MakeAdministrator(t.Context(), "admin", acl.Hash("y")); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, s.MakeAdministrator(t.Context(), "admin", acl.Hash("y")))
 	again := s.Dial(t)
 	expect(t, again, "-WRONGPASS invalid username-password pair or user is disabled.", "AUTH", "admin", "x")
 	expect(t, again, "OK", "AUTH", "admin", "y")
@@ -179,9 +178,7 @@ func TestACLFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "users.acl")
 	write := func(text string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	write("user alice on nopass ~* +@all\n\nuser bob on #" + strings.Repeat("0", 64) + "\n")
 	s := resptest.Start(t, "aclfile "+file)
@@ -199,11 +196,7 @@ func TestACLFile(t *testing.T) {
 	}
 	write(string(must(os.ReadFile(file))) + "user dave\nuser alice off\nuser eve +nothing\nnobody\n")
 	got := text(t, c, "ACL", "LOAD")
-	for _, part := range []string{"Duplicate user 'alice' found on line 6", ":7: Error in ACL SETUSER modifier '+nothing'", ":8 should start with user", "no change to the previously"} {
-		if !strings.Contains(got, part) {
-			t.Errorf("%q is not in %q", part, got)
-		}
-	}
+	testenv.Contains(t, got, "Duplicate user 'alice' found on line 6", ":7: Error in ACL SETUSER modifier '+nothing'", ":8 should start with user", "no change to the previously")
 	expect(t, alice, "PONG", "PING")
 	expect(t, c, "OK", "ACL", "SAVE")
 	expect(t, c, "1", "ACL", "DELUSER", "carol")
@@ -277,7 +270,7 @@ func TestRenameCommand(t *testing.T) {
 func TestUserOfACertificate(t *testing.T) {
 	known := x509.NewCertPool()
 	client := func(name string) *tls.Config {
-		cert := certificate(t, name)
+		cert := testcert.SelfSigned(t, name, time.Hour).Certificate
 		known.AddCert(must(x509.ParseCertificate(cert.Certificate[0])))
 		return &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{cert}}
 	}
@@ -316,9 +309,7 @@ func TestForeignRules(t *testing.T) {
 	const described = "user a on nopass ~* alldbs +@all -module|load -@search -VADD -ft.search (~k* alldbs +get +json.get) (+@json -@search)"
 	path := filepath.Join(t.TempDir(), "users.acl")
 	for _, conf := range []string{described, "aclfile " + path} {
-		if err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(described, "user a", "user  a")+"\r\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(described, "user a", "user  a")+"\r\n"), 0o600))
 		users, err := auth.ConfiguredUsers(configOf(t, conf), resptest.Table())
 		if err != nil {
 			t.Errorf("%s: %v", conf, err)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // fullRequest returns a request with every field set.
@@ -43,14 +45,14 @@ func fullResponse() *raft.AppendEntriesResponse {
 func requestBytes(t testing.TB, a *raft.AppendEntriesRequest) []byte {
 	t.Helper()
 	var w appendWriter
-	must(t, w.request(a))
+	testenv.Must(t, w.request(a))
 	return written(t, &w)
 }
 
 func responseBytes(t testing.TB, a *raft.AppendEntriesResponse, text string) []byte {
 	t.Helper()
 	var w appendWriter
-	must(t, w.response(a, text))
+	testenv.Must(t, w.response(a, text))
 	return written(t, &w)
 }
 
@@ -67,7 +69,7 @@ func (s *bufferConn) Read(b []byte) (int, error)  { return s.Buffer.Read(b) }
 func written(t testing.TB, w *appendWriter) []byte {
 	t.Helper()
 	var s bufferConn
-	must(t, w.writeTo(&s))
+	testenv.Must(t, w.writeTo(&s))
 	return s.Bytes()
 }
 
@@ -92,10 +94,10 @@ func TestAppendRequestRoundTrip(t *testing.T) {
 	var s bufferConn
 	in := newAppendReader(&s)
 	for _, want := range []*raft.AppendEntriesRequest{fullRequest(), zero, beat, fullRequest()} {
-		must(t, w.request(want))
-		must(t, w.writeTo(&s))
+		testenv.Must(t, w.request(want))
+		testenv.Must(t, w.writeTo(&s))
 		got, err := in.request()
-		must(t, err)
+		testenv.Must(t, err)
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("got  %+v\nwant %+v", got, want)
 		}
@@ -126,7 +128,7 @@ func TestAppendAnswerRoundTrip(t *testing.T) {
 		{none, "x" + long, none, "x" + long[:appendErrorBytesMax-2]}, // truncated between characters
 	} {
 		a, err := newAppendReader(bytes.NewReader(responseBytes(t, c.in, c.text))).response(noDeadline)
-		must(t, err)
+		testenv.Must(t, err)
 		if a.errText != c.wantText || a.resp.Term != c.want.Term || a.resp.LastLog != c.want.LastLog || a.resp.Success != c.want.Success ||
 			a.resp.NoRetryBackoff != c.want.NoRetryBackoff || a.resp.ProtocolVersion != c.want.ProtocolVersion ||
 			!bytes.Equal(a.resp.ID, c.want.ID) || !bytes.Equal(a.resp.Addr, c.want.Addr) {
@@ -294,7 +296,7 @@ func TestAppendIsOneWrite(t *testing.T) {
 		t.Error(s.writes, "writes", err)
 	}
 	large := fullRequest()
-	must(t, w.request(large))
+	testenv.Must(t, w.request(large))
 	if len(w.splices) != 1 || &w.splices[0].data[0] != &large.Entries[1].Data[0] {
 		t.Error("large data was copied")
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const pipeTimeout = 3 * time.Second
@@ -30,7 +32,7 @@ func runPipelineTest(t *testing.T, inFlightMax int, play func(s *pipelineTest)) 
 		var depth atomic.Int64
 		depth.Store(int64(inFlightMax))
 		p, err := startAppendPipeline(&stream{Conn: here, raw: here, t: tr, purpose: purposeAppend}, pipeTimeout, &depth)
-		must(t, err)
+		testenv.Must(t, err)
 		play(&pipelineTest{T: t, p: p, peer: there, in: newAppendReader(there)})
 		if err := p.Close(); err != nil {
 			t.Error(err)
@@ -114,12 +116,12 @@ func TestPipelineDepth(t *testing.T) {
 			close(sent)
 		}()
 		_, first := s.send(1)
-		must(t, <-first)
+		testenv.Must(t, <-first)
 		_, second := s.send(2)
 		s.wantBlocked(second)
 		<-sent
 		s.respond(s.success(1))
-		must(t, <-second)
+		testenv.Must(t, <-second)
 		f := <-s.p.Consumer()
 		if f.Request().Term != 1 || f.Error() != nil || !f.Response().Success || f.Response().Term != 1 || f.Start().IsZero() {
 			t.Errorf("%+v %v", f.Response(), f.Error())
@@ -281,7 +283,7 @@ func TestPipelineEndsWithItsStream(t *testing.T) {
 			runPipelineTest(t, 2, func(s *pipelineTest) {
 				go func() { s.wantRequest(1) }()
 				_, sent := s.send(1)
-				must(t, <-sent)
+				testenv.Must(t, <-sent)
 				c.end(s)
 				synctest.Wait()
 				_, again := s.send(1)

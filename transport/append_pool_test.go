@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A heartbeat is answered while the peer is still storing entries.
@@ -48,7 +50,7 @@ func TestReach(t *testing.T) {
 	ra.OnDisconnect(func(id string) { gone <- id })
 	ra.SetHandler(func(rpc raft.RPC) { rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil) })
 	beat := &raft.AppendEntriesRequest{RPCHeader: ra.header(), Term: 1}
-	must(t, rb.AppendEntries("a", ra.LocalAddr(), beat, &raft.AppendEntriesResponse{}))
+	testenv.Must(t, rb.AppendEntries("a", ra.LocalAddr(), beat, &raft.AppendEntriesResponse{}))
 	if err := a.CheckListening(b.Addr(), testTimeout); err != nil {
 		t.Error(err)
 	}

@@ -30,7 +30,7 @@ func raftNode(t *testing.T, id string, h func(raft.RPC), tweak ...func(*Config))
 func pipelineTo(t *testing.T, from, to *RaftTransport) raft.AppendPipeline {
 	t.Helper()
 	p, err := from.AppendEntriesPipeline("b", to.LocalAddr())
-	must(t, err)
+	testenv.Must(t, err)
 	t.Cleanup(func() { _ = p.Close() })
 	return p
 }
@@ -160,7 +160,7 @@ func TestAppendStreamsUseAddressProvider(t *testing.T) {
 	a := NewRaftTransport(n.Transport, RaftOptions{AddressProvider: movedTo(b.LocalAddr())})
 	defer a.Close()
 	p, err := a.AppendEntriesPipeline("b", raft.ServerAddress(stoppedNodeAddr(t)))
-	must(t, err)
+	testenv.Must(t, err)
 	if _, err := p.AppendEntries(fullRequest(), &raft.AppendEntriesResponse{}); err != nil {
 		t.Error(err)
 	}
@@ -203,7 +203,7 @@ func TestBadAppendStreamsAreClosed(t *testing.T) {
 		if got := readAll(t, conn); len(got) != 0 {
 			t.Errorf("%s: %q", name, got)
 		}
-		eventually(t, name+" is logged", func() bool { return c.logged == "" || n.log.has(c.logged) })
+		testenv.Eventually(t, name+" is logged", func() bool { return c.logged == "" || n.log.Has(c.logged) })
 	}
 }
 
@@ -249,7 +249,7 @@ func TestCloseWithUnansweredRequest(t *testing.T) {
 			na, a := raftNode(t, "a", nil)
 			p := pipelineTo(t, a, b)
 			f, err := p.AppendEntries(fullRequest(), &raft.AppendEntriesResponse{})
-			must(t, err)
+			testenv.Must(t, err)
 			rpc := <-taken
 			_ = map[string]*RaftTransport{"a": a, "b": b}[closed].Close()
 			if err := f.Error(); !errors.Is(err, ErrLost) {
@@ -276,7 +276,7 @@ func BenchmarkAppendPipeline(b *testing.B) {
 			} {
 				b.Run(name, func(b *testing.B) {
 					p, err := open("y", to.LocalAddr())
-					must(b, err)
+					testenv.Must(b, err)
 					defer p.Close()
 					req := fullRequest()
 					req.Entries = req.Entries[:1]

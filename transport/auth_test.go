@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestMutualAuthentication(t *testing.T) {
@@ -16,7 +18,7 @@ func TestMutualAuthentication(t *testing.T) {
 	seen := make(chan Identity, 1)
 	b.Handle(9, func(peer Identity, _ []byte) ([]byte, error) { seen <- peer; return nil, nil })
 	_, peer, err := a.Call(t.Context(), Target{Addr: b.Addr()}, 9, nil)
-	must(t, err)
+	testenv.Must(t, err)
 	if want := (Identity{ClusterID: "c1", NodeID: "b", Instance: "i-b", Process: b.process}); peer != want {
 		t.Errorf("a sees %v", peer)
 	}
@@ -43,7 +45,7 @@ func TestSecretsThatDoNotMatch(t *testing.T) {
 			if !NeverSent(err) {
 				t.Error("nothing was sent")
 			}
-			eventually(t, "the acceptor says why", func() bool { return b.log.has(tc.acceptorText) })
+			testenv.Eventually(t, "the acceptor says why", func() bool { return b.log.Has(tc.acceptorText) })
 			if _, inbound := b.conns(); inbound != 0 {
 				t.Error("an unauthenticated connection counts")
 			}
@@ -80,12 +82,12 @@ func TestListenRefusals(t *testing.T) {
 	// A permitted wildcard address needs Advertise. Check that without opening a port to the network.
 	for _, cfg := range []Config{{Listen: "0.0.0.0:0", AllowInsecure: true}, {Listen: ":0", Secret: []byte("x")}} {
 		_, err := cfg.listenAddr()
-		must(t, err)
+		testenv.Must(t, err)
 		_, err = cfg.advertised(&net.TCPAddr{IP: net.IPv4zero})
 		wantErr(t, err, ErrConfig, "raft-advertise")
 	}
 	tr, err := Listen(Config{Listen: "127.0.0.1:0", Self: self, Advertise: "db.example:0"})
-	must(t, err)
+	testenv.Must(t, err)
 	_, port, _ := net.SplitHostPort(tr.ln.Addr().String())
 	if tr.Addr() != "db.example:"+port {
 		t.Error(tr.Addr())
@@ -101,14 +103,14 @@ func TestVerifyRefusalTextArrives(t *testing.T) {
 		if len(err.Error()) > 700 {
 			t.Error("text is not bounded")
 		}
-		eventually(t, "not counted", func() bool { _, n := b.conns(); return n == 0 })
+		testenv.Eventually(t, "not counted", func() bool { _, n := b.conns(); return n == 0 })
 	})
 	t.Run("dialer refuses", func(t *testing.T) {
 		a, b := startNode(t, "a", verify(errors.New("lost data directory"))), startNode(t, "b")
 		_, err := a.echo(b.Addr(), "hi")
 		wantErr(t, err, ErrRefused, "lost data directory")
-		eventually(t, "b logs it", func() bool { return b.log.has("the peer says: lost data directory") })
-		eventually(t, "not counted", func() bool { _, n := b.conns(); return n == 0 })
+		testenv.Eventually(t, "b logs it", func() bool { return b.log.Has("the peer says: lost data directory") })
+		testenv.Eventually(t, "not counted", func() bool { _, n := b.conns(); return n == 0 })
 	})
 }
 
@@ -129,7 +131,7 @@ func TestVersionMismatchIsReported(t *testing.T) {
 	n := startNode(t, "n")
 	c := rawDial(t, n)
 	_, _ = c.Write(append([]byte{0xF5, 'R', 'D', 'T', 99}, make([]byte, 200)...))
-	must(t, readPrefix(c))
+	testenv.Must(t, readPrefix(c))
 	_, err := readMessage(c, msgHello)
 	wantErr(t, err, ErrProtocol, "version 99")
 }
@@ -191,7 +193,7 @@ func TestAcceptorIsNoOracle(t *testing.T) {
 	c := rawDial(t, n)
 	h := hello{hasSecret: true, purpose: purposeRaft, id: Identity{NodeID: "evil"}}
 	_, _ = c.Write(appendMessage(appendPrefix(nil), msgHello, h.encode()))
-	must(t, readPrefix(c))
+	testenv.Must(t, readPrefix(c))
 	if _, err := readMessage(c, msgHello); err != nil {
 		t.Fatal(err)
 	}
@@ -235,10 +237,10 @@ func TestSlowHandshakeIsCutOff(t *testing.T) {
 	if got := readAll(t, c); len(got) != 0 {
 		t.Errorf("%q", got)
 	}
-	eventually(t, "nothing pending", func() bool { p, _ := n.conns(); return p == 0 })
+	testenv.Eventually(t, "nothing pending", func() bool { p, _ := n.conns(); return p == 0 })
 
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testenv.Must(t, err)
 	defer func() { _ = silent.Close() }()
 	_, err = n.echo(silent.Addr().String(), "hi")
 	wantErr(t, err, ErrTimeout, "")
@@ -280,5 +282,5 @@ func TestConnsMax(t *testing.T) {
 	if b.Drop(func(p Identity) bool { return p.NodeID == "x" }) != 1 {
 		t.Error("x is not connected")
 	}
-	eventually(t, "room for z", func() bool { _, err := nodes[2].echo(b.Addr(), "hi"); return err == nil })
+	testenv.Eventually(t, "room for z", func() bool { _, err := nodes[2].echo(b.Addr(), "hi"); return err == nil })
 }

@@ -192,7 +192,7 @@ func TestLostConnectionFailsItsCalls(t *testing.T) {
 			t.Error("it was sent")
 		}
 	}
-	eventually(t, "a dials again", func() bool { _, err := a.echo(b.Addr(), "again"); return err == nil })
+	testenv.Eventually(t, "a dials again", func() bool { _, err := a.echo(b.Addr(), "again"); return err == nil })
 }
 
 func TestCloseEndsOutstandingCalls(t *testing.T) {
@@ -200,7 +200,7 @@ func TestCloseEndsOutstandingCalls(t *testing.T) {
 	errs := make(chan error, 2)
 	a.Go(Target{Addr: b.Addr()}, methodBlock, nil, time.Now().Add(time.Minute), func(_ []byte, _ Identity, err error) { errs <- err })
 	<-b.entered
-	must(t, a.Close())
+	testenv.Must(t, a.Close())
 	err := <-errs
 	wantErr(t, err, ErrLost, "")
 	wantErr(t, err, ErrClosed, "")
@@ -217,13 +217,13 @@ func TestCloseEndsOutstandingCalls(t *testing.T) {
 
 func TestCloseDuringDial(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testenv.Must(t, err)
 	defer func() { _ = silent.Close() }()
 	a := startNode(t, "a")
 	errs := make(chan error, 1)
 	a.Go(Target{Addr: silent.Addr().String()}, methodEcho, nil, time.Now().Add(time.Minute), func(_ []byte, _ Identity, err error) { errs <- err })
 	c, err := silent.Accept()
-	must(t, err)
+	testenv.Must(t, err)
 	defer func() { _ = c.Close() }()
 	_ = a.Close()
 	err = <-errs
@@ -250,7 +250,7 @@ func TestBackoffFailsFastAndRecovers(t *testing.T) {
 	p.retryAt = time.Time{}
 	p.mu.Unlock()
 	startNode(t, "b2", func(c *Config) { c.Listen = addr })
-	eventually(t, "it is back", func() bool { p, err := a.echo(addr, "hi"); return err == nil && p.NodeID == "b2" })
+	testenv.Eventually(t, "it is back", func() bool { p, err := a.echo(addr, "hi"); return err == nil && p.NodeID == "b2" })
 }
 
 func TestPeersAreBounded(t *testing.T) {
@@ -306,7 +306,7 @@ func TestWriteQueueBounds(t *testing.T) {
 	here, there := net.Pipe()
 	o := newWriteQueue(100)
 	for range 2 {
-		must(t, o.tryFrame(frameRequest, 1, 1, make([]byte, 30)))
+		testenv.Must(t, o.tryFrame(frameRequest, 1, 1, make([]byte, 30)))
 	}
 	if err := o.tryFrame(frameRequest, 1, 1, make([]byte, 30)); !errors.Is(err, ErrBusy) {
 		t.Fatal(err)
@@ -319,7 +319,7 @@ func TestWriteQueueBounds(t *testing.T) {
 	if _, err := io.ReadFull(there, make([]byte, 88)); err != nil {
 		t.Fatal(err)
 	}
-	must(t, <-put)
+	testenv.Must(t, <-put)
 	o.signal()
 	_, _ = io.ReadFull(there, make([]byte, 90))
 	o.close(ErrClosed)
@@ -389,8 +389,8 @@ func BenchmarkFastCall(b *testing.B) {
 func TestAnotherConnectionEndsTheBackoff(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
 	p, err := a.addPeer(Target{Addr: b.Addr()})
-	must(t, err)
+	testenv.Must(t, err)
 	p.retryAt, p.lastErr = time.Now().Add(time.Hour), ErrDial
-	must(t, a.Handshake(t.Context(), b.Addr()))
+	testenv.Must(t, a.Handshake(t.Context(), b.Addr()))
 	a.mustEcho(t, b.Addr(), "hi")
 }

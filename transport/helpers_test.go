@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -10,11 +9,12 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,7 +29,7 @@ const (
 // node is a Transport with an identity, a log that tests can read, and the handlers above.
 type node struct {
 	*Transport
-	log     *syncBuffer
+	log     *testenv.Output
 	entered chan struct{} // receives a value when a call of methodBlock starts
 	unblock func()        // ends all calls of methodBlock
 }
@@ -37,7 +37,7 @@ type node struct {
 func startNode(t testing.TB, id string, tweak ...func(*Config)) *node {
 	t.Helper()
 	release, unblock := context.WithCancel(context.Background())
-	n := &node{log: &syncBuffer{}, entered: make(chan struct{}, 1<<16), unblock: unblock}
+	n := &node{log: &testenv.Output{}, entered: make(chan struct{}, 1<<16), unblock: unblock}
 	cfg := Config{
 		Listen: "127.0.0.1:0",
 		Secret: []byte("correct horse"),
@@ -50,7 +50,7 @@ func startNode(t testing.TB, id string, tweak ...func(*Config)) *node {
 		f(&cfg)
 	}
 	tr, err := Listen(cfg)
-	must(t, err)
+	testenv.Must(t, err)
 	n.Transport = tr
 	tr.HandleFast(methodEcho, func(_ Identity, req, dst []byte) ([]byte, error) {
 		if string(req) == "fail" {
@@ -77,14 +77,14 @@ func startNode(t testing.TB, id string, tweak ...func(*Config)) *node {
 // offlineTransport returns a transport without a socket, for use in a synctest bubble.
 func offlineTransport(t *testing.T, ln net.Listener) *Transport {
 	cfg, err := Config{Self: func() Identity { return Identity{} }}.withDefaults()
-	must(t, err)
+	testenv.Must(t, err)
 	return newTransport(cfg, ln, "x")
 }
 
 func (n *node) mustEcho(t *testing.T, addr, text string) {
 	t.Helper()
 	_, err := n.echo(addr, text)
-	must(t, err)
+	testenv.Must(t, err)
 }
 
 func (n *node) echo(addr, text string) (Identity, error) {
@@ -104,17 +104,6 @@ func (n *node) conns() (pending, inbound int) {
 
 // testTimeout bounds the wait for an event that must happen, even on a busy machine.
 const testTimeout = 30 * time.Second
-
-// eventually polls for a state that no event announces.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !ok(); {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
 
 // wantErr checks the sentinel and, where given, a piece of the text.
 func wantErr(t *testing.T, err, want error, text string) {
@@ -148,7 +137,7 @@ func callsMax(n int) func(*Config) { return func(c *Config) { c.CallsMax = n } }
 func rawDial(t *testing.T, n *node) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", n.Addr())
-	must(t, err)
+	testenv.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	return c
@@ -162,28 +151,4 @@ func readAll(t *testing.T, c net.Conn) []byte {
 		t.Fatal("the connection was not closed")
 	}
 	return b
-}
-
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-func (s *syncBuffer) has(text string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return strings.Contains(s.b.String(), text)
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

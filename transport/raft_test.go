@@ -11,15 +11,17 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestRaftLayerYieldsAuthenticatedStreams(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
 	layer := b.RaftLayer()
 	out, err := a.RaftLayer().Dial(raft.ServerAddress(layer.Addr().String()), testTimeout)
-	must(t, err)
+	testenv.Must(t, err)
 	in, err := layer.Accept()
-	must(t, err)
+	testenv.Must(t, err)
 	_, _ = out.Write([]byte("over here"))
 	got := make([]byte, 9)
 	if _, err := io.ReadFull(in, got); err != nil || string(got) != "over here" {
@@ -47,7 +49,7 @@ func TestRaftLayerYieldsAuthenticatedStreams(t *testing.T) {
 func TestRaftStreamWithoutALayerIsClosed(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
 	c, err := a.RaftLayer().Dial(raft.ServerAddress(b.Addr()), testTimeout)
-	must(t, err)
+	testenv.Must(t, err)
 	if got := readAll(t, c); len(got) != 0 {
 		t.Error(got)
 	}
@@ -92,7 +94,7 @@ func TestForgedRaftMessagesReachNothing(t *testing.T) {
 func rpcBytes(t *testing.T, kind byte, msg any) []byte {
 	t.Helper()
 	b := bytes.NewBuffer([]byte{kind})
-	must(t, codec.NewEncoder(b, &codec.MsgpackHandle{}).Encode(msg))
+	testenv.Must(t, codec.NewEncoder(b, &codec.MsgpackHandle{}).Encode(msg))
 	return b.Bytes()
 }
 
@@ -134,7 +136,7 @@ func TestRaftClusterOverTheTransport(t *testing.T) {
 		cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = silence, silence, silence
 		store := raft.NewInmemStore()
 		r, err := raft.NewRaft(cfg, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), tr)
-		must(t, err)
+		testenv.Must(t, err)
 		t.Cleanup(func() { // before the node's own cleanup
 			if err := r.Shutdown().Error(); err != nil {
 				t.Error(err)
@@ -143,9 +145,9 @@ func TestRaftClusterOverTheTransport(t *testing.T) {
 		rafts = append(rafts, r)
 		servers = append(servers, raft.Server{ID: cfg.LocalID, Address: tr.LocalAddr()})
 	}
-	must(t, rafts[0].BootstrapCluster(raft.Configuration{Servers: servers}).Error())
+	testenv.Must(t, rafts[0].BootstrapCluster(raft.Configuration{Servers: servers}).Error())
 	applied := 0
-	eventually(t, "entries are applied", func() bool {
+	testenv.Eventually(t, "entries are applied", func() bool {
 		for _, r := range rafts {
 			if r.State() == raft.Leader && r.Apply([]byte("x"), time.Second).Error() == nil {
 				applied++
@@ -154,6 +156,6 @@ func TestRaftClusterOverTheTransport(t *testing.T) {
 		return applied >= 20
 	})
 	for _, r := range rafts {
-		eventually(t, "every node has them", func() bool { return r.AppliedIndex() >= 20 })
+		testenv.Eventually(t, "every node has them", func() bool { return r.AppliedIndex() >= 20 })
 	}
 }

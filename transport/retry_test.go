@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // Entries arrive as soon as the peer is back, without going through raft's backoff.
@@ -65,7 +67,7 @@ func TestReleaseEndsTheWait(t *testing.T) {
 // stoppedNodeAddr returns an address that refuses connections and that a later node can listen on.
 func stoppedNodeAddr(t *testing.T) string {
 	n := startNode(t, "stopped", reusablePort)
-	must(t, n.Close())
+	testenv.Must(t, n.Close())
 	return n.Addr()
 }
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // callShard calls n as a node of another shard would.
@@ -38,7 +40,7 @@ func TestShardsLeaveRoomForMembers(t *testing.T) {
 	_, err := callShard(t, startNode(t, "c"), b, ShardMethodMin)
 	wantErr(t, err, ErrBusy, "at the peer")
 	_, _, err = a.Call(t.Context(), Target{Addr: b.Addr()}, methodSlow, nil)
-	must(t, err)
+	testenv.Must(t, err)
 }
 
 // A build without shards reads the hello, does not know its purpose, and hangs up.

@@ -76,7 +76,7 @@ func TestInstallResumes(t *testing.T) {
 	data, req := snapshotOf(testenv.Size(5, 20) * installWindowBytes / 4)
 	link := netfault.Start(t, string(b.LocalAddr()), installWindowBytes/2+4321, 0)
 	var resp raft.InstallSnapshotResponse
-	must(t, a.InstallSnapshot("b", raft.ServerAddress(link.Addr().String()), req, &resp, bytes.NewReader(data)))
+	testenv.Must(t, a.InstallSnapshot("b", raft.ServerAddress(link.Addr().String()), req, &resp, bytes.NewReader(data)))
 	if !bytes.Equal(<-got, data) || !resp.Success {
 		t.Errorf("not what was sent: %+v", resp)
 	}
@@ -107,7 +107,7 @@ func TestInstallIsBounded(t *testing.T) {
 			return n, nil
 		}))
 	}()
-	eventually(t, "a window is sent", func() bool { return read.Load() >= installWindowBytes/2 })
+	testenv.Eventually(t, "a window is sent", func() bool { return read.Load() >= installWindowBytes/2 })
 	if n := read.Load(); n > installWindowBytes {
 		t.Errorf("%d bytes were read ahead", n)
 	}
@@ -147,7 +147,7 @@ func TestStaleInstallIsCanceled(t *testing.T) {
 			if err := a.InstallSnapshot("b", b.LocalAddr(), req, &resp, part); !errors.Is(err, io.EOF) {
 				t.Fatalf("a snapshot that is cut short on its leader's disk: %v", err)
 			}
-			eventually(t, "the follower has noticed", func() bool {
+			testenv.Eventually(t, "the follower has noticed", func() bool {
 				b.installs.mu.Lock()
 				defer b.installs.mu.Unlock()
 				for _, in := range b.installs.all {

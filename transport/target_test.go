@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A different node at the target's address receives neither calls nor raft RPCs, whether the connection is new or
@@ -63,7 +65,7 @@ func TestRestartedPeerHearsTheFirstMessage(t *testing.T) {
 		if err := ra.TimeoutNow("b", raft.ServerAddress(b.Addr()), &raft.TimeoutNowRequest{RPCHeader: ra.header()}, &raft.TimeoutNowResponse{}); err != nil {
 			t.Error(err)
 		}
-		must(t, rb.Close())
+		testenv.Must(t, rb.Close())
 	}
 }
 

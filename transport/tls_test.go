@@ -1,72 +1,32 @@
 package transport
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
-	"math/big"
 	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testcert"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // authority is a CA that lives for one test.
-type authority struct {
-	t    *testing.T
-	pool *x509.CertPool
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
+type authority struct{ *testcert.Cert }
 
 func newAuthority(t *testing.T, name string) *authority {
-	t.Helper()
-	a := &authority{t: t, pool: x509.NewCertPool()}
-	tmpl := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageCertSign,
-	}
-	var der []byte
-	der, a.key = a.sign(tmpl, nil)
-	cert, err := x509.ParseCertificate(der)
-	must(t, err)
-	a.cert = cert
-	a.pool.AddCert(cert)
-	return a
-}
-
-func (a *authority) sign(tmpl, parent *x509.Certificate) ([]byte, *ecdsa.PrivateKey) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(a.t, err)
-	signer := a.key
-	if parent == nil {
-		parent, signer = tmpl, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, tmpl, parent, &key.PublicKey, signer)
-	must(a.t, err)
-	return der, key
+	return &authority{testcert.SelfSigned(t, name, time.Hour)}
 }
 
 // node issues a certificate for the DNS name, valid for 127.0.0.1 too unless noIP.
 func (a *authority) node(name string, noIP bool) *TLSConfig {
-	a.t.Helper()
-	tmpl := &x509.Certificate{
-		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	ips := []net.IP{net.IPv4(127, 0, 0, 1)}
+	if noIP {
+		ips = nil
 	}
-	if !noIP {
-		tmpl.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
-	}
-	der, key := a.sign(tmpl, a.cert)
-	cert := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-	return &TLSConfig{Keys: func() TLSKeys { return TLSKeys{Accept: cert, Dial: cert, CAs: a.pool} }}
+	cert := &a.Issue(name, ips...).Certificate
+	return &TLSConfig{Keys: func() TLSKeys { return TLSKeys{Accept: cert, Dial: cert, CAs: a.Pool()} }}
 }
 
 func TestTLSMutual(t *testing.T) {
@@ -88,7 +48,7 @@ func TestTLSRefusals(t *testing.T) {
 	with := func(c *TLSConfig, f func(*TLSConfig)) *TLSConfig { f(c); return c }
 	foreign := with(other.node("a", false), func(c *TLSConfig) {
 		keys := c.Keys()
-		keys.CAs = ca.pool
+		keys.CAs = ca.Pool()
 		c.Keys = func() TLSKeys { return keys }
 	})
 	for _, tc := range []struct {
@@ -113,7 +73,7 @@ func TestTLSRefusals(t *testing.T) {
 			if !NeverSent(err) {
 				t.Error("nothing was sent")
 			}
-			eventually(t, "b logs "+tc.logged, func() bool { return b.log.has(tc.logged) })
+			testenv.Eventually(t, "b logs "+tc.logged, func() bool { return b.log.Has(tc.logged) })
 		})
 	}
 }
@@ -143,7 +103,7 @@ func TestTLSKeysReplaced(t *testing.T) {
 	_, err := y.echo(x.Addr(), "a new one")
 	wantErr(t, err, ErrAuth, "unknown authority")
 	a.Store(after.node("a", false))
-	eventually(t, "they trust one another again", func() bool {
+	testenv.Eventually(t, "they trust one another again", func() bool {
 		_, err := y.echo(x.Addr(), "a new one")
 		return err == nil
 	})

@@ -6,14 +6,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"sync/atomic"
+	"syscall"
+	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
-	"syscall"
-	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -41,7 +42,7 @@ func BenchmarkBook(b *testing.B) {
 			if peers > 0 {
 				s, start := m.machine.Slots(), cpuTime(b)
 				move := slots.Move{Source: s.Shard, Target: s.Others()[0], Begun: slots.Revision{Version: 9}, Slots: slots.Range(0, 0)}
-				check(b, m.apply(slots.Step{Op: slots.OpRelease, Move: &move}))
+				testenv.Must(b, m.apply(slots.Step{Op: slots.OpRelease, Move: &move}))
 				settle()
 				b.ReportMetric(float64((cpuTime(b) - start).Milliseconds()), "cpu-ms/change")
 			}
@@ -50,7 +51,7 @@ func BenchmarkBook(b *testing.B) {
 }
 
 func simulatePeers(b *testing.B, m *Manager, count int, exchanges *atomic.Int64) {
-	check(b, m.apply(slots.Step{Op: slots.OpFound}))
+	testenv.Must(b, m.apply(slots.Step{Op: slots.OpFound}))
 	self, first := m.node.ShardID(), slots.Revision{Version: 1}
 	all := map[string]slots.Peer{self: {Revision: first, KnowsUs: true}}
 	for i := range count {
@@ -72,12 +73,12 @@ func simulatePeers(b *testing.B, m *Manager, count int, exchanges *atomic.Int64)
 			return json.Marshal(response{Body: gossipReply{Digest: digest}})
 		})
 		reply, err := json.Marshal(response{Body: statement{Report: r}})
-		check(b, err)
+		testenv.Must(b, err)
 		t.Handle(methodExchange, func(transport.Identity, []byte) ([]byte, error) {
 			exchanges.Add(1)
 			return reply, nil
 		})
-		check(b, m.observe(statement{Report: r, Page: page}))
+		testenv.Must(b, m.observe(statement{Report: r, Page: page}))
 	}
 }
 
@@ -88,11 +89,11 @@ func startLeader(b *testing.B) *Manager {
 		Transport: transport.NewRaftTransport(t, transport.RaftOptions{}),
 		Storage:   memoryStorage{raft.NewInmemStore(), raft.NewInmemSnapshotStore()},
 	})
-	check(b, err)
+	testenv.Must(b, err)
 	<-n.Elected()
 	m := Start(Config{Node: n, Peers: t})
 	b.Cleanup(func() {
-		check(b, n.Close())
+		testenv.Must(b, n.Close())
 		m.Close()
 	})
 	return m
@@ -102,8 +103,8 @@ func listen(b *testing.B, shard string) *transport.Transport {
 	t, err := transport.Listen(transport.Config{
 		Listen: "127.0.0.1:0", Self: func() transport.Identity { return transport.Identity{ClusterID: shard, NodeID: "n1"} },
 	})
-	check(b, err)
-	b.Cleanup(func() { check(b, t.Close()) })
+	testenv.Must(b, err)
+	b.Cleanup(func() { testenv.Must(b, t.Close()) })
 	return t
 }
 
@@ -124,12 +125,6 @@ func (memoryStorage) Stalled() (string, time.Duration, bool) { return "", 0, fal
 
 func cpuTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
-	check(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	testenv.Must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
-func check(b *testing.B, err error) {
-	if b.Helper(); err != nil {
-		b.Fatal(err)
-	}
 }

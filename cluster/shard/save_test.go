@@ -6,26 +6,21 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // testdata/format-1/shards is the book that a node of a two-shard cluster saved. The file never changes.
 func TestSavedBookFormat(t *testing.T) {
 	dir, err := storage.Open(storage.Options{Path: t.TempDir(), NodeID: "n1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer dir.Close()
-	if err := os.CopyFS(dir.Path(), os.DirFS("testdata/format-1")); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.CopyFS(dir.Path(), os.DirFS("testdata/format-1")))
 	d := newDirectory(func() *slots.State { return nil }, func() slots.Node { return slots.Node{} })
 	saved, err := dir.LoadShards()
 	if err == nil {
 		err = d.load(saved)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	var owned slots.Set
 	pages, _ := d.pagesAfter(nil)
 	for _, p := range pages {

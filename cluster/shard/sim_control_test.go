@@ -35,9 +35,7 @@ func (s *scene) misleadSource(p cutPoint, forge func(*slots.Report)) {
 	}
 	report := s.target.State().Report
 	forge(&report)
-	if err := s.source.WaitLeader().Node().ApplySlots(slots.Step{Op: slots.OpObserve, Report: &report}, nil); err != nil {
-		s.T.Fatal(err)
-	}
+	testenv.Must(s.T, s.source.WaitLeader().Node().ApplySlots(slots.Step{Op: slots.OpObserve, Report: &report}, nil))
 }
 
 func TestSimFindsTwoOwners(t *testing.T) {
@@ -56,9 +54,7 @@ func TestSimFindsEarlyDeletion(t *testing.T) {
 			r.Import = new(*r.Import)
 			r.Import.Last.Release = slots.Proof{Version: 1}
 		})
-		if err := s.target.WaitLeader().Manager().Admin(s.T.Context(), cancelRequest(s.request)); err != nil {
-			s.T.Fatal(err)
-		}
+		testenv.Must(s.T, s.target.WaitLeader().Manager().Admin(s.T.Context(), cancelRequest(s.request)))
 		s.HealAll()
 		s.Admin(slots.Request{Action: slots.ActionFence, Shard: s.source.ID}) // The slots have no owner until then.
 		s.WaitSettled()

@@ -60,9 +60,7 @@ func TestSimPublish(t *testing.T) {
 			}
 			publish()
 			time.Sleep(time.Second) // Messages that the old leader still has queued could be overtaken by the new one's.
-			if err := shards[0].WaitLeader().Node().TransferLeadership(c.T.Context(), ""); err != nil {
-				c.T.Fatal(err)
-			}
+			testenv.Must(c.T, shards[0].WaitLeader().Node().TransferLeadership(c.T.Context(), ""))
 			c.Net.SetDuplicates(0.5)
 			publish()
 			time.Sleep(4 * time.Second) // The last duplicates arrive.

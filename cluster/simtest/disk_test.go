@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func testDisk(seed uint64) *Disk {
@@ -33,9 +35,7 @@ func storeUnsynced(d *Disk, logs []*raft.Log) error {
 func lastOf(t *testing.T, d *Disk) uint64 {
 	t.Helper()
 	last, err := d.Log().LastIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return last
 }
 
@@ -45,9 +45,7 @@ func TestCrashKeepsWhatIsSynced(t *testing.T) {
 	for seed := range uint64(300) {
 		d := testDisk(seed)
 		err := errors.Join(d.Log().StoreLogs(entryRange(1, 3, 1)), storeUnsynced(d, entryRange(4, 5, 1)), storeUnsynced(d, entryRange(6, 8, 1)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		if last := lastOf(t, d); last != 8 {
 			t.Fatalf("the process reads up to %d", last)
 		}
@@ -65,9 +63,7 @@ func TestSyncKeepsWhatWasWrittenBefore(t *testing.T) {
 	for seed := range uint64(100) {
 		d := testDisk(seed)
 		err := errors.Join(storeUnsynced(d, entryRange(1, 6, 1)), d.Log().DeleteRange(5, 6), d.Log().StoreLogs(entryRange(5, 5, 2)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		f := d.fork()
 		var l raft.Log
 		if err := f.Log().GetLog(5, &l); err != nil || l.Term != 2 || lastOf(t, f) != 5 {
@@ -82,9 +78,7 @@ func TestLazyDisk(t *testing.T) {
 	for seed := range uint64(20) {
 		d := testDisk(seed)
 		d.Lazy()
-		if err := d.Log().StoreLogs(entryRange(1, 3, 1)); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, d.Log().StoreLogs(entryRange(1, 3, 1)))
 		lost = lost || lastOf(t, d.fork()) < 3
 	}
 	if !lost {
@@ -98,9 +92,7 @@ func TestCrashDuringWrite(t *testing.T) {
 	for seed := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) {
 			d := testDisk(seed)
-			if err := d.Log().StoreLogs(entryRange(1, 1, 1)); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, d.Log().StoreLogs(entryRange(1, 1, 1)))
 			d.Hang()
 			go func() { _ = d.Log().StoreLogs(entryRange(2, 3, 1)) }()
 			synctest.Wait()
@@ -141,9 +133,7 @@ func TestVoteIsAtomic(t *testing.T) {
 	d := testDisk(1)
 	st := d.Stable()
 	term, candidate := []byte(voteTerm), []byte(voteCandidate)
-	if err := errors.Join(st.SetUint64(term, 2), st.Set(candidate, []byte("a")), st.SetUint64(term, 3)); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, errors.Join(st.SetUint64(term, 2), st.Set(candidate, []byte("a")), st.SetUint64(term, 3)))
 	if got, err := st.GetUint64(term); err != nil || got != 3 {
 		t.Errorf("the process reads term %d, %v", got, err)
 	}
@@ -253,9 +243,7 @@ func TestAcknowledgedEntriesMustBeSynced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d, broken := testDisk(1), false
 			d.checker.violation = func(string, ...any) { broken = true }
-			if err := tt.store(d); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, tt.store(d))
 			e := &endpoint{disk: d, checker: d.checker}
 			e.checkResponse(&raft.AppendEntriesRequest{Entries: entryRange(2, 2, 1)}, &raft.AppendEntriesResponse{})
 			if broken {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // As cluster/transport_guard.go requires, the sender must not hang after raft has stopped consuming responses.
@@ -25,9 +27,7 @@ func TestPipelineWithoutReader(t *testing.T) {
 			}
 		}()
 		p, err := raftTransport{e: ends[0]}.AppendEntriesPipeline("b", "b")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		for range 1000 {
 			if _, err = p.AppendEntries(&raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{}); err != nil {
 				break

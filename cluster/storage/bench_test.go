@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // BenchmarkAppend measures appending batches of 16 KiB entries.
@@ -35,9 +37,9 @@ func benchAppend(b *testing.B, kind string, mode FsyncMode, n int) {
 			index++
 			logs[i] = &raft.Log{Index: index, Term: 1, Data: data}
 		}
-		must(b, d.Log().StoreLogs(logs))
+		testenv.Must(b, d.Log().StoreLogs(logs))
 		if index%10_000 == 0 { // keep the disk from filling
-			must(b, d.Log().DeleteRange(1, index-100))
+			testenv.Must(b, d.Log().DeleteRange(1, index-100))
 		}
 	}
 	b.StopTimer()

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestReopen(t *testing.T) {
@@ -19,8 +21,8 @@ func TestReopen(t *testing.T) {
 			t.Fatalf("identity %+v", id)
 		}
 		fill(t, d, 1, 120, 3)
-		must(t, d.SetClusterID("c1"))
-		must(t, d.SetClusterID("c1"))
+		testenv.Must(t, d.SetClusterID("c1"))
+		testenv.Must(t, d.SetClusterID("c1"))
 		wantIs(t, d.SetClusterID("c2"), ErrClusterIDChanged)
 		mustClose(t, d)
 		mustClose(t, d)
@@ -36,7 +38,7 @@ func TestReopen(t *testing.T) {
 			t.Fatalf("identity %+v, want %+v", got, id)
 		}
 		st, err := d.LogStats()
-		must(t, err)
+		testenv.Must(t, err)
 		if st.FirstIndex != 1 || st.LastIndex != 120 || st.DiskBytes < 100<<10 {
 			t.Fatalf("stats %+v", st)
 		}
@@ -64,7 +66,7 @@ func TestIdentityErrors(t *testing.T) {
 	if _, err := Open(fresh); err == nil {
 		t.Fatal("a new directory without a node id was made")
 	}
-	must(t, os.RemoveAll(o.Path))
+	testenv.Must(t, os.RemoveAll(o.Path))
 	mustClose(t, mustOpen(t, o))
 
 	other := o
@@ -77,19 +79,19 @@ func TestIdentityErrors(t *testing.T) {
 	wantRefused(t, other, ErrLogStoreChanged)
 
 	path := filepath.Join(o.Path, identityName)
-	must(t, writeChecksummed(path, identityKind, identityVersion+1, &Identity{NodeID: "n1"}))
+	testenv.Must(t, writeChecksummed(path, identityKind, identityVersion+1, &Identity{NodeID: "n1"}))
 	wantRefused(t, o, ErrVersion)
-	must(t, os.WriteFile(path, nil, 0o600))
+	testenv.Must(t, os.WriteFile(path, nil, 0o600))
 	if err := wantRefused(t, o, ErrDamaged); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), rejoinAdvice) {
 		t.Fatalf("no file or cure in %v", err)
 	}
-	must(t, os.Remove(path))
+	testenv.Must(t, os.Remove(path))
 	wantRefused(t, o, ErrForeign)
 }
 
 func TestForeignLeavesNoTrace(t *testing.T) {
 	dir := tempDir(t)
-	must(t, os.WriteFile(filepath.Join(dir, "photo.jpg"), []byte("x"), 0o600))
+	testenv.Must(t, os.WriteFile(filepath.Join(dir, "photo.jpg"), []byte("x"), 0o600))
 	wantRefused(t, testOptions(dir, LogWAL), ErrForeign)
 	if got := files(t, dir); len(got) != 1 {
 		t.Fatalf("files %v", got)
@@ -143,7 +145,7 @@ func TestLostFiles(t *testing.T) {
 		for _, name := range lost {
 			o := src
 			o.Path = copyTree(t, src.Path)
-			must(t, os.RemoveAll(filepath.Join(o.Path, name)))
+			testenv.Must(t, os.RemoveAll(filepath.Join(o.Path, name)))
 			wantRefused(t, o, ErrDamaged)
 		}
 
@@ -153,12 +155,12 @@ func TestLostFiles(t *testing.T) {
 		for _, name := range []string{stableName, logName} {
 			o := src
 			o.Path = copyTree(t, src.Path)
-			must(t, os.RemoveAll(filepath.Join(o.Path, name)))
+			testenv.Must(t, os.RemoveAll(filepath.Join(o.Path, name)))
 			if name == logName {
-				must(t, os.CopyFS(filepath.Join(o.Path, name), os.DirFS(filepath.Join(empty.Path, name))))
+				testenv.Must(t, os.CopyFS(filepath.Join(o.Path, name), os.DirFS(filepath.Join(empty.Path, name))))
 			} else {
 				b := mustRead(t, filepath.Join(empty.Path, name))
-				must(t, os.WriteFile(filepath.Join(o.Path, name), b, 0o600))
+				testenv.Must(t, os.WriteFile(filepath.Join(o.Path, name), b, 0o600))
 			}
 			wantRefused(t, o, ErrDamaged)
 		}
@@ -174,7 +176,7 @@ func TestRolledBackStableStoreIsRefused(t *testing.T) {
 	old := mustRead(t, filepath.Join(o.Path, stableName))
 	fill(t, d, 6, 10, 2)
 	mustClose(t, d)
-	must(t, os.WriteFile(filepath.Join(o.Path, stableName), old, 0o600))
+	testenv.Must(t, os.WriteFile(filepath.Join(o.Path, stableName), old, 0o600))
 	wantRefused(t, o, ErrDamaged)
 }
 
@@ -193,7 +195,7 @@ func TestStateFlagCrashPoints(t *testing.T) {
 		t.Fatal("term 1 is no state")
 	}
 	mustClose(t, d)
-	must(t, os.WriteFile(filepath.Join(o.Path, identityName), before, 0o600))
+	testenv.Must(t, os.WriteFile(filepath.Join(o.Path, identityName), before, 0o600))
 	d = mustOpen(t, o)
 	if !d.Identity().HasState {
 		t.Fatal("the flag was not set at open")
@@ -205,15 +207,15 @@ func TestCrashLeftovers(t *testing.T) {
 	forKinds(t, func(t *testing.T, kind string) {
 		o := testOptions(filepath.Join(tempDir(t), "d"), kind)
 		// Simulate crashes during creation: before the identity is renamed, and before each store is.
-		must(t, os.MkdirAll(o.Path, 0o700))
-		must(t, os.WriteFile(filepath.Join(o.Path, identityName+tmpSuffix), []byte("half"), 0o600))
-		must(t, os.WriteFile(filepath.Join(o.Path, lockName), []byte("1\n"), 0o600))
+		testenv.Must(t, os.MkdirAll(o.Path, 0o700))
+		testenv.Must(t, os.WriteFile(filepath.Join(o.Path, identityName+tmpSuffix), []byte("half"), 0o600))
+		testenv.Must(t, os.WriteFile(filepath.Join(o.Path, lockName), []byte("1\n"), 0o600))
 		d := mustOpen(t, o)
 		mustClose(t, d)
 		for _, name := range []string{stableName, markName, logName} {
-			must(t, os.RemoveAll(filepath.Join(o.Path, name)))
-			must(t, os.WriteFile(filepath.Join(o.Path, "x"+tmpSuffix), []byte("half"), 0o600))
-			must(t, os.Mkdir(filepath.Join(o.Path, snapshotsName, "x"+tmpSuffix), 0o700))
+			testenv.Must(t, os.RemoveAll(filepath.Join(o.Path, name)))
+			testenv.Must(t, os.WriteFile(filepath.Join(o.Path, "x"+tmpSuffix), []byte("half"), 0o600))
+			testenv.Must(t, os.Mkdir(filepath.Join(o.Path, snapshotsName, "x"+tmpSuffix), 0o700))
 			mustClose(t, mustOpen(t, o))
 		}
 		for _, p := range files(t, o.Path) {

@@ -54,7 +54,7 @@ func (c flipCase) run(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	o := c.opts
 	o.Path = filepath.Join(memoryDir(t), "copy")
-	must(t, os.CopyFS(o.Path, os.DirFS(c.opts.Path)))
+	testenv.Must(t, os.CopyFS(o.Path, os.DirFS(c.opts.Path)))
 	pristine := readTree(t, c.opts.Path)
 	tally := make(map[string]*flipTally)
 	detected := 0
@@ -67,7 +67,7 @@ func (c flipCase) run(t *testing.T) {
 		used := len(trimZeros(b))
 		at, bit := r.IntN(used), r.IntN(8)
 		b[at] ^= 1 << bit
-		must(t, os.WriteFile(o.Path+name, b, 0o600))
+		testenv.Must(t, os.WriteFile(o.Path+name, b, 0o600))
 		err := c.open(o)
 		switch {
 		case err == nil:
@@ -104,12 +104,12 @@ func restore(t *testing.T, path string, pristine map[string][]byte) {
 	t.Helper()
 	for _, p := range files(t, path) {
 		if _, ok := pristine[strings.TrimPrefix(p, path)]; !ok {
-			must(t, os.Remove(p))
+			testenv.Must(t, os.Remove(p))
 		}
 	}
 	for name, b := range pristine {
 		if got, err := os.ReadFile(path + name); err != nil || !bytes.Equal(got, b) {
-			must(t, os.WriteFile(path+name, b, 0o600))
+			testenv.Must(t, os.WriteFile(path+name, b, 0o600))
 		}
 	}
 }
@@ -172,9 +172,9 @@ func TestBitFlips(t *testing.T) {
 		o := testOptions(filepath.Join(tempDir(t), "d"), kind)
 		d := mustOpen(t, o)
 		fill(t, d, 1, 90, 1)
-		must(t, d.SetClusterID("c1"))
-		must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), 1))
-		must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("127.0.0.1:7000")))
+		testenv.Must(t, d.SetClusterID("c1"))
+		testenv.Must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), 1))
+		testenv.Must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("127.0.0.1:7000")))
 		state := bytes.Repeat([]byte("state"), 100)
 		id := snapshot(t, d, 20, 1, state)
 		mustClose(t, d)

@@ -3,11 +3,8 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 
@@ -16,36 +13,17 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
-// smallDisk mounts a tmpfs of the given size. It needs root on Linux. Tests that run commands must not be parallel,
-// because a forked child briefly holds the directory locks of other tests.
-func smallDisk(t *testing.T, kib int) string {
-	t.Helper()
-	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
-		testenv.Skipf(t, "mounting a small file system takes root on Linux")
-	}
-	dir := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", fmt.Sprintf("size=%dk", kib), "tmpfs", dir).CombinedOutput(); err != nil {
-		testenv.Skipf(t, "no small file system can be mounted here: %v %s", err, out)
-	}
-	t.Cleanup(func() {
-		if out, err := exec.Command("umount", dir).CombinedOutput(); err != nil {
-			t.Errorf("umount: %v %s", err, out)
-		}
-	})
-	return dir
-}
-
 // ballast creates a file that fills the disk except for leaveKiB, and returns its path.
 func ballast(t *testing.T, disk string, leaveKiB uint64) string {
 	t.Helper()
 	path := filepath.Join(disk, "ballast")
 	f, err := os.Create(path)
-	must(t, err)
+	testenv.Must(t, err)
 	defer f.Close()
 	free, _, err := DiskSpace(disk)
-	must(t, err)
+	testenv.Must(t, err)
 	if free > leaveKiB<<10 {
-		must(t, syscall.Fallocate(int(f.Fd()), 0, 0, int64(free-leaveKiB<<10)))
+		testenv.Must(t, syscall.Fallocate(int(f.Fd()), 0, 0, int64(free-leaveKiB<<10)))
 	}
 	return path
 }
@@ -54,7 +32,7 @@ func ballast(t *testing.T, disk string, leaveKiB uint64) string {
 // acknowledged entries and accepts new ones.
 func TestFullDisk(t *testing.T) {
 	forKinds(t, func(t *testing.T, kind string) {
-		disk := smallDisk(t, 8<<10)
+		disk := testenv.SmallDisk(t, 8<<20)
 		for leave := uint64(0); leave <= 256; leave += testenv.Size[uint64](84, 12) {
 			o := testOptions(filepath.Join(disk, "data"), kind)
 			d := mustOpen(t, o)
@@ -72,25 +50,25 @@ func TestFullDisk(t *testing.T) {
 				t.Fatalf("the directory's failure is %v", d.Err())
 			}
 			mustClose(t, d)
-			must(t, os.Remove(ballastFile))
+			testenv.Must(t, os.Remove(ballastFile))
 
 			d = mustOpen(t, o)
 			first, end, err := logBounds(d.Log())
-			must(t, err)
+			testenv.Must(t, err)
 			if first != 1 || end < last || end > last+1 {
 				t.Fatalf("with %d KiB left: log from %d to %d, want to %d", leave, first, end, last)
 			}
 			fill(t, d, end+1, end+90, 1)
 			wantEntries(t, d, 1, end+90, 1)
 			mustClose(t, d)
-			must(t, os.RemoveAll(o.Path))
+			testenv.Must(t, os.RemoveAll(o.Path))
 		}
 	})
 }
 
 // A snapshot that does not fit is removed completely. Older snapshots stay, and the directory remains usable.
 func TestSnapshotOnFullDisk(t *testing.T) {
-	disk := smallDisk(t, 4<<10)
+	disk := testenv.SmallDisk(t, 4<<20)
 	o := testOptions(filepath.Join(disk, "data"), LogWAL)
 	d := mustOpen(t, o)
 	fill(t, d, 1, 20, 1)
@@ -113,8 +91,8 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 				err = errors.Join(err, k.Close())
 			}
 			wantIs(t, err, c.want)
-			must(t, d.Err())
-			must(t, os.Remove(ballastFile))
+			testenv.Must(t, d.Err())
+			testenv.Must(t, os.Remove(ballastFile))
 			d.snaps.reserve = 0
 			if got := files(t, o.Path); len(got) != before {
 				t.Errorf("something is left: %v", got)
@@ -124,15 +102,15 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 			}
 		})
 	}
-	must(t, d.Log().StoreLogs([]*raft.Log{entry(21, 1)}))
+	testenv.Must(t, d.Log().StoreLogs([]*raft.Log{entry(21, 1)}))
 	snapshot(t, d, 21, 1, []byte("after"))
-	must(t, d.Err())
+	testenv.Must(t, d.Err())
 }
 
 func TestDiskSpace(t *testing.T) {
 	dir := t.TempDir()
 	there, total, err := DiskSpace(dir)
-	must(t, err)
+	testenv.Must(t, err)
 	if _, _, err := DiskSpace(filepath.Join(dir, "not", "yet")); err != nil || there == 0 || there > total {
 		t.Fatalf("%d bytes of %d, and below: %v", there, total, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // faultLog is a log store whose appends can be made to fail, panic or hang.
@@ -68,7 +70,7 @@ func TestFailureSticks(t *testing.T) {
 		d, f, failures := openFaulty(t, kind)
 		f.set(func() { f.err = fmt.Errorf("write segment: %w", syscall.ENOSPC) })
 		k, err := d.Snapshots().Create(1, 5, 1, testConf, 1, nil)
-		must(t, err)
+		testenv.Must(t, err)
 		for range 3 {
 			err := d.Log().StoreLog(entry(6, 1))
 			wantIs(t, err, ErrFailed)
@@ -85,7 +87,7 @@ func TestFailureSticks(t *testing.T) {
 		_, err = d.Snapshots().Create(1, 5, 1, testConf, 1, nil)
 		wantIs(t, err, ErrFailed)
 		_, err = k.Write([]byte("x"))
-		must(t, err) // into the buffer
+		testenv.Must(t, err) // into the buffer
 		wantIs(t, k.Close(), ErrFailed)
 		wantIs(t, d.Err(), syscall.ENOSPC)
 		wantIs(t, <-failures, syscall.ENOSPC)
@@ -123,7 +125,7 @@ func TestCloseInOnFailure(t *testing.T) {
 	d := mustOpen(t, o)
 	ready <- d
 	wantIs(t, d.Log().StoreLog(entry(1, 1)), ErrFailed)
-	must(t, <-done)
+	testenv.Must(t, <-done)
 }
 
 func TestStalled(t *testing.T) {
@@ -142,7 +144,7 @@ func TestStalled(t *testing.T) {
 			t.Fatalf("stalls in %s", op)
 		}
 		close(hang)
-		must(t, <-stored)
+		testenv.Must(t, <-stored)
 		if op, _, ok := d.Stalled(); ok {
 			t.Fatalf("still %s", op)
 		}

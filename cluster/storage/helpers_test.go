@@ -46,25 +46,14 @@ func testOptions(path, kind string) Options {
 func mustOpen(t testing.TB, o Options) *Dir {
 	t.Helper()
 	d, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	t.Cleanup(func() { _ = d.Close() })
 	return d
 }
 
 func mustClose(t testing.TB, d *Dir) {
 	t.Helper()
-	if err := d.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, d.Close())
 }
 
 func wantIs(t testing.TB, err, target error) {
@@ -88,7 +77,7 @@ func wantRefused(t testing.TB, o Options, target error) error {
 
 func setTerm(t testing.TB, d *Dir, term uint64) {
 	t.Helper()
-	must(t, d.Stable().SetUint64([]byte(keyCurrentTerm), term))
+	testenv.Must(t, d.Stable().SetUint64([]byte(keyCurrentTerm), term))
 }
 
 var entries sync.Map // [2]uint64 to []byte
@@ -116,7 +105,7 @@ func fill(t testing.TB, d *Dir, lo, hi, term uint64) {
 		for ; lo <= hi && len(batch) < 5; lo++ {
 			batch = append(batch, entry(lo, term))
 		}
-		must(t, d.Log().StoreLogs(batch))
+		testenv.Must(t, d.Log().StoreLogs(batch))
 	}
 }
 
@@ -132,14 +121,14 @@ func diffEntry(got *raft.Log, want *raft.Log) error {
 func wantEntries(t testing.TB, d *Dir, lo, hi, term uint64) {
 	t.Helper()
 	first, last, err := logBounds(d.Log())
-	must(t, err)
+	testenv.Must(t, err)
 	if first != lo || last != hi {
 		t.Fatalf("log from %d to %d, want %d to %d", first, last, lo, hi)
 	}
 	for i := lo; i <= hi && i > 0; i++ {
 		var l raft.Log
-		must(t, d.Log().GetLog(i, &l))
-		must(t, diffEntry(&l, entry(i, term)))
+		testenv.Must(t, d.Log().GetLog(i, &l))
+		testenv.Must(t, diffEntry(&l, entry(i, term)))
 	}
 }
 
@@ -148,11 +137,11 @@ var testConf = raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "12
 func snapshot(t testing.TB, d *Dir, index, term uint64, state []byte) string {
 	t.Helper()
 	k, err := d.Snapshots().Create(1, index, term, testConf, 1, nil)
-	must(t, err)
+	testenv.Must(t, err)
 	_, err = k.Write(state)
-	must(t, err)
-	must(t, k.Close())
-	must(t, k.Close())
+	testenv.Must(t, err)
+	testenv.Must(t, k.Close())
+	testenv.Must(t, k.Close())
 	return k.ID()
 }
 
@@ -169,7 +158,7 @@ func readState(d *Dir, id string) ([]byte, error) {
 func copyTree(t testing.TB, from string) string {
 	t.Helper()
 	to := filepath.Join(tempDir(t), "copy")
-	must(t, os.CopyFS(to, os.DirFS(from)))
+	testenv.Must(t, os.CopyFS(to, os.DirFS(from)))
 	return to
 }
 
@@ -191,7 +180,7 @@ func memoryDir(t testing.TB) string {
 func files(t testing.TB, dir string) []string {
 	t.Helper()
 	var out []string
-	must(t, filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
+	testenv.Must(t, filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			out = append(out, p)
 		}
@@ -212,18 +201,17 @@ func readTree(t testing.TB, dir string) map[string][]byte {
 
 func mustRead(t testing.TB, path string) []byte {
 	t.Helper()
-	data, err := os.ReadFile(path)
-	must(t, err)
+	data := testenv.ReadFile(t, path)
 	return data
 }
 
 func mutate(t testing.TB, path string, fn func([]byte) []byte) {
 	t.Helper()
 	b := mustRead(t, path)
-	must(t, os.WriteFile(path, fn(b), 0o600))
+	testenv.Must(t, os.WriteFile(path, fn(b), 0o600))
 }
 
 func mkdirAt(t testing.TB, d *Dir, parts ...string) {
 	t.Helper()
-	must(t, os.Mkdir(filepath.Join(append([]string{d.Path()}, parts...)...), 0o700))
+	testenv.Must(t, os.Mkdir(filepath.Join(append([]string{d.Path()}, parts...)...), 0o700))
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 type testBook struct {
@@ -23,9 +25,9 @@ func TestBook(t *testing.T) {
 		t.Errorf("no book yet: %+v, %v", got, err)
 	}
 	for _, addr := range []string{"a:1", "b:2"} {
-		must(t, d.SaveBook(testBook{map[string]string{"n2": addr}}))
+		testenv.Must(t, d.SaveBook(testBook{map[string]string{"n2": addr}}))
 	}
-	must(t, d.Close())
+	testenv.Must(t, d.Close())
 	if err := d.SaveBook(testBook{}); !errors.Is(err, ErrClosed) {
 		t.Errorf("write to a closed directory: %v", err)
 	}
@@ -38,13 +40,13 @@ func TestBook(t *testing.T) {
 	for i := range intact {
 		bad := append([]byte(nil), intact...)
 		bad[i] ^= 1
-		must(t, os.WriteFile(file, bad, 0o600))
+		testenv.Must(t, os.WriteFile(file, bad, 0o600))
 		if err := d.LoadBook(&got); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), file) {
 			t.Errorf("a bit of byte %d flipped: %v", i, err)
 		}
 	}
-	must(t, os.WriteFile(file, intact[:len(intact)/2], 0o600))
-	must(t, d.Close())
+	testenv.Must(t, os.WriteFile(file, intact[:len(intact)/2], 0o600))
+	testenv.Must(t, d.Close())
 	d = open() // a damaged book must not prevent a start
 	if err := d.LoadBook(&got); !errors.Is(err, ErrDamaged) {
 		t.Errorf("cut in half: %v", err)
@@ -64,7 +66,7 @@ func TestShards(t *testing.T) {
 		t.Errorf("nothing saved yet: %q, %v", got, err)
 	}
 	const book = `{"cluster":"a"}`
-	must(t, d.SaveShards([]byte(book)))
+	testenv.Must(t, d.SaveShards([]byte(book)))
 	if got, err := d.LoadShards(); string(got) != book || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -25,21 +25,21 @@ func TestLogLeavesTheCallersEntriesAlone(t *testing.T) {
 		own.Extensions = []byte("of another layer")
 		sealed.Extensions = appendTrailer(nil, sealed, nil) // as if the leader had sent its trailer
 		record := bytes.Clone(sealed.Extensions)
-		must(t, d.Log().StoreLogs([]*raft.Log{plain, own, sealed}))
+		testenv.Must(t, d.Log().StoreLogs([]*raft.Log{plain, own, sealed}))
 		if plain.Extensions != nil || string(own.Extensions) != "of another layer" || !bytes.Equal(sealed.Extensions, record) {
 			t.Fatal("the caller's entries were changed")
 		}
 		sealed.Extensions = nil
 		for _, want := range []*raft.Log{plain, own, sealed} {
 			got := raft.Log{Data: []byte("stale"), Extensions: []byte("stale")}
-			must(t, d.Log().GetLog(want.Index, &got))
-			must(t, diffEntry(&got, want))
+			testenv.Must(t, d.Log().GetLog(want.Index, &got))
+			testenv.Must(t, diffEntry(&got, want))
 		}
 		var l raft.Log
 		if err := d.Log().GetLog(4, &l); err != raft.ErrLogNotFound { // raft compares with ==
 			t.Fatalf("got %v", err)
 		}
-		must(t, d.Err())
+		testenv.Must(t, d.Err())
 
 		bad := entry(4, 1)
 		bad.Extensions = appendTrailer(nil, bad, nil)
@@ -54,11 +54,11 @@ func TestEntryTooBig(t *testing.T) {
 	setTerm(t, d, 1)
 	big := &raft.Log{Index: 1, Term: 1, Data: make([]byte, EntryBytesMax+1)}
 	wantIs(t, d.Log().StoreLog(big), ErrEntryTooBig)
-	must(t, d.Err())
+	testenv.Must(t, d.Err())
 	big.Data = big.Data[:testenv.Size(1<<20, EntryBytesMax)] // still larger than a segment
-	must(t, d.Log().StoreLog(big))
+	testenv.Must(t, d.Log().StoreLog(big))
 	var l raft.Log
-	must(t, d.Log().GetLog(1, &l))
+	testenv.Must(t, d.Log().GetLog(1, &l))
 	if len(l.Data) != len(big.Data) {
 		t.Fatal(len(l.Data))
 	}
@@ -87,13 +87,13 @@ func TestTruncate(t *testing.T) {
 		}
 		fill(t, d, 1, 100, 1)
 		snapshot(t, d, 40, 1, []byte("state"))
-		must(t, d.Log().DeleteRange(1, 40))
-		must(t, d.Log().DeleteRange(81, 100))
+		testenv.Must(t, d.Log().DeleteRange(1, 40))
+		testenv.Must(t, d.Log().DeleteRange(81, 100))
 		wantEntries(t, d, 41, 80, 1)
 		mustClose(t, d)
 		d = mustOpen(t, o)
 		wantEntries(t, d, 41, 80, 1)
-		must(t, d.Log().DeleteRange(1, 200))
+		testenv.Must(t, d.Log().DeleteRange(1, 200))
 		wantEntries(t, d, 0, 0, 1)
 		mustClose(t, d)
 		d = mustOpen(t, o)
@@ -110,7 +110,7 @@ func TestCrashInTruncate(t *testing.T) {
 	o := testOptions(tempDir(t), LogWAL)
 	d := mustOpen(t, o)
 	fill(t, d, 1, 20, 1)
-	must(t, d.log.mark.lower(10))
+	testenv.Must(t, d.log.mark.lower(10))
 	o.Path = copyTree(t, o.Path)
 	wantEntries(t, mustOpen(t, o), 1, 20, 1)
 }
@@ -123,7 +123,7 @@ func TestGapIsDamage(t *testing.T) {
 		fill(t, d, 1, 60, 1)
 		snapshot(t, d, 30, 1, []byte("older"))
 		id := snapshot(t, d, 50, 1, []byte("newer"))
-		must(t, d.Log().DeleteRange(1, 45))
+		testenv.Must(t, d.Log().DeleteRange(1, 45))
 		mustClose(t, d)
 		mustClose(t, mustOpen(t, o))
 		mutate(t, filepath.Join(o.Path, snapshotsName, id, snapshotStateName), func(b []byte) []byte {
@@ -165,7 +165,7 @@ func TestObsoleteLogIsDropped(t *testing.T) {
 func tailSegment(t *testing.T, path string) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(path, logName, "*.wal"))
-	must(t, err)
+	testenv.Must(t, err)
 	return names[len(names)-1]
 }
 
@@ -198,7 +198,7 @@ func TestTornTailWAL(t *testing.T) {
 func checkTornAppend(t *testing.T, o Options, before, after, name string, torn []byte) {
 	t.Helper()
 	o.Path = copyTree(t, before)
-	must(t, os.WriteFile(filepath.Join(o.Path, name), torn, 0o600))
+	testenv.Must(t, os.WriteFile(filepath.Join(o.Path, name), torn, 0o600))
 	d := mustOpen(t, o)
 	wantEntries(t, d, 1, 5, 1)
 	fill(t, d, 6, 9, 1)
@@ -206,7 +206,7 @@ func checkTornAppend(t *testing.T, o Options, before, after, name string, torn [
 	wantEntries(t, mustOpen(t, o), 1, 9, 1)
 
 	o.Path = copyTree(t, after)
-	must(t, os.WriteFile(filepath.Join(o.Path, name), torn, 0o600))
+	testenv.Must(t, os.WriteFile(filepath.Join(o.Path, name), torn, 0o600))
 	wantRefused(t, o, ErrDamaged)
 }
 
@@ -231,7 +231,7 @@ func TestTornTailBolt(t *testing.T) {
 		copy(torn[2*page:cut], intact[2*page:])
 		to := o
 		to.Path = copyTree(t, before)
-		must(t, os.WriteFile(filepath.Join(to.Path, name), torn, 0o600))
+		testenv.Must(t, os.WriteFile(filepath.Join(to.Path, name), torn, 0o600))
 		wantEntries(t, mustOpen(t, to), 1, 5, 1)
 	}
 	// A meta page that is torn at any byte undoes the transaction, which is damage if it was acknowledged.
@@ -251,7 +251,7 @@ func TestTornTailBolt(t *testing.T) {
 	}
 	to := o
 	to.Path = copyTree(t, after)
-	must(t, os.WriteFile(filepath.Join(to.Path, name), old, 0o600)) // a lost write
+	testenv.Must(t, os.WriteFile(filepath.Join(to.Path, name), old, 0o600)) // a lost write
 	wantRefused(t, to, ErrDamaged)
 }
 
@@ -259,7 +259,7 @@ func TestTornTailBolt(t *testing.T) {
 func lastBoltTxID(t *testing.T, file []byte) uint64 {
 	t.Helper()
 	m, err := newestBoltMeta(bytes.NewReader(file), false)
-	must(t, err)
+	testenv.Must(t, err)
 	return m.txid
 }
 
@@ -299,7 +299,7 @@ func TestEverySec(t *testing.T) {
 			if slot, _ := d.log.mark.get(); slot.index != 100 {
 				t.Fatalf("mark %+v after Close", slot)
 			}
-			must(t, d.Log().DeleteRange(50, 100))
+			testenv.Must(t, d.Log().DeleteRange(50, 100))
 			time.Sleep(syncInterval)
 			synctest.Wait()
 			mustClose(t, d)
@@ -313,12 +313,12 @@ func flipEntry(t *testing.T, path string, index uint64) {
 	t.Helper()
 	want := entry(index, 1).Data
 	names, err := filepath.Glob(filepath.Join(path, logName, "*.wal"))
-	must(t, err)
+	testenv.Must(t, err)
 	for _, name := range names {
 		b := mustRead(t, name)
 		if at := bytes.Index(b, want); at >= 0 {
 			b[at+len(want)/2] ^= 4
-			must(t, os.WriteFile(name, b, 0o600))
+			testenv.Must(t, os.WriteFile(name, b, 0o600))
 			return
 		}
 	}
@@ -328,12 +328,12 @@ func flipEntry(t *testing.T, path string, index uint64) {
 // Lowering the mark invalidates a raise whose generation was read earlier.
 func TestMarkRaiseAfterLower(t *testing.T) {
 	m, err := openMark(filepath.Join(tempDir(t), "m"))
-	must(t, err)
+	testenv.Must(t, err)
 	defer m.close()
 	_, gen := m.get()
-	must(t, m.raise(10, gen))
-	must(t, m.lower(5))
-	must(t, m.raise(10, gen))
+	testenv.Must(t, m.raise(10, gen))
+	testenv.Must(t, m.lower(5))
+	testenv.Must(t, m.raise(10, gen))
 	if s, _ := m.get(); s.index != 5 {
 		t.Fatalf("mark %+v", s)
 	}
@@ -351,7 +351,7 @@ func TestDamagedEntryFailsTheDirectory(t *testing.T) {
 	wantIs(t, d.Log().GetLog(3, &l), ErrDamaged)
 	wantIs(t, <-failures, ErrDamaged)
 	wantIs(t, d.Log().StoreLog(entry(6, 1)), ErrFailed)
-	must(t, d.Log().GetLog(2, &l)) // reads still work
+	testenv.Must(t, d.Log().GetLog(2, &l)) // reads still work
 }
 
 // Our size limits must stay within raft-wal's.
@@ -394,10 +394,10 @@ func FuzzBoltPages(f *testing.F) {
 	path := filepath.Join(f.TempDir(), stableName)
 	g := newGuard(testOptions("x", LogBoltDB))
 	s, err := openStable(filepath.Dir(path), g)
-	must(f, err)
+	testenv.Must(f, err)
 	s.setHasState = func() error { return nil }
-	must(f, s.SetUint64([]byte(keyCurrentTerm), 4))
-	must(f, s.close())
+	testenv.Must(f, s.SetUint64([]byte(keyCurrentTerm), 4))
+	testenv.Must(f, s.close())
 	b := mustRead(f, path)
 	f.Add(b, uint32(0), uint16(0))
 	f.Add(b, uint32(4*4096+10), uint16(0xFFFF))

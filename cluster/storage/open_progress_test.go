@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // pathLogger is a slog.Handler that sends the "path" attribute of every warning.
@@ -40,8 +42,8 @@ func TestOpenLogsSlowSteps(t *testing.T) {
 			fill(t, d, 1, 3, 1)
 			mustClose(t, d)
 			path := filepath.Join(o.Path, name)
-			must(t, os.Remove(path))
-			must(t, syscall.Mkfifo(path, 0o600))
+			testenv.Must(t, os.Remove(path))
+			testenv.Must(t, syscall.Mkfifo(path, 0o600))
 
 			lines, tick := make(pathLogger, 10), make(chan time.Time)
 			o.Logger, o.openTick = slog.New(lines), tick
@@ -54,7 +56,7 @@ func TestOpenLogsSlowSteps(t *testing.T) {
 				ended <- err
 			}()
 			w, err := os.OpenFile(path, os.O_WRONLY, 0) // returns once Open waits at the other end
-			must(t, err)
+			testenv.Must(t, err)
 			for range 4 {
 				tick <- time.Time{}
 			}
@@ -67,7 +69,7 @@ func TestOpenLogsSlowSteps(t *testing.T) {
 			if more := len(lines); more > 1 {
 				t.Errorf("%d lines too many", more)
 			}
-			must(t, w.Close())
+			testenv.Must(t, w.Close())
 			wantIs(t, <-ended, ErrDamaged)
 		})
 	}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // powerFS simulates power loss by tracking the unsynced writes to log segments.
@@ -96,12 +98,12 @@ func (p *powerFS) cut(t *testing.T, d *Dir) string {
 	}
 	for name, spans := range gone {
 		f, err := os.OpenFile(filepath.Join(to, logName, name), os.O_WRONLY, 0)
-		must(t, err)
+		testenv.Must(t, err)
 		for _, s := range spans {
 			_, err = f.WriteAt(make([]byte, s.n), s.off)
-			must(t, err)
+			testenv.Must(t, err)
 		}
-		must(t, f.Close())
+		testenv.Must(t, f.Close())
 	}
 	return to
 }
@@ -141,8 +143,8 @@ func TestFailedSyncThenPowerLoss(t *testing.T) {
 
 			d = power.open(t, FsyncAlways)
 			last, err := d.Log().LastIndex()
-			must(t, err)
-			must(t, d.Log().StoreLog(entry(last+1, 1)))
+			testenv.Must(t, err)
+			testenv.Must(t, d.Log().StoreLog(entry(last+1, 1)))
 			back := mustOpen(t, testOptions(power.cut(t, d), LogWAL))
 			if now, err := back.Log().LastIndex(); err != nil || now != last+1 {
 				t.Errorf("the log ends at %d, %v; it was served up to %d", now, err, last+1)
@@ -167,26 +169,26 @@ func TestMembershipSurvivesPowerLoss(t *testing.T) {
 		t.Run(mode.String(), func(t *testing.T) {
 			d, power := openPowered(t, tempDir(t), mode)
 			setTerm(t, d, 1)
-			must(t, d.Log().StoreLog(configuration(1, "n1")))
-			must(t, d.Log().StoreLogs([]*raft.Log{entry(2, 1), entry(3, 1)}))
+			testenv.Must(t, d.Log().StoreLog(configuration(1, "n1")))
+			testenv.Must(t, d.Log().StoreLogs([]*raft.Log{entry(2, 1), entry(3, 1)}))
 			batch := []*raft.Log{entry(4, 1), configuration(5, "n1", "n2"), entry(6, 1)}
-			must(t, d.Log().StoreLogs(batch))
-			must(t, d.Log().StoreLogs([]*raft.Log{entry(7, 1), entry(8, 1)}))
-			must(t, d.Stable().Set([]byte(keyLastVoteTerm), []byte("12345678")))
-			must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("n1")))
+			testenv.Must(t, d.Log().StoreLogs(batch))
+			testenv.Must(t, d.Log().StoreLogs([]*raft.Log{entry(7, 1), entry(8, 1)}))
+			testenv.Must(t, d.Stable().Set([]byte(keyLastVoteTerm), []byte("12345678")))
+			testenv.Must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("n1")))
 
 			o := testOptions(power.cut(t, d), LogWAL)
 			o.Fsync = mode
 			back := mustOpen(t, o)
 			last, err := back.Log().LastIndex()
-			must(t, err)
+			testenv.Must(t, err)
 			if last < 6 || mode == FsyncNo && last != 6 {
 				t.Errorf("the log ends at %d", last)
 			}
 			for _, want := range []*raft.Log{configuration(1, "n1"), entry(2, 1), batch[0], batch[1], batch[2]} {
 				var got raft.Log
-				must(t, back.Log().GetLog(want.Index, &got))
-				must(t, diffEntry(&got, want))
+				testenv.Must(t, back.Log().GetLog(want.Index, &got))
+				testenv.Must(t, diffEntry(&got, want))
 			}
 			if vote, err := back.Stable().Get([]byte(keyLastVoteCand)); err != nil || !bytes.Equal(vote, []byte("n1")) {
 				t.Errorf("the vote is %q, %v", vote, err)
@@ -200,15 +202,15 @@ func TestPowerCutAfterBootstrap(t *testing.T) {
 	t.Parallel()
 	d, power := openPowered(t, tempDir(t), FsyncNo)
 	setTerm(t, d, 1)
-	must(t, d.Log().StoreLog(configuration(1, "n1")))
+	testenv.Must(t, d.Log().StoreLog(configuration(1, "n1")))
 	o := testOptions(power.cut(t, d), LogWAL)
 	back := mustOpen(t, o)
 	if has, err := raft.HasExistingState(back.Log(), back.Stable(), back.Snapshots()); err != nil || !has {
 		t.Fatalf("state: %v, %v", has, err)
 	}
 	var l raft.Log
-	must(t, back.Log().GetLog(1, &l))
-	must(t, diffEntry(&l, configuration(1, "n1")))
+	testenv.Must(t, back.Log().GetLog(1, &l))
+	testenv.Must(t, diffEntry(&l, configuration(1, "n1")))
 }
 
 // A new mode applies from the next append, and switching back to FsyncAlways makes all earlier appends durable.
@@ -232,10 +234,10 @@ func TestSetFsync(t *testing.T) {
 			for range 2 {
 				store()
 				survive(next - 1)
-				must(t, d.SetFsync(mode))
+				testenv.Must(t, d.SetFsync(mode))
 				store()
 				survive(next - 11)
-				must(t, d.SetFsync(FsyncAlways))
+				testenv.Must(t, d.SetFsync(FsyncAlways))
 				survive(next - 1)
 			}
 		})
@@ -250,7 +252,7 @@ func TestSelectedEntrySurvivesPowerLoss(t *testing.T) {
 	d.opts.MustSync = func(l *raft.Log) bool { return l.Index == 3 }
 	setTerm(t, d, 1)
 	for index := range uint64(4) {
-		must(t, d.Log().StoreLog(entry(index+1, 1)))
+		testenv.Must(t, d.Log().StoreLog(entry(index+1, 1)))
 	}
 	back := mustOpen(t, testOptions(power.cut(t, d), LogWAL))
 	if last, err := back.Log().LastIndex(); err != nil || last < 3 {

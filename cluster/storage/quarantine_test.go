@@ -4,6 +4,8 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A quarantined directory opens as a new one, and repeating the operation keeps the first quarantined copy.
@@ -22,7 +24,7 @@ func TestQuarantine(t *testing.T) {
 	}
 	instances := map[string]bool{first: true}
 	for range 3 {
-		must(t, Quarantine(o.Path))
+		testenv.Must(t, Quarantine(o.Path))
 		d = mustOpen(t, o)
 		if id := d.Identity(); id.HasState || instances[id.Instance] {
 			t.Errorf("%+v is not new", id)
@@ -38,9 +40,9 @@ func TestQuarantine(t *testing.T) {
 		if _, n, err := readLog(t, v, 0); err != nil || n != 20 {
 			t.Errorf("set aside: %d entries, %v", n, err)
 		}
-		must(t, v.Close())
+		testenv.Must(t, v.Close())
 	}
-	must(t, RemoveQuarantine(o.Path))
+	testenv.Must(t, RemoveQuarantine(o.Path))
 	if QuarantinePath(o.Path) != "" {
 		t.Error("it is still there")
 	}

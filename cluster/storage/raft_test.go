@@ -69,16 +69,16 @@ func startRaft(t *testing.T, d *Dir, fsm raft.FSM) *raft.Raft {
 	conf.Logger = hclog.NewNullLogger()
 	addr, trans := raft.NewInmemTransport("127.0.0.1:1")
 	has, err := raft.HasExistingState(d.Log(), d.Stable(), d.Snapshots())
-	must(t, err)
+	testenv.Must(t, err)
 	if has != d.Identity().HasState {
 		t.Fatalf("raft sees state: %v, the identity: %v", has, d.Identity().HasState)
 	}
 	if !has {
-		must(t, raft.BootstrapCluster(conf, d.Log(), d.Stable(), d.Snapshots(), trans,
+		testenv.Must(t, raft.BootstrapCluster(conf, d.Log(), d.Stable(), d.Snapshots(), trans,
 			raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: addr}}}))
 	}
 	r, err := raft.NewRaft(conf, fsm, d.Log(), d.Stable(), d.Snapshots(), trans)
-	must(t, err)
+	testenv.Must(t, err)
 	select {
 	case lead := <-r.LeaderCh():
 		if !lead {
@@ -87,7 +87,7 @@ func startRaft(t *testing.T, d *Dir, fsm raft.FSM) *raft.Raft {
 	case <-time.After(10 * time.Second):
 		t.Fatal("no leader")
 	}
-	must(t, r.Barrier(10*time.Second).Error())
+	testenv.Must(t, r.Barrier(10*time.Second).Error())
 	return r
 }
 
@@ -107,22 +107,22 @@ func TestRaftOverDir(t *testing.T) {
 			for i := range testenv.Size(12, 40) {
 				s := fmt.Sprintf("%d.%d;", round, i)
 				want += s
-				must(t, r.Apply([]byte(s), 10*time.Second).Error())
+				testenv.Must(t, r.Apply([]byte(s), 10*time.Second).Error())
 			}
 			if round == 1 || round == 3 {
-				must(t, r.Snapshot().Error())
+				testenv.Must(t, r.Snapshot().Error())
 				st, err := d.LogStats()
-				must(t, err)
+				testenv.Must(t, err)
 				if st.FirstIndex == 1 || st.LastIndex-st.FirstIndex > 20 {
 					t.Fatalf("not truncated: %+v", st)
 				}
 			}
 			if round == 2 {
 				want = "of a user"
-				must(t, r.Restore(&raft.SnapshotMeta{Version: 1, Size: int64(len(want))}, bytes.NewReader([]byte(want)), 10*time.Second))
+				testenv.Must(t, r.Restore(&raft.SnapshotMeta{Version: 1, Size: int64(len(want))}, bytes.NewReader([]byte(want)), 10*time.Second))
 			}
-			must(t, r.Shutdown().Error())
-			must(t, d.Err())
+			testenv.Must(t, r.Shutdown().Error())
+			testenv.Must(t, d.Err())
 			mustClose(t, d)
 		}
 	})

@@ -69,18 +69,18 @@ func (d *thinDisk) fail(file string, page int64) {
 		}
 	}
 	f, err := os.Create(filepath.Join(d.back, "rest"))
-	must(d.t, err)
+	testenv.Must(d.t, err)
 	for err == nil {
 		_, err = f.Write(make([]byte, 4096))
 	}
 	if !errors.Is(err, unix.ENOSPC) {
 		d.t.Fatal(err)
 	}
-	must(d.t, f.Close())
+	testenv.Must(d.t, f.Close())
 }
 
 // repair lets writes succeed again.
-func (d *thinDisk) repair() { must(d.t, os.Remove(filepath.Join(d.back, "rest"))) }
+func (d *thinDisk) repair() { testenv.Must(d.t, os.Remove(filepath.Join(d.back, "rest"))) }
 
 // powerCycle remounts the disk, which discards data that exists only in the page cache.
 func (d *thinDisk) powerCycle() {
@@ -127,22 +127,22 @@ func TestFailedSyncOnDisk(t *testing.T) {
 
 			d = mustOpen(t, o)
 			last, err := d.Log().LastIndex()
-			must(t, err)
+			testenv.Must(t, err)
 			term := d.stable.term()
 			for range c.more {
 				last++
-				must(t, d.Log().StoreLog(big(last)))
+				testenv.Must(t, d.Log().StoreLog(big(last)))
 			}
 			mustClose(t, d)
 			disk.powerCycle()
 			d = mustOpen(t, o)
 			now, err := d.Log().LastIndex()
-			must(t, err)
+			testenv.Must(t, err)
 			if now != last || d.stable.term() != term {
 				t.Errorf("entry %d and term %d were served, entry %d and term %d are there", last, term, now, d.stable.term())
 			}
 			for i := uint64(1); i <= last; i++ {
-				must(t, d.Log().GetLog(i, new(raft.Log)))
+				testenv.Must(t, d.Log().GetLog(i, new(raft.Log)))
 			}
 			mustClose(t, d)
 		})

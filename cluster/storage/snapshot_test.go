@@ -31,7 +31,7 @@ func TestSnapshots(t *testing.T) {
 	mustClose(t, d)
 	d = mustOpen(t, o)
 	list, err := d.Snapshots().List()
-	must(t, err)
+	testenv.Must(t, err)
 	if len(list) != 2 || list[0].ID != again || list[1].ID != id {
 		t.Fatalf("list %+v", list)
 	}
@@ -57,19 +57,19 @@ func TestSnapshotCancel(t *testing.T) {
 	t.Parallel()
 	d := mustOpen(t, testOptions(tempDir(t), LogWAL))
 	k, err := d.Snapshots().Create(1, 5, 1, testConf, 1, nil)
-	must(t, err)
+	testenv.Must(t, err)
 	_, err = k.Write([]byte("x"))
-	must(t, err)
-	must(t, k.Cancel())
-	must(t, k.Cancel())
-	must(t, k.Close())
+	testenv.Must(t, err)
+	testenv.Must(t, k.Cancel())
+	testenv.Must(t, k.Cancel())
+	testenv.Must(t, k.Close())
 	if _, err := k.Write([]byte("x")); err == nil {
 		t.Fatal("written after Cancel")
 	}
 	if got := files(t, filepath.Join(d.Path(), snapshotsName)); len(got) != 0 {
 		t.Fatalf("files %v", got)
 	}
-	must(t, d.Err())
+	testenv.Must(t, d.Err())
 }
 
 func TestDamagedSnapshotFallsBack(t *testing.T) {
@@ -89,7 +89,7 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 	flip(mid, snapshotStateName)
 	d = mustOpen(t, o) // the log still has what the newer one covered
 	list, err := d.Snapshots().List()
-	must(t, err)
+	testenv.Must(t, err)
 	if len(list) != 1 || list[0].ID != old {
 		t.Fatalf("list %+v", list)
 	}
@@ -112,7 +112,7 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 	if list, err := d.Snapshots().List(); err != nil || len(list) != 1 {
 		t.Fatalf("list %+v, %v", list, err)
 	}
-	must(t, d.Err())
+	testenv.Must(t, d.Err())
 }
 
 func TestSnapshotOfNewerVersion(t *testing.T) {
@@ -122,17 +122,17 @@ func TestSnapshotOfNewerVersion(t *testing.T) {
 	setTerm(t, d, 1)
 	id := snapshot(t, d, 1, 1, []byte("x"))
 	path := filepath.Join(o.Path, snapshotsName, id, snapshotMetaName)
-	must(t, writeChecksummed(path, snapshotMetaKind, snapshotMetaVersion+1, &snapshotMeta{Raft: raft.SnapshotMeta{ID: id}}))
+	testenv.Must(t, writeChecksummed(path, snapshotMetaKind, snapshotMetaVersion+1, &snapshotMeta{Raft: raft.SnapshotMeta{ID: id}}))
 	if list, err := d.Snapshots().List(); err != nil || len(list) != 0 {
 		t.Fatalf("list %+v, %v", list, err)
 	}
 	wantIs(t, d.snaps.bad[id], ErrVersion)
-	must(t, os.RemoveAll(filepath.Dir(path)))
+	testenv.Must(t, os.RemoveAll(filepath.Dir(path)))
 }
 
 func FuzzUnseal(f *testing.F) {
 	b, err := encodeChecksummed(identityKind, identityVersion, &Identity{NodeID: "n1"})
-	must(f, err)
+	testenv.Must(f, err)
 	f.Add(b)
 	f.Add([]byte("redoubt identity 1 00000000\n{}\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -157,11 +157,11 @@ func TestSnapshotRemovalIsRetried(t *testing.T) {
 		kept = append(kept, snapshot(t, d, i+1, 1, []byte("x")))
 	}
 	k, err := d.Snapshots().Create(1, 9, 1, testConf, 1, nil)
-	must(t, err)
-	must(t, k.Cancel())
-	must(t, d.Err())
+	testenv.Must(t, err)
+	testenv.Must(t, k.Cancel())
+	testenv.Must(t, d.Err())
 	list, err := d.Snapshots().List()
-	must(t, err)
+	testenv.Must(t, err)
 	if len(list) != 2 || list[0].ID != kept[4] || list[1].ID != kept[3] || len(d.snaps.bad) != 0 {
 		t.Errorf("snapshots %+v, damaged %+v", list, d.snaps.bad)
 	}

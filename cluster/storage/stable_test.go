@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestStable(t *testing.T) {
@@ -18,9 +20,9 @@ func TestStable(t *testing.T) {
 	if v, err := s.GetUint64([]byte("none")); v != 0 || err != nil {
 		t.Fatalf("got %d, %v", v, err)
 	}
-	must(t, s.Set([]byte{0xFF, 0}, []byte{0xFE, 1}))
+	testenv.Must(t, s.Set([]byte{0xFF, 0}, []byte{0xFE, 1}))
 	val := []byte("abc")
-	must(t, s.Set([]byte("k"), val))
+	testenv.Must(t, s.Set([]byte("k"), val))
 	val[0] = 'x'
 	if _, err := s.GetUint64([]byte("k")); err == nil {
 		t.Fatal("three bytes were taken for a number")
@@ -29,7 +31,7 @@ func TestStable(t *testing.T) {
 		s.Set([]byte(strings.Repeat("k", stableKeyBytesMax+1)), nil) == nil {
 		t.Fatal("beyond the limits")
 	}
-	must(t, d.Err())
+	testenv.Must(t, d.Err())
 	mustClose(t, d)
 	d = mustOpen(t, o)
 	for k, want := range map[string][]byte{"k": []byte("abc"), "\xFF\x00": {0xFE, 1}} {
@@ -51,9 +53,9 @@ func wantVote(t *testing.T, o Options, term uint64, cand string) {
 	d := mustOpen(t, o)
 	defer d.Close()
 	gotTerm, err := d.Stable().GetUint64([]byte(keyLastVoteTerm))
-	must(t, err)
+	testenv.Must(t, err)
 	gotCand, err := d.Stable().Get([]byte(keyLastVoteCand))
-	must(t, err)
+	testenv.Must(t, err)
 	if gotTerm != term || string(gotCand) != cand {
 		t.Fatalf("vote of term %d for %q, want %d for %q", gotTerm, gotCand, term, cand)
 	}
@@ -65,19 +67,19 @@ func TestVoteIsOneTransaction(t *testing.T) {
 	o := testOptions(filepath.Join(tempDir(t), "d"), LogWAL)
 	d := mustOpen(t, o)
 	vote := func(term uint64, cand string) {
-		must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), term))
-		must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte(cand)))
+		testenv.Must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), term))
+		testenv.Must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte(cand)))
 	}
 	setTerm(t, d, 5)
 	vote(5, "a")
 	wantVote(t, o, 5, "a")
 	setTerm(t, d, 6)
-	must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), 6))
+	testenv.Must(t, d.Stable().SetUint64([]byte(keyLastVoteTerm), 6))
 	if v, err := d.Stable().GetUint64([]byte(keyLastVoteTerm)); v != 6 || err != nil {
 		t.Fatalf("the held term is not seen: %d, %v", v, err)
 	}
 	wantVote(t, o, 5, "a") // a crash between the two calls
-	must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("b")))
+	testenv.Must(t, d.Stable().Set([]byte(keyLastVoteCand), []byte("b")))
 	wantVote(t, o, 6, "b")
 	setTerm(t, d, 7)
 	vote(7, "b") // the same candidate again

@@ -11,15 +11,17 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // withNextVersion re-encodes a checksummed file with its version incremented.
 func withNextVersion(t *testing.T, data []byte, kind string, version int) []byte {
 	t.Helper()
 	var body json.RawMessage
-	must(t, decodeChecksummed(data, kind, version, &body))
+	testenv.Must(t, decodeChecksummed(data, kind, version, &body))
 	out, err := encodeChecksummed(kind, version+1, body)
-	must(t, err)
+	testenv.Must(t, err)
 	return out
 }
 
@@ -68,12 +70,12 @@ func TestNewerVersions(t *testing.T) {
 
 func bumpStableVersion(t *testing.T, path string) {
 	db, err := bbolt.Open(path, 0o600, nil)
-	must(t, err)
-	must(t, db.Update(func(tx *bbolt.Tx) error {
+	testenv.Must(t, err)
+	testenv.Must(t, db.Update(func(tx *bbolt.Tx) error {
 		b := tx.Bucket([]byte("conf"))
 		return b.Put(stableKey, withNextVersion(t, b.Get(stableKey), stableKind, stableVersion))
 	}))
-	must(t, db.Close())
+	testenv.Must(t, db.Close())
 }
 
 func bumpMarkVersion(t *testing.T, path string) {
@@ -86,7 +88,7 @@ func bumpMarkVersion(t *testing.T, path string) {
 
 func bumpTrailerVersion(t *testing.T, dir string) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.wal"))
-	must(t, err)
+	testenv.Must(t, err)
 	mutate(t, names[0], func(b []byte) []byte {
 		at := strings.Index(string(b), string(trailerMagic))
 		b[at+3]++

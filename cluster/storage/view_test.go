@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func mustView(t *testing.T, path string) *View {
 	t.Helper()
 	v, err := OpenView(path)
-	must(t, err)
+	testenv.Must(t, err)
 	t.Cleanup(func() { _ = v.Close() })
 	return v
 }
@@ -40,9 +42,9 @@ func TestView(t *testing.T) {
 		o := testOptions(filepath.Join(tempDir(t), "d"), kind)
 		d := mustOpen(t, o)
 		fill(t, d, 1, 200, 3)
-		must(t, d.Log().DeleteRange(1, 50))
-		must(t, d.SetClusterID("c1"))
-		must(t, d.SaveCommitted(190))
+		testenv.Must(t, d.Log().DeleteRange(1, 50))
+		testenv.Must(t, d.SetClusterID("c1"))
+		testenv.Must(t, d.SaveCommitted(190))
 		if _, err := OpenView(o.Path); !errors.Is(err, ErrLocked) {
 			t.Errorf("a view of a directory in use: %v", err)
 		}
@@ -72,7 +74,7 @@ func TestView(t *testing.T) {
 		if last, n, err := readLog(t, v, 199); err != nil || last.Index != 200 || n != 2 {
 			t.Errorf("from 199: %d entries up to %d, %v", n, last.Index, err)
 		}
-		must(t, v.Close())
+		testenv.Must(t, v.Close())
 		if !maps.EqualFunc(readTree(t, o.Path), before, bytes.Equal) {
 			t.Error("the view changed the directory")
 		}
@@ -88,14 +90,14 @@ func TestViewDamage(t *testing.T) {
 	mustClose(t, d)
 	var places []LogEntry
 	v := mustView(t, o.Path)
-	must(t, v.Log(0, func(e LogEntry) bool { places = append(places, e); return true }))
+	testenv.Must(t, v.Log(0, func(e LogEntry) bool { places = append(places, e); return true }))
 	for _, i := range []int{0, 1, 42, 120, 199} {
 		for _, at := range []int64{0, 5, 9, 12} { // the frame's type, length and payload
 			e := places[i]
 			intact := mustRead(t, e.File)
 			bad := []byte(string(intact))
 			bad[e.Offset+at] ^= 4
-			must(t, os.WriteFile(e.File, bad, 0o600))
+			testenv.Must(t, os.WriteFile(e.File, bad, 0o600))
 			_, n, err := readLog(t, v, 0)
 			if n > i || n < i-5 { // a last batch that looks torn is dropped entirely
 				t.Errorf("entry %d, byte %d: %d entries were read", e.Index, at, n)
@@ -103,7 +105,7 @@ func TestViewDamage(t *testing.T) {
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), e.File+" at byte ") {
 				t.Errorf("entry %d, byte %d: %v", e.Index, at, err)
 			}
-			must(t, os.WriteFile(e.File, intact, 0o600))
+			testenv.Must(t, os.WriteFile(e.File, intact, 0o600))
 		}
 	}
 }
@@ -121,7 +123,7 @@ func TestViewSnapshots(t *testing.T) {
 	if err != nil || len(all) != 2 || all[0].Meta.Index != 20 || all[0].Err != nil || all[1].Err != nil {
 		t.Fatalf("%+v, %v", all, err)
 	}
-	must(t, os.WriteFile(all[0].Path, []byte("stade"), 0o600))
+	testenv.Must(t, os.WriteFile(all[0].Path, []byte("stade"), 0o600))
 	all, err = v.Snapshots()
 	if err != nil || len(all) != 2 || !errors.Is(all[0].Err, ErrDamaged) || all[1].Err != nil {
 		t.Fatalf("%+v, %v", all, err)

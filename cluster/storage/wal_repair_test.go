@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // tornRecord is a log whose last record is to be torn. pristine holds the directory before the record was appended, and
@@ -30,7 +32,7 @@ func storeSingly(t *testing.T, o Options, to uint64) {
 	d := mustOpen(t, o)
 	setTerm(t, d, 1)
 	for i := uint64(1); i <= to; i++ {
-		must(t, d.Log().StoreLog(entry(i, 1)))
+		testenv.Must(t, d.Log().StoreLog(entry(i, 1)))
 	}
 	mustClose(t, d)
 }
@@ -66,7 +68,7 @@ func sealingEntry(t *testing.T) uint64 {
 	d := mustOpen(t, o)
 	defer mustClose(t, d)
 	var table types.PersistentState
-	must(t, readChecksummed(filepath.Join(o.Path, logName, walMetaName), walMetaKind, walMetaVersion, &table))
+	testenv.Must(t, readChecksummed(filepath.Join(o.Path, logName, walMetaName), walMetaKind, walMetaVersion, &table))
 	if len(table.Segments) < 2 {
 		t.Fatal("60 entries do not fill a segment")
 	}
@@ -77,7 +79,7 @@ func sealingEntry(t *testing.T) uint64 {
 func (r *tornRecord) restore(t *testing.T, tail []byte, acked bool) {
 	t.Helper()
 	restore(t, r.o.Path, r.pristine)
-	must(t, os.WriteFile(r.name, tail, 0o600))
+	testenv.Must(t, os.WriteFile(r.name, tail, 0o600))
 	if acked {
 		raiseMark(t, r.o.Path, r.last)
 	}
@@ -86,10 +88,10 @@ func (r *tornRecord) restore(t *testing.T, tail []byte, acked bool) {
 func raiseMark(t *testing.T, path string, index uint64) {
 	t.Helper()
 	m, err := openMark(filepath.Join(path, markName))
-	must(t, err)
+	testenv.Must(t, err)
 	_, gen := m.get()
-	must(t, m.raise(index, gen))
-	must(t, m.close())
+	testenv.Must(t, m.raise(index, gen))
+	testenv.Must(t, m.close())
 }
 
 // cuts returns the segments that a crash may leave after writing the record up to cut.
@@ -135,14 +137,14 @@ func (r *tornRecord) checkTorn(t *testing.T, tail []byte) error {
 	}
 	wantEntries(t, d, 1, r.last-1, 1)
 	// Overwrite the torn bytes with a short and a long entry. Both must survive another restart.
-	must(t, d.Log().StoreLogs([]*raft.Log{{Index: r.last, Term: 1, Data: []byte("short")}}))
-	must(t, d.Log().StoreLogs([]*raft.Log{entry(r.last+1, 1)}))
+	testenv.Must(t, d.Log().StoreLogs([]*raft.Log{{Index: r.last, Term: 1, Data: []byte("short")}}))
+	testenv.Must(t, d.Log().StoreLogs([]*raft.Log{entry(r.last+1, 1)}))
 	mustClose(t, d)
 	d = mustOpen(t, r.o)
 	var l raft.Log
-	must(t, d.Log().GetLog(r.last, &l))
-	must(t, d.Log().GetLog(r.last+1, &l))
-	must(t, diffEntry(&l, entry(r.last+1, 1)))
+	testenv.Must(t, d.Log().GetLog(r.last, &l))
+	testenv.Must(t, d.Log().GetLog(r.last+1, &l))
+	testenv.Must(t, diffEntry(&l, entry(r.last+1, 1)))
 	mustClose(t, d)
 
 	r.restore(t, tail, true)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/certreload"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestCert(t *testing.T) {
@@ -19,9 +20,9 @@ func TestCert(t *testing.T) {
 		if code != 0 || errs != "" || !strings.Contains(out, "valid until") {
 			t.Fatalf("%q: exit status %d, %s%s", args, code, out, errs)
 		}
-		before := readFile(t, filepath.Join(dir, "ca.key"))
+		before := testenv.ReadText(t, filepath.Join(dir, "ca.key"))
 		runFails(t, slices.Concat([]string{"cert"}, args, []string{"--dir", dir}), "will not be overwritten")
-		if readFile(t, filepath.Join(dir, "ca.key")) != before {
+		if testenv.ReadText(t, filepath.Join(dir, "ca.key")) != before {
 			t.Errorf("%q changed the CA's key", args)
 		}
 	}
@@ -31,9 +32,7 @@ func TestCert(t *testing.T) {
 			t.Errorf("%s: %v, %v", key, info, err)
 		}
 		keys, err := certreload.Paths{Cert: filepath.Join(dir, name+".crt"), Key: key, CA: filepath.Join(dir, "ca.crt")}.Load()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		for _, tc := range []struct {
 			host string
 			use  x509.ExtKeyUsage

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // unixTime returns the seconds of the node's TIME reply.
@@ -14,9 +15,7 @@ func (n *node) unixTime(t *testing.T) int64 {
 	t.Helper()
 	seconds, _, _ := strings.Cut(n.ask("TIME"), " ")
 	s, err := strconv.ParseInt(seconds, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return s
 }
 

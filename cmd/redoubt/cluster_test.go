@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -43,7 +44,7 @@ func TestClusterCommands(t *testing.T) {
 	nodes := startCluster(t, 3)
 	at := func(i int, words ...string) []string { return append(words, "--addr", nodes[i].resp) }
 
-	assertContains(t, runCluster(t, at(1, "status")...), "leader n1", "majority 2 of 3 voters", nodes[2].resp, nodes[2].raft)
+	testenv.Contains(t, runCluster(t, at(1, "status")...), "leader n1", "majority 2 of 3 voters", nodes[2].resp, nodes[2].raft)
 	var st cluster.ClusterStatus
 	if err := json.Unmarshal([]byte(runCluster(t, at(1, "status", "--output", "json")...)), &st); err != nil || st.NodeID != "n2" || len(st.Members) != 3 {
 		t.Errorf("%+v, %v", st, err)
@@ -60,7 +61,7 @@ func TestClusterCommands(t *testing.T) {
 		{`"result": "n2 is a voter"`, at(0, "promote", "n2", "--output", "json")},
 		{"n2 is no longer in the cluster", at(0, "remove", "n2")},
 	} {
-		assertContains(t, runCluster(t, step.args...), step.want)
+		testenv.Contains(t, runCluster(t, step.args...), step.want)
 	}
 	now := nodes[0].awaitCluster("n2 is gone", func(st *cluster.ClusterStatus) bool { return len(st.Members) == 2 })
 	if m, ok := now.Member("n3"); !ok || m.Drained {
@@ -83,12 +84,12 @@ func TestClusterJoinAndSnapshot(t *testing.T) {
 		t.Error(out)
 	}
 	first.awaitCluster("n1 leads", client.AnyStatus)
-	assertContains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 has joined")
+	testenv.Contains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 has joined")
 	second.awaitCluster("n2 votes", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 })
 	runClusterFails(t, "in a cluster already", "join", "--addr", second.resp, "--to", first.resp)
 	runClusterFails(t, "in no cluster", "remove", "n9", "--addr", newNode(t, "n3").start(t).resp)
 
-	assertContains(t, runCluster(t, "snapshot", "--addr", second.resp), second.resp)
+	testenv.Contains(t, runCluster(t, "snapshot", "--addr", second.resp), second.resp)
 	st, err := os.ReadDir(filepath.Join(second.dir, "snapshots"))
 	if err != nil || len(st) == 0 {
 		t.Errorf("no snapshot: %v, %v", st, err)
@@ -159,7 +160,7 @@ func TestWrongServerIsDiagnosed(t *testing.T) {
 	awaitHint("the server does not use TLS: remove --tls", plain.resp, "--tls")
 
 	plain.awaitCluster("n1 leads", client.AnyStatus)
-	assertContains(t, runCluster(t, "status", "--addr", localAddr(freePorts(t, 1))+","+plain.resp), "leader n1")
+	testenv.Contains(t, runCluster(t, "status", "--addr", localAddr(freePorts(t, 1))+","+plain.resp), "leader n1")
 }
 
 func TestTyposGetSuggestions(t *testing.T) {
@@ -181,9 +182,7 @@ func TestHelpFits(t *testing.T) {
 	walk = func(cmd *cobra.Command) {
 		var b bytes.Buffer
 		cmd.SetOut(&b)
-		if err := cmd.Help(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, cmd.Help())
 		for line := range strings.Lines(b.String()) {
 			if line = strings.TrimSpace(line); len(line) > cli.HelpColumns && strings.Contains(line, " ") && (strings.HasPrefix(line, "--") || !strings.Contains(line, "  ")) {
 				t.Errorf("%s: %s", cmd.CommandPath(), line)
@@ -216,5 +215,5 @@ func TestPasswordErrors(t *testing.T) {
 	}
 	runClusterFails(t, client.PasswordEnv, "status", "--addr", n.resp)
 	runClusterFails(t, "WRONGPASS", "status", "--addr", n.resp, "--password", "wrong")
-	assertContains(t, runCluster(t, "status", "--addr", n.resp, "--password", "secret"), "leader n1")
+	testenv.Contains(t, runCluster(t, "status", "--addr", n.resp, "--password", "secret"), "leader n1")
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var (
@@ -57,9 +59,7 @@ func TestDev(t *testing.T) {
 		return false
 	}
 	p.await("the leader takes writes", func() bool { return takesWrite("k", "v") })
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, syscall.Kill(pid, syscall.SIGKILL))
 	p.awaitOutput("signal: killed")
 	p.awaitOutput("server --node-id n" + strconv.Itoa(leader) + " --data-dir '" + dir)
 	p.await("another node takes writes", func() bool { return takesWrite("k2", "v2") })
@@ -67,14 +67,10 @@ func TestDev(t *testing.T) {
 
 	// The next run finds the ports and the data, and a node whose directory is gone joins again.
 	lost := filepath.Join(dir, "n"+strconv.Itoa(leader))
-	if err := os.RemoveAll(lost); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.RemoveAll(lost))
 	// Another process has taken the first port, so the cluster moves to the next ones. The first node leads again.
 	l, err := net.Listen("tcp", localAddr(port))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer l.Close()
 	p, first, _ := startDev(t, "--dir", dir)
 	port++
@@ -82,7 +78,7 @@ func TestDev(t *testing.T) {
 	if first != 1 {
 		t.Errorf("n%d leads:\n%s", first, p.out)
 	}
-	assertContains(t, p.out.String(), "has lost its data")
+	testenv.Contains(t, p.out.String(), "has lost its data")
 	again := localAddr(port + leader - 1)
 	p.await("the lost node has all data", func() bool {
 		return do(again, "GET", "k") == "v" && do(again, "GET", "k2") == "v2"
@@ -91,14 +87,14 @@ func TestDev(t *testing.T) {
 	runCluster(t, "remove", "n3", "--addr", localAddr(port))
 	p.assertCleanStop(t)
 	p, _, _ = startDev(t, "--dir", dir)
-	assertContains(t, p.out.String(), "n3 was removed from the cluster and stays out")
+	testenv.Contains(t, p.out.String(), "n3 was removed from the cluster and stays out")
 	p.assertCleanStop(t)
 }
 
 func TestDevReportsStartFailure(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), freePorts(t, 2)
-	writeFile(t, filepath.Join(dir, "n1", "thesis.tex"), "")
+	testenv.WriteFile(t, filepath.Join(dir, "n1", "thesis.tex"), "")
 	runFails(t, []string{"dev", "--http-port", "0", "--nodes", "1", "--dir", dir, "--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port + 1)},
 		"n1 did not start", "thesis.tex")
 }

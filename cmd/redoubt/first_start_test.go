@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -122,7 +123,7 @@ func TestRefusedNodeSaysWhy(t *testing.T) {
 	} {
 		n := newNode(t, "n2").start(t, "--join", c.join, "--masterauth", "two")
 		n.awaitOutput(c.why)
-		assertContains(t, n.ask("SET", "k", "v"), "READONLY this node is in no cluster yet")
+		testenv.Contains(t, n.ask("SET", "k", "v"), "READONLY this node is in no cluster yet")
 		if strings.Contains(n.out.String(), "joined the cluster") {
 			t.Errorf("%s:\n%s", c.what, n.out)
 		}

@@ -9,15 +9,14 @@ import (
 
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/inspect"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // fillNode writes a few keys, takes a snapshot and writes again.
 func fillNode(t *testing.T, n *node) {
 	t.Helper()
 	c, err := respclient.Dial(n.resp)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer c.Close()
 	do := func(args ...string) {
 		t.Helper()
@@ -52,11 +51,11 @@ func TestInspect(t *testing.T) {
 	})
 	fillNode(t, n)
 	_, stderr := runInspect(t, 1, "log", n.dir)
-	assertContains(t, stderr, "in use by another process", "stop that node first")
+	testenv.Contains(t, stderr, "in use by another process", "stop that node first")
 	n.stop()
 
 	out, _ := runInspect(t, 0, "log", n.dir)
-	assertContains(t, out, "INDEX", "configuration", "n1 voter "+n.raft, "init", "member", `SET greeting "hello world"`, "...(5000 bytes)",
+	testenv.Contains(t, out, "INDEX", "configuration", "n1 voter "+n.raft, "init", "member", `SET greeting "hello world"`, "...(5000 bytes)",
 		"db3 RPUSH list a b", `db3 SET after "the snapshot"`)
 	out, _ = runInspect(t, 0, "log", n.dir, "--from", "2", "--to", "4", "--limit", "2", "--output", "json")
 	lines := strings.Split(strings.TrimSpace(out), "\n")
@@ -66,10 +65,10 @@ func TestInspect(t *testing.T) {
 	}
 
 	out, _ = runInspect(t, 0, "stable", n.dir)
-	assertContains(t, out, "n1", "term", "voted for", n.raft, "clients "+n.resp, "at least")
+	testenv.Contains(t, out, "n1", "term", "voted for", n.raft, "clients "+n.resp, "at least")
 
 	out, _ = runInspect(t, 0, "snapshot", n.dir)
-	assertContains(t, out, "n1 voter "+n.raft, "greeting", "list")
+	testenv.Contains(t, out, "n1 voter "+n.raft, "greeting", "list")
 	var snaps []inspect.Snapshot
 	out, _ = runInspect(t, 0, "snapshot", n.dir, "--output", "json", "--largest", "1")
 	if err := json.Unmarshal([]byte(out), &snaps); err != nil || len(snaps) != 1 || snaps[0].State == nil {
@@ -86,31 +85,19 @@ func TestInspect(t *testing.T) {
 	if err != nil || len(segments) != 1 {
 		t.Fatal(segments, err)
 	}
-	damage(t, segments[0], "RPUSH")
+	testenv.FlipBit(t, segments[0], "RPUSH")
 	out, stderr = runInspect(t, 1, "log", n.dir)
-	assertContains(t, out, "SET greeting")
-	assertContains(t, stderr, "damaged", segments[0]+" at byte ", "checksum")
+	testenv.Contains(t, out, "SET greeting")
+	testenv.Contains(t, stderr, "damaged", segments[0]+" at byte ", "checksum")
 	if strings.Contains(out, "SET after") {
 		t.Errorf("what is behind the damage is shown:\n%s", out)
 	}
 	state := filepath.Join(n.dir, "snapshots", snaps[0].ID, "state")
-	damage(t, state, "greeting")
+	testenv.FlipBit(t, state, "greeting")
 	out, stderr = runInspect(t, 1, "snapshot", n.dir)
-	assertContains(t, out, "DAMAGED", "n1 voter "+n.raft)
-	assertContains(t, stderr, state, "offset")
+	testenv.Contains(t, out, "DAMAGED", "n1 voter "+n.raft)
+	testenv.Contains(t, stderr, state, "offset")
 
 	_, stderr = runInspect(t, 1, "log", t.TempDir())
-	assertContains(t, stderr, "not a Redoubt data directory")
-}
-
-// damage flips a bit in the last occurrence of a word in a file.
-func damage(t *testing.T, path, word string) {
-	t.Helper()
-	b := []byte(readFile(t, path))
-	at := strings.LastIndex(string(b), word)
-	if at < 0 {
-		t.Fatalf("%s does not hold %q", path, word)
-	}
-	b[at] ^= 4
-	writeFile(t, path, string(b))
+	testenv.Contains(t, stderr, "not a Redoubt data directory")
 }

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // A restarted node cannot apply its log without a leader, and must not report keys as missing until it has.
@@ -16,7 +18,7 @@ func TestRestartedNodeLoads(t *testing.T) {
 	alone := nodes[1].start(t)
 	const loading = "LOADING Redis is loading the dataset in memory"
 	alone.expect(loading, "GET", "k")
-	assertContains(t, alone.ask("INFO", "persistence"), "\nloading:1\r")
+	testenv.Contains(t, alone.ask("INFO", "persistence"), "\nloading:1\r")
 	nodes[0].start(t)
 	got := ""
 	alone.await("n2 has loaded", func() bool {

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // runMainEnv makes the test binary behave as the program, so that tests run real processes of what was just compiled.
@@ -52,9 +52,7 @@ const (
 func program(ctx context.Context, t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	cmd := exec.CommandContext(ctx, exe, args...)
 	// By default a process built with the race detector sleeps for a second when it exits.
 	cmd.Env = append(os.Environ(), runMainEnv+"=1", "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
@@ -98,34 +96,8 @@ func runFails(t *testing.T, args []string, want ...string) (stderr string) {
 	if code != 1 {
 		t.Errorf("%q: exit status %d\n%s%s", args, code, out, stderr)
 	}
-	assertContains(t, stderr, want...)
+	testenv.Contains(t, stderr, want...)
 	return stderr
-}
-
-func assertContains(t *testing.T, text string, all ...string) {
-	t.Helper()
-	for _, want := range all {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in:\n%s", want, text)
-		}
-	}
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
-}
-
-func writeFile(t *testing.T, path, text string) string {
-	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // do sends one command on a new connection and returns the text of the reply or of the error. The elements of an array
@@ -143,39 +115,19 @@ func do(addr string, words ...string) string {
 	return v.Text() + strings.Join(v.Strings(), " ")
 }
 
-// syncBuffer collects what a process prints.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (o *syncBuffer) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.Write(p)
-}
-
-func (o *syncBuffer) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.b.String()
-}
-
 // process is a program that runs until it is stopped or the test ends.
 type process struct {
 	t    testing.TB
 	cmd  *exec.Cmd
-	out  *syncBuffer
+	out  *testenv.Output
 	done chan struct{}
 }
 
 func launch(t testing.TB, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, cmd: program(context.Background(), t, args...), out: new(syncBuffer), done: make(chan struct{})}
+	p := &process{t: t, cmd: program(context.Background(), t, args...), out: new(testenv.Output), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, p.cmd.Start())
 	go func() {
 		_ = p.cmd.Wait()
 		close(p.done)

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // The packaged configuration must be valid as shipped, and with all its example lines uncommented.
 func TestPackagedSettings(t *testing.T) {
-	packaged := readFile(t, "../../deploy/package/redoubt.conf")
+	packaged := testenv.ReadText(t, "../../deploy/package/redoubt.conf")
 	all := regexp.MustCompile(`(?m)^# ([a-z-]+ \S+( [0-9.:]+)?)$`).ReplaceAllString(packaged, "$1")
 	for name, text := range map[string]string{"as it is": packaged, "all lines": all} {
 		cfg := config.New()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/recovery"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // TestRecover loses two of three nodes and checks what recover refuses, shows and does. When the lost nodes return,
@@ -26,13 +27,13 @@ func TestRecover(t *testing.T) {
 	nodes[2].signal(syscall.SIGKILL)
 
 	out := runCluster(t, "recover", n1.dir)
-	assertContains(t, out, "last entry", "surely committed", "does not answer", "this directory", "Nothing was changed", "--yes")
+	testenv.Contains(t, out, "last entry", "surely committed", "does not answer", "this directory", "Nothing was changed", "--yes")
 	var s recovery.Survivor
 	if err := json.Unmarshal([]byte(runCluster(t, "recover", n1.dir, "--output", "json")), &s); err != nil || s.LastIndex == 0 ||
 		s.Committed == 0 || len(s.Members) != 3 || s.Members[1].RespAddr != nodes[1].resp {
 		t.Errorf("%+v, %v", s, err)
 	}
-	assertContains(t, runCluster(t, "recover", n1.dir, "--yes"), "n1 is a cluster of its own now", ".2.", "--rejoin")
+	testenv.Contains(t, runCluster(t, "recover", n1.dir, "--yes"), "n1 is a cluster of its own now", ".2.", "--rejoin")
 	runFails(t, recoverNow, "needs no recovery")
 
 	n1.start(t)

@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // Access to the data directory is enough to get into a cluster that has no usable administrator.
 func TestResetAdmin(t *testing.T) {
 	t.Parallel()
-	conf := writeFile(t, filepath.Join(t.TempDir(), "redoubt.conf"), "user default off\nuser app on >x ~* +@all -@dangerous\n")
+	conf := testenv.WriteFile(t, filepath.Join(t.TempDir(), "redoubt.conf"), "user default off\nuser app on >x ~* +@all -@dangerous\n")
 	n := newNode(t, "n1").start(t, "--bootstrap", "--config", conf)
 	n.awaitOutput("serving as the leader")
 	out, errs, code := run(t, "reset-admin", n.dir)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // assertStartRefused runs a server that must not start. It expects exit status 1 and the reason once, on the last line
@@ -20,7 +21,7 @@ func assertStartRefused(t *testing.T, args []string, why ...string) {
 	if !strings.HasPrefix(last, "redoubt: ") {
 		t.Errorf("stderr:\n%s", stderr)
 	}
-	assertContains(t, last, why...)
+	testenv.Contains(t, last, why...)
 	if said := strings.Count(stderr, strings.TrimPrefix(last, "redoubt: ")); said != 1 {
 		t.Errorf("said %d times:\n%s", said, stderr)
 	}
@@ -51,7 +52,7 @@ func TestServerRefusesUsedPortOrDirectory(t *testing.T) {
 func TestServerRefusesBadSettings(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "redoubt.conf")
-	write := func(s string) { writeFile(t, conf, s) }
+	write := func(s string) { testenv.WriteFile(t, conf, s) }
 	write("node-id n1\n\nmaxclient 10\n")
 	assertStartRefused(t, []string{"server", "--config", conf}, conf+":3:", "maxclient")
 	write("node-id n1\nmaxclients many\n")
@@ -72,7 +73,7 @@ func TestServerRefusesBadSettings(t *testing.T) {
 func TestServerRefusesForeignDirectory(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
-	writeFile(t, filepath.Join(n.dir, "thesis.tex"), "x")
+	testenv.WriteFile(t, filepath.Join(n.dir, "thesis.tex"), "x")
 	assertStartRefused(t, n.args("--bootstrap"), n.dir, "thesis.tex", "not a Redoubt data directory")
 	if left, err := os.ReadDir(n.dir); err != nil || len(left) != 1 {
 		t.Errorf("the directory was changed: %v, %v", left, err)
@@ -84,9 +85,9 @@ func TestServerRefusesForeignDirectory(t *testing.T) {
 func TestRedisConfiguration(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
-	writeFile(t, filepath.Join(n.dir, "thesis.tex"), "") // This keeps the node from starting.
+	testenv.WriteFile(t, filepath.Join(n.dir, "thesis.tex"), "") // This keeps the node from starting.
 	conf := filepath.Join(t.TempDir(), "redis.conf")
-	writeFile(t, conf, "\ufefflogfile stdout\r\ndaemonize yes\r\nrdbcompression yes\r\nlocale-collate \"\"\r\n")
+	testenv.WriteFile(t, conf, "\ufefflogfile stdout\r\ndaemonize yes\r\nrdbcompression yes\r\nlocale-collate \"\"\r\n")
 	args := n.args("--bootstrap", "--config", conf)
 	const lost = "settings without effect here: daemonize ("
 	if out, errs, code := run(t, args...); code != 1 || strings.Count(out, lost) != 1 || strings.Contains(errs, lost) || strings.Contains(out, "rdbcompression") {
@@ -95,7 +96,7 @@ func TestRedisConfiguration(t *testing.T) {
 	if out, errs, code := run(t, append(args, "--check-config")...); code != 0 || strings.Count(out, conf+":") != 3 || !strings.Contains(out, "rdbcompression") || errs != "" {
 		t.Errorf("exit status %d:\n%s%s", code, out, errs)
 	}
-	writeFile(t, conf, "prot 1\nappendonly yes\nuser a +gett\nrename-command none some\n")
+	testenv.WriteFile(t, conf, "prot 1\nappendonly yes\nuser a +gett\nrename-command none some\n")
 	if out, errs, code := run(t, append(args, "--check-config")...); code != 1 || strings.Count(errs, conf+":") != 3 || !strings.Contains(errs, `did you mean "port"`) || !strings.Contains(out, "appendonly") {
 		t.Errorf("exit status %d:\n%s%s", code, out, errs)
 	}
@@ -107,7 +108,7 @@ func TestServerWritesRefusalToItsLogFile(t *testing.T) {
 	n := newNode(t, "n\x01")
 	log := filepath.Join(t.TempDir(), "n1.log")
 	assertStartRefused(t, n.args("--logfile", log), "node-id")
-	assertContains(t, readFile(t, log), "node-id")
+	testenv.Contains(t, testenv.ReadText(t, log), "node-id")
 }
 
 // The log is kept in the data directory here, as Redis packages do.
@@ -118,13 +119,9 @@ func TestLogSurvivesRotationAndSignals(t *testing.T) {
 	log := filepath.Join(n.dir, "n1.log")
 	n.start(t, "--bootstrap", "--logfile", log)
 	n.awaitCluster("n1 leads", client.AnyStatus)
-	if err := os.Rename(log, log+".1"); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.Rename(log, log+".1"))
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGPIPE} {
-		if err := n.cmd.Process.Signal(s); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, n.cmd.Process.Signal(s))
 	}
 	n.expect("OK", "CONFIG", "SET", "timeout", "77")
 	n.await("the log goes on under its name", func() bool {
@@ -155,12 +152,12 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 func TestAppendfsyncAloneKeepsDurability(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
-	conf := writeFile(t, filepath.Join(t.TempDir(), "redis.conf"), "appendfsync everysec\nno-appendfsync-on-rewrite yes\n")
+	conf := testenv.WriteFile(t, filepath.Join(t.TempDir(), "redis.conf"), "appendfsync everysec\nno-appendfsync-on-rewrite yes\n")
 	const notice, warning = "appendfsync has no effect without", "loses writes that were acknowledged"
 	// expectSync checks the sync mode in INFO, then kills the node and checks the mode in its data directory.
 	expectSync := func(sync string) {
 		t.Helper()
-		assertContains(t, n.ask("INFO", "persistence"), "raft_log_sync:"+sync+"\r\n")
+		testenv.Contains(t, n.ask("INFO", "persistence"), "raft_log_sync:"+sync+"\r\n")
 		n.signal(os.Kill)
 		out, errs, code := run(t, "inspect", "stable", n.dir)
 		if weak := strings.Contains(out, "not synced one by one"); code != 0 || weak != (sync != "always") {

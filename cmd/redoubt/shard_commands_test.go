@@ -18,19 +18,19 @@ func TestShardCommands(t *testing.T) {
 	first := &node{resp: localAddr(port), process: launch(t, append(devArgs, "--shards", "2", "--nodes", "1")...)}
 	third := newNode(t, "n1").start(t, "--bootstrap")
 	first.awaitOutput("Ctrl-C stops")
-	assertContains(t, first.out.String(), "slots 0-8191\n", "slots 8192-16383\n")
+	testenv.Contains(t, first.out.String(), "slots 0-8191\n", "slots 8192-16383\n")
 	// The key is in slot 7629, which the first shard gives up.
 	first.awaitReply("OK", "SET", "k", "v")
 	first.awaitReply("OK", "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+get")
 	first.awaitReply("lib", "FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('f', function() return 'copied' end)")
 	operate := func(args ...string) string { return runCluster(t, append(args, "--addr", first.resp)...) }
 
-	assertContains(t, operate("add-shard", third.resp, "--dry-run"), "Nothing was changed")
+	testenv.Contains(t, operate("add-shard", third.resp, "--dry-run"), "Nothing was changed")
 	third.awaitReply("default", "ACL", "USERS")
-	assertContains(t, operate("add-shard", third.resp, "--yes"), "has 3 shards")
+	testenv.Contains(t, operate("add-shard", third.resp, "--yes"), "has 3 shards")
 	operate("add-shard", third.resp, "--yes")
-	assertContains(t, operate("rebalance", "--yes"), "Moved 5461 slots with 1 key")
-	assertContains(t, operate("rebalance", "--yes"), "Nothing to move")
+	testenv.Contains(t, operate("rebalance", "--yes"), "Moved 5461 slots with 1 key")
+	testenv.Contains(t, operate("rebalance", "--yes"), "Nothing to move")
 	third.awaitReply("v", "GET", "k")
 	third.awaitReply("OK", "AUTH", "app", "secret")
 	third.awaitReply("copied", "FCALL", "f", "0")
@@ -39,7 +39,7 @@ func TestShardCommands(t *testing.T) {
 	})
 
 	operate("move-slots", "7629", "--to", first.resp, "--yes")
-	assertContains(t, runCluster(t, "remove-shard", third.resp, "--addr", third.resp, "--yes"), "Removed shard")
+	testenv.Contains(t, runCluster(t, "remove-shard", third.resp, "--addr", third.resp, "--yes"), "Removed shard")
 	first.stop()
 	first.process = launch(t, devArgs...)
 	first.awaitOutput("Ready: 2 shards")
@@ -52,7 +52,7 @@ func TestShardCommandsWithFailures(t *testing.T) {
 	t.Parallel()
 	source, target := startCluster(t, 3), newNode(t, "n1").start(t, "--bootstrap")
 	source[0].awaitReply("OK", "MSET", "greeting", "hello", "k", "v") // slots 12714 and 7629
-	assertContains(t, runCluster(t, "add-shard", target.resp, "--addr", source[0].resp, "--yes"), "NO ROLLBACK")
+	testenv.Contains(t, runCluster(t, "add-shard", target.resp, "--addr", source[0].resp, "--yes"), "NO ROLLBACK")
 	runClusterFails(t, "would both be restarted", "roll", "--restart-command", "false {id}", "--allow-pause", "--addr", target.resp)
 
 	target.stop()
@@ -65,17 +65,15 @@ func TestShardCommandsWithFailures(t *testing.T) {
 
 	target.stop()
 	old := t.TempDir()
-	if err := os.CopyFS(old, os.DirFS(target.dir)); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.CopyFS(old, os.DirFS(target.dir)))
 	target.start(t)
 	runCluster(t, "move-slots", "7629", "--to", target.resp, "--addr", source[1].resp, "--yes")
 	runCluster(t, "move-slots", "12714", "--to", source[1].resp, "--addr", source[1].resp, "--yes")
 	target.stop()
 	log, _, _ := run(t, "inspect", "log", target.dir)
-	assertContains(t, log, "release; slots 12714 from", "passes ownership")
+	testenv.Contains(t, log, "release; slots 12714 from", "passes ownership")
 	target.dir = old
-	assertContains(t, runCluster(t, "recover", old, "--yes"), "fenced")
+	testenv.Contains(t, runCluster(t, "recover", old, "--yes"), "fenced")
 	target.start(t)
 	target.await("the fence ends", func() bool {
 		out := runCluster(t, "shards", "--addr", source[1].resp)

@@ -40,9 +40,7 @@ var (
 func newUser(t *testing.T, rules string) *acl.User {
 	t.Helper()
 	u, err := change(acl.New("u", defaults), rules)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return u
 }
 
@@ -246,9 +244,7 @@ func allowed(u *acl.User) (names []string) {
 func TestPasswords(t *testing.T) {
 	node := func(rules string) *acl.User {
 		u, err := acl.Default().With(strings.Fields(rules), defaults)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		return u
 	}
 	for _, x := range []struct {
@@ -300,9 +296,7 @@ func TestUsers(t *testing.T) {
 		t.Errorf("%v %v %v", names(some), names(fewer), names(none))
 	}
 	long, err := acl.New("long", defaults).With([]string{"~" + strings.Repeat("x", acl.UserBytesMax)}, defaults)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	if _, err := none.With(long); err == nil {
 		t.Error("there is no limit")
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // TestRawPayload checks that a value is copied verbatim, or left to be iterated if it exceeds the limit.
@@ -20,9 +21,7 @@ func checkRawValue(t *testing.T, n rdbtest.NewerSample) string {
 	t.Helper()
 	want := rdbtest.Seal(append([]byte{byte(n.As.Type)}, n.As.Body...), rdb.VersionMax)
 	r, err := rdb.NewReader(bytes.NewReader(n.File(n.Record("k"), n.Record("k"))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	next := func(op rdb.Op, name string) {
 		if rec, err := r.Next(); err != nil || rec.Op != op || string(rec.Name) != name {
 			t.Fatalf("%s: %+v, %v, want op %d", n.Name, rec, err, op)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestChecksum(t *testing.T) {
@@ -84,9 +86,7 @@ func TestStringRoundTrip(t *testing.T) {
 			"with the end": iotest.DataErrReader(bytes.NewReader(b.Bytes())),
 		} {
 			r, err := NewReader(src)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			for _, s := range all {
 				rec, err := r.Next()
 				if err != nil || rec.Op != Key || string(rec.Name) != s[:min(len(s), 100)] {
@@ -169,9 +169,7 @@ func TestClaimedLengthsDoNotAllocate(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		r, err := NewReader(bytes.NewReader(file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		_, err = r.Next()
 		if err == nil {
 			readAll(r)
@@ -249,9 +247,7 @@ func TestModuleDataIsSkipped(t *testing.T) {
 	file := "REDIS0004\xf7\x81\x00\x00\x00\x00\x00\x00\x00\x01\x02\x01\x01\x05\x03\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00\x00\x05\x02ab\x00" +
 		"\xf8\x07\xf9\x63\xfd\x10\x00\x00\x00\x00\x01k\x01v\xff"
 	r, err := NewReader(strings.NewReader(file))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	got, err := r.Next()
 	want := Record{Op: Key, Name: []byte("k"), Deadline: 16000, Idle: 7, Frequency: 99}
 	if !reflect.DeepEqual(got, want) || err != nil {
@@ -329,9 +325,7 @@ func BenchmarkCodec(b *testing.B) {
 			for b.Loop() {
 				r, _ := NewReader(bytes.NewReader(file.Bytes()))
 				for rec, err := r.Next(); rec.Op != End; rec, err = r.Next() {
-					if err != nil {
-						b.Fatal(err)
-					}
+					testenv.Must(b, err)
 					readAll(r)
 				}
 			}

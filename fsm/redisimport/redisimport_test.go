@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const commandsText = "*1\r\n$4\r\nPING\r\n#TS:1700000000\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n\r\n*1\r\n$5\r\nMULTI\r\n" +
@@ -152,9 +153,7 @@ func TestFile(t *testing.T) {
 	for more := err == nil; more && err == nil; {
 		more, err = f.Next()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	rest, err := io.ReadAll(f.Rest())
 	if string(rest) != "rest" || err != nil || f.Offset() != int64(len(src)-4) || f.Keys != 4 || f.Expired != 1 || f.Empty != 1 {
 		t.Errorf("%q follows, %v; offset %d, %d keys, %d expired", rest, err, f.Offset(), f.Keys, f.Expired)

@@ -363,25 +363,19 @@ func TestStateSurvivesEncoding(t *testing.T) {
 			}
 			before := encode(t, s)
 			var loaded *State
-			if err := json.Unmarshal([]byte(before), &loaded); err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, json.Unmarshal([]byte(before), &loaded))
 			a, _ := s.Apply(s.Shard, m.now, *step)
 			b, _ := loaded.Apply(s.Shard, m.now, *step)
 			if encode(t, a) != encode(t, b) || (a == s) != (b == loaded) || encode(t, s) != before {
 				t.Fatalf("%s of\n%s gives\n%s and\n%s", step.Op, before, encode(t, a), encode(t, b))
 			}
 		}
-		if err := m.run(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, m.run())
 	}
 }
 
 func encode(t *testing.T, v any) string {
 	b, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return string(b)
 }

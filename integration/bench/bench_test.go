@@ -90,31 +90,15 @@ func TestTable(t *testing.T) {
 
 // serve starts a fake server that replies to each command with what answer returns.
 func serve(t *testing.T, answer func(words []string) string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var conns sync.WaitGroup
-	t.Cleanup(func() { _ = l.Close(); conns.Wait() })
-	conns.Go(func() {
+	return testenv.Serve(t, func(nc net.Conn) {
+		c := respclient.NewConn(nc) // a command looks like a reply
 		for {
-			nc, err := l.Accept()
-			if err != nil {
+			v, err := c.Receive()
+			if err != nil || c.SendRaw([]byte(answer(v.Strings()))) != nil {
 				return
 			}
-			conns.Go(func() {
-				c := respclient.NewConn(nc) // a command looks like a reply
-				defer c.Close()
-				for {
-					v, err := c.Receive()
-					if err != nil || c.SendRaw([]byte(answer(v.Strings()))) != nil {
-						return
-					}
-				}
-			})
 		}
 	})
-	return l.Addr().String()
 }
 
 func TestLoad(t *testing.T) {
@@ -193,9 +177,7 @@ func TestEtcdClient(t *testing.T) {
 	srv.Start()
 	defer srv.Close()
 	c, err := dialEtcd(srv.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer c.close()
 	c.add([]string{"SET", "a", "b"})
 	c.add([]string{"GET", "a"})
@@ -209,9 +191,7 @@ func TestEtcdClient(t *testing.T) {
 
 func testBench(t *testing.T, args ...string) *bench {
 	o, err := parseOptions(append(args, "-rounds", "1", "-rest", "10ms", "-cell", "10ms", "-dir", t.TempDir()), io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return &bench{options: o, T: t, ctx: t.Context(), progress: t.Output()}
 }
 

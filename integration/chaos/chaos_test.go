@@ -35,9 +35,7 @@ func TestMain(m *testing.M) {
 func chaos(t *testing.T, args ...string) (string, int) {
 	t.Helper()
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	cmd := exec.Command(self, append(args, "-binary", testcluster.Binary(t))...)
 	cmd.Env = append(os.Environ(), programEnv+"=1")
 	var out bytes.Buffer
@@ -122,9 +120,7 @@ func TestOptionsAsFlags(t *testing.T) {
 		"-control stale-reads -faults pause -seed 5",
 	} {
 		o, err := parseOptions(strings.Fields(args), io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		o.dir, o.binary = "/somewhere", "/elsewhere"
 		again, err := parseOptions(o.args(), io.Discard)
 		if err != nil || !reflect.DeepEqual(again, o) {
@@ -229,9 +225,7 @@ func TestCheckExits(t *testing.T) {
 func TestFindCrashes(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "n1.log")
 	text := "all well\nno panic: here\npanic: index out of range\n\tfatal error: indented\nfatal error: concurrent map writes\n"
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	got, err := findCrashes(path)
 	want := []string{"line 3: panic: index out of range", "line 5: fatal error: concurrent map writes"}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -250,50 +244,26 @@ func TestUninjectedKindIsAProblem(t *testing.T) {
 }
 
 func TestHistoryRecordsAllTraffic(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	go func() { // ends with the connection
-		nc, err := l.Accept()
-		if err != nil {
-			return
-		}
-		_, _ = io.CopyN(nc, nc, 4)
-		_ = nc.Close()
-	}()
+	addr := testenv.Serve(t, func(nc net.Conn) { _, _ = io.CopyN(nc, nc, 4) })
 	dir := t.TempDir()
 	h, err := newHistory(dir, "echo", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	nc, err := h.dial(t.Context(), l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
+	nc, err := h.dial(t.Context(), addr)
+	testenv.Must(t, err)
 	if _, err := nc.Write([]byte("\x00a\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.ReadAll(nc); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(nc.Close(), h.close()); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, errors.Join(nc.Close(), h.close()))
 	f, err := os.Open(filepath.Join(dir, "echo.history.gz"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer f.Close()
 	zip, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	text, err := io.ReadAll(zip)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	at := -1
 	for _, want := range []string{"#1 to \"127", `#1 > "\x00a\r\n"`, `#1 < "\x00a\r\n"`, `#1 end "EOF"`} {
 		i := strings.Index(string(text), want)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const sampleOutput = `Starting test server at port 24764
@@ -74,16 +76,12 @@ func TestParseAbortedOutput(t *testing.T) {
 func TestBaseline(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "b.txt")
 	want := baseline{"unit/type/string": 73, "unit/acl": 0}
-	if err := want.write(path); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, want.write(path))
 	if got, err := readBaseline(path); err != nil || !maps.Equal(got, want) {
 		t.Errorf("%v %v", got, err)
 	}
 	for _, bad := range []string{"unit/acl\n", "unit/acl x\n", "unit/acl -1\n"} {
-		if err := os.WriteFile(path, []byte(bad), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(path, []byte(bad), 0o644))
 		if b, err := readBaseline(path); err == nil {
 			t.Errorf("%q: %v", bad, b)
 		}
@@ -93,9 +91,7 @@ func TestBaseline(t *testing.T) {
 // TestQuickFilesCount checks that each quick file has passing tests in the committed baseline.
 func TestQuickFilesCount(t *testing.T) {
 	base, err := readBaseline(baselineOf(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	for _, f := range quickFiles {
 		if base[f] == 0 {
 			t.Errorf("%s passes nothing on Redis", f)
@@ -152,15 +148,11 @@ func TestRunner(t *testing.T) {
 	dir := t.TempDir()
 	program := "#!/bin/sh\nif [ $6 = b ] && [ ! -e tried ]; then touch tried; echo '[exception]: no'; exit 1; fi\n" +
 		"echo '[ok]: one (1 ms)'; echo '" + markEnd + "'\n"
-	if err := os.WriteFile(filepath.Join(dir, "runtest"), []byte(program), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(filepath.Join(dir, "runtest"), []byte(program), 0o700))
 	target := &scripted{checks: []error{nil, fmt.Errorf("%w: a node ended", errFault)}}
 	r := &runner{suite: &suite{dir: dir, output: dir, limit: time.Minute}, target: target, progress: io.Discard}
 	results, err := r.run(t.Context(), []string{"a", "b", "c"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	if target.starts != 2 { // at first, and after the fault
 		t.Errorf("%d starts", target.starts)
 	}

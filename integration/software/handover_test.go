@@ -83,9 +83,7 @@ func watchSwitches(t *testing.T, c *testcluster.Cluster) (notified func()) {
 	var all []*respclient.Conn
 	for _, addr := range c.Addrs() {
 		conn, err := respclient.Dial(addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		if _, err := conn.Do("SUBSCRIBE", "+switch-master"); err != nil {
 			t.Fatal(err)
@@ -103,9 +101,7 @@ func watchSwitches(t *testing.T, c *testcluster.Cluster) (notified func()) {
 
 func endAll(t *testing.T, all []*running) {
 	for _, r := range all {
-		if err := r.stdin.Close(); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, r.stdin.Close())
 	}
 	for _, r := range all {
 		r.awaitSuccess(t)
@@ -123,10 +119,7 @@ func (p program) with(library string) program {
 // startProxy starts HAProxy with the configuration in docs/CLIENTS.md.
 func startProxy(t *testing.T, c *testcluster.Cluster) string {
 	addr, dir := testcluster.FreeAddr(t), t.TempDir()
-	text, err := os.ReadFile("../../docs/CLIENTS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testenv.ReadFile(t, "../../docs/CLIENTS.md")
 	_, conf, found := strings.Cut(string(text), "\n    defaults\n")
 	conf, _, ends := strings.Cut(conf, "\n        server n1")
 	if !found || !ends {
@@ -137,9 +130,7 @@ func startProxy(t *testing.T, c *testcluster.Cluster) string {
 		conf += fmt.Sprintf("\n    server %s %s", n.ID, n.RespAddr)
 	}
 	file := filepath.Join(dir, "haproxy.cfg")
-	if err := os.WriteFile(file, []byte(conf+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(file, []byte(conf+"\n"), 0o600))
 	path, err := exec.LookPath("haproxy")
 	if err != nil {
 		t.Fatal("haproxy is needed: scripts/test-deps.sh installs it")

@@ -59,9 +59,7 @@ func prepare(t *testing.T) {
 	if testing.Short() {
 		t.Parallel()
 	}
-	if err := buildOnce(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, buildOnce())
 }
 
 var buildOnce = sync.OnceValue(func() error {

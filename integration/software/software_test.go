@@ -57,9 +57,7 @@ func startRedis(t *testing.T) string {
 	}
 	addr, dir := testcluster.FreeAddr(t), t.TempDir()
 	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	p := testcluster.Execute(t, "redis-server", filepath.Join(dir, "redis.log"), path, "--bind", host, "--port", port, "--save", "", "--dir", dir)
 	testcluster.Await(t, "redis-server answers", func() bool {
 		if !p.Running() {

@@ -9,14 +9,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestKeyViewer(t *testing.T) {
 	p := start(t)
 	nc, err := p.connect(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	conn := respclient.NewConn(nc)
 	defer conn.Close()
 	run := func(words ...string) {

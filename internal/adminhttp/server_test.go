@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/adminhttp"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -48,9 +49,7 @@ func start(t *testing.T, lines ...string) *port {
 		OpenMetrics: p.open.Load, Profiles: p.profiles.Load, History: echoHistory{},
 		Shards: func(context.Context) any { return "all shards" },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Error(err)
@@ -64,21 +63,15 @@ func start(t *testing.T, lines ...string) *port {
 func (p *port) ask(method, path, body string, change func(*http.Request)) (int, string) {
 	p.t.Helper()
 	r, err := http.NewRequest(method, p.at+path, strings.NewReader(body))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Must(p.t, err)
 	if change != nil {
 		change(r)
 	}
 	a, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(r)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Must(p.t, err)
 	defer a.Body.Close()
 	b, err := io.ReadAll(a.Body)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Must(p.t, err)
 	return a.StatusCode, string(b)
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const (
@@ -49,9 +51,7 @@ func parse(t *testing.T, dir, name string, src any) *file {
 	t.Helper()
 	set := token.NewFileSet()
 	tree, err := parser.ParseFile(set, filepath.Join(root, dir, name), src, parser.ParseComments|parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	return &file{dir: dir, name: name, set: set, tree: tree}
 }
 
@@ -80,9 +80,7 @@ func sources(t *testing.T, below string) []*file {
 		out = append(out, parse(t, filepath.ToSlash(rel), name, nil))
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	if len(out) == 0 {
 		t.Fatalf("no source below %q", below)
 	}

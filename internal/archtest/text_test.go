@@ -1,12 +1,13 @@
 package archtest
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const commentColumnsMax = 120
@@ -30,10 +31,7 @@ func TestDocsNameFilesThatExist(t *testing.T) {
 	for _, dir := range []string{".", "docs", "docs/adr"} {
 		pages, _ := filepath.Glob(filepath.Join(root, dir, "*.md"))
 		for _, page := range pages {
-			text, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := testenv.ReadFile(t, page)
 			for _, m := range sourcePath.FindAllStringSubmatch(string(text), -1) {
 				if found, _ := filepath.Glob(filepath.Join(root, m[1])); found == nil {
 					t.Errorf("%s names %s, which does not exist", page, m[1])

@@ -2,13 +2,8 @@ package certreload
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,34 +11,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testcert"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
-
-// makePair writes a self-signed certificate and its key.
-func makePair(t *testing.T, cert, key, name string, life time.Duration) {
-	t.Helper()
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(life)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &k.PublicKey, k)
-	if err != nil {
-		t.Fatal(err)
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(t, cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	put(t, key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
-}
-
-func put(t *testing.T, path string, b []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
 
 type reloaderTest struct {
 	*testing.T
@@ -71,12 +42,10 @@ func startReloader(t *testing.T) *reloaderTest {
 	t.Helper()
 	kt := &reloaderTest{T: t, dir: t.TempDir()}
 	kt.settings.Cert, kt.settings.Key, kt.settings.CA = kt.file("c"), kt.file("k"), kt.file("ca")
-	makePair(t, kt.file("c"), kt.file("k"), "first", time.Hour*24*365)
-	makePair(t, kt.file("ca"), kt.file("ca.key"), "ca", time.Hour)
+	testcert.SelfSigned(t, "first", time.Hour*24*365).Write(kt.file("c"), kt.file("k"))
+	testcert.SelfSigned(t, "ca", time.Hour).Write(kt.file("ca"), kt.file("ca.key"))
 	k, err := Open(func() Settings { return kt.settings }, slog.New(slog.NewTextHandler(&kt.log, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	kt.k = k
 	kt.now.Store(time.Now().UnixNano())
 	k.now = func() time.Time { return time.Unix(0, kt.now.Load()) }
@@ -89,9 +58,7 @@ func TestTickets(t *testing.T) {
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return kt.k.Clients(), nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer l.Close()
 	go func() {
 		for {
@@ -107,9 +74,7 @@ func TestTickets(t *testing.T) {
 	resumes := func(want bool) {
 		t.Helper()
 		c, err := tls.Dial("tcp", l.Addr().String(), client)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		defer c.Close()
 		if _, err := c.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
@@ -122,7 +87,7 @@ func TestTickets(t *testing.T) {
 	resumes(true)
 	kt.now.Add(int64(ticketKeyLife))
 	resumes(true)
-	makePair(t, kt.file("c"), kt.file("k"), "second", time.Hour*24*365)
+	testcert.SelfSigned(t, "second", time.Hour*24*365).Write(kt.file("c"), kt.file("k"))
 	kt.now.Add(int64(reloadInterval))
 	resumes(false)
 	resumes(true)
@@ -131,7 +96,7 @@ func TestTickets(t *testing.T) {
 func TestFilesReplaced(t *testing.T) {
 	kt := startReloader(t)
 	kt.wants("first")
-	makePair(t, kt.file("c"), kt.file("k"), "second", time.Hour*24*365)
+	testcert.SelfSigned(t, "second", time.Hour*24*365).Write(kt.file("c"), kt.file("k"))
 	kt.wants("first") // The reload is not due yet.
 	kt.now.Add(int64(reloadInterval))
 	kt.wants("second")
@@ -143,12 +108,16 @@ func TestFilesReplaced(t *testing.T) {
 // Invalid files leave the old certificates in use and are logged once. Valid files are picked up afterwards.
 func TestBrokenFiles(t *testing.T) {
 	for name, spoil := range map[string]func(*reloaderTest){
-		"another key":   func(kt *reloaderTest) { makePair(t, kt.file("c"), kt.file("other"), "second", time.Hour) },
-		"no key":        func(kt *reloaderTest) { _ = os.Remove(kt.file("k")) },
-		"half a file":   func(kt *reloaderTest) { put(t, kt.file("c"), []byte("-----BEGIN CERT")) },
-		"no authority":  func(kt *reloaderTest) { put(t, kt.file("ca"), nil) },
-		"a directory":   func(kt *reloaderTest) { _ = os.Remove(kt.file("c")); _ = os.Mkdir(kt.file("c"), 0o700) },
-		"key protected": func(kt *reloaderTest) { put(t, kt.file("k"), []byte("-----BEGIN ENCRYPTED PRIVATE KEY-----")) },
+		"another key": func(kt *reloaderTest) {
+			testcert.SelfSigned(t, "second", time.Hour).Write(kt.file("c"), kt.file("other"))
+		},
+		"no key":       func(kt *reloaderTest) { _ = os.Remove(kt.file("k")) },
+		"half a file":  func(kt *reloaderTest) { testenv.WriteFile(t, kt.file("c"), []byte("-----BEGIN CERT")) },
+		"no authority": func(kt *reloaderTest) { testenv.WriteFile(t, kt.file("ca"), "") },
+		"a directory":  func(kt *reloaderTest) { _ = os.Remove(kt.file("c")); _ = os.Mkdir(kt.file("c"), 0o700) },
+		"key protected": func(kt *reloaderTest) {
+			testenv.WriteFile(t, kt.file("k"), []byte("-----BEGIN ENCRYPTED PRIVATE KEY-----"))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kt := startReloader(t)
@@ -164,8 +133,8 @@ func TestBrokenFiles(t *testing.T) {
 				t.Error("Reload took them")
 			}
 			_ = os.Remove(kt.file("c"))
-			makePair(t, kt.file("c"), kt.file("k"), "third", time.Hour)
-			makePair(t, kt.file("ca"), kt.file("ca.key"), "ca", time.Hour)
+			testcert.SelfSigned(t, "third", time.Hour).Write(kt.file("c"), kt.file("k"))
+			testcert.SelfSigned(t, "ca", time.Hour).Write(kt.file("ca"), kt.file("ca.key"))
 			kt.now.Add(int64(reloadInterval))
 			kt.wants("third")
 		})
@@ -177,9 +146,7 @@ func TestSettingsChange(t *testing.T) {
 	kt := startReloader(t)
 	good := kt.settings
 	kt.settings.Protocols, kt.settings.NoTickets = "TLSv1.3", true
-	if err := kt.k.Reload(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, kt.k.Reload())
 	if c := kt.k.Clients(); c.MinVersion != tls.VersionTLS13 || !c.SessionTicketsDisabled {
 		t.Errorf("%+v", c)
 	}
@@ -188,11 +155,9 @@ func TestSettingsChange(t *testing.T) {
 		t.Error(err)
 	}
 	kt.settings = good
-	makePair(t, kt.file("c"), kt.file("k"), "ends soon", time.Hour)
+	testcert.SelfSigned(t, "ends soon", time.Hour).Write(kt.file("c"), kt.file("k"))
 	kt.settings.CA, kt.settings.CADir = "", kt.dir // The directory also holds keys and other files.
-	if err := kt.k.Reload(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, kt.k.Reload())
 	if !strings.Contains(kt.log.String(), "expires soon") {
 		t.Errorf("log: %s", &kt.log)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/certreload"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -141,22 +142,16 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 // A client that already uses TLS has nothing to probe for, and must not open a connection.
 func TestNoProbeWithTLS(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer l.Close()
 	if err := (Options{TLS: true}).DiagnoseNoReply(t.Context(), l.Addr().String(), io.EOF); err != io.EOF {
 		t.Error(err)
 	}
 	marker, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer marker.Close()
 	first, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer first.Close()
 	if first.RemoteAddr().String() != marker.LocalAddr().String() {
 		t.Error("a probe connection was opened")

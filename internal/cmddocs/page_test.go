@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/command/syntax"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -22,15 +23,10 @@ var table = resp.BuildTable(fsm.Commands)
 func TestPageIsFresh(t *testing.T) {
 	page := Page(table)
 	if *rewrite {
-		if err := os.WriteFile(pagePath, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(pagePath, []byte(page), 0o644))
 		return
 	}
-	there, err := os.ReadFile(pagePath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	there := testenv.ReadFile(t, pagePath)
 	if string(there) != page {
 		t.Error("docs/COMMANDS.md is out of date: run make rewrite")
 	}
@@ -119,11 +115,7 @@ func TestPageOfATable(t *testing.T) {
 		t.Error("a group without commands is listed")
 	}
 	_, missing, _ := strings.Cut(page, "## Not there yet")
-	for _, name := range []string{"CLIENT KILL", "- Hash: HDEL"} {
-		if !strings.Contains(missing, name) {
-			t.Errorf("not said to be missing: %s", name)
-		}
-	}
+	testenv.Contains(t, missing, "CLIENT KILL", "- Hash: HDEL")
 	if strings.Contains(missing, "XGROUP CREATE") {
 		t.Error("a subcommand of a container that is missing is listed")
 	}

@@ -1,10 +1,11 @@
 package config
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestTableIsSound(t *testing.T) {
@@ -44,10 +45,7 @@ func TestEveryRedisSettingIsThereWithItsDefault(t *testing.T) {
 		"appendfsync": "always",
 		"io-threads":  "0",
 	}
-	data, err := os.ReadFile("testdata/redis-7.0.15-defaults.tsv")
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testenv.ReadFile(t, "testdata/redis-7.0.15-defaults.tsv")
 	c := New()
 	for line := range strings.Lines(string(data)) {
 		name, want, _ := strings.Cut(strings.TrimRight(line, "\n"), "\t")
@@ -170,9 +168,7 @@ func load(t *testing.T, conf string) *Config {
 
 func mustSet(t *testing.T, c *Config, kv ...string) {
 	t.Helper()
-	if err := c.Set(pairs(kv...), false); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, c.Set(pairs(kv...), false))
 }
 
 func pairs(kv ...string) [][2]string {

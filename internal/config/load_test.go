@@ -12,6 +12,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestParseErrors(t *testing.T) {
@@ -121,9 +123,7 @@ func TestRespAddrStandsForBindAndPort(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	c := New()
 	warnings, err := c.ParseReader("f", strings.NewReader("port 1\nrdbcompression no\nslave-read-only yes\ndaemonize yes\nlocale-collate \"\"\nof-redis-99 a b\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	var got []string
 	for _, w := range warnings {
 		got = append(got, w.String())
@@ -241,14 +241,10 @@ func TestFlagsWinOverTheFile(t *testing.T) {
 	fs, err := parseFlags(t, "--maxclients", "7", "--data-dir=/d", "--bootstrap", "--resp-addr", "127.0.0.1:7001",
 		"--join", "a:1", "--join", "b:2,c:3", "--protected-mode", "no", "--slaveof", "h 1", "--rdbcompression=false",
 		"--client-output-buffer-limit", "normal 1 2 3", "--client-output-buffer-limit", "pubsub 4 5 6")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	c := load(t, "maxclients 5\nport 1\njoin z:9\ntimeout 4")
 	warnings, err := c.ApplyFlags(fs)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	for name, want := range map[string]string{
 		"maxclients": "7", "dir": "/d", "bootstrap": "yes", "port": "7001", "bind": "127.0.0.1", "join": "a:1 b:2 c:3",
 		"protected-mode": "no", "replicaof": "h 1", "timeout": "4",
@@ -268,9 +264,7 @@ func TestSecretsFromTheEnvironment(t *testing.T) {
 	t.Setenv("REDOUBT_MASTERAUTH", "of the environment")
 	t.Setenv("REDOUBT_PORT", "7")
 	fs, err := parseFlags(t, "--masterauth", "of the flag")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	c := load(t, "requirepass file\nmasterauth file\nport 1")
 	if _, err := c.ApplyFlags(fs); err != nil {
 		t.Fatal(err)

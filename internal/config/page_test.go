@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/CONFIGURATION.md anew")
@@ -31,15 +33,10 @@ This page is generated from the table of settings by ` + "`go test ./internal/co
 func TestPageIsFresh(t *testing.T) {
 	page := settingsPage()
 	if *rewrite {
-		if err := os.WriteFile(pagePath, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(pagePath, []byte(page), 0o644))
 		return
 	}
-	there, err := os.ReadFile(pagePath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	there := testenv.ReadFile(t, pagePath)
 	if string(there) != page {
 		t.Error("docs/CONFIGURATION.md is out of date: go test ./internal/config -rewrite")
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 const rewriteInput = `# my config
@@ -50,9 +52,7 @@ notify-keyspace-events AKE
 
 func writeFile(t *testing.T, path, text string) string {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o640); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(path, []byte(text), 0o640))
 	return path
 }
 
@@ -68,18 +68,13 @@ func rewriteFile(t *testing.T, conf string) (*Config, string) {
 
 func read(t *testing.T, path string) string {
 	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testenv.ReadFile(t, path)
 	return string(data)
 }
 
 func rewriteTo(t *testing.T, c *Config, path, want string) {
 	t.Helper()
-	if err := c.Rewrite(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, c.Rewrite())
 	if got := read(t, path); got != want {
 		t.Errorf("rewritten:\n%s\nwant:\n%s", got, want)
 	}
@@ -131,9 +126,7 @@ func TestRewriteReplacesALineBrokenSince(t *testing.T) {
 func TestRewriteKeepsASymbolicLink(t *testing.T) {
 	_, path := rewriteFile(t, "timeout 1\n")
 	link := filepath.Join(t.TempDir(), "link.conf")
-	if err := os.Symlink(path, link); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.Symlink(path, link))
 	c := New()
 	if _, err := c.ParseFile(link); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestParseSource(t *testing.T) {
@@ -40,9 +41,7 @@ func TestParseSource(t *testing.T) {
 func writeFile(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -56,9 +55,7 @@ func TestManifest(t *testing.T) {
 	write("temp-a.manifest", "left by a crash")
 	write("a.manifest", "# a comment\nfile a.10.incr.aof seq 10 type i\nfile a.1.incr.aof seq 1 type h\nfile \"a b.base.rdb\" seq 2 type b\nfile a.2.incr.aof seq 2 type i\n")
 	d, err := openDump(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	var got []string
 	for _, f := range d.files {
 		got = append(got, filepath.Base(f.name))
@@ -93,9 +90,7 @@ func replayOf(t *testing.T, skip bool, files map[string]string) (keys, output st
 	}
 	writeFile(t, dir, "a.manifest", manifest)
 	in, err := openDump(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer in.Close()
 	var out bytes.Buffer
 	im := &importer{Admin: &client.Admin{}, opts: Options{SkipUnsupported: skip}, databases: 16, ui: terminal.New(nil, &out, &out)}
@@ -104,9 +99,7 @@ func replayOf(t *testing.T, skip bool, files map[string]string) (keys, output st
 		return "", out.String(), err
 	}
 	var file bytes.Buffer
-	if err := machine.WriteRDB(&file); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, machine.WriteRDB(&file))
 	_, err = im.read(&file, nil, func(c *redisimport.Call) error {
 		keys += string(c.Args[1]) + " "
 		return nil
@@ -153,9 +146,7 @@ func TestGzippedDump(t *testing.T) {
 	_, _ = w.Write([]byte("VALKEY080\x00\x01k\x01v\xff\x00\x00\x00\x00\x00\x00\x00\x00"))
 	_ = w.Close()
 	in, err := openDump(writeFile(t, t.TempDir(), "dump.rdb.gz", packed.String()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer in.Close()
 	im := &importer{databases: 1, ui: terminal.Discard()}
 	if err := im.validateRDB(in); err != nil || in.aof {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -83,9 +84,7 @@ func TestSlowCutOverIsUndone(t *testing.T) {
 		}
 		return "+OK\r\n"
 	}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer conn.Close()
 	master := &sourceConn{Conn: conn, info: map[string]string{"redis_version": "7.0.0"}}
 	err = whileFenced([]*cutOver{{master: master}}, time.Millisecond, func() error {

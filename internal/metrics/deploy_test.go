@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/OPERATING.md anew")
@@ -27,10 +29,7 @@ var named = regexp.MustCompile(`\b(redoubt|raft)_[a-zA-Z_]+`)
 
 func readFile(t *testing.T, path ...string) string {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(path...))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testenv.ReadFile(t, filepath.Join(path...))
 	return string(b)
 }
 
@@ -86,9 +85,7 @@ func TestGuideHasAllMetrics(t *testing.T) {
 		t.Fatal("docs/OPERATING.md has no place for the table of metrics")
 	case there == b.String():
 	case *rewrite:
-		if err := os.WriteFile(guide, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(guide, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644))
 	default:
 		t.Error("the table of metrics in docs/OPERATING.md is out of date: go test ./internal/metrics -rewrite")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -37,13 +38,9 @@ func testSources() Sources {
 func scrape(t *testing.T, from Sources) string {
 	t.Helper()
 	raft, err := InstallRaftSink()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	h, err := Handler(from, raft)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	gometrics.IncrCounterWithLabels([]string{"raft", "replication", "logs"}, 2, []gometrics.Label{{Name: "peer_id", Value: "n2"}})
 	gometrics.AddSample([]string{"raft", "commitTime"}, 1.5)
 	gometrics.AddSample([]string{"raft", "commitTime"}, 2.5)
@@ -110,9 +107,7 @@ func TestNames(t *testing.T) {
 		}
 	}
 	problems, err := promlint.New(strings.NewReader(ours.String())).Lint()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	for _, p := range problems {
 		t.Errorf("%s: %s", p.Metric, p.Text)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // fakeTarget is a target that answers a few commands itself.
@@ -68,18 +69,12 @@ const example = `# an example
 
 func TestRun(t *testing.T) {
 	s, err := Parse("example", strings.NewReader(example))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	target := &fakeTarget{}
 	res, err := s.Run(target)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	again, err := Parse("again", strings.NewReader(string(res.Rewritten)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	for _, d := range res.Differences {
 		if !strings.Contains(d.Want, "crc32") { // the sum is not worked out by hand
 			t.Error(d)
@@ -101,9 +96,7 @@ func TestRun(t *testing.T) {
 
 func TestRunReportsDifferences(t *testing.T) {
 	s, err := Parse("x", strings.NewReader("> INT\n(integer) 8\n> LIST\n> BREAK\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	res, err := s.Run(&fakeTarget{})
 	if err == nil || !strings.Contains(err.Error(), "x:4: broken") {
 		t.Errorf("error %v", err)
@@ -123,9 +116,7 @@ func TestSecondsMarker(t *testing.T) {
 		}
 	}
 	s, err := Parse("x", strings.NewReader("> INT  ~seconds\n(integer) 8\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	if res, err := s.Run(&fakeTarget{}); err != nil || len(res.Differences) != 1 {
 		t.Errorf("the comparison is not exact on a fake clock: %v, %v", res.Differences, err)
 	}

@@ -10,18 +10,16 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func pair(t *testing.T) (a, b *Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer l.Close()
 	wrap := func(c net.Conn, err error) *Conn {
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		return Wrap(c).(*Conn)
 	}

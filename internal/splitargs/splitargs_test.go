@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func split(t *testing.T, line string) []string {
@@ -61,9 +63,7 @@ func TestSplitUnbalanced(t *testing.T) {
 
 func TestSplitWordsAreIndependent(t *testing.T) {
 	words, err := Split([]byte("ab cd"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	_ = append(words[0], 'X')
 	if string(words[1]) != "cd" {
 		t.Errorf("appending to one word changed the next: %q", words[1])

@@ -1,5 +1,6 @@
-// Package testenv fits tests to the run: make test passes -short and counts the tests that the machine does not allow,
-// and make test-full runs everything at full size.
+// Package testenv has the helpers that the tests of all packages share. It also fits tests to the run: make test passes
+// -short and counts the tests that the machine does not allow, and make test-full runs everything at full size.
+// Functions that can end a test must be called on its goroutine.
 package testenv
 
 import (

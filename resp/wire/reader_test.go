@@ -241,9 +241,7 @@ func TestPipelineStaysValid(t *testing.T) {
 		if err == io.EOF {
 			break
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		held = append(held, args)
 		_ = append(args, []byte("intruder")) // must not reach the neighbour
 		if r.Buffered() {

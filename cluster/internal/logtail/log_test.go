@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // slowStore is a log store whose writes block until the test supplies their result.
@@ -57,9 +59,7 @@ func withLagging(t *testing.T, f func(t *testing.T, p *lagging)) {
 
 func (p *lagging) add(index uint64) {
 	p.t.Helper()
-	if err := p.StoreLogs(entry(index, raft.LogCommand)); err != nil {
-		p.t.Fatal(err)
-	}
+	testenv.Must(p.t, p.StoreLogs(entry(index, raft.LogCommand)))
 }
 
 // begin runs f in the background, checks that it blocks, and returns a channel for its result.
@@ -246,9 +246,7 @@ func TestPendingIsBounded(t *testing.T) {
 					return p.StoreLog(l)
 				}
 				for range tt.entries - 2 {
-					if err := store(); err != nil {
-						t.Fatal(err)
-					}
+					testenv.Must(t, store())
 				}
 				done := p.begin("one more", store)
 				p.write() // entry 1

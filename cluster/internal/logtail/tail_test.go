@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // newRunning returns a log over an in-memory store, with its writer running.
@@ -26,9 +28,7 @@ func TestTailIsTransparent(t *testing.T) {
 	var first, last, term uint64 = 1, 0, 1
 	do := func(f func(raft.LogStore) error) {
 		t.Helper()
-		if err := errors.Join(f(plain), f(cached)); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, errors.Join(f(plain), f(cached)))
 	}
 	for range 2000 {
 		switch n := rng.Uint64N(20); {
@@ -73,9 +73,7 @@ func TestTailIsBounded(t *testing.T) {
 		for _, leader := range []bool{false, true} {
 			l := newRunning(t, func() bool { return leader })
 			for i := range uint64(tailEntriesMax + 20) {
-				if err := errors.Join(l.StoreLog(&raft.Log{Index: i + 1, Data: data}), l.Flush()); err != nil {
-					t.Fatal(err)
-				}
+				testenv.Must(t, errors.Join(l.StoreLog(&raft.Log{Index: i + 1, Data: data}), l.Flush()))
 				if l.tailBytes > tailBytesMax || len(l.tail) > tailEntriesMax || l.cached(i+1) == nil {
 					t.Fatalf("%d entries of %d bytes after entry %d", len(l.tail), l.tailBytes, i+1)
 				}

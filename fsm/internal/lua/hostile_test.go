@@ -74,9 +74,7 @@ func TestHostilePrograms(t *testing.T) {
 	for name, src := range hostile {
 		t.Run(name, func(t *testing.T) {
 			p, err := Compile(src, "test")
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			start := time.Now()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var library = func() *lua.Library {
@@ -52,9 +53,7 @@ func FuzzLibraries(f *testing.F) {
 		f.Add(s)
 	}
 	p, err := lua.Compile(roundTrips, "test")
-	if err != nil {
-		f.Fatal(err)
-	}
+	testenv.Must(f, err)
 	f.Fuzz(func(t *testing.T, in string) {
 		st := lua.NewState(library, lua.Limits{Steps: 200_000, Bytes: 4 << 20, StringBytes: 1 << 20}, 1)
 		st.SetGlobal("INPUT", lua.String(in))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // plain returns a cluster whose nodes have no processes.
@@ -125,9 +126,7 @@ func TestMixed(t *testing.T) {
 		if slices.Index(begun, "begin c") > 0 {
 			t.Errorf("a clock was set behind another fault: %q", begun)
 		}
-		if err := f.End(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, f.End(t.Context()))
 		slices.Reverse(begun)
 		ended := log[len(begun):]
 		if len(begun) < mixedMin || len(begun) > mixedMax || len(ended) != len(begun) {

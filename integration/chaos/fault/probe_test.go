@@ -114,9 +114,7 @@ func launchProbe(t *testing.T, c *Cluster, id, what string) *Node {
 	t.Setenv(probeEnv, what)
 	c.o.Binary = os.Args[0]
 	n := &Node{ID: id, netns: id, c: c}
-	if err := n.Launch(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, n.Launch())
 	c.mu.Lock()
 	c.nodes = append(c.nodes, n)
 	c.mu.Unlock()
@@ -127,10 +125,7 @@ func launchProbe(t *testing.T, c *Cluster, id, what string) *Node {
 // output returns everything that a probe has printed.
 func output(t *testing.T, n *Node) string {
 	t.Helper()
-	b, err := os.ReadFile(n.logPath())
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testenv.ReadFile(t, n.logPath())
 	return string(b)
 }
 
@@ -147,9 +142,7 @@ func awaitOutput(t *testing.T, n *Node, text string) {
 func TestExitsAreRecorded(t *testing.T) {
 	c := newTestCluster(t)
 	quick := launchProbe(t, c, "n1", "end")
-	if err := await(t.Context(), toolTimeout, "it ends", func() bool { return !quick.Running() }); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, await(t.Context(), toolTimeout, "it ends", func() bool { return !quick.Running() }))
 	killed := launchProbe(t, c, "n2", "sync "+filepath.Join(t.TempDir(), "f"))
 	killed.Kill9()
 	if killed.Running() {
@@ -166,9 +159,7 @@ func TestPauseStopsAProcess(t *testing.T) {
 	c := newTestCluster(t)
 	n := launchProbe(t, c, "n1", "sync "+filepath.Join(t.TempDir(), "f"))
 	awaitOutput(t, n, "sync: <nil>")
-	if err := n.Pause(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, n.Pause())
 	before := output(t, n)
 	if !testcluster.Stopped(n.current().cmd.Process.Pid) || len(c.Up()) != 0 {
 		t.Error("it has not stopped")
@@ -176,9 +167,7 @@ func TestPauseStopsAProcess(t *testing.T) {
 	if after := output(t, n); after != before {
 		t.Error("it goes on")
 	}
-	if err := n.Continue(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, n.Continue())
 	awaitOutput(t, n, "sync: <nil>")
 	if len(c.Up()) != 1 {
 		t.Error("it is not up")
@@ -196,9 +185,7 @@ func TestInjectionReachesSyncs(t *testing.T) {
 	inject := func(how string) *injector {
 		t.Helper()
 		i, err := c.inject(t.Context(), n, how)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		return i
 	}
 	i := inject("error=EIO:when=1+")

@@ -38,17 +38,13 @@ func TestWithoutFaults(t *testing.T) {
 func drive(t *testing.T, o workload.Options, name string, runFor time.Duration) workload.Report {
 	t.Helper()
 	w, err := workload.New(name, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), runFor)
 	defer cancel()
 	w.Run(ctx)
 	ctx, cancel = context.WithTimeout(t.Context(), finalLimit)
 	defer cancel()
-	if err := w.Final(ctx); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, w.Final(ctx))
 	start := time.Now()
 	r := w.Check()
 	t.Logf("%d operations: %d acked, %d refused, %d unknown, %d reads; %d acks kept; judged the rest in %s",

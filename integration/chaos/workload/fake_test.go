@@ -1,7 +1,6 @@
 package workload_test
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // fault configures the misbehavior of a fake server. Rates are per thousand.
@@ -41,9 +41,8 @@ type fault struct {
 
 // fake is a single server that always leads and implements a few commands, correctly except for its fault.
 type fake struct {
-	f  fault
-	l  net.Listener
-	wg sync.WaitGroup
+	f    fault
+	addr string
 
 	mu   sync.Mutex
 	rng  *rand.Rand
@@ -59,34 +58,12 @@ type fakeValue struct {
 }
 
 func startFake(t *testing.T, f fault) *fake {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx := t.Context()
-	s := &fake{f: f, l: l, rng: rand.New(rand.NewPCG(1, 1)), keys: make(map[string]fakeValue)}
-	s.wg.Go(func() {
-		for {
-			nc, err := l.Accept()
-			if err != nil {
-				return
-			}
-			cut := context.AfterFunc(ctx, func() { _ = nc.Close() })
-			s.wg.Go(func() {
-				defer cut()
-				defer nc.Close()
-				s.serve(nc)
-			})
-		}
-	})
-	t.Cleanup(func() {
-		_ = l.Close()
-		s.wg.Wait()
-	})
+	s := &fake{f: f, rng: rand.New(rand.NewPCG(1, 1)), keys: make(map[string]fakeValue)}
+	s.addr = testenv.Serve(t, s.serve)
 	return s
 }
 
-func (s *fake) nodes() []string { return []string{s.l.Addr().String()} }
+func (s *fake) nodes() []string { return []string{s.addr} }
 
 // session is the transaction state of a connection.
 type session struct {

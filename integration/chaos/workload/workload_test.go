@@ -114,9 +114,7 @@ func TestNewRefuses(t *testing.T) {
 func TestWithoutNodes(t *testing.T) {
 	for _, name := range workload.Names() {
 		w, err := workload.New(name, workload.Options{Nodes: func() []string { return nil }})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		w.Run(ctx)

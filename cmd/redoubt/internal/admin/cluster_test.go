@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -23,9 +24,7 @@ func TestStatusText(t *testing.T) {
 		{ID: "n3", RespAddr: "c:1", RaftAddr: "c:2", Role: "follower", State: "follower", Standby: true, LastContactMillis: 12, AppliedIndex: 5, Lag: 4, Version: "1"},
 		{ID: "n4", RespAddr: "d:1", RaftAddr: "d:2", Role: "follower", State: "unreachable", LastContactMillis: -1, AppliedIndex: 3, Lag: 6, StaleMillis: 61234, Version: "1"},
 	}}
-	if err := printStatus(&b, st); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, printStatus(&b, st))
 	want := `cluster c1, leader n1, term 7, majority 1 of 1 voters
 
 ID  RESP  RAFT  ROLE      VOTER  STATE             CONTACT  APPLIED         LAG  VERSION

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -20,9 +21,7 @@ func TestTopText(t *testing.T) {
 		OpsPerSecond: 1234, Clients: 5, Keys: 7, Memory: 3 << 20, Resident: 9 << 20,
 		Recent: []resp.Sample{{Ops: 0}, {Ops: 10}, {Ops: 20, P50: 850, P99: 12345}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	for width, want := range map[int]string{
 		80: `cluster 01234567, leader n1, term 3
 

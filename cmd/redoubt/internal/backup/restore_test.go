@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -57,9 +58,7 @@ func (f *fakeShards) serve(shard *slots.ShardStatus, info *resp.RestoreInfo, wor
 
 func TestRestoreOfShardsIsInterrupted(t *testing.T) {
 	var file bytes.Buffer
-	if err := resptest.NewBackend().WriteBackup(&file); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, resptest.NewBackend().WriteBackup(&file))
 	for _, tc := range []struct {
 		step, refusal string // without a refusal, slots move at that step
 		switched      int

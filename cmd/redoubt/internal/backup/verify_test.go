@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestOpenBackupUnpacks(t *testing.T) {
@@ -20,14 +22,10 @@ func TestOpenBackupUnpacks(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "backup")
 	for _, data := range [][]byte{[]byte(want), packed.Bytes()} {
-		if err := os.WriteFile(file, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, os.WriteFile(file, data, 0o600))
 		for _, path := range []string{file, "-"} {
 			f, size, err := openBackup(path, bytes.NewReader(data))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testenv.Must(t, err)
 			got, err := io.ReadAll(io.NewSectionReader(f, 0, size))
 			if err = errors.Join(err, f.Close()); err != nil || string(got) != want {
 				t.Errorf("%s: %q, %v", path, got, err)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestDevOptions(t *testing.T) {
@@ -35,9 +37,7 @@ func TestDevOptions(t *testing.T) {
 
 func TestPlanSuppliesDefaults(t *testing.T) {
 	d := &dev{o: options{dir: t.TempDir(), port: findFreePorts(11000, 5), raftPort: findFreePorts(11200, 5), nodes: 3, shards: 1}}
-	if err := d.writeDevPlan(); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, d.writeDevPlan())
 	o := options{dir: d.o.dir, port: 6379, raftPort: 7379, nodes: 3}
 	if err := o.resolve(func(string) bool { return false }); err != nil || o != d.o {
 		t.Errorf("%+v, %v", o, err)
@@ -50,9 +50,7 @@ func TestPlanSuppliesDefaults(t *testing.T) {
 	if err := o.resolve(func(f string) bool { return f == "nodes" }); err == nil {
 		t.Error("fewer nodes were taken")
 	}
-	if err := os.WriteFile(filepath.Join(d.o.dir, devPlanName), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, os.WriteFile(filepath.Join(d.o.dir, devPlanName), []byte("{"), 0o600))
 	if err := o.resolve(func(string) bool { return false }); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Errorf("a torn plan: %v", err)
 	}

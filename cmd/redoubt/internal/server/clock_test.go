@@ -3,15 +3,15 @@ package server
 import (
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestWallClock(t *testing.T) {
 	c := new(wallClock)
 	for _, d := range []time.Duration{0, time.Hour, -time.Hour, 1500 * time.Microsecond, -10 * 365 * 24 * time.Hour} {
 		before := c.Now()
-		if err := c.SetOffset(d); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, c.SetOffset(d))
 		machine := time.Now()
 		after := c.Now()
 		if e := after.Sub(before); e < 0 || e > time.Minute {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // maxclients is lowered at startup if necessary, and cannot be raised past the limit later.
@@ -18,17 +19,13 @@ func TestMaxClientsFitsTheDescriptors(t *testing.T) {
 		{descriptorsReserved + clientsMin, clientsMin},
 	} {
 		cfg := config.New()
-		if err := limitClients(cfg, slog.New(slog.DiscardHandler), tc.descriptors); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, limitClients(cfg, slog.New(slog.DiscardHandler), tc.descriptors))
 		if got := cfg.Int("maxclients"); got != tc.want {
 			t.Errorf("%d descriptors: maxclients %d, want %d", tc.descriptors, got, tc.want)
 		}
 	}
 	cfg := config.New()
-	if err := limitClients(cfg, slog.New(slog.DiscardHandler), 1024); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, limitClients(cfg, slog.New(slog.DiscardHandler), 1024))
 	err := cfg.Set([][2]string{{"maxclients", "641"}}, true)
 	if err == nil || !strings.Contains(err.Error(), "not able to handle the specified number of clients, try with 640") {
 		t.Errorf("maxclients 641: %v", err)

@@ -5,14 +5,14 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func TestNotify(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, err)
 	defer l.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
 	notify(notifyReady, slog.New(slog.DiscardHandler))
