@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -184,7 +183,7 @@ func TestHelpFits(t *testing.T) {
 		cmd.SetOut(&b)
 		testenv.Must(t, cmd.Help())
 		for line := range strings.Lines(b.String()) {
-			if line = strings.TrimSpace(line); len(line) > cli.HelpColumns && strings.Contains(line, " ") && (strings.HasPrefix(line, "--") || !strings.Contains(line, "  ")) {
+			if line = strings.TrimSpace(line); len(line) > helpColumns && strings.Contains(line, " ") && (strings.HasPrefix(line, "--") || !strings.Contains(line, "  ")) {
 				t.Errorf("%s: %s", cmd.CommandPath(), line)
 			}
 		}

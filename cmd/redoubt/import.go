@@ -6,15 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/cli"
 	"github.com/redoubtdb/redoubt/internal/certreload"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/importer"
-	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 func importCommand() *cobra.Command {
-	a := &client.Admin{Output: terminal.OutputTable}
+	a := new(client.Admin)
 	var o importer.Options
 	stop := false
 	cmd := &cobra.Command{
@@ -59,7 +57,7 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
 			if o.SourceFiles = a.Options.Files; !a.Options.TLS && strings.HasPrefix(source, "rediss://") {
 				a.Options.Files = certreload.Paths{} // The files are meant for the source only.
 			}
-			if err := a.Check(); err != nil {
+			if err := checkConnection(a); err != nil {
 				return err
 			}
 			if stop {
@@ -68,7 +66,7 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
 			return importer.Run(cmd.Context(), a, newUI(cmd), source, o)
 		},
 	}
-	cli.ConnectionFlags(a, cmd.Flags())
+	connectionFlags(a, cmd.Flags())
 	cmd.Flags().BoolVar(&o.Replace, "replace", false, "overwrite existing keys")
 	cmd.Flags().BoolVar(&o.Merge, "merge", false, "keep existing keys")
 	cmd.Flags().BoolVar(&o.CutOver, "cut-over", false, "take over from the running Redis once the cluster has caught up")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/inspect"
+	"github.com/redoubtdb/redoubt/internal/inspect"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )

@@ -22,7 +22,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -36,7 +35,7 @@ func TestMain(m *testing.M) {
 	// These tests mostly wait for elections and timeouts, so more of them can run at once than there are cores. An
 	// explicit
 	// -parallel is parsed later and wins.
-	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(client.PasswordEnv), os.Unsetenv(client.RedisPasswordEnv))
+	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(client.PasswordEnv), os.Unsetenv(redisPasswordEnv))
 	if err != nil {
 		panic(err)
 	}
@@ -259,7 +258,7 @@ func (n *node) awaitReply(want string, words ...string) {
 }
 
 func (n *node) admin() *client.Admin {
-	return &client.Admin{Addr: n.resp, Output: terminal.OutputTable}
+	return &client.Admin{Addr: n.resp}
 }
 
 // awaitCluster waits until there is a leader and ok holds.

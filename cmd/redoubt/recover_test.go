@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cmd/redoubt/internal/recovery"
+	"github.com/redoubtdb/redoubt/internal/recovery"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 

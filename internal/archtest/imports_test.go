@@ -51,40 +51,38 @@ var rules = []rule{
 	{"resp/auth", []string{"fsm/acl", "fsm/command", "internal/config"}},
 	{"resp/pause", []string{"fsm/command"}},
 	{"resp/resptest", []string{"fsm/...", "resp", "resp/auth", "resp/replication", "resp/stats", "resp/wire", "internal/..."}},
-	{"cmd", []string{"cmd/...", "internal/client", "internal/importer", "internal/terminal", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
+	{"cmd", []string{"internal/...", "cluster", "cluster/storage", "fsm/slots", "resp"}},
+	{"internal/server", []string{"internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
 	{"deploy", nil}, // tools of the release
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},
 	{"internal", []string{"internal/...", "fsm/command/..."}},
 	{"internal/history", []string{"cluster", "resp"}},
 	{"internal/metrics", []string{"cluster", "cluster/storage", "fsm/slots", "resp"}},
-}
-
-// tools is where the commands of the program are. The server has the rule of cmd. Of the others only those that work on
-// a data directory know the storage, and none knows the server.
-const tools = "cmd/redoubt/internal/"
-
-var toolRules = []rule{
-	{tools + "cli", []string{"internal/config", "internal/client"}},
-	{"internal/client", []string{"internal/terminal", "cluster", "internal/certreload", "internal/respclient", "internal/tick"}},
-	tool("admin", tools+"recovery", tools+"shards", "cluster", "resp"),
-	tool("backup", tools+"shardmap", "cluster", "fsm/...", "resp"),
-	tool("cert"),
-	tool("dev", tools+"shards", "cluster", "cluster/storage"),
-	{"internal/importer", []string{"internal/...", "cluster", "fsm/...", "resp", "resp/sentinel"}},
+	{"internal/terminal", nil},
+	tool("client", "cluster"),
+	tool("shardmap"),
+	tool("admin", "internal/shards", "cluster"),
+	tool("backup", "cluster", "fsm/...", "resp"),
+	tool("certgen"),
+	tool("devcluster", "internal/config", "internal/shards", "cluster", "cluster/storage"),
+	tool("importer", "internal/bufpool", "internal/redislink", "internal/splitargs", "cluster", "fsm/...", "resp", "resp/sentinel"),
 	tool("inspect", "cluster", "cluster/storage", "fsm/..."),
 	tool("recovery", "cluster", "cluster/storage", "fsm"),
-	tool("shards", "cluster", "fsm/acl"),
+	tool("rolling", "internal/admin", "internal/shards", "cluster"),
+	tool("shards", "fsm/acl"),
 }
 
+// tool returns the rule of a package behind a subcommand. Only those that work on a data directory know the storage,
+// and none knows the server.
 func tool(name string, may ...string) rule {
-	return rule{tools + name, append(may, tools+"cli", tools+"client", "internal/...")}
+	return rule{"internal/" + name, append(may, "internal/certreload", "internal/client", "internal/respclient", "internal/shardmap", "internal/terminal", "internal/tick")}
 }
 
 func ruleOf(dir string) (rule, bool) {
 	var best rule
 	found := false
-	for _, r := range slices.Concat(rules, toolRules) {
+	for _, r := range rules {
 		if (dir == r.dir || strings.HasPrefix(dir, r.dir+"/")) && len(r.dir) >= len(best.dir) {
 			best, found = r, true
 		}
@@ -121,6 +119,22 @@ func TestImportsRunOneWay(t *testing.T) {
 	}
 }
 
+// Only cmd knows cobra, and it has none of the means to do a command's work: sockets, processes, locks and retry loops.
+func TestCmdOnlyWires(t *testing.T) {
+	work := []string{"net", "os/exec", "sync", "sync/atomic", module + "/internal/respclient", module + "/internal/tick"}
+	for _, f := range sources(t, ".") {
+		inCmd := strings.HasPrefix(f.dir, "cmd/")
+		if inCmd && f.tree.Name.Name != "main" {
+			t.Errorf("%s: libraries belong in internal", f.dir)
+		}
+		for _, path := range f.imports() {
+			if inCmd && slices.Contains(work, path) || !inCmd && strings.HasPrefix(path, "github.com/spf13/cobra") {
+				t.Errorf("%s/%s must not import %s", f.dir, f.name, path)
+			}
+		}
+	}
+}
+
 func TestRules(t *testing.T) {
 	for _, tc := range []struct {
 		from, to string
@@ -136,9 +150,9 @@ func TestRules(t *testing.T) {
 		{"resp", "fsm", false},
 		{"resp", "cluster", false},
 		{"transport", "fsm", false},
-		{tools + "server", "resp", true},
-		{"internal/importer", tools + "server", false},
-		{tools + "cli", tools + "client", false},
+		{"internal/server", "resp", true},
+		{"internal/importer", "internal/server", false},
+		{"internal/terminal", "internal/client", false},
 		{"internal/config", "resp", false},
 	} {
 		r, ok := ruleOf(tc.from)

@@ -18,19 +18,15 @@ import (
 
 // Timeouts and retry limits of the tools.
 const (
-	ReplyTimeout   = 20 * time.Second // longer than the 15 s that a node allows an operation
-	LeaderTimeout  = 10 * time.Second // wait for a leader
-	ConfirmTimeout = 3 * time.Second  // wait for a change to show after its reply was lost
-	PollInterval   = 100 * time.Millisecond
-	operationTries = 3
+	ReplyTimeout  = 20 * time.Second // longer than the 15 s that a node allows an operation
+	LeaderTimeout = 10 * time.Second // wait for a leader
+	PollInterval  = 100 * time.Millisecond
 )
 
 // Admin operates a cluster through the node at Addr. It belongs to one goroutine.
 type Admin struct {
 	Addr    string
 	Options Options
-	Output  string
-	Out     io.Writer
 	reached bool // the cluster has answered before
 	// members has further addresses of the same Raft cluster, and shards is what Shards has learned.
 	members []string
@@ -44,6 +40,9 @@ type Refusal struct{ Text string }
 func (r *Refusal) Error() string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(r.Text, "ERR "), "remote: "))
 }
+
+// PasswordEnv is the environment variable that keeps a password out of the process list and the shell's history.
+const PasswordEnv = "REDOUBT_PASSWORD"
 
 // Errors that callers check for.
 var (
@@ -162,54 +161,6 @@ func (a *Admin) Keyspace(ctx context.Context, addr string) (text string, err err
 // AnyStatus accepts any status that has a leader.
 func AnyStatus(*cluster.ClusterStatus) bool { return true }
 
-// Operation is a change to the cluster. Happened compares two statuses and reports whether the change took place.
-type Operation struct {
-	Name, Node string
-	Happened   func(before, now *cluster.ClusterStatus) bool
-}
-
-// Perform runs an operation. All operations are idempotent, so one is retried if its reply was lost and the cluster
-// does not show its effect, or if it was refused during a leader change.
-func (a *Admin) Perform(ctx context.Context, op Operation) error {
-	before, err := a.AwaitStatus(ctx, nil, LeaderTimeout, AnyStatus)
-	if err != nil {
-		return fmt.Errorf("%s: %w", op.Name, err)
-	}
-	last, addr := before, a.Addr
-	for try := 1; ; try++ {
-		err := a.send(ctx, addr, op)
-		if err == nil {
-			return nil
-		}
-		_, refused := errors.AsType[*Refusal](err)
-		if !refused {
-			happened := func(now *cluster.ClusterStatus) bool { return op.Happened(before, now) }
-			if _, viewErr := a.AwaitStatus(ctx, last, ConfirmTimeout, happened); viewErr == nil {
-				return nil
-			}
-		}
-		now, viewErr := a.AwaitStatus(ctx, last, LeaderTimeout, AnyStatus)
-		switch {
-		case viewErr != nil:
-			return fmt.Errorf("%s: %w; checking the result also failed: %w", op.Name, err, viewErr)
-		case try == operationTries, refused && now.Term == last.Term: // A refusal is final unless the leader changed.
-			return fmt.Errorf("%s: %w", op.Name, err)
-		}
-		last = now
-		m, _ := now.Leader()
-		addr = m.RespAddr
-	}
-}
-
-func (a *Admin) send(ctx context.Context, addr string, op Operation) error {
-	words := []string{"REDOUBT", "ADMIN", op.Name}
-	if op.Node != "" {
-		words = append(words, op.Node)
-	}
-	_, err := a.Do(ctx, addr, words...)
-	return err
-}
-
 // Info returns the fields of one INFO section of the node at addr.
 func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]string, error) {
 	v, err := a.Do(ctx, addr, "INFO", section)
@@ -225,14 +176,6 @@ func ParseInfo(text string) map[string]string {
 		}
 	}
 	return fields
-}
-
-// Printf prints a message, unless the output format is JSON.
-func (a *Admin) Printf(format string, args ...any) error {
-	if a.Output == terminal.OutputJSON {
-		return nil
-	}
-	return terminal.PrintText(a.Out, format, args...)
 }
 
 // ErrRetry marks a failure that may go away on a retry.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -155,4 +156,21 @@ func (o Options) TLSConfig(addr string) (*tls.Config, error) {
 		conf.Certificates = []tls.Certificate{*keys.Client}
 	}
 	return conf, nil
+}
+
+// FlagHint returns a suffix for an error message that names the flag to fix it, or "".
+func FlagHint(err error) string {
+	var authority x509.UnknownAuthorityError
+	switch {
+	case errors.Is(err, errSpeaksTLS):
+		return ": add --tls"
+	case errors.Is(err, errNoTLS):
+		return ": remove --tls"
+	case errors.As(err, &authority):
+		return "; give the certificate authority's file with --cacert"
+	// crypto/tls does not export the type of a peer's alert.
+	case strings.Contains(err.Error(), "tls: certificate required"):
+		return "; give your client certificate with --cert and --key"
+	}
+	return ""
 }

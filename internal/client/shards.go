@@ -105,7 +105,7 @@ func (a *Admin) ForShard(s *slots.ShardStatus) *Admin {
 	if s.Shard == "" { // The server does not know shards.
 		addrs = a.Addrs()
 	}
-	b := &Admin{Options: a.Options, Output: a.Output, Out: a.Out, reached: true}
+	b := &Admin{Options: a.Options, reached: true}
 	if len(addrs) > 0 {
 		b.Addr, b.members = addrs[0], addrs[1:]
 	}

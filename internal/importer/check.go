@@ -108,7 +108,7 @@ func (im *importer) printServer(c *sourceConn) {
 	}
 	used, _ := strconv.ParseInt(c.info["used_memory"], 10, 64)
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
-	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(float64(used)), max(took, time.Second).Round(time.Second))
+	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
 }
 
 // findProblems lists the reasons why the cluster would reject the source's data or its clients' commands.

@@ -80,11 +80,11 @@ func (p *Progress) Text(took time.Duration) string {
 		keys = fmt.Sprintf(" %d keys,", p.Keys)
 	}
 	if p.Total <= 0 {
-		return fmt.Sprintf("%s %s,%s %s/s", p.stage, FormatBytes(float64(p.Bytes)), keys, FormatBytes(rate))
+		return fmt.Sprintf("%s %s,%s %s/s", p.stage, FormatBytes(p.Bytes), keys, FormatBytes(rate))
 	}
 	share := min(float64(p.Bytes)/float64(p.Total), 1)
 	left := time.Duration(float64(p.Total-p.Bytes) / max(rate, 1) * float64(time.Second)).Round(time.Second)
-	text := fmt.Sprintf("%3.0f%% %s %s of %s,%s %s/s, %s left", 100*share, p.stage, FormatBytes(float64(p.Bytes)), FormatBytes(float64(p.Total)), keys, FormatBytes(rate), left)
+	text := fmt.Sprintf("%3.0f%% %s %s of %s,%s %s/s, %s left", 100*share, p.stage, FormatBytes(p.Bytes), FormatBytes(p.Total), keys, FormatBytes(rate), left)
 	if !p.Terminal {
 		return text
 	}

@@ -1,13 +1,12 @@
 package terminal
 
 import (
-	"bufio"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
 
@@ -42,30 +41,6 @@ func ErrorText(err error) string {
 	return strings.Join(lines, "\n")
 }
 
-// The values of --output.
-const (
-	OutputTable = "table"
-	OutputJSON  = "json"
-)
-
-// CheckOutput validates the value of --output.
-func CheckOutput(format string) error {
-	if format != OutputTable && format != OutputJSON {
-		return fmt.Errorf("--output takes %s or %s, not %q", OutputTable, OutputJSON, format)
-	}
-	return nil
-}
-
-// PrintJSON prints a value as indented JSON.
-func PrintJSON(w io.Writer, v any) error {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(w, "%s\n", b)
-	return err
-}
-
 // YesNo formats a boolean for a table.
 func YesNo(b bool) string {
 	if b {
@@ -98,14 +73,9 @@ func IsTerminal(stream any) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// Confirm reads one line and reports whether it is the expected answer.
-func Confirm(in io.Reader, expected string) bool {
-	line, err := bufio.NewReader(in).ReadString('\n')
-	return err == nil && strings.TrimSpace(line) == expected
-}
-
 // FormatBytes formats a size in the largest binary unit that fits.
-func FormatBytes(n float64) string {
+func FormatBytes[N int64 | float64](bytes N) string {
+	n := float64(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
 	i := 0
 	for ; n >= 1024 && i < len(units)-1; i++ {
@@ -116,3 +86,6 @@ func FormatBytes(n float64) string {
 	}
 	return fmt.Sprintf("%.1f %s", n, units[i])
 }
+
+// NewTable returns a writer that aligns tab-separated columns when it is flushed.
+func NewTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }

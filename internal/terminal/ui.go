@@ -3,7 +3,15 @@
 // about clusters or flags. A Progress is not safe for concurrent use.
 package terminal
 
-import "io"
+import (
+	"bufio"
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+)
 
 // UI is how a long-running tool talks to its operator. Messages go to Out, and warnings go where the progress does.
 type UI struct {
@@ -32,5 +40,14 @@ func (u *UI) Interactive() bool { return IsTerminal(u.In) }
 // Confirm asks the operator to type an answer, and reports whether they did.
 func (u *UI) Confirm(answer string) bool {
 	_ = PrintText(u.Out, "Type %s to continue: ", answer)
-	return Confirm(u.In, answer)
+	line, err := bufio.NewReader(u.In).ReadString('\n')
+	return err == nil && strings.TrimSpace(line) == answer
+}
+
+// Interruptible returns a context that ends at the first SIGINT or SIGTERM, so that a tool can clean up. A second
+// signal kills the process.
+func Interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
 }

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/backup"
+	"github.com/redoubtdb/redoubt/internal/client"
+)
+
+func backupCommand() *cobra.Command {
+	a, o, path := new(client.Admin), backup.Options{}, ""
+	cmd := &cobra.Command{
+		Use:   "backup -o FILE",
+		Short: "Back up a running cluster to a file",
+		Long: `Write a point-in-time backup of a running cluster while clients keep writing. It is taken from the node
+at --addr, or with --follower from the most up-to-date follower. A follower may lack the latest writes, so the
+backup's log index is printed with its time.
+
+If the cluster has several shards, the file holds all of them. They are taken at the same moment from their
+leaders, or with --follower from their followers.
+
+The file has checksums and everything that "redoubt restore" needs. It is also an RDB file that redis-server
+7.0 can load. It appears under its name only once it is complete, verified and on disk. Use -o - to write to
+standard output.`,
+		Example: `  redoubt backup --follower -o /var/backups/redoubt-$(date +%F).rdb
+  redoubt backup --addr 10.0.0.2:6379 -o - | gzip > redoubt.rdb.gz`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return backup.Save(cmd.Context(), a, newUI(cmd), path, o) },
+	}
+	cmd.Flags().BoolVar(&o.Follower, "follower", false, "back up the most up-to-date follower instead of the node at --addr")
+	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "back up only the shard of the node at --addr")
+	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write, - for standard output")
+	_ = cmd.MarkFlagRequired("out") // This fails only for an undefined flag.
+	cmd.AddCommand(verifyCommand())
+	return connect(cmd, a)
+}
+
+func verifyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify FILE...",
+		Short: "Verify the integrity of backup files",
+		Long: `Verify the checksums of backup files. No cluster is needed. Corruption or truncation is reported with
+its offset, and the exit status is then 1. Use - to read standard input.`,
+		Example: `  redoubt backup verify /var/backups/redoubt-*.rdb
+  redoubt backup verify redoubt.rdb.gz`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var errs []error
+			for _, path := range args {
+				if err := backup.Verify(newUI(cmd), path); err != nil {
+					errs = append(errs, fmt.Errorf("%s: %w", path, err))
+				}
+			}
+			return errors.Join(errs...)
+		},
+	}
+}
+
+func restoreCommand() *cobra.Command {
+	a, o := new(client.Admin), backup.Options{}
+	cmd := &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Replace a running cluster's data with a backup",
+		Long: `Replace a running cluster's data with a backup. For a new cluster, start one node with --bootstrap; the
+others may join before or after the restore.
+
+The file is verified first. If the cluster holds data, the command asks for confirmation unless --yes is
+given. Clients keep using the old data during the upload, and then all nodes switch atomically. A failure
+before the switch leaves the data unchanged. Each node needs memory for the old data, the new data and the
+file, and disk space for the file.
+
+Each shard receives the keys of its slots, however many shards the backup was taken from. All shards load
+their part before the first one switches. The parts need as much space in TMPDIR as the file.
+
+Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import".`,
+		Example: `  redoubt restore /var/backups/redoubt-2026-12-17.rdb --addr 10.0.0.1:6379
+  redoubt restore redoubt.rdb.gz --yes`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
+	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "restore only the slots of the shard of the node at --addr")
+	return connect(cmd, a)
+}
+
+func exportCommand() *cobra.Command {
+	a, o, path := new(client.Admin), backup.Options{}, ""
+	cmd := &cobra.Command{
+		Use:   "export -o FILE",
+		Short: "Export a running node's data as an RDB file",
+		Long: `Export a running node's data as an RDB file for Redis 7.0 or later, or for "redoubt import". The file
+is a point-in-time copy at the printed log index. Any node can export, and keeps serving meanwhile. Hash
+fields are exported without their expiry times, which Redis 7.0 does not support.
+
+If the cluster has several shards, the file holds all of them, taken from their leaders.
+
+The file appears under its name only once it is complete, verified and on disk.`,
+		Example: `  redoubt export --addr 10.0.0.2:6379 -o dump.rdb
+  redoubt export --addr 10.0.0.2:6379 -o - | gzip > dump.rdb.gz`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return backup.Export(cmd.Context(), a, newUI(cmd), path, o)
+		},
+	}
+	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "export only the shard of the node at --addr")
+	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write; - for standard output")
+	_ = cmd.MarkFlagRequired("out") // This fails only for an undefined flag.
+	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "output" { // This is the flag's old name. In other commands --output selects a format.
+			name = "out"
+		}
+		return pflag.NormalizedName(name)
+	})
+	return connect(cmd, a)
+}

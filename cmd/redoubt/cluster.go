@@ -1,0 +1,257 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/admin"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/rolling"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+func clusterCommand() *cobra.Command {
+	a := new(client.Admin)
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "Inspect and manage a running cluster",
+		Long: `Inspect and manage a running cluster through any of its nodes. Changes are forwarded to the leader.
+Each command prints one line once the change is committed, or prints the reason and exits with status 1. If
+the connection breaks, as it does when a leader steps down, the command checks whether the change took effect
+and retries if not.
+
+In a cluster of several shards, commands that name a node apply to the shard of the node at --addr.
+
+The password is a client password: requirepass, or that of the ACL user given by --user. To keep it out of the
+process list, set ` + client.PasswordEnv + ` or ` + redisPasswordEnv + ` instead.`,
+		Example: `  redoubt cluster status
+  redoubt cluster status --addr 10.0.0.1,10.0.0.2 --output json
+  redoubt cluster transfer-leader --to n2
+  redoubt cluster drain n1          # before maintenance of n1
+  redoubt cluster undrain n1        # after it
+  redoubt cluster remove n3         # n3 is gone for good
+  redoubt cluster add-shard 10.0.1.1 && redoubt cluster rebalance`,
+		PersistentPreRunE: func(*cobra.Command, []string) error { return checkConnection(a) },
+	}
+	connectionFlags(a, cmd.PersistentFlags())
+	outputFlag(cmd)
+	cmd.AddCommand(shardCommands(a)...)
+	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
+		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
+}
+
+// outcome is the JSON output of an operation.
+type outcome struct {
+	Operation string `json:"operation"`
+	Node      string `json:"node,omitempty"`
+	Result    string `json:"result"`
+}
+
+func report(cmd *cobra.Command, op, node, format string, args ...any) error {
+	return show(cmd, outcome{op, node, fmt.Sprintf(format, args...)}, func(w io.Writer) error {
+		return terminal.PrintText(w, format+"\n", args...)
+	})
+}
+
+// changeMember returns the RunE of a command that applies op to a member and prints result.
+func changeMember(a *client.Admin, op, result string) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		id, err := targetNode(cmd.Context(), a, args)
+		if err != nil {
+			return fmt.Errorf("%s: %w", op, err)
+		}
+		if err := admin.Perform(cmd.Context(), a, op, id); err != nil {
+			return err
+		}
+		return report(cmd, op, id, result, id)
+	}
+}
+
+func removeCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remove ID",
+		Short: "Permanently remove a node from the cluster",
+		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
+first. The node's data is not touched; empty its data directory before it joins again. The command is refused
+if the remaining reachable voters would not form a majority.`,
+		Example: "  redoubt cluster remove n3 --addr 127.0.0.1:6379",
+		Args:    cobra.ExactArgs(1),
+		RunE:    changeMember(a, cluster.OpRemove, "%s is no longer in the cluster"),
+	}
+}
+
+func promoteCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "promote ID",
+		Short: "Make a node a voter",
+		Long: `Make a demoted node a voter again. New nodes do not need this: they are promoted automatically. If the
+node is still catching up, the command is refused and the node is promoted once it has caught up.`,
+		Example: "  redoubt cluster promote n3",
+		Args:    cobra.ExactArgs(1),
+		RunE:    changeMember(a, cluster.OpPromote, "%s is a voter"),
+	}
+}
+
+func demoteCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "demote ID",
+		Short: "Make a node a non-voter",
+		Long: `Make a node a non-voter until it is promoted. It keeps all data and serves reads, but does not count
+towards a majority. A leader transfers leadership first. The command is refused if the remaining reachable
+voters would not form a majority.`,
+		Example: "  redoubt cluster demote n3",
+		Args:    cobra.ExactArgs(1),
+		RunE:    changeMember(a, cluster.OpDemote, "%s is a non-voter until it is promoted"),
+	}
+}
+
+func transferCommand(a *client.Admin) *cobra.Command {
+	var to string
+	cmd := &cobra.Command{
+		Use:   "transfer-leader",
+		Short: "Transfer leadership to another node",
+		Long: `Transfer leadership to the voter named by --to, or to the most up-to-date reachable voter. Writes wait
+during the transfer, usually for a few milliseconds. Clients of the old leader are disconnected.`,
+		Example: "  redoubt cluster transfer-leader\n  redoubt cluster transfer-leader --to n2",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := admin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
+				return err
+			}
+			now, err := a.AwaitStatus(cmd.Context(), nil, client.LeaderTimeout, client.AnyStatus)
+			if err != nil {
+				return fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
+			}
+			return report(cmd, cluster.OpTransfer, now.LeaderID, "%s leads", now.LeaderID)
+		},
+	}
+	cmd.Flags().StringVar(&to, "to", "", "`ID` of the new leader (default: the cluster chooses)")
+	return cmd
+}
+
+func drainCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "drain [ID]",
+		Short: "Keep a node from leading, before maintenance",
+		Long: `Prepare a node for maintenance. It gives up leadership and does not lead again until it is undrained.
+It still votes and serves as a follower. The default is the node at --addr.`,
+		Example: "  redoubt cluster drain n1\n  redoubt cluster drain --addr 10.0.0.1:6379",
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    changeMember(a, cluster.OpDrain, "%s is drained: it will not lead until it is undrained"),
+	}
+}
+
+func undrainCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:     "undrain [ID]",
+		Short:   "Let a drained node lead again",
+		Long:    "Allow a drained node to lead again. This does not move leadership. The default is the node at --addr.",
+		Example: "  redoubt cluster undrain n1",
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    changeMember(a, cluster.OpUndrain, "%s may lead again"),
+	}
+}
+
+// targetNode returns the node id given as an argument, or else that of the node at --addr.
+func targetNode(ctx context.Context, a *client.Admin, args []string) (string, error) {
+	if len(args) > 0 {
+		return args[0], nil
+	}
+	st, err := a.Status(ctx, a.Addr)
+	if err != nil {
+		return "", err
+	}
+	if st.NodeID == "" {
+		return "", errors.New("the node does not report its id; pass it as an argument")
+	}
+	return st.NodeID, nil
+}
+
+func snapshotCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "snapshot",
+		Short: "Take a snapshot of a node's state now",
+		Long: `Take a snapshot on the node at --addr and wait until it is on disk, for example before maintenance.
+Nodes also take snapshots automatically to keep their logs short.`,
+		Example: "  redoubt cluster snapshot --addr 127.0.0.1:6380",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := admin.Snapshot(cmd.Context(), a); err != nil {
+				return fmt.Errorf("snapshot: %w", err)
+			}
+			return report(cmd, "snapshot", "", "the node at %s has taken a snapshot", a.Addr)
+		},
+	}
+}
+
+func joinCommand(a *client.Admin) *cobra.Command {
+	var to string
+	cmd := &cobra.Command{
+		Use:   "join",
+		Short: "Add a running node to a cluster",
+		Long: `Add the node at --addr, which must be running and not in a cluster, to the cluster of the node at --to.
+It is a non-voter until it has caught up. If --to requires a password, the joining node tries its own
+requirepass, then its masteruser and masterauth.`,
+		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			to, err := client.WithPort(to)
+			if err != nil {
+				return fmt.Errorf("--to takes host or host:port: %w", err)
+			}
+			id, err := admin.Join(cmd.Context(), a, to)
+			if err != nil {
+				return fmt.Errorf("join: %w", err)
+			}
+			text := "%s has joined the cluster; it votes once it has caught up"
+			if st, err := a.Status(cmd.Context(), to); err == nil && len(st.Members) == 2 {
+				text += "\nwarning: " + cluster.TwoVotersWarning
+			}
+			return report(cmd, cluster.OpJoin, id, text, id)
+		},
+	}
+	cmd.Flags().StringVar(&to, "to", "", "client `address` of any member, as host or host:port")
+	_ = cmd.MarkFlagRequired("to") // This fails only for an undefined flag.
+	return cmd
+}
+
+func rollCommand(a *client.Admin) *cobra.Command {
+	r := new(rolling.Restart)
+	cmd := &cobra.Command{
+		Use:   "roll",
+		Short: "Restart or upgrade all nodes, one at a time",
+		Long: `Restart or upgrade all nodes one at a time while clients keep writing, followers first and the leader
+last. Each node is drained, restarted, and undrained once it has caught up. Without --restart-command you are
+asked to restart it yourself. The command stops at the first problem and explains how to resume.
+
+To upgrade, install the new binary on all machines first. In --restart-command, {id} is the node's id, {host}
+its client host, and {resp} its client host and port. sh treats each as one word. A command that passes them
+to another shell, as ssh does, must quote them again.
+
+Several shards are restarted one after another. Node ids can repeat across shards, so the output and --skip
+name nodes as SHARD/ID, and the command may also use {shard}, the shard's short id, and {port}, the client port.`,
+		Example: "  redoubt cluster roll\n  redoubt cluster roll --restart-command 'ssh {host} sudo systemctl restart redoubt'",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r.UI = newUI(cmd)
+			if err := r.Run(cmd.Context(), a); err != nil {
+				return err
+			}
+			return report(cmd, "roll", "", "all nodes were restarted: %s", strings.Join(r.Done, " "))
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.Command, "restart-command", "", "`command` that restarts a node, run locally by sh")
+	f.DurationVar(&r.Patience, "patience", 10*time.Minute, "how long a node may take to come back and catch up")
+	f.BoolVar(&r.AllowPause, "allow-pause", false, "proceed even if the cluster loses its majority, and refuses writes, while a node restarts")
+	f.StringSliceVar(&r.Done, "skip", nil, "`ids` of nodes to skip, such as those already restarted")
+	f.StringVar(&r.OnlyShard, "shard", "", "restart only this `shard`, named by the beginning of its id or a node's address")
+	return cmd
+}

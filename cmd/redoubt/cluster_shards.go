@@ -1,0 +1,191 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+const shardHelp = "\n\nSHARD is the beginning of a shard's id, or the client address of one of its nodes."
+
+func shardCommands(a *client.Admin) []*cobra.Command {
+	o := &shards.Operation{Admin: a, Plan: shards.Plan{Shards: []string{}, Moves: []shards.Move{}}}
+	return []*cobra.Command{
+		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
+		fenceCommand(o), unfenceCommand(o),
+	}
+}
+
+// changeShards adds the common flags and output to cmd. run returns a sentence that describes the result.
+func changeShards(o *shards.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
+	f := cmd.Flags()
+	f.BoolVar(&o.Yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&o.DryRun, "dry-run", false, "show the plan and change nothing")
+	f.DurationVar(&o.Patience, "patience", 5*time.Minute, "how long to wait for a shard that is unavailable or makes no progress")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o.UI = newUI(cmd)
+		o.UI.Progress = terminal.NewProgress(o.UI.Out)
+		result, err := run(cmd.Context(), args)
+		if errors.Is(err, shards.ErrDryRun) {
+			result = "This was a dry run. Nothing was changed."
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", cmd.Name(), err)
+		}
+		return show(cmd, struct {
+			outcome
+			DryRun bool `json:"dry_run"`
+			shards.Plan
+		}{outcome{Operation: cmd.Name(), Result: result}, o.DryRun, o.Plan}, func(w io.Writer) error { return terminal.PrintText(w, "%s\n", result) })
+	}
+	return cmd
+}
+
+func listShardsCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "shards",
+		Short: "Show the shards, their slots and running migrations",
+		Long: `Show each shard's slots, keys, memory and nodes, and the progress of migrations.
+
+Problems are listed below the tables: shards that are unavailable or fenced, slots that have no owner or have
+lost their keys, and shards whose leaders differ in users, functions or important settings. The exit status is 0
+whenever the node at --addr answers.`,
+		Example: "  redoubt cluster shards\n  redoubt cluster shards --output json | jq -r '.problems[]'",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := shards.List(cmd.Context(), a)
+			if err != nil {
+				return fmt.Errorf("shards: %w", err)
+			}
+			return show(cmd, l, l.Print)
+		},
+	}
+}
+
+const newPasswordEnv = "REDOUBT_NEW_PASSWORD"
+
+func addShardCommand(o *shards.Operation) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "add-shard NEW...",
+		Short: "Add empty clusters as new shards",
+		Long: `Add empty clusters as shards of the cluster at --addr. NEW is the client address of any node of such a
+cluster, which needs the same masterauth or certificate authority, requirepass and number of databases. Users and
+functions are copied to it first. It owns no slots until you run "redoubt cluster rebalance".
+
+From the second shard on, applications need a Redis Cluster client, and the keys of a command must be in one
+slot. This cannot be undone.
+
+The command waits for clusters that are still starting and skips those that are already shards, so a deployment
+can run it every time. It also reconnects a shard whose addresses have all changed.`,
+		Example: "  redoubt cluster add-shard 10.0.1.1 10.0.2.1 --addr 10.0.0.1",
+		Args:    cobra.MinimumNArgs(1),
+		// This replaces the parent's check of the flags, which fails if no address of a list answers yet.
+		PersistentPreRun: func(*cobra.Command, []string) {},
+	}
+	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+")")
+	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
+		if err := o.AwaitStart(ctx, func() error { return checkConnection(o.Admin) }); err != nil {
+			return "", err
+		}
+		return o.Add(ctx, args, cmp.Or(*password, os.Getenv(newPasswordEnv), o.Options.Password))
+	})
+}
+
+const migrationHelp = `
+
+Clients keep reading and writing while slots move. The plan is refused if it would take a shard above its
+maxmemory. It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
+After Ctrl-C the cluster completes that migration by itself, and running the command again continues.`
+
+func rebalanceCommand(o *shards.Operation) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rebalance",
+		Short: "Spread the slots evenly over all shards",
+		Long: `Spread the slots evenly over all shards, moving as few as possible. With --by memory the shards get the
+same amount of data instead, to within 2% if the sizes of the slots allow it.` + migrationHelp,
+		Example: "  redoubt cluster rebalance --dry-run\n  redoubt cluster rebalance --by memory --yes",
+		Args:    cobra.NoArgs,
+	}
+	by := cmd.Flags().String("by", shards.BySlots, "the `measure` to even out: slots or memory")
+	return changeShards(o, cmd, func(ctx context.Context, _ []string) (string, error) { return o.Rebalance(ctx, *by) })
+}
+
+func moveCommand(o *shards.Operation) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "move-slots RANGES --to SHARD",
+		Short:   "Move chosen slots to a shard",
+		Long:    `Move slots to a shard from whichever shards own them. CLUSTER KEYSLOT returns the slot of a key.` + migrationHelp + shardHelp,
+		Example: "  redoubt cluster move-slots 0-999,5000 --to 3fa2\n  redoubt cluster move-slots 866 --to 10.0.1.1:6379",
+		Args:    cobra.MinimumNArgs(1),
+	}
+	to := cmd.Flags().String("to", "", "the `shard` that gets the slots")
+	_ = cmd.MarkFlagRequired("to") // This fails only for an undefined flag.
+	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
+		return o.MoveSlots(ctx, strings.Join(args, ","), *to)
+	})
+}
+
+func cancelCommand(o *shards.Operation) *cobra.Command {
+	return changeShards(o, &cobra.Command{
+		Use:   "cancel-migration [ID]",
+		Short: "Cancel migrations of slots",
+		Long: `Cancel the migration whose id begins with ID, or all that have not ended. Their slots stay with the source,
+and the target deletes its partial copy. A command that waits for one of them, such as rebalance, stops.`,
+		Example: "  redoubt cluster cancel-migration\n  redoubt cluster cancel-migration 9c41e07b --yes",
+		Args:    cobra.MaximumNArgs(1),
+	}, func(ctx context.Context, args []string) (string, error) { return o.Cancel(ctx, cmp.Or(args...)) })
+}
+
+func removeShardCommand(o *shards.Operation) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove-shard SHARD",
+		Short: "Move a shard's slots away and remove it",
+		Long: `Move a shard's slots to the shards that have the fewest, and remove it from the cluster. Its nodes can then
+be stopped. Empty their data directories before you use them again.` + migrationHelp + `
+
+If all nodes of the shard are lost for good, --lose-its-data removes it without its keys, and the shard at
+--addr takes over the empty slots. If even one data directory is left, use "redoubt cluster recover" instead.` + shardHelp,
+		Example: "  redoubt cluster remove-shard 3fa2\n  redoubt cluster remove-shard 10.0.1.1:6379 --lose-its-data",
+		Args:    cobra.ExactArgs(1),
+	}
+	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
+	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
+}
+
+func fenceCommand(o *shards.Operation) *cobra.Command {
+	return changeShards(o, &cobra.Command{
+		Use:   "fence-shard SHARD",
+		Short: "Make a shard take over slots that have no owner",
+		Long: `Make a shard compare its slots with all other shards, as it does by itself after a recovery. It gives up
+the slots that another shard owns, and takes over those without an owner. It serves no keys until all other
+shards have answered, which normally takes about a second.` + shardHelp,
+		Example: "  redoubt cluster fence-shard 3fa2",
+		Args:    cobra.ExactArgs(1),
+	}, func(ctx context.Context, args []string) (string, error) { return o.Fence(ctx, args[0]) })
+}
+
+func unfenceCommand(o *shards.Operation) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "unfence-shard SHARD --risk-two-owners",
+		Short: "Let a recovered shard serve while another one is down",
+		Long: `Let a fenced shard serve its slots without waiting for the shards that are down. This is safe only if no
+slots moved between it and them in the part of its log that it has lost. Otherwise two shards own the same
+slots until they meet, and this shard's writes to those slots are then discarded.
+
+Prefer to bring the other shards back, or to remove those that are lost for good.` + shardHelp,
+		Example: "  redoubt cluster unfence-shard 3fa2 --risk-two-owners",
+		Args:    cobra.ExactArgs(1),
+	}
+	accepted := cmd.Flags().Bool("risk-two-owners", false, "accept that two shards may serve the same slots, which loses acknowledged writes")
+	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Unfence(ctx, args[0], *accepted) })
+}

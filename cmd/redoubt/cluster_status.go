@@ -1,0 +1,153 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/admin"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+func statusCommand(a *client.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show the leader and the state of each node",
+		Long: `Show the cluster as seen by the node at --addr. With several shards there is one table for each. The JSON
+output then describes the shard at --addr, and lists all of them under "shards".
+
+ROLE is leader or follower. VOTER shows whether the node counts towards a majority; a new node votes once it
+has caught up.
+
+STATE is reported by the node itself (leader, follower, candidate, joining, removed or failed), or is
+"unreachable". It may be followed by "drained" (will not lead), "standby" (will not vote), "witness" (serves
+no clients), "disk full" (refuses writes) or "DIFFERS" (failed the last consistency check).
+
+CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
+entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
+known value and its age. Any problems are listed below the table, with advice.
+
+The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
+		Example: `  redoubt cluster status --addr 127.0.0.1:6380
+  redoubt cluster status --output json | jq -r .leader_id`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			st, err := admin.FetchOverview(cmd.Context(), a)
+			if err != nil {
+				return fmt.Errorf("status: %w", err)
+			}
+			return show(cmd, st, func(w io.Writer) error {
+				return cmp.Or(printOverview(w, st), printImport(cmd.Context(), w, a, st.ClusterStatus))
+			})
+		},
+	}
+}
+
+// printImport reports a running import, during which the leader's INFO shows it as a replica. It prints nothing if the
+// user may not run INFO.
+func printImport(ctx context.Context, w io.Writer, a *client.Admin, st *cluster.ClusterStatus) error {
+	lead, led := st.Leader()
+	if !led {
+		return nil
+	}
+	info, err := a.Info(ctx, lead.RespAddr, "replication")
+	if err != nil || info["role"] != "slave" {
+		return nil
+	}
+	return terminal.PrintText(w, "\ncluster: importing from the Redis at %s:%s (link %s); writes are refused until \"redoubt import --cut-over\" or REPLICAOF NO ONE\n",
+		info["master_host"], info["master_port"], info["master_link_status"])
+}
+
+func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
+	if len(st.Members) == 0 {
+		return terminal.PrintText(w, "node %s is in no cluster yet\n", st.NodeID)
+	}
+	if _, in := st.Member(st.NodeID); !in && st.NodeID != "" {
+		err := terminal.PrintText(w, "node %s was removed from this cluster, so this view is out of date; to rejoin, empty its data directory and restart it\n\n", st.NodeID)
+		if err != nil {
+			return err
+		}
+	}
+	voters := 0
+	for _, m := range st.Members {
+		if m.Voter {
+			voters++
+		}
+	}
+	err := terminal.PrintText(w, "cluster %s, leader %s, term %d, majority %d of %d voters\n\n",
+		cmp.Or(st.ClusterID, "?"), cmp.Or(st.LeaderID, "none"), st.Term, st.Quorum, voters)
+	if err != nil {
+		return err
+	}
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "ID\tRESP\tRAFT\tROLE\tVOTER\tSTATE\tCONTACT\tAPPLIED\tLAG\tVERSION")
+	for _, m := range st.Members {
+		contact, applied, lag := progressColumns(m)
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Role,
+			terminal.YesNo(m.Voter), admin.StateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	return printProblems(w, st)
+}
+
+func printProblems(w io.Writer, st *cluster.ClusterStatus) error {
+	var lines []string
+	for _, m := range st.Members {
+		for _, p := range m.Problems {
+			lines = append(lines, m.ID+": "+p)
+		}
+	}
+	for _, p := range st.Problems {
+		lines = append(lines, "cluster: "+p)
+	}
+	return shards.PrintProblems(w, lines)
+}
+
+// progressColumns returns the CONTACT, APPLIED and LAG columns. An unreachable node shows its last known values and
+// their age.
+func progressColumns(m cluster.MemberStatus) (contact, applied, lag string) {
+	applied, lag = strconv.FormatUint(m.AppliedIndex, 10), strconv.FormatUint(m.Lag, 10)
+	switch {
+	case m.State != "unreachable":
+		return lastContact(m), applied, lag
+	case m.StaleMillis == 0:
+		return "-", "-", "-"
+	}
+	age := (time.Duration(m.StaleMillis) * time.Millisecond).Round(100 * time.Millisecond)
+	return "-", fmt.Sprintf("%s (%s ago)", applied, age), lag
+}
+
+func lastContact(m cluster.MemberStatus) string {
+	if m.LastContactMillis < 0 {
+		return "never"
+	}
+	return (time.Duration(m.LastContactMillis) * time.Millisecond).String()
+}
+
+func printOverview(w io.Writer, o *admin.Overview) (err error) {
+	if len(o.Shards) == 0 {
+		err = printStatus(w, o.ClusterStatus)
+	}
+	for i, s := range o.Shards {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		terminal.PrintText(w, "shard %s, slots %s\n", shards.Name(s.Shard), shards.Ranges(s.Slots))
+		if s.Status == nil {
+			err = cmp.Or(err, terminal.PrintText(w, "%s\n", s.Error))
+		} else {
+			err = cmp.Or(err, printStatus(w, s.Status))
+		}
+	}
+	return cmp.Or(err, shards.PrintProblems(w, o.ShardProblems))
+}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/devcluster"
+)
+
+func devCommand() *cobra.Command {
+	var o devcluster.Options
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a cluster of three nodes on this machine",
+		Long: `Run a local cluster for evaluation and development. It has three nodes, each in its own process, that
+listen on the loopback address without a password. When the cluster is ready, the command prints the addresses
+and some things to try, including a failover. If a default port is in use, the nodes take the next free ones.
+
+Each node's data directory and log (n1.log, n2.log, ...) are kept in --dir. The next run continues with that
+data, with the same ports if they are free, and with n1 as the leader. A node whose directory was deleted is
+removed and joins as a new node. Delete --dir to start over.
+
+With --shards, several such clusters share the slots evenly, and clients use the Redis Cluster protocol. The
+nodes of the second shard are s2n1, s2n2, and so on. A later run can add shards, but cannot go back to fewer.
+
+A node that exits, for example after kill -9, is not restarted, but the command to restart it is printed.
+Ctrl-C or SIGTERM stops all nodes gracefully, and a second signal kills them.`,
+		Example: `  redoubt dev
+  redoubt dev --shards 3
+  redoubt dev --dir /tmp/playground --port 7000 --raft-port 8000`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := devcluster.Run(cmd.Context(), cmd.OutOrStdout(), o, cmd.Flags().Changed); err != nil {
+				return fmt.Errorf("dev: %w", err)
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Dir, "dir", "./data", "`directory` of all data and logs")
+	f.IntVar(&o.Port, "port", 6379, "client port of the first node; the others use the following ports")
+	f.IntVar(&o.RaftPort, "raft-port", 7379, "peer port of the first node; the others use the following ports")
+	f.IntVar(&o.HTTPPort, "http-port", 8379, "HTTP port (metrics and console) of the first node; the others use the following ports; 0 disables HTTP")
+	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes in each shard, 1 to "+strconv.Itoa(devcluster.NodesMax))
+	f.IntVar(&o.Shards, "shards", 1, "number of shards, 1 to "+strconv.Itoa(devcluster.ShardsMax))
+	return cmd
+}

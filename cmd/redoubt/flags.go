@@ -1,0 +1,92 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+// redisPasswordEnv is where redis-cli looks for a password.
+const redisPasswordEnv = "REDISCLI_AUTH"
+
+// connectionFlags registers the address, credential and TLS flags.
+func connectionFlags(a *client.Admin, f *pflag.FlagSet) {
+	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host or host:port; with a comma-separated list, the first that answers is used")
+	f.StringVar(&a.Options.User, "user", "", "ACL user (default: the default user)")
+	f.StringVar(&a.Options.Password, "password", "", "password (default: the environment variable "+client.PasswordEnv+" or "+redisPasswordEnv+")")
+	f.BoolVar(&a.Options.TLS, "tls", false, "connect with TLS")
+	f.StringVar(&a.Options.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
+	f.StringVar(&a.Options.Files.Cert, "cert", "", "PEM `file` of a client certificate")
+	f.StringVar(&a.Options.Files.Key, "key", "", "PEM `file` of the client certificate's key")
+}
+
+// checkConnection validates the flags, reads the password from the environment and picks the address to use.
+func checkConnection(a *client.Admin) error {
+	if (a.Options.Files.Cert == "") != (a.Options.Files.Key == "") {
+		return errors.New("--cert and --key must be used together")
+	}
+	if !a.Options.TLS && (a.Options.Files.Cert != "" || a.Options.Files.CA != "") {
+		return errors.New("--cacert, --cert and --key need --tls")
+	}
+	a.Options.Password = cmp.Or(a.Options.Password, os.Getenv(client.PasswordEnv), os.Getenv(redisPasswordEnv))
+	if a.Options.User != "" && a.Options.Password == "" {
+		return errors.New("--user needs a password: --password or the environment variable " + client.PasswordEnv)
+	}
+	return a.ChooseAddr()
+}
+
+// connect gives cmd the connection flags, and checks them before it runs.
+func connect(cmd *cobra.Command, a *client.Admin) *cobra.Command {
+	connectionFlags(a, cmd.Flags())
+	cmd.PreRunE = func(*cobra.Command, []string) error { return checkConnection(a) }
+	return cmd
+}
+
+// outputFormat is the pflag.Value of --output.
+type outputFormat string
+
+func (f *outputFormat) String() string { return string(*f) }
+func (f *outputFormat) Type() string   { return "string" }
+
+func (f *outputFormat) Set(name string) error {
+	if *f = outputFormat(name); name != "table" && name != "json" {
+		return errors.New("--output takes table or json")
+	}
+	return nil
+}
+
+func outputFlag(cmd *cobra.Command) {
+	cmd.PersistentFlags().Var(new(outputFormat("table")), "output", "output `format`: table or json")
+}
+
+func wantsJSON(cmd *cobra.Command) bool {
+	f := cmd.InheritedFlags().Lookup("output")
+	return f != nil && f.Value.String() == "json"
+}
+
+// show prints a result, as JSON or with printText.
+func show(cmd *cobra.Command, result any, printText func(io.Writer) error) error {
+	if !wantsJSON(cmd) {
+		return printText(cmd.OutOrStdout())
+	}
+	e := json.NewEncoder(cmd.OutOrStdout())
+	e.SetIndent("", "  ")
+	return e.Encode(result)
+}
+
+// newUI returns the command's terminal. With JSON output, everything that is meant for people goes to stderr.
+func newUI(cmd *cobra.Command) *terminal.UI {
+	ui := terminal.New(cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr())
+	if wantsJSON(cmd) {
+		ui.Out = cmd.ErrOrStderr()
+	}
+	return ui
+}

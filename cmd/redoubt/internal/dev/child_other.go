@@ -1,8 +1,0 @@
-//go:build unix && !linux
-
-package dev
-
-import "syscall"
-
-// childAttr gives a node its own process group, so that Ctrl-C reaches only dev, which then stops the nodes gracefully.
-func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/server"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+func serverCommand() *cobra.Command {
+	var file string
+	var check bool
+	cmd := &cobra.Command{
+		Use:   "server",
+		Short: "Run one node",
+		Long: `Run one node. Without any settings it serves local clients as a single-node cluster that others can
+join.
+
+Settings come from a file in redis.conf syntax (--config) and from flags of the same names, which take
+precedence. In a cluster of several machines, start the first node with --bootstrap and the others with --join
+and the client address of any member.`,
+		Example: `  redoubt server
+  redoubt server --port 6380 --raft-addr 127.0.0.1:7380 --dir data2 --join 127.0.0.1:6379
+  redoubt server --config /etc/redoubt/redoubt.conf`,
+		Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			server.RelaxTimers() // This may re-exec, so it comes first: the configuration could be a pipe.
+			cfg, warnings, err := server.LoadConfig(cmd.Flags(), file)
+			if check {
+				return printCheck(cmd.OutOrStdout(), warnings, err)
+			}
+			if err != nil {
+				return err
+			}
+			return server.Run(cfg, cmd.Flags(), warnings, version)
+		},
+	}
+	cmd.Flags().StringVar(&file, "config", "", "file in redis.conf syntax")
+	cmd.Flags().BoolVar(&check, "check-config", false, "report invalid and ignored settings, then exit")
+	config.BindFlags(cmd.Flags())
+	return cmd
+}
+
+// noArgs rejects positional arguments, with a hint at the likely mistake.
+func noArgs(_ *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 0:
+		return nil
+	case args[0] == "yes" || args[0] == "no":
+		return fmt.Errorf("unexpected argument %q: a boolean flag takes its value after an equals sign, as in --bootstrap=%s", args[0], args[0])
+	}
+	return fmt.Errorf("unexpected argument %q; use --config to name a configuration file", args[0])
+}
+
+// printCheck prints the warnings for --check-config and passes the error on.
+func printCheck(out io.Writer, warnings []config.Warning, err error) error {
+	for _, w := range warnings {
+		if err := terminal.PrintText(out, "%s\n", w.String()); err != nil {
+			return err
+		}
+	}
+	if err == nil {
+		_, err = fmt.Fprintln(out, "nothing is wrong with the configuration")
+	}
+	return err
+}
+
+func resetAdminCommand() *cobra.Command {
+	name := "admin"
+	cmd := &cobra.Command{
+		Use:   "reset-admin DIR",
+		Short: "Create an administrator when none can log in",
+		Long: `Create a user with all permissions and print its new password. Use this when no administrator can log
+in. Run it on any node's machine, as root or as the node's user, with that node's data directory as DIR. It
+needs no password, and the node keeps serving. The user is created on all nodes. An existing user of that name
+loses its old passwords.`,
+		Example: "  sudo redoubt reset-admin /var/lib/redoubt",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			password, err := server.RequestAdmin(args[0], name)
+			if err != nil {
+				return fmt.Errorf("reset-admin: %w", err)
+			}
+			if err := terminal.PrintText(cmd.OutOrStdout(), "user %s\npassword %s\n", name, password); err != nil {
+				return err
+			}
+			return server.AwaitAdmin(cmd.Context(), args[0])
+		},
+	}
+	cmd.Flags().StringVar(&name, "name", name, "`name` of the user")
+	return cmd
+}

@@ -1,0 +1,3 @@
+// Package admin reads the status of a running cluster and changes its membership and leadership. It acts as an ordinary
+// client, prints nothing, and reports success only once the cluster has committed a change.
+package admin

@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shards"
+)
+
+// Overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
+type Overview struct {
+	*cluster.ClusterStatus
+	Shards        []ShardOverview `json:"shards,omitempty"`
+	ShardProblems []string        `json:"shard_problems,omitempty"`
+}
+
+// ShardOverview has either the Status of a shard's nodes or the Error that prevented it.
+type ShardOverview struct {
+	Shard  string                 `json:"shard"`
+	Slots  slots.Set              `json:"slots"`
+	Status *cluster.ClusterStatus `json:"status,omitempty"`
+	Error  string                 `json:"error,omitempty"`
+}
+
+// FetchOverview fails only if the node at a.Addr does not answer. The options are those of REDOUBT STATUS.
+func FetchOverview(ctx context.Context, a *client.Admin, options ...string) (*Overview, error) {
+	own, err := a.Status(ctx, a.Addr, options...)
+	o := &Overview{ClusterStatus: own}
+	if err != nil || !own.Sharded {
+		return o, err
+	}
+	all, err := shards.Status(ctx, a)
+	if err != nil {
+		o.ShardProblems = []string{"the other shards are not shown: " + err.Error()}
+		return o, nil
+	}
+	o.Shards, o.ShardProblems = make([]ShardOverview, len(all.Shards)), shards.Problems(all)
+	var wg sync.WaitGroup
+	for i, s := range all.Shards {
+		o.Shards[i] = ShardOverview{Shard: s.Shard, Slots: s.Owned}
+		if s.Shard == slots.ShardID(own.ClusterID) {
+			o.Shards[i].Status = own
+		} else {
+			wg.Go(func() { o.Shards[i].fetch(ctx, a.ForShard(&s), options) })
+		}
+	}
+	wg.Wait()
+	return o, nil
+}
+
+// nodeTimeout keeps a node that hangs from holding up the view of all shards.
+const nodeTimeout = 3 * time.Second
+
+func (s *ShardOverview) fetch(ctx context.Context, a *client.Admin, options []string) {
+	for _, addr := range a.Addrs() {
+		ctx, cancel := context.WithCancel(ctx) // A deadline would not end the wait for a reply.
+		timer := time.AfterFunc(nodeTimeout, cancel)
+		st, err := a.Status(ctx, addr, options...)
+		inTime := timer.Stop()
+		cancel()
+		switch {
+		case !inTime:
+			s.Error = "the node at " + addr + " does not answer"
+		case err != nil:
+			s.Error = err.Error()
+		case slots.ShardID(st.ClusterID) != s.Shard:
+			s.Error = "the node at " + addr + " no longer belongs to this shard"
+		default:
+			s.Status, s.Error = st, ""
+			return
+		}
+	}
+}
+
+// NodeName qualifies a node's id, which is unique only within its shard. shard is empty in a cluster without others.
+func NodeName(shard, id string) string {
+	if shard == "" {
+		return id
+	}
+	return shards.Name(shard) + "/" + id
+}
+
+// StateText returns a member's state with its flags.
+func StateText(m cluster.MemberStatus) string {
+	s := m.State
+	if m.Drained {
+		s += ",drained"
+	}
+	if m.Witness {
+		s += ",witness"
+	}
+	if m.Standby {
+		s += ",standby"
+	}
+	if m.DiskLow {
+		s += ",disk full"
+	}
+	if len(m.Diverged) > 0 {
+		s += ",DIFFERS from " + strings.Join(m.Diverged, "+")
+	}
+	return s
+}

@@ -1,0 +1,216 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/shardmap"
+	"github.com/redoubtdb/redoubt/internal/terminal"
+)
+
+// Each shard receives the keys of its own slots, and none switches before all have loaded theirs. Nothing keeps slots
+// from moving meanwhile, which would put old keys back or lose new ones. So a restore counts only if the slots are
+// where they were, and starts again otherwise.
+
+const restoreTries = 5
+
+var errSlotsMoved = errors.New("slots have moved during the restore")
+
+// restoreJob restores one verified backup.
+type restoreJob struct {
+	*client.Admin
+	progress *terminal.Progress
+	file     *io.SectionReader
+	meta     *backup.Meta
+	only     string // the id of the only shard to restore, or ""
+	// outcomes has, by shard, what the latest attempt that may have changed it did.
+	outcomes map[string]outcome
+	keys     int
+}
+
+func (j *restoreJob) run(ctx context.Context) error {
+	for try := 1; ; try++ {
+		shards, err := j.await(ctx, func(m shardmap.Map) error {
+			if j.only != "" {
+				return m.CheckIdle()
+			}
+			return cmp.Or(m.CheckIdle(), m.CheckCovered())
+		})
+		if err == nil {
+			err = j.attempt(ctx, shards)
+		}
+		switch {
+		case err == nil:
+			return nil
+		case !errors.Is(err, errSlotsMoved) || try == restoreTries:
+			return fmt.Errorf("%w; %s", err, j.describeOutcomes(shards))
+		}
+		fmt.Fprintf(j.progress.Out, "%s; starting again\n", errSlotsMoved)
+	}
+}
+
+// await returns the shards to restore once check accepts them.
+func (j *restoreJob) await(ctx context.Context, check func(shardmap.Map) error) (chosen shardmap.Map, err error) {
+	_, err = shardmap.Await(ctx, j.Admin, func(m shardmap.Map) error {
+		chosen = slices.DeleteFunc(m, func(s *shardmap.Shard) bool { return j.only != "" && s.Shard != j.only })
+		if len(chosen) == 0 {
+			return fmt.Errorf("shard %s has left the cluster", j.only)
+		}
+		return check(chosen)
+	})
+	return chosen, err
+}
+
+func (j *restoreJob) attempt(ctx context.Context, shards shardmap.Map) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := j.checkSlots(ctx, shards); err != nil {
+		return err
+	}
+	files, err := j.split(ctx, shards)
+	if err != nil {
+		return err
+	}
+	senders := make([]*restoreSender, len(shards))
+	for i, s := range shards {
+		senders[i] = newRestoreSender(s.Admin, files[i])
+		defer senders[i].close(ctx)
+	}
+	if err = j.stage(ctx, shards, senders); err == nil {
+		err = j.checkUnmoved(ctx, shards, true)
+	}
+	if err == nil {
+		err = shards.Each(func(i int, _ *shardmap.Shard) error { return senders[i].commit(ctx) })
+	}
+	for i, s := range senders {
+		if s.outcome != unchanged {
+			j.outcomes[shards[i].Shard] = s.outcome
+		}
+	}
+	if err != nil && !shards.Sharded() {
+		return err
+	}
+	moved := j.checkUnmoved(ctx, shards, err != nil)
+	if errors.Is(moved, errSlotsMoved) { // That also explains a refusal.
+		return moved
+	}
+	return cmp.Or(err, moved)
+}
+
+// checkUnmoved returns errSlotsMoved if slots have moved since before was fetched, or with orMoving are about to.
+func (j *restoreJob) checkUnmoved(ctx context.Context, before shardmap.Map, orMoving bool) error {
+	if before.Sharded() {
+		now, err := j.await(ctx, shardmap.Map.CheckAnswered)
+		if err != nil {
+			return fmt.Errorf("cannot check whether slots have moved: %w", err)
+		}
+		if !before.Unchanged(now) || orMoving && now.CheckIdle() != nil {
+			return errSlotsMoved
+		}
+	} else if now, err := shardmap.Fetch(ctx, j.Admin); err == nil && now.Sharded() {
+		return errSlotsMoved
+	}
+	return nil
+}
+
+// checkSlots keeps the backup of a single shard from erasing slots that it says nothing about.
+func (j *restoreJob) checkSlots(ctx context.Context, shards shardmap.Map) error {
+	for _, s := range shards {
+		missing := s.Owned.Minus(j.meta.Covered())
+		if missing.Empty() {
+			continue
+		}
+		if keyspace, err := shards.Keyspace(ctx); err != nil || keyspace != "" {
+			return cmp.Or(err, fmt.Errorf("the backup lacks slots %s, whose keys would be lost", missing))
+		}
+	}
+	return nil
+}
+
+// split returns each shard's part of the backup. The temporary files are closed when ctx ends.
+func (j *restoreJob) split(ctx context.Context, shards shardmap.Map) (parts []*io.SectionReader, err error) {
+	if j.keys = j.meta.Keys; !shards.Sharded() {
+		return []*io.SectionReader{j.file}, nil
+	}
+	shares, files := make([]fsm.BackupShare, len(shards)), make([]*os.File, len(shards))
+	for i, s := range shards {
+		if files[i], err = tempFile(); err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = files[i].Close() })
+		shares[i] = fsm.BackupShare{Slots: s.Owned, To: files[i]}
+	}
+	j.progress.Begin("split", j.file.Size())
+	defer j.progress.End()
+	read := &countingWriter{w: io.Discard, progress: j.progress}
+	r, err := fsm.OpenBackup(io.TeeReader(io.NewSectionReader(j.file, 0, j.file.Size()), read))
+	if err == nil {
+		err = r.Split(shares)
+	}
+	j.keys = 0
+	for i := 0; err == nil && i < len(files); i++ {
+		var size int64
+		size, err = files[i].Seek(0, io.SeekCurrent)
+		parts, j.keys = append(parts, io.NewSectionReader(files[i], 0, size)), j.keys+shares[i].Keys
+	}
+	return parts, err
+}
+
+// stage uploads all parts at once, and returns when every shard has loaded its part or one has failed.
+func (j *restoreJob) stage(ctx context.Context, shards shardmap.Map, senders []*restoreSender) error {
+	var total int64
+	var mu sync.Mutex // guards the progress
+	for _, s := range senders {
+		total += s.file.Size()
+		s.onSent = func(bytes int64) {
+			mu.Lock()
+			defer mu.Unlock()
+			j.progress.UpdateNow(j.progress.Bytes+bytes, 0)
+		}
+	}
+	j.progress.Begin("sent", total)
+	defer j.progress.End()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var staged atomic.Int32
+	var all sync.WaitGroup
+	for i, s := range senders {
+		all.Go(func() {
+			err := s.stage(ctx)
+			for staged.Add(1); err == nil && int(staged.Load()) < len(senders); {
+				err = s.keepAlive(ctx)
+			}
+			if err != nil {
+				fail(shards[i].Wrap(err))
+			}
+		})
+	}
+	all.Wait()
+	return context.Cause(ctx)
+}
+
+// describeOutcomes says what a failed restore has changed.
+func (j *restoreJob) describeOutcomes(shards shardmap.Map) string {
+	if len(j.outcomes) == 0 {
+		return "the data is unchanged"
+	}
+	if len(shards) == 0 || !shards.Sharded() {
+		return "the cluster was told to switch to the backup and has not said whether it did: it has either all of the old data or all of the new"
+	}
+	lines := []string{"run the restore again to complete it"}
+	for _, s := range shards {
+		lines = append(lines, fmt.Sprintf("  shard %s (slots %s): %s", s.Shard, s.Owned, j.outcomes[s.Shard]))
+	}
+	return strings.Join(lines, "\n")
+}

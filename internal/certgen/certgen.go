@@ -1,0 +1,60 @@
+// Package certgen creates a certificate authority and issues certificates. It works only on local files and never
+// overwrites one.
+package certgen
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"time"
+)
+
+// Options say where a certificate is written and what it is valid for.
+type Options struct {
+	Dir   string
+	Days  int
+	CA    string   // path of the CA certificate; its key is in the same directory
+	Hosts []string // subject alternative names of a node certificate
+}
+
+func (o *Options) validity() (time.Duration, error) {
+	if o.Days < 1 || o.Days > 36500 {
+		return 0, errors.New("--days takes a number from 1 to 36500")
+	}
+	return time.Duration(o.Days) * 24 * time.Hour, nil
+}
+
+// CreateCA writes ca.crt and ca.key, and prints their paths to w.
+func (o *Options) CreateCA(w io.Writer, name string) error {
+	life, err := o.validity()
+	if err != nil {
+		return err
+	}
+	ca, err := newAuthority(name, life)
+	if err != nil {
+		return err
+	}
+	return ca.write(w, o.Dir, "ca")
+}
+
+// Issue writes the certificate and key of a node or a client, and prints their paths to w.
+func (o *Options) Issue(w io.Writer, name string, node bool) error {
+	life, err := o.validity()
+	if err != nil {
+		return err
+	}
+	if name != filepath.Base(name) || name == "." || name == "ca" {
+		return fmt.Errorf("%q is not a valid file name", name)
+	}
+	ca, err := readAuthority(cmp.Or(o.CA, filepath.Join(o.Dir, "ca.crt")))
+	if err != nil {
+		return fmt.Errorf("%w (create a CA with redoubt cert ca)", err)
+	}
+	c, err := ca.issue(name, o.Hosts, node, life)
+	if err != nil {
+		return err
+	}
+	return c.write(w, o.Dir, name)
+}

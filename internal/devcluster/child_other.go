@@ -1,0 +1,8 @@
+//go:build unix && !linux
+
+package devcluster
+
+import "syscall"
+
+// childAttr gives a node its own process group, so that Ctrl-C reaches only dev, which then stops the nodes gracefully.
+func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -1,0 +1,3 @@
+// Package devcluster runs a cluster on the loopback address. Each node is a child process that
+// runs "redoubt server". Run stops its children before it returns.
+package devcluster

@@ -1,0 +1,192 @@
+package inspect
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// Limits on how much of an entry is shown.
+const (
+	shownArgBytesMax = 40
+	shownArgsMax     = 8
+	ShownCallsMax    = 8
+)
+
+// Entry is the printed form of a log entry.
+type Entry struct {
+	Index uint64     `json:"index"`
+	Term  uint64     `json:"term"`
+	Type  string     `json:"type"` // raft.LogType
+	Time  *time.Time `json:"time,omitempty"`
+	Kind  string     `json:"kind,omitempty"` // fsm.EntryKind, for raft.LogCommand
+	Bytes int        `json:"bytes"`
+	// Calls counts the entry's commands. What holds the first few, abbreviated, or a summary for other kinds.
+	Calls  int      `json:"calls,omitempty"`
+	What   []string `json:"what,omitempty"`
+	File   string   `json:"file"`
+	Offset int64    `json:"offset"`
+}
+
+// Log passes the entries between two indexes to show, up to a limit. Zero means no bound.
+func Log(v *storage.View, from, to uint64, limit int, show func(Entry) error) error {
+	shown := 0
+	var printErr error
+	err := v.Log(from, func(e storage.LogEntry) bool {
+		if to != 0 && e.Index > to {
+			return false
+		}
+		printErr = show(describeEntry(&e))
+		shown++
+		return printErr == nil && shown != limit
+	})
+	return cmp.Or(err, printErr)
+}
+
+func describeEntry(l *storage.LogEntry) Entry {
+	e := Entry{
+		Index: l.Index, Term: l.Term, Type: strings.ToLower(strings.TrimPrefix(l.Type.String(), "Log")), Bytes: len(l.Data),
+		File: l.File, Offset: l.Offset,
+	}
+	if !l.AppendedAt.IsZero() {
+		at := l.AppendedAt.UTC()
+		e.Time = &at
+	}
+	switch l.Type {
+	case raft.LogConfiguration:
+		e.What = describeServers(storage.DecodeConfiguration(l.Data))
+	case raft.LogCommand:
+		e.command(l.Data)
+	}
+	return e
+}
+
+func describeServers(c raft.Configuration) (all []string) {
+	for _, s := range c.Servers {
+		all = append(all, fmt.Sprintf("%s %s %s", s.ID, strings.ToLower(s.Suffrage.String()), s.Address))
+	}
+	return all
+}
+
+// command describes a state machine entry. One that this build cannot decode is shown as unknown.
+func (e *Entry) command(data []byte) {
+	h, body, err := fsm.DecodeEntry(data)
+	if err != nil {
+		e.Kind, e.What = "unknown", []string{err.Error()}
+		return
+	}
+	at := time.UnixMilli(h.Time).UTC()
+	e.Kind, e.Time = h.Kind.String(), &at
+	switch h.Kind {
+	case fsm.EntryCalls, fsm.EntryCallsOOM:
+		e.calls(body)
+	case fsm.EntryForwarded:
+		if _, _, units, err := fsm.SplitForwarded(body); err == nil {
+			e.calls(units)
+		}
+	case fsm.EntryEvict:
+		keys := 0
+		if err := fsm.EachVictim(body, func(_, _ uint64, _ []byte) bool { keys++; return true }); err != nil {
+			e.What = []string{err.Error()}
+			return
+		}
+		e.What = []string{fmt.Sprintf("%d keys", keys)}
+	case fsm.EntrySlots:
+		e.What = describeStep(body)
+	case fsm.EntryMessages:
+		e.messages(body)
+	case fsm.EntryTick:
+	case fsm.EntryExpire:
+		if len(body) == 4 {
+			e.What = []string{fmt.Sprintf("up to %d keys", binary.LittleEndian.Uint32(body))}
+		}
+	case fsm.EntryLevel:
+		if len(body) == 4 {
+			e.What = []string{fmt.Sprintf("%d from here on", binary.LittleEndian.Uint32(body))}
+		}
+	case fsm.EntryUnblock:
+		e.What = []string{fmt.Sprintf("%d clients", len(body)/9)}
+	case fsm.EntryImport, fsm.EntryRestore: // a JSON header followed by binary data
+		if n, w := binary.Uvarint(body); w > 0 && n <= uint64(len(body)-w) {
+			e.What = []string{string(body[w:][:n])}
+		}
+	default: // JSON, or a node's id
+		e.What = []string{string(body)}
+	}
+}
+
+func (e *Entry) calls(body []byte) {
+	var r command.UnitReader
+	r.Reset(body)
+	for u := r.Next(); u != nil; u = r.Next() {
+		for i := range u.Calls {
+			c := &u.Calls[i]
+			if len(c.Args) == 0 {
+				continue // The connection answered this call itself.
+			}
+			if e.Calls++; len(e.What) < ShownCallsMax {
+				e.What = append(e.What, shortCall(c))
+			}
+		}
+	}
+	if err := r.Err(); err != nil {
+		e.What = append(e.What, err.Error())
+	}
+}
+
+// messages lists what was published on other shards.
+func (e *Entry) messages(body []byte) {
+	err := fsm.EachMessage(body, func(channel, message []byte) {
+		if e.Calls++; len(e.What) < ShownCallsMax {
+			e.What = append(e.What, "PUBLISH "+ShortText(string(channel))+" "+ShortText(string(message)))
+		}
+	})
+	if err != nil {
+		e.What = append(e.What, err.Error())
+	}
+}
+
+func shortCall(c *command.Call) string {
+	var b strings.Builder
+	if c.DB != 0 {
+		fmt.Fprintf(&b, "db%d ", c.DB)
+	}
+	for i, arg := range c.Args {
+		if i == shownArgsMax {
+			fmt.Fprintf(&b, " (%d more arguments)", len(c.Args)-i)
+			break
+		}
+		if i > 0 {
+			b.WriteByte(' ')
+		}
+		b.WriteString(ShortText(string(arg)))
+	}
+	return b.String()
+}
+
+// ShortText formats a key or value for a terminal. It truncates long ones and quotes all but plain words.
+func ShortText(s string) string {
+	cut := ""
+	if len(s) > shownArgBytesMax {
+		cut = fmt.Sprintf("...(%d bytes)", len(s))
+		s = s[:shownArgBytesMax]
+	}
+	plain := s != "" && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
+		return !unicode.IsPrint(r) || r == ' ' || r == '"' || r == ';'
+	})
+	if !plain {
+		s = strconv.Quote(s)
+	}
+	return s + cut
+}

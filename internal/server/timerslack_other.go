@@ -1,0 +1,6 @@
+//go:build !linux
+
+package server
+
+// RelaxTimers does nothing outside Linux.
+func RelaxTimers() {}
