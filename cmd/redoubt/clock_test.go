@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -29,7 +29,7 @@ func TestDebugClockOffset(t *testing.T) {
 		t.Errorf("TIME is %d s ahead at once", ahead)
 	}
 	n.await("INFO shows that log time is behind the clock", func() bool {
-		ahead, _ := strconv.ParseInt(client.ParseInfo(n.ask("INFO", "raft"))["raft_log_time_ahead_ms"], 10, 64)
+		ahead, _ := strconv.ParseInt(respclient.ParseInfo(n.ask("INFO", "raft"))["raft_log_time_ahead_ms"], 10, 64)
 		return ahead < -time.Hour.Milliseconds()
 	})
 	if !testing.Short() { // Adopting the shift takes 10 to 20 s. TestLogClock in package cluster covers it in make test.

@@ -125,7 +125,7 @@ during the transfer, usually for a few milliseconds. Clients of the old leader a
 			if err := admin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
 				return err
 			}
-			now, err := a.AwaitStatus(cmd.Context(), nil, client.LeaderTimeout, client.AnyStatus)
+			now, err := a.AwaitLeader(cmd.Context())
 			if err != nil {
 				return fmt.Errorf("leadership was transferred, but no new leader was found: %w", err)
 			}

@@ -82,7 +82,7 @@ func TestClusterJoinAndSnapshot(t *testing.T) {
 	if out := runCluster(t, "status", "--addr", second.resp); out != "node n2 is in no cluster yet\n" {
 		t.Error(out)
 	}
-	first.awaitCluster("n1 leads", client.AnyStatus)
+	first.awaitCluster("n1 leads", anyStatus)
 	testenv.Contains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 has joined")
 	second.awaitCluster("n2 votes", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 })
 	runClusterFails(t, "in a cluster already", "join", "--addr", second.resp, "--to", first.resp)
@@ -158,7 +158,7 @@ func TestWrongServerIsDiagnosed(t *testing.T) {
 	awaitHint("with --cert and --key", at, "--tls", "--cacert", file("ca.crt"))
 	awaitHint("the server does not use TLS: remove --tls", plain.resp, "--tls")
 
-	plain.awaitCluster("n1 leads", client.AnyStatus)
+	plain.awaitCluster("n1 leads", anyStatus)
 	testenv.Contains(t, runCluster(t, "status", "--addr", localAddr(freePorts(t, 1))+","+plain.resp), "leader n1")
 }
 

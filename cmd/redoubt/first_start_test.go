@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -106,7 +105,7 @@ func TestPortsInUse(t *testing.T) {
 func TestRefusedNodeSaysWhy(t *testing.T) {
 	t.Parallel()
 	member := newNode(t, "n1").start(t, "--bootstrap", "--masterauth", "one")
-	member.awaitCluster("n1 leads", client.AnyStatus)
+	member.awaitCluster("n1 leads", anyStatus)
 	protected := resptest.Fake(t, func([]string) string { return "-DENIED Redoubt is running in protected mode\r\n" })
 	redis := resptest.Fake(t, func(words []string) string {
 		if words[0] == "PING" {
@@ -127,7 +126,7 @@ func TestRefusedNodeSaysWhy(t *testing.T) {
 		if strings.Contains(n.out.String(), "joined the cluster") {
 			t.Errorf("%s:\n%s", c.what, n.out)
 		}
-		if st := member.awaitCluster("n1 leads", client.AnyStatus); len(st.Members) != 1 {
+		if st := member.awaitCluster("n1 leads", anyStatus); len(st.Members) != 1 {
 			t.Errorf("%+v", st.Members)
 		}
 		n.stop()

@@ -290,7 +290,7 @@ func voters(st *cluster.ClusterStatus) int {
 func startCluster(t testing.TB, n int) []*node {
 	t.Helper()
 	first := newNode(t, "n1").start(t, "--bootstrap", "--raft-profile", "wan", "--stabilization-ms", "50")
-	first.awaitCluster("n1 leads", client.AnyStatus) // A join that comes too early backs off.
+	first.awaitCluster("n1 leads", anyStatus) // A join that comes too early backs off.
 	nodes := []*node{first}
 	for i := 2; i <= n; i++ {
 		nodes = append(nodes, newNode(t, "n"+strconv.Itoa(i)).start(t, "--join", nodes[0].resp, "--raft-profile", "wan", "--stabilization-ms", "50"))
@@ -309,3 +309,5 @@ func lastLine(s string) string {
 const localHost = "127.0.0.1"
 
 func localAddr(port int) string { return net.JoinHostPort(localHost, strconv.Itoa(port)) }
+
+func anyStatus(*cluster.ClusterStatus) bool { return true }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -118,7 +117,7 @@ func TestLogSurvivesRotationAndSignals(t *testing.T) {
 	n.dir = filepath.Join(n.dir, "data")
 	log := filepath.Join(n.dir, "n1.log")
 	n.start(t, "--bootstrap", "--logfile", log)
-	n.awaitCluster("n1 leads", client.AnyStatus)
+	n.awaitCluster("n1 leads", anyStatus)
 	testenv.Must(t, os.Rename(log, log+".1"))
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGPIPE} {
 		testenv.Must(t, n.cmd.Process.Signal(s))
@@ -138,7 +137,7 @@ func TestServerIgnoresBootstrapAndJoinOnceItHasState(t *testing.T) {
 	first := n.awaitCluster("n1 leads", named)
 	n.stop()
 	n.start(t, "--bootstrap")
-	n.awaitCluster("n1 leads as before", client.AnyStatus)
+	n.awaitCluster("n1 leads as before", anyStatus)
 	n.stop()
 	n.start(t, "--join", localAddr(freePorts(t, 1)))
 	again := n.awaitCluster("n1 leads again", named)

@@ -45,7 +45,7 @@ func Perform(ctx context.Context, a *client.Admin, op, node string) error {
 	if node != "" {
 		words = append(words, node)
 	}
-	before, err := a.AwaitStatus(ctx, nil, client.LeaderTimeout, client.AnyStatus)
+	before, err := a.AwaitLeader(ctx)
 	if err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
@@ -58,11 +58,11 @@ func Perform(ctx context.Context, a *client.Admin, op, node string) error {
 		_, refused := errors.AsType[*client.Refusal](err)
 		if !refused {
 			done := func(now *cluster.ClusterStatus) bool { return happened(op, node, before, now) }
-			if _, viewErr := a.AwaitStatus(ctx, last, confirmTimeout, done); viewErr == nil {
+			if _, viewErr := a.AwaitStatus(ctx, confirmTimeout, done); viewErr == nil {
 				return nil
 			}
 		}
-		now, viewErr := a.AwaitStatus(ctx, last, client.LeaderTimeout, client.AnyStatus)
+		now, viewErr := a.AwaitLeader(ctx)
 		switch {
 		case viewErr != nil:
 			return fmt.Errorf("%s: %w; checking the result also failed: %w", op, err, viewErr)
@@ -126,9 +126,8 @@ func Join(ctx context.Context, a *client.Admin, to string) (string, error) {
 		return st.NodeID, err
 	}
 	// The reply was lost, so ask the cluster whether the node has joined.
-	member := *a
-	member.Addr = to
-	_, viewErr := member.AwaitStatus(ctx, &cluster.ClusterStatus{}, confirmTimeout, func(now *cluster.ClusterStatus) bool {
+	member := client.Admin{Addr: to, Options: a.Options}
+	_, viewErr := member.AwaitStatus(ctx, confirmTimeout, func(now *cluster.ClusterStatus) bool {
 		_, in := now.Member(st.NodeID)
 		return in
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -53,27 +52,14 @@ func FetchOverview(ctx context.Context, a *client.Admin, options ...string) (*Ov
 	return o, nil
 }
 
-// nodeTimeout keeps a node that hangs from holding up the view of all shards.
-const nodeTimeout = 3 * time.Second
-
 func (s *ShardOverview) fetch(ctx context.Context, a *client.Admin, options []string) {
 	for _, addr := range a.Addrs() {
-		ctx, cancel := context.WithCancel(ctx) // A deadline would not end the wait for a reply.
-		timer := time.AfterFunc(nodeTimeout, cancel)
-		st, err := a.Status(ctx, addr, options...)
-		inTime := timer.Stop()
-		cancel()
-		switch {
-		case !inTime:
-			s.Error = "the node at " + addr + " does not answer"
-		case err != nil:
-			s.Error = err.Error()
-		case slots.ShardID(st.ClusterID) != s.Shard:
-			s.Error = "the node at " + addr + " no longer belongs to this shard"
-		default:
+		st, err := a.QuickStatus(ctx, addr, options...)
+		if err == nil {
 			s.Status, s.Error = st, ""
 			return
 		}
+		s.Error = err.Error()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
@@ -45,20 +46,20 @@ func Save(ctx context.Context, a *client.Admin, ui *terminal.UI, path string, o 
 	return nil
 }
 
-// bestFollower returns the address of the most up-to-date follower.
+// bestFollower returns the address of the most up-to-date follower, except one whose data differs from the leader's.
 func bestFollower(ctx context.Context, a *client.Admin) (string, error) {
-	st, err := a.AwaitStatus(ctx, nil, client.LeaderTimeout, client.AnyStatus)
+	st, err := a.AwaitLeader(ctx)
 	if err != nil {
 		return "", err
 	}
 	addr, most := "", uint64(0)
 	for _, m := range st.Members {
-		if m.State == "follower" && m.AppliedIndex >= most {
+		if m.State == "follower" && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
 			addr, most = m.RespAddr, m.AppliedIndex
 		}
 	}
 	if addr == "" {
-		return "", errors.New("no follower is responding; omit --follower to back up another node")
+		return "", errors.New("no follower is responding and has the leader's data; omit --follower to back up another node")
 	}
 	return addr, nil
 }

@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,9 +71,9 @@ func fetchRDB(ctx context.Context, a *client.Admin, dst io.Writer) (index, keys 
 	if err != nil {
 		return 0, 0, err
 	}
-	in := bufio.NewReaderSize(io.TeeReader(src, dst), stateBytesMax)
-	if index, err = peekLogIndex(in); err == nil {
-		keys, err = countKeys(in)
+	var head bytes.Buffer
+	if index, err = readLogIndex(io.TeeReader(src, &head)); err == nil {
+		keys, err = countKeys(io.TeeReader(io.MultiReader(&head, src), dst))
 	}
 	return index, keys, err
 }
@@ -81,19 +82,14 @@ func fetchRDB(ctx context.Context, a *client.Admin, dst io.Writer) (index, keys 
 func requestRDB(c *respclient.Conn) (io.Reader, error) {
 	for _, words := range [][]string{{"REPLCONF", "capa", "eof"}, {"REPLCONF", "rdb-only", "1"}} {
 		v, err := c.Do(words...)
-		switch {
-		case err != nil:
+		if err = cmp.Or(err, client.NodeError(v)); err != nil {
 			return nil, err
-		case strings.HasPrefix(v.Str, "NOAUTH"):
-			return nil, client.ErrPassword
-		case v.IsError():
-			return nil, client.ReplyError(v)
 		}
 	}
 	if err := c.Send("SYNC"); err != nil {
 		return nil, err
 	}
-	rd := bufio.NewReaderSize(c, 2*stateBytesMax)
+	rd := bufio.NewReaderSize(c, 1<<20)
 	line, err := rd.ReadString('\n')
 	mark, ok := strings.CutPrefix(strings.TrimRight(line, "\r\n"), "$EOF:")
 	if err == nil && (!ok || mark == "") {
@@ -137,31 +133,17 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// stateBytesMax bounds the file's first record, which holds the log index.
-const stateBytesMax = 1 << 20
-
-// peekLogIndex returns the file's log index without consuming any input.
-func peekLogIndex(in *bufio.Reader) (uint64, error) {
-	const enough = 9 + 64 // the RDB header and the start of the first record
-	var state struct {
-		Index uint64 `json:"index"`
+// readLogIndex reads the file's first record, which holds the log index.
+func readLogIndex(in io.Reader) (uint64, error) {
+	r, err := rdb.NewReader(in)
+	if err != nil {
+		return 0, err
 	}
-	for want := enough; ; want = min(2*want, stateBytesMax) {
-		head, err := in.Peek(want)
-		r, bad := rdb.NewReader(bytes.NewReader(head))
-		if bad == nil {
-			var rec rdb.Record
-			if rec, bad = r.Next(); bad == nil && rec.Op == rdb.Aux && json.Unmarshal(rec.Value, &state) == nil {
-				return state.Index, nil
-			}
-		}
-		if err != nil && err != io.EOF {
-			return 0, err
-		}
-		if err == io.EOF || want == stateBytesMax {
-			return 0, errors.New("the node's data does not include its log index")
-		}
+	var state struct{ Index uint64 }
+	if rec, err := r.Next(); err != nil || rec.Op != rdb.Aux || json.Unmarshal(rec.Value, &state) != nil {
+		return 0, cmp.Or(err, errors.New("the node's data does not include its log index"))
 	}
+	return state.Index, nil
 }
 
 // countKeys reads the whole file, verifies its checksum and returns the number of keys.

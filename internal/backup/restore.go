@@ -42,6 +42,8 @@ func Restore(ctx context.Context, a *client.Admin, ui *terminal.UI, path string,
 	if err := j.confirm(ctx, ui, shards, path, o.Yes); err != nil {
 		return err
 	}
+	ctx, stop := terminal.Interruptible(ctx)
+	defer stop()
 	start := time.Now()
 	if err := j.run(ctx); err != nil {
 		return fmt.Errorf("restore %s: %w", path, err)

@@ -52,7 +52,6 @@ type restoreSender struct {
 	previousID uint64 // id of the last completed restore at that time
 	steppedAt  time.Time
 	outcome    outcome
-	last       *cluster.ClusterStatus
 	conn       *respclient.Conn
 }
 
@@ -186,24 +185,20 @@ func (s *restoreSender) do(words ...string) (respclient.Value, error) {
 		return v, fmt.Errorf("%w: %w", client.ErrRetry, err)
 	case v.IsError() && client.IsTransient(v.Str):
 		return v, fmt.Errorf("%w: %s", client.ErrRetry, v.Str)
-	case v.IsError():
-		return v, &client.Refusal{Text: v.Str}
 	}
-	return v, nil
+	return v, client.NodeError(v)
 }
 
-// connect dials the leader unless already connected. It asks all known members, since the node at --addr may be down.
+// connect dials the leader unless already connected.
 func (s *restoreSender) connect(ctx context.Context) error {
 	if s.conn != nil {
 		return nil
 	}
-	st, err := s.admin.AwaitStatus(ctx, s.last, client.LeaderTimeout, client.AnyStatus)
-	if err != nil {
-		return fmt.Errorf("%w: %w", client.ErrRetry, err)
+	addr, err := s.admin.LeaderAddr(ctx)
+	if err == nil {
+		s.conn, err = client.Dial(ctx, addr, s.admin.Options)
 	}
-	s.last = st
-	lead, _ := st.Leader()
-	if s.conn, err = client.Dial(ctx, lead.RespAddr, s.admin.Options); err != nil {
+	if err != nil {
 		return fmt.Errorf("%w: %w", client.ErrRetry, err)
 	}
 	s.conn.Timeout = stepTimeout

@@ -90,7 +90,8 @@ func (j *restoreJob) attempt(ctx context.Context, shards shardmap.Map) error {
 	if err = j.stage(ctx, shards, senders); err == nil {
 		err = j.checkUnmoved(ctx, shards, true)
 	}
-	if err == nil {
+	if err = cmp.Or(context.Cause(ctx), err); err == nil {
+		ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave some shards switched and others not.
 		err = shards.Each(func(i int, _ *shardmap.Shard) error { return senders[i].commit(ctx) })
 	}
 	for i, s := range senders {

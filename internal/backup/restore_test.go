@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -66,18 +67,26 @@ func TestRestoreOfShardsIsInterrupted(t *testing.T) {
 	}{
 		{"b PART", "ERR no", 0, "shard b: no; the data is unchanged"},
 		{"b END", "ERR no", 1, "shard a (slots 0-99): replaced\n  shard b (slots 100-16383): unchanged"},
+		{"b PART", "^C", 0, "the data is unchanged"},
+		{"a END", "^C", 2, "keys restored"},
 		{"b PART", "", 2, "starting again"},
 		{"b END", "", 4, "starting again"},
 	} {
 		f := &fakeShards{status: slots.Status{Cluster: "a", Self: "a", Shards: []slots.ShardStatus{
 			{Page: slots.Page{Shard: "a", Owned: slots.Range(0, 99)}}, {Page: slots.Page{Shard: "b", Owned: slots.Range(100, slots.Count-1)}},
 		}}}
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
 		f.before = func(f *fakeShards, step string) string {
 			if step != tc.step {
 				return ""
 			}
 			if tc.refusal == "" {
 				f.status.Shards[0].Epoch = 1
+			}
+			if tc.refusal == "^C" {
+				interrupt()
+				return ""
 			}
 			return tc.refusal
 		}
@@ -89,9 +98,9 @@ func TestRestoreOfShardsIsInterrupted(t *testing.T) {
 		f.mu.Unlock()
 		var out bytes.Buffer
 		admin := &client.Admin{Addr: f.status.Shards[0].Nodes[0].RespAddr}
-		err := Restore(t.Context(), admin, terminal.New(bytes.NewReader(file.Bytes()), &out, &out), "-", Options{})
+		err := Restore(ctx, admin, terminal.New(bytes.NewReader(file.Bytes()), &out, &out), "-", Options{})
 		f.mu.Lock()
-		if got := fmt.Sprint(&out, err); (err == nil) != (tc.refusal == "") || f.switched != tc.switched || !strings.Contains(got, tc.want) {
+		if got := fmt.Sprint(&out, err); (err == nil) != (tc.switched >= 2) || f.switched != tc.switched || !strings.Contains(got, tc.want) {
 			t.Errorf("%+v: %d shards have switched: %s", tc, f.switched, got)
 		}
 		f.mu.Unlock()

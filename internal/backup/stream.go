@@ -53,7 +53,7 @@ func (s *stream) receive() (string, error) {
 	case err != nil: // It is not wrapped, because readers would take an io.EOF for the regular end.
 		return "", fmt.Errorf("node at %s: the backup was cut off after %d bytes: %s", s.addr, s.size, err.Error())
 	case v.IsError():
-		return "", fmt.Errorf("node at %s: %w", s.addr, &client.Refusal{Text: v.Str})
+		return "", fmt.Errorf("node at %s: %w", s.addr, client.NodeError(v))
 	case v.Str == "":
 		return "", io.EOF
 	default:

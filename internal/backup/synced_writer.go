@@ -1,10 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 // syncIntervalBytes is how much is written between two syncs.
@@ -27,15 +31,21 @@ func (f *syncedWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// writeAtomically has write fill a temporary file next to path, and renames that file once it is complete and synced.
+// writeAtomically has write fill a temporary file next to path, and renames that file once it is complete and synced. A
+// failure or Ctrl-C removes it.
 func writeAtomically(ctx context.Context, path string, write func(context.Context, *syncedWriter) error) error {
+	if st, err := os.Stat(path); err == nil && !st.Mode().IsRegular() { // The rename would replace a pipe or a device.
+		return fmt.Errorf("%s is not a regular file; use -o - to write to standard output", path)
+	}
+	ctx, stop := terminal.Interruptible(ctx)
+	defer stop()
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".part-")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // This does nothing after the rename.
 	if err := errors.Join(write(ctx, &syncedWriter{file: f}), f.Sync(), f.Close()); err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
 		return err

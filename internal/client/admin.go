@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/tick"
@@ -19,7 +19,8 @@ import (
 // Timeouts and retry limits of the tools.
 const (
 	ReplyTimeout  = 20 * time.Second // longer than the 15 s that a node allows an operation
-	LeaderTimeout = 10 * time.Second // wait for a leader
+	leaderTimeout = 10 * time.Second // wait for a leader
+	quickTimeout  = 3 * time.Second
 	PollInterval  = 100 * time.Millisecond
 )
 
@@ -27,9 +28,9 @@ const (
 type Admin struct {
 	Addr    string
 	Options Options
-	reached bool // the cluster has answered before
-	// members has further addresses of the same Raft cluster, and shards is what Shards has learned.
-	members []string
+	reached bool     // the cluster has answered before
+	shard   string   // set by ForShard
+	members []string // further addresses of the same Raft cluster; copies of the Admin share the array
 	shards  knownShards
 }
 
@@ -57,25 +58,24 @@ func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclien
 		return respclient.Value{}, fmt.Errorf("node at %s: %w", addr, err)
 	}
 	defer c.Close()
-	defer context.AfterFunc(ctx, func() {
-		if errors.Is(ctx.Err(), context.Canceled) { // Ctrl-C does not wait for the reply, but a deadline does.
-			_ = c.Close()
-		}
-	})()
+	defer closeOnCancel(ctx, c)()
 	c.Timeout = ReplyTimeout
 	v, err := c.Do(words...)
 	if err != nil {
 		return v, fmt.Errorf("node at %s: %w", addr, a.Options.DiagnoseNoReply(ctx, addr, err))
 	}
+	return v, NodeError(v)
+}
+
+// NodeError turns a node's error reply into ErrPassword or a *Refusal, and returns nil for other replies.
+func NodeError(v respclient.Value) error {
 	switch {
-	case strings.HasPrefix(v.Str, "NOAUTH") && v.IsError():
-		return v, ErrPassword
-	case isRedis(v.Str) && v.IsError():
-		return v, fmt.Errorf("node at %s: %w", addr, errRedis)
-	case v.IsError():
-		return v, &Refusal{Text: v.Str}
+	case !v.IsError() || isRedis(v.Str):
+		return ReplyError(v)
+	case strings.HasPrefix(v.Str, "NOAUTH"):
+		return ErrPassword
 	}
-	return v, nil
+	return &Refusal{Text: v.Str}
 }
 
 // Status returns the cluster's status as seen by the node at addr. The options are those of REDOUBT STATUS.
@@ -92,25 +92,38 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 	if err := json.Unmarshal([]byte(v.Str), st); err != nil {
 		return nil, fmt.Errorf("node at %s: status: %w", addr, err)
 	}
+	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
+		return nil, fmt.Errorf("the node at %s no longer belongs to this shard", addr)
+	}
 	return st, nil
 }
 
+// QuickStatus gives up on a node's status after a few seconds. It is for callers that have other nodes to ask.
+func (a *Admin) QuickStatus(ctx context.Context, addr string, options ...string) (*cluster.ClusterStatus, error) {
+	ctx, cancel := context.WithCancel(ctx) // A deadline would not end the wait for a reply.
+	defer cancel()
+	timer := time.AfterFunc(quickTimeout, cancel)
+	st, err := a.Status(ctx, addr, options...)
+	if !timer.Stop() && err != nil {
+		err = fmt.Errorf("the node at %s does not answer", addr)
+	}
+	return st, err
+}
+
 // AwaitStatus polls until the cluster has a leader and accept returns true, or the timeout expires. It asks a.Addr
-// first and then the members listed in last, because the node at a.Addr may have left the cluster.
-func (a *Admin) AwaitStatus(ctx context.Context, last *cluster.ClusterStatus, timeout time.Duration, accept func(*cluster.ClusterStatus) bool) (*cluster.ClusterStatus, error) {
+// first and then the members that it last saw, because that node may be down or have left the cluster.
+func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept func(*cluster.ClusterStatus) bool) (*cluster.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	addrs := a.Addrs()
-	for i := 0; last != nil && i < len(last.Members); i++ {
-		if m := last.Members[i]; m.RespAddr != "" && !slices.Contains(addrs, m.RespAddr) {
-			addrs = append(addrs, m.RespAddr)
-		}
+	addrs, status := a.Addrs(), a.Status
+	if len(addrs) > 1 {
+		status = a.QuickStatus
 	}
 	var before error // error of the previous round
 	for {
 		err := ErrNoLeader
 		for _, addr := range addrs {
-			st, askErr := a.Status(ctx, addr)
+			st, askErr := status(ctx, addr)
 			if askErr != nil {
 				// Our own timeout says nothing about the node, so keep the earlier error.
 				if err = askErr; ctx.Err() != nil && before != nil {
@@ -118,11 +131,11 @@ func (a *Admin) AwaitStatus(ctx context.Context, last *cluster.ClusterStatus, ti
 				}
 				continue
 			}
-			if len(st.Members) == 0 {
+			if len(st.Members) == 0 && len(addrs) == 1 {
 				return nil, fmt.Errorf("the node at %s is in no cluster", addr)
 			}
 			if _, ok := st.Leader(); ok && accept(st) {
-				a.reached = true
+				a.rememberMembers(st)
 				return st, nil
 			}
 		}
@@ -136,9 +149,23 @@ func (a *Admin) AwaitStatus(ctx context.Context, last *cluster.ClusterStatus, ti
 	}
 }
 
+func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
+	a.reached, a.members = true, nil
+	for _, m := range st.Members {
+		if m.RespAddr != "" && m.RespAddr != a.Addr {
+			a.members = append(a.members, m.RespAddr)
+		}
+	}
+}
+
+// AwaitLeader returns the first status that has a leader.
+func (a *Admin) AwaitLeader(ctx context.Context) (*cluster.ClusterStatus, error) {
+	return a.AwaitStatus(ctx, leaderTimeout, func(*cluster.ClusterStatus) bool { return true })
+}
+
 // LeaderAddr waits for the cluster to have a leader and returns its client address.
 func (a *Admin) LeaderAddr(ctx context.Context) (string, error) {
-	st, err := a.AwaitStatus(ctx, nil, LeaderTimeout, AnyStatus)
+	st, err := a.AwaitLeader(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -158,24 +185,10 @@ func (a *Admin) Keyspace(ctx context.Context, addr string) (text string, err err
 	return text, err
 }
 
-// AnyStatus accepts any status that has a leader.
-func AnyStatus(*cluster.ClusterStatus) bool { return true }
-
 // Info returns the fields of one INFO section of the node at addr.
 func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]string, error) {
 	v, err := a.Do(ctx, addr, "INFO", section)
-	return ParseInfo(v.Str), err
-}
-
-// ParseInfo returns the fields of an INFO reply by name.
-func ParseInfo(text string) map[string]string {
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
+	return respclient.ParseInfo(v.Str), err
 }
 
 // ErrRetry marks a failure that may go away on a retry.

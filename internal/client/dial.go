@@ -65,6 +65,7 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	if o.User != "" {
 		args = []string{"AUTH", o.User, o.Password}
 	}
+	defer closeOnCancel(ctx, c)()
 	reply, err := c.Do(args...)
 	if err == nil {
 		err = authError(ReplyError(reply))
@@ -75,6 +76,15 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 		return nil, errors.Join(fmt.Errorf("authenticate at %s: %w", addr, err), c.Close())
 	}
 	return c, nil
+}
+
+// closeOnCancel ends the wait for a reply when ctx is canceled, as by Ctrl-C. A deadline lets the reply arrive.
+func closeOnCancel(ctx context.Context, c *respclient.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			_ = c.Close()
+		}
+	})
 }
 
 // ping checks that a server replies to PING. An error reply counts as a reply.

@@ -105,14 +105,14 @@ func (a *Admin) ForShard(s *slots.ShardStatus) *Admin {
 	if s.Shard == "" { // The server does not know shards.
 		addrs = a.Addrs()
 	}
-	b := &Admin{Options: a.Options, reached: true}
+	b := &Admin{Options: a.Options, reached: true, shard: s.Shard}
 	if len(addrs) > 0 {
 		b.Addr, b.members = addrs[0], addrs[1:]
 	}
 	return b
 }
 
-// Addrs returns Addr, followed by the addresses of the shard's other nodes if a is a result of ForShard.
+// Addrs returns Addr, followed by the addresses of the other known members of its Raft cluster.
 func (a *Admin) Addrs() []string { return append([]string{a.Addr}, a.members...) }
 
 // clientAddrs returns the addresses at which a shard serves clients, with its leader first.

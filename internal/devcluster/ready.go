@@ -14,7 +14,6 @@ import (
 )
 
 const (
-	statusTimeout   = 2 * time.Second
 	devTailBytesMax = 8 << 10 // how much of a log is searched for its last line
 	transfersMax    = 3       // A transfer can time out on a busy machine.
 )
@@ -135,19 +134,13 @@ func (d *dev) anyStatus(ctx context.Context, s *devShard) (*cluster.ClusterStatu
 		if n.exited {
 			continue
 		}
-		if st, err := d.nodeStatus(ctx, n); err == nil {
+		if st, err := d.client.QuickStatus(ctx, n.respAddr); err == nil {
 			if _, ok := st.Leader(); ok {
 				return st, nil
 			}
 		}
 	}
 	return nil, client.ErrNoLeader
-}
-
-func (d *dev) nodeStatus(ctx context.Context, n *devNode) (*cluster.ClusterStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	return d.client.Status(ctx, n.respAddr)
 }
 
 // lastLogLine returns the last line of the node's log, which says why it exited.

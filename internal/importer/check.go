@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp"
 )
@@ -138,7 +138,7 @@ func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
 	if err != nil {
 		return nil
 	}
-	called := client.ParseInfo(v.Str)
+	called := respclient.ParseInfo(v.Str)
 	for _, field := range slices.Sorted(maps.Keys(called)) {
 		name := strings.TrimPrefix(field, "cmdstat_")
 		calls, _, _ := strings.Cut(called[field], ",")

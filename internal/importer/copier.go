@@ -27,6 +27,7 @@ type keyCopier struct {
 	im     *importer
 	source *sourceMasters
 	keys   uint64
+	bytes  int64
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
 }
@@ -151,7 +152,7 @@ func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool)
 	if len(payload) == 0 {
 		return nil
 	}
-	if c.keys++; c.onCopied != nil {
+	if c.keys, c.bytes = c.keys+1, c.bytes+int64(len(payload)); c.onCopied != nil {
 		c.onCopied(k, len(payload))
 	}
 	return redisimport.Restore(k.db, name, deadline, payload, o, im.sender.enqueue)

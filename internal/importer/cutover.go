@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -36,7 +35,7 @@ type cutOver struct {
 
 // cutOverFrom performs the cut-over and prints each step.
 func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
-	st, err := im.AwaitStatus(ctx, nil, client.LeaderTimeout, client.AnyStatus)
+	leader, err := im.LeaderAddr(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,8 +47,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	if master.addr != s.addr() {
 		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.addr)
 	}
-	lead, _ := st.Leader()
-	c := &cutOver{im: im, leader: lead.RespAddr, master: master}
+	c := &cutOver{im: im, leader: leader, master: master}
 	if err := c.awaitOffset(ctx, master.offset()); err != nil { // Catch up first to keep the pause short.
 		return err
 	}
@@ -72,7 +70,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		return err
 	}
 	signal.Stop(ignored)
-	c.awaitSentinelDiscovery(ctx, s, st)
+	c.awaitSentinelDiscovery(ctx, s)
 	return nil
 }
 

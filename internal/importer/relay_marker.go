@@ -59,7 +59,7 @@ func (m *marker) close() { m.out.close() }
 
 func (m *marker) read() (map[string]string, error) {
 	v, err := m.out.do("HGETALL", markerKey)
-	return pairs(v), err
+	return v.Fields(), err
 }
 
 func (m *marker) write(name string, args ...string) error {

@@ -104,7 +104,7 @@ func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {
 		if err := c.copyBatch(ctx, db, v.Elems[1].Strings(), c.im.opts.Replace); err != nil {
 			return err
 		}
-		c.im.ui.Progress.UpdateNow(int64(c.keys), c.keys)
+		c.im.ui.Progress.UpdateNow(c.bytes, c.keys)
 		if cursor = v.Elems[0].Str; cursor == "0" {
 			return nil
 		}

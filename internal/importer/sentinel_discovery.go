@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
@@ -16,12 +15,12 @@ const discoveryTimeout = time.Minute
 
 // awaitSentinelDiscovery announces each new leader until the Sentinels have discovered the followers. Until then only
 // the leader can reach them, and if it died they would send all applications back to the old master permanently.
-func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource, st *cluster.ClusterStatus) {
+func (c *cutOver) awaitSentinelDiscovery(ctx context.Context, s *liveSource) {
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	c.im.ui.Printf("waiting until the Sentinels know all nodes, which takes about ten seconds")
 	for tick.Sleep(ctx, pollInterval) {
-		now, err := c.im.AwaitStatus(ctx, st, discoveryTimeout, client.AnyStatus)
+		now, err := c.im.AwaitLeader(ctx)
 		if err != nil {
 			continue
 		}

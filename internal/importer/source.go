@@ -73,7 +73,7 @@ func (s *liveSource) dial(ctx context.Context, addr string) (*sourceConn, error)
 // refreshInfo reads INFO again.
 func (c *sourceConn) refreshInfo() error {
 	v, err := c.ask("INFO")
-	c.info = client.ParseInfo(v.Str)
+	c.info = respclient.ParseInfo(v.Str)
 	if err == nil && c.info["redoubt_version"] != "" {
 		err = fmt.Errorf("%s %w", c.addr, errIsRedoubt)
 	}

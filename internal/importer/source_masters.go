@@ -212,7 +212,7 @@ func (m *sourceMasters) libraries(ctx context.Context) (map[string]string, error
 			return nil, sourceError{err}
 		}
 		for _, lib := range v.Elems {
-			fields := pairs(lib)
+			fields := lib.Fields()
 			name, code := fields["library_name"], fields["library_code"]
 			if other, seen := all[name]; seen && other != code {
 				return nil, sourceError{fmt.Errorf("%w, %.100q", errLibraryConflict, name)}
@@ -221,13 +221,4 @@ func (m *sourceMasters) libraries(ctx context.Context) (map[string]string, error
 		}
 	}
 	return all, nil
-}
-
-// pairs converts a reply of alternating names and values.
-func pairs(v respclient.Value) map[string]string {
-	fields := map[string]string{}
-	for i := 0; i+1 < len(v.Elems); i += 2 {
-		fields[v.Elems[i].Str] = v.Elems[i+1].Text()
-	}
-	return fields
 }

@@ -107,7 +107,7 @@ func probeClientPort(ctx context.Context, a *client.Admin, addr, id, clusterID s
 	st, err := a.Status(ctx, addr)
 	_, refused := errors.AsType[*client.Refusal](err)
 	switch {
-	case errors.Is(err, client.ErrPassword) || refused || err != nil && strings.Contains(err.Error(), "authenticate"):
+	case errors.Is(err, client.ErrPassword) || refused || errors.As(err, new(client.LoginError)):
 		return probeResult{alive: true, text: "answers, but refuses to report its status: " + err.Error()}, true
 	case err != nil, st.NodeID != id:
 		return p, false

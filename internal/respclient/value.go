@@ -1,6 +1,9 @@
 package respclient
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // Kind is the type of a Value. Except for the RESP2 nulls, it is the first byte on the wire.
 type Kind byte
@@ -58,4 +61,24 @@ func (v Value) Strings() []string {
 		out[i] = e.Text()
 	}
 	return out
+}
+
+// Fields converts a reply of alternating names and values.
+func (v Value) Fields() map[string]string {
+	fields := map[string]string{}
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		fields[v.Elems[i].Str] = v.Elems[i+1].Text()
+	}
+	return fields
+}
+
+// ParseInfo returns the fields of an INFO reply by name.
+func ParseInfo(text string) map[string]string {
+	fields := map[string]string{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			fields[name] = value
+		}
+	}
+	return fields
 }

@@ -64,7 +64,7 @@ func (r *Restart) Run(ctx context.Context, a *client.Admin) error {
 
 // rollers returns a roller for each shard that is to be restarted.
 func (r *Restart) rollers(ctx context.Context, a *client.Admin) (rollers []*roller, err error) {
-	own, err := a.AwaitStatus(ctx, nil, client.LeaderTimeout, client.AnyStatus)
+	own, err := a.AwaitLeader(ctx)
 	if err != nil || !own.Sharded && r.OnlyShard == "" {
 		return []*roller{{Restart: r, Admin: a, last: own}}, err
 	}
@@ -84,7 +84,7 @@ func (r *Restart) rollers(ctx context.Context, a *client.Admin) (rollers []*roll
 	}
 	for _, s := range all.Shards {
 		next := &roller{Restart: r, Admin: a.ForShard(&s), shard: s.Shard}
-		if next.last, err = next.AwaitStatus(ctx, nil, client.LeaderTimeout, client.AnyStatus); err != nil {
+		if next.last, err = next.AwaitLeader(ctx); err != nil {
 			return nil, fmt.Errorf("shard %s: %w", shards.Name(s.Shard), err)
 		}
 		rollers = append(rollers, next)
@@ -204,10 +204,13 @@ const uptimeMin = 4
 func (r *roller) await(ctx context.Context, blocker func(*cluster.ClusterStatus) string) (*cluster.ClusterStatus, error) {
 	why := "no reachable node knows a leader"
 	deadline, _ := ctx.Deadline()
-	st, err := r.AwaitStatus(ctx, r.last, time.Until(deadline), func(st *cluster.ClusterStatus) bool {
+	st, err := r.AwaitStatus(ctx, time.Until(deadline), func(st *cluster.ClusterStatus) bool {
 		why = blocker(st)
 		return why == ""
 	})
+	if err != nil && time.Now().Before(deadline) { // Waiting would not have helped, as with a missing password.
+		return nil, err
+	}
 	if err != nil {
 		return nil, fmt.Errorf("waited %s: %s", r.Patience, why)
 	}

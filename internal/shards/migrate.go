@@ -7,10 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -35,7 +32,7 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}
-	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	ctx, stop := terminal.Interruptible(ctx)
 	defer stop()
 	return o.migrateAll(ctx, v.usage.migrations(moves))
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/respclient"
 )
 
 // profile is what each shard keeps for itself, although applications expect it to be the same on all.
@@ -46,29 +45,20 @@ func readProfile(ctx context.Context, a *client.Admin) (*profile, error) {
 		return nil, fmt.Errorf("read the functions: %w", err)
 	}
 	for _, library := range v.Elems {
-		f := fields(library)
+		f := library.Fields()
 		p.libraries[f["library_name"]] = f["library_code"]
 	}
 	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "requirepass", "bootstrap-expect"}, comparedSettings...)...)
 	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
 	}
-	p.settings = fields(v)
+	p.settings = v.Fields()
 	if password, ok := p.settings["requirepass"]; password != "" {
 		p.requirepass = "#" + acl.Hash(password)
 	} else if ok {
 		p.requirepass = "nopass"
 	}
 	return p, nil
-}
-
-// fields reads a reply of alternating names and values.
-func fields(v respclient.Value) map[string]string {
-	m := map[string]string{}
-	for i := 1; i < len(v.Elems); i += 2 {
-		m[v.Elems[i-1].Str] = v.Elems[i].Str
-	}
-	return m
 }
 
 func parseUser(rules string) user {
