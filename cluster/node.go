@@ -50,7 +50,7 @@ type Node struct {
 	restores  restoreLoader
 	backups   atomic.Int32 // backups being written
 	checker   *consistencyChecker
-	hints     chan string // addresses from Seek, for the reconciler
+	hints     chan string // addresses from AnnounceTo, for the reconciler
 
 	// origin identifies this process in its entries, so that the applier can find their proposals.
 	origin uint64

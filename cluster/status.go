@@ -38,7 +38,7 @@ type NodeStatus struct {
 	StartedMillis int64 `json:"started_ms,omitempty"`
 	// LogTimeAheadMillis is how far log time is ahead of the clocks; see Node.LogTimeAhead.
 	LogTimeAheadMillis int64 `json:"log_time_ahead_ms"`
-	// DiskFreeBytes is the free space on the node's disk. DiskShort is set while it refuses writes for lack of space.
+	// DiskFreeBytes is the free space on the node's disk. DiskLow is set while it refuses writes for lack of space.
 	DiskFreeBytes uint64 `json:"disk_free_bytes"`
 	DiskLow       bool   `json:"disk_short"`
 	// TakesEntries is set while the node has enough space to accept a leader's entries. Older nodes omit it.

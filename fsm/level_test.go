@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
-// levelNext is one that no build knows yet.
+// levelNext is a level that no build knows yet.
 const levelNext = LevelNewest + 1
 
 // withLevel gives a command a level until the test ends.

@@ -11,6 +11,20 @@ import (
 
 // An append stream carries these messages, in little endian. The dialer sends requests, and the acceptor answers them
 // in order.
+//
+//	 0             4            5
+//	+-------------+------------+-----------------+
+//	| length u32  | version u8 | request, answer |      length counts what follows it
+//	+-------------+------------+-----------------+
+//
+//	request  protocol u8 | term u64 | previous index u64 | its term u64 | commit index u64 | entries u32 |
+//	         id | address | leader: each length u16, bytes | the entries
+//	entry    index u64 | term u64 | type u8 | appended at: seconds i64 since 1970, nanoseconds u32 |
+//	         length of data u32 | length of extensions u32 | data | extensions
+//	answer   protocol u8 | flags u8 (1 success, 2 no back-off) | term u64 | last index u64 |
+//	         id | address | error: each length u16, bytes
+//
+// Each message has exactly one encoding. An invalid or oversized message closes the stream.
 const (
 	appendVersion = 1
 

@@ -8,6 +8,14 @@ import (
 )
 
 // Calls are carried in frames, in little endian:
+//
+//	 0             4         5           6              14
+//	+-------------+---------+-----------+--------------+-----------------+
+//	| length u32  | kind u8 | method u8 | call id u64  | payload         |
+//	+-------------+---------+-----------+--------------+-----------------+
+//
+// The length counts the bytes after it. Only the dialer sends requests. A response repeats the method and id of its
+// request, and responses may come in any order. An invalid or oversized frame closes the connection.
 const (
 	frameRequest  = 1
 	frameResponse = 2

@@ -19,6 +19,11 @@ const tmpSuffix = ".tmp"
 var errFileHeader = errors.New("invalid file header")
 
 // encodeChecksummed encodes v in the format of a checksummed file:
+//
+//	redoubt KIND VERSION CRC32C\n{...json...}\n
+//
+// The checksum covers "KIND VERSION\n" and the JSON with its newline, which tells a damaged version number from a newer
+// one. Later versions must keep the first line.
 func encodeChecksummed(kind string, version int, v any) ([]byte, error) {
 	body, err := json.Marshal(v)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
-// Table lists the connection commands that are reimplemented here for scripts, so that they use log time and the
-// script's selected database.
+// ConnectionTable lists the connection commands that are reimplemented here for scripts, so that they use log time and
+// the script's selected database.
 var (
 	ConnectionTable    = command.NewTable()
 	connectionCommands = map[*command.Spec]func(tx *engine.Tx, args [][]byte, r command.Reply){}

@@ -67,7 +67,7 @@ func authenticate(conn *respclient.Conn, c credentials) (wanted bool, err error)
 	return wanted, err
 }
 
-// do sends a command. An error reply is a *refused.
+// do sends a command. An error reply is a *replyError.
 func do(conn *respclient.Conn, words ...string) (respclient.Value, error) {
 	v, err := conn.Do(words...)
 	if err == nil && v.IsError() {

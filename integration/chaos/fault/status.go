@@ -70,7 +70,7 @@ const leaderWait = 5 * time.Second
 // Leader returns the node that claims leadership in the highest term, or nil if none does within leaderWait.
 func (c *Cluster) Leader(ctx context.Context) *Node {
 	var leader *Node
-	_ = await(ctx, leaderWait, "a node leads", func() bool { // A timeout leaves lead nil.
+	_ = await(ctx, leaderWait, "a node leads", func() bool { // A timeout leaves leader nil.
 		newest := uint64(0)
 		for _, n := range c.Up() {
 			r, err := n.raftInfo()

@@ -18,8 +18,8 @@ func Tag(name string) string { return "{" + name + "}" }
 
 func (r *run) sharded() bool { return r.o.Owners != nil }
 
-// roundTrip is exchange that follows MOVED, as a cluster client does. It does not resend a transaction that depends on
-// a WATCH, which the new connection would lack.
+// roundTrip sends commands and follows MOVED, as a cluster client does. It does not resend a transaction that depends
+// on a WATCH, which the new connection would lack.
 func (c *client) roundTrip(cmds ...[]string) ([]respclient.Value, check.Span, error) {
 	watching := c.watching
 	c.watching = false
