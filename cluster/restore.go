@@ -48,8 +48,8 @@ type RestoreProgress struct {
 	// Loaded is set once this node has parsed the complete backup. Problem is set if that failed.
 	Loaded  bool
 	Problem error
-	// Restored is the ID of the last restore that has taken effect, at the log index RestoredAt.
-	Restored, RestoredAt uint64
+	// Restored is the ID of the last restore that has taken effect.
+	Restored uint64
 }
 
 // restoreLoader tracks the background loading of a completely received backup.
@@ -66,7 +66,7 @@ func (n *Node) Restoring() RestoreProgress {
 	current, last := n.machine.Restoring()
 	var r RestoreProgress
 	if last != nil {
-		r.Restored, r.RestoredAt = last.ID, last.Index
+		r.Restored = last.ID
 	}
 	if current == nil {
 		return r

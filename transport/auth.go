@@ -18,7 +18,7 @@ type handshake struct {
 	onShard func()
 	// admit registers the connection as authenticated. The acceptor calls it after the dialer's proof, before verify.
 	admit func(peer Identity, purpose byte) error
-	// verify combines Config.Verify with the check of the certificate's name.
+	// verify decides whether to accept the authenticated peer.
 	verify func(peer Identity) error
 }
 

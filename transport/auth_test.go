@@ -17,7 +17,7 @@ func TestMutualAuthentication(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
 	seen := make(chan Identity, 1)
 	b.Handle(9, func(peer Identity, _ []byte) ([]byte, error) { seen <- peer; return nil, nil })
-	_, peer, err := a.Call(t.Context(), Target{Addr: b.Addr()}, 9, nil)
+	_, peer, err := a.call(Target{Addr: b.Addr()}, 9, nil)
 	testenv.Must(t, err)
 	if want := (Identity{ClusterID: "c1", NodeID: "b", Instance: "i-b", Process: b.process}); peer != want {
 		t.Errorf("a sees %v", peer)

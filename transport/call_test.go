@@ -25,7 +25,7 @@ func TestCallRoundTrips(t *testing.T) {
 	for _, size := range []int{0, 1, 1000, readBufferBytes - frameHeaderBytes, readBufferBytes, readBufferBytes + 1, limit * 3 / 4, limit} {
 		for _, method := range []byte{methodEcho, methodSlow} {
 			req := bytes.Repeat([]byte{byte(size), 7}, size/2+1)[:size]
-			resp, peer, err := a.Call(t.Context(), Target{Addr: b.Addr()}, method, req)
+			resp, peer, err := a.call(Target{Addr: b.Addr()}, method, req)
 			if err != nil || !bytes.Equal(resp, req) || peer.NodeID != "b" {
 				t.Fatalf("%d bytes, method %d: %d bytes back from %v, %v", size, method, len(resp), peer, err)
 			}
@@ -40,7 +40,7 @@ func TestRemoteErrors(t *testing.T) {
 		req    string
 		want   string
 	}{{methodFail, "", "no, a"}, {methodEcho, "fail", "fast no"}, {200, "", "no handler for method 200"}} {
-		_, _, err := a.Call(t.Context(), Target{Addr: b.Addr()}, tc.method, []byte(tc.req))
+		_, _, err := a.call(Target{Addr: b.Addr()}, tc.method, []byte(tc.req))
 		var remote *RemoteError
 		if !errors.As(err, &remote) || remote.Text != tc.want || NeverSent(err) {
 			t.Errorf("method %d: %v", tc.method, err)
@@ -52,12 +52,12 @@ func TestAnswerAndErrorTooLarge(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
 	b.HandleFast(10, func(_ Identity, _, dst []byte) ([]byte, error) { return append(dst, make([]byte, 5<<20)...), nil })
 	b.Handle(11, func(Identity, []byte) ([]byte, error) { return nil, errors.New(strings.Repeat("e", 1<<20)) })
-	_, _, err := a.Call(t.Context(), Target{Addr: b.Addr()}, 10, nil)
+	_, _, err := a.call(Target{Addr: b.Addr()}, 10, nil)
 	var remote *RemoteError
 	if !errors.As(err, &remote) || !strings.Contains(remote.Text, "at most") {
 		t.Error(err)
 	}
-	_, _, err = a.Call(t.Context(), Target{Addr: b.Addr()}, 11, nil)
+	_, _, err = a.call(Target{Addr: b.Addr()}, 11, nil)
 	if !errors.As(err, &remote) || len(remote.Text) != errorTextBytesMax {
 		t.Error(err)
 	}
@@ -65,10 +65,10 @@ func TestAnswerAndErrorTooLarge(t *testing.T) {
 
 func TestRequestTooLarge(t *testing.T) {
 	a, b := startNode(t, "a"), startNode(t, "b")
-	_, _, err := a.Call(t.Context(), Target{Addr: b.Addr()}, methodEcho, make([]byte, 4<<20+1))
+	_, _, err := a.call(Target{Addr: b.Addr()}, methodEcho, make([]byte, 4<<20+1))
 	wantErr(t, err, ErrTooLarge, "")
 	small := startNode(t, "s", func(c *Config) { c.FrameBytesMax = 4 << 10 })
-	_, _, err = a.Call(t.Context(), Target{Addr: small.Addr()}, methodEcho, make([]byte, 4<<10+1))
+	_, _, err = a.call(Target{Addr: small.Addr()}, methodEcho, make([]byte, 4<<10+1))
 	wantErr(t, err, ErrLost, "")
 }
 
@@ -141,7 +141,7 @@ func TestCallsMaxOnBothSides(t *testing.T) {
 func TestTimeouts(t *testing.T) {
 	a, b := startNode(t, "a", func(c *Config) { c.CallTimeout = 30 * time.Millisecond }), startNode(t, "b")
 	begin := time.Now()
-	_, _, err := a.Call(context.Background(), Target{Addr: b.Addr()}, methodBlock, nil)
+	_, _, err := a.call(Target{Addr: b.Addr()}, methodBlock, nil)
 	wantErr(t, err, ErrTimeout, "")
 	if d := time.Since(begin); d < 30*time.Millisecond || NeverSent(err) {
 		t.Errorf("after %v: %v", d, err)
@@ -156,22 +156,6 @@ func TestTimeouts(t *testing.T) {
 	if err := <-late; err != nil {
 		t.Error(err)
 	}
-}
-
-func TestCallEndsWithItsContext(t *testing.T) {
-	a, b := startNode(t, "a"), startNode(t, "b")
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		<-b.entered
-		cancel()
-	}()
-	_, _, err := a.Call(ctx, Target{Addr: b.Addr()}, methodBlock, nil)
-	wantErr(t, err, context.Canceled, "")
-	if NeverSent(err) {
-		t.Error("it was sent")
-	}
-	_, _, err = a.Call(ctx, Target{Addr: b.Addr()}, methodEcho, nil)
-	wantErr(t, err, context.Canceled, "before the call was sent")
 }
 
 func TestLostConnectionFailsItsCalls(t *testing.T) {
@@ -357,10 +341,10 @@ func TestAcceptErrorsBackOff(t *testing.T) {
 
 func BenchmarkFastCall(b *testing.B) {
 	x, y := startNode(b, "x"), startNode(b, "y")
-	ctx, req := context.Background(), []byte("term?")
+	req := []byte("term?")
 	b.Run("one caller", func(b *testing.B) {
 		for b.Loop() {
-			if _, _, err := x.Call(ctx, Target{Addr: y.Addr()}, methodEcho, req); err != nil {
+			if _, _, err := x.call(Target{Addr: y.Addr()}, methodEcho, req); err != nil {
 				b.Fatal(err)
 			}
 		}

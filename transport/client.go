@@ -1,11 +1,8 @@
 package transport
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -60,71 +57,31 @@ type peer struct {
 	lastErr error         // why conn is nil, for ErrBackoff
 }
 
-// Call sends a request and returns the response and the peer's identity. It waits until ctx is done, or for
-// Config.CallTimeout if ctx has no deadline. An error of the handler is returned as a RemoteError. Use NeverSent to
-// decide whether a retry is safe. The caller owns the response and may reuse req after Call returns.
-func (t *Transport) Call(ctx context.Context, to Target, method byte, req []byte) ([]byte, Identity, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, Identity{}, fmt.Errorf("%w before the call was sent", err)
-	}
-	type result struct {
-		resp []byte
-		peer Identity
-		err  error
-	}
-	ch := make(chan result, 1)
-	deadline, _ := ctx.Deadline()
-	conn, id := t.start(to, method, req, deadline, func(resp []byte, peer Identity, err error) {
-		ch <- result{slices.Clone(resp), peer, err}
-	})
-	select {
-	case r := <-ch:
-		return r.resp, r.peer, r.err
-	case <-ctx.Done():
-	}
-	if conn != nil && conn.cancel(id) {
-		err := ctx.Err()
-		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("%w: %w", ErrTimeout, err)
-		}
-		return nil, Identity{}, fmt.Errorf("call %s: %w", to, err)
-	}
-	r := <-ch // the call completed concurrently, so its result is imminent
-	return r.resp, r.peer, r.err
-}
-
 // Go starts a call without waiting for the network, not even to dial. It copies req. A zero deadline means
 // Config.CallTimeout from now. done is called exactly once, on a goroutine of the transport. It must not block or
 // retain resp. Close does not wait for the done of a call that was started after it.
+//
+// An error of the handler arrives as a RemoteError. Use NeverSent to decide whether a retry is safe.
 func (t *Transport) Go(to Target, method byte, req []byte, deadline time.Time,
 	done func(resp []byte, peer Identity, err error)) {
-	t.start(to, method, req, deadline, done)
-}
-
-// start begins a call and returns its connection and id. The connection is nil if the call has already failed.
-func (t *Transport) start(to Target, method byte, req []byte, deadline time.Time,
-	done func([]byte, Identity, error)) (*clientConn, uint64) {
 	if deadline.IsZero() {
 		deadline = time.Now().Add(t.cfg.CallTimeout)
 	}
 	if limit := t.quota(to.purpose()).frameBytesMax; len(req) > limit {
 		t.fail(done, fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrTooLarge, len(req), limit))
-		return nil, 0
+		return
 	}
 	if t.ctx.Err() != nil {
 		t.fail(done, ErrClosed)
-		return nil, 0
+		return
 	}
 	conn, err := t.connTo(to)
-	var id uint64
 	if err == nil {
-		id, err = conn.send(method, req, deadline, done)
+		err = conn.send(method, req, deadline, done)
 	}
 	if err != nil {
 		t.fail(done, fmt.Errorf("call %s: %w", to, err))
-		return nil, 0
 	}
-	return conn, id
 }
 
 // fail calls done from another goroutine, since the caller may hold locks that done takes.

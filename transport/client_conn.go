@@ -92,7 +92,7 @@ func (c *clientConn) read(s *stream) error {
 		default:
 			return fmt.Errorf("%w: a request on the calling side", ErrProtocol)
 		}
-		if cl, ok := c.take(f.id); ok { // otherwise it timed out or was canceled
+		if cl, ok := c.take(f.id); ok { // otherwise it timed out
 			cl.done(resp, c.peer, result)
 		}
 	}
@@ -100,15 +100,15 @@ func (c *clientConn) read(s *stream) error {
 
 // send queues one request. An error means that done will not be called.
 func (c *clientConn) send(method byte, req []byte, deadline time.Time,
-	done func([]byte, Identity, error)) (uint64, error) {
+	done func([]byte, Identity, error)) error {
 	c.mu.Lock()
 	if c.calls == nil {
 		defer c.mu.Unlock()
-		return 0, fmt.Errorf("%w: %w", ErrBackoff, c.err)
+		return fmt.Errorf("%w: %w", ErrBackoff, c.err)
 	}
 	if len(c.calls) >= c.p.t.cfg.CallsMax {
 		defer c.mu.Unlock()
-		return 0, fmt.Errorf("%w: %d to this peer (CallsMax)", ErrBusy, len(c.calls))
+		return fmt.Errorf("%w: %d to this peer (CallsMax)", ErrBusy, len(c.calls))
 	}
 	c.lastID++
 	id := c.lastID
@@ -120,11 +120,11 @@ func (c *clientConn) send(method byte, req []byte, deadline time.Time,
 	c.mu.Unlock()
 	if err := c.out.tryFrame(frameRequest, method, id, req); err != nil && c.cancel(id) {
 		if errors.Is(err, ErrBusy) {
-			return 0, err
+			return err
 		}
-		return 0, fmt.Errorf("%w: %w", ErrBackoff, err) // the connection just died: nothing was sent
+		return fmt.Errorf("%w: %w", ErrBackoff, err) // the connection just died: nothing was sent
 	}
-	return id, nil // if the connection broke meanwhile, failAll calls done
+	return nil // if the connection broke meanwhile, failAll calls done
 }
 
 // take removes and returns an outstanding call.

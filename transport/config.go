@@ -29,7 +29,7 @@ const (
 )
 
 // Identity is what a node claims about itself in every handshake. Any node with the secret or a certificate can claim
-// any identity, unless TLSConfig.RequireNodeName ties the node id to the certificate. Each field holds at most 128
+// any identity. Each field holds at most 128
 // bytes of UTF-8 without control characters.
 //
 // Config.Verify should compare it with what the cluster knows:

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -88,7 +89,7 @@ func (n *node) mustEcho(t *testing.T, addr, text string) {
 }
 
 func (n *node) echo(addr, text string) (Identity, error) {
-	resp, peer, err := n.Call(context.Background(), Target{Addr: addr}, methodEcho, []byte(text))
+	resp, peer, err := n.call(Target{Addr: addr}, methodEcho, []byte(text))
 	if err == nil && string(resp) != text {
 		err = errors.New("wrong answer " + string(resp))
 	}
@@ -151,4 +152,15 @@ func readAll(t *testing.T, c net.Conn) []byte {
 		t.Fatal("the connection was not closed")
 	}
 	return b
+}
+
+// call sends a request and waits for the result.
+func (n *node) call(to Target, method byte, req []byte) (resp []byte, peer Identity, err error) {
+	done := make(chan struct{})
+	n.Go(to, method, req, time.Time{}, func(b []byte, from Identity, failure error) {
+		resp, peer, err = slices.Clone(b), from, failure
+		close(done)
+	})
+	<-done
+	return resp, peer, err
 }

@@ -11,7 +11,7 @@ import (
 
 // callShard calls n as a node of another shard would.
 func callShard(t *testing.T, from, n *node, method byte) ([]byte, error) {
-	resp, _, err := from.Call(t.Context(), Target{Addr: n.Addr(), Shard: true}, method, nil)
+	resp, _, err := from.call(Target{Addr: n.Addr(), Shard: true}, method, nil)
 	return resp, err
 }
 
@@ -39,7 +39,7 @@ func TestShardsLeaveRoomForMembers(t *testing.T) {
 	<-b.entered
 	_, err := callShard(t, startNode(t, "c"), b, ShardMethodMin)
 	wantErr(t, err, ErrBusy, "at the peer")
-	_, _, err = a.Call(t.Context(), Target{Addr: b.Addr()}, methodSlow, nil)
+	_, _, err = a.call(Target{Addr: b.Addr()}, methodSlow, nil)
 	testenv.Must(t, err)
 }
 

@@ -15,10 +15,10 @@ func TestOnlyTheTargetGetsTheMessage(t *testing.T) {
 	b, rb := raftNode(t, "b", nil)
 	rightly, wrongly := Target{NodeID: "b", Addr: b.Addr()}, Target{NodeID: "c", Addr: b.Addr()}
 	for range 2 { // the first makes the connections that the second could use
-		if _, peer, err := a.Call(t.Context(), rightly, methodEcho, []byte("x")); err != nil || peer.NodeID != "b" {
+		if _, peer, err := a.call(rightly, methodEcho, []byte("x")); err != nil || peer.NodeID != "b" {
 			t.Fatalf("%+v, %v", peer, err)
 		}
-		_, _, err := a.Call(t.Context(), wrongly, methodBlock, nil)
+		_, _, err := a.call(wrongly, methodBlock, nil)
 		wantErr(t, err, ErrRefused, "node b answers at "+b.Addr()+", where node c was looked for")
 		if !NeverSent(err) || len(b.entered) != 0 {
 			t.Fatalf("%v, and %d calls were executed", err, len(b.entered))

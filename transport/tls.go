@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 )
 
 // bindingLabel names the keying material that ties a proof to its TLS session (RFC 5705, RFC 9266 in spirit).
@@ -23,19 +22,11 @@ type TLSKeys struct {
 	CAs          *x509.CertPool
 }
 
-// TLSConfig makes every connection mutual TLS 1.3.
+// TLSConfig makes every connection mutual TLS 1.3. A dialed node's certificate must be valid for the dialed host.
 type TLSConfig struct {
 	// Keys is called concurrently for every handshake, so certificates can be rotated at run time. Existing connections
 	// are not affected.
 	Keys func() TLSKeys
-	// ServerName is the name that a dialed node's certificate must be valid for. It defaults to the dialed host.
-	ServerName string
-	// AllowNames, if not empty, requires a dialing peer's certificate to have one of these DNS names, IP addresses or
-	// common names.
-	AllowNames []string
-	// RequireNodeName demands that a peer's certificate, in both directions, carries the node id that the peer claims
-	// as one of its names.
-	RequireNodeName bool
 }
 
 func (c *TLSConfig) client(serverName string) *tls.Config {
@@ -52,7 +43,7 @@ func (c *TLSConfig) client(serverName string) *tls.Config {
 
 func (c *TLSConfig) server() *tls.Config {
 	keys := c.Keys()
-	conf := &tls.Config{
+	return &tls.Config{
 		MinVersion:   tls.VersionTLS13,
 		Certificates: []tls.Certificate{*keys.Accept},
 		ClientAuth:   tls.RequireAndVerifyClientCert,
@@ -60,24 +51,6 @@ func (c *TLSConfig) server() *tls.Config {
 		// Without tickets every connection verifies the certificate afresh, and no session outlives a restart.
 		SessionTicketsDisabled: true,
 	}
-	if len(c.AllowNames) > 0 {
-		conf.VerifyConnection = func(cs tls.ConnectionState) error { return checkAllowed(cs, c.AllowNames) }
-	}
-	return conf
-}
-
-func checkAllowed(cs tls.ConnectionState, allow []string) error {
-	leaf := cs.PeerCertificates[0]
-	names := append([]string{leaf.Subject.CommonName}, leaf.DNSNames...)
-	for _, ip := range leaf.IPAddresses {
-		names = append(names, ip.String())
-	}
-	for _, n := range names {
-		if n != "" && slices.Contains(allow, n) {
-			return nil
-		}
-	}
-	return fmt.Errorf("the peer's certificate has none of the allowed names (it has %q)", names)
 }
 
 // accept and dial run the TLS handshake, bounded by ctx and raw's deadline. They return the TLS connection and its
@@ -93,15 +66,11 @@ func (c *TLSConfig) dial(ctx context.Context, raw net.Conn, addr string) (net.Co
 	if c == nil {
 		return raw, nil, nil
 	}
-	name := c.ServerName
-	if name == "" {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w", ErrDial, err)
-		}
-		name = host
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrDial, err)
 	}
-	return secure(ctx, tls.Client(raw, c.client(name)))
+	return secure(ctx, tls.Client(raw, c.client(host)))
 }
 
 func secure(ctx context.Context, conn *tls.Conn) (net.Conn, []byte, error) {
@@ -114,22 +83,6 @@ func secure(ctx context.Context, conn *tls.Conn) (net.Conn, []byte, error) {
 		return nil, nil, fmt.Errorf("%w: TLS channel binding: %w", ErrAuth, err)
 	}
 	return conn, binding, nil
-}
-
-// checkNodeName enforces RequireNodeName.
-func (c *TLSConfig) checkNodeName(conn net.Conn, id Identity) error {
-	tc, ok := conn.(*tls.Conn)
-	if c == nil || !c.RequireNodeName || !ok {
-		return nil
-	}
-	leaf := tc.ConnectionState().PeerCertificates[0]
-	if id.NodeID == "" {
-		return errors.New("the peer names no node id, but its certificate must carry it")
-	}
-	if leaf.Subject.CommonName == id.NodeID || leaf.VerifyHostname(id.NodeID) == nil {
-		return nil
-	}
-	return fmt.Errorf("the peer calls itself %q, but its certificate does not carry that name", id.NodeID)
 }
 
 // tlsError classifies a failed TLS handshake as ErrDial, ErrProtocol or ErrAuth.

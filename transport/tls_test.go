@@ -45,12 +45,9 @@ func TestTLSMutual(t *testing.T) {
 func TestTLSRefusals(t *testing.T) {
 	ca, other := newAuthority(t, "ca"), newAuthority(t, "other")
 	good := func() *TLSConfig { return ca.node("b", false) }
-	with := func(c *TLSConfig, f func(*TLSConfig)) *TLSConfig { f(c); return c }
-	foreign := with(other.node("a", false), func(c *TLSConfig) {
-		keys := c.Keys()
-		keys.CAs = ca.Pool()
-		c.Keys = func() TLSKeys { return keys }
-	})
+	keys := other.node("a", false).Keys()
+	keys.CAs = ca.Pool()
+	foreign := &TLSConfig{Keys: func() TLSKeys { return keys }}
 	for _, tc := range []struct {
 		name             string
 		dialer, acceptor *TLSConfig
@@ -60,11 +57,8 @@ func TestTLSRefusals(t *testing.T) {
 		{"dialer's CA is unknown to the acceptor", foreign, good(), ErrAuth, "the peer says", "unknown authority"},
 		{"acceptor's CA is unknown to the dialer", other.node("a", false), good(), ErrAuth, "unknown authority", "bad certificate"},
 		{"certificate for another name", ca.node("a", false), ca.node("b", true), ErrAuth, "127.0.0.1", "bad certificate"},
-		{"configured name differs", with(ca.node("a", false), func(c *TLSConfig) { c.ServerName = "z" }), good(), ErrAuth, "not z", "bad certificate"},
-		{"dialer not on the allow list", ca.node("a", false), with(good(), func(c *TLSConfig) { c.AllowNames = []string{"c"} }), ErrAuth, "the peer says", "allowed names"},
 		{"plain to TLS", nil, good(), ErrDial, "is TLS set on both", "does not speak TLS"},
 		{"TLS to plain", good(), nil, ErrDial, "TLS", "it speaks TLS"},
-		{"node id not in the certificate", ca.node("evil", false), with(good(), func(c *TLSConfig) { c.RequireNodeName = true }), ErrRefused, "does not carry that name", "calls itself"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			a, b := startNode(t, "a", withTLS(tc.dialer)), startNode(t, "b", withTLS(tc.acceptor))
@@ -76,16 +70,6 @@ func TestTLSRefusals(t *testing.T) {
 			testenv.Eventually(t, "b logs "+tc.logged, func() bool { return b.log.Has(tc.logged) })
 		})
 	}
-}
-
-func TestTLSNames(t *testing.T) {
-	ca := newAuthority(t, "ca")
-	a := ca.node("a", true)
-	a.ServerName, a.RequireNodeName = "b", true
-	b := ca.node("b", true)
-	b.AllowNames, b.RequireNodeName = []string{"x", "a"}, true
-	x, y := startNode(t, "a", withTLS(a)), startNode(t, "b", withTLS(b))
-	x.mustEcho(t, y.Addr(), "hi")
 }
 
 // New keys apply to new connections, and existing connections keep working.

@@ -104,7 +104,6 @@ func TestOptions(t *testing.T) {
 		"node id":   func(o *Options) { o.NodeID = strings.Repeat("x", nodeIDBytesMax+1) },
 		"log store": func(o *Options) { o.LogStore = "paper" },
 		"fsync":     func(o *Options) { o.Fsync = 9 },
-		"retain":    func(o *Options) { o.SnapshotsRetain = snapshotsRetainMax + 1 },
 		"stall":     func(o *Options) { o.StallLimit = -1 },
 	} {
 		o := testOptions(filepath.Join(tempDir(t), "d"), LogWAL)

@@ -71,11 +71,10 @@ const (
 	// On a small disk the space reserved from snapshots is capped at 1/snapshotReserveShare of the disk.
 	snapshotReserveShare = 32
 
-	snapshotsRetainDefault = 2
-	snapshotsRetainMax     = 64
-	stallLimitDefault      = 5 * time.Second
-	syncInterval           = time.Second
-	boltLockTimeout        = time.Second
+	snapshotsRetained = 2
+	stallLimitDefault = 5 * time.Second
+	syncInterval      = time.Second
+	boltLockTimeout   = time.Second
 
 	nodeIDBytesMax      = 256
 	clusterIDBytesMax   = 256
@@ -107,8 +106,6 @@ type Options struct {
 	// OnFailure, if set, is called once on its own goroutine with the ErrFailed error. It may call Close, which does
 	// not wait for it.
 	OnFailure func(error)
-	// SnapshotsRetain is the number of snapshots to keep, from 1 to 64. The default is 2.
-	SnapshotsRetain int
 	// SnapshotReserveBytes is the number of bytes that must stay free on the disk. A snapshot that would use them is
 	// aborted.
 	SnapshotReserveBytes uint64
@@ -136,7 +133,6 @@ func (o *Options) validate() error {
 		return fmt.Errorf("storage: node id of %d bytes: at most %d", len(o.NodeID), nodeIDBytesMax)
 	}
 	o.LogStore = cmp.Or(o.LogStore, LogWAL)
-	o.SnapshotsRetain = cmp.Or(o.SnapshotsRetain, snapshotsRetainDefault)
 	o.StallLimit = cmp.Or(o.StallLimit, stallLimitDefault)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.LogStore != LogWAL && o.LogStore != LogBoltDB {
@@ -144,9 +140,6 @@ func (o *Options) validate() error {
 	}
 	if err := checkFsync(o.LogStore, o.Fsync); err != nil {
 		return err
-	}
-	if o.SnapshotsRetain < 0 || o.SnapshotsRetain > snapshotsRetainMax {
-		return fmt.Errorf("storage: %d snapshots to retain: want 1 to %d", o.SnapshotsRetain, snapshotsRetainMax)
 	}
 	if o.StallLimit < 0 {
 		return fmt.Errorf("storage: stall limit %v is negative", o.StallLimit)

@@ -43,7 +43,6 @@ type snapshotPoint struct{ index, term uint64 }
 type snapshotStore struct {
 	guard   *guard
 	dir     string
-	retain  int
 	reserve uint64 // bytes that a snapshot must leave free
 	logger  *slog.Logger
 
@@ -57,7 +56,7 @@ type snapshotStore struct {
 // openSnapshots removes incomplete snapshots and finds the newest intact one.
 func openSnapshots(o Options, g *guard) (*snapshotStore, snapshotPoint, error) {
 	s := &snapshotStore{
-		guard: g, dir: filepath.Join(o.Path, snapshotsName), retain: o.SnapshotsRetain, reserve: o.SnapshotReserveBytes, logger: o.Logger,
+		guard: g, dir: filepath.Join(o.Path, snapshotsName), reserve: o.SnapshotReserveBytes, logger: o.Logger,
 		bad: make(map[string]error), pendingRemoval: make(map[string]struct{}), removeAll: os.RemoveAll,
 	}
 	g.progress.step(s.dir)

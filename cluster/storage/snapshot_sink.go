@@ -150,7 +150,7 @@ func (k *snapshotSink) finish() error {
 	if err := renameDurably(k.dir, strings.TrimSuffix(k.dir, tmpSuffix)); err != nil {
 		return err
 	}
-	k.store.reapLocked(k.store.retain)
+	k.store.reapLocked(snapshotsRetained)
 	return nil
 }
 

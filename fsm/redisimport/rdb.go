@@ -19,8 +19,6 @@ type File struct {
 	name []byte // the key that is being sent in parts
 	// Keys counts the imported keys. Expired and Empty count the expired keys and empty collections that were skipped.
 	Keys, Expired, Empty uint64
-	// Expected is the sum of the file's size hints so far.
-	Expected uint64
 	// StreamDB is the database selected in the replication stream that follows, if the source is itself a replica.
 	StreamDB int
 
@@ -66,8 +64,6 @@ func (f *File) Next() (more bool, err error) {
 		}
 	case rdb.Database:
 		f.db = int(min(rec.DB, 1<<30))
-	case rdb.Size:
-		f.Expected += rec.Keys
 	case rdb.Function:
 		err = f.function(rec.Value)
 	case rdb.Key:

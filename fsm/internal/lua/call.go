@@ -132,9 +132,6 @@ func (c *Call) OptString(i int, def string) string {
 	return c.String(i)
 }
 
-// Call calls a function. The results are valid until the next call.
-func (c *Call) Call(f Value, args ...Value) []Value { return c.t.call(f, args...) }
-
 // Try calls f in protected mode, like pcall. It does not catch fatal errors.
 func (c *Call) Try(f Value, args ...Value) ([]Value, *Error) { return c.t.try(f, args) }
 
