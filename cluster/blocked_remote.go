@@ -96,13 +96,12 @@ func (n *Node) isPresent(l *leaderTerm, origin uint64) bool {
 	deadline := n.cfg.Clock.Now().Add(n.presencePeriod() + n.presenceTimeout())
 	for {
 		own, err := n.pollPresence(l, origin, deadline)
-		var old *transport.RemoteError
 		switch {
 		case n.serving.Load() != l:
 			return false
 		case err == nil:
 			return own == origin
-		case errors.As(err, &old), errors.Is(err, transport.ErrBusy): // alive, but busy or an older build
+		case errors.As(err, new(*transport.RemoteError)), errors.Is(err, transport.ErrBusy): // alive, but older or busy
 			return sleep(n.presencePeriod(), l.done, nil)
 		case !transport.NeverSent(err) || !n.cfg.Clock.Now().Before(deadline):
 			return false

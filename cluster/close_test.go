@@ -12,21 +12,6 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-type memoryStorage struct {
-	*raft.InmemStore
-	snapshots raft.SnapshotStore
-}
-
-func (m memoryStorage) Log() raft.LogStore                   { return m.InmemStore }
-func (m memoryStorage) Stable() raft.StableStore             { return m.InmemStore }
-func (m memoryStorage) Snapshots() raft.SnapshotStore        { return m.snapshots }
-func (memoryStorage) Instance() string                       { return "i" }
-func (memoryStorage) SetClusterID(string) error              { return nil }
-func (memoryStorage) ClusterID() string                      { return "c" }
-func (memoryStorage) SetLevel(uint32) error                  { return nil }
-func (memoryStorage) Level() uint32                          { return 0 }
-func (memoryStorage) Stalled() (string, time.Duration, bool) { return "", 0, false }
-
 // noPeers serves a single-node cluster.
 type noPeers struct{}
 
@@ -45,7 +30,7 @@ func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 	n, err := cluster.Open(cluster.Config{
 		Clock: clock, WriteTimeout: time.Hour,
 		NodeID: "n1", RaftAddr: string(addr), RespAddr: "127.0.0.1:1", Bootstrap: true, BatchDelayMax: time.Nanosecond,
-		Transport: trans, Peers: noPeers{}, Storage: memoryStorage{raft.NewInmemStore(), raft.NewInmemSnapshotStore()},
+		Transport: trans, Peers: noPeers{}, Storage: cluster.NewMemoryStorage(),
 		OnLeadership: func(on bool) {
 			if on {
 				leading <- struct{}{}

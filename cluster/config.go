@@ -225,20 +225,12 @@ func (c *Config) validate() error {
 	orDefault(&c.TrailingLogs, defaults.TrailingLogs)
 	orDefault(&c.SnapshotInterval, defaults.SnapshotInterval)
 	orDefault(&c.DiskReserve, defaults.DiskReserve)
-	if c.Clock == nil {
-		c.Clock = SystemClock{}
-	}
-	if c.Book == nil {
-		c.Book = NewAddressBook()
-	}
+	orDefault[Clock](&c.Clock, SystemClock{})
+	orDefault(&c.Book, NewAddressBook())
+	orDefault(&c.Logger, slog.New(slog.DiscardHandler))
+	orDefault(&c.RaftLogger, hclog.NewNullLogger())
 	if c.Entropy == nil {
 		c.Entropy = systemEntropy
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	if c.RaftLogger == nil {
-		c.RaftLogger = hclog.NewNullLogger()
 	}
 	if c.OnLeadership == nil {
 		c.OnLeadership = func(bool) {}

@@ -197,12 +197,9 @@ func TestRestartWithFullLog(t *testing.T) {
 func memberStatus(of *simtest.Member, id string) cluster.MemberStatus {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	for _, m := range of.Node().ClusterStatus(ctx).Members {
-		if m.ID == id {
-			return m
-		}
-	}
-	return cluster.MemberStatus{}
+	st := of.Node().ClusterStatus(ctx)
+	m, _ := st.Member(id)
+	return m
 }
 
 // Entries that would fill a follower's disk before its next check are declined too.

@@ -10,15 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 )
 
-func wantAbsent(s *simtest.Sim, key string) {
-	s.T.Helper()
-	for _, m := range s.Up() {
-		if got, err := m.Read(simtest.Stale, "EXISTS", key); err != nil || got[0] != ":0" {
-			s.T.Errorf("%s: EXISTS %s is %v, %v", m.ID, key, got, err)
-		}
-	}
-}
-
 // Active expiry removes keys on all nodes.
 func TestExpiryByLogTime(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
@@ -38,7 +29,7 @@ func TestExpiryByLogTime(t *testing.T) {
 				t.Errorf("%s holds %d keys", m.ID, n)
 			}
 		}
-		wantAbsent(s, "k49")
+		wantExists(s, "k49", ":0")
 	})
 }
 
@@ -50,7 +41,7 @@ func TestHoldExpiry(t *testing.T) {
 		s.MustWrite("SET", "k", "v", "PX", "1000")
 		l.Node().HoldExpiry(time.Now().Add(5 * time.Second))
 		time.Sleep(4 * time.Second)
-		wantAbsent(s, "k")
+		wantExists(s, "k", ":0")
 		if n := keys(); n != 1 {
 			t.Errorf("%d keys while expiry is held", n)
 		}
@@ -95,7 +86,7 @@ func TestExpiryNeverTurnsBack(t *testing.T) {
 					t.Fatalf("the next leader brought the key back: %v, %v", got, err)
 				}
 				s.WaitConverged()
-				wantAbsent(s, "k")
+				wantExists(s, "k", ":0")
 				before := next.Node().LogTime()
 				time.Sleep(2500 * time.Millisecond)
 				if passed := next.Node().LogTime() - before; passed < 2499 || passed > 2501 {

@@ -26,7 +26,7 @@ func TestHarnessFindsUnsyncedLogs(t *testing.T) {
 			w := startWorkload(s, 5, simtest.Strong)
 			for range 3 {
 				time.Sleep(2 * time.Second)
-				crashAll(s)
+				s.CrashAll()
 				startAll(s)
 				s.WaitLeader()
 			}

@@ -37,12 +37,6 @@ func isolate(s *simtest.Sim, m *simtest.Member) {
 	}
 }
 
-func crashAll(s *simtest.Sim) {
-	for _, member := range s.Members() {
-		member.Crash()
-	}
-}
-
 // startAll starts the members that are down.
 func startAll(s *simtest.Sim) {
 	for _, member := range others(s.Members(), s.Up()...) {

@@ -44,7 +44,7 @@ func TestNewcomerAtADeadVotersAddress(t *testing.T) {
 func TestVoterAtAnothersOldAddress(t *testing.T) {
 	runCluster(t, 5, simtest.Options{PersistAddressBooks: true}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
-		crashAll(s)
+		s.CrashAll()
 		gone, moved := s.Member("n4"), s.Member("n5")
 		moved.MoveTo(gone.Self().RaftAddr, gone.Self().RespAddr)
 		s.Member("n1").Start()
@@ -60,7 +60,7 @@ func TestVoterAtAnothersOldAddress(t *testing.T) {
 func TestOtherClustersNode(t *testing.T) {
 	runCluster(t, 3, simtest.Options{PersistAddressBooks: true}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
-		crashAll(s)
+		s.CrashAll()
 		foreign := s.NewMember("n3") // has the addresses of the first n3
 		foreign.Bootstrap = true
 		foreign.Start()
@@ -82,7 +82,7 @@ func TestSwappedAddresses(t *testing.T) {
 		runCluster(t, 3, simtest.Options{PersistAddressBooks: true}, func(t testing.TB, s *simtest.Sim) {
 			s.WaitConverged()
 			a, b := s.Member(ids[0]), s.Member(ids[1])
-			crashAll(s)
+			s.CrashAll()
 			atA, atB := a.Self(), b.Self()
 			a.MoveTo(atB.RaftAddr, atB.RespAddr)
 			b.MoveTo(atA.RaftAddr, atA.RespAddr)

@@ -118,7 +118,7 @@ func (n *Node) stepDown(l *leaderTerm) {
 		n.transferredAt.Store(&now)
 	}
 	wasServing := n.serving.CompareAndSwap(l, nil)
-	close(l.done) // after the swap, so that Leading is false for whoever wakes up here
+	close(l.done) // after the swap, so that Leading is false for the goroutines that this wakes
 	if wasServing {
 		n.log.Info("no longer the leader", "term", l.term)
 		n.reader.blockLease(true)

@@ -81,7 +81,7 @@ func TestElectedWithAWrongClock(t *testing.T) {
 			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 				s.MustWrite("SET", "k", "v")
 				wrong := s.Member("n2")
-				crashAll(s)
+				s.CrashAll()
 				time.Sleep(time.Minute)
 				wrong.Clock.Set(off)
 				startAll(s)
@@ -137,7 +137,7 @@ func TestMachinesSuspended(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			wantLogAhead(s, 8*time.Hour)
-			wantAbsent(s, "k")
+			wantExists(s, "k", ":0")
 		})
 	}
 }

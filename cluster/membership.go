@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -280,12 +281,8 @@ func (n *Node) transferThen(ctx context.Context, req AdminRequest) error {
 				return nil
 			}
 		}
-		select {
-		case <-time.After(n.cfg.Profile.Suspicion / 4):
-		case <-ctx.Done():
-			return errors.Join(ctx.Err(), err)
-		case <-n.closing:
-			return ErrClosed
+		if !n.sleep(ctx, n.cfg.Profile.Suspicion/4) {
+			return errors.Join(cmp.Or(ctx.Err(), ErrClosed), err)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func TestMoved(t *testing.T) {
 					return true
 				})
 				// After another restart, the log supplies the new addresses.
-				crashAll(s)
+				s.CrashAll()
 				startAll(s)
 				s.MustWrite("SET", "k", "x")
 				s.WaitConverged()

@@ -97,7 +97,7 @@ func TestLeaderFoundByLog(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
 		stays, a, b := s.Member("n1"), s.Member("n2"), s.Member("n3")
-		crashAll(s)
+		s.CrashAll()
 		a.Move("new")
 		b.Move("new")
 		stays.Start()
@@ -134,7 +134,7 @@ func TestAllMoved(t *testing.T) {
 			waitWrite(s)
 			s.WaitConverged()
 			// No hint is needed after that.
-			crashAll(s)
+			s.CrashAll()
 			startAll(s)
 			waitWrite(s)
 			s.WaitConverged()
@@ -148,7 +148,7 @@ func TestMovedBack(t *testing.T) {
 	k := new(books)
 	runCluster(t, 3, simtest.Options{Tune: k.tune}, func(t testing.TB, s *simtest.Sim) {
 		s.WaitConverged()
-		crashAll(s)
+		s.CrashAll()
 		k.mu.Lock()
 		for id, b := range k.by { // every book records a move that was undone
 			nodes := maps.Clone(b.Nodes)

@@ -313,10 +313,8 @@ func (n *Node) isStopping() bool { return isClosed(n.stopping) }
 // otherwise continue and prevent an election.
 func (n *Node) shutdownRaft() error {
 	_ = n.stopRaft()
-	if t, ok := n.cfg.Transport.(raft.WithClose); ok {
-		if err := t.Close(); err != nil {
-			return fmt.Errorf("close raft's transport: %w", err)
-		}
+	if err := n.cfg.Transport.(peerTransport).Close(); err != nil {
+		return fmt.Errorf("close raft's transport: %w", err)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -27,40 +28,32 @@ func TestSpawnAfterClose(t *testing.T) {
 	<-done
 }
 
-// startStores is a storage in memory whose stable store can fail.
-type startStores struct {
+// MemoryStorage is a storage in memory whose stable store can fail.
+type MemoryStorage struct {
 	logs, stable *raft.InmemStore
 	snaps        *raft.InmemSnapshotStore
-	clusterID    string
+	clusterID    atomic.Value
 	failed       error
 }
 
-func newStartStores() *startStores {
-	return &startStores{logs: raft.NewInmemStore(), stable: raft.NewInmemStore(), snaps: raft.NewInmemSnapshotStore()}
+func NewMemoryStorage() *MemoryStorage {
+	return &MemoryStorage{logs: raft.NewInmemStore(), stable: raft.NewInmemStore(), snaps: raft.NewInmemSnapshotStore()}
 }
 
-func (s *startStores) Log() raft.LogStore                     { return s.logs }
-func (s *startStores) Stable() raft.StableStore               { return failingStable{s.stable, s.failed} }
-func (s *startStores) Snapshots() raft.SnapshotStore          { return s.snaps }
-func (s *startStores) Instance() string                       { return "i" }
-func (s *startStores) SetClusterID(id string) error           { s.clusterID = id; return nil }
-func (s *startStores) ClusterID() string                      { return s.clusterID }
-func (s *startStores) SetLevel(uint32) error                  { return nil }
-func (s *startStores) Level() uint32                          { return 0 }
-func (s *startStores) Stalled() (string, time.Duration, bool) { return "", 0, false }
+func (s *MemoryStorage) Log() raft.LogStore                     { return s.logs }
+func (s *MemoryStorage) Stable() raft.StableStore               { return failingStable{s.stable, s.failed} }
+func (s *MemoryStorage) Snapshots() raft.SnapshotStore          { return s.snaps }
+func (s *MemoryStorage) Instance() string                       { return "i" }
+func (s *MemoryStorage) SetClusterID(id string) error           { s.clusterID.Store(id); return nil }
+func (s *MemoryStorage) ClusterID() string                      { id, _ := s.clusterID.Load().(string); return id }
+func (s *MemoryStorage) SetLevel(uint32) error                  { return nil }
+func (s *MemoryStorage) Level() uint32                          { return 0 }
+func (s *MemoryStorage) Stalled() (string, time.Duration, bool) { return "", 0, false }
 
-// failingStable fails writes if err is set. Missing keys read as 0, as in package storage.
+// failingStable fails writes if err is set.
 type failingStable struct {
 	*raft.InmemStore
 	err error
-}
-
-func (s failingStable) GetUint64(key []byte) (uint64, error) {
-	n, err := s.InmemStore.GetUint64(key)
-	if err != nil {
-		return 0, nil
-	}
-	return n, nil
 }
 
 func (s failingStable) SetUint64(key []byte, n uint64) error {
@@ -73,7 +66,7 @@ func (s failingStable) SetUint64(key []byte, n uint64) error {
 type noPeers struct{ Peers }
 
 // openExpectingError returns the error from starting a node on s.
-func openExpectingError(t *testing.T, s *startStores) error {
+func openExpectingError(t *testing.T, s *MemoryStorage) error {
 	t.Helper()
 	_, tr := raft.NewInmemTransport("n1")
 	n, err := Open(Config{
@@ -94,7 +87,7 @@ func openExpectingError(t *testing.T, s *startStores) error {
 
 // A write error at startup must not advise discarding the data.
 func TestFailedTermAtStart(t *testing.T) {
-	s := newStartStores()
+	s := NewMemoryStorage()
 	s.failed = errors.New("stable write: stable.db: " + syscall.EIO.Error())
 	text := openExpectingError(t, s).Error()
 	if !strings.Contains(text, "save current term: "+s.failed.Error()) || strings.Contains(text, "--rejoin") {
@@ -104,7 +97,7 @@ func TestFailedTermAtStart(t *testing.T) {
 
 // A gap between the snapshot and the log does advise rejoining.
 func TestGapAtStart(t *testing.T) {
-	s := newStartStores()
+	s := NewMemoryStorage()
 	for index := uint64(5); index < 8; index++ {
 		testenv.Must(t, s.logs.StoreLog(&raft.Log{Index: index, Term: 1, Type: raft.LogNoop}))
 	}
@@ -115,12 +108,12 @@ func TestGapAtStart(t *testing.T) {
 
 // A cluster that lost its first entry in a power failure keeps its ID.
 func TestGenesisKeepsStoredClusterID(t *testing.T) {
-	s := newStartStores()
+	s := NewMemoryStorage()
 	n := &Node{cfg: Config{Storage: s, Databases: 16, Entropy: systemEntropy}}
 	if a, b := n.genesis().ClusterID, n.genesis().ClusterID; a == b || len(a) != 32 {
 		t.Errorf("two clusters are called %q and %q", a, b)
 	}
-	s.clusterID = "known"
+	s.clusterID.Store("known")
 	if got := n.genesis(); got.ClusterID != "known" || got.Databases != 16 || got.HashKey0 == got.HashKey1 {
 		t.Errorf("%+v", got)
 	}

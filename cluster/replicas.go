@@ -62,8 +62,6 @@ func (n *Node) WaitReplicas(ctx context.Context, index uint64, want int) int {
 		return n.waitReachable(ctx, want)
 	}
 	period := max(n.cfg.Profile.Commit, time.Millisecond)
-	tick := time.NewTicker(period)
-	defer tick.Stop()
 	for {
 		got := n.CountReplicas(index)
 		if got >= want {
@@ -73,20 +71,14 @@ func (n *Node) WaitReplicas(ctx context.Context, index uint64, want int) int {
 		if now-last > int64(period/2) && n.lastWaitProbe.CompareAndSwap(last, now) { // waiters share one probe
 			n.probePeers(n.configuration().Servers)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !n.sleep(ctx, period) {
 			return n.CountReplicas(index)
-		case <-n.closing:
-			return got
 		}
 	}
 }
 
 // waitReachable waits until want followers respond, or until ctx ends. Witnesses do not count as Redis replicas.
 func (n *Node) waitReachable(ctx context.Context, want int) int {
-	tick := time.NewTicker(cronPeriod)
-	defer tick.Stop()
 	for last := 0; ; {
 		began, got := n.cfg.Clock.Now(), 0
 		n.probeAllWithin(ctx, statusTimeout)
@@ -98,14 +90,7 @@ func (n *Node) waitReachable(ctx context.Context, want int) int {
 		if ctx.Err() != nil {
 			return max(last, got) // the last round may have been cut short
 		}
-		if last = got; got >= want {
-			return got
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return got
-		case <-n.closing:
+		if last = got; got >= want || !n.sleep(ctx, cronPeriod) {
 			return got
 		}
 	}

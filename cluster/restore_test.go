@@ -63,7 +63,7 @@ func backupFrom(t testing.TB, m *simtest.Member) []byte {
 // wantExists checks the reply to EXISTS on every node.
 func wantExists(s *simtest.Sim, key, want string) {
 	s.T.Helper()
-	for _, m := range s.Members() {
+	for _, m := range s.Up() {
 		if got, err := m.Read(simtest.Stale, "EXISTS", key); err != nil || got[0] != want {
 			s.T.Errorf("%s: EXISTS %s: %v, %v; want %s", m.ID, key, got, err, want)
 		}
@@ -109,7 +109,7 @@ func TestRestoreThroughCrashes(t *testing.T) {
 			wantExists(s, "kept199", ":1")
 			wantExists(s, "new0", ":1")
 			wantExists(s, "old0", ":0")
-			crashAll(s)
+			s.CrashAll()
 			startAll(s)
 			s.WaitLeader()
 			s.WaitConverged()

@@ -70,7 +70,7 @@ func TestFollowerWithConflictingLog(t *testing.T) {
 func TestRestartAll(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: smallLogs}, func(t testing.TB, s *simtest.Sim) {
 		fill(s, "a", 700)
-		crashAll(s)
+		s.CrashAll()
 		startAll(s)
 		for i := range 700 {
 			if got, err := s.WaitLeader().Read(simtest.Strong, "EXISTS", fmt.Sprint("a", i)); err != nil || got[0] != ":1" {

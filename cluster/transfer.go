@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,15 +182,9 @@ func (n *Node) AcquireLeadership(ctx context.Context) error {
 	if err := n.Admin(ctx, AdminRequest{Op: OpTransfer, Node: n.cfg.NodeID}); err != nil {
 		return err
 	}
-	tick := time.NewTicker(n.cfg.Profile.Suspicion / 20)
-	defer tick.Stop()
 	for !n.Leading() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-n.closing:
-			return ErrClosed
+		if !n.sleep(ctx, n.cfg.Profile.Suspicion/20) {
+			return cmp.Or(ctx.Err(), ErrClosed)
 		}
 	}
 	return nil

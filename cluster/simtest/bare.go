@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -90,9 +91,7 @@ func (b *Bare) start(first bool) {
 	log, stable, snaps := b.disk.Log(), b.Stable(), b.disk.Snapshots()
 	trans := raftTransport{e: b.ep, fast: b.s.opts.FastHeartbeats}
 	if first {
-		if err := raft.BootstrapCluster(c, log, stable, snaps, trans, raft.Configuration{Servers: b.servers}); err != nil {
-			b.s.T.Fatal(err)
-		}
+		testenv.Must(b.s.T, raft.BootstrapCluster(c, log, stable, snaps, trans, raft.Configuration{Servers: b.servers}))
 	}
 	var err error
 	if b.Raft, err = raft.NewRaft(c, b.fsm, log, stable, snaps, trans); err != nil {
@@ -107,9 +106,7 @@ func (w *Network) listenBare(t testing.TB, id string, disk *Disk, timeout time.D
 		verify:   func(transport.Identity) error { return nil },
 		identity: func() transport.Identity { return transport.Identity{NodeID: id} },
 	}
-	if err := w.listen(e); err != nil {
-		t.Fatal(err)
-	}
+	testenv.Must(t, w.listen(e))
 	return e
 }
 
@@ -185,21 +182,11 @@ func (b *Bare) IsLeader() bool { return b.Raft != nil && b.Raft.State() == raft.
 // AskVote sends b a vote request from a fictitious candidate and reports whether it was granted.
 func (s *Sim) AskVote(b *Bare, candidate string, term, lastIndex, lastTerm uint64) bool {
 	s.T.Helper()
-	resp := b.inject(s, &raft.RequestVoteRequest{
+	resp, err := inject[raft.RequestVoteResponse](b.ep, b.ep, &raft.RequestVoteRequest{
 		RPCHeader: header(candidate, candidate), Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
 	})
-	return resp.(*raft.RequestVoteResponse).Granted
-}
-
-func (b *Bare) inject(s *Sim, cmd any) any {
-	s.T.Helper()
-	responses := make(chan raft.RPCResponse, 1)
-	b.ep.consumer <- raft.RPC{Command: cmd, RespChan: responses}
-	a := <-responses
-	if a.Error != nil {
-		s.T.Fatal(a.Error)
-	}
-	return a.Response
+	testenv.Must(s.T, err)
+	return resp.Granted
 }
 
 // InstallFrom sends l's newest snapshot to b, whether or not b needs it.
@@ -211,8 +198,9 @@ func (b *Bare) InstallFrom(l *Bare) error {
 // SendCommit sends an empty AppendEntries with the given commit index, bypassing the network, and reports its success.
 func (b *Bare) SendCommit(to *Bare, prev, prevTerm, commit uint64) bool {
 	b.s.T.Helper()
-	resp := to.inject(b.s, commitRequest(b.ep, b.Raft.CurrentTerm(), prev, prevTerm, commit))
-	return resp.(*raft.AppendEntriesResponse).Success
+	resp, err := inject[raft.AppendEntriesResponse](b.ep, to.ep, commitRequest(b.ep, b.Raft.CurrentTerm(), prev, prevTerm, commit))
+	testenv.Must(b.s.T, err)
+	return resp.Success
 }
 
 // stringsFSM implements raft.FSM.

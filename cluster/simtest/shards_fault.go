@@ -59,13 +59,6 @@ func (c *Shards) HealAll() {
 	}
 }
 
-// CrashAll kills all processes of the shard.
-func (s *Shard) CrashAll() {
-	for _, m := range s.Members() {
-		m.Crash()
-	}
-}
-
 // Image is a copy of a shard's disks at one moment. It can be used once.
 type Image map[*Member]*Disk
 

@@ -161,10 +161,15 @@ func (s *Sim) stop() {
 		f()
 	}
 	close(s.done)
+	s.CrashAll()
+	s.Net.close()
+}
+
+// CrashAll kills all processes.
+func (s *Sim) CrashAll() {
 	for _, m := range s.Members() {
 		m.Crash()
 	}
-	s.Net.close()
 }
 
 // Violation records a violated invariant, which fails the test when the Sim is closed. Any goroutine may call it.

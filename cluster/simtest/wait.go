@@ -55,12 +55,7 @@ func (m *Member) voters() int {
 	if n == nil || n.Removed() {
 		return -1
 	}
-	voters := 0
-	for _, v := range n.Voters() {
-		if v {
-			voters++
-		}
-	}
+	voters, _ := n.Suffrage()
 	return voters
 }
 

@@ -5,18 +5,12 @@ import (
 	"path/filepath"
 )
 
+// These checksummed files are optional. The name of each is also its kind.
 const (
 	bookName    = "book"
-	bookKind    = "book"
-	bookVersion = 1
-
-	shardsName    = "shards"
-	shardsKind    = "shards"
-	shardsVersion = 1
-
-	historyName    = "history"
-	historyKind    = "history"
-	historyVersion = 1
+	shardsName  = "shards"
+	historyName = "history"
+	hintVersion = 1
 )
 
 // LoadBook decodes the address book into v. It leaves v unchanged if none was saved. The caller may continue without
@@ -24,40 +18,36 @@ const (
 func (d *Dir) LoadBook(v any) error { return ReadBook(d.opts.Path, v) }
 
 // ReadBook decodes the address book of the directory at path into v. It works even if Open would refuse the directory.
-func ReadBook(path string, v any) error {
-	return ignoreMissing(readChecksummed(filepath.Join(path, bookName), bookKind, bookVersion, v))
-}
+func ReadBook(path string, v any) error { return readHint(path, bookName, v) }
 
 // SaveBook replaces the saved addresses of the other nodes. Calls must not overlap.
-func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, bookKind, bookVersion, v) }
+func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, v) }
 
 // LoadShards returns the saved book of shards, or nil. The caller may continue without it after an error.
 func (d *Dir) LoadShards() ([]byte, error) {
 	var book json.RawMessage
-	err := readChecksummed(filepath.Join(d.opts.Path, shardsName), shardsKind, shardsVersion, &book)
-	return book, ignoreMissing(err)
+	err := readHint(d.opts.Path, shardsName, &book)
+	return book, err
 }
 
 // SaveShards replaces the book of shards, which must be JSON. Calls must not overlap.
-func (d *Dir) SaveShards(book []byte) error {
-	return d.saveHint(shardsName, shardsKind, shardsVersion, json.RawMessage(book))
-}
+func (d *Dir) SaveShards(book []byte) error { return d.saveHint(shardsName, json.RawMessage(book)) }
 
 // LoadHistory decodes the console's history into v. It leaves v unchanged if none was saved.
-func (d *Dir) LoadHistory(v any) error {
-	return ignoreMissing(readChecksummed(filepath.Join(d.opts.Path, historyName), historyKind, historyVersion, v))
-}
+func (d *Dir) LoadHistory(v any) error { return readHint(d.opts.Path, historyName, v) }
 
 // SaveHistory replaces the console's charts and events. Calls must not overlap.
-func (d *Dir) SaveHistory(v any) error {
-	return d.saveHint(historyName, historyKind, historyVersion, v)
-}
+func (d *Dir) SaveHistory(v any) error { return d.saveHint(historyName, v) }
 
 // saveHint replaces a file that the node can start without. An error therefore does not fail the directory, and a slow
 // write does not count as a stall.
-func (d *Dir) saveHint(name, kind string, version int, v any) error {
+func (d *Dir) saveHint(name string, v any) error {
 	if err := d.guard.err(); err != nil {
 		return err
 	}
-	return writeChecksummed(filepath.Join(d.opts.Path, name), kind, version, v)
+	return writeChecksummed(filepath.Join(d.opts.Path, name), name, hintVersion, v)
+}
+
+func readHint(dir, name string, v any) error {
+	return ignoreMissing(readChecksummed(filepath.Join(dir, name), name, hintVersion, v))
 }

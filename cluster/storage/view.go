@@ -79,10 +79,7 @@ func (v *View) Book(book any) error {
 }
 
 // HasShards reports whether the node has saved a book of shards.
-func (v *View) HasShards() bool {
-	_, err := os.Stat(filepath.Join(v.path, shardsName))
-	return err == nil
-}
+func (v *View) HasShards() bool { return exists(v.file(shardsName)) }
 
 // Vote is the content of the stable store.
 type Vote struct {

@@ -29,7 +29,7 @@ var rules = []rule{
 	{"cluster/internal", []string{"fsm", "fsm/command"}},
 	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/..."}},
-	{"cluster/simtest", []string{"cluster", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
+	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
 	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/machine", "internal/respclient", "internal/splitargs"}},
 	{"resp/hotkeys", []string{"fsm/command", "resp/topology", "resp/wire"}},
 	{"resp/slotstats", []string{"fsm/command", "resp/topology", "resp/wire"}},
@@ -57,7 +57,7 @@ var rules = []rule{
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},
 	{"internal", []string{"internal/...", "fsm/command/..."}},
-	{"internal/history", []string{"cluster", "resp"}},
+	{"internal/history", []string{"cluster", "internal/tick", "resp"}},
 	{"internal/metrics", []string{"cluster", "cluster/storage", "fsm/slots", "resp"}},
 	{"internal/terminal", nil},
 	tool("client", "cluster"),

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
 const (
@@ -63,12 +64,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	defer r.save()
 	// The first second is left out, because a node that has just started knows no leader yet.
 	wait, saved, active := time.Second, time.Now(), false
-	for {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return
-		}
+	for tick.Sleep(ctx, wait) {
 		now, st := time.Now(), r.status(ctx)
 		if ctx.Err() != nil {
 			return // Cancelled requests would make members look unreachable.
