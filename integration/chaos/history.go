@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -67,11 +66,7 @@ func (h *history) record(conn int, what string, b []byte) {
 	if h.err != nil || h.bytes >= historyBytesMax {
 		return
 	}
-	h.line = strconv.AppendFloat(h.line[:0], at.Seconds(), 'f', 6, 64)
-	h.line = append(h.line, " #"...)
-	h.line = strconv.AppendInt(h.line, int64(conn), 10)
-	h.line = append(append(append(h.line, ' '), what...), ' ')
-	h.line = append(strconv.AppendQuote(h.line, string(b)), '\n')
+	h.line = fmt.Appendf(h.line[:0], "%.6f #%d %s %q\n", at.Seconds(), conn, what, b)
 	_, h.err = h.zip.Write(h.line)
 	h.bytes += len(h.line)
 }

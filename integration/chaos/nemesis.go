@@ -73,7 +73,7 @@ func (r *run) runFault(timed, after context.Context, k *fault.Kind, rnd *rand.Ra
 	r.logf("%s: %s (leader: %s)", w.kind, w.description, leader)
 	r.wait(timed, rnd, holdMin, max(holdMax, k.Duration))
 	w.healed = time.Now()
-	if err := f.End(after); err != nil {
+	if err := f.End(); err != nil {
 		r.problem("%v", err)
 	}
 	if err := r.shards.Settle(after); err != nil {

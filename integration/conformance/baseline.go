@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"maps"
@@ -32,20 +31,19 @@ func readBaseline(path string) (baseline, error) {
 		return nil, err
 	}
 	b := make(baseline)
-	lines := bufio.NewScanner(bytes.NewReader(text))
-	for n := 1; lines.Scan(); n++ {
-		line := lines.Text()
+	for n, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		file, count, _ := strings.Cut(line, " ")
 		ok, err := strconv.Atoi(count)
 		if err != nil || ok < 0 {
-			return nil, fmt.Errorf("%s:%d: a line is a file and the number of its checks, this is %q", path, n, line)
+			return nil, fmt.Errorf("%s:%d: expected a file and its number of checks, got %q", path, n+1, line)
 		}
 		b[file] = ok
 	}
-	return b, lines.Err()
+	return b, nil
 }
 
 func (b baseline) write(path string) error {

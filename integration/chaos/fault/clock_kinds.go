@@ -2,7 +2,6 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -10,7 +9,7 @@ import (
 	"time"
 )
 
-var clockKinds = []*Kind{{Name: "clock-jump", JumpsClocks: true, newFault: clockJump}}
+var clockKinds = []*Kind{{Name: "clock-jump", JumpsClocks: true, inject: clockJump}}
 
 // Half of the jumps model a poorly synchronized clock, and half an operator's mistake.
 const (
@@ -20,36 +19,26 @@ const (
 
 // clockJump offsets the clock of the leader, of any one node, or of all nodes by different amounts. A restart resets a
 // node's offset.
-func clockJump(c *Cluster, r *rand.Rand) *Fault {
-	pick := oneOf(theLeader, anyOne, all)
-	shifted := map[*Node]*process{}
-	return &Fault{
-		begin: func(ctx context.Context) (string, error) {
-			victims, err := pick(ctx, c, r)
-			if err != nil {
-				return "", err
-			}
-			what := ""
-			for _, n := range victims {
-				by := jump(r)
-				what += fmt.Sprintf(" %s by %s", n.ID, by)
-				shifted[n] = n.current()
-				if err := n.setClock(by); err != nil {
-					return what, err
-				}
-			}
-			return what[1:], nil
-		},
-		end: func(context.Context) error {
-			var errs []error
-			for n, p := range shifted {
-				if p != nil && n.current() == p {
-					errs = append(errs, n.setClock(0))
-				}
-			}
-			return errors.Join(errs...)
-		},
+func clockJump(ctx context.Context, f *Fault) (string, error) {
+	victims, err := oneOf(theLeader, anyOne, all)(ctx, f.c, f.r)
+	if err != nil {
+		return "", err
 	}
+	what := ""
+	for _, n := range victims {
+		by, p := jump(f.r), n.current()
+		what += fmt.Sprintf(" %s by %s", n.ID, by)
+		f.onEnd(func() error {
+			if !p.running() {
+				return nil
+			}
+			return n.setClock(0)
+		})
+		if err := n.setClock(by); err != nil {
+			return what, err
+		}
+	}
+	return what[1:], nil
 }
 
 func jump(r *rand.Rand) time.Duration {

@@ -13,11 +13,11 @@ import (
 
 // clusterKinds are administrative operations.
 var clusterKinds = []*Kind{
-	{Name: "transfer", newFault: transfer},
-	{Name: "membership", newFault: membership},
-	{Name: "snapshot-storm", newFault: snapshotStorm},
-	{Name: "newcomer", LosesDisk: true, newFault: newcomer},
-	{Name: "swap-addresses", newFault: swap},
+	{Name: "transfer", inject: transfer},
+	{Name: "membership", inject: membership},
+	{Name: "snapshot-storm", inject: snapshotStorm},
+	{Name: "newcomer", LosesDisk: true, inject: newcomer},
+	{Name: "swap-addresses", inject: swap},
 }
 
 const (
@@ -28,25 +28,23 @@ const (
 
 // transfer moves leadership several times, with FAILOVER or REDOUBT ADMIN. The cluster may refuse an attempt, for
 // example if no follower is caught up, and that does not fail the fault.
-func transfer(c *Cluster, r *rand.Rand) *Fault {
-	return &Fault{begin: func(ctx context.Context) (string, error) {
-		done := 0
-		for range transfers {
-			leader, err := c.leaderOrAny(ctx, r)
-			if err != nil {
-				return "", err
-			}
-			if err := transferOnce(leader, others(c.Nodes(), leader), r); err != nil {
-				c.o.Log("transfer: %v", err)
-			} else {
-				done++
-			}
-			if !tick.Sleep(ctx, transferGap) {
-				break
-			}
+func transfer(ctx context.Context, f *Fault) (string, error) {
+	done := 0
+	for range transfers {
+		leader, err := f.c.leaderOrAny(ctx, f.r)
+		if err != nil {
+			return "", err
 		}
-		return fmt.Sprintf("%d of %d", done, transfers), nil
-	}}
+		if err := transferOnce(leader, others(f.c.Nodes(), leader), f.r); err != nil {
+			f.c.o.Log("transfer: %v", err)
+		} else {
+			done++
+		}
+		if !tick.Sleep(ctx, transferGap) {
+			break
+		}
+	}
+	return fmt.Sprintf("%d of %d", done, transfers), nil
 }
 
 func transferOnce(leader *Node, rest []*Node, r *rand.Rand) error {
@@ -64,40 +62,35 @@ func transferOnce(leader *Node, rest []*Node, r *rand.Rand) error {
 }
 
 // snapshotStorm makes all nodes take snapshots continuously.
-func snapshotStorm(c *Cluster, _ *rand.Rand) *Fault {
-	return &Fault{begin: func(ctx context.Context) (string, error) {
-		taken, refused := 0, 0
-		for end := time.Now().Add(stormTime); time.Now().Before(end) && ctx.Err() == nil; {
-			for _, n := range c.Up() {
-				if _, err := n.Do("SAVE"); err != nil {
-					refused++ // Nothing has changed, or a snapshot is in progress.
-				} else {
-					taken++
-				}
+func snapshotStorm(ctx context.Context, f *Fault) (string, error) {
+	taken, refused := 0, 0
+	for end := time.Now().Add(stormTime); time.Now().Before(end) && ctx.Err() == nil; {
+		for _, n := range f.c.Up() {
+			if _, err := n.Do("SAVE"); err != nil {
+				refused++ // Nothing has changed, or a snapshot is in progress.
+			} else {
+				taken++
 			}
-			tick.Sleep(ctx, pollInterval)
 		}
-		return fmt.Sprintf("%d snapshots (%d refused)", taken, refused), nil
-	}}
+		tick.Sleep(ctx, pollInterval)
+	}
+	return fmt.Sprintf("%d snapshots (%d refused)", taken, refused), nil
 }
 
 // membership adds, replaces or demotes a node. Restore undoes it.
-func membership(c *Cluster, r *rand.Rand) *Fault {
-	choice := r.IntN(3)
-	return &Fault{begin: func(ctx context.Context) (string, error) {
-		nodes := c.shuffled(r)
-		switch choice {
-		case 0:
-			n, err := c.grow(ctx)
-			if err != nil {
-				return "grow", err
-			}
-			return n.ID + " joins", nil
-		case 1:
-			return c.replace(ctx, nodes[0])
+func membership(ctx context.Context, f *Fault) (string, error) {
+	nodes := f.c.shuffled(f.r)
+	switch f.r.IntN(3) {
+	case 0:
+		n, err := f.c.grow(ctx)
+		if err != nil {
+			return "grow", err
 		}
-		return nodes[0].ID + " demoted", c.admin(ctx, "demote", nodes[0].ID)
-	}}
+		return n.ID + " joins", nil
+	case 1:
+		return f.c.replace(ctx, nodes[0])
+	}
+	return nodes[0].ID + " demoted", f.c.admin(ctx, "demote", nodes[0].ID)
 }
 
 // awayFor is how long a node is kept down so that it misses writes.
@@ -105,40 +98,36 @@ const awayFor = time.Second
 
 // newcomer models a replaced machine: a node loses its disk, and a new node starts at its addresses. Half of the time,
 // the only other running node is one that missed the latest writes. These two must not form a quorum.
-func newcomer(c *Cluster, r *rand.Rand) *Fault {
-	alone := r.IntN(2) == 0
-	return &Fault{begin: func(ctx context.Context) (string, error) {
-		nodes := c.shuffled(r)
-		lost, behind := nodes[0], nodes[1]
-		what := lost.ID + " lost its disk"
-		if alone {
-			what += ", " + behind.ID + " is behind and the others are down"
-			behind.Kill9()
-			if !tick.Sleep(ctx, awayFor) {
-				return what, ctx.Err()
-			}
-			for _, n := range others(nodes, behind) {
-				n.Kill9()
-			}
-			if err := behind.Launch(); err != nil {
-				return what, err
-			}
+func newcomer(ctx context.Context, f *Fault) (string, error) {
+	alone := f.r.IntN(2) == 0
+	nodes := f.c.shuffled(f.r)
+	lost, behind := nodes[0], nodes[1]
+	what := lost.ID + " lost its disk"
+	if alone {
+		what += ", " + behind.ID + " is behind and the others are down"
+		behind.Kill9()
+		if !tick.Sleep(ctx, awayFor) {
+			return what, ctx.Err()
 		}
-		n, err := c.substitute(lost)
-		if err != nil {
+		for _, n := range others(nodes, behind) {
+			n.Kill9()
+		}
+		if err := behind.Launch(); err != nil {
 			return what, err
 		}
-		return what + "; " + n.ID + " takes its place", nil
-	}}
+	}
+	n, err := f.c.substitute(lost)
+	if err != nil {
+		return what, err
+	}
+	return what + "; " + n.ID + " takes its place", nil
 }
 
 // swap restarts two nodes at each other's addresses.
-func swap(c *Cluster, r *rand.Rand) *Fault {
-	return &Fault{begin: func(context.Context) (string, error) {
-		nodes := c.shuffled(r)
-		a, b := nodes[0], nodes[1]
-		a.Kill9()
-		b.Kill9()
-		return a.ID + " and " + b.ID, errors.Join(c.moveTo(a, b).Launch(), c.moveTo(b, a).Launch())
-	}}
+func swap(_ context.Context, f *Fault) (string, error) {
+	nodes := f.c.shuffled(f.r)
+	a, b := nodes[0], nodes[1]
+	a.Kill9()
+	b.Kill9()
+	return a.ID + " and " + b.ID, errors.Join(f.c.moveTo(a, b).Launch(), f.c.moveTo(b, a).Launch())
 }

@@ -14,12 +14,12 @@ import (
 
 // diskKinds are the disk faults. By design, a node stops if its disk fails but not if it is full.
 var diskKinds = []*Kind{
-	{Name: "disk-full", needs: needsSmallDisk, newFault: diskFull},
-	{Name: "fsync-error", MayStopNodes: true, needs: needsStrace, newFault: syncFault(anyOne, syncError)},
-	{Name: "fsync-delay", needs: needsStrace, newFault: syncFault(oneOf(theLeader, anyOne, all), syncDelay)},
-	{Name: "fsync-hang", MayStopNodes: true, Duration: hangLasts, needs: needsStrace, newFault: syncFault(leaderMostly, syncHang)},
-	{Name: "power-cut", MayStopNodes: true, needs: needsPowerCut, newFault: powerCut(oneOf(anyOne, theLeader, aMajority, all))},
-	{Name: "power-cut-all", MayStopNodes: true, needs: needsPowerCut, newFault: powerCut(all)},
+	{Name: "disk-full", needs: needsSmallDisk, inject: fillDisks(oneOf(theLeader, theLeader, anyOne, aMajority, all))},
+	{Name: "fsync-error", MayStopNodes: true, needs: needsStrace, inject: syncFault(anyOne, syncError)},
+	{Name: "fsync-delay", needs: needsStrace, inject: syncFault(oneOf(theLeader, anyOne, all), syncDelay)},
+	{Name: "fsync-hang", MayStopNodes: true, Duration: hangLasts, needs: needsStrace, inject: syncFault(leaderMostly, syncHang)},
+	{Name: "power-cut", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(oneOf(anyOne, theLeader, aMajority, all))},
+	{Name: "power-cut-all", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(all)},
 }
 
 // syncError fails either one sync or all from that one on. A single failure catches code that retries a failed sync.
@@ -47,72 +47,48 @@ func syncDelay(r *rand.Rand) string {
 func syncHang(*rand.Rand) string { return fmt.Sprintf("delay_enter=%d", syncHangTime.Microseconds()) }
 
 // syncFault returns a fault that uses strace to fail or delay the victims' syncs.
-func syncFault(pick target, how func(*rand.Rand) string) func(*Cluster, *rand.Rand) *Fault {
-	return func(c *Cluster, r *rand.Rand) *Fault {
-		inject := how(r)
-		var attached []*injector
-		return &Fault{
-			begin: func(ctx context.Context) (string, error) {
-				victims, err := pick(ctx, c, r)
-				if err != nil {
-					return "", err
-				}
-				for _, n := range victims {
-					i, err := c.inject(ctx, n, inject)
-					if err != nil {
-						return ids(victims), err
-					}
-					attached = append(attached, i)
-				}
-				return ids(victims) + " " + inject, nil
-			},
-			end: func(context.Context) error {
-				for _, i := range attached {
-					i.detach()
-				}
-				return nil
-			},
+func syncFault(pick target, how func(*rand.Rand) string) injection {
+	return func(ctx context.Context, f *Fault) (string, error) {
+		option := how(f.r)
+		victims, err := pick(ctx, f.c, f.r)
+		if err != nil {
+			return "", err
 		}
+		for _, n := range victims {
+			i, err := f.c.inject(ctx, n, option)
+			if err != nil {
+				return ids(victims), err
+			}
+			f.onEnd(func() error { i.detach(); return nil })
+		}
+		return ids(victims) + " " + option, nil
 	}
 }
 
 // powerCut cuts the victims' power simultaneously, and remounts their disks with only the synced data.
-func powerCut(pick target) func(*Cluster, *rand.Rand) *Fault {
-	return func(c *Cluster, r *rand.Rand) *Fault {
-		return &Fault{begin: func(ctx context.Context) (string, error) {
-			victims, err := pick(ctx, c, r)
-			if err != nil {
-				return "", err
-			}
-			err = inParallel(victims, func(n *Node) error { return n.disk.cut() })
-			return ids(victims), errors.Join(err, inParallel(victims, func(n *Node) error {
-				n.Kill9()
-				return n.disk.restore()
-			}))
-		}}
+func powerCut(pick target) injection {
+	return func(ctx context.Context, f *Fault) (string, error) {
+		victims, err := pick(ctx, f.c, f.r)
+		if err != nil {
+			return "", err
+		}
+		err = inParallel(victims, func(n *Node) error { return n.disk.cut() })
+		return ids(victims), errors.Join(err, inParallel(victims, func(n *Node) error {
+			n.Kill9()
+			return n.disk.restore()
+		}))
 	}
 }
 
-func diskFull(c *Cluster, r *rand.Rand) *Fault {
-	return fillDisks(oneOf(theLeader, theLeader, anyOne, aMajority, all), c, r)
-}
-
 // fillDisks fills the disks of some nodes, and then writes until their logs need more space.
-func fillDisks(pick target, c *Cluster, r *rand.Rand) *Fault {
-	full := nodeFault(pick, func(n *Node) error { return n.disk.fill() }, func(n *Node) error { return n.disk.free() })(c, r)
-	stopWrites := func() {}
-	return &Fault{
-		begin: func(ctx context.Context) (string, error) {
-			what, err := full.begin(ctx)
-			if what != "" { // There are victims.
-				stopWrites = c.startFiller()
-			}
-			return what, err
-		},
-		end: func(ctx context.Context) error {
-			defer stopWrites()
-			return full.end(ctx)
-		},
+func fillDisks(pick target) injection {
+	fill := nodeFault(pick, func(n *Node) error { return n.disk.fill() }, func(n *Node) error { return n.disk.free() })
+	return func(ctx context.Context, f *Fault) (string, error) {
+		what, err := fill(ctx, f)
+		if what != "" { // There are victims.
+			f.onEnd(f.c.startFiller())
+		}
+		return what, err
 	}
 }
 
@@ -124,7 +100,7 @@ const (
 
 // startFiller writes large values until stop is called. The log allocates a segment at a time, so it would not notice a
 // full disk otherwise.
-func (c *Cluster) startFiller() (stop func()) {
+func (c *Cluster) startFiller() (stop func() error) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -135,5 +111,5 @@ func (c *Cluster) startFiller() (stop func()) {
 			}
 		}
 	})
-	return func() { cancel(); wg.Wait() }
+	return func() error { cancel(); wg.Wait(); return nil }
 }

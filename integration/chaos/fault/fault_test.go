@@ -104,11 +104,10 @@ func TestChoose(t *testing.T) {
 func TestMixed(t *testing.T) {
 	var log []string
 	part := func(name string, err error) *Kind {
-		return &Kind{Name: name, MayStopNodes: name == "b", JumpsClocks: name == "c", newFault: func(*Cluster, *rand.Rand) *Fault {
-			return &Fault{
-				begin: func(context.Context) (string, error) { log = append(log, "begin "+name); return "", err },
-				end:   func(context.Context) error { log = append(log, "end "+name); return nil },
-			}
+		return &Kind{Name: name, MayStopNodes: name == "b", JumpsClocks: name == "c", inject: func(_ context.Context, f *Fault) (string, error) {
+			log = append(log, "begin "+name)
+			f.onEnd(func() error { log = append(log, "end "+name); return nil })
+			return "", err
 		}}
 	}
 	m := mixed([]*Kind{part("a", errors.New("nobody")), part("b", nil), part("c", nil)})
@@ -126,7 +125,7 @@ func TestMixed(t *testing.T) {
 		if slices.Index(begun, "begin c") > 0 {
 			t.Errorf("a clock was set behind another fault: %q", begun)
 		}
-		testenv.Must(t, f.End(t.Context()))
+		testenv.Must(t, f.End())
 		slices.Reverse(begun)
 		ended := log[len(begun):]
 		if len(begun) < mixedMin || len(begun) > mixedMax || len(ended) != len(begun) {
@@ -202,7 +201,7 @@ func TestFaultWithoutVictims(t *testing.T) {
 		if _, err := f.Begin(ctx); err == nil {
 			t.Errorf("%s has begun without a node", name)
 		}
-		if err := f.End(t.Context()); err != nil {
+		if err := f.End(); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

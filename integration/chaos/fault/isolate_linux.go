@@ -61,22 +61,12 @@ func Isolated(ctx context.Context, cmd *exec.Cmd) (int, error) {
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("start in namespaces: %w", err)
 	}
-	ended := make(chan struct{})
-	go func() { // ends with the process
-		select {
-		case <-ended:
-			return
-		case <-ctx.Done():
-			_ = cmd.Process.Signal(os.Interrupt)
-		}
-		select {
-		case <-ended:
-		case <-time.After(stopGrace):
-			_ = cmd.Process.Kill()
-		}
-	}()
+	stop := context.AfterFunc(ctx, func() {
+		_ = cmd.Process.Signal(os.Interrupt)
+		time.AfterFunc(stopGrace, func() { _ = cmd.Process.Kill() }) // This does nothing once Wait has returned.
+	})
+	defer stop()
 	err := cmd.Wait()
-	close(ended)
 	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) {
 		return 0, err
 	}

@@ -13,30 +13,35 @@ import (
 
 // Fault is a single temporary failure.
 type Fault struct {
-	Kind string
-
-	begin func(ctx context.Context) (string, error)
-	end   func(ctx context.Context) error // nil if there is nothing to undo
+	kind *Kind
+	c    *Cluster
+	r    *rand.Rand
+	undo []func() error
 }
+
+// injection begins a fault and returns a short description of it.
+type injection func(ctx context.Context, f *Fault) (string, error)
+
+// onEnd registers a step that heals the fault. The steps run in reverse order.
+func (f *Fault) onEnd(undo func() error) { f.undo = append(f.undo, undo) }
 
 // Begin injects the fault and returns a short description.
 func (f *Fault) Begin(ctx context.Context) (string, error) {
-	what, err := f.begin(ctx)
+	what, err := f.kind.inject(ctx, f)
 	if err != nil {
-		return what, fmt.Errorf("begin %s: %w", f.Kind, err)
+		return what, fmt.Errorf("begin %s: %w", f.kind.Name, err)
 	}
 	return what, nil
 }
 
 // End heals the fault, except for what Revive and Restore do. It may be called after Begin has failed.
-func (f *Fault) End(ctx context.Context) error {
-	if f.end == nil {
-		return nil
+func (f *Fault) End() (errs error) {
+	for _, undo := range slices.Backward(f.undo) {
+		if err := undo(); err != nil {
+			errs = errors.Join(errs, fmt.Errorf("end %s: %w", f.kind.Name, err))
+		}
 	}
-	if err := f.end(ctx); err != nil {
-		return fmt.Errorf("end %s: %w", f.Kind, err)
-	}
-	return nil
+	return errs
 }
 
 // needs is the set of features that a Kind requires.
@@ -62,16 +67,12 @@ type Kind struct {
 	// Duration is the duration that the fault needs to have its full effect, or 0 for any.
 	Duration time.Duration
 
-	needs    needs
-	newFault func(c *Cluster, r *rand.Rand) *Fault
+	needs  needs
+	inject injection
 }
 
 // New creates a fault that draws its choices from r.
-func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault {
-	f := k.newFault(c, r)
-	f.Kind = k.Name
-	return f
-}
+func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault { return &Fault{kind: k, c: c, r: r} }
 
 // kinds lists every kind except "mixed", which is composed from them.
 var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, diskKinds, clockKinds, shardKinds)
@@ -193,7 +194,8 @@ func mixed(of []*Kind) *Kind {
 		m.MayStopNodes, m.JumpsClocks, m.needs = m.MayStopNodes || k.MayStopNodes, m.JumpsClocks || k.JumpsClocks, m.needs|k.needs
 		m.Duration = max(m.Duration, k.Duration)
 	}
-	m.newFault = func(c *Cluster, r *rand.Rand) *Fault {
+	m.inject = func(ctx context.Context, f *Fault) (string, error) {
+		c, r := f.c, f.r
 		var clocks, others []*Fault
 		lost := false
 		for range mixedMin + r.IntN(mixedMax-mixedMin+1) {
@@ -207,28 +209,17 @@ func mixed(of []*Kind) *Kind {
 			}
 		}
 		// Clock faults begin first and end last, because they need a node that responds.
-		parts := append(clocks, others...)
-		return &Fault{
-			begin: func(ctx context.Context) (string, error) {
-				var descriptions []string
-				for _, p := range parts {
-					what, err := p.Begin(ctx)
-					if err != nil {
-						c.o.Log("mixed: %v", err) // The other parts may have left no victim.
-						what += " (failed)"
-					}
-					descriptions = append(descriptions, p.Kind+" "+what)
-				}
-				return strings.Join(descriptions, "; "), nil
-			},
-			end: func(ctx context.Context) error {
-				var errs []error
-				for _, p := range slices.Backward(parts) {
-					errs = append(errs, p.End(ctx))
-				}
-				return errors.Join(errs...)
-			},
+		var descriptions []string
+		for _, p := range append(clocks, others...) {
+			f.onEnd(p.End)
+			what, err := p.Begin(ctx)
+			if err != nil {
+				c.o.Log("mixed: %v", err) // The other parts may have left no victim.
+				what += " (failed)"
+			}
+			descriptions = append(descriptions, p.kind.Name+" "+what)
 		}
+		return strings.Join(descriptions, "; "), nil
 	}
 	return m
 }

@@ -9,12 +9,12 @@ import (
 // networkKinds are the network faults. Except in partition-clients, clients can still reach every node. That is the
 // harder case, because an isolated node keeps receiving requests.
 var networkKinds = []*Kind{
-	{Name: "partition-leader", needs: needsNetwork, newFault: networkFault(isolateLeader)},
-	{Name: "partition-majority", needs: needsNetwork, newFault: networkFault(halves)},
-	{Name: "partition-ring", needs: needsNetwork, newFault: networkFault(ring)},
-	{Name: "partition-oneway", needs: needsNetwork, newFault: networkFault(oneWay)},
-	{Name: "partition-clients", needs: needsNetwork, newFault: networkFault(isolateClients)},
-	{Name: "loss", needs: needsNetwork, newFault: networkFault(lossy)},
+	{Name: "partition-leader", needs: needsNetwork, inject: networkFault(isolateLeader)},
+	{Name: "partition-majority", needs: needsNetwork, inject: networkFault(halves)},
+	{Name: "partition-ring", needs: needsNetwork, inject: networkFault(ring)},
+	{Name: "partition-oneway", needs: needsNetwork, inject: networkFault(oneWay)},
+	{Name: "partition-clients", needs: needsNetwork, inject: networkFault(isolateClients)},
+	{Name: "loss", needs: needsNetwork, inject: networkFault(lossy)},
 }
 
 // edge is a direction in which packets are lost.
@@ -125,22 +125,18 @@ func lossy(_ context.Context, c *Cluster, r *rand.Rand) (string, []edge, error) 
 	return fmt.Sprintf("%d%% everywhere", percent), out, nil
 }
 
-func networkFault(s shape) func(*Cluster, *rand.Rand) *Fault {
-	return func(c *Cluster, r *rand.Rand) *Fault {
-		return &Fault{
-			begin: func(ctx context.Context) (string, error) {
-				what, edges, err := s(ctx, c, r)
-				if err != nil {
-					return "", err
-				}
-				for _, e := range edges {
-					if err := c.net.drop(e.at, e.from, e.percent); err != nil {
-						return what, err
-					}
-				}
-				return what, nil
-			},
-			end: func(context.Context) error { return c.net.heal(c.shards.nodes()) },
+func networkFault(s shape) injection {
+	return func(ctx context.Context, f *Fault) (string, error) {
+		what, edges, err := s(ctx, f.c, f.r)
+		if err != nil {
+			return "", err
 		}
+		f.onEnd(func() error { return f.c.net.heal(f.c.shards.nodes()) })
+		for _, e := range edges {
+			if err := f.c.net.drop(e.at, e.from, e.percent); err != nil {
+				return what, err
+			}
+		}
+		return what, nil
 	}
 }

@@ -9,11 +9,11 @@ import (
 
 // shardKinds strike the migration that Aim has found, or all shards at once.
 var shardKinds = []*Kind{
-	{Name: "kill9-both-leaders", needs: needsShards, newFault: nodeFault(bothLeaders, kill, nil)},
-	{Name: "kill9-everything", needs: needsShards, newFault: nodeFault(everything, kill, nil)},
-	{Name: "partition-shards", needs: needsShards | needsNetwork, newFault: networkFault(betweenShards)},
-	{Name: "power-cut-everything", MayStopNodes: true, needs: needsShards | needsPowerCut, newFault: powerCut(everything)},
-	{Name: "disk-full-target", needs: needsShards | needsSmallDisk, newFault: targetDiskFull},
+	{Name: "kill9-both-leaders", needs: needsShards, inject: nodeFault(bothLeaders, kill, nil)},
+	{Name: "kill9-everything", needs: needsShards, inject: nodeFault(everything, kill, nil)},
+	{Name: "partition-shards", needs: needsShards | needsNetwork, inject: networkFault(betweenShards)},
+	{Name: "power-cut-everything", MayStopNodes: true, needs: needsShards | needsPowerCut, inject: powerCut(everything)},
+	{Name: "disk-full-target", needs: needsShards | needsSmallDisk, inject: targetDiskFull},
 }
 
 // bothLeaders selects the leaders of the source and the target, in that order.
@@ -50,6 +50,7 @@ func betweenShards(ctx context.Context, c *Cluster, r *rand.Rand) (string, []edg
 }
 
 // targetDiskFull fills so many of the target's disks that another leader does not help.
-func targetDiskFull(c *Cluster, r *rand.Rand) *Fault {
-	return fillDisks(oneOf(aMajority, all), c.shards.aimed.target, r)
+func targetDiskFull(ctx context.Context, f *Fault) (string, error) {
+	f.c = f.c.shards.aimed.target
+	return fillDisks(oneOf(aMajority, all))(ctx, f)
 }
