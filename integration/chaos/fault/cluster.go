@@ -62,7 +62,7 @@ type Node struct {
 	dir   string // data directory
 	netns string // network namespace, named after the node that first used it
 	ip    string
-	disk  *volume // nil for a plain directory
+	disk  *Volume // nil for a plain directory
 	flags []string
 	proc  *process // guarded by the cluster's lock
 }
@@ -109,7 +109,7 @@ func (c *Cluster) destroy(n *Node) error {
 	c.nodes = others(c.nodes, n)
 	c.mu.Unlock()
 	mount := filepath.Join(c.o.Dir, n.ID)
-	return errors.Join(n.disk.close(), os.RemoveAll(mount), os.RemoveAll(mount+ImageSuffix))
+	return errors.Join(n.disk.Close(), os.RemoveAll(mount), os.RemoveAll(mount+ImageSuffix))
 }
 
 // Nodes returns the intended members, including those that are down.
@@ -165,7 +165,7 @@ func (c *Cluster) Close() error {
 	errs := []error{inParallel(nodes, func(n *Node) error { return errors.Join(n.Continue(), n.Term()) })}
 	c.wg.Wait()
 	for _, n := range nodes {
-		errs = append(errs, n.disk.close(), c.net.remove(n.netns))
+		errs = append(errs, n.disk.Close(), c.net.remove(n.netns))
 	}
 	return errors.Join(errs...)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -24,9 +25,9 @@ const (
 	imageBytes = 400 << 20 // The XFS image is a sparse file. mkfs.xfs needs at least 300 MiB.
 	tmpfsSize  = "300m"    // a realistic small volume
 	unmountMax = 10 * time.Second
-	// fillStepMin is the smallest allocation that fill tries. Less space is of no use to the log.
+	// fillStepMin is the smallest allocation that Fill tries. Less space is of no use to the log.
 	fillStepMin = 4 << 10
-	// fillBytesMax stops fill if the volume is not as small as expected.
+	// fillBytesMax stops Fill if the volume is not as small as expected.
 	fillBytesMax = 4 << 30
 	ballastName  = "ballast"
 )
@@ -34,25 +35,30 @@ const (
 // ImageSuffix is the file extension of XFS images.
 const ImageSuffix = ".img"
 
-// volume is one node's private file system. A nil volume is a plain directory.
-type volume struct {
+// Volume is one node's private file system. A nil Volume is a plain directory.
+type Volume struct {
 	kind         Disk
 	mount, image string
 }
 
-func newVolume(kind Disk, mount string) (*volume, error) {
+func newVolume(kind Disk, mount string) (*Volume, error) {
 	if err := os.MkdirAll(mount, 0o700); err != nil || kind == Plain {
 		return nil, err
 	}
-	v := &volume{kind: kind, mount: mount, image: mount + ImageSuffix}
 	if kind == Tmpfs {
-		return v, tool("mount", "-t", "tmpfs", "-o", "size="+tmpfsSize, "tmpfs", mount)
+		return &Volume{kind: kind, mount: mount}, tool("mount", "-t", "tmpfs", "-o", "size="+tmpfsSize, "tmpfs", mount)
 	}
+	return NewXFS(mount, imageBytes)
+}
+
+// NewXFS mounts a new file system of up to 4 GiB on an existing directory, and keeps its image beside that.
+func NewXFS(mount string, bytes int64) (*Volume, error) {
+	v := &Volume{kind: XFS, mount: mount, image: mount + ImageSuffix}
 	f, err := os.Create(v.image)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(f.Truncate(imageBytes), f.Close()); err != nil {
+	if err := errors.Join(f.Truncate(bytes), f.Close()); err != nil {
 		return nil, err
 	}
 	if err := tool("mkfs.xfs", "-q", v.image); err != nil {
@@ -61,15 +67,15 @@ func newVolume(kind Disk, mount string) (*volume, error) {
 	return v, v.attach()
 }
 
-func (v *volume) attach() error { return tool("mount", "-o", "loop", v.image, v.mount) }
+func (v *Volume) attach() error { return tool("mount", "-o", "loop", v.image, v.mount) }
 
 // detach unmounts. It retries because a file system stays busy for a moment after its last process exits.
-func (v *volume) detach() error {
+func (v *Volume) detach() error {
 	return retry(context.Background(), unmountMax, "unmounted", func() error { return tool("umount", v.mount) })
 }
 
-// close unmounts the volume and keeps its image for inspection.
-func (v *volume) close() error {
+// Close unmounts the volume and keeps its image for inspection.
+func (v *Volume) Close() error {
 	if v == nil {
 		return nil
 	}
@@ -77,17 +83,17 @@ func (v *volume) close() error {
 }
 
 // cut shuts the file system down and loses unsynced data. Kill the process that uses it before calling restore.
-func (v *volume) cut() error {
+func (v *Volume) cut() error {
 	if v == nil || v.kind != XFS {
 		return errors.New("only an XFS volume can lose its power")
 	}
 	return tool("xfs_io", "-x", "-c", "shutdown", v.mount)
 }
 
-func (v *volume) restore() error { return errors.Join(v.detach(), v.attach()) }
+func (v *Volume) restore() error { return errors.Join(v.detach(), v.attach()) }
 
-// fill allocates all free space, until free is called.
-func (v *volume) fill() error {
+// Fill allocates all free space, until Free is called. Another call takes what has become free since.
+func (v *Volume) Fill() error {
 	if v == nil {
 		return errors.New("only a volume can be filled")
 	}
@@ -96,7 +102,10 @@ func (v *volume) fill() error {
 		return err
 	}
 	defer f.Close()
-	at := int64(0)
+	at, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
 	for step := int64(64 << 20); step >= fillStepMin; {
 		err := allocate(f, at, step)
 		switch {
@@ -115,7 +124,8 @@ func (v *volume) fill() error {
 	return nil
 }
 
-func (v *volume) free() error {
+// Free undoes Fill.
+func (v *Volume) Free() error {
 	if v == nil {
 		return nil
 	}

@@ -82,7 +82,7 @@ func powerCut(pick target) injection {
 
 // fillDisks fills the disks of some nodes, and then writes until their logs need more space.
 func fillDisks(pick target) injection {
-	fill := nodeFault(pick, func(n *Node) error { return n.disk.fill() }, func(n *Node) error { return n.disk.free() })
+	fill := nodeFault(pick, func(n *Node) error { return n.disk.Fill() }, func(n *Node) error { return n.disk.Free() })
 	return func(ctx context.Context, f *Fault) (string, error) {
 		what, err := fill(ctx, f)
 		if what != "" { // There are victims.

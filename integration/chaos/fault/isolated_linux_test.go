@@ -96,13 +96,13 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func newTestVolume(t *testing.T, kind Disk) *volume {
+func newTestVolume(t *testing.T, kind Disk) *Volume {
 	t.Helper()
 	v, err := newVolume(kind, filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { check(t, v.close()) })
+	t.Cleanup(func() { check(t, v.Close()) })
 	return v
 }
 
@@ -149,12 +149,12 @@ func TestDiskIsFilled(t *testing.T) {
 				testenv.Skipf(t, "mkfs.xfs is not installed")
 			}
 			v := newTestVolume(t, kind)
-			check(t, v.fill())
+			check(t, v.Fill())
 			path := filepath.Join(v.mount, "f")
 			if err := os.WriteFile(path, make([]byte, 64<<10), 0o600); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("a write to a full disk: %v", err)
 			}
-			check(t, v.free())
+			check(t, v.Free())
 			check(t, os.WriteFile(path, make([]byte, 64<<10), 0o600))
 		})
 	}
@@ -166,8 +166,8 @@ func TestPlainDirectoriesAreSpared(t *testing.T) {
 	if err != nil || v != nil {
 		t.Fatal(v, err)
 	}
-	if v.fill() == nil || v.cut() == nil {
+	if v.Fill() == nil || v.cut() == nil {
 		t.Error("no error")
 	}
-	check(t, errors.Join(v.free(), v.close()))
+	check(t, errors.Join(v.Free(), v.Close()))
 }

@@ -1,7 +1,9 @@
 package fault
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/respclient"
 )
 
 // awaitStatus waits for a status that all leaders have contributed to and that check accepts.
@@ -126,7 +129,7 @@ func (s *Shards) OwnerAddrs(key string) []string {
 // checkKeys checks that no node of a shard has a key of another shard. It retries, because followers may lag.
 func (c *Cluster) checkKeys(ctx context.Context) error {
 	return retry(ctx, AwaitTimeout, "each key is only at its owner", func() error {
-		return inParallel(c.Nodes(), func(n *Node) error { return errors.Join(n.checkVisibleKeys(), n.checkNothingHidden()) })
+		return inParallel(c.Nodes(), func(n *Node) error { return errors.Join(n.checkVisibleKeys(), CheckNothingHidden(n.ID, n.Do)) })
 	})
 }
 
@@ -140,11 +143,13 @@ func (n *Node) checkVisibleKeys() error {
 	return err
 }
 
-// checkNothingHidden finds the keys that no command shows by their memory, which is accounted to the byte.
-func (n *Node) checkNothingHidden() error {
+// CheckNothingHidden finds the keys that no command shows by their memory, which is accounted to the byte. do sends a
+// command to the node.
+func CheckNothingHidden(node string, do func(...string) (respclient.Value, error)) error {
 	var usage []slots.Usage
-	info, err := n.Do("INFO", "memory")
-	if err = errors.Join(err, n.askShards("USAGE", &usage)); err != nil {
+	info, err := do("INFO", "memory")
+	reply, usageErr := do("REDOUBT", "SHARDS", "USAGE")
+	if err = cmp.Or(err, usageErr, json.Unmarshal([]byte(reply.Str), &usage)); err != nil {
 		return err
 	}
 	fields := testcluster.ParseInfo(info.Str)
@@ -154,7 +159,7 @@ func (n *Node) checkNothingHidden() error {
 		explained += u.Bytes
 	}
 	if used != explained {
-		return fmt.Errorf("%s holds %d bytes that belong to none of its slots", n.ID, used-explained)
+		return fmt.Errorf("%s holds %d bytes that belong to none of its slots", node, used-explained)
 	}
 	return errors.Join(usedErr, emptyErr)
 }

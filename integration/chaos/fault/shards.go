@@ -154,17 +154,11 @@ func (s *Shards) status() (slots.Status, *Node, error) {
 }
 
 func (n *Node) shardStatus() (st slots.Status, err error) {
-	err = n.askShards("STATUS", &st)
-	return st, err
-}
-
-// askShards decodes the reply to a subcommand of REDOUBT SHARDS.
-func (n *Node) askShards(subcommand string, reply any) error {
-	v, err := n.Do("REDOUBT", "SHARDS", subcommand)
-	if err != nil {
-		return err
+	v, err := n.Do("REDOUBT", "SHARDS", "STATUS")
+	if err == nil {
+		err = json.Unmarshal([]byte(v.Str), &st)
 	}
-	return json.Unmarshal([]byte(v.Str), reply)
+	return st, err
 }
 
 func (n *Node) request(req slots.Request) error {
