@@ -19,21 +19,46 @@ const (
 	sourceSlots = slots.Count / 2
 	// movePoll is the interval at which the progress of a move is asked for.
 	movePoll = 50 * time.Millisecond
+	// moveStallMax is how long a migration may make no progress. It covers a restart and the deletion of a whole copy.
+	moveStallMax = 5 * time.Minute
 )
 
 // moveOptions are the settings that only the mode "move" has.
 type moveOptions struct {
-	slots, fields, rate  int
-	fault, phase, valkey string
+	slots, fields, rate int
+	valkey              string
+	faults              []faultKind
+	steps               []step
+	outage              time.Duration
 }
 
 func (o *moveOptions) register(fs *flag.FlagSet) {
 	fs.IntVar(&o.slots, "slots", 4000, "move: number of slots, over which -keys are spread")
 	fs.IntVar(&o.fields, "fields", 5_000_000, "move: fields of the one large hash")
 	fs.IntVar(&o.rate, "rate", 20_000, "move: writes a second to the moving slots")
-	fs.StringVar(&o.fault, "fault", "", "move: kill and restart leaders or all nodes of Redoubt: "+strings.Join(moveFaults, ", "))
-	fs.StringVar(&o.phase, "phase", movePhases[halfCopied], "move: when -fault strikes: "+strings.Join(movePhases, ", "))
+	o.steps = []step{copying}
+	choices(fs, &o.faults, "fault", faultNames, "move: faults for Redoubt to survive, one move for each")
+	choices(fs, &o.steps, "phase", stepNames, "move: the steps at which each fault strikes (default copying)")
+	fs.DurationVar(&o.outage, "outage", 4*time.Second, "move: how long a partition or a full disk lasts")
 	fs.StringVar(&o.valkey, "valkey", "", "move: a valkey-server of version 9 to compare with")
+}
+
+// choices adds a flag that takes some of the names, or "all". It stores their indexes in ascending order.
+func choices[T ~int](fs *flag.FlagSet, to *[]T, name string, names []string, usage string) {
+	allowed := "all, or some of " + strings.Join(names, ",")
+	fs.Func(name, usage+": "+allowed, func(text string) error {
+		chosen := strings.Split(text, ",")
+		*to = nil
+		for i, name := range names {
+			if text == "all" || slices.Contains(chosen, name) {
+				*to = append(*to, T(i))
+			}
+		}
+		if len(*to) < len(chosen) {
+			return errors.New("expected " + allowed)
+		}
+		return nil
+	})
 }
 
 func (o *moveOptions) validate() error {
@@ -42,10 +67,6 @@ func (o *moveOptions) validate() error {
 		return fmt.Errorf("-slots must be 1 to %d", sourceSlots-1)
 	case o.fields < 0 || o.rate < 0:
 		return errors.New("-fields and -rate must not be negative")
-	case o.fault != "" && !slices.Contains(moveFaults, o.fault):
-		return fmt.Errorf("-fault is one of %s, got %q", strings.Join(moveFaults, ", "), o.fault)
-	case !slices.Contains(movePhases, o.phase):
-		return fmt.Errorf("-phase is one of %s, got %q", strings.Join(movePhases, ", "), o.phase)
 	}
 	return nil
 }
@@ -62,15 +83,19 @@ type pair interface {
 
 // moves measures one move of slots under load in each system that -run selects, each alone on the machine.
 func (b *bench) moves() {
+	if len(b.move.faults) > 0 {
+		b.movesWithFaults()
+		return
+	}
 	b.table = table{ratios: 1, columns: []string{"result"}}
 	for _, s := range []struct {
 		name    string
 		applies bool
 		start   func() pair
 	}{
-		{redoubt, true, b.startRedoubtPair},
-		{valkeyAtomic, b.move.fault == "" && b.move.valkey != "", b.startValkeyPair},
-		{redisReshard, b.move.fault == "", b.startReshardPair},
+		{redoubt, true, func() pair { return b.startRedoubtPair(b.redoubtOptions(b.nodes)) }},
+		{valkeyAtomic, b.move.valkey != "", b.startValkeyPair},
+		{redisReshard, true, b.startReshardPair},
 	} {
 		if s.applies && b.only.MatchString(s.name) {
 			b.scoped(func() { b.measureMove(s.name, s.start()) })
@@ -78,13 +103,18 @@ func (b *bench) moves() {
 	}
 }
 
-func (b *bench) measureMove(name string, p pair) {
-	sources, targets := p.addrs()
-	data, r := newDataset(b.move.slots, b.keys[0], b.sizes[0], b.move.fields), &routes{seeds: slices.Concat(sources, targets)}
+func (b *bench) fillPair(name string, p pair) (*dataset, *routes) {
+	data, r := newDataset(b.move.slots, b.keys[0], b.sizes[0], b.move.fields), &routes{seeds: slices.Concat(p.addrs())}
 	b.Logf("%s: writing %d keys and a hash of %d fields", name, len(data.keys), len(data.fields))
 	if err := data.fill(b.ctx, r); err != nil {
 		b.Fatal(err)
 	}
+	return data, r
+}
+
+func (b *bench) measureMove(name string, p pair) {
+	_, targets := p.addrs()
+	data, r := b.fillPair(name, p)
 	t := b.startTraffic(data, r, targets)
 	b.pause(b.cell)
 	b.Logf("%s: moving %d slots", name, data.slots)
@@ -97,16 +127,20 @@ func (b *bench) measureMove(name string, p pair) {
 	after := t.nextPeriod()
 	t.stop()
 	b.addMoveRows(name, t, before, during, after)
+	b.verifyMove(name, t, left, arrived)
+	b.table.add("keys and fields verified", name, float64(len(data.keys)+len(data.fields)))
+}
 
+// verifyMove checks all data, and the numbers of keys that are left at the source and have arrived at the target.
+func (b *bench) verifyMove(name string, t *traffic, left, arrived int) {
 	b.Logf("%s: verifying", name)
 	if err := t.verify(); err != nil {
 		b.Fatalf("%s: %v", name, err)
 	}
 	// Each shard also has the key of one probe that stays.
-	if want := len(data.keys) + min(1, len(data.fields)) + movingProbes + 1; left != 1 || arrived != want {
+	if want := len(t.data.keys) + min(1, len(t.data.fields)) + movingProbes + 1; left != 1 || arrived != want {
 		b.Fatalf("%s: the source has %d keys and the target %d, not 1 and %d", name, left, arrived, want)
 	}
-	b.table.add("keys and fields verified", name, float64(len(data.keys)+len(data.fields)))
 }
 
 func (b *bench) addMoveRows(name string, t *traffic, before, during, after *period) {

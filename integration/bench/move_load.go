@@ -155,7 +155,8 @@ func (t *traffic) pauses() (out []float64) {
 	return out
 }
 
-// verify checks that all data and all acknowledged writes are there, and that no write was applied twice.
+// verify checks that all data and all acknowledged writes are there, and that no write was applied twice. It deletes
+// the keys of the probes, so that those of another move count from zero.
 func (t *traffic) verify() error {
 	c := t.routes.newClient()
 	defer c.close()
@@ -163,6 +164,9 @@ func (t *traffic) verify() error {
 		call, err := c.repeat(t.ctx, "INCRBY", p.key, "0")
 		if err == nil {
 			err = p.check(int(call.reply.Int))
+		}
+		if err == nil {
+			_, err = c.repeat(t.ctx, "DEL", p.key)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", p.key, err)

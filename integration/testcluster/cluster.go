@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
@@ -39,6 +40,8 @@ type Options struct {
 	SentinelPorts bool
 	// Unchecked disables the checks of digests and exit statuses at the end of the test.
 	Unchecked bool
+	// Prepare, if set, may change each new node before its first launch.
+	Prepare func(*Node)
 }
 
 // Cluster is a set of nodes, some of which may be down.
@@ -79,7 +82,7 @@ func Start(t T, o Options) *Cluster {
 	// Unlike --bootstrap, this does not first listen for half a second for members of an existing cluster.
 	first := c.Add()
 	first.Launch("--bootstrap-expect", "1")
-	first.Flags = []string{"--bootstrap"}
+	first.Flags = append(first.Flags, "--bootstrap")
 	c.AwaitVoters(1)
 	for range o.Nodes - 1 {
 		c.Join(first)
@@ -92,7 +95,7 @@ func Start(t T, o Options) *Cluster {
 func (c *Cluster) Join(via *Node) *Node {
 	c.t.Helper()
 	n := c.Add()
-	n.Flags = []string{"--join", via.RespAddr}
+	n.Flags = append(n.Flags, "--join", via.RespAddr)
 	n.Launch()
 	return n
 }
@@ -105,6 +108,9 @@ func (c *Cluster) Add() *Node {
 	n.Process = &Process{Name: id, t: c.t, log: n.Dir + ".log"}
 	if c.o.SentinelPorts {
 		n.SentinelAddr = FreeAddr(c.t)
+	}
+	if c.o.Prepare != nil {
+		c.o.Prepare(n)
 	}
 	c.Nodes = append(c.Nodes, n)
 	return n
@@ -123,8 +129,16 @@ func (c *Cluster) LaunchAll() {
 // KillAll kills all nodes with SIGKILL.
 func (c *Cluster) KillAll() {
 	c.t.Helper()
-	for _, n := range c.Nodes {
-		n.Kill9()
+	Kill9(c.Nodes...)
+}
+
+// Kill9 kills nodes at the same time, so that none can react to the death of another, and waits until they have exited.
+func Kill9(nodes ...*Node) {
+	for _, n := range nodes {
+		n.signal(syscall.SIGKILL)
+	}
+	for _, n := range nodes {
+		n.Wait()
 	}
 }
 

@@ -1,0 +1,135 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+)
+
+// These describe the protocol between nodes (docs/FORMATS.md).
+const (
+	prefixBytes        = 5
+	messageHeaderBytes = 3
+	purposeOffset      = prefixBytes + messageHeaderBytes + 1
+	purposeShard       = 5
+	messageAccept      = 3
+
+	frameLengthBytes = 4
+	methodOffset     = 5
+	frameHeaderBytes = 14
+	methodPull       = 64
+	methodExchange   = 68
+)
+
+// shardProxy stands in front of the node ports. It controls the traffic between shards, and passes on the rest.
+type shardProxy struct {
+	ctx context.Context
+	// intercept sees the payload of each message that advances a move, and delays that message until it returns.
+	intercept func(payload []byte)
+	// partition is locked while nothing passes between the shards. Connections then stall, as if packets were dropped.
+	partition sync.RWMutex
+	running   sync.WaitGroup
+}
+
+// listen returns an address that leads to a node port until the context ends.
+func (p *shardProxy) listen(t testcluster.T, nodeAddr string) string {
+	l, err := net.Listen("tcp", testcluster.FreeAddr(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	context.AfterFunc(p.ctx, func() { _ = l.Close() })
+	p.running.Go(func() {
+		for caller, err := l.Accept(); err == nil; caller, err = l.Accept() {
+			p.running.Go(func() { p.serve(caller, nodeAddr) })
+		}
+	})
+	return l.Addr().String()
+}
+
+// serve closes both connections as soon as one ends, so a delayed message is lost if either node dies.
+func (p *shardProxy) serve(caller net.Conn, nodeAddr string) {
+	defer caller.Close()
+	node, err := net.Dial("tcp", nodeAddr)
+	if err != nil {
+		return
+	}
+	defer node.Close()
+	start, err := readMore(caller, nil, purposeOffset+1)
+	if err != nil {
+		return
+	}
+	relay := func(to io.Writer, from io.Reader) { _, _ = io.Copy(to, from) }
+	if start[purposeOffset] == purposeShard {
+		relay = p.relayCalls
+	}
+	p.running.Go(func() {
+		defer caller.Close()
+		relay(caller, node)
+	})
+	relay(node, io.MultiReader(bytes.NewReader(start), caller))
+}
+
+// relayCalls passes on one direction of a connection between shards. Other calls overtake a delayed one, so the status
+// of both shards can be read meanwhile.
+func (p *shardProxy) relayCalls(to io.Writer, from io.Reader) {
+	if p.relayHandshake(to, from) != nil {
+		return
+	}
+	for {
+		frame, err := readMore(from, nil, frameLengthBytes)
+		if err == nil {
+			frame, err = readMore(from, frame, int(binary.LittleEndian.Uint32(frame)))
+		}
+		if err != nil {
+			return
+		}
+		if method := frame[methodOffset]; method != methodPull && method != methodExchange {
+			p.send(to, frame)
+			continue
+		}
+		p.running.Go(func() {
+			p.intercept(frame[frameHeaderBytes:])
+			p.send(to, frame)
+		})
+	}
+}
+
+func (p *shardProxy) relayHandshake(to io.Writer, from io.Reader) error {
+	prefix, err := readMore(from, nil, prefixBytes)
+	if err != nil {
+		return err
+	}
+	p.send(to, prefix)
+	for {
+		message, err := readMore(from, nil, messageHeaderBytes)
+		if err == nil {
+			message, err = readMore(from, message, int(binary.LittleEndian.Uint16(message[1:])))
+		}
+		if err != nil {
+			return err
+		}
+		if p.send(to, message); message[0] == messageAccept {
+			return nil
+		}
+	}
+}
+
+func (p *shardProxy) send(to io.Writer, b []byte) {
+	p.partition.RLock()
+	defer p.partition.RUnlock()
+	_, _ = to.Write(b) // The reader of a broken connection notices it too.
+}
+
+// readMore appends exactly n bytes to b.
+func readMore(r io.Reader, b []byte, n int) ([]byte, error) {
+	b = append(b, make([]byte, n)...)
+	_, err := io.ReadFull(r, b[len(b)-n:])
+	return b, err
+}
