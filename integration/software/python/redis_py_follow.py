@@ -32,6 +32,25 @@ else:
     r = Sentinel(nodes).master_for("mymaster")
 key = f"py:follow:{way}"
 keys = [f"{{{tag}}}{key}" for tag in "abc"] if way == "shards" else [key]
+subscription = None
+
+
+def echo(n):
+    """Publishes a number in one shard until the subscriber, which starts in another, has it."""
+    global subscription
+    try:
+        if subscription is None:
+            subscription = r.pubsub()
+            subscription.subscribe(keys[0])
+        while True:
+            r.publish(keys[0], n, target_nodes=r.get_node_from_key(keys[1]))
+            while message := subscription.get_message(timeout=0.1):
+                if message["data"] == str(n).encode():
+                    return
+    except Exception:
+        subscription.close()  # It would only ever reconnect to the same node.
+        subscription = None
+        raise
 
 
 def write(n):
@@ -41,6 +60,7 @@ def write(n):
     # The cluster client of redis-py 4 has neither transactions nor shard channels.
     r.pipeline().sadd(keys[0], n).sadd(keys[1], n).execute()
     r.eval("return redis.call('SADD', KEYS[1], ARGV[1])", 1, keys[2], n)
+    echo(n)
 
 
 def add(n):
