@@ -168,7 +168,7 @@ func fenceCommand(o *shards.Operation) *cobra.Command {
 		Short: "Make a shard take over slots that have no owner",
 		Long: `Make a shard compare its slots with all other shards, as it does by itself after a recovery. It gives up
 the slots that another shard owns, and takes over those without an owner. It serves no keys until all other
-shards have answered, which normally takes about a second.` + shardHelp,
+shards have answered, which normally takes about a second. This also clears an earlier notice of lost keys.` + shardHelp,
 		Example: "  redoubt cluster fence-shard 3fa2",
 		Args:    cobra.ExactArgs(1),
 	}, func(ctx context.Context, args []string) (string, error) { return o.Fence(ctx, args[0]) })

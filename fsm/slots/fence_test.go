@@ -141,6 +141,11 @@ func TestForgottenShardStopsServing(t *testing.T) {
 	if p.a.Lost != Range(0, 9) || !p.b.Removed || !p.b.Garbage.Empty() {
 		t.Errorf("lost [%v]; b is removed: %v, and deletes [%v]", p.a.Lost, p.b.Removed, p.b.Garbage)
 	}
+	p.onA(Step{Op: OpFence})
+	p.expect("0-16383", "")
+	if !p.a.Lost.Empty() {
+		t.Errorf("another fence has not cleared the lost slots [%v]", p.a.Lost)
+	}
 }
 
 func TestRecoveredShardYieldsToOneThatItDidNotKnow(t *testing.T) {

@@ -24,7 +24,8 @@ func Problems(st *slots.Status) []string {
 			problems, known = append(problems, err.Error()+"; it serves no keys, and no slots can move (see docs/DISASTER.md)"), false
 		}
 		if !s.Lost.Empty() {
-			problems = append(problems, fmt.Sprintf("shard %s took over slots %s without their keys, which were lost (see docs/DISASTER.md)", Name(s.Shard), s.Lost))
+			problems = append(problems, fmt.Sprintf(`shard %s took over slots %s without their keys, which were lost (see docs/DISASTER.md); `+
+				`"redoubt cluster fence-shard %[1]s" clears this notice`, Name(s.Shard), s.Lost))
 		}
 		claimed, known = claimed.Union(s.Owned), known && !s.Busy
 	}
