@@ -258,18 +258,35 @@ func (s *Server) undoPop(spec *command.Spec, db int, args [][]byte, reply []byte
 	if call == nil {
 		return
 	}
-	for s.acceptsWrites() && s.ctx.Err() == nil {
-		result := wire.NewCapture()
-		p := command.NewProposal(result)
-		p.AddCall(db, call)
-		s.propose(p)
-		if <-p.Done; p.Outcome == command.Applied && s.isRoutingError(result.Err) {
-			break // The slot has left since the pop.
+	outcome, slot := command.Refused, s.table.Lookup(call).Slot(call)
+	for start := time.Now(); s.acceptsWrites() && s.ctx.Err() == nil; s.sleep(waitPollPeriod) {
+		if st := s.backend.Slots(); st == nil || slot >= 0 && st.Owns(slot) {
+			outcome = s.writeHere(db, call)
+		} else if slot >= 0 && time.Since(start) < undoPatience {
+			outcome = s.backend.WriteAtOwner(s.ctx, slot, db, call)
+		} else {
+			break
 		}
-		if p.Outcome != command.Refused {
-			return // After an unknown outcome, a retry could insert the element twice.
+		if outcome != command.Refused {
+			break // After an unknown outcome, a retry could insert the element twice.
 		}
-		s.sleep(waitPollPeriod)
 	}
-	s.log.Warn("could not put back elements popped for a disconnected client", "command", spec.Name)
+	if outcome != command.Applied {
+		s.log.Warn("elements popped for a disconnected client may not have been put back", "command", spec.Name)
+	}
+}
+
+// undoPatience is how long undoPop tries to reach the owner of a slot that has left since the pop.
+const undoPatience = time.Minute
+
+// writeHere logs a write that has no client. It counts as refused if its slot leaves before it is applied.
+func (s *Server) writeHere(db int, call [][]byte) command.Outcome {
+	result := wire.NewCapture()
+	p := command.NewProposal(result)
+	p.AddCall(db, call)
+	s.propose(p)
+	if <-p.Done; p.Outcome == command.Applied && s.isRoutingError(result.Err) {
+		return command.Refused
+	}
+	return p.Outcome
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -24,6 +25,8 @@ type Shards interface {
 	// call of WriteDelay reserves a turn.
 	Throttled(slot int) bool
 	WriteDelay(slot, bytes int) time.Duration
+	// WriteAtOwner sends a write, once, to the other shard that owns its slot, and discards the reply.
+	WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome
 	// ShardsStatus asks the leaders of all shards.
 	ShardsStatus(ctx context.Context) slots.Status
 	// ShardsAdmin carries out a request. transient is set if repeating it may help.

@@ -40,6 +40,7 @@ type Manager struct {
 	dir       *directory
 	mover     *mover
 	publisher *publisher
+	writeIDs  recentIDs
 	// handlers lets this node answer its own requests while it leads.
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
@@ -81,12 +82,20 @@ func (m *Manager) Book() *slots.Book { return m.dir.book() }
 // Changed returns a channel that is closed at the next change of Book or of fsm.Machine.Slots.
 func (m *Manager) Changed() <-chan struct{} { return m.dir.view.Load().replaced }
 
-// ownerAddr returns the address for a MOVED reply, or "" if the book routes the slot to no other shard.
-func (m *Manager) ownerAddr(slot int) string {
+// otherOwner returns the page of the other shard to which the book routes a slot, or nil. The page has a leader.
+func (m *Manager) otherOwner(slot int) *slots.Page {
 	if b := m.Book(); b != nil {
 		if p := b.Owner(slot); p != nil && p.Shard != b.Self && p.Leader() != nil {
-			return withoutBrackets.Replace(p.Leader().RespAddr)
+			return p
 		}
+	}
+	return nil
+}
+
+// ownerAddr returns the address for a MOVED reply, or "" if the book routes the slot to no other shard.
+func (m *Manager) ownerAddr(slot int) string {
+	if p := m.otherOwner(slot); p != nil {
+		return withoutBrackets.Replace(p.Leader().RespAddr)
 	}
 	return ""
 }

@@ -21,6 +21,7 @@ const (
 	methodStatus   = transport.ShardMethodMin + 5 // nothing -> slots.ShardStatus
 	methodAdmin    = transport.ShardMethodMin + 6 // slots.Request -> nothing
 	methodJoin     = transport.ShardMethodMin + 7 // invitation -> the shard's id
+	methodWrite    = transport.ShardMethodMin + 8 // remoteWrite -> whether it was applied; never repeated
 )
 
 func (m *Manager) registerHandlers() {
@@ -31,6 +32,7 @@ func (m *Manager) registerHandlers() {
 		methodStatus:   serve(m, m.onConfirmedLeader, m.handleStatus),
 		methodAdmin:    serve(m, m.onConfirmedLeader, m.handleAdmin),
 		methodJoin:     serve(m, m.onConfirmedLeader, m.handleJoin),
+		methodWrite:    serve(m, onAnyNode, m.handleWrite),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -41,7 +43,7 @@ func timeoutOf(method byte) time.Duration {
 	switch method {
 	case methodAdmin:
 		return 3 * callTimeout
-	case methodExchange, methodJoin:
+	case methodExchange, methodJoin, methodWrite:
 		return callTimeout
 	}
 	return queryTimeout
@@ -112,6 +114,8 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 }
 
 var errNoLeader = errors.New("the shard has no leader at the moment")
+
+func onAnyNode(transport.Identity) error { return nil }
 
 // onLeader leaves out a witness, which leads only until it has handed over and to which no client must be sent.
 func (m *Manager) onLeader(transport.Identity) error {

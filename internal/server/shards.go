@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -28,6 +29,10 @@ func (b *backend) ShardsChanged() <-chan struct{} { return b.s.shards.Changed() 
 func (b *backend) Throttled(slot int) bool        { return b.s.shards.Throttled(slot) }
 func (b *backend) WriteDelay(slot, bytes int) time.Duration {
 	return b.s.shards.WriteDelay(slot, bytes)
+}
+
+func (b *backend) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome {
+	return b.s.shards.WriteAtOwner(ctx, slot, db, args)
 }
 
 func (b *backend) ShardsStatus(ctx context.Context) slots.Status { return b.s.shards.Status(ctx) }

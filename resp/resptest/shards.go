@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -73,6 +74,10 @@ func (b *Backend) SlotUsage(set slots.Set) []slots.Usage { return b.machine.Slot
 
 func (b *Backend) KeysInSlot(db, slot, limit int) ([]string, int, bool) {
 	return b.machine.KeysInSlot(db, slot, limit)
+}
+
+func (b *Backend) WriteAtOwner(context.Context, int, int, [][]byte) command.Outcome {
+	return command.Refused
 }
 
 func (b *Backend) ShardsStatus(context.Context) slots.Status {

@@ -1,0 +1,90 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// remoteWrite is a command that one shard asks another to execute. Each request has a new random ID.
+type remoteWrite struct {
+	ID   uint64   `json:"id"`
+	DB   int      `json:"db"`
+	Args [][]byte `json:"args"`
+}
+
+// WriteAtOwner sends a write, once, to the other shard that the book names as the owner of its slot, and discards the
+// reply. The write counts as refused if that shard does not own the slot when it applies it.
+func (m *Manager) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome {
+	owner := m.otherOwner(slot)
+	if owner == nil {
+		return command.Refused
+	}
+	var applied bool
+	q := question{owner.Shard, methodWrite, remoteWrite{rand.Uint64(), db, args}, &applied}
+	switch resp, err := m.askNode(ctx, q, targetOf(owner.Leader())); {
+	case transport.NeverSent(err), err == nil && resp.Error != "":
+		return command.Refused
+	case applied:
+		return command.Applied
+	}
+	return command.Unknown
+}
+
+// handleWrite returns an error only if the write has certainly had no effect, and false if its outcome is unknown.
+func (m *Manager) handleWrite(_ context.Context, r request[remoteWrite]) (applied bool, err error) {
+	w := &r.Body
+	if !m.writeIDs.add(w.ID) {
+		return false, nil
+	}
+	if m.machine.Slots() == nil || w.DB < 0 || w.DB >= m.machine.Databases() || len(w.Args) == 0 {
+		return false, errors.New("the write is not valid in this cluster")
+	}
+	reply := &errorReply{Reply: command.Discard}
+	p := command.NewProposal(reply)
+	p.AddCall(w.DB, w.Args)
+	m.node.Propose(p)
+	switch <-p.Done; p.Outcome {
+	case command.Refused:
+		return false, p.Err
+	case command.Unknown:
+		return false, nil
+	}
+	if code, _, _ := strings.Cut(reply.text, " "); code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN" {
+		return false, errors.New(reply.text)
+	}
+	return true, nil
+}
+
+// errorReply keeps only the text of an error.
+type errorReply struct {
+	command.Reply
+	text string
+}
+
+func (r *errorReply) Error(text string) { r.text = text }
+
+const recentIDsMax = 256
+
+// recentIDs recognizes a request that is delivered twice.
+type recentIDs struct {
+	mu  sync.Mutex
+	ids []uint64
+}
+
+// add reports whether the id is new.
+func (r *recentIDs) add(id uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if slices.Contains(r.ids, id) {
+		return false
+	}
+	r.ids = append(r.ids[max(0, len(r.ids)+1-recentIDsMax):], id)
+	return true
+}
