@@ -62,20 +62,12 @@ func (h *Hash) Update(l LogRules, field, val string) bool {
 	return !replaced
 }
 
-// Retainable converts text for insertion into a collection. A big collection retains the string, so it needs a copy; a
-// small one copies the bytes itself.
-func Retainable(text []byte, big bool) string {
-	if big {
-		return string(text)
-	}
-	return UnsafeString(text)
-}
-
-// load adds a field during decoding. A big hash retains the strings. If the field is a duplicate, load returns false
+// load adds a field during decoding. If the field is a duplicate, load returns false
 // and the hash must be discarded.
 func (h *Hash) load(field, val string) bool {
 	h.texts += units(field, val)
-	return h.Fields.Add(field, val)
+	_, duplicate := h.Fields.Put(field, val)
+	return !duplicate
 }
 
 // Remove removes a field and reports whether it existed.

@@ -61,7 +61,7 @@ func (f *fieldDeadlines) set(field string, at int64) {
 		f.At.Put(field, at)
 	} else {
 		field = strings.Clone(field)
-		f.At.Insert(field, at)
+		f.At.Add(field, at)
 	}
 	f.Order.Set(fieldDeadline{at, field})
 }

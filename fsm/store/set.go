@@ -98,7 +98,8 @@ func (s *Set) Add(member string) bool {
 // load adds a member to a hashed set during decoding. It returns false for a duplicate.
 func (s *Set) load(member string) bool {
 	s.memberBytes += len(member)
-	return s.Members.Add(member, struct{}{})
+	_, duplicate := s.Members.Put(member, struct{}{})
+	return !duplicate
 }
 
 func (s *Set) addHashed(member string) bool {

@@ -300,7 +300,7 @@ func (r partReader) readSet() *Set {
 		s.Hash()
 	}
 	for r.more() {
-		if member := Retainable(r.Bytes(), s.Members.Big()); s.Hashed {
+		if member := UnsafeString(r.Bytes()); s.Hashed {
 			r.require(s.load(member))
 		} else {
 			r.require(s.Add(member))
@@ -315,7 +315,7 @@ func (r partReader) readZSet() *ZSet {
 		z.Members.Grow()
 	}
 	for r.more() {
-		e := ranked.Entry{Member: Retainable(r.Bytes(), z.Members.Big()), Score: math.Float64frombits(r.Uvarint())}
+		e := ranked.Entry{Member: UnsafeString(r.Bytes()), Score: math.Float64frombits(r.Uvarint())}
 		r.require(!math.IsNaN(e.Score) && z.Members.Add(e))
 	}
 	return z
@@ -329,8 +329,8 @@ func (r partReader) readHash() *Hash {
 	if r.flag() {
 		h.EnableDeadlines()
 	}
-	for big := h.Fields.Big(); r.more(); {
-		field, val, at := Retainable(r.Bytes(), big), Retainable(r.Bytes(), big), r.Uvarint()
+	for r.more() {
+		field, val, at := UnsafeString(r.Bytes()), UnsafeString(r.Bytes()), r.Uvarint()
 		if r.require(at <= FieldDeadlineMax && h.load(field, val)) && at != 0 {
 			h.SetDeadline(field, int64(at))
 		}

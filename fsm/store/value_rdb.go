@@ -125,7 +125,7 @@ func readSet(r *rdb.Reader, gen uint32, as SizeRule) *Set {
 	add := s.Add
 	if !as.byRules() && r.Type() != rdb.SetInts {
 		s.Hashed = true
-		add = func(member string) bool { return s.load(Retainable(UnsafeBytes(member), s.Members.Big())) }
+		add = s.load
 	}
 	if as == KeepBig {
 		s.Members.Grow()
@@ -173,7 +173,7 @@ func readZset(r *rdb.Reader, gen uint32, as SizeRule) *ZSet {
 		if loose && len(member) > ZSetSmallBytesMax || as.byRules() && z.Size() >= ZSetSmallMembersMax {
 			z.Members.Grow()
 		}
-		if !z.Members.Add(ranked.Entry{Member: Retainable(member, z.Members.Big()), Score: score}) {
+		if !z.Members.Add(ranked.Entry{Member: UnsafeString(member), Score: score}) {
 			r.Reject("a member of a sorted set is there twice")
 		}
 	}
@@ -210,7 +210,7 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) *Hash {
 		if loose {
 			h.GrowFor(f.Name, f.Value)
 		}
-		if !h.load(Retainable(f.Name, h.Fields.Big()), Retainable(f.Value, h.Fields.Big())) {
+		if !h.load(UnsafeString(f.Name), UnsafeString(f.Value)) {
 			r.Reject("a field of a hash is there twice")
 		}
 		if as.byRules() && h.Size() > most {

@@ -73,7 +73,7 @@ func setFields(tx *engine.Tx, c *command.Call, r command.Reply) (added int, ok b
 	h = engine.Writable(tx, h, store.NewHash)
 	h.GrowFor(c.Args[2:]...)
 	for i := 2; i < len(c.Args); i += 2 {
-		if h.Put(tx, store.UnsafeString(c.Args[i]), store.Retainable(c.Args[i+1], h.Fields.Big())) {
+		if h.Put(tx, store.UnsafeString(c.Args[i]), store.UnsafeString(c.Args[i+1])) {
 			added++
 		}
 	}

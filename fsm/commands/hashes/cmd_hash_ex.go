@@ -237,7 +237,7 @@ func (o *fieldOptions) conditionMet(tx *engine.Tx, h *store.Hash) bool {
 func (o *fieldOptions) set(tx *engine.Tx, h *store.Hash) {
 	h.GrowFor(o.fields...)
 	for i := 0; i < len(o.fields); i += 2 {
-		field, val := store.UnsafeString(o.fields[i]), store.Retainable(o.fields[i+1], h.Fields.Big())
+		field, val := store.UnsafeString(o.fields[i]), store.UnsafeString(o.fields[i+1])
 		switch {
 		case o.how == engine.TTLKeep:
 			h.Update(tx, field, val)

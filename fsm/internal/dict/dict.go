@@ -5,7 +5,7 @@
 // name" is the same on every node. Encoding and order depend only on the operations applied. The caller decides when to
 // grow.
 //
-// Strings returned by a small Dict point into its buffer. They never change, but they keep the buffer alive, so clone
+// Returned strings may point into a buffer. They never change, but they keep the buffer alive, so clone
 // those that are retained.
 //
 // A Dict allows one writer or several readers. Copy is copy-on-write: other goroutines may read the original while the
@@ -17,16 +17,13 @@ import (
 	"math"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
-
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 )
 
 // Dict maps names to values. The zero Dict is empty and small.
 type Dict[V listpack.Value] struct {
 	small listpack.List[V]
-	big   *tree.Tree[treeEntry[V]] // nil while it is small
+	big   *tree[V] // nil while it is small
 }
 
 // Entry is a name-value pair.
@@ -35,50 +32,10 @@ type Entry[V listpack.Value] struct {
 	Value V
 }
 
-type treeEntry[V listpack.Value] struct {
-	hash uint64
-	Entry[V]
-}
-
-// initTree stores an empty tree in *to. It is not generic, so that importers do not compile btree; see package tree.
-//
-//go:noinline
-func initTree(to any) {
-	switch to := to.(type) {
-	case **tree.Tree[treeEntry[string]]:
-		*to = newTree[string]()
-	case **tree.Tree[treeEntry[float64]]:
-		*to = newTree[float64]()
-	case **tree.Tree[treeEntry[int64]]:
-		*to = newTree[int64]()
-	case **tree.Tree[treeEntry[struct{}]]:
-		*to = newTree[struct{}]()
-	case **tree.Tree[treeEntry[int]]:
-		*to = newTree[int]()
-	default:
-		panic("dict: unsupported value type")
-	}
-}
-
-// newTree returns an empty tree. Ties between hashes are broken by name, so crafted collisions do not slow it down.
-func newTree[V listpack.Value]() *tree.Tree[treeEntry[V]] {
-	less := func(a, b treeEntry[V]) bool {
-		if a.hash != b.hash {
-			return a.hash < b.hash
-		}
-		return a.Name < b.Name
-	}
-	return tree.New(less)
-}
-
-func treeKey[V listpack.Value](name string) treeEntry[V] {
-	return treeEntry[V]{hash: xxhash.Sum64String(name), Entry: Entry[V]{Name: name}}
-}
-
 // Len returns the number of names.
 func (d *Dict[V]) Len() int {
 	if d.big != nil {
-		return d.big.Len()
+		return d.big.count
 	}
 	return d.small.Len()
 }
@@ -109,9 +66,9 @@ func (d *Dict[V]) Grow() {
 	if d.big != nil {
 		return
 	}
-	initTree(&d.big)
+	d.big = newTree[V]()
 	for e := range d.small.All() {
-		d.Insert(e.Name, e.Value) // The names keep the listpack's buffer alive, which is small.
+		d.Put(e.Name, e.Value)
 	}
 	d.small = listpack.List[V]{}
 }
@@ -119,14 +76,13 @@ func (d *Dict[V]) Grow() {
 // Get returns the value of name. It does not retain name.
 func (d *Dict[V]) Get(name string) (v V, ok bool) {
 	if d.big != nil {
-		h, ok := d.big.Get(treeKey[V](name))
-		return h.Value, ok
+		return d.big.get(keyOf(name))
 	}
 	e, rank := d.small.Find(name)
 	return e.Value, rank >= 0
 }
 
-// Put sets the value of name and returns the previous one. A new name is copied, and goes last in a small Dict.
+// Put sets the value of name and returns the previous one. It copies both. A new name goes last in a small Dict.
 func (d *Dict[V]) Put(name string, v V) (old V, replaced bool) {
 	if d.big != nil {
 		return d.putBig(name, v)
@@ -135,53 +91,64 @@ func (d *Dict[V]) Put(name string, v V) (old V, replaced bool) {
 		d.small.Set(e, v)
 		return e.Value, true
 	}
-	d.Insert(name, v)
+	d.small.Append(name, v)
 	return old, false
 }
 
 func (d *Dict[V]) putBig(name string, v V) (old V, replaced bool) {
-	h := treeKey[V](name)
-	if prev, ok := d.big.Get(h); ok {
-		h.Name = prev.Name // Reuse the stored copy.
-	} else {
-		h.Name = strings.Clone(name)
+	k, long := keyOf(name), !isShort(name, v)
+	if s, isString := any(&v).(*string); isString && long {
+		*s = strings.Clone(*s)
 	}
-	h.Value = v
-	prev, replaced := d.big.Set(h)
-	return prev.Value, replaced
+	d.big.modify(k, func(l *leaf[V]) {
+		i, found := l.find(k)
+		if replaced = found; found {
+			_, old = l.entry(i)
+			if r := l.refs[i]; long && r.isLong() {
+				l.long[r.index()].Value = v
+				return
+			}
+			l.remove(i)
+		}
+		if long {
+			name = strings.Clone(name)
+		}
+		l.insert(i, k.hash, name, v)
+	})
+	return old, replaced
 }
 
-// Insert adds a name that the caller knows to be absent. A big Dict retains name without copying it.
-func (d *Dict[V]) Insert(name string, v V) {
-	if d.big == nil {
-		d.small.Append(name, v)
-		return
-	}
-	h := treeKey[V](name)
-	h.Value = v
-	d.big.Set(h)
-}
-
-// Add adds a name and returns false if it was a duplicate. A big Dict retains name without copying it.
-func (d *Dict[V]) Add(name string, v V) bool {
+// Add adds a name, or returns false if it is there already. It may retain the strings, so that the caller can share them.
+func (d *Dict[V]) Add(name string, v V) (added bool) {
 	if d.big == nil {
 		if _, rank := d.small.Find(name); rank >= 0 {
 			return false
 		}
-		d.Insert(name, v)
+		d.small.Append(name, v)
 		return true
 	}
-	h := treeKey[V](name)
-	h.Value = v
-	_, duplicate := d.big.Set(h)
-	return !duplicate
+	k := keyOf(name)
+	d.big.modify(k, func(l *leaf[V]) {
+		i, found := l.find(k)
+		if added = !found; added {
+			l.insert(i, k.hash, name, v)
+		}
+	})
+	return added
 }
 
 // Delete removes a name and returns the value that it had.
 func (d *Dict[V]) Delete(name string) (old V, ok bool) {
 	if d.big != nil {
-		h, ok := d.big.Delete(treeKey[V](name))
-		return h.Value, ok
+		k := keyOf(name)
+		d.big.modify(k, func(l *leaf[V]) {
+			i, found := l.find(k)
+			if ok = found; found {
+				_, old = l.entry(i)
+				l.remove(i)
+			}
+		})
+		return old, ok
 	}
 	e, rank := d.small.Find(name)
 	if rank >= 0 {
@@ -193,8 +160,7 @@ func (d *Dict[V]) Delete(name string) (old V, ok bool) {
 // At returns the i-th entry, 0 <= i < Len, in the order of All.
 func (d *Dict[V]) At(i int) (name string, v V) {
 	if d.big != nil {
-		h, _ := d.big.GetAt(i)
-		return h.Name, h.Value
+		return d.big.at(i)
 	}
 	e := d.small.At(i)
 	return e.Name, e.Value
@@ -205,7 +171,7 @@ func (d *Dict[V]) At(i int) (name string, v V) {
 func (d *Dict[V]) All() iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		if d.big != nil {
-			d.big.Scan(func(h treeEntry[V]) bool { return yield(h.Name, h.Value) })
+			d.big.ascend(key{}, yield)
 			return
 		}
 		for e := range d.small.All() {
@@ -227,14 +193,14 @@ func (d *Dict[V]) Scan(cursor uint64, count int, f func(name string, v V)) (next
 		return 0
 	}
 	seen, last := 0, uint64(0)
-	d.big.Ascend(treeEntry[V]{hash: min(cursor, math.MaxInt64) << 1}, func(h treeEntry[V]) bool {
-		at := h.hash >> 1
+	d.big.ascend(key{hash: min(cursor, math.MaxInt64) << 1}, func(name string, v V) bool {
+		at := keyOf(name).hash >> 1
 		if seen >= count && at != last {
 			next = at
 			return false
 		}
 		seen, last = seen+1, at
-		f(h.Name, h.Value)
+		f(name, v)
 		return true
 	})
 	return next
@@ -244,7 +210,7 @@ func (d *Dict[V]) Scan(cursor uint64, count int, f func(name string, v V)) (next
 // is modified.
 func (d *Dict[V]) Copy() Dict[V] {
 	if d.big != nil {
-		return Dict[V]{big: d.big.Copy()}
+		return Dict[V]{big: d.big.copy()}
 	}
 	return Dict[V]{small: d.small.Copy()}
 }

@@ -56,20 +56,28 @@ func (l *List[V]) Buffer() []byte { return l.buf }
 // buffer.
 func FromBuffer[V Value](buf []byte) List[V] { return List[V]{slices.Clip(buf)} }
 
-// at reads the entry at an offset.
-func (l *List[V]) at(from int) (e Entry[V]) {
-	name, end := readString(l.buf, from)
+func (l *List[V]) at(from int) Entry[V] { return Decode[V](l.buf, from) }
+
+// Encoded returns the bytes of the entry at an offset.
+func Encoded[V Value](b []byte, from int) []byte {
+	n, name := readLength(b, from)
+	return b[from:skipValue(b, name+n, width[V]())]
+}
+
+// Decode reads the entry at an offset. Its strings point into b.
+func Decode[V Value](b []byte, from int) (e Entry[V]) {
+	name, end := readString(b, from)
 	e.from, e.Name = from, view(name)
 	switch v := any(&e.Value).(type) {
 	case *string:
-		name, end = readString(l.buf, end)
+		name, end = readString(b, end)
 		*v = view(name)
 	case *int:
-		*v = int(binary.LittleEndian.Uint64(l.buf[end:]))
+		*v = int(binary.LittleEndian.Uint64(b[end:]))
 	case *int64:
-		*v = int64(binary.LittleEndian.Uint64(l.buf[end:]))
+		*v = int64(binary.LittleEndian.Uint64(b[end:]))
 	case *float64:
-		*v = math.Float64frombits(binary.LittleEndian.Uint64(l.buf[end:]))
+		*v = math.Float64frombits(binary.LittleEndian.Uint64(b[end:]))
 	}
 	e.to = end + max(width[V](), 0)
 	return e
@@ -122,7 +130,8 @@ func (l *List[V]) offset(rank int) int {
 	return at
 }
 
-func appendEntry[V Value](b []byte, name string, v V) []byte {
+// Encode appends an entry to b.
+func Encode[V Value](b []byte, name string, v V) []byte {
 	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 	switch v := any(v).(type) {
 	case string:
@@ -211,7 +220,7 @@ func (l *List[V]) Reserve(entries, bytes int) {
 // Append copies an entry to the end of the list.
 func (l *List[V]) Append(name string, v V) {
 	var scratch [128]byte
-	more := appendEntry(scratch[:0], name, v)
+	more := Encode(scratch[:0], name, v)
 	if l.buf == nil {
 		l.Reserve(0, len(more))
 	}
@@ -231,7 +240,7 @@ func (l *List[V]) Insert(rank int, name string, v V) {
 		return
 	}
 	var scratch [128]byte
-	l.splice(at, appendEntry(scratch[:0], name, v), at, at)
+	l.splice(at, Encode(scratch[:0], name, v), at, at)
 	l.addCount(1)
 }
 
@@ -241,13 +250,13 @@ func (l *List[V]) Set(e Entry[V], v V) {
 		return
 	}
 	var scratch [128]byte
-	l.splice(e.from, appendEntry(scratch[:0], e.Name, v), e.from, e.to)
+	l.splice(e.from, Encode(scratch[:0], e.Name, v), e.from, e.to)
 }
 
 // Move replaces the value of e and moves it before the entry now at rank, or to the end if rank >= Len.
 func (l *List[V]) Move(e Entry[V], rank int, v V) {
 	var scratch [128]byte
-	l.splice(l.offset(rank), appendEntry(scratch[:0], e.Name, v), e.from, e.to)
+	l.splice(l.offset(rank), Encode(scratch[:0], e.Name, v), e.from, e.to)
 }
 
 // Delete removes the entries of ranks [from, to), 0 <= from <= to <= Len.

@@ -3,7 +3,7 @@
 // Members are ordered by score and then by their bytes. A Set starts small, as a sorted listpack. Grow converts it
 // permanently to a B-tree in rank order plus a dict.Dict of scores. Callers must never pass a NaN score.
 //
-// Members returned by a small Set point into its buffer. They never change, but they keep the buffer alive, so clone
+// Returned members may point into a buffer. They never change, but they keep the buffer alive, so clone
 // those that are retained.
 //
 // A Set allows one writer or several readers. Copy is copy-on-write: other goroutines may read the original while the
@@ -93,7 +93,7 @@ func (s *Set) Grow() {
 // load appends a new member, without copying it, to a big set.
 func (s *Set) load(e Entry) {
 	s.order.Load(e)
-	s.scores.Insert(e.Member, e.Score)
+	s.scores.Add(e.Member, e.Score)
 	s.bytes += len(e.Member)
 }
 
@@ -119,7 +119,7 @@ func (s *Set) Put(member string, score float64) {
 	if !exists {
 		member = strings.Clone(member)
 		s.bytes += len(member)
-		s.scores.Insert(member, score)
+		s.scores.Add(member, score)
 		s.order.Set(Entry{member, score})
 		return
 	}
@@ -167,10 +167,10 @@ func (s *Set) Append(e Entry) bool {
 	return true
 }
 
-// Add adds a new member. For a duplicate it returns false, and the set must then be discarded. A big set retains the
-// member without copying it.
+// Add adds a copy of a new member. For a duplicate it returns false, and the set must then be discarded.
 func (s *Set) Add(e Entry) bool {
 	if s.order != nil {
+		e.Member = strings.Clone(e.Member)
 		s.bytes += len(e.Member)
 		s.order.Set(e)
 		return s.scores.Add(e.Member, e.Score)
