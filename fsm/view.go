@@ -131,7 +131,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 }
 
 func (m *Machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if m.core.Slots != nil && !m.admitCall(c, r) {
+	if s := m.core.Slots; s != nil && s != c.Routed && !m.admitCall(c, r) {
 		return
 	}
 	if c.DB >= len(m.core.DBs) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -68,6 +69,7 @@ type conn struct {
 	sawLeader bool
 	// throttled is set if the command that was checked last must wait for its slot's migration.
 	throttled bool
+	routed    *slots.State // see command.Call.Routed
 	// heldInVain is when a command with more input behind it last gave up waiting for its slot, or zero.
 	heldInVain time.Time
 

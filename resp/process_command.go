@@ -117,6 +117,7 @@ func (c *conn) tryBatch(args [][]byte) bool {
 		return false
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
+		c.reads[len(c.reads)-1].Routed = c.routed
 	case c.canInlineRead(spec):
 		c.addInlineRead(spec, args)
 	default:

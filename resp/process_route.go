@@ -22,9 +22,10 @@ const (
 	errFenced      = "CLUSTERDOWN this shard was recovered and waits for the other shards; nothing was done"
 )
 
-// route returns the reason why this node of a shard does not execute a command now, or "". It also sets c.throttled.
+// route returns the reason why this node of a shard does not execute a command now, or "". It also sets c.throttled and
+// c.routed.
 func (c *conn) route(spec *command.Spec, args [][]byte) string {
-	c.throttled = false
+	c.throttled, c.routed = false, nil
 	b, slot := c.srv.backend, c.slotOf(spec, args)
 	switch {
 	case slot == command.CrossSlot:
@@ -40,10 +41,12 @@ func (c *conn) route(spec *command.Spec, args [][]byte) string {
 			return text
 		}
 	}
-	if st := b.Slots(); !st.Owns(slot) {
+	st := b.Slots()
+	if !st.Owns(slot) {
 		return c.srv.routeAtLeader(st, slot)
 	}
-	c.throttled = b.Throttled(slot) && c.writesNow(spec, args)
+	c.routed = st
+	c.throttled = !spec.Is(command.ReadOnly) && b.Throttled(slot) && c.writesNow(spec, args)
 	return ""
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/bufpool"
 )
 
@@ -13,6 +14,9 @@ type Call struct {
 	Spec *Spec
 	Args [][]byte
 	DB   int
+	// Routed, if set, is a state in which the shard owns the slot of this read. While that state is current, the
+	// machine need not hash the keys again.
+	Routed *slots.State
 }
 
 // Watch records the state of a watched key, which EXEC compares when it is applied. Versions come from one global
