@@ -77,7 +77,7 @@ func TestMoveLargeElementsAndCommands(t *testing.T) {
 	x.open()
 	x.do("HSET hash field " + large)
 	x.catchUp(len(large) / 5)
-	if x.do("SETRANGE string 7 x", "RPUSH list c"); x.export.Backlog() > 100 {
+	if x.do("SETRANGE string 7 x", "RPUSH list c"); x.export.Backlog() > 1000 {
 		t.Errorf("two small changes take %d bytes", x.export.Backlog())
 	}
 	x.finish(100)

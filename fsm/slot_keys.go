@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// One slots.OpSweep handles this many keys, which takes about 2 ms. All nodes must agree on the numbers.
+// One slots.OpSweep handles this many keys, which takes a few milliseconds. All nodes must agree on the numbers.
 const (
 	sweepIndexKeys  = 5000
 	sweepDeleteKeys = 1000

@@ -61,7 +61,7 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 	defer cancel()
 	next, pullErr := v.pull(ctx, move, pullResponse{})
 	for pullErr == nil {
-		current := next
+		current, began := next, time.Now()
 		pullNext := func() { next, pullErr = v.pull(ctx, move, current) }
 		if !current.Batch.Synced { // During the copy, the source encodes a batch while the one before it is committed.
 			prefetch.Go(pullNext)
@@ -70,7 +70,9 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 			return current.Batch, err
 		}
 		if prefetch.Wait(); current.Batch.Synced {
-			pullNext()
+			pullNext() // The changes must be applied faster than they are made, so there is no rest.
+		} else {
+			rest(ctx, began)
 		}
 	}
 	return slots.Batch{}, pullErr

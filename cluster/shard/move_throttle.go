@@ -11,6 +11,11 @@ import (
 const (
 	// throttleWindow is the time over which the target's progress is judged.
 	throttleWindow = 250 * time.Millisecond
+	// patientWindow replaces it while writes are not slowed yet and the backlog is between the two limits, far from both
+	// the release and an overflow. One garbage collection at the target then slows nobody.
+	patientWindow     = 3 * time.Second
+	patientBacklogMin = 1 << 20
+	patientBacklogMax = copyBacklogMax
 	// copyBacklogMax is the backlog from which writes are slowed during the copy, when none of it is sent yet. They may
 	// then use the remaining space at a rate that would fill it in copyHorizon, so they never quite do.
 	copyBacklogMax = fsm.SlotBacklogBytesMax / 2
@@ -44,7 +49,8 @@ func (t *throttle) update(now time.Time, b slots.Batch, backlog int) (toggled bo
 		if t.rate = 0; backlog > copyBacklogMax {
 			t.rate = max(rateMin, float64(fsm.SlotBacklogBytesMax-backlog)/copyHorizon.Seconds())
 		}
-	case window < throttleWindow:
+	case window < throttleWindow,
+		window < patientWindow && !wasOn && backlog > patientBacklogMin && backlog < patientBacklogMax:
 		return false
 	default:
 		sent := float64(b.Bytes - t.sent)

@@ -18,6 +18,8 @@ const (
 	moveRetryMax = 2 * time.Second
 	// attemptsMax ends a migration whose moves keep failing, since each one loads both shards.
 	attemptsMax = 100
+	// restMax limits a rest, because a slow step has mostly waited for the network or a disk.
+	restMax = 10 * time.Millisecond
 )
 
 // mover runs this shard's part in migrations. The target drives a move (move_target.go), and the source answers its
@@ -71,12 +73,16 @@ func (v *mover) repeat(ctx context.Context, work func(context.Context) error) {
 }
 
 // sweep logs one step of deleting or indexing keys. Clients' entries are committed between two of them.
-func (v *mover) sweep(context.Context) error {
+func (v *mover) sweep(ctx context.Context) error {
 	if !v.m.machine.NeedsSweep() {
 		return errNoWork
 	}
+	defer rest(ctx, time.Now())
 	return v.m.node.ApplySlots(slots.Step{Op: slots.OpSweep}, nil)
 }
+
+// rest leaves the log and the state machine to clients for as long as a step of bulk work has taken.
+func rest(ctx context.Context, began time.Time) { tick.Sleep(ctx, min(time.Since(began), restMax)) }
 
 // migrate runs one move of the oldest migration that can begin.
 func (v *mover) migrate(ctx context.Context) error {

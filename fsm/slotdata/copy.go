@@ -8,8 +8,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// keyCost is the work of inserting or removing a key, in elements.
-const keyCost = 2
+// keyCost is the work of inserting or removing a key, in elements. A key misses the processor's caches several times,
+// while elements arrive in order.
+const keyCost = 12
 
 // Copy holds the keys of some slots as they were when a move began.
 type Copy struct {

@@ -23,6 +23,8 @@ const (
 	flushKeysMax = 10_000
 	// stepsPerByte converts the steps of a script to Changes.Work. A batch of 256 KiB then holds about 40 ms of scans.
 	stepsPerByte = 16
+	// callWork is the least Changes.Work of a call, which keeps a batch below a thousand calls.
+	callWork = 256
 	// recordBytesRetainMax is the largest buffer that is kept between entries.
 	recordBytesRetainMax = 1 << 20
 )
@@ -31,8 +33,8 @@ const (
 // script.
 type Changes struct {
 	Records []byte
-	// Work expresses in bytes the effort of short commands that scan large values, such as ZUNIONSTORE. Thousands of them
-	// in one batch would stall the target.
+	// Work expresses in bytes the effort of short commands that scan large values, such as ZUNIONSTORE. Thousands of
+	// them in one batch would stall the target.
 	Work int
 }
 
@@ -90,7 +92,7 @@ func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 	for _, arg := range c.Args {
 		b = store.AppendString(b, store.UnsafeString(arg))
 	}
-	j.records = b
+	j.records, j.work = b, j.work+callWork
 	if c.Spec.Group != "stream" { // Their estimate is the stream's length, of which they rarely scan much.
 		j.work += script.Cost(tx, c) / stepsPerByte
 	}
