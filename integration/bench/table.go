@@ -75,7 +75,7 @@ func (t *table) write(b *strings.Builder, r *row) {
 	for i := range t.ratios {
 		ratio := math.NaN()
 		if own := t.row(r.what, redoubt); own != nil && own != r {
-			ratio = median(own.rounds[i]) / median(r.rounds[i])
+			ratio = medianRatio(own.rounds[i], r.rounds[i])
 		}
 		fmt.Fprintf(b, " %s |", formatNumber(ratio))
 	}
@@ -83,6 +83,19 @@ func (t *table) write(b *strings.Builder, r *row) {
 		fmt.Fprintf(b, " %s |", formatNumber(median(rounds)))
 	}
 	b.WriteString("\n")
+}
+
+// medianRatio compares round by round, because the speed of a shared machine drifts. If a round has failed, the pairs
+// are unknown, and it compares the medians.
+func medianRatio(a, b []float64) float64 {
+	if len(a) != len(b) {
+		return median(a) / median(b)
+	}
+	ratios := make([]float64, len(a))
+	for i := range a {
+		ratios[i] = a[i] / b[i]
+	}
+	return median(ratios)
 }
 
 // median returns the upper median, or NaN for an empty slice.
