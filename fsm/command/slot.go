@@ -14,6 +14,9 @@ const ErrCrossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 // Slot returns the hash slot of a call's keys and shard channels, or NoSlot or CrossSlot. Keys that malformed arguments
 // announce but lack are ignored, because the executor rejects such a call. Slot allocates only if KeysFunc does.
 func (s *Spec) Slot(args [][]byte) int {
+	if s.singleKey && len(args) > 1 {
+		return slots.Of(args[1])
+	}
 	slot := NoSlot
 	if s.KeysFunc != nil {
 		for _, ref := range s.funcKeys(args) {
@@ -35,6 +38,11 @@ func (s *Spec) Slot(args [][]byte) int {
 		}
 	}
 	return slot
+}
+
+// hasSingleKey reports whether the first argument is always the only key.
+func (s *Spec) hasSingleKey() bool {
+	return s.KeysFunc == nil && len(s.Keys) == 1 && s.Keys[0].Index == 1 && s.Keys[0].Last == 0 && s.Keys[0].plain()
 }
 
 // JoinSlots combines two results of Spec.Slot, as for the calls of a transaction.

@@ -133,6 +133,8 @@ type Spec struct {
 	// package cannot import. engine.Bind sets both.
 	FSM      bool
 	Executor any
+
+	singleKey bool // caches hasSingleKey for Slot
 }
 
 // Is reports whether any of the flags is set.
@@ -183,6 +185,9 @@ func (t *Table) Add(s *Spec) {
 func (t *Table) put(s *Spec) {
 	if s.Name == "" {
 		s.Name, _, _ = strings.Cut(s.Syntax, " ")
+	}
+	if !s.singleKey && s.hasSingleKey() { // A spec that another table has added may be in use, and is only read.
+		s.singleKey = true
 	}
 	if _, dup := t.byName[s.Name]; dup {
 		panic("command: " + s.Name + " registered twice")

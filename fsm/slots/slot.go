@@ -6,8 +6,8 @@ import "bytes"
 const Count = 16384
 
 // crcTables are for CRC-16/XMODEM (polynomial 0x1021, initial value 0), with which Redis Cluster hashes keys. Table n
-// has the CRC of each byte followed by n zeros, so that four lookups can run in parallel.
-var crcTables = func() (t [4][256]uint16) {
+// has the CRC of each byte followed by n zeros, so that eight lookups can run in parallel.
+var crcTables = func() (t [8][256]uint16) {
 	for i := range 256 {
 		crc := uint16(i) << 8
 		for n := range t {
@@ -28,6 +28,10 @@ func Of(key []byte) int {
 		}
 	}
 	crc, t := uint16(0), &crcTables
+	for ; len(key) >= 8; key = key[8:] {
+		crc = t[0][key[7]] ^ t[1][key[6]] ^ t[2][key[5]] ^ t[3][key[4]] ^ t[4][key[3]] ^ t[5][key[2]] ^
+			t[6][byte(crc)^key[1]] ^ t[7][byte(crc>>8)^key[0]]
+	}
 	for ; len(key) >= 4; key = key[4:] {
 		crc = t[0][key[3]] ^ t[1][key[2]] ^ t[2][byte(crc)^key[1]] ^ t[3][byte(crc>>8)^key[0]]
 	}
