@@ -17,6 +17,9 @@ TEST_LIMIT  ?= 30m
 INTEGRATION := ./integration/...
 UNIT         = $(shell $(GO) list ./... | grep -v '/integration')
 
+# The references for commands newer than Redis 7.0.
+NEWER_SERVERS = REDOUBT_ORACLE="$$(scripts/newer-servers.sh)"
+
 .DEFAULT_GOAL := build
 .PHONY: help go-version build install run test test-full test-quick test-deps lint lint-software fmt-check vet staticcheck unit fuzz fuzz-short sim flips integration chaos bench bench-quick bench-go clean
 
@@ -99,7 +102,7 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 rewrite: test-deps ## regenerate the levels of commands, the reference pages and the replies in the scripts
 	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
 	$(GO) test -vet=off ./internal/cmddocs ./internal/config ./internal/metrics -rewrite
-	$(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
+	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
 
 fuzz: ## every fuzz target for FUZZTIME
 	scripts/fuzz.sh $(FUZZTIME)
@@ -125,7 +128,8 @@ flips: ## FLIPS random bit flips in every kind of file of a data directory, and 
 
 integration: test-deps ## whole clusters of real processes, and the comparison with redis-server
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
-	REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) -count=1 -parallel 6 $(INTEGRATION)
+	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
+	$(GO_TEST) -count=1 -parallel 6 $(INTEGRATION)
 
 # For instance: make conformance CONFORMANCE_FLAGS="-quick -floor 90 -o report.md", or CONFORMANCE_FLAGS="unit/type/string".
 CONFORMANCE_FLAGS ?=

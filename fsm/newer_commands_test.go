@@ -34,6 +34,43 @@ func TestLevelCommands(t *testing.T) {
 	r.expect("XINFO STREAM s", `"0-0", "groups"`)
 }
 
+// Below LevelCompat, logs replay as in older builds. The scripts cover the corrected behaviour.
+func TestLevelCompat(t *testing.T) {
+	r := newReplicas(t)
+	for _, m := range r.m {
+		m.setLevel(LevelCompat - 1)
+	}
+	for _, c := range [][2]string{
+		{"SET k v", "OK"},
+		{"DELEX k IFDEQ 1", "ERR digest must be"},
+		{"HGETEX k FIELDS 0 a", "invalid number of fields"},
+		{"HEXPIRE h 1 FIELDS 1 a NX", "must match the number"},
+		{"EVAL return(#redis.pcall('HGETEX','h','EX',1,'FIELDS').err) 0", "(integer) 29"},
+		{"XDELEX k IDS 1 1 IDS 1 1", command.ErrSyntax},
+		{"XADD s 1 f v", "1-0"},
+		{"XDELEX s ACKED IDS 1 1", "[2]"},
+		{"XGROUP CREATE s g 0", "OK"},
+		{"XREADGROUP GROUP g c STREAMS s >", "1-0"},
+		{"XDEL s 1", "(integer) 1"},
+		{"XDELEX s ACKED IDS 2 1 9", "[-1, -1]"},
+		{"XREADGROUP GROUP g c CLAIM 0 STREAMS s >", "(nil array)"},
+		{"XPENDING s g", "[0, "},
+	} {
+		r.expect(c[0], c[1])
+	}
+}
+
+func TestClaimSkipsALimitedNumberOfDeletedEntries(t *testing.T) {
+	r := newReplicas(t)
+	r.run("EVAL", "for i = 1, 150 do redis.call('XADD', 's', i, 'f', 'v') end", "0")
+	r.expect("XGROUP CREATE s g 0", "OK")
+	r.expect("XREADGROUP GROUP g c STREAMS s >", "150-0")
+	r.expect("XTRIM s MAXLEN 1", "149")
+	r.expect("XREADGROUP GROUP g d CLAIM 0 STREAMS s >", "150-0")
+	r.expect("XPENDING s g", `[["c", "100"], ["d", "1"]]`)
+	r.agree()
+}
+
 // newerStream returns the payload of an imported Redis 8.8 stream with a released entry and a producer.
 func newerStream() string {
 	n := rdbtest.NewerValues()[1]

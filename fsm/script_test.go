@@ -62,19 +62,3 @@ func TestScripts(t *testing.T) {
 		})
 	}
 }
-
-func TestEveryCommandHasAScript(t *testing.T) {
-	called := map[string]bool{}
-	for _, s := range loadScripts(t) {
-		for _, name := range s.Commands() {
-			called[name] = true
-		}
-	}
-	for _, s := range testTable().All() {
-		for _, spec := range append(s.Subcommands, s) {
-			if !called[spec.Name] {
-				t.Errorf("no script in testdata/script calls %s", spec.Name)
-			}
-		}
-	}
-}

@@ -6,7 +6,7 @@
 // With -short all tests run in parallel at reduced sizes, skip their slow variants and enforce no latency limits.
 //
 //	go test ./integration -run TestScripts             every script against redis-server and against ours
-//	go test ./integration -run TestScripts -rewrite    writes redis-server's replies into the scripts; read the diff
+//	make rewrite                                       writes redis-server's replies into the scripts; read the diff
 //	go test ./integration -run TestRandom -seed 7      one sequence of random commands again
 //
 // The package has no code outside its tests.

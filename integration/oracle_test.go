@@ -3,21 +3,22 @@ package integration
 import (
 	"cmp"
 	"flag"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write redis-server's replies into the scripts")
-
-var allScripts = flag.Bool("all-scripts", false, "also run the scripts of other versions on REDOUBT_ORACLE, to list how it differs")
 
 const scriptDir = "../fsm/testdata/script"
 
@@ -32,21 +33,39 @@ func (serverTarget) Wait(d time.Duration) { time.Sleep(d) }
 // scriptServers is the number of servers that share the scripts, which spend most of their time waiting.
 const scriptServers = 3
 
-// forEachScript runs test as a subtest for every script. Each server runs one script at a time.
-func forEachScript(t *testing.T, start func() (addr string), test func(*testing.T, *replytest.Script, serverTarget)) {
+// loadScripts returns the scripts that keep selects.
+func loadScripts(t *testing.T, keep func(*replytest.Script) bool) []*replytest.Script {
 	scripts, err := replytest.Load(scriptDir)
+	scripts = slices.DeleteFunc(scripts, func(s *replytest.Script) bool { return !keep(s) })
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("no scripts in %s: %v", scriptDir, err)
 	}
+	return scripts
+}
+
+// runScripts runs test as a subtest for each script. Each server runs one script at a time.
+func runScripts(t *testing.T, scripts []*replytest.Script, start func(mode string) (addr string),
+	test func(*testing.T, *replytest.Script, serverTarget),
+) {
+	byMode := map[string][]*replytest.Script{}
+	for _, s := range scripts {
+		byMode[s.Mode] = append(byMode[s.Mode], s)
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for first := range scriptServers {
-		target := serverTarget{start()}
-		wg.Go(func() {
-			for i := first; i < len(scripts); i += scriptServers {
-				t.Run(scripts[i].Name, func(t *testing.T) { test(t, scripts[i], target) })
-			}
-		})
+	for _, mode := range slices.Sorted(maps.Keys(byMode)) {
+		scripts, servers := byMode[mode], 1
+		if mode == "" {
+			servers = scriptServers
+		}
+		for first := range servers {
+			target := serverTarget{start(mode)}
+			wg.Go(func() {
+				for i := first; i < len(scripts); i += servers {
+					t.Run(scripts[i].Name, func(t *testing.T) { test(t, scripts[i], target) })
+				}
+			})
+		}
 	}
 }
 
@@ -58,55 +77,79 @@ func checkReplies(t *testing.T, s *replytest.Script, target serverTarget) {
 	testenv.Must(t, err)
 }
 
-// TestScriptsOnRedis checks that the scripts expect what real Redis replies.
-func TestScriptsOnRedis(t *testing.T) {
-	t.Parallel()
-	forEachScript(t, func() string { return startRedis(t) }, func(t *testing.T, s *replytest.Script, target serverTarget) {
-		if version := versionOf(t, target.addr); replytest.Newer(s.Since, version) {
-			t.Skipf("of Redis %s, the server is %s", s.Since, version)
-		}
-		if !*rewrite {
-			checkReplies(t, s, target)
-			return
-		}
-		res, err := s.Run(target)
-		if err == nil {
-			err = os.WriteFile(filepath.Join(scriptDir, s.Name), res.Rewritten, 0o644)
-		}
-		testenv.Must(t, err)
-	})
+// checkOracle checks that a script expects what a real server replies, or rewrites it.
+func checkOracle(t *testing.T, s *replytest.Script, target serverTarget) {
+	if s = s.ForOracle(); !*rewrite {
+		checkReplies(t, s, target)
+		return
+	}
+	res, err := s.Run(target)
+	testenv.Must(t, err)
+	testenv.Must(t, os.WriteFile(filepath.Join(scriptDir, s.Name), res.Rewritten, 0o644))
 }
 
-// TestScriptsOnNewerServer checks the scripts that Redis 7.0 cannot run against the redis-server or valkey-server that
-// REDOUBT_ORACLE names. Valkey is the reference for the scripts named valkey_*, and Redis for the others.
-func TestScriptsOnNewerServer(t *testing.T) {
-	program := os.Getenv("REDOUBT_ORACLE")
-	if program == "" {
-		t.Skip("set REDOUBT_ORACLE to the path of a newer redis-server or valkey-server")
+// startOracle starts a redis-server or valkey-server in a script's mode. In cluster mode it owns all slots.
+func startOracle(t *testing.T, program, mode string) string {
+	if mode == "sentinel" {
+		return startSentinel(t, startRedis(t))
 	}
-	t.Parallel()
-	start := func() string {
-		return runOracle(t, program, func(host, port, dir string) []string {
-			return []string{"--port", port, "--bind", host, "--dir", dir, "--save", ""}
+	addr := runOracle(t, program, func(host, port, dir string) []string {
+		args := []string{"--port", port, "--bind", host, "--dir", dir, "--save", ""}
+		if mode == "cluster" {
+			_, bus := splitAddr(t, testcluster.FreeAddr(t))
+			args = append(args, "--cluster-enabled", "yes", "--cluster-port", bus)
+		}
+		return args
+	})
+	if mode == "cluster" {
+		c := dial(t, addr)
+		sendAll(t, c, []string{"CLUSTER", "ADDSLOTSRANGE", "0", "16383"})
+		testcluster.Await(t, "the cluster is up", func() bool {
+			return strings.Contains(mustDo(t, c, "CLUSTER", "INFO").Str, "cluster_state:ok")
 		})
 	}
-	forEachScript(t, start, func(t *testing.T, s *replytest.Script, target serverTarget) {
-		valkey := serverField(t, target.addr, "valkey_version")
-		switch version := cmp.Or(valkey, versionOf(t, target.addr)); {
-		case *allScripts:
-		case s.Since == "" || strings.HasPrefix(s.Name, "valkey_") != (valkey != ""):
-			t.Skip("another server is the reference")
-		case replytest.Newer(s.Since, version):
-			t.Skipf("needs version %s, the server is %s", s.Since, version)
-		}
-		checkReplies(t, s, target)
-	})
+	return addr
+}
+
+func TestScriptsOnRedis(t *testing.T) {
+	t.Parallel()
+	scripts := loadScripts(t, func(s *replytest.Script) bool { return s.Since == "" })
+	runScripts(t, scripts, func(mode string) string { return startOracle(t, "redis-server", mode) }, checkOracle)
+}
+
+// isValkeys reports whether Valkey, and not Redis, is the reference for a script.
+func isValkeys(s *replytest.Script) bool { return strings.HasPrefix(s.Name, "valkey_") }
+
+// TestScriptsOnNewerServer checks the scripts that Redis 7.0 cannot run. REDOUBT_ORACLE has the paths of a newer
+// redis-server, a valkey-server or both, separated by a colon.
+func TestScriptsOnNewerServer(t *testing.T) {
+	programs := filepath.SplitList(os.Getenv("REDOUBT_ORACLE"))
+	if len(programs) == 0 {
+		testenv.FullOnly(t, "TestScriptsOnRedoubt")
+		testenv.Skipf(t, "REDOUBT_ORACLE names no newer server; see scripts/newer-servers.sh")
+	}
+	t.Parallel()
+	for _, program := range programs {
+		start := func(mode string) string { return startOracle(t, program, mode) }
+		addr := start("")
+		valkey := serverField(t, addr, "valkey_version")
+		version := cmp.Or(valkey, versionOf(t, addr))
+		runScripts(t, loadScripts(t, func(s *replytest.Script) bool {
+			return s.Since != "" && isValkeys(s) == (valkey != "") && !replytest.Newer(s.Since, version)
+		}), start, checkOracle)
+	}
 }
 
 // TestScriptsOnRedoubt runs the same scripts on Redoubt, which compares it with Redis.
 func TestScriptsOnRedoubt(t *testing.T) {
 	t.Parallel()
-	forEachScript(t, func() string { return startRedoubt(t) }, checkReplies)
+	runScripts(t, loadScripts(t, func(*replytest.Script) bool { return true }), func(mode string) string {
+		o := testcluster.Options{Nodes: 1}
+		if mode == "cluster" {
+			o.Flags = []string{"--cluster-enabled", "yes"}
+		}
+		return testcluster.Start(t, o).Nodes[0].RespAddr
+	}, checkReplies)
 }
 
 // versionOf asks a redis-server for its version.

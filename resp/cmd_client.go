@@ -140,7 +140,7 @@ func clientSetInfo(c *conn, args [][]byte) {
 		return
 	}
 	if !printable(args[3]) {
-		c.w.Error("ERR " + strings.ToLower(option) + " cannot contain spaces, newlines or special characters.")
+		c.w.Error("ERR " + option + " cannot contain spaces, newlines or special characters.")
 		return
 	}
 	c.shared.mu.Lock()

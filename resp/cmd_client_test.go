@@ -24,7 +24,7 @@ func TestClientInfo(t *testing.T) {
 	expect(t, c, "OK", "CLIENT", "SETNAME", "me")
 	expect(t, c, "OK", "CLIENT", "SETINFO", "lib-name", "lib")
 	expect(t, c, "OK", "CLIENT", "SETINFO", "LIB-VER", "1.2")
-	expect(t, c, "-ERR lib-name cannot contain spaces, newlines or special characters.", "CLIENT", "SETINFO", "LIB-NAME", "a b")
+	expect(t, c, "-ERR LIB-NAME cannot contain spaces, newlines or special characters.", "CLIENT", "SETINFO", "LIB-NAME", "a b")
 	expect(t, c, "-ERR Unrecognized option 'foo'", "CLIENT", "SETINFO", "foo", "a")
 	expect(t, c, "OK", "CLIENT", "NO-EVICT", "on")
 	expect(t, c, "OK", "CLIENT", "NO-TOUCH", "ON")

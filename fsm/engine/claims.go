@@ -7,6 +7,28 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
+// ClaimSkipsMax returns how many deleted entries XREADGROUP CLAIM leaves in the pending list. Redis leaves all of them,
+// and scans them again in each call. That would slow down every node without limit, so further ones are dropped, as
+// XAUTOCLAIM would do.
+func (m *State) ClaimSkipsMax() int {
+	if m.Level < LevelCompat {
+		return 0
+	}
+	return 100
+}
+
+// CanClaim reports whether XREADGROUP CLAIM would claim or drop an entry that was delivered no later than upTo.
+func (m *State) CanClaim(s *store.Stream, g *store.Group, upTo int64) bool {
+	skips := m.ClaimSkipsMax()
+	for p := range g.Oldest(upTo) {
+		if _, exists := s.Log.Get(p.ID); exists || skips == 0 {
+			return true
+		}
+		skips--
+	}
+	return false
+}
+
 // Claimable returns a key on which a blocked XREADGROUP CLAIM can claim a pending entry at time now.
 func (m *State) Claimable(e *BlockedCall, now int64) (key string, ok bool) {
 	group := e.Args[slices.IndexFunc(e.Args, func(arg []byte) bool { return IsOption(arg, "group") })+1]
@@ -15,7 +37,8 @@ func (m *State) Claimable(e *BlockedCall, now int64) (key string, ok bool) {
 		if it == nil || it.Expired(now) || it.Kind() != store.KindStream {
 			continue
 		}
-		if g := it.Value().Obj.(*store.Stream).Group(group); g != nil && g.IdleFor(e.idle, now) {
+		s := it.Value().Obj.(*store.Stream)
+		if g := s.Group(group); g != nil && m.CanClaim(s, g, now-e.idle) {
 			return key, true
 		}
 	}

@@ -225,14 +225,6 @@ func (s *Stream) settle() {
 	}
 }
 
-// IdleFor reports whether any pending entry has been idle for at least idle milliseconds.
-func (g *Group) IdleFor(idle, now int64) bool {
-	for range g.Oldest(now - idle) {
-		return true
-	}
-	return false
-}
-
 // PendingSomewhere reports whether any group has an entry pending.
 func (s *Stream) PendingSomewhere(id streams.ID) (pending bool) {
 	s.Groups.Scan(func(g *Group) bool {

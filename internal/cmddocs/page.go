@@ -13,7 +13,7 @@ import (
 const intro = `# Commands
 
 Replies, errors and the order of checks match Redis 7.0.15 in RESP2 and RESP3, except as listed on this page. Newer commands
-and options follow the Redis documentation. Clients can list the commands with COMMAND INFO and COMMAND DOCS.
+and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with COMMAND INFO and COMMAND DOCS.
 
 ## What differs in general
 
@@ -23,6 +23,7 @@ and options follow the Redis documentation. Clients can list the commands with C
 - Blocked clients (BLPOP and similar) are part of the replicated state and are served in order, also across snapshots. A
   failover ends the wait with Redis's UNBLOCKED error and pops nothing. An element popped for a client that disconnected
   before the reply was sent is put back.
+- A malformed call of a command newer than Redis 7.0 may get a different error than in Redis.
 - SCAN cursors stay valid across restarts and failover.
 - ` + "`appendfsync`" + ` is accepted and changes nothing: a write is on the disks of a majority before its reply. Only
   ` + "`lose-acknowledged-writes yes`" + ` gives that up. SAVE and BGSAVE take Raft snapshots.

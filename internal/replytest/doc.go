@@ -6,6 +6,8 @@
 //
 //	# a comment            preserved by a rewrite, like an empty line
 //	@server                the script needs a server, for instance for connection commands
+//	@server cluster        it needs one in cluster mode; @server sentinel needs a Sentinel
+//	@differs a reason      Redoubt deliberately differs in the next reply, so other servers skip that command
 //	@since 7.4             older servers skip the script; in valkey_*.txt the version is Valkey's
 //	@resp3                 switches the connection to RESP3; @resp2 switches back
 //	@conn b                switches to connection b, which is opened on first use

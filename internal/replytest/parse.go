@@ -28,6 +28,7 @@ const (
 	stepText stepKind = iota // a comment or an empty line
 	stepServer
 	stepSince
+	stepDiffers
 	stepProto
 	stepConn
 	stepDB
@@ -43,7 +44,7 @@ type step struct {
 	kind stepKind
 	line int    // from 1
 	text string // the line as written
-	name string // stepConn, stepSince, stepAwait
+	name string // stepConn, stepServer, stepSince, stepAwait
 	n    int    // stepProto, stepDB, stepBlocked
 	wait time.Duration
 	args []string
@@ -57,6 +58,8 @@ type Script struct {
 	Name string
 	// Server is set if the script cannot run on the bare state machine.
 	Server bool
+	// Mode is "cluster" or "sentinel" if the server must run in that mode.
+	Mode string
 	// Since is the oldest Redis version that can run the script. It is empty for 7.0, the version of the oracle.
 	Since string
 	steps []step
@@ -99,6 +102,18 @@ func Parse(name string, r io.Reader) (*Script, error) {
 	return s, nil
 }
 
+// ForOracle returns the script without the commands marked with @differs. A rewrite preserves them, like comments.
+func (s *Script) ForOracle() *Script {
+	c := *s
+	c.steps = slices.Clone(s.steps)
+	for i, st := range s.steps {
+		if i > 0 && s.steps[i-1].kind == stepDiffers && st.replies() {
+			c.steps[i] = step{text: st.text + "\n" + st.want}
+		}
+	}
+	return &c
+}
+
 // Commands lists the commands that the script sends, in lower case. Any second word may be a subcommand, so it is also
 // listed, as "first|second".
 func (s *Script) Commands() []string {
@@ -131,8 +146,9 @@ func (s *Script) addLine(line int, text string) error {
 		if err := st.directive(); err != nil {
 			return err
 		}
-		s.Server = s.Server || st.kind == stepServer
 		switch st.kind {
+		case stepServer:
+			s.Server, s.Mode = true, st.name
 		case stepSince:
 			s.Since = st.name
 		}
@@ -169,7 +185,15 @@ func (st *step) directive() error {
 	var err error
 	switch word {
 	case "server":
-		st.kind = stepServer
+		st.kind, st.name = stepServer, arg
+		if arg != "" && arg != "cluster" && arg != "sentinel" {
+			err = errors.New("unknown mode")
+		}
+	case "differs":
+		st.kind = stepDiffers
+		if arg == "" {
+			err = errors.New("the reason is missing")
+		}
 	case "since":
 		st.kind, st.name = stepSince, arg
 		_, err = version(arg)

@@ -73,6 +73,9 @@ func parseFieldOptions(tx *engine.Tx, c *command.Call, values bool, r command.Re
 		switch fnx, fxx := engine.IsOption(args[0], "fnx"), engine.IsOption(args[0], "fxx"); {
 		case engine.IsOption(args[0], "fields"):
 			used, errText = o.parseFields(args, values)
+			if errText == errFieldsShort && len(args) == 1 && tx.HasLevel(engine.LevelCompat) {
+				errText = command.ErrWrongArgs(c.Spec)
+			}
 		case values && (fnx || fxx):
 			if o.fnx || o.fxx {
 				errText = errFieldsOneOf
@@ -157,11 +160,16 @@ func (o *fieldOptions) setsTTL() bool {
 }
 
 func hgetex(tx *engine.Tx, c *command.Call, r command.Reply) {
-	o, ok := parseFieldOptions(tx, c, false, r)
+	if !tx.HasLevel(engine.LevelCompat) { // older builds check the options before the type
+		if _, ok := parseFieldOptions(tx, c, false, r); !ok {
+			return
+		}
+	}
+	it, h, ok := engine.Find[*store.Hash](tx, c.Args[1], r)
 	if !ok {
 		return
 	}
-	it, h, ok := engine.Find[*store.Hash](tx, c.Args[1], r)
+	o, ok := parseFieldOptions(tx, c, false, r)
 	if !ok {
 		return
 	}

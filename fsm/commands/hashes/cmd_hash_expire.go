@@ -84,19 +84,60 @@ func hexpireGeneric(tx *engine.Tx, c *command.Call, r command.Reply, base, unit 
 	if !ok {
 		return
 	}
-	// Unlike EXPIRE, HEXPIRE accepts at most one condition.
-	rest := c.Args[3:]
-	o, errText := engine.ParseExpireConditions(rest[:1])
-	if errText == "" {
-		rest = rest[1:]
+	parse := parseExpireOptions
+	if !tx.HasLevel(engine.LevelCompat) {
+		parse = parseExpireOptionsInOrder
 	}
-	fields, ok := parseFields(rest, errNumFieldsPositive, r)
+	o, fields, ok := parse(c.Args[3:], r)
 	if !ok {
 		return
 	}
 	if h, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return expireField(h, tx, field, at, o) }); changed {
 		storeAfterExpire(tx, c.Args[1], it, h, at)
 	}
+}
+
+// parseExpireOptions parses the condition and the fields of HEXPIRE, in either order. Unlike EXPIRE, it accepts only
+// one kind of condition.
+func parseExpireOptions(args [][]byte, r command.Reply) (o engine.ExpireConditions, fields [][]byte, ok bool) {
+	var parsed fieldOptions
+	conflict, errText := false, ""
+	for len(args) > 0 && errText == "" {
+		used := 1
+		if !engine.IsOption(args[0], "fields") {
+			next, unknown := engine.ParseExpireConditions(args[:1])
+			if unknown != "" {
+				errText = "ERR unknown argument: " + string(args[0])
+			}
+			o, conflict = next, conflict || o != next && o != engine.ExpireConditions{}
+		} else if parsed.fields == nil && len(args) < 3 {
+			errText = "ERR FIELDS requires at least numfields and one field argument"
+		} else if used, errText = parsed.parseFields(args, false); errText == errFieldsBad {
+			errText = errNumFieldsPositive
+		}
+		args = args[used:]
+	}
+	switch {
+	case errText != "":
+		r.Error(errText)
+	case parsed.fields == nil:
+		r.Error("ERR missing FIELDS argument")
+	case conflict:
+		r.Error("ERR Multiple condition flags specified")
+	default:
+		ok = true
+	}
+	return o, parsed.fields, ok
+}
+
+// parseExpireOptionsInOrder requires the condition before the fields, as Redis 7.4 does.
+func parseExpireOptionsInOrder(args [][]byte, r command.Reply) (o engine.ExpireConditions, fields [][]byte, ok bool) {
+	o, errText := engine.ParseExpireConditions(args[:1])
+	if errText == "" {
+		args = args[1:]
+	}
+	fields, ok = parseFields(args, errNumFieldsPositive, r)
+	return o, fields, ok
 }
 
 // changeFields calls change for each field, on a writable version of h or on nil if h is nil, and replies with the

@@ -46,19 +46,19 @@ const referencesWorkMax = 1 << 26
 type deletion struct {
 	references
 	ids []streams.ID
-	// deliveredToAll is the lowest last-delivered ID of all groups. It is unused if the stream has no groups.
+	// deliveredToAll is the lowest last-delivered ID of all groups, or the maximum ID if there are none.
 	deliveredToAll streams.ID
 }
 
-// parseDeletion parses the policy and "IDS numids id...", in either order.
-func parseDeletion(args [][]byte, r command.Reply) (o deletion, rawIDs [][]byte, ok bool) {
+// parseDeletion parses the policy and "IDS numids id...", in either order. The last list of IDs wins.
+func parseDeletion(tx *engine.Tx, args [][]byte, r command.Reply) (o deletion, rawIDs [][]byte, ok bool) {
 	for len(args) > 0 {
 		if refs := referencesOf(args[0]); refs != 0 && o.references == 0 {
 			o.references = refs
 			args = args[1:]
 			continue
 		}
-		if !engine.IsOption(args[0], "ids") || rawIDs != nil || len(args) < 2 {
+		if !engine.IsOption(args[0], "ids") || len(args) < 2 || rawIDs != nil && !tx.HasLevel(engine.LevelCompat) {
 			r.Error(command.ErrSyntax)
 			return o, nil, false
 		}
@@ -91,11 +91,16 @@ func referencesOf(arg []byte) references {
 
 // findDeletion parses c.Args[from:] and looks up the stream. For a missing key it replies and returns false.
 func findDeletion(tx *engine.Tx, c *command.Call, from int, r command.Reply) (it *store.Item, s *store.Stream, o deletion, ok bool) {
-	o, rawIDs, ok := parseDeletion(c.Args[from:], r)
-	if !ok {
-		return nil, nil, o, false
+	if !tx.HasLevel(engine.LevelCompat) { // older builds check the options before the type
+		if _, _, ok := parseDeletion(tx, c.Args[from:], r); !ok {
+			return nil, nil, o, false
+		}
 	}
 	if it, s, ok = engine.Find[*store.Stream](tx, c.Args[1], r); !ok {
+		return nil, nil, o, false
+	}
+	o, rawIDs, ok := parseDeletion(tx, c.Args[from:], r)
+	if !ok {
 		return nil, nil, o, false
 	}
 	if o.ids, ok = idArgs(rawIDs, r); !ok {
@@ -121,10 +126,10 @@ func replyCodes(n, code int, r command.Reply) {
 }
 
 // delete removes an entry from the writable stream s if the policy allows it.
-func (o *deletion) delete(s *store.Stream, id streams.ID) (code int, deleted bool) {
+func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id streams.ID) (code int, deleted bool) {
 	_, exists := s.Log.Get(id)
 	switch {
-	case o.references == ackedOnly && exists && (s.Groups.Len() == 0 || id.Compare(o.deliveredToAll) > 0 || s.PendingSomewhere(id)):
+	case o.references == ackedOnly && o.referenced(tx, s, id, exists):
 		return entryKept, false
 	case o.references == delRef:
 		s.DropPending(id)
@@ -134,6 +139,14 @@ func (o *deletion) delete(s *store.Stream, id streams.ID) (code int, deleted boo
 	}
 	s.Delete(id)
 	return entryDeleted, true
+}
+
+// referenced reports whether a group has yet to read or acknowledge an ID.
+func (o *deletion) referenced(tx *engine.Tx, s *store.Stream, id streams.ID, exists bool) bool {
+	if !tx.HasLevel(engine.LevelCompat) && (!exists || s.Groups.Len() == 0) {
+		return exists // older builds keep every entry of a stream without groups
+	}
+	return id.Compare(o.deliveredToAll) > 0 || s.PendingSomewhere(id)
 }
 
 // storeAfterDelete stores the stream. It counts as modified for WATCH only if an entry was deleted.
@@ -155,7 +168,7 @@ func xdelex(tx *engine.Tx, c *command.Call, r command.Reply) {
 	anyDeleted := false
 	r.Array(len(o.ids))
 	for _, id := range o.ids {
-		code, deleted := o.delete(s, id)
+		code, deleted := o.delete(tx, s, id)
 		anyDeleted = anyDeleted || deleted
 		r.Int(int64(code))
 	}
@@ -181,7 +194,7 @@ func xackdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 			r.Int(entryAbsent)
 			continue
 		}
-		code, deleted := o.delete(s, id)
+		code, deleted := o.delete(tx, s, id)
 		if code == entryAbsent { // deleted before it was acknowledged
 			code = entryDeleted
 		}

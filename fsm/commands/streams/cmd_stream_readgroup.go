@@ -101,7 +101,7 @@ func serveGroup(tx *engine.Tx, o *readOptions, read *groupRead) {
 	top, exists := s.Log.Last()
 	newer := exists && top.ID.Compare(g.LastDelivered) > 0
 	read.claims = read.undelivered && o.claim
-	claims := read.claims && g.IdleFor(o.minIdle, tx.Now)
+	claims := read.claims && tx.State.CanClaim(s, g, tx.Now-o.minIdle)
 	if read.undelivered && !newer && !claims {
 		return
 	}
@@ -122,14 +122,15 @@ func serveGroup(tx *engine.Tx, o *readOptions, read *groupRead) {
 	propagateGroupRead(tx, read, s, g)
 }
 
-// claimIdle claims the entries that have been idle long enough, from any consumer. Like XCLAIM, it drops deleted
-// entries from the PEL.
+// claimIdle claims the entries that have been idle long enough, from any consumer.
 func claimIdle(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, read *groupRead) {
-	now := tx.Clock
+	now, skips := tx.Clock, tx.State.ClaimSkipsMax()
 	for p := range g.Oldest(now - o.minIdle) {
 		e, exists := s.Log.Get(p.ID)
 		if !exists {
-			read.deleted = append(read.deleted, p.ID)
+			if skips--; skips < 0 {
+				read.deleted = append(read.deleted, p.ID)
+			}
 			continue
 		}
 		read.claimed = append(read.claimed, p)

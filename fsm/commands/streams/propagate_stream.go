@@ -79,7 +79,7 @@ func propagateDeleted(tx *engine.Tx, c *command.Call) {
 	if c.Spec.Name == "xackdel" {
 		from = 3
 	}
-	o, words, _ := parseDeletion(c.Args[from:], command.Discard)
+	o, words, _ := parseDeletion(tx, c.Args[from:], command.Discard)
 	ids, _ := idArgs(words, command.Discard)
 	p, s := tx.State.Propagation.Touched[0], touchedStream(tx)
 	for _, id := range ids {

@@ -130,7 +130,7 @@ func set(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(command.ErrWrongType)
 		return
 	}
-	refused, ok := o.conditionFails(it, r)
+	refused, ok := o.conditionFails(tx, it, r)
 	if !ok {
 		return
 	}
@@ -153,14 +153,14 @@ func set(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 // conditionFails reports whether NX, XX or an IF condition prevents the SET. it is nil for a missing key.
-func (o *setOptions) conditionFails(it *store.Item, r command.Reply) (refused, ok bool) {
+func (o *setOptions) conditionFails(tx *engine.Tx, it *store.Item, r command.Reply) (refused, ok bool) {
 	switch {
 	case o.cond.kind == noCondition:
 		return (o.nx && it != nil) || (o.xx && it == nil), true
 	case it == nil:
 		return !o.cond.negated(), true
 	}
-	holds, ok := o.cond.matches(it.Value(), r)
+	holds, ok := o.cond.matches(tx, it.Value(), r)
 	return !holds, ok
 }
 

@@ -68,14 +68,18 @@ func (o valueCondition) negated() bool { return o.kind == ifNotEqual || o.kind =
 const digestDigits = 16
 
 // matches reports whether v meets the condition.
-func (o valueCondition) matches(v store.Value, r command.Reply) (holds, ok bool) {
+func (o valueCondition) matches(tx *engine.Tx, v store.Value, r command.Reply) (holds, ok bool) {
 	switch o.kind {
 	case ifEqual, ifNotEqual:
 		return (v.Len() == len(o.arg) && v.Text() == string(o.arg)) != o.negated(), true
 	case ifDigest, ifNotDigest:
 		// Redis validates only the length. A digest that is not hexadecimal simply never matches.
 		if len(o.arg) != digestDigits {
-			r.Error("ERR digest must be exactly 16 hexadecimal characters")
+			if tx.HasLevel(engine.LevelCompat) {
+				r.Error("ERR must be exactly 16 hexadecimal characters")
+			} else {
+				r.Error("ERR digest must be exactly 16 hexadecimal characters")
+			}
 			return false, false
 		}
 		return engine.IsOption(o.arg, digestOf(v)) != o.negated(), true
@@ -128,7 +132,7 @@ func delex(tx *engine.Tx, c *command.Call, r command.Reply) {
 			r.Error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 			return
 		}
-		if holds, ok := o.matches(it.Value(), r); !holds {
+		if holds, ok := o.matches(tx, it.Value(), r); !holds {
 			if ok {
 				r.Int(0)
 			}
@@ -146,7 +150,7 @@ func delifeq(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	equal := false
 	if it != nil {
-		equal, _ = valueCondition{ifEqual, c.Args[2]}.matches(it.Value(), r)
+		equal, _ = valueCondition{ifEqual, c.Args[2]}.matches(tx, it.Value(), r)
 	}
 	if equal {
 		tx.Remove(c.Args[1], it)

@@ -1,0 +1,58 @@
+package integration
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testenv"
+)
+
+// notCompared lists, by reason, the commands that no script sends to a real server.
+var notCompared = map[string]string{
+	"TestMigrate, TestMonitor, TestRedisCLI and TestRedisReplicas run them with Redis": "migrate monitor sync psync",
+
+	"they come from Redis 8.10, which is newer than the servers of the tests": "lmovem blmovem sdiffcard sunioncard",
+
+	"Redoubt refuses them": `cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|delslots
+		cluster|delslotsrange cluster|flushslots cluster|forget cluster|meet cluster|replicate cluster|reset
+		cluster|saveconfig cluster|set-config-epoch cluster|setslot
+		sentinel|debug sentinel|monitor sentinel|remove sentinel|set sentinel|simulate-failure`,
+}
+
+// pinnedVersion returns the version of a server that make test-full installs.
+func pinnedVersion(t *testing.T, server string) string {
+	match := regexp.MustCompile(server + `=([\d.]+)`).FindSubmatch(testenv.ReadFile(t, "../scripts/newer-servers.sh"))
+	if match == nil {
+		t.Fatalf("newer-servers.sh does not install %s", server)
+	}
+	return string(match[1])
+}
+
+func TestEveryCommandRunsOnARealServer(t *testing.T) {
+	redis, valkey := pinnedVersion(t, "redis-server"), pinnedVersion(t, "valkey-server")
+	called, excused := map[string]bool{}, map[string]bool{}
+	for _, s := range loadScripts(t, func(s *replytest.Script) bool {
+		if isValkeys(s) {
+			return !replytest.Newer(s.Since, valkey)
+		}
+		return !replytest.Newer(s.Since, redis)
+	}) {
+		for _, name := range s.ForOracle().Commands() {
+			called[name] = true
+		}
+	}
+	for _, names := range notCompared {
+		for name := range strings.FieldsSeq(names) {
+			if excused[name] = true; called[name] || allCommands().Get(name) == nil {
+				t.Errorf("remove %s from notCompared", name)
+			}
+		}
+	}
+	for spec := range allCommands().Each {
+		if !called[spec.Name] && !excused[spec.Name] && !strings.HasPrefix(spec.Name, "redoubt") {
+			t.Errorf("no script in %s sends %s to a real server", scriptDir, spec.Name)
+		}
+	}
+}
