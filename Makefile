@@ -6,6 +6,8 @@ VERSION     ?= $(patsubst v%,%,$(shell git describe --tags --dirty 2>/dev/null))
 # The same source gives the same binary: no paths, no C.
 # Tests and linters use the same flags, so that all share one build cache. No target keeps debug information.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+export CGO_ENABLED := 0
+MAKEFLAGS   += --no-print-directory
 BUILD_FLAGS := -ldflags '-s -w$(if $(VERSION), -X main.version=$(VERSION))'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
@@ -32,7 +34,7 @@ go-version:
 	echo "Redoubt needs Go $$(sed -n 's/^go //p' go.mod) or later (https://go.dev/dl); this is: $$($(GO) version 2>&1)" >&2; exit 1; }
 
 build: go-version ## bin/redoubt
-	CGO_ENABLED=0 $(GO) build $(BUILD_FLAGS) -o bin/redoubt ./cmd/redoubt
+	$(GO) build $(BUILD_FLAGS) -o bin/redoubt ./cmd/redoubt
 
 PREFIX ?= /usr/local
 install: build ## redoubt into PREFIX/bin (/usr/local/bin)
@@ -48,8 +50,22 @@ SHORT := -short
 test test-full: export REDOUBT_SKIPPED := $(shell mktemp -u)
 PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(wc -l <"$$REDOUBT_SKIPPED") \
 	"skipped for want of root, namespaces or tools" $$(cat "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
-test: test-deps lint unit integration ## everything that CI runs
+test: fmt-check ## everything that CI runs
+	@$(MAKE) -j2 test-deps compile
+	@$(MAKE) -j2 unit-then-integration lint-when-idle
 	@$(PASSED)
+
+# Installing packages and running clusters leave cores idle. The compiler uses them during the former and the linters
+# during the latter, at the lowest priority so that they do not delay tests. The test stages never overlap.
+.PHONY: compile unit-then-integration lint-when-idle
+compile:
+	$(LAZY_GC) $(GO) list -export -test ./... >/dev/null
+
+unit-then-integration: unit
+	@$(MAKE) integration
+
+lint-when-idle:
+	@nice -n 19 $(MAKE) vet staticcheck
 
 test-full: SHORT :=
 test-full: test-deps lint lint-software unit fuzz-short integration conformance-quick ## make test, the long way
@@ -70,8 +86,10 @@ fmt-check:
 # The programs that use Go libraries of Redis's are a module of their own.
 SOFTWARE := integration/software/go
 
-# Collecting garbage less often makes the linters and the state machine's tests faster.
-LAZY_GC := GOGC=400
+# Collecting garbage less often makes the toolchain and the state machine's tests faster. Tests of servers must not
+# inherit the setting, because it turns off their own tuning.
+LAZY_GC   := GOGC=400
+NORMAL_GC := -exec 'env -u GOGC'
 
 vet:
 	$(LAZY_GC) $(GO) vet ./...
@@ -88,10 +106,10 @@ RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotStopsNobody|TestChaos|T
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/cmddocs ./internal/sockio
-GO_TEST = $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
-GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -race
+GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
+GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) -race
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
-	$(LAZY_GC) $(GO_TEST) $(PLAIN)
+	$(GO_TEST) $(PLAIN)
 	$(GO_RACE) $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
@@ -129,7 +147,7 @@ flips: ## FLIPS random bit flips in every kind of file of a data directory, and 
 integration: test-deps ## whole clusters of real processes, and the comparison with redis-server
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
-	$(GO_TEST) -count=1 -parallel 6 $(INTEGRATION)
+	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel 6 $(INTEGRATION)
 
 # For instance: make conformance CONFORMANCE_FLAGS="-quick -floor 90 -o report.md", or CONFORMANCE_FLAGS="unit/type/string".
 CONFORMANCE_FLAGS ?=
