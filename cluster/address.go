@@ -33,7 +33,7 @@ func (n *Node) takeAddressFrom(ctx context.Context, owner raft.Server, m fsm.Mem
 	}
 	if m.ID != n.cfg.NodeID {
 		if ask(id) == nil {
-			return fmt.Errorf("%w: node %s answers at %s, the address that node %s gives for its own", ErrRefusedOp, id, m.RaftAddr, m.ID)
+			return fmt.Errorf("%w: node %s answers at %s, the address that node %s advertises", ErrRefusedOp, id, m.RaftAddr, m.ID)
 		}
 		if err := ask(m.ID); err != nil {
 			return fmt.Errorf("%w: the address %s belongs to node %s, and node %s does not answer there: %w", ErrRefusedOp, m.RaftAddr, id, m.ID, err)

@@ -56,7 +56,7 @@ var (
 	errOtherProcess = errors.New("another process of the node is known")
 	// errVerifying refuses a process temporarily. Without it, two nodes that verify each other would recurse until they
 	// time out, since each probe opens a connection that triggers another probe.
-	errVerifying = errors.New("this node is finding out which process of that node counts")
+	errVerifying = errors.New("this node is still checking which process of that node is the original")
 )
 
 // check returns a non-nil first if the peer's process must be verified in the background.
@@ -171,7 +171,7 @@ func (n *Node) verifyProcess(to transport.Target, caller string) error {
 	}
 	switch {
 	case errors.Is(err, transport.ErrBackoff), errors.Is(err, transport.ErrBusy):
-		return fmt.Errorf("node %s was started again, or there is a copy of it, and its address can't be asked now: %w", to.NodeID, err)
+		return fmt.Errorf("node %s was restarted or copied, and its address cannot be checked now: %w", to.NodeID, err)
 	case err != nil || there == "": // nothing is there, or an older build
 		p.current = caller
 		return nil

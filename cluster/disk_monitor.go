@@ -312,7 +312,7 @@ func (d *diskMonitor) fullError() error {
 	const mib = 1 << 20
 	free, total, reserve := d.free.Load(), d.total.Load(), d.reserve.Load()
 	if next := d.nextSnapshotSize(); free >= reserve {
-		return fmt.Errorf("%w: the data of node %s take %d MiB, and of its disk of %d MiB %d are left, where the next snapshot needs as much again and %d MiB are kept free; delete data or enlarge the disk",
+		return fmt.Errorf("%w: the data of node %s take %d MiB, and the next snapshot needs as much again, but its %d MiB disk has %d MiB left and %d MiB are reserved; delete data or enlarge the disk",
 			ErrDiskFull, d.n.cfg.NodeID, next/mib, total/mib, free/mib, reserve/mib)
 	}
 	return fmt.Errorf("%w: node %s has %d MiB left on its disk and refuses writes below %d MiB", ErrDiskFull, d.n.cfg.NodeID, free/mib, reserve/mib)

@@ -94,7 +94,7 @@ func decodeForwardResult(b []byte) forwardResult {
 	return e
 }
 
-var errDuplicate = errors.New("the message has come before")
+var errDuplicate = errors.New("duplicate message")
 
 // dedup remembers forwarded requests so that a duplicate is never logged. That includes requests refused before this
 // node led, because their sender has retried under a new number. Each request names the oldest attempt that its sender

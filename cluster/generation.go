@@ -82,7 +82,7 @@ func (n *Node) superseded(id string) bool {
 func (n *Node) rejectForeignPeer(peer transport.Identity, own string) error {
 	switch {
 	case Supersedes(own, peer.ClusterID):
-		return fmt.Errorf("the data of node %s are of the time before this cluster was recovered: start it with --rejoin", peer.NodeID)
+		return fmt.Errorf("the data of node %s predate the recovery of this cluster: start it with --rejoin", peer.NodeID)
 	case Supersedes(peer.ClusterID, own):
 		n.handleSuccessor(peer)
 		return fmt.Errorf("node %s belongs to a later generation of this cluster", peer.NodeID)

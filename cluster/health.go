@@ -8,7 +8,7 @@ import (
 )
 
 // SingleNodeWarning is the warning for a cluster of one node.
-const SingleNodeWarning = "one node has the only copy of the data: two more that join it (redoubt server --join) let any of them fail"
+const SingleNodeWarning = "one node has the only copy of the data: add two more (redoubt server --join) to survive a failure"
 
 // TwoVotersWarning is the warning for a cluster of two voters.
 const TwoVotersWarning = "two voting nodes keep two copies of the data, but while either is down the other refuses writes: " +
@@ -39,7 +39,7 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 		m := &out.Members[i]
 		m.Problems = n.problemsOf(m, clocks)
 		if m.Level < newest && m.RespAddr != "" {
-			m.Problems = append(m.Problems, fmt.Sprintf("it runs an older build (%s): what is new waits until every node is upgraded", m.Version))
+			m.Problems = append(m.Problems, fmt.Sprintf("it runs an older build (%s): new features stay off until every node is upgraded", m.Version))
 		}
 		if !m.Voter {
 			continue
@@ -74,12 +74,12 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 	}
 	switch {
 	case logAhead > logclock.Tolerance:
-		report("log time is %s the clocks: it runs at half speed until they have caught up, and what expires at a given date does so early", formatOffset(logAhead))
+		report("log time is %s the clocks: it runs at half speed until they have caught up, and keys with an absolute expiry time expire early", formatOffset(logAhead))
 	case logAhead < -logclock.Tolerance:
-		report("log time is %s the clocks: it follows once they have said so for ten seconds", formatOffset(logAhead))
+		report("log time is %s the clocks: it is corrected once they have agreed for ten seconds", formatOffset(logAhead))
 	}
 	if serving == 1 && voters > 1 {
-		report("one node alone can serve clients; the other voters are witnesses")
+		report("only one node can serve clients; the other voters are witnesses")
 	}
 }
 
@@ -99,17 +99,17 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	case "removed":
 		report("it was removed from the cluster")
 	case "candidate":
-		report("it looks for a leader")
+		report("it is looking for a leader")
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	if limit := max(aliveWithin, 2*n.cfg.Profile.Heartbeat); m.State == "follower" && (silence < 0 || silence > limit) {
-		report("it hears nothing of the leader")
+		report("it has lost contact with the leader")
 	}
 	if m.Lag > healthyLagMax {
 		report("it is %d entries behind", m.Lag)
 	}
 	if !m.Voter && !m.Standby && m.State == "follower" {
-		report("it does not vote yet: it becomes a voter by itself once it has caught up")
+		report("it does not vote yet: it becomes a voter automatically once it has caught up")
 	}
 	if m.DiskLow {
 		report("its disk is nearly full: it refuses writes until there is room")

@@ -36,7 +36,7 @@ func (n *Node) checkLevel(m fsm.Member) error {
 		at = max(at, fsm.LevelShards)
 	}
 	if m.Level < at {
-		return fmt.Errorf("%w: node %s runs a build (%s) of level %d, and the cluster does what came with level %d: upgrade the node", ErrRefusedOp, m.ID, m.Version, m.Level, at)
+		return fmt.Errorf("%w: node %s runs a build (%s) of level %d, but the cluster requires level %d: upgrade the node", ErrRefusedOp, m.ID, m.Version, m.Level, at)
 	}
 	return nil
 }

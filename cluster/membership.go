@@ -96,7 +96,7 @@ func (n *Node) lockMembership(ctx context.Context) error {
 	case n.membershipLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("another membership operation is under way: %w", ctx.Err())
+		return fmt.Errorf("another membership operation is in progress: %w", ctx.Err())
 	case <-n.closing:
 		return ErrClosed
 	}
@@ -130,7 +130,7 @@ func (n *Node) server(id string) (raft.Server, bool) {
 // the addresses.
 func (n *Node) addNonvoter(ctx context.Context, m fsm.Member) error {
 	if m.ID == "" || m.RaftAddr == "" || m.RespAddr == "" || m.Instance == "" {
-		return fmt.Errorf("%w: a joining node must tell its id, addresses and instance", ErrRefusedOp)
+		return fmt.Errorf("%w: a joining node must send its id, addresses and instance", ErrRefusedOp)
 	}
 	if err := n.checkLevel(m); err != nil {
 		return err
@@ -203,7 +203,7 @@ func (n *Node) promote(id string) error {
 		return nil
 	}
 	if !n.caughtUp(id) {
-		return fmt.Errorf("%w: node %s has not caught up; it will be promoted by itself once it has", ErrRefusedOp, id)
+		return fmt.Errorf("%w: node %s has not caught up; it will be promoted automatically once it has", ErrRefusedOp, id)
 	}
 	return n.wait(n.raft.AddVoter(s.ID, s.Address, 0, n.opTimeout()))
 }
@@ -307,9 +307,9 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
 	case voters == 0:
 		return fmt.Errorf("%w: node %s is the last voter", ErrRefusedOp, id)
 	case n.dataVoters(id) == 0 && !n.isWitness(id):
-		return fmt.Errorf("%w: without node %s only witnesses would vote, and nobody could serve clients", ErrRefusedOp, id)
+		return fmt.Errorf("%w: without node %s only witnesses would vote, and no node could serve clients", ErrRefusedOp, id)
 	case alive < voters/2+1:
-		return fmt.Errorf("%w: without node %s only %d of %d voters would be reachable, which is no majority", ErrRefusedOp, id, alive, voters)
+		return fmt.Errorf("%w: without node %s only %d of %d voters would be reachable, which is not a majority", ErrRefusedOp, id, alive, voters)
 	}
 	return nil
 }
@@ -337,7 +337,7 @@ func (n *Node) drain(ctx context.Context, id string, on bool) error {
 	}
 	if on && id == n.cfg.NodeID {
 		if _, ok := n.chooseTarget("", nil); !ok {
-			return fmt.Errorf("%w: no other voter could take leadership over", ErrRefusedOp)
+			return fmt.Errorf("%w: no other voter could become the leader", ErrRefusedOp)
 		}
 	}
 	if err := n.updateMember(id, func(m *fsm.Member) { m.Drained = on }); err != nil {

@@ -23,7 +23,7 @@ const (
 	backupsMax = 4
 )
 
-var errBackups = fmt.Errorf("%d backups are under way on this node; try again later", backupsMax)
+var errBackups = fmt.Errorf("%d backups are in progress on this node; try again later", backupsMax)
 
 // WriteBackup writes the applied state as an RDB file with checksums and the metadata that a restore needs.
 func (n *Node) WriteBackup(w io.Writer) error {
@@ -87,9 +87,9 @@ func (n *Node) Restore(s fsm.RestoreStep, part []byte) (command.Outcome, error) 
 	case !n.Leading():
 		return command.Refused, ErrNotLeader
 	case len(part) > RestorePartBytesMax:
-		return command.Refused, fmt.Errorf("%w: a part of %d bytes, the most is %d", ErrTooLarge, len(part), RestorePartBytesMax)
+		return command.Refused, fmt.Errorf("%w: a part of %d bytes exceeds the maximum of %d", ErrTooLarge, len(part), RestorePartBytesMax)
 	case s.Bytes > RestoreBytesMax:
-		return command.Refused, fmt.Errorf("a backup of %d bytes; the most is %d", s.Bytes, int64(RestoreBytesMax))
+		return command.Refused, fmt.Errorf("a backup of %d bytes exceeds the maximum of %d", s.Bytes, int64(RestoreBytesMax))
 	case s.Op != fsm.RestoreDrop:
 		if err := n.machine.CheckRestore(); err != nil {
 			return command.Refused, err

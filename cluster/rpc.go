@@ -46,7 +46,7 @@ func (p probeResponse) append(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(p.wallMillis))
 }
 
-var errMalformed = errors.New("a node gave an answer of the wrong form")
+var errMalformed = errors.New("a node sent a malformed response")
 
 func decodeProbe(b []byte) (probeResponse, error) {
 	if len(b) != probeBytes {

@@ -71,7 +71,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 
 func noTarget(id string) error {
 	if id != "" {
-		return fmt.Errorf("%w: %s is no reachable voter that may lead", ErrNoSuchNode, id)
+		return fmt.Errorf("%w: %s is not a reachable voter that may lead", ErrNoSuchNode, id)
 	}
 	return fmt.Errorf("%w: no other voter is reachable", ErrNoSuchNode)
 }

@@ -43,7 +43,7 @@ func (t guardedTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAd
 // Consumer implements raft.Transport.
 func (t guardedTransport) Consumer() <-chan raft.RPC { return t.n.rpcFilter.out }
 
-var errTransferTimeout = errors.New("the node that was to take leadership over did not answer in time")
+var errTransferTimeout = errors.New("the target of the leadership transfer did not answer in time")
 
 // TimeoutNow implements raft.Transport with a timeout of Profile.Suspicion. Raft refuses all writes until this call
 // returns, even after it has given up the transfer (leaderLoop waits for doneCh).

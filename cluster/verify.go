@@ -38,7 +38,7 @@ func (n *Node) verifyMember(peer transport.Identity) error {
 	case known && m.Instance == peer.Instance:
 		return nil
 	case known && n.machine.Retired(peer.Instance):
-		return fmt.Errorf("node %s was removed and let in again with other data since: the data directory of instance %s is out of date", peer.NodeID, peer.Instance)
+		return fmt.Errorf("node %s was removed and has since rejoined with other data: the data directory of instance %s is out of date", peer.NodeID, peer.Instance)
 	case own != "" && peer.ClusterID == own && !n.Leading():
 		return nil
 	case known, own != "" && peer.ClusterID == "" && n.Voters()[peer.NodeID]:
@@ -54,7 +54,7 @@ const addressChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012345
 
 var (
 	errID      = errors.New("a new node's id must not have control characters")
-	errAddress = errors.New("that is no address host:port")
+	errAddress = errors.New("the address must be host:port")
 )
 
 // CheckID validates the ID of a new node. Existing members keep their IDs even if they would fail.

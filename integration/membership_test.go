@@ -104,7 +104,7 @@ func TestOperateByCLI(t *testing.T) {
 	if lead := c.Leader(); lead == other {
 		t.Errorf("%s leads although it is drained", other.ID)
 	}
-	refusedCLI(t, c.Leader(), "no reachable voter", "transfer-leader", "--to", other.ID)
+	refusedCLI(t, c.Leader(), "not a reachable voter", "transfer-leader", "--to", other.ID)
 	c.Leader().Kill9() // a drained node may win the election, but must then transfer leadership
 	c.Await("a node that is not drained leads", func() bool {
 		return len(c.Up()) == 2 && c.Leader() != other
@@ -118,7 +118,7 @@ func TestOperateByCLI(t *testing.T) {
 	if m, _ := mustStatus(t, c.Leader()).Member(other.ID); m.Voter || !m.Standby {
 		t.Errorf("demoted: %+v", m)
 	}
-	refusedCLI(t, c.Leader(), "no reachable voter", "transfer-leader", "--to", other.ID)
+	refusedCLI(t, c.Leader(), "not a reachable voter", "transfer-leader", "--to", other.ID)
 	mustCLI(t, c.Leader(), "promote", other.ID)
 	c.AwaitVoters(3)
 
@@ -132,8 +132,8 @@ func TestOperateByCLI(t *testing.T) {
 	lead := c.Leader()
 	down, stays := c.Followers()[0], c.Followers()[1]
 	down.Kill9()
-	refusedCLI(t, lead, "no majority", "remove", stays.ID)
-	refusedCLI(t, lead, "no majority", "demote", stays.ID)
+	refusedCLI(t, lead, "not a majority", "remove", stays.ID)
+	refusedCLI(t, lead, "not a majority", "demote", stays.ID)
 	down.Restart()
 	c.AwaitVoters(3)
 }
@@ -210,7 +210,7 @@ func TestLostDirectory(t *testing.T) {
 	// The leader refuses the removal until it has reconnected to the restarted voter. Afterwards the node may join.
 	c.Await("the node is removed", func() bool {
 		_, errs, code := cli(t, c.Leader(), "remove", lost.ID)
-		if code != 0 && !strings.Contains(errs, "no majority") {
+		if code != 0 && !strings.Contains(errs, "not a majority") {
 			t.Fatal(errs)
 		}
 		return code == 0

@@ -67,7 +67,7 @@ func TestCertificatesReplaced(t *testing.T) {
 		if out, err := asked("tls"); err != nil || out != "v" {
 			t.Fatalf("redis-cli --tls: %q, %v", out, err)
 		}
-		return strings.Contains(lead.Log(), "THE NEW TLS FILES ARE OF NO USE")
+		return strings.Contains(lead.Log(), "THE NEW TLS FILES ARE INVALID")
 	})
 	replaceFile(t, key, at("tls", lead.ID+".key"))
 

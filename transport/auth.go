@@ -46,7 +46,7 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 		return Identity{}, err
 	}
 	if peer.purpose != purpose || peer.nonce == own.nonce {
-		return Identity{}, fmt.Errorf("%w: the answer is not to this hello", ErrProtocol)
+		return Identity{}, fmt.Errorf("%w: the response does not match this hello", ErrProtocol)
 	}
 	if err := s.checkSecretFlag(peer.hasSecret); err != nil {
 		return Identity{}, err

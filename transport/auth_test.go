@@ -162,7 +162,7 @@ func TestReflectionToTheDialer(t *testing.T) {
 			raw, _ := readMessage(c, msgHello)
 			_, _ = c.Write(appendMessage(appendPrefix(nil), msgHello, raw))
 		})
-		wantErr(t, err, ErrProtocol, "not to this hello")
+		wantErr(t, err, ErrProtocol, "does not match this hello")
 	})
 	t.Run("its own proof", func(t *testing.T) {
 		err := scripted(t, func(c net.Conn) {

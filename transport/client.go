@@ -40,7 +40,7 @@ func parseTarget(s string) Target {
 
 func (to Target) check(peer Identity) error {
 	if to.NodeID != "" && peer.NodeID != to.NodeID {
-		return fmt.Errorf("node %s answers at %s, where node %s was looked for", peer.NodeID, to.Addr, to.NodeID)
+		return fmt.Errorf("node %s answers at %s, where node %s was expected", peer.NodeID, to.Addr, to.NodeID)
 	}
 	return nil
 }

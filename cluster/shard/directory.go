@@ -63,7 +63,7 @@ func (d *directory) publishLocked(s *slots.State, b *slots.Book) {
 	close(d.view.Swap(&view{s, b, make(chan struct{})}).replaced)
 }
 
-// notify wakes those who wait for a change.
+// notify wakes the goroutines that wait for a change.
 func (d *directory) notify() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,7 +14,7 @@ type statement struct {
 	// Report is nil if the log does not know that its cluster is a shard.
 	Report *slots.Report `json:"report,omitempty"`
 	Page   *slots.Page   `json:"page,omitempty"`
-	// Error says why the responder could not observe the request's report. Its own report is valid all the same.
+	// Error says why the responder could not observe the request's report. Its own report is still valid.
 	Error string `json:"error,omitempty"`
 }
 

@@ -35,7 +35,7 @@ type pullRequest struct {
 type pullResponse struct {
 	Export uint64      `json:"export"`
 	Batch  slots.Batch `json:"batch"`
-	// Refusal says why asking again is of no use.
+	// Refusal is a permanent error, which the target does not retry.
 	Refusal string `json:"refusal,omitempty"`
 	data    []byte
 }

@@ -68,7 +68,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 
 	runClusterFails(t, "no such node", at(0, "remove", "n2")...)
-	runClusterFails(t, "no reachable voter", at(0, "transfer-leader", "--to", "n2")...)
+	runClusterFails(t, "not a reachable voter", at(0, "transfer-leader", "--to", "n2")...)
 	runCluster(t, at(0, "remove", "n3")...)
 	runClusterFails(t, "last voter", at(0, "remove", "n1")...)
 	runClusterFails(t, "in a cluster already", at(0, "join", "--to", nodes[2].resp)...)

@@ -21,7 +21,7 @@ func (r *replyError) Error() string { return r.text }
 // errHost guards against DNS rebinding. Without a password, access depends only on where the browser is in the network,
 // which would also admit a foreign page whose domain resolves to this port. Such a page sends its domain as Host, so
 // passwordless requests must use an IP address or localhost.
-var errHost = errors.New("without a password this port is to be asked for by its address, or as localhost")
+var errHost = errors.New("without a password, open this port by its IP address or as localhost")
 
 // commandTimeout bounds a console command. It exceeds the 15 s that the node allows an operation.
 const commandTimeout = 20 * time.Second

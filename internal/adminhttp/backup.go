@@ -32,7 +32,7 @@ const (
 	backupTimeout = time.Minute
 )
 
-var errBackups = errors.New("too many backups wait to be fetched")
+var errBackups = errors.New("too many backups are waiting to be downloaded")
 
 func (b *backups) put(d *download) (token string, err error) {
 	b.mu.Lock()
@@ -87,7 +87,7 @@ func (s *Server) beginBackup(w http.ResponseWriter, r *http.Request) {
 func (s *Server) sendBackup(w http.ResponseWriter, r *http.Request) {
 	d := s.backups.take(r.PathValue("token"))
 	if d == nil {
-		http.Error(w, "this backup was fetched, or has waited too long", http.StatusNotFound)
+		http.Error(w, "this backup was already downloaded, or has expired", http.StatusNotFound)
 		return
 	}
 	defer d.conn.Close()

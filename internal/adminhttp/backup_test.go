@@ -27,7 +27,7 @@ func TestConsoleBackup(t *testing.T) {
 	if err := backup.Check(bytes.NewReader([]byte(file)), int64(len(file)), nil); err != nil {
 		t.Error(err)
 	}
-	p.expect(path, nil, 404, "fetched")
+	p.expect(path, nil, 404, "downloaded")
 	for range 16 {
 		p.beginBackup(withToken)
 	}

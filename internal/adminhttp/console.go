@@ -78,7 +78,7 @@ func (s *Server) shards(w http.ResponseWriter, r *http.Request, conn *respclient
 func (s *Server) history(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
 	span, err := time.ParseDuration(r.URL.Query().Get("span"))
 	if err != nil {
-		http.Error(w, "span is a duration, such as 15m", http.StatusBadRequest)
+		http.Error(w, "span must be a duration, such as 15m", http.StatusBadRequest)
 		return
 	}
 	var window json.RawMessage

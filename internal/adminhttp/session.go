@@ -30,7 +30,7 @@ const (
 
 var (
 	errSession  = errors.New("log in first")
-	errSessions = errors.New("too many people are logged in")
+	errSessions = errors.New("too many console sessions")
 )
 
 // begin opens a session. The caller has verified the credentials.
@@ -95,7 +95,7 @@ func (s *Server) logout(w http.ResponseWriter, r *http.Request) {
 
 func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 	if r.Header.Get("Content-Type") != "application/json" {
-		http.Error(w, "application/json is wanted", http.StatusUnsupportedMediaType)
+		http.Error(w, "the content type must be application/json", http.StatusUnsupportedMediaType)
 		return false
 	}
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, bodyBytesMax)).Decode(into); err != nil {

@@ -13,9 +13,9 @@ type rule struct {
 	may []string
 }
 
-// rules are the direction of imports: fsm knows none of the others, and in it data (store) know nothing of what
-// executes commands (engine), which knows nothing of the commands; cluster knows fsm and transport, resp knows the
-// vocabulary of fsm and asks for a cluster by an interface of its own, cmd wires.
+// rules fix the direction of imports. Package fsm imports none of the other layers; within it, the commands import
+// engine, which imports store. Package cluster imports fsm and transport. Package resp imports only fsm's shared types,
+// and reaches the cluster through its own interface.
 var rules = []rule{
 	{"fsm/command", []string{"internal/bufpool"}},
 	{"fsm/slots", nil},

@@ -89,7 +89,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > fileBytesMax {
-		return nil, fmt.Errorf("%s is no file of at most %d bytes", path, fileBytesMax)
+		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", path, fileBytesMax)
 	}
 	return os.ReadFile(path)
 }
@@ -154,8 +154,8 @@ func (p Paths) parse(c *contents) (*Keys, error) {
 
 func parseKeyPair(certFile, keyFile string, cert, key []byte) (*tls.Certificate, error) {
 	if bytes.Contains(key, []byte("ENCRYPTED")) {
-		return nil, fmt.Errorf("%s is protected by a password: keys with one are not supported; write it without, for this process "+
-			"alone to read (openssl pkey)", keyFile)
+		return nil, fmt.Errorf("%s is protected by a password: encrypted keys are not supported; decrypt it into a file that only"+
+			" this process can read (openssl pkey)", keyFile)
 	}
 	c, err := tls.X509KeyPair(cert, key)
 	if err != nil {

@@ -27,7 +27,7 @@ func Versions(text string) (least, most uint16, err error) {
 	for _, n := range named {
 		i := slices.IndexFunc(protocols, func(p opensslName) bool { return strings.EqualFold(p.name, n) })
 		if i < 0 {
-			return 0, 0, fmt.Errorf("%q is none of TLSv1, TLSv1.1, TLSv1.2 and TLSv1.3", n)
+			return 0, 0, fmt.Errorf("%q must be TLSv1, TLSv1.1, TLSv1.2 or TLSv1.3", n)
 		}
 		has[i] = true
 	}
@@ -37,7 +37,7 @@ func Versions(text string) (least, most uint16, err error) {
 		last--
 	}
 	if slices.Contains(has[first:last+1], false) {
-		return 0, 0, errors.New("a version between two others can't be left out")
+		return 0, 0, errors.New("the versions must be consecutive")
 	}
 	return protocols[first].id, protocols[last].id, nil
 }
@@ -74,7 +74,7 @@ func Ciphers(text string) ([]uint16, error) {
 			all = true
 		case strings.HasPrefix(w, "!") && slices.Contains(neverOffered, w[1:]):
 		default:
-			return nil, fmt.Errorf("%q is not supported: name some of %s, or DEFAULT", w, suiteNames())
+			return nil, fmt.Errorf("%q is not supported: choose from %s, or DEFAULT", w, suiteNames())
 		}
 	}
 	if all {

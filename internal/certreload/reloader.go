@@ -101,7 +101,7 @@ func (r *Reloader) logError(err error) {
 		return
 	}
 	r.lastError = err.Error()
-	r.log.Error("THE NEW TLS FILES ARE OF NO USE: the old certificates stay in use, until this node is restarted", "err", err)
+	r.log.Error("THE NEW TLS FILES ARE INVALID: the old certificates stay in use until this node is restarted", "err", err)
 }
 
 func (r *Reloader) read() error {
@@ -139,7 +139,7 @@ func (r *Reloader) logCertificate(s *state, again bool) {
 	end := []any{"file", s.settings.Cert, "subject", leaf.Subject.String(), "not_after", leaf.NotAfter.UTC().Format(time.RFC3339)}
 	switch {
 	case !leaf.NotAfter.After(r.now()):
-		r.log.Error("the TLS certificate has expired: nobody will accept it", end...)
+		r.log.Error("the TLS certificate has expired: clients and peers will reject it", end...)
 	case leaf.NotAfter.Sub(r.now()) < expirySoon:
 		r.log.Warn("the TLS certificate expires soon", end...)
 	case again:

@@ -126,7 +126,7 @@ func TestBrokenFiles(t *testing.T) {
 				kt.now.Add(int64(reloadInterval))
 				kt.wants("first")
 			}
-			if n := strings.Count(kt.log.String(), "OF NO USE"); n != 1 {
+			if n := strings.Count(kt.log.String(), "INVALID"); n != 1 {
 				t.Errorf("said %d times: %s", n, &kt.log)
 			}
 			if err := kt.k.Reload(); err == nil {
