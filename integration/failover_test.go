@@ -36,6 +36,9 @@ func TestFailoverUnderLoad(t *testing.T) {
 	t.Logf("from kill -9 of the leader to the first acknowledged write: %v", took)
 	slices.Sort(took)
 	t.Logf("min %s, median %s, max %s; %s", took[0], took[len(took)/2], took[len(took)-1], record)
+	if median := took[len(took)/2]; tooSlow(median, time.Second) {
+		t.Errorf("the median failover took %s; README.md promises less than a second", median)
+	}
 	record.Verify(c)
 	c.CheckDigests()
 	for _, n := range c.Nodes {
