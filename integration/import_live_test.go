@@ -110,7 +110,7 @@ func cutOver(t *testing.T, c *testcluster.Cluster, redis *respclient.Conn, l *so
 	l.stop()
 	began := time.Now()
 	c.Await("the cluster has all of the source's stream", func() bool {
-		offset := testcluster.ParseInfo(mustDo(t, redis, "INFO", "replication").Str)["master_repl_offset"]
+		offset := respclient.ParseInfo(mustDo(t, redis, "INFO", "replication").Str)["master_repl_offset"]
 		return c.Leader().Info("replication", "slave_repl_offset") == offset
 	})
 	if v, err := c.Leader().Try("REPLICAOF", "NO", "ONE"); err != nil || v.Str != "OK" {

@@ -168,7 +168,5 @@ func serverField(t *testing.T, addr, name string) string {
 	c, err := respclient.Dial(addr)
 	testenv.Must(t, err)
 	defer c.Close()
-	_, rest, _ := strings.Cut(mustDo(t, c, "INFO", "server").Str, "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\r\n")
-	return value
+	return respclient.ParseInfo(mustDo(t, c, "INFO", "server").Str)[name]
 }

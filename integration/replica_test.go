@@ -37,7 +37,7 @@ func (r *redisReplica) replicaOf(n *testcluster.Node) {
 
 func (r *redisReplica) info(section, field string) string {
 	r.t.Helper()
-	return testcluster.ParseInfo(mustDo(r.t, r.conn, "INFO", section).Str)[field]
+	return respclient.ParseInfo(mustDo(r.t, r.conn, "INFO", section).Str)[field]
 }
 
 func (r *redisReplica) awaitLink() {

@@ -39,15 +39,6 @@ func TestSentinelCommands(t *testing.T) {
 	}
 }
 
-// instance turns Sentinel's description of an instance into a map.
-func instance(v respclient.Value) map[string]string {
-	m := make(map[string]string)
-	for words := v.Strings(); len(words) > 1; words = words[2:] {
-		m[words[0]] = words[1]
-	}
-	return m
-}
-
 func TestSentinelFlags(t *testing.T) {
 	f := fakeFollower()
 	s := newRoleServer(t, f)
@@ -59,7 +50,7 @@ func TestSentinelFlags(t *testing.T) {
 			t.Fatal(v, err)
 		}
 		for _, e := range v.Elems {
-			all = append(all, instance(e)["flags"])
+			all = append(all, e.Fields()["flags"])
 		}
 		return all
 	}

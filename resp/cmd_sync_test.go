@@ -110,13 +110,7 @@ func (r *externalReplica) expect(want ...string) {
 
 func replicationInfo(t *testing.T, c *respclient.Conn) map[string]string {
 	t.Helper()
-	out := map[string]string{}
-	for _, line := range strings.Split(text(t, c, "INFO", "replication"), "\r\n") {
-		if name, value, ok := strings.Cut(line, ":"); ok {
-			out[name] = value
-		}
-	}
-	return out
+	return respclient.ParseInfo(text(t, c, "INFO", "replication"))
 }
 
 // A replica gets a snapshot, with a length or an EOF mark, and then the stream. It can resume after a reconnect.

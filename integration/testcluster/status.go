@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/respclient"
@@ -84,11 +83,7 @@ func dialAs(addr, password string) (*respclient.Conn, error) {
 	if err != nil || password == "" {
 		return conn, err
 	}
-	v, err := conn.Do("AUTH", password)
-	if err == nil && v.IsError() {
-		err = errors.New(v.Str)
-	}
-	if err != nil {
+	if _, err := respclient.Check(conn.Do("AUTH", password)); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	return conn, nil
@@ -111,11 +106,7 @@ func try(addr, password string, timeout time.Duration, args []string) (respclien
 	}
 	defer conn.Close()
 	conn.Timeout = timeout
-	v, err := conn.Do(args...)
-	if err == nil && v.IsError() {
-		err = errors.New(v.Str)
-	}
-	return v, err
+	return respclient.Check(conn.Do(args...))
 }
 
 // query sends a command that only reads the node's state. These are polled many times a second, so the node caches one
@@ -142,10 +133,7 @@ func (n *Node) query(args ...string) (respclient.Value, error) {
 		if other := n.statusConn.Swap(conn); other != nil {
 			_ = other.Close()
 		}
-		if v.IsError() {
-			err = errors.New(v.Str)
-		}
-		return v, err
+		return respclient.Check(v, nil)
 	}
 }
 
@@ -207,18 +195,7 @@ func (n *Node) Fields(section string) map[string]string {
 	if err != nil {
 		return nil
 	}
-	return ParseInfo(v.Str)
-}
-
-// ParseInfo parses the reply to INFO.
-func ParseInfo(text string) map[string]string {
-	fields := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
+	return respclient.ParseInfo(v.Str)
 }
 
 // InfoInt returns a numeric field of INFO, or 0 if it is missing.

@@ -13,11 +13,6 @@ import (
 // credentials may be empty. An empty user means the default user.
 type credentials struct{ user, password string }
 
-// replyError is an error reply of the RESP server.
-type replyError struct{ text string }
-
-func (r *replyError) Error() string { return r.text }
-
 // errHost guards against DNS rebinding. Without a password, access depends only on where the browser is in the network,
 // which would also admit a foreign page whose domain resolves to this port. Such a page sends its domain as Host, so
 // passwordless requests must use an IP address or localhost.
@@ -34,7 +29,7 @@ func (s *Server) connect(r *http.Request, c credentials) (*respclient.Conn, erro
 	}
 	nc, err := s.o.Connect(peer)
 	if err != nil {
-		return nil, &replyError{err.Error()}
+		return nil, respclient.ReplyError(err.Error())
 	}
 	conn := respclient.NewConn(nc)
 	conn.Timeout = commandTimeout
@@ -67,13 +62,9 @@ func authenticate(conn *respclient.Conn, c credentials) (wanted bool, err error)
 	return wanted, err
 }
 
-// do sends a command. An error reply is a *replyError.
+// do sends a command. An error reply is a respclient.ReplyError.
 func do(conn *respclient.Conn, words ...string) (respclient.Value, error) {
-	v, err := conn.Do(words...)
-	if err == nil && v.IsError() {
-		err = &replyError{v.Str}
-	}
-	return v, err
+	return respclient.Check(conn.Do(words...))
 }
 
 // isIPOrLocalhost reports whether a Host header has an address or localhost, with or without a port.
@@ -111,13 +102,13 @@ func (s *Server) authorize(r *http.Request, c credentials, words ...string) erro
 // writeError answers with an error's text and the status that fits it.
 func writeError(w http.ResponseWriter, err error) {
 	status := http.StatusBadGateway
-	var refusal *replyError
+	var refusal respclient.ReplyError
 	switch {
 	case errors.Is(err, errHost):
 		status = http.StatusForbidden
 	case errors.As(err, &refusal):
 		status = http.StatusConflict
-		switch code, _, _ := strings.Cut(refusal.text, " "); code {
+		switch code, _, _ := strings.Cut(string(refusal), " "); code {
 		case "NOAUTH", "WRONGPASS":
 			status = http.StatusUnauthorized
 		case "NOPERM", "DENIED":

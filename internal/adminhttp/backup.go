@@ -110,10 +110,7 @@ func (d *download) streamTo(w http.ResponseWriter) error {
 		if _, err := io.WriteString(w, piece); err != nil {
 			return err
 		}
-		v, err := d.conn.Receive()
-		if err == nil && v.IsError() {
-			err = &replyError{v.Str}
-		}
+		v, err := respclient.Check(d.conn.Receive())
 		if err != nil {
 			return err
 		}

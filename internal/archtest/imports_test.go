@@ -52,7 +52,7 @@ var rules = []rule{
 	{"resp/pause", []string{"fsm/command"}},
 	{"resp/resptest", []string{"fsm/...", "resp", "resp/auth", "resp/replication", "resp/stats", "resp/wire", "internal/..."}},
 	{"cmd", []string{"internal/...", "cluster", "cluster/storage", "fsm/slots", "resp"}},
-	{"internal/server", []string{"internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
+	{"internal/server", []string{"internal/atomicfile", "internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/replication", "resp/stats", "transport"}},
 	{"deploy", nil}, // tools of the release
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},
@@ -63,7 +63,7 @@ var rules = []rule{
 	tool("client", "cluster"),
 	tool("shardmap"),
 	tool("admin", "internal/shards", "cluster"),
-	tool("backup", "cluster", "fsm/...", "resp"),
+	tool("backup", "internal/atomicfile", "cluster", "fsm/...", "resp"),
 	tool("certgen"),
 	tool("devcluster", "internal/config", "internal/shards", "cluster", "cluster/storage"),
 	tool("importer", "internal/bufpool", "internal/redislink", "internal/splitargs", "cluster", "fsm/...", "resp", "resp/sentinel"),

@@ -3,11 +3,10 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
+	"github.com/redoubtdb/redoubt/internal/atomicfile"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -39,20 +38,8 @@ func writeAtomically(ctx context.Context, path string, write func(context.Contex
 	}
 	ctx, stop := terminal.Interruptible(ctx)
 	defer stop()
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".part-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // This does nothing after the rename.
-	if err := errors.Join(write(ctx, &syncedWriter{file: f}), f.Sync(), f.Close()); err != nil {
+	if err := atomicfile.Write(path, func(f *os.File) error { return write(ctx, &syncedWriter{file: f}) }); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return nil
 }

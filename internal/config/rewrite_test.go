@@ -90,7 +90,7 @@ func TestRewrite(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o640 {
 		t.Error(info.Mode(), err)
 	}
-	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), ".rewrite-*")); len(left) != 0 {
+	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), ".*.part-*")); len(left) != 0 {
 		t.Errorf("left behind: %v", left)
 	}
 	again := New()

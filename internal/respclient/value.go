@@ -82,3 +82,16 @@ func ParseInfo(text string) map[string]string {
 	}
 	return fields
 }
+
+// ReplyError is the text of an error reply.
+type ReplyError string
+
+func (e ReplyError) Error() string { return string(e) }
+
+// Check takes the results of Do or Receive, and turns an error reply into a ReplyError.
+func Check(v Value, err error) (Value, error) {
+	if err == nil && v.IsError() {
+		err = ReplyError(v.Str)
+	}
+	return v, err
+}

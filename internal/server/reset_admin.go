@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/atomicfile"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
@@ -46,21 +47,13 @@ func writeAdminFile(path, name, password string) error {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(path), "identity")); err != nil {
 		return fmt.Errorf("%s is not a node's data directory: %w", filepath.Dir(path), err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+adminFileName+"-*") // mode 0600
-	if err != nil {
+	return atomicfile.Write(path, func(f *os.File) error {
+		_, err := fmt.Fprintf(f, "%s %s\n", name, acl.Hash(password))
+		if owner, ok := dir.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+			err = errors.Join(err, f.Chown(int(owner.Uid), int(owner.Gid)))
+		}
 		return err
-	}
-	_, err = fmt.Fprintf(f, "%s %s\n", name, acl.Hash(password))
-	if owner, ok := dir.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
-		err = errors.Join(err, f.Chown(int(owner.Uid), int(owner.Gid)))
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-	}
-	return err
+	})
 }
 
 // AwaitAdmin waits for the node to delete the file, which it does after creating the user.

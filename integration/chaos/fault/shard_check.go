@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 )
 
@@ -152,7 +151,7 @@ func CheckNothingHidden(node string, do func(...string) (respclient.Value, error
 	if err = cmp.Or(err, usageErr, json.Unmarshal([]byte(reply.Str), &usage)); err != nil {
 		return err
 	}
-	fields := testcluster.ParseInfo(info.Str)
+	fields := respclient.ParseInfo(info.Str)
 	used, usedErr := strconv.ParseInt(fields["used_memory"], 10, 64)
 	explained, emptyErr := strconv.ParseInt(fields["used_memory_startup"], 10, 64)
 	for _, u := range usage {

@@ -2,7 +2,6 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
@@ -29,10 +28,7 @@ func (n *Node) do(limit time.Duration, args ...string) (respclient.Value, error)
 	conn := respclient.NewConn(nc)
 	defer conn.Close()
 	conn.Timeout = limit
-	v, err := conn.Do(args...)
-	if err == nil && v.IsError() {
-		err = errors.New(v.Str)
-	}
+	v, err := respclient.Check(conn.Do(args...))
 	if err != nil {
 		err = fmt.Errorf("%s: %.200s: %w", n.ID, strings.Join(args, " "), err)
 	}
@@ -61,7 +57,7 @@ func (n *Node) status() (*testcluster.Status, error) {
 // raftInfo returns the fields of INFO raft.
 func (n *Node) raftInfo() (map[string]string, error) {
 	v, err := n.Do("INFO", "raft")
-	return testcluster.ParseInfo(v.Str), err
+	return respclient.ParseInfo(v.Str), err
 }
 
 // leaderWait is how long a fault waits for a leader before it picks any node.
