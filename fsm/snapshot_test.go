@@ -150,7 +150,7 @@ func FuzzUnits(f *testing.F) {
 		if r.Err() != nil {
 			return
 		}
-		// What was decoded encodes to something that decodes the same.
+		// The decoded state survives another round trip.
 		var again command.UnitReader
 		again.Reset(q.Body)
 		n := 0

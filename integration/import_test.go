@@ -125,7 +125,7 @@ func (q query) run(t *testing.T, c *respclient.Conn) string {
 	return output
 }
 
-// runImport runs the command, and returns what it says and its exit status.
+// runImport runs the command, and returns its output and exit status.
 func runImport(t *testing.T, args ...string) (output string, status int) {
 	t.Helper()
 	return runRedoubt(t, append([]string{"import"}, args...)...)

@@ -37,7 +37,7 @@ func (c *Clock) Suspend(d time.Duration) {
 var (
 	// bubbleStart is when every bubble of testing/synctest begins.
 	bubbleStart = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-	// wallEpoch is what package time counts from in a time.Time with a monotonic reading.
+	// wallEpoch is the origin of the wall seconds in a time.Time with a monotonic reading.
 	wallEpoch = time.Date(1885, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 )
 

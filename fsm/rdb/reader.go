@@ -247,7 +247,7 @@ func (r *Reader) verifyChecksum() bool {
 	return r.err == nil && stored == sum
 }
 
-// AtEnd reports whether nothing follows what was read.
+// AtEnd reports whether the input is exhausted.
 func (r *Reader) AtEnd() bool { return r.at == len(r.buf) && !r.fill(1) && r.err == nil }
 
 // String reads a string value. A long one is returned in pieces, all of which must be consumed.

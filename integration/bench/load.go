@@ -26,8 +26,8 @@ const (
 	waitLimit   = "10000"          // milliseconds of WAIT
 )
 
-// template is a command whose words may end in a number: {n} is the number of a key at random (of each one in turn
-// where keys are filled), {id} the same with a fixed width, and {any} a number that is no key's.
+// template is a command whose words may end in a number: {n} is a random key number (or the next one while keys are
+// filled), {id} the same with a fixed width, and {any} a number that no key has.
 type template []word
 
 type word struct {
@@ -200,7 +200,7 @@ func (l load) drive(c client, number int, begin time.Time, turn *atomic.Int64, s
 		if every > 0 {
 			if early := due.Sub(from); early > 0 {
 				time.Sleep(early)
-				from = time.Now() // the timer's own lateness is no fault of the server
+				from = time.Now() // A late timer must not count against the server.
 			} else {
 				from = due
 			}

@@ -86,11 +86,11 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	numbers(fs, &o.pipelines, "pipelines", "commands in flight on each connection")
 	numbers(fs, &o.sizes, "sizes", "bytes of a value")
 	numbers(fs, &o.keys, "keys", "numbers of keys, or of members of a collection")
-	fs.IntVar(&o.nodes, "nodes", 3, "Redoubt nodes, of the Redis with replicas, and of etcd")
+	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes for Redoubt, replicated Redis and etcd")
 	fs.IntVar(&o.rounds, "rounds", 3, "how often each thing is measured; the median counts")
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
 	fs.DurationVar(&o.cell, "cell", 0, "how long one measurement takes (default: the mode's)")
-	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards: how long the nodes are idle; memory: between the filling and the second look")
+	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards: how long the nodes are idle; memory: the pause between the fill and the second sample")
 	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems")
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")
@@ -109,7 +109,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	case !known:
 		return o, fmt.Errorf("-mode is one of %s, got %q", strings.Join(slices.Sorted(maps.Keys(modes)), ", "), o.mode)
 	case o.nodes < 1 || o.rounds < 1 || o.failures < 1 || o.cell < 0 || o.rest < 0:
-		return o, errors.New("-nodes, -rounds and -failures are at least 1, -cell and -rest no less than 0")
+		return o, errors.New("-nodes, -rounds and -failures must be at least 1, and -cell and -rest must not be negative")
 	case o.shards < 2:
 		return o, errors.New("-shards must be at least 2")
 	}

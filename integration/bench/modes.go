@@ -210,7 +210,7 @@ func (s *system) awaitKeys(addr string, keys int) {
 	})
 }
 
-// compact brings what is on the disk into the form that is loaded fastest.
+// compact rewrites the data on disk in the form that loads fastest.
 func (s *system) compact() {
 	command := "BGREWRITEAOF"
 	if s.cluster != nil {

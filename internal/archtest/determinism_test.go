@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// impurePackages are what the state machine must not import, each with everything below it: clocks and chance come in
-// with the log entry, and nothing goes out but replies.
+// impurePackages and their subpackages must not be imported by the state machine. Time and randomness come
+// from the log entry, and its only output is replies.
 var impurePackages = []string{
 	"math/rand", "crypto/rand", "hash/maphash", "net", "os", "os/exec", "io/ioutil", "syscall", "runtime", "log", "context",
 	"golang.org/x/sys", "github.com/hashicorp/raft",

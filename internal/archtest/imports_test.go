@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// rule says what the packages at dir and below may import of this module, where no longer dir has a rule of its own. A
+// rule says what the packages at dir and below may import of this module, unless a more specific rule applies. A
 // pattern that ends in /... stands for a directory and everything below it.
 type rule struct {
 	dir string

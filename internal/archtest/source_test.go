@@ -19,7 +19,7 @@ const (
 	root   = "../.."
 )
 
-// file is a parsed file of the project that is no test.
+// file is a parsed non-test file of the project.
 type file struct {
 	dir  string // of the package, from the root of the module, with slashes
 	name string
@@ -27,7 +27,7 @@ type file struct {
 	tree *ast.File
 }
 
-// position is where a node stands, for a message.
+// position formats a node's location for a message.
 func (f *file) position(n ast.Node) string {
 	p := f.set.Position(n.Pos())
 	return path.Join(f.dir, f.name) + ":" + strconv.Itoa(p.Line)
@@ -55,7 +55,7 @@ func parse(t *testing.T, dir, name string, src any) *file {
 	return &file{dir: dir, name: name, set: set, tree: tree}
 }
 
-// sources parses every file below a directory of the module that is no test.
+// sources parses every non-test file below a directory of the module.
 func sources(t *testing.T, below string) []*file {
 	t.Helper()
 	var out []*file

@@ -296,7 +296,7 @@ func (l *loader) include(fail func(error, string, ...any) error, args []string, 
 	return nil
 }
 
-// explain says what the setting takes and what it got.
+// explain describes the expected and the given value.
 func (s *Setting) explain(name string, args []string, err error) string {
 	if errors.Is(err, wrongArity) && !s.multi() {
 		return fmt.Sprintf("'%s' takes one value, got %d", name, len(args))

@@ -186,7 +186,7 @@ func parseOOMValues(_ *value, args []string) (*value, error) {
 	return &value{text: strings.Join(args, " "), words: args}, nil
 }
 
-// parseReplicaOf reads "host port"; "no one" and nothing stand for none.
+// parseReplicaOf reads "host port"; "no one" or an empty value means no master.
 func parseReplicaOf(_ *value, args []string) (*value, error) {
 	if len(args) == 0 || len(args) == 2 && strings.EqualFold(args[0], "no") && strings.EqualFold(args[1], "one") {
 		return &value{}, nil

@@ -4,7 +4,7 @@ import "github.com/redoubtdb/redoubt/internal/defaults"
 
 // The bounds of settings that size buffers and entries.
 const (
-	// raftEntryBytesMax is what the log stores take (cluster/storage.EntryBytesMax).
+	// raftEntryBytesMax is the largest entry that the log stores accept (cluster/storage.EntryBytesMax).
 	raftEntryBytesMax    = 32 << 20
 	raftEntryBytesMin    = 64 << 10
 	batchBytesMin        = 1 << 10

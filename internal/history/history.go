@@ -39,7 +39,7 @@ type Recorder struct {
 	record record
 }
 
-// record is what is saved. It holds no keys, values or commands.
+// record is the saved history. It holds no keys, values or commands.
 type record struct {
 	Points [len(windows)][]point `json:"points"` // oldest first
 	Events []event               `json:"events"` // in the order in which they were noticed

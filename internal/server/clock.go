@@ -44,7 +44,7 @@ func (c *wallClock) SetOffset(d time.Duration) error {
 	return nil
 }
 
-// wallEpoch is what package time counts seconds from in a time.Time with a monotonic reading.
+// wallEpoch is the origin of the wall seconds in a time.Time with a monotonic reading.
 var wallEpoch = time.Date(1885, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 
 // shiftWall moves only the wall reading of t; Add would move the monotonic one too. It relies on the first word of a

@@ -72,7 +72,7 @@ func (o *Operation) AwaitStart(ctx context.Context, connect func() error) error 
 	return o.await(ctx, connect)
 }
 
-// awaitStatus is await with a new status for each try. It returns the last one.
+// awaitStatus calls try with a fresh status until it succeeds or fails for good. It returns the last status.
 func (o *Operation) awaitStatus(ctx context.Context, try func(*slots.Status) error) (st *slots.Status, err error) {
 	err = o.await(ctx, func() (err error) {
 		if st, err = Status(ctx, o.Admin); err != nil {

@@ -63,7 +63,7 @@ func documentArgument(w *wire.Writer, a *syntax.Argument) {
 	if n, ok := a.KeySpec(); ok {
 		d.Add("key_spec_index", func() { w.Int(int64(n)) })
 	}
-	if a.Token != "" || a.Type == syntax.PureToken { // MIGRATE has one that is the empty text
+	if a.Token != "" || a.Type == syntax.PureToken { // MIGRATE has an empty token
 		d.Add("token", func() { w.BulkString(a.Token) })
 	}
 	d.Text("since", a.Since)

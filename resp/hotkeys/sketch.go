@@ -20,7 +20,7 @@ type Key struct {
 // by at most 2/sketchKeysMax of the weight of all keys together.
 type sketch map[string]*counter
 
-// counter has a key's weight since it entered the sketch, and what purges have left of that.
+// counter has a key's weight since it entered the sketch, and the part of it that remains after purges.
 type counter struct{ weight, credit int64 }
 
 func (s sketch) add(key []byte, weight int64) {

@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/output"
 )
 
-// Kind is what a client may subscribe to.
+// Kind is the type of a subscription.
 type Kind uint8
 
 const (

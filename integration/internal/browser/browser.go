@@ -187,7 +187,7 @@ func (p *Page) Await(what, expression string) {
 		if time.Now().After(end) {
 			p.t.Fatalf("not in time: %s (%s); the page says:\n%s", what, got, p.Eval("document.body.innerText"))
 		}
-		time.Sleep(pollPause) // the browser tells of no state of a page's own
+		time.Sleep(pollPause) // The browser sends no event when a page's state changes.
 		got = p.Eval(expression)
 	}
 }
