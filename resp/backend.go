@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -64,7 +65,7 @@ type Backend interface {
 // Roles describes the node's role in the cluster, for INFO, ROLE, WAIT and processCommand.
 type Roles interface {
 	// NodeInfo returns the node's current status. It is too slow to call for every command.
-	NodeInfo() NodeInfo
+	NodeInfo() info.Node
 	// Replicas lists the other members. A follower knows their liveness and offsets only after ProbeReplicas.
 	Replicas() []Replica
 	// ProbeReplicas starts to poll the other members, as a leader does on its own. It does not wait.
@@ -114,47 +115,15 @@ type Operations interface {
 	// SetActiveExpire is DEBUG SET-ACTIVE-EXPIRE.
 	SetActiveExpire(on bool)
 	// KeyspaceInfo counts each database's keys and those that expire.
-	KeyspaceInfo() []KeyspaceInfo
+	KeyspaceInfo() []info.Keyspace
 	// MemoryInfo returns the size of the dataset.
-	MemoryInfo() MemoryInfo
+	MemoryInfo() info.Dataset
 	// KeyCounters are what the state machine of this node has counted since the process started.
 	KeyCounters() stats.KeyCounters
 	// ScriptStats describes the loaded scripts and functions. It never waits for the state machine.
-	ScriptStats() ScriptStats
+	ScriptStats() info.Scripts
 	// Shutdown starts a graceful exit of the process.
 	Shutdown()
-}
-
-// NodeInfo is the status of a node, for INFO, ROLE and HELLO.
-type NodeInfo struct {
-	ID, ClusterID string
-	Version       string
-	// State is leader, follower, candidate, joining, removed or failed.
-	State                                               string
-	Term                                                uint64
-	LeaderID                                            string
-	CommitIndex, AppliedIndex, LastIndex, SnapshotIndex uint64
-	Voters, NonVoters                                   int
-	ReplID, ReplID2                                     string
-	ReplOffset2                                         int64
-	FirstIndex                                          uint64
-	RaftAddr, RespAddr                                  string
-	LogStore                                            string
-	// LogSync is when a write is on this node's disk: always (before its reply), everysec, no, or memory.
-	LogSync         string
-	ClockSkewMillis int64
-	// DiskShort is set while the node refuses writes for lack of disk space.
-	DiskFreeBytes uint64
-	DiskLow       bool
-	// LogTimeAheadMillis is how far log time is ahead of a majority's clocks. It is negative if log time is behind.
-	LogTimeMillis, LogTimeAheadMillis int64
-	// The rest is for INFO raft. Differs lists the nodes that diverged in the consistency check at ComparedIndex.
-	QueuedWrites, EntriesInFlight int
-	Leaderships                   uint64
-	ComparedIndex                 uint64
-	Differs                       []string
-	Snapshots                     uint64        // written by this process
-	LastSnapshot                  time.Duration // duration of the newest one
 }
 
 // Replica is another member of the cluster.
@@ -166,23 +135,4 @@ type Replica struct {
 	Online  bool
 	Offset  uint64
 	Lag     time.Duration
-}
-
-// KeyspaceInfo is one database's line of INFO keyspace.
-type KeyspaceInfo struct {
-	DB            int
-	Keys, Expires int
-	AvgTTLMillis  int64
-}
-
-// MemoryInfo holds the bytes that count against maxmemory, and the same number for an empty dataset.
-type MemoryInfo struct{ Used, Empty int64 }
-
-// ScriptStats feeds INFO memory and FUNCTION STATS. Logged is set while a script runs inside a log entry.
-type ScriptStats struct {
-	Scripts, ScriptBytes                int
-	Libraries, Functions, FunctionBytes int
-	CompiledBytes                       int
-	Version                             uint64 // changes whenever the functions do
-	Logged                              bool
 }

@@ -19,17 +19,17 @@ var aclCommands = []entry{{
 		aclEntry("cat [categoryname]",
 			-2, unscripted, "6.0.0", aclCat, "Lists the categories, or the commands of one."),
 		aclEntry("deluser username...",
-			-3, adminAnyTime, "6.0.0", aclDelUser, "Deletes users, and ends their connections."),
+			-3, adminAnyTime, "6.0.0", aclDelUser, "Deletes users on all nodes, and ends their connections."),
 		aclEntry("dryrun username command [arg...]",
 			-4, adminAnyTime, "7.0.0", aclDryRun, "Checks whether a user may run a command."),
-		aclEntry("genpass [bits]", -2, unscripted, "6.0.0", aclGenPass, "Generates a random password."),
+		aclEntry("genpass [bits]", -2, unscripted, "6.0.0", aclGenPass, "Generates a random password, of 256 bits by default."),
 		aclEntry("getuser username", 3, adminAnyTime, "6.0.0", aclGetUser, "Describes a user."),
-		aclEntry("help", 2, anyTime, "6.0.0", help("ACL", aclHelp...), "Lists the subcommands."),
+		aclEntry("help", 2, anyTime, "6.0.0", help("acl"), "Lists the subcommands."),
 		aclEntry("list", 2, adminAnyTime, "6.0.0", aclList, "Lists all users with their rules."),
 		aclEntry("load", 2, adminAnyTime, "6.0.0", aclLoad, "Replaces all users with those in this node's ACL file."),
 		aclEntry("log operation[count | RESET]", -2, adminAnyTime, "6.0.0", aclLogCommand, "Lists recent ACL denials."),
 		aclEntry("save", 2, adminAnyTime, "6.0.0", aclSave, "Writes the users into this node's file."),
-		aclEntry("setuser username [rule...]", -3, adminAnyTime, "6.0.0", aclSetUser, "Creates or modifies a user."),
+		aclEntry("setuser username [rule...]", -3, adminAnyTime, "6.0.0", aclSetUser, "Creates or modifies a user on all nodes."),
 		aclEntry("users", 2, adminAnyTime, "6.0.0", aclUsers, "Lists the names of all users."),
 		aclEntry("whoami", 2, unscripted, "6.0.0", aclWhoAmI, "Returns the connection's user."),
 	},
@@ -37,33 +37,6 @@ var aclCommands = []entry{{
 
 func aclEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
 	return serverEntry("acl|"+syntax, arity, f, since, run, summary).withComplexity("O(N) for N users or rules")
-}
-
-var aclHelp = []string{
-	"CAT [<category>]",
-	"    The categories, or the commands of one.",
-	"DELUSER <name> [<name> ...]",
-	"    Deletes users on all nodes, and ends their connections.",
-	"DRYRUN <name> <command> [<arg> ...]",
-	"    Whether a user may run a command, which is not run.",
-	"GENPASS [<bits>]",
-	"    A random password, of 256 bits by default.",
-	"GETUSER <name>",
-	"    A user's rules.",
-	"LIST",
-	"    All users in the form of the configuration file.",
-	"LOAD",
-	"    Replaces the users of all nodes with those in this node's aclfile.",
-	"LOG [<count>|RESET]",
-	"    Recent denied commands and failed logins on this node.",
-	"SAVE",
-	"    Writes all users into this node's aclfile.",
-	"SETUSER <name> [<rule> ...]",
-	"    Creates or modifies a user on all nodes.",
-	"USERS",
-	"    The names of all users.",
-	"WHOAMI",
-	"    The connection's user.",
 }
 
 func aclCat(c *conn, args [][]byte) {

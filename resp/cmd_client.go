@@ -14,10 +14,10 @@ var clientCommands = []entry{{
 	subs: []entry{
 		clientEntry("caching mode(YES | NO)",
 			3, unscripted, "6.0.0", clientCaching, "Sets whether the next command's keys are tracked."),
-		clientEntry("capa capability...", -3, unscripted, "8.0.0", clientCapa, "Declares the client's capabilities."),
+		clientEntry("capa capability...", -3, unscripted, "8.0.0", clientCapa, "Declares capabilities. With REDIRECT, followers redirect this client to the leader."),
 		clientEntry("getname", 2, unscripted, "2.6.9", clientGetName, "Returns the connection's name."),
 		clientEntry("getredir", 2, unscripted, "6.0.0", clientGetRedir, "Returns the connection that invalidations are sent to."),
-		clientEntry("help", 2, anyTime, "5.0.0", help("CLIENT", clientHelp...), "Lists the subcommands."),
+		clientEntry("help", 2, anyTime, "5.0.0", help("client"), "Lists the subcommands."),
 		clientEntry("id", 2, unscripted, "5.0.0", clientID, "Returns the connection's id."),
 		clientEntry("info", 2, unscripted, "6.2.0", clientInfo, "Describes this connection.").withTips(tipsNondeterministic...),
 		clientEntry("kill filter(ip:port@-2.8.12 | new-format([ID client-id]@2.8.12 | "+
@@ -29,7 +29,7 @@ var clientCommands = []entry{{
 			"[NOT-ADDR not-addr]@9.0.0 | [NOT-LADDR not-laddr]@9.0.0 | [NOT-NAME not-name]@9.0.0 | "+
 			"[NOT-FLAGS not-flags]@9.0.0 | [NOT-LIB-NAME not-lib-name]@9.0.0 | [NOT-LIB-VER not-lib-ver]@9.0.0 | "+
 			"[NOT-DB not-db:integer]@9.0.0 | [NOT-CAPA not-capa]@9.0.0 | [NOT-IP not-ip]@9.0.0)...)",
-			-3, adminAnyTime, "2.4.0", clientKill, "Closes connections.").withComplexity("O(N) where N is the number of connections"),
+			-3, adminAnyTime, "2.4.0", clientKill, "Closes the connections that match all filters.").withComplexity("O(N) where N is the number of connections"),
 		clientEntry("list [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)]@5.0.0 [ID id(client-id...)]@6.2.0 "+
 			"[USER username]@8.1.0 [ADDR addr]@8.1.0 [LADDR laddr]@8.1.0 [SKIPME yes/no]@8.1.0 [MAXAGE maxage]@8.1.0 "+
 			"[NAME name]@9.0.0 [IDLE seconds]@9.0.0 [FLAGS flags]@9.0.0 [LIB-NAME lib-name]@9.0.0 "+
@@ -63,52 +63,6 @@ var clientCommands = []entry{{
 
 func clientEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
 	return newEntry("connection", "client|"+syntax, arity, f, since, run, summary)
-}
-
-var clientHelp = []string{
-	"CACHING (YES|NO)",
-	"    With tracking: whether the keys of the next command are tracked.",
-	"CAPA <capability> [<capability> ...]",
-	"    Declares capabilities. With REDIRECT, followers redirect this client to the leader.",
-	"GETNAME",
-	"    The connection's name.",
-	"GETREDIR",
-	"    The connection that invalidations go to; -1 without tracking.",
-	"ID",
-	"    The connection's id.",
-	"INFO",
-	"    What LIST says of this connection.",
-	"KILL <ip:port>",
-	"    Closes the connection from that address.",
-	"KILL <option> <value> [<option> <value> ...]",
-	"    Closes every connection that all options fit: ID <id> [<id> ...], ADDR <ip:port>,",
-	"    LADDR <ip:port>, IP <ip>, TYPE (NORMAL|MASTER|REPLICA|PUBSUB), USER <name>, NAME <name>,",
-	"    LIB-NAME <name>, LIB-VER <version>, DB <db>, FLAGS <letters>, CAPA <letters>, each of these",
-	"    with NOT- in front, MAXAGE <seconds>, IDLE <seconds>, and SKIPME (YES|NO), by default YES.",
-	"LIST [<option> <value> ...]",
-	"    A line for every connection that the options of KILL fit. SKIPME is NO by default.",
-	"NO-EVICT (ON|OFF)",
-	"    Spares this connection when the memory of clients is limited.",
-	"NO-TOUCH (ON|OFF)",
-	"    Reads of this connection do not count as uses of the keys.",
-	"PAUSE <milliseconds> [WRITE|ALL]",
-	"    Holds writes, or (the default) reads as well.",
-	"REPLY (ON|OFF|SKIP)",
-	"    Whether commands are replied to; SKIP leaves one out.",
-	"SETINFO (LIB-NAME|LIB-VER) <value>",
-	"    Notes the client's library.",
-	"SETNAME <name>",
-	"    Names this connection.",
-	"TRACKING (ON|OFF) [<option> ...]",
-	"    Turns key tracking on or off. The options are REDIRECT <id>, another connection that gets",
-	"    them; BCAST, for all keys that begin with a PREFIX <prefix>, or for all; OPTIN and OPTOUT, where",
-	"    CACHING decides; and NOLOOP, which leaves out what the connection changes itself.",
-	"TRACKINGINFO",
-	"    How this connection is tracked.",
-	"UNBLOCK <id> [TIMEOUT|ERROR]",
-	"    Ends a connection's blocking command as if it had timed out, or with an error.",
-	"UNPAUSE",
-	"    Ends a pause.",
 }
 
 func clientID(c *conn, _ [][]byte) { c.w.Int(c.id) }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
@@ -36,7 +37,7 @@ var clusterCommands = []entry{
 			clusterEntry("getslotmigrations", 2, migrationFlags, "9.0.0", withTopology(clusterGetMigrations),
 				"Lists the migrations from and to this shard.").
 				withComplexity(linearInNodes),
-			clusterEntry("help", 2, command.Loading, "5.0.0", help("CLUSTER", clusterHelp...), "Lists the subcommands."),
+			clusterEntry("help", 2, command.Loading, "5.0.0", help("cluster"), "Lists the subcommands."),
 			clusterEntry("info", 2, 0, "3.0.0", withTopology(clusterInfo),
 				"Returns the state of the cluster.").withTips(tipsNondeterministic...),
 			clusterEntry("keyslot key:string", 3, 0, "3.0.0", clusterKeySlot, "Returns the slot of a key.").
@@ -173,32 +174,7 @@ func clusterMyShardID(c *conn, _ [][]byte, t topology.Cluster) { c.w.BulkString(
 
 func clusterKeySlot(c *conn, args [][]byte) { c.w.Int(int64(slots.Of(args[2]))) }
 
-// clusterInfo reports the state ok while this node's own shard serves, like Redis without
-// cluster-require-full-coverage. Otherwise one failed shard would keep ioredis from connecting to any.
-func clusterInfo(c *conn, _ [][]byte, t topology.Cluster) {
-	state, assigned, served, nodes, size, epoch := "fail", 0, 0, 0, 0, uint64(0)
-	if t[0].Serves() {
-		state = "ok"
-	}
-	for _, s := range t {
-		n := s.Slots.Len()
-		assigned, size, nodes, epoch = assigned+n, size+min(n, 1), nodes+len(s.Serving()), max(epoch, s.Epoch)
-		if s.Serves() {
-			served += n
-		}
-	}
-	var b infoText
-	b.field("cluster_state", state)
-	b.field("cluster_slots_assigned", assigned)
-	b.field("cluster_slots_ok", served)
-	b.field("cluster_slots_pfail", 0)
-	b.field("cluster_slots_fail", assigned-served)
-	b.field("cluster_known_nodes", nodes)
-	b.field("cluster_size", size)
-	b.field("cluster_current_epoch", epoch)
-	b.field("cluster_my_epoch", t[0].Epoch)
-	c.w.Verbatim("txt", b.String())
-}
+func clusterInfo(c *conn, _ [][]byte, t topology.Cluster) { c.w.Verbatim("txt", info.ClusterState(t)) }
 
 func clusterNodes(c *conn, _ [][]byte, t topology.Cluster) {
 	now := c.srv.now()
@@ -260,44 +236,4 @@ func clusterFailover(c *conn, args [][]byte) {
 	default:
 		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.takeover(c.ctx))
 	}
-}
-
-var clusterHelp = []string{
-	"CANCELSLOTMIGRATIONS",
-	"    Cancels the migrations from this shard.",
-	"COUNT-FAILURE-REPORTS <node-id>",
-	"    How many nodes report a node as failed: 0, each node asks for itself.",
-	"COUNTKEYSINSLOT <slot>",
-	"    How many keys a slot has.",
-	"FAILOVER [FORCE|TAKEOVER]",
-	"    Makes this follower the leader, by a transfer of leadership.",
-	"GETKEYSINSLOT <slot> <count>",
-	"    Some keys of a slot.",
-	"GETSLOTMIGRATIONS",
-	"    The running and recent migrations from and to this shard.",
-	"INFO",
-	"    Whether this shard has a leader, and how many slots are served.",
-	"KEYSLOT <key>",
-	"    The slot of a key.",
-	"LINKS",
-	"    The links of the cluster bus, of which there are none.",
-	"MIGRATESLOTS SLOTSRANGE <first> <last> [<first> <last> ...] NODE <node-id> [SLOTSRANGE ...]",
-	"    Moves slots from this shard to that of a node.",
-	"MIGRATION (IMPORT <first> <last> [<first> <last> ...] | (STATUS | CANCEL) (ID <id> | ALL))",
-	"    Moves slots to this shard, or lists or cancels migrations.",
-	"MYID",
-	"    The id of this node.",
-	"MYSHARDID",
-	"    The id of this node's shard.",
-	"NODES",
-	"    A line for every node:",
-	"    <id> <ip:port@node-port> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
-	"REPLICAS <node-id>",
-	"    The followers, of the node that leads.",
-	"SHARDS",
-	"    The shards and their nodes.",
-	"SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY <metric> [LIMIT <count>] [ASC|DESC])",
-	"    The number of keys of slots and, with cluster-slot-stats-enabled, their time and traffic.",
-	"SLOTS",
-	"    The ranges of slots, each with its master and replicas.",
 }

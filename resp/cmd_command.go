@@ -27,7 +27,7 @@ var commandCommands = []entry{{
 		commandEntry("getkeysandflags command [arg...]",
 			-4, "7.0.0", commandGetKeysAndFlags, "Finds the keys in a command's arguments, and what is done with them.").
 			withComplexity("O(N) where N is the number of arguments"),
-		commandEntry("help", 2, "5.0.0", help("COMMAND", commandHelp...), "Lists the subcommands.").withComplexity("O(1)"),
+		commandEntry("help", 2, "5.0.0", help("command"), "Lists the subcommands.").withComplexity("O(1)"),
 		commandEntry("info [command-name...]",
 			-2, "2.8.13", commandInfo, "Describes commands.").withTips(tipsUnordered...),
 		commandEntry("list [FILTERBY filterby(MODULE module-name | ACLCAT category | PATTERN pattern)]",
@@ -38,23 +38,6 @@ var commandCommands = []entry{{
 func commandEntry(syntax string, arity int, since string, run handler, summary string) entry {
 	return serverEntry("command|"+syntax, arity, anyTime, since, run, summary).
 		withCategories("connection").withComplexity("O(N) where N is the number of commands")
-}
-
-var commandHelp = []string{
-	"(nothing)",
-	"    Describes all commands.",
-	"COUNT",
-	"    How many commands there are.",
-	"DOCS [<name> ...]",
-	"    Documentation of the commands named, or of all.",
-	"GETKEYS <command> [<arg> ...]",
-	"    The keys of a whole command.",
-	"GETKEYSANDFLAGS <command> [<arg> ...]",
-	"    The keys of a whole command and what is done with them.",
-	"INFO [<name> ...]",
-	"    Arity, flags and keys of the commands named, or of all.",
-	"LIST [FILTERBY (MODULE <name> | ACLCAT <category> | PATTERN <pattern>)]",
-	"    The names of commands.",
 }
 
 func commandAll(c *conn, _ [][]byte) {

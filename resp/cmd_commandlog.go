@@ -9,9 +9,9 @@ var slowlogCommands = []entry{{
 	Spec: containerSpec("server", "slowlog", "2.2.12", "Reads the log of slow commands."),
 	subs: []entry{
 		serverEntry("slowlog|get [count]",
-			-2, command.Admin|anyTime, "2.2.12", slowlogGet, "Returns the newest entries.").
+			-2, command.Admin|anyTime, "2.2.12", slowlogGet, "Returns the newest entries: 10 by default, or all for -1.").
 			withComplexity("O(N) where N is the number of entries returned").withTips("request_policy:all_nodes", "nondeterministic_output"),
-		serverEntry("slowlog|help", 2, anyTime, "6.2.0", help("SLOWLOG", slowlogHelp...), "Lists the subcommands."),
+		serverEntry("slowlog|help", 2, anyTime, "6.2.0", help("slowlog"), "Lists the subcommands."),
 		serverEntry("slowlog|len", 2, command.Admin|anyTime, "2.2.12", slowlogLen, "Counts the entries.").
 			withTips("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"),
 		serverEntry("slowlog|reset", 2, command.Admin|anyTime, "2.2.12", slowlogReset, "Empties the log.").
@@ -25,7 +25,7 @@ var commandlogCommands = []entry{{
 		serverEntry("commandlog|get count type(SLOW | LARGE-REQUEST | LARGE-REPLY)",
 			4, command.Admin|anyTime, "8.1.0", commandlogGet, "Returns the newest entries.").
 			withComplexity("O(N) for N entries returned").withTips("request_policy:all_nodes", "nondeterministic_output"),
-		serverEntry("commandlog|help", 2, anyTime, "8.1.0", commandlogHelp, "Lists the subcommands."),
+		serverEntry("commandlog|help", 2, anyTime, "8.1.0", help("commandlog"), "Lists the subcommands."),
 		serverEntry("commandlog|len type(SLOW | LARGE-REQUEST | LARGE-REPLY)",
 			3, command.Admin|anyTime, "8.1.0", commandlogLen, "Counts the entries.").
 			withTips("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"),
@@ -34,16 +34,6 @@ var commandlogCommands = []entry{{
 			withTips("request_policy:all_nodes", "response_policy:all_succeeded"),
 	},
 }}
-
-var commandlogHelp = help("COMMANDLOG",
-	"GET <count> <type>",
-	"    The newest entries of the log SLOW, LARGE-REQUEST or LARGE-REPLY; all for -1. They are like",
-	"    those of SLOWLOG, with a size in bytes in place of the duration for the large ones.",
-	"LEN <type>",
-	"    The number of entries.",
-	"RESET <type>",
-	"    Empties a log.",
-)
 
 // The command logs. The slow one is also SLOWLOG's. A write's time includes its commit, for which its client waited.
 const (
@@ -64,17 +54,6 @@ func (c *conn) logCommand(log int, spec *command.Spec, args [][]byte, value int6
 		e := stats.LogEntry{At: c.srv.now(), Value: value, Client: c.attribute("addr"), Name: c.attribute("name")}
 		c.srv.commandLogs[log].Add(e, args, int(c.srv.cfg.Int(commandLogTypes[log].maxLenSetting)))
 	}
-}
-
-var slowlogHelp = []string{
-	"GET [<count>]",
-	"    The newest entries, 10 by default, all for -1. An entry is its number, its",
-	"    time, its duration in microseconds, the arguments, the client's address and",
-	"    its name.",
-	"LEN",
-	"    The number of entries.",
-	"RESET",
-	"    Empties the log.",
 }
 
 func (c *conn) replyLogEntries(log *stats.CommandLog, count []byte) {

@@ -16,7 +16,7 @@ var configCommands = []entry{{
 		serverEntry("config|get parameter(parameter)...",
 			-3, adminAnyTime, "2.0.0", configGet, "Returns settings and their values.").
 			withComplexity("O(N) where N is the number of settings"),
-		serverEntry("config|help", 2, anyTime, "5.0.0", help("CONFIG", configHelp...), "Lists the subcommands."),
+		serverEntry("config|help", 2, anyTime, "5.0.0", help("config"), "Lists the subcommands."),
 		serverEntry("config|resetstat", 2, adminAnyTime, "2.0.0", configResetStat, "Sets INFO's counters to zero."),
 		serverEntry("config|rewrite", 2, adminAnyTime, "2.8.0", configRewrite, "Writes the settings in use into the configuration file."),
 		serverEntry("config|set (parameter value)...",
@@ -24,17 +24,6 @@ var configCommands = []entry{{
 			withComplexity("O(N) where N is the number of settings").withTips("request_policy:all_nodes", "response_policy:all_succeeded"),
 	},
 }}
-
-var configHelp = []string{
-	"GET <pattern> [<pattern> ...]",
-	"    The settings whose names match, and their values.",
-	"RESETSTAT",
-	"    Sets the counters of INFO to zero.",
-	"REWRITE",
-	"    Writes the current settings to the configuration file.",
-	"SET <setting> <value> [<setting> <value> ...]",
-	"    Changes settings: all that are named, or none.",
-}
 
 // shardSettings are the values that are in effect on a shard, whatever the configuration says.
 var shardSettings = map[string]string{"cluster-enabled": "yes", "cluster-require-full-coverage": "no"}

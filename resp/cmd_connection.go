@@ -6,11 +6,9 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
-
-// RedisVersion is the newest Redis version whose commands are all supported. Clients choose features by it.
-const RedisVersion = "7.0.15"
 
 // These are the commands of Redis's connection group, except CLIENT.
 var connectionCommands = []entry{
@@ -202,7 +200,7 @@ func hello(c *conn, args [][]byte) {
 	}
 	c.w.Map(n)
 	c.w.StringField("server", "redis")
-	c.w.StringField("version", RedisVersion)
+	c.w.StringField("version", info.RedisVersion)
 	c.w.IntField("proto", c.w.Protocol())
 	c.w.BulkString("id")
 	c.w.Int(c.id)

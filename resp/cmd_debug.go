@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/cmdinfo"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -58,7 +60,7 @@ var debugSubs = map[string]struct {
 func debugCommand(c *conn, args [][]byte) {
 	name := strings.ToLower(string(args[1]))
 	if name == "help" && len(args) == 2 {
-		debugHelp(c, nil)
+		cmdinfo.WriteHelp(c.w, c.srv.table.Get("debug"), debugHelp...)
 		return
 	}
 	sub, ok := debugSubs[name]
@@ -69,7 +71,7 @@ func debugCommand(c *conn, args [][]byte) {
 	sub.run(c, args[2:])
 }
 
-var debugHelp = help("DEBUG",
+var debugHelp = []string{
 	"CHANGE-REPL-ID",
 	"    Is refused: the id follows from the log.",
 	"CLOCK-OFFSET <milliseconds>",
@@ -95,7 +97,9 @@ var debugHelp = help("DEBUG",
 	"    Whether the leader removes expired keys by itself.",
 	"SLEEP <seconds>",
 	"    Holds this connection for a time; others go on.",
-)
+	"HELP",
+	"    Lists the subcommands.",
+}
 
 func debugRefused(why string) handler {
 	return func(c *conn, _ [][]byte) { c.w.Error("ERR not supported: " + why) }
@@ -210,7 +214,7 @@ func debugObject(c *conn, args [][]byte) {
 	idle, _ := strconv.ParseInt(idleText, 10, 64)
 	dump, _ := c.peek("dump", []byte("dump"), key)
 	c.w.Simple(fmt.Sprintf("Value at:0x0 refcount:%s encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		refs, encoding, max(len(dump)-dumpFrameBytes, 0), (c.srv.now().Unix()-idle)&lruClockMax, idle))
+		refs, encoding, max(len(dump)-dumpFrameBytes, 0), (c.srv.now().Unix()-idle)&info.LRUClockMax, idle))
 }
 
 const errProtocolType = "ERR Wrong protocol type name. Please use one of the following: " +

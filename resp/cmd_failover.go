@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -90,16 +91,16 @@ func (s *Server) failoverTo(o failoverOptions) (errText string) {
 		return "ERR FAILOVER already in progress."
 	}
 	v := s.role()
-	if !v.master {
+	if !v.Master {
 		return "ERR FAILOVER is not valid when server is a replica."
 	}
-	if len(v.replicas) == 0 {
+	if len(v.Replicas) == 0 {
 		return "ERR FAILOVER requires connected replicas."
 	}
 	if o.force && (o.timeout == 0 || o.target == "") {
 		return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
 	}
-	if errText := s.checkTarget(v.replicas, o.target); errText != "" {
+	if errText := s.checkTarget(v.Replicas, o.target); errText != "" {
 		return errText
 	}
 	if o.force {
@@ -112,15 +113,15 @@ func (s *Server) failoverTo(o failoverOptions) (errText string) {
 }
 
 // checkTarget verifies that the target can lead or, if none is given, that some replica can.
-func (s *Server) checkTarget(replicas []replicaView, target string) (errText string) {
+func (s *Server) checkTarget(replicas []info.Replica, target string) (errText string) {
 	for _, r := range replicas {
-		switch here := net.JoinHostPort(r.host, strconv.Itoa(r.port)) == target; {
-		case target == "" && r.voter:
+		switch here := net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target; {
+		case target == "" && r.Voter:
 			return ""
 		case !here:
-		case !r.online:
+		case !r.Online:
 			return "ERR FAILOVER target replica is not online."
-		case !r.voter:
+		case !r.Voter:
 			return "ERR FAILOVER target replica has no vote, so it cannot lead: it is still catching up, or was demoted."
 		default:
 			return ""

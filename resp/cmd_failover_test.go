@@ -14,7 +14,7 @@ import (
 
 // phase returns master_failover_state from INFO.
 func phase(s *roleServer) string {
-	return field(s.infoText([]string{"replication"}), "master_failover_state")
+	return field(s.infoText(false, "replication"), "master_failover_state")
 }
 
 // expectPhase waits for a phase, because FAILOVER runs in the background.

@@ -11,12 +11,12 @@ var hotkeysCommands = []entry{{
 	subs: []entry{
 		serverEntry("hotkeys|get", 2, hotkeysFlags, "8.6.0", hotkeysGet, "Returns the hottest keys.").
 			withTips("nondeterministic_output", "request_policy:special", "response_policy:special"),
-		serverEntry("hotkeys|help", 2, anyTime, "8.6.1", hotkeysHelp, "Lists the subcommands."),
+		serverEntry("hotkeys|help", 2, anyTime, "8.6.1", help("hotkeys"), "Lists the subcommands."),
 		serverEntry("hotkeys|reset", 2, hotkeysFlags, "8.6.0", hotkeysReset, "Drops the results.").
 			withTips("request_policy:special"),
 		serverEntry("hotkeys|start METRICS count [CPU] [NET] [COUNT k:integer] [DURATION seconds] "+
 			"[SAMPLE ratio:integer] [SLOTS slots(count slot...)]",
-			-2, hotkeysFlags, "8.6.0", hotkeysStart, "Starts tracking keys.").
+			-2, hotkeysFlags, "8.6.0", hotkeysStart, "Starts ranking keys by the time or the bytes of their commands.").
 			withTips("request_policy:special"),
 		serverEntry("hotkeys|stop", 2, hotkeysFlags, "8.6.0", hotkeysStop, "Stops tracking keys.").
 			withTips("request_policy:special"),
@@ -24,17 +24,6 @@ var hotkeysCommands = []entry{{
 }}
 
 const hotkeysFlags = command.Admin | command.NoScript
-
-var hotkeysHelp = help("HOTKEYS",
-	"START METRICS <count> [CPU] [NET] [COUNT <k>] [DURATION <seconds>] [SAMPLE <ratio>] [SLOTS <count> <slot> ...]",
-	"    Ranks keys by the time or the bytes of their commands, counting one command in <ratio>.",
-	"STOP",
-	"    Stops counting and keeps the results.",
-	"GET",
-	"    The <k> hottest keys, by default 10.",
-	"RESET",
-	"    Drops the results, after STOP.",
-)
 
 func (s *Server) hotKeysClock() hotkeys.Times {
 	u := machine.ResourceUsage()

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Imports copies the data of an external Redis. During an import the leader presents itself as that server's replica.
@@ -15,7 +15,7 @@ type Imports interface {
 	// Importing reports whether an import is in progress, so that clients must not write. It must be cheap.
 	Importing() bool
 	// ImportInfo describes the current import, if there is one. Only the leader knows the state of the link.
-	ImportInfo() (ImportInfo, bool)
+	ImportInfo() (info.Import, bool)
 	// ImportedBytes counts the bytes received from sources since the process started.
 	ImportedBytes() int64
 	// StartImport starts an import on the leader. It fails if the source is unsuitable, or if the cluster has data and
@@ -35,55 +35,6 @@ type ImportSource struct {
 	TLS            bool
 	// SkipUnsupported skips keys of unsupported types.
 	SkipUnsupported bool
-}
-
-// ImportInfo is the status of an import.
-type ImportInfo struct {
-	Host        string
-	Port        int
-	Synced      bool          // the first copy is complete
-	LinkUp      bool          // the source is connected
-	LastContact time.Duration // since the last contact, or -1 if there was none
-	Problem     string        // why the link is down
-	Blocked     bool          // the link stays down until an operator acts
-	// ReplID names the stream that is followed: the replication id of the source and of its replicas.
-	ReplID string
-	// Received and Applied are offsets of the source's stream.
-	Received, Applied int64
-	// Bytes and Keys are the progress of the full sync. Total is its size, or 0 if that is unknown.
-	Bytes, Total int64
-	Keys         uint64
-	// Failed counts commands of the source that failed here; Failure is the first of them.
-	Failed  uint64
-	Failure string
-	// Skipped counts the keys and writes of unsupported types; FirstSkipped is the first of them.
-	Skipped      uint64
-	FirstSkipped string
-}
-
-// importedRole presents an importing leader as a replica of the source.
-func (v *roleView) importedRole(im ImportInfo) {
-	v.master, v.imports = false, &im
-	v.host, v.port, v.linkUp, v.lastContact, v.syncing = im.Host, im.Port, im.LinkUp, im.LastContact, !im.Synced
-}
-
-// infoSync prints Redis's fields for the progress of the full sync, and the import_ fields.
-func infoSync(t *infoText, im *ImportInfo) {
-	if !im.Synced {
-		t.field("master_sync_total_bytes", im.Total)
-		t.field("master_sync_read_bytes", im.Bytes)
-		t.field("master_sync_left_bytes", max(0, im.Total-im.Bytes))
-		t.field("master_sync_perc", ratio(100*im.Bytes, im.Total))
-		t.field("master_sync_last_io_seconds_ago", int64(im.LastContact/time.Second))
-	}
-	t.field("import_keys", im.Keys)
-	t.field("import_failed_commands", im.Failed)
-	t.field("import_first_failure", im.Failure)
-	t.field("import_skipped", im.Skipped)
-	t.field("import_first_skipped", im.FirstSkipped)
-	t.field("import_problem", im.Problem)
-	t.flag("import_blocked", im.Blocked)
-	t.field("import_replid", im.ReplID)
 }
 
 const errImportElsewhere = "ERR the cluster imports the data of a Redis: ask its leader, which is at "
@@ -139,12 +90,11 @@ func importCommand(c *conn, args [][]byte) {
 		c.w.Error(command.ErrSyntax)
 		return
 	}
-	port, ok := command.ParseInt(args[3])
-	if !ok || port < 0 || port > portMax {
-		c.w.Error("ERR Invalid master port")
+	port, ok := c.parseMasterPort(args[3])
+	if !ok {
 		return
 	}
-	from := ImportSource{Host: string(args[2]), Port: int(port)}
+	from := ImportSource{Host: string(args[2]), Port: port}
 	replace := false
 	for args = args[4:]; len(args) > 0; {
 		switch {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Programs parse the version from the last line of LOLWUT. As in Redis, it is flagged as a read.
@@ -23,7 +24,7 @@ func lolwut(c *conn, args [][]byte) {
 			return
 		}
 	}
-	c.w.Verbatim("txt", drawRedoubt()+"\nRedis ver. "+RedisVersion+"\n")
+	c.w.Verbatim("txt", drawRedoubt()+"\nRedis ver. "+info.RedisVersion+"\n")
 }
 
 // The sizes of the drawing, in characters.

@@ -25,7 +25,7 @@ var pubsubCommands = []entry{
 		subs: []entry{
 			pubsubEntry("channels [pattern]",
 				-2, "2.8.0", pubsubChannels(pubsub.Channel), "Lists the channels that have subscribers.", "O(N) for N channels"),
-			newEntry("pubsub", "pubsub|help", 2, anyTime, "6.2.0", help("PUBSUB", pubsubHelp...),
+			newEntry("pubsub", "pubsub|help", 2, anyTime, "6.2.0", help("pubsub"),
 				"Lists the subcommands."),
 			pubsubEntry("numpat", 2, "2.8.0", pubsubNumPat, "Counts the patterns that have subscribers.", "O(1)"),
 			pubsubEntry("numsub [channel...]",
@@ -116,19 +116,6 @@ func (c *conn) confirmSubscription(w *wire.Writer, kind string, name []byte, k p
 		w.Bulk(name)
 	}
 	w.Int(int64(c.subs.Listed(k)))
-}
-
-var pubsubHelp = []string{
-	"CHANNELS [<pattern>]",
-	"    The channels that clients of this node have subscribed to by name.",
-	"NUMPAT",
-	"    How many patterns clients of this node have subscribed to.",
-	"NUMSUB [<channel> ...]",
-	"    How many clients of this node have subscribed to each channel by name.",
-	"SHARDCHANNELS [<pattern>]",
-	"    The shard channels that clients of this node have subscribed to.",
-	"SHARDNUMSUB [<channel> ...]",
-	"    How many clients of this node have subscribed to each shard channel.",
 }
 
 func pubsubChannels(k pubsub.Kind) handler {

@@ -3,12 +3,11 @@ package resp
 import (
 	"context"
 	"errors"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Redis's replication commands map onto Raft: the leader is the master, and a promotion is a leadership transfer.
@@ -39,24 +38,8 @@ func role(c *conn, _ [][]byte) {
 		return
 	}
 	v := c.srv.role()
-	if !v.master {
-		c.w.Array(5)
-		c.w.BulkString("slave")
-		c.w.BulkString(v.host)
-		c.w.Int(int64(v.port))
-		c.w.BulkString(v.linkState())
-		c.w.Int(v.offset())
-		return
-	}
-	c.sawLeader = true
-	online := slices.DeleteFunc(v.replicas, func(r replicaView) bool { return !r.online })
-	c.w.Array(3)
-	c.w.BulkString("master")
-	c.w.Int(v.offset())
-	c.w.Array(len(online))
-	for _, r := range online {
-		c.w.BulkStrings([]string{r.host, strconv.Itoa(r.port), strconv.FormatUint(r.offset, 10)})
-	}
+	c.sawLeader = c.sawLeader || v.Master
+	v.WriteReply(c.w)
 }
 
 const (
@@ -83,34 +66,42 @@ func replicaOf(c *conn, args [][]byte) {
 		c.replyDone("ERR leadership could not be moved to this node: ", s.takeover(c.ctx))
 		return
 	}
-	port, ok := command.ParseInt(args[2])
-	if !ok || port < 0 || port > portMax {
-		c.w.Error("ERR Invalid master port")
+	port, ok := c.parseMasterPort(args[2])
+	if !ok {
 		return
 	}
 	// Joining dials the other node and waits for the cluster, under the backend's own limit.
 	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
 	defer cancel()
-	addr, member := s.nodeAddr(ctx, string(args[1]), int(port))
+	addr, member := s.nodeAddr(ctx, string(args[1]), port)
 	switch n := s.backend.NodeInfo(); {
-	case n.State == stateJoining:
+	case n.State == info.StateJoining:
 		c.replyDone("ERR could not join the cluster of "+addr+": ", s.joinAt(ctx, n, addr))
-	case n.State == stateRemoved:
+	case n.State == info.StateRemoved:
 		c.w.Error("ERR this node was removed from its cluster; empty its data directory and start it again before it joins one")
 	case !s.backend.Leading() && member && addr == s.backend.LeaderAddr():
 		c.w.Simple("OK Already connected to specified master")
 	case !member && s.backend.Sharded():
 		c.w.Error("ERR " + addr + " is not a member of this shard; use 'redoubt import' to bring the data of a Redis to all shards")
 	case !member:
-		c.startImport(ctx, ImportSource{Host: string(args[1]), Port: int(port), TLS: s.cfg.Bool("import-tls")}, false)
+		c.startImport(ctx, ImportSource{Host: string(args[1]), Port: port, TLS: s.cfg.Bool("import-tls")}, false)
 	default:
 		c.replyDone("ERR leadership could not be moved to "+addr+": ", s.makeMaster(c.ctx, n, addr))
 	}
 }
 
+// parseMasterPort parses a port. If it returns false, it has replied with an error.
+func (c *conn) parseMasterPort(arg []byte) (int, bool) {
+	port, ok := command.ParseInt(arg)
+	if ok = ok && port >= 0 && port <= portMax; !ok {
+		c.w.Error("ERR Invalid master port")
+	}
+	return int(port), ok
+}
+
 var errJoinSelf = errors.New("that is this node itself; name a member of the cluster")
 
-func (s *Server) joinAt(ctx context.Context, n NodeInfo, addr string) error {
+func (s *Server) joinAt(ctx context.Context, n info.Node, addr string) error {
 	if addr == n.RespAddr {
 		return errJoinSelf
 	}
@@ -138,7 +129,7 @@ func (s *Server) takeover(ctx context.Context) error {
 }
 
 // makeMaster transfers leadership to the member at a RESP address.
-func (s *Server) makeMaster(ctx context.Context, n NodeInfo, addr string) error {
+func (s *Server) makeMaster(ctx context.Context, n info.Node, addr string) error {
 	if addr == n.RespAddr {
 		return s.takeover(ctx)
 	}

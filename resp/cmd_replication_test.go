@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 func TestRole(t *testing.T) {
 	joining := newFakeRoles()
-	joining.node.State = stateJoining
+	joining.node.State = info.StateJoining
 	orphan := fakeFollower()
 	orphan.linkUp, orphan.leader = false, ""
 	fresh := fakeFollower()
@@ -42,12 +43,12 @@ func TestRole(t *testing.T) {
 func TestReplicaOf(t *testing.T) {
 	joining := func() *fakeRoles {
 		f := newFakeRoles()
-		f.node.State, f.node.RespAddr = stateJoining, "127.0.0.1:2"
+		f.node.State, f.node.RespAddr = info.StateJoining, "127.0.0.1:2"
 		return f
 	}
 	removed := func() *fakeRoles {
 		f := fakeFollower()
-		f.node.State, f.replicas = stateRemoved, nil
+		f.node.State, f.replicas = info.StateRemoved, nil
 		return f
 	}
 	noMember := "-ERR 127.0.0.1:9 is not a member of this cluster. To import the data of a Redis ask the leader, which is at 127.0.0.1:1"
@@ -199,7 +200,7 @@ func TestWaitEnds(t *testing.T) {
 			f := fakeLeader()
 			s := newRoleServer(t, f)
 			reply, _ := blockedWait(t, s, f, "0")
-			if text := s.infoText([]string{"clients"}); !strings.Contains(text, "blocked_clients:1\r\n") || !strings.Contains(text, "clients_in_timeout_table:0\r\n") {
+			if text := s.infoText(false, "clients"); !strings.Contains(text, "blocked_clients:1\r\n") || !strings.Contains(text, "clients_in_timeout_table:0\r\n") {
 				t.Error(text)
 			}
 			c.end(s, f)
@@ -229,7 +230,7 @@ func TestWaitForALimitedTime(t *testing.T) {
 	f := fakeLeader()
 	s := newRoleServer(t, f)
 	reply, _ := blockedWait(t, s, f, "60000")
-	if text := s.infoText([]string{"clients"}); !strings.Contains(text, "clients_in_timeout_table:1\r\n") {
+	if text := s.infoText(false, "clients"); !strings.Contains(text, "clients_in_timeout_table:1\r\n") {
 		t.Error(text)
 	}
 	s.forEachConn(func(c *conn) { c.shared.unblock.Store(unblockTimeout) })

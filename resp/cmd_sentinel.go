@@ -30,7 +30,7 @@ var sentinelCommands = []entry{{
 			3, "2.8.4", withMaster(sentinelFailover), "Hands leadership to another node."),
 		sentinelEntry("flushconfig", 2, "2.8.4", answerOK, "Does nothing: the cluster's state stands in the log."),
 		sentinelEntry("get-master-addr-by-name master-name", 3, "2.8.4", sentinelAddr, "Returns the leader's address."),
-		newEntry("sentinel", "sentinel|help", 2, anyTime, "6.2.0", help("SENTINEL", sentinelHelp...),
+		newEntry("sentinel", "sentinel|help", 2, anyTime, "6.2.0", help("sentinel"),
 			"Lists the subcommands."),
 		sentinelEntry("info-cache nodename...", -3, "3.2.0", sentinelInfoCache, "Returns this node's INFO."),
 		sentinelEntry("is-master-down-by-addr ip port current-epoch runid",
@@ -192,7 +192,7 @@ func sentinelInfoCache(c *conn, args [][]byte) {
 		c.w.Array(2)
 		c.w.Int(0)
 		if n.Myself {
-			c.w.BulkString(c.srv.infoText([]string{"default"}))
+			c.w.BulkString(c.srv.infoText(false, "default"))
 		} else {
 			c.w.Null()
 		}
@@ -221,70 +221,10 @@ func sentinelConfig(c *conn, args [][]byte) {
 	c.w.StringMap(found)
 }
 
-var sentinelHelp = []string{
-	"CKQUORUM <master-name>",
-	"    Whether enough nodes answer to elect a leader.",
-	"CONFIG GET <option>",
-	"    Settings of Sentinel, as they are here.",
-	"FAILOVER <master-name>",
-	"    Hands leadership to another node.",
-	"FLUSHCONFIG",
-	"    Does nothing: there is no file to write.",
-	"GET-MASTER-ADDR-BY-NAME <master-name>",
-	"    The address of the leader.",
-	"INFO-CACHE <master-name> [<master-name> ...]",
-	"    INFO of this node.",
-	"IS-MASTER-DOWN-BY-ADDR <ip> <port> <epoch> <run-id>",
-	"    Whether the leader at that address is down.",
-	"MASTER <master-name>",
-	"    Describes the leader.",
-	"MASTERS",
-	"    Describes the leader, in a list.",
-	"MYID",
-	"    The id of this node.",
-	"PENDING-SCRIPTS",
-	"    Nothing: there are no scripts.",
-	"REPLICAS <master-name>",
-	"    Describes the followers.",
-	"RESET <pattern>",
-	"    How many masters match.",
-	"SENTINELS <master-name>",
-	"    Describes the other nodes.",
-}
-
 // sentinelRole is ROLE on the Sentinel port.
 func sentinelRole(c *conn) {
 	c.w.Array(2)
 	c.w.BulkString("sentinel")
 	c.w.Array(1)
 	c.w.BulkString(c.srv.masterName())
-}
-
-// sentinelSections are the sections of INFO for a client that expects a Sentinel.
-var sentinelSections = []infoSection{
-	{"server", "Server", false, infoServer},
-	{"clients", "Clients", false, infoClients},
-	{"stats", "Stats", false, infoStats},
-	{"cpu", "CPU", false, infoCPU},
-	{"sentinel", "Sentinel", false, infoSentinel},
-}
-
-func infoSentinel(s *Server, t *infoText) {
-	top := s.topology()
-	t.flag("sentinel_masters", top.Master != nil)
-	t.field("sentinel_tilt", 0)
-	t.field("sentinel_tilt_since_seconds", -1)
-	t.zeros("sentinel_running_scripts", "sentinel_scripts_queue_length", "sentinel_simulate_failure_flags")
-	if top.Master == nil {
-		return
-	}
-	status := "ok"
-	switch {
-	case top.ObjectivelyDown():
-		status = "odown"
-	case top.SubjectivelyDown():
-		status = "sdown"
-	}
-	t.field("master0", fmt.Sprintf("name=%s,status=%s,address=%s,slaves=%d,sentinels=%d", s.masterName(), status, top.Master.Addr(),
-		len(top.Serving())-1, len(top.Nodes)))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 const saveFlags = command.Admin | command.NoScript | command.NoAsyncLoading
@@ -34,7 +35,7 @@ var serverCommands = []entry{
 		subs: []entry{
 			serverEntry("module|list", 2, command.Admin|command.NoScript, "4.0.0", func(c *conn, _ [][]byte) { c.w.Array(0) },
 				"Lists the modules loaded, none.").withTips(tipsUnordered...),
-			serverEntry("module|help", 2, anyTime, "5.0.0", help("MODULE", "LIST", "    The modules loaded: there are none."),
+			serverEntry("module|help", 2, anyTime, "5.0.0", help("module"),
 				"Lists the subcommands."),
 		},
 	},
@@ -75,10 +76,11 @@ type saveState struct {
 	waiting   []chan<- error // for the next one
 }
 
-func (v *saveState) state() (now, next saveKind) {
+func (s *Server) saveInfo() info.Saves {
+	v, last := &s.saves, s.lastSave()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.now, v.next
+	return info.Saves{Last: last, Failed: v.failed.Load(), RDB: v.now == saveRDB, AOF: v.now == saveAOF, AOFScheduled: v.next == saveAOF}
 }
 
 // save starts a snapshot and returns saveNone, or returns the kind of the one in progress. If that kind differs and
@@ -94,7 +96,9 @@ func (s *Server) save(kind saveKind, later bool, done chan<- error) (underWay sa
 		go s.takeSnapshots([]chan<- error{done})
 	case v.now != kind && later:
 		v.next = kind
-		v.waiting = append(v.waiting, done)
+		if done != nil {
+			v.waiting = append(v.waiting, done)
+		}
 	}
 	return underWay
 }

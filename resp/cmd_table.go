@@ -2,8 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/resp/rename"
+	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 )
 
 // handler executes a connection or server command and writes one reply to c.w. It runs after all earlier commands of
@@ -87,12 +86,6 @@ func (e entry) withCategories(categories ...string) entry {
 	return e
 }
 
-// CheckRenames validates the rename-command lines.
-func CheckRenames(cfg *config.Config, table *command.Table) error {
-	_, err := rename.Parse(cfg, table)
-	return err
-}
-
 // Flags that many of the connection's and the server's commands share.
 const (
 	anyTime      = command.Loading | command.Stale
@@ -114,16 +107,9 @@ func (e entry) withComplexity(complexity string) entry {
 	return e
 }
 
-// help returns the handler of a HELP subcommand. Indented lines describe the line before them.
-func help(container string, lines ...string) handler {
-	all := append([]string{container + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}, lines...)
-	all = append(all, "HELP", "    Prints these lines.")
-	return func(c *conn, _ [][]byte) {
-		c.w.Array(len(all))
-		for _, l := range all {
-			c.w.Simple(l)
-		}
-	}
+// help returns the handler of a container's HELP subcommand.
+func help(container string) handler {
+	return func(c *conn, _ [][]byte) { cmdinfo.WriteHelp(c.w, c.srv.table.Get(container)) }
 }
 
 func (e entry) replaced(since, by string) entry {

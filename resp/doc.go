@@ -16,7 +16,6 @@
 //	conn_*     one connection: event loop, input, output, closing
 //	process_*  the path of a command: checks, routing, batching, reads, blocking, scripts
 //	cmd_*      connection and server commands, each with its table entry
-//	info_*     INFO, and the same numbers for metrics and the console
 //	role_*     Raft's roles in Redis's terms: topology, draining, Sentinel
 //
 // Code that needs no connection is in the subpackages, which docs/ARCHITECTURE.md lists.

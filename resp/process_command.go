@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -426,7 +427,7 @@ func (c *conn) checkLoading() string {
 
 // unlessJoining returns text, except on a node without a cluster, where it keeps the code and gives that as the reason.
 func (s *Server) unlessJoining(text string) string {
-	if s.backend.NodeInfo().State != stateJoining {
+	if s.backend.NodeInfo().State != info.StateJoining {
 		return text
 	}
 	return wire.ErrorCode(text) + " this node is in no cluster yet: its log says what it waits for, or what is missing"

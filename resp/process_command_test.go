@@ -126,8 +126,8 @@ func TestWitnessIsNoReplica(t *testing.T) {
 	if all, up := top.Voters(); len(top.Nodes) != 4 || all != 3 || up != 3 {
 		t.Errorf("%d nodes, %d of %d voters", len(top.Nodes), up, all)
 	}
-	if len(top.Replicas()) != 2 || len(top.Serving()) != 3 || len(c.srv.role().replicas) != 2 {
-		t.Errorf("%d replicas, %d nodes with clients, %d in ROLE", len(top.Replicas()), len(top.Serving()), len(c.srv.role().replicas))
+	if len(top.Replicas()) != 2 || len(top.Serving()) != 3 || len(c.srv.role().Replicas) != 2 {
+		t.Errorf("%d replicas, %d nodes with clients, %d in ROLE", len(top.Replicas()), len(top.Serving()), len(c.srv.role().Replicas))
 	}
 	if got := process(c, "SENTINEL INFO-CACHE mymaster"); !strings.HasPrefix(got, "*2\r\n$8\r\nmymaster\r\n*3\r\n") {
 		t.Errorf("INFO-CACHE must announce the three nodes that it lists: %.40q", got)

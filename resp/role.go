@@ -6,110 +6,52 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
-// These are the values of NodeInfo.State that need special handling.
-const (
-	stateJoining = "joining"
-	stateRemoved = "removed"
-	stateFailed  = "failed"
-)
-
-// roleView is a node's role in Redis's terms, for ROLE and INFO. The leader is a master. Every other node is a replica,
-// whose link is down while it knows no leader.
-type roleView struct {
-	node   NodeInfo
-	master bool
-	// replicas are the reachable followers, on the leader.
-	replicas []replicaView
-
-	// On a replica, host and port are the master's address, or zero if it is unknown.
-	host   string
-	port   int
-	linkUp bool
-	// lastContact is the time since the last contact with the leader, or the uptime if there was none.
-	lastContact time.Duration
-	// syncing is set until the first of the master's data have been applied.
-	syncing bool
-	// imports is set on a leader whose master is an external Redis.
-	imports *ImportInfo
-}
-
-// replicaView is a follower as the leader's INFO and ROLE show it.
-type replicaView struct {
-	host   string
-	port   int
-	online bool // false if it is so far behind that it needs a snapshot
-	offset uint64
-	lag    time.Duration
-	voter  bool
-}
-
-func (s *Server) role() roleView {
+func (s *Server) role() info.Role {
 	b := s.backend
 	// Read the replicas first, so that their offsets never appear to be ahead of the leader's.
 	master, replicas := b.Leading(), s.replicas()
-	v := roleView{node: b.NodeInfo(), master: master}
+	v := info.Role{Node: b.NodeInfo(), Master: master, Witness: s.witness, Writable: s.forwards()}
 	if master {
 		for _, r := range replicas {
-			if rv, ok := viewReplica(r, v.node.FirstIndex); ok {
-				v.replicas = append(v.replicas, rv)
+			if rv, ok := viewReplica(r, v.Node.FirstIndex); ok {
+				v.Replicas = append(v.Replicas, rv)
 			}
 		}
 		if im, ok := b.ImportInfo(); ok {
-			v.importedRole(im)
+			v.Master, v.Imports = false, &im // It presents itself as a replica of the source.
+			v.Host, v.Port, v.LinkUp, v.LastContact, v.Syncing = im.Host, im.Port, im.LinkUp, im.LastContact, !im.Synced
 		}
 		return v
 	}
-	v.linkUp, v.lastContact = b.LinkUp()
+	v.LinkUp, v.LastContact = b.LinkUp()
 	addr := b.LeaderAddr()
-	if addr == "" || v.node.LeaderID == v.node.ID { // There is no leader, or this node does not serve yet.
-		addr, v.linkUp = "", false
+	if addr == "" || v.Node.LeaderID == v.Node.ID { // There is no leader, or this node does not serve yet.
+		addr, v.LinkUp = "", false
 	}
-	if v.node.State == stateJoining {
-		v.linkUp = false
+	if v.Node.State == info.StateJoining {
+		v.LinkUp = false
 		if join := s.cfg.JoinAddrs(); len(join) > 0 {
 			addr = join[0]
 		}
 	}
-	v.host, v.port = topology.SplitAddr(addr)
-	v.syncing = v.linkUp && v.node.AppliedIndex == 0
+	v.Host, v.Port = topology.SplitAddr(addr)
+	v.Syncing = v.LinkUp && v.Node.AppliedIndex == 0
 	return v
 }
 
 // viewReplica returns false for a member that is unreachable or has not announced its RESP address.
-func viewReplica(r Replica, firstIndex uint64) (replicaView, bool) {
+func viewReplica(r Replica, firstIndex uint64) (info.Replica, bool) {
 	if !r.Online || r.RespAddr == "" {
-		return replicaView{}, false
+		return info.Replica{}, false
 	}
-	v := replicaView{online: r.Offset+1 >= firstIndex, offset: r.Offset, lag: r.Lag, voter: r.Voter}
-	v.host, v.port = topology.SplitAddr(r.RespAddr)
+	v := info.Replica{Online: r.Offset+1 >= firstIndex, Offset: r.Offset, Lag: r.Lag, Voter: r.Voter}
+	v.Host, v.Port = topology.SplitAddr(r.RespAddr)
 	return v, true
-}
-
-// linkState is the fourth word of a replica's ROLE.
-func (v *roleView) linkState() string {
-	switch {
-	case v.syncing:
-		return "sync"
-	case v.linkUp:
-		return "connected"
-	}
-	return "connect"
-}
-
-// offset returns the applied index, the source's offset during an import, or -1 on a node without a cluster.
-func (v *roleView) offset() int64 {
-	if v.imports != nil {
-		return v.imports.Applied
-	}
-	if v.node.State == stateJoining {
-		return -1
-	}
-	return int64(v.node.AppliedIndex)
 }
 
 // nodeAddr maps an address from an operator to the RESP address of a member, resolving the host name if needed. If no

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -25,7 +26,7 @@ type fakeRoles struct {
 	Backend
 	mu          sync.Mutex
 	cond        *sync.Cond // signalled by set
-	node        NodeInfo
+	node        info.Node
 	leading     bool
 	loading     bool
 	leader      string
@@ -33,7 +34,7 @@ type fakeRoles struct {
 	lastContact time.Duration
 	replicas    []Replica
 	keys        stats.KeyCounters
-	memory      MemoryInfo
+	memory      info.Dataset
 	handing     bool
 	handed      bool
 	imports     bool
@@ -55,7 +56,7 @@ func newFakeRoles() *fakeRoles {
 func fakeLeader() *fakeRoles {
 	f := newFakeRoles()
 	f.leading, f.leader = true, "127.0.0.1:1"
-	f.node = NodeInfo{
+	f.node = info.Node{
 		ID: "n1", ClusterID: "c", Version: "9.9", State: "leader", Term: 3, LeaderID: "n1", CommitIndex: 100, AppliedIndex: 100,
 		LastIndex: 100, SnapshotIndex: 50, FirstIndex: 11, Voters: 2, NonVoters: 1, ReplID: "aa", ReplID2: "bb", ReplOffset2: 7,
 		RaftAddr: "127.0.0.1:11", RespAddr: "127.0.0.1:1", LogStore: "wal", LogTimeMillis: 5,
@@ -108,7 +109,7 @@ func get[T any](f *fakeRoles, read func() T) T {
 	return read()
 }
 
-func (f *fakeRoles) NodeInfo() NodeInfo        { return get(f, func() NodeInfo { return f.node }) }
+func (f *fakeRoles) NodeInfo() info.Node       { return get(f, func() info.Node { return f.node }) }
 func (f *fakeRoles) ProbeReplicas()            { f.set(func(f *fakeRoles) { f.polls++ }) }
 func (f *fakeRoles) Removed() bool             { return false }
 func (f *fakeRoles) Loading() bool             { return get(f, func() bool { return f.loading }) }
@@ -119,12 +120,12 @@ func (f *fakeRoles) WritesInFlight() bool      { return false }
 func (f *fakeRoles) RecentlyTransferred() bool { return get(f, func() bool { return f.handed }) }
 func (f *fakeRoles) Level() uint32             { return 0 }
 func (f *fakeRoles) OutOfMemory() bool         { return false }
-func (f *fakeRoles) MemoryInfo() MemoryInfo    { return get(f, func() MemoryInfo { return f.memory }) }
+func (f *fakeRoles) MemoryInfo() info.Dataset  { return get(f, func() info.Dataset { return f.memory }) }
 func (f *fakeRoles) KeyCounters() stats.KeyCounters {
 	return get(f, func() stats.KeyCounters { return f.keys })
 }
-func (f *fakeRoles) OnUsers(func(*acl.Users)) {}
-func (f *fakeRoles) ScriptStats() ScriptStats { return ScriptStats{} }
+func (f *fakeRoles) OnUsers(func(*acl.Users))  {}
+func (f *fakeRoles) ScriptStats() info.Scripts { return info.Scripts{} }
 func (f *fakeRoles) Replicas() []Replica {
 	return get(f, func() []Replica { return append([]Replica(nil), f.replicas...) })
 }
@@ -139,12 +140,12 @@ func (f *fakeRoles) Slots() *slots.State                                        
 func (f *fakeRoles) Book() *slots.Book                                          { return nil }
 func (f *fakeRoles) ShardsChanged() <-chan struct{}                             { return nil }
 func (f *fakeRoles) ImportedBytes() int64                                       { return 0 }
-func (f *fakeRoles) ImportInfo() (ImportInfo, bool)                             { return ImportInfo{}, false }
+func (f *fakeRoles) ImportInfo() (info.Import, bool)                            { return info.Import{}, false }
 func (f *fakeRoles) OnEvents(command.EventClass, func(uint64, []command.Event)) {}
 func (f *fakeRoles) Databases() int                                             { return 16 }
 func (f *fakeRoles) LastSnapshot() time.Time                                    { return time.Time{} }
-func (f *fakeRoles) KeyspaceInfo() []KeyspaceInfo {
-	return []KeyspaceInfo{{DB: 0, Keys: 3, Expires: 2, AvgTTLMillis: 1234}, {DB: 9, Keys: 1}}
+func (f *fakeRoles) KeyspaceInfo() []info.Keyspace {
+	return []info.Keyspace{{DB: 0, Keys: 3, Expires: 2, AvgTTLMillis: 1234}, {DB: 9, Keys: 1}}
 }
 
 func (f *fakeRoles) Member(addr string) bool {

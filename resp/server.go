@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/tick"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -88,8 +89,8 @@ type Server struct {
 	clientMemoryDefault int64
 	evicting            atomic.Bool
 	// samples are INFO's rates and peaks.
-	samples       sampler
-	recent        sampleHistory
+	samples       info.Sampler
+	recent        info.History
 	latency       stats.LatencyMonitor
 	hub           *pubsub.Hub
 	events        eventRouter
@@ -150,7 +151,7 @@ func NewServer(o Options) *Server {
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.hotKeys.Clock = s.hotKeysClock
 	s.users.init(s.table, o.Users)
-	s.renames, _ = rename.Parse(s.cfg, s.table) // CheckRenames has validated them.
+	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),

@@ -97,7 +97,7 @@ func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 		return nil, ErrClosed
 	}
 	if s.deniedByProtectedMode(nc) {
-		return nil, deniedError{}
+		return nil, errors.New(deniedText)
 	}
 	c := newConn(s, nc)
 	s.conns[c.id] = c
@@ -113,8 +113,3 @@ type internalConn struct {
 }
 
 func (c internalConn) RemoteAddr() net.Addr { return c.peer }
-
-// deniedError is the refusal of protected mode.
-type deniedError struct{}
-
-func (deniedError) Error() string { return deniedText }

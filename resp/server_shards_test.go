@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -45,7 +46,7 @@ func (b *shardBackend) LeaderAddr() string                { return "127.0.0.1:12
 func (b *shardBackend) Throttled(slot int) bool           { return slot == slotB && b.throttlesB.Load() }
 func (b *shardBackend) WriteDelay(_, _ int) time.Duration { return time.Hour }
 
-func (b *shardBackend) NodeInfo() resp.NodeInfo {
+func (b *shardBackend) NodeInfo() info.Node {
 	n := b.Backend.NodeInfo()
 	n.RespAddr = "127.0.0.1:11"
 	return n

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/rename"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -260,7 +261,7 @@ func TestRenameCommand(t *testing.T) {
 		"rename-command get set":                     "test:1: there is a command of the new name",
 		"rename-command get x\nrename-command get y": "test:2: there is no such command",
 	} {
-		if err := resp.CheckRenames(configOf(t, lines), resptest.Table()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := rename.Parse(configOf(t, lines), resptest.Table()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", lines, err)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/shards"
 	"github.com/redoubtdb/redoubt/internal/terminal"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 func topCommand() *cobra.Command {
@@ -126,17 +126,17 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 	var table strings.Builder
 	t := tabwriter.NewWriter(&table, 0, 0, 1, ' ', 0)
 	fmt.Fprintln(t, "NODE\tSTATE\tOPS/S\tP50\tP99\tCLIENTS\tKEYS\tDATA\tPROCESS\tLAG\t")
-	recent := make([][]resp.Sample, len(members))
+	recent := make([][]info.Sample, len(members))
 	for i, m := range members {
 		if len(m.Dashboard) == 0 {
 			terminal.PrintText(t, "%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s\t\n", m.ID, admin.StateText(m), formatCount(float64(m.Lag)))
 			continue
 		}
-		var p resp.Dashboard
+		var p info.Dashboard
 		if err := json.Unmarshal(m.Dashboard, &p); err != nil {
 			return fmt.Errorf("statistics of %s: %w", m.ID, err)
 		}
-		last := resp.Sample{}
+		last := info.Sample{}
 		if n := len(p.Recent); n > 0 {
 			last = p.Recent[n-1]
 		}
@@ -199,7 +199,7 @@ func formatMemory(n int64) string {
 const barsMax = 20
 
 // sparkline draws the operation rate. Each bar is the maximum of several samples, scaled to the overall maximum.
-func sparkline(recent []resp.Sample, width int) string {
+func sparkline(recent []info.Sample, width int) string {
 	each := (len(recent) + width - 1) / width
 	var sums []int64
 	top := int64(1)

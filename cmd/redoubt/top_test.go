@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/admin"
 	"github.com/redoubtdb/redoubt/internal/testenv"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // TestMonitoring covers the HTTP port, redoubt top and JSON logging.
@@ -59,9 +59,9 @@ func TestStateShowsDivergence(t *testing.T) {
 }
 
 func TestTopText(t *testing.T) {
-	picture, err := json.Marshal(resp.Dashboard{
+	picture, err := json.Marshal(info.Dashboard{
 		OpsPerSecond: 1234, Clients: 5, Keys: 7, Memory: 3 << 20, Resident: 9 << 20,
-		Recent: []resp.Sample{{Ops: 0}, {Ops: 10}, {Ops: 20, P50: 850, P99: 12345}},
+		Recent: []info.Sample{{Ops: 0}, {Ops: 10}, {Ops: 20, P50: 850, P99: 12345}},
 	})
 	testenv.Must(t, err)
 	for width, want := range map[int]string{

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	period = 5 * time.Second // the duration of a resp.Sample
+	period = 5 * time.Second // the duration of a info.Sample
 	// The record is saved every savePeriod while there are commands or events, and every idleSavePeriod otherwise.
 	savePeriod     = time.Minute
 	idleSavePeriod = 30 * time.Minute

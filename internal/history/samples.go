@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // window is a span of time that is kept as one point for each step.
@@ -39,7 +39,7 @@ type sample struct {
 
 // sampleOf returns false if the member has reported no statistics.
 func sampleOf(m cluster.MemberStatus) (sample, bool) {
-	var d resp.Dashboard
+	var d info.Dashboard
 	if json.Unmarshal(m.Dashboard, &d) != nil || len(d.Recent) == 0 || d.RecentSeconds <= 0 {
 		return sample{}, false
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // Sources supplies the values. Its functions must be safe for concurrent use.
 type Sources struct {
-	Clients  func() resp.Stats
+	Clients  func() info.Stats
 	Status   func() cluster.NodeStatus
 	Node     func() cluster.Stats
 	Replicas func() []cluster.Replica
@@ -32,7 +32,7 @@ type Sources struct {
 
 // snapshot holds the values for one scrape.
 type snapshot struct {
-	clients  resp.Stats
+	clients  info.Stats
 	status   cluster.NodeStatus
 	node     cluster.Stats
 	replicas []cluster.Replica

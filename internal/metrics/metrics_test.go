@@ -12,16 +12,16 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/testenv"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // testSources has a value for every label.
 func testSources() Sources {
 	return Sources{
-		Clients: func() resp.Stats {
-			return resp.Stats{
-				Commands: []resp.CommandStats{{Name: "get", Calls: 9, Timed: 7, Seconds: 0.5, Latency: [resp.LatencyBounds]int64{3, 4, 5}}},
-				Errors:   map[string]int64{"ERR": 2}, Keyspace: []resp.KeyspaceInfo{{DB: 3, Keys: 5, Expires: 1}},
+		Clients: func() info.Stats {
+			return info.Stats{
+				Commands: []info.CommandStats{{Name: "get", Calls: 9, Timed: 7, Seconds: 0.5, Latency: [info.LatencyBounds]int64{3, 4, 5}}},
+				Errors:   map[string]int64{"ERR": 2}, Keyspace: []info.Keyspace{{DB: 3, Keys: 5, Expires: 1}},
 			}
 		},
 		Status:   func() cluster.NodeStatus { return cluster.NodeStatus{ID: "n1", State: "leader", AppliedIndex: 10} },
@@ -82,8 +82,8 @@ func TestScrape(t *testing.T) {
 // A script can use arbitrary bytes, such as a binary key, as an error code.
 func TestLabelsOfAnyBytes(t *testing.T) {
 	from := testSources()
-	from.Clients = func() resp.Stats {
-		return resp.Stats{Errors: map[string]int64{"\xff\xfe": 1, `"\xff\xfe"`: 2, "a\"b\n": 3}}
+	from.Clients = func() info.Stats {
+		return info.Stats{Errors: map[string]int64{"\xff\xfe": 1, `"\xff\xfe"`: 2, "a\"b\n": 3}}
 	}
 	got := scrape(t, from)
 	for _, line := range []string{

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 // scalar defines a metric without labels.
@@ -79,11 +79,11 @@ var families = []family{
 	{Name: "redoubt_command_seconds", Type: Histogram, Help: "latency by command; for writes it includes the commit", Labels: []string{"command"},
 		histogram: commandTimes},
 	{Name: "redoubt_commands_total", Type: Counter, Help: "commands executed, including calls from scripts", Labels: []string{"command"},
-		write: byCommand(func(c *resp.CommandStats) int64 { return c.Calls })},
+		write: byCommand(func(c *info.CommandStats) int64 { return c.Calls })},
 	{Name: "redoubt_commands_failed_total", Type: Counter, Help: "commands that returned an error", Labels: []string{"command"},
-		write: byCommand(func(c *resp.CommandStats) int64 { return c.Failed })},
+		write: byCommand(func(c *info.CommandStats) int64 { return c.Failed })},
 	{Name: "redoubt_commands_rejected_total", Type: Counter, Help: "commands rejected before execution", Labels: []string{"command"},
-		write: byCommand(func(c *resp.CommandStats) int64 { return c.Rejected })},
+		write: byCommand(func(c *info.CommandStats) int64 { return c.Rejected })},
 	{Name: "redoubt_errors_total", Type: Counter, Help: "error replies by code; UNKNOWN is a write whose outcome is not known", Labels: []string{"code"},
 		write: errorCodes},
 	scalar("redoubt_slowlog_length", Gauge, "entries in the slow log", func(p *snapshot) float64 { return float64(p.clients.SlowLogLength) }),
@@ -151,7 +151,7 @@ func errorCodes(p *snapshot, put func(float64, ...string)) {
 
 const codeUnknown = "UNKNOWN"
 
-func byCommand(value func(*resp.CommandStats) int64) func(*snapshot, func(float64, ...string)) {
+func byCommand(value func(*info.CommandStats) int64) func(*snapshot, func(float64, ...string)) {
 	return func(p *snapshot, put func(float64, ...string)) {
 		for i := range p.clients.Commands {
 			c := &p.clients.Commands[i]
@@ -164,9 +164,9 @@ func byCommand(value func(*resp.CommandStats) int64) func(*snapshot, func(float6
 func commandTimes(p *snapshot, put func(uint64, float64, map[float64]uint64, ...string)) {
 	for i := range p.clients.Commands {
 		c := &p.clients.Commands[i]
-		buckets := make(map[float64]uint64, resp.LatencyBounds)
+		buckets := make(map[float64]uint64, info.LatencyBounds)
 		for j, n := range c.Latency {
-			buckets[resp.LatencyBound(j).Seconds()] = uint64(n)
+			buckets[info.LatencyBound(j).Seconds()] = uint64(n)
 		}
 		if c.Timed > 0 {
 			put(uint64(c.Timed), c.Seconds, buckets, c.Name)

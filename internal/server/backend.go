@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -53,11 +54,11 @@ func (b *backend) LeaderAddr() string {
 	return addr
 }
 
-func (b *backend) NodeInfo() resp.NodeInfo {
+func (b *backend) NodeInfo() info.Node {
 	st, c := b.Node.Status(), b.Machine.Cluster()
 	voters, nonVoters := b.Node.Suffrage()
 	counters, compared := b.Node.Stats(), b.Node.Comparison()
-	return resp.NodeInfo{
+	return info.Node{
 		ID: st.ID, ClusterID: c.ID, Version: st.Version, State: st.State, Term: st.Term, LeaderID: st.LeaderID,
 		CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, SnapshotIndex: st.SnapshotIndex,
 		FirstIndex: st.FirstIndex, Voters: voters, NonVoters: nonVoters, ReplID: c.ReplID, ReplID2: c.ReplID2,
@@ -118,11 +119,11 @@ func (b *backend) ClusterStatus(ctx context.Context, detail bool) ([]byte, error
 	return json.Marshal(b.Node.ClusterStatus(ctx))
 }
 
-func (b *backend) KeyspaceInfo() []resp.KeyspaceInfo {
+func (b *backend) KeyspaceInfo() []info.Keyspace {
 	in := b.Machine.Keyspaces()
-	out := make([]resp.KeyspaceInfo, len(in))
+	out := make([]info.Keyspace, len(in))
 	for i, k := range in {
-		out[i] = resp.KeyspaceInfo(k)
+		out[i] = info.Keyspace(k)
 	}
 	return out
 }
@@ -133,8 +134,8 @@ func (b *backend) KeyCounters() stats.KeyCounters {
 
 func (b *backend) Export() (replication.Export, error) { return b.Node.Export() }
 
-func (b *backend) MemoryInfo() resp.MemoryInfo {
-	return resp.MemoryInfo{Used: b.Machine.Memory(), Empty: fsm.MemoryBase}
+func (b *backend) MemoryInfo() info.Dataset {
+	return info.Dataset{Used: b.Machine.Memory(), Empty: fsm.MemoryBase}
 }
 
 func (b *backend) Shutdown() {
@@ -144,8 +145,8 @@ func (b *backend) Shutdown() {
 	}
 }
 
-func (b *backend) ScriptStats() resp.ScriptStats {
-	return resp.ScriptStats(b.Machine.ScriptStats())
+func (b *backend) ScriptStats() info.Scripts {
+	return info.Scripts(b.Machine.ScriptStats())
 }
 
 // Loading is also true during the initial sync of an import, so that clients never read a partial dataset.
@@ -164,16 +165,16 @@ func (b *backend) Importing() bool {
 	return importing
 }
 
-func (b *backend) ImportInfo() (resp.ImportInfo, bool) {
+func (b *backend) ImportInfo() (info.Import, bool) {
 	im, link := b.Node.Import()
 	if im == nil {
-		return resp.ImportInfo{}, false
+		return info.Import{}, false
 	}
 	heard := time.Duration(-1)
 	if !link.LastContact.IsZero() {
 		heard = time.Since(link.LastContact)
 	}
-	return resp.ImportInfo{
+	return info.Import{
 		Host: im.Host, Port: im.Port, Synced: im.Synced, LinkUp: link.Up, LastContact: heard, Problem: link.Problem, Blocked: link.Blocked,
 		ReplID:   im.ReplID,
 		Received: max(link.Received, im.Offset), Applied: im.Offset, Bytes: link.Bytes, Total: link.Total, Keys: link.Keys,

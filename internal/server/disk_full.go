@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 const (
@@ -75,7 +75,7 @@ func refuseClients(cfg *config.Config, log *slog.Logger, want uint64) (end func(
 	}
 	text := fmt.Sprintf("MISCONF no room on disk: node %s has stopped, and starts again once there are %d MiB",
 		cfg.String("node-id"), want>>20)
-	r, err := resp.Refuse(cfg, clientTLS(cfg, reloader), log, text)
+	r, err := listen.Refuse(cfg, clientTLS(cfg, reloader), log, text)
 	if err != nil {
 		log.Warn("cannot listen for clients while the disk is full", "err", err)
 		return func() {}

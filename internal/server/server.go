@@ -16,8 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/gctuner"
 	"github.com/redoubtdb/redoubt/internal/machine"
-	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/rename"
 )
 
 // LoadConfig reads the file and the flags. The error lists every problem, and warnings are returned even on error.
@@ -28,7 +28,8 @@ func LoadConfig(flags *pflag.FlagSet, file string) (cfg *config.Config, warnings
 	}
 	more, flagError := cfg.ApplyFlags(flags)
 	_, userError := auth.ConfiguredUsers(cfg, commandTable())
-	err = config.JoinErrors(err, flagError, userError, resp.CheckRenames(cfg, commandTable()))
+	_, renameError := rename.Parse(cfg, commandTable())
+	err = config.JoinErrors(err, flagError, userError, renameError)
 	if err == nil {
 		err = cfg.Validate()
 	}

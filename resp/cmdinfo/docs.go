@@ -1,6 +1,8 @@
 package cmdinfo
 
 import (
+	"strings"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/command/syntax"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -71,4 +73,17 @@ func documentArgument(w *wire.Writer, a *syntax.Argument) {
 	d.Flags("flags", a.Flags())
 	documentArguments(w, &d, a.Arguments)
 	d.Write()
+}
+
+// WriteHelp writes the reply of a HELP subcommand. lines describe the subcommands that are not in the table.
+func WriteHelp(w *wire.Writer, container *command.Spec, lines ...string) {
+	lines = append([]string{strings.ToUpper(container.Name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}, lines...)
+	for _, s := range container.Subcommands {
+		_, name, _ := strings.Cut(s.Name, "|")
+		lines = append(lines, strings.TrimSpace(strings.ToUpper(name)+" "+syntax.Usage(syntax.Arguments(s.Syntax))), "    "+s.Summary)
+	}
+	w.Array(len(lines))
+	for _, l := range lines {
+		w.Simple(l)
+	}
 }

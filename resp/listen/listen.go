@@ -1,5 +1,5 @@
 // Package listen opens the client ports that the settings bind, port, tls-port and sentinel-port name, by Redis's
-// rules. It keeps no state and starts no goroutine: the caller runs Accept for each listener, and ends it with Close.
+// rules. The caller runs Accept for each listener, and ends it with Close. Only Refuse starts goroutines.
 package listen
 
 import (

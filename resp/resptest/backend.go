@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -208,13 +209,13 @@ func (b *Backend) AdvanceTime() error {
 func (b *Backend) Databases() int { return b.machine.Databases() }
 func (b *Backend) Level() uint32  { return uint32(b.machine.Level()) }
 
-func (b *Backend) NodeInfo() resp.NodeInfo {
+func (b *Backend) NodeInfo() info.Node {
 	state := "leader"
 	if b.following.Load() {
 		state = "follower"
 	}
 	index := b.machine.Index()
-	return resp.NodeInfo{ID: "n1", ClusterID: "test", Version: Version, State: state, Term: 1, LeaderID: "n1",
+	return info.Node{ID: "n1", ClusterID: "test", Version: Version, State: state, Term: 1, LeaderID: "n1",
 		CommitIndex: index, AppliedIndex: index, LastIndex: index, Voters: 1, LogTimeMillis: b.machine.Now()}
 }
 
@@ -259,11 +260,11 @@ func (b *Backend) HoldExpiry(time.Time)     {}
 func (b *Backend) SetActiveExpire(on bool)  { b.activeExpire.Store(on) }
 func (b *Backend) Shutdown()                { b.shutdowns.Add(1) }
 
-func (b *Backend) KeyspaceInfo() []resp.KeyspaceInfo {
+func (b *Backend) KeyspaceInfo() []info.Keyspace {
 	in := b.machine.Keyspaces()
-	out := make([]resp.KeyspaceInfo, len(in))
+	out := make([]info.Keyspace, len(in))
 	for i, k := range in {
-		out[i] = resp.KeyspaceInfo{DB: k.DB, Keys: k.Keys, Expires: k.Expires, AvgTTLMillis: k.AvgTTLMillis}
+		out[i] = info.Keyspace{DB: k.DB, Keys: k.Keys, Expires: k.Expires, AvgTTLMillis: k.AvgTTLMillis}
 	}
 	return out
 }
@@ -281,18 +282,18 @@ func (b *Backend) OutOfMemory() bool {
 // SetEviction sets maxmemory and its policy.
 func (b *Backend) SetEviction(e fsm.Eviction) { b.machine.SetEviction(e) }
 
-func (b *Backend) MemoryInfo() resp.MemoryInfo {
-	return resp.MemoryInfo{Used: b.machine.Memory(), Empty: fsm.MemoryBase}
+func (b *Backend) MemoryInfo() info.Dataset {
+	return info.Dataset{Used: b.machine.Memory(), Empty: fsm.MemoryBase}
 }
 
-func (b *Backend) ScriptStats() resp.ScriptStats {
-	return resp.ScriptStats(b.machine.ScriptStats())
+func (b *Backend) ScriptStats() info.Scripts {
+	return info.Scripts(b.machine.ScriptStats())
 }
 
 var errNoImports = errors.New("a cluster in memory imports nothing")
 
 func (b *Backend) Importing() bool                                            { return false }
-func (b *Backend) ImportInfo() (resp.ImportInfo, bool)                        { return resp.ImportInfo{}, false }
+func (b *Backend) ImportInfo() (info.Import, bool)                            { return info.Import{}, false }
 func (b *Backend) ImportedBytes() int64                                       { return 0 }
 func (b *Backend) StartImport(context.Context, resp.ImportSource, bool) error { return errNoImports }
 func (b *Backend) EndImport(context.Context, bool) error                      { return errNoImports }

@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/rename"
 )
 
 const (
@@ -75,7 +76,7 @@ func start(t testing.TB, change func(*resp.Options), lines []string) (*Server, e
 	o := resp.Options{Config: cfg, Backend: s.Backend, Table: Table(), EntryBytesMax: EntryBytesMax}
 	var err error
 	if o.Users, err = auth.ConfiguredUsers(cfg, Table()); err == nil {
-		err = resp.CheckRenames(cfg, Table())
+		_, err = rename.Parse(cfg, Table())
 	}
 	if err != nil {
 		t.Fatalf("resptest: %v", err)

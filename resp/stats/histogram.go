@@ -37,8 +37,8 @@ func histBucket(d time.Duration) int {
 	return 1 + (bit-histFirstBit)*histSubs + int(v>>(bit-histSubBits))&(histSubs-1)
 }
 
-// BucketBound returns the upper bound of a bucket.
-func BucketBound(bucket int) time.Duration {
+// bucketBound returns the upper bound of a bucket.
+func bucketBound(bucket int) time.Duration {
 	if bucket == 0 {
 		return 1<<histFirstBit - 1
 	}
@@ -50,7 +50,7 @@ func BucketBound(bucket int) time.Duration {
 func (h *Histogram) Each(f func(upper time.Duration, n int64)) {
 	for i := range h.Counts {
 		if n := h.Counts[i].Load(); n > 0 {
-			f(BucketBound(i), n)
+			f(bucketBound(i), n)
 		}
 	}
 }
@@ -89,11 +89,11 @@ func histogramStep(i int) (bound time.Duration, micros int64) {
 	return time.Duration(ns), (ns + ns/128) / 1000
 }
 
-// HistogramLine says that UpTo calls took at most Micros microseconds.
-type HistogramLine struct{ Micros, UpTo int64 }
+// histogramLine says that UpTo calls took at most Micros microseconds.
+type histogramLine struct{ Micros, UpTo int64 }
 
-// HistogramLines returns the cumulative counts that LATENCY HISTOGRAM shows.
-func HistogramLines(h *Histogram) (lines []HistogramLine) {
+// histogramLines returns the cumulative counts that LATENCY HISTOGRAM shows.
+func histogramLines(h *Histogram) (lines []histogramLine) {
 	var counts [histogramSteps]int64
 	h.Each(func(upper time.Duration, n int64) {
 		i := 0
@@ -106,7 +106,7 @@ func HistogramLines(h *Histogram) (lines []HistogramLine) {
 	for i, n := range counts {
 		if total += n; n > 0 {
 			_, micros := histogramStep(i)
-			lines = append(lines, HistogramLine{micros, total})
+			lines = append(lines, histogramLine{micros, total})
 		}
 	}
 	return lines

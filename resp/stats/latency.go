@@ -3,7 +3,6 @@ package stats
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,12 +20,12 @@ const latencySamplesMax = 160 // per event, at most one a second, as in Redis
 
 // latencyEvents are one event's samples, oldest first.
 type latencyEvents struct {
-	samples []LatencySample
+	samples []latencySample
 	maximum int64 // ms, of all samples since the last reset
 }
 
-// LatencySample is the longest time that an event took within one second.
-type LatencySample struct{ At, Millis int64 } // At is in Unix seconds.
+// latencySample is the longest time that an event took within one second.
+type latencySample struct{ At, Millis int64 } // At is in Unix seconds.
 
 // The events that are measured.
 const (
@@ -44,7 +43,7 @@ func LatencyEvent(s *command.Spec) string {
 
 // Add records an event. Within one second only the longest is kept.
 func (m *LatencyMonitor) Add(event string, took time.Duration, now time.Time) {
-	s := LatencySample{now.Unix(), took.Milliseconds()}
+	s := latencySample{now.Unix(), took.Milliseconds()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.events[event]
@@ -67,7 +66,7 @@ func (m *LatencyMonitor) Add(event string, took time.Duration, now time.Time) {
 }
 
 // History returns an event's samples, oldest first, and the longest time ever; nil if there are none.
-func (m *LatencyMonitor) History(event string) (samples []LatencySample, maximum int64) {
+func (m *LatencyMonitor) History(event string) (samples []latencySample, maximum int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.events[event]
@@ -93,27 +92,4 @@ func (m *LatencyMonitor) Reset(names ...string) int {
 		return len(names) == 0 || slices.Contains(names, name)
 	})
 	return before - len(m.events)
-}
-
-// graphRows is the height of the graph in lines.
-const graphRows = 4
-
-// DrawGraph draws a column for each sample: '|' is two halves of a row, '_' one. The lowest sample shows one half.
-func DrawGraph(b *strings.Builder, samples []LatencySample, low, high int64) {
-	span := max(high-low, 1)
-	for row := graphRows - 1; row >= 0; row-- {
-		line := make([]byte, len(samples))
-		for i, s := range samples {
-			height := 1 + (s.Millis-low)*(2*graphRows-1)/span
-			switch above := height - int64(2*row); {
-			case above >= 2:
-				line[i] = '|'
-			case above == 1:
-				line[i] = '_'
-			default:
-				line[i] = ' '
-			}
-		}
-		b.WriteString(strings.TrimRight(string(line), " ") + "\n")
-	}
 }

@@ -7,7 +7,7 @@ import (
 
 func TestLatencyBuckets(t *testing.T) {
 	for i := range Buckets {
-		upper := BucketBound(i)
+		upper := bucketBound(i)
 		if got := histBucket(upper); got != i {
 			t.Fatalf("bucket %d ends at %d, which is in bucket %d", i, upper, got)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -28,7 +28,7 @@ repl_backlog_histlen:90
 	down := fakeFollower()
 	down.linkUp, down.leader = false, ""
 	joining := newFakeRoles()
-	joining.node = NodeInfo{ID: "n4", State: stateJoining, ReplOffset2: -1}
+	joining.node = info.Node{ID: "n4", State: info.StateJoining, ReplOffset2: -1}
 	for name, c := range map[string]struct {
 		f    *fakeRoles
 		want string
@@ -105,7 +105,7 @@ repl_backlog_histlen:0
 `},
 	} {
 		s := newRoleServer(t, c.f, [2]string{"min-replicas-to-write", "1"}, [2]string{"min-replicas-max-lag", "1"})
-		if got := lines(s.infoText([]string{"replication"})); got != c.want {
+		if got := lines(s.infoText(false, "replication")); got != c.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, c.want)
 		}
 	}
@@ -144,10 +144,10 @@ raft_differs_from:n1,n3
 	f.node.DiskFreeBytes, f.node.DiskLow = 77, true
 	f.node.EntriesInFlight, f.node.ComparedIndex, f.node.Differs = 3, 90, []string{"n1", "n3"}
 	s := newRoleServer(t, f)
-	if got := lines(s.infoText([]string{"raft"})); got != want {
+	if got := lines(s.infoText(false, "raft")); got != want {
 		t.Error(got)
 	}
-	if got := lines(s.infoText([]string{"persistence"})); !strings.Contains(got, "aof_last_write_status:err\n") {
+	if got := lines(s.infoText(false, "persistence")); !strings.Contains(got, "aof_last_write_status:err\n") {
 		t.Error(got)
 	}
 }
@@ -206,7 +206,7 @@ func field(text, name string) string {
 
 func TestInfoCounters(t *testing.T) {
 	f := fakeLeader()
-	f.keys, f.memory = stats.KeyCounters{Hits: 5, Misses: 3, Expired: 2, Evicted: 4}, MemoryInfo{Used: 3000, Empty: 1000}
+	f.keys, f.memory = stats.KeyCounters{Hits: 5, Misses: 3, Expired: 2, Evicted: 4}, info.Dataset{Used: 3000, Empty: 1000}
 	s := newRoleServer(t, f)
 	c := s.dial()
 	do(t, c, "SET", "a", "b")
@@ -231,7 +231,7 @@ func TestInfoCounters(t *testing.T) {
 	}
 	s.stats.Reset()
 	f.set(func(f *fakeRoles) { f.keys.Hits = 6 })
-	text = s.infoText([]string{"all"})
+	text = s.infoText(false, "all")
 	for name, want := range map[string]string{
 		"total_connections_received": "0", "total_commands_processed": "0", "keyspace_hits": "1", "keyspace_misses": "0",
 		"expired_keys": "0", "evicted_keys": "0", "errorstat_ERR": "no errorstat_ERR", "cmdstat_set": "no cmdstat_set",
@@ -245,27 +245,8 @@ func TestInfoCounters(t *testing.T) {
 func TestLatencyTrackingOff(t *testing.T) {
 	s := newRoleServer(t, fakeLeader(), [2]string{"latency-tracking", "no"})
 	do(t, s.dial(), "SET", "a", "b")
-	if text := s.infoText([]string{"commandstats", "latencystats"}); !strings.Contains(text, "cmdstat_set") || strings.Contains(text, "latency_percentiles") {
+	if text := s.infoText(false, "commandstats", "latencystats"); !strings.Contains(text, "cmdstat_set") || strings.Contains(text, "latency_percentiles") {
 		t.Error(text)
-	}
-}
-
-func TestHumanBytes(t *testing.T) {
-	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1.00K", 990520: "967.30K", 25276514304: "23.54G", 1 << 60: "1.00E"} {
-		if got := humanBytes(n); got != want {
-			t.Errorf("%d: %s, want %s", n, got, want)
-		}
-	}
-}
-
-func TestHeapStats(t *testing.T) {
-	s := newRoleServer(t, fakeLeader())
-	h := s.samples.heap()
-	if h.used <= 0 || h.active < h.used || h.resident < h.active || h.peak < h.used {
-		t.Errorf("%+v", h)
-	}
-	if rss, total := machine.ProcessRSS(), machine.TotalMemory(); rss < h.resident/2 || total < rss {
-		t.Errorf("resident %d of %d", rss, total)
 	}
 }
 
@@ -287,5 +268,11 @@ func TestCloseEndsTheSampler(t *testing.T) {
 	s.wg.Wait()
 	if s.ctx.Err() != context.Canceled {
 		t.Error(s.ctx.Err())
+	}
+}
+
+func TestDashboardNeedsNoBackendBeforeServe(t *testing.T) {
+	if d := new(Server).Dashboard(); d.Recent == nil || d.Slow == nil {
+		t.Errorf("the console expects lists: %+v", d)
 	}
 }

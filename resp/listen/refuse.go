@@ -1,4 +1,4 @@
-package resp
+package listen
 
 import (
 	"crypto/tls"
@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 const (
@@ -29,7 +28,7 @@ type RefusingServer struct {
 
 // Refuse listens on the configured client ports. text is the error reply, including its code.
 func Refuse(cfg *config.Config, t *tls.Config, log *slog.Logger, text string) (*RefusingServer, error) {
-	listeners, err := listen.Open(cfg, t, log)
+	listeners, err := Open(cfg, t, log)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +40,7 @@ func Refuse(cfg *config.Config, t *tls.Config, log *slog.Logger, text string) (*
 }
 
 func (r *RefusingServer) accept(l net.Listener, log *slog.Logger) {
-	listen.Accept(l, log, func(nc net.Conn) {
+	Accept(l, log, func(nc net.Conn) {
 		r.slots <- struct{}{}
 		r.wg.Go(func() {
 			r.answer(nc)
@@ -62,6 +61,6 @@ func (r *RefusingServer) answer(nc net.Conn) {
 
 // Close stops listening and waits for the open connections.
 func (r *RefusingServer) Close() {
-	listen.Close(r.listeners)
+	Close(r.listeners)
 	r.wg.Wait()
 }

@@ -1,4 +1,4 @@
-package resp
+package info
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/machine"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -30,21 +31,21 @@ func TestDashboardSamples(t *testing.T) {
 			st.RecordCall(get, took, "")
 		}
 	}
-	var r sampleHistory
+	var r History
 	st.Keys = func() stats.KeyCounters { return stats.KeyCounters{Hits: 7} }
 	calls(90, time.Millisecond)
 	calls(10, 40*time.Millisecond)
-	r.sample(st)
+	r.Sample(st)
 	st.RecordCall(blpop, time.Minute, "")
 	calls(49, 2*time.Millisecond)
-	r.sample(st)
-	r.sample(st)
+	r.Sample(st)
+	r.Sample(st)
 	if r.samples[0].Hits != 7 || r.samples[1].Hits != 0 {
 		t.Errorf("hits are not counted once: %v", r.samples)
 	}
 	st.Reset()
 	calls(5, time.Millisecond)
-	r.sample(st)
+	r.Sample(st)
 	near := func(us, want int64) bool { return us >= want && us <= want+want/16 }
 	m := r.samples
 	if len(m) != 4 || m[0].Ops != 20 || !near(m[0].P50, 1000) || !near(m[0].P99, 40000) || m[1].Ops != 10 || !near(m[1].P99, 2000) ||
@@ -52,15 +53,27 @@ func TestDashboardSamples(t *testing.T) {
 		t.Errorf("%+v", m)
 	}
 	for range 2 * recentMax {
-		r.sample(st)
+		r.Sample(st)
 	}
 	if len(r.samples) != recentMax {
 		t.Errorf("%d moments are kept", len(r.samples))
 	}
 }
 
-func TestDashboardNeedsNoBackendBeforeServe(t *testing.T) {
-	if d := new(Server).Dashboard(); d.Recent == nil || d.Slow == nil {
-		t.Errorf("the console expects lists: %+v", d)
+func TestHumanBytes(t *testing.T) {
+	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1.00K", 990520: "967.30K", 25276514304: "23.54G", 1 << 60: "1.00E"} {
+		if got := humanBytes(n); got != want {
+			t.Errorf("%d: %s, want %s", n, got, want)
+		}
+	}
+}
+
+func TestHeapStats(t *testing.T) {
+	h := new(Sampler).SampleMemory(Dataset{}).heap
+	if h.used <= 0 || h.active < h.used || h.resident < h.active || h.peak < h.used {
+		t.Errorf("%+v", h)
+	}
+	if rss, total := machine.ProcessRSS(), machine.TotalMemory(); rss < h.resident/2 || total < rss {
+		t.Errorf("resident %d of %d", rss, total)
 	}
 }

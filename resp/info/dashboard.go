@@ -1,11 +1,10 @@
-package resp
+package info
 
 import (
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/machine"
 	"github.com/redoubtdb/redoubt/internal/splitargs"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -53,14 +52,15 @@ type SlowCall struct {
 }
 
 const (
-	recentPeriod = 5 * time.Second
-	recentMax    = 60 // samples, which cover five minutes
-	slowShown    = 16 // slow log entries, each cut to slowShownArg arguments
-	slowShownArg = 8
+	// HistoryPeriod is the interval at which History.Sample must be called.
+	HistoryPeriod = 5 * time.Second
+	recentMax     = 60 // samples, which cover five minutes
+	slowShown     = 16 // slow log entries, each cut to slowShownArg arguments
+	slowShownArg  = 8
 )
 
-// sampleHistory holds the newest samples. cron fills it.
-type sampleHistory struct {
+// History holds the newest samples.
+type History struct {
 	mu       sync.Mutex
 	samples  []Sample // oldest first
 	commands int64    // the counters at the previous sample
@@ -68,8 +68,8 @@ type sampleHistory struct {
 	counts   [stats.Buckets]int64
 }
 
-// sample adds a sample of what was counted since the previous one.
-func (r *sampleHistory) sample(st *stats.Counters) {
+// Sample adds a sample of what was counted since the previous one.
+func (r *History) Sample(st *stats.Counters) {
 	var counts [stats.Buckets]int64
 	for _, c := range st.CommandLines() {
 		if c.Spec.Is(command.Blocking) || c.Spec.Name == "redoubt|status" { // REDOUBT STATUS waits for dead nodes.
@@ -82,13 +82,14 @@ func (r *sampleHistory) sample(st *stats.Counters) {
 	commands, keys := st.Commands.Load(), st.Keys()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	total := int64(0)
-	fresh := r.counts // Deltas are clamped, because CONFIG RESETSTAT clears the counters.
+	var fresh stats.Histogram // Deltas are clamped, because CONFIG RESETSTAT clears the counters.
 	for i := range counts {
-		fresh[i] = max(counts[i]-r.counts[i], 0)
-		total += fresh[i]
+		fresh.Counts[i].Store(max(counts[i]-r.counts[i], 0))
 	}
-	m := Sample{Ops: max(commands-r.commands, 0) / int64(recentPeriod/time.Second), P50: percentile(&fresh, total, 50), P99: percentile(&fresh, total, 99)}
+	m := Sample{Ops: max(commands-r.commands, 0) / int64(HistoryPeriod/time.Second)}
+	if p := fresh.Percentiles([]float64{50, 99}); p != nil {
+		m.P50, m.P99 = p[0].Microseconds(), p[1].Microseconds()
+	}
 	m.Hits, m.Misses, m.Evicted = keys.Hits-r.keys.Hits, keys.Misses-r.keys.Misses, keys.Evicted-r.keys.Evicted
 	r.commands, r.keys, r.counts = commands, keys, counts
 	if len(r.samples) == recentMax {
@@ -97,37 +98,17 @@ func (r *sampleHistory) sample(st *stats.Counters) {
 	r.samples = append(r.samples, m)
 }
 
-// percentile returns a percentile of a histogram, in microseconds.
-func percentile(counts *[stats.Buckets]int64, total, percent int64) int64 {
-	seen := int64(0)
-	for i, n := range counts {
-		if seen += n; n > 0 && seen*100 >= total*percent {
-			return max(stats.BucketBound(i).Microseconds(), 1)
-		}
-	}
-	return 0
+// Samples returns the samples, oldest first.
+func (r *History) Samples() []Sample {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]Sample{}, r.samples...)
 }
 
-// Dashboard returns the current workload. It is empty before Serve, because other nodes may ask while the backend is
-// still opening.
-func (s *Server) Dashboard() Dashboard {
-	s.recent.mu.Lock()
-	samples := append([]Sample{}, s.recent.samples...)
-	s.recent.mu.Unlock()
-	if len(samples) == 0 {
-		return Dashboard{Recent: samples, Slow: []SlowCall{}}
-	}
-	rates := s.samples.rates()
-	clients := s.clients()
-	p := Dashboard{
-		OpsPerSecond: rates.ops, InPerSecond: rates.in, OutPerSecond: rates.out, Clients: clients.Connected, Blocked: clients.Blocked,
-		Memory: s.memory().Used, MaxMemory: s.cfg.Bytes("maxmemory"), Resident: machine.ProcessRSS(), RecentSeconds: int(recentPeriod / time.Second),
-		Recent: samples, Slow: []SlowCall{}, MasterName: s.cfg.String("sentinel-master-name"), TLS: s.cfg.Int("port") == 0,
-	}
-	for _, k := range s.backend.KeyspaceInfo() {
-		p.Keys, p.Expiring = p.Keys+k.Keys, p.Expiring+k.Expires
-	}
-	for _, e := range s.commandLogs[slowLog].Get(slowShown) {
+// SlowCalls abbreviates the newest entries of the slow log.
+func SlowCalls(log *stats.CommandLog) []SlowCall {
+	calls := []SlowCall{}
+	for _, e := range log.Get(slowShown) {
 		call := SlowCall{
 			AtMillis: e.At.UnixMilli(), Micros: e.Value, MoreArgs: len(e.Args) > slowShownArg,
 			Client: e.Client, ClientName: e.Name[:min(len(e.Name), stats.LogArgBytesMax)],
@@ -135,7 +116,7 @@ func (s *Server) Dashboard() Dashboard {
 		for _, a := range e.Args[:min(len(e.Args), slowShownArg)] {
 			call.Args = append(call.Args, splitargs.Readable(a))
 		}
-		p.Slow = append(p.Slow, call)
+		calls = append(calls, call)
 	}
-	return p
+	return calls
 }

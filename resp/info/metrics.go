@@ -1,20 +1,19 @@
-package resp
+package info
 
 import (
 	"sort"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/machine"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
 // Stats holds the server's metrics. Counters grow until CONFIG RESETSTAT.
 type Stats struct {
-	Clients  ClientStats
+	Clients  Clients
 	Commands []CommandStats
 	Errors   map[string]int64 // by code
 	Keys     stats.KeyCounters
-	Keyspace []KeyspaceInfo
+	Keyspace []Keyspace
 
 	Connections, Rejected, ProtocolErrors int64
 	QueryLimitClosed, OutputLimitClosed   int64
@@ -23,9 +22,6 @@ type Stats struct {
 	Memory, MaxMemory, RSS, ClientBytes int64
 	SlowLogLength                       int
 }
-
-// ClientStats count the connections that are open.
-type ClientStats struct{ Connected, Blocked, Timed, Tracking, Max int }
 
 // CommandStats are one command's counters. A write's time includes its commit.
 type CommandStats struct {
@@ -47,6 +43,16 @@ const (
 // LatencyBound returns the upper bound of bucket i.
 func LatencyBound(i int) time.Duration { return 1 << (latencyFirstBit + i) }
 
+// Commands returns the counters of each command that has been called.
+func Commands(st *stats.Counters) (all []CommandStats) {
+	for _, l := range st.CommandLines() {
+		c := CommandStats{Name: l.Name, Calls: l.Calls, Failed: l.Failed, Rejected: l.Rejected, Seconds: float64(l.Micros) / 1e6}
+		c.setLatency(l.Latency)
+		all = append(all, c)
+	}
+	return all
+}
+
 // setLatency fills in Timed and Latency from a histogram.
 func (c *CommandStats) setLatency(h *stats.Histogram) {
 	h.Each(func(upper time.Duration, n int64) {
@@ -55,23 +61,4 @@ func (c *CommandStats) setLatency(h *stats.Histogram) {
 			c.Latency[i] += n
 		}
 	})
-}
-
-// Stats returns the current metrics. It delays commands no more than INFO does.
-func (s *Server) Stats() Stats {
-	st := s.stats
-	f := Stats{
-		Clients: s.clients().ClientStats, Errors: st.ErrorCounts(), Keys: st.KeyCounters(), Keyspace: s.backend.KeyspaceInfo(),
-		Connections: st.Connections.Load(), Rejected: st.Rejected.Load(), ProtocolErrors: st.ProtocolErrors.Load(),
-		QueryLimitClosed: st.QueryLimit.Load(), OutputLimitClosed: st.OutputLimit.Load(),
-		BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(),
-		Memory: s.memory().Used, MaxMemory: s.cfg.Bytes("maxmemory"), RSS: machine.ProcessRSS(), ClientBytes: s.clientBytes(),
-		SlowLogLength: s.commandLogs[slowLog].Len(),
-	}
-	for _, l := range st.CommandLines() {
-		c := CommandStats{Name: l.Name, Calls: l.Calls, Failed: l.Failed, Rejected: l.Rejected, Seconds: float64(l.Micros) / 1e6}
-		c.setLatency(l.Latency)
-		f.Commands = append(f.Commands, c)
-	}
-	return f
 }
