@@ -53,7 +53,7 @@ func (n *Node) checkProcess(peer transport.Identity) error {
 
 var (
 	// errOtherProcess is returned for a process other than the accepted one.
-	errOtherProcess = errors.New("another process of the node is known")
+	errOtherProcess = errors.New("another process of this node is running")
 	// errVerifying refuses a process temporarily. Without it, two nodes that verify each other would recurse until they
 	// time out, since each probe opens a connection that triggers another probe.
 	errVerifying = errors.New("this node is still checking which process of that node is the original")

@@ -67,10 +67,10 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 	case voters == 2:
 		report("%s", TwoVotersWarning)
 	case up == out.Quorum && voters > 1:
-		report("no further node may fail: %d of %d voters answer, and writes need %d", up, voters, out.Quorum)
+		report("one more failure would stop writes: %d of %d voters answer, and writes need %d", up, voters, out.Quorum)
 	}
 	if agreed, ok := n.clock.Majority(); ok && agreed.Spread() > logclock.Tolerance {
-		report("the clocks of its voters are %s apart, and no majority has the same time", agreed.Spread().Round(100*time.Millisecond))
+		report("the clocks of its voters are %s apart, and no majority agrees on the time", agreed.Spread().Round(100*time.Millisecond))
 	}
 	switch {
 	case logAhead > logclock.Tolerance:
@@ -95,7 +95,7 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 		}
 		return out
 	case "failed":
-		report("it has failed and stops; its log says why")
+		report("it has failed and is stopping; its log says why")
 	case "removed":
 		report("it was removed from the cluster")
 	case "candidate":

@@ -34,14 +34,14 @@ const (
 var (
 	ErrImporting      = errors.New("an import is under way already")
 	ErrNoImport       = errors.New("no import is under way")
-	ErrHoldsData      = errors.New("the cluster holds data, which the source's would replace")
+	ErrHoldsData      = errors.New("the cluster holds data, which the import would replace")
 	ErrImportUnsynced = errors.New("the first copy of the source's data is not complete")
 	ErrImportSharded  = errors.New("a shard cannot replicate a source by itself; use redoubt import, which sends each key to its shard")
-	ErrOldNodes       = errors.New("nothing can be left out until all nodes are upgraded")
+	ErrOldNodes       = errors.New("unsupported data cannot be skipped until all nodes are upgraded")
 )
 
 // errImportMoved means that the log contains import steps from another session.
-var errImportMoved = errors.New("another node has gone on with the import")
+var errImportMoved = errors.New("another node has taken over the import")
 
 // ImportLink is the state of the leader's connection to the source.
 type ImportLink struct {
@@ -291,7 +291,7 @@ func (im *importer) sessionEnded(err error) {
 }
 
 // errBlocked means that the source has sent something that this cluster cannot import.
-var errBlocked = errors.New("the import can't go on")
+var errBlocked = errors.New("the import cannot continue")
 
 func isBlocked(err error) bool {
 	return errors.Is(err, errBlocked) || redisimport.IsPermanent(err)

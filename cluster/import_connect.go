@@ -124,7 +124,7 @@ func (n *Node) SourcePromoted(host string, port int) {
 	}
 }
 
-var errOtherData = fmt.Errorf("%w: its data are not those of the import's source, going by the replication id", errBlocked)
+var errOtherData = fmt.Errorf("%w: its replication id is not that of the import's source", errBlocked)
 
 // switchSource logs a new source after checking that it has the same data. A promoted replica keeps its former master's
 // replication ID.
@@ -137,7 +137,7 @@ func (s *importSession) switchSource(l *redislink.Link, to *fsm.ImportSource) er
 		return err
 	}
 	if !strings.Contains(info, "role:master") {
-		return fmt.Errorf("%s is to be the import's source and is no master yet", sourceAddr(*to))
+		return fmt.Errorf("%s is the import's new source, but is not a master yet", sourceAddr(*to))
 	}
 	if id := s.state.ReplID; id != "" && !strings.Contains(info, "master_replid:"+id) && !strings.Contains(info, "master_replid2:"+id) {
 		return fmt.Errorf("%s: %w", sourceAddr(*to), errOtherData)

@@ -260,13 +260,13 @@ func (s *importSession) positionAt(g streamBoundary) fsm.ImportPosition {
 }
 
 // skipHint is the advice for a source that has values of an unsupported type.
-const skipHint = "An import with --skip-unsupported leaves such things out"
+const skipHint = "An import with --skip-unsupported skips such data"
 
 func (s *importSession) addCommand(args [][]byte, c *redisimport.CommandReader) error {
 	if fsm.Importable(args, s.n.machine.Level()) {
 		return s.units.Add(args)
 	}
-	hint := "Give this import up (redoubt import --stop), have its clients do without the command, and begin again"
+	hint := "Abort this import (redoubt import --stop), stop using the command on the source, and start again"
 	if redisimport.IsUnsupported(args) {
 		if s.state.SkipUnsupported {
 			s.skipped.Skip(s.units.DB, args[1], fmt.Sprintf("the command %.32q", args[0]))
@@ -274,7 +274,7 @@ func (s *importSession) addCommand(args [][]byte, c *redisimport.CommandReader) 
 		}
 		hint = skipHint
 	}
-	return fmt.Errorf("%w: the source has carried out a command that is unknown here, at offset %d: %.64q. %s",
+	return fmt.Errorf("%w: the source has run a command that is unknown here, at offset %d: %.64q. %s",
 		errBlocked, c.StartOffset(), args[:min(len(args), 2)], hint)
 }
 

@@ -99,7 +99,7 @@ func TestStatusReportsProblems(t *testing.T) {
 		said := func(text string) bool {
 			return slices.ContainsFunc(problems(status()), func(p string) bool { return strings.Contains(p, text) })
 		}
-		if !said(down.ID+": it has not answered for") || !said("no further node may fail") {
+		if !said(down.ID+": it has not answered for") || !said("one more failure would stop writes") {
 			t.Errorf("%q", problems(status()))
 		}
 		s.Admin(op(cluster.OpRemove, down.ID))

@@ -25,7 +25,7 @@ type cachedBackup struct {
 }
 
 // ErrNotRestoring means that the restore has ended or that parts of its backup are still missing.
-var ErrNotRestoring = errors.New("no such restore is under way, or its backup has not come to its end")
+var ErrNotRestoring = errors.New("no such restore is under way, or its backup is incomplete")
 
 // LoadBackup decodes the staged backup of restore id and checks that this cluster can use it. Concurrent callers share
 // one decoding, during which the machine is not locked.
@@ -67,7 +67,7 @@ func loadParts(parts [][]byte, into *slots.State) (state, error) {
 	}
 	s, err := load(io.MultiReader(readers...), into)
 	if errors.Is(err, ErrSnapshotVersion) && !checksumValid(parts) { // a flipped bit can look like a newer format
-		err = fmt.Errorf("%w: its checksum does not fit", ErrSnapshotCorrupt)
+		err = fmt.Errorf("%w: its checksum does not match", ErrSnapshotCorrupt)
 	}
 	return s, err
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 )
 
-var errReload = errors.New("the state that was read back from a snapshot is another")
+var errReload = errors.New("the state that was read back from a snapshot differs")
 
 // Reload implements DEBUG RELOAD. It restores an in-memory snapshot into a scratch machine and checks that this machine
 // writes the same snapshot. The live state is not replaced.

@@ -39,7 +39,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 var readTxs = sync.Pool{New: func() any { return new(engine.Tx) }}
 
 // errFailedRead answers reads on a machine that could not apply an entry: the node is about to stop.
-const errFailedRead = "CLUSTERDOWN this node could not apply the log and stops; the read was not served"
+const errFailedRead = "CLUSTERDOWN this node could not apply the log and is stopping; the read was not served"
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
 func (m *Machine) endRead(tx *engine.Tx) bool {

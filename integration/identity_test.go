@@ -156,7 +156,7 @@ func TestBootstrapWithJoin(t *testing.T) {
 	t.Parallel()
 	c := testcluster.New(t, testcluster.Options{})
 	first, second, third := c.Add(), c.Add(), c.Add()
-	second.Restart("--join", first.RespAddr) // it answers that it is in no cluster
+	second.Restart("--join", first.RespAddr) // it answers that it is not in a cluster
 	first.Launch("--bootstrap", "--join", second.RespAddr, "--join", third.RespAddr)
 	third.Launch("--join", first.RespAddr)
 	c.AwaitVoters(3)

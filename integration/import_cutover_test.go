@@ -254,7 +254,7 @@ func TestCutOverRefuses(t *testing.T) {
 		refused("a write that failed here", []string{"redis://" + addr, "--cut-over"}, "SETRANGE", "longest", "--lose-failed-writes")
 	}
 	sendAll(t, source, []string{"SET", "large", strings.Repeat("x", 3<<20)})
-	c.Await("the import stands still", func() bool { return c.Leader().Info("replication", "import_blocked") == "1" })
+	c.Await("the import is blocked", func() bool { return c.Leader().Info("replication", "import_blocked") == "1" })
 	refused("a value over the limit", []string{"redis://" + addr, "--cut-over"}, "SET", "large", "raft-max-entry-bytes")
 	if output, status := runImport(t, slices.Concat([]string{"--stop"}, to)...); status != 0 {
 		t.Errorf("exit status %d: %s", status, output)

@@ -215,7 +215,7 @@ func aclSetUser(c *conn, args [][]byte) {
 	}
 	errText, index := c.srv.proposeUsers(c.ctx, acl.SetCall(name, d, rules))
 	if errText == "" && c.srv.users.current.Load().Users.Changed < index {
-		errText = "ERR the user was changed by others meanwhile, and these rules do not fit any more"
+		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
 	c.replyACLChange(errText, func() { c.w.Simple("OK") })
 }

@@ -13,22 +13,22 @@ var adminCommands = []entry{{
 	Spec: containerSpec("cluster", "redoubt", "0.1.0", "Operates the cluster."),
 	subs: append([]entry{
 		newEntry("cluster", "redoubt|admin operation [arg...]", -3, adminAnyTime|command.NoMulti, "0.1.0", admin,
-			"Carries out an operation on the membership, on the leader wherever it is.").
+			"Changes the membership or the leader. Any node forwards it to the leader.").
 			withComplexity("O(N) for N nodes"),
 		newEntry("cluster", "redoubt|status [DETAIL]", -2, adminAnyTime|command.SkipSlowlog, "0.1.0", clusterStatus,
-			"Returns the state of all nodes as JSON; with DETAIL also what they do.").
+			"Returns the state of all nodes as JSON; DETAIL adds their workload.").
 			withComplexity("O(N) for N nodes"),
 		newEntry("cluster", "redoubt|shards (STATUS | USAGE | ADMIN request)",
 			-3, adminAnyTime|command.NoMulti|command.SkipSlowlog, "0.1.0", shardsCommand,
 			"Returns the state of all shards or the sizes of this shard's slots as JSON, or changes the shards.").
 			withComplexity("O(N) for N shards or slots"),
 		newEntry("cluster", "redoubt|digest", 2, command.Admin|command.NoScript, "0.1.0", digest,
-			"Returns a fingerprint of the applied state and the log index it is of.").
+			"Returns a fingerprint of the applied state and its log index.").
 			withComplexity("O(N) for N keys"),
 		newEntry("cluster", "redoubt|import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] "+
 			"[SKIP-UNSUPPORTED] | ABORT)",
 			-3, adminAnyTime|command.NoMulti|command.SkipSlowlog, "0.1.0", importCommand,
-			"Begins to import the data of a Redis, or abandons that.").
+			"Starts or aborts an import from a Redis server.").
 			withComplexity("O(N) for N keys, in the background"),
 		newEntry("cluster", "redoubt|consistency mode[LINEARIZABLE | LEASE | STALE | DEFAULT]",
 			-2, unscripted|command.Fast, "0.1.0", consistency,
@@ -58,7 +58,7 @@ func consistency(c *conn, args [][]byte) {
 	case mode == "default":
 		mode = ""
 	case mode != "linearizable" && mode != "lease" && mode != "stale":
-		c.w.Error("ERR the consistency of reads is linearizable, lease, stale or default")
+		c.w.Error("ERR read consistency must be linearizable, lease, stale or default")
 		return
 	}
 	c.consistency = mode

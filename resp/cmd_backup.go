@@ -35,12 +35,12 @@ type RestoreInfo struct {
 
 var backupCommands = []entry{
 	newEntry("cluster", "redoubt|backup", 2, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", sendBackup,
-		"Returns a backup of this node's data as strings, one reply behind the other, of which the last is empty.").
+		"Streams a backup of this node's data as a series of strings. An empty one marks the end.").
 		withComplexity("O(N) for N keys"),
 	newEntry("cluster", "redoubt|restore (BEGIN id:integer bytes:integer | PART id:integer offset data | "+
 		"END id:integer | DROP id:integer | STATUS)",
 		-3, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", restoreBackup,
-		"Brings a backup into the cluster, part by part, and then puts it in the place of the data.").
+		"Uploads a backup in parts, and then replaces the data with it.").
 		withComplexity("O(N) for N bytes"),
 }
 
@@ -51,7 +51,7 @@ const backupWriteTimeout = time.Minute
 func sendBackup(c *conn, _ [][]byte) {
 	switch {
 	case c.reply != replyOn:
-		c.w.Error("ERR a backup is nothing but replies")
+		c.w.Error("ERR a backup requires CLIENT REPLY ON")
 		return
 	case c.srv.backend.Loading(): // The state is older than before the restart.
 		c.w.Error("LOADING this node has not caught up with the cluster since it started")

@@ -84,7 +84,7 @@ var clusterCommands = []entry{
 			unsupportedEntry("meet ip port [cluster_bus_port]@4.0.0", -4, "3.0.0", membersAreRafts),
 			unsupportedEntry("replicate node-id", 3, "3.0.0", membersAreRafts),
 			unsupportedEntry("reset [HARD | SOFT]", -2, "3.0.0", membersAreRafts).unscripted(),
-			unsupportedEntry("saveconfig", 2, "3.0.0", "the cluster's state stands in the Raft log"),
+			unsupportedEntry("saveconfig", 2, "3.0.0", "the cluster's state is stored in the Raft log"),
 			unsupportedEntry("set-config-epoch config-epoch", 3, "3.0.0", epochsAreLogged),
 			unsupportedEntry("setslot slot subcommand(IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE)",
 				-4, "3.0.0", slotsMigrate),
@@ -95,7 +95,7 @@ var clusterCommands = []entry{
 const (
 	linearInNodes   = "O(N) where N is the number of nodes"
 	slotsMigrate    = "move slots with 'redoubt cluster rebalance', CLUSTER MIGRATESLOTS or CLUSTER MIGRATION IMPORT"
-	membersAreRafts = "members come and go by 'redoubt cluster' (REDOUBT ADMIN)"
+	membersAreRafts = "add and remove members with 'redoubt cluster' (REDOUBT ADMIN)"
 	epochsAreLogged = "epochs follow from the Raft log"
 )
 
@@ -112,7 +112,7 @@ func unsupportedEntry(syntax string, arity int, since, why string) entry {
 	f := command.Admin | command.NoAsyncLoading
 	return clusterEntry(syntax, arity, f, since, func(c *conn, _ [][]byte) {
 		c.w.Error("ERR CLUSTER " + strings.ToUpper(sub) + " is not supported: " + why)
-	}, "Is refused: "+why+".")
+	}, "Not supported: "+why+".")
 }
 
 // unscripted sets the flags in which CLUSTER RESET differs from the other unsupported subcommands.

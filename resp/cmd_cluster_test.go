@@ -31,7 +31,7 @@ func TestClusterCommands(t *testing.T) {
 		{"CLUSTER COUNT-FAILURE-REPORTS x", "-ERR Unknown node x"},
 		{"CLUSTER REPLICAS " + n2, "-ERR The specified node is not a master"},
 		{"CLUSTER LINKS", "[]"},
-		{"CLUSTER RESET", "-ERR CLUSTER RESET is not supported: members come and go by 'redoubt cluster' (REDOUBT ADMIN)"},
+		{"CLUSTER RESET", "-ERR CLUSTER RESET is not supported: add and remove members with 'redoubt cluster' (REDOUBT ADMIN)"},
 		{"CLUSTER ADDSLOTS 1", "-ERR CLUSTER ADDSLOTS is not supported: " + slotsMigrate},
 		{"CLUSTER FAILOVER", "-ERR You should send CLUSTER FAILOVER to a replica"},
 		{"CLUSTER FAILOVER x", "-ERR syntax error"},

@@ -73,30 +73,30 @@ func debugCommand(c *conn, args [][]byte) {
 
 var debugHelp = []string{
 	"CHANGE-REPL-ID",
-	"    Is refused: the id follows from the log.",
+	"    Not supported: the id follows from the log.",
 	"CLOCK-OFFSET <milliseconds>",
-	"    Makes this node's wall clock differ from the machine's by so much.",
+	"    Shifts this node's wall clock by the given offset.",
 	"DIGEST",
 	"    A fingerprint of the data: 40 hexadecimal digits, the same on all nodes at one index.",
 	"DIGEST-VALUE <key> [<key> ...]",
 	"    A fingerprint of each key's value and deadline: 40 hexadecimal digits, zeros for an absent key.",
 	"ERROR <text>",
-	"    Replies that text as an error.",
+	"    Returns the text as an error.",
 	"LOG <text>",
-	"    Writes a text into the log.",
+	"    Writes the text to the server log.",
 	"LOADAOF, RELOAD",
 	"    Check that a snapshot of the data is read back as it was.",
 	"OBJECT <key>",
-	"    How a key's value is kept.",
+	"    Describes how a key's value is stored.",
 	"PROTOCOL <type>",
-	"    Replies a value of a type: string, integer, double, bignum, null, array, set,",
+	"    Returns a sample value of a type: string, integer, double, bignum, null, array, set,",
 	"    map, attrib, push, verbatim, true, false.",
 	"QUICKLIST-PACKED-THRESHOLD <size>, REPLYBUFFER <setting> <value>",
 	"    Are accepted and have no effect.",
 	"SET-ACTIVE-EXPIRE <0|1>",
 	"    Whether the leader removes expired keys by itself.",
 	"SLEEP <seconds>",
-	"    Holds this connection for a time; others go on.",
+	"    Blocks this connection, but no others.",
 	"HELP",
 	"    Lists the subcommands.",
 }
@@ -143,7 +143,7 @@ func debugClockOffset(c *conn, args [][]byte) {
 		c.w.Error(command.ErrNotInteger)
 		return
 	case !can:
-		c.w.Error("ERR not supported: this server's clock is the machine's")
+		c.w.Error("ERR not supported: this server's clock cannot be shifted")
 		return
 	}
 	if err := b.SetClockOffset(time.Duration(ms) * time.Millisecond); err != nil {

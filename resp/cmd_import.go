@@ -37,7 +37,7 @@ type ImportSource struct {
 	SkipUnsupported bool
 }
 
-const errImportElsewhere = "ERR the cluster imports the data of a Redis: ask its leader, which is at "
+const errImportElsewhere = "ERR the cluster is importing from a Redis server; send this to the leader at "
 
 // startImport starts to import from an external Redis, and replies.
 func (c *conn) startImport(ctx context.Context, from ImportSource, replace bool) {
@@ -47,7 +47,7 @@ func (c *conn) startImport(ctx context.Context, from ImportSource, replace bool)
 		return
 	}
 	if !b.Leading() {
-		c.w.Error("ERR " + net.JoinHostPort(from.Host, strconv.Itoa(from.Port)) + " is not a member of this cluster. To import the data of a Redis ask the leader, which is at " + b.LeaderAddr())
+		c.w.Error("ERR " + net.JoinHostPort(from.Host, strconv.Itoa(from.Port)) + " is not a member of this cluster. To import from a Redis server, send this to the leader at " + b.LeaderAddr())
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -58,7 +58,7 @@ func (c *conn) startImport(ctx context.Context, from ImportSource, replace bool)
 	if coded := (interface{ Code() string })(nil); errors.As(err, &coded) {
 		code = coded.Code()
 	}
-	c.replyDone(code+" the import does not begin: ", err)
+	c.replyDone(code+" the import was not started: ", err)
 }
 
 // endImport handles REPLICAOF NO ONE during an import. It returns false, without a reply, if there is no import.
@@ -73,7 +73,7 @@ func (c *conn) endImport() bool {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
 	defer cancel()
-	c.replyDone("ERR the import goes on: ", b.EndImport(ctx, false))
+	c.replyDone("ERR could not end the import: ", b.EndImport(ctx, false))
 	return true
 }
 
@@ -83,7 +83,7 @@ func importCommand(c *conn, args [][]byte) {
 	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
 	defer cancel()
 	if len(args) == 3 && command.IsWord(args[2], "abort") {
-		c.replyDone("ERR the import goes on: ", c.srv.backend.EndImport(ctx, true))
+		c.replyDone("ERR could not end the import: ", c.srv.backend.EndImport(ctx, true))
 		return
 	}
 	if len(args) < 4 {

@@ -87,7 +87,7 @@ func (c *conn) migrate(m *migrate.Request) (errText string) {
 		}
 		m.Keys, m.Replace = changed, true // The target has our older values now.
 	}
-	return "ERR clients change the key all the time: the target has an older value of it, and it is still here"
+	return "ERR the key keeps changing: the target has an older value, and the key was not deleted here"
 }
 
 // dumpAll dumps the keys that exist, and returns them with their watches.

@@ -80,7 +80,7 @@ func ssubscribe(c *conn, args [][]byte) {
 func (c *conn) subscribeTo(kind string, k pubsub.Kind, names [][]byte) {
 	for _, name := range names {
 		if !c.subs.Add(k, string(name)) {
-			c.w.Error("ERR the names of this connection's subscriptions would take more bytes than it may have")
+			c.w.Error("ERR this connection's subscriptions would exceed their size limit")
 			return
 		}
 		c.confirmSubscription(c.w, kind, name, k)

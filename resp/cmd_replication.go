@@ -82,7 +82,7 @@ func replicaOf(c *conn, args [][]byte) {
 	case !s.backend.Leading() && member && addr == s.backend.LeaderAddr():
 		c.w.Simple("OK Already connected to specified master")
 	case !member && s.backend.Sharded():
-		c.w.Error("ERR " + addr + " is not a member of this shard; use 'redoubt import' to bring the data of a Redis to all shards")
+		c.w.Error("ERR " + addr + " is not a member of this shard; use 'redoubt import' to import from a Redis server into all shards")
 	case !member:
 		c.startImport(ctx, ImportSource{Host: string(args[1]), Port: port, TLS: s.cfg.Bool("import-tls")}, false)
 	default:

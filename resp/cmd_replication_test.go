@@ -51,7 +51,7 @@ func TestReplicaOf(t *testing.T) {
 		f.node.State, f.replicas = info.StateRemoved, nil
 		return f
 	}
-	noMember := "-ERR 127.0.0.1:9 is not a member of this cluster. To import the data of a Redis ask the leader, which is at 127.0.0.1:1"
+	noMember := "-ERR 127.0.0.1:9 is not a member of this cluster. To import from a Redis server, send this to the leader at 127.0.0.1:1"
 	for _, c := range []struct {
 		name  string
 		f     func() *fakeRoles

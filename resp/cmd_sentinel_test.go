@@ -186,7 +186,7 @@ func TestSentinelPort(t *testing.T) {
 		{"HELLO 3", "[server redis version 7.0.15 proto 3 id 1 mode sentinel modules []]"},
 		{"CLIENT TRACKING ON OPTIN", "OK"}, // rueidis requires this.
 		{"CLIENT TRACKING OFF", "OK"},
-		{"CLIENT TRACKING ON BCAST", "-ERR BCAST is not supported on the port for Sentinel: there are no keys"},
+		{"CLIENT TRACKING ON BCAST", "-ERR BCAST is not supported on the Sentinel port"},
 		{"CLIENT NO-EVICT ON", "OK"},
 		{"CLIENT PAUSE 1", "-ERR unknown command 'CLIENT', with args beginning with: 'PAUSE' '1' "},
 	} {

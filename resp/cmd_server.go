@@ -31,10 +31,10 @@ var serverCommands = []entry{
 		-1, adminAnyTime|command.NoMulti|command.AllowBusy, "1.0.0", shutdown,
 		"Transfers leadership and stops this node."),
 	{
-		Spec: containerSpec("server", "module", "4.0.0", "Modules, of which there are none."),
+		Spec: containerSpec("server", "module", "4.0.0", "Lists modules. Redoubt loads none."),
 		subs: []entry{
 			serverEntry("module|list", 2, command.Admin|command.NoScript, "4.0.0", func(c *conn, _ [][]byte) { c.w.Array(0) },
-				"Lists the modules loaded, none.").withTips(tipsUnordered...),
+				"Returns an empty list, since modules are not supported.").withTips(tipsUnordered...),
 			serverEntry("module|help", 2, anyTime, "5.0.0", help("module"),
 				"Lists the subcommands."),
 		},
@@ -139,7 +139,7 @@ func save(c *conn, _ [][]byte) {
 	case err := <-done:
 		c.replyDone("ERR the snapshot failed: ", err)
 	case <-c.ctx.Done():
-		c.w.Error("ERR the snapshot goes on after this connection")
+		c.w.Error("ERR the connection is closing; the snapshot continues")
 	case <-c.srv.ctx.Done():
 		c.w.Error("ERR this node is shutting down")
 	}

@@ -38,7 +38,7 @@ func psync(c *conn, args [][]byte) {
 // becomeReplica turns the connection into a replication link once the earlier replies have been sent.
 func (c *conn) becomeReplica(id string, has int64, legacy bool) {
 	if c.srv.backend.Loading() || c.srv.backend.Removed() {
-		c.w.Error("NOMASTERLINK Can't SYNC while this node has not got the cluster's data")
+		c.w.Error("NOMASTERLINK Can't SYNC while this node does not have the cluster's data")
 		return
 	}
 	c.handoff = func() {

@@ -61,7 +61,7 @@ func clientTracking(c *conn, args [][]byte) {
 		return
 	}
 	if o.Bcast && c.sentinel { // BCAST would reveal key names.
-		c.w.Error("ERR BCAST is not supported on the port for Sentinel: there are no keys")
+		c.w.Error("ERR BCAST is not supported on the Sentinel port")
 		return
 	}
 	first := c.tracking == nil

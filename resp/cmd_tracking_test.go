@@ -200,7 +200,7 @@ func TestTrackingPrefixLimits(t *testing.T) {
 		args = append(args, "PREFIX", fmt.Sprintf("%04d", n))
 	}
 	expect(t, c, "OK", args...)
-	const tooMany = "-ERR a connection may have 1024 prefixes of 1048576 bytes together"
+	const tooMany = "-ERR a connection may have at most 1024 prefixes with 1048576 bytes in total"
 	expect(t, c, tooMany, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "x")
 	expect(t, c, "OK", "CLIENT", "TRACKING", "OFF")
 	expect(t, c, tooMany, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", strings.Repeat("x", 1<<20+1))

@@ -179,11 +179,11 @@ func outcomeText(o command.Outcome, err error) string {
 	case errors.Is(err, command.ErrRelayTooLarge):
 		return "ERR the message is " + err.Error()
 	case errors.Is(err, command.ErrTooLarge):
-		return "ERR the command or transaction is larger than one log entry may be (raft-max-entry-bytes)"
+		return "ERR the command or transaction is too large for one log entry (raft-max-entry-bytes)"
 	case errors.Is(err, command.ErrDiskFull):
 		return err.Error()
 	case errors.Is(err, command.ErrQueueFull):
-		return "TRYAGAIN too many bytes wait to be written; nothing was done"
+		return "TRYAGAIN the write queue is full; nothing was done"
 	}
 	return fmt.Sprintf("CLUSTERDOWN %v; nothing was done", err)
 }

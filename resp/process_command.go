@@ -430,7 +430,7 @@ func (s *Server) unlessJoining(text string) string {
 	if s.backend.NodeInfo().State != info.StateJoining {
 		return text
 	}
-	return wire.ErrorCode(text) + " this node is in no cluster yet: its log says what it waits for, or what is missing"
+	return wire.ErrorCode(text) + " this node is not in a cluster yet: its log says why"
 }
 
 // errExecRefused prefixes the reason why EXEC itself was rejected, which discards the transaction.

@@ -65,7 +65,7 @@ func (h failingBackend) Propose(ps ...*command.Proposal) {
 
 // After an unknown outcome each write gets exactly one error, and partial replies are dropped.
 func TestUnknownAfterHalfAReply(t *testing.T) {
-	const unknown = "-UNKNOWN the write may or may not have been applied: this node has failed and stops\r\n"
+	const unknown = "-UNKNOWN the write may or may not have been applied: this node has failed and is stopping\r\n"
 	c := unservedConn(t, failingBackend{fakeLeader()})
 	set := [][]byte{[]byte("SET"), []byte("k"), []byte("v")}
 	for range 2 {

@@ -36,7 +36,7 @@ func (r *scriptRead) Call(call command.Call, reply command.Reply) {
 	} else if len(r.replies) < scriptRestartsMax {
 		r.unresolved, r.Void = call, command.ScriptNeedsNode
 	} else {
-		reply.Error(fmt.Sprintf("ERR a script may make %d different calls about the node", scriptRestartsMax))
+		reply.Error(fmt.Sprintf("ERR a script may make at most %d different calls that query the node", scriptRestartsMax))
 	}
 }
 

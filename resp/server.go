@@ -183,7 +183,7 @@ func (s *Server) Serve() {
 	s.backend.OnUsers(s.users.update)
 	s.cfg.OnChange("requirepass", func(_, _ string) error {
 		if !s.users.defaultUser().NodePass {
-			return errors.New("the default user has passwords of its own, in the whole cluster: change them by ACL SETUSER")
+			return errors.New("the default user has its own cluster-wide passwords: change them with ACL SETUSER")
 		}
 		return nil
 	})

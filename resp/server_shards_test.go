@@ -192,7 +192,7 @@ func TestShardIsInClusterMode(t *testing.T) {
 	expectAll(t, c, `
 		CONFIG GET cluster-enabled => ["cluster-enabled", "yes"]
 		READONLY => OK
-		REPLICAOF 127.0.0.1 0 => (error) ERR 127.0.0.1:0 is not a member of this shard; use 'redoubt import' to bring the data of a Redis to all shards`)
+		REPLICAOF 127.0.0.1 0 => (error) ERR 127.0.0.1:0 is not a member of this shard; use 'redoubt import' to import from a Redis server into all shards`)
 	testenv.Contains(t, text(t, c, "INFO"), "redis_mode:cluster", "cluster_enabled:1", "cluster_shards:2", "shard_slots:8192")
 	testenv.Contains(t, rendered(t, c, "HELLO"), `"mode", "cluster"`)
 }

@@ -111,7 +111,7 @@ func (s *Server) proposeUsers(ctx context.Context, calls ...[][]byte) (errText s
 		size += callBytes(args)
 	}
 	if size > s.entryBytesMax {
-		return "ERR the users take more than one log entry may hold (raft-max-entry-bytes)", 0
+		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", 0
 	}
 	p.AddTxn(nil, txn)
 	if s.backend.Leading() {
@@ -130,8 +130,8 @@ func (s *Server) proposeUsers(ctx context.Context, calls ...[][]byte) (errText s
 
 // errLastAdmin refuses a change that Redis allows. Redis recovers by reading its ACL file at the next start, but here
 // the change would be permanent.
-const errLastAdmin = "ERR nobody could change users any more after that: first make another user who may do everything, " +
-	"for instance by ACL SETUSER admin on >PASSWORD ~* &* +@all"
+const errLastAdmin = "ERR this would remove the last administrator: first create another user with all permissions, " +
+	"for example with ACL SETUSER admin on >PASSWORD ~* &* +@all"
 
 // isAdmin reports whether the user can log in and run ACL SETUSER.
 func (s *Server) isAdmin(u *acl.User) bool {

@@ -130,7 +130,7 @@ func TestRequirepass(t *testing.T) {
 	}
 	expect(t, c, "OK", "ACL", "SETUSER", "default", "<older")
 	expect(t, late, "-WRONGPASS invalid username-password pair or user is disabled.", "AUTH", "older")
-	if got := text(t, c, "CONFIG", "SET", "requirepass", "x"); !strings.Contains(got, "change them by ACL SETUSER") {
+	if got := text(t, c, "CONFIG", "SET", "requirepass", "x"); !strings.Contains(got, "change them with ACL SETUSER") {
 		t.Error(got)
 	}
 	expect(t, c, "OK", "ACL", "SETUSER", "default", "requirepass")
@@ -148,7 +148,7 @@ func TestLastAdministrator(t *testing.T) {
 	c := s.Dial(t)
 	refuses := func(words ...string) {
 		t.Helper()
-		if got := text(t, c, words...); !strings.Contains(got, "first make another user") {
+		if got := text(t, c, words...); !strings.Contains(got, "last administrator") {
 			t.Errorf("%q: %s", words, got)
 		}
 	}
@@ -230,7 +230,7 @@ func TestConfiguredUsersAreRefused(t *testing.T) {
 		"user \"a b\" on nopass":       "Usernames can't contain",
 		"user a +nothing":              "test:1: user 'a': Error in ACL SETUSER modifier '+nothing'",
 		"user a (+get":                 "Unmatched parenthesis",
-		"user a\naclfile /nowhere/acl": "only one of both",
+		"user a\naclfile /nowhere/acl": "only one of them",
 		"aclfile /nowhere/acl":         "opening file",
 	} {
 		if _, err := auth.ConfiguredUsers(configOf(t, lines), resptest.Table()); err == nil || !strings.Contains(err.Error(), want) {
@@ -258,7 +258,7 @@ func TestRenameCommand(t *testing.T) {
 	}, `rename-command FLUSHALL ""`, "rename-command config secret", "rename-command get tmp", "rename-command set get", "rename-command tmp set")
 	for lines, want := range map[string]string{
 		"rename-command nothing x":                   "test:1: there is no such command",
-		"rename-command get set":                     "test:1: there is a command of the new name",
+		"rename-command get set":                     "test:1: a command already has the new name",
 		"rename-command get x\nrename-command get y": "test:2: there is no such command",
 	} {
 		if _, err := rename.Parse(configOf(t, lines), resptest.Table()); err == nil || !strings.Contains(err.Error(), want) {

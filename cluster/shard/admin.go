@@ -110,7 +110,7 @@ func (m *Manager) apply(step slots.Step) error {
 	}
 	changes, err := m.machine.CheckSlots(step)
 	if changes && step.Op != slots.OpFence {
-		return transient{errors.New("another change of the shard came in between")}
+		return transient{errors.New("the shard was changed concurrently")}
 	}
 	return err
 }

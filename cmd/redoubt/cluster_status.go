@@ -68,7 +68,7 @@ func printImport(ctx context.Context, w io.Writer, a *client.Admin, st *cluster.
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if len(st.Members) == 0 {
-		return terminal.PrintText(w, "node %s is in no cluster yet\n", st.NodeID)
+		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)
 	}
 	if _, in := st.Member(st.NodeID); !in && st.NodeID != "" {
 		err := terminal.PrintText(w, "node %s was removed from this cluster, so this view is out of date; to rejoin, empty its data directory and restart it\n\n", st.NodeID)

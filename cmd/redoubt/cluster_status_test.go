@@ -37,7 +37,7 @@ n4  d:1   d:2   follower  no     unreachable       -        3 (1m1.2s ago)  6   
 		t.Errorf("got\n%s\nwant\n%s", &b, want)
 	}
 	b.Reset()
-	if err := printStatus(&b, &cluster.ClusterStatus{NodeID: "n9"}); err != nil || b.String() != "node n9 is in no cluster yet\n" {
+	if err := printStatus(&b, &cluster.ClusterStatus{NodeID: "n9"}); err != nil || b.String() != "node n9 is not in a cluster yet\n" {
 		t.Errorf("%q, %v", &b, err)
 	}
 }

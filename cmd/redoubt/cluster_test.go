@@ -79,14 +79,14 @@ func TestClusterJoinAndSnapshot(t *testing.T) {
 	t.Parallel()
 	first := newNode(t, "n1").start(t, "--bootstrap")
 	second := newNode(t, "n2").start(t)
-	if out := runCluster(t, "status", "--addr", second.resp); out != "node n2 is in no cluster yet\n" {
+	if out := runCluster(t, "status", "--addr", second.resp); out != "node n2 is not in a cluster yet\n" {
 		t.Error(out)
 	}
 	first.awaitCluster("n1 leads", anyStatus)
 	testenv.Contains(t, runCluster(t, "join", "--addr", second.resp, "--to", first.resp), "n2 has joined")
 	second.awaitCluster("n2 votes", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 })
 	runClusterFails(t, "in a cluster already", "join", "--addr", second.resp, "--to", first.resp)
-	runClusterFails(t, "in no cluster", "remove", "n9", "--addr", newNode(t, "n3").start(t).resp)
+	runClusterFails(t, "not in a cluster", "remove", "n9", "--addr", newNode(t, "n3").start(t).resp)
 
 	testenv.Contains(t, runCluster(t, "snapshot", "--addr", second.resp), second.resp)
 	st, err := os.ReadDir(filepath.Join(second.dir, "snapshots"))

@@ -85,7 +85,7 @@ func TestReachableServerNeedsBootstrapOrJoin(t *testing.T) {
 	assertStartRefused(t, n.minimalArgs(), "--bootstrap", "--join")
 	n.raft, n.id = raft, "n1"
 	n.start(t)
-	n.awaitOutput("is in no cluster")
+	n.awaitOutput("is not in a cluster")
 }
 
 // The error for a port in use names the flag that changes it.
@@ -122,7 +122,7 @@ func TestRefusedNodeSaysWhy(t *testing.T) {
 	} {
 		n := newNode(t, "n2").start(t, "--join", c.join, "--masterauth", "two")
 		n.awaitOutput(c.why)
-		testenv.Contains(t, n.ask("SET", "k", "v"), "READONLY this node is in no cluster yet")
+		testenv.Contains(t, n.ask("SET", "k", "v"), "READONLY this node is not in a cluster yet")
 		if strings.Contains(n.out.String(), "joined the cluster") {
 			t.Errorf("%s:\n%s", c.what, n.out)
 		}

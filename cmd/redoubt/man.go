@@ -20,7 +20,7 @@ func init() {
 			RunE: func(cmd *cobra.Command, args []string) error {
 				date, err := time.Parse(time.DateOnly, os.Getenv("MAN_DATE"))
 				if err != nil {
-					return errors.New("MAN_DATE is to be the release's date, as 2026-12-31: pages made twice shall be the same")
+					return errors.New("MAN_DATE must be the release date, such as 2026-12-31, so that the pages are reproducible")
 				}
 				all := cmd.Root()
 				all.CompletionOptions.DisableDefaultCmd = true // Its pages would only repeat its help.

@@ -7,18 +7,18 @@ import "errors"
 // Unknown.
 var (
 	ErrNotLeader          = errors.New("this node is not the leader")
-	ErrRelayTooLarge      = errors.New("larger than what a follower may pass on to the leader")
-	ErrTooLarge           = errors.New("larger than one log entry may be")
-	ErrQueueFull          = errors.New("too many bytes wait to be written")
+	ErrRelayTooLarge      = errors.New("too large for a follower to forward to the leader")
+	ErrTooLarge           = errors.New("too large for one log entry")
+	ErrQueueFull          = errors.New("the write queue is full")
 	ErrDiskFull           = errors.New("MISCONF no room on disk")
 	ErrTransferInProgress = errors.New("leadership is being handed over")
 	ErrLeaderUnknown      = errors.New("the cluster has no leader at the moment")
-	ErrNotStarted         = errors.New("the write could not be begun in time")
+	ErrNotStarted         = errors.New("the write could not be started in time")
 	ErrClosed             = errors.New("this node is shutting down")
 	ErrNotConfirmed       = errors.New("no majority of voters confirmed this leader")
 	ErrReadTimeout        = errors.New("the read could not be confirmed in time")
 
 	ErrLeadershipLost = errors.New("leadership was lost while the write was in flight")
 	ErrWriteTimeout   = errors.New("the write was not committed in time")
-	ErrFailed         = errors.New("this node has failed and stops")
+	ErrFailed         = errors.New("this node has failed and is stopping")
 )

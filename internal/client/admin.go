@@ -132,7 +132,7 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 				continue
 			}
 			if len(st.Members) == 0 && len(addrs) == 1 {
-				return nil, fmt.Errorf("the node at %s is in no cluster", addr)
+				return nil, fmt.Errorf("the node at %s is not in a cluster", addr)
 			}
 			if _, ok := st.Leader(); ok && accept(st) {
 				a.rememberMembers(st)

@@ -33,7 +33,7 @@ type member struct {
 // changes returns the events since the previous status and remembers the new one.
 func (r *record) changes(now time.Time, st cluster.ClusterStatus) (events []event) {
 	if len(st.Members) == 0 {
-		return nil // this node is in no cluster
+		return nil // this node is not in a cluster
 	}
 	members, leads := make(map[string]member, len(st.Members)), false
 	for _, m := range st.Members {

@@ -201,7 +201,7 @@ func (im *importer) awaitSynced(ctx context.Context) error {
 			}
 			return nil
 		case info["import_blocked"] == "1":
-			return fmt.Errorf("the import stands still: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
+			return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
 		}
 		switch p := info["import_problem"]; {
 		case p != problem:

@@ -47,7 +47,7 @@ func (m *Member) Start() {
 func (m *Member) logAlone() {
 	switch m.memberCount() {
 	case 0:
-		m.log.Warn("this node is in no cluster and serves no data: start it with --bootstrap to create one, or with "+
+		m.log.Warn("this node is not in a cluster and serves no data: start it with --bootstrap to create one, or with "+
 			"--join and the client address of a member, or add it with redoubt cluster join", "addr", m.respAddr)
 	case 1:
 		m.log.Info("this cluster has one node", "mind", cluster.SingleNodeWarning)

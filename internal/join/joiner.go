@@ -56,7 +56,7 @@ type Member struct {
 	node     *cluster.Node // set by Attach
 
 	// These hold the first peer of each kind that NotePeer has seen.
-	callers    chan transport.Identity // a cluster member, while this node is in no cluster
+	callers    chan transport.Identity // a cluster member, while this node is not in a cluster
 	successors chan transport.Identity // a member of a later generation of this node's cluster
 
 	stop    context.CancelFunc

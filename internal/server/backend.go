@@ -84,7 +84,7 @@ func (b *backend) TransferLeadershipTo(ctx context.Context, respAddr string) err
 	if respAddr != "" {
 		var ok bool
 		if id, ok = b.Node.NodeIDAt(respAddr); !ok {
-			return fmt.Errorf("%w: nobody is at %s", cluster.ErrNoSuchNode, respAddr)
+			return fmt.Errorf("%w: no member has the address %s", cluster.ErrNoSuchNode, respAddr)
 		}
 	}
 	return b.Node.TransferLeadership(ctx, id)
@@ -104,7 +104,7 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 	req := cluster.AdminRequest{Op: op}
 	if op == cluster.OpJoin {
 		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &req.Member) != nil {
-			return errors.New("join takes what a node says of itself, as JSON")
+			return errors.New("join takes a description of the node as JSON")
 		}
 	} else if len(args) > 0 {
 		req.Node = args[0]

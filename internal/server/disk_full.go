@@ -73,7 +73,7 @@ func refuseClients(cfg *config.Config, log *slog.Logger, want uint64) (end func(
 	if err != nil {
 		return func() {}
 	}
-	text := fmt.Sprintf("MISCONF no room on disk: node %s has stopped, and starts again once there are %d MiB",
+	text := fmt.Sprintf("MISCONF no room on disk: node %s has stopped, and restarts once %d MiB are free",
 		cfg.String("node-id"), want>>20)
 	r, err := listen.Refuse(cfg, clientTLS(cfg, reloader), log, text)
 	if err != nil {

@@ -66,7 +66,7 @@ func (s *server) health() adminhttp.Health {
 	case state == "failed" || state == "shutdown":
 		h.Failed = "the node has failed: its log says why"
 	case s.stopping.Load():
-		h.Waiting = "the node stops"
+		h.Waiting = "the node is stopping"
 	case shard != nil && shard.Removed:
 		h.Waiting = "the node's shard was removed from its cluster"
 	case h.Leader:
@@ -75,9 +75,9 @@ func (s *server) health() adminhttp.Health {
 	case state == "removed":
 		h.Waiting = "the node was removed from its cluster"
 	case state == "joining":
-		h.Waiting = "the node is in no cluster yet"
+		h.Waiting = "the node is not in a cluster yet"
 	case !up:
-		h.Waiting = "the node hears of no leader"
+		h.Waiting = "the node has no contact with a leader"
 	case s.loading.Load():
 		h.Waiting = "the node does not have the cluster's data yet"
 	}

@@ -66,12 +66,12 @@ func (m memberClient) dial(ctx context.Context, addr, serverName string) (*respc
 		err = client.ReplyError(reply) // for example protected mode
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("enter at %s: %w", addr, err), c.Close())
+		return nil, errors.Join(fmt.Errorf("connect to %s: %w", addr, err), c.Close())
 	}
 	return c, nil
 }
 
-var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to what its clients give")
+var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to its client password")
 
 func (m memberClient) authenticate(c *respclient.Conn) error {
 	user, auth, own := m.cfg.String("masteruser"), m.cfg.String("masterauth"), m.cfg.String("requirepass")

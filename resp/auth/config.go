@@ -16,7 +16,7 @@ func ConfiguredUsers(cfg *config.Config, table *command.Table) (*acl.Users, erro
 	d := acl.Defaults{Channels: cfg.String("acl-pubsub-default") == "allchannels", Known: acl.NewCommands(table).Known}
 	switch {
 	case len(lines) > 0 && file != "":
-		return nil, errors.New("users are declared by 'user' lines and by an aclfile: only one of both may be")
+		return nil, errors.New("users are declared by 'user' lines and by an aclfile: use only one of them")
 	case file != "":
 		return ReadUsers(file, d)
 	case len(lines) == 0:

@@ -138,12 +138,12 @@ func (m Memory) Doctor(clients, count int64) string {
 			humanBytes(rss), humanBytes(h.used))
 	}
 	if count > 0 && clients/count > doctorClientBytes {
-		note("A client takes %s in the mean: look for large queries, replies and transactions with CLIENT LIST.", humanBytes(clients/count))
+		note("Clients use %s on average: look for large queries, replies and transactions with CLIENT LIST.", humanBytes(clients/count))
 	}
 	if h.used < doctorBytesMin || b.Len() == 0 {
 		return "Nothing stands out: " + humanBytes(h.used) + " of objects, " + humanBytes(rss) + " for the process.\n"
 	}
-	return "What stands out in the use of memory:\n\n" + b.String()
+	return "Possible memory problems:\n\n" + b.String()
 }
 
 // MallocStats returns the reply of MEMORY MALLOC-STATS.

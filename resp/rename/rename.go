@@ -41,7 +41,7 @@ func (r *Map) rename(from, to string, table *command.Table) error {
 	case spec == nil:
 		return errors.New("there is no such command")
 	case to != "" && r.find(to, table) != nil:
-		return errors.New("there is a command of the new name")
+		return errors.New("a command already has the new name")
 	}
 	delete(r.original, from)
 	if from == spec.Name {

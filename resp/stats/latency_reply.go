@@ -69,7 +69,7 @@ func ago(now time.Time, s latencySample) time.Duration {
 // WriteDoctor writes the reply of LATENCY DOCTOR.
 func (m *LatencyMonitor) WriteDoctor(w *wire.Writer, limit int64, now time.Time) {
 	if limit == 0 {
-		w.Verbatim("txt", "Latencies are not watched: set latency-monitor-threshold to the number of milliseconds from which an event counts.\n")
+		w.Verbatim("txt", "Latency monitoring is disabled. Set latency-monitor-threshold, in milliseconds, to enable it.\n")
 		return
 	}
 	names := m.Names()
@@ -87,7 +87,7 @@ func (m *LatencyMonitor) WriteDoctor(w *wire.Writer, limit int64, now time.Time)
 		for _, smp := range samples {
 			sum += smp.Millis
 		}
-		fmt.Fprintf(&b, "%s: %d seconds with slow events in the last %s, %d ms in the mean, %d ms at worst.\n",
+		fmt.Fprintf(&b, "%s: %d seconds with slow events in the last %s, %d ms on average, %d ms at worst.\n",
 			name, len(samples), ago(now, samples[0]), sum/int64(len(samples)), maximum)
 	}
 	b.WriteString("\nThe time of a write includes its commit: the disks and the network of a majority of the nodes. Things to look at:\n" +

@@ -56,7 +56,7 @@ func (o *Options) checkPrefixes(is *Client) string {
 		bytes += len(p)
 	}
 	if count > prefixesMax || bytes > prefixBytesMax {
-		return fmt.Sprintf("ERR a connection may have %d prefixes of %d bytes together", prefixesMax, prefixBytesMax)
+		return fmt.Sprintf("ERR a connection may have at most %d prefixes with %d bytes in total", prefixesMax, prefixBytesMax)
 	}
 	for i, p := range o.Prefixes {
 		if at := slices.IndexFunc(had, func(h string) bool { return overlap(p, h) }); at >= 0 {

@@ -134,7 +134,7 @@ function show(st) {
   if (ownShard) refreshShards();
   const members = st.members || [], pictures = members.map((m) => m.picture).filter(Boolean);
   const leader = members.find((m) => m.state === "leader"), at = (leader || members.find((m) => m.picture))?.picture;
-  const up = members.filter(reachable).length, why = members.length ? alerts(st) : ["This node is in no cluster yet."];
+  const up = members.filter(reachable).length, why = members.length ? alerts(st) : ["This node is not in a cluster yet."];
   $("health").className = "chip " + (why.length === 0 ? "good" : leader ? "warn" : "bad");
   $("health").textContent = `${up} of ${members.length} nodes`;
   $("cluster").textContent = `${leader ? leader.id + " leads" : "no leader"}, term ${st.term}, ${ownShard ? "shard" : "cluster"} ${shortID(st.cluster_id)}`;
