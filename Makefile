@@ -98,6 +98,7 @@ staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...
 
 lint-software:
+	$(GO) vet -tags man ./cmd/redoubt
 	cd $(SOFTWARE) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
 
 # The race detector makes tests six times as slow, so make test uses it where goroutines meet. The state machine has none, and the
