@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"time"
@@ -214,21 +215,21 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		pr.n.evictor.signal() // the evictor wakes the proposer when it is done
 		return nil, nil
 	}
-	count, bytes := pr.batchSizeLocked()
-	if pr.leading && !pr.n.disk.admit(bytes, func() bool { return needMemory(pr.queue[:count]) }) {
+	count, size := pr.batchSizeLocked()
+	if pr.leading && !pr.n.disk.admit(size, func() bool { return needMemory(pr.queue[:count]) }) {
 		return nil, nil // the disk monitor wakes the proposer
 	}
 	// A full disk still admits scripts, so flag the entry to stop them at their first write that needs memory.
 	over = over || pr.n.WriteError() != nil
 	pr.serial++
 	entry := &inflightEntry{
-		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: bytes,
+		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: size,
 		proposals: slices.Clone(pr.queue[:count]), targets: make([]fsm.Target, count),
 	}
 	entry.proposedAt = entry.sentAt
-	data := make([]byte, 0, bytes)
+	parts := make([][]byte, 1+count) // the header and the bodies
 	if pr.leading {
-		data = pr.appendHeaderLocked(data, entry, over)
+		parts[0] = pr.appendHeaderLocked(make([]byte, 0, fsm.EntryHeaderBytes), entry, over)
 	} else {
 		entry.forward = newForwardState()
 	}
@@ -247,35 +248,14 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 				pr.n.blocked.add(waiter, p)
 			}
 		}
-		data = append(data, p.Body...)
+		parts[1+i] = p.Body
 		pr.queueBytes -= len(p.Body)
 	}
 	pr.queue = slices.Delete(pr.queue, 0, count)
 	pr.oldest, pr.sentAt = entry.sentAt, entry.sentAt
 	pr.inflight[entry.serial] = entry
-	pr.bytesInflight += bytes
-	return entry, data
-}
-
-// batchSizeLocked returns how many proposals the next entry takes, at least one, and its size. A follower's batch
-// always gets an entry of its own.
-func (pr *proposer) batchSizeLocked() (count, bytes int) {
-	goal := pr.n.cfg.BatchBytesGoal
-	if !pr.leading {
-		goal = min(goal, forwardBytesGoal)
-	}
-	bytes = fsm.EntryHeaderBytes
-	for _, p := range pr.queue {
-		if count > 0 && (bytes+len(p.Body) > goal || p.Sender.Serial != 0) {
-			break
-		}
-		bytes += len(p.Body)
-		count++
-		if p.Sender.Serial != 0 {
-			break
-		}
-	}
-	return count, bytes
+	pr.bytesInflight += size
+	return entry, bytes.Join(parts, nil) // Unlike make, Join does not clear the memory first.
 }
 
 func needMemory(ps []*command.Proposal) bool {

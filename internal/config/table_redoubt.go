@@ -45,7 +45,7 @@ var redoubtSettings = []*Setting{
 	integer("trailing-logs", defaults.TrailingLogs, 0, maxI32, "entries", "log entries kept after a snapshot for lagging followers").needsRestart(),
 	memory("raft-max-entry-bytes", defaults.EntryBytesMax, raftEntryBytesMin, raftEntryBytesMax, "maximum size of a log entry, and therefore of a write").
 		needsRestart().clusterWide(),
-	memory("batch-entry-bytes", defaults.BatchBytesGoal, batchBytesMin, raftEntryBytesMax, "target size for batching writes into one log entry").needsRestart(),
+	memory("batch-entry-bytes", defaults.BatchBytesGoal, batchBytesMin, raftEntryBytesMax, "target size for batching writes into one log entry; large values may share up to 1 MiB").needsRestart(),
 	integer("batch-inflight", defaults.BatchInflight, 1, batchInflightMax, "entries", "maximum number of log entries in flight").needsRestart(),
 	memory("proposal-queue-bytes", defaults.QueueBytesMax, proposalBytesMin, proposalBytesMax, "maximum total size of writes waiting for a log entry").needsRestart(),
 	memory("disk-reserve-bytes", defaults.DiskReserve, 0, diskReserveBytesMax,
