@@ -149,8 +149,8 @@ func (r *Reader) size(pending int) int {
 // emptySize returns the capacity for a buffer that has no pending bytes.
 func (r *Reader) emptySize(have int) int {
 	switch {
-	case have > retainBufferBytes && have <= reuseBufferBytes && len(r.buf) >= have/2:
-		return have
+	case have > retainBufferBytes && have <= reuseBufferBytes && (len(r.buf) >= have/2 || len(r.buf) == 0):
+		return have // A read that found nothing says nothing about the size of the commands.
 	case have < idleBufferBytes, have > retainBufferBytes:
 		return idleBufferBytes
 	case have > idleBufferBytes && r.small.due(len(r.buf)):
