@@ -107,7 +107,7 @@ func (c *conn) sendFrom(w *wire.Writer) bool {
 	sent := 0
 	if n <= writeNowBytesMax && !c.out.Active.Load() {
 		var err error
-		if sent, err = c.writeNow(w.Bytes()); err != nil {
+		if sent, err = c.writeNow(w); err != nil {
 			return false
 		}
 	}
@@ -116,14 +116,16 @@ func (c *conn) sendFrom(w *wire.Writer) bool {
 
 // writeNow writes what the socket accepts without blocking. A TLS write cannot be partial, so it is attempted only if
 // the socket is known to have room.
-func (c *conn) writeNow(b []byte) (n int, err error) {
-	switch {
+func (c *conn) writeNow(w *wire.Writer) (n int, err error) {
+	switch head, shared, tail := w.Pieces(); {
 	case c.sock == nil:
 		return 0, nil
+	case !c.secure && shared == nil:
+		n, err = sockio.WriteNow(c.sock, head)
 	case !c.secure:
-		n, err = sockio.WriteNow(c.sock, b)
-	case c.socketHasRoom(len(b)):
-		n, err = c.nc.Write(b)
+		n, err = sockio.WritevNow(c.sock, head, shared, tail)
+	case c.socketHasRoom(w.Len()):
+		n, err = c.nc.Write(w.Bytes())
 	}
 	if err == sockio.ErrWouldBlock {
 		return 0, nil

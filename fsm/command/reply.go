@@ -54,6 +54,12 @@ type Reply interface {
 	Retract()
 }
 
+// Sharer is optionally implemented by a Reply that can send a string without copying it.
+type Sharer interface {
+	// BulkShared is like BulkString, but may keep s, whose bytes must never change.
+	BulkShared(s string)
+}
+
 // Discard drops everything. It is used on nodes where no client waits for the reply.
 var Discard Reply = discard{}
 

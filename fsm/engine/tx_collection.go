@@ -129,6 +129,12 @@ func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 		r.Bulk(strconv.AppendInt(tx.Digits[:0], v.Num, 10))
 		return
 	}
+	if text, ok := v.Obj.(store.Text); ok {
+		if r, ok := r.(command.Sharer); ok {
+			r.BulkShared(string(text))
+			return
+		}
+	}
 	s, ok := v.Flat()
 	if !ok {
 		s = v.Text()

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // ErrWouldBlock reports that a socket has no input, or no room for output, at the moment.
@@ -19,6 +21,22 @@ func ReadNow(rc syscall.RawConn, b []byte) (int, error) { return transfer(rc, b,
 
 // WriteNow writes as much of b as the socket accepts without waiting.
 func WriteNow(rc syscall.RawConn, b []byte) (int, error) { return transfer(rc, b, true, false) }
+
+// WritevNow is like WriteNow for the concatenation of several buffers.
+func WritevNow(rc syscall.RawConn, buffers ...[]byte) (n int, err error) {
+	if closed := rc.Write(func(fd uintptr) bool {
+		for err = syscall.EINTR; err == syscall.EINTR; {
+			n, err = unix.SendmsgBuffers(int(fd), buffers, nil, nil, 0)
+		}
+		return true
+	}); closed != nil {
+		return 0, closed
+	}
+	if err == syscall.EAGAIN {
+		return 0, ErrWouldBlock
+	}
+	return n, os.NewSyscallError("sendmsg", err)
+}
 
 // operation is one read or write. Operations are pooled, because a closure for each would take three allocations.
 type operation struct {

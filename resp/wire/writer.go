@@ -26,14 +26,15 @@ const errorCodeBytesMax = 31
 // the connection's, or the one that applies the log while the connection waits. Limits are enforced by the output
 // buffer, not here.
 type Writer struct {
-	buf   []byte
-	proto int
-	marks []int     // positions of Deferred, ascending
-	after []int     // protocol after each number of marks; see SwitchAtMarks
-	errs  []string  // codes of the errors written since TakeCalls
-	ends  []callEnd // one for each EndCall since TakeCalls
-	from  int       // where the reply to the current call begins
-	began callMark
+	buf    []byte
+	shared sharedString
+	proto  int
+	marks  []int     // positions of Deferred, ascending
+	after  []int     // protocol after each number of marks; see SwitchAtMarks
+	errs   []string  // codes of the errors written since TakeCalls
+	ends   []callEnd // one for each EndCall since TakeCalls
+	from   int       // where the reply to the current call begins
+	began  callMark
 	// called and denials record the commands that scripts ran, or were denied, since TakeScriptCalls.
 	called  []ScriptCall
 	denials []acl.Denial
@@ -59,6 +60,7 @@ type CallResult struct {
 
 var (
 	_ command.Publisher   = (*Writer)(nil)
+	_ command.Sharer      = (*Writer)(nil)
 	_ command.CallCounter = (*Writer)(nil)
 )
 
@@ -77,7 +79,10 @@ func (w *Writer) SetProtocol(version int) {
 func (w *Writer) Protocol() int { return w.proto }
 
 // Bytes returns what was written. It is valid until the next call of any other method that writes, fills or resets.
-func (w *Writer) Bytes() []byte { return w.buf }
+func (w *Writer) Bytes() []byte {
+	w.copyShared()
+	return w.buf
+}
 
 // Len is the number of bytes written.
 func (w *Writer) Len() int { return len(w.buf) }
@@ -90,6 +95,7 @@ func (w *Writer) Detach() { w.buf = nil }
 
 // Truncate drops the bytes and marks from position n on. It keeps the errors recorded for TakeCalls.
 func (w *Writer) Truncate(n int) {
+	w.copyShared()
 	w.buf = w.buf[:n]
 	i := len(w.marks)
 	for i > 0 && w.marks[i-1] >= n {
@@ -116,7 +122,7 @@ func (w *Writer) Reset() {
 		w.errs = nil
 	}
 	w.buf, w.marks, w.errs, w.ends = w.buf[:0], w.marks[:0], w.errs[:0], w.ends[:0]
-	w.from = 0
+	w.from, w.shared = 0, sharedString{}
 }
 
 // BeginCall implements command.Reply.
@@ -136,6 +142,7 @@ func (w *Writer) EndCall() {
 // Retract implements command.Reply. Unlike Truncate, it keeps a mark right before the call, and drops the call's error
 // codes, so that each call has one outcome.
 func (w *Writer) Retract() {
+	w.copyShared()
 	w.buf, w.marks, w.errs = w.buf[:w.began.bytes], w.marks[:w.began.marks], w.errs[:w.began.errs]
 	w.followSwitches()
 }
@@ -412,6 +419,7 @@ func (w *Writer) FillDeferred(fill func(i int)) {
 	if len(w.marks) == 0 {
 		return
 	}
+	w.copyShared()
 	first := w.marks[0]
 	tail := append(w.spare[:0], w.buf[first:]...)
 	w.buf = w.buf[:first]
