@@ -66,6 +66,6 @@ func rewriteBoltMetas(path string, allowTornMeta bool) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	dropPages(f)
+	dropPages(f, 0)
 	return nil
 }

@@ -93,6 +93,7 @@ func (w stateWriter) Write(p []byte) (int, error) {
 		k.meta.StateSum = crc32.Update(k.meta.StateSum, castagnoli, p)
 		k.meta.Raft.Size += int64(len(p))
 		if k.dirty += int64(len(p)); k.dirty < snapshotSyncBytes {
+			startWriteback(k.f) // A log sync then waits behind one buffer, not behind all that the next sync covers.
 			return nil
 		}
 		k.dirty = 0

@@ -27,8 +27,14 @@ func datasync(f *os.File) error {
 	return nil
 }
 
-// dropPages evicts a fully synced file from the page cache. It ignores errors, since a kernel may lack fadvise.
-func dropPages(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+// dropPages evicts the first n bytes of a synced file from the page cache, or all if n is 0. It ignores errors, since a
+// kernel may lack fadvise.
+func dropPages(f *os.File, n int64) { _ = unix.Fadvise(int(f.Fd()), 0, n, unix.FADV_DONTNEED) }
+
+// startWriteback starts writing a file's dirty pages without waiting for them. The next sync reports any error.
+func startWriteback(f *os.File) {
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+}
 
 // blockBytes returns the unit of Blocks and Bavail. Bsize is the preferred I/O size, up to 256 times larger on FUSE and
 // virtiofs, so it is only a fallback for kernels that do not set Frsize.

@@ -9,7 +9,9 @@ import (
 
 func datasync(f *os.File) error { return f.Sync() }
 
-func dropPages(*os.File) {}
+func dropPages(*os.File, int64) {}
+
+func startWriteback(*os.File) {}
 
 // blockBytes is the unit of Blocks and Bavail.
 func blockBytes(st *syscall.Statfs_t) uint64 { return uint64(st.Bsize) }

@@ -81,8 +81,10 @@ type walFile struct {
 	types.WritableFile
 	files *walFiles
 
-	zeroed int64 // the file has been written up to this offset; used only by the appending goroutine
-	synced bool  // the file has been synced at least once; used only by the appending goroutine
+	// Only the appending goroutine uses these fields.
+	zeroed  int64 // the file has been written up to this offset
+	synced  bool  // the file has been synced at least once
+	evictTo int64 // the end of the last append if that was large, otherwise 0
 
 	mu     sync.Mutex // serializes syncNow and Close
 	closed bool
@@ -147,6 +149,9 @@ func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
 	if err == nil {
 		err = f.zeroAhead(len(p), off+int64(len(p)))
 	}
+	if f.evictTo = 0; len(p) >= largeAppendBytes {
+		f.evictTo = off + int64(len(p))
+	}
 	return n, f.files.check(opLogAppend, err)
 }
 
@@ -186,17 +191,30 @@ func (f *walFile) Sync() error {
 
 // syncAppend uses datasync, except for a segment's first sync, in which raft-wal also syncs the directory.
 func (f *walFile) syncAppend() error {
-	if f.synced {
-		switch file := f.WritableFile.(type) {
-		case *walfs.File:
-			return datasync(&file.File)
-		case *os.File:
-			return datasync(file)
-		}
+	file := f.osFile()
+	if !f.synced || file == nil {
+		err := f.WritableFile.Sync()
+		f.synced = err == nil
+		return err
 	}
-	err := f.WritableFile.Sync()
-	f.synced = err == nil
+	err := datasync(file)
+	if err == nil && f.evictTo > 0 {
+		dropPages(file, f.evictTo)
+	}
 	return err
+}
+
+// An append of largeAppendBytes or more is evicted from the page cache once it is synced, so that the next one reuses
+// its pages. That is cheaper than filling new ones, and followers are served from memory unless they are far behind.
+const largeAppendBytes = 256 << 10
+
+// osFile returns the underlying file, or nil on a simulated file system.
+func (f *walFile) osFile() *os.File {
+	if created, ok := f.WritableFile.(*walfs.File); ok {
+		return &created.File
+	}
+	file, _ := f.WritableFile.(*os.File)
+	return file
 }
 
 // deferSync queues the file for the next flush if the log is in async mode, and reports whether it did.
