@@ -76,7 +76,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	sizes.written.Store(0)
 	sizes.goal.Store(max(sizes.estimate(s.memory, s.logged), 1))
 	defer sizes.goal.Store(0)
-	size, err := s.s.WriteTo(pacer.NewWriter(countingWriter{sink, &sizes.written}, pacerHost{s.n}))
+	size, err := s.s.WriteTo(pacer.NewBackgroundWriter(countingWriter{sink, &sizes.written}, pacerHost{s.n}))
 	if err != nil {
 		_ = sink.Cancel()
 		return fmt.Errorf("write snapshot: %w", err)

@@ -16,6 +16,9 @@ const (
 	// A writer works for workSlice and then sleeps sleepFactor times as long, which leaves it a quarter of a core.
 	workSlice   = time.Millisecond
 	sleepFactor = 3
+	// A background writer gets an eighth of a core, in slices that are short beside the latency of a write.
+	backgroundSlice  = 250 * time.Microsecond
+	backgroundFactor = 7
 	// sleepMax limits one sleep, in case a slow disk has stretched the slice. totalSleepMax limits their sum.
 	sleepMax      = 250 * time.Millisecond
 	totalSleepMax = 2 * time.Minute
@@ -47,8 +50,9 @@ type Host interface {
 
 // Writer alternates between writing and sleeping. Time spent producing the data counts as work too.
 type Writer struct {
-	w    io.Writer
-	host Host
+	w             io.Writer
+	host          Host
+	slice, factor time.Duration // it works for slice, and then sleeps factor times as long
 
 	sliceStart   time.Time     // when the current slice began
 	slept        time.Duration // the total so far
@@ -62,7 +66,17 @@ type Writer struct {
 // NewWriter returns a writer that paces its writes to w.
 func NewWriter(w io.Writer, h Host) *Writer {
 	now := h.Now()
-	return &Writer{w: w, host: h, sliceStart: now, activity: h.Activity(), activeAt: now, logCheckedAt: now, bytes: h.LogBytes()}
+	return &Writer{
+		w: w, host: h, slice: workSlice, factor: sleepFactor,
+		sliceStart: now, activity: h.Activity(), activeAt: now, logCheckedAt: now, bytes: h.LogBytes(),
+	}
+}
+
+// NewBackgroundWriter returns a slower writer, for work that no peer is waiting for.
+func NewBackgroundWriter(w io.Writer, h Host) *Writer {
+	p := NewWriter(w, h)
+	p.slice, p.factor = backgroundSlice, backgroundFactor
+	return p
 }
 
 // Write writes b in chunks. It fails once the node stops, because finishing might take longer than a supervisor waits
@@ -87,14 +101,14 @@ func (p *Writer) Write(b []byte) (int, error) {
 func (p *Writer) pause() {
 	now := p.host.Now()
 	took := now.Sub(p.sliceStart)
-	if took < workSlice {
+	if took < p.slice {
 		return
 	}
 	if p.maySleep(now) {
-		d := min(took*sleepFactor, sleepMax, totalSleepMax-p.slept)
-		p.host.Sleep(d)
-		p.slept += d
-		now = p.host.Now()
+		p.host.Sleep(min(took*p.factor, sleepMax, totalSleepMax-p.slept))
+		woke := p.host.Now() // Short sleeps last much longer than requested.
+		p.slept += woke.Sub(now)
+		now = woke
 	}
 	p.sliceStart = now
 }

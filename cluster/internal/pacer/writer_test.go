@@ -107,6 +107,13 @@ func TestPaceIsAQuarter(t *testing.T) {
 	}
 }
 
+func TestBackgroundPaceIsAnEighth(t *testing.T) {
+	d := newFakeHost()
+	if took := d.writeOn(t, NewBackgroundWriter(d, d), 3*time.Second); !near(took, 24*time.Second) {
+		t.Errorf("3 s of work took %s", took)
+	}
+}
+
 // The writer sleeps only while clients are active.
 func TestPaceIdle(t *testing.T) {
 	d := newFakeHost()
