@@ -23,7 +23,7 @@ const (
 
 // openWAL opens raft-wal on our file layer and segment table. raft-wal panics on some corruption, which is reported as
 // ErrDamaged.
-func openWAL(dir string, o Options, g *guard) (w *wal.WAL, files *walFiles, err error) {
+func openWAL(dir string, o Options, g *guard) (w *walLog, files *walFiles, err error) {
 	fsys := types.VFS(walfs.New())
 	if o.walFS != nil {
 		fsys = o.walFS(fsys)
@@ -31,10 +31,11 @@ func openWAL(dir string, o Options, g *guard) (w *wal.WAL, files *walFiles, err 
 	files = &walFiles{
 		VFS: fsys, dir: dir, guard: g, segmentBytes: int64(o.segmentBytes), async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
 	}
+	w = new(walLog)
 	err = recoverPanic(func() error {
-		w, err = wal.Open(dir,
+		w.WAL, err = wal.Open(dir,
 			wal.WithSegmentSize(o.segmentBytes),
-			wal.WithSegmentFiler(segment.NewFiler(dir, files)),
+			wal.WithSegmentFiler(walSegments{segment.NewFiler(dir, files), w}),
 			wal.WithMetaStore(&walMeta{files: files}),
 			wal.WithLogger(walLogger(o.Logger)))
 		return err

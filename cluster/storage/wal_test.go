@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
-// Appends that leave the page cache are read back from recovered, new and sealed segments.
+// Appends that mix small and large entries are read back from recovered, new and sealed segments.
 func TestLargeEntriesSurviveRestarts(t *testing.T) {
 	o := testOptions(tempDir(t), LogWAL)
 	o.segmentBytes = 3 * largeAppendBytes
@@ -18,7 +18,7 @@ func TestLargeEntriesSurviveRestarts(t *testing.T) {
 		d := mustOpen(t, o)
 		for range 3 {
 			from := len(all)
-			for _, size := range []int{10, largeAppendBytes} {
+			for _, size := range []int{pooledBytesMin + 1, 10, pooledBytesMin + 2, largeAppendBytes} {
 				l := entry(uint64(len(all)+1), 1)
 				l.Data = bytes.Repeat([]byte{byte(l.Index)}, size)
 				all = append(all, l)
