@@ -51,15 +51,6 @@ func pubsubEntry(syntax string, arity int, since string, run handler, summary, c
 	return newEntry("pubsub", "pubsub|"+syntax, arity, command.PubSub|anyTime, since, run, summary).withComplexity(complexity)
 }
 
-// changesSubscriptions reports whether a command changes subscriptions. Its replies are pushes, which CLIENT REPLY does
-// not mute.
-func changesSubscriptions(spec *command.Spec) bool {
-	return spec.Flags&(command.PubSub|command.NoScript) == command.PubSub|command.NoScript
-}
-
-// subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
-func (c *conn) subscribedInRESP2() bool { return c.w.Protocol() != wire.RESP3 && c.subs.Total() > 0 }
-
 func subscribe(c *conn, args [][]byte)   { c.subscribeTo("subscribe", pubsub.Channel, args[1:]) }
 func psubscribe(c *conn, args [][]byte)  { c.subscribeTo("psubscribe", pubsub.Pattern, args[1:]) }
 func unsubscribe(c *conn, args [][]byte) { c.unsubscribeFrom("unsubscribe", pubsub.Channel, args[1:]) }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -149,3 +150,12 @@ func (c *conn) receiverCount() (receivers int) {
 	}
 	return c.srv.events.receivers
 }
+
+// changesSubscriptions reports whether a command changes subscriptions. Its replies are pushes, which CLIENT REPLY does
+// not mute.
+func changesSubscriptions(spec *command.Spec) bool {
+	return spec.Flags&(command.PubSub|command.NoScript) == command.PubSub|command.NoScript
+}
+
+// subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
+func (c *conn) subscribedInRESP2() bool { return c.w.Protocol() != wire.RESP3 && c.subs.Total() > 0 }

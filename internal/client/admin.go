@@ -12,7 +12,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -171,18 +170,6 @@ func (a *Admin) LeaderAddr(ctx context.Context) (string, error) {
 	}
 	leader, _ := st.Leader()
 	return leader.RespAddr, nil
-}
-
-// Keyspace describes the non-empty databases of the node at addr, one indented line each and safe to print. It returns
-// "" if the node has no keys.
-func (a *Admin) Keyspace(ctx context.Context, addr string) (text string, err error) {
-	v, err := a.Do(ctx, addr, "INFO", "keyspace")
-	for line := range strings.Lines(v.Str) {
-		if strings.HasPrefix(line, "db") {
-			text += "  " + terminal.Sanitize(strings.TrimSpace(line)) + "\n"
-		}
-	}
-	return text, err
 }
 
 // Info returns the fields of one INFO section of the node at addr.

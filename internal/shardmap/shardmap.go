@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -133,21 +135,24 @@ func (s *Shard) Wrap(err error) error {
 	return fmt.Errorf("shard %s: %w", s.Shard, err)
 }
 
-// Keyspace is client.Admin.Keyspace for the leaders of all shards.
+// Keyspace describes the non-empty databases of all shards, in indented lines that are safe to print. It returns "" if
+// there are no keys.
 func (m Map) Keyspace(ctx context.Context) (text string, err error) {
 	for _, s := range m {
 		leader, err := s.Admin.LeaderAddr(ctx)
 		if err != nil {
 			return "", s.Wrap(err)
 		}
-		lines, err := s.Admin.Keyspace(ctx, leader)
+		dbs, err := s.Admin.Info(ctx, leader, "keyspace")
 		if err != nil {
 			return "", s.Wrap(err)
 		}
-		if lines != "" && m.Sharded() {
+		if len(dbs) > 0 && m.Sharded() {
 			text += fmt.Sprintf(" shard %q\n", s.Shard)
 		}
-		text += lines
+		for _, db := range slices.Sorted(maps.Keys(dbs)) {
+			text += "  " + terminal.Sanitize(db+":"+dbs[db]) + "\n"
+		}
 	}
 	return text, nil
 }
