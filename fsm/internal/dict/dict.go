@@ -118,7 +118,8 @@ func (d *Dict[V]) putBig(name string, v V) (old V, replaced bool) {
 	return old, replaced
 }
 
-// Add adds a name, or returns false if it is there already. It may retain the strings, so that the caller can share them.
+// Add adds a name, or returns false if it is there already. It may retain the strings, so that the caller can share
+// them.
 func (d *Dict[V]) Add(name string, v V) (added bool) {
 	if d.big == nil {
 		if _, rank := d.small.Find(name); rank >= 0 {
