@@ -112,13 +112,13 @@ func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
 }
 
 func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error {
-	m.reader.Reset(body)
+	m.reader.reset(&m.core, body)
 	tx := &m.writeTx
 	tx.Begin(&m.core, h.Seed)
 	tx.OOM = h.Kind == EntryCallsOOM
 	var to Target
 	left, read := 0, 0
-	for u := m.reader.Next(); u != nil; u = m.reader.Next() {
+	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
 		for left == 0 && len(targets) > 0 {
 			to, left, read = targets[0], targets[0].Units, 0
 			targets = targets[1:]
@@ -145,5 +145,5 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		}
 	}
 	m.counters.Add(tx)
-	return corruptEntry(m.reader.Err())
+	return m.reader.err()
 }

@@ -155,8 +155,8 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 		m.functions, m.scripts = script.Functions{}, script.Cache{}
 		tx.Propagate([]byte("FUNCTION"), []byte("FLUSH"))
 	}
-	m.reader.Reset(units)
-	for u := m.reader.Next(); u != nil; u = m.reader.Next() {
+	m.reader.reset(&m.core, units)
+	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
 		r := &importReply{Reply: command.Discard, im: im, call: &u.Calls[0], level: m.cluster.Level}
 		if err := m.runUnit(tx, u, r); err != nil {
 			return err
@@ -164,7 +164,7 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 		m.serveReads()
 	}
 	m.counters.Add(tx)
-	return corruptEntry(m.reader.Err())
+	return m.reader.err()
 }
 
 // importReply records commands that succeeded on the source but fail here.

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -31,7 +30,7 @@ type Machine struct {
 	// failed is set when an entry could not be applied completely. All reads are rejected from then on.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
-	reader command.UnitReader
+	reader unitReader
 	// writeTx is reused by every entry to avoid allocations.
 	writeTx engine.Tx
 	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.

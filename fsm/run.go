@@ -85,7 +85,7 @@ func (m *Machine) runLogged(tx *engine.Tx, c *command.Call, r command.Reply) err
 	}
 	admitted := c.Spec != nil // by admitTxn
 	if !admitted {
-		c.Spec = lookupLogged(c.Args)
+		c.Spec = m.reader.lookup(c.Args)
 	}
 	if !engine.Executable(c) {
 		return ErrEntryVersion

@@ -67,22 +67,23 @@ type Unit struct {
 
 // UnitReader decodes a sequence of units without copying. The unit returned by Next is overwritten by the next call.
 type UnitReader struct {
-	rest []byte
+	body []byte
+	at   int // Advancing an offset needs no write barrier, unlike reslicing.
 	unit Unit
 	args [][]byte
 	err  error
 }
 
 // Reset starts reading body.
-func (r *UnitReader) Reset(body []byte) { r.rest, r.err = body, nil }
+func (r *UnitReader) Reset(body []byte) { r.body, r.at, r.err = body, 0, nil }
 
 // Next returns the next unit; nil at the end or on malformed input, which Err then reports.
 func (r *UnitReader) Next() *Unit {
-	if r.err != nil || len(r.rest) == 0 {
+	if r.err != nil || r.at == len(r.body) {
 		return nil
 	}
-	kind := r.rest[0]
-	r.rest = r.rest[1:]
+	kind := r.body[r.at]
+	r.at++
 	r.args = r.args[:0]
 	r.unit.Watches, r.unit.Calls = r.unit.Watches[:0], r.unit.Calls[:0]
 	switch kind {
@@ -117,18 +118,28 @@ func (r *UnitReader) call() {
 	db := int(r.uvarint())
 	n := r.count(1)
 	first := len(r.args)
+	// Most arguments have a length of one byte. They are decoded here, without calls.
+	body, at := r.body, r.at
 	for ; n > 0 && r.err == nil; n-- {
+		if at < len(body) && body[at] < 0x80 && int(body[at]) < len(body)-at {
+			end := at + 1 + int(body[at])
+			r.args, at = append(r.args, body[at+1:end:end]), end
+			continue
+		}
+		r.at = at
 		r.args = append(r.args, r.bytes())
+		at = r.at
 	}
+	r.at = at
 	// Growing r.args later leaves this window on the old array, whose elements stay as they are.
 	r.unit.Calls = append(r.unit.Calls, Call{DB: db, Args: r.args[first:len(r.args):len(r.args)]})
 }
 
 // count reads a number of items of at least size bytes each. It checks the number against the remaining input, so that
 // a corrupt length cannot cause a large allocation.
-func (r *UnitReader) count(size int) int {
+func (r *UnitReader) count(size uint64) int {
 	n := r.uvarint()
-	if n > uint64(len(r.rest)/size) {
+	if left := uint64(len(r.body) - r.at); n > left || n*size > left {
 		r.err = ErrCorruptUnit
 		return 0
 	}
@@ -136,23 +147,26 @@ func (r *UnitReader) count(size int) int {
 }
 
 func (r *UnitReader) uvarint() uint64 {
-	n, w := binary.Uvarint(r.rest)
+	if at := r.at; at < len(r.body) && r.body[at] < 0x80 {
+		r.at++
+		return uint64(r.body[at])
+	}
+	n, w := binary.Uvarint(r.body[r.at:])
 	if w <= 0 {
-		r.err = ErrCorruptUnit
-		r.rest = nil
+		r.at, r.err = len(r.body), ErrCorruptUnit
 		return 0
 	}
-	r.rest = r.rest[w:]
+	r.at += w
 	return n
 }
 
 func (r *UnitReader) bytes() []byte {
 	n := r.uvarint()
-	if n > uint64(len(r.rest)) {
+	rest := r.body[r.at:]
+	if n > uint64(len(rest)) {
 		r.err = ErrCorruptUnit
 		return nil
 	}
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
+	r.at += int(n)
+	return rest[:n:n]
 }

@@ -89,11 +89,12 @@ func (t *CreationTable) Get(bucket int) uint64 {
 
 // Set records the version of a bucket.
 func (t *CreationTable) Set(bucket int, seq uint64) {
-	page := &t[bucket/creationPageLen]
-	if *page == nil {
-		*page = new([creationPageLen]uint64)
+	page := t[bucket/creationPageLen]
+	if page == nil {
+		page = new([creationPageLen]uint64)
+		t[bucket/creationPageLen] = page
 	}
-	(*page)[bucket%creationPageLen] = seq
+	page[bucket%creationPageLen] = seq
 }
 
 // Clone returns a copy that shares nothing with t.
