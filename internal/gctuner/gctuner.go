@@ -55,9 +55,9 @@ func SetMemoryLimit(memory int64) {
 	}
 }
 
-// Run adjusts GOGC after each collection until ctx ends, and then restores it. It does nothing if the operator has
-// set GOGC. GOMEMLIMIT still applies.
-func Run(ctx context.Context) {
+// Run adjusts GOGC until ctx ends, and then restores it. dataBytes returns the size of the dataset, or 0 if that is
+// unknown. Run does nothing if the operator has set GOGC. GOMEMLIMIT still applies.
+func Run(ctx context.Context, dataBytes func() uint64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -67,16 +67,14 @@ func Run(ctx context.Context) {
 	was := debug.SetGCPercent(percentFor(liveBytes(), sumMetrics(scannedBytes)))
 	defer debug.SetGCPercent(was)
 	var r idleDetector
-	var idleCheck <-chan time.Time // nil while the node is idle, to avoid wakeups
+	var base baseline
+	var idleCheck, growthCheck <-chan time.Time // nil while the node is idle, to avoid wakeups
 	for percent := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-growthCheck:
 		case <-collected:
-			if next := percentFor(liveBytes(), sumMetrics(scannedBytes)); worthChanging(percent, next) {
-				percent = next
-				debug.SetGCPercent(percent)
-			}
 			r.allocated, idleCheck = sumMetrics(allocatedBytes), time.After(idleAfter)
 		case now := <-idleCheck:
 			if !r.shouldRelease(now, sumMetrics(allocatedBytes)) {
@@ -89,6 +87,15 @@ func Run(ctx context.Context) {
 				r.released = now
 			}
 		}
+		data := dataBytes()
+		base.update(data)
+		if next := base.percent(data, sumMetrics(objectBytes)); worthChanging(percent, next) {
+			percent = next
+			debug.SetGCPercent(percent)
+		}
+		if growthCheck = nil; idleCheck != nil && base.live >= growthHeapMin {
+			growthCheck = time.After(growthPeriod)
+		}
 	}
 }
 
@@ -100,6 +107,7 @@ const (
 	releaseIntervalMin = time.Minute
 
 	allocatedBytes = "/gc/heap/allocs:bytes"
+	objectBytes    = "/memory/classes/heap/objects:bytes"
 	scannedBytes   = "/gc/scan/total:bytes"
 )
 
@@ -117,7 +125,7 @@ func (r *idleDetector) shouldRelease(now time.Time, allocated uint64) bool {
 
 // heldBytes returns the memory held by live objects, dead objects and free pages.
 func heldBytes() uint64 {
-	return sumMetrics("/memory/classes/heap/objects:bytes", "/memory/classes/heap/free:bytes")
+	return sumMetrics(objectBytes, "/memory/classes/heap/free:bytes")
 }
 
 func worthChanging(percent, next int) bool {

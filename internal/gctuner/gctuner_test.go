@@ -32,6 +32,37 @@ func TestFewPointersNeedLessRoom(t *testing.T) {
 	}
 }
 
+func TestGrowthIsNotGarbage(t *testing.T) {
+	for _, tc := range []struct {
+		what                    string
+		live, before, now, heap uint64 // MiB
+		want                    int
+	}{
+		{"unchanged data", 1000, 1000, 1000, 1000, 45},
+		{"fewer data", 1000, 1000, 10, 1000, 45},
+		{"twice the data and little garbage", 1000, 1000, 2000, 2800, 252},
+		{"twice the data and much garbage", 1000, 1000, 2000, 2850, 190},
+		{"twice the data, whose size is overstated", 1000, 3000, 6000, 2850, 190},
+		{"three times the data, which were a tenth of the heap", 1000, 100, 300, 1700, 74},
+		{"implausible growth", 1000, 1000, 1 << 20, 4300, 335},
+		{"a small heap", 100, 100, 200, 200, 80},
+	} {
+		b := baseline{live: tc.live * mib, scanned: tc.live * mib, data: tc.before * mib}
+		if got := b.percent(tc.now*mib, tc.heap*mib); got != tc.want {
+			t.Errorf("%s: %d %%, want %d", tc.what, got, tc.want)
+		}
+	}
+}
+
+func TestCollectionResetsGrowth(t *testing.T) {
+	var b baseline
+	b.update(mib)
+	runtime.GC()
+	if b.update(2 * mib); b.data != 2*mib {
+		t.Errorf("growth is counted from %d bytes", b.data)
+	}
+}
+
 func TestIdleDetector(t *testing.T) {
 	var r idleDetector
 	now := time.Now()
@@ -80,7 +111,7 @@ func TestRunFollowsHeapSize(t *testing.T) {
 	defer debug.SetGCPercent(was)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	go func() { Run(ctx); close(ended) }()
+	go func() { Run(ctx, func() uint64 { return 0 }); close(ended) }()
 
 	await(t, "few collections of a small heap", func(percent int) bool { return percent > 100 })
 	ballast := make([]byte, 256*mib)
@@ -100,7 +131,7 @@ func TestTheOperatorsGOGCStands(t *testing.T) {
 	t.Setenv("GOGC", "70")
 	was := debug.SetGCPercent(70)
 	defer debug.SetGCPercent(was)
-	Run(t.Context()) // returns at once
+	Run(t.Context(), nil) // returns at once
 	if got := gogc(); got != 70 {
 		t.Errorf("GOGC is %d, want 70", got)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -54,7 +55,9 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	gctuner.SetMemoryLimit(machine.MemoryLimit())
-	go gctuner.Run(ctx) // Nothing waits for it: the exit must not be delayed by a collection of a large heap.
+	var started atomic.Pointer[server]
+	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
+	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	var s *server
@@ -69,6 +72,7 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 		logs.logFatal("not started", err)
 		return err
 	}
+	started.Store(s)
 	notify(notifyReady, logs.slog)
 	select {
 	case sig := <-signals:
@@ -95,6 +99,14 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 		logs.logFatal("stopping immediately", err)
 	}
 	return err
+}
+
+// dataBytes returns the size of the dataset, or 0 if s is nil.
+func (s *server) dataBytes() uint64 {
+	if s == nil {
+		return 0
+	}
+	return uint64(s.node.Machine().Memory())
 }
 
 // startGracePeriod is how long a stop signal waits for a start in progress.
