@@ -63,6 +63,7 @@ func (n *Node) watchLogSize() {
 // snapshotTrigger decides when to snapshot and how much log to keep, from the sizes of the log, the data and the disk.
 type snapshotTrigger struct {
 	n            *Node
+	bulk         bulkLoad
 	backlogBytes int64         // the log's size when space became tight; 0 after the next snapshot
 	dropped      uint64        // index of the newest snapshot when the older ones were dropped
 	backoff      time.Duration // the delay after the last failed snapshot
@@ -102,11 +103,15 @@ func (t *snapshotTrigger) check(bytes int64) {
 	}
 	trailing = min(trailing, n.cfg.TrailingLogs)
 	t.reload(trailing, stagger(thresholdFor(n.cfg.SnapshotThreshold, uint64(size)/mean), n.cfg.NodeID))
+	goal := int64(stagger(uint64(max(logBytesGoal, size)), n.cfg.NodeID))
+	if t.bulk.observe(n.cfg.Clock.Now(), int64(n.logs.AppendedBytes()), n.machine.Memory()) && budget > bulkGrowthMax*goal {
+		goal *= bulkGrowthMax
+	}
 	if n.cfg.Clock.Now().Sub(t.failedAt) < t.backoff {
 		return
 	}
 	if tight && t.dueOnSmallDisk(size, max(since, t.backlogBytes), spare) ||
-		!tight && bytes >= int64(stagger(uint64(max(logBytesGoal, size)), n.cfg.NodeID)) && n.raft.AppliedIndex() > n.snapshotIndex()+trailing {
+		!tight && bytes >= goal && n.raft.AppliedIndex() > n.snapshotIndex()+trailing {
 		t.snapshot()
 	}
 }
