@@ -20,7 +20,7 @@ import (
 const (
 	// A window holds this much for each shard, up to windowShardsMax of them.
 	windowBytes     = 4 << 20
-	windowCalls     = 8000
+	windowCalls     = 32_000
 	windowShardsMax = 8
 	// txnBytes limits an ordered window, which becomes one log entry.
 	txnBytes = 256 << 10
