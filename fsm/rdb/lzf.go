@@ -166,6 +166,10 @@ func (u *decompressor) run(limit int) {
 			break
 		}
 		src = src[next+1:]
+		if at == len(out)-1 && out[at] == 0 { // Runs of zeros are common in bitmaps and padded values.
+			out = append(out, make([]byte, n)...)
+			continue
+		}
 		for n > 0 { // The reference may overlap the output, which repeats the same bytes.
 			piece := out[at:min(at+n, len(out))]
 			out = append(out, piece...)
