@@ -7,7 +7,7 @@ import "time"
 type batchDelay struct {
 	several bool      // more than one proposal was completed or queued
 	at      time.Time // when the last entry completed
-	streak  int       // consecutive entries that immediately followed their predecessor
+	streak  int       // recent entries that immediately followed their predecessor
 	goal    int       // the number of proposals to wait for
 	until   time.Time // when the wait ends
 	misses  int       // consecutive waits that ended far short of the goal
@@ -19,13 +19,17 @@ const (
 	batchWaitMax   = 2 * time.Millisecond
 	batchSkipMax   = 64
 	batchStreakMin = 8 // after this many back-to-back entries, another one is expected
+	batchStreakMax = 64
 )
 
 // completed plans the wait that follows an entry.
 func (r *batchDelay) completed(answered, queued int, took time.Duration, now time.Time) {
 	streak := 0
-	if now.Add(-took).Sub(r.at) < took/2 {
-		streak = r.streak + 1
+	switch gap := now.Add(-took).Sub(r.at); {
+	case gap < took/2:
+		streak = min(r.streak+1, batchStreakMax)
+	case gap < batchWaitMax: // A client that was late once has not changed its habits.
+		streak = r.streak / 2
 	}
 	*r = batchDelay{
 		several: answered+queued > 1, at: now, streak: streak,
