@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
-	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Raft may consider an entry committed while the leader's disk is still writing it (see package logtail). This file
@@ -18,6 +17,9 @@ import (
 
 // AppendEntries implements raft.Transport.
 func (t guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if transport.IsHeartbeat(args) {
+		return t.heartbeat(id, target, args, resp)
+	}
 	limitAppend(args, t.logs)
 	return t.peerTransport.AppendEntries(id, target, args, resp)
 }
@@ -56,6 +58,7 @@ type pipelines struct {
 	spawn func(f func()) // starts a goroutine that the node's Close waits for
 	// idleSleep is how long an idle pipeline sleeps. It must be shorter than Profile.Suspicion.
 	idleSleep func() time.Duration
+	leads     func(term uint64) bool // reports whether Raft is the leader of that term
 	stopping  <-chan struct{}
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
 	awake atomic.Bool
@@ -77,6 +80,13 @@ func (ps *pipelines) open(id raft.ServerID, inner raft.AppendPipeline, logs *log
 	}
 	ps.byID[id] = p
 	return p
+}
+
+// get returns the pipeline to a follower, or nil if none is open.
+func (ps *pipelines) get(id raft.ServerID) *pipeline {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.byID[id]
 }
 
 // notifyCommit sends c to one follower, or to all if id is empty. It does not block.
@@ -107,7 +117,9 @@ type pipeline struct {
 	logs          *logtail.Log
 	pendingCommit commitPoint // set while a goroutine is about to send it; guarded by all.mu
 
-	appended chan struct{} // signals that the log has grown
+	appended    chan struct{} // signals that the log has grown
+	resting     atomic.Bool   // the follower has been sent the whole log, and that it is committed
+	heartbeatOK atomic.Bool   // the last heartbeat since the pipeline was opened has succeeded
 
 	sendLock chan struct{}             // a lock that orders sends and guards last
 	last     raft.AppendEntriesRequest // last is an empty message that follows on from the last one sent.
@@ -117,51 +129,11 @@ type pipeline struct {
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	limitAppend(req, p.logs)
 	f, err := p.send(req, resp)
-	if err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry {
-		p.sleep(req.PrevLogEntry)
+	p.resting.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
+	if p.resting.Load() {
+		p.rest(req.Term, req.PrevLogEntry)
 	}
 	return f, err
-}
-
-// sleep blocks Raft's replication goroutine until the log grows past index, which the follower knows to be committed.
-// Otherwise it would wake at every commit timeout, which has to be short because it also paces catch-up.
-func (p *pipeline) sleep(index uint64) {
-	rested := tick.After(p.all.idleSleep())
-	for !p.all.awake.Load() {
-		if last, err := p.logs.LastIndex(); err != nil || last > index {
-			return
-		}
-		select {
-		case <-p.appended:
-		case <-rested:
-			return
-		case <-p.all.stopping:
-			return
-		}
-	}
-}
-
-// idleSleep returns the period of an idle leader's messages. Followers of the first release start an election after
-// 200 ms of silence, so it is shorter until all nodes are upgraded.
-func (n *Node) idleSleep() time.Duration {
-	if n.machine.Level() < fsm.LevelCommands {
-		return n.cfg.Profile.Suspicion * 2 / 5
-	}
-	return n.cfg.Profile.Suspicion * 4 / 5
-}
-
-func (ps *pipelines) keepAwake(on bool) {
-	ps.awake.Store(on)
-	ps.wake()
-}
-
-// wake signals sleeping pipelines that the log has grown.
-func (ps *pipelines) wake() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for _, p := range ps.byID {
-		trySignal(p.appended)
-	}
 }
 
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
@@ -189,10 +161,14 @@ func (p *pipeline) sendCommit() {
 	// Entries committed in another term may conflict with those that this pipeline has sent.
 	if index := min(c.index, p.last.PrevLogEntry); c.term == p.last.Term && index > p.last.LeaderCommitIndex {
 		p.last.LeaderCommitIndex = index
-		req := p.last
-		// Raft notices a failure on its next send.
-		_, _ = p.AppendPipeline.AppendEntries(&req, &raft.AppendEntriesResponse{})
+		_ = p.sendEmptyLocked() // Raft notices a failure on its next send.
 	}
+}
+
+func (p *pipeline) sendEmptyLocked() error {
+	req := p.last
+	_, err := p.AppendPipeline.AppendEntries(&req, &raft.AppendEntriesResponse{})
+	return err
 }
 
 // Close implements raft.AppendPipeline.

@@ -41,7 +41,7 @@ func TestSentCommitIndexIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs, writeNext := pendingLog(t)
 		inner := &recordingPipeline{}
-		trans := guardedTransport{peerTransport: recordingTransport{pipe: inner}, logs: logs, pipelines: &pipelines{idleSleep: func() time.Duration { return 0 }}}
+		trans := guardedTransport{peerTransport: recordingTransport{pipe: inner}, logs: logs, pipelines: &pipelines{idleSleep: func() time.Duration { return 0 }, leads: func(uint64) bool { return false }}}
 		pipe, err := trans.AppendEntriesPipeline("n", "a")
 		testenv.Must(t, err)
 		for want := range uint64(3) {

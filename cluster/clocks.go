@@ -18,7 +18,7 @@ const (
 	// agreed once. That first agreement is adopted immediately, so a clock that was wrong a moment ago must not form a
 	// majority with one that is wrong now.
 	clockAgeMax        = 5 * time.Second
-	clockStartupAgeMax = 3 * logclock.Period
+	clockStartupAgeMax = 3 * logclock.Period / 2
 	// clockLogPeriod limits how often a wrong clock is logged.
 	clockLogPeriod = time.Minute
 )

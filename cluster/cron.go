@@ -8,10 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
-// cronPeriod is the period of background work. It matches Redis's default hz of 10.
-const cronPeriod = 100 * time.Millisecond
+// cronPeriod is the period of background work.
+const cronPeriod = tick.Busy
 
 // cron does the periodic work that writes to the log or the disk, and may therefore block.
 func (n *Node) cron() {
@@ -24,6 +25,13 @@ func (n *Node) cron() {
 		n.checker.checkpoint()
 	}
 }
+
+// keysExpireSoon reports whether cron will have keys to remove before an idle node would call it.
+func (n *Node) keysExpireSoon() bool {
+	return n.Leading() && n.machine.CountDue(n.LogTime()+tick.Idle.Milliseconds(), 1) > 0
+}
+
+func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
 
 // watchdog detects hangs, so it must never wait for Raft or the disk.
 func (n *Node) watchdog() {

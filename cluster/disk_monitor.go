@@ -37,7 +37,6 @@ const (
 	// The reserve is at most 1/diskReserveShare of the disk.
 	diskReserveShare = 8
 
-	diskCheckPeriod    = 100 * time.Millisecond
 	diskPollPeriod     = time.Second            // how often a leader polls its peers
 	diskReportAgeMax   = 3 * diskPollPeriod     // older responses are ignored
 	diskTransferDelay  = 300 * time.Millisecond // lets peers notice first if all disks fill up together
@@ -145,8 +144,13 @@ func (n *Node) DiskSpace() (free uint64, short bool) {
 func (d *diskMonitor) run() {
 	if d.fs != nil {
 		d.check()
-		d.n.every(diskCheckPeriod, d.check)
+		d.n.everyTick(d.busy, d.check)
 	}
+}
+
+// busy reports whether space is short, or writes may be waiting for the credit of the next check.
+func (d *diskMonitor) busy() bool {
+	return d.tight.Load() || d.low.Load() || d.lowChecks > 0 || d.starvedSince.Load() != 0 || d.snapshot.writing()
 }
 
 func (d *diskMonitor) check() {

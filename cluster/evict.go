@@ -32,10 +32,14 @@ func (ev *evictor) check() {
 func (ev *evictor) run() {
 	for {
 		var done chan struct{}
+		var retry <-chan time.Time
+		if ev.n.MaxMemory() > 0 { // SetEviction sends a request when the limit changes.
+			retry = tick.After(cronPeriod)
+		}
 		select {
 		case done = <-ev.requests:
 		case <-ev.wake:
-		case <-tick.After(cronPeriod):
+		case <-retry:
 		case <-ev.n.closing:
 			return
 		}

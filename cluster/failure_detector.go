@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
 // failureDetector distinguishes a dead leader from a slow one and starts an election at once. Raft only has a timeout,
@@ -113,7 +115,7 @@ func (d *failureDetector) check() time.Duration {
 		d.lastContact.Store(int64(time.Since(d.start)))
 	}
 	if d.n.raft.State() != raft.Follower || !d.n.isVoter() {
-		return limit
+		return tick.Until(limit * 4 / 5) // An idle leader wakes at these times anyway.
 	}
 	if d.watched.id == "" {
 		// Give a leader that this node does not know yet time to make contact, and a candidate that it has just voted

@@ -24,7 +24,7 @@ const (
 	// importBlockedRetry applies instead when a retry will probably fail too, since each one may make the source dump
 	// all its data.
 	importBlockedRetry = 10 * time.Second
-	importPollPeriod   = 100 * time.Millisecond // how often a node checks for an import to resume
+	importPollPeriod   = tick.Idle // how often a node checks for an import to resume
 	// importDrainTime is how long the stream is still read after a request to end the import, to receive data in
 	// transit.
 	importDrainTime = 20 * time.Millisecond

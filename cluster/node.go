@@ -160,10 +160,10 @@ func Open(cfg Config) (*Node, error) {
 	n.spawn(n.proposer.run)
 	n.spawn(n.blocked.run)
 	n.spawn(n.watchLeadership)
-	n.spawn(func() { n.every(cronPeriod, n.watchdog) })
-	n.spawn(func() { n.every(cronPeriod, n.cron) })
+	n.spawn(func() { n.everyTick(n.writesInflight, n.watchdog) })
+	n.spawn(func() { n.everyTick(n.keysExpireSoon, n.cron) })
 	clocks := &clockMonitor{n: n, warnedAt: make(map[string]time.Time)}
-	n.spawn(func() { n.every(logclock.Period, clocks.check) })
+	n.spawn(func() { n.every(func() time.Duration { return logclock.Period }, clocks.check) })
 	n.spawn(n.reconcileLoop)
 	n.spawn(n.watchLogSize)
 	n.spawn(n.importer.run)
@@ -200,6 +200,10 @@ func (n *Node) startRaft() (err error) {
 	}
 	var started atomic.Pointer[raft.Raft] // Raft's main loop starts before NewRaft returns
 	n.pipelines = &pipelines{spawn: n.spawn, idleSleep: n.idleSleep, stopping: n.stopping}
+	n.pipelines.leads = func(term uint64) bool {
+		r := started.Load()
+		return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+	}
 	n.logs = logtail.New(s.Log(), logtail.Hooks{
 		IsLeader: func() bool { r := started.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: n.pipelines.wake, OnError: n.stopRPCs, OnAsyncError: n.logFailed,

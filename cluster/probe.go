@@ -87,6 +87,18 @@ func (p *peerStatus) drop(id string) {
 // probePeers refreshes the other servers' progress in the background, for INFO, promotion and transfers.
 func (n *Node) probePeers(servers []raft.Server) { n.probeEach(servers, func() {}) }
 
+// probeAgeMax is the age from which the response of a server that has applied the whole log is refreshed.
+const probeAgeMax = 700 * time.Millisecond
+
+// refreshProbes is probePeers for periodic callers. It skips the servers that can have no progress to report.
+func (n *Node) refreshProbes(servers []raft.Server) {
+	now, term, last := n.cfg.Clock.Now(), n.raft.CurrentTerm(), n.raft.LastIndex()
+	n.probePeers(slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool {
+		seen, ok := n.peers.get(string(s.ID))
+		return ok && seen.term == term && seen.applied == last && now.Sub(seen.at).Abs() < probeAgeMax
+	}))
+}
+
 // probeEach probes the other servers in the background, and calls done once for each response or failure.
 func (n *Node) probeEach(servers []raft.Server, done func()) {
 	now, began, commit := n.cfg.Clock.Now(), n.cfg.Clock.Elapsed(), n.raft.CommitIndex()

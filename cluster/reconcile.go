@@ -82,7 +82,7 @@ func (r *reconciler) step() {
 	}
 	if n.Leading() {
 		n.measureNetwork(servers)
-		n.probePeers(servers)
+		n.refreshProbes(servers)
 		r.leaderStep()
 		r.hadLeader, r.leaderlessSince = true, time.Time{}
 		return

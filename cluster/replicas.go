@@ -18,7 +18,7 @@ type Replica struct {
 }
 
 // ProbeReplicas probes the other members in the background, so that Replicas is current on a follower.
-func (n *Node) ProbeReplicas() { n.probePeers(n.configuration().Servers) }
+func (n *Node) ProbeReplicas() { n.refreshProbes(n.configuration().Servers) }
 
 // Replicas lists every member but this node. Offsets and lags are known on the leader, and elsewhere after
 // ProbeReplicas.

@@ -20,7 +20,7 @@ const (
 	trailingBytesGoal = 128 << 20
 	// trailingMin is the least number of entries kept.
 	trailingMin   = 256
-	logSizePeriod = time.Second // between checks; diskCheckPeriod applies on a small disk
+	logSizePeriod = time.Second // between checks; cronPeriod applies on a small disk
 	// On a small disk a snapshot must free at least 1/snapshotGainShare of its own size, and at least the lesser of
 	// snapshotGainMin bytes and 1/snapshotGainDiskShare of the disk.
 	snapshotGainShare     = 16
@@ -51,12 +51,13 @@ func (n *Node) watchLogSize() {
 	if !ok {
 		return
 	}
-	t, ticks := snapshotTrigger{n: n}, 0
-	n.every(diskCheckPeriod, func() {
-		if n.disk.tight.Load() || ticks%int(logSizePeriod/diskCheckPeriod) == 0 {
-			t.check(s.LogBytes())
+	t := snapshotTrigger{n: n}
+	period := cronPeriod // The first check finds out whether the disk is small.
+	n.every(func() time.Duration { return period }, func() {
+		t.check(s.LogBytes())
+		if period = logSizePeriod; n.disk.tight.Load() {
+			period = cronPeriod
 		}
-		ticks++
 	})
 }
 

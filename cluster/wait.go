@@ -46,16 +46,26 @@ func (n *Node) sleep(ctx context.Context, d time.Duration) bool {
 	return sleep(d, ctx.Done(), n.closing)
 }
 
-// every calls f once per period until the node closes.
-func (n *Node) every(period time.Duration, f func()) {
-	for {
+// every calls f at multiples of the current period until the node closes.
+func (n *Node) every(period func() time.Duration, f func()) {
+	for t := time.NewTimer(tick.Until(period())); ; t.Reset(tick.Until(period())) {
 		select {
-		case <-tick.After(period):
+		case <-t.C:
 			f()
 		case <-n.closing:
 			return
 		}
 	}
+}
+
+// everyTick calls f once per tick.Busy while the log grows or busy returns true, and once per tick.Idle otherwise.
+func (n *Node) everyTick(busy func() bool, f func()) {
+	var last uint64
+	n.every(func() time.Duration {
+		before := last
+		last = n.raft.LastIndex()
+		return tick.Period(last != before || busy())
+	}, f)
 }
 
 // opTimeoutMin is the minimum timeout of internal operations. No client library would retry them, and a slow disk may

@@ -107,11 +107,13 @@ func (s *Server) watchCluster() {
 			}
 			seen = t
 		}
-		if !tick.Wait(s.ctx, samplePeriod) {
+		if !tick.Wait(s.ctx, tick.Period(hasSubscribers(s.hub) || hasSubscribers(s.sentinelHub))) {
 			return
 		}
 	}
 }
+
+func hasSubscribers(h *pubsub.Hub) bool { return h.Len(pubsub.Channel)+h.Len(pubsub.Pattern) > 0 }
 
 // publishEvent sends a Sentinel event to this node's subscribers. On a data port, patterns that start with * are meant
 // for application messages and are skipped. The exception is +switch-master, because lettuce listens to Sentinels only

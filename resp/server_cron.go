@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	samplePeriod   = 100 * time.Millisecond // as in Redis
-	peakEverySteps = 10                     // once a second
+	samplePeriod   = tick.Busy
+	peakEverySteps = 10 // once a second
 )
 
 // cron does the periodic work, as Redis's serverCron does, until the server closes.
@@ -28,7 +28,11 @@ func (s *Server) cron() {
 		if step%int(info.HistoryPeriod/samplePeriod) == 0 {
 			s.recent.Sample(s.stats)
 		}
-		if !tick.Wait(s.ctx, samplePeriod) {
+		busy := step%2 != 0 || s.samples.Rates() != info.Rates{}
+		if !busy {
+			step++ // An idle period is two steps long.
+		}
+		if !tick.Wait(s.ctx, tick.Period(busy)) {
 			return
 		}
 	}

@@ -12,8 +12,9 @@ import (
 )
 
 // appendKeepalive is how often a redundant request is sent anyway, so that a broken idle stream is detected. Raft
-// issues such a request to every follower at each commit timeout.
-const appendKeepalive = 100 * time.Millisecond
+// issues such a request to every follower at each commit timeout. It must be well below the period of an idle leader's
+// messages.
+const appendKeepalive = 40 * time.Millisecond
 
 // appendUnconsumedMax bounds the responses queued for raft, which consumes them promptly unless it has stopped for
 // good.
@@ -33,13 +34,14 @@ var (
 // heartbeats but no entries for the rest of the term, and both a leadership transfer to it and raft's shutdown hang.
 // Our reader never blocks on raft and closes the pipeline at the first rejection, which makes AppendEntries fail.
 type appendPipeline struct {
-	s           *stream
-	timeout     time.Duration
-	inflightMax *atomic.Int64
-	out         appendWriter // used only by AppendEntries, which raft calls from one goroutine
-	sent        sentState    // used only by AppendEntries
-	responses   chan raft.AppendFuture
-	done        chan struct{} // closed when readLoop returns
+	s            *stream
+	timeout      time.Duration
+	inflightMax  *atomic.Int64
+	out          appendWriter // used only by AppendEntries, which raft calls from one goroutine
+	sent         sentState    // used only by AppendEntries
+	responses    chan raft.AppendFuture
+	done         chan struct{} // closed when readLoop returns
+	lastResponse atomic.Value  // a time.Time
 
 	mu       sync.Mutex
 	changed  sync.Cond       // signaled when inflight shrinks or err is set
@@ -67,7 +69,7 @@ func startAppendPipeline(s *stream, timeout time.Duration, inFlightMax *atomic.I
 // second.
 //
 // A redundant request is skipped and its future never completes. This is safe because raft sends it only to propagate
-// the commit index and does not wait for individual responses. Heartbeats maintain contact with the follower.
+// the commit index and does not wait for individual responses.
 func (p *appendPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	f := &appendFuture{start: time.Now(), req: req, resp: resp}
 	f.done.Add(1)
@@ -142,6 +144,12 @@ func (p *appendPipeline) awaitCapacity() error {
 	return p.err
 }
 
+// LastResponse returns when the follower last accepted a request, or the zero time.
+func (p *appendPipeline) LastResponse() time.Time {
+	t, _ := p.lastResponse.Load().(time.Time)
+	return t
+}
+
 // Consumer implements raft.AppendPipeline.
 func (p *appendPipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
@@ -195,6 +203,7 @@ func (p *appendPipeline) readResponses() error {
 		if refused {
 			return errAppendRejected
 		}
+		p.lastResponse.Store(time.Now())
 	}
 }
 

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,8 @@ type pipeline struct {
 	done   chan raft.AppendFuture
 	stop   chan struct{}
 	once   sync.Once
+
+	lastResponse atomic.Value // a time.Time
 }
 
 // appendFuture is one request of a pipeline; it implements raft.AppendFuture.
@@ -70,6 +73,12 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	}
 }
 
+// LastResponse returns when the follower last accepted a request, or the zero time.
+func (p *pipeline) LastResponse() time.Time {
+	t, _ := p.lastResponse.Load().(time.Time)
+	return t
+}
+
 func (p *pipeline) send() {
 	var broken error
 	for {
@@ -107,6 +116,9 @@ func (p *pipeline) receive() {
 				}
 			}
 			f.err = broken
+			if f.resp.Success {
+				p.lastResponse.Store(time.Now())
+			}
 			f.limit.Stop()
 			close(f.ended)
 			select {

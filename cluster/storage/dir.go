@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
 const (
@@ -40,13 +42,11 @@ type Dir struct {
 // syncLoop syncs asynchronous appends and the mark once a second, unless the mode is FsyncNo.
 func (d *Dir) syncLoop() {
 	defer close(d.stopped)
-	t := time.NewTicker(syncInterval)
-	defer t.Stop()
 	for {
 		select {
 		case <-d.stop:
 			return
-		case <-t.C:
+		case <-tick.After(syncInterval):
 			d.syncTick()
 		}
 	}

@@ -36,12 +36,12 @@ func New(zero time.Time) *Clock { return &Clock{zero: zero} }
 
 const (
 	// Period is how often the caller should call Observe.
-	Period = 100 * time.Millisecond
+	Period = 200 * time.Millisecond
 	// Tolerance is how far clocks may differ and still agree.
 	Tolerance = time.Second
 	// settleReadings is how many consecutive readings, ten seconds' worth, must disagree with the clock before it
 	// follows them. Counting readings keeps a pause of the process from counting as evidence.
-	settleReadings = 100
+	settleReadings = 50
 	// slowdown is the factor by which log time slows down while it is ahead.
 	slowdown = 2
 )
