@@ -134,7 +134,7 @@ func Open(cfg Config) (*Node, error) {
 	n.proposer = newProposer(n)
 	n.blocked = newBlockedCalls(n)
 	n.machine.SetBlockedClients(n.blocked)
-	n.reader = newReader(n)
+	n.reader = &reader{n: n}
 	n.book = cfg.Book
 	n.peers = newPeerStatus()
 	n.clones.byNode = make(map[string]*nodeProcesses)

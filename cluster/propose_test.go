@@ -184,7 +184,7 @@ func TestProposerTimeout(t *testing.T) {
 // A round that finishes late must not extend the lease of a later term.
 func TestLeaseOfAnEarlierTerm(t *testing.T) {
 	n, _ := idleProposer()
-	n.reader = newReader(n)
+	n.reader = &reader{n: n}
 	before, now := &leaderTerm{term: 1}, &leaderTerm{term: 2}
 	n.serving.Store(now)
 	for _, l := range []*leaderTerm{before, now} {

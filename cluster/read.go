@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -29,12 +30,13 @@ type reader struct {
 	n *Node
 
 	mu      sync.Mutex
-	next    *round       // collects the reads that arrived after the last round began
-	running atomic.Int32 // rounds in flight; written under mu
+	next    []readWaiter // the reads that arrived after the last round began
+	running int          // rounds in flight
 	closed  bool
 
 	rounds  atomic.Uint64
-	fastest atomic.Pointer[[]raft.ServerID] // the voters that formed the last round's quorum
+	fastest atomic.Pointer[[]raft.ServerID] // the voters that formed the last round's quorum, if it needed any
+	hedger  hedger
 
 	leaseMu sync.Mutex
 	lease   time.Duration // when the quorum's vote promises expire, by Clock.Elapsed
@@ -48,20 +50,13 @@ const (
 	roundsInflight = 8
 	// askAllEvery is how often a round asks all voters, to find out which are the fastest now.
 	askAllEvery = 64
-	// hedgeDelay is how long past the usual round trip a round waits for the fastest voters until it asks the rest.
-	hedgeDelay = 5 * time.Millisecond
 )
 
-// round is one read-index round. done is closed when err is set.
-type round struct {
-	done    chan struct{}
-	err     error
-	waiters int
+// readWaiter is a read that waits for a round.
+type readWaiter struct {
+	l    *leaderTerm // the term in which it arrived
+	done func(error)
 }
-
-func newReader(n *Node) *reader { return &reader{n: n, next: newRound()} }
-
-func newRound() *round { return &round{done: make(chan struct{})} }
 
 // ConfirmRead waits until a read that begins now can be served linearizably from the applied state. After ErrNotLeader,
 // ErrNotConfirmed, ErrFailed or ErrClosed, the read may be retried on another node.
@@ -75,6 +70,26 @@ func (n *Node) ConfirmRead() error {
 		return err
 	}
 	return n.awaitApplied(l, index)
+}
+
+// ConfirmReadAsync is ConfirmRead with a callback, which saves two goroutine hand-offs. done is called exactly once,
+// possibly before ConfirmReadAsync returns. It may read the state machine, but must be quick, because it usually delays
+// other responses from a follower.
+func (n *Node) ConfirmReadAsync(done func(error)) {
+	l := n.serving.Load()
+	if l == nil {
+		done(ErrNotLeader)
+		return
+	}
+	index := n.commitIndex()
+	n.reader.join(l, func(err error) {
+		// Later entries matter too, because a read has to wait while they are applied.
+		if err == nil && n.applier.index() < max(index, n.raft.LastIndex()) {
+			n.spawn(func() { done(n.awaitApplied(l, index)) })
+			return
+		}
+		done(err)
+	})
 }
 
 // commitIndex returns the highest index that any node can know to be committed. That is Raft's commit index capped at
@@ -102,25 +117,27 @@ func (n *Node) awaitApplied(l *leaderTerm, index uint64) error {
 
 // confirmLeadership waits for a round that begins after the call.
 func (n *Node) confirmLeadership(l *leaderTerm) error {
-	rd := n.reader
-	if rd.running.Load() == 0 && n.onlyVoter() { // a read that queues behind a round need not fetch the configuration
-		return n.checkTerm(l)
+	result := make(chan error, 1)
+	n.reader.join(l, func(err error) { result <- err })
+	return <-result // A round always ends, at the latest by its deadline or Close.
+}
+
+// join calls done with the result of a round that begins after the call.
+func (rd *reader) join(l *leaderTerm, done func(error)) {
+	if rd.fastest.Load() == nil && rd.n.onlyVoter() {
+		done(rd.n.checkTerm(l))
+		return
 	}
 	rd.mu.Lock()
 	if rd.closed {
 		rd.mu.Unlock()
-		return ErrClosed
+		done(ErrClosed)
+		return
 	}
-	r := rd.next
-	r.waiters++
-	start := rd.nextRoundLocked()
+	rd.next = append(rd.next, readWaiter{l, done})
+	reads := rd.nextRoundLocked()
 	rd.mu.Unlock()
-	rd.begin(l, start)
-	<-r.done // a round always ends, at the latest by its deadline or Close
-	if r.err == nil && n.serving.Load() != l {
-		return ErrNotLeader
-	}
-	return r.err
+	rd.begin(reads)
 }
 
 // onlyVoter reports whether this node is a majority by itself.
@@ -130,55 +147,47 @@ func (n *Node) onlyVoter() bool {
 	})
 }
 
-// nextRoundLocked returns the round to begin, or nil if no read is waiting or too many rounds are in flight.
-func (rd *reader) nextRoundLocked() *round {
-	running := rd.running.Load()
-	if rd.next.waiters == 0 || running >= roundsInflight || running > 0 && rd.n.networkDelay() == 0 {
+// nextRoundLocked returns the reads of the round to begin, or nil if none is waiting or too many rounds are in flight.
+func (rd *reader) nextRoundLocked() (reads []readWaiter) {
+	if len(rd.next) == 0 || rd.running >= roundsInflight || rd.running > 0 && rd.n.networkDelay() == 0 {
 		return nil
 	}
-	r := rd.next
-	rd.next = newRound()
-	rd.running.Add(1)
-	return r
+	reads, rd.next = rd.next, nil
+	rd.running++
+	return reads
 }
 
-// begin sends the probes of r, unless r is nil.
-func (rd *reader) begin(l *leaderTerm, r *round) {
-	if r != nil {
-		rd.n.newTally(l, func(err error) { rd.finish(r, err) }).start()
+// begin starts a round for the result of nextRoundLocked.
+func (rd *reader) begin(reads []readWaiter) {
+	switch l := rd.n.serving.Load(); {
+	case reads == nil:
+	case l == nil:
+		rd.finish(reads, ErrNotLeader)
+	default:
+		rd.n.newTally(l, func(err error) { rd.finish(reads, err) }).start()
 	}
 }
 
-func (rd *reader) finish(r *round, err error) {
-	r.err = err
-	close(r.done)
-	l := rd.n.serving.Load()
+// finish begins the next round and completes the reads of this one.
+func (rd *reader) finish(reads []readWaiter, err error) {
 	rd.mu.Lock()
-	rd.running.Add(-1)
-	var start *round
-	if l != nil && !rd.closed {
-		start = rd.nextRoundLocked()
-	} else {
-		rd.failNextLocked(ErrNotLeader)
-	}
+	rd.running--
+	next := rd.nextRoundLocked()
 	rd.mu.Unlock()
-	rd.begin(l, start)
+	rd.begin(next)
+	for _, r := range reads {
+		r.done(cmp.Or(err, rd.n.checkTerm(r.l)))
+	}
 }
 
 // close fails queued and future reads. Rounds in flight end by their deadlines.
 func (rd *reader) close() {
 	rd.mu.Lock()
-	defer rd.mu.Unlock()
-	rd.closed = true
-	rd.failNextLocked(ErrClosed)
-}
-
-// failNextLocked fails the reads that wait for a round that will never begin.
-func (rd *reader) failNextLocked(err error) {
-	if rd.next.waiters > 0 {
-		rd.next.err = err
-		close(rd.next.done)
-		rd.next = newRound()
+	reads := rd.next
+	rd.next, rd.closed = nil, true
+	rd.mu.Unlock()
+	for _, r := range reads {
+		r.done(ErrClosed)
 	}
 }
 
@@ -194,7 +203,6 @@ type tally struct {
 	mu       sync.Mutex
 	acks     []raft.ServerID
 	unasked  []raft.Server
-	hedge    *time.Timer // probes the unasked voters
 	answered int
 	ended    bool
 	promises []time.Duration // when each responder's promise expires
@@ -203,8 +211,10 @@ type tally struct {
 
 func (n *Node) newTally(l *leaderTerm, done func(error)) *tally {
 	t := &tally{n: n, l: l, began: n.cfg.Clock.Elapsed(), done: done}
+	servers := n.configuration().Servers
+	t.peers = make([]raft.Server, 0, len(servers))
 	voters, self := 0, false
-	for _, s := range n.configuration().Servers {
+	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
@@ -225,6 +235,7 @@ func (n *Node) newTally(l *leaderTerm, done func(error)) *tally {
 func (t *tally) start() {
 	switch {
 	case t.need <= 0: // this node has become the only voter
+		t.n.reader.fastest.Store(nil)
 		t.done(t.n.checkTerm(t.l))
 		return
 	case len(t.peers) < t.need:
@@ -236,10 +247,8 @@ func (t *tally) start() {
 	}
 	first, rest := t.split()
 	if len(rest) > 0 {
-		t.mu.Lock()
-		// The end of the round stops the timer. It only starts calls, which the transport owns.
-		t.unasked, t.hedge = rest, time.AfterFunc(t.n.networkDelay()+hedgeDelay, t.askRest)
-		t.mu.Unlock()
+		t.unasked = rest
+		t.n.reader.hedger.add(t, t.n.networkDelay()+hedgeDelay)
 	}
 	t.send(first)
 }
@@ -303,8 +312,8 @@ func (t *tally) record(sent time.Duration, commit uint64, resp []byte, peer tran
 	}
 	won := len(t.acks) >= t.need
 	lost := newer || len(t.acks)+len(t.peers)-t.answered < t.need
-	if t.ended = won || lost; t.ended && t.hedge != nil {
-		t.hedge.Stop()
+	if t.ended = won || lost; t.ended {
+		t.n.reader.hedger.remove(t)
 	}
 	t.mu.Unlock()
 	switch {

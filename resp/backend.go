@@ -31,6 +31,9 @@ type Backend interface {
 	// be served.
 	ConfirmRead() error
 	ConfirmLease() error
+	// ConfirmReadAsync passes the result of ConfirmRead to done without blocking. done may run on any goroutine,
+	// including the caller's. It may call View, but must be quick.
+	ConfirmReadAsync(done func(error))
 	// LeaseHolds reports that ConfirmLease would return nil at once.
 	LeaseHolds() bool
 	ConfirmFollowerRead(ctx context.Context) error

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -311,38 +310,6 @@ func (l *eventLoop) dispatch(c *conn) {
 	}
 }
 
-// dispatchReads executes reads that need no confirmation, and queues the others for one.
-func (l *eventLoop) dispatchReads(c *conn) {
-	mode, strict := c.readMode()
-	switch {
-	case len(c.reads) > readRunMax:
-		l.offload(c, c.flushAndSend)
-	case mode == readRound:
-		l.rounds.collected = append(l.rounds.collected, c)
-	case mode == readLease && !l.srv.backend.LeaseHolds():
-		l.leases.collected = append(l.leases.collected, c)
-	case mode == readFollower || !c.tryReads(strict):
-		l.offload(c, c.flushAndSend)
-	default:
-		l.deliver(c)
-	}
-}
-
-// tryReads executes the batched reads without blocking. It returns false if some remain, because log time must advance
-// or because the replies so far must be sent first.
-func (c *conn) tryReads(strict bool) bool {
-	if !c.viewOnce(strict, c.reads) {
-		return false
-	}
-	for i := range c.reads[:c.readsDone] {
-		c.pending = append(c.pending, pendingCall{spec: c.reads[i].Spec, args: c.reads[i].Args})
-	}
-	c.recordCalls(time.Since(c.ev.since))
-	c.clearPending()
-	c.reads = slices.Delete(c.reads, 0, c.readsDone)
-	return len(c.reads) == 0
-}
-
 // submit passes on the batches of this round together, so that writes share an entry and reads share a confirmation.
 func (l *eventLoop) submit() {
 	if len(l.proposals) > 0 {
@@ -350,76 +317,8 @@ func (l *eventLoop) submit() {
 		clear(l.proposals)
 		l.proposals = l.proposals[:0]
 	}
-	l.confirm(&l.rounds, Backend.ConfirmRead)
-	l.confirm(&l.leases, Backend.ConfirmLease)
-}
-
-// readQueue holds the connections whose reads await confirmation. Reads that arrive during one confirmation share the
-// next, which keeps read-index rounds few and large.
-type readQueue struct {
-	collected []*conn // owned by the reader
-
-	mu      sync.Mutex
-	waiting []*conn
-	running int       // goroutines in confirmAll
-	began   time.Time // start of the newest confirmation
-	slow    bool      // the last confirmation took longer than confirmOverlapAfter
-}
-
-// confirmOverlapAfter is how long new reads wait for a running confirmation before another is started beside it.
-const confirmOverlapAfter = time.Millisecond
-
-// confirm makes sure that a goroutine will confirm and answer the collected reads.
-func (l *eventLoop) confirm(q *readQueue, how func(Backend) error) {
-	if len(q.collected) == 0 {
-		return
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.waiting = append(q.waiting, q.collected...)
-	clear(q.collected)
-	q.collected = q.collected[:0]
-	if q.running == 0 || q.slow || time.Since(q.began) > confirmOverlapAfter {
-		q.running++
-		q.began = time.Now()
-		go l.confirmAll(q, how) // It owns the waiting connections, and Close waits for those.
-	}
-}
-
-func (l *eventLoop) confirmAll(q *readQueue, how func(Backend) error) {
-	var batch []*conn
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for len(q.waiting) > 0 {
-		began := time.Now()
-		batch, q.waiting, q.began = q.waiting, batch[:0], began
-		q.mu.Unlock()
-		err := how(l.srv.backend)
-		slow := time.Since(began) > confirmOverlapAfter
-		l.answerReads(batch, err)
-		clear(batch)
-		q.mu.Lock()
-		q.slow = slow
-	}
-	q.running--
-}
-
-// answerReads answers the reads that shared a confirmation.
-func (l *eventLoop) answerReads(waiting []*conn, err error) {
-	for _, c := range waiting {
-		if err == nil && c.tryReads(true) {
-			l.deliver(c)
-			continue
-		}
-		l.offload(c, func() bool {
-			strict, err := true, err
-			if err != nil { // there may be another leader
-				strict, err = c.confirm()
-			}
-			c.endReads(c.ev.since, strict, err)
-			return c.send()
-		})
-	}
+	l.confirm(&l.rounds, Backend.ConfirmReadAsync)
+	l.confirm(&l.leases, confirmLeaseAsync)
 }
 
 // proposalEnded passes a connection to the reply goroutine. It runs while the log is applied, and must not block.

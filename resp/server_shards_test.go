@@ -59,6 +59,8 @@ func (b *shardBackend) ConfirmRead() error {
 	return nil
 }
 
+func (b *shardBackend) ConfirmReadAsync(done func(error)) { go func() { done(b.ConfirmRead()) }() }
+
 func (b *shardBackend) Propose(ps ...*command.Proposal) {
 	_ = b.ConfirmRead()
 	b.Backend.Propose(ps...)

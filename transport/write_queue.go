@@ -133,6 +133,13 @@ func (o *writeQueue) flush() error {
 }
 
 func (o *writeQueue) write(b []byte) error {
+	if o.socket != nil { // Most writes complete at once and need no deadline.
+		n, _ := o.socket.WriteNow(b) // If this fails, Write tries again and reports the error.
+		if b = b[n:]; len(b) == 0 {
+			return nil
+		}
+		defer o.conn.SetWriteDeadline(time.Time{}) // Once it has expired, it would make WriteNow fail.
+	}
 	err := o.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if err == nil {
 		_, err = o.conn.Write(b)

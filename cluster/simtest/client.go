@@ -140,7 +140,7 @@ type Consistency int
 // The kinds of reads.
 const (
 	Stale    Consistency = iota // local state, unconfirmed
-	Strong                      // Node.ConfirmRead: the leader only
+	Strong                      // Node.ConfirmReadAsync: the leader only
 	Lease                       // Node.ConfirmLease: the leader only
 	Follower                    // Node.ConfirmFollowerRead: any node
 )
@@ -178,7 +178,9 @@ func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
 func (p *process) confirm(how Consistency) error {
 	switch how {
 	case Strong:
-		return p.node.ConfirmRead()
+		result := make(chan error, 1)
+		p.node.ConfirmReadAsync(func(err error) { result <- err })
+		return <-result
 	case Lease:
 		return p.node.ConfirmLease()
 	case Follower:

@@ -174,10 +174,11 @@ func (b *Backend) OnEvents(classes command.EventClass, listen func(uint64, []com
 
 func (b *Backend) OnUsers(listen func(*acl.Users)) { b.machine.OnUsers(listen) }
 
-func (b *Backend) Leading() bool       { return !b.following.Load() }
-func (b *Backend) ConfirmRead() error  { return nil }
-func (b *Backend) ConfirmLease() error { return nil }
-func (b *Backend) LeaseHolds() bool    { return true }
+func (b *Backend) Leading() bool                     { return !b.following.Load() }
+func (b *Backend) ConfirmRead() error                { return nil }
+func (b *Backend) ConfirmReadAsync(done func(error)) { done(nil) }
+func (b *Backend) ConfirmLease() error               { return nil }
+func (b *Backend) LeaseHolds() bool                  { return true }
 
 func (b *Backend) ConfirmFollowerRead(context.Context) error {
 	b.FollowerReads.Add(1)

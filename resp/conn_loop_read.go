@@ -1,0 +1,122 @@
+package resp
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// dispatchReads executes reads that need no confirmation, and queues the others for one.
+func (l *eventLoop) dispatchReads(c *conn) {
+	mode, strict := c.readMode()
+	switch {
+	case len(c.reads) > readRunMax:
+		l.offload(c, c.flushAndSend)
+	case mode == readRound:
+		l.rounds.collected = append(l.rounds.collected, c)
+	case mode == readLease && !l.srv.backend.LeaseHolds():
+		l.leases.collected = append(l.leases.collected, c)
+	case mode == readFollower || !c.tryReads(strict):
+		l.offload(c, c.flushAndSend)
+	default:
+		l.deliver(c)
+	}
+}
+
+// tryReads executes the batched reads without blocking. It returns false if some remain, because log time must advance
+// or because the replies so far must be sent first.
+func (c *conn) tryReads(strict bool) bool {
+	if !c.viewOnce(strict, c.reads) {
+		return false
+	}
+	for i := range c.reads[:c.readsDone] {
+		c.pending = append(c.pending, pendingCall{spec: c.reads[i].Spec, args: c.reads[i].Args})
+	}
+	c.recordCalls(time.Since(c.ev.since))
+	c.clearPending()
+	c.reads = slices.Delete(c.reads, 0, c.readsDone)
+	return len(c.reads) == 0
+}
+
+// readQueue holds the connections whose reads await confirmation. Reads that arrive during one confirmation share the
+// next, which keeps read-index rounds few and large.
+type readQueue struct {
+	collected []*conn // owned by the reader
+
+	mu      sync.Mutex
+	waiting []*conn
+	running int       // confirmations whose reads have not been answered
+	began   time.Time // start of the newest confirmation
+	slow    bool      // the last confirmation took longer than confirmOverlapAfter
+}
+
+const (
+	// confirmOverlapAfter is how long new reads wait for a running confirmation before another is started beside it.
+	confirmOverlapAfter = time.Millisecond
+	// callbackConnsMax is how many connections are answered on the backend's goroutine. More get one of their own.
+	callbackConnsMax = 8
+)
+
+// nextBatch queues the collected connections, and returns those for which a confirmation should begin now.
+func (q *readQueue) nextBatch() (batch []*conn) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, q.collected...)
+	clear(q.collected)
+	q.collected = q.collected[:0]
+	if len(q.waiting) == 0 || q.running > 0 && !q.slow && time.Since(q.began) <= confirmOverlapAfter {
+		return nil
+	}
+	q.running++
+	batch, q.waiting, q.began = q.waiting, nil, time.Now()
+	return batch
+}
+
+// confirm starts a confirmation if one is due. It owns the connections of its batch, and Close waits for those.
+func (l *eventLoop) confirm(q *readQueue, start func(Backend, func(error))) {
+	batch := q.nextBatch()
+	if batch == nil {
+		return
+	}
+	began := time.Now()
+	start(l.srv.backend, func(err error) {
+		if len(batch) > callbackConnsMax {
+			go l.confirmed(q, batch, time.Since(began), err)
+		} else {
+			l.confirmed(q, batch, time.Since(began), err)
+		}
+	})
+}
+
+func confirmLeaseAsync(b Backend, done func(error)) { go func() { done(b.ConfirmLease()) }() }
+
+// confirmed answers a batch. It leaves the next confirmation to the reader, which first adds the reads that have
+// arrived meanwhile.
+func (l *eventLoop) confirmed(q *readQueue, batch []*conn, took time.Duration, err error) {
+	l.answerReads(batch, err)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.running--
+	q.slow = took > confirmOverlapAfter
+	if len(q.waiting) > 0 { // The loop cannot close while connections wait.
+		l.poller.Wake()
+	}
+}
+
+// answerReads answers the reads that shared a confirmation.
+func (l *eventLoop) answerReads(waiting []*conn, err error) {
+	for _, c := range waiting {
+		if err == nil && c.tryReads(true) {
+			l.deliver(c)
+			continue
+		}
+		l.offload(c, func() bool {
+			strict, err := true, err
+			if err != nil { // there may be another leader
+				strict, err = c.confirm()
+			}
+			c.endReads(c.ev.since, strict, err)
+			return c.send()
+		})
+	}
+}
