@@ -156,7 +156,7 @@ func (l *eventLoop) close() {
 func (l *eventLoop) readLoop() {
 	var ready []*conn
 	for {
-		err := l.poller.Wait(func(id int64, hungUp bool) {
+		err := l.poller.Wait(!l.rounds.gathering && !l.leases.gathering, func(id int64, hungUp bool) {
 			if c := l.lookup(id); c != nil && c.ev.acquire(hungUp) {
 				l.onReadable(c)
 			}

@@ -41,7 +41,11 @@ func (c *conn) tryReads(strict bool) bool {
 // readQueue holds the connections whose reads await confirmation. Reads that arrive during one confirmation share the
 // next, which keeps read-index rounds few and large.
 type readQueue struct {
-	collected []*conn // owned by the reader
+	// These fields belong to the reader.
+	collected []*conn
+	oldest    time.Time // when the first of the waiting reads arrived
+	shared    bool      // the last confirmation served several connections
+	gathering bool      // the reader must poll again without blocking
 
 	mu      sync.Mutex
 	waiting []*conn
@@ -53,6 +57,8 @@ type readQueue struct {
 const (
 	// confirmOverlapAfter is how long new reads wait for a running confirmation before another is started beside it.
 	confirmOverlapAfter = time.Millisecond
+	// gatherMax is how long a confirmation is put off while every poll brings more reads. The reader never waits for them.
+	gatherMax = 300 * time.Microsecond
 	// callbackConnsMax is how many connections are answered on the backend's goroutine. More get one of their own.
 	callbackConnsMax = 8
 )
@@ -61,14 +67,23 @@ const (
 func (q *readQueue) nextBatch() (batch []*conn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if len(q.waiting)+len(q.collected) == 0 {
+		return nil
+	}
+	now, grew := time.Now(), len(q.collected) > 0
+	if len(q.waiting) == 0 {
+		q.oldest = now
+	}
 	q.waiting = append(q.waiting, q.collected...)
 	clear(q.collected)
 	q.collected = q.collected[:0]
-	if len(q.waiting) == 0 || q.running > 0 && !q.slow && time.Since(q.began) <= confirmOverlapAfter {
+	due := q.running == 0 || q.slow || now.Sub(q.began) > confirmOverlapAfter
+	q.gathering = due && grew && q.shared && now.Sub(q.oldest) < gatherMax
+	if !due || q.gathering {
 		return nil
 	}
 	q.running++
-	batch, q.waiting, q.began = q.waiting, nil, time.Now()
+	batch, q.waiting, q.began, q.shared = q.waiting, nil, now, len(q.waiting) > 1
 	return batch
 }
 

@@ -115,14 +115,14 @@ func (p *Poller) Poll(f func(id int64)) {
 	})
 }
 
-// Wait blocks until there are events and calls f for each socket. Only one goroutine may call it.
-func (p *Poller) Wait(f func(id int64, hungUp bool)) error {
+// Wait calls f for each socket that has an event. If block is set, it waits for one. Only one goroutine may call it.
+func (p *Poller) Wait(block bool, f func(id int64, hungUp bool)) error {
 	n, err := 0, error(nil)
 	rerr := p.raw.Read(func(set uintptr) bool {
 		for {
 			n, err = p.pollNow(set)
 			if err != unix.EINTR {
-				return n > 0 || err != nil
+				return n > 0 || err != nil || !block
 			}
 		}
 	})
