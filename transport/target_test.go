@@ -19,7 +19,7 @@ func TestOnlyTheTargetGetsTheMessage(t *testing.T) {
 			t.Fatalf("%+v, %v", peer, err)
 		}
 		_, _, err := a.call(wrongly, methodBlock, nil)
-		wantErr(t, err, ErrRefused, "node b answers at "+b.Addr()+", where node c was looked for")
+		wantErr(t, err, ErrRefused, "node b answers at "+b.Addr()+", where node c was expected")
 		if !NeverSent(err) || len(b.entered) != 0 {
 			t.Fatalf("%v, and %d calls were executed", err, len(b.entered))
 		}
