@@ -35,7 +35,7 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 }
 
 // pooledBytesMin is the size above which an entry gets a pooled buffer.
-const pooledBytesMin = bufpool.KeepBytes
+const pooledBytesMin = 4 << 10
 
 func encodedLate(l *raft.Log) bool { return len(l.Data) > pooledBytesMin }
 
@@ -66,17 +66,21 @@ const walEntryOverhead = 64
 // Append replaces the placeholders, and appends the entries.
 func (s walSegment) Append(entries []types.LogEntry) error {
 	logs := s.log.appending
+	var free []byte // the rest of the last buffer, which the next entry may share
 	for i := range entries {
 		l := logs[entries[i].Index-logs[0].Index]
 		if !encodedLate(l) {
 			continue
 		}
-		buf := bytes.NewBuffer(bufpool.Grow(nil, len(l.Data)+len(l.Extensions)+walEntryOverhead))
+		if size := len(l.Data) + len(l.Extensions) + walEntryOverhead; size > cap(free) {
+			free = bufpool.Grow(nil, max(size, bufpool.KeepBytes+1))
+			defer bufpool.Reset(free)
+		}
+		buf := bytes.NewBuffer(free)
 		if err := new(wal.BinaryCodec).Encode(l, buf); err != nil {
 			return err
 		}
-		entries[i].Data = buf.Bytes()
-		defer bufpool.Reset(buf.Bytes())
+		entries[i].Data, free = buf.Bytes(), buf.AvailableBuffer()
 	}
 	return s.SegmentWriter.Append(entries)
 }
