@@ -29,8 +29,8 @@ func (r ref) index() int         { return int(r & (refLong - 1)) }
 func (r ref) pointTo(at int) ref { return r&^(refLong-1) | ref(at) }
 
 const (
-	// packedBytesMax limits the name and value of a packed entry. Each change of one leaves about five times its size as
-	// garbage.
+	// packedBytesMax limits the name and value of a packed entry. Each change of one leaves about five times its size
+	// as garbage.
 	packedBytesMax = 48
 	// sharedNameBytesMax is the limit for names with a number. Those are also in an index by that number, and packing
 	// would store them twice.
