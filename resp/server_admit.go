@@ -97,6 +97,7 @@ func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 		return nil, ErrClosed
 	}
 	if s.deniedByProtectedMode(nc) {
+		//lint:ignore ST1005 The text is a whole reply to the client.
 		return nil, errors.New(deniedText)
 	}
 	c := newConn(s, nc)

@@ -55,7 +55,7 @@ func TestRefusedAddChangesNothing(t *testing.T) {
 		mustRefuse(a, addRequest(a), "very cluster")
 		mustRefuse(a, addRequest(full), "has keys")
 		mustRefuse(a, addRequest(foreign), "another cluster")
-		mustRefuse(a, slots.Request{Action: slots.ActionAdd}, "no address")
+		mustRefuse(a, slots.Request{Action: slots.ActionAdd}, "must be host:port")
 		mustRefuse(a, slots.Request{Action: slots.ActionFence, Shard: a.ID}, "no other shards")
 		for why, change := range map[string]func(*cluster.Config){
 			"databases":             func(c *cluster.Config) { c.Databases = 2 },

@@ -3,8 +3,6 @@ package lua
 import (
 	"strings"
 	"testing"
-
-	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // run runs a program and returns its results, printed.
@@ -66,7 +64,9 @@ func TestRunsAreIsolated(t *testing.T) {
 func TestLimitsAreExact(t *testing.T) {
 	const src = `local t = {} for i = 1, 100 do t[i] = ("x"):rep(i) end return #t`
 	_, left, err := run(t, src, testLimits)
-	testenv.Must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	need := testLimits
 	need.Steps -= left
 	if _, left, err := run(t, src, need); err != nil || left != 0 {
