@@ -3,6 +3,7 @@ package cluster
 import (
 	"time"
 
+	gometrics "github.com/armon/go-metrics"
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -17,7 +18,7 @@ import (
 func (t guardedTransport) heartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	p := t.pipelines.get(id)
 	if p == nil {
-		return t.peerTransport.AppendEntries(id, target, args, resp)
+		return t.sendHeartbeat(id, target, args, resp)
 	}
 	for p.heartbeatOK.Load() && p.keepsContact() {
 		if !sleep(tick.Until(tick.Idle), p.all.stopping, nil) || !p.all.leads(args.Term) {
@@ -25,8 +26,19 @@ func (t guardedTransport) heartbeat(id raft.ServerID, target raft.ServerAddress,
 			return nil
 		}
 	}
-	err := t.peerTransport.AppendEntries(id, target, args, resp)
+	err := t.sendHeartbeat(id, target, args, resp)
 	p.heartbeatOK.Store(err == nil)
+	return err
+}
+
+// sendHeartbeat also measures the round trip. Raft's own metric includes the time for which a heartbeat is held back,
+// so package metrics drops that one and exports this one under its name.
+func (t guardedTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	start := time.Now()
+	err := t.peerTransport.AppendEntries(id, target, args, resp)
+	if err == nil {
+		gometrics.MeasureSinceWithLabels([]string{"raft_replication_heartbeat"}, start, []gometrics.Label{{Name: "peer_id", Value: string(id)}})
+	}
 	return err
 }
 

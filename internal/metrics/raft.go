@@ -137,7 +137,7 @@ func (s *RaftSink) AddSample(key []string, v float32) { s.AddSampleWithLabels(ke
 // AddSampleWithLabels implements MetricSink.
 func (s *RaftSink) AddSampleWithLabels(key []string, v float32, labels []gometrics.Label) {
 	if len(key) == 3 && key[1] == "replication" && key[2] == "heartbeat" {
-		return // This is no round trip: it includes the time for which an idle leader holds a heartbeat back.
+		return // Package cluster measures this itself, without the time for which it holds a heartbeat back.
 	}
 	s.series(raftSamples, key, labels).add(v)
 }
