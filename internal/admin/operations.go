@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -62,6 +63,8 @@ func Perform(ctx context.Context, a *client.Admin, op, node string) error {
 				return nil
 			}
 		}
+		// A node that has just started may not know the leader yet. Replies carry no code for that.
+		refused = refused && !strings.Contains(err.Error(), cluster.ErrLeaderUnknown.Error())
 		now, viewErr := a.AwaitLeader(ctx)
 		switch {
 		case viewErr != nil:

@@ -80,6 +80,12 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 			move(f)
 			return "+OK\r\n"
 		}, 2, ""},
+		{"the node does not know the leader yet", func(f *fakeCluster) string {
+			if f.asked == 1 {
+				return "-ERR " + cluster.ErrLeaderUnknown.Error() + "\r\n"
+			}
+			return "+OK\r\n"
+		}, 2, ""},
 		{"refused for good", func(*fakeCluster) string { return "-ERR remote: refused: no\r\n" }, 1, "transfer-leader: refused: no"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
