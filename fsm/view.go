@@ -18,6 +18,11 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 		*tx = engine.Tx{}
 		readTxs.Put(tx)
 	}()
+	if len(calls) > 2 && !m.failed && worthPrefetching(&m.core) {
+		var g keyGroup
+		g.add(&m.core, calls)
+		g.prefetch(&m.core)
+	}
 	for i := range calls {
 		if tx.Void() {
 			break

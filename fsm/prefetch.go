@@ -1,0 +1,39 @@
+package fsm
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
+)
+
+const (
+	// prefetchKeysMin is the smallest dataset whose keys are prefetched. A smaller one mostly stays in the cache.
+	prefetchKeysMin = 1 << 15
+	// prefetchKeyBytesMax avoids hashing a long argument, which is unlikely to be a key.
+	prefetchKeyBytesMax = 128
+)
+
+func worthPrefetching(s *engine.State) bool { return s.DBs[0].Total.Keys >= prefetchKeysMin }
+
+// keyGroup collects keys whose cache misses should overlap. Prefetching changes no state, so it can simply guess that a
+// call's first argument is its key.
+type keyGroup struct {
+	hashes [exthash.GroupMax]uint64
+	n, db  int
+}
+
+// add takes as many calls as fit. It skips those that are in another database than the group's first.
+func (g *keyGroup) add(s *engine.State, calls []command.Call) {
+	for _, c := range calls[:min(len(calls), len(g.hashes)-g.n)] {
+		if len(c.Args) > 1 && len(c.Args[1]) <= prefetchKeyBytesMax && (g.n == 0 || c.DB == g.db) {
+			g.hashes[g.n], g.db = s.Hash.Sum(c.Args[1]), c.DB
+			g.n++
+		}
+	}
+}
+
+func (g *keyGroup) prefetch(s *engine.State) {
+	if g.n > 1 && g.db >= 0 && g.db < len(s.DBs) {
+		s.Prefetch(g.db, g.hashes[:g.n])
+	}
+}
