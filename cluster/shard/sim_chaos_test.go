@@ -38,6 +38,28 @@ func TestSimChaos(t *testing.T) {
 	})
 }
 
+// Shards whose addresses have all changed at once cannot find each other. Adding one again reconnects them.
+func TestSimAllAddressesChange(t *testing.T) {
+	testenv.FullOnly(t, "TestSimCut")
+	runScene(t, 1, simOptions(1), func(s *scene) {
+		for _, each := range s.All() {
+			for _, m := range each.Members() {
+				m.Crash()
+				m.Move("moved")
+			}
+		}
+		s.HealAll()
+		for _, each := range s.All() {
+			each.AdmitAll()
+		}
+		if s.Reconnect() == 0 {
+			s.T.Error("no shards had lost each other")
+		}
+		s.Migrate(s.ownerOf(moving), s.target, quarter(moving))
+		s.fixture.check()
+	})
+}
+
 // drawFaults leaves some lists out, because few moves get far while all shards suffer from everything.
 func (s *scene) drawFaults() (lists [][]simtest.Fault) {
 	for _, list := range [][]simtest.Fault{simtest.LinkFaults, simtest.NodeFaults, simtest.MemberFaults, simtest.AllClocks} {

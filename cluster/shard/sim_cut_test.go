@@ -26,7 +26,7 @@ func nameOfStep(s *simtest.Step) string {
 		return "last-batch"
 	case s.Batch.Synced:
 		return "synced"
-	case s.Batch.Seq == 5:
+	case s.Batch.Seq == 3:
 		return "mid-copy"
 	case s.Op == slots.OpObserve && len(s.After.Releases) < len(s.Before.Releases):
 		return "source-observes"

@@ -47,7 +47,7 @@ func eachSeed(t *testing.T, name string, n int, f func(t *testing.T, seed uint64
 func simOptions(seed uint64) simtest.Options {
 	return simtest.Options{
 		Supervised: true, PersistAddressBooks: true, ForwardSome: true, DiskDelay: time.Duration(seed%2) * 4 * time.Millisecond,
-		TuneShard: func(c *shard.Config) { c.BatchBytes = 4 << 10 },
+		TuneShard: func(c *shard.Config) { c.BatchBytes = 2 << 10 },
 		Tune: func(_ string, c *cluster.Config) {
 			c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 100, 50, 500*time.Millisecond
 			c.WriteTimeout, c.StallLimit, c.PromoteAfter = 4*time.Second, 4*time.Second, 100*time.Millisecond
@@ -115,6 +115,9 @@ func (s *scene) heal() {
 	s.HealAll()
 	for _, each := range s.All() {
 		each.AdmitAll()
+	}
+	if pairs := s.Reconnect(); pairs > 0 {
+		s.T.Logf("%d pairs of shards had lost each other", pairs)
 	}
 	s.WaitSettled()
 }

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -125,7 +126,45 @@ func (c *Shards) describe() (text string) {
 		text += fmt.Sprintf("shard %s: %s\n", s.Name, describeState(s.State()))
 		if s.Leader() == nil {
 			text += s.describe()
+		} else if book := s.Leader().process().manager.Book(); book != nil {
+			for _, p := range book.Pages {
+				text += fmt.Sprintf("  its page of %.4s (unreachable: %v):", p.Shard, p.Unreachable)
+				for _, n := range p.Nodes {
+					text += " " + n.Name + "@" + n.RaftAddr
+				}
+				text += "\n"
+			}
 		}
 	}
 	return text
+}
+
+// Reconnect does what the manual tells an operator to do if two shards have lost each other because all addresses of
+// both have changed. It leaves other pairs alone, and returns how many it has reconnected.
+func (c *Shards) Reconnect() (pairs int) {
+	c.T.Helper()
+	active := c.Active()
+	for i, a := range active {
+		for _, b := range active[:i] {
+			if !a.hasLost(b) || !b.hasLost(a) {
+				continue
+			}
+			pairs++
+			a.WaitFor("two shards to be reconnected", time.Minute, func() bool {
+				req := slots.Request{Action: slots.ActionAdd, RaftAddr: b.WaitLeader().Self().RaftAddr}
+				return a.WaitLeader().process().manager.Admin(c.T.Context(), req) == nil
+			})
+		}
+	}
+	return pairs
+}
+
+// hasLost reports whether the leader of s has a page of another shard on which no address is right.
+func (s *Shard) hasLost(other *Shard) bool {
+	book := s.WaitLeader().process().manager.Book()
+	return book != nil && slices.ContainsFunc(book.Pages, func(p *slots.Page) bool {
+		return p.Shard == other.ID && !slices.ContainsFunc(p.Nodes, func(n slots.Node) bool {
+			return slices.ContainsFunc(other.Members(), func(m *Member) bool { return m.ID == n.Name && m.Self().RaftAddr == n.RaftAddr })
+		})
+	})
 }
