@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -38,11 +37,6 @@ func TestNoDescriptorsLeft(t *testing.T) {
 	const spare, clients = 10, 40
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
 	n := c.Leader()
-	cluster := n.Info("raft", "raft_cluster_id")
-	c.Await("the node has written what it writes in its first moments", func() bool {
-		identity, err := os.ReadFile(filepath.Join(n.Dir, "identity"))
-		return err == nil && strings.Contains(string(identity), cluster)
-	})
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Pid()))
 	testenv.Must(t, err)
 	before := limitFiles(t, n.Pid(), uint64(len(open)+spare))

@@ -76,7 +76,7 @@ func readChecksummed(path, kind string, version int, v any) error {
 }
 
 func readBounded(path string, bytesMax int64) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func writeAtomic(path string, data []byte) error {
 }
 
 func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := openFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func renameDurably(tmp, path string) error {
 
 // syncPath forces a file or a directory to disk.
 func syncPath(path string) error {
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // namesLocked lists the snapshots on disk, newest first.
 func (s *snapshotStore) namesLocked() ([]string, error) {
-	entries, err := os.ReadDir(s.dir)
+	entries, err := retryOpen(func() ([]os.DirEntry, error) { return os.ReadDir(s.dir) })
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (s *snapshotStore) openState(id string) (snapshotMeta, *os.File, error) {
 }
 
 func openVerified(path string, m snapshotMeta) (*os.File, error) {
-	f, err := os.Open(path)
+	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, classify(path, err)
 	}

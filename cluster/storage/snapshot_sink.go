@@ -70,7 +70,7 @@ func (k *snapshotSink) begin() error {
 		}
 		break
 	}
-	f, err := os.OpenFile(filepath.Join(k.dir, snapshotStateName), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	f, err := openFile(filepath.Join(k.dir, snapshotStateName), os.O_CREATE|os.O_EXCL|os.O_WRONLY)
 	if err != nil {
 		return err
 	}

@@ -99,7 +99,7 @@ func (v *walFiles) check(o op, err error) error {
 }
 
 func (v *walFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := v.VFS.Create(dir, name, size)
+	f, err := retryOpen(func() (types.WritableFile, error) { return v.VFS.Create(dir, name, size) })
 	if err != nil {
 		return nil, v.check(opLogMeta, err)
 	}
@@ -115,10 +115,19 @@ func (v *walFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 }
 
 func (v *walFiles) Delete(dir, name string) error {
-	if err := v.VFS.Delete(dir, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := v.finishDirSync(v.VFS.Delete(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return v.check(opLogTruncate, err)
 	}
 	return nil
+}
+
+// finishDirSync syncs the directory if err says that raft-wal could not open it. raft-wal does that as the last step of
+// a deletion and of a segment's first sync, and would skip it if the call were repeated.
+func (v *walFiles) finishDirSync(err error) error {
+	if outOfDescriptors(err) {
+		return syncPath(v.dir)
+	}
+	return err
 }
 
 // setAsync sets whether future syncs are deferred. Those already deferred still need a flush.
@@ -190,11 +199,13 @@ func (f *walFile) Sync() error {
 	return f.files.check(opLogSync, f.syncAppend())
 }
 
+func (f *walFile) syncFile() error { return f.files.finishDirSync(f.WritableFile.Sync()) }
+
 // syncAppend uses datasync, except for a segment's first sync, in which raft-wal also syncs the directory.
 func (f *walFile) syncAppend() error {
 	file := f.osFile()
 	if !f.synced || file == nil {
-		err := f.WritableFile.Sync()
+		err := f.syncFile()
 		f.synced = err == nil
 		return err
 	}
@@ -234,7 +245,7 @@ func (f *walFile) syncNow() error {
 	if f.closed {
 		return nil // Close has synced it
 	}
-	return f.files.check(opLogSync, f.WritableFile.Sync())
+	return f.files.check(opLogSync, f.syncFile())
 }
 
 func (f *walFile) Close() error {
@@ -250,7 +261,7 @@ func (f *walFile) Close() error {
 	f.closed = true
 	var err error
 	if dirty {
-		err = f.files.check(opLogSync, f.WritableFile.Sync())
+		err = f.files.check(opLogSync, f.syncFile())
 	}
 	return errors.Join(err, f.WritableFile.Close())
 }
