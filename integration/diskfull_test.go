@@ -3,6 +3,7 @@ package integration
 import (
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -105,7 +106,13 @@ func TestDisksFull(t *testing.T) {
 	measuresTime(t)
 	c, disks := startOnSmallDisks(t, 3, "--disk-reserve-bytes", "48mb")
 	load := fillDisks(c, 4, 4*time.Millisecond)
-	c.Await("all disks are full", func() bool { return lowOnDisk(c.Nodes[0]) && lowOnDisk(c.Nodes[1]) && lowOnDisk(c.Nodes[2]) })
+	withRoom := func() []*testcluster.Node { return slices.DeleteFunc(slices.Clone(c.Nodes), lowOnDisk) }
+	c.Await("a majority of the disks are full", func() bool { return len(withRoom()) < 2 })
+	// The cluster refuses writes from now on, so they may never fill the last disk.
+	for _, n := range withRoom() {
+		testenv.WriteFile(t, filepath.Join(filepath.Dir(n.Dir), "ballast"), make([]byte, smallDiskBytes()/5))
+	}
+	c.Await("all disks are full", func() bool { return len(withRoom()) == 0 })
 	lead := c.Leader()
 	if v, err := lead.Try("SET", "k", "v"); err == nil || !strings.Contains(err.Error(), "MISCONF no room on disk") {
 		t.Errorf("SET on full disks: %+v, %v", v, err)

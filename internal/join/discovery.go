@@ -120,6 +120,6 @@ func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 func (m *Member) logJoined(ctx context.Context, by string) {
 	m.log.Info("joined the cluster", "by", by)
 	if st, err := m.askStatus(ctx, by); err == nil && len(st.Members) == 2 && m.cfg.Expect < 3 {
-		m.log.Info("this cluster has two nodes", "mind", cluster.TwoVotersWarning)
+		m.log.Info("this cluster has two nodes", "hint", cluster.TwoVotersWarning)
 	}
 }

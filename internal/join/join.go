@@ -50,7 +50,7 @@ func (m *Member) logAlone() {
 		m.log.Warn("this node is not in a cluster and serves no data: start it with --bootstrap to create one, or with "+
 			"--join and the client address of a member, or add it with redoubt cluster join", "addr", m.respAddr)
 	case 1:
-		m.log.Info("this cluster has one node", "mind", cluster.SingleNodeWarning)
+		m.log.Info("this cluster has one node", "hint", cluster.SingleNodeWarning)
 	}
 }
 
