@@ -282,6 +282,9 @@ func TestImportWithoutPsync(t *testing.T) {
 	}
 	redoubt := c.Leader().Dial()
 	t.Logf("%d keys compared", sameData(t, source, redoubt))
+	mustDo(t, source, "ACL", "SETUSER", "reader", "on", ">pw", "~*", "+@all", "-function")
+	warnings, _ := runImport(t, "redis://reader:pw@"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
+	testenv.Contains(t, warnings, "function libraries are not copied", "NOPERM")
 	sendAll(t, source, []string{"CONFIG", "SET", "notify-keyspace-events", "KA"}, []string{"SELECT", "3"}, []string{"SET", "stays", "1"}, []string{"SET", "goes", "1"})
 	cmd := exec.Command(testcluster.Binary(t), "import", "redis://"+addr, "--addr", c.Nodes[0].RespAddr, "--replace")
 	var output bytes.Buffer

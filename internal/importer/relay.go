@@ -45,6 +45,7 @@ type relay struct {
 	resting map[dbKey]time.Time
 	lag     time.Duration // the duration of the last round
 	resyncs int
+	fenced  bool // a cut-over has made the source refuse writes
 }
 
 // runRelay runs an import until its end, or passes --cut-over to the process that does.
@@ -87,7 +88,7 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 		err = fmt.Errorf("%w; the import has ended, and the cluster does not have all of the data", cmp.Or(context.Cause(ctx), err))
 	}
 	fmt.Fprint(im.ui.Out, summary)
-	return errors.Join(err, r.marker.release(summary, err))
+	return errors.Join(err, r.marker.release(summary, r.fenced, err))
 }
 
 // checkRelayTarget makes sure that the cluster's data may be replaced.
@@ -146,9 +147,12 @@ func (r *relay) follow(ctx context.Context) (summary string, err error) {
 		}
 		select {
 		case <-time.After(pollInterval - r.lag):
-		case maxPause := <-r.marker.cutOvers:
-			if summary, err = r.cutOver(ctx, maxPause); err == nil {
-				return summary, nil
+		case <-r.marker.cutOvers:
+			maxPause, err := r.marker.confirmCutOver(ctx)
+			if err == nil {
+				if summary, err = r.cutOver(ctx, maxPause); err == nil {
+					return summary, nil
+				}
 			}
 			r.im.ui.Warnf("the cut-over failed, and the import continues: %s", err.Error())
 			if err := r.marker.answer("", err); err != nil {

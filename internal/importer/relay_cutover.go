@@ -56,6 +56,7 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 	if err != nil {
 		return "", fmt.Errorf("cut over: %w", err)
 	}
+	r.fenced = true
 	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
 	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
 	for _, f := range fences {

@@ -22,19 +22,27 @@ import (
 //	owner, source      a random id of the relay, and the address of its source
 //	request            "ID ACTION MAX-PAUSE", set by the other process
 //	alive              changes while the relay works on the request
+//	waiting            changes while the other process waits for the answer
 //	answered           the request to which summary and error belong
 const markerKey = "redoubt:import:live"
 
 const (
 	requestCutOver = "cut-over"
 	requestStop    = "stop"
+)
+
+// Tests shorten these timeouts.
+var (
 	// silenceTimeout is how long a relay may ignore a request before it counts as dead.
 	silenceTimeout = 20 * time.Second
+	// requesterTimeout is how long a relay waits for a sign that a cut-over is still wanted.
+	requesterTimeout = 5 * time.Second
 )
 
 var (
 	errStopped   = errors.New("the import was aborted with --stop")
 	errNotOwner  = errors.New("the import was aborted, or its key " + markerKey + " was removed from the cluster")
+	errWithdrawn = errors.New("the process that asked for it has ended")
 	errRelayGone = errors.New("the process that ran the import is not responding, and the cluster's data is incomplete; abort it with redoubt import --stop")
 )
 
@@ -42,17 +50,18 @@ var (
 type marker struct {
 	ctx        context.Context
 	id, source string
-	cutOvers   chan time.Duration // the requested pause
+	cutOvers   chan struct{} // signals that a cut-over is pending
 	unwatch    func()
 
-	mu      sync.Mutex // guards the rest once the marker is claimed
-	admin   *client.Admin
-	out     *sender
-	pending string // the request that has not been answered yet
+	mu       sync.Mutex // guards the rest once the marker is claimed
+	admin    *client.Admin
+	out      *sender
+	pending  string        // the request that has not been answered yet
+	maxPause time.Duration // of the pending request
 }
 
 func newMarker(ctx context.Context, a *client.Admin, ui *terminal.UI, source string) *marker {
-	return &marker{ctx: ctx, id: rand.Text(), source: source, cutOvers: make(chan time.Duration, 1), admin: new(*a), out: newSender(ctx, a, ui)}
+	return &marker{ctx: ctx, id: rand.Text(), source: source, cutOvers: make(chan struct{}, 1), admin: new(*a), out: newSender(ctx, a, ui)}
 }
 
 func (m *marker) close() { m.out.close() }
@@ -106,16 +115,35 @@ func (m *marker) poll() error {
 		return nil
 	}
 	var id, action string
-	var maxPause time.Duration
-	_, _ = fmt.Sscan(request, &id, &action, &maxPause) // An unknown action is ignored.
+	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause) // An unknown action is ignored.
 	if action == requestCutOver && m.pending == "" {
-		m.cutOvers <- maxPause // This cannot block, because the last one has been answered.
+		m.cutOvers <- struct{}{} // This cannot block, because the last one has been answered.
 	}
 	m.pending = request
 	if err = m.write("HINCRBY", "alive", "1"); action == requestStop {
 		return errStopped
 	}
 	return err
+}
+
+// confirmCutOver returns the pause of the pending cut-over once its requester has shown that it still waits. The
+// request may have been made hours ago, and one that was interrupted since then must not stop the source's writers.
+func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, err error) {
+	look := func() (string, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		fields, err := m.read()
+		maxPause = m.maxPause
+		return fields["waiting"], err
+	}
+	before, err := look()
+	for start := time.Now(); err == nil && time.Since(start) < requesterTimeout && tick.Sleep(ctx, client.PollInterval); {
+		var now string
+		if now, err = look(); err == nil && now != before {
+			return maxPause, nil
+		}
+	}
+	return 0, cmp.Or(err, errWithdrawn)
 }
 
 // emptyCluster removes all data but the marker.
@@ -163,8 +191,9 @@ func (m *marker) answer(summary string, outcome error) error {
 	return m.write("HSET", "answered", request, "summary", summary, "error", text)
 }
 
-// release gives up the marker. A process that waits for an answer removes the rest of it.
-func (m *marker) release(summary string, outcome error) error {
+// release gives up the marker. A process that waits for an answer removes the rest of it. fenced says that the import
+// has ended with a cut-over.
+func (m *marker) release(summary string, fenced bool, outcome error) error {
 	m.unwatch()
 	switch {
 	case errors.Is(outcome, errNotOwner):
@@ -175,6 +204,8 @@ func (m *marker) release(summary string, outcome error) error {
 		outcome = nil
 	case outcome == nil && strings.Contains(m.pending, requestStop):
 		outcome = errors.New("the import has just been completed, so its data was not removed")
+	case outcome == nil && !fenced:
+		outcome = errors.New("the import was ended before the cut-over, so the source still takes writes")
 	}
 	return cmp.Or(m.write("HDEL", "owner", "source"), m.answer(summary, outcome), m.write("EXPIRE", "60"))
 }
@@ -193,14 +224,16 @@ func (m *marker) request(action string, maxPause time.Duration) error {
 			sent, err = true, m.write("HSET", "request", request)
 		case fields["owner"] != "" && fields["request"] != request:
 			err = errors.New("another --cut-over or --stop has replaced this one")
-		case fields["alive"] != alive:
-			alive, heard = fields["alive"], time.Now()
+		case fields["owner"] != "":
+			if err = m.write("HINCRBY", "waiting", "1"); fields["alive"] != alive {
+				alive, heard = fields["alive"], time.Now()
+			}
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return cmp.Or(m.write("HDEL", "request"), errRelayGone)
+	return cmp.Or(m.write("HDEL", "request", "waiting"), errRelayGone)
 }
 
 func (m *marker) takeAnswer(fields map[string]string) (err error) {
@@ -210,17 +243,25 @@ func (m *marker) takeAnswer(fields map[string]string) (err error) {
 	if fields["error"] != "" {
 		err = errors.New(fields["error"])
 	}
-	return errors.Join(err, m.write("HDEL", "request", "alive", "answered", "summary", "error"))
+	return errors.Join(err, m.write("HDEL", "request", "alive", "waiting", "answered", "summary", "error"))
 }
 
 // stopRelay aborts a relay and empties the cluster. It returns false if there is none.
 func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
 	m := newMarker(ctx, im.Admin, im.ui, "")
 	defer m.close()
-	if fields, err := m.read(); err != nil || fields["owner"] == "" {
+	before, err := m.read()
+	if err != nil || before["owner"] == "" {
 		return false, err
 	}
-	if err := m.request(requestStop, 0); err != nil && !errors.Is(err, errRelayGone) {
+	if err = m.request(requestStop, 0); errors.Is(err, errRelayGone) {
+		// Only a killed relay leaves its id behind. One that has ended without seeing the request may have cut over.
+		var after map[string]string
+		if after, err = m.read(); err == nil && after["owner"] != before["owner"] {
+			err = errors.New("the import has ended meanwhile, so its data was not removed")
+		}
+	}
+	if err != nil {
 		return true, err
 	}
 	return true, m.flushAll()

@@ -63,8 +63,11 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 // copyAll copies the function libraries and every database of every master.
 func (c *keyCopier) copyAll(ctx context.Context) error {
 	libraries, err := c.source.libraries(ctx)
-	if errors.Is(err, errLibraryConflict) { // Otherwise the source has no functions, as before Redis 7.
+	switch {
+	case errors.Is(err, errLibraryConflict):
 		return err
+	case err != nil && !strings.Contains(err.Error(), "unknown command"): // Servers before Redis 7 have no functions.
+		c.im.ui.Warnf("function libraries are not copied: %s", err.Error())
 	}
 	if policy := "APPEND"; len(libraries) > 0 {
 		if c.im.opts.Replace {
