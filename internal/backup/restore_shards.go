@@ -40,6 +40,7 @@ type restoreJob struct {
 }
 
 func (j *restoreJob) run(ctx context.Context) error {
+	var attempted shardmap.Map // the shards of the latest attempt
 	for try := 1; ; try++ {
 		shards, err := j.await(ctx, func(m shardmap.Map) error {
 			if j.only != "" {
@@ -48,13 +49,13 @@ func (j *restoreJob) run(ctx context.Context) error {
 			return cmp.Or(m.CheckIdle(), m.CheckCovered())
 		})
 		if err == nil {
-			err = j.attempt(ctx, shards)
+			attempted, err = shards, j.attempt(ctx, shards)
 		}
 		switch {
 		case err == nil:
 			return nil
 		case !errors.Is(err, errSlotsMoved) || try == restoreTries:
-			return fmt.Errorf("%w; %s", err, j.describeOutcomes(shards))
+			return fmt.Errorf("%w; %s", err, j.describeOutcomes(attempted))
 		}
 		fmt.Fprintf(j.progress.Out, "%s; starting again\n", errSlotsMoved)
 	}
@@ -206,7 +207,7 @@ func (j *restoreJob) describeOutcomes(shards shardmap.Map) string {
 	if len(j.outcomes) == 0 {
 		return "the data is unchanged"
 	}
-	if len(shards) == 0 || !shards.Sharded() {
+	if !shards.Sharded() {
 		return "the cluster was told to switch to the backup and has not said whether it did: it has either all of the old data or all of the new"
 	}
 	lines := []string{"run the restore again to complete it"}
