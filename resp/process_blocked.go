@@ -262,7 +262,7 @@ func (s *Server) undoPop(spec *command.Spec, db int, args [][]byte, reply []byte
 	for start := time.Now(); s.acceptsWrites() && s.ctx.Err() == nil; s.sleep(waitPollPeriod) {
 		if st := s.backend.Slots(); st == nil || slot >= 0 && st.Owns(slot) {
 			outcome = s.writeHere(db, call)
-		} else if slot >= 0 && time.Since(start) < undoPatience {
+		} else if slot >= 0 && time.Since(start) < undoTimeout {
 			outcome = s.backend.WriteAtOwner(s.ctx, slot, db, call)
 		} else {
 			break
@@ -276,8 +276,8 @@ func (s *Server) undoPop(spec *command.Spec, db int, args [][]byte, reply []byte
 	}
 }
 
-// undoPatience is how long undoPop tries to reach the owner of a slot that has left since the pop.
-const undoPatience = time.Minute
+// undoTimeout is how long undoPop tries to reach the owner of a slot that has left since the pop.
+const undoTimeout = time.Minute
 
 // writeHere logs a write that has no client. It counts as refused if its slot leaves before it is applied.
 func (s *Server) writeHere(db int, call [][]byte) command.Outcome {
@@ -285,8 +285,11 @@ func (s *Server) writeHere(db int, call [][]byte) command.Outcome {
 	p := command.NewProposal(result)
 	p.AddCall(db, call)
 	s.propose(p)
-	if <-p.Done; p.Outcome == command.Applied && s.isRoutingError(result.Err) {
+	switch <-p.Done; {
+	case p.Outcome != command.Applied || result.Err == "":
+		return p.Outcome
+	case s.isRoutingError(result.Err):
 		return command.Refused
 	}
-	return p.Outcome
+	return command.Unknown // It has failed, for example at maxmemory, and a script may have done a part of its work.
 }

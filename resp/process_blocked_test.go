@@ -2,6 +2,7 @@ package resp_test
 
 import (
 	"io"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -108,6 +109,15 @@ func TestPutBack(t *testing.T) {
 			t.Errorf("the list is %q, %v, want %q", got, err, want)
 		}
 	}
+}
+
+// An element that cannot be put back must not vanish without a trace.
+func TestFailedPutBackIsLogged(t *testing.T) {
+	var log testenv.Output
+	s := resptest.StartWith(t, func(o *resp.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	text(t, s.Dial(t), "SET", "q", "not a list")
+	s.UndoPop(0, "BLPOP q 0", "*2\r\n$1\r\nq\r\n$1\r\na\r\n")
+	testenv.Contains(t, log.String(), "may not have been put back")
 }
 
 // A blocked XREAD gets only what the first command or transaction added to one stream, whatever is pipelined after it.

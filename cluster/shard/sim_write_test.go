@@ -27,6 +27,9 @@ func TestSimWriteAtOwner(t *testing.T) {
 		if got := write("INCR " + key); got != command.Applied {
 			c.T.Errorf("a write to a slot of the target: %v", got)
 		}
+		if got := write("LPUSH " + key + " element"); got == command.Applied {
+			c.T.Error("a write that fails counts as applied")
+		}
 		c.Net.SetDuplicates(1)
 		write("INCR " + key)
 		time.Sleep(4 * time.Second) // The duplicate arrives.

@@ -59,7 +59,7 @@ func (m *Manager) handleWrite(_ context.Context, r request[remoteWrite]) (applie
 	if code, _, _ := strings.Cut(reply.text, " "); code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN" {
 		return false, errors.New(reply.text)
 	}
-	return true, nil
+	return reply.text == "", nil // After any other error a script may have done a part of its work.
 }
 
 // errorReply keeps only the text of an error.
