@@ -73,8 +73,8 @@ func (n *Node) ConfirmRead() error {
 }
 
 // ConfirmReadAsync is ConfirmRead with a callback, which saves two goroutine hand-offs. done is called exactly once,
-// possibly before ConfirmReadAsync returns. It may read the state machine, but must be quick, because it usually delays
-// other responses from a follower.
+// possibly before ConfirmReadAsync returns. It must be quick and must not wait for the state machine's lock, because it
+// usually delays other responses from a follower.
 func (n *Node) ConfirmReadAsync(done func(error)) {
 	l := n.serving.Load()
 	if l == nil {

@@ -10,7 +10,11 @@ import (
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
 // first or a script cannot run as a read. The caller must then discard what was written to r.
 func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
-	m.mu.RLock()
+	if !o.NoWait {
+		m.mu.RLock()
+	} else if !m.mu.TryRLock() {
+		return false
+	}
 	defer m.mu.RUnlock()
 	tx := readTxs.Get().(*engine.Tx)
 	*tx = m.readTx(o)

@@ -16,17 +16,17 @@ func (l *eventLoop) dispatchReads(c *conn) {
 		l.rounds.collected = append(l.rounds.collected, c)
 	case mode == readLease && !l.srv.backend.LeaseHolds():
 		l.leases.collected = append(l.leases.collected, c)
-	case mode == readFollower || !c.tryReads(strict):
+	case mode == readFollower || !c.tryReads(strict, false):
 		l.offload(c, c.flushAndSend)
 	default:
 		l.deliver(c)
 	}
 }
 
-// tryReads executes the batched reads without blocking. It returns false if some remain, because log time must advance
-// or because the replies so far must be sent first.
-func (c *conn) tryReads(strict bool) bool {
-	if !c.viewOnce(strict, c.reads) {
+// tryReads makes one attempt at the batched reads. It returns false if some remain, because log time must advance,
+// because the replies so far must be sent first, or because noWait is set and the state machine is locked.
+func (c *conn) tryReads(strict, noWait bool) bool {
+	if !c.viewOnce(strict, noWait, c.reads) {
 		return false
 	}
 	for i := range c.reads[:c.readsDone] {
@@ -57,7 +57,8 @@ type readQueue struct {
 const (
 	// confirmOverlapAfter is how long new reads wait for a running confirmation before another is started beside it.
 	confirmOverlapAfter = time.Millisecond
-	// gatherMax is how long a confirmation is put off while every poll brings more reads. The reader never waits for them.
+	// gatherMax is how long a confirmation is put off while every poll brings more reads. The reader never waits for
+	// them.
 	gatherMax = 300 * time.Microsecond
 	// callbackConnsMax is how many connections are answered on the backend's goroutine. More get one of their own.
 	callbackConnsMax = 8
@@ -118,10 +119,12 @@ func (l *eventLoop) confirmed(q *readQueue, batch []*conn, took time.Duration, e
 	}
 }
 
-// answerReads answers the reads that shared a confirmation.
+// answerReads answers the reads that shared a confirmation. The backend's goroutine must not wait for the state
+// machine: it also receives a follower's other responses, and the follower would be taken for unreachable.
 func (l *eventLoop) answerReads(waiting []*conn, err error) {
+	onBackend := len(waiting) <= callbackConnsMax
 	for _, c := range waiting {
-		if err == nil && c.tryReads(true) {
+		if err == nil && c.tryReads(true, onBackend) {
 			l.deliver(c)
 			continue
 		}

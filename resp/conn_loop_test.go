@@ -153,3 +153,32 @@ func TestRefusedWriteKeepsEarlierReplies(t *testing.T) {
 		}
 	}
 }
+
+// lockedBackend is a backend whose state machine stays locked until a confirmation's callback has returned.
+type lockedBackend struct {
+	resp.Backend
+	lock sync.RWMutex
+}
+
+func (b *lockedBackend) ConfirmReadAsync(done func(error)) {
+	b.lock.Lock()
+	defer b.lock.Unlock()
+	done(nil)
+}
+
+func (b *lockedBackend) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
+	if !o.NoWait {
+		b.lock.RLock()
+	} else if !b.lock.TryRLock() {
+		return false
+	}
+	defer b.lock.RUnlock()
+	return b.Backend.View(calls, o, r)
+}
+
+// The goroutine that confirms a read has other work, so it must not wait for the state machine.
+func TestConfirmationDoesNotWaitForTheStateMachine(t *testing.T) {
+	c := resptest.StartWith(t, func(o *resp.Options) { o.Backend = &lockedBackend{Backend: o.Backend} }).Dial(t)
+	expect(t, c, "OK", "SET", "k", "v")
+	expect(t, c, "v", "GET", "k")
+}

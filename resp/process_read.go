@@ -144,10 +144,10 @@ func (c *conn) view(strict bool, view func(command.ReadOptions) bool) error {
 	}
 }
 
-// viewOnce makes one attempt at a confirmed read. It returns false if log time must advance first.
-func (c *conn) viewOnce(strict bool, calls []command.Call) bool {
-	mark := c.w.Len()
-	if c.viewSome(calls, c.readOptions(strict)) {
+// viewOnce makes one attempt at a confirmed read. It returns false if the read is void.
+func (c *conn) viewOnce(strict, noWait bool, calls []command.Call) bool {
+	mark, o := c.w.Len(), c.readOptions(strict)
+	if o.NoWait = noWait; c.viewSome(calls, o) {
 		return true
 	}
 	c.dropReplies(mark)

@@ -7,6 +7,8 @@ type ReadOptions struct {
 	// LeaderClock says that Clock is the leader's. A key that has expired by Clock but not in log time then makes the
 	// read void, so that the caller advances log time and retries.
 	LeaderClock bool
+	// NoWait makes a View void if it would have to wait for the machine's lock.
+	NoWait bool
 	// NoTouch leaves the keys' access times alone (CLIENT NO-TOUCH).
 	NoTouch bool
 	// Seed is for commands that choose at random.
