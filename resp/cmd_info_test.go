@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -23,7 +24,7 @@ repl_backlog_first_byte_offset:11
 repl_backlog_histlen:90
 `
 	behind := fakeLeader()
-	behind.replicas[0].Offset = 9
+	behind.replicas[0].Offset, behind.replicas[0].Lag = 9, 2*time.Second
 	behind.replicas[1].Online = false
 	down := fakeFollower()
 	down.linkUp, down.leader = false, ""
@@ -36,7 +37,7 @@ repl_backlog_histlen:90
 		"leader": {fakeLeader(), `# Replication
 role:master
 connected_slaves:2
-min_slaves_good_slaves:1
+min_slaves_good_slaves:2
 slave0:ip=127.0.0.1,port=2,state=online,offset=100,lag=1
 slave1:ip=127.0.0.1,port=3,state=online,offset=99,lag=0
 master_failover_state:no-failover
@@ -45,7 +46,7 @@ master_failover_state:no-failover
 role:master
 connected_slaves:1
 min_slaves_good_slaves:0
-slave0:ip=127.0.0.1,port=2,state=send_bulk,offset=9,lag=1
+slave0:ip=127.0.0.1,port=2,state=send_bulk,offset=9,lag=2
 master_failover_state:no-failover
 ` + tail},
 		"follower": {fakeFollower(), `# Replication

@@ -395,7 +395,7 @@ func (c *conn) checkWrite() string {
 func (c *conn) goodReplicas() int64 {
 	good, lagMax := int64(0), time.Duration(c.srv.live.minReplicasLag.Int())*time.Second
 	for _, r := range c.srv.replicas() {
-		if r.Online && r.Lag <= lagMax {
+		if r.Online && r.Lag.Truncate(time.Second) <= lagMax { // Redis compares whole seconds too.
 			good++
 		}
 	}

@@ -21,7 +21,7 @@ func (t *Text) Replication(v Role, failoverState string, cfg *config.Config) {
 	if v.Master && minGood > 0 && lagMax > 0 {
 		good := 0
 		for _, r := range v.Replicas {
-			if r.Lag <= lagMax {
+			if r.Lag.Truncate(time.Second) <= lagMax {
 				good++
 			}
 		}
