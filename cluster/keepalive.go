@@ -13,6 +13,9 @@ import (
 // Raft contacts each follower from two goroutines, each on a random timer. An idle leader parks both, and sends one
 // keepalive per follower at times when it is awake anyway (docs/adr/0034).
 
+// heartbeatDelayMax lets a heartbeat through now and then, so that its metric does not stop on an idle leader.
+const heartbeatDelayMax = 5 * time.Second
+
 // heartbeat sends one of Raft's heartbeats, but not before it is needed. The first is never delayed, because it tells a
 // new follower the leader's address.
 func (t guardedTransport) heartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -20,7 +23,7 @@ func (t guardedTransport) heartbeat(id raft.ServerID, target raft.ServerAddress,
 	if p == nil {
 		return t.sendHeartbeat(id, target, args, resp)
 	}
-	for p.heartbeatOK.Load() && p.keepsContact() {
+	for start := time.Now(); p.heartbeatOK.Load() && p.keepsContact() && time.Since(start) < heartbeatDelayMax; {
 		if !sleep(tick.Until(tick.Idle), p.all.stopping, nil) || !p.all.leads(args.Term) {
 			resp.Success = false // A late heartbeat would delay the election, and Raft would log an error.
 			return nil

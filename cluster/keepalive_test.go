@@ -64,6 +64,9 @@ func TestKeepalivesReplaceHeartbeats(t *testing.T) {
 			if k, h := keepalives.sent.Load(), heartbeats.sent.Load(); k != tc.keepalives || h != tc.heartbeats {
 				t.Errorf("%s: sent %d keepalives and %d heartbeats, want %d and %d", tc.name, k, h, tc.keepalives, tc.heartbeats)
 			}
+			if time.Sleep(heartbeatDelayMax); !tc.deposed && heartbeats.sent.Load() != 1 {
+				t.Errorf("%s: the heartbeat was held back for good", tc.name)
+			}
 		})
 	}
 }
