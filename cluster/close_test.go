@@ -28,7 +28,7 @@ func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 	addr, trans := raft.NewInmemTransport("")
 	leading := make(chan struct{}, 1)
 	n, err := cluster.Open(cluster.Config{
-		Clock: clock, WriteTimeout: time.Hour,
+		Clock: clock, WriteTimeout: func() time.Duration { return time.Hour },
 		NodeID: "n1", RaftAddr: string(addr), RespAddr: "127.0.0.1:1", Bootstrap: true, BatchDelayMax: time.Nanosecond,
 		Transport: trans, Peers: noPeers{}, Storage: cluster.NewMemoryStorage(),
 		OnLeadership: func(on bool) {

@@ -130,8 +130,8 @@ type Config struct {
 	// QueueBytesMax limits the queued proposals. Further ones are refused.
 	QueueBytesMax int
 	// WriteTimeout is how long a proposal may take. After that its outcome is unknown, or refused if it was still
-	// queued.
-	WriteTimeout time.Duration
+	// queued. It may change while the node runs.
+	WriteTimeout func() time.Duration
 	// StallLimit is how long one disk write may take before the node gives up. Default 10 s.
 	StallLimit time.Duration
 	// SnapshotThreshold is the number of entries that triggers a snapshot (see stagger), checked every
@@ -219,7 +219,6 @@ func (c *Config) validate() error {
 	orDefault(&c.BatchInflight, defaults.BatchInflight)
 	orDefault(&c.BatchDelayMax, 5*time.Millisecond)
 	orDefault(&c.QueueBytesMax, defaults.QueueBytesMax)
-	orDefault(&c.WriteTimeout, defaults.WriteTimeout)
 	orDefault(&c.StallLimit, StallLimitDefault)
 	orDefault(&c.SnapshotThreshold, defaults.SnapshotThreshold)
 	orDefault(&c.TrailingLogs, defaults.TrailingLogs)
@@ -229,6 +228,9 @@ func (c *Config) validate() error {
 	orDefault(&c.Book, NewAddressBook())
 	orDefault(&c.Logger, slog.New(slog.DiscardHandler))
 	orDefault(&c.RaftLogger, hclog.NewNullLogger())
+	if c.WriteTimeout == nil {
+		c.WriteTimeout = func() time.Duration { return defaults.WriteTimeout }
+	}
 	if c.Entropy == nil {
 		c.Entropy = systemEntropy
 	}

@@ -37,7 +37,7 @@ func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
 func (n *Node) watchdog() {
 	n.checkStall()
 	n.checkLogEnd()
-	n.proposer.expireBefore(n.cfg.Clock.Now().Add(-n.cfg.WriteTimeout), ErrWriteTimeout)
+	n.proposer.expireBefore(n.cfg.Clock.Now().Add(-n.cfg.WriteTimeout()), ErrWriteTimeout)
 }
 
 // checkStall stops the node if a disk write hangs. A leader with a stalled disk would otherwise lead forever

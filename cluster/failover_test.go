@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -107,11 +108,16 @@ func TestIsolatedLeader(t *testing.T) {
 	})
 }
 
-// A write times out on a leader that has lost its quorum but not yet stepped down.
+// A write times out on a leader that has lost its quorum but not yet stepped down. The timeout can change at any time.
 func TestWriteTimeout(t *testing.T) {
-	opts := simtest.Options{Tune: func(_ string, c *cluster.Config) { c.WriteTimeout = 20 * time.Millisecond }}
+	var timeout atomic.Int64
+	timeout.Store(int64(time.Hour))
+	opts := simtest.Options{Tune: func(_ string, c *cluster.Config) {
+		c.WriteTimeout = func() time.Duration { return time.Duration(timeout.Load()) }
+	}}
 	runCluster(t, 3, opts, func(t testing.TB, s *simtest.Sim) {
 		l := s.WaitLeader()
+		timeout.Store(int64(20 * time.Millisecond))
 		isolate(s, l)
 		w := l.Write("SET", "k", "v")
 		if w.Outcome != command.Unknown || !errors.Is(w.Err, cluster.ErrWriteTimeout) {

@@ -60,7 +60,7 @@ func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 
 // forwardTimeout is how long a batch waits for a leader to accept it. It is shorter than WriteTimeout, so that the
 // batch is refused before it would become unknown.
-func (n *Node) forwardTimeout() time.Duration { return n.cfg.WriteTimeout / 4 * 3 }
+func (n *Node) forwardTimeout() time.Duration { return n.cfg.WriteTimeout() / 4 * 3 }
 
 // forwardState tracks an entry that is sent to the leader. term and attempt are guarded by proposer.mu.
 type forwardState struct {

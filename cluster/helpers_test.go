@@ -105,7 +105,7 @@ func skipUnderRace(t *testing.T) {
 // smallLogs makes snapshots, truncation and InstallSnapshot happen within a short run.
 func smallLogs(_ string, c *cluster.Config) {
 	c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 300, 100, 2*time.Second
-	c.WriteTimeout, c.StallLimit = 4*time.Second, 4*time.Second
+	c.WriteTimeout, c.StallLimit = func() time.Duration { return 4 * time.Second }, 4*time.Second
 	c.Profile = cluster.ProfileLAN
 	c.Profile.Commit = 40 * time.Millisecond // fewer idle messages make the simulation faster
 }

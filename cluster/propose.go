@@ -177,7 +177,7 @@ func (pr *proposer) step() bool {
 		return true
 	}
 	select {
-	case pr.futures <- entryFuture{pr.n.raft.Apply(data, pr.n.cfg.WriteTimeout), entry.serial, entry.fromFollower}:
+	case pr.futures <- entryFuture{pr.n.raft.Apply(data, pr.n.cfg.WriteTimeout()), entry.serial, entry.fromFollower}:
 		return true
 	case <-pr.n.closing:
 		return false

@@ -72,7 +72,7 @@ func (n *Node) everyTick(busy func() bool, f func()) {
 // need the time.
 const opTimeoutMin = 5 * time.Second
 
-func (n *Node) opTimeout() time.Duration { return max(n.cfg.WriteTimeout, opTimeoutMin) }
+func (n *Node) opTimeout() time.Duration { return max(n.cfg.WriteTimeout(), opTimeoutMin) }
 
 // wait waits for a Raft future, which has no timeout of its own.
 //

@@ -50,7 +50,8 @@ func simOptions(seed uint64) simtest.Options {
 		TuneShard: func(c *shard.Config) { c.BatchBytes = 2 << 10 },
 		Tune: func(_ string, c *cluster.Config) {
 			c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 100, 50, 500*time.Millisecond
-			c.WriteTimeout, c.StallLimit, c.PromoteAfter = 4*time.Second, 4*time.Second, 100*time.Millisecond
+			c.WriteTimeout = func() time.Duration { return 4 * time.Second }
+			c.StallLimit, c.PromoteAfter = 4*time.Second, 100*time.Millisecond
 			c.Profile = cluster.ProfileLAN
 			c.Profile.Commit = 40 * time.Millisecond // Fewer idle messages make the simulation faster.
 		},

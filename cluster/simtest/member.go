@@ -194,7 +194,7 @@ func (p *process) config() cluster.Config {
 		OnLeadership: func(leading bool) { s.trace.add("%s leads: %v", m.ID, leading) },
 		// Tests hold writes up for longer than the default to see how Raft ends them. TestWriteTimeout tests the
 		// timeout.
-		WriteTimeout: 10 * time.Second,
+		WriteTimeout: func() time.Duration { return 10 * time.Second },
 	}
 	if s.opts.DiskBytes > 0 {
 		c.Storage = sizedDisk{p.disk}
