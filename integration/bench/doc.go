@@ -13,6 +13,9 @@
 // before they reply. The systems take turns under load for several rounds. A row shows the median of the rounds, and
 // its ratio is Redoubt's result divided by that system's.
 //
+// The mode "distance" measures latency with nodes that are 0, 1 and 5 ms apart. Run it for every change to batching,
+// reads or heartbeats.
+//
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.
 //

@@ -67,6 +67,7 @@ var modes = map[string]mode{
 	"matrix":      {(*bench).compare, []int{1, 50, 200}, []int{1, 16}, []int{3, 256}, []int{100_000}, 1800 * time.Millisecond},
 	"commands":    {(*bench).compare, []int{50}, []int{1}, []int{3}, []int{100_000}, time.Second},
 	"collections": {(*bench).compare, []int{1}, []int{100}, []int{3}, []int{1000, 1_000_000}, 200 * time.Millisecond},
+	"distance":    {(*bench).distance, []int{1, 5, 50}, []int{1}, []int{3}, []int{10_000}, time.Second},
 	"idle":        {(*bench).idle, []int{0, 1000}, []int{1}, []int{3}, []int{100_000}, time.Second},
 	"memory":      {(*bench).memory, []int{50}, []int{1}, []int{100}, []int{1_000_000}, time.Second},
 	"restart":     {(*bench).restart, []int{50}, []int{1}, []int{100}, []int{5_000_000}, time.Second},

@@ -88,10 +88,9 @@ func (s *system) measure(w workload, at shape) {
 		s.setReads(w.reads)
 		defer s.setReads("linearizable")
 	}
-	l, members := s.load(w.commands, at), s.members()
-	l.limit = s.cell
+	members := s.members()
 	before := s.usage(members)
-	got, err := l.run(s.ctx)
+	got, err := s.sample(w, at)
 	what := w.name + ", " + at.String()
 	if len(s.keys) > 1 {
 		what += fmt.Sprintf(", %d keys", at.keys)
@@ -106,6 +105,25 @@ func (s *system) measure(w workload, at shape) {
 	ops := float64(got.ops.Load())
 	s.table.add(what, s.name, got.rate(), leader/ops, got.quantile(0.5), got.quantile(0.99), follower/ops)
 	s.settle()
+}
+
+// sample runs a workload for the time of one cell. Load must never cost a cluster its leader, so that is an error.
+func (s *system) sample(w workload, at shape) (*sample, error) {
+	l, term := s.load(w.commands, at), s.term()
+	l.limit = s.cell
+	got, err := l.run(s.ctx)
+	if err == nil && s.term() != term {
+		err = errors.New("there was an election")
+	}
+	return got, err
+}
+
+// term returns Raft's term, or 0 if the system is not Redoubt.
+func (s *system) term() uint64 {
+	if s.cluster == nil {
+		return 0
+	}
+	return s.cluster.Leader().InfoInt("raft", "raft_term")
 }
 
 func (s *system) setReads(consistency string) {

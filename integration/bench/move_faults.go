@@ -57,11 +57,8 @@ func (b *bench) movesWithFaults() {
 func (b *bench) startFaultyPair() *faultyPair {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &faultyPair{breakpoint: &breakpoint{at: noStep, hit: make(chan struct{}), resume: make(chan step), closed: ctx.Done()}}
-	p.proxy = &shardProxy{ctx: ctx, intercept: p.breakpoint.intercept}
-	b.Cleanup(func() {
-		cancel()
-		p.proxy.running.Wait()
-	})
+	p.proxy = &shardProxy{intercept: p.breakpoint.intercept}
+	b.Cleanup(cancel)
 	mounts := map[int]string{} // by the order in which the nodes are created
 	if move := slices.Index(b.move.faults, fillTargetDisks); move >= 0 {
 		target := 1 - move%2
@@ -72,7 +69,7 @@ func (b *bench) startFaultyPair() *faultyPair {
 	}
 	o, created := b.redoubtOptions(b.nodes), 0
 	o.Prepare = func(n *testcluster.Node) {
-		n.Flags = []string{"--raft-advertise", p.proxy.listen(b, n.RaftAddr)}
+		n.Flags = []string{"--raft-advertise", startProxy(b, n.RaftAddr, p.proxy.relay)}
 		if dir, ok := mounts[created]; ok {
 			n.Dir = filepath.Join(dir, n.ID)
 		}

@@ -4,13 +4,10 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"io"
 	"net"
 	"sync"
-
-	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
 
 // These describe the protocol between nodes (docs/FORMATS.md).
@@ -30,37 +27,14 @@ const (
 
 // shardProxy stands in front of the node ports. It controls the traffic between shards, and passes on the rest.
 type shardProxy struct {
-	ctx context.Context
 	// intercept sees the payload of each message that advances a move, and delays that message until it returns.
 	intercept func(payload []byte)
 	// partition is locked while nothing passes between the shards. Connections then stall, as if packets were dropped.
 	partition sync.RWMutex
-	running   sync.WaitGroup
 }
 
-// listen returns an address that leads to a node port until the context ends.
-func (p *shardProxy) listen(t testcluster.T, nodeAddr string) string {
-	l, err := net.Listen("tcp", testcluster.FreeAddr(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	context.AfterFunc(p.ctx, func() { _ = l.Close() })
-	p.running.Go(func() {
-		for caller, err := l.Accept(); err == nil; caller, err = l.Accept() {
-			p.running.Go(func() { p.serve(caller, nodeAddr) })
-		}
-	})
-	return l.Addr().String()
-}
-
-// serve closes both connections as soon as one ends, so a delayed message is lost if either node dies.
-func (p *shardProxy) serve(caller net.Conn, nodeAddr string) {
-	defer caller.Close()
-	node, err := net.Dial("tcp", nodeAddr)
-	if err != nil {
-		return
-	}
-	defer node.Close()
+// relay returns as soon as one connection ends, so a delayed message is lost if either node dies.
+func (p *shardProxy) relay(caller, node net.Conn) {
 	start, err := readMore(caller, nil, purposeOffset+1)
 	if err != nil {
 		return
@@ -69,10 +43,10 @@ func (p *shardProxy) serve(caller net.Conn, nodeAddr string) {
 	if start[purposeOffset] == purposeShard {
 		relay = p.relayCalls
 	}
-	p.running.Go(func() {
+	go func() {
 		defer caller.Close()
 		relay(caller, node)
-	})
+	}()
 	relay(node, io.MultiReader(bytes.NewReader(start), caller))
 }
 
@@ -94,10 +68,10 @@ func (p *shardProxy) relayCalls(to io.Writer, from io.Reader) {
 			p.send(to, frame)
 			continue
 		}
-		p.running.Go(func() {
+		go func() {
 			p.intercept(frame[frameHeaderBytes:])
 			p.send(to, frame)
-		})
+		}()
 	}
 }
 

@@ -64,10 +64,8 @@ var workloads = map[string][]workload{
 		{name: "LRANGE 600", commands: "LRANGE list:{keys} 0 599", fill: fillList},
 		{name: "MSET of 10", commands: "MSET" + strings.Repeat(" key:{any} {value}", 10)},
 	},
-	"shards": {
-		{name: "SET", commands: fillKeys, fill: fillKeys},
-		{name: "GET", commands: "GET key:{id}", fill: fillKeys},
-	},
+	"shards":   setAndGet,
+	"distance": setAndGet,
 	"collections": { // These leave the size of the collection unchanged.
 		{name: "HGET", commands: "HGET hash:{keys} {id}", fill: fillHash},
 		{name: "HSET", commands: "HSET hash:{keys} {id} 1", fill: fillHash},
@@ -94,6 +92,11 @@ var workloads = map[string][]workload{
 		{name: "XREVRANGE COUNT 10", commands: "XREVRANGE stream:{keys} + - COUNT 10", fill: fillLog},
 		{name: "XDEL, not there", commands: "XDEL stream:{keys} {any}", fill: fillLog},
 	},
+}
+
+var setAndGet = []workload{
+	{name: "SET", commands: fillKeys, fill: fillKeys},
+	{name: "GET", commands: "GET key:{id}", fill: fillKeys},
 }
 
 // everyday is the shape of the workloads that are measured only once.
