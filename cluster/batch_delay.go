@@ -80,9 +80,7 @@ func (pr *proposer) shouldFlushLocked() bool {
 	var left time.Duration
 	switch rtt := pr.n.networkDelay(); {
 	case len(pr.inflight) > 0 && rtt > 0:
-		// Entries overlap on the network but not on the disks, so space them by the disk's share of a commit.
-		gap := max((pr.commitTime-rtt)/2, pr.commitTime/time.Duration(cap(pr.slots)))
-		left = min(gap, pr.n.cfg.BatchDelayMax) - now.Sub(pr.sentAt)
+		left = pr.nextTurn.Sub(now) - timerResolution
 	case len(pr.inflight) > 0:
 		left = pr.n.cfg.BatchDelayMax - now.Sub(pr.oldest)
 	case rtt == 0:
@@ -93,6 +91,18 @@ func (pr *proposer) shouldFlushLocked() bool {
 	}
 	pr.flushTimer.Reset(left)
 	return false
+}
+
+// timerResolution is how late a timer may fire. An entry may be sent that much before its turn, because waiting for
+// less would take as long.
+const timerResolution = time.Millisecond
+
+// takeTurnLocked schedules the entry that follows the one sent now. Between distant nodes entries overlap on the
+// network but not on the disks, so they are spaced by the disk's share of a commit, and spread evenly over the slots.
+func (pr *proposer) takeTurnLocked(now time.Time) {
+	gap := max((pr.commitTime-pr.n.networkDelay())/2, pr.commitTime/time.Duration(cap(pr.slots)))
+	early := min(max(pr.nextTurn.Sub(now), 0), timerResolution) // The average rate stays at one entry per gap.
+	pr.nextTurn = now.Add(early + min(gap, pr.n.cfg.BatchDelayMax))
 }
 
 // idle reports whether no entry is expected soon that would carry the commit index to the followers. If recently

@@ -41,7 +41,7 @@ func TestDistantNodesCostOneRoundTrip(t *testing.T) {
 		} {
 			alone, together := medianTime(s, 1, op), medianTime(s, 20, op)
 			s.T.Logf("%s: %v alone, %v among 20", name, alone, together)
-			if together > alone*5/4 {
+			if together > alone*103/100 {
 				s.T.Errorf("%s waits for those before it", name)
 			}
 		}

@@ -25,7 +25,7 @@ type proposer struct {
 	oldest     time.Time   // when the current batch began to fill
 	flushTimer *time.Timer // wakes the proposer when the batch is due
 	delay      batchDelay
-	sentAt     time.Time                 // when the newest entry was made
+	nextTurn   time.Time                 // when the next entry is due, if the nodes are far apart
 	commitTime time.Duration             // moving average of how long an entry is in flight
 	refusedAt  time.Time                 // when proposals that Raft refused were last requeued
 	inflight   map[uint64]*inflightEntry // by serial
@@ -252,7 +252,8 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		pr.queueBytes -= len(p.Body)
 	}
 	pr.queue = slices.Delete(pr.queue, 0, count)
-	pr.oldest, pr.sentAt = entry.sentAt, entry.sentAt
+	pr.oldest = entry.sentAt
+	pr.takeTurnLocked(entry.sentAt)
 	pr.inflight[entry.serial] = entry
 	pr.bytesInflight += size
 	return entry, bytes.Join(parts, nil) // Unlike make, Join does not clear the memory first.
