@@ -118,7 +118,7 @@ type pipeline struct {
 	pendingCommit commitPoint // set while a goroutine is about to send it; guarded by all.mu
 
 	appended    chan struct{} // signals that the log has grown
-	resting     atomic.Bool   // the follower has been sent the whole log, and that it is committed
+	idle        atomic.Bool   // the follower has been sent the whole log, and that it is committed
 	heartbeatOK atomic.Bool   // the last heartbeat since the pipeline was opened has succeeded
 
 	sendLock chan struct{}             // a lock that orders sends and guards last
@@ -129,9 +129,9 @@ type pipeline struct {
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	limitAppend(req, p.logs)
 	f, err := p.send(req, resp)
-	p.resting.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
-	if p.resting.Load() {
-		p.rest(req.Term, req.PrevLogEntry)
+	p.idle.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
+	if p.idle.Load() {
+		p.keepaliveWhileIdle(req.Term, req.PrevLogEntry)
 	}
 	return f, err
 }

@@ -149,20 +149,20 @@ func (c *consistencyChecker) compareLocked() {
 	}
 }
 
-// Comparison is the result of the last consistency check: the checkpoint's index, this node's digest, and the current
+// CheckResult is the result of the last consistency check: the checkpoint's index, this node's digest, and the current
 // members whose digest differed.
-type Comparison struct {
+type CheckResult struct {
 	Index    uint64
 	Digest   string
 	Diverged []string
 }
 
-// Comparison returns the last result. Its index is 0 before the first check.
-func (n *Node) Comparison() Comparison {
+// CheckResult returns the last result. Its index is 0 before the first check.
+func (n *Node) CheckResult() CheckResult {
 	c := n.checker
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := Comparison{Index: c.own.Index, Digest: c.own.Sum}
+	out := CheckResult{Index: c.own.Index, Digest: c.own.Sum}
 	for id := range c.diverged {
 		if _, member := n.machine.Member(id); member {
 			out.Diverged = append(out.Diverged, id)

@@ -19,16 +19,16 @@ func TestConsistencyCheck(t *testing.T) {
 	}
 	runCluster(t, 3, simtest.Options{Tune: tune, ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
 		fill(s, "a", 100)
-		compared := func(ok func(m *simtest.Member, c cluster.Comparison) bool) func() bool {
+		compared := func(ok func(m *simtest.Member, c cluster.CheckResult) bool) func() bool {
 			after := s.WaitLeader().Node().Machine().Index()
 			return func() bool {
 				return !slices.ContainsFunc(s.Members(), func(m *simtest.Member) bool {
-					c := m.Node().Comparison()
+					c := m.Node().CheckResult()
 					return c.Index <= after || !ok(m, c)
 				})
 			}
 		}
-		agree := func(_ *simtest.Member, c cluster.Comparison) bool { return len(c.Diverged) == 0 }
+		agree := func(_ *simtest.Member, c cluster.CheckResult) bool { return len(c.Diverged) == 0 }
 		s.WaitFor("a comparison that finds nothing", 20*time.Second, compared(agree))
 
 		odd := follower(s)
@@ -42,7 +42,7 @@ func TestConsistencyCheck(t *testing.T) {
 			}
 		}
 		change("SETRANGE", "a7", "0", "X")
-		s.WaitFor("all to find the odd one", 20*time.Second, compared(func(m *simtest.Member, c cluster.Comparison) bool {
+		s.WaitFor("all to find the odd one", 20*time.Second, compared(func(m *simtest.Member, c cluster.CheckResult) bool {
 			if m == odd {
 				return len(c.Diverged) == 2
 			}

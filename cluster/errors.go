@@ -16,7 +16,7 @@ var (
 	ErrQueueFull          = command.ErrQueueFull
 	ErrTransferInProgress = command.ErrTransferInProgress
 	ErrLeaderUnknown      = command.ErrLeaderUnknown
-	ErrNotBegun           = command.ErrNotStarted
+	ErrNotStarted         = command.ErrNotStarted
 	ErrClosed             = command.ErrClosed
 	ErrNotConfirmed       = command.ErrNotConfirmed
 	ErrReadTimeout        = command.ErrReadTimeout

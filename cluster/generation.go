@@ -147,7 +147,7 @@ func (n *Node) awaitQuorum() bool {
 // As with raft.RecoverCluster, all earlier entries commit once the survivor leads, acknowledged or not. But no snapshot
 // has to be written, and the log keeps a record of the recovery.
 func RecoveryEntries(last, term uint64, stamp int64, clusterID string, survivor raft.Server) ([]*raft.Log, error) {
-	body, err := json.Marshal(fsm.Recovery{ClusterID: clusterID, Age: slots.NewAge(generationOf(clusterID).number, stamp)})
+	body, err := json.Marshal(fsm.Recovery{ClusterID: clusterID, Incarnation: slots.NewIncarnation(generationOf(clusterID).number, stamp)})
 	if err != nil {
 		return nil, err
 	}

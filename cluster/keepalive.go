@@ -49,17 +49,17 @@ func (t guardedTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddr
 // contact on both nodes.
 func (p *pipeline) keepsContact() bool {
 	inner, ok := p.AppendPipeline.(interface{ LastResponse() time.Time })
-	return ok && p.resting.Load() && time.Since(inner.LastResponse()) < p.all.idleSleep()*5/4
+	return ok && p.idle.Load() && time.Since(inner.LastResponse()) < p.all.idleSleep()*5/4
 }
 
 // keepalivesMax is how many keepalives are sent before Raft's replication goroutine gets to check whether it should
 // stop.
 const keepalivesMax = 10
 
-// rest blocks Raft's replication goroutine and sends keepalives while the log ends at index, which the follower knows
-// to be committed. Otherwise that goroutine would wake at every commit timeout, which has to be short because it also
-// paces catch-up.
-func (p *pipeline) rest(term, index uint64) {
+// keepaliveWhileIdle blocks Raft's replication goroutine and sends keepalives while the log ends at index, which the
+// follower knows to be committed. Otherwise that goroutine would wake at every commit timeout, which has to be short
+// because it also paces catch-up.
+func (p *pipeline) keepaliveWhileIdle(term, index uint64) {
 	for range keepalivesMax {
 		if !p.sleep(index) || !p.all.leads(term) || p.sendKeepalive() != nil {
 			return // Raft notices a failure on its next send.

@@ -375,7 +375,7 @@ func (pr *proposer) expireBefore(t time.Time, err error) {
 		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
 	}
 	pr.mu.Unlock()
-	refuseAll(waiting, ErrNotBegun)
+	refuseAll(waiting, ErrNotStarted)
 	for _, serial := range late {
 		pr.abort(serial, command.Unknown, err)
 	}

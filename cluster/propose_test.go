@@ -188,7 +188,7 @@ func TestLeaseOfAnEarlierTerm(t *testing.T) {
 	before, now := &leaderTerm{term: 1}, &leaderTerm{term: 2}
 	n.serving.Store(now)
 	for _, l := range []*leaderTerm{before, now} {
-		n.reader.extendLease(&tally{n: n, l: l, need: 1, promises: []time.Duration{n.cfg.Clock.Elapsed() + time.Hour}})
+		n.reader.extendLease(&readRound{n: n, l: l, need: 1, promises: []time.Duration{n.cfg.Clock.Elapsed() + time.Hour}})
 		if got := n.reader.lease != 0; got != (l == now) {
 			t.Errorf("extended by a round of term %d: %v", l.term, got)
 		}

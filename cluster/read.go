@@ -164,7 +164,7 @@ func (rd *reader) begin(reads []readWaiter) {
 	case l == nil:
 		rd.finish(reads, ErrNotLeader)
 	default:
-		rd.n.newTally(l, func(err error) { rd.finish(reads, err) }).start()
+		rd.n.newReadRound(l, func(err error) { rd.finish(reads, err) }).start()
 	}
 }
 
@@ -191,8 +191,8 @@ func (rd *reader) close() {
 	}
 }
 
-// tally counts the answers of one round. done is called exactly once.
-type tally struct {
+// readRound counts the answers of one round. done is called exactly once.
+type readRound struct {
 	n       *Node
 	l       *leaderTerm
 	began   time.Duration // by Clock.Elapsed
@@ -209,8 +209,8 @@ type tally struct {
 	done     func(error)
 }
 
-func (n *Node) newTally(l *leaderTerm, done func(error)) *tally {
-	t := &tally{n: n, l: l, began: n.cfg.Clock.Elapsed(), done: done}
+func (n *Node) newReadRound(l *leaderTerm, done func(error)) *readRound {
+	t := &readRound{n: n, l: l, began: n.cfg.Clock.Elapsed(), done: done}
 	servers := n.configuration().Servers
 	t.peers = make([]raft.Server, 0, len(servers))
 	voters, self := 0, false
@@ -232,7 +232,7 @@ func (n *Node) newTally(l *leaderTerm, done func(error)) *tally {
 	return t
 }
 
-func (t *tally) start() {
+func (t *readRound) start() {
 	switch {
 	case t.need <= 0: // this node has become the only voter
 		t.n.reader.fastest.Store(nil)
@@ -254,7 +254,7 @@ func (t *tally) start() {
 }
 
 // split returns the voters to ask at once, and those to ask if one of these fails or is late.
-func (t *tally) split() (first, rest []raft.Server) {
+func (t *readRound) split() (first, rest []raft.Server) {
 	fastest := t.n.reader.fastest.Load()
 	if fastest == nil || t.promise > 0 || t.n.reader.rounds.Add(1)%askAllEvery == 0 {
 		return t.peers, nil
@@ -269,7 +269,7 @@ func (t *tally) split() (first, rest []raft.Server) {
 	return t.peers[:t.need], t.peers[t.need:]
 }
 
-func (t *tally) askRest() {
+func (t *readRound) askRest() {
 	t.mu.Lock()
 	rest := t.unasked
 	t.unasked = nil
@@ -277,7 +277,7 @@ func (t *tally) askRest() {
 	t.send(rest)
 }
 
-func (t *tally) send(to []raft.Server) {
+func (t *readRound) send(to []raft.Server) {
 	sent, commit := t.n.cfg.Clock.Elapsed(), t.n.raft.CommitIndex()
 	deadline := t.n.cfg.Clock.Now().Add(t.n.cfg.Profile.Election)
 	for _, s := range to {
@@ -289,7 +289,7 @@ func (t *tally) send(to []raft.Server) {
 
 // record counts one voter's response, on the transport's goroutine. sent and commit are the elapsed time and the commit
 // index when the probe was sent.
-func (t *tally) record(sent time.Duration, commit uint64, resp []byte, peer transport.Identity, err error) {
+func (t *readRound) record(sent time.Duration, commit uint64, resp []byte, peer transport.Identity, err error) {
 	ok, newer := false, false
 	var promise time.Duration
 	if err == nil {
@@ -338,7 +338,7 @@ func (n *Node) checkTerm(l *leaderTerm) error {
 
 // extendLease records a quorum's vote promises. Only a leadership transfer overrides them, and it ends the lease first.
 // The margin allows for clock rates that differ by 10%.
-func (rd *reader) extendLease(t *tally) {
+func (rd *reader) extendLease(t *readRound) {
 	slices.Sort(t.promises)
 	until := t.promises[len(t.promises)-t.need] - t.n.cfg.Profile.VotePromise/10
 	rd.leaseMu.Lock()

@@ -18,19 +18,19 @@ type hedger struct {
 }
 
 type hedge struct {
-	round *tally
+	round *readRound
 	due   time.Time
 }
 
 // add calls t.askRest after delay, unless t is removed first.
-func (h *hedger) add(t *tally, delay time.Duration) {
+func (h *hedger) add(t *readRound, delay time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pending = append(h.pending, hedge{t, time.Now().Add(delay)})
 	h.armLocked()
 }
 
-func (h *hedger) remove(t *tally) {
+func (h *hedger) remove(t *readRound) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pending = slices.DeleteFunc(h.pending, func(e hedge) bool { return e.round == t })
@@ -44,7 +44,7 @@ func (h *hedger) armLocked() {
 }
 
 func (h *hedger) fire() {
-	var late *tally
+	var late *readRound
 	h.mu.Lock()
 	if len(h.pending) > 0 && time.Until(h.pending[0].due) <= 0 {
 		late = h.pending[0].round

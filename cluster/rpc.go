@@ -143,3 +143,9 @@ func (n *Node) callJSON(ctx context.Context, to transport.Target, method byte, r
 	}
 	return json.Unmarshal(out, resp)
 }
+
+// probeRequest encodes a probe that requests a promise of the given length, or none for zero. Older builds send an
+// empty body, and treat every probe as a request for Profile.VotePromise.
+func probeRequest(promise time.Duration) []byte {
+	return binary.LittleEndian.AppendUint32(nil, uint32(promise/time.Millisecond))
+}

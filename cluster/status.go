@@ -69,7 +69,7 @@ func (n *Node) Status() NodeStatus {
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
 	}
-	st.SnapshotIndex, st.Diverged = n.snapshotIndex(), n.Comparison().Diverged
+	st.SnapshotIndex, st.Diverged = n.snapshotIndex(), n.CheckResult().Diverged
 	if first, err := n.cfg.Storage.Log().FirstIndex(); err == nil {
 		st.FirstIndex = first
 	}

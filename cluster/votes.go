@@ -44,12 +44,6 @@ func (n *Node) awaitPromise() bool {
 	return true
 }
 
-// probeRequest encodes a probe that requests a promise of the given length, or none for zero. Older builds send an
-// empty body, and treat every probe as a request for Profile.VotePromise.
-func probeRequest(promise time.Duration) []byte {
-	return binary.LittleEndian.AppendUint32(nil, uint32(promise/time.Millisecond))
-}
-
 // givePromise makes the promise that the leader's probe requests, and returns by how much it falls short. It is capped
 // at Profile.VotePromise, which is as long as startRaft waits after a restart.
 func (n *Node) givePromise(req []byte) (short time.Duration) {

@@ -16,7 +16,7 @@ import (
 type rawKey struct {
 	db                   int
 	version              uint64
-	trait                byte
+	hint                 byte
 	deadline             int64
 	name, extra, payload []byte
 }
@@ -96,7 +96,7 @@ func (r *BackupReader) next(k *rawKey) bool {
 		mark := d.Uvarint()
 		*k = rawKey{db: r.db, version: mark >> 1, deadline: rec.Deadline, name: rec.Name, extra: r.l.extra}
 		if mark&1 != 0 {
-			k.trait = d.Byte()
+			k.hint = d.Byte()
 		}
 		if r.l.keyMeta = d.Rest; d.Bad {
 			r.l.in.Reject("a key that was not announced")
@@ -149,10 +149,10 @@ func (w *rawKeyWriter) keep(b []byte) []byte {
 func (w *rawKeyWriter) flushGroup() {
 	a := newAux(w.Writer, fieldKeys)
 	for i := range w.pending {
-		if k := &w.pending[i]; k.trait == 0 {
+		if k := &w.pending[i]; k.hint == 0 {
 			a.buf = binary.AppendUvarint(a.buf, k.version<<1)
 		} else {
-			a.buf = append(binary.AppendUvarint(a.buf, k.version<<1|1), k.trait)
+			a.buf = append(binary.AppendUvarint(a.buf, k.version<<1|1), k.hint)
 		}
 	}
 	a.flush()

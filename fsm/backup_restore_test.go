@@ -113,16 +113,16 @@ func TestRestoreBreaksWatches(t *testing.T) {
 	m := r.m[0]
 	watches := m.Watch(0, words("k", "absent"))
 	stageBackup(t, r, 1, file)
-	if !m.Holds(watches) {
+	if !m.WatchesHold(watches) {
 		t.Fatal("staging a backup broke a WATCH")
 	}
 	restoreStep(t, r, RestoreStep{Op: RestoreEnd, ID: 1}, nil)
-	if m.Holds(watches[:1]) || m.Holds(watches[1:]) {
+	if m.WatchesHold(watches[:1]) || m.WatchesHold(watches[1:]) {
 		t.Error("a WATCH from before the restore holds")
 	}
 	watches = m.Watch(0, words("k", "absent"))
 	r.run("SET", "other", "1")
-	if !m.Holds(watches) {
+	if !m.WatchesHold(watches) {
 		t.Error("a WATCH from after it does not")
 	}
 }

@@ -51,8 +51,8 @@ type TermStart struct {
 type Recovery struct {
 	// ClusterID is the cluster's new id, which distinguishes it from former members that lack this entry.
 	ClusterID string `json:"cluster_id"`
-	// Age is the age that a shard takes as it fences itself. See slots.NewAge.
-	Age uint64 `json:"age,omitempty"`
+	// Incarnation is the incarnation that a shard takes as it fences itself. See slots.NewIncarnation.
+	Incarnation uint64 `json:"age,omitempty"`
 }
 
 // Member holds a node's metadata beyond the Raft configuration. It is the body of EntryMember.
@@ -99,7 +99,7 @@ func (m *Machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
 			c.ID = r.ClusterID
-			return m.applyStep(slots.Step{Op: slots.OpFence, Age: r.Age}, nil)
+			return m.applyStep(slots.Step{Op: slots.OpFence, Incarnation: r.Incarnation}, nil)
 		})
 	case EntryForget:
 		c.retire(c.members[string(body)].Instance)

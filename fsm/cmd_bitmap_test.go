@@ -107,7 +107,7 @@ func TestWatchIgnoresEncodingChange(t *testing.T) {
 		m.Snapshot()
 		w := m.Watch(0, words("k"))
 		execute(t, m, line)
-		if !m.Holds(w) {
+		if !m.WatchesHold(w) {
 			t.Errorf("%s, WATCH k, %s: the watch does not hold", before, line)
 		}
 		if got := execute(t, m, "OBJECT ENCODING k"); got != `"raw"` {

@@ -101,11 +101,11 @@ func TestWatchOfAStaleKey(t *testing.T) {
 		execute(t, m, "SET k v PXAT "+strconv.FormatInt(deadline, 10))
 		w := m.WatchAt(0, words("k"), tc.clock)
 		applyNext(t, m, rawEntry(EntryTick, deadline, ""))
-		if got := m.Holds(w); got != tc.holds {
+		if got := m.WatchesHold(w); got != tc.holds {
 			t.Errorf("watched at %d, with the deadline at %d: EXEC runs: %t", tc.clock, deadline, got)
 		}
 		execute(t, m, "SET k w")
-		if m.Holds(w) {
+		if m.WatchesHold(w) {
 			t.Errorf("watched at %d: a new value is not noticed", tc.clock)
 		}
 	}

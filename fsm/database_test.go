@@ -13,7 +13,7 @@ func TestMissingDatabase(t *testing.T) {
 	m := New()
 	applyNext(t, m, rawEntry(EntryInit, 0, genesis(t, 4)))
 	watches := m.Watch(10, words("k"))
-	if len(watches) != 1 || m.Holds(watches) {
+	if len(watches) != 1 || m.WatchesHold(watches) {
 		t.Errorf("a watched key of no database: %+v holds", watches)
 	}
 	set := words("SET", "k", "v")

@@ -131,8 +131,8 @@ func TestVictimsInUseStay(t *testing.T) {
 	if want := []string{"0 evicted gone", "0 expired expired"}; !slices.Equal(*emitted, want) {
 		t.Errorf("got %q, want %q", *emitted, want)
 	}
-	if countKeys(r.m[0], "") != 2 || r.m[0].Holds(watched) {
-		t.Errorf("%d keys; the watch holds: %t", countKeys(r.m[0], ""), r.m[0].Holds(watched))
+	if countKeys(r.m[0], "") != 2 || r.m[0].WatchesHold(watched) {
+		t.Errorf("%d keys; the watch holds: %t", countKeys(r.m[0], ""), r.m[0].WatchesHold(watched))
 	}
 }
 

@@ -104,7 +104,7 @@ func (fl *fleet) watch(p *program) {
 		if got := m.Watch(db, keys); !reflect.DeepEqual(got, ws) {
 			fl.fatal("replica %d watches %+v, the leader %+v", i, got, ws)
 		}
-		if holds, want := m.Holds(fl.watches), fl.leader.Holds(fl.watches); holds != want {
+		if holds, want := m.WatchesHold(fl.watches), fl.leader.WatchesHold(fl.watches); holds != want {
 			fl.fatal("replica %d: the watches hold: %t, of the leader: %t", i, holds, want)
 		}
 	}

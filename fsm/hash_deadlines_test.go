@@ -227,12 +227,12 @@ func TestWatchesOfFields(t *testing.T) {
 	m := New()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"HSET", "h", "f", "v", "g", "w"}, []string{"HPEXPIRE", "h", "10", "FIELDS", "1", "f"}))
 	before, ahead := m.Watch(0, words("h")), m.WatchAt(0, words("h"), testTime+10)
-	if !m.Holds(before) || m.Holds(ahead) {
-		t.Errorf("before the deadline: %t, %t", m.Holds(before), m.Holds(ahead))
+	if !m.WatchesHold(before) || m.WatchesHold(ahead) {
+		t.Errorf("before the deadline: %t, %t", m.WatchesHold(before), m.WatchesHold(ahead))
 	}
 	mustApply(t, m, 2, entryOf(testTime+10, 0))
-	if m.Holds(before) || !m.Holds(ahead) {
-		t.Errorf("after it: %t, %t", m.Holds(before), m.Holds(ahead))
+	if m.WatchesHold(before) || !m.WatchesHold(ahead) {
+		t.Errorf("after it: %t, %t", m.WatchesHold(before), m.WatchesHold(ahead))
 	}
 }
 

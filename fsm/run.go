@@ -116,3 +116,11 @@ func (m *Machine) runLogged(tx *engine.Tx, c *command.Call, r command.Reply) err
 	engine.Run(tx, c, r)
 	return nil
 }
+
+// lookupLogged looks up a command from the log, including the internal ones.
+func lookupLogged(args [][]byte) *command.Spec {
+	if s := engine.Table.Lookup(args); s != nil {
+		return s
+	}
+	return logTable.Lookup(args)
+}

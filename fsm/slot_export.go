@@ -45,7 +45,7 @@ type SlotExport struct {
 	mu      sync.Mutex
 	changes []slotdata.Changes
 	ending  *slotdata.Ending // set with proof by the release
-	proof   slots.Proof
+	proof   slots.ReleasePoint
 	err     error
 
 	// encoding guards the rest. Next holds it throughout, and the machine never waits for it.

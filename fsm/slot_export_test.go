@@ -172,7 +172,7 @@ func exactValues(m *Machine, set slots.Set) map[engine.DBKey]string {
 				k := keyWriter{w: rdb.NewWriter(&b)}
 				k.write(it)
 				k.w.Flush()
-				values[engine.DBKey{DB: db, Key: it.Key()}] = fmt.Sprintf("%d %d %s", it.CountedSize(), traitOf(it.Value()), b.Bytes())
+				values[engine.DBKey{DB: db, Key: it.Key()}] = fmt.Sprintf("%d %d %s", it.CountedSize(), encodingHint(it.Value()), b.Bytes())
 			}
 		}
 	}

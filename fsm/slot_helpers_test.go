@@ -76,7 +76,7 @@ func (p *mockPeer) report(im *slots.Import, owned slots.Set) *slots.Report {
 	p.version++
 	return &slots.Report{
 		Cluster: "test", Shard: "peer", Revision: slots.Revision{Version: p.version}, Import: im,
-		Holdings: slots.Holdings{Owned: owned}, Peers: p.peers,
+		Claims: slots.Claims{Owned: owned}, Peers: p.peers,
 	}
 }
 
@@ -93,7 +93,7 @@ func (p *mockPeer) found() *mockPeer {
 
 func (p *mockPeer) releaseStep(set slots.Set) slots.Step {
 	return slots.Step{Op: slots.OpRelease, Move: &slots.Move{
-		Source: "test", Target: "peer", SourceAge: p.shard.Slots().Age, Begun: slots.Revision{Version: p.version}, Slots: set,
+		Source: "test", Target: "peer", SourceIncarnation: p.shard.Slots().Incarnation, StartRevision: slots.Revision{Version: p.version}, Slots: set,
 	}}
 }
 
@@ -103,7 +103,7 @@ func (p *mockPeer) release(set slots.Set) []respclient.Value { return p.step(p.r
 func (p *mockPeer) take(set slots.Set) {
 	step := p.releaseStep(set)
 	p.step(step)
-	p.observe(&slots.Import{Move: *step.Move, Last: slots.Batch{Release: slots.Proof{Version: 1}}})
+	p.observe(&slots.Import{Move: *step.Move, Last: slots.Batch{Release: slots.ReleasePoint{Version: 1}}})
 }
 
 func (p *mockPeer) sweepAll() (sweeps int) {
@@ -123,7 +123,7 @@ func (p *mockPeer) beginReturn(set slots.Set) {
 
 func (p *mockPeer) endReturn() {
 	p.peers = map[string]slots.Peer{"test": {Handover: 1}}
-	last := slots.Batch{Seq: 1, Synced: true, Release: slots.Proof{Version: 1}}
+	last := slots.Batch{Seq: 1, Synced: true, Release: slots.ReleasePoint{Version: 1}}
 	p.step(slots.Step{Op: slots.OpBatch, Move: &p.shard.Slots().Import.Move, Batch: last})
 }
 

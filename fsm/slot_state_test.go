@@ -17,7 +17,7 @@ func TestFirstSlotStateRaisesTheLevel(t *testing.T) {
 		m := New()
 		m.SetMaxLevel(known)
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: LevelCommands})))
-		applyNext(t, m, rawEntry(EntryRecover, testTime, toJSON(t, Recovery{ClusterID: "test.2.1", Age: 1})))
+		applyNext(t, m, rawEntry(EntryRecover, testTime, toJSON(t, Recovery{ClusterID: "test.2.1", Incarnation: 1})))
 		err := m.Apply(3, rawEntry(EntrySlots, testTime, found), nil)
 		newFormat := bytes.Contains(snapshotOf(t, m), []byte(`{"version":7,`))
 		if !errors.Is(err, want) || m.Level() != known || newFormat != (want == nil) {
@@ -83,11 +83,11 @@ func TestRecoveredShardIsFenced(t *testing.T) {
 	r := newReplicas(t)
 	r.fewSnapshots = true
 	r.setMany(0, "k", keys, "")
-	m, p, age := r.m[0], peerOf(r).found(), slots.NewAge(2, testTime)
+	m, p, age := r.m[0], peerOf(r).found(), slots.NewIncarnation(2, testTime)
 	restoreStep(t, r, RestoreStep{Op: RestoreBegin, ID: 1, Bytes: 1}, nil)
-	r.apply(EntryRecover, toJSON(t, Recovery{ClusterID: "test.2.1", Age: age}))
-	if restoring, _ := m.Restoring(); m.Slots().Age != age || restoring != nil {
-		t.Errorf("the shard has age %d and the restore %+v", m.Slots().Age, restoring)
+	r.apply(EntryRecover, toJSON(t, Recovery{ClusterID: "test.2.1", Incarnation: age}))
+	if restoring, _ := m.Restoring(); m.Slots().Incarnation != age || restoring != nil {
+		t.Errorf("the shard has age %d and the restore %+v", m.Slots().Incarnation, restoring)
 	}
 	r.answers("GET k1", "CLUSTERDOWN")
 	r.answers("FLUSHALL", "TRYAGAIN")

@@ -14,20 +14,20 @@ import (
 // Two AUX fields carry the key metadata that RDB has no place for:
 //
 //	redoubt-keys   precedes a group of about keysPerField keys:
-//	               { version<<1 | has trait, as uvarint  [trait u8] }*, in the order of the keys
+//	               { version<<1 | has hint, as uvarint  [hint u8] }*, in the order of the keys
 //	redoubt-value  directly precedes one key, and may span several fields:
 //	               for a hash, { deadline uvarint }* in field order, with 0 for none
 //	               for a stream, { listpack bytes uvarint }* for the nodes with deleted entries, then store.Stream.Extra
 //
-// A trait records what the RDB type and value do not imply: a string's encoding, that a set is big, or that a hash has
-// had field deadlines.
+// An encoding hint records what the RDB type and value do not imply: a string's encoding, that a set is big, or that a
+// hash has had field deadlines.
 const (
 	fieldKeys    = "redoubt-keys"
 	fieldValue   = "redoubt-value"
 	keysPerField = 1024
 
-	traitBig      = 1 // of a set
-	traitExpiring = 1 // of a hash
+	hintBig      = 1 // of a set
+	hintExpiring = 1 // of a hash
 )
 
 // keyWriter writes keys in groups, each preceded by its redoubt-keys field.
@@ -57,10 +57,10 @@ func (k *keyWriter) writeDatabase(ks *store.Keyspace) {
 func (k *keyWriter) flush() {
 	a := newAux(k.w, fieldKeys)
 	for _, it := range k.pending {
-		trait := traitOf(it.Value())
-		a.buf = binary.AppendUvarint(a.buf, it.Version<<1|uint64(engine.BoolInt(trait != 0)))
-		if trait != 0 {
-			a.buf = append(a.buf, trait)
+		hint := encodingHint(it.Value())
+		a.buf = binary.AppendUvarint(a.buf, it.Version<<1|uint64(engine.BoolInt(hint != 0)))
+		if hint != 0 {
+			a.buf = append(a.buf, hint)
 		}
 	}
 	a.flush()
@@ -89,13 +89,13 @@ func (k *keyWriter) write(it *store.Item) {
 	c.WriteRDB(k.w)
 }
 
-// traitOf returns the trait of a value, or 0 if it needs none.
-func traitOf(v store.Value) byte {
+// encodingHint returns the hint of a value, or 0 if it needs none.
+func encodingHint(v store.Value) byte {
 	switch o := v.Obj.(type) {
 	case *store.Set:
-		return byte(engine.BoolInt(o.Members.Big())) * traitBig
+		return byte(engine.BoolInt(o.Members.Big())) * hintBig
 	case *store.Hash:
-		return byte(engine.BoolInt(o.Deadlines != nil)) * traitExpiring
+		return byte(engine.BoolInt(o.Deadlines != nil)) * hintExpiring
 	case store.Collection:
 		return 0
 	}
@@ -113,21 +113,21 @@ func defaultEncoding(v store.Value) store.Encoding {
 	return store.StringValue(store.UnsafeBytes(v.Text())).Enc
 }
 
-// withTrait applies a trait to a loaded value. It reports false if the trait is invalid for the value.
-func withTrait(v store.Value, trait byte) (store.Value, bool) {
+// withEncodingHint applies a hint to a loaded value. It reports false if the hint is invalid for the value.
+func withEncodingHint(v store.Value, hint byte) (store.Value, bool) {
 	switch o := v.Obj.(type) {
 	case *store.Set:
-		return v, trait == traitBig && o.Members.Big()
+		return v, hint == hintBig && o.Members.Big()
 	case *store.Hash:
 		o.EnableDeadlines()
-		return v, trait == traitExpiring
+		return v, hint == hintExpiring
 	case store.Collection:
 		return v, false
 	}
 	if v.Enc == store.EncodingInt {
 		v = store.Value{Str: strconv.FormatInt(v.Num, 10)}
 	}
-	v.Enc = store.Encoding(trait - 1)
+	v.Enc = store.Encoding(hint - 1)
 	return v, v.Enc == store.EncodingRaw || v.Enc == store.EncodingEmbstr
 }
 

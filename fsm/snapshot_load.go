@@ -194,26 +194,26 @@ func (l *loader) nextSource(d *store.Decoder) string {
 
 func (l *loader) loadKey(rec *rdb.Record) error {
 	d := store.Decoder{Rest: l.keyMeta}
-	mark, trait := d.Uvarint(), byte(0)
+	mark, hint := d.Uvarint(), byte(0)
 	if mark&1 != 0 {
-		trait = d.Byte()
+		hint = d.Byte()
 	}
 	l.keyMeta = d.Rest
 	if d.Bad || l.ks == nil {
 		return l.corrupt("a key that was not announced")
 	}
 	as := store.KeepSmall
-	if t := rec.Type; t == rdb.Hash || t == rdb.Zset || t == rdb.Set && trait == traitBig {
+	if t := rec.Type; t == rdb.Hash || t == rdb.Zset || t == rdb.Set && hint == hintBig {
 		as = store.KeepBig
 	}
 	v := store.ReadRDB(l.in, 0, as)
 	if err := l.in.Err(); err != nil {
 		return err
 	}
-	if trait != 0 {
+	if hint != 0 {
 		ok := false
-		if v, ok = withTrait(v, trait); !ok {
-			return l.corrupt("trait %d of type %d", trait, rec.Type)
+		if v, ok = withEncodingHint(v, hint); !ok {
+			return l.corrupt("hint %d of type %d", hint, rec.Type)
 		}
 	}
 	if err := l.readExtra(v); err != nil {

@@ -82,7 +82,7 @@ func TestWatchSeesEntriesOnly(t *testing.T) {
 			}
 			w := m.Watch(0, words("s"))
 			execute(t, m, line)
-			if m.Holds(w) != holds {
+			if m.WatchesHold(w) != holds {
 				t.Errorf("%s: the watch holds: %t (after a snapshot: %t)", line, !holds, snapshot)
 			}
 		}

@@ -57,14 +57,6 @@ func init() {
 	logTable.Add(engine.Bind(&command.Spec{Name: acl.CallDelete, Arity: -2, Flags: command.NoScript}, execDelUser))
 }
 
-// lookupLogged looks up a command from the log, including the internal ones.
-func lookupLogged(args [][]byte) *command.Spec {
-	if s := engine.Table.Lookup(args); s != nil {
-		return s
-	}
-	return logTable.Lookup(args)
-}
-
 func execSetUser(tx *engine.Tx, c *command.Call, r command.Reply) {
 	all := machineOf(tx).users.all
 	name, d, rules := acl.ReadSetCall(c.Args)

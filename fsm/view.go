@@ -165,14 +165,14 @@ func (m *Machine) WatchAt(db int, keys [][]byte, clock int64) []command.Watch {
 	defer m.mu.RUnlock()
 	ws := make([]command.Watch, len(keys))
 	for i, k := range keys {
-		version, born := m.core.WatchState(db, k, max(clock, m.core.Now))
-		ws[i] = command.Watch{DB: db, Key: append([]byte(nil), k...), Version: version, CreatedSeq: born}
+		version, createdSeq := m.core.WatchState(db, k, max(clock, m.core.Now))
+		ws[i] = command.Watch{DB: db, Key: append([]byte(nil), k...), Version: version, CreatedSeq: createdSeq}
 	}
 	return ws
 }
 
-// Holds reports whether watched keys are unchanged in the applied state.
-func (m *Machine) Holds(ws []command.Watch) bool {
+// WatchesHold reports whether watched keys are unchanged in the applied state.
+func (m *Machine) WatchesHold(ws []command.Watch) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.WatchesHold(ws)

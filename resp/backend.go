@@ -45,7 +45,7 @@ type Backend interface {
 	ViewBlocking(c *command.Call, o command.ReadOptions, r command.Reply) (answered <-chan struct{}, leave func() bool, ok bool)
 	// Watch returns the current versions of keys, and Holds reports whether they are unchanged.
 	Watch(db int, keys [][]byte) []command.Watch
-	Holds(watches []command.Watch) bool
+	WatchesHold(watches []command.Watch) bool
 	// Time returns the cluster's time, which may differ from the local clock. On the leader it is the timestamp of the
 	// next entry, and AdvanceTime moves log time up to it.
 	Time() time.Time
@@ -88,9 +88,9 @@ type Roles interface {
 
 // Operations are administrative actions and queries. Those that change the cluster return once the change is committed.
 type Operations interface {
-	// TakeLeadership makes this node the leader. TransferLeadershipTo transfers leadership to the member at respAddr,
-	// or to any member if that is empty.
-	TakeLeadership(ctx context.Context) error
+	// AcquireLeadership makes this node the leader. TransferLeadershipTo transfers leadership to the member at
+	// respAddr, or to any member if that is empty.
+	AcquireLeadership(ctx context.Context) error
 	TransferLeadershipTo(ctx context.Context, respAddr string) error
 	// TransferInProgress reports whether a leadership transfer is in progress. RecentlyTransferred reports whether one
 	// has just completed; the node then still forwards proposals that have ForwardAfterTransfer set to the new leader.

@@ -182,5 +182,5 @@ func (c *conn) flagLetters(tracked string) string {
 // watchBroken reports whether a key that the connection watches has been modified: EXEC will fail.
 func (c *conn) watchBroken() bool {
 	watches := c.shared.watches.Load()
-	return watches != nil && !c.srv.backend.Holds(*watches)
+	return watches != nil && !c.srv.backend.WatchesHold(*watches)
 }

@@ -160,11 +160,11 @@ func whenLoaded(run handler) handler {
 func withTopology(run func(c *conn, args [][]byte, t topology.Cluster)) handler {
 	return whenLoaded(func(c *conn, args [][]byte) {
 		s := c.srv
-		var book *slots.Book
+		var routes *slots.RoutingTable
 		if s.backend.Sharded() {
-			book = s.backend.Book()
+			routes = s.backend.RoutingTable()
 		}
-		run(c, args, topology.NewCluster(slots.ShardID(s.backend.NodeInfo().ClusterID), s.topology(), book))
+		run(c, args, topology.NewCluster(slots.ShardID(s.backend.NodeInfo().ClusterID), s.topology(), routes))
 	})
 }
 
@@ -234,6 +234,6 @@ func clusterFailover(c *conn, args [][]byte) {
 	case c.srv.backend.Leading():
 		c.w.Error("ERR You should send CLUSTER FAILOVER to a replica")
 	default:
-		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.takeover(c.ctx))
+		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.acquireLeadership(c.ctx))
 	}
 }

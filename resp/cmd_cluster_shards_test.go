@@ -26,7 +26,7 @@ func TestClusterDescribesAllShards(t *testing.T) {
 	testenv.Contains(t, rendered(t, c, "CLUSTER", "SHARDS"), `["slots", [1, 8191], `, `["slots", [0, 0, 8192, 16383], `)
 	testenv.Contains(t, text(t, c, "CLUSTER", "INFO"), "slots_ok:16384", "known_nodes:3", "size:2", "current_epoch:3", "my_epoch:1")
 
-	s.writeBook(s.Backend.Slots(), true)
+	s.setRoutes(s.Backend.Slots(), true)
 	testenv.Contains(t, text(t, c, "CLUSTER", "NODES"), "127.0.0.1:21@31 master,fail")
 	testenv.Contains(t, text(t, c, "CLUSTER", "INFO"), "state:ok", "slots_ok:8191", "slots_fail:8193")
 }

@@ -143,7 +143,7 @@ raft_differs_from:n1,n3
 `
 	f := fakeFollower()
 	f.node.DiskFreeBytes, f.node.DiskLow = 77, true
-	f.node.EntriesInFlight, f.node.ComparedIndex, f.node.Differs = 3, 90, []string{"n1", "n3"}
+	f.node.EntriesInFlight, f.node.ComparedIndex, f.node.Diverged = 3, 90, []string{"n1", "n3"}
 	s := newRoleServer(t, f)
 	if got := lines(s.infoText(false, "raft")); got != want {
 		t.Error(got)

@@ -194,7 +194,7 @@ func exec(c *conn, _ [][]byte) {
 // for a key that had expired at the WATCH by the leader's clock and has not yet in log time.
 func (c *conn) watchesBroken(watches []command.Watch) bool {
 	b := c.srv.backend
-	return len(watches) > 0 && b.Leading() && !b.Holds(watches) && slices.ContainsFunc(watches, func(w command.Watch) bool {
+	return len(watches) > 0 && b.Leading() && !b.WatchesHold(watches) && slices.ContainsFunc(watches, func(w command.Watch) bool {
 		return b.Watch(w.DB, [][]byte{w.Key})[0].Version != w.Version
 	})
 }

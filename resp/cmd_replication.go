@@ -44,7 +44,7 @@ func role(c *conn, _ [][]byte) {
 
 const (
 	portMax = 65535
-	// takeoverRetry is the pause between attempts to become leader, for example during an election.
+	// acquireLeadershipRetry is the pause between attempts to become leader, for example during an election.
 	takeoverRetry = 250 * time.Millisecond
 	// opTransfer is the operation of Backend.Admin that transfers leadership.
 	opTransfer = "transfer-leader"
@@ -63,7 +63,7 @@ func replicaOf(c *conn, args [][]byte) {
 		if c.endImport() {
 			return
 		}
-		c.replyDone("ERR leadership could not be moved to this node: ", s.takeover(c.ctx))
+		c.replyDone("ERR leadership could not be moved to this node: ", s.acquireLeadership(c.ctx))
 		return
 	}
 	port, ok := c.parseMasterPort(args[2])
@@ -108,14 +108,14 @@ func (s *Server) joinAt(ctx context.Context, n info.Node, addr string) error {
 	return s.backend.JoinCluster(ctx, addr)
 }
 
-// takeover makes this node the leader. It retries for handover-timeout-ms, because the old leader may just have died
-// and a transfer needs a new one.
-func (s *Server) takeover(ctx context.Context) error {
+// acquireLeadership makes this node the leader. It retries for handover-timeout-ms, because the old leader may just
+// have died and a transfer needs a new one.
+func (s *Server) acquireLeadership(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Duration("handover-timeout-ms"))
 	defer cancel()
 	var last error
 	for {
-		err := s.backend.TakeLeadership(ctx)
+		err := s.backend.AcquireLeadership(ctx)
 		switch {
 		case err == nil:
 			return nil
@@ -131,7 +131,7 @@ func (s *Server) takeover(ctx context.Context) error {
 // makeMaster transfers leadership to the member at a RESP address.
 func (s *Server) makeMaster(ctx context.Context, n info.Node, addr string) error {
 	if addr == n.RespAddr {
-		return s.takeover(ctx)
+		return s.acquireLeadership(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Duration("handover-timeout-ms"))
 	defer cancel()

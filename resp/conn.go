@@ -46,9 +46,9 @@ type conn struct {
 	reads   []command.Call
 	pending []pendingCall
 	results []wire.CallResult // scratch space of recordCalls
-	// readsDone is how many reads the last View executed. enough caches the method value haveEnough.
-	readsDone int
-	enough    func(executed int) bool
+	// readsDone is how many reads the last View executed. enough caches the method value replyBufferFull.
+	readsDone  int
+	shouldStop func(executed int) bool
 	// inlineReadsMax is how many reads may join the next batch of writes.
 	inlineReadsMax int
 
@@ -136,7 +136,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.out.Init(&s.clientBuffers)
 	c.buffers.Total, c.pushes.Bytes.Total = &s.clientBuffers, &s.clientBuffers
 	c.updateReaderLimits()
-	c.enough = c.haveEnough
+	c.shouldStop = c.replyBufferFull
 	c.prop = command.NewProposal(c.w)
 	c.w.Receivers = c.receiverCount
 	c.sawLeader, c.sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)

@@ -24,8 +24,8 @@ func BenchmarkAccess(b *testing.B) {
 	for _, name := range []string{acl.DefaultName, "app"} {
 		b.Run(name, func(b *testing.B) {
 			c := &conn{srv: s}
-			book := s.users.current.Load()
-			c.setUser(book, book.ByName[name])
+			users := s.users.current.Load()
+			c.setUser(users, users.ByName[name])
 			c.authenticated = true
 			b.ReportAllocs()
 			for b.Loop() {

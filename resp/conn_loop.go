@@ -285,7 +285,7 @@ func (l *eventLoop) onReadable(c *conn) {
 		case c.pushes.Waiting.Load(): // These pushes predate the command.
 			l.offload(c, func() bool { return c.sendPushes() && c.processPipeline(args) })
 			return
-		case !c.tryBatch(args):
+		case !c.processCommandInLoop(args):
 			l.offload(c, func() bool { return c.processPipeline(args) })
 			return
 		case !c.rd.Buffered(), len(c.reads)+len(c.pending) >= batchCallsMax, len(c.prop.Body) >= batchBytesTarget:

@@ -253,3 +253,13 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 	}
 	c.w.Int(int64(c.srv.hub.Count(spec, string(args[1]))))
 }
+
+// propose submits writes. If leadership has just been transferred, they follow it.
+func (s *Server) propose(ps ...*command.Proposal) {
+	s.hangups.poll()
+	forward := s.forwards()
+	for _, p := range ps {
+		p.Forward, p.ForwardAfterTransfer = forward, true
+	}
+	s.backend.Propose(ps...)
+}

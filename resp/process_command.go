@@ -94,10 +94,10 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 	return text, text == errNoAuth || !c.quit && !c.shared.killed.Load()
 }
 
-// tryBatch is processCommand's fast path for an event loop, which must not wait. It makes the same checks and adds a
-// plain read or write to the connection's batch, or answers a simple connection command. For anything else it returns
-// false and has done nothing.
-func (c *conn) tryBatch(args [][]byte) bool {
+// processCommandInLoop is processCommand's fast path for an event loop, which must not wait. It makes the same checks
+// and adds a plain read or write to the connection's batch, or answers a simple connection command. For anything else
+// it returns false and has done nothing.
+func (c *conn) processCommandInLoop(args [][]byte) bool {
 	spec := c.lookupCommand(args)
 	if spec == nil || c.caching || c.reply != replyOn || c.srv.pauses.Active() || c.checkCommand(spec, args) != "" {
 		return false

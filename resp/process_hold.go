@@ -36,13 +36,13 @@ func (c *conn) hold(spec *command.Spec, args [][]byte) string {
 
 // holdFailure returns the reply to a command that cannot be held any longer.
 func (s *Server) holdFailure(slot int) string {
-	st, book := s.backend.Slots(), s.backend.Book()
+	st, routes := s.backend.Slots(), s.backend.RoutingTable()
 	switch owner := s.otherOwner(slot); {
 	case owner != nil:
 		return movedTo(slot, owner)
 	case st != nil && st.Fenced:
 		return errFenced
-	case book == nil || book.Owner(slot) == nil:
+	case routes == nil || routes.Owner(slot) == nil:
 		return errSlotUnowned
 	}
 	return errSlotInDoubt

@@ -82,11 +82,11 @@ func (c *conn) executeReads(calls []command.Call, strict bool, err error, start 
 
 // viewSome runs reads until the Writer is full, and sets readsDone.
 func (c *conn) viewSome(calls []command.Call, o command.ReadOptions) bool {
-	c.readsDone, o.ShouldStop = len(calls), c.enough
+	c.readsDone, o.ShouldStop = len(calls), c.shouldStop
 	return c.srv.backend.View(calls, o, c.w)
 }
 
-func (c *conn) haveEnough(executed int) bool {
+func (c *conn) replyBufferFull(executed int) bool {
 	if c.w.Len() < batchBytesTarget {
 		return false
 	}

@@ -106,16 +106,6 @@ func (s *Server) forwards() bool {
 	return s.cfg.String(followerWrites) == writesForwarded && !s.clusterMode()
 }
 
-// propose submits writes. If leadership has just been transferred, they follow it.
-func (s *Server) propose(ps ...*command.Proposal) {
-	s.hangups.poll()
-	forward := s.forwards()
-	for _, p := range ps {
-		p.Forward, p.ForwardAfterTransfer = forward, true
-	}
-	s.backend.Propose(ps...)
-}
-
 // firstKey returns the first key of a call, if it has any.
 func firstKey(spec *command.Spec, args [][]byte) ([]byte, bool) {
 	refs, err := spec.FindKeys(args)

@@ -111,8 +111,8 @@ func (s *Server) routeAtLeader(st *slots.State, slot int) string {
 	}
 }
 
-// inDoubt reports whether the shard that the book names as the owner of a slot might send the client back.
-func inDoubt(st *slots.State, slot int, owner *slots.Page) bool {
+// inDoubt reports whether the shard that the routing table names as the owner of a slot might send the client back.
+func inDoubt(st *slots.State, slot int, owner *slots.ShardInfo) bool {
 	if im := st.Import; im != nil && im.Last.Synced && im.Slots.Has(slot) {
 		return true // The source may have released the slot.
 	}
@@ -125,17 +125,18 @@ func inDoubt(st *slots.State, slot int, owner *slots.Page) bool {
 	return st.Fenced && !st.Removed && !owner.Owned.Has(slot)
 }
 
-// otherOwner returns the page of the other shard to which the book routes a slot, or nil. The page has a leader.
-func (s *Server) otherOwner(slot int) *slots.Page {
-	if book := s.backend.Book(); book != nil {
-		if p := book.Owner(slot); p != nil && p.Shard != book.Self && p.Leader() != nil {
+// otherOwner returns the ShardInfo of the other shard to which the routing table routes a slot, or nil. The ShardInfo
+// has a leader.
+func (s *Server) otherOwner(slot int) *slots.ShardInfo {
+	if routes := s.backend.RoutingTable(); routes != nil {
+		if p := routes.Owner(slot); p != nil && p.Shard != routes.Self && p.Leader() != nil {
 			return p
 		}
 	}
 	return nil
 }
 
-func movedTo(slot int, owner *slots.Page) string {
+func movedTo(slot int, owner *slots.ShardInfo) string {
 	return movedText(slot, redisAddr(owner.Leader().RespAddr))
 }
 

@@ -10,16 +10,17 @@ import (
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 )
 
-// Shards is the node's part in a cluster of several shards (docs/adr/0040). Sharded, Slots, Book and Throttled must be
-// cheap.
+// Shards is the node's part in a cluster of several shards (docs/adr/0040). Sharded, Slots, RoutingTable and Throttled
+// must be cheap.
 type Shards interface {
 	// Sharded reports whether the cluster is a shard. After a restart it does so before the log has been replayed, when
-	// Slots and Book may still be nil.
+	// Slots and RoutingTable may still be nil.
 	Sharded() bool
-	// Slots returns this shard's applied slot state, and Book the routes to all shards. Both are nil without shards.
+	// Slots returns this shard's applied slot state, and RoutingTable the routes to all shards. Both are nil without
+	// shards.
 	Slots() *slots.State
-	Book() *slots.Book
-	// ShardsChanged returns a channel that is closed at the next change of Slots or Book.
+	RoutingTable() *slots.RoutingTable
+	// ShardsChanged returns a channel that is closed at the next change of Slots or RoutingTable.
 	ShardsChanged() <-chan struct{}
 	// Throttled reports whether writes to a slot must wait for WriteDelay, so that its migration can catch up. Each
 	// call of WriteDelay reserves a turn.

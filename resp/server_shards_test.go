@@ -116,12 +116,12 @@ func (s *twoShards) there(step slots.Step) { s.other = must(s.other.Apply("other
 func (s *twoShards) exchange() {
 	s.here(slots.Step{Op: slots.OpObserve, Report: &s.other.Report})
 	s.there(slots.Step{Op: slots.OpObserve, Report: &s.Backend.Slots().Report})
-	s.writeBook(s.Backend.Slots(), false)
+	s.setRoutes(s.Backend.Slots(), false)
 }
 
-func (s *twoShards) writeBook(own *slots.State, otherIsDown bool) {
-	page := func(st *slots.State) *slots.Page {
-		return &slots.Page{Shard: st.Shard, Owned: st.Owned, Epoch: st.Epoch, Releases: st.Releases, Fenced: st.Fenced}
+func (s *twoShards) setRoutes(own *slots.State, otherIsDown bool) {
+	page := func(st *slots.State) *slots.ShardInfo {
+		return &slots.ShardInfo{Shard: st.Shard, Owned: st.Owned, Epoch: st.Epoch, Releases: st.Releases, Fenced: st.Fenced}
 	}
 	other := page(s.other)
 	other.Unreachable, other.Nodes = otherIsDown, []slots.Node{
@@ -129,16 +129,17 @@ func (s *twoShards) writeBook(own *slots.State, otherIsDown bool) {
 		{ID: slots.NodeID("test", "other", "n2"), RespAddr: "127.0.0.1:22", RaftAddr: "127.0.0.1:32", Online: true, Offset: 7},
 		{ID: slots.NodeID("test", "other", "n3"), RespAddr: "127.0.0.1:23", Witness: true, Online: true},
 	}
-	s.Backend.SetBook(slots.NewBook("test", "test", []*slots.Page{page(own), other}, s.Backend.Book()))
+	s.Backend.SetRoutingTable(slots.NewRoutingTable("test", "test", []*slots.ShardInfo{page(own), other}, s.Backend.RoutingTable()))
 }
 
-// prepareRelease begins a move to the other shard. The book is written ahead, as the release needs it for its replies.
+// prepareRelease begins a move to the other shard. The routing table is written ahead, as the release needs it for its
+// replies.
 func (s *twoShards) prepareRelease(set slots.Set) slots.Step {
 	id := strconv.Itoa(len(s.other.Migrations))
 	s.there(slots.Step{Op: slots.OpMigrate, Migration: id, Shard: "test", Slots: set})
 	s.there(slots.Step{Op: slots.OpBegin, Migration: id, Report: &s.Backend.Slots().Report})
 	step := slots.Step{Op: slots.OpRelease, Move: &s.other.Import.Move}
-	s.writeBook(must(s.Backend.Slots().Apply("test", 1, step)), false)
+	s.setRoutes(must(s.Backend.Slots().Apply("test", 1, step)), false)
 	return step
 }
 

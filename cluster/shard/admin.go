@@ -27,7 +27,7 @@ func (m *Manager) Admin(ctx context.Context, req slots.Request) error {
 		m.catchUp(ctx)
 	}
 	if req.Action == slots.ActionRemove || req.Action == slots.ActionForget {
-		m.await(ctx, catchUpTimeout, func() bool { b := m.Book(); return b != nil && b.Page(req.Shard) == nil })
+		m.await(ctx, catchUpTimeout, func() bool { b := m.RoutingTable(); return b != nil && b.Shard(req.Shard) == nil })
 	}
 	return nil
 }
@@ -56,9 +56,9 @@ func checkRequest(req *slots.Request) error {
 func (m *Manager) route(ctx context.Context, req *slots.Request) error {
 	self := m.node.ShardID()
 	if req.Action == slots.ActionAdd || req.Action == slots.ActionForget || req.Shard == self {
-		return m.ask(ctx, question{self, methodAdmin, req, nil})
+		return m.ask(ctx, shardRequest{self, methodAdmin, req, nil})
 	}
-	if m.dir.page(req.Shard) == nil {
+	if m.dir.info(req.Shard) == nil {
 		if !m.catchUp(ctx) {
 			return transient{errNoLeader}
 		}
@@ -75,7 +75,7 @@ func (m *Manager) route(ctx context.Context, req *slots.Request) error {
 			return slots.ErrRemoved
 		}
 	}
-	return m.ask(ctx, question{req.Shard, methodAdmin, req, nil})
+	return m.ask(ctx, shardRequest{req.Shard, methodAdmin, req, nil})
 }
 
 func (m *Manager) handleAdmin(ctx context.Context, r request[slots.Request]) (none struct{}, err error) {
@@ -162,10 +162,10 @@ func (m *Manager) findLiveNode(ctx context.Context, shard string) *transport.Tar
 	defer cancel()
 	var found atomic.Pointer[transport.Target]
 	var wg sync.WaitGroup
-	for _, to := range targetsOf(m.dir.page(shard)) {
+	for _, to := range targetsOf(m.dir.info(shard)) {
 		wg.Go(func() {
 			for more := true; more; more = tick.Sleep(ctx, retryMax) && m.ctx.Err() == nil {
-				if _, err := m.askNode(ctx, question{shard, methodGossip, gossip{}, nil}, to); err == nil {
+				if _, err := m.askNode(ctx, shardRequest{shard, methodGossip, gossip{}, nil}, to); err == nil {
 					found.Store(&to)
 					cancel()
 				}

@@ -69,7 +69,7 @@ func TestRefusedAddChangesNothing(t *testing.T) {
 		}
 		for _, s := range c.All()[2:] {
 			st := s.Leader().Manager().Status(context.Background())
-			if st.Cluster != "" || st.Self != s.ID || st.Shards[0].Owned != slots.All() || s.Leader().Manager().Book() != nil {
+			if st.Cluster != "" || st.Self != s.ID || st.Shards[0].Owned != slots.All() || s.Leader().Manager().RoutingTable() != nil {
 				t.Errorf("%s has become a shard: %+v", s.Name, st)
 			}
 		}

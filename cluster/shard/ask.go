@@ -19,8 +19,8 @@ const (
 	retryMax = 250 * time.Millisecond
 )
 
-// question is a request for a shard. The body of the response is decoded into out, which may be nil.
-type question struct {
+// shardRequest is a request for a shard. The body of the response is decoded into out, which may be nil.
+type shardRequest struct {
 	shard   string
 	method  byte
 	in, out any
@@ -29,12 +29,12 @@ type question struct {
 // thisNode stands for the asking node itself.
 var thisNode = transport.Target{}
 
-// ask puts a question to the leader of a shard, which may be this one. It tries each known node at most once.
-func (m *Manager) ask(ctx context.Context, q question) error {
+// ask puts a request to the leader of a shard, which may be this one. It tries each known node at most once.
+func (m *Manager) ask(ctx context.Context, q shardRequest) error {
 	if q.shard == m.node.ShardID() {
 		return m.askAmong(ctx, q, thisNode)
 	}
-	targets := targetsOf(m.dir.page(q.shard))
+	targets := targetsOf(m.dir.info(q.shard))
 	if len(targets) == 0 {
 		return transient{errNoAddress}
 	}
@@ -45,7 +45,7 @@ func (m *Manager) ask(ctx context.Context, q question) error {
 }
 
 // askAmong tries the given nodes, and the leaders that they name, until a leader answers.
-func (m *Manager) askAmong(ctx context.Context, q question, targets ...transport.Target) error {
+func (m *Manager) askAmong(ctx context.Context, q shardRequest, targets ...transport.Target) error {
 	var failure error
 	for i := 0; i < len(targets) && ctx.Err() == nil; i++ {
 		if slices.Contains(targets[:i], targets[i]) {
@@ -69,7 +69,7 @@ func (m *Manager) askAmong(ctx context.Context, q question, targets ...transport
 }
 
 // askNode returns an error only if the node did not respond.
-func (m *Manager) askNode(ctx context.Context, q question, to transport.Target) (response, error) {
+func (m *Manager) askNode(ctx context.Context, q shardRequest, to transport.Target) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeoutOf(q.method))
 	defer cancel()
 	resp := response{Body: q.out}

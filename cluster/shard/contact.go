@@ -28,12 +28,12 @@ var (
 
 // contact says where a shard's leader was last seen.
 type contact struct {
-	leader atomic.Pointer[sighting]
+	leader atomic.Pointer[knownLeader]
 	// wake makes the link to the shard get in touch now.
 	wake chan struct{}
 }
 
-type sighting struct {
+type knownLeader struct {
 	at       transport.Target // zero if no leader was ever seen
 	outdated chan struct{}
 }
@@ -48,7 +48,7 @@ func (d *directory) contactLocked(shard string) *contact {
 	c := d.contacts[shard]
 	if c == nil {
 		c = &contact{wake: make(chan struct{}, 1)}
-		c.leader.Store(&sighting{outdated: make(chan struct{})})
+		c.leader.Store(&knownLeader{outdated: make(chan struct{})})
 		d.contacts[shard] = c
 	}
 	return c
@@ -56,7 +56,7 @@ func (d *directory) contactLocked(shard string) *contact {
 
 func (c *contact) setLeader(at transport.Target) {
 	if c.leader.Load().at != at {
-		close(c.leader.Swap(&sighting{at, make(chan struct{})}).outdated)
+		close(c.leader.Swap(&knownLeader{at, make(chan struct{})}).outdated)
 	}
 }
 
@@ -64,8 +64,8 @@ func targetOf(n *slots.Node) transport.Target {
 	return transport.Target{NodeID: n.Name, Addr: n.RaftAddr, Shard: true}
 }
 
-// targetsOf returns the nodes of a page, which may be nil.
-func targetsOf(p *slots.Page) (targets []transport.Target) {
+// targetsOf returns the nodes of a ShardInfo, which may be nil.
+func targetsOf(p *slots.ShardInfo) (targets []transport.Target) {
 	if p != nil {
 		for i := range p.Nodes {
 			targets = append(targets, targetOf(&p.Nodes[i]))

@@ -9,57 +9,58 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// directory holds the newest page of each shard, and builds the book from them and from the applied state. Its lock is
-// taken under the machine's, so nothing that takes the machine's lock may be called while it is held.
+// directory holds the newest ShardInfo of each shard, and builds the routing table from them and from the applied
+// state. Its lock is taken under the machine's, so nothing that takes the machine's lock may be called while it is
+// held.
 type directory struct {
 	state func() *slots.State
-	self  func() slots.Node // stands in for this shard's nodes until its leader has written a page
+	self  func() slots.Node // stands in for this shard's nodes until its leader has written a ShardInfo
 	view  atomic.Pointer[view]
-	// unsaved signals any change of the pages, and unsavedAddrs one that matters for finding a shard.
+	// unsaved signals any change of the ShardInfos, and unsavedAddrs one that matters for finding a shard.
 	unsaved, unsavedAddrs chan struct{}
 
 	mu          sync.Mutex
 	cluster     string
-	pages       map[string]*slots.Page // as their leaders wrote them, this shard's included
-	digest      uint64                 // of the versions of all pages
-	unreachable []string               // sorted; replaced, never modified
+	infos       map[string]*slots.ShardInfo // as their leaders wrote them, this shard's included
+	digest      uint64                      // of the versions of all ShardInfos
+	unreachable []string                    // sorted; replaced, never modified
 	contacts    map[string]*contact
 }
 
-// view is a book and the state that it was built for.
+// view is a routing table and the state that it was built for.
 type view struct {
 	state    *slots.State
-	book     *slots.Book
+	table    *slots.RoutingTable
 	replaced chan struct{}
 }
 
 func newDirectory(state func() *slots.State, self func() slots.Node) *directory {
 	d := &directory{
 		state: state, self: self, unsaved: make(chan struct{}, 1), unsavedAddrs: make(chan struct{}, 1),
-		pages: map[string]*slots.Page{}, contacts: map[string]*contact{},
+		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{},
 	}
 	d.view.Store(&view{replaced: make(chan struct{})})
 	return d
 }
 
-// book returns the book for the applied state.
-func (d *directory) book() *slots.Book {
+// routing table returns the routing table for the applied state.
+func (d *directory) table() *slots.RoutingTable {
 	if v := d.view.Load(); v.state == d.state() {
-		return v.book
+		return v.table
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch v, s := d.view.Load(), d.state(); {
 	case v.state == s:
 	case v.state != nil && s != nil && v.state.Revision == s.Revision: // a batch or a sweep, which changes no route
-		d.publishLocked(s, v.book)
+		d.publishLocked(s, v.table)
 	default:
 		d.rebuildLocked()
 	}
-	return d.view.Load().book
+	return d.view.Load().table
 }
 
-func (d *directory) publishLocked(s *slots.State, b *slots.Book) {
+func (d *directory) publishLocked(s *slots.State, b *slots.RoutingTable) {
 	close(d.view.Swap(&view{s, b, make(chan struct{})}).replaced)
 }
 
@@ -76,43 +77,43 @@ func (d *directory) rebuildLocked() {
 		d.publishLocked(nil, nil)
 		return
 	}
-	own := newPage(&s.Report, []slots.Node{d.self()})
-	if written := d.pages[s.Shard]; written != nil {
+	own := newInfo(&s.Report, []slots.Node{d.self()})
+	if written := d.infos[s.Shard]; written != nil {
 		own.Term, own.Serial, own.Nodes = written.Term, written.Serial, written.Nodes
 	}
-	pages := append(make([]*slots.Page, 0, 1+len(d.pages)), own)
-	for id, p := range d.pages {
+	infos := append(make([]*slots.ShardInfo, 0, 1+len(d.infos)), own)
+	for id, p := range d.infos {
 		switch peer, listed := s.Peers[id]; {
 		case peer.Removed:
-			d.digest ^= hashPage(p)
-			delete(d.pages, id)
+			d.digest ^= hashInfo(p)
+			delete(d.infos, id)
 			trySignal(d.unsaved)
 		case listed:
 			if _, down := slices.BinarySearch(d.unreachable, id); down {
 				p = new(*p)
 				p.Unreachable = true
 			}
-			pages = append(pages, p)
+			infos = append(infos, p)
 		}
 	}
-	d.publishLocked(s, slots.NewBook(s.Cluster, s.Shard, pages, d.view.Load().book))
+	d.publishLocked(s, slots.NewRoutingTable(s.Cluster, s.Shard, infos, d.view.Load().table))
 }
 
-// learn keeps the pages that are newer than the known ones. They may arrive before the log lists their shards.
-func (d *directory) learn(clusterID string, pages ...*slots.Page) {
+// learn keeps the ShardInfos that are newer than the known ones. They may arrive before the log lists their shards.
+func (d *directory) learn(clusterID string, infos ...*slots.ShardInfo) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s, changed := d.state(), false
-	for _, p := range pages {
+	for _, p := range infos {
 		if p == nil || s != nil && s.Peers[p.Shard].Removed {
 			continue
 		}
-		old := d.pages[p.Shard]
-		if !versionOf(p).after(versionOf(old)) || old == nil && len(d.pages) >= slots.ShardsMax {
+		old := d.infos[p.Shard]
+		if !versionOf(p).after(versionOf(old)) || old == nil && len(d.infos) >= slots.ShardsMax {
 			continue
 		}
-		d.pages[p.Shard], d.cluster, changed = p, clusterID, true
-		d.digest ^= hashPage(old) ^ hashPage(p)
+		d.infos[p.Shard], d.cluster, changed = p, clusterID, true
+		d.digest ^= hashInfo(old) ^ hashInfo(p)
 		if leader := p.Leader(); leader != nil {
 			d.contactLocked(p.Shard).setLeader(targetOf(leader))
 		}
@@ -137,7 +138,7 @@ func (d *directory) clusterID() string {
 	return d.cluster
 }
 
-// others returns the ids of the shards other than self. Like clusterID, it falls back to the saved pages.
+// others returns the ids of the shards other than self. Like clusterID, it falls back to the saved ShardInfos.
 func (d *directory) others(self string) []string {
 	if s := d.state(); s != nil {
 		return s.Others()
@@ -145,32 +146,32 @@ func (d *directory) others(self string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.versions())), func(id string) bool { return id == self })
 }
 
-func (d *directory) page(shard string) *slots.Page {
+func (d *directory) info(shard string) *slots.ShardInfo {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.pages[shard]
+	return d.infos[shard]
 }
 
-func (d *directory) versions() map[string]pageVersion {
+func (d *directory) versions() map[string]infoVersion {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all := make(map[string]pageVersion, len(d.pages))
-	for id, p := range d.pages {
+	all := make(map[string]infoVersion, len(d.infos))
+	for id, p := range d.infos {
 		all[id] = versionOf(p)
 	}
 	return all
 }
 
-// pagesAfter returns the pages that the holder of the given versions lacks, and the digest of all pages.
-func (d *directory) pagesAfter(have map[string]pageVersion) (pages []*slots.Page, digest uint64) {
+// infosAfter returns the ShardInfos that the holder of the given versions lacks, and the digest of all ShardInfos.
+func (d *directory) infosAfter(have map[string]infoVersion) (infos []*slots.ShardInfo, digest uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for id, p := range d.pages {
+	for id, p := range d.infos {
 		if versionOf(p).after(have[id]) {
-			pages = append(pages, p)
+			infos = append(infos, p)
 		}
 	}
-	return pages, d.digest
+	return infos, d.digest
 }
 
 func (d *directory) summary() (digest uint64, unreachable []string) {

@@ -1,5 +1,6 @@
 // Package shard makes a Raft cluster one shard among several. It drives the protocol of package slots from the leader,
-// moves the keys of migrations, forwards published messages, and keeps the book that routes clients on every node.
+// moves the keys of migrations, forwards published messages, and keeps the routing table that routes clients on every
+// node.
 //
 // Safety does not depend on this package. It only carries committed state from one log to another, and package slots
 // decides what follows from that. It talks to other nodes through cluster.Peers alone, so it runs in simulations too.

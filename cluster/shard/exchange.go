@@ -9,22 +9,23 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// statement is what two leaders tell each other in an exchange.
-type statement struct {
+// exchangeMessage is what two leaders tell each other in an exchange.
+type exchangeMessage struct {
 	// Report is nil if the log does not know that its cluster is a shard.
-	Report *slots.Report `json:"report,omitempty"`
-	Page   *slots.Page   `json:"page,omitempty"`
+	Report *slots.Report    `json:"report,omitempty"`
+	Info   *slots.ShardInfo `json:"page,omitempty"`
 	// Error says why the responder could not observe the request's report. Its own report is still valid.
 	Error string `json:"error,omitempty"`
 }
 
-func (m *Manager) statement() statement {
+func (m *Manager) exchangeMessage() exchangeMessage {
 	s := m.machine.Slots()
 	if s == nil {
-		return statement{}
+		return exchangeMessage{}
 	}
-	// The page is at least as new as the report, so a shard never acts on a report that its book contradicts.
-	return statement{Report: &s.Report, Page: m.writePage()}
+	// The ShardInfo is at least as new as the report, so a shard never acts on a report that its routing table
+	// contradicts.
+	return exchangeMessage{Report: &s.Report, Info: m.refreshInfo()}
 }
 
 // exchange has this leader and that of another shard observe each other's reports now. It returns the other's report,
@@ -33,8 +34,8 @@ func (m *Manager) exchange(ctx context.Context, shard string) (*slots.Report, er
 	// If the leader is silent, the link finds its successor sooner than this call would.
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	var theirs statement
-	if err := m.ask(ctx, question{shard, methodExchange, m.statement(), &theirs}); err != nil {
+	var theirs exchangeMessage
+	if err := m.ask(ctx, shardRequest{shard, methodExchange, m.exchangeMessage(), &theirs}); err != nil {
 		return nil, err
 	}
 	if err := m.observe(theirs); err != nil {
@@ -46,24 +47,24 @@ func (m *Manager) exchange(ctx context.Context, shard string) (*slots.Report, er
 	return theirs.Report, nil
 }
 
-func (m *Manager) handleExchange(_ context.Context, req request[statement]) (statement, error) {
+func (m *Manager) handleExchange(_ context.Context, req request[exchangeMessage]) (exchangeMessage, error) {
 	err := m.observe(req.Body)
-	ours := m.statement()
+	ours := m.exchangeMessage()
 	if err != nil {
 		ours.Error = err.Error()
 	}
 	return ours, nil
 }
 
-// observe logs what follows from another shard's statement, if anything does.
-func (m *Manager) observe(st statement) error {
+// observe logs what follows from another shard's message, if anything does.
+func (m *Manager) observe(st exchangeMessage) error {
 	r := st.Report
 	if r == nil {
 		return nil
 	}
 	us, listed := r.Peers[m.node.ShardID()]
 	if listed || m.machine.Slots() != nil {
-		m.dir.learn(r.Cluster, st.Page)
+		m.dir.learn(r.Cluster, st.Info)
 	}
 	if us.Removed && !m.removalRecorded.Swap(true) {
 		m.dir.notify()

@@ -12,10 +12,10 @@ import (
 
 // invitation asks a cluster to become a shard beside the sender's. Without a Report, it only asks whether it could.
 type invitation struct {
-	From      string        `json:"from"`
-	Databases int           `json:"databases"`
-	Report    *slots.Report `json:"report,omitempty"`
-	Pages     []*slots.Page `json:"pages,omitempty"`
+	From      string             `json:"from"`
+	Databases int                `json:"databases"`
+	Report    *slots.Report      `json:"report,omitempty"`
+	Pages     []*slots.ShardInfo `json:"pages,omitempty"`
 }
 
 // add makes the cluster of the node at addr a shard. Becoming a shard is final, so both sides are checked first. For a
@@ -38,12 +38,12 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 	if err := m.apply(slots.Step{Op: slots.OpFound}); err != nil {
 		return err
 	}
-	ours := m.statement()
-	if ours.Page == nil {
+	ours := m.exchangeMessage()
+	if ours.Info == nil {
 		return transient{errNoLeader}
 	}
 	in.Report = ours.Report
-	in.Pages, _ = m.dir.pagesAfter(nil)
+	in.Pages, _ = m.dir.infosAfter(nil)
 	if _, err := m.invite(ctx, shard, addr, in); err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 
 // invite returns the id of the invited shard.
 func (m *Manager) invite(ctx context.Context, shard, addr string, in invitation) (id string, err error) {
-	err = m.askAmong(ctx, question{shard, methodJoin, in, &id}, transport.Target{Addr: addr, Shard: true})
+	err = m.askAmong(ctx, shardRequest{shard, methodJoin, in, &id}, transport.Target{Addr: addr, Shard: true})
 	if err == nil {
 		return id, nil
 	}

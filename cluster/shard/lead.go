@@ -37,10 +37,10 @@ func (m *Manager) run() {
 func (m *Manager) lead(ended <-chan struct{}) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { m.keepInTouch(ctx) })
+	wg.Go(func() { m.runLinks(ctx) })
 	wg.Go(func() {
-		for m.Book() == nil && ctx.Err() == nil { // Only the saved book says that this is a shard.
-			m.awaitOtherBook(ctx, nil, nil)
+		for m.RoutingTable() == nil && ctx.Err() == nil { // Only the saved routing table says that this is a shard.
+			m.awaitTableChange(ctx, nil, nil)
 		}
 		if ctx.Err() == nil {
 			m.mover.lead(ctx)
@@ -54,44 +54,44 @@ func (m *Manager) lead(ended <-chan struct{}) {
 	wg.Wait()
 }
 
-// keepInTouch writes this shard's page, and runs a link for each other shard and a feed for each follower.
-func (m *Manager) keepInTouch(ctx context.Context) {
+// runLinks writes this shard's ShardInfo, and runs a link for each other shard and syncFollower for each follower.
+func (m *Manager) runLinks(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	pace := newPace()
-	wg.Go(func() { pace.run(ctx) })
+	scheduler := newLinkScheduler()
+	wg.Go(func() { scheduler.run(ctx) })
 	links, feeds := workers[string]{}, workers[transport.Target]{}
 	var logged *slots.State
 	var announced struct {
-		page  *slots.Page
-		stamp stamp
+		info     *slots.ShardInfo
+		revision leaderRevision
 	}
 	for ctx.Err() == nil {
-		book, s, stamp := m.Book(), m.machine.Slots(), m.stamp()
-		if page := m.writePage(); page != announced.page || stamp != announced.stamp {
-			announced.page, announced.stamp = page, stamp
-			followers := slices.DeleteFunc(targetsOf(page), func(t transport.Target) bool { return t.NodeID == m.node.ID() })
-			feeds.keep(ctx, &wg, followers, m.feed)
+		table, s, revision := m.RoutingTable(), m.machine.Slots(), m.leaderRevision()
+		if info := m.refreshInfo(); info != announced.info || revision != announced.revision {
+			announced.info, announced.revision = info, revision
+			followers := slices.DeleteFunc(targetsOf(info), func(t transport.Target) bool { return t.NodeID == m.node.ID() })
+			feeds.reconcile(ctx, &wg, followers, m.syncFollower)
 			for shard := range links {
 				trySignal(m.dir.contact(shard).wake)
 			}
-			links.keep(ctx, &wg, m.dir.others(m.node.ShardID()), func(ctx context.Context, shard string) {
-				(&link{m: m, pace: pace, shard: shard}).run(ctx)
+			links.reconcile(ctx, &wg, m.dir.others(m.node.ShardID()), func(ctx context.Context, shard string) {
+				(&link{m: m, scheduler: scheduler, shard: shard}).run(ctx)
 			})
 		}
 		if s != nil && s != logged {
 			m.logChanges(logged, s)
 			logged = s
 		}
-		m.awaitOtherBook(ctx, book, tick.After(refreshPeriod))
+		m.awaitTableChange(ctx, table, tick.After(refreshPeriod))
 	}
 }
 
 // workers has a goroutine for each key.
 type workers[K comparable] map[K]context.CancelFunc
 
-// keep starts the missing goroutines and stops those of other keys.
-func (w workers[K]) keep(ctx context.Context, wg *sync.WaitGroup, keys []K, run func(context.Context, K)) {
+// reconcile starts the missing goroutines and stops those of other keys.
+func (w workers[K]) reconcile(ctx context.Context, wg *sync.WaitGroup, keys []K, run func(context.Context, K)) {
 	wanted := make(map[K]bool, len(keys))
 	for _, key := range keys {
 		wanted[key] = true
@@ -132,11 +132,11 @@ func (m *Manager) logChanges(was, s *slots.State) {
 			m.log.Warn("this shard was removed from its cluster and serves no slots; its nodes can be stopped")
 		}
 	case s.Fenced:
-		if first || s.Age != was.Age {
+		if first || s.Incarnation != was.Incarnation {
 			m.log.Warn("this shard is fenced: it serves no slots until the other shards have said which ones they own",
 				"waiting_for", s.WaitingFor())
 		}
-	case was.Fenced || s.Age != was.Age:
+	case was.Fenced || s.Incarnation != was.Incarnation:
 		m.log.Info("this shard is no longer fenced", "slots", s.Owned.Len())
 		if !s.Lost.Empty() {
 			m.log.Error("THE KEYS OF SOME SLOTS ARE LOST: no shard has them, so this one serves the slots empty",

@@ -24,23 +24,23 @@ const (
 // link keeps a leader in step with one other shard. Each has its own goroutine, so a shard that does not answer delays
 // no other.
 //
-// What a report means depends on the observer's state too. So an exchange is due whenever either side's stamp has
+// What a report means depends on the observer's state too. So an exchange is due whenever either side's revision has
 // changed. The side that has changed starts it at once, and the other finds out at its next check.
 type link struct {
-	m     *Manager
-	pace  *pace
-	shard string
+	m         *Manager
+	scheduler *linkScheduler
+	shard     string
 
-	sent         *slots.Page // the last page of this shard that the peer has received
-	ours, theirs stamp       // as they were before the last successful exchange
-	silentSince  time.Time   // zero while the peer answers
+	sent         *slots.ShardInfo // the last ShardInfo of this shard that the peer has received
+	ours, theirs leaderRevision   // as they were before the last successful exchange
+	silentSince  time.Time        // zero while the peer answers
 }
 
 func (l *link) run(ctx context.Context) {
 	c := l.m.dir.contact(l.shard)
 	for pause := retryMin; ctx.Err() == nil; {
 		var (
-			turn      = l.pace.checks
+			turn      = l.scheduler.checks
 			again     <-chan time.Time
 			newLeader <-chan struct{}
 		)
@@ -49,7 +49,7 @@ func (l *link) run(ctx context.Context) {
 			pause = retryMin
 		} else {
 			l.m.log.Debug("failed to get in step with another shard", "shard", l.shard, "err", err)
-			if turn, newLeader = l.pace.retries, seen.outdated; pause < unreachableAfter {
+			if turn, newLeader = l.scheduler.retries, seen.outdated; pause < unreachableAfter {
 				again, pause = time.After(pause), 2*pause
 			}
 		}
@@ -63,37 +63,37 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// sync sends the pages first. They are small, and clients are waiting for them.
+// sync sends the ShardInfos first. They are small, and clients are waiting for them.
 func (l *link) sync(ctx context.Context) error {
-	reply, err := l.swapPages(ctx)
+	reply, err := l.exchangeInfos(ctx)
 	if err != nil {
 		return err
 	}
-	if digest, _ := l.m.dir.summary(); digest != reply.Digest && l.pace.mayRepair.Swap(false) {
+	if digest, _ := l.m.dir.summary(); digest != reply.Digest && l.scheduler.mayRepair.Swap(false) {
 		if _, err := l.m.gossip(ctx, l.shard, gossip{Have: l.m.dir.versions(), All: true}); err != nil {
 			return err
 		}
 	}
-	if l.ours == l.m.stamp() && l.theirs == reply.Stamp {
+	if l.ours == l.m.leaderRevision() && l.theirs == reply.Revision {
 		return nil
 	}
 	if !l.sharesMove() {
 		wake := l.m.dir.contact(l.shard).wake
 		select {
-		case l.pace.exchanges <- struct{}{}:
-		case <-wake: // Start over, so that a newer page does not wait in this queue.
+		case l.scheduler.exchanges <- struct{}{}:
+		case <-wake: // Start over, so that a newer ShardInfo does not wait in this queue.
 			trySignal(wake)
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		release := sync.OnceFunc(func() { <-l.pace.exchanges })
+		release := sync.OnceFunc(func() { <-l.scheduler.exchanges })
 		defer release()
 		defer time.AfterFunc(exchangeTurn, release).Stop()
 	}
-	ours := l.m.stamp()
+	ours := l.m.leaderRevision()
 	if _, err = l.m.exchange(ctx, l.shard); err == nil {
-		l.ours, l.theirs = ours, reply.Stamp
+		l.ours, l.theirs = ours, reply.Revision
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (l *link) sync(ctx context.Context) error {
 // sharesMove reports whether slots are on their way between the two shards. Clients may then be waiting for the
 // exchange.
 func (l *link) sharesMove() bool {
-	s, theirs := l.m.machine.Slots(), l.m.dir.page(l.shard)
+	s, theirs := l.m.machine.Slots(), l.m.dir.info(l.shard)
 	if s == nil || theirs == nil {
 		return false
 	}
@@ -110,13 +110,14 @@ func (l *link) sharesMove() bool {
 		slices.ContainsFunc(s.Releases, between) || slices.ContainsFunc(theirs.Releases, between)
 }
 
-// swapPages also asks for this shard's own page, in case the peer has one that must be outbid (see pageVersion).
-func (l *link) swapPages(ctx context.Context) (gossipReply, error) {
+// exchangeInfos also asks for this shard's own ShardInfo, in case the peer has one that must be outbid (see
+// infoVersion).
+func (l *link) exchangeInfos(ctx context.Context) (gossipReply, error) {
 	self, start := l.m.node.ShardID(), time.Now()
-	own := l.m.dir.page(self)
-	g := gossip{Have: map[string]pageVersion{self: versionOf(own), l.shard: versionOf(l.m.dir.page(l.shard))}}
+	own := l.m.dir.info(self)
+	g := gossip{Have: map[string]infoVersion{self: versionOf(own), l.shard: versionOf(l.m.dir.info(l.shard))}}
 	if own != l.sent {
-		g.Pages = []*slots.Page{own}
+		g.Infos = []*slots.ShardInfo{own}
 	}
 	reply, err := l.m.gossip(ctx, l.shard, g)
 	if err == nil {
@@ -138,7 +139,7 @@ func (l *link) recordAttempt(took time.Duration, err error) {
 		return
 	}
 	if l.silentSince.IsZero() { // If the attempt outlasted its timeouts, it was this process that stalled.
-		nodes := len(targetsOf(l.m.dir.page(l.shard)))
+		nodes := len(targetsOf(l.m.dir.info(l.shard)))
 		l.silentSince = time.Now().Add(-min(took, time.Duration(nodes)*queryTimeout))
 	}
 	if time.Since(l.silentSince) >= unreachableAfter && l.m.dir.markUnreachable(l.shard, true) {
@@ -147,25 +148,25 @@ func (l *link) recordAttempt(took time.Duration, err error) {
 }
 
 // Each checkPeriod, a leader checks at most checksMax shards that answer and as many that do not, and compares all
-// pages with at most one. Its idle work therefore does not grow with the number of shards.
+// ShardInfos with at most one. Its idle work therefore does not grow with the number of shards.
 const (
 	checkPeriod = time.Second
 	checksMax   = 8
 )
 
-// pace shares out the work of a leader's links.
-type pace struct {
+// linkScheduler shares out the work of a leader's links.
+type linkScheduler struct {
 	// Links take turns by waiting on these unbuffered channels, which serve receivers in order.
 	checks, retries chan struct{}
 	exchanges       chan struct{} // a semaphore
 	mayRepair       atomic.Bool
 }
 
-func newPace() *pace {
-	return &pace{checks: make(chan struct{}), retries: make(chan struct{}), exchanges: make(chan struct{}, exchangesMax)}
+func newLinkScheduler() *linkScheduler {
+	return &linkScheduler{checks: make(chan struct{}), retries: make(chan struct{}), exchanges: make(chan struct{}, exchangesMax)}
 }
 
-func (p *pace) run(ctx context.Context) {
+func (p *linkScheduler) run(ctx context.Context) {
 	for p.mayRepair.Store(true); tick.Wait(ctx, checkPeriod); {
 		p.mayRepair.Store(true)
 		for range checksMax {

@@ -19,9 +19,10 @@ type Config struct {
 	Node   *cluster.Node
 	Peers  cluster.Peers
 	Logger *slog.Logger
-	// Saved is what Save was last given, or nil. Save persists the book, and is called from one background goroutine.
+	// Saved is what Save was last given, or nil. Save persists the routing table, and is called from one background
+	// goroutine.
 	Saved []byte
-	Save  func(book []byte) error
+	Save  func(table []byte) error
 	// BatchBytes is the size of a move's batches. It defaults to 256 KiB.
 	BatchBytes int
 }
@@ -55,9 +56,9 @@ func Start(cfg Config) *Manager {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.dir = newDirectory(m.machine.Slots, m.selfNode)
 	if err := m.dir.load(cfg.Saved); err != nil {
-		m.log.Warn("ignoring the saved book of shards", "err", err)
+		m.log.Warn("ignoring the saved routing table", "err", err)
 	}
-	m.machine.OnSlots(func() { m.dir.book() })
+	m.machine.OnSlots(func() { m.dir.table() })
 	m.machine.SetRouter(m.ownerAddr)
 	m.mover, m.publisher = newMover(m), newPublisher(m)
 	m.registerHandlers()
@@ -75,16 +76,17 @@ func (m *Manager) Close() {
 	m.wg.Wait()
 }
 
-// Book returns the current book, or nil in a cluster without other shards. It takes no lock, except at the moment of a
-// change. The slots on this shard's own page are always those of this node's applied state.
-func (m *Manager) Book() *slots.Book { return m.dir.book() }
+// RoutingTable returns the current routing table, or nil in a cluster without other shards. It takes no lock, except at
+// the moment of a change. The slots in this shard's own ShardInfo are always those of this node's applied state.
+func (m *Manager) RoutingTable() *slots.RoutingTable { return m.dir.table() }
 
-// Changed returns a channel that is closed at the next change of Book or of fsm.Machine.Slots.
+// Changed returns a channel that is closed at the next change of RoutingTable or of fsm.Machine.Slots.
 func (m *Manager) Changed() <-chan struct{} { return m.dir.view.Load().replaced }
 
-// otherOwner returns the page of the other shard to which the book routes a slot, or nil. The page has a leader.
-func (m *Manager) otherOwner(slot int) *slots.Page {
-	if b := m.Book(); b != nil {
+// otherOwner returns the ShardInfo of the other shard to which the routing table routes a slot, or nil. The ShardInfo
+// has a leader.
+func (m *Manager) otherOwner(slot int) *slots.ShardInfo {
+	if b := m.RoutingTable(); b != nil {
 		if p := b.Owner(slot); p != nil && p.Shard != b.Self && p.Leader() != nil {
 			return p
 		}
@@ -92,7 +94,7 @@ func (m *Manager) otherOwner(slot int) *slots.Page {
 	return nil
 }
 
-// ownerAddr returns the address for a MOVED reply, or "" if the book routes the slot to no other shard.
+// ownerAddr returns the address for a MOVED reply, or "" if the routing table routes the slot to no other shard.
 func (m *Manager) ownerAddr(slot int) string {
 	if p := m.otherOwner(slot); p != nil {
 		return withoutBrackets.Replace(p.Leader().RespAddr)

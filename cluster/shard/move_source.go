@@ -18,7 +18,7 @@ const (
 	// batchBytesDefault is small enough that a batch delays the target's clients by a few milliseconds at most.
 	batchBytesDefault = 256 << 10
 	// exportIdleMax is how long an export is kept without a request.
-	exportIdleMax = pullPatience + 5*time.Second
+	exportIdleMax = pullTimeout + 5*time.Second
 )
 
 var errNoExport = errors.New("its leader has changed, or has waited too long for the target")
@@ -74,7 +74,7 @@ func (v *mover) handlePull(peer transport.Identity, body []byte) ([]byte, error)
 // exportFor returns the export that a request refers to, and opens it for the first batch.
 func (v *mover) exportFor(req *pullRequest) (*export, error) {
 	v.closeExports(func(e *export) bool { // A target has one move at a time.
-		return e.move.Target == req.Move.Target && e.move.Begun.Compare(req.Move.Begun) < 0
+		return e.move.Target == req.Move.Target && e.move.StartRevision.Compare(req.Move.StartRevision) < 0
 	})
 	v.mu.Lock()
 	defer v.mu.Unlock()

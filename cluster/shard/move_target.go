@@ -13,8 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
-// pullPatience is how long the target asks for one batch before it abandons the move.
-const pullPatience = 10 * time.Second
+// pullTimeout is how long the target asks for one batch before it abandons the move.
+const pullTimeout = 10 * time.Second
 
 var (
 	errMoveEnded   = errors.New("the move was canceled or abandoned")
@@ -72,7 +72,7 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 		if prefetch.Wait(); current.Batch.Synced {
 			pullNext() // The changes must be applied faster than they are made, so there is no rest.
 		} else {
-			rest(ctx, began)
+			yieldToClients(ctx, began)
 		}
 	}
 	return slots.Batch{}, pullErr
@@ -102,15 +102,15 @@ func (v *mover) pull(ctx context.Context, move *slots.Move, previous pullRespons
 		if err == nil {
 			return decodePull(resp)
 		}
-		if time.Since(start) > pullPatience || !tick.Sleep(ctx, moveRetryMin) {
+		if time.Since(start) > pullTimeout || !tick.Sleep(ctx, moveRetryMin) {
 			return pullResponse{}, fmt.Errorf("no data from the source: %w", err)
 		}
 	}
 	return pullResponse{}, errMoveEnded
 }
 
-// hangUp lets the source free an export at once. Otherwise it does so after exportIdleMax.
-func (v *mover) hangUp(ctx context.Context, move *slots.Move) {
+// closeExport lets the source free an export at once. Otherwise it does so after exportIdleMax.
+func (v *mover) closeExport(ctx context.Context, move *slots.Move) {
 	if req, err := json.Marshal(pullRequest{Move: *move}); err == nil {
 		_, _ = v.m.call(ctx, move.Source, methodPull, req)
 	}

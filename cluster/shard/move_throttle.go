@@ -11,11 +11,11 @@ import (
 const (
 	// throttleWindow is the time over which the target's progress is judged.
 	throttleWindow = 250 * time.Millisecond
-	// patientWindow replaces it while writes are not slowed yet and the backlog is between the two limits, far from both
+	// longWindow replaces it while writes are not slowed yet and the backlog is between the two limits, far from both
 	// the release and an overflow. One garbage collection at the target then slows nobody.
-	patientWindow     = 3 * time.Second
-	patientBacklogMin = 1 << 20
-	patientBacklogMax = copyBacklogMax
+	longWindow           = 3 * time.Second
+	longWindowBacklogMin = 1 << 20
+	longWindowBacklogMax = copyBacklogMax
 	// copyBacklogMax is the backlog from which writes are slowed during the copy, when none of it is sent yet. They may
 	// then use the remaining space at a rate that would fill it in copyHorizon, so they never quite do.
 	copyBacklogMax = fsm.SlotBacklogBytesMax / 2
@@ -50,19 +50,19 @@ func (t *throttle) update(now time.Time, b slots.Batch, backlog int) (toggled bo
 			t.rate = max(rateMin, float64(fsm.SlotBacklogBytesMax-backlog)/copyHorizon.Seconds())
 		}
 	case window < throttleWindow,
-		window < patientWindow && !wasOn && backlog > patientBacklogMin && backlog < patientBacklogMax:
+		window < longWindow && !wasOn && backlog > longWindowBacklogMin && backlog < longWindowBacklogMax:
 		return false
 	default:
 		sent := float64(b.Bytes - t.sent)
-		t.steer(sent/window.Seconds(), (sent+float64(backlog-t.backlog))/window.Seconds())
+		t.adjustRate(sent/window.Seconds(), (sent+float64(backlog-t.backlog))/window.Seconds())
 	}
 	t.since, t.sent, t.backlog = now, b.Bytes, backlog
 	return wasOn != (t.rate > 0)
 }
 
-// steer keeps the rate of new changes between a quarter and three quarters of the rate at which they are sent. It
+// adjustRate keeps the rate of new changes between a quarter and three quarters of the rate at which they are sent. It
 // needs feedback because a short command, such as a script's call, can cause many changes.
-func (t *throttle) steer(sent, added float64) {
+func (t *throttle) adjustRate(sent, added float64) {
 	switch {
 	case added > sent*3/4 && t.rate == 0:
 		t.rate = max(rateMin, sent/2)

@@ -18,8 +18,8 @@ const (
 	moveRetryMax = 2 * time.Second
 	// attemptsMax ends a migration whose moves keep failing, since each one loads both shards.
 	attemptsMax = 100
-	// restMax limits a rest, because a slow step has mostly waited for the network or a disk.
-	restMax = 10 * time.Millisecond
+	// yieldMax limits a rest, because a slow step has mostly waited for the network or a disk.
+	yieldMax = 10 * time.Millisecond
 )
 
 // mover runs this shard's part in migrations. The target drives a move (move_target.go), and the source answers its
@@ -77,12 +77,14 @@ func (v *mover) sweep(ctx context.Context) error {
 	if !v.m.machine.NeedsSweep() {
 		return errNoWork
 	}
-	defer rest(ctx, time.Now())
+	defer yieldToClients(ctx, time.Now())
 	return v.m.node.ApplySlots(slots.Step{Op: slots.OpSweep}, nil)
 }
 
-// rest leaves the log and the state machine to clients for as long as a step of bulk work has taken.
-func rest(ctx context.Context, began time.Time) { tick.Sleep(ctx, min(time.Since(began), restMax)) }
+// yieldToClients leaves the log and the state machine to clients for as long as a step of bulk work has taken.
+func yieldToClients(ctx context.Context, began time.Time) {
+	tick.Sleep(ctx, min(time.Since(began), yieldMax))
+}
 
 // migrate runs one move of the oldest migration that can begin.
 func (v *mover) migrate(ctx context.Context) error {
@@ -163,7 +165,7 @@ func (v *mover) run(ctx context.Context, migration string, move *slots.Move) err
 		_ = v.fail(migration, err)
 	}
 	_ = v.abandon(move, err) // If this fails, the next call of migrate or the next leader does it.
-	v.hangUp(ctx, move)
+	v.closeExport(ctx, move)
 	return err
 }
 

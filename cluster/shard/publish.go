@@ -21,8 +21,8 @@ const (
 	outboxBytesMax = 32 << 20
 	// messageOverhead is what a queued message costs beside its bytes.
 	messageOverhead = 32
-	// publishPatience is how long messages wait for a shard's leader. It covers an election.
-	publishPatience = 5 * time.Second
+	// publishTimeout is how long messages wait for a shard's leader. It covers an election.
+	publishTimeout = 5 * time.Second
 	// A request starts with the id of the sender's outbox and a serial number, u64 each. An EntryMessages's body
 	// follows.
 	publishHeaderBytes = 16
@@ -130,7 +130,7 @@ func (p *publisher) send(ctx context.Context, shard string, req []byte) error {
 	for start := time.Now(); ; {
 		_, err := p.m.call(ctx, shard, methodPublish, req)
 		_, refused := errors.AsType[*transport.RemoteError](err)
-		if !refused && !transport.NeverSent(err) || time.Since(start) > publishPatience || !tick.Sleep(ctx, moveRetryMin) {
+		if !refused && !transport.NeverSent(err) || time.Since(start) > publishTimeout || !tick.Sleep(ctx, moveRetryMin) {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ const (
 	methodPull     = transport.ShardMethodMin     // see pullRequest
 	methodPublish  = transport.ShardMethodMin + 1 // see publisher
 	methodGossip   = transport.ShardMethodMin + 2 // gossip -> gossipReply
-	methodBook     = transport.ShardMethodMin + 3 // the same, from a leader to its follower
+	methodTable    = transport.ShardMethodMin + 3 // the same, from a leader to its follower
 	methodExchange = transport.ShardMethodMin + 4 // statement -> statement
 	methodStatus   = transport.ShardMethodMin + 5 // nothing -> slots.ShardStatus
 	methodAdmin    = transport.ShardMethodMin + 6 // slots.Request -> nothing
@@ -27,7 +27,7 @@ const (
 func (m *Manager) registerHandlers() {
 	m.handlers = map[byte]handler{
 		methodGossip:   serve(m, m.onLeader, m.handleGossip),
-		methodBook:     serve(m, m.fromOwnLeader, m.handleBook),
+		methodTable:    serve(m, m.fromOwnLeader, m.handleTable),
 		methodExchange: serve(m, m.onConfirmedLeader, m.handleExchange),
 		methodStatus:   serve(m, m.onConfirmedLeader, m.handleStatus),
 		methodAdmin:    serve(m, m.onConfirmedLeader, m.handleAdmin),

@@ -8,28 +8,28 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
-// saveDelay is how long a change of the book may stay unsaved, unless it changes an address.
+// saveDelay is how long a change of the routing table may stay unsaved, unless it changes an address.
 const saveDelay = 2 * time.Second
 
-// savedBook is what Config.Save is given, in JSON.
-type savedBook struct {
-	Cluster string        `json:"cluster"`
-	Pages   []*slots.Page `json:"pages"`
+// savedTable is what Config.Save is given, in JSON.
+type savedTable struct {
+	Cluster string             `json:"cluster"`
+	Infos   []*slots.ShardInfo `json:"pages"`
 }
 
 func (d *directory) load(saved []byte) error {
 	if len(saved) == 0 {
 		return nil
 	}
-	var b savedBook
+	var b savedTable
 	if err := json.Unmarshal(saved, &b); err != nil {
 		return err
 	}
-	d.learn(b.Cluster, b.Pages...)
+	d.learn(b.Cluster, b.Infos...)
 	return nil
 }
 
-// saveLoop saves the pages when they change, until the manager is closed.
+// saveLoop saves the ShardInfos when they change, until the manager is closed.
 func (m *Manager) saveLoop() {
 	for failing := false; m.ctx.Err() == nil; {
 		select {
@@ -44,7 +44,7 @@ func (m *Manager) saveLoop() {
 		}
 		err := m.save()
 		if err != nil && !failing {
-			m.log.Warn("failed to save the book of shards", "err", err)
+			m.log.Warn("failed to save the routing table", "err", err)
 		}
 		if failing = err != nil; failing {
 			trySignal(m.dir.unsaved)
@@ -53,8 +53,8 @@ func (m *Manager) saveLoop() {
 }
 
 func (m *Manager) save() error {
-	pages, _ := m.dir.pagesAfter(nil)
-	b, err := json.Marshal(savedBook{m.dir.clusterID(), pages})
+	infos, _ := m.dir.infosAfter(nil)
+	b, err := json.Marshal(savedTable{m.dir.clusterID(), infos})
 	if err != nil {
 		return err
 	}

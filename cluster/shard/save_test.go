@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
-// testdata/format-1/shards is the book that a node of a two-shard cluster saved. The file never changes.
-func TestSavedBookFormat(t *testing.T) {
+// testdata/format-1/shards is the routing table that a node of a two-shard cluster saved. The file never changes.
+func TestSavedTableFormat(t *testing.T) {
 	dir, err := storage.Open(storage.Options{Path: t.TempDir(), NodeID: "n1"})
 	testenv.Must(t, err)
 	defer dir.Close()
@@ -22,14 +22,14 @@ func TestSavedBookFormat(t *testing.T) {
 	}
 	testenv.Must(t, err)
 	var owned slots.Set
-	pages, _ := d.pagesAfter(nil)
-	for _, p := range pages {
+	infos, _ := d.infosAfter(nil)
+	for _, p := range infos {
 		owned = owned.Union(p.Owned)
 		if leader := p.Leader(); leader == nil || leader.RaftAddr == "" {
-			t.Errorf("no leader's address on the page %+v", p)
+			t.Errorf("no leader's address on the info %+v", p)
 		}
 	}
-	if len(pages) != 2 || owned != slots.All() || d.clusterID() == "" {
-		t.Errorf("cluster %q has %d pages with the slots %s", d.clusterID(), len(pages), owned)
+	if len(infos) != 2 || owned != slots.All() || d.clusterID() == "" {
+		t.Errorf("cluster %q has %d infos with the slots %s", d.clusterID(), len(infos), owned)
 	}
 }

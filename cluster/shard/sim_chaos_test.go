@@ -126,7 +126,7 @@ func (op *operator) finish() {
 	phases := map[slots.Phase]int{}
 	for _, s := range op.All() {
 		state := s.State()
-		if state.Age != 0 && !state.Removed {
+		if state.Incarnation != 0 && !state.Removed {
 			op.Violation("shard %s has fenced itself, though it lost no entry", s.Name)
 		}
 		for i := range state.Migrations {

@@ -52,7 +52,7 @@ func TestSimFindsEarlyDeletion(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s.misleadSource(cutPoint{"release", true}, func(r *slots.Report) {
 			r.Import = new(*r.Import)
-			r.Import.Last.Release = slots.Proof{Version: 1}
+			r.Import.Last.Release = slots.ReleasePoint{Version: 1}
 		})
 		testenv.Must(s.T, s.target.WaitLeader().Manager().Admin(s.T.Context(), cancelRequest(s.request)))
 		s.HealAll()

@@ -48,8 +48,8 @@ func (m *Manager) statusOf(ctx context.Context, shard string) (st slots.ShardSta
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err := m.retry(ctx, func() error { return m.ask(ctx, question{shard, methodStatus, nil, &st}) }); err != nil {
-		st = slots.ShardStatus{Page: *cmp.Or(m.dir.page(shard), &slots.Page{Shard: shard}), Error: err.Error()}
+	if err := m.retry(ctx, func() error { return m.ask(ctx, shardRequest{shard, methodStatus, nil, &st}) }); err != nil {
+		st = slots.ShardStatus{ShardInfo: *cmp.Or(m.dir.info(shard), &slots.ShardInfo{Shard: shard}), Error: err.Error()}
 		st.Unreachable = true
 	}
 	return st
@@ -69,11 +69,11 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		s.Shard, s.Owned = m.node.ShardID(), slots.All()
 	}
 	st := slots.ShardStatus{
-		Page: *m.describe(&s.Report), Memory: m.machine.Memory(), MaxMemory: m.node.MaxMemory(),
+		ShardInfo: *m.describe(&s.Report), Memory: m.machine.Memory(), MaxMemory: m.node.MaxMemory(),
 		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost,
 	}
-	if written := m.dir.page(s.Shard); written != nil {
+	if written := m.dir.info(s.Shard); written != nil {
 		st.Serial = written.Serial
 	}
 	for _, keyspace := range m.machine.Keyspaces() {

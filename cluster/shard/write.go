@@ -19,15 +19,15 @@ type remoteWrite struct {
 	Args [][]byte `json:"args"`
 }
 
-// WriteAtOwner sends a write, once, to the other shard that the book names as the owner of its slot, and discards the
-// reply. The write counts as refused if that shard does not own the slot when it applies it.
+// WriteAtOwner sends a write, once, to the other shard that the routing table names as the owner of its slot, and
+// discards the reply. The write counts as refused if that shard does not own the slot when it applies it.
 func (m *Manager) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome {
 	owner := m.otherOwner(slot)
 	if owner == nil {
 		return command.Refused
 	}
 	var applied bool
-	q := question{owner.Shard, methodWrite, remoteWrite{rand.Uint64(), db, args}, &applied}
+	q := shardRequest{owner.Shard, methodWrite, remoteWrite{rand.Uint64(), db, args}, &applied}
 	switch resp, err := m.askNode(ctx, q, targetOf(owner.Leader())); {
 	case transport.NeverSent(err), err == nil && resp.Error != "":
 		return command.Refused

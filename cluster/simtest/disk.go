@@ -35,7 +35,7 @@ type Disk struct {
 	instance        string
 	clusterID       string
 	level           uint32
-	shardBook       []byte
+	routingTable    []byte
 
 	size       int           // in bytes; 0 means unlimited
 	occupied   int           // bytes used by other programs
@@ -96,7 +96,7 @@ func (d *Disk) crashImageLocked() *Disk {
 	var complete bool
 	f.log, complete = d.log.afterCrash(d.rng)
 	maps.Copy(f.stable, d.stable)
-	f.shardBook = d.shardBook
+	f.routingTable = d.routingTable
 	f.snapshots, f.snapSerial, f.clusterID, f.level = slices.Clone(d.snapshots), d.snapSerial, d.clusterID, d.level
 	f.size, f.occupied, f.free, f.delayMax, f.delayFloor, f.rate, f.lazy = d.size, d.occupied, d.free, d.delayMax, d.delayFloor, d.rate, d.lazy
 	if complete { // otherwise all later writes are lost too

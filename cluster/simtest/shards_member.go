@@ -39,7 +39,7 @@ func (p *process) startManager() {
 	log, _ := loggers(p.m.Host())
 	cfg := shard.Config{
 		Node: p.node, Peers: peers{p.ep}, Logger: cmp.Or(log, slog.New(slog.DiscardHandler)).With("node", p.m.Host()),
-		Saved: load(&p.disk.mu, &p.disk.shardBook), Save: p.disk.saveShardBook,
+		Saved: load(&p.disk.mu, &p.disk.routingTable), Save: p.disk.saveRoutingTable,
 	}
 	if s.opts.TuneShard != nil {
 		s.opts.TuneShard(&cfg)
@@ -62,7 +62,7 @@ func (p *process) followSteps() {
 	}
 }
 
-func (d *Disk) saveShardBook(book []byte) error {
-	book = bytes.Clone(book)
-	return d.write("the book of shards", func(d *Disk) error { d.shardBook = book; return nil })
+func (d *Disk) saveRoutingTable(table []byte) error {
+	table = bytes.Clone(table)
+	return d.write("the routing table", func(d *Disk) error { d.routingTable = table; return nil })
 }

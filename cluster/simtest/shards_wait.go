@@ -13,7 +13,7 @@ import (
 const settleLimit, settlePoll = 2 * time.Minute, 50 * time.Millisecond
 
 // WaitSettled waits until no migration or fence is left, every slot has one owner, no running member holds a key of a
-// slot that its shard does not own, and all books are correct. Clients may keep writing.
+// slot that its shard does not own, and all routing tables are correct. Clients may keep writing.
 func (c *Shards) WaitSettled() {
 	c.T.Helper()
 	for end := time.Now().Add(settleLimit); ; time.Sleep(settlePoll) {
@@ -59,21 +59,21 @@ func (c *Shards) checkSettled() error {
 }
 
 func (p *process) checkSettled(active []*Shard) error {
-	book := p.manager.Book()
-	if book == nil || len(book.Pages) != len(active) {
-		return fmt.Errorf("its book does not have %d pages", len(active))
+	table := p.manager.RoutingTable()
+	if table == nil || len(table.Shards) != len(active) {
+		return fmt.Errorf("its routing table does not have %d infos", len(active))
 	}
 	routes := map[string]slots.Set{}
-	for i, set := range book.Routes() {
-		routes[book.Pages[i].Shard] = set
+	for i, set := range table.Routes() {
+		routes[table.Shards[i].Shard] = set
 	}
 	for _, s := range active {
-		page, leader := book.Page(s.ID), s.Leader()
-		if page == nil || routes[s.ID] != s.State().Owned {
-			return fmt.Errorf("its book routes slots %q to shard %s", routes[s.ID], s.Name)
+		info, leader := table.Shard(s.ID), s.Leader()
+		if info == nil || routes[s.ID] != s.State().Owned {
+			return fmt.Errorf("its routing table routes slots %q to shard %s", routes[s.ID], s.Name)
 		}
-		if named := page.Leader(); page.Unreachable || leader == nil || named == nil || named.RespAddr != leader.Self().RespAddr {
-			return fmt.Errorf("its book does not name the leader of shard %s: %+v", s.Name, *page)
+		if named := info.Leader(); info.Unreachable || leader == nil || named == nil || named.RespAddr != leader.Self().RespAddr {
+			return fmt.Errorf("its routing table does not name the leader of shard %s: %+v", s.Name, *info)
 		}
 	}
 	var stray error
@@ -114,7 +114,7 @@ func describeState(s *slots.State) string {
 	if s == nil {
 		return "not a shard"
 	}
-	text := fmt.Sprintf("%.4s at %x.%d, epoch %d, owns %q", s.Shard, s.Age, s.Version, s.Epoch, s.Owned)
+	text := fmt.Sprintf("%.4s at %x.%d, epoch %d, owns %q", s.Shard, s.Incarnation, s.Version, s.Epoch, s.Owned)
 	if s.Removed {
 		text += ", removed"
 	}
@@ -126,9 +126,9 @@ func (c *Shards) describe() (text string) {
 		text += fmt.Sprintf("shard %s: %s\n", s.Name, describeState(s.State()))
 		if s.Leader() == nil {
 			text += s.describe()
-		} else if book := s.Leader().process().manager.Book(); book != nil {
-			for _, p := range book.Pages {
-				text += fmt.Sprintf("  its page of %.4s (unreachable: %v):", p.Shard, p.Unreachable)
+		} else if table := s.Leader().process().manager.RoutingTable(); table != nil {
+			for _, p := range table.Shards {
+				text += fmt.Sprintf("  its info of %.4s (unreachable: %v):", p.Shard, p.Unreachable)
 				for _, n := range p.Nodes {
 					text += " " + n.Name + "@" + n.RaftAddr
 				}
@@ -159,10 +159,10 @@ func (c *Shards) Reconnect() (pairs int) {
 	return pairs
 }
 
-// hasLost reports whether the leader of s has a page of another shard on which no address is right.
+// hasLost reports whether the leader of s has a ShardInfo of another shard in which no address is right.
 func (s *Shard) hasLost(other *Shard) bool {
-	book := s.WaitLeader().process().manager.Book()
-	return book != nil && slices.ContainsFunc(book.Pages, func(p *slots.Page) bool {
+	table := s.WaitLeader().process().manager.RoutingTable()
+	return table != nil && slices.ContainsFunc(table.Shards, func(p *slots.ShardInfo) bool {
 		return p.Shard == other.ID && !slices.ContainsFunc(p.Nodes, func(n slots.Node) bool {
 			return slices.ContainsFunc(other.Members(), func(m *Member) bool { return m.ID == n.Name && m.Self().RaftAddr == n.RaftAddr })
 		})

@@ -23,14 +23,14 @@ func ReadBook(path string, v any) error { return readHint(path, bookName, v) }
 // SaveBook replaces the saved addresses of the other nodes. Calls must not overlap.
 func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, v) }
 
-// LoadShards returns the saved book of shards, or nil. The caller may continue without it after an error.
+// LoadShards returns the saved routing table, or nil. The caller may continue without it after an error.
 func (d *Dir) LoadShards() ([]byte, error) {
 	var book json.RawMessage
 	err := readHint(d.opts.Path, shardsName, &book)
 	return book, err
 }
 
-// SaveShards replaces the book of shards, which must be JSON. Calls must not overlap.
+// SaveShards replaces the routing table, which must be JSON. Calls must not overlap.
 func (d *Dir) SaveShards(book []byte) error { return d.saveHint(shardsName, json.RawMessage(book)) }
 
 // LoadHistory decodes the console's history into v. It leaves v unchanged if none was saved.

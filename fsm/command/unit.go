@@ -10,7 +10,7 @@ import (
 // The body of a log entry of calls is a sequence of units:
 //
 //	call:  1  db  argc  { len bytes }*argc
-//	txn:   2  nwatch { db  len key  version  born }*nwatch  ncalls { db  argc  { len bytes }*argc }*ncalls
+//	txn:   2  nwatch { db  len key  version  seq }*nwatch  ncalls { db  argc  { len bytes }*argc }*ncalls
 //
 // Numbers are unsigned varints. In a transaction argc 0 stands for a command that the connection answers itself.
 const (

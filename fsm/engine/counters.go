@@ -16,21 +16,21 @@ type Counters struct {
 // AtomicCounters are Counters that several goroutines add to.
 type AtomicCounters struct{ Hits, Misses, Expired, Evicted atomic.Uint64 }
 
-// tally holds the counts of one Tx, so that atomic additions are paid per batch and not per key.
-type tally struct{ hits, misses, expired, Evicted uint64 }
+// txCounters holds the counts of one Tx, so that atomic additions are paid per batch and not per key.
+type txCounters struct{ hits, misses, expired, Evicted uint64 }
 
 // Add adds the counts of tx and resets them.
 func (c *AtomicCounters) Add(tx *Tx) {
-	if t := tx.tally; t != (tally{}) {
+	if t := tx.txCounters; t != (txCounters{}) {
 		c.Hits.Add(t.hits)
 		c.Misses.Add(t.misses)
 		c.Expired.Add(t.expired)
 		c.Evicted.Add(t.Evicted)
-		tx.tally = tally{}
+		tx.txCounters = txCounters{}
 	}
 }
 
-func (t *tally) count(found bool) {
+func (t *txCounters) count(found bool) {
 	if found {
 		t.hits++
 	} else {

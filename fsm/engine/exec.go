@@ -79,3 +79,13 @@ func Run(tx *Tx, c *command.Call, r command.Reply) {
 	tx.trackCall(c)
 	tx.Execute(c, r)
 }
+
+// Execute runs the executor of a call and passes its effects on to journals and replicas.
+func (tx *Tx) Execute(c *command.Call, r command.Reply) {
+	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) {
+		tx.executeRecorded(c, r)
+	} else {
+		ExecutorOf(c.Spec)(tx, c, r)
+	}
+	tx.PropagateCall(c)
+}

@@ -29,16 +29,6 @@ type Journal interface {
 // ErrOutsideSlots is the value of the panic that enforces Tx.Confined.
 var ErrOutsideSlots = errors.New("a key is outside the slots of the move")
 
-// Execute runs the executor of a call and passes its effects on to journals and replicas.
-func (tx *Tx) Execute(c *command.Call, r command.Reply) {
-	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) {
-		tx.executeRecorded(c, r)
-	} else {
-		ExecutorOf(c.Spec)(tx, c, r)
-	}
-	tx.PropagateCall(c)
-}
-
 // WritesKeys reports whether a command changes the keys that it names, and does so itself rather than through a script.
 func WritesKeys(spec *command.Spec) bool { return spec.Is(command.Write) && spec.HasKeys() }
 

@@ -68,8 +68,8 @@ func (e *Propagation) Begin() {
 }
 
 const (
-	effectMulti = "*1\r\n$5\r\nMULTI\r\n"
-	effectExec  = "*1\r\n$4\r\nEXEC\r\n"
+	encodedMulti = "*1\r\n$5\r\nMULTI\r\n"
+	encodedExec  = "*1\r\n$4\r\nEXEC\r\n"
 )
 
 // End finishes a unit. A single command is sent without MULTI.
@@ -78,9 +78,9 @@ func (e *Propagation) End() {
 	switch {
 	case e.Listen == nil || e.commands == 0:
 	case e.commands == 1:
-		e.stream = append(e.stream[:e.multiAt], e.stream[e.multiAt+len(effectMulti):]...)
+		e.stream = append(e.stream[:e.multiAt], e.stream[e.multiAt+len(encodedMulti):]...)
 	default:
-		e.stream = append(e.stream, effectExec...)
+		e.stream = append(e.stream, encodedExec...)
 	}
 }
 
@@ -110,7 +110,7 @@ func (e *Propagation) Head(db, n int) {
 	}
 	if e.inUnit && e.commands == 0 { // MULTI follows SELECT, as in Redis 7.0
 		e.multiAt = len(e.stream)
-		e.stream = append(e.stream, effectMulti...)
+		e.stream = append(e.stream, encodedMulti...)
 	}
 	e.commands++
 	e.appendLength('*', n)

@@ -63,7 +63,7 @@ type Tx struct {
 	hashed []byte
 	hash   uint64
 	view   store.View // backs the packed collection that Find returned last
-	tally
+	txCounters
 }
 
 const streamIDBytesMax = 41 // two 20-digit numbers and a dash

@@ -27,7 +27,7 @@ type undoLog struct {
 	// The remaining fields save buffer lengths and counters from the start of the script.
 	events, ready, effects       int
 	effectsDB, multiAt, commands int
-	tally                        tally
+	tally                        txCounters
 }
 
 // undoStep records the previous item of a key. was is nil if the key did not exist.
@@ -44,7 +44,7 @@ const undoRetainMax = 1024 // larger buffers are released after use
 func (u *undoLog) Begin(tx *Tx) {
 	m := tx.State
 	e := &m.Propagation
-	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.tally
+	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.txCounters
 	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
 	u.effectsDB, u.multiAt, u.commands = e.DB, e.multiAt, e.commands
 	for _, j := range tx.State.Journals {
@@ -87,7 +87,7 @@ func (u *undoLog) Rollback(tx *Tx) {
 	e.clearTouched()
 	e.stream = e.stream[:u.effects]
 	e.DB, e.multiAt, e.commands = u.effectsDB, u.multiAt, u.commands
-	tx.tally = u.tally
+	tx.txCounters = u.tally
 	for _, j := range tx.State.Journals {
 		j.Rollback()
 	}

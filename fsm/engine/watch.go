@@ -23,8 +23,8 @@ func (m *State) WatchesHold(ws []command.Watch) bool {
 		if w.DB < 0 || w.DB >= len(m.DBs) {
 			return false
 		}
-		version, born := m.WatchState(w.DB, w.Key, m.Now)
-		if version != w.Version || born != w.CreatedSeq || version == versionElsewhere {
+		version, createdSeq := m.WatchState(w.DB, w.Key, m.Now)
+		if version != w.Version || createdSeq != w.CreatedSeq || version == versionElsewhere {
 			return false
 		}
 	}
@@ -33,7 +33,7 @@ func (m *State) WatchesHold(ws []command.Watch) bool {
 
 // WatchState returns what WATCH records for a key at time now. For a hash the second result counts the expired fields
 // that have not been removed yet, because their expiry does not change the version.
-func (m *State) WatchState(db int, key []byte, now int64) (version, born uint64) {
+func (m *State) WatchState(db int, key []byte, now int64) (version, createdSeq uint64) {
 	if db >= len(m.DBs) {
 		return 0, 0
 	}
@@ -43,14 +43,14 @@ func (m *State) WatchState(db int, key []byte, now int64) (version, born uint64)
 			return versionElsewhere, 0
 		}
 		if m.Departures != nil {
-			born = m.Departures.Get(slot)
+			createdSeq = m.Departures.Get(slot)
 		}
 	}
 	hash := m.Hash.Sum(key)
 	if it := m.DBs[db].Get(hash, key); it != nil && !it.Expired(now) {
-		return m.VersionOf(it), born + uint64(it.FieldsDue(now))
+		return m.VersionOf(it), createdSeq + uint64(it.FieldsDue(now))
 	}
-	return 0, born + m.VersionBase + m.Created.Get(creationBucket(hash, db))
+	return 0, createdSeq + m.VersionBase + m.Created.Get(creationBucket(hash, db))
 }
 
 // BreakWatches makes the watches on slots that the shard has just lost fail, even if the slots come back.

@@ -35,9 +35,9 @@ type Status struct {
 	Shards []ShardStatus `json:"shards"`
 }
 
-// ShardStatus describes one shard. If its leader did not answer, Error says why and Page is the last known one.
+// ShardStatus describes one shard. If its leader did not answer, Error says why and ShardInfo is the last known one.
 type ShardStatus struct {
-	Page
+	ShardInfo
 	Error string `json:"error,omitempty"`
 	// Keys counts the keys that the shard serves. Memory includes hidden keys, and MaxMemory is 0 without a limit.
 	Keys      int64 `json:"keys"`

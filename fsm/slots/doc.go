@@ -5,7 +5,7 @@
 // Shards learn about each other from Reports, which are copies of committed state and may arrive late, twice or never.
 // In every order of steps, at most one shard has a slot in State.Owned.
 //
-// Book routes clients and decides nothing. Request and Status are the operator's interface.
+// RoutingTable routes clients and decides nothing. Request and Status are the operator's interface.
 //
-// A State, Report, Page or Book is immutable once it is shared, so any goroutine may read it.
+// A State, Report, ShardInfo or RoutingTable is immutable once it is shared, so any goroutine may read it.
 package slots

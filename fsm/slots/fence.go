@@ -7,7 +7,7 @@ import (
 )
 
 // A shard that has lost the end of its log may lack a release, so that two shards would serve a slot, or the last batch
-// of an import, so that none would. It therefore fences itself: it takes a new age and serves nothing.
+// of an import, so that none would. It therefore fences itself: it takes a new incarnation and serves nothing.
 //
 // Each peer that observes the fence abandons its import and takes part in no move until the fence ends. What the peers
 // own can then no longer grow, so the fenced shard settles on exactly the slots that none of them owns. Several fenced
@@ -26,18 +26,18 @@ func (c *Copy) newerThan(o *Copy) bool {
 	return c.Epoch > o.Epoch || c.Epoch == o.Epoch && o.Imported && !c.Imported
 }
 
-const ageTimeBits = 48
+const incarnationTimeBits = 48
 
-// NewAge returns the age of a shard that was recovered into the given generation (docs/adr/0023). The time, in
-// milliseconds, distinguishes shards that go back to the same state twice.
-func NewAge(generation int, now int64) uint64 {
-	return uint64(generation)<<ageTimeBits | uint64(now)&(1<<ageTimeBits-1)
+// NewIncarnation returns the incarnation of a shard that was recovered into the given generation (docs/adr/0023). The
+// time, in milliseconds, distinguishes shards that go back to the same state twice.
+func NewIncarnation(generation int, now int64) uint64 {
+	return uint64(generation)<<incarnationTimeBits | uint64(now)&(1<<incarnationTimeBits-1)
 }
 
-func generationOf(age uint64) int { return int(age >> ageTimeBits) }
+func generationOf(incarnation uint64) int { return int(incarnation >> incarnationTimeBits) }
 
-func (s *State) fence(now int64, age uint64) {
-	s.Age, s.Answers = max(s.Age+1, age, NewAge(generationOf(s.Age), now)), nil
+func (s *State) fence(now int64, incarnation uint64) {
+	s.Incarnation, s.Answers = max(s.Incarnation+1, incarnation, NewIncarnation(generationOf(s.Incarnation), now)), nil
 	if s.Fenced {
 		return
 	}
@@ -60,7 +60,7 @@ func (s *State) settledWithout(r *Report) bool {
 	if p.Skipped {
 		return len(r.Releases) == 0 || r.Owned.Overlaps(s.Owned) // With a release in doubt, the peer cannot answer yet.
 	}
-	return s.Age > 0 && p.Version == 0 && holds.Overlaps(s.Owned.Union(s.Releasing()))
+	return s.Incarnation > 0 && p.Version == 0 && holds.Overlaps(s.Owned.Union(s.Releasing()))
 }
 
 // contradictedBy reports whether a peer has gained slots from this shard in a way that no intact log could have missed.
@@ -72,7 +72,7 @@ func (s *State) contradictedBy(r *Report) bool {
 }
 
 // Copied returns the slots of all of Copies.
-func (h *Holdings) Copied() (set Set) {
+func (h *Claims) Copied() (set Set) {
 	for i := range h.Copies {
 		set = set.Union(h.Copies[i].Slots)
 	}
@@ -96,13 +96,13 @@ func (s *State) checkNoFence() error {
 
 // recordAnswer keeps the holdings of a peer that has acknowledged this fence and has no release left in doubt.
 func (s *State) recordAnswer(r *Report) {
-	if !s.Fenced || r.Peers[s.Shard].Age != s.Age || len(r.Releases) > 0 {
+	if !s.Fenced || r.Peers[s.Shard].Incarnation != s.Incarnation || len(r.Releases) > 0 {
 		return
 	}
 	if s.Answers == nil {
-		s.Answers = map[string]*Holdings{}
+		s.Answers = map[string]*Claims{}
 	}
-	s.Answers[r.Shard] = new(r.Holdings)
+	s.Answers[r.Shard] = new(r.Claims)
 }
 
 // WaitingFor returns the shards that keep this one fenced.

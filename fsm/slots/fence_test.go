@@ -107,7 +107,7 @@ func TestForcedSettlementIsCorrected(t *testing.T) {
 	p.onA(Step{Op: OpFence})
 	p.onA(Step{Op: OpUnfence})
 	p.expect("0-16383", "0-9")
-	if p.a.CheckRelease(&Move{Source: "a", Target: "b", SourceAge: p.a.Age, Slots: Range(0, 0)}) == nil {
+	if p.a.CheckRelease(&Move{Source: "a", Target: "b", SourceIncarnation: p.a.Incarnation, Slots: Range(0, 0)}) == nil {
 		t.Error("slots may move before the missing shard has answered")
 	}
 	p.exchange()
@@ -117,7 +117,7 @@ func TestForcedSettlementIsCorrected(t *testing.T) {
 func TestReplacedGenerationStaysFenced(t *testing.T) {
 	p := newPair(t)
 	replaced := p.a
-	p.onA(Step{Op: OpFence, Age: NewAge(2, 1)})
+	p.onA(Step{Op: OpFence, Incarnation: NewIncarnation(2, 1)})
 	p.exchange()
 	p.a = replaced
 	p.exchange()
@@ -153,7 +153,7 @@ func TestRecoveredShardYieldsToOneThatItDidNotKnow(t *testing.T) {
 	p.a = nil
 	p.onA(Step{Op: OpFound})
 	for generation := 2; generation < 5; generation++ { // Each settles at once, and raises the epoch.
-		p.onA(Step{Op: OpFence, Age: NewAge(generation, 1)})
+		p.onA(Step{Op: OpFence, Incarnation: NewIncarnation(generation, 1)})
 	}
 	p.onB(Step{Op: OpObserve, Report: &p.a.Report})
 	p.exchange()
@@ -163,11 +163,11 @@ func TestRecoveredShardYieldsToOneThatItDidNotKnow(t *testing.T) {
 func TestOnlyOneOfTwoRecoveriesServes(t *testing.T) {
 	p := newPair(t)
 	survivor := p.a
-	p.onA(Step{Op: OpFence, Age: NewAge(2, 100)})
+	p.onA(Step{Op: OpFence, Incarnation: NewIncarnation(2, 100)})
 	p.exchange()
 	earlier := p.a
 	p.a = survivor
-	p.onA(Step{Op: OpFence, Age: NewAge(2, 200)})
+	p.onA(Step{Op: OpFence, Incarnation: NewIncarnation(2, 200)})
 	p.exchange()
 	p.expect("10-16383", "0-9")
 	p.a = earlier

@@ -29,7 +29,7 @@ type modelShard struct {
 
 type modelBatch struct {
 	move  Move
-	proof Proof
+	proof ReleasePoint
 	data  [modelSlots]int
 }
 
@@ -178,7 +178,7 @@ func (m *model) recover(i int) {
 	if m.careless && m.rand.IntN(2) == 0 {
 		return
 	}
-	m.apply(i, Step{Op: OpFence, Age: NewAge(2, m.now)})
+	m.apply(i, Step{Op: OpFence, Incarnation: NewIncarnation(2, m.now)})
 	if m.careless {
 		m.apply(i, Step{Op: OpUnfence})
 	}
@@ -331,7 +331,7 @@ func TestModelCatchesBrokenRules(t *testing.T) {
 	}{
 		"taking back without proof": {forge(func(r *Report) { r.Import = nil }), 0, "two owners"},
 		"deleting early": {forge(func(r *Report) {
-			r.Import = &Import{Move: r.Import.Move, Last: Batch{Release: Proof{Version: 1}}}
+			r.Import = &Import{Move: r.Import.Move, Last: Batch{Release: ReleasePoint{Version: 1}}}
 		}), 0, "slots without an owner"},
 		"no fence": {func(_ *State, step *Step) {
 			if step.Op == OpFence {

@@ -10,11 +10,11 @@ import (
 type Move struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
-	// SourceAge makes the move void if the source goes back in time.
-	SourceAge uint64 `json:"source_age"`
-	// Begun is the target's first revision that has the move. It makes the move unique.
-	Begun Revision `json:"begun"`
-	Slots Set      `json:"slots"`
+	// SourceIncarnation makes the move void if the source goes back in time.
+	SourceIncarnation uint64 `json:"source_age"`
+	// StartRevision is the target's first revision that has the move. It makes the move unique.
+	StartRevision Revision `json:"begun"`
+	Slots         Set      `json:"slots"`
 }
 
 // Import is the target's side of a move. It outlives the change of ownership until the source has seen that change, so
@@ -39,11 +39,11 @@ type Batch struct {
 	// Synced is set from the batch that completes the copy. From then on the target has a past state of the slots.
 	Synced bool `json:"synced,omitempty"`
 	// Release is set in the last batch, which completes the changes up to the source's release.
-	Release Proof `json:"release,omitzero"`
+	Release ReleasePoint `json:"release,omitzero"`
 }
 
 // Final reports whether the batch is the last of its move.
-func (b Batch) Final() bool { return b.Release != Proof{} }
+func (b Batch) Final() bool { return b.Release != ReleasePoint{} }
 
 // Progress counts what a move has sent so far. TotalKeys is the size of the copy.
 type Progress struct {
@@ -55,11 +55,11 @@ type Progress struct {
 // Release is the source's side of a move, from the entry that gives up the slots.
 type Release struct {
 	Move
-	Proof
+	ReleasePoint
 }
 
-// Proof identifies a release in the source's log: the first version that has it, and the source's epoch then.
-type Proof struct {
+// ReleasePoint identifies a release in the source's log: the first version that has it, and the source's epoch then.
+type ReleasePoint struct {
 	Version uint64 `json:"version"`
 	Epoch   uint64 `json:"epoch"`
 }
@@ -70,20 +70,20 @@ func (s *State) Importing(m *Move) bool {
 }
 
 // Released returns the proof that this shard has released the move's slots, while the outcome is unknown.
-func (s *State) Released(m *Move) (Proof, bool) {
+func (s *State) Released(m *Move) (ReleasePoint, bool) {
 	if s == nil {
-		return Proof{}, false
+		return ReleasePoint{}, false
 	}
 	return s.released(m)
 }
 
-func (r *Report) released(m *Move) (Proof, bool) {
+func (r *Report) released(m *Move) (ReleasePoint, bool) {
 	for i := range r.Releases {
 		if r.Releases[i].Move == *m {
-			return r.Releases[i].Proof, true
+			return r.Releases[i].ReleasePoint, true
 		}
 	}
-	return Proof{}, false
+	return ReleasePoint{}, false
 }
 
 // Releasing returns the slots of all of Releases.
@@ -99,7 +99,7 @@ func (s *State) begin(now int64, id string, source *Report) error {
 	if m == nil || m.Phase != Queued || m.Source != source.Shard || s.Import != nil {
 		return errors.New("the migration is not the next one")
 	}
-	if err := s.checkPeer(m.Source, source.Age); err != nil {
+	if err := s.checkPeer(m.Source, source.Incarnation); err != nil {
 		return err
 	}
 	switch {
@@ -113,19 +113,19 @@ func (s *State) begin(now int64, id string, source *Report) error {
 		return ErrNotOwner
 	}
 	s.Import = &Import{Migration: id, SourceEpoch: source.Epoch, Move: Move{
-		Source: m.Source, Target: s.Shard, SourceAge: source.Age, Begun: Revision{s.Age, s.Version + 1}, Slots: m.Slots,
+		Source: m.Source, Target: s.Shard, SourceIncarnation: source.Incarnation, StartRevision: Revision{s.Incarnation, s.Version + 1}, Slots: m.Slots,
 	}}
 	m.Phase, m.UpdatedAt, m.StartedAt, m.Progress = Copying, now, now, Progress{}
 	m.Attempts++
 	return nil
 }
 
-// checkPeer returns the reason why slots cannot move between this shard and a peer of the given age.
-func (s *State) checkPeer(id string, age uint64) error {
+// checkPeer returns the reason why slots cannot move between this shard and a peer of the given incarnation.
+func (s *State) checkPeer(id string, incarnation uint64) error {
 	if err := s.checkNoFence(); err != nil {
 		return err
 	}
-	if p, known := s.Peers[id]; !known || p.Removed || p.Version == 0 || p.Age != age {
+	if p, known := s.Peers[id]; !known || p.Removed || p.Version == 0 || p.Incarnation != incarnation {
 		return fmt.Errorf("shard %s is not known in this state", id)
 	}
 	return nil
@@ -165,15 +165,15 @@ func (s *State) CheckRelease(m *Move) error {
 	if s == nil {
 		return ErrNotSharded
 	}
-	if err := s.checkPeer(m.Target, m.Begun.Age); err != nil {
+	if err := s.checkPeer(m.Target, m.StartRevision.Incarnation); err != nil {
 		return err
 	}
 	switch {
-	case m.Source != s.Shard || m.SourceAge != s.Age:
+	case m.Source != s.Shard || m.SourceIncarnation != s.Incarnation:
 		return errStale
 	case !s.Owned.Contains(m.Slots):
 		return ErrNotOwner
-	case m.Begun.Compare(s.Peers[m.Target].Released) <= 0:
+	case m.StartRevision.Compare(s.Peers[m.Target].Released) <= 0:
 		// The slots have come back since. A late report of the move's first outcome would make this shard delete them.
 		return errStale
 	case s.Import != nil && s.Import.Slots.Overlaps(m.Slots):
@@ -191,11 +191,11 @@ func (s *State) release(m *Move) error {
 		return err
 	}
 	s.Owned = s.Owned.Minus(m.Slots)
-	s.Releases = append(s.Releases, Release{*m, Proof{s.Version + 1, s.Epoch}})
+	s.Releases = append(s.Releases, Release{*m, ReleasePoint{s.Version + 1, s.Epoch}})
 	p := s.Peers[m.Target]
-	p.Released = m.Begun
+	p.Released = m.StartRevision
 	s.setPeer(m.Target, p)
-	s.recordHandover(m.Target, m.Begun.Version, 0)
+	s.recordHandover(m.Target, m.StartRevision.Version, 0)
 	return nil
 }
 
@@ -203,7 +203,7 @@ func (s *State) release(m *Move) error {
 func (s *State) resolveReleases(target *Report) {
 	s.Releases = slices.DeleteFunc(s.Releases, func(r Release) bool {
 		switch im := target.Import; {
-		case r.Target != target.Shard || !target.Removed && target.Compare(r.Begun) < 0:
+		case r.Target != target.Shard || !target.Removed && target.Compare(r.StartRevision) < 0:
 			return false
 		case im == nil || im.Move != r.Move:
 			s.gain(r.Slots, r.Epoch)
@@ -225,7 +225,7 @@ func (s *State) resolveImport(now int64, source *Report) {
 	}
 	_, asking := source.released(&im.Move)
 	confirmed := im.Owned() && source.Version >= im.Last.Release.Version && !asking
-	if confirmed || source.Removed || source.Age != im.SourceAge {
+	if confirmed || source.Removed || source.Incarnation != im.SourceIncarnation {
 		s.endImport(now, "the source was recovered or removed")
 	}
 }

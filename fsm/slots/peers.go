@@ -27,7 +27,7 @@ func (s *State) observe(now int64, r *Report) error {
 		}
 		return nil
 	case us.hasSeenMore(s.Revision, p.Handover):
-		s.fence(now, us.Age+1)
+		s.fence(now, us.Incarnation+1)
 	}
 	if p.hasSeenMore(r.Revision, us.Handover) {
 		return nil
@@ -35,7 +35,7 @@ func (s *State) observe(now int64, r *Report) error {
 	if !s.Fenced && (s.settledWithout(r) || s.contradictedBy(r)) {
 		s.fence(now, 0)
 	}
-	if p.Age != r.Age || p.Version == 0 {
+	if p.Incarnation != r.Incarnation || p.Version == 0 {
 		p.Revision, p.Recovery, p.PeerHandover = r.Revision, r.Recovery, 0
 		delete(s.Answers, r.Shard)
 	}
@@ -53,7 +53,7 @@ func (s *State) observe(now int64, r *Report) error {
 
 // recordVersion remembers the report that this shard has acted on. A peer that is ever behind it has lost log entries.
 func (s *State) recordVersion(r *Report) {
-	if p, known := s.Peers[r.Shard]; known && p.Age == r.Age && !p.Removed {
+	if p, known := s.Peers[r.Shard]; known && p.Incarnation == r.Incarnation && !p.Removed {
 		p.Version, p.PeerHandover = max(p.Version, r.Version), max(p.PeerHandover, r.Peers[s.Shard].Handover)
 		s.Peers[r.Shard] = p
 	}
@@ -61,7 +61,7 @@ func (s *State) recordVersion(r *Report) {
 
 // hasSeenMore reports whether the peer is known to have been further than the given revision and Handover.
 func (p Peer) hasSeenMore(r Revision, handover uint64) bool {
-	return p.Compare(r) > 0 || p.Age == r.Age && p.PeerHandover > handover
+	return p.Compare(r) > 0 || p.Incarnation == r.Incarnation && p.PeerHandover > handover
 }
 
 // recordHandover marks the current step as a handover with a peer, which shows that the peer has reached at least the

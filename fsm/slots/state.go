@@ -29,7 +29,7 @@ type State struct {
 	// Migrations are the requests to bring slots to this shard, oldest first.
 	Migrations []Migration `json:"migrations,omitempty"`
 	// Answers has, while the shard is fenced, what the other shards held when they acknowledged the fence.
-	Answers map[string]*Holdings `json:"answers,omitempty"`
+	Answers map[string]*Claims `json:"answers,omitempty"`
 	// Lost has the slots that the shard took over empty when its last fence ended, because nobody had their keys.
 	Lost Set `json:"lost,omitzero"`
 }
@@ -40,10 +40,10 @@ type Report struct {
 	Cluster string `json:"cluster"`
 	Shard   string `json:"shard"`
 	Revision
-	// Recovery is the age at which the shard was last recovered from a survivor. It tells a shard from the remains of
-	// its former cluster, and from a rival recovery: only the highest one is heard.
+	// Recovery is the incarnation at which the shard was last recovered from a survivor. It tells a shard from the
+	// remains of its former cluster, and from a rival recovery: only the highest one is heard.
 	Recovery uint64 `json:"recovery,omitempty"`
-	Holdings
+	Claims
 	// Peers has the other shards by id.
 	Peers map[string]Peer `json:"peers,omitempty"`
 	// Import is the move that brings slots to this shard. There is at most one at a time.
@@ -56,19 +56,19 @@ type Report struct {
 
 // Revision orders the states of one shard.
 type Revision struct {
-	// Age rises each time the shard may have lost the end of its log. See NewAge.
-	Age uint64 `json:"age"`
+	// Incarnation rises each time the shard may have lost the end of its log. See NewIncarnation.
+	Incarnation uint64 `json:"age"`
 	// Version rises with each step that matters to other shards.
 	Version uint64 `json:"version"`
 }
 
 // Compare returns a negative number if r is older than o, and a positive one if it is newer.
 func (r Revision) Compare(o Revision) int {
-	return cmp.Or(cmp.Compare(r.Age, o.Age), cmp.Compare(r.Version, o.Version))
+	return cmp.Or(cmp.Compare(r.Incarnation, o.Incarnation), cmp.Compare(r.Version, o.Version))
 }
 
-// Holdings are the slots that a shard has a claim to.
-type Holdings struct {
+// Claims are the slots that a shard has a claim to.
+type Claims struct {
 	Owned Set `json:"owned"`
 	// Epoch rises when the shard gains slots, to more than the epoch of their previous owner. Of two shards that have
 	// owned a slot, the later one therefore has the higher epoch, as with Redis's configEpoch.
@@ -87,7 +87,7 @@ type Peer struct {
 	Removed  bool   `json:"removed,omitempty"`
 	// KnowsUs is set once the peer has listed this shard.
 	KnowsUs bool `json:"knows_us,omitempty"`
-	// Released is Begun of the last move that this shard has released to the peer.
+	// Released is StartRevision of the last move that this shard has released to the peer.
 	Released Revision `json:"released,omitzero"`
 	// Handover is this shard's version after its last release to the peer, end of such a release, or last batch from
 	// the peer. PeerHandover is the peer's Handover, as far as this shard has acted on it. A shard that is put back

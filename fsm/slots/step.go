@@ -25,21 +25,21 @@ const (
 	OpRelease Op = "release" // gives up the slots of Move, at its source
 	OpSweep   Op = "sweep"   // deletes some garbage; the state machine sets Slots to those that are empty now
 
-	OpFence   Op = "fence"   // stops serving until all shards have answered; after a recovery, Age is the least new age
+	OpFence   Op = "fence"   // stops serving until all shards have answered; after a recovery, Incarnation is the least new incarnation
 	OpUnfence Op = "unfence" // serves again without the missing answers, at the risk of two owners
 )
 
 // Step is one log entry of the protocol.
 type Step struct {
-	Op        Op      `json:"op"`
-	Report    *Report `json:"report,omitempty"`
-	Move      *Move   `json:"move,omitempty"`
-	Batch     Batch   `json:"batch,omitzero"`
-	Migration string  `json:"migration,omitempty"`
-	Shard     string  `json:"shard,omitempty"`
-	Slots     Set     `json:"slots,omitzero"`
-	Age       uint64  `json:"age,omitempty"`
-	Reason    string  `json:"reason,omitempty"`
+	Op          Op      `json:"op"`
+	Report      *Report `json:"report,omitempty"`
+	Move        *Move   `json:"move,omitempty"`
+	Batch       Batch   `json:"batch,omitzero"`
+	Migration   string  `json:"migration,omitempty"`
+	Shard       string  `json:"shard,omitempty"`
+	Slots       Set     `json:"slots,omitzero"`
+	Incarnation uint64  `json:"age,omitempty"`
+	Reason      string  `json:"reason,omitempty"`
 }
 
 // Errors of Apply.
@@ -156,9 +156,9 @@ func (s *State) apply(now int64, step Step) error {
 	case OpSweep:
 		s.Garbage = s.Garbage.Minus(step.Slots)
 	case OpFence:
-		s.fence(now, step.Age)
-		if step.Age != 0 {
-			s.Recovery = s.Age
+		s.fence(now, step.Incarnation)
+		if step.Incarnation != 0 {
+			s.Recovery = s.Incarnation
 		}
 	case OpUnfence:
 		s.forceSettle()

@@ -73,7 +73,7 @@ func TestRestoreOfShardsIsInterrupted(t *testing.T) {
 		{"b END", "", 4, "starting again"},
 	} {
 		f := &fakeShards{status: slots.Status{Cluster: "a", Self: "a", Shards: []slots.ShardStatus{
-			{Page: slots.Page{Shard: "a", Owned: slots.Range(0, 99)}}, {Page: slots.Page{Shard: "b", Owned: slots.Range(100, slots.Count-1)}},
+			{ShardInfo: slots.ShardInfo{Shard: "a", Owned: slots.Range(0, 99)}}, {ShardInfo: slots.ShardInfo{Shard: "b", Owned: slots.Range(100, slots.Count-1)}},
 		}}}
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()

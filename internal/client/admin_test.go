@@ -48,7 +48,7 @@ func fakeLeader(t *testing.T, clusterID, leaderAddr string) string {
 
 func TestAddressOfAnotherShardIsSkipped(t *testing.T) {
 	nodes := []slots.Node{{RespAddr: fakeLeader(t, "b", "wrong")}, {RespAddr: fakeLeader(t, "a", "right")}}
-	a := new(Admin).ForShard(&slots.ShardStatus{Page: slots.Page{Shard: slots.ShardID("a"), Nodes: nodes}})
+	a := new(Admin).ForShard(&slots.ShardStatus{ShardInfo: slots.ShardInfo{Shard: slots.ShardID("a"), Nodes: nodes}})
 	if addr, err := a.LeaderAddr(t.Context()); addr != "right" {
 		t.Error(addr, err)
 	}

@@ -66,7 +66,7 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 		st, statusErr := a.Status(ctx, addr)
 		switch {
 		case isUnavailable(statusErr), statusErr == nil && !st.Sharded:
-			return &slots.Status{Shards: []slots.ShardStatus{{Page: slots.Page{Owned: slots.All()}}}}, nil
+			return &slots.Status{Shards: []slots.ShardStatus{{ShardInfo: slots.ShardInfo{Owned: slots.All()}}}}, nil
 		case statusErr != nil:
 			return nil, statusErr
 		}

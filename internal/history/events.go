@@ -27,7 +27,7 @@ type member struct {
 	Voter       bool  `json:"voter"`
 	Drained     bool  `json:"drained"`
 	DiskShort   bool  `json:"disk_short"`
-	Differs     bool  `json:"differs"`
+	Diverged    bool  `json:"differs"`
 }
 
 // changes returns the events since the previous status and remembers the new one.
@@ -70,7 +70,7 @@ func (was member) next(now time.Time, m cluster.MemberStatus) (is member, events
 	is = was
 	is.Unreachable, is.Voter, is.Drained = m.State == "unreachable", m.Voter, m.Drained
 	if !is.Unreachable { // An unreachable member keeps its last known conditions.
-		is.Started, is.Failed, is.DiskShort, is.Differs = m.StartedMillis, m.State == "failed", m.DiskLow, len(m.Diverged) > 0
+		is.Started, is.Failed, is.DiskShort, is.Diverged = m.StartedMillis, m.State == "failed", m.DiskLow, len(m.Diverged) > 0
 	}
 	if is.Started != was.Started {
 		verb := "restarted"
@@ -86,7 +86,7 @@ func (was member) next(now time.Time, m cluster.MemberStatus) (is member, events
 		{was.Unreachable, is.Unreachable, true, "does not answer", "answers again"},
 		{was.Failed, is.Failed, true, "has failed: its log says why", "works again"},
 		{was.DiskShort, is.DiskShort, true, "refuses writes: its disk is nearly full", "has room on its disk again"},
-		{was.Differs, is.Differs, true, "has data that differ from another node's", "no longer reports differing data"},
+		{was.Diverged, is.Diverged, true, "has data that differ from another node's", "no longer reports differing data"},
 		{was.Voter, is.Voter, false, "became a voter", "no longer votes"},
 		{was.Drained, is.Drained, false, "was drained", "was undrained"},
 	} {

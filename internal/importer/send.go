@@ -33,12 +33,12 @@ const (
 // and repeats the commands that were redirected, refused or left unanswered. Package redisimport generates commands
 // that are safe to repeat.
 type sender struct {
-	ctx    context.Context
-	ui     *terminal.UI
-	next   *window
-	scale  int        // the number of shards that a window is sized for
-	flying chan error // receives the result of the window in flight; nil if there is none
-	err    error      // the first failure, after which nothing is sent
+	ctx      context.Context
+	ui       *terminal.UI
+	next     *window
+	scale    int        // the number of shards that a window is sized for
+	inflight chan error // receives the result of the window in flight; nil if there is none
+	err      error      // the first failure, after which nothing is sent
 
 	// The other fields belong to the goroutine of the window in flight.
 	admin  *client.Admin
@@ -153,16 +153,16 @@ func (s *sender) flush() error {
 	}
 	s.scale = min(max(len(s.shards), 1), windowShardsMax)
 	s.last, s.next = s.next, &window{buf: s.last.buf[:0], calls: s.last.calls[:0]}
-	s.flying = make(chan error, 1)
-	go func() { s.flying <- s.deliver(s.last) }()
+	s.inflight = make(chan error, 1)
+	go func() { s.inflight <- s.deliver(s.last) }()
 	return nil
 }
 
 // await waits for the window in flight.
 func (s *sender) await() error {
-	if s.flying != nil {
-		s.err = <-s.flying
-		s.flying = nil
+	if s.inflight != nil {
+		s.err = <-s.inflight
+		s.inflight = nil
 	}
 	return s.err
 }

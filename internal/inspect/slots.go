@@ -33,7 +33,7 @@ func describeStep(body []byte) []string {
 	}
 	b := step.Batch
 	add(b.Seq > 0, "number %d, %d bytes, %d of %d keys so far", b.Seq, len(d.Rest), b.Keys, b.TotalKeys)
-	add(b.Release != slots.Proof{}, "last batch, which passes ownership")
+	add(b.Release != slots.ReleasePoint{}, "last batch, which passes ownership")
 	add(step.Reason != "", "%s", step.Reason)
 	return what
 }
@@ -51,5 +51,5 @@ func DescribeReport(r *slots.Report) string {
 	} else if r.Fenced {
 		state = "is fenced"
 	}
-	return fmt.Sprintf("shard %.8s %s (epoch %d, age %d, version %d)", r.Shard, state, r.Epoch, r.Age, r.Version)
+	return fmt.Sprintf("shard %.8s %s (epoch %d, incarnation %d, version %d)", r.Shard, state, r.Epoch, r.Incarnation, r.Version)
 }

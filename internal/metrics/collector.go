@@ -21,13 +21,13 @@ type Sources struct {
 	Status   func() cluster.NodeStatus
 	Node     func() cluster.Stats
 	Replicas func() []cluster.Replica
-	Compared func() cluster.Comparison
+	Compared func() cluster.CheckResult
 	Disk     func() []storage.Timing
 	// Ready reports that the node serves clients.
 	Ready func() bool
-	// Shard and Book return nil in a cluster without other shards.
-	Shard func() *slots.State
-	Book  func() *slots.Book
+	// Shard and RoutingTable return nil in a cluster without other shards.
+	Shard        func() *slots.State
+	RoutingTable func() *slots.RoutingTable
 }
 
 // snapshot holds the values for one scrape.
@@ -36,15 +36,15 @@ type snapshot struct {
 	status   cluster.NodeStatus
 	node     cluster.Stats
 	replicas []cluster.Replica
-	compared cluster.Comparison
+	compared cluster.CheckResult
 	disk     []storage.Timing
 	ready    bool
 	shard    *slots.State
-	book     *slots.Book
+	table    *slots.RoutingTable
 }
 
 func (s *Sources) read() *snapshot {
-	return &snapshot{s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.Book()}
+	return &snapshot{s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable()}
 }
 
 var allFamilies = slices.Concat(families, shardFamilies)
@@ -52,7 +52,7 @@ var allFamilies = slices.Concat(families, shardFamilies)
 // exported returns the metrics that apply to the node, and the labels that all of them get. Node ids repeat between
 // shards, so queries need the shard to group by. Its id is abbreviated as on the command line.
 func (p *snapshot) exported() ([]family, prometheus.Labels) {
-	if p.shard == nil || p.book == nil {
+	if p.shard == nil || p.table == nil {
 		return families, nil
 	}
 	labels := prometheus.Labels{"shard": fmt.Sprintf("%.8s", p.shard.Shard)}

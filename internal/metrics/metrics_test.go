@@ -24,14 +24,14 @@ func testSources() Sources {
 				Errors:   map[string]int64{"ERR": 2}, Keyspace: []info.Keyspace{{DB: 3, Keys: 5, Expires: 1}},
 			}
 		},
-		Status:   func() cluster.NodeStatus { return cluster.NodeStatus{ID: "n1", State: "leader", AppliedIndex: 10} },
-		Node:     func() cluster.Stats { return cluster.Stats{QueuedWrites: 4} },
-		Replicas: func() []cluster.Replica { return []cluster.Replica{{ID: "n2", Applied: 7, Online: true}} },
-		Compared: func() cluster.Comparison { return cluster.Comparison{Index: 8, Diverged: []string{"n2"}} },
-		Disk:     func() []storage.Timing { return []storage.Timing{{Op: "log append", Count: 2, Seconds: 0.25}} },
-		Ready:    func() bool { return true },
-		Shard:    func() *slots.State { return nil },
-		Book:     func() *slots.Book { return nil },
+		Status:       func() cluster.NodeStatus { return cluster.NodeStatus{ID: "n1", State: "leader", AppliedIndex: 10} },
+		Node:         func() cluster.Stats { return cluster.Stats{QueuedWrites: 4} },
+		Replicas:     func() []cluster.Replica { return []cluster.Replica{{ID: "n2", Applied: 7, Online: true}} },
+		Compared:     func() cluster.CheckResult { return cluster.CheckResult{Index: 8, Diverged: []string{"n2"}} },
+		Disk:         func() []storage.Timing { return []storage.Timing{{Op: "log append", Count: 2, Seconds: 0.25}} },
+		Ready:        func() bool { return true },
+		Shard:        func() *slots.State { return nil },
+		RoutingTable: func() *slots.RoutingTable { return nil },
 	}
 }
 

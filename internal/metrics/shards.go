@@ -2,8 +2,8 @@ package metrics
 
 import "github.com/redoubtdb/redoubt/fsm/slots"
 
-// shardFamilies lists the metrics that only the nodes of a shard export. They come from the node's own state and book,
-// so a scrape never waits for another shard.
+// shardFamilies lists the metrics that only the nodes of a shard export. They come from the node's own state and
+// routing table, so a scrape never waits for another shard.
 var shardFamilies = []family{
 	scalar("redoubt_shards", Gauge, "shards that this node knows, including its own", func(p *snapshot) float64 { return float64(1 + len(p.shard.Others())) }),
 	scalar("redoubt_shards_unreachable", Gauge, "other shards whose leader this shard cannot reach", unreachableShards),
@@ -36,15 +36,15 @@ var shardFamilies = []family{
 
 func unreachableShards(p *snapshot) (n float64) {
 	for _, id := range p.shard.Others() {
-		page := p.book.Page(id)
-		n += boolValue(page == nil || page.Unreachable)
+		info := p.table.Shard(id)
+		n += boolValue(info == nil || info.Unreachable)
 	}
 	return n
 }
 
 func unroutedSlots(p *snapshot) (n float64) {
 	for slot := range slots.Count {
-		n += boolValue(p.book.Owner(slot) == nil)
+		n += boolValue(p.table.Owner(slot) == nil)
 	}
 	return n
 }
@@ -52,9 +52,9 @@ func unroutedSlots(p *snapshot) (n float64) {
 // unservedSlots goes by what the shards own, because a slot keeps its last route when it loses its owner.
 func unservedSlots(p *snapshot) float64 {
 	rest := slots.All()
-	for _, page := range p.book.Pages {
-		if !page.Unreachable {
-			rest = rest.Minus(page.Owned)
+	for _, info := range p.table.Shards {
+		if !info.Unreachable {
+			rest = rest.Minus(info.Owned)
 		}
 	}
 	return float64(rest.Len())

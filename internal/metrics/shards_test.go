@@ -17,13 +17,13 @@ func shardSources() Sources {
 	s.Shard, s.Owned = "0123456789abcdef", slots.Range(0, 99)
 	s.Peers = map[string]slots.Peer{"b": {}, "c": {}, "d": {}, "e": {Removed: true}}
 	s.Releases = []slots.Release{{Move: slots.Move{Target: "b", Slots: slots.Range(100, 109)}}}
-	book := slots.NewBook(s.Shard, s.Shard, []*slots.Page{
+	table := slots.NewRoutingTable(s.Shard, s.Shard, []*slots.ShardInfo{
 		{Shard: s.Shard, Owned: s.Owned, Releases: s.Releases},
 		{Shard: "b", Owned: slots.Range(110, 14999)},
 		{Shard: "c", Owned: slots.Range(15000, 15999), Unreachable: true},
 	}, nil)
 	from := testSources()
-	from.Shard, from.Book = func() *slots.State { return s }, func() *slots.Book { return book }
+	from.Shard, from.RoutingTable = func() *slots.State { return s }, func() *slots.RoutingTable { return table }
 	return from
 }
 

@@ -57,7 +57,7 @@ func (b *backend) LeaderAddr() string {
 func (b *backend) NodeInfo() info.Node {
 	st, c := b.Node.Status(), b.Machine.Cluster()
 	voters, nonVoters := b.Node.Suffrage()
-	counters, compared := b.Node.Stats(), b.Node.Comparison()
+	counters, compared := b.Node.Stats(), b.Node.CheckResult()
 	return info.Node{
 		ID: st.ID, ClusterID: c.ID, Version: st.Version, State: st.State, Term: st.Term, LeaderID: st.LeaderID,
 		CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, SnapshotIndex: st.SnapshotIndex,
@@ -66,7 +66,7 @@ func (b *backend) NodeInfo() info.Node {
 		DiskFreeBytes: st.DiskFreeBytes, DiskLow: st.DiskLow,
 		LogTimeMillis: b.Machine.Now(), LogTimeAheadMillis: st.LogTimeAheadMillis, ClockSkewMillis: b.Node.ClockSkew().Milliseconds(),
 		QueuedWrites: counters.QueuedWrites, EntriesInFlight: counters.InFlight, Leaderships: counters.Leaderships, Snapshots: counters.Snapshots,
-		ComparedIndex: compared.Index, Differs: compared.Diverged, LastSnapshot: time.Duration(counters.LastSnapshotSeconds * float64(time.Second)),
+		ComparedIndex: compared.Index, Diverged: compared.Diverged, LastSnapshot: time.Duration(counters.LastSnapshotSeconds * float64(time.Second)),
 	}
 }
 

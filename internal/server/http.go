@@ -22,8 +22,8 @@ func (s *server) startHTTP(keys *certreload.Reloader) error {
 		return nil
 	}
 	handler, err := metrics.Handler(metrics.Sources{
-		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.Comparison,
-		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, Book: s.shards.Book,
+		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.CheckResult,
+		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable,
 		Ready: func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// startShards starts the node's part in a cluster of shards. The saved book only routes, so a failure to read it is not
-// fatal.
+// startShards starts the node's part in a cluster of shards. The saved routing table only routes, so a failure to read
+// it is not fatal.
 func (s *server) startShards() {
 	saved, err := s.dir.LoadShards()
 	if err != nil {
@@ -21,12 +21,13 @@ func (s *server) startShards() {
 	s.shards = shard.Start(shard.Config{Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards})
 }
 
-// Sharded goes by the saved book until the log has been replayed, because the last snapshot may predate the shards.
+// Sharded goes by the saved routing table until the log has been replayed, because the last snapshot may predate the
+// shards.
 func (b *backend) Sharded() bool { return b.s.wasSharded && b.replaying() || b.Machine.Slots() != nil }
 
-func (b *backend) Book() *slots.Book              { return b.s.shards.Book() }
-func (b *backend) ShardsChanged() <-chan struct{} { return b.s.shards.Changed() }
-func (b *backend) Throttled(slot int) bool        { return b.s.shards.Throttled(slot) }
+func (b *backend) RoutingTable() *slots.RoutingTable { return b.s.shards.RoutingTable() }
+func (b *backend) ShardsChanged() <-chan struct{}    { return b.s.shards.Changed() }
+func (b *backend) Throttled(slot int) bool           { return b.s.shards.Throttled(slot) }
 func (b *backend) WriteDelay(slot, bytes int) time.Duration {
 	return b.s.shards.WriteDelay(slot, bytes)
 }

@@ -31,13 +31,13 @@ func (s storageAdapter) LogBytes() int64 {
 // directory has already reported the failure to the server, which stops.
 type failStopStore struct{ raft.StableStore }
 
-func (s failStopStore) Set(key, val []byte) error { return exitOnError(s.StableStore.Set(key, val)) }
+func (s failStopStore) Set(key, val []byte) error { return goexitOnError(s.StableStore.Set(key, val)) }
 
 func (s failStopStore) SetUint64(key []byte, val uint64) error {
-	return exitOnError(s.StableStore.SetUint64(key, val))
+	return goexitOnError(s.StableStore.SetUint64(key, val))
 }
 
-func exitOnError(err error) error {
+func goexitOnError(err error) error {
 	if err != nil {
 		runtime.Goexit()
 	}

@@ -12,8 +12,8 @@ import (
 // migrating has two shards. The first has released slots that the second does not own yet.
 func migrating() *slots.Status {
 	return &slots.Status{Cluster: "aa11", Self: "aa11", Shards: []slots.ShardStatus{
-		{Page: slots.Page{Shard: "aa11", Owned: slots.Range(0, 15999), Nodes: []slots.Node{{RespAddr: "h1:6379", Leader: true}}}},
-		{Page: slots.Page{Shard: "aa22"}, Busy: true, Memory: 900, MaxMemory: 1000, Migrations: []slots.Migration{
+		{ShardInfo: slots.ShardInfo{Shard: "aa11", Owned: slots.Range(0, 15999), Nodes: []slots.Node{{RespAddr: "h1:6379", Leader: true}}}},
+		{ShardInfo: slots.ShardInfo{Shard: "aa22"}, Busy: true, Memory: 900, MaxMemory: 1000, Migrations: []slots.Migration{
 			{ID: "m1", Source: "aa11", Target: "aa22", Slots: slots.Range(16000, 16383), Phase: slots.CatchingUp},
 		}},
 	}}

@@ -28,11 +28,11 @@ type Node struct {
 	DiskLow       bool
 	// LogTimeAheadMillis is how far log time is ahead of a majority's clocks. It is negative if log time is behind.
 	LogTimeMillis, LogTimeAheadMillis int64
-	// The rest is for INFO raft. Differs lists the nodes that diverged in the consistency check at ComparedIndex.
+	// The rest is for INFO raft. Diverged lists the nodes that diverged in the consistency check at ComparedIndex.
 	QueuedWrites, EntriesInFlight int
 	Leaderships                   uint64
 	ComparedIndex                 uint64
-	Differs                       []string
+	Diverged                      []string
 	Snapshots                     uint64        // written by this process
 	LastSnapshot                  time.Duration // duration of the newest one
 }
@@ -71,5 +71,5 @@ func (t *Text) Raft(n Node, leaderAddr string) {
 	t.Field("raft_leaderships", n.Leaderships)
 	t.Field("raft_last_snapshot_ms", n.LastSnapshot.Milliseconds())
 	t.Field("raft_compared_index", n.ComparedIndex)
-	t.Field("raft_differs_from", strings.Join(n.Differs, ","))
+	t.Field("raft_differs_from", strings.Join(n.Diverged, ","))
 }

@@ -218,7 +218,7 @@ func (b *Backlog) remove(r *replica) {
 	b.last = time.Now()
 }
 
-const effectPing = "*1\r\n$4\r\nPING\r\n"
+const encodedPing = "*1\r\n$4\r\nPING\r\n"
 
 // Cron handles timeouts, pings and repl-backlog-ttl. It must be called once a second.
 func (b *Backlog) Cron() {
@@ -232,7 +232,7 @@ func (b *Backlog) Cron() {
 	}
 	if len(b.replicas) > 0 && now.Sub(b.pinged) >= b.cfg.Duration("repl-ping-replica-period") {
 		b.pinged = now
-		b.append([]byte(effectPing))
+		b.append([]byte(encodedPing))
 	}
 	ttl := b.cfg.Duration("repl-backlog-ttl")
 	over := b.id != "" && len(b.replicas) == 0 && ttl > 0 && now.Sub(b.last) > ttl

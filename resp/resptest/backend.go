@@ -197,7 +197,7 @@ func (b *Backend) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 	return b.machine.ViewBlocking(c, o, r)
 }
 
-func (b *Backend) Holds(watches []command.Watch) bool { return b.machine.Holds(watches) }
+func (b *Backend) WatchesHold(watches []command.Watch) bool { return b.machine.WatchesHold(watches) }
 
 func (b *Backend) Watch(db int, keys [][]byte) []command.Watch { return b.machine.Watch(db, keys) }
 func (b *Backend) Time() time.Time                             { return b.clock() }
@@ -231,7 +231,7 @@ func (b *Backend) TransferInProgress() bool                              { retur
 func (b *Backend) WritesInFlight() bool                                  { return false }
 func (b *Backend) RecentlyTransferred() bool                             { return false }
 func (b *Backend) Member(string) bool                                    { return false }
-func (b *Backend) TakeLeadership(context.Context) error                  { return errAlone }
+func (b *Backend) AcquireLeadership(context.Context) error               { return errAlone }
 func (b *Backend) TransferLeadershipTo(context.Context, string) error    { return errAlone }
 func (b *Backend) JoinCluster(context.Context, string) error             { return errAlone }
 func (b *Backend) Admin(context.Context, string, []string) error         { return errAlone }

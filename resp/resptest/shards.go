@@ -10,10 +10,10 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// routes stands in for the shard manager. A test plays the other shards with Step and SetBook.
+// routes stands in for the shard manager. A test plays the other shards with Step and SetRoutingTable.
 type routes struct {
 	mu      sync.Mutex
-	book    *slots.Book
+	table   *slots.RoutingTable
 	changed chan struct{}
 }
 
@@ -36,28 +36,28 @@ func (b *Backend) Step(step slots.Step) error {
 	return err
 }
 
-// SetBook sets the result of Book.
-func (b *Backend) SetBook(book *slots.Book) {
+// SetRoutingTable sets the result of RoutingTable.
+func (b *Backend) SetRoutingTable(table *slots.RoutingTable) {
 	b.routes.mu.Lock()
-	b.routes.book = book
+	b.routes.table = table
 	b.routes.mu.Unlock()
 	b.routes.notify()
 }
 
 func (b *Backend) ownerAddr(slot int) string {
-	if book := b.Book(); book != nil {
-		if p := book.Owner(slot); p != nil && p.Shard != book.Self {
+	if table := b.RoutingTable(); table != nil {
+		if p := table.Owner(slot); p != nil && p.Shard != table.Self {
 			return p.Leader().RespAddr
 		}
 	}
 	return ""
 }
 
-// Book implements resp.Shards, as do all methods below.
-func (b *Backend) Book() *slots.Book {
+// RoutingTable implements resp.Shards, as do all methods below.
+func (b *Backend) RoutingTable() *slots.RoutingTable {
 	b.routes.mu.Lock()
 	defer b.routes.mu.Unlock()
-	return b.routes.book
+	return b.routes.table
 }
 
 func (b *Backend) ShardsChanged() <-chan struct{} {
@@ -81,7 +81,7 @@ func (b *Backend) WriteAtOwner(context.Context, int, int, [][]byte) command.Outc
 }
 
 func (b *Backend) ShardsStatus(context.Context) slots.Status {
-	return slots.Status{Self: "test", Shards: []slots.ShardStatus{{Page: slots.Page{Shard: "test", Owned: slots.All()}}}}
+	return slots.Status{Self: "test", Shards: []slots.ShardStatus{{ShardInfo: slots.ShardInfo{Shard: "test", Owned: slots.All()}}}}
 }
 
 func (b *Backend) ShardsAdmin(context.Context, slots.Request) (bool, error) { return false, errAlone }

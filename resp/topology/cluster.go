@@ -20,22 +20,22 @@ func (s *Shard) Serves() bool { return s.HasLeader && !s.Fenced }
 // Cluster lists all shards, this node's first.
 type Cluster []*Shard
 
-// NewCluster combines the view of this node's shard, which it takes over, with the book. Without a book that shard has
-// all slots.
-func NewCluster(id string, own *View, book *slots.Book) Cluster {
+// NewCluster combines the view of this node's shard, which it takes over, with the routing table. Without a routing
+// table that shard has all slots.
+func NewCluster(id string, own *View, routes *slots.RoutingTable) Cluster {
 	c := Cluster{{View: own, ID: id}}
-	if book == nil {
+	if routes == nil {
 		if c[0].Epoch = own.Term; own.Master != nil {
 			c[0].Slots = slots.All()
 		}
 		return c
 	}
 	for i := range own.Nodes {
-		own.Nodes[i].ID = slots.NodeID(book.Cluster, book.Self, own.Nodes[i].Name)
+		own.Nodes[i].ID = slots.NodeID(routes.Cluster, routes.Self, own.Nodes[i].Name)
 	}
-	for i, routed := range book.Routes() {
-		p, s := book.Pages[i], c[0]
-		if p.Shard != book.Self {
+	for i, routed := range routes.Routes() {
+		p, s := routes.Shards[i], c[0]
+		if p.Shard != routes.Self {
 			s = &Shard{View: viewOf(p), ID: p.Shard}
 			c = append(c, s)
 		}
@@ -46,7 +46,7 @@ func NewCluster(id string, own *View, book *slots.Book) Cluster {
 	return c
 }
 
-func viewOf(p *slots.Page) *View {
+func viewOf(p *slots.ShardInfo) *View {
 	t := &View{Term: p.Term, LeaderTerm: p.Term, Nodes: make([]Node, 0, len(p.Nodes))}
 	for _, m := range p.Nodes {
 		if m.RespAddr == "" {

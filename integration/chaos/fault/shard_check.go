@@ -79,7 +79,7 @@ func checkIdle(st *slots.Status) error {
 		switch {
 		case shard.Busy:
 			return fmt.Errorf("shard %s is busy; pending: %v", shard.Shard, pending(st))
-		case shard.Age != 0:
+		case shard.Incarnation != 0:
 			return fmt.Errorf("shard %s has fenced itself, although no fault loses committed entries", shard.Shard)
 		case owned.Overlaps(shard.Owned):
 			return fmt.Errorf("slots %s have two owners", owned.Intersect(shard.Owned))

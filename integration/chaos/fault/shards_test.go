@@ -13,7 +13,7 @@ func TestCheckIdle(t *testing.T) {
 	for want, spoil := range map[string]func(*slots.ShardStatus){
 		"<nil>":                    func(*slots.ShardStatus) {},
 		"is busy":                  func(s *slots.ShardStatus) { s.Busy = true },
-		"has fenced itself":        func(s *slots.ShardStatus) { s.Age = 1 },
+		"has fenced itself":        func(s *slots.ShardStatus) { s.Incarnation = 1 },
 		"slots 10 have two owners": func(s *slots.ShardStatus) { s.Owned.Add(10) },
 		"slots 0-4 have no owner":  func(s *slots.ShardStatus) { s.Owned = slots.Range(5, 9) },
 	} {

@@ -98,8 +98,8 @@ func (w *queue) element(v respclient.Value) int {
 	return int(w.number(v.Elems[0].Str, v.Elems[1]))
 }
 
-// hangUp blocks and then half-closes the connection, like a restarting worker, and reads any remaining reply. A job
-// pushed after the server has closed the connection must not go to this worker.
+// closeExport blocks and then half-closes the connection, like a restarting worker, and reads any remaining reply. A
+// job pushed after the server has closed the connection must not go to this worker.
 func (w *queue) hangUp(c *client, i int) {
 	if !c.connect(c.ctx, c.isLeader) {
 		return

@@ -16,21 +16,21 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// awaitBooks waits until ok holds for the page of one shard on every running node of another.
-func awaitBooks(in, of *simtest.Shard, what string, limit time.Duration, ok func(*slots.Page) bool) {
+// awaitRoutes waits until ok holds for the ShardInfo of one shard on every running node of another.
+func awaitRoutes(in, of *simtest.Shard, what string, limit time.Duration, ok func(*slots.ShardInfo) bool) {
 	in.T.Helper()
 	in.WaitFor(what, limit, func() bool {
 		return !slices.ContainsFunc(in.Up(), func(m *simtest.Member) bool {
-			b := m.Manager().Book()
-			return b == nil || b.Page(of.ID) == nil || !ok(b.Page(of.ID))
+			b := m.Manager().RoutingTable()
+			return b == nil || b.Shard(of.ID) == nil || !ok(b.Shard(of.ID))
 		})
 	})
 }
 
-func awaitLeaderInBooks(in, of *simtest.Shard, limit time.Duration) {
+func awaitRouteToLeader(in, of *simtest.Shard, limit time.Duration) {
 	in.T.Helper()
 	of.WaitLeader()
-	awaitBooks(in, of, "the leader of "+of.Name, limit, func(p *slots.Page) bool {
+	awaitRoutes(in, of, "the leader of "+of.Name, limit, func(p *slots.ShardInfo) bool {
 		leader := of.Leader()
 		return leader != nil && !p.Unreachable && p.Leader().RespAddr == leader.Self().RespAddr
 	})
@@ -39,29 +39,29 @@ func awaitLeaderInBooks(in, of *simtest.Shard, limit time.Duration) {
 // pushLimit is far less than the period of the checks, so only a push can meet it.
 const pushLimit = 100 * time.Millisecond
 
-func TestBookFollowsChanges(t *testing.T) {
+func TestRoutingTableFollowsChanges(t *testing.T) {
 	simtest.RunShards(t, 1, simtest.Options{}, func(c *simtest.Shards) {
 		s := c.Start(3, 3)
 		a, b, cutOff := s[0], s[1], s[2]
 		c.Cut(a, cutOff)
 		c.Cut(b, cutOff)
 		mustAdmin(a, c.NewMigration(a, b, slots.Range(0, 9)))
-		awaitBooks(a, b, "the new slots", 3*pushLimit, func(p *slots.Page) bool { return p.Owned == slots.Range(0, 9) })
+		awaitRoutes(a, b, "the new slots", 3*pushLimit, func(p *slots.ShardInfo) bool { return p.Owned == slots.Range(0, 9) })
 		b.Leader().Crash()
-		awaitLeaderInBooks(a, b, pushLimit)
+		awaitRouteToLeader(a, b, pushLimit)
 
-		awaitBooks(a, cutOff, "the mark", 20*time.Second, func(p *slots.Page) bool { return p.Unreachable })
+		awaitRoutes(a, cutOff, "the mark", 20*time.Second, func(p *slots.ShardInfo) bool { return p.Unreachable })
 		for _, st := range followerOf(a).Manager().Status(context.Background()).Shards {
 			if (st.Error != "") != (st.Shard == cutOff.ID) || len(st.Nodes) != 3 {
 				t.Errorf("status: %+v", st)
 			}
 		}
 		c.Net.Heal()
-		awaitLeaderInBooks(a, cutOff, 10*time.Second)
-		awaitLeaderInBooks(cutOff, b, 10*time.Second)
+		awaitRouteToLeader(a, cutOff, 10*time.Second)
+		awaitRouteToLeader(cutOff, b, 10*time.Second)
 		a.Join("n4")
-		awaitLeaderInBooks(a, b, 2*time.Second)
-		awaitBooks(b, a, "the new member", time.Second, func(p *slots.Page) bool { return len(p.Nodes) == 4 })
+		awaitRouteToLeader(a, b, 2*time.Second)
+		awaitRoutes(b, a, "the new member", time.Second, func(p *slots.ShardInfo) bool { return len(p.Nodes) == 4 })
 	})
 }
 
@@ -83,15 +83,15 @@ func TestShardsFindEachOtherAfterMoving(t *testing.T) {
 				mustAdmin(s[2], addRequest(s[0]))
 				mustAdmin(s[2], addRequest(s[1]))
 			}
-			awaitLeaderInBooks(s[0], s[1], 10*time.Second)
-			awaitLeaderInBooks(s[1], s[0], 10*time.Second)
-			time.Sleep(time.Second) // the books are saved
+			awaitRouteToLeader(s[0], s[1], 10*time.Second)
+			awaitRouteToLeader(s[1], s[0], 10*time.Second)
+			time.Sleep(time.Second) // the routing tables are saved
 		}
 	})
 }
 
-// A shard that is put back from a copy writes pages with a lower term, and here with an earlier time too.
-func TestPageOfShardThatWentBack(t *testing.T) {
+// A shard that is put back from a copy writes ShardInfos with a lower term, and here with an earlier time too.
+func TestInfoOfShardThatWentBack(t *testing.T) {
 	simtest.RunShards(t, 1, simtest.Options{}, func(c *simtest.Shards) {
 		s := c.Start(2, 1)
 		a, b := s[0], s[1]
@@ -102,11 +102,11 @@ func TestPageOfShardThatWentBack(t *testing.T) {
 			b.WaitLeader()
 		}
 		later, _, _ := b.Leader().Node().LeaderTerm()
-		awaitBooks(a, b, "the later term", time.Second, func(p *slots.Page) bool { return p.Term == later })
+		awaitRoutes(a, b, "the later term", time.Second, func(p *slots.ShardInfo) bool { return p.Term == later })
 		b.Member("n1").Clock.Set(0)
 		b.PutBack(image)
 		b.Member("n1").Start()
-		awaitBooks(a, b, "the earlier term", 10*time.Second, func(p *slots.Page) bool { return p.Term < later })
+		awaitRoutes(a, b, "the earlier term", 10*time.Second, func(p *slots.ShardInfo) bool { return p.Term < later })
 	})
 }
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// Page describes one shard for routing. Its leader writes it.
-type Page struct {
+// ShardInfo describes one shard for routing. Its leader writes it.
+type ShardInfo struct {
 	Shard string `json:"shard"`
 	Revision
-	// Term is the leader's Raft term, and Serial numbers its pages.
+	// Term is the leader's Raft term, and Serial numbers its ShardInfos.
 	Term   uint64 `json:"term"`
 	Serial uint64 `json:"serial"`
 	// These are copied from the shard's Report.
@@ -21,7 +21,7 @@ type Page struct {
 	Fenced   bool      `json:"fenced,omitempty"`
 	Removed  bool      `json:"removed,omitempty"`
 	Nodes    []Node    `json:"nodes"`
-	// Unreachable is set by the holder of the book while it finds no leader of the shard.
+	// Unreachable is set by the holder of the routing table while it finds no leader of the shard.
 	Unreachable bool `json:"unreachable,omitempty"`
 }
 
@@ -36,7 +36,7 @@ type Node struct {
 	Voter    bool   `json:"voter,omitempty"`
 	Witness  bool   `json:"witness,omitempty"`
 	Online   bool   `json:"online,omitempty"`
-	// Offset is the node's applied index when the page was written.
+	// Offset is the node's applied index when the ShardInfo was written.
 	Offset uint64 `json:"offset,omitempty"`
 }
 
@@ -51,7 +51,7 @@ func NodeID(cluster, shard, name string) string {
 }
 
 // Leader returns the last known leader, or nil.
-func (p *Page) Leader() *Node {
+func (p *ShardInfo) Leader() *Node {
 	for i := range p.Nodes {
 		if p.Nodes[i].Leader {
 			return &p.Nodes[i]
@@ -60,25 +60,25 @@ func (p *Page) Leader() *Node {
 	return nil
 }
 
-// Book is one node's view of all shards. A stale book costs a client a redirection, never data.
-type Book struct {
+// RoutingTable is one node's view of all shards. A stale routing table costs a client a redirection, never data.
+type RoutingTable struct {
 	Cluster string
 	// Self is the id of this node's shard.
 	Self string
-	// Pages has the shards that are not removed, in the order of their ids.
-	Pages  []*Page
-	owners [Count]uint16 // an index into Pages plus one, or 0 if the owner is unknown
+	// Shards has the shards that are not removed, in the order of their ids.
+	Shards []*ShardInfo
+	owners [Count]uint16 // an index into Shards plus one, or 0 if the owner is unknown
 }
 
-// NewBook routes each slot to the claim with the highest epoch, where a release counts for its target. A slot without a
-// claim keeps its route from the previous book, which may be nil.
-func NewBook(cluster, self string, pages []*Page, previous *Book) *Book {
-	b := &Book{Cluster: cluster, Self: self}
-	b.Pages = slices.DeleteFunc(slices.Clone(pages), func(p *Page) bool { return p.Removed })
-	slices.SortFunc(b.Pages, func(p, q *Page) int { return cmp.Compare(p.Shard, q.Shard) })
+// NewRoutingTable routes each slot to the claim with the highest epoch, where a release counts for its target. A slot
+// without a claim keeps its route from the previous routing table, which may be nil.
+func NewRoutingTable(cluster, self string, infos []*ShardInfo, previous *RoutingTable) *RoutingTable {
+	b := &RoutingTable{Cluster: cluster, Self: self}
+	b.Shards = slices.DeleteFunc(slices.Clone(infos), func(p *ShardInfo) bool { return p.Removed })
+	slices.SortFunc(b.Shards, func(p, q *ShardInfo) int { return cmp.Compare(p.Shard, q.Shard) })
 	if previous != nil {
-		renumbered := make([]uint16, 1, 1+len(previous.Pages))
-		for _, p := range previous.Pages {
+		renumbered := make([]uint16, 1, 1+len(previous.Shards))
+		for _, p := range previous.Shards {
 			renumbered = append(renumbered, b.number(p.Shard))
 		}
 		for slot, owner := range &previous.owners {
@@ -91,7 +91,7 @@ func NewBook(cluster, self string, pages []*Page, previous *Book) *Book {
 		owner uint16
 	}
 	var claims []claim
-	for i, p := range b.Pages {
+	for i, p := range b.Shards {
 		claims = append(claims, claim{&p.Owned, 2 * p.Epoch, uint16(i + 1)})
 		for j := range p.Releases {
 			r := &p.Releases[j]
@@ -107,30 +107,31 @@ func NewBook(cluster, self string, pages []*Page, previous *Book) *Book {
 	return b
 }
 
-func (b *Book) number(shard string) uint16 {
-	i, found := slices.BinarySearchFunc(b.Pages, shard, func(p *Page, id string) int { return cmp.Compare(p.Shard, id) })
+func (b *RoutingTable) number(shard string) uint16 {
+	i, found := slices.BinarySearchFunc(b.Shards, shard, func(p *ShardInfo, id string) int { return cmp.Compare(p.Shard, id) })
 	if !found {
 		return 0
 	}
 	return uint16(i + 1)
 }
 
-func (b *Book) page(number uint16) *Page {
+func (b *RoutingTable) info(number uint16) *ShardInfo {
 	if number == 0 {
 		return nil
 	}
-	return b.Pages[number-1]
+	return b.Shards[number-1]
 }
 
-// Page returns the page of a shard, or nil.
-func (b *Book) Page(shard string) *Page { return b.page(b.number(shard)) }
+// Shard returns the ShardInfo of a shard, or nil.
+func (b *RoutingTable) Shard(shard string) *ShardInfo { return b.info(b.number(shard)) }
 
-// Owner returns the page of the shard to which clients should take a slot, or nil if none is known.
-func (b *Book) Owner(slot int) *Page { return b.page(b.owners[slot]) }
+// Owner returns the ShardInfo of the shard to which clients should take a slot, or nil if none is known.
+func (b *RoutingTable) Owner(slot int) *ShardInfo { return b.info(b.owners[slot]) }
 
-// Routes returns, for each of Pages, the slots that are routed to it. Unlike the pages' own claims, they never overlap.
-func (b *Book) Routes() []Set {
-	sets := make([]Set, len(b.Pages))
+// Routes returns, for each of Shards, the slots that are routed to it. Unlike the ShardInfos' own claims, they never
+// overlap.
+func (b *RoutingTable) Routes() []Set {
+	sets := make([]Set, len(b.Shards))
 	for slot, owner := range &b.owners {
 		if owner != 0 {
 			sets[owner-1].Add(slot)

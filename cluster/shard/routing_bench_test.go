@@ -18,9 +18,9 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// BenchmarkBook measures a leader with simulated peers on loopback sockets. The figures cover the whole process, so
-// the peers' answers stand in for the calls that real ones would make. Run it with -benchtime 20x.
-func BenchmarkBook(b *testing.B) {
+// BenchmarkRoutingTable measures a leader with simulated peers on loopback sockets. The figures cover the whole
+// process, so the peers' answers stand in for the calls that real ones would make. Run it with -benchtime 20x.
+func BenchmarkRoutingTable(b *testing.B) {
 	for _, peers := range []int{0, 300} {
 		b.Run(fmt.Sprint("peers=", peers), func(b *testing.B) {
 			m := startLeader(b)
@@ -41,7 +41,7 @@ func BenchmarkBook(b *testing.B) {
 			b.ReportMetric(100*float64(cpuTime(b)-start)/float64(b.Elapsed()), "%core-idle")
 			if peers > 0 {
 				s, start := m.machine.Slots(), cpuTime(b)
-				move := slots.Move{Source: s.Shard, Target: s.Others()[0], Begun: slots.Revision{Version: 9}, Slots: slots.Range(0, 0)}
+				move := slots.Move{Source: s.Shard, Target: s.Others()[0], StartRevision: slots.Revision{Version: 9}, Slots: slots.Range(0, 0)}
 				testenv.Must(b, m.apply(slots.Step{Op: slots.OpRelease, Move: &move}))
 				settle()
 				b.ReportMetric(float64((cpuTime(b) - start).Milliseconds()), "cpu-ms/change")
@@ -63,8 +63,8 @@ func simulatePeers(b *testing.B, m *Manager, count int, exchanges *atomic.Int64)
 		}
 		t := listen(b, id)
 		r := &slots.Report{Cluster: self, Shard: id, Revision: first, Peers: all}
-		page := newPage(r, []slots.Node{{Name: "n1", RaftAddr: t.Addr(), Leader: true}, {Name: "n2"}, {Name: "n3"}})
-		page.Serial = 1
+		info := newInfo(r, []slots.Node{{Name: "n1", RaftAddr: t.Addr(), Leader: true}, {Name: "n2"}, {Name: "n3"}})
+		info.Serial = 1
 		t.Handle(methodGossip, func(_ transport.Identity, req []byte) ([]byte, error) {
 			if err := json.Unmarshal(req, new(request[gossip])); err != nil {
 				return nil, err
@@ -72,13 +72,13 @@ func simulatePeers(b *testing.B, m *Manager, count int, exchanges *atomic.Int64)
 			digest, _ := m.dir.summary()
 			return json.Marshal(response{Body: gossipReply{Digest: digest}})
 		})
-		reply, err := json.Marshal(response{Body: statement{Report: r}})
+		reply, err := json.Marshal(response{Body: exchangeMessage{Report: r}})
 		testenv.Must(b, err)
 		t.Handle(methodExchange, func(transport.Identity, []byte) ([]byte, error) {
 			exchanges.Add(1)
 			return reply, nil
 		})
-		testenv.Must(b, m.observe(statement{Report: r, Page: page}))
+		testenv.Must(b, m.observe(exchangeMessage{Report: r, Info: info}))
 	}
 }
 
