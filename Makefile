@@ -23,7 +23,7 @@ UNIT         = $(shell $(GO) list ./... | grep -v '/integration')
 NEWER_SERVERS = REDOUBT_ORACLE="$$(scripts/newer-servers.sh)"
 
 .DEFAULT_GOAL := build
-.PHONY: help go-version build install run test test-full test-quick test-deps lint lint-software fmt-check vet staticcheck unit fuzz fuzz-short sim flips integration chaos bench bench-quick bench-go clean
+.PHONY: help go-version build install run test test-full test-quick test-deps lint lint-clienttest fmt-check vet staticcheck unit fuzz fuzz-short sim flips integration chaos bench bench-quick bench-go clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1	/' | expand -t 14
@@ -68,7 +68,7 @@ lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck
 
 test-full: SHORT :=
-test-full: test-deps lint lint-software unit fuzz-short integration conformance-quick ## make test, the long way
+test-full: test-deps lint lint-clienttest unit fuzz-short integration conformance-quick ## make test, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
@@ -84,7 +84,7 @@ fmt-check:
 	if [ -n "$$files" ]; then echo "gofmt is needed for:" $$files >&2; exit 1; fi
 
 # The programs that use Go libraries of Redis's are a module of their own.
-SOFTWARE := integration/software/go
+CLIENTTEST := integration/clienttest/go
 
 # Collecting garbage less often makes the toolchain and the state machine's tests faster. Tests of servers must not
 # inherit the setting, because it turns off their own tuning.
@@ -97,13 +97,13 @@ vet:
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...
 
-lint-software:
+lint-clienttest:
 	$(GO) vet -tags man ./cmd/redoubt
-	cd $(SOFTWARE) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
+	cd $(CLIENTTEST) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
 
 # The race detector makes tests six times as slow, so make test uses it where goroutines meet. The state machine has none, and the
 # simulations of package cluster cover the same paths many times over. Of these two, only the RACED tests get the detector.
-RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotStopsNobody|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
+RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/cmddocs ./internal/sockio

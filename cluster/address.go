@@ -39,7 +39,7 @@ func (n *Node) takeAddressFrom(ctx context.Context, owner raft.Server, m fsm.Mem
 			return fmt.Errorf("%w: the address %s belongs to node %s, and node %s does not answer there: %w", ErrRefusedOp, m.RaftAddr, id, m.ID, err)
 		}
 	}
-	n.log.Warn("a node has taken over another member's address", "member", m.ID, "raft_addr", m.RaftAddr, "of", id)
+	n.log.Warn("a node has taken over another member's address", "member", m.ID, "raft_addr", m.RaftAddr, "previous_owner", id)
 	if old, recorded := n.machine.Member(id); recorded {
 		old.RaftAddr = addrbook.Placeholder(id)
 		if old.RespAddr == m.RespAddr {

@@ -82,7 +82,7 @@ func (r *reconciler) announce(addr string) bool {
 	}
 	body, err := json.Marshal(announcement{n.Self(), r.stamp, !n.wasMember()})
 	if err != nil {
-		n.log.Error("announce", "err", err)
+		n.log.Error("failed to announce this node's address", "err", err)
 		return false
 	}
 	r.inflight[addr] = true
@@ -123,7 +123,7 @@ func (r *reconciler) handleError(a announceResult) {
 	}
 	now := n.cfg.Clock.Now()
 	if !errors.Is(a.err, transport.ErrRefused) || errors.Is(a.err, transport.ErrStarting) || !r.refusalLoggedAt.IsZero() && now.Sub(r.refusalLoggedAt) < refusalLogPeriod {
-		n.log.Debug("announce", "to", a.addr, "err", a.err)
+		n.log.Debug("failed to announce this node's address", "to", a.addr, "err", a.err)
 		return
 	}
 	r.refusalLoggedAt = now
@@ -137,7 +137,7 @@ func (n *Node) checkPeerPort(ctx context.Context, m fsm.Member) error {
 	defer cancel()
 	_, err := n.call(ctx, transport.Target{NodeID: m.ID, Addr: m.RaftAddr}, methodProbe, nil)
 	if errors.Is(err, transport.ErrAuth) {
-		return fmt.Errorf("%w: the cluster can't reach the node port of %s: %w", ErrRefusedOp, m.ID, err)
+		return fmt.Errorf("%w: the cluster can't reach the peer port of %s: %w", ErrRefusedOp, m.ID, err)
 	}
 	return nil
 }

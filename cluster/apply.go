@@ -80,7 +80,7 @@ func (a *applier) applyAll(logs []*raft.Log) {
 		a.n.fatal(fmt.Errorf("cannot apply the log; this node stops rather than diverge: %w", err))
 	}
 	if p := a.m.TakePanic(); p != "" {
-		a.n.log.Error("a command panicked on all nodes; please report this bug", "what", p)
+		a.n.log.Error("a command panicked on all nodes; please report this bug", "panic", p)
 	}
 	for _, c := range a.claimed {
 		a.n.proposer.finish(c.entry, command.Applied, c.index, nil)

@@ -158,7 +158,7 @@ func (d *failureDetector) checkLeader() (again time.Duration, gone bool) {
 		}
 		err = fmt.Errorf("its host is up, but it has been silent for %s", silence.Round(time.Millisecond))
 	}
-	d.n.log.Warn("the leader is gone", "leader", d.watched.id, "term", d.watched.term, "why", err)
+	d.n.log.Warn("the leader is gone", "leader", d.watched.id, "term", d.watched.term, "reason", err)
 	lost := d.watched
 	d.gone.Store(&lost)
 	d.since = time.Now()

@@ -142,7 +142,7 @@ func (n *Node) StartImport(ctx context.Context, from fsm.ImportSource, replace b
 		}
 		return ErrHoldsData
 	}
-	n.log.Info("an import begins", "source", sourceAddr(from))
+	n.log.Info("import started", "source", sourceAddr(from))
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (im *importer) end(end *importEnd) error {
 	}
 	err := s.apply(s.state.ImportPosition, end.abandon, true)
 	if err == nil {
-		im.n.log.Info("the import has ended", "source", sourceAddr(s.state.ImportSource), "abandoned", end.abandon, "offset", s.state.Offset)
+		im.n.log.Info("import ended", "source", sourceAddr(s.state.ImportSource), "abandoned", end.abandon, "offset", s.state.Offset)
 	}
 	return err
 }

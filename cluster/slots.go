@@ -25,7 +25,7 @@ func (n *Node) LeaderTerm() (term uint64, ended <-chan struct{}, leading bool) {
 // Elected signals that this node has begun to serve as the leader. It is meant for a single receiver.
 func (n *Node) Elected() <-chan struct{} { return n.elected }
 
-// LeaderTarget returns the node port of the leader, if that is known and is another node.
+// LeaderTarget returns the peer port of the leader, if that is known and is another node.
 func (n *Node) LeaderTarget() (to transport.Target, known bool) { return n.leaderTarget() }
 
 // ShardID returns the id that this node's cluster has as a shard, or "" if the node has not joined one.

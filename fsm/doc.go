@@ -2,10 +2,10 @@
 // randomness, starts no goroutine and never depends on map order. Each entry brings its own timestamp and seed. The
 // package knows nothing of Raft, sockets or configuration files.
 //
-// Machine owns the state and one lock. Package cluster calls Apply and Restore from Raft's FSM goroutine, in log order.
-// Connections call View concurrently, between entries. Snapshot takes a copy-on-write view in microseconds, which any
-// goroutine can write out while entries are applied. Machines that have applied the same log have the same Digest,
-// whether they replayed it or restored a snapshot.
+// Machine owns the state and one lock. Package cluster applies batches of entries (Begin) and calls Restore from Raft's
+// FSM goroutine, in log order. Connections call View concurrently, between entries. Snapshot takes a copy-on-write view
+// in microseconds, which any goroutine can write out while entries are applied. Machines that have applied the same log
+// have the same Digest, whether they replayed it or restored a snapshot.
 //
 // Imports run downwards through these packages:
 //
@@ -16,5 +16,6 @@
 //	fsm/store     databases and values
 //	fsm/command   types shared with the rest of the project
 //
-// Every command runs through engine.Run, except those that a script issues with redis.call.
+// Every command runs through engine.Run, except those that a script issues with redis.call and those that a slot move
+// replays.
 package fsm

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
@@ -216,7 +216,7 @@ func renderValue(v store.Value) string {
 
 func renderStream(s *store.Stream) string {
 	parts := []string{fmt.Sprintf("last %s, deleted %s, %d added", s.Last, s.MaxDeleted, s.Added)}
-	for e := range s.Log.Range(streams.ID{}, streams.Max) {
+	for e := range s.Log.Range(stream.ID{}, stream.Max) {
 		line := e.ID.String()
 		for f, v := range e.All() {
 			line += fmt.Sprintf(" %q=%q", f, v)
@@ -230,7 +230,7 @@ func renderStream(s *store.Stream) string {
 				parts = append(parts, fmt.Sprintf("  %q", c.Name))
 			}
 		}
-		for p := range g.Pending(streams.ID{}) {
+		for p := range g.Pending(stream.ID{}) {
 			if _, exists := s.Log.Get(p.ID); exists || p.Consumer != "" {
 				parts = append(parts, fmt.Sprintf("  %s %q %d %d", p.ID, p.Consumer, p.Delivered, p.Deliveries))
 			}

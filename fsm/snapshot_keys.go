@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -169,7 +169,7 @@ func writeStreamExtra(s *store.Stream, w *rdb.Writer) {
 }
 
 func readStreamExtra(s *store.Stream, d *store.Decoder) {
-	s.Log.Resize(func(n *streams.Node) {
+	s.Log.Resize(func(n *stream.Node) {
 		if n.Used != n.Count {
 			n.Bytes = d.Small()
 		}

@@ -178,7 +178,7 @@ func withKeys(t testing.TB, n int) *Machine {
 
 // Entries are applied while a snapshot is being written, and do not show in it. The pipe keeps the snapshot from
 // finishing first, so the test would hang if writing it held the lock.
-func TestSnapshotStopsNobody(t *testing.T) {
+func TestSnapshotDoesNotBlockWrites(t *testing.T) {
 	keys := testenv.Size(20_000, 200_000)
 	m := withKeys(t, keys)
 	want, s := snapshotOf(t, m), m.Snapshot()

@@ -41,7 +41,7 @@ func (l attackLayer) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn
 // openToClients enables the features that give clients additional ways into a node.
 var openToClients = []string{"--cluster-enabled", "yes", "--follower-writes", "forward", "--tls-auth-clients", "optional"}
 
-// TestForgedRaftMessages checks that the node port rejects unauthenticated Raft RPCs, which could replace all data.
+// TestForgedRaftMessages checks that the peer port rejects unauthenticated Raft RPCs, which could replace all data.
 func TestForgedRaftMessages(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]struct {
@@ -132,7 +132,7 @@ func TestPasswords(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 
-	// Knowing the client password is not enough to add a node. The leader first checks masterauth on its node port.
+	// Knowing the client password is not enough to add a node. The leader first checks masterauth on its peer port.
 	insider := testcluster.New(t, testcluster.Options{Unchecked: true}).Add()
 	insider.ID = "insider"
 	insider.Launch("--masterauth", "guess")
@@ -150,7 +150,7 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// TestUnprotectedNodePort checks that a node refuses to expose its node port without authentication.
+// TestUnprotectedNodePort checks that a node refuses to expose its peer port without authentication.
 func TestUnprotectedNodePort(t *testing.T) {
 	t.Parallel()
 	c := testcluster.New(t, testcluster.Options{Unchecked: true})
@@ -294,7 +294,7 @@ func TestTLSBetweenNodes(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 
-	// A client cannot add it either, because the leader first connects to its node port.
+	// A client cannot add it either, because the leader first connects to its peer port.
 	if v, err := c.Leader().Try("REDOUBT", "ADMIN", "join", joinRequest(stranger)); !strings.Contains(v.Str, "unknown authority") {
 		t.Errorf("%+v, %v", v, err)
 	}

@@ -61,7 +61,7 @@ func TestStorageRefusals(t *testing.T) {
 	port.RespAddr = owner.RespAddr
 	refused("a RESP port that is taken", port, owner.RespAddr, "address already in use")
 	port.RespAddr, port.RaftAddr = testcluster.FreeAddr(t), owner.RaftAddr
-	refused("a node port that is taken", port, "node port", owner.RaftAddr, "address already in use")
+	refused("a peer port that is taken", port, "peer port", owner.RaftAddr, "address already in use")
 	owner.Term()
 
 	log := newestSegment(t, owner)

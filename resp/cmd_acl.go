@@ -297,7 +297,7 @@ func aclSave(c *conn, _ [][]byte) {
 		return
 	}
 	if err := config.ReplaceFile(file, []byte(strings.Join(c.srv.userLines(), "\n")+"\n")); err != nil {
-		c.srv.log.Warn("ACL SAVE", "file", file, "err", err)
+		c.srv.log.Warn("ACL SAVE failed", "file", file, "err", err)
 		c.w.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return
 	}

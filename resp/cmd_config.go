@@ -82,7 +82,7 @@ func configResetStat(c *conn, _ [][]byte) {
 
 func configRewrite(c *conn, _ [][]byte) {
 	if err := c.srv.cfg.Rewrite(); err != nil {
-		c.srv.log.Warn("CONFIG REWRITE", "err", err)
+		c.srv.log.Warn("CONFIG REWRITE failed", "err", err)
 		c.w.Error(err.Error())
 		return
 	}

@@ -15,7 +15,7 @@ var connectionCommands = []entry{
 	newEntry("connection", "ping [message]",
 		-1, command.Fast, "1.0.0", ping, "Answers PONG, or the message it was sent.").
 		withTips("request_policy:all_shards", "response_policy:all_succeeded"),
-	newEntry("connection", "echo message", 2, anyTime|command.Fast, "1.0.0", echo, "Answers the message it was sent."),
+	newEntry("connection", "echo message", 2, anyTime|command.Fast, "1.0.0", echo, "Returns the given message."),
 	newEntry("connection", "select index", 2, anyTime|command.Fast, "1.0.0", selectDB,
 		"Changes the database of the connection."),
 	newEntry("connection", "quit", -1, sessionFlags|command.NoAuth, "1.0.0", quit, "Closes the connection."),

@@ -19,7 +19,7 @@ import (
 var debugCommands = []entry{{
 	Spec: command.Spec{
 		Syntax: "debug", Arity: -2, Flags: adminAnyTime, Group: "server", Since: "1.0.0",
-		Summary: "Helps to test a server.", Complexity: "Depends on subcommand.",
+		Summary: "Provides subcommands for debugging and testing.", Complexity: "Depends on the subcommand.",
 	}, run: debugCommand,
 }}
 

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 )
 
@@ -26,7 +26,7 @@ var hotkeysCommands = []entry{{
 const hotkeysFlags = command.Admin | command.NoScript
 
 func (s *Server) hotKeysClock() hotkeys.Times {
-	u := machine.ResourceUsage()
+	u := sysinfo.ResourceUsage()
 	return hotkeys.Times{Wall: s.now(), User: u.User, Sys: u.Sys}
 }
 

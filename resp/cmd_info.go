@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -117,7 +117,7 @@ func (s *Server) Stats() info.Stats {
 		Connections: st.Connections.Load(), Rejected: st.Rejected.Load(), ProtocolErrors: st.ProtocolErrors.Load(),
 		QueryLimitClosed: st.QueryLimit.Load(), OutputLimitClosed: st.OutputLimit.Load(),
 		BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(),
-		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), RSS: machine.ProcessRSS(), ClientBytes: s.clientBytes(),
+		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), RSS: sysinfo.ProcessRSS(), ClientBytes: s.clientBytes(),
 		SlowLogLength: s.commandLogs[slowLog].Len(), Commands: info.Commands(st),
 	}
 }
@@ -133,7 +133,7 @@ func (s *Server) Dashboard() info.Dashboard {
 	clients := s.clients()
 	p := info.Dashboard{
 		OpsPerSecond: rates.Ops, InPerSecond: rates.In, OutPerSecond: rates.Out, Clients: clients.Connected, Blocked: clients.Blocked,
-		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), Resident: machine.ProcessRSS(), RecentSeconds: int(info.HistoryPeriod / time.Second),
+		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), Resident: sysinfo.ProcessRSS(), RecentSeconds: int(info.HistoryPeriod / time.Second),
 		Recent: samples, Slow: info.SlowCalls(&s.commandLogs[slowLog]), MasterName: s.cfg.String("sentinel-master-name"), TLS: s.cfg.Int("port") == 0,
 	}
 	for _, k := range s.backend.KeyspaceInfo() {

@@ -21,10 +21,10 @@ var transactionCommands = []entry{
 		withComplexity("O(N), when N is the number of queued commands"),
 	{Spec: command.Spec{
 		Syntax: "watch key...", Arity: -2, Flags: sessionFlags,
-		Group: "transactions", Since: "2.2.0", Summary: "Makes EXEC depend on keys staying as they are.", Complexity: "O(1) for every key.",
+		Group: "transactions", Since: "2.2.0", Summary: "Watches keys, so that EXEC fails if one of them changes.", Complexity: "O(1) for every key.",
 		Keys: []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
 	}, run: watch},
-	newEntry("transactions", "unwatch", 1, sessionFlags, "2.2.0", unwatch, "Forgets watched keys."),
+	newEntry("transactions", "unwatch", 1, sessionFlags, "2.2.0", unwatch, "Stops watching all keys."),
 }
 
 // runsInMulti commands act at once inside MULTI.

@@ -23,7 +23,7 @@ var replicationCommands = []entry{
 		replaced("5.0.0", "`REPLICAOF`"),
 	serverEntry("failover [TO target(host port [FORCE])] [ABORT] [TIMEOUT milliseconds]",
 		-1, command.Admin|command.NoScript|command.Stale, "6.2.0", failover,
-		"Hands leadership to another member."),
+		"Transfers leadership to another node."),
 	newEntry("generic", "wait numreplicas timeout:integer", 3, command.NoScript, "3.0.0", wait,
 		"Waits until followers have the connection's writes, and counts them.").withCategories("connection").
 		withTips("request_policy:all_shards", "response_policy:agg_min"),

@@ -16,8 +16,8 @@ import (
 // SENTINEL works on every client port. Each node acts as a Sentinel that monitors the leader.
 var sentinelCommands = []entry{{
 	Spec: command.Spec{
-		Syntax: "sentinel", Arity: -2, Flags: command.Admin, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on subcommand.",
-		Summary: "Tells clients of Redis Sentinel where the leader is.",
+		Syntax: "sentinel", Arity: -2, Flags: command.Admin, Group: "sentinel", Since: "2.8.4", Complexity: "Depends on the subcommand.",
+		Summary: "Implements the Redis Sentinel protocol for leader discovery.",
 	},
 	subs: []entry{
 		sentinelEntry("ckquorum master-name",
@@ -27,7 +27,7 @@ var sentinelCommands = []entry{{
 		sentinelEntry("debug (parameter value)...",
 			-2, "7.0.0", sentinelRefuses("raft-profile sets the timeouts"), "Not supported: raft-profile sets the timeouts."),
 		sentinelEntry("failover master-name",
-			3, "2.8.4", withMaster(sentinelFailover), "Hands leadership to another node."),
+			3, "2.8.4", withMaster(sentinelFailover), "Transfers leadership to another node."),
 		sentinelEntry("flushconfig", 2, "2.8.4", answerOK, "Does nothing: the cluster's state is stored in the log."),
 		sentinelEntry("get-master-addr-by-name master-name", 3, "2.8.4", sentinelAddr, "Returns the leader's address."),
 		newEntry("sentinel", "sentinel|help", 2, anyTime, "6.2.0", help("sentinel"),
@@ -40,7 +40,7 @@ var sentinelCommands = []entry{{
 		sentinelEntry("monitor name ip port quorum",
 			6, "2.8.4", sentinelRefuses(oneMaster), "Not supported: a node monitors only its own cluster."),
 		sentinelEntry("myid", 2, "6.2.0", sentinelMyID, "Returns this node's id."),
-		sentinelEntry("pending-scripts", 2, "2.8.4", clusterLinks, "Lists nothing: there are no scripts."),
+		sentinelEntry("pending-scripts", 2, "2.8.4", clusterLinks, "Returns an empty list, since Sentinel scripts are not supported."),
 		sentinelEntry("remove master-name",
 			3, "2.8.4", sentinelRefuses(oneMaster), "Not supported: a node monitors only its own cluster."),
 		sentinelEntry("replicas master-name",

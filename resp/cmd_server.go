@@ -111,7 +111,7 @@ func (s *Server) takeSnapshots(waiting []chan<- error) {
 		err := s.backend.Snapshot()
 		v.failed.Store(err != nil)
 		if err != nil {
-			s.log.Warn("snapshot", "err", err)
+			s.log.Warn("snapshot failed", "err", err)
 		}
 		v.mu.Lock()
 		ended := waiting

@@ -78,7 +78,7 @@ func serverEntry(syntax string, arity int, f command.Flags, since string, run ha
 
 // containerSpec describes a command that only has subcommands.
 func containerSpec(group, name, since, summary string) command.Spec {
-	return newEntry(group, name, -2, 0, since, nil, summary).withComplexity("Depends on subcommand.").Spec
+	return newEntry(group, name, -2, 0, since, nil, summary).withComplexity("Depends on the subcommand.").Spec
 }
 
 func (e entry) withCategories(categories ...string) entry {

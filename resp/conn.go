@@ -210,7 +210,7 @@ func (c *conn) handshake() bool {
 	ctx, cancel := context.WithTimeout(c.ctx, tlsHandshakeTimeout)
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
-		c.srv.log.Debug("TLS handshake", "client", c.nc.RemoteAddr(), "err", err)
+		c.srv.log.Debug("TLS handshake failed", "client", c.nc.RemoteAddr(), "err", err)
 		return false
 	}
 	c.authenticateByCertificate()

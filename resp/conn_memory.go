@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -34,7 +34,7 @@ func (s *Server) clientMemoryLimit() int64 {
 }
 
 func defaultClientMemory() int64 {
-	if total := machine.AvailableMemory(); total > 0 {
+	if total := sysinfo.AvailableMemory(); total > 0 {
 		return max(total/clientMemoryDivisor, clientMemoryMin)
 	}
 	return clientMemoryFallback

@@ -97,7 +97,7 @@ func (s *Server) watchCluster() {
 				s.backend.ProbeReplicas()
 			}
 			if is := s.leaderAddr(); is != leader {
-				s.log.Info("the leader has changed", "leader", is, "before", leader)
+				s.log.Info("the leader has changed", "leader", is, "previous", leader)
 				leader = is
 			}
 			looked = now

@@ -29,7 +29,7 @@ func (t *Transport) acceptLoop() {
 			return
 		}
 		backoff = min(max(2*backoff, acceptBackoffMin), acceptBackoffMax)
-		t.cfg.Logger.Warn("cannot accept a node connection", "error", err, "retry_in", backoff)
+		t.cfg.Logger.Warn("cannot accept a node connection", "err", err, "retry_in", backoff)
 		select {
 		case <-t.ctx.Done():
 			return
@@ -170,5 +170,5 @@ func (l *refusalLog) log(from net.Addr, err error) {
 	n := l.suppressed
 	l.last, l.suppressed = now, 0
 	l.mu.Unlock()
-	l.logger.Warn("refused a node connection", "from", from.String(), "error", err, "more_since_last", n)
+	l.logger.Warn("refused a node connection", "from", from.String(), "err", err, "more_since_last", n)
 }

@@ -42,7 +42,7 @@ func (r *RaftTransport) serveAppends(s *stream) {
 		err = r.serveAppend(s, in, out)
 	}
 	if !isNetworkError(err) {
-		s.t.cfg.Logger.Warn("closed an append stream", "peer", s.peer.NodeID, "error", err)
+		s.t.cfg.Logger.Warn("closed an append stream", "peer", s.peer.NodeID, "err", err)
 	}
 }
 

@@ -59,7 +59,7 @@ func (t *Transport) serveCalls(s *stream) {
 	_ = s.Close()
 	sc.out.close(ErrClosed)
 	if t.ctx.Err() == nil && !errors.Is(err, io.EOF) {
-		t.cfg.Logger.Info("a node's call connection ended", "peer", s.peer.NodeID, "error", err)
+		t.cfg.Logger.Info("a node's call connection ended", "peer", s.peer.NodeID, "err", err)
 	}
 }
 

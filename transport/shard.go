@@ -31,13 +31,6 @@ type quota struct {
 	runningHandlers atomic.Int64     // bounded by Config.HandlersMax
 }
 
-func (t *Transport) quota(purpose byte) *quota {
-	if purpose == purposeShard {
-		return &t.shards
-	}
-	return &t.members
-}
-
 // purpose returns the purpose of the connection that carries calls to the target.
 func (to Target) purpose() byte {
 	if to.Shard {

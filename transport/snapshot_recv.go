@@ -51,7 +51,7 @@ type recvConn struct {
 func (r *RaftTransport) serveInstall(s *stream) {
 	defer s.Close()
 	if err := r.receiveSnapshot(s); err != nil && !isNetworkError(err) {
-		s.t.cfg.Logger.Warn("closed an install stream", "peer", s.peer.NodeID, "error", err)
+		s.t.cfg.Logger.Warn("closed an install stream", "peer", s.peer.NodeID, "err", err)
 	}
 }
 

@@ -98,7 +98,7 @@ func (o *snapshotSender) sendOn(s *stream) (*installResult, error) {
 			ErrProtocol, offset, o.hello.From+int64(len(o.window)), len(o.window))}
 	}
 	if offset > 0 {
-		s.t.cfg.Logger.Info("resuming a snapshot transfer", "peer", s.peer.NodeID, "bytes", offset, "of", o.hello.Request.Size)
+		s.t.cfg.Logger.Info("resuming a snapshot transfer", "peer", s.peer.NodeID, "bytes", offset, "total_bytes", o.hello.Request.Size)
 	}
 	o.mu.Lock()
 	o.acked, o.connErr = offset, nil

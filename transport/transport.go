@@ -229,3 +229,10 @@ func setSocketOptions(conn net.Conn) {
 	})
 	setUnackedTimeout(tc, unackedTimeout)
 }
+
+func (t *Transport) quota(purpose byte) *quota {
+	if purpose == purposeShard {
+		return &t.shards
+	}
+	return &t.members
+}

@@ -99,8 +99,8 @@ func (m *Manager) handleAdmin(ctx context.Context, r request[slots.Request]) (no
 	return none, checkRequest(req)
 }
 
-// apply logs a step and verifies that it has taken effect, which it has if repeating it would change nothing. Only a
-// fence changes something every time, and that cannot be void unless it would be refused.
+// apply logs a step and confirms it by checking that applying it again would change nothing. A fence always changes
+// the state, so it counts as applied unless it is refused.
 func (m *Manager) apply(step slots.Step) error {
 	if changes, err := m.machine.CheckSlots(step); err != nil || !changes {
 		return err

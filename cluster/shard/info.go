@@ -76,7 +76,7 @@ func (m *Manager) describe(r *slots.Report) *slots.ShardInfo {
 	return p
 }
 
-// sameInfo ignores serials and offsets, or every write of a client would be news to all shards.
+// sameInfo ignores serials and offsets. Otherwise every client write would be gossiped to all shards.
 func sameInfo(p, q *slots.ShardInfo) bool {
 	return p.Term == q.Term && p.Revision == q.Revision && p.Owned == q.Owned &&
 		slices.EqualFunc(p.Nodes, q.Nodes, func(a, b slots.Node) bool {

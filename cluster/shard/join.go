@@ -75,7 +75,7 @@ func (m *Manager) handleJoin(ctx context.Context, req request[invitation]) (stri
 	if _, err := m.exchange(ctx, in.Report.Shard); err != nil {
 		return "", err
 	}
-	// Normally every shard knows this one when the operator goes on. One that is down holds up only the first import.
+	// Wait until the other shards know this one. A shard that is down delays only the first import.
 	m.await(ctx, catchUpTimeout, func() bool { return m.machine.Slots().Joined })
 	return self, nil
 }

@@ -48,7 +48,7 @@ func (l *link) run(ctx context.Context) {
 		if err := l.sync(ctx); err == nil {
 			pause = retryMin
 		} else {
-			l.m.log.Debug("failed to get in step with another shard", "shard", l.shard, "err", err)
+			l.m.log.Debug("failed to synchronize with another shard", "shard", l.shard, "err", err)
 			if turn, newLeader = l.scheduler.retries, seen.outdated; pause < unreachableAfter {
 				again, pause = time.After(pause), 2*pause
 			}
@@ -134,7 +134,7 @@ func (l *link) recordAttempt(took time.Duration, err error) {
 	if err == nil {
 		l.silentSince = time.Time{}
 		if l.m.dir.markUnreachable(l.shard, false) {
-			l.m.log.Info("another shard answers again", "shard", l.shard)
+			l.m.log.Info("another shard is reachable again", "shard", l.shard)
 		}
 		return
 	}

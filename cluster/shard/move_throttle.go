@@ -11,8 +11,8 @@ import (
 const (
 	// throttleWindow is the time over which the target's progress is judged.
 	throttleWindow = 250 * time.Millisecond
-	// longWindow replaces it while writes are not slowed yet and the backlog is between the two limits, far from both
-	// the release and an overflow. One garbage collection at the target then slows nobody.
+	// longWindow is used instead while writes are not throttled and the backlog is far from both the release and an
+	// overflow, so that one garbage collection at the target does not start the throttling.
 	longWindow           = 3 * time.Second
 	longWindowBacklogMin = 1 << 20
 	longWindowBacklogMax = copyBacklogMax

@@ -122,6 +122,6 @@ func (s *logStore) dropObsolete(snap snapshotPoint, first, last uint64, logger *
 	if why == "" {
 		return nil
 	}
-	logger.Warn("log: discarding a log that the newest snapshot makes obsolete", "why", why, "first", first, "last", last, "snapshot", snap.index)
+	logger.Warn("log: discarding a log that the newest snapshot makes obsolete", "reason", why, "first", first, "last", last, "snapshot", snap.index)
 	return recoverPanic(func() error { return s.deleteLocked(first, last) })
 }

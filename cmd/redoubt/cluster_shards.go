@@ -13,14 +13,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
 const shardHelp = "\n\nSHARD is the beginning of a shard's id, or the client address of one of its nodes."
 
 func shardCommands(a *client.Admin) []*cobra.Command {
-	o := &shards.Operation{Admin: a, Plan: shards.Plan{Shards: []string{}, Moves: []shards.Move{}}}
+	o := &shardadmin.Operation{Admin: a, Plan: shardadmin.Plan{Shards: []string{}, Moves: []shardadmin.Move{}}}
 	return []*cobra.Command{
 		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
 		fenceCommand(o), unfenceCommand(o),
@@ -28,7 +28,7 @@ func shardCommands(a *client.Admin) []*cobra.Command {
 }
 
 // changeShards adds the common flags and output to cmd. run returns a sentence that describes the result.
-func changeShards(o *shards.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
+func changeShards(o *shardadmin.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&o.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.DryRun, "dry-run", false, "show the plan and change nothing")
@@ -37,7 +37,7 @@ func changeShards(o *shards.Operation, cmd *cobra.Command, run func(ctx context.
 		o.UI = newUI(cmd)
 		o.UI.Progress = terminal.NewProgress(o.UI.Out)
 		result, err := run(cmd.Context(), args)
-		if errors.Is(err, shards.ErrDryRun) {
+		if errors.Is(err, shardadmin.ErrDryRun) {
 			result = "This was a dry run. Nothing was changed."
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", cmd.Name(), err)
@@ -45,7 +45,7 @@ func changeShards(o *shards.Operation, cmd *cobra.Command, run func(ctx context.
 		return show(cmd, struct {
 			outcome
 			DryRun bool `json:"dry_run"`
-			shards.Plan
+			shardadmin.Plan
 		}{outcome{Operation: cmd.Name(), Result: result}, o.DryRun, o.Plan}, func(w io.Writer) error { return terminal.PrintText(w, "%s\n", result) })
 	}
 	return cmd
@@ -63,7 +63,7 @@ whenever the node at --addr answers.`,
 		Example: "  redoubt cluster shards\n  redoubt cluster shards --output json | jq -r '.problems[]'",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, err := shards.List(cmd.Context(), a)
+			l, err := shardadmin.List(cmd.Context(), a)
 			if err != nil {
 				return fmt.Errorf("shards: %w", err)
 			}
@@ -74,7 +74,7 @@ whenever the node at --addr answers.`,
 
 const newPasswordEnv = "REDOUBT_NEW_PASSWORD"
 
-func addShardCommand(o *shards.Operation) *cobra.Command {
+func addShardCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-shard NEW...",
 		Short: "Add empty clusters as new shards",
@@ -107,7 +107,7 @@ Clients keep reading and writing while slots move. The plan is refused if it wou
 maxmemory. It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
 After Ctrl-C the cluster completes that migration by itself, and running the command again continues.`
 
-func rebalanceCommand(o *shards.Operation) *cobra.Command {
+func rebalanceCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread the slots evenly over all shards",
@@ -116,11 +116,11 @@ same amount of data instead, to within 2% if the sizes of the slots allow it.` +
 		Example: "  redoubt cluster rebalance --dry-run\n  redoubt cluster rebalance --by memory --yes",
 		Args:    cobra.NoArgs,
 	}
-	by := cmd.Flags().String("by", shards.BySlots, "the `measure` to even out: slots or memory")
+	by := cmd.Flags().String("by", shardadmin.BySlots, "the `measure` to even out: slots or memory")
 	return changeShards(o, cmd, func(ctx context.Context, _ []string) (string, error) { return o.Rebalance(ctx, *by) })
 }
 
-func moveCommand(o *shards.Operation) *cobra.Command {
+func moveCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "move-slots RANGES --to SHARD",
 		Short:   "Move chosen slots to a shard",
@@ -135,7 +135,7 @@ func moveCommand(o *shards.Operation) *cobra.Command {
 	})
 }
 
-func cancelCommand(o *shards.Operation) *cobra.Command {
+func cancelCommand(o *shardadmin.Operation) *cobra.Command {
 	return changeShards(o, &cobra.Command{
 		Use:   "cancel-migration [ID]",
 		Short: "Cancel migrations of slots",
@@ -146,7 +146,7 @@ and the target deletes its partial copy. A command that waits for one of them, s
 	}, func(ctx context.Context, args []string) (string, error) { return o.Cancel(ctx, cmp.Or(args...)) })
 }
 
-func removeShardCommand(o *shards.Operation) *cobra.Command {
+func removeShardCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-shard SHARD",
 		Short: "Move a shard's slots away and remove it",
@@ -162,7 +162,7 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
 }
 
-func fenceCommand(o *shards.Operation) *cobra.Command {
+func fenceCommand(o *shardadmin.Operation) *cobra.Command {
 	return changeShards(o, &cobra.Command{
 		Use:   "fence-shard SHARD",
 		Short: "Make a shard take over slots that have no owner",
@@ -174,7 +174,7 @@ shards have answered, which normally takes about a second. This also clears an e
 	}, func(ctx context.Context, args []string) (string, error) { return o.Fence(ctx, args[0]) })
 }
 
-func unfenceCommand(o *shards.Operation) *cobra.Command {
+func unfenceCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unfence-shard SHARD --risk-two-owners",
 		Short: "Let a recovered shard serve while another one is down",

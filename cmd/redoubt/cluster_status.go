@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/admin"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -110,7 +110,7 @@ func printProblems(w io.Writer, st *cluster.ClusterStatus) error {
 	for _, p := range st.Problems {
 		lines = append(lines, "cluster: "+p)
 	}
-	return shards.PrintProblems(w, lines)
+	return shardadmin.PrintProblems(w, lines)
 }
 
 // progressColumns returns the CONTACT, APPLIED and LAG columns. An unreachable node shows its last known values and
@@ -142,12 +142,12 @@ func printOverview(w io.Writer, o *admin.Overview) (err error) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		terminal.PrintText(w, "shard %s, slots %s\n", shards.Name(s.Shard), shards.Ranges(s.Slots))
+		terminal.PrintText(w, "shard %s, slots %s\n", shardadmin.Name(s.Shard), shardadmin.Ranges(s.Slots))
 		if s.Status == nil {
 			err = cmp.Or(err, terminal.PrintText(w, "%s\n", s.Error))
 		} else {
 			err = cmp.Or(err, printStatus(w, s.Status))
 		}
 	}
-	return cmp.Or(err, shards.PrintProblems(w, o.ShardProblems))
+	return cmp.Or(err, shardadmin.PrintProblems(w, o.ShardProblems))
 }

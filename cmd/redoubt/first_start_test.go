@@ -116,7 +116,7 @@ func TestRefusedNodeSaysWhy(t *testing.T) {
 	for _, c := range []struct{ what, join, why string }{
 		{"protected mode", protected, "running in protected mode"},
 		{"a Redis", redis, "this is a Redis server, not Redoubt"},
-		{"a node port", member.raft, "not its raft-addr"},
+		{"a peer port", member.raft, "not its raft-addr"},
 		// This comes last: if the node stops during a retry, the leader finds it merely unreachable and adds it.
 		{"another secret", member.resp, "secrets (masterauth) differ"},
 	} {

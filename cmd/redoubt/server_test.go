@@ -35,7 +35,7 @@ func TestServerRefusesUsedPortOrDirectory(t *testing.T) {
 	assertStartRefused(t, other.args("--bootstrap"), first.resp, "address already in use")
 	other = newNode(t, "n2")
 	other.raft = first.raft
-	assertStartRefused(t, other.args("--bootstrap"), "node port", first.raft, "address already in use")
+	assertStartRefused(t, other.args("--bootstrap"), "peer port", first.raft, "address already in use")
 	other = newNode(t, "n1")
 	other.dir = first.dir
 	assertStartRefused(t, other.args(), first.dir, "in use by another process")

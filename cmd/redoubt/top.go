@@ -19,7 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/admin"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -221,7 +221,7 @@ func sparkline(recent []info.Sample, width int) string {
 // printTopOverview prints the nodes of all shards in one table.
 func printTopOverview(w io.Writer, o *admin.Overview, width int) error {
 	if len(o.Shards) == 0 {
-		return cmp.Or(printTop(w, o.ClusterStatus, width), shards.PrintProblems(w, o.ShardProblems))
+		return cmp.Or(printTop(w, o.ClusterStatus, width), shardadmin.PrintProblems(w, o.ShardProblems))
 	}
 	var members []cluster.MemberStatus
 	for _, s := range o.Shards {
@@ -235,5 +235,5 @@ func printTopOverview(w io.Writer, o *admin.Overview, width int) error {
 		}
 	}
 	fmt.Fprintf(w, "cluster of %s\n\n", terminal.Count(len(o.Shards), "shard"))
-	return cmp.Or(printTopTable(w, members, width), shards.PrintProblems(w, o.ShardProblems))
+	return cmp.Or(printTopTable(w, members, width), shardadmin.PrintProblems(w, o.ShardProblems))
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
@@ -319,4 +320,23 @@ func (tx *Tx) Void() bool { return tx.NeedsTick || tx.Scripts != nil && tx.Scrip
 func LookupSource(tx *Tx, key []byte) *store.Item {
 	defer tx.AsRead()()
 	return tx.Lookup(key)
+}
+
+// ReplyValue writes a string value as a bulk reply.
+func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
+	if v.Enc == store.EncodingInt {
+		r.Bulk(strconv.AppendInt(tx.Digits[:0], v.Num, 10))
+		return
+	}
+	if text, ok := v.Obj.(store.Text); ok {
+		if r, ok := r.(command.Sharer); ok {
+			r.BulkShared(string(text))
+			return
+		}
+	}
+	s, ok := v.Flat()
+	if !ok {
+		s = v.Text()
+	}
+	r.BulkString(s)
 }

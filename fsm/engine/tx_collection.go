@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"strconv"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -121,25 +119,6 @@ func (tx *Tx) StoreUnwatched(it *store.Item, s *store.Stream) {
 	}
 	tx.Keyspace.SetValue(hash, it, store.Value{Obj: s})
 	tx.State.Propagation.touch(tx.DB, it.Key())
-}
-
-// ReplyValue writes a string value as a bulk reply.
-func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
-	if v.Enc == store.EncodingInt {
-		r.Bulk(strconv.AppendInt(tx.Digits[:0], v.Num, 10))
-		return
-	}
-	if text, ok := v.Obj.(store.Text); ok {
-		if r, ok := r.(command.Sharer); ok {
-			r.BulkShared(string(text))
-			return
-		}
-	}
-	s, ok := v.Flat()
-	if !ok {
-		s = v.Text()
-	}
-	r.BulkString(s)
 }
 
 // HashSmallFieldsMax returns hash-max-listpack-entries at the cluster's level.

@@ -15,7 +15,7 @@ import (
 const (
 	scriptStepsMax = 100_000_000 // about a second
 	// writerStepFactor multiplies the step limit once a script has written, because stopping it then discards more
-	// work. The resulting delay for other clients stays below write-timeout-ms.
+	// work. Other clients then wait for up to about three seconds, which exceeds the default write-timeout-ms.
 	writerStepFactor = 3
 	scriptBytesMax   = 256 << 20
 	scriptStringMax  = 64 << 20

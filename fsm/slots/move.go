@@ -17,8 +17,8 @@ type Move struct {
 	Slots         Set      `json:"slots"`
 }
 
-// Import is the target's side of a move. It outlives the change of ownership until the source has seen that change, so
-// a move that has begun and is not the target's Import any more was abandoned, for any source that still asks.
+// Import is the target's side of a move. It is kept until the source has seen the change of owner. So if a source asks
+// about a move that has begun and is no longer the target's Import, that move was abandoned.
 type Import struct {
 	Move
 	Migration string `json:"migration"`

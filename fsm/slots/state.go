@@ -40,8 +40,8 @@ type Report struct {
 	Cluster string `json:"cluster"`
 	Shard   string `json:"shard"`
 	Revision
-	// Recovery is the incarnation at which the shard was last recovered from a survivor. It tells a shard from the
-	// remains of its former cluster, and from a rival recovery: only the highest one is heard.
+	// Recovery is the incarnation at which the shard was last recovered from a survivor. Peers ignore reports with a
+	// lower one, which come from its former cluster or from a rival recovery.
 	Recovery uint64 `json:"recovery,omitempty"`
 	Claims
 	// Peers has the other shards by id.

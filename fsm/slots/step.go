@@ -25,7 +25,7 @@ const (
 	OpRelease Op = "release" // gives up the slots of Move, at its source
 	OpSweep   Op = "sweep"   // deletes some garbage; the state machine sets Slots to those that are empty now
 
-	OpFence   Op = "fence"   // stops serving until all shards have answered; after a recovery, Incarnation is the least new incarnation
+	OpFence   Op = "fence"   // stops serving until all shards have answered; Incarnation is a lower bound
 	OpUnfence Op = "unfence" // serves again without the missing answers, at the risk of two owners
 )
 

@@ -2,7 +2,7 @@ package store
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/internal/dict"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 )
 
 // A small hash or sorted set is packed: its listpack is stored inline in the item, like a string. That saves three of
@@ -40,7 +40,7 @@ func (it *Item) Packed() bool { return it.form&(formHash|formZSet) != 0 }
 func (it *Item) hashView() Hash {
 	return Hash{generation: generation{it.Gen}, Fields: dict.FromBuffer[string](it.valueText())}
 }
-func (it *Item) zsetView() ZSet { return ZSet{generation{it.Gen}, ranked.FromBuffer(it.valueText())} }
+func (it *Item) zsetView() ZSet { return ZSet{generation{it.Gen}, zset.FromBuffer(it.valueText())} }
 
 // View is reusable storage for the header of a packed collection, so that a lookup does not allocate.
 type View struct {

@@ -1,19 +1,19 @@
 package store
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 )
 
 // Stream is a Redis stream. Its key remains when it has no entries.
 type Stream struct {
 	generation
-	Log streams.Log
+	Log stream.Log
 	// Last is the highest ID ever added. MaxDeleted is the highest ID that was deleted rather than trimmed, or 0-0.
-	Last, MaxDeleted streams.ID
+	Last, MaxDeleted stream.ID
 	Added            int64 // number of entries ever added
 	Groups           *tree.Tree[*Group]
-	Producers        *streams.Producers // nil until idempotent producers are used or configured
+	Producers        *stream.Producers // nil until idempotent producers are used or configured
 	// settled is the size of all groups except changing, which was made writable last and may still be modified.
 	settled  int
 	changing *Group
@@ -24,10 +24,10 @@ type Stream struct {
 type Group struct {
 	gen           uint32
 	Name          string
-	LastDelivered streams.ID
+	LastDelivered stream.ID
 	// EntriesRead counts the entries that the group has passed, including deleted ones, or is ReadUnknown.
 	EntriesRead int64
-	streams.Group
+	stream.Group
 }
 
 // ReadUnknown means that a group's read counter cannot be determined.
@@ -39,7 +39,7 @@ func groupLess(a, b *Group) bool { return a.Name < b.Name }
 func NewStream(gen uint32) *Stream {
 	return &Stream{
 		generation: generation{gen},
-		Log:        streams.NewLog(),
+		Log:        stream.NewLog(),
 		Groups:     tree.New(groupLess),
 	}
 }
@@ -96,8 +96,8 @@ func (s *Stream) WritableGroup(g *Group) *Group {
 }
 
 // AddGroup creates a group. The name must not be in use.
-func (s *Stream) AddGroup(name []byte, last streams.ID, read int64) {
-	s.insertGroup(&Group{gen: s.gen, Name: string(name), LastDelivered: last, EntriesRead: read, Group: streams.NewGroup()})
+func (s *Stream) AddGroup(name []byte, last stream.ID, read int64) {
+	s.insertGroup(&Group{gen: s.gen, Name: string(name), LastDelivered: last, EntriesRead: read, Group: stream.NewGroup()})
 }
 
 // insertGroup inserts a group and reports whether it replaced one.
@@ -115,20 +115,20 @@ func (s *Stream) RemoveGroup(g *Group) {
 }
 
 // First returns the lowest ID, or 0-0 if the stream is empty.
-func (s *Stream) First() streams.ID {
+func (s *Stream) First() stream.ID {
 	e, _ := s.Log.First()
 	return e.ID
 }
 
 // Add appends an entry.
-func (s *Stream) Add(id streams.ID, fields [][]byte) {
+func (s *Stream) Add(id stream.ID, fields [][]byte) {
 	s.Log.Append(id, fields)
 	s.Last = id
 	s.Added++
 }
 
 // Delete removes an entry.
-func (s *Stream) Delete(id streams.ID) bool {
+func (s *Stream) Delete(id stream.ID) bool {
 	if !s.Log.Delete(id) {
 		return false
 	}
@@ -142,12 +142,12 @@ func (s *Stream) Delete(id streams.ID) bool {
 func (s *Stream) hasTombstones() bool { return s.Log.Len() > 0 && s.MaxDeleted.Compare(s.First()) >= 0 }
 
 // hasTombstonesFrom reports whether an entry at or after id may have been deleted.
-func (s *Stream) hasTombstonesFrom(id streams.ID) bool {
+func (s *Stream) hasTombstonesFrom(id stream.ID) bool {
 	return id.Compare(s.MaxDeleted) <= 0 && s.hasTombstones()
 }
 
 // entriesUpTo returns the number of entries ever added up to id, or ReadUnknown if the counters do not determine it.
-func (s *Stream) entriesUpTo(id streams.ID) int64 {
+func (s *Stream) entriesUpTo(id stream.ID) int64 {
 	n, first := int64(s.Log.Len()), s.First()
 	c := id.Compare(s.Last)
 	switch {
@@ -180,7 +180,7 @@ func (s *Stream) Lag(g *Group) (n int64, ok bool) {
 }
 
 // Deliver advances the group's last delivered ID and read counter to id.
-func (s *Stream) Deliver(g *Group, id streams.ID) {
+func (s *Stream) Deliver(g *Group, id stream.ID) {
 	switch {
 	case id.Compare(g.LastDelivered) <= 0:
 		return
@@ -226,7 +226,7 @@ func (s *Stream) settle() {
 }
 
 // PendingSomewhere reports whether any group has an entry pending.
-func (s *Stream) PendingSomewhere(id streams.ID) (pending bool) {
+func (s *Stream) PendingSomewhere(id stream.ID) (pending bool) {
 	s.Groups.Scan(func(g *Group) bool {
 		_, pending = g.Get(id)
 		return !pending
@@ -235,7 +235,7 @@ func (s *Stream) PendingSomewhere(id streams.ID) (pending bool) {
 }
 
 // DropPending acknowledges an entry in all groups and returns those in which it was pending.
-func (s *Stream) DropPending(id streams.ID) (having []*Group) {
+func (s *Stream) DropPending(id stream.ID) (having []*Group) {
 	for g := range s.Groups.Scan {
 		if _, pending := g.Get(id); pending {
 			having = append(having, g)
@@ -248,8 +248,8 @@ func (s *Stream) DropPending(id streams.ID) (having []*Group) {
 }
 
 // DeliveredToAll returns the lowest last delivered ID of all groups.
-func (s *Stream) DeliveredToAll() streams.ID {
-	least := streams.Max
+func (s *Stream) DeliveredToAll() stream.ID {
+	least := stream.Max
 	for g := range s.Groups.Scan {
 		if g.LastDelivered.Compare(least) < 0 {
 			least = g.LastDelivered
@@ -259,9 +259,9 @@ func (s *Stream) DeliveredToAll() streams.ID {
 }
 
 // TrackProducers returns the producer table of a writable stream, creating it if needed.
-func (s *Stream) TrackProducers() *streams.Producers {
+func (s *Stream) TrackProducers() *stream.Producers {
 	if s.Producers == nil {
-		s.Producers = streams.NewProducers(streams.WindowDefault)
+		s.Producers = stream.NewProducers(stream.WindowDefault)
 	}
 	return s.Producers
 }

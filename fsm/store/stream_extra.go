@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -49,7 +49,7 @@ func (s *Stream) LoadExtra(d *Decoder) {
 	for _, g := range s.Groups.Items() {
 		g = s.WritableGroup(g)
 		for range d.Count() {
-			p, pending := g.Get(streams.ID{Ms: d.Uvarint(), Seq: d.Uvarint()})
+			p, pending := g.Get(stream.ID{Ms: d.Uvarint(), Seq: d.Uvarint()})
 			d.Bad = d.Bad || !pending
 			g.Release(p.ID, p.Deliveries)
 		}
@@ -69,14 +69,14 @@ func (s *Stream) Restored(rest []byte) {
 	for _, g := range s.Groups.Items() {
 		if c, exists := g.Consumer(""); exists && c.Seen == 0 {
 			g = s.WritableGroup(g)
-			for _, p := range slices.Collect(g.Owned("", streams.ID{})) {
+			for _, p := range slices.Collect(g.Owned("", stream.ID{})) {
 				g.Release(p.ID, p.Deliveries)
 			}
 			g.DeleteConsumer("")
 		}
 	}
 	// Redis writes producers for every stream, also for one that never had any.
-	if p := readProducers(rest); p != nil && (p.Window != streams.WindowDefault || p.Added > 0) {
+	if p := readProducers(rest); p != nil && (p.Window != stream.WindowDefault || p.Added > 0) {
 		s.Producers = p
 	}
 }
@@ -97,21 +97,21 @@ func (s *Stream) ProducersRDB() *rdb.Producers {
 	return out
 }
 
-func validWindow(w streams.Window) bool {
-	return min(w.Seconds, w.Messages) >= 1 && w.Seconds <= streams.WindowMax.Seconds && w.Messages <= streams.WindowMax.Messages
+func validWindow(w stream.Window) bool {
+	return min(w.Seconds, w.Messages) >= 1 && w.Seconds <= stream.WindowMax.Seconds && w.Messages <= stream.WindowMax.Messages
 }
 
 // readProducers returns nil if b is malformed.
-func readProducers(b []byte) *streams.Producers {
+func readProducers(b []byte) *stream.Producers {
 	in, ok := rdb.ParseProducers(b)
-	w := streams.Window{Seconds: int64(in.Seconds), Messages: int64(in.Messages)}
+	w := stream.Window{Seconds: int64(in.Seconds), Messages: int64(in.Messages)}
 	if !ok || !validWindow(w) {
 		return nil
 	}
-	p := streams.NewProducers(w)
+	p := stream.NewProducers(w)
 	for _, one := range in.All {
 		for _, m := range one.Messages {
-			p.Add(streams.Message{Producer: one.Name, IID: m.IID, ID: streams.ID(m.ID)})
+			p.Add(stream.Message{Producer: one.Name, IID: m.IID, ID: stream.ID(m.ID)})
 		}
 	}
 	p.Added, p.Duplicates = int64(in.Added), int64(in.Duplicates)

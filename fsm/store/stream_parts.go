@@ -1,9 +1,9 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/internal/streams"
+import "github.com/redoubtdb/redoubt/fsm/internal/stream"
 
 func (w *PartWriter) writeStream(s *Stream) {
-	var p streams.Producers // A window of zero stands for a stream without producers.
+	var p stream.Producers // A window of zero stands for a stream without producers.
 	if s.Producers != nil {
 		p = *s.Producers
 	}
@@ -46,7 +46,7 @@ func (w *PartWriter) writeGroup(g *Group) bool {
 	}
 	for c := range g.Consumers() {
 		leave := w.enter(elementConsumer, c.Name, uint64(c.Seen))
-		for p := range g.Owned(c.Name, streams.ID{}) {
+		for p := range g.Owned(c.Name, stream.ID{}) {
 			if !w.writePending(elementPending, p) {
 				return false
 			}
@@ -56,21 +56,21 @@ func (w *PartWriter) writeGroup(g *Group) bool {
 	return !w.stopped
 }
 
-func (w *PartWriter) writePending(kind byte, p streams.Pending) bool {
+func (w *PartWriter) writePending(kind byte, p stream.Pending) bool {
 	more := w.element(kind)
 	w.Buf = AppendNumbers(w.Buf, p.ID.Ms, p.ID.Seq, uint64(p.Delivered), uint64(p.Deliveries))
 	return more
 }
 
-func (r partReader) id() streams.ID { return streams.ID{Ms: r.Uvarint(), Seq: r.Uvarint()} }
-func (r partReader) int64() int64   { return int64(r.Uvarint()) }
+func (r partReader) id() stream.ID { return stream.ID{Ms: r.Uvarint(), Seq: r.Uvarint()} }
+func (r partReader) int64() int64  { return int64(r.Uvarint()) }
 
 func (r partReader) readStream() *Stream {
 	s := resume(r, NewStream)
 	s.Last, s.MaxDeleted, s.Added = r.id(), r.id(), r.int64()
-	window, added, duplicates := streams.Window{Seconds: r.int64(), Messages: r.int64()}, r.int64(), r.int64()
-	if s.Producers == nil && window != (streams.Window{}) && r.require(validWindow(window)) {
-		s.Producers = streams.NewProducers(window)
+	window, added, duplicates := stream.Window{Seconds: r.int64(), Messages: r.int64()}, r.int64(), r.int64()
+	if s.Producers == nil && window != (stream.Window{}) && r.require(validWindow(window)) {
+		s.Producers = stream.NewProducers(window)
 	}
 	r.readStreamElements(s)
 	if s.Producers != nil {
@@ -89,13 +89,13 @@ func (r partReader) readStreamElements(s *Stream) {
 		case kind == elementNone:
 			return
 		case kind == elementPlain:
-			n := streams.Node{
+			n := stream.Node{
 				Base: r.id(), Last: r.id(), Count: r.Small(), Used: r.Small(), Bytes: r.Small(),
 				Names: r.Bytes(), Packed: r.Bytes(),
 			}
 			r.require(s.Log.Load(n.Repack()))
 		case kind == elementMessage && s.Producers != nil:
-			s.Producers.Add(streams.Message{Producer: string(r.Bytes()), IID: string(r.Bytes()), ID: r.id()})
+			s.Producers.Add(stream.Message{Producer: string(r.Bytes()), IID: string(r.Bytes()), ID: r.id()})
 		case kind == elementGroup:
 			g, consumer = r.readGroup(s), nil
 		case kind == elementConsumer && g != nil:
@@ -120,6 +120,6 @@ func (r partReader) readGroup(s *Stream) *Group {
 	return s.WritableGroup(s.Group(name))
 }
 
-func (r partReader) readPending(consumer []byte) streams.Pending {
-	return streams.Pending{ID: r.id(), Consumer: UnsafeString(consumer), Delivered: r.int64(), Deliveries: r.int64()}
+func (r partReader) readPending(consumer []byte) stream.Pending {
+	return stream.Pending{ID: r.id(), Consumer: UnsafeString(consumer), Delivered: r.int64(), Deliveries: r.int64()}
 }

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -36,7 +36,7 @@ func (s *Stream) WriteRDB(w *rdb.Writer) {
 // entriesOf yields a node's entries as Redis stores them. Deleted entries keep their slots, which affects when the node
 // is full and when trimming drops it. Each is therefore written as an empty tombstone, and a deleted last entry keeps
 // its ID.
-func entriesOf(n *streams.Node) iter.Seq[*rdb.Entry] {
+func entriesOf(n *stream.Node) iter.Seq[*rdb.Entry] {
 	return func(yield func(*rdb.Entry) bool) {
 		gone := n.Used - n.Count
 		last := n.Base
@@ -73,14 +73,14 @@ func entriesOf(n *streams.Node) iter.Seq[*rdb.Entry] {
 func (g *Group) toRDB() *rdb.Group {
 	consumers := slices.Collect(g.Consumers())
 	if g.needsPlaceholder() {
-		consumers = slices.Insert(consumers, 0, streams.Consumer{})
+		consumers = slices.Insert(consumers, 0, stream.Consumer{})
 	}
 	return &rdb.Group{
 		Name: g.Name, Last: rdb.ID(g.LastDelivered), Read: g.EntriesRead,
-		PendingCount: g.Len(), Pending: pendingOf(g.Pending(streams.ID{})),
+		PendingCount: g.Len(), Pending: pendingOf(g.Pending(stream.ID{})),
 		ConsumerCount: len(consumers), Consumers: func(yield func(*rdb.Consumer) bool) {
 			for _, c := range consumers {
-				pending := g.Owned(c.Name, streams.ID{})
+				pending := g.Owned(c.Name, stream.ID{})
 				if c.Name == "" {
 					all := slices.AppendSeq(slices.Collect(pending), g.Released())
 					c.Pending, pending = len(all), slices.Values(all)
@@ -93,9 +93,9 @@ func (g *Group) toRDB() *rdb.Group {
 	}
 }
 
-func pendingOf(all iter.Seq[streams.Pending]) iter.Seq[rdb.Pending] {
+func pendingOf(all iter.Seq[stream.Pending]) iter.Seq[rdb.Pending] {
 	return func(yield func(rdb.Pending) bool) {
-		all(func(p streams.Pending) bool {
+		all(func(p stream.Pending) bool {
 			return yield(rdb.Pending{ID: rdb.ID(p.ID), Delivered: p.Delivered, Deliveries: p.Deliveries})
 		})
 	}
@@ -111,7 +111,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 		}
 	}
 	t := in.Tail()
-	s.Last, s.MaxDeleted, s.Added = streams.ID(t.Last), streams.ID(t.MaxDeleted), int64(t.Added)
+	s.Last, s.MaxDeleted, s.Added = stream.ID(t.Last), stream.ID(t.MaxDeleted), int64(t.Added)
 	if t.Old {
 		s.Added = int64(s.Size())
 	}
@@ -120,7 +120,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 	}
 	for g := range in.Groups {
 		if t.Old {
-			g.Read = s.entriesUpTo(streams.ID(g.Last))
+			g.Read = s.entriesUpTo(stream.ID(g.Last))
 		}
 		if s.insertGroup(readGroup(r, g, gen)) {
 			r.Reject("a group is there twice")
@@ -131,10 +131,10 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 
 // loadNode appends a node. Redis's node size is configurable, so an oversized node is split.
 func (s *Stream) loadNode(in *rdb.Node) bool {
-	n := streams.BeginNode(streams.ID(in.ID), in.Names)
-	whole, last := in.Count+in.Deleted <= streams.NodeEntriesMax, n.Base
+	n := stream.BeginNode(stream.ID(in.ID), in.Names)
+	whole, last := in.Count+in.Deleted <= stream.NodeEntriesMax, n.Base
 	for e := range in.Entries {
-		last = streams.ID(e.ID)
+		last = stream.ID(e.ID)
 		switch {
 		case e.Deleted:
 		case whole:
@@ -151,13 +151,13 @@ func (s *Stream) loadNode(in *rdb.Node) bool {
 }
 
 func readGroup(r *rdb.Reader, in *rdb.Group, gen uint32) *Group {
-	g := &Group{gen: gen, Name: in.Name, LastDelivered: streams.ID(in.Last), EntriesRead: in.Read, Group: streams.NewGroup()}
+	g := &Group{gen: gen, Name: in.Name, LastDelivered: stream.ID(in.Last), EntriesRead: in.Read, Group: stream.NewGroup()}
 	for c := range in.Consumers {
 		if !g.TouchConsumer([]byte(c.Name), c.Seen) {
 			r.Reject("a consumer is there twice")
 		}
 		for p := range c.Pending {
-			g.Put(streams.Pending{ID: streams.ID(p.ID), Consumer: c.Name, Delivered: p.Delivered, Deliveries: p.Deliveries})
+			g.Put(stream.Pending{ID: stream.ID(p.ID), Consumer: c.Name, Delivered: p.Delivered, Deliveries: p.Deliveries})
 		}
 	}
 	return g

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 )
 
 // A value moves between shards in parts. Together they are as exact as a snapshot, but unlike RDB they can end after
@@ -315,7 +315,7 @@ func (r partReader) readZSet() *ZSet {
 		z.Members.Grow()
 	}
 	for r.more() {
-		e := ranked.Entry{Member: UnsafeString(r.Bytes()), Score: math.Float64frombits(r.Uvarint())}
+		e := zset.Entry{Member: UnsafeString(r.Bytes()), Score: math.Float64frombits(r.Uvarint())}
 		r.require(!math.IsNaN(e.Score) && z.Members.Add(e))
 	}
 	return z

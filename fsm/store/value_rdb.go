@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -157,9 +157,9 @@ func (z *ZSet) WriteRDB(w *rdb.Writer) {
 	w.Zset(z.Size(), membersOf(z.Members.Descend(z.Size()-1)))
 }
 
-func membersOf(entries iter.Seq[ranked.Entry]) iter.Seq2[string, float64] {
+func membersOf(entries iter.Seq[zset.Entry]) iter.Seq2[string, float64] {
 	return func(yield func(string, float64) bool) {
-		entries(func(e ranked.Entry) bool { return yield(e.Member, e.Score) })
+		entries(func(e zset.Entry) bool { return yield(e.Member, e.Score) })
 	}
 }
 
@@ -173,7 +173,7 @@ func readZset(r *rdb.Reader, gen uint32, as SizeRule) *ZSet {
 		if loose && len(member) > ZSetSmallBytesMax || as.byRules() && z.Size() >= ZSetSmallMembersMax {
 			z.Members.Grow()
 		}
-		if !z.Members.Add(ranked.Entry{Member: UnsafeString(member), Score: score}) {
+		if !z.Members.Add(zset.Entry{Member: UnsafeString(member), Score: score}) {
 			r.Reject("a member of a sorted set is there twice")
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 )
 
 // ZSet is a sorted set.
 type ZSet struct {
 	generation
-	Members ranked.Set
+	Members zset.Set
 }
 
 // Redis 7.0's zset-max-listpack-entries and zset-max-listpack-value.
@@ -24,9 +24,9 @@ const (
 func NewZSet(gen uint32) *ZSet { return &ZSet{generation: generation{gen}} }
 
 // NewZSetOf builds a set from sorted, distinct entries. It uses a listpack if they fit.
-func NewZSetOf(gen uint32, entries []ranked.Entry) *ZSet {
+func NewZSetOf(gen uint32, entries []zset.Entry) *ZSet {
 	z := NewZSet(gen)
-	long := func(e ranked.Entry) bool { return len(e.Member) > ZSetSmallBytesMax }
+	long := func(e zset.Entry) bool { return len(e.Member) > ZSetSmallBytesMax }
 	if len(entries) > ZSetSmallMembersMax || slices.ContainsFunc(entries, long) {
 		z.Members.Grow()
 	}
@@ -103,11 +103,11 @@ func (z *ZSet) memUsage() int {
 }
 
 // Range returns the entries with ranks in [from, to).
-func (z *ZSet) Range(from, to int) []ranked.Entry {
+func (z *ZSet) Range(from, to int) []zset.Entry {
 	if from >= to {
 		return nil
 	}
-	out := make([]ranked.Entry, 0, to-from)
+	out := make([]zset.Entry, 0, to-from)
 	for e := range z.Members.Ascend(from) {
 		if out = append(out, e); len(out) == to-from {
 			break
@@ -120,4 +120,4 @@ func (z *ZSet) Range(from, to int) []ranked.Entry {
 func (z *ZSet) ScoreOf(member string) (float64, bool) { return z.Members.Score(member) }
 
 // Entries yields the members and scores in score order.
-func (z *ZSet) Entries() iter.Seq[ranked.Entry] { return z.Members.Ascend(0) }
+func (z *ZSet) Entries() iter.Seq[zset.Entry] { return z.Members.Ascend(0) }

@@ -25,7 +25,7 @@ const (
 	methodExchange   = 68
 )
 
-// shardProxy stands in front of the node ports. It controls the traffic between shards, and passes on the rest.
+// shardProxy stands in front of the peer ports. It controls the traffic between shards, and passes on the rest.
 type shardProxy struct {
 	// intercept sees the payload of each message that advances a move, and delays that message until it returns.
 	intercept func(payload []byte)

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 )
 
 // Overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
@@ -33,12 +33,12 @@ func FetchOverview(ctx context.Context, a *client.Admin, options ...string) (*Ov
 	if err != nil || !own.Sharded {
 		return o, err
 	}
-	all, err := shards.Status(ctx, a)
+	all, err := shardadmin.Status(ctx, a)
 	if err != nil {
 		o.ShardProblems = []string{"the other shards are not shown: " + err.Error()}
 		return o, nil
 	}
-	o.Shards, o.ShardProblems = make([]ShardOverview, len(all.Shards)), shards.Problems(all)
+	o.Shards, o.ShardProblems = make([]ShardOverview, len(all.Shards)), shardadmin.Problems(all)
 	var wg sync.WaitGroup
 	for i, s := range all.Shards {
 		o.Shards[i] = ShardOverview{Shard: s.Shard, Slots: s.Owned}
@@ -68,7 +68,7 @@ func NodeName(shard, id string) string {
 	if shard == "" {
 		return id
 	}
-	return shards.Name(shard) + "/" + id
+	return shardadmin.Name(shard) + "/" + id
 }
 
 // StateText returns a member's state with its flags.

@@ -30,11 +30,11 @@ var rules = []rule{
 	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/...", "internal/bufpool", "internal/tick"}},
 	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
-	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/machine", "internal/respclient", "internal/splitargs"}},
+	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/sysinfo", "internal/respclient", "internal/splitargs"}},
 	{"resp/hotkeys", []string{"fsm/command", "resp/topology", "resp/wire"}},
 	{"resp/slotstats", []string{"fsm/command", "resp/topology", "resp/wire"}},
 	{"resp/reshard", []string{"fsm/command", "resp/topology", "resp/wire"}},
-	{"resp/info", []string{"fsm/command", "internal/config", "internal/machine", "internal/splitargs", "resp/pubsub", "resp/stats", "resp/topology", "resp/tracking", "resp/wire"}},
+	{"resp/info", []string{"fsm/command", "internal/config", "internal/sysinfo", "internal/splitargs", "resp/pubsub", "resp/stats", "resp/topology", "resp/tracking", "resp/wire"}},
 	{"resp/listen", []string{"internal/config"}},
 	{"resp/migrate", []string{"fsm/command", "internal/respclient", "resp/wire"}},
 	{"resp/rename", []string{"fsm/command", "internal/config"}},
@@ -53,7 +53,7 @@ var rules = []rule{
 	{"resp/pause", []string{"fsm/command"}},
 	{"resp/resptest", []string{"fsm/...", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "resp/wire", "internal/..."}},
 	{"cmd", []string{"internal/...", "cluster", "cluster/storage", "fsm/slots", "resp/info"}},
-	{"internal/server", []string{"internal/atomicfile", "internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/machine", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "transport"}},
+	{"internal/server", []string{"internal/atomicfile", "internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/sysinfo", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "transport"}},
 	{"deploy", nil}, // tools of the release
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},
@@ -63,15 +63,15 @@ var rules = []rule{
 	{"internal/terminal", nil},
 	tool("client", "cluster"),
 	tool("shardmap"),
-	tool("admin", "internal/shards", "cluster"),
+	tool("admin", "internal/shardadmin", "cluster"),
 	tool("backup", "internal/atomicfile", "cluster", "fsm/...", "resp"),
 	tool("certgen"),
-	tool("devcluster", "internal/config", "internal/shards", "cluster", "cluster/storage"),
+	tool("devcluster", "internal/config", "internal/shardadmin", "cluster", "cluster/storage"),
 	tool("importer", "internal/bufpool", "internal/redislink", "internal/splitargs", "cluster", "fsm/...", "resp", "resp/sentinel"),
 	tool("inspect", "cluster", "cluster/storage", "fsm/..."),
 	tool("recovery", "cluster", "cluster/storage", "fsm"),
-	tool("rolling", "internal/admin", "internal/shards", "cluster"),
-	tool("shards", "fsm/acl"),
+	tool("rolling", "internal/admin", "internal/shardadmin", "cluster"),
+	tool("shardadmin", "fsm/acl"),
 }
 
 // tool returns the rule of a package behind a subcommand. Only those that work on a data directory know the storage,

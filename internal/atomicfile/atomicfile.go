@@ -1,4 +1,6 @@
 // Package atomicfile replaces a file so that a crash leaves either the old content or the new.
+//
+// Any goroutine may call it. Of concurrent writes to one path, the last to finish wins.
 package atomicfile
 
 import (

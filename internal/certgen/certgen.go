@@ -1,5 +1,7 @@
 // Package certgen creates a certificate authority and issues certificates. It works only on local files and never
 // overwrites one.
+//
+// The command line calls it from one goroutine, and each call returns when its work is done or has failed.
 package certgen
 
 import (

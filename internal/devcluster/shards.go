@@ -11,7 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -48,7 +48,7 @@ func (d *dev) connectShards(ctx context.Context, signals <-chan os.Signal) (*slo
 	}
 	growing, stop := signal.NotifyContext(ctx, stopSignals...)
 	defer stop()
-	if err := shards.Grow(growing, a, addrs, readyTimeout); err != nil {
+	if err := shardadmin.Grow(growing, a, addrs, readyTimeout); err != nil {
 		select {
 		case <-signals: // Otherwise it would count as the second signal, which kills the nodes.
 			return nil, errInterrupted
@@ -69,7 +69,7 @@ func (d *dev) connectShards(ctx context.Context, signals <-chan os.Signal) (*slo
 func (d *dev) reconnect(ctx context.Context) (*client.Admin, *slots.Status) {
 	for _, via := range d.shards[:d.joined] {
 		a := &client.Admin{Addr: via.leaderNode().respAddr}
-		st, err := shards.Status(ctx, a)
+		st, err := shardadmin.Status(ctx, a)
 		if err != nil {
 			continue // The user may have removed this shard.
 		}
@@ -98,10 +98,10 @@ func (d *dev) welcomeShards(st *slots.Status) {
 	for _, s := range d.shards {
 		known := client.FindShard(st, s.id)
 		if known == nil {
-			d.printf("\n  shard %s was removed from the cluster", shards.Name(s.id))
+			d.printf("\n  shard %s was removed from the cluster", shardadmin.Name(s.id))
 			continue
 		}
-		d.printf("\n  shard %s, slots %s", shards.Name(s.id), shards.Ranges(known.Owned))
+		d.printf("\n  shard %s, slots %s", shardadmin.Name(s.id), shardadmin.Ranges(known.Owned))
 		d.printNodes(s)
 		if known.Owned.Has(slot) {
 			owner = s
@@ -119,5 +119,5 @@ func (d *dev) welcomeShards(st *slots.Status) {
 		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader of that shard: another takes over", lead.proc.Pid, lead.id)
 		d.printf("  redis-cli -c -p %s GET greeting        # nothing is lost", entry.port())
 	}
-	d.printf("\nMove the key's slot:\n  %s cluster move-slots %d --to %s --addr %s", self, slot, shards.Name(other.id), entry.respAddr)
+	d.printf("\nMove the key's slot:\n  %s cluster move-slots %d --to %s --addr %s", self, slot, shardadmin.Name(other.id), entry.respAddr)
 }

@@ -5,4 +5,7 @@
 //
 // Run handles SIGINT and SIGTERM itself, because they are how the operator ends a relay and must not interrupt a
 // cut-over.
+//
+// "redoubt import" calls Run once, on its main goroutine. Run owns the goroutines that read the source and write to the
+// cluster.
 package importer

@@ -42,7 +42,7 @@ func (m *Member) discover(ctx context.Context, named []string) {
 		}
 		if err != nil && time.Since(logged) > discoveryLogPeriod {
 			logged = time.Now()
-			m.log.Info("no cluster yet", "why", err)
+			m.log.Info("no cluster yet", "reason", err)
 		}
 		if !tick.Sleep(ctx, discoveryInterval) {
 			return

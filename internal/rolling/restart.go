@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -18,7 +18,7 @@ func (r *roller) restartCommand(m cluster.MemberStatus) (text string, env []stri
 	host, port, _ := net.SplitHostPort(m.RespAddr) // restartNode checks the address.
 	values := map[string]string{"id": m.ID, "host": host, "resp": m.RespAddr}
 	if r.shard != "" { // A command from before there were shards may use ${port} for a variable of its own.
-		values["shard"], values["port"] = shards.Name(r.shard), port
+		values["shard"], values["port"] = shardadmin.Name(r.shard), port
 	}
 	return expandPlaceholders(r.Command, values)
 }

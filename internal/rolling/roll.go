@@ -1,5 +1,7 @@
 // Package rolling restarts the nodes of a cluster one at a time while clients keep writing. It acts as a client, and
 // runs the operator's command in a local shell, where no text from a node is interpreted as code.
+//
+// The command line calls it from one goroutine, and each call returns when its work is done or has failed.
 package rolling
 
 import (
@@ -15,7 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/admin"
 	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shards"
+	"github.com/redoubtdb/redoubt/internal/shardadmin"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -25,7 +27,7 @@ type Restart struct {
 	Command    string        // for sh; empty if the operator restarts nodes by hand
 	Patience   time.Duration // for each node
 	AllowPause bool          // proceed even if a restart costs the quorum
-	OnlyShard  string        // a name for shards.Find, or ""
+	OnlyShard  string        // a name for shardadmin.Find, or ""
 	Done       []string      // results of admin.NodeName; Run skips these nodes and adds those that it restarts
 }
 
@@ -71,12 +73,12 @@ func (r *Restart) rollers(ctx context.Context, a *client.Admin) (rollers []*roll
 	if slices.ContainsFunc(r.Done, func(name string) bool { return !strings.Contains(name, "/") }) {
 		return nil, errors.New("node ids can repeat across shards, so --skip takes SHARD/ID, as redoubt top shows it")
 	}
-	all, err := shards.Status(ctx, a)
+	all, err := shardadmin.Status(ctx, a)
 	if err != nil {
 		return nil, err
 	}
 	if r.OnlyShard != "" {
-		s, err := shards.Find(all, r.OnlyShard)
+		s, err := shardadmin.Find(all, r.OnlyShard)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +87,7 @@ func (r *Restart) rollers(ctx context.Context, a *client.Admin) (rollers []*roll
 	for _, s := range all.Shards {
 		next := &roller{Restart: r, Admin: a.ForShard(&s), shard: s.Shard}
 		if next.last, err = next.AwaitLeader(ctx); err != nil {
-			return nil, fmt.Errorf("shard %s: %w", shards.Name(s.Shard), err)
+			return nil, fmt.Errorf("shard %s: %w", shardadmin.Name(s.Shard), err)
 		}
 		rollers = append(rollers, next)
 	}
@@ -101,7 +103,7 @@ func (r *Restart) check(rollers []*roller) error {
 			why = "restarting a node would cost the cluster its majority and pause writes; add --allow-pause to accept that"
 		}
 		if why != "" && s.shard != "" {
-			why = "shard " + shards.Name(s.shard) + ": " + why
+			why = "shard " + shardadmin.Name(s.shard) + ": " + why
 		}
 		if why != "" {
 			return errors.New(why)

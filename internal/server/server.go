@@ -16,7 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/gctuner"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
 )
@@ -54,7 +54,7 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	limitThreads(int(cfg.Int("io-threads")))
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	gctuner.SetMemoryLimit(machine.MemoryLimit())
+	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
 	var started atomic.Pointer[server]
 	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
 	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })

@@ -168,7 +168,7 @@ func (s *server) startNode(l *logs) error {
 		Verify: s.verify, Logger: s.log,
 	})
 	if err != nil {
-		return addPortHint(fmt.Errorf("node port: %w", err), "raft-addr")
+		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
 	}
 	users, err := auth.ConfiguredUsers(s.cfg, commandTable())
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -73,7 +73,7 @@ func TestHeapStats(t *testing.T) {
 	if h.used <= 0 || h.active < h.used || h.resident < h.active || h.peak < h.used {
 		t.Errorf("%+v", h)
 	}
-	if rss, total := machine.ProcessRSS(), machine.TotalMemory(); rss < h.resident/2 || total < rss {
+	if rss, total := sysinfo.ProcessRSS(), sysinfo.TotalMemory(); rss < h.resident/2 || total < rss {
 		t.Errorf("resident %d of %d", rss, total)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -32,7 +32,7 @@ type Memory struct {
 // Memory writes INFO memory. It reports as used_memory the size of the dataset, which is what maxmemory limits. The
 // allocator fields describe the Go heap; see heapStats.
 func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Config) {
-	h, rss := m.heap, machine.ProcessRSS()
+	h, rss := m.heap, sysinfo.ProcessRSS()
 	human := func(name string, n int64) {
 		t.Field(name, n)
 		t.Field(name+"_human", humanBytes(n))
@@ -48,7 +48,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.Field("allocator_allocated", h.used)
 	t.Field("allocator_active", h.active)
 	t.Field("allocator_resident", h.resident)
-	human("total_system_memory", machine.TotalMemory())
+	human("total_system_memory", sysinfo.TotalMemory())
 	t.scripts(scripts)
 	human("maxmemory", cfg.Bytes("maxmemory"))
 	t.Field("maxmemory_policy", cfg.String("maxmemory-policy"))
@@ -87,7 +87,7 @@ func (t *Text) scripts(f Scripts) {
 
 // WriteStats writes the reply of MEMORY STATS. Fields that do not apply are 0.
 func (m Memory) WriteStats(w *wire.Writer, clients, keys int64) {
-	h, rss := m.heap, machine.ProcessRSS()
+	h, rss := m.heap, sysinfo.ProcessRSS()
 	fields := []struct {
 		name  string
 		value any
@@ -126,7 +126,7 @@ const (
 
 // Doctor returns the report of MEMORY DOCTOR, given the bytes and the number of clients. Its wording is not Redis's.
 func (m Memory) Doctor(clients, count int64) string {
-	h, rss := m.heap, machine.ProcessRSS()
+	h, rss := m.heap, sysinfo.ProcessRSS()
 	var b strings.Builder
 	note := func(format string, args ...any) { fmt.Fprintf(&b, "- "+format+"\n", args...) }
 	if quotient(h.peak, h.used) > doctorPeakRatio {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/machine"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
 )
 
 // buildInfo identifies the build of this binary.
@@ -75,7 +75,7 @@ func (t *Text) Server(p Process, cfg *config.Config) {
 	t.Field("redis_git_dirty", b.dirty)
 	t.Field("redis_build_id", b.id)
 	t.Field("redis_mode", p.Mode)
-	t.Field("os", machine.OSName())
+	t.Field("os", sysinfo.OSName())
 	t.Field("arch_bits", strconv.IntSize)
 	t.Field("monotonic_clock", "Go runtime")
 	t.Field("multiplexing_api", multiplexer())
@@ -116,7 +116,7 @@ func (t *Text) Clients(v Clients) {
 
 // CPU writes INFO cpu.
 func (t *Text) CPU() {
-	u := machine.ResourceUsage()
+	u := sysinfo.ResourceUsage()
 	seconds := func(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 6, 64) }
 	t.Field("used_cpu_sys", seconds(u.Sys))
 	t.Field("used_cpu_user", seconds(u.User))

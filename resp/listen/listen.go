@@ -111,7 +111,7 @@ func Accept(l net.Listener, log *slog.Logger, admit func(net.Conn)) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			log.Warn("accept", "err", err)
+			log.Warn("failed to accept a client connection", "err", err)
 			time.Sleep(backoff)
 			backoff = min(2*backoff, acceptBackoffMax)
 		}

@@ -100,7 +100,7 @@ func (r *replica) disconnect(why string) {
 		return
 	}
 	// Logging may block, and nothing needs to wait for this line.
-	go r.backlog.log.Warn("disconnecting an external replica", "replica", r.addr(), "why", why)
+	go r.backlog.log.Warn("disconnecting an external replica", "replica", r.addr(), "reason", why)
 }
 
 // addr returns the replica's announced address, or else its remote address.

@@ -13,7 +13,7 @@ type ScriptCall struct {
 	Calls    int64
 }
 
-// calledKindsMax limits the distinct ScriptCalls between two replies. Further ones are not counted.
+// calledKindsMax limits the distinct ScriptCall records between two replies. Further ones are not counted.
 const calledKindsMax = 512
 
 // CodeRepeated marks an error that a script has passed on, and that was counted already.

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -33,12 +33,12 @@ var streamCommands = []engine.Command{
 // xaddOptions holds the options of XADD. XTRIM uses only the trimming options.
 type xaddOptions struct {
 	trims         bool
-	trim          streams.Trim
+	trim          stream.Trim
 	limit         int64 // -1 if not given
 	noMkStream    bool  // NOMKSTREAM
 	auto          bool  // "*"
 	autoSeq       bool  // "5-*"
-	id            streams.ID
+	id            stream.ID
 	references    references // 0 if not given
 	producer, iid []byte     // IDMP's arguments; IDMPAUTO derives iid from the fields
 	fieldsPos     int        // index of XADD's first field in the arguments
@@ -182,13 +182,13 @@ func xadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 // nextID returns the ID for a new entry, or an error text.
-func nextID(s *store.Stream, o *xaddOptions, now uint64) (id streams.ID, errText string) {
-	if s.Last == streams.Max {
+func nextID(s *store.Stream, o *xaddOptions, now uint64) (id stream.ID, errText string) {
+	if s.Last == stream.Max {
 		return id, "ERR The stream has exhausted the last possible ID, unable to add more items"
 	}
 	switch {
 	case o.auto && now > s.Last.Ms:
-		return streams.ID{Ms: now}, ""
+		return stream.ID{Ms: now}, ""
 	case o.auto:
 		id, _ = s.Last.Next()
 		return id, ""
@@ -264,7 +264,7 @@ func xtrim(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 // setIDOptions are the options of XSETID.
 type setIDOptions struct {
-	id, maxDeleted streams.ID
+	id, maxDeleted stream.ID
 	added          int64 // -1 leaves it unchanged
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -28,11 +28,11 @@ type claim struct {
 	deliveryTime  int64 // the new delivery time
 	deliveries    int64 // the new delivery count; if negative, it is incremented unless justID is set
 	justID        bool
-	claimed       []streams.Entry
+	claimed       []stream.Entry
 }
 
 // transfer transfers a pending entry to the consumer.
-func (cl *claim) transfer(tx *engine.Tx, g *store.Group, p streams.Pending, e streams.Entry) {
+func (cl *claim) transfer(tx *engine.Tx, g *store.Group, p stream.Pending, e stream.Entry) {
 	touchConsumer(tx, g, cl.consumer, cl.key)
 	p.Consumer, p.Delivered = store.UnsafeString(cl.consumer), cl.deliveryTime
 	switch {
@@ -58,9 +58,9 @@ func (cl *claim) reply(tx *engine.Tx, r command.Reply) {
 
 type claimOptions struct {
 	claim
-	ids   []streams.ID
+	ids   []stream.ID
 	force bool
-	last  streams.ID
+	last  stream.ID
 }
 
 // parseIdle parses min-idle-time. A negative value counts as 0.
@@ -148,7 +148,7 @@ func xclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 		case !exists:
 			g.Remove(id)
 		case !pending && o.force:
-			o.transfer(tx, g, streams.Pending{ID: id, Deliveries: 1}, e)
+			o.transfer(tx, g, stream.Pending{ID: id, Deliveries: 1}, e)
 		case p.Released(), pending && tx.Clock-p.Delivered >= o.minIdle:
 			o.transfer(tx, g, p, e)
 		}
@@ -163,7 +163,7 @@ func xclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 type autoClaimOptions struct {
 	claim
-	from  streams.ID
+	from  stream.ID
 	count int64
 }
 
@@ -231,10 +231,10 @@ func xautoclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 // autoClaimScan is the result of XAUTOCLAIM's scan of the pending entries list (PEL).
 type autoClaimScan struct {
-	pending []streams.Pending
-	entries []streams.Entry // parallel to pending
-	deleted []streams.ID    // pending, but deleted from the stream
-	next    streams.ID      // the next cursor, or 0-0 at the end
+	pending []stream.Pending
+	entries []stream.Entry // parallel to pending
+	deleted []stream.ID    // pending, but deleted from the stream
+	next    stream.ID      // the next cursor, or 0-0 at the end
 }
 
 // scanIdlePending looks for pending entries that have been idle for long enough.

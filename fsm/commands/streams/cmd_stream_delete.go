@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -45,9 +45,9 @@ const referencesWorkMax = 1 << 26
 // deletion holds the arguments of XDELEX or XACKDEL.
 type deletion struct {
 	references
-	ids []streams.ID
+	ids []stream.ID
 	// deliveredToAll is the lowest last-delivered ID of all groups, or the maximum ID if there are none.
-	deliveredToAll streams.ID
+	deliveredToAll stream.ID
 }
 
 // parseDeletion parses the policy and "IDS numids id...", in either order. The last list of IDs wins.
@@ -126,7 +126,7 @@ func replyCodes(n, code int, r command.Reply) {
 }
 
 // delete removes an entry from the writable stream s if the policy allows it.
-func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id streams.ID) (code int, deleted bool) {
+func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id stream.ID) (code int, deleted bool) {
 	_, exists := s.Log.Get(id)
 	switch {
 	case o.references == ackedOnly && o.referenced(tx, s, id, exists):
@@ -142,7 +142,7 @@ func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id streams.ID) (code i
 }
 
 // referenced reports whether a group has yet to read or acknowledge an ID.
-func (o *deletion) referenced(tx *engine.Tx, s *store.Stream, id streams.ID, exists bool) bool {
+func (o *deletion) referenced(tx *engine.Tx, s *store.Stream, id stream.ID, exists bool) bool {
 	if !tx.HasLevel(engine.LevelCompat) && (!exists || s.Groups.Len() == 0) {
 		return exists // older builds keep every entry of a stream without groups
 	}
@@ -204,16 +204,16 @@ func xackdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 	storeAfterDelete(tx, c.Args[1], it, s, anyDeleted)
 }
 
-// trimStream trims the writable stream s and returns the result of streams.Log.TrimIf. It propagates the dropped PEL
+// trimStream trims the writable stream s and returns the result of stream.Log.TrimIf. It propagates the dropped PEL
 // entries, and the caller must propagate the removed stream entries.
-func (o *xaddOptions) trimStream(tx *engine.Tx, key []byte, s *store.Stream) (removed int, holes []streams.ID) {
+func (o *xaddOptions) trimStream(tx *engine.Tx, key []byte, s *store.Stream) (removed int, holes []stream.ID) {
 	switch {
 	case !o.trims:
 		return 0, nil
 	case o.references == ackedOnly:
-		return s.Log.TrimIf(o.boundedTrim(s), s.DeliveredToAll(), func(id streams.ID) bool { return !s.PendingSomewhere(id) })
+		return s.Log.TrimIf(o.boundedTrim(s), s.DeliveredToAll(), func(id stream.ID) bool { return !s.PendingSomewhere(id) })
 	case o.references == delRef:
-		return s.Log.TrimIf(o.boundedTrim(s), streams.Max, func(id streams.ID) bool {
+		return s.Log.TrimIf(o.boundedTrim(s), stream.Max, func(id stream.ID) bool {
 			for _, g := range s.DropPending(id) {
 				tx.Propagate([]byte("XACK"), key, store.UnsafeBytes(g.Name), id.AppendTo(tx.Digits[:0]))
 			}
@@ -224,8 +224,8 @@ func (o *xaddOptions) trimStream(tx *engine.Tx, key []byte, s *store.Stream) (re
 }
 
 // boundedTrim returns the trim with its limit lowered to satisfy referencesWorkMax.
-func (o *xaddOptions) boundedTrim(s *store.Stream) streams.Trim {
-	t, most := o.trim, int64(max(referencesWorkMax/max(1, s.Groups.Len()), streams.NodeEntriesMax))
+func (o *xaddOptions) boundedTrim(s *store.Stream) stream.Trim {
+	t, most := o.trim, int64(max(referencesWorkMax/max(1, s.Groups.Len()), stream.NodeEntriesMax))
 	if t.Limit == 0 || t.Limit > most {
 		t.Limit = most
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -115,7 +115,7 @@ func xgroupCreate(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(cmdutil.ErrSubcommandArgs(c))
 		return
 	}
-	var last streams.ID
+	var last stream.ID
 	if string(c.Args[4]) != "$" {
 		if last, ok = idArg(c.Args[4], r); !ok {
 			return

@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -110,7 +110,7 @@ func replyStream(tx *engine.Tx, s *store.Stream, r command.Reply) {
 	replyEntryOrNull(tx, last, ok, r)
 }
 
-func replyEntryOrNull(tx *engine.Tx, e streams.Entry, ok bool, r command.Reply) {
+func replyEntryOrNull(tx *engine.Tx, e stream.Entry, ok bool, r command.Reply) {
 	if ok {
 		replyStreamEntry(tx, e, r)
 		return
@@ -129,7 +129,7 @@ func capCount(n int, count int64) int {
 func replyStreamFull(tx *engine.Tx, s *store.Stream, count int64, r command.Reply) {
 	replyStreamHead(tx, s, 2, r)
 	r.BulkString("entries")
-	replyStreamEntries(tx, capCount(s.Log.Len(), count), s.Log.Range(streams.ID{}, streams.Max), r)
+	replyStreamEntries(tx, capCount(s.Log.Len(), count), s.Log.Range(stream.ID{}, stream.Max), r)
 	r.BulkString("groups")
 	r.Array(s.Groups.Len())
 	for g := range s.Groups.Scan {
@@ -148,7 +148,7 @@ func replyGroupFull(tx *engine.Tx, s *store.Stream, g *store.Group, count int64,
 		replyIntField("nacked-count", int64(released), r)
 	}
 	r.BulkString("pending")
-	replyDelivered(tx, capCount(g.Len(), count), g.Pending(streams.ID{}), true, r)
+	replyDelivered(tx, capCount(g.Len(), count), g.Pending(stream.ID{}), true, r)
 	r.BulkString("consumers")
 	r.Array(g.ConsumerCount())
 	for cons := range g.Consumers() {
@@ -158,7 +158,7 @@ func replyGroupFull(tx *engine.Tx, s *store.Stream, g *store.Group, count int64,
 		replyIntField("seen-time", cons.Seen, r)
 		replyIntField("pel-count", int64(cons.Pending), r)
 		r.BulkString("pending")
-		replyDelivered(tx, capCount(cons.Pending, count), g.Owned(cons.Name, streams.ID{}), false, r)
+		replyDelivered(tx, capCount(cons.Pending, count), g.Owned(cons.Name, stream.ID{}), false, r)
 	}
 }
 
@@ -181,7 +181,7 @@ func replyProgress(tx *engine.Tx, s *store.Stream, g *store.Group, r command.Rep
 }
 
 // replyDelivered writes the first n pending entries of walk, including their owners if consumers is set.
-func replyDelivered(tx *engine.Tx, n int, walk iter.Seq[streams.Pending], consumers bool, r command.Reply) {
+func replyDelivered(tx *engine.Tx, n int, walk iter.Seq[stream.Pending], consumers bool, r command.Reply) {
 	r.Array(n)
 	if n == 0 {
 		return

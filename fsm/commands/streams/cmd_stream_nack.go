@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -30,7 +30,7 @@ func incrDeliveries(tx *engine.Tx, deliveries int64) int64 {
 }
 
 type nackOptions struct {
-	ids        []streams.ID
+	ids        []stream.ID
 	silent     bool  // the last delivery does not count
 	deliveries int64 // the new delivery count, or negative if not given
 	force      bool

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -72,7 +72,7 @@ func findPending(tx *engine.Tx, c *command.Call, r command.Reply) (it *store.Ite
 // pendingOptions holds the arguments of the extended form of XPENDING.
 type pendingOptions struct {
 	minIdle  int64 // min-idle-time, in milliseconds
-	from, to streams.ID
+	from, to stream.ID
 	count    int64
 	consumer []byte // nil selects all consumers
 }
@@ -139,7 +139,7 @@ func replyPendingSummary(tx *engine.Tx, g *store.Group, r command.Reply) {
 		r.NullArray()
 		return
 	}
-	for p := range g.Pending(streams.ID{}) {
+	for p := range g.Pending(stream.ID{}) {
 		replyID(tx, p.ID, r)
 		break
 	}
@@ -167,7 +167,7 @@ func replyPending(tx *engine.Tx, g *store.Group, o *pendingOptions, r command.Re
 	if o.consumer != nil {
 		walk = g.Owned(string(o.consumer), o.from)
 	}
-	var found []streams.Pending
+	var found []stream.Pending
 	for p := range walk {
 		if p.ID.Compare(o.to) > 0 || int64(len(found)) >= o.count {
 			break

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -59,7 +59,7 @@ func contentID(fields [][]byte) []byte {
 
 // findDuplicate returns the entry that an earlier XADD of the same message created. An imported XADD, which has an
 // explicit ID, is never a duplicate.
-func (o *xaddOptions) findDuplicate(s *store.Stream, fields [][]byte, now int64) (id streams.ID, found bool) {
+func (o *xaddOptions) findDuplicate(s *store.Stream, fields [][]byte, now int64) (id stream.ID, found bool) {
 	if o.producer == nil {
 		return id, false
 	}
@@ -71,12 +71,12 @@ func (o *xaddOptions) findDuplicate(s *store.Stream, fields [][]byte, now int64)
 }
 
 // recordIID records the idempotent ID of a new entry, if it has one. Every XADD also drops the expired IDs.
-func (o *xaddOptions) recordIID(s *store.Stream, id streams.ID, now int64) {
+func (o *xaddOptions) recordIID(s *store.Stream, id stream.ID, now int64) {
 	if s.Producers != nil {
 		s.Producers.Expire(now)
 	}
 	if o.producer != nil {
-		s.TrackProducers().Add(streams.Message{Producer: string(o.producer), IID: string(o.iid), ID: id})
+		s.TrackProducers().Add(stream.Message{Producer: string(o.producer), IID: string(o.iid), ID: id})
 	}
 }
 
@@ -89,14 +89,14 @@ func existingStream(tx *engine.Tx, key []byte, errMissing string, r command.Repl
 }
 
 // parseWindow parses the options of XCFGSET. Omitted values are 0.
-func parseWindow(args [][]byte) (w streams.Window, errText string) {
+func parseWindow(args [][]byte) (w stream.Window, errText string) {
 	if len(args) == 0 {
 		return w, "ERR At least one parameter must be specified"
 	}
 	for ; len(args) > 1; args = args[2:] {
-		name, unit, value, most := "IDMP-DURATION", "seconds", &w.Seconds, streams.WindowMax.Seconds
+		name, unit, value, most := "IDMP-DURATION", "seconds", &w.Seconds, stream.WindowMax.Seconds
 		if engine.IsOption(args[0], "idmp-maxsize") {
-			name, unit, value, most = "IDMP-MAXSIZE", "entries", &w.Messages, streams.WindowMax.Messages
+			name, unit, value, most = "IDMP-MAXSIZE", "entries", &w.Messages, stream.WindowMax.Messages
 		} else if !engine.IsOption(args[0], "idmp-duration") {
 			break
 		}
@@ -142,7 +142,7 @@ func xidmprecord(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	m := streams.Message{Producer: string(c.Args[2]), IID: string(c.Args[3])}
+	m := stream.Message{Producer: string(c.Args[2]), IID: string(c.Args[3])}
 	if m.ID, ok = idArg(c.Args[4], r); !ok {
 		return
 	}
@@ -172,7 +172,7 @@ type infoField struct {
 }
 
 // producerInfo returns the producer fields of XINFO STREAM. p may be nil.
-func producerInfo(p *streams.Producers, now int64) []infoField {
+func producerInfo(p *stream.Producers, now int64) []infoField {
 	if p == nil {
 		return nil
 	}

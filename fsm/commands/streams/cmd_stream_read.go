@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -56,7 +56,7 @@ func xrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	if to, ok := endIDArg(c.Args[3], r); ok {
-		replyStreamRange(tx, c, from, to, (*streams.Log).Range, r)
+		replyStreamRange(tx, c, from, to, (*stream.Log).Range, r)
 	}
 }
 
@@ -66,12 +66,12 @@ func xrevrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	if from, ok := startIDArg(c.Args[3], r); ok {
-		replyStreamRange(tx, c, from, to, (*streams.Log).Backward, r)
+		replyStreamRange(tx, c, from, to, (*stream.Log).Backward, r)
 	}
 }
 
 // replyStreamRange implements XRANGE and XREVRANGE, which differ in the direction of walk.
-func replyStreamRange(tx *engine.Tx, c *command.Call, from, to streams.ID, walk func(l *streams.Log, from, to streams.ID) iter.Seq[streams.Entry], r command.Reply) {
+func replyStreamRange(tx *engine.Tx, c *command.Call, from, to stream.ID, walk func(l *stream.Log, from, to stream.ID) iter.Seq[stream.Entry], r command.Reply) {
 	most := int64(math.MaxInt64)
 	for i := 4; i < len(c.Args); i += 2 {
 		if !engine.IsOption(c.Args[i], "count") || i+1 == len(c.Args) {
@@ -94,7 +94,7 @@ func replyStreamRange(tx *engine.Tx, c *command.Call, from, to streams.ID, walk 
 }
 
 // replyStreamEntries writes the first n entries of a walk.
-func replyStreamEntries(tx *engine.Tx, n int, walk iter.Seq[streams.Entry], r command.Reply) {
+func replyStreamEntries(tx *engine.Tx, n int, walk iter.Seq[stream.Entry], r command.Reply) {
 	r.Array(n)
 	if n == 0 {
 		return
@@ -107,13 +107,13 @@ func replyStreamEntries(tx *engine.Tx, n int, walk iter.Seq[streams.Entry], r co
 	}
 }
 
-func replyStreamEntry(tx *engine.Tx, e streams.Entry, r command.Reply) {
+func replyStreamEntry(tx *engine.Tx, e stream.Entry, r command.Reply) {
 	r.Array(2)
 	replyContent(tx, e, r)
 }
 
 // replyContent writes an entry's ID and its fields.
-func replyContent(tx *engine.Tx, e streams.Entry, r command.Reply) {
+func replyContent(tx *engine.Tx, e stream.Entry, r command.Reply) {
 	replyID(tx, e.ID, r)
 	r.Array(2 * e.Fields)
 	for name, val := range e.All() {
@@ -220,7 +220,7 @@ func (o *readOptions) parseStreams(rest [][]byte, r command.Reply) bool {
 type readResult struct {
 	key  []byte
 	s    *store.Stream
-	from streams.ID
+	from stream.ID
 	n    int
 }
 
@@ -246,7 +246,7 @@ func xread(tx *engine.Tx, c *command.Call, r command.Reply) {
 		if s == nil || !more {
 			continue
 		}
-		if n := s.Log.Count(from, streams.Max, o.count); n > 0 {
+		if n := s.Log.Count(from, stream.Max, o.count); n > 0 {
 			parts = append(parts, readResult{key, s, from, n})
 		}
 	}
@@ -263,13 +263,13 @@ func xread(tx *engine.Tx, c *command.Call, r command.Reply) {
 	for _, p := range parts {
 		r.Entry()
 		r.Bulk(p.key)
-		replyStreamEntries(tx, p.n, p.s.Log.Range(p.from, streams.Max), r)
+		replyStreamEntries(tx, p.n, p.s.Log.Range(p.from, stream.Max), r)
 	}
 }
 
 // afterIDArg parses the ID after which XREAD starts. "$" is the last ID and "+" the ID just before the last entry. s
 // may be nil.
-func afterIDArg(tx *engine.Tx, arg []byte, s *store.Stream, r command.Reply) (id streams.ID, ok bool) {
+func afterIDArg(tx *engine.Tx, arg []byte, s *store.Stream, r command.Reply) (id stream.ID, ok bool) {
 	switch {
 	case string(arg) == ">":
 		r.Error("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")

@@ -3,7 +3,7 @@ package streams
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -13,15 +13,15 @@ type groupRead struct {
 	// undelivered requests undelivered entries (">"). Otherwise the consumer's pending entries after the ID are read
 	// again.
 	undelivered bool
-	after       streams.ID
+	after       stream.ID
 	// serveGroup fills in the remaining fields. An entry that is pending but was deleted has only an ID.
 	served  bool
-	entries []streams.Entry
+	entries []stream.Entry
 	// claims adds the idle time and delivery count to each entry of the reply. Claimed entries come first, and claimed
 	// holds their previous state.
 	claims  bool
-	claimed []streams.Pending
-	deleted []streams.ID // dropped from the PEL because the entries no longer exist
+	claimed []stream.Pending
+	deleted []stream.ID // dropped from the PEL because the entries no longer exist
 }
 
 func xreadgroup(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -89,7 +89,7 @@ func parseGroupRead(tx *engine.Tx, o *readOptions, i int, r command.Reply) (read
 		return read, false
 	}
 	read.after, ok = idArg(o.ids[i], r)
-	read.undelivered = read.after == streams.Max // Redis represents ">" as the maximum ID
+	read.undelivered = read.after == stream.Max // Redis represents ">" as the maximum ID
 	return read, ok
 }
 
@@ -142,18 +142,18 @@ func claimIdle(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, r
 		g.Remove(id)
 	}
 	for _, p := range read.claimed {
-		g.Put(streams.Pending{ID: p.ID, Consumer: store.UnsafeString(o.consumer), Delivered: now, Deliveries: incrDeliveries(tx, p.Deliveries)})
+		g.Put(stream.Pending{ID: p.ID, Consumer: store.UnsafeString(o.consumer), Delivered: now, Deliveries: incrDeliveries(tx, p.Deliveries)})
 	}
 }
 
 // readUndelivered delivers the entries after the group's last-delivered ID.
 func readUndelivered(s *store.Stream, g *store.Group, o *readOptions, now int64, read *groupRead) {
 	from, _ := g.LastDelivered.Next() // cannot overflow, because a newer entry exists
-	for e := range s.Log.Range(from, streams.Max) {
+	for e := range s.Log.Range(from, stream.Max) {
 		read.entries = append(read.entries, e)
 		s.Deliver(g, e.ID)
 		if !o.noAck {
-			g.Put(streams.Pending{ID: e.ID, Consumer: store.UnsafeString(o.consumer), Delivered: now, Deliveries: 1})
+			g.Put(stream.Pending{ID: e.ID, Consumer: store.UnsafeString(o.consumer), Delivered: now, Deliveries: 1})
 		}
 		if len(read.entries) == o.count {
 			return
@@ -164,7 +164,7 @@ func readUndelivered(s *store.Stream, g *store.Group, o *readOptions, now int64,
 // readPending delivers the consumer's pending entries again.
 func readPending(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, read *groupRead) {
 	from, _ := read.after.Next() // cannot overflow, see parseGroupRead
-	var again []streams.Pending
+	var again []stream.Pending
 	for p := range g.Owned(string(o.consumer), from) {
 		e, exists := s.Log.Get(p.ID)
 		if exists {
@@ -187,7 +187,7 @@ func replyGroupRead(tx *engine.Tx, read *groupRead, r command.Reply) {
 	for i, e := range read.entries {
 		switch {
 		case read.claims:
-			var was streams.Pending // stays zero for a first delivery
+			var was stream.Pending // stays zero for a first delivery
 			idle := int64(0)
 			if i < len(read.claimed) {
 				was = read.claimed[i]

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -23,7 +23,7 @@ var PropagationRules = map[string]engine.PropagationRule{
 	"xcfgset": engine.AlreadyPropagated, "xidmprecord": engine.AlreadyPropagated,
 }
 
-func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Stream, holes []streams.ID) {
+func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Stream, holes []stream.ID) {
 	e := &tx.State.Propagation
 	if e.Listen == nil {
 		return
@@ -44,7 +44,7 @@ func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Str
 }
 
 // propagateHoles propagates the trimmed entries that follow a retained one, which MAXLEN cannot express.
-func propagateHoles(tx *engine.Tx, key []byte, holes []streams.ID) {
+func propagateHoles(tx *engine.Tx, key []byte, holes []stream.ID) {
 	for _, id := range holes {
 		tx.Propagate([]byte("XDEL"), key, id.AppendTo(tx.Digits[:0]))
 	}
@@ -59,7 +59,7 @@ func propagateDelConsumer(tx *engine.Tx, c *command.Call) {
 	s := touchedStream(tx)
 	g := s.Group(c.Args[3])
 	for p := range g.Released() {
-		propagatePending(tx, c.Args[2], s, g, []streams.ID{p.ID})
+		propagatePending(tx, c.Args[2], s, g, []stream.ID{p.ID})
 	}
 }
 
@@ -98,7 +98,7 @@ func propagateDeleted(tx *engine.Tx, c *command.Call) {
 }
 
 // propagatePending propagates the PEL state of each ID: XCLAIM if it is pending, and XACK if it is not.
-func propagatePending(tx *engine.Tx, key []byte, s *store.Stream, g *store.Group, ids []streams.ID) {
+func propagatePending(tx *engine.Tx, key []byte, s *store.Stream, g *store.Group, ids []stream.ID) {
 	e := &tx.State.Propagation
 	if e.Listen == nil {
 		return

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/streams"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 )
 
 const errStreamID = "ERR Invalid stream ID specified as stream command argument"
@@ -15,7 +15,7 @@ const errStreamID = "ERR Invalid stream ID specified as stream command argument"
 const idBytesMax = 127 // longer IDs are invalid
 
 // parseID parses "ms-seq" or "ms". In the second form, the sequence number defaults to seq.
-func parseID(arg []byte, seq uint64) (id streams.ID, ok bool) {
+func parseID(arg []byte, seq uint64) (id stream.ID, ok bool) {
 	if len(arg) > idBytesMax {
 		return id, false
 	}
@@ -49,15 +49,15 @@ func parseIDNumber(s []byte) (n uint64, ok bool) {
 }
 
 // idArg parses an ID whose sequence number defaults to 0.
-func idArg(arg []byte, r command.Reply) (id streams.ID, ok bool) {
+func idArg(arg []byte, r command.Reply) (id stream.ID, ok bool) {
 	if id, ok = parseID(arg, 0); !ok {
 		r.Error(errStreamID)
 	}
 	return id, ok
 }
 
-func idArgs(args [][]byte, r command.Reply) (ids []streams.ID, ok bool) {
-	ids = make([]streams.ID, len(args))
+func idArgs(args [][]byte, r command.Reply) (ids []stream.ID, ok bool) {
+	ids = make([]stream.ID, len(args))
 	for i, arg := range args {
 		if ids[i], ok = idArg(arg, r); !ok {
 			return nil, false
@@ -67,18 +67,18 @@ func idArgs(args [][]byte, r command.Reply) (ids []streams.ID, ok bool) {
 }
 
 // parseRangeID parses an ID, or "-" or "+" for the minimum and maximum IDs.
-func parseRangeID(arg []byte, seq uint64) (id streams.ID, ok bool) {
+func parseRangeID(arg []byte, seq uint64) (id stream.ID, ok bool) {
 	if len(arg) == 1 && arg[0] == '-' {
-		return streams.ID{}, true
+		return stream.ID{}, true
 	}
 	if len(arg) == 1 && arg[0] == '+' {
-		return streams.Max, true
+		return stream.Max, true
 	}
 	return parseID(arg, seq)
 }
 
 // startIDArg parses the start of a range. A "(" prefix makes it exclusive.
-func startIDArg(arg []byte, r command.Reply) (id streams.ID, ok bool) {
+func startIDArg(arg []byte, r command.Reply) (id stream.ID, ok bool) {
 	id, open, ok := intervalArg(arg, 0, r)
 	if ok && open {
 		if id, ok = id.Next(); !ok {
@@ -89,7 +89,7 @@ func startIDArg(arg []byte, r command.Reply) (id streams.ID, ok bool) {
 }
 
 // endIDArg parses the end of a range. The sequence number defaults to the maximum.
-func endIDArg(arg []byte, r command.Reply) (id streams.ID, ok bool) {
+func endIDArg(arg []byte, r command.Reply) (id stream.ID, ok bool) {
 	id, open, ok := intervalArg(arg, math.MaxUint64, r)
 	if ok && open {
 		if id, ok = id.Prev(); !ok {
@@ -99,7 +99,7 @@ func endIDArg(arg []byte, r command.Reply) (id streams.ID, ok bool) {
 	return id, ok
 }
 
-func intervalArg(arg []byte, seq uint64, r command.Reply) (id streams.ID, open, ok bool) {
+func intervalArg(arg []byte, seq uint64, r command.Reply) (id stream.ID, open, ok bool) {
 	if open = len(arg) > 1 && arg[0] == '('; open {
 		id, ok = parseID(arg[1:], seq)
 	} else {
@@ -111,4 +111,4 @@ func intervalArg(arg []byte, seq uint64, r command.Reply) (id streams.ID, open, 
 	return id, open, ok
 }
 
-func replyID(tx *engine.Tx, id streams.ID, r command.Reply) { r.Bulk(id.AppendTo(tx.Digits[:0])) }
+func replyID(tx *engine.Tx, id stream.ID, r command.Reply) { r.Bulk(id.AppendTo(tx.Digits[:0])) }

@@ -14,7 +14,7 @@ var stringCommands = []engine.Command{
 		"[GET]@6.2.0 expiration[EX seconds@2.6.12 | PX milliseconds@2.6.12 | EXAT unix-time-seconds@6.2.0 | "+
 		"PXAT unix-time-milliseconds@6.2.0 | KEEPTTL@6.0.0]",
 		-3, "1.0.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, set,
-		"Sets the string value of a key, whatever it held before.", "O(1)"),
+		"Sets the string value of a key, overwriting a value of any type.", "O(1)"),
 	{Spec: command.Spec{
 		Syntax: "setnx key value",
 		Arity:  3, Flags: command.Write | command.DenyOOM | command.Fast, Group: "string", Since: "1.0.0",

@@ -18,11 +18,11 @@ var stringIfCommands = []engine.Command{
 	group.Write("delex key condition[IFEQ ifeq-match-value | IFNE ifne-match-value | IFDEQ ifdeq-match-digest | "+
 		"IFDNE ifdne-match-digest]",
 		-2, "8.4.0", command.Fast, command.Delete, delex,
-		"Removes a key if its string value is, or is not, what is expected.", "O(N) for N bytes of the value"),
+		"Deletes a key if its value or digest meets a condition.", "O(N) for N bytes of the value"),
 	{Spec: command.Spec{
 		Syntax: "delifeq key value", Arity: 3, Flags: command.Write | command.Fast, Group: "string", Since: "9.0.0",
 		Keys:    engine.OneKey(command.RM | command.Delete),
-		Summary: "Removes a key if its string value is what is expected.", Complexity: "O(N) for N bytes of the value",
+		Summary: "Deletes a key if its value equals the given one.", Complexity: "O(N) for N bytes of the value",
 	}, Run: delifeq},
 	{Spec: command.Spec{
 		Syntax: "msetex numkeys data(key value)... condition[NX | XX] " +

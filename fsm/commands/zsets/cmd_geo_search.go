@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -164,8 +164,8 @@ const polygonTestsMax = 1 << 30
 // candidates counts the members in the geohash cells that cover the area.
 func (q *geoQuery) candidates(z *store.ZSet) (n int) {
 	for _, cell := range q.area.Scores() {
-		n += z.Members.SearchForward(0, func(e ranked.Entry) bool { return e.Score >= cell.To })
-		n -= z.Members.SearchForward(0, func(e ranked.Entry) bool { return e.Score >= cell.From })
+		n += z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.To })
+		n -= z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
 	}
 	return n
 }
@@ -261,7 +261,7 @@ func (q *geoQuery) conflict(c *command.Call) string {
 
 // geoMatch is a member within the search area.
 type geoMatch struct {
-	ranked.Entry
+	zset.Entry
 	at   geohash.Point
 	dist float64 // from the center, in the query's unit
 }
@@ -285,7 +285,7 @@ func (q *geoQuery) search(z *store.ZSet) []geoMatch {
 // walk collects the matches from the geohash cells that cover the area.
 func (q *geoQuery) walk(z *store.ZSet) (found []geoMatch) {
 	for _, cell := range q.area.Scores() {
-		from := z.Members.SearchForward(0, func(e ranked.Entry) bool { return e.Score >= cell.From })
+		from := z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
 		for e := range z.Members.Ascend(from) {
 			if e.Score >= cell.To {
 				break
@@ -303,8 +303,8 @@ func (q *geoQuery) walk(z *store.ZSet) (found []geoMatch) {
 }
 
 // entries converts the matches to sorted set entries.
-func (q *geoQuery) entries(found []geoMatch) []ranked.Entry {
-	out := make([]ranked.Entry, len(found))
+func (q *geoQuery) entries(found []geoMatch) []zset.Entry {
+	out := make([]zset.Entry, len(found))
 	for i, p := range found {
 		out[i] = p.Entry
 		if q.storeDist {

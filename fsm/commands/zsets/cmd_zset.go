@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -57,7 +57,7 @@ func beginRange(n int, withScores bool, r command.Reply) {
 	r.Array(n)
 }
 
-func replyEntry(e ranked.Entry, withScores bool, r command.Reply) {
+func replyEntry(e zset.Entry, withScores bool, r command.Reply) {
 	if withScores {
 		r.Pair()
 	}
@@ -67,7 +67,7 @@ func replyEntry(e ranked.Entry, withScores bool, r command.Reply) {
 	}
 }
 
-func replyEntries(entries []ranked.Entry, withScores bool, r command.Reply) {
+func replyEntries(entries []zset.Entry, withScores bool, r command.Reply) {
 	beginRange(len(entries), withScores, r)
 	for _, e := range entries {
 		replyEntry(e, withScores, r)
@@ -75,7 +75,7 @@ func replyEntries(entries []ranked.Entry, withScores bool, r command.Reply) {
 }
 
 // storeEntries overwrites key with the sorted entries, or deletes it if there are none, and replies with their number.
-func storeEntries(tx *engine.Tx, key []byte, entries []ranked.Entry, event string, r command.Reply) {
+func storeEntries(tx *engine.Tx, key []byte, entries []zset.Entry, event string, r command.Reply) {
 	if len(entries) > 0 {
 		tx.Set(key, store.Value{Obj: store.NewZSetOf(tx.State.Gen, entries)}, 0)
 		tx.Event(command.EventZset, event, key)

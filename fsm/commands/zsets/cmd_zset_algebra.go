@@ -9,7 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -60,7 +60,7 @@ func zsetStore(syntax, since string, run engine.Executor, summary, cost string) 
 type scored interface {
 	Size() int
 	ScoreOf(member string) (score float64, exists bool)
-	Entries() iter.Seq[ranked.Entry]
+	Entries() iter.Seq[zset.Entry]
 }
 
 // asScored returns nil if o is neither a set nor a sorted set.
@@ -79,10 +79,10 @@ type plainScores struct{ *store.Set }
 
 func (s plainScores) ScoreOf(member string) (float64, bool) { return 1, s.Has(member) }
 
-func (s plainScores) Entries() iter.Seq[ranked.Entry] {
-	return func(yield func(ranked.Entry) bool) {
+func (s plainScores) Entries() iter.Seq[zset.Entry] {
+	return func(yield func(zset.Entry) bool) {
 		for member := range s.Elements() {
-			if !yield(ranked.Entry{Member: member, Score: 1}) {
+			if !yield(zset.Entry{Member: member, Score: 1}) {
 				return
 			}
 		}
@@ -146,7 +146,7 @@ type mergeOptions struct{ weights, withScores, limit bool }
 
 // mergeOperation is a union, an intersection or a difference.
 type mergeOperation struct {
-	compute func(*mergeQuery) []ranked.Entry
+	compute func(*mergeQuery) []zset.Entry
 	weights bool // WEIGHTS and AGGREGATE are accepted
 }
 
@@ -274,14 +274,14 @@ func (q *mergeQuery) sortBySize() {
 	slices.SortStableFunc(q.inputs, func(a, b input) int { return cmp.Compare(a.Size(), b.Size()) })
 }
 
-func sorted(entries []ranked.Entry) []ranked.Entry {
-	slices.SortFunc(entries, ranked.Compare)
+func sorted(entries []zset.Entry) []zset.Entry {
+	slices.SortFunc(entries, zset.Compare)
 	return entries
 }
 
-func union(q *mergeQuery) []ranked.Entry {
+func union(q *mergeQuery) []zset.Entry {
 	q.sortBySize()
-	var out []ranked.Entry
+	var out []zset.Entry
 	at := map[string]int{} // index of each member in out
 	for _, in := range q.inputs {
 		for e := range in.Entries() {
@@ -291,21 +291,21 @@ func union(q *mergeQuery) []ranked.Entry {
 				continue
 			}
 			at[e.Member] = len(out)
-			out = append(out, ranked.Entry{Member: e.Member, Score: score})
+			out = append(out, zset.Entry{Member: e.Member, Score: score})
 		}
 	}
 	return sorted(out)
 }
 
-func intersection(q *mergeQuery) []ranked.Entry {
+func intersection(q *mergeQuery) []zset.Entry {
 	return sorted(slices.Collect(q.intersect()))
 }
 
 // intersect yields the intersection, unsorted.
-func (q *mergeQuery) intersect() iter.Seq[ranked.Entry] {
+func (q *mergeQuery) intersect() iter.Seq[zset.Entry] {
 	q.sortBySize()
 	first, others := &q.inputs[0], q.inputs[1:]
-	return func(yield func(ranked.Entry) bool) {
+	return func(yield func(zset.Entry) bool) {
 		for e := range first.Entries() {
 			score, exists := nanToZero(q.weighted(first, e.Score)), true
 			for i := 0; i < len(others) && exists; i++ {
@@ -313,15 +313,15 @@ func (q *mergeQuery) intersect() iter.Seq[ranked.Entry] {
 				other, exists = others[i].ScoreOf(e.Member)
 				score = q.aggregate(score, q.weighted(&others[i], other))
 			}
-			if exists && !yield(ranked.Entry{Member: e.Member, Score: score}) {
+			if exists && !yield(zset.Entry{Member: e.Member, Score: score}) {
 				return
 			}
 		}
 	}
 }
 
-func difference(q *mergeQuery) []ranked.Entry {
-	var out []ranked.Entry
+func difference(q *mergeQuery) []zset.Entry {
+	var out []zset.Entry
 	for e := range q.inputs[0].Entries() {
 		elsewhere := func(in input) bool {
 			_, exists := in.ScoreOf(e.Member)

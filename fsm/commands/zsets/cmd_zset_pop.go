@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -30,7 +30,7 @@ func zpop(tx *engine.Tx, c *command.Call, highest bool, r command.Reply) {
 	if !ok {
 		return
 	}
-	var popped []ranked.Entry
+	var popped []zset.Entry
 	if z != nil && count > 0 {
 		popped = popEnd(tx, c.Args[1], it, z, count, highest)
 	}
@@ -45,7 +45,7 @@ func zpop(tx *engine.Tx, c *command.Call, highest bool, r command.Reply) {
 
 // popEnd pops up to count members, at least one, and returns them in pop order. it and z are the result of engine.Find
 // for key.
-func popEnd(tx *engine.Tx, key []byte, it *store.Item, z *store.ZSet, count int64, highest bool) []ranked.Entry {
+func popEnd(tx *engine.Tx, key []byte, it *store.Item, z *store.ZSet, count int64, highest bool) []zset.Entry {
 	n := int(min(count, int64(z.Size())))
 	from, event := 0, "zpopmin"
 	if highest {
@@ -83,7 +83,7 @@ func zpopFirst(tx *engine.Tx, keys [][]byte, highest bool, count int64, r comman
 }
 
 // replyPopped writes the reply of ZMPOP, which nests the member-score pairs even in RESP2.
-func replyPopped(key []byte, popped []ranked.Entry, r command.Reply) {
+func replyPopped(key []byte, popped []zset.Entry, r command.Reply) {
 	r.Array(2)
 	r.Bulk(key)
 	r.Array(len(popped))

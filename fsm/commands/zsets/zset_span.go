@@ -7,14 +7,14 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/ranked"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // span is a range of a sorted set, given by rank, by score or lexicographically.
 type span interface {
 	// ranks resolves the range to ranks [from, to). If back is set, it searches from the end.
-	ranks(s *ranked.Set, back bool) (from, to int)
+	ranks(s *zset.Set, back bool) (from, to int)
 }
 
 type spanKind uint8
@@ -40,7 +40,7 @@ func spanArg(k spanKind, least, most []byte, r command.Reply) (span, bool) {
 // rankSpan is an inclusive range of ranks. Negative ranks count from the end.
 type rankSpan struct{ first, last int64 }
 
-func (sp rankSpan) ranks(s *ranked.Set, back bool) (from, to int) {
+func (sp rankSpan) ranks(s *zset.Set, back bool) (from, to int) {
 	n := int64(s.Len())
 	first, last := sp.first, sp.last
 	if first < 0 {
@@ -90,15 +90,15 @@ func parseScoreBound(arg []byte) (score float64, open, ok bool) {
 	return score, open, ok
 }
 
-func (sp scoreSpan) above(e ranked.Entry) bool {
+func (sp scoreSpan) above(e zset.Entry) bool {
 	return e.Score > sp.min || e.Score == sp.min && !sp.minOpen
 }
 
-func (sp scoreSpan) beyond(e ranked.Entry) bool {
+func (sp scoreSpan) beyond(e zset.Entry) bool {
 	return e.Score > sp.max || e.Score == sp.max && sp.maxOpen
 }
 
-func (sp scoreSpan) ranks(s *ranked.Set, _ bool) (from, to int) {
+func (sp scoreSpan) ranks(s *zset.Set, _ bool) (from, to int) {
 	from = s.SearchForward(0, sp.above)
 	return from, s.SearchForward(from, sp.beyond)
 }
@@ -139,36 +139,36 @@ func parseLexBound(arg []byte) (end lexBound, ok bool) {
 }
 
 // compare returns -1, 0 or 1 if the member sorts before, at or after the bound.
-func (end lexBound) compare(e ranked.Entry) int {
+func (end lexBound) compare(e zset.Entry) int {
 	if end.infinite != 0 {
 		return -end.infinite
 	}
 	return strings.Compare(e.Member, end.name)
 }
 
-func (sp lexSpan) above(e ranked.Entry) bool {
+func (sp lexSpan) above(e zset.Entry) bool {
 	c := sp.min.compare(e)
 	return c > 0 || c == 0 && !sp.min.open
 }
 
-func (sp lexSpan) below(e ranked.Entry) bool {
+func (sp lexSpan) below(e zset.Entry) bool {
 	c := sp.max.compare(e)
 	return c < 0 || c == 0 && !sp.max.open
 }
 
 // ranks is well defined only if all scores are equal. Otherwise a small set still matches Redis, which checks the first
 // and last entries, seeks the starting bound, and takes entries until one is out of range.
-func (sp lexSpan) ranks(s *ranked.Set, back bool) (from, to int) {
+func (sp lexSpan) ranks(s *zset.Set, back bool) (from, to int) {
 	n := s.Len()
 	if n == 0 || !sp.above(s.At(n-1)) || !sp.below(s.At(0)) {
 		return 0, 0
 	}
 	if back {
 		to = s.SearchBackward(n, sp.below)
-		return s.SearchBackward(to, func(e ranked.Entry) bool { return !sp.above(e) }), to
+		return s.SearchBackward(to, func(e zset.Entry) bool { return !sp.above(e) }), to
 	}
 	from = s.SearchForward(0, sp.above)
-	return from, s.SearchForward(from, func(e ranked.Entry) bool { return !sp.below(e) })
+	return from, s.SearchForward(from, func(e zset.Entry) bool { return !sp.below(e) })
 }
 
 // window holds the arguments of LIMIT. A negative limit means all entries.

@@ -11,7 +11,7 @@ import (
 const (
 	dialTimeout = time.Second
 	// Most clients time out quickly, so that they are writing again when a new leader takes over. One in
-	// longTimeoutEvery outwaits the server's write-timeout-ms (5 s), and so receives the outcome.
+	// longTimeoutEvery outwaits the server's write-timeout-ms, and so receives the outcome.
 	shortTimeout     = time.Second
 	longTimeout      = 7 * time.Second
 	longTimeoutEvery = 4

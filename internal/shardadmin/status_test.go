@@ -1,0 +1,75 @@
+package shardadmin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+// migrating has two shards. The first has released slots that the second does not own yet.
+func migrating() *slots.Status {
+	return &slots.Status{Cluster: "aa11", Self: "aa11", Shards: []slots.ShardStatus{
+		{ShardInfo: slots.ShardInfo{Shard: "aa11", Owned: slots.Range(0, 15999), Nodes: []slots.Node{{RespAddr: "h1:6379", Leader: true}}}},
+		{ShardInfo: slots.ShardInfo{Shard: "aa22"}, Busy: true, Memory: 900, MaxMemory: 1000, Migrations: []slots.Migration{
+			{ID: "m1", Source: "aa11", Target: "aa22", Slots: slots.Range(16000, 16383), Phase: slots.CatchingUp},
+		}},
+	}}
+}
+
+func TestPlanContinuesRunningMigration(t *testing.T) {
+	v := newSurvey(migrating(), slots.All())
+	v.usage[16000].Bytes = 900
+	moves := v.moves(v.layout.evenSlots())
+	if len(moves) != 2 || moves[0].Migration != "m1" || moves[1].Slots.String() != "8192-15999" {
+		t.Errorf("%+v", moves)
+	}
+	if err := errors.Join(v.checkOwners(slots.All()), v.checkMemory(moves)); err != nil {
+		t.Error(err)
+	}
+	v.usage[9000].Bytes = 101
+	if v.checkMemory(v.moves(v.layout.evenSlots())) == nil {
+		t.Error("the plan exceeds maxmemory but was accepted")
+	}
+}
+
+func TestFind(t *testing.T) {
+	for name, want := range map[string]string{"aa2": "aa22", "h1": "aa11", "h1:6379": "aa11", "aa": "", "": "", "h1:1": ""} {
+		if s, err := Find(migrating(), name); (err != nil) != (want == "") || err == nil && s.Shard != want {
+			t.Errorf("%q: %v, %v", name, s, err)
+		}
+	}
+}
+
+func TestProblems(t *testing.T) {
+	for want, change := range map[string]func(*slots.ShardStatus){
+		"no shard owns slots 16000-16383": func(s *slots.ShardStatus) { s.Busy = false },
+		"until it hears from aa11":        func(s *slots.ShardStatus) { s.Fenced, s.WaitingFor = true, []string{"aa11"} },
+		"slots 1-2 without their keys":    func(s *slots.ShardStatus) { s.Lost = slots.Range(1, 2) },
+		`unavailable: \x1b[2J`:            func(s *slots.ShardStatus) { s.Error, s.Busy = "\x1b[2J", false },
+	} {
+		st, out := migrating(), new(strings.Builder)
+		change(&st.Shards[1])
+		l := Listing{st, Problems(st)}
+		if err := l.Print(out); err != nil || len(l.Problems) != 1 || !strings.Contains(out.String(), want) {
+			t.Errorf("want only %q, got %v\n%s", want, err, out)
+		}
+	}
+}
+
+func TestCopyLocksNobodyOut(t *testing.T) {
+	have := &profile{users: map[string]user{"default": parseUser("on #1 ~* +@all"), "same": parseUser("off sanitize-payload -@all")}}
+	want := &profile{requirepass: "#1", users: map[string]user{
+		"default": parseUser("off #1 -@all"), "ops": parseUser("on #2 ~* +@all"), "same": parseUser("off -@all"),
+	}}
+	const commands = "[[ACL SETUSER ops resetpass #2 resetkeys resetchannels clearselectors on ~* +@all] " +
+		"[ACL SETUSER default resetkeys resetchannels clearselectors off -@all]]"
+	if got := fmt.Sprint(have.copyCommands(want, "default")); got != commands || have.checkFits(want) != nil {
+		t.Error(got, have.checkFits(want))
+	}
+	if have.users["default"] = parseUser("on nopass ~* +@all"); have.checkFits(want) == nil {
+		t.Error("a shard without the cluster's requirepass was accepted")
+	}
+}

@@ -1,0 +1,68 @@
+// Package sysinfo reports the resources of the host or container and the process's use of them. Its functions keep no
+// state and may be called from any goroutine. They return zero for values that the system does not provide.
+package sysinfo
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// MemoryLimit returns the process's cgroup memory limit in bytes, or 0 if there is none.
+func MemoryLimit() int64 { return memoryLimit(os.DirFS("/")) }
+
+// The memory limit of a control group, versions 2 and 1.
+const (
+	cgroupV2Root  = "sys/fs/cgroup"
+	cgroupV2Limit = "memory.max"
+	cgroupV1Root  = "sys/fs/cgroup/memory"
+	cgroupV1Limit = "memory.limit_in_bytes"
+	controller    = "memory"
+	unlimitedMin  = 1 << 60 // Version 1 reports "unlimited" as a huge number.
+)
+
+func memoryLimit(root fs.FS) (least int64) {
+	text, err := fs.ReadFile(root, "proc/self/cgroup")
+	if err != nil {
+		return 0
+	}
+	for line := range strings.Lines(string(text)) {
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3) // number:controllers:path
+		if len(f) < 3 {
+			continue
+		}
+		top, file := cgroupV2Root, cgroupV2Limit
+		switch {
+		case f[1] == "":
+		case strings.Contains(","+f[1]+",", ","+controller+","):
+			top, file = cgroupV1Root, cgroupV1Limit
+		default:
+			continue
+		}
+		// The limits of all ancestors apply too. In a container the path may be the host's, and only the root is
+		// visible.
+		for p := path.Join("/", f[2]); ; p = path.Dir(p) {
+			if n := readLimit(root, path.Join(top, p, file)); n > 0 && (least == 0 || n < least) {
+				least = n
+			}
+			if p == "/" {
+				break
+			}
+		}
+	}
+	return least
+}
+
+func readLimit(root fs.FS, name string) int64 {
+	text, err := fs.ReadFile(root, name)
+	if err != nil {
+		return 0
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // or "max"
+	if err != nil || n >= unlimitedMin {
+		return 0
+	}
+	return n
+}

@@ -1,0 +1,43 @@
+package sysinfo
+
+import (
+	"testing"
+	"testing/fstest"
+)
+
+func TestMemoryLimit(t *testing.T) {
+	const self = "proc/self/cgroup"
+	for name, tt := range map[string]struct {
+		files map[string]string
+		want  int64
+	}{
+		"none": {nil, 0},
+		"version 2, in a container": {map[string]string{
+			self: "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n",
+		}, 512 << 20},
+		"version 2, a service of systemd": {map[string]string{
+			self:                                    "0::/system.slice/redoubt.service\n",
+			"sys/fs/cgroup/system.slice/memory.max": "1073741824\n", "sys/fs/cgroup/system.slice/redoubt.service/memory.max": "max\n",
+		}, 1 << 30},
+		"version 2, no limit": {map[string]string{
+			self: "0::/user.slice\n", "sys/fs/cgroup/user.slice/memory.max": "max\n",
+		}, 0},
+		"version 1, in a container that sees the host's path": {map[string]string{
+			self: "5:cpuset:/docker/ab\n4:cpu,memory:/docker/ab\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "268435456\n",
+		}, 256 << 20},
+		"version 1, no limit": {map[string]string{
+			self: "4:memory:/\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+		}, 0},
+		"both, and the tighter one in version 1": {map[string]string{
+			self: "4:memory:/a\n0::/a\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes": "1048576\n", "sys/fs/cgroup/a/memory.max": "2097152",
+		}, 1 << 20},
+	} {
+		root := fstest.MapFS{}
+		for name, text := range tt.files {
+			root[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := memoryLimit(root); got != tt.want {
+			t.Errorf("%s: %d bytes, want %d", name, got, tt.want)
+		}
+	}
+}
