@@ -186,7 +186,7 @@ func (f *fakeRoles) ask(op string, answer func(context.Context, string) error, c
 	f.set(func(f *fakeRoles) { f.asked = append(f.asked, op) })
 	return answer(ctx, addr)
 }
-func (f *fakeRoles) TakeLeadership(ctx context.Context) error {
+func (f *fakeRoles) AcquireLeadership(ctx context.Context) error {
 	return f.ask("takeover", f.takeover, ctx, "")
 }
 func (f *fakeRoles) TransferLeadershipTo(ctx context.Context, addr string) error {
