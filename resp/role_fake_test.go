@@ -137,7 +137,7 @@ func (f *fakeRoles) LinkUp() (bool, time.Duration) {
 func (f *fakeRoles) Importing() bool                                            { return get(f, func() bool { return f.imports }) }
 func (f *fakeRoles) Sharded() bool                                              { return false }
 func (f *fakeRoles) Slots() *slots.State                                        { return nil }
-func (f *fakeRoles) Book() *slots.RoutingTable                                  { return nil }
+func (f *fakeRoles) RoutingTable() *slots.RoutingTable                          { return nil }
 func (f *fakeRoles) ShardsChanged() <-chan struct{}                             { return nil }
 func (f *fakeRoles) ImportedBytes() int64                                       { return 0 }
 func (f *fakeRoles) ImportInfo() (info.Import, bool)                            { return info.Import{}, false }
