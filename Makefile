@@ -178,8 +178,8 @@ bench-quick: ## the same in about 3 minutes
 bench-deps: ## install what only the benchmarks need: etcd
 	integration/bench/deps.sh
 
-bench-others: ## redis-benchmark's default set, large collections, much data, latency under a snapshot, idle nodes, memory, restart and failover, about 50 minutes
-	for mode in commands collections big snapshot idle memory restart failover; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
+bench-others: ## redis-benchmark's default set, large collections, much data, latency under a snapshot and over distance, idle nodes, memory, restart and failover, about 50 minutes
+	for mode in commands collections big snapshot distance idle memory restart failover; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
 
 BENCH_SETS := $(GO) run ./integration/bench -mode commands -run '^[SG]ET$$'
 bench-growth: ## cost of SET and GET by nodes, values, connections and keys, about 15 minutes
