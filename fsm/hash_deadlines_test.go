@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -163,6 +164,26 @@ func presentFields(m *Machine, key string) (out []string) {
 }
 
 // Due counts expired fields, and an EntryExpire removes no more than its limit.
+// A command that finds only an expired field changes nothing, whether or not a snapshot shares the hash.
+func TestExpiredFieldIsLeftAlone(t *testing.T) {
+	for _, line := range []string{
+		"HGETDEL h FIELDS 1 f", "HDEL h f", "HGETEX h PX 5 FIELDS 1 f", "HGETEX h PXAT 1 FIELDS 1 f", "HGETEX h PERSIST FIELDS 1 f",
+		"HPERSIST h FIELDS 1 f", "HPEXPIREAT h 1 FIELDS 1 f", "HSETEX h FXX FIELDS 1 f v",
+	} {
+		plain, shared := New(), New()
+		for _, m := range []*Machine{plain, shared} {
+			applyNext(t, m, entryOf(testTime, 0, strings.Fields("HSET h f v g w"), strings.Fields("HPEXPIRE h 10 FIELDS 1 f")))
+			if m == shared {
+				m.Snapshot()
+			}
+			applyNext(t, m, entryOf(testTime+10, 0, strings.Fields(line)))
+		}
+		if !bytes.Equal(snapshotOf(t, plain), snapshotOf(t, shared)) {
+			t.Errorf("%s: the replicas differ", line)
+		}
+	}
+}
+
 func TestDueFields(t *testing.T) {
 	r := newReplicas(t)
 	args := []string{"HSET", "h"}

@@ -37,7 +37,8 @@ func FindOr[T store.Collection](tx *Tx, key []byte, r command.Reply, absent func
 }
 
 // Writable returns a collection that may be modified: c itself, a copy if a snapshot or the undo log needs the
-// original, or a new one if c is nil.
+// original, or a new one if c is nil. Every modification must be followed by Store. Whether c is copied differs between
+// nodes, so one that is not stored would take effect on only some of them.
 func Writable[T interface {
 	store.Collection
 	comparable

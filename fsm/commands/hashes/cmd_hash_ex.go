@@ -33,17 +33,19 @@ func hgetdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	r.Array(len(fields))
-	if h != nil {
-		h = engine.Writable(tx, h, store.NewHash)
+	// Remove drops an expired field too, so it must not be called unless the hash is stored afterwards.
+	if h == nil || !hasAnyField(h, tx, fields) {
+		for range fields {
+			r.Null()
+		}
+		return
 	}
-	changed := false
+	h = engine.Writable(tx, h, store.NewHash)
 	for _, field := range fields {
 		replyField(h, tx, field, r)
-		changed = h != nil && h.Remove(tx, store.UnsafeString(field)) || changed
+		h.Remove(tx, store.UnsafeString(field))
 	}
-	if changed {
-		tx.StoreAfterRemove(c.Args[1], it, h, command.EventHash, "hdel")
-	}
+	tx.StoreAfterRemove(c.Args[1], it, h, command.EventHash, "hdel")
 }
 
 // fieldOptions holds the arguments of HGETEX and HSETEX, which may follow the key in any order.
