@@ -302,3 +302,17 @@ func TestImportWithoutPsync(t *testing.T) {
 	}
 	t.Logf("%d keys compared after %s", sameData(t, source, redoubt), output.String())
 }
+
+// An import from a replica of the cluster's own replica would erase the data, also while their link is down.
+func TestImportRefusesAnIndirectReplica(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	c.Do("SET", "k", "v")
+	host, port := splitAddr(t, c.Nodes[0].RespAddr)
+	host, port = splitAddr(t, startRedis(t, "--replicaof", host, port))
+	source := startRedis(t, "--replicaof", host, port, "--masterauth", "keeps the link down")
+	output, status := runImport(t, "redis://"+source, "--addr", c.Nodes[0].RespAddr, "--remove-all-data")
+	if status == 0 || !strings.Contains(output, "replica of a Redoubt cluster") || c.Leader().Info("replication", "role") != "master" {
+		t.Errorf("exit status %d: %s", status, output)
+	}
+}

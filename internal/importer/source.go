@@ -134,27 +134,36 @@ func (c *sourceConn) replicationID() string { return cmp.Or(c.info["master_repli
 
 // master connects to the Redis that takes the writes: the source itself or the top of its replication chain.
 func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
+	c, linkDown, err := s.topOfChain(ctx)
+	if err == nil && linkDown != nil {
+		return nil, errors.Join(linkDown, c.Close())
+	}
+	return c, err
+}
+
+// topOfChain follows the source's masters, also across a replication link that is down. linkDown names the first.
+func (s *liveSource) topOfChain(ctx context.Context) (top *sourceConn, linkDown, err error) {
 	seen := map[string]bool{}
 	for addr := s.addr(); ; {
 		c, err := s.dial(ctx, addr)
 		switch {
 		case errors.Is(err, errIsRedoubt) && len(seen) > 0:
-			return nil, fmt.Errorf("%s is a replica of a Redoubt cluster: %w", s.addr(), err)
+			return nil, nil, fmt.Errorf("%s is a replica of a Redoubt cluster: %w", s.addr(), err)
 		case err != nil && len(seen) > 0:
-			return nil, fmt.Errorf("%s is a replica, and its master cannot be reached from here: %w", s.addr(), err)
+			return nil, nil, cmp.Or(linkDown, fmt.Errorf("%s is a replica, and its master cannot be reached from here: %w", s.addr(), err))
 		case err != nil:
-			return nil, err
+			return nil, nil, err
 		case c.info["role"] != "slave":
-			return c, nil
+			return c, linkDown, nil
 		case seen[c.info["run_id"]]:
 			err = fmt.Errorf("%s and its master are replicas of each other", addr)
-		case c.info["master_link_status"] != "up":
-			err = fmt.Errorf("%s is a replica that has lost its master, %s:%s", addr, c.info["master_host"], c.info["master_port"])
+		case c.info["master_link_status"] != "up" && linkDown == nil:
+			linkDown = fmt.Errorf("%s is a replica that has lost its master, %s:%s", addr, c.info["master_host"], c.info["master_port"])
 		}
 		seen[c.info["run_id"]] = true
 		addr = net.JoinHostPort(c.info["master_host"], c.info["master_port"])
 		if err = errors.Join(err, c.Close()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 }
@@ -162,7 +171,7 @@ func (s *liveSource) master(ctx context.Context) (*sourceConn, error) {
 // checkNotCutOver refuses a Redis that was already cut over. It may now replicate from the cluster, and importing it
 // would erase the data on both sides. A source that is unreachable from here passes.
 func (s *liveSource) checkNotCutOver(ctx context.Context) error {
-	c, err := s.master(ctx)
+	c, _, err := s.topOfChain(ctx) // The links go down for a moment when the chain begins to follow the cluster.
 	if errors.Is(err, errIsRedoubt) {
 		return err
 	}
