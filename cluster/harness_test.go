@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testenv"
@@ -61,37 +62,23 @@ func TestHarnessFindsStaleReads(t *testing.T) {
 
 // A client that retries after an unknown outcome writes twice.
 func TestHarnessFindsRetries(t *testing.T) {
-	testenv.FullOnly(t, "TestChaos")
-	for range 5 {
-		twice := 0
-		runCluster(t, 3, simtest.Options{Tune: smallLogs, Supervised: true, ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
-			w := newWorkload(s, simtest.Strong)
-			for c := range 5 {
-				w.wg.Go(func() {
-					for !w.stop.Load() {
-						if got, sent := w.write("INCR", "counter"); sent && got.Outcome == command.Unknown {
-							w.incr("again") // as if the first had not happened
-						} else if sent {
-							w.mu.Lock()
-							w.incrs++
-							w.mu.Unlock()
-						}
-						time.Sleep(s.Between(0, time.Duration(c+1)*10*time.Millisecond))
-					}
-				})
-			}
-			s.InjectFaults(20*time.Second, simtest.LinkFaults)
-			s.WaitLeader()
-			w.end()
-			if n := w.number("counter"); n > w.incrs+w.incrsUnknown {
-				twice = n - w.incrs - w.incrsUnknown
-			}
-		})
-		if twice > 0 {
-			return
-		}
+	shortTimeout := func(_ string, c *cluster.Config) {
+		c.WriteTimeout = func() time.Duration { return 50 * time.Millisecond }
 	}
-	t.Error("no write was made twice")
+	runCluster(t, 3, simtest.Options{Tune: shortTimeout}, func(t testing.TB, s *simtest.Sim) {
+		w, l := newWorkload(s, simtest.Strong), s.WaitLeader()
+		s.Net.SetDelay(200*time.Millisecond, 201*time.Millisecond) // The entry is committed after its timeout.
+		if got := l.Write("INCR", "counter"); got.Outcome != command.Unknown {
+			t.Fatalf("%+v", got)
+		}
+		s.Net.SetDelay(0, time.Millisecond)
+		time.Sleep(time.Second)
+		w.incr("again") // as if the first had not happened
+		w.end()
+		if w.number("counter") <= w.incrs+w.incrsUnknown {
+			t.Error("no write was made twice")
+		}
+	})
 }
 
 // expectViolation runs f on a healthy cluster and requires a violation that mentions what.
