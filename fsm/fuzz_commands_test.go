@@ -136,7 +136,9 @@ type fleet struct {
 	leader *Machine
 	holder *Machine
 	// follower gets no targets: it writes its replies to command.Discard.
-	follower  *Machine
+	follower *Machine
+	// shared makes follower take a snapshot before each entry, so that it copies whatever the others change in place.
+	shared    bool
 	log       [][]byte
 	now       int64
 	watches   []command.Watch
@@ -151,7 +153,7 @@ type fleet struct {
 }
 
 func newFleet(t testing.TB, v *vocabulary) *fleet {
-	fl := &fleet{t: t, v: v, leader: New(), holder: New(), follower: New(), now: testTime, answered: map[string]bool{}}
+	fl := &fleet{t: t, v: v, leader: New(), holder: New(), follower: New(), shared: true, now: testTime, answered: map[string]bool{}}
 	for i, m := range fl.replicas()[:2] {
 		fl.clients[i] = &fuzzClients{blocked: map[uint64]*replytest.Recorder{}}
 		m.SetBlockedClients(fl.clients[i])
@@ -325,6 +327,9 @@ func (fl *fleet) apply(k EntryKind, body []byte, units ...int) []respclient.Valu
 	data = append(data, body...)
 	fl.log = append(fl.log, data)
 	index := uint64(len(fl.log))
+	if fl.shared {
+		fl.follower.Snapshot()
+	}
 	var first []respclient.Value
 	for i, m := range fl.replicas() {
 		rec := &replytest.Recorder{Proto: 2 + int(index%2)}

@@ -123,7 +123,7 @@ func (fl *fleet) snapshot(p *program) {
 	case 1:
 		fl.note("the follower is restored")
 		b := snapshotBytes(fl.t, fl.holder.Snapshot())
-		fl.follower = New()
+		fl.follower, fl.shared = New(), !fl.shared
 		fl.restore(fl.follower, b)
 	case 2:
 		fl.note("a snapshot is kept for the end")
