@@ -60,7 +60,7 @@ func (r *reconciler) announceToAll(servers []raft.Server) (all bool) {
 	all = true
 	n := r.n
 	tried := map[string]bool{n.cfg.RaftAddr: true, "": true}
-	for s := range n.others(servers) {
+	for _, s := range servers { // Another member may have taken over this node's former address.
 		m, _ := n.machine.Member(string(s.ID))
 		tried[addrbook.Placeholder(string(s.ID))] = true
 		for _, addr := range []string{n.book.Resolve(s), m.RaftAddr, string(s.Address)} {

@@ -110,6 +110,24 @@ func TestLeaderFoundByLog(t *testing.T) {
 	})
 }
 
+// Two nodes that have both moved find each other if one has taken the other's address.
+func TestFoundAtOwnFormerAddress(t *testing.T) {
+	skipUnderRace(t)
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		s.WaitConverged()
+		a, b := s.Member("n1"), s.Member("n2")
+		was := b.Self()
+		s.CrashAll()
+		a.MoveTo(was.RaftAddr, was.RespAddr)
+		b.Move("new")
+		a.Start()
+		b.Start()
+		waitWrite(s)
+		s.Member("n3").Start()
+		s.WaitConverged()
+	})
+}
+
 // If all nodes move at once, pointing the others at one of them is enough to reunite the cluster.
 func TestAllMoved(t *testing.T) {
 	skipUnderRace(t)
