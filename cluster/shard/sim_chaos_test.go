@@ -60,6 +60,17 @@ func TestSimAllAddressesChange(t *testing.T) {
 	})
 }
 
+// A shard whose leader dies just after it has logged its join knows no address. Adding it again completes the join.
+func TestSimInterruptedJoin(t *testing.T) {
+	runScene(t, 1, simOptions(1), func(s *scene) {
+		joining := s.NewShard(1)
+		testenv.Must(s.T, joining.WaitLeader().Node().ApplySlots(slots.Step{Op: slots.OpJoin, Report: &s.target.State().Report}, nil))
+		s.heal()
+		s.Migrate(s.ownerOf(moving), joining, quarter(moving))
+		s.fixture.check()
+	})
+}
+
 // drawFaults leaves some lists out, because few moves get far while all shards suffer from everything.
 func (s *scene) drawFaults() (lists [][]simtest.Fault) {
 	for _, list := range [][]simtest.Fault{simtest.LinkFaults, simtest.NodeFaults, simtest.MemberFaults, simtest.AllClocks} {

@@ -140,23 +140,30 @@ func (c *Shards) describe() (text string) {
 }
 
 // Reconnect does what the manual tells an operator to do if two shards have lost each other because all addresses of
-// both have changed. It leaves other pairs alone, and returns how many it has reconnected.
+// both have changed, or if the addition of a shard was interrupted. It leaves other pairs alone, and returns how many
+// it has reconnected.
 func (c *Shards) Reconnect() (pairs int) {
 	c.T.Helper()
 	active := c.Active()
 	for i, a := range active {
 		for _, b := range active[:i] {
-			if !a.hasLost(b) || !b.hasLost(a) {
+			if !a.joinWasInterrupted() && (!a.hasLost(b) || !b.hasLost(a)) {
 				continue
 			}
 			pairs++
 			a.WaitFor("two shards to be reconnected", time.Minute, func() bool {
-				req := slots.Request{Action: slots.ActionAdd, RaftAddr: b.WaitLeader().Self().RaftAddr}
-				return a.WaitLeader().process().manager.Admin(c.T.Context(), req) == nil
+				req := slots.Request{Action: slots.ActionAdd, RaftAddr: a.WaitLeader().Self().RaftAddr}
+				return b.WaitLeader().process().manager.Admin(c.T.Context(), req) == nil
 			})
 		}
 	}
 	return pairs
+}
+
+// joinWasInterrupted reports whether s has logged its join, but has not learned the address of any other shard.
+func (s *Shard) joinWasInterrupted() bool {
+	table := s.WaitLeader().process().manager.RoutingTable()
+	return table != nil && len(table.Shards) == 1 && !s.State().Joined
 }
 
 // hasLost reports whether the leader of s has a ShardInfo of another shard in which no address is right.
