@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -32,11 +33,11 @@ func TestOperationsWaitForDescriptors(t *testing.T) {
 			return func() error { return d.SetClusterID("c1") }
 		},
 		"segment rotation": func(_ *testing.T, d *Dir) func() error {
-			return func() (err error) {
-				for i := uint64(entries + 1); i < 2*entries && err == nil; i++ {
-					err = d.Log().StoreLog(entry(i, 1))
-				}
-				return err
+			return func() error {
+				err := d.Log().StoreLog(&raft.Log{Index: entries + 1, Term: 1, Data: make([]byte, d.opts.segmentBytes)})
+				// The rotation runs in the background. Waiting for its lock would stop virtual time.
+				time.Sleep(2 * descriptorPollInterval)
+				return errors.Join(err, d.Log().StoreLog(entry(entries+2, 1)))
 			}
 		},
 		"first sync of a segment": func(t *testing.T, d *Dir) func() error {
