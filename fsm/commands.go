@@ -20,7 +20,6 @@ func init() {
 	engine.AddCommands(strs.Commands, hashes.Commands, lists.Commands, sets.Commands, zsets.Commands, streams.Commands,
 		generic.Commands, script.Commands)
 	engine.AddContainers(slices.Concat(generic.Containers, streams.Containers, script.Containers))
-	engine.AddPropagationRules(streams.PropagationRules)
 	for level, names := range commandLevels {
 		for name := range strings.FieldsSeq(names) {
 			if spec := engine.Table.Get(name); spec != nil {

@@ -30,10 +30,10 @@ var halfReplies = map[string]func(r command.Reply){
 
 // replaceExecutor swaps the executor of a command until the test ends.
 func replaceExecutor(t *testing.T, name string, run engine.Executor) {
-	spec := engine.Table.Get(name)
-	was := engine.ExecutorOf(spec)
-	t.Cleanup(func() { engine.Bind(spec, was) })
-	engine.Bind(spec, run)
+	c := engine.CommandOf(engine.Table.Get(name))
+	was := c.Run
+	t.Cleanup(func() { c.Run = was })
+	c.Run = run
 }
 
 // Whatever an executor wrote before panicking is replaced by one error, and the replicas agree on the resulting state.

@@ -145,9 +145,10 @@ func TestPropagationPanic(t *testing.T) {
 			begun++
 		}
 	})
-	was := engine.PropagationRules["append"]
-	defer func() { engine.PropagationRules["append"] = was }()
-	engine.PropagationRules["append"] = func(*engine.Tx, *command.Call) { panic("a fault") }
+	c := engine.CommandOf(engine.Table.Get("append"))
+	was := c.Propagate
+	defer func() { c.Propagate = was }()
+	c.Propagate = func(*engine.Tx, *command.Call) { panic("a fault") }
 	if got := execute(t, m, "APPEND k abc"); got != "(integer) 3" || begun != 1 || m.TakePanic() == "" {
 		t.Errorf("replied %s, %d resynchronizations", got, begun)
 	}

@@ -53,8 +53,12 @@ func (u *users) permissionsOf(name string) *acl.Permissions {
 var logTable = command.NewTable()
 
 func init() {
-	logTable.Add(engine.Bind(&command.Spec{Name: acl.CallSet, Arity: -3, Flags: command.NoScript}, execSetUser))
-	logTable.Add(engine.Bind(&command.Spec{Name: acl.CallDelete, Arity: -2, Flags: command.NoScript}, execDelUser))
+	for _, c := range []engine.Command{
+		{Spec: command.Spec{Name: acl.CallSet, Arity: -3, Flags: command.NoScript}, Run: execSetUser},
+		{Spec: command.Spec{Name: acl.CallDelete, Arity: -2, Flags: command.NoScript}, Run: execDelUser},
+	} {
+		logTable.Add(engine.Bind(&c))
+	}
 }
 
 func execSetUser(tx *engine.Tx, c *command.Call, r command.Reply) {

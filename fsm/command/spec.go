@@ -129,10 +129,9 @@ type Spec struct {
 	// Level is the lowest cluster level (fsm.Level) at which the command exists. An older build would stop if it found
 	// the command in the log. Package fsm sets it.
 	Level uint32
-	// FSM is set if the state machine executes the command, and Executor is then an engine.Executor, a type that this
-	// package cannot import. engine.Bind sets both.
-	FSM      bool
-	Executor any
+	// FSM is set by engine.Bind if the state machine executes the command. It is an *engine.Command, a type that this
+	// package cannot import.
+	FSM any
 
 	singleKey bool // caches hasSingleKey for Slot
 }
@@ -141,11 +140,11 @@ type Spec struct {
 func (s *Spec) Is(f Flags) bool { return s.Flags&f != 0 }
 
 // InFSM reports whether the state machine executes the command; the others are the connection's or the server's.
-func (s *Spec) InFSM() bool { return s.FSM }
+func (s *Spec) InFSM() bool { return s.FSM != nil }
 
 // MayLog reports whether a command that is not flagged as a write may still need the log, because it affects all nodes
 // (PUBLISH) or may turn out to write (a script). Read-only commands such as PFCOUNT never do.
-func (s *Spec) MayLog() bool { return s.FSM && s.Is(MayReplicate) && !s.Is(Write|ReadOnly) }
+func (s *Spec) MayLog() bool { return s.InFSM() && s.Is(MayReplicate) && !s.Is(Write|ReadOnly) }
 
 // RunsScript reports whether the command runs a script or function, whose effects are unknown until it executes.
 func (s *Spec) RunsScript() bool {

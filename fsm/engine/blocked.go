@@ -220,7 +220,7 @@ func (m *State) retry(tx *Tx, e *BlockedCall, how attempt) {
 	c.Spec = Table.Lookup(c.Args)
 	tx.SelectDB(e.DB)
 	tx.Attempt, tx.Waits, tx.Reads, tx.ReplyTo = how, false, false, r
-	m.propagateTouched() // changes made outside a call, such as an eviction, come first
+	m.PropagateTouched() // changes made outside a call, such as an eviction, come first
 	m.Propagation.Begin()
 	Run(tx, &c, r)
 	m.Propagation.End()

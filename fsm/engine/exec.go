@@ -10,10 +10,31 @@ import (
 // reply. It should not panic on any input; if it does, every node turns the panic into the same error reply.
 type Executor func(tx *Tx, c *command.Call, r command.Reply)
 
-// Command is one row of a command table.
+// Cost estimates a call's work in steps of the Lua interpreter. It has no side effects. Scripts are charged for it on
+// every node, so changing it requires a new cluster level.
+type Cost func(tx *Tx, c *command.Call) int
+
+// Command is one row of a command table. It has everything that is known about the command.
 type Command struct {
 	command.Spec
 	Run Executor
+	// Propagate is optional. Without it, Redis replicas are sent the whole values of the changed keys.
+	Propagate PropagationRule
+	// Cost is set if the command scans much data for a small reply, because a script could stall every node for hours
+	// by calling it in a loop. CostAfter is for work that is known only once the call has run.
+	Cost, CostAfter Cost
+}
+
+// WithPropagation returns the command with Propagate set.
+func (c Command) WithPropagation(rule PropagationRule) Command {
+	c.Propagate = rule
+	return c
+}
+
+// WithCost returns the command with Cost set.
+func (c Command) WithCost(cost Cost) Command {
+	c.Cost = cost
+	return c
 }
 
 // Table holds the commands of the state machine. It is read-only after package initialization.
@@ -29,7 +50,7 @@ type Container struct {
 func AddCommands(groups ...[]Command) {
 	for _, group := range groups {
 		for i := range group {
-			Table.Add(Bind(&group[i].Spec, group[i].Run))
+			Table.Add(Bind(&group[i]))
 		}
 	}
 }
@@ -39,24 +60,27 @@ func AddContainers(all []Container) {
 	for i := range all {
 		c := &all[i]
 		for j := range c.Subs {
-			c.Subcommands = append(c.Subcommands, Bind(&c.Subs[j].Spec, c.Subs[j].Run))
+			c.Subcommands = append(c.Subcommands, Bind(&c.Subs[j]))
 		}
 		Table.Add(&c.Spec)
 	}
 }
 
-// Bind stores the executor in the spec, so that one table lookup finds both, and returns the spec.
-func Bind(spec *command.Spec, run Executor) *command.Spec {
-	spec.FSM, spec.Executor = run != nil, run
-	return spec
+// Bind links a command's spec back to the command, so that one table lookup finds both, and returns the spec. A command
+// without an executor is left to the server.
+func Bind(c *Command) *command.Spec {
+	if c.Run != nil {
+		c.FSM = c
+	}
+	return &c.Spec
 }
 
-// ExecutorOf returns the executor of a command, which must be one of the state machine's.
-func ExecutorOf(spec *command.Spec) Executor { return spec.Executor.(Executor) }
+// CommandOf returns the table entry of a command, which must be one of the state machine's.
+func CommandOf(spec *command.Spec) *Command { return spec.FSM.(*Command) }
 
 // Executable reports whether this build can execute a call from the log.
 func Executable(c *command.Call) bool {
-	return c.Spec != nil && c.Spec.FSM && c.Spec.ArityOK(len(c.Args))
+	return c.Spec != nil && c.Spec.InFSM() && c.Spec.ArityOK(len(c.Args))
 }
 
 // Run executes a call and propagates its effects, like Redis's call(). After a panic it retracts the partial reply,
@@ -67,7 +91,7 @@ func Run(tx *Tx, c *command.Call, r command.Reply) {
 	defer func() {
 		if p := recover(); p != nil {
 			tx.State.LastPanic.Store(new(fmt.Sprintf("command %s: %v", c.Spec.Name, p)))
-			tx.State.propagateTouched()
+			tx.State.PropagateTouched()
 			r.Retract()
 			r.Error(command.ErrInternal)
 			tx.Waits = false
@@ -85,7 +109,23 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) {
 		tx.executeRecorded(c, r)
 	} else {
-		ExecutorOf(c.Spec)(tx, c, r)
+		CommandOf(c.Spec).Run(tx, c, r)
 	}
 	tx.PropagateCall(c)
+}
+
+// CostBefore returns the steps to charge before a call runs. Its reply is charged separately.
+func (tx *Tx) CostBefore(c *command.Call) int {
+	if cmd, ok := c.Spec.FSM.(*Command); ok && cmd.Cost != nil {
+		return cmd.Cost(tx, c)
+	}
+	return 0
+}
+
+// CostAfter returns the steps to charge once a call has run.
+func (tx *Tx) CostAfter(c *command.Call) int {
+	if cmd, ok := c.Spec.FSM.(*Command); ok && cmd.CostAfter != nil {
+		return cmd.CostAfter(tx, c)
+	}
+	return 0
 }

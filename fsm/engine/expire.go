@@ -159,3 +159,13 @@ func (tx *Tx) notifyFieldsExpired(key []byte, stays bool) {
 		tx.Event(command.EventGeneric, "del", key)
 	}
 }
+
+// propagateExpiredFields sends HDEL for the fields that expiry has removed.
+func (tx *Tx) propagateExpiredFields(key []byte, fields []string) {
+	e := &tx.State.Propagation
+	if e.Listen == nil || len(fields) == 0 {
+		return
+	}
+	e.PropagateWords(tx.DB, append([]string{"HDEL", store.UnsafeString(key)}, fields...)...)
+	e.clearTouched() // otherwise the whole hash would be sent too
+}

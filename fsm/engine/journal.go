@@ -41,7 +41,7 @@ func (tx *Tx) executeRecorded(c *command.Call, r command.Reply) {
 			j.EndCall(tx, c)
 		}
 	}()
-	ExecutorOf(c.Spec)(tx, c, r)
+	CommandOf(c.Spec).Run(tx, c, r)
 }
 
 func (tx *Tx) journalChange(key string) {

@@ -13,15 +13,14 @@ import (
 // (docs/adr/0024). It is local to this node and decides nothing that is replicated. While no replica listens it costs
 // nothing.
 //
-// A call that has changed keys is translated by the rule of its command (PropagationRules). Without a rule the new
+// A call that has changed keys is translated by the rule of its command (Command.Propagate). Without a rule the new
 // values of its keys are sent. Rules exist for commands that change a small part of a large value.
 type Propagation struct {
 	Listen func(index uint64, stream []byte) // nil while no replica is attached
 	stream []byte                            // commands of the current entry
 	DB     int                               // the stream's selected database; DBUnknown forces a SELECT
-	// Touched lists the keys that the current call has changed, in order. popped has the members that SPOP removed.
+	// Touched lists the keys that the current call has changed, in order.
 	Touched []DBKey
-	popped  []string
 	// Failed forces a full resynchronization, because a rule panicked or the dataset was replaced.
 	Failed bool
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
@@ -41,7 +40,7 @@ func (m *State) PropagateEntry() {
 	if e.Listen == nil {
 		return
 	}
-	m.propagateTouched() // keys removed outside a call, as by eviction
+	m.PropagateTouched() // keys removed outside a call, as by eviction
 	if e.Failed {
 		e.Listen(m.Index, nil)
 		e.Failed = false
@@ -134,6 +133,16 @@ func (tx *Tx) Propagate(args ...[]byte) {
 	}
 }
 
+// PropagationRule translates a call that has changed keys into replication commands.
+type PropagationRule func(tx *Tx, c *command.Call)
+
+// Verbatim is the rule for commands that depend on neither randomness nor time, and so have the same effect on Redis
+// 7.0.
+func Verbatim(tx *Tx, c *command.Call) { tx.State.Propagation.Propagate(c.DB, c.Args...) }
+
+// AlreadyPropagated is the rule for commands whose executors propagate their own effects.
+func AlreadyPropagated(*Tx, *command.Call) {}
+
 // PropagateCall adds the effects of a finished call to the replication stream.
 func (tx *Tx) PropagateCall(c *command.Call) {
 	e := &tx.State.Propagation
@@ -141,12 +150,12 @@ func (tx *Tx) PropagateCall(c *command.Call) {
 		return
 	}
 	defer tx.State.guardPropagation()
-	if rule := PropagationRules[c.Spec.Name]; rule != nil {
+	if rule := CommandOf(c.Spec).Propagate; rule != nil {
 		rule(tx, c)
 		e.clearTouched()
 		return
 	}
-	tx.State.propagateTouched()
+	tx.State.PropagateTouched()
 }
 
 // guardPropagation recovers from a panic in propagation. Only some nodes propagate, so the panic must not affect the
@@ -161,12 +170,11 @@ func (m *State) guardPropagation() {
 
 func (e *Propagation) clearTouched() {
 	clear(e.Touched)
-	clear(e.popped)
-	e.Touched, e.popped = e.Touched[:0], e.popped[:0]
+	e.Touched = e.Touched[:0]
 }
 
-// propagateTouched sends the current value of each changed key.
-func (m *State) propagateTouched() {
+// PropagateTouched sends the current value of each changed key.
+func (m *State) PropagateTouched() {
 	e := &m.Propagation
 	if len(e.Touched) == 0 {
 		return

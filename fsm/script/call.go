@@ -61,7 +61,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		tx.Script = nil
 	}
 	call := command.Call{Spec: spec, Args: args, DB: tx.DB}
-	c.State().Spend(callSteps + costBefore(tx, &call))
+	c.State().Spend(callSteps + tx.CostBefore(&call))
 	reply := &luaReply{st: c.State(), resp3: run.resp3}
 	if own := connectionCommands[spec]; own != nil {
 		own(tx, args, reply)
@@ -76,7 +76,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	}
 	run.recordCall(spec, reply)
 	tx.NotifyScriptCall(&call)
-	c.State().Spend(costAfter(tx, &call)) // also aborts the run if the reply exceeded a limit
+	c.State().Spend(tx.CostAfter(&call)) // also aborts the run if the reply exceeded a limit
 	return reply.value, reply.failed
 }
 

@@ -125,6 +125,6 @@ func (a *applier) runCall() error {
 	if c.Spec = engine.Table.Lookup(c.Args); !engine.Executable(c) || !engine.WritesKeys(c.Spec) || !tx.HasLevel(c.Spec.Level) {
 		return fmt.Errorf("the target cannot apply the command %.40q", c.Args[0])
 	}
-	engine.ExecutorOf(c.Spec)(tx, c, command.Discard)
+	engine.CommandOf(c.Spec).Run(tx, c, command.Discard)
 	return nil
 }

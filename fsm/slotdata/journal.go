@@ -6,7 +6,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -94,7 +93,7 @@ func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 	}
 	j.records, j.work = b, j.work+callWork
 	if c.Spec.Group != "stream" { // Their estimate is the stream's length, of which they rarely scan much.
-		j.work += script.Cost(tx, c) / stepsPerByte
+		j.work += (tx.CostBefore(c) + tx.CostAfter(c)) / stepsPerByte
 	}
 }
 

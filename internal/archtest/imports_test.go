@@ -22,7 +22,7 @@ var rules = []rule{
 	{"fsm/store", []string{"fsm/command", "fsm/internal/...", "fsm/rdb"}},
 	{"fsm/engine", []string{"fsm/acl", "fsm/command", "fsm/internal/...", "fsm/rdb", "fsm/store", "internal/glob"}},
 	{"fsm/commands", []string{"fsm/command", "fsm/commands/cmdutil", "fsm/engine", "fsm/internal/...", "fsm/rdb", "fsm/store", "internal/glob"}},
-	{"fsm/script", []string{"fsm/acl", "fsm/command", "fsm/commands/...", "fsm/engine", "fsm/internal/...", "fsm/rdb", "fsm/store", "internal/glob", "internal/splitargs"}},
+	{"fsm/script", []string{"fsm/acl", "fsm/command", "fsm/commands/cmdutil", "fsm/engine", "fsm/internal/...", "fsm/rdb", "fsm/store", "internal/glob", "internal/splitargs"}},
 	{"fsm", []string{"fsm/...", "internal/glob", "internal/splitargs"}},
 	{"transport", []string{"transport/...", "internal/sockio"}},
 	{"cluster", []string{"cluster/internal/...", "fsm", "fsm/command", "fsm/rdb", "fsm/redisimport", "internal/defaults", "internal/redislink", "internal/tick", "transport"}},

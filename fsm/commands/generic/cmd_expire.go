@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
@@ -23,11 +24,12 @@ var expireCommands = []engine.Command{
 	ttlCommand("pexpiretime key",
 		"7.0.0", pexpiretime, nil, "Returns the expiration time of a key as a Unix timestamp in milliseconds."),
 	group.Write("persist key", 2, "2.2.0", command.Fast, command.Update, persist,
-		"Removes the expiration time of a key.", "O(1)"),
+		"Removes the expiration time of a key.", "O(1)").WithPropagation(cmdutil.PropagateDeadline),
 }
 
 func expireCommand(syntax, since string, run engine.Executor, summary string) engine.Command {
-	return group.Write(syntax, -3, since, command.Fast, command.Update, run, summary, "O(1)")
+	return group.Write(syntax, -3, since, command.Fast, command.Update, run, summary, "O(1)").
+		WithPropagation(cmdutil.PropagateDeadline)
 }
 
 func ttlCommand(syntax, since string, run engine.Executor, tips []string, summary string) engine.Command {

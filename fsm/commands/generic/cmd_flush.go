@@ -13,13 +13,13 @@ var flushCommands = []engine.Command{
 		Arity:  -1, Flags: command.Write, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Tips: engine.TipsFlush,
 		Summary: "Removes all keys of the database.", Complexity: "O(1)",
-	}, Run: flushdb},
+	}, Run: flushdb, Cost: hiddenSlotsCost},
 	{Spec: command.Spec{
 		Syntax: "flushall async[ASYNC@4.0.0 | SYNC@6.2.0]",
 		Arity:  -1, Flags: command.Write, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Tips: engine.TipsFlush,
 		Summary: "Removes all keys of all databases.", Complexity: "O(D) for D databases",
-	}, Run: flushall},
+	}, Run: flushall, Cost: hiddenSlotsCost},
 	{Spec: command.Spec{
 		Syntax: "swapdb index1 index2", Arity: 3, Flags: command.Write | command.Fast, Group: "server", Since: "4.0.0",
 		Categories: []string{"keyspace", "dangerous"},

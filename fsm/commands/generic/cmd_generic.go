@@ -11,12 +11,12 @@ var genericCommands = []engine.Command{
 		Syntax: "del key...", Arity: -2, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RM|command.Delete), Tips: engine.TipsSum,
 		Summary: "Removes keys.", Complexity: "O(N) for N keys",
-	}, Run: del},
+	}, Run: del, Propagate: engine.Verbatim},
 	{Spec: command.Spec{
 		Syntax: "unlink key...", Arity: -2, Flags: command.Write | command.Fast, Group: "generic", Since: "4.0.0",
 		Keys: engine.ManyKeys(1, command.RM|command.Delete), Tips: engine.TipsSum,
 		Summary: "Removes keys. Memory is freed in the background, as with `DEL`.", Complexity: "O(N) for N keys",
-	}, Run: del},
+	}, Run: del, Propagate: engine.Verbatim},
 	{Spec: command.Spec{
 		Syntax: "exists key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO), Tips: engine.TipsSum,
@@ -33,20 +33,20 @@ var genericCommands = []engine.Command{
 		Syntax: "rename key newkey", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Renames a key and overwrites the destination.", Complexity: "O(1)",
-	}, Run: rename},
+	}, Run: rename, Propagate: propagateMoved},
 	{Spec: command.Spec{
 		Syntax: "renamenx key newkey", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Insert)},
 		Summary: "Renames a key if the destination does not exist.", Complexity: "O(1)",
-	}, Run: renamenx},
+	}, Run: renamenx, Propagate: propagateMoved},
 	{Spec: command.Spec{
 		Syntax: "copy source destination [DB destination-db] [REPLACE]",
 		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RO|command.Access), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Copies a key's value to another key.", Complexity: "O(N) for a collection of N elements, O(1) for a short string",
-	}, Run: copyKey},
+	}, Run: copyKey, Propagate: propagateMoved},
 	group.Write("move key db", 3, "1.0.0", command.Fast, command.Access|command.Update, move,
-		"Moves a key to another database.", "O(1)"),
+		"Moves a key to another database.", "O(1)").WithPropagation(propagateMoved),
 }
 
 func del(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -171,4 +171,16 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.Event(command.EventGeneric, "copy_to", c.Args[2])
 	})
 	r.Int(1)
+}
+
+// propagateMoved is the rule for RENAME, COPY and MOVE. A hash with field deadlines is sent by value, because it may
+// hold expired fields that the replica must not keep under the new name.
+func propagateMoved(tx *engine.Tx, c *command.Call) {
+	for _, p := range tx.State.Propagation.Touched {
+		if it := tx.State.At(p); it != nil && it.IndexedFieldDeadline() != 0 {
+			tx.State.PropagateTouched()
+			return
+		}
+	}
+	engine.Verbatim(tx, c)
 }

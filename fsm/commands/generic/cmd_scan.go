@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/glob"
 )
@@ -15,18 +16,18 @@ var scanCommands = []engine.Command{
 		Syntax: "keys pattern", Arity: 2, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
 		Categories: []string{"dangerous"}, Tips: []string{"request_policy:all_shards", "nondeterministic_output_order"},
 		Summary: "Lists the keys that match a pattern.", Complexity: "O(N) for N keys in the database",
-	}, Run: keys},
+	}, Run: keys, Cost: keysCost},
 	{Spec: command.Spec{
 		Syntax: "scan cursor [MATCH pattern] [COUNT count] [TYPE type]@6.0.0",
 		Arity:  -2, Flags: command.ReadOnly, Group: "generic", Since: "2.8.0",
 		Tips:    []string{"nondeterministic_output", "request_policy:special"},
 		Summary: "Iterates over the keys, some at a time.", Complexity: "O(1) a call, O(N) for all N keys",
-	}, Run: scan},
+	}, Run: scan, Cost: scanCost},
 	{Spec: command.Spec{
 		Syntax: "randomkey", Arity: 1, Flags: command.ReadOnly, Group: "generic", Since: "1.0.0",
 		Tips:    engine.TipsAllVaries,
 		Summary: "Returns a random key.", Complexity: "O(log N) for N keys in the database",
-	}, Run: randomkey},
+	}, Run: randomkey, Cost: hiddenSlotsCost},
 	{Spec: command.Spec{
 		Syntax: "dbsize", Arity: 1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "1.0.0",
 		Categories: []string{"keyspace"}, Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"},
@@ -119,4 +120,18 @@ func dbsize(tx *engine.Tx, _ *command.Call, r command.Reply) {
 		}
 	}
 	r.Int(int64(n))
+}
+
+func keysCost(tx *engine.Tx, _ *command.Call) int { return cmdutil.KeySteps * tx.Keyspace.Items.Len() }
+
+func scanCost(tx *engine.Tx, c *command.Call) int {
+	return cmdutil.KeySteps * min(cmdutil.ScanCount(c.Args), tx.Keyspace.Items.Len())
+}
+
+// hiddenSlotsCost is the cost of a command that may have to look at every slot while some keys are hidden.
+func hiddenSlotsCost(tx *engine.Tx, _ *command.Call) int {
+	if tx.Keyspace.Total.Hidden.Keys > 0 {
+		return slots.Count
+	}
+	return 0
 }

@@ -17,7 +17,7 @@ var sortCommands = []engine.Command{
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set, and returns or stores them.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
-	}, Run: sortOrStore},
+	}, Run: sortOrStore, Cost: cmdutil.PerElement(40)},
 	{Spec: command.Spec{
 		Syntax: "sort_ro key [BY pattern#1] [LIMIT offset count] [GET pattern#1]... order[ASC | DESC] sorting[ALPHA]",
 		Arity:  -2, Flags: command.ReadOnly | command.MovableKeys, Group: "generic", Since: "7.0.0",
@@ -25,7 +25,7 @@ var sortCommands = []engine.Command{
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
-	}, Run: sortReadOnly},
+	}, Run: sortReadOnly, Cost: cmdutil.PerElement(40)},
 }
 
 var sortCategories = []string{"set", "sortedset", "list", "dangerous"}

@@ -10,28 +10,28 @@ import (
 
 var listBlockCommands = []engine.Command{
 	blockingPopSpec("blpop key... timeout:double",
-		quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one."),
+		quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("LPOP")),
 	blockingPopSpec("brpop key... timeout:double",
-		quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one."),
+		quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("RPOP")),
 	{Spec: command.Spec{
 		Syntax: "blmove source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) timeout:double",
 		Arity:  6, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "6.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
 		Summary: "Moves an element from an end of a list to an end of another list and returns it, or waits for one.", Complexity: "O(1)",
-	}, Run: blmove},
+	}, Run: blmove, Propagate: propagateNonBlocking("LMOVE")},
 	engine.Deprecated(engine.Command{Spec: command.Spec{
 		Syntax: "brpoplpush source destination timeout:double",
 		Arity:  4, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "2.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
 		Summary: "Moves the element at the right end of a list to the left end of another and returns it, or waits for one.", Complexity: "O(1)",
-	}, Run: brpoplpush}, "6.2.0", "`BLMOVE` with `RIGHT` and `LEFT`"),
+	}, Run: brpoplpush, Propagate: propagateNonBlocking("RPOPLPUSH")}, "6.2.0", "`BLMOVE` with `RIGHT` and `LEFT`"),
 	{Spec: command.Spec{
 		Syntax: "blmpop timeout:double numkeys key... where(LEFT | RIGHT) [COUNT count]",
 		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "list", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(2, command.RW|command.Access|command.Delete),
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
 		Summary: "Removes and returns elements at an end of the first list that has some, or waits for some.", Complexity: "O(N+M) for N keys and M elements",
-	}, Run: blmpop},
+	}, Run: blmpop, Propagate: cmdutil.PropagateMultiPop("LMPOP")},
 }
 
 func blockingPopSpec(syntax string, e quicklist.End, summary string) engine.Command {
@@ -86,5 +86,12 @@ func blmpop(tx *engine.Tx, c *command.Call, r command.Reply) {
 	p, ok := cmdutil.ParseMultiPop(c.Args[2:], "left", "right", r)
 	if ok && !popFirst(tx, tx.KeysToTry(p.Keys, store.KindList), p.Back, p.Count, r) {
 		tx.Wait(c, p.Keys, r, r.NullArray)
+	}
+}
+
+// propagateNonBlocking returns a rule that sends a blocking move as the named command, without its timeout.
+func propagateNonBlocking(name string) engine.PropagationRule {
+	return func(tx *engine.Tx, c *command.Call) {
+		tx.Propagate(append([][]byte{[]byte(name)}, c.Args[1:len(c.Args)-1]...)...)
 	}
 }

@@ -19,7 +19,7 @@ var listMoveManyCommands = []engine.Command{
 		Arity: -5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "8.10.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves elements from an end of a list to an end of another list and returns them.", Complexity: "O(N) for N elements",
-	}, Run: lmovem},
+	}, Run: lmovem, Propagate: engine.AlreadyPropagated},
 	{Spec: command.Spec{
 		Syntax: "blmovem source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) " +
 			"timeout:double how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",
@@ -27,7 +27,7 @@ var listMoveManyCommands = []engine.Command{
 		Keys: listMoveKeys, Categories: []string{"blocking"},
 		Timeout: func(args [][]byte) (int64, bool) { return engine.TimeoutOf(args[5]) },
 		Summary: "Moves elements from a list to another list and returns them, or waits for them.", Complexity: "O(N) for N elements",
-	}, Run: blmovem},
+	}, Run: blmovem, Propagate: engine.AlreadyPropagated},
 }
 
 // listMove holds the arguments of LMOVE, LMOVEM and their blocking variants.

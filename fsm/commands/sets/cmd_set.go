@@ -9,9 +9,9 @@ import (
 
 var setCommands = []engine.Command{
 	group.Write("sadd key member...", -3, "1.0.0", command.DenyOOM|command.Fast, command.Insert, sadd,
-		"Adds members to a set.", "O(N) for N members"),
+		"Adds members to a set.", "O(N) for N members").WithPropagation(engine.Verbatim),
 	group.Write("srem key member...", -3, "1.0.0", command.Fast, command.Delete, srem,
-		"Removes members of a set.", "O(N) for N members"),
+		"Removes members of a set.", "O(N) for N members").WithPropagation(engine.Verbatim),
 	group.Read("smembers key", 2, "1.0.0", 0, command.Access, smembers,
 		"Returns all members of a set.", "O(N) for N members of the set", engine.TipsUnordered...),
 	group.Read("sismember key member", 3, "1.0.0", command.Fast, 0, sismember,
@@ -25,9 +25,9 @@ var setCommands = []engine.Command{
 		Arity:  4, Flags: command.Write | command.Fast, Group: "set", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.RW|command.Insert)},
 		Summary: "Moves a member from one set to another.", Complexity: "O(1)",
-	}, Run: smove},
+	}, Run: smove, Propagate: engine.Verbatim},
 	group.Read("sscan key cursor [MATCH pattern] [COUNT count]", -3, "2.8.0", 0, command.Access, sscan,
-		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...),
+		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).WithCost(cmdutil.ScanCost),
 }
 
 func sadd(tx *engine.Tx, c *command.Call, r command.Reply) {

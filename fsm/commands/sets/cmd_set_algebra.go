@@ -36,19 +36,21 @@ var setAlgebraCommands = []engine.Command{
 // setOperation yields the result of an intersection, union or difference. A nil set stands for a missing key.
 type setOperation func(sets []*store.Set) iter.Seq[string]
 
+var setOperationCost = cmdutil.PerElement(15)
+
 func setCount(syntax, since, summary, cost string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "set", Since: since,
 		Keys:    cmdutil.CountedKeys(1, command.RO|command.Access),
 		Summary: summary, Complexity: cost,
-	}, Run: of.count}
+	}, Run: of.count, Cost: setOperationCost}
 }
 
 func setAlgebra(syntax, summary, cost string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered, Summary: summary, Complexity: cost,
-	}, Run: of.reply}
+	}, Run: of.reply, Cost: setOperationCost}
 }
 
 // setStore describes a STORE variant. use exists because Redis 7.0 flags the destination of SINTERSTORE as RW, although
@@ -61,7 +63,7 @@ func setStore(syntax string, use command.KeyFlags, summary, cost string, of setO
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1},
 		},
 		Summary: summary, Complexity: cost,
-	}, Run: of.store}
+	}, Run: of.store, Cost: setOperationCost}
 }
 
 // setOperands looks up the sets, with nil for each missing key.

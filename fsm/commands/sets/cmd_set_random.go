@@ -9,9 +9,9 @@ import (
 
 var setRandomCommands = []engine.Command{
 	group.Write("spop key [count]@3.2.0", -2, "1.0.0", command.Fast, command.Access|command.Delete, spop,
-		"Removes random members of a set and returns them.", "O(N) for N members that are returned", engine.TipsVaries...),
+		"Removes random members of a set and returns them.", "O(N) for N members that are returned", engine.TipsVaries...).WithPropagation(engine.AlreadyPropagated),
 	group.Read("srandmember key [count]@2.6.0", -2, "1.0.0", 0, command.Access, srandmember,
-		"Returns random members of a set.", "O(N) for N members that are returned", engine.TipsVaries...),
+		"Returns random members of a set.", "O(N) for N members that are returned", engine.TipsVaries...).WithCost(cmdutil.RandomCost),
 }
 
 func spop(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -37,9 +37,20 @@ func popOne(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s = engine.Writable(tx, s, store.NewSet)
 	member := s.At(tx.RandN(s.Size()))
 	s.Remove(member)
-	tx.NotePopped(member)
+	propagatePopped(tx, c, s.Size() == 0, member)
 	tx.StoreAfterRemove(c.Args[1], it, s, command.EventSet, "spop")
 	r.BulkString(member)
+}
+
+// propagatePopped sends the members that SPOP chose as SREM, because a replica would choose others.
+func propagatePopped(tx *engine.Tx, c *command.Call, emptied bool, members ...string) {
+	switch e := &tx.State.Propagation; {
+	case e.Listen == nil:
+	case emptied:
+		e.PropagateWords(tx.DB, "DEL", string(c.Args[1]))
+	default:
+		e.PropagateWords(tx.DB, append([]string{"SREM", string(c.Args[1])}, members...)...)
+	}
 }
 
 func popRandom(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -57,7 +68,7 @@ func popRandom(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	var members []string
 	engine.RandomElements(tx, count, s.Size(), func(int) {}, func(rank int) { members = append(members, s.At(rank)) })
-	tx.NotePopped(members...)
+	propagatePopped(tx, c, len(members) == s.Size(), members...)
 	if len(members) == s.Size() {
 		tx.StoreAfterRemove(c.Args[1], it, store.NewSet(tx.State.Gen), command.EventSet, "spop")
 	} else {

@@ -13,11 +13,11 @@ var streamDeleteCommands = []engine.Command{
 	group.Write("xdelex key condition[KEEPREF | DELREF | ACKED] IDS ids(numids id...)",
 		-5, "8.2.0", command.Fast, command.Delete, xdelex,
 		"Removes entries of a stream, with a policy for consumer group references.",
-		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept"),
+		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").WithPropagation(propagateDeleted),
 	group.Write("xackdel key group condition[KEEPREF | DELREF | ACKED] IDS ids(numids id...)",
 		-6, "8.2.0", command.Fast, command.Update|command.Delete, xackdel,
 		"Acknowledges entries that were delivered to a group, and removes them from the stream.",
-		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept"),
+		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").WithPropagation(propagateDeleted),
 }
 
 // references selects how a deletion treats the consumer groups' references to an entry: KEEPREF, DELREF or ACKED.
@@ -232,17 +232,19 @@ func (o *xaddOptions) boundedTrim(s *store.Stream) stream.Trim {
 	return t
 }
 
-// TrimScanCount returns how many pending entries an XADD or XTRIM call may scan without removing them. Scripts are
-// charged for that work.
-func TrimScanCount(tx *engine.Tx, c *command.Call) (n int) {
+// pendingSteps is the cost of looking at one pending entry.
+const pendingSteps = 5
+
+// trimCost charges for the pending entries that an XADD or XTRIM call may scan without removing them.
+func trimCost(tx *engine.Tx, c *command.Call) (steps int) {
 	o, ok := parseAddOptions(tx, c, c.Spec.Name == "xadd", command.Discard)
 	if !ok || !o.trims || o.references != ackedOnly {
 		return 0
 	}
 	if it := tx.Keyspace.Get(tx.HashOf(c.Args[1]), c.Args[1]); it != nil && it.Kind() == store.KindStream {
 		for g := range it.Value().Obj.(*store.Stream).Groups.Scan {
-			n += g.Len()
+			steps += pendingSteps * g.Len()
 		}
 	}
-	return n
+	return steps
 }

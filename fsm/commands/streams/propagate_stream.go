@@ -13,15 +13,8 @@ import (
 // As in Redis, new entries are propagated as XADD with an explicit ID, and deliveries as XCLAIM. A trim is propagated
 // as the exact remaining length, because an approximate trim depends on the server's node layout.
 
-// PropagationRules maps stream commands to the way they are propagated to Redis replicas.
-var PropagationRules = map[string]engine.PropagationRule{
-	"xadd": engine.AlreadyPropagated, "xtrim": propagateTrimmed, "xdelex": propagateDeleted, "xackdel": propagateDeleted,
-	"xreadgroup": engine.AlreadyPropagated, "xclaim": engine.AlreadyPropagated, "xautoclaim": engine.AlreadyPropagated,
-	"xgroup|createconsumer": engine.AlreadyPropagated, "xgroup|delconsumer": propagateDelConsumer,
-	"xnack": engine.AlreadyPropagated,
-	// Redis 7.0 has no idempotent producers, so nothing is sent for these.
-	"xcfgset": engine.AlreadyPropagated, "xidmprecord": engine.AlreadyPropagated,
-}
+// propagateNothing is the rule for the commands of idempotent producers, which Redis 7.0 does not have.
+func propagateNothing(*engine.Tx, *command.Call) {}
 
 func propagateAdded(tx *engine.Tx, c *command.Call, o *xaddOptions, s *store.Stream, holes []stream.ID) {
 	e := &tx.State.Propagation

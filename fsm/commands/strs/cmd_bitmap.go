@@ -11,15 +11,15 @@ import (
 var bitmapCommands = []engine.Command{
 	bitmapGroup.Write("setbit key offset value:integer",
 		4, "2.2.0", command.DenyOOM, command.Access|command.Update, setbit,
-		"Sets or clears a bit of the string value of a key.", "O(1)"),
+		"Sets or clears a bit of the string value of a key.", "O(1)").WithPropagation(engine.Verbatim),
 	bitmapGroup.Read("getbit key offset", 3, "2.2.0", command.Fast, command.Access, getbit,
 		"Returns a bit of the string value of a key.", "O(1)"),
 	bitmapGroup.Read("bitcount key index[start:integer end:integer index_unit[BYTE | BIT]@7.0.0]",
 		-2, "2.6.0", 0, command.Access, bitcount,
-		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes"),
+		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes").WithCost(cmdutil.PerElement(1)),
 	bitmapGroup.Read("bitpos key bit index[start:integer end_index[end:integer index_unit[BYTE | BIT]@7.0.0]]",
 		-3, "2.8.7", 0, command.Access, bitpos,
-		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes"),
+		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes").WithCost(cmdutil.PerElement(1)),
 	{Spec: command.Spec{
 		Syntax: "bitop operation(AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0) " +
 			"destkey key...",
@@ -27,12 +27,12 @@ var bitmapCommands = []engine.Command{
 		Keys: []command.KeySpec{engine.KeyAt(2, command.OW|command.Update),
 			{Flags: command.RO | command.Access, Index: 3, Last: -1, Step: 1}},
 		Summary: "Stores the bitwise AND, OR, XOR or NOT of strings.", Complexity: "O(N) for N bytes of all strings",
-	}, Run: bitop},
+	}, Run: bitop, Cost: cmdutil.PerElement(2)},
 	bitmapGroup.Write("bitfield key operation[GET encoding offset | "+
 		"write([OVERFLOW (WRAP | SAT | FAIL)] write_operation(SET encoding offset value:integer | "+
 		"INCRBY encoding offset increment:integer))]...",
 		-2, "3.2.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, bitfield,
-		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation"),
+		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation").WithPropagation(engine.Verbatim),
 	bitmapGroup.Read("bitfield_ro key [GET encoding offset]...",
 		-2, "6.0.0", command.Fast, command.Access, bitfieldReadOnly,
 		"Reads integers of any width in a string.", "O(1) for each operation"),

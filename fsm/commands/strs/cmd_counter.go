@@ -28,7 +28,8 @@ var counterCommands = []engine.Command{
 }
 
 func counterCommand(syntax string, arity int, run engine.Executor, summary string) engine.Command {
-	return group.Write(syntax, arity, "1.0.0", command.DenyOOM|command.Fast, command.Access|command.Update, run, summary, "O(1)")
+	return group.Write(syntax, arity, "1.0.0", command.DenyOOM|command.Fast, command.Access|command.Update, run, summary, "O(1)").
+		WithPropagation(engine.Verbatim)
 }
 
 func incr(tx *engine.Tx, c *command.Call, r command.Reply) { addInteger(tx, c.Args[1], 1, r) }

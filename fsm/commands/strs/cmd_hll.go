@@ -10,20 +10,20 @@ import (
 // A HyperLogLog is stored as a string, byte for byte as in Redis.
 var hllCommands = []engine.Command{
 	hllGroup.Write("pfadd key [element...]", -2, "2.8.9", command.DenyOOM|command.Fast, command.Insert, pfadd,
-		"Adds elements to a HyperLogLog.", "O(N) for N elements"),
+		"Adds elements to a HyperLogLog.", "O(N) for N elements").WithPropagation(engine.Verbatim),
 	{Spec: command.Spec{
 		Syntax: "pfcount key...",
 		Arity:  -2, Flags: command.ReadOnly | command.MayReplicate, Group: "hyperloglog", Since: "2.8.9",
 		Keys:    engine.ManyKeys(1, command.RW|command.Access),
 		Summary: "Estimates how many different elements were added to HyperLogLogs.", Complexity: "O(N) for N keys",
-	}, Run: pfcount},
+	}, Run: pfcount, Cost: hllCost},
 	{Spec: command.Spec{
 		Syntax: "pfmerge destkey sourcekey...",
 		Arity:  -2, Flags: command.Write | command.DenyOOM, Group: "hyperloglog", Since: "2.8.9",
 		Keys: []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Insert),
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1}},
 		Summary: "Merges HyperLogLogs into the first of them.", Complexity: "O(N) for N keys",
-	}, Run: pfmerge},
+	}, Run: pfmerge, Propagate: engine.Verbatim, Cost: hllCost},
 	{Spec: command.Spec{
 		Syntax: "pfdebug subcommand key",
 		Arity:  3, Flags: command.Write | command.DenyOOM | command.Admin, Group: "hyperloglog", Since: "2.8.9",
@@ -251,4 +251,10 @@ func pfselftest(_ *engine.Tx, _ *command.Call, r command.Reply) {
 		return
 	}
 	r.Simple("OK")
+}
+
+// hllCost charges for reading all registers of each key.
+func hllCost(_ *engine.Tx, c *command.Call) int {
+	const keySteps = 5000
+	return keySteps * (len(c.Args) - 1)
 }

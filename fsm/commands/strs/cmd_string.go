@@ -2,6 +2,7 @@ package strs
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -45,7 +46,7 @@ var stringCommands = []engine.Command{
 	group.Write("getex key expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | "+
 		"PXAT unix-time-milliseconds | PERSIST]",
 		-2, "6.2.0", command.Fast, command.Access|command.Update, getex,
-		"Returns the string value of a key and sets or clears its time to live.", "O(1)"),
+		"Returns the string value of a key and sets or clears its time to live.", "O(1)").WithPropagation(cmdutil.PropagateDeadline),
 	{Spec: command.Spec{
 		Syntax: "mget key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "string", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: []string{"request_policy:multi_shard"},
@@ -57,14 +58,14 @@ var stringCommands = []engine.Command{
 		Keys:    engine.ManyKeys(2, command.OW|command.Update),
 		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary: "Sets the string values of several keys at once.", Complexity: "O(N) for N keys",
-	}, Run: mset},
+	}, Run: mset, Propagate: engine.Verbatim},
 	{Spec: command.Spec{
 		Syntax: "msetnx (key value)...",
 		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "string", Since: "1.0.1",
 		Keys:    engine.ManyKeys(2, command.OW|command.Insert),
 		Tips:    []string{"request_policy:multi_shard", "response_policy:agg_min"},
 		Summary: "Sets the string values of several keys at once, unless one of them exists.", Complexity: "O(N) for N keys",
-	}, Run: msetnx},
+	}, Run: msetnx, Propagate: engine.Verbatim},
 }
 
 // lookupString looks up a string key. It returns nil for a missing key and replies WRONGTYPE for another type.

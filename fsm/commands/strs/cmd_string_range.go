@@ -9,11 +9,11 @@ import (
 
 var stringRangeCommands = []engine.Command{
 	group.Write("append key value", 3, "2.0.0", command.DenyOOM|command.Fast, command.Insert, appendTo,
-		"Appends to the string value of a key, or sets it.", "O(1) amortized"),
+		"Appends to the string value of a key, or sets it.", "O(1) amortized").WithPropagation(engine.Verbatim),
 	group.Read("strlen key", 2, "2.2.0", command.Fast, 0, strlen,
 		"Returns the length of the string value of a key.", "O(1)"),
 	group.Write("setrange key offset value", 4, "2.2.0", command.DenyOOM, command.Update, setrange,
-		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written"),
+		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written").WithPropagation(engine.Verbatim),
 	group.Read("getrange key start:integer end:integer", 4, "2.4.0", 0, command.Access, getrange,
 		"Returns a part of the string value of a key.", "O(N) for N bytes returned"),
 	{Spec: command.Spec{
@@ -28,7 +28,7 @@ var stringRangeCommands = []engine.Command{
 		Arity:  -3, Flags: command.ReadOnly, Group: "string", Since: "7.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Last: 1, Step: 1}},
 		Summary: "Finds the longest common subsequence of two strings.", Complexity: "O(N*M) for strings of N and M bytes",
-	}, Run: lcs},
+	}, Run: lcs, Cost: lcsCost},
 }
 
 // appendTo implements APPEND.

@@ -2,6 +2,7 @@ package strs
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -164,4 +165,10 @@ func replyRange(from, n int, r command.Reply) {
 	r.Array(2)
 	r.Int(int64(from))
 	r.Int(int64(from + n - 1))
+}
+
+// lcsCost charges for the table, which has a cell for each pair of bytes.
+func lcsCost(tx *engine.Tx, c *command.Call) int {
+	const unit, cellsPerStep = cmdutil.StringUnitBytes, 8
+	return unit * cmdutil.Elements(tx, c.Args[1]) * cmdutil.Elements(tx, c.Args[2]) * (unit / cellsPerStep)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -14,7 +15,7 @@ import (
 var geoCommands = []engine.Command{
 	geoGroup.Write("geoadd key condition[NX | XX]@6.2.0 change[CH]@6.2.0 (longitude latitude member)...",
 		-5, "3.2.0", command.DenyOOM, command.Update, geoadd,
-		"Adds members with their coordinates to a sorted set.", "O(log(N)) a member, for N members of the set"),
+		"Adds members with their coordinates to a sorted set.", "O(log(N)) a member, for N members of the set").WithPropagation(engine.Verbatim),
 	geoRead("geodist key member1 member2 unit[M | KM | FT | MI]",
 		-4, "3.2.0", geodist, "Returns the distance between two members.", "O(log(N)) for N members"),
 	geoRead("geohash key member...",
@@ -25,7 +26,7 @@ var geoCommands = []engine.Command{
 		"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | "+
 		"polygon((BYPOLYGON num-vertices:integer) vertices(longitude latitude)...)@9.0.0) order[ASC | DESC] "+
 		"count[COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
-		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", costSearch),
+		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", costSearch).WithCost(geoSearchCost),
 	{Spec: command.Spec{
 		Syntax: "geosearchstore destination source from[FROMMEMBER member | FROMLONLAT longitude latitude] " +
 			"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | " +
@@ -34,23 +35,23 @@ var geoCommands = []engine.Command{
 		Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members in a circle or a box.", Complexity: costSearch,
-	}, Run: geosearchstore},
+	}, Run: geosearchstore, Cost: geoSearchCost},
 	engine.Deprecated(radiusCommand("georadius key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC] [STORE key] [STOREDIST key]",
-		-6, georadius, "Returns or stores the members in a radius around a position."),
+		-6, georadius, "Returns or stores the members in a radius around a position.").WithCost(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS`"),
 	engine.Deprecated(radiusCommand("georadiusbymember key member radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]] order[ASC | DESC] [STORE key] [STOREDIST key]",
-		-5, georadiusbymember, "Returns or stores the members in a radius around a member."),
+		-5, georadiusbymember, "Returns or stores the members in a radius around a member.").WithCost(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS` and `FROMMEMBER`"),
 	engine.Deprecated(geoRead("georadius_ro key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC]",
-		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", costSearch),
+		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", costSearch).WithCost(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` with `BYRADIUS`"),
 	engine.Deprecated(geoRead("georadiusbymember_ro key member radius unit(M | KM | FT | MI) [WITHCOORD] [WITHDIST] "+
 		"[WITHHASH] count[COUNT count [ANY]] order[ASC | DESC]",
 		-5, "3.2.10", georadiusbymember,
-		"Returns the members in a radius around a member.", costSearch), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
+		"Returns the members in a radius around a member.", costSearch).WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
 }
 
 const (
@@ -230,4 +231,14 @@ func geopos(tx *engine.Tx, c *command.Call, r command.Reply) {
 			r.NullArray()
 		}
 	}
+}
+
+// geoSearchCost charges for every member, and more if each has to be tested against the edges of a polygon.
+func geoSearchCost(tx *engine.Tx, c *command.Call) int {
+	const memberSteps, edgesPerStep = 20, 8
+	steps := memberSteps
+	if tx.HasLevel(engine.LevelCommands) {
+		steps += len(c.Args) / (2 * edgesPerStep)
+	}
+	return cmdutil.PerElement(steps)(tx, c)
 }

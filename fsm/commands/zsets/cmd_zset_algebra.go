@@ -41,11 +41,13 @@ const (
 	costDiff  = "O(N*K) + O(M*log(M)) for N members of the first of K sets, M of which are left"
 )
 
+var zsetOperationCost = cmdutil.PerElement(25)
+
 func zsetAlgebra(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys: cmdutil.CountedKeys(1, command.RO|command.Access), Summary: summary, Complexity: cost,
-	}, Run: run}
+	}, Run: run, Cost: zsetOperationCost}
 }
 
 func zsetStore(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
@@ -53,7 +55,7 @@ func zsetStore(syntax, since string, run engine.Executor, summary, cost string) 
 		Syntax: syntax, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys:    append(engine.OneKey(command.OW|command.Update), cmdutil.CountedKeys(2, command.RO|command.Access)...),
 		Summary: summary, Complexity: cost,
-	}, Run: run}
+	}, Run: run, Cost: zsetOperationCost}
 }
 
 // scored is the common view of a set and a sorted set.

@@ -9,9 +9,9 @@ import (
 
 var zsetBlockCommands = []engine.Command{
 	blockingZpopSpec("bzpopmin key... timeout:double",
-		false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one."),
+		false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("ZPOPMIN")),
 	blockingZpopSpec("bzpopmax key... timeout:double",
-		true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one."),
+		true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("ZPOPMAX")),
 	{Spec: command.Spec{
 		Syntax: "bzmpop timeout:double numkeys key... where(MIN | MAX) [COUNT count]",
 		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
@@ -19,7 +19,7 @@ var zsetBlockCommands = []engine.Command{
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
 		Summary:    "Removes and returns members at an end of the first sorted set that has some, or waits for some.",
 		Complexity: "O(K+M*log(N)) for K keys and M members of a set of N",
-	}, Run: bzmpop},
+	}, Run: bzmpop, Propagate: cmdutil.PropagateMultiPop("ZMPOP")},
 }
 
 func blockingZpopSpec(syntax string, highest bool, summary string) engine.Command {

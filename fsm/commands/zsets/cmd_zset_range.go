@@ -17,7 +17,7 @@ var zsetRangeCommands = []engine.Command{
 		Arity:  -5, Flags: command.Write | command.DenyOOM, Group: "sorted-set", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members of a sorted set in a rank, score or lexicographical range.", Complexity: costRange,
-	}, Run: zrangestore},
+	}, Run: zrangestore, CostAfter: storedCost},
 	engine.Deprecated(group.Read("zrevrange key start:integer stop:integer [WITHSCORES]",
 		-4, "1.2.0", 0, command.Access, rangeForm{reverse: true}.reply,
 		"Returns the members of a sorted set in a range of ranks, counted from the end.", costRange), "6.2.0", "`ZRANGE` with `REV`"),
@@ -40,11 +40,11 @@ var zsetRangeCommands = []engine.Command{
 	group.Read("zlexcount key min max", 4, "2.8.9", command.Fast, command.Access, byLex.count,
 		"Counts the members of a sorted set in a lexicographical range.", costRank),
 	group.Write("zremrangebyrank key start:integer stop:integer", 4, "2.0.0", 0, command.Delete, byRank.remove,
-		"Removes the members of a sorted set in a range of ranks.", costRange),
+		"Removes the members of a sorted set in a range of ranks.", costRange).WithPropagation(engine.Verbatim),
 	group.Write("zremrangebyscore key min:double max:double", 4, "1.2.0", 0, command.Delete, byScore.remove,
-		"Removes the members of a sorted set in a range of scores.", costRange),
+		"Removes the members of a sorted set in a range of scores.", costRange).WithPropagation(engine.Verbatim),
 	group.Write("zremrangebylex key min max", 4, "2.8.9", 0, command.Delete, byLex.remove,
-		"Removes the members of a sorted set in a lexicographical range.", costRange),
+		"Removes the members of a sorted set in a lexicographical range.", costRange).WithPropagation(engine.Verbatim),
 }
 
 const (
@@ -224,4 +224,10 @@ func removeRanks(tx *engine.Tx, key []byte, it *store.Item, z *store.ZSet, from,
 		z.Members.DeleteRange(from, to)
 	}
 	tx.StoreAfterRemove(key, it, z, command.EventZset, event)
+}
+
+// storedCost charges for the members that ZRANGESTORE has stored.
+func storedCost(tx *engine.Tx, c *command.Call) int {
+	const memberSteps = 25
+	return memberSteps * cmdutil.Elements(tx, c.Args[1])
 }

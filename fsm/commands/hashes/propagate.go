@@ -1,0 +1,51 @@
+package hashes
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// fieldsOf returns the field names that follow FIELDS and the count. Each field takes step arguments.
+func fieldsOf(c *command.Call, step int) (names [][]byte) {
+	at := 2 + slices.IndexFunc(c.Args[2:], func(arg []byte) bool { return engine.IsOption(arg, "fields") })
+	n, _ := command.ParseInt(c.Args[at+1])
+	for i := range int(n) {
+		names = append(names, c.Args[at+2+i*step])
+	}
+	return names
+}
+
+// propagateField sends the new value of the one field that follows the key.
+func propagateField(tx *engine.Tx, c *command.Call) { propagateFieldValues(tx, c.Args[2:3], true) }
+
+// propagateFieldsSet sends HSET for each named field that exists now, and HDEL for the others.
+func propagateFieldsSet(tx *engine.Tx, c *command.Call) {
+	propagateFieldValues(tx, fieldsOf(c, 2), true)
+}
+
+// propagateFieldsGone sends HDEL for each named field that is gone. Redis 7.0 has no deadlines for the others.
+func propagateFieldsGone(tx *engine.Tx, c *command.Call) {
+	propagateFieldValues(tx, fieldsOf(c, 1), false)
+}
+
+func propagateFieldValues(tx *engine.Tx, fields [][]byte, set bool) {
+	e := &tx.State.Propagation
+	p := e.Touched[0]
+	it := tx.State.At(p)
+	if it == nil {
+		e.PropagateWords(p.DB, "DEL", p.Key)
+		return
+	}
+	h := it.Value().Obj.(*store.Hash)
+	for _, f := range fields {
+		switch val, exists := h.Fields.Get(store.UnsafeString(f)); {
+		case !exists:
+			e.PropagateWords(p.DB, "HDEL", p.Key, store.UnsafeString(f))
+		case set:
+			e.PropagateWords(p.DB, "HSET", p.Key, store.UnsafeString(f), val)
+		}
+	}
+}
