@@ -13,7 +13,8 @@ import (
 var notCompared = map[string]string{
 	"TestMigrate, TestMonitor, TestRedisCLI and TestRedisReplicas run them with Redis": "migrate monitor sync psync",
 
-	"they come from Redis 8.10, which is newer than the servers of the tests": "lmovem blmovem sdiffcard sunioncard",
+	"they need Redis 8.10, so TestRandomEmulated compares them with their definitions in older commands": `lmovem
+		blmovem sdiffcard sunioncard`,
 
 	"Redoubt refuses them": `cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|delslots
 		cluster|delslotsrange cluster|flushslots cluster|forget cluster|meet cluster|replicate cluster|reset
