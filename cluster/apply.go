@@ -73,8 +73,9 @@ func (a *applier) applyAll(logs []*raft.Log) {
 		a.advance(last)
 	}
 	a.n.evictor.check()
-	a.n.checker.submit(a.m.TakeCheckpoint())
-	a.n.importer.setState(a.m.Import())
+	if s := a.m.TakeCheckpoint(); s != nil {
+		a.n.checker.submit(s)
+	}
 	if err != nil {
 		a.fail(err)
 		a.n.fatal(fmt.Errorf("cannot apply the log; this node stops rather than diverge: %w", err))
@@ -210,7 +211,6 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	}
 	a.n.disk.snapshot.record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
-	a.n.importer.setState(a.m.Import())
 	a.n.proposer.stateReplaced(errStateReplaced)
 	a.n.blocked.failAll(errStateReplaced, func(waiter uint64, _ *command.Proposal) bool { return a.m.IsBlocked(waiter) })
 	a.advance(a.m.Index())

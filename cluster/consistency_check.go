@@ -71,9 +71,6 @@ func (c *consistencyChecker) applicable() bool {
 // submit queues the snapshot of the newest checkpoint, if any. It replaces one that is not hashed yet, because a node
 // that catches up passes many checkpoints.
 func (c *consistencyChecker) submit(s *fsm.Snapshot) {
-	if s == nil {
-		return
-	}
 	c.checkpointAt.Store(c.n.cfg.Clock.Now().UnixNano())
 	select {
 	case <-c.snapshots:

@@ -31,7 +31,7 @@ func (n *Node) Export() (*Export, error) {
 	if err := n.applier.err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFailed, err)
 	}
-	if importing, synced := n.Importing(); n.machine.Cluster().ID == "" || importing && !synced {
+	if im := n.machine.Import(); n.machine.Cluster().ID == "" || im != nil && !im.Synced {
 		return nil, ErrNoData
 	}
 	s, err := n.machine.Snapshot().Visible()

@@ -58,9 +58,8 @@ type ImportLink struct {
 
 // importer runs the live import while this node leads.
 type importer struct {
-	n     *Node
-	state atomic.Pointer[fsm.Import] // as applied here
-	wake  chan struct{}              // signals a request to end the import
+	n    *Node
+	wake chan struct{} // signals a request to end the import
 	// received counts the bytes read from sources.
 	received atomic.Int64
 	// promoted is the source that a Sentinel named last, or nil.
@@ -81,28 +80,15 @@ type importEnd struct {
 	done    chan error // buffered
 }
 
-// setState publishes the applied import state. It runs on the apply goroutine.
-func (im *importer) setState(state *fsm.Import) {
-	if im.state.Load() != state {
-		im.state.Store(state)
-	}
-}
-
 // Import returns the current import, or nil. The link is only meaningful on the leader.
 func (n *Node) Import() (*fsm.Import, ImportLink) {
 	n.importer.mu.Lock()
 	defer n.importer.mu.Unlock()
-	return n.importer.state.Load(), n.importer.link
+	return n.machine.Import(), n.importer.link
 }
 
 // ImportedBytes returns the bytes read from sources since the process started.
 func (n *Node) ImportedBytes() int64 { return n.importer.received.Load() }
-
-// Importing reports whether an import is running, and whether its full sync is complete. It is cheap.
-func (n *Node) Importing() (importing, synced bool) {
-	state := n.importer.state.Load()
-	return state != nil, state != nil && state.Synced
-}
 
 // StartImport starts an import if the source is suitable and accepts a replica. It returns once the start is committed;
 // the data arrive later.
@@ -220,7 +206,7 @@ func (im *importer) run() {
 			return
 		}
 		l := n.serving.Load()
-		state := im.state.Load()
+		state := n.machine.Import()
 		if l == nil {
 			im.offer(nil, 0) // the new leader opens its own link
 		}

@@ -1,9 +1,12 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
 // Target receives the replies of one proposal, which occupies Units consecutive units of an entry.
@@ -25,20 +28,22 @@ func (m *Machine) Begin() Batch { m.mu.Lock(); return Batch{m} }
 
 // End unlocks the machine.
 func (b Batch) End() {
-	b.m.publishUsage()
+	b.m.publish()
 	b.m.mu.Unlock()
-}
-
-func (m *Machine) publishUsage() {
-	all := m.core.DBs[0].Total
-	m.usage.bytes.Store(all.Bytes)
-	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
-	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
-	m.usage.importing.Store(m.cluster.currentImport() != nil)
 }
 
 // Skip advances the applied index past an entry that changes nothing here, such as a Raft configuration change.
 func (b Batch) Skip(index uint64) { b.m.core.Index = index }
+
+// Void reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
+// follower that sees a new term start in the log knows that its unapplied writes will never be applied.
+func (b Batch) Void(h EntryHeader, body []byte) bool {
+	if h.Kind != EntryForwarded {
+		return false
+	}
+	term, _, _, err := SplitForwarded(body)
+	return err == nil && term != b.m.cluster.terms[0].Term
+}
 
 // Apply decodes one entry and applies it, unless it is void. On the node that proposed the entry, targets receive the
 // replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must stop.
@@ -59,7 +64,9 @@ func (b Batch) ApplyDecoded(index uint64, h EntryHeader, body []byte, targets []
 	if err := b.m.apply(index, h, body, targets); err != nil {
 		return b.m.fail(index, err)
 	}
-	b.m.exportChanges()
+	if len(b.m.exports) > 0 {
+		b.m.exportChanges()
+	}
 	return nil
 }
 
@@ -111,6 +118,18 @@ func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
 	return b.Apply(index, data, targets)
 }
 
+func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) error {
+	_, full, units, err := SplitForwarded(body)
+	if err != nil {
+		return err
+	}
+	h.Kind = EntryCalls
+	if full {
+		h.Kind = EntryCallsOOM
+	}
+	return m.applyUnits(units, h, targets)
+}
+
 func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error {
 	m.reader.reset(&m.core, body)
 	tx := &m.writeTx
@@ -139,11 +158,151 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		default:
 			m.core.Clients.OnRemoteBlocked(m.core.Blocked.Last, h.Origin)
 		}
-		m.serveReadyKeys(tx)
+		if m.core.HasReadyKeys() {
+			m.serveReadyKeys(tx)
+		}
 		if to.Reads != nil {
 			read = m.runPipelinedReads(to.Reads, read, to.Units-left, to.Reply)
 		}
 	}
 	m.counters.Add(tx)
 	return m.reader.err()
+}
+
+// runUnit executes one call or one transaction from the log. Its effects are propagated as one transaction.
+func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error {
+	m.core.Propagation.Begin()
+	err := m.runCalls(tx, u, r)
+	m.core.Propagation.End()
+	return err
+}
+
+func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
+	tx.Waits = false
+	if tx.OOM {
+		if text := oomError(u); text != "" {
+			if u.Txn {
+				r.Error(text) // an aborted transaction has no calls to count
+			} else {
+				engine.RejectCall(r, text)
+			}
+			return nil
+		}
+	}
+	if !u.Txn {
+		tx.Attempt = engine.AttemptFirst
+		err := m.runLogged(tx, &u.Calls[0], r)
+		tx.Attempt = engine.AttemptNone
+		return err
+	}
+	if m.core.Slots != nil && !m.admitTxn(tx, u.Calls, r) {
+		return nil
+	}
+	if !m.core.WatchesHold(u.Watches) {
+		r.NullArray()
+		return nil
+	}
+	r.Array(len(u.Calls))
+	for i := range u.Calls {
+		if len(u.Calls[i].Args) == 0 {
+			r.Deferred()
+			continue
+		}
+		if err := m.runLogged(tx, &u.Calls[i], r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runLogged executes one call from the log. An unknown command is fatal: the proposer knew it, so continuing would
+// diverge. A missing database is only the client's error, since the client may have selected it before its node learned
+// the number of databases.
+func (m *Machine) runLogged(tx *engine.Tx, c *command.Call, r command.Reply) error {
+	tx.Caller = nil
+	if user, args, named := acl.CutUser(c.Args); named {
+		tx.Caller, c.Args = m.users.permissionsOf(string(user)), args
+	}
+	admitted := c.Spec != nil // by admitTxn
+	if !admitted {
+		c.Spec = m.reader.lookup(c.Args)
+	}
+	if !engine.Executable(c) {
+		return ErrEntryVersion
+	}
+	if m.core.Slots != nil && !admitted && !m.admitCall(c, r) {
+		return nil
+	}
+	if c.DB < 0 || c.DB >= len(m.core.DBs) {
+		r.Error(command.ErrDBIndex)
+		r.EndCall()
+		return nil
+	}
+	tx.SelectDB(c.DB)
+	tx.Replies = r != command.Discard
+	tx.Reads = tx.Replies && c.Spec.Is(command.ReadOnly)
+	// During an import only the source may write. Clients can still publish, and their scripts run read-only.
+	if tx.Write = tx.Imports || m.cluster.currentImport() == nil; !tx.Write {
+		if c.Spec.Is(command.Write) {
+			engine.RejectCall(r, command.ErrReadOnly)
+			return nil
+		}
+		tx.Write = c.Spec.Is(command.PubSub)
+	}
+	if c.Spec.Is(command.NoScript) && c.Spec.Group == "scripting" {
+		m.runScripting(tx, c, r)
+		return nil
+	}
+	engine.Run(tx, c, r)
+	return nil
+}
+
+// unitReader decodes the units of an entry, and prefetches the keys of those that come next.
+type unitReader struct {
+	units, ahead command.UnitReader
+	prefetches   bool
+	lead         int           // the number of units that ahead has read and units has not
+	last         *command.Spec // the result of the last lookup, if the name alone decided it
+	lastName     []byte        // that name, as the client wrote it
+}
+
+func (r *unitReader) reset(s *engine.State, body []byte) {
+	r.units.Reset(body)
+	r.ahead.Reset(body)
+	r.prefetches, r.lead = s.DBs[0].Total.Keys >= prefetchKeysMin, 0
+}
+
+func (r *unitReader) next(s *engine.State) *command.Unit {
+	if r.prefetches && r.lead == 0 {
+		r.prefetch(s)
+	}
+	r.lead--
+	return r.units.Next()
+}
+
+func (r *unitReader) err() error { return corruptEntry(r.units.Err()) }
+
+// lookup finds the command of a call. A run of the same command costs one table lookup.
+func (r *unitReader) lookup(args [][]byte) *command.Spec {
+	if r.last != nil && len(args) > 0 && bytes.Equal(args[0], r.lastName) {
+		return r.last
+	}
+	s := lookupLogged(args)
+	if s != nil && s.Parent == nil && len(s.Subcommands) == 0 {
+		r.last, r.lastName = s, append(r.lastName[:0], args[0]...)
+	}
+	return s
+}
+
+// prefetch reads ahead until it has a group of keys.
+func (r *unitReader) prefetch(s *engine.State) {
+	var g keyGroup
+	for ; g.n < len(g.hashes); r.lead++ {
+		u := r.ahead.Next()
+		if u == nil {
+			break
+		}
+		g.add(s, u.Calls)
+	}
+	g.prefetch(s)
 }

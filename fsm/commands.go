@@ -53,3 +53,11 @@ func withSubcommands(s *command.Spec, more []*command.Spec) *command.Spec {
 	}
 	return &c
 }
+
+// lookupLogged looks up a command from the log, including the internal ones.
+func lookupLogged(args [][]byte) *command.Spec {
+	if s := engine.Table.Lookup(args); s != nil {
+		return s
+	}
+	return logTable.Lookup(args)
+}

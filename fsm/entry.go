@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -133,6 +136,32 @@ func DecodeEntry(data []byte) (h EntryHeader, body []byte, err error) {
 	return h, data[EntryHeaderBytes:], nil
 }
 
+// forwardedHeaderBytes is the size of the term (u64) and flags (u8) that precede the units of an EntryForwarded.
+const forwardedHeaderBytes = 9
+
+const forwardedFull = 1 // flag: apply the units as an EntryCallsOOM
+
+// AppendForwarded appends the header of an EntryForwarded's body. term is the term in which the follower sent the
+// units.
+func AppendForwarded(dst []byte, term uint64, full bool) []byte {
+	flags := byte(0)
+	if full {
+		flags = forwardedFull
+	}
+	return append(binary.LittleEndian.AppendUint64(dst, term), flags)
+}
+
+// SplitForwarded decodes the body of an EntryForwarded.
+func SplitForwarded(body []byte) (term uint64, full bool, units []byte, err error) {
+	if len(body) < forwardedHeaderBytes {
+		return 0, false, nil, ErrEntryCorrupt
+	}
+	if body[8]&^forwardedFull != 0 {
+		return 0, false, nil, ErrEntryVersion
+	}
+	return binary.LittleEndian.Uint64(body), body[8] == forwardedFull, body[forwardedHeaderBytes:], nil
+}
+
 // corruptEntry wraps a decoding error in ErrEntryCorrupt. It returns nil if err is nil.
 func corruptEntry(err error) error {
 	if err == nil {
@@ -155,4 +184,25 @@ func cutStep(body []byte, step any) (rest []byte, err error) {
 	d := store.Decoder{Rest: body}
 	err = json.Unmarshal(d.Bytes(), step) // a bad length yields no bytes, which is invalid JSON
 	return d.Rest, corruptEntry(err)
+}
+
+// CountUnits counts the units in body and checks that this build can execute them, because an entry with an unknown
+// command would stop every node.
+func CountUnits(body []byte) (units int, err error) {
+	var r command.UnitReader
+	r.Reset(body)
+	for u := r.Next(); u != nil; u = r.Next() {
+		units++
+		for i := range u.Calls {
+			c := &u.Calls[i]
+			if u.Txn && len(c.Args) == 0 {
+				continue
+			}
+			_, c.Args, _ = acl.CutUser(c.Args)
+			if c.Spec = lookupLogged(c.Args); !engine.Executable(c) {
+				return 0, fmt.Errorf("%w: %.64q", ErrEntryVersion, c.Args)
+			}
+		}
+	}
+	return units, r.Err()
 }

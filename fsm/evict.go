@@ -25,25 +25,6 @@ func (m *Machine) SetEviction(e engine.Eviction) { m.core.Eviction.Store(&e) }
 // MemoryBase is the number of bytes accounted to an empty machine.
 const MemoryBase = engine.CreationBuckets * 8
 
-// Memory returns the estimated size of the dataset, which is what maxmemory limits. It takes no lock.
-func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
-
-// OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no
-// lock.
-func (m *Machine) OverMaxmemory() (over, evictable bool) {
-	e := m.core.Eviction.Load()
-	if e.Limit == 0 || m.Memory() <= e.Limit || m.usage.importing.Load() {
-		return false, false
-	}
-	switch {
-	case e.Policy == 0:
-		return true, false
-	case e.Policy.Volatile():
-		return true, m.usage.volatile.Load() > 0
-	}
-	return true, m.usage.keys.Load() > 0
-}
-
 const (
 	// evictKeysMax limits the keys per entry, because both choosing and removing them hold the lock.
 	evictKeysMax = 500

@@ -86,16 +86,6 @@ type ImportStep struct {
 // AppendImport appends the header of an EntryImport's body: a uvarint length and JSON. The caller appends the units.
 func AppendImport(dst []byte, s *ImportStep) ([]byte, error) { return appendStep(dst, s) }
 
-// Import returns the running import, or nil. The result is immutable.
-func (m *Machine) Import() *Import {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.cluster.currentImport()
-}
-
-// currentImport returns the running import. It is stored with the current term and carried over to the next.
-func (c *clusterState) currentImport() *Import { return c.terms[0].Import }
-
 // Importable reports whether a cluster at the given level can apply a command from the source. Any other command must
 // stay out of the log, where it would stop every node.
 func Importable(args [][]byte, at Level) bool {

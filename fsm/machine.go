@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -42,8 +43,9 @@ type Machine struct {
 	// usage is the size of the dataset at the end of the last batch, for readers that take no lock.
 	usage struct {
 		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
-		importing             atomic.Bool  // an import is running, so nothing may be evicted
 	}
+	// importing is the running import at the end of the last batch.
+	importing   atomic.Pointer[Import]
 	scriptStats scriptStats   // atomic
 	maxLevel    Level         // the highest level that this build supports
 	level       atomic.Uint32 // a copy of cluster.Level for readers that take no lock
@@ -109,6 +111,43 @@ func (m *Machine) Databases() int {
 	defer m.mu.RUnlock()
 	return len(m.core.DBs)
 }
+
+// publish updates what readers see without the lock. The caller holds it for writing.
+func (m *Machine) publish() {
+	all := m.core.DBs[0].Total
+	m.usage.bytes.Store(all.Bytes)
+	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
+	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
+	m.importing.Store(m.cluster.currentImport())
+}
+
+// Memory returns the estimated size of the dataset, which is what maxmemory limits. It takes no lock.
+func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
+
+// OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no
+// lock.
+func (m *Machine) OverMaxmemory() (over, evictable bool) {
+	e := m.core.Eviction.Load()
+	if e.Limit == 0 || m.Memory() <= e.Limit || m.Import() != nil { // An import must not lose keys.
+		return false, false
+	}
+	switch {
+	case e.Policy == 0:
+		return true, false
+	case e.Policy.Volatile():
+		return true, m.usage.volatile.Load() > 0
+	}
+	return true, m.usage.keys.Load() > 0
+}
+
+// Slots returns this shard's slot state, or nil in a cluster without other shards. It takes no lock.
+func (m *Machine) Slots() *slots.State { return m.slotState.current.Load() }
+
+// currentImport returns the running import. It is stored with the current term and carried over to the next.
+func (c *clusterState) currentImport() *Import { return c.terms[0].Import }
+
+// Import returns the running import, or nil. The result is immutable. It takes no lock.
+func (m *Machine) Import() *Import { return m.importing.Load() }
 
 // TakeCheckpoint returns and clears the snapshot taken at the last EntryCompare. It returns nil if there is none.
 func (m *Machine) TakeCheckpoint() *Snapshot {

@@ -13,8 +13,6 @@ const (
 	prefetchKeyBytesMax = 128
 )
 
-func worthPrefetching(s *engine.State) bool { return s.DBs[0].Total.Keys >= prefetchKeysMin }
-
 // keyGroup collects keys whose cache misses should overlap. Prefetching changes no state, so it can simply guess that a
 // call's first argument is its key.
 type keyGroup struct {

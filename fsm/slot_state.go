@@ -16,9 +16,6 @@ type slotState struct {
 	ownerAddr func(slot int) string
 }
 
-// Slots returns this shard's slot state, or nil in a cluster without other shards. It takes no lock.
-func (m *Machine) Slots() *slots.State { return m.slotState.current.Load() }
-
 // OnSlots sets the listener for changes of Slots. It is called under the machine's lock, before any client gets a reply
 // that depends on the change. It must not block, and may call no method of the machine but Slots.
 func (m *Machine) OnSlots(listen func()) {

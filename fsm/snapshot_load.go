@@ -36,7 +36,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.failExports(errExportReplaced) // This comes first, or an export could see its release without the changes before it.
 	m.core.Data, m.catalog = s.Data, s.catalog
 	m.setLevel(s.cluster.Level)
-	m.publishUsage()
+	m.publish()
 	if s.Slots != m.Slots() {
 		m.setSlots(s.Slots)
 	}

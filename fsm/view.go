@@ -22,7 +22,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 		*tx = engine.Tx{}
 		readTxs.Put(tx)
 	}()
-	if len(calls) > 2 && !m.failed && worthPrefetching(&m.core) {
+	if len(calls) > 2 && !m.failed && m.core.DBs[0].Total.Keys >= prefetchKeysMin {
 		var g keyGroup
 		g.add(&m.core, calls)
 		g.prefetch(&m.core)

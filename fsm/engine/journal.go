@@ -43,9 +43,3 @@ func (tx *Tx) executeRecorded(c *command.Call, r command.Reply) {
 	}()
 	CommandOf(c.Spec).Run(tx, c, r)
 }
-
-func (tx *Tx) journalChange(key string) {
-	for _, j := range tx.State.Journals {
-		j.Changing(key)
-	}
-}

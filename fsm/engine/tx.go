@@ -229,11 +229,22 @@ func (tx *Tx) signalModifiedKey(key string) {
 
 // signalModifiedKeyBy notifies blocked calls and client tracking. by identifies the responsible client, or is nil.
 func (tx *Tx) signalModifiedKeyBy(by command.Reply, key string) {
-	if tx.State.Blocked.Waiters.Len() > 0 || tx.State.BlockedReads.Any() {
+	if tx.State.Blocked.Waiters.Len() > 0 || tx.State.BlockedReads.count.Load() > 0 {
 		tx.SignalKeyAsReady(key)
 	}
 	if tx.State.Events.Wanted&command.EventChange != 0 {
 		tx.State.Events.Queue(command.Event{Class: command.EventChange, DB: tx.DB, Key: strings.Clone(key), By: by})
+	}
+}
+
+// HasReadyKeys reports whether a modified key may have woken a blocked call or read.
+func (m *State) HasReadyKeys() bool {
+	return len(m.Blocked.ready) > 0 || m.BlockedReads.count.Load() > 0
+}
+
+func (tx *Tx) journalChange(key string) {
+	for _, j := range tx.State.Journals {
+		j.Changing(key)
 	}
 }
 
@@ -339,4 +350,26 @@ func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 		s = v.Text()
 	}
 	r.BulkString(s)
+}
+
+// txCounters holds the counts of one Tx, so that atomic additions are paid per batch and not per key.
+type txCounters struct{ hits, misses, expired, Evicted uint64 }
+
+func (t *txCounters) count(found bool) {
+	if found {
+		t.hits++
+	} else {
+		t.misses++
+	}
+}
+
+// Add adds the counts of tx and resets them.
+func (c *AtomicCounters) Add(tx *Tx) {
+	if t := tx.txCounters; t != (txCounters{}) {
+		c.Hits.Add(t.hits)
+		c.Misses.Add(t.misses)
+		c.Expired.Add(t.expired)
+		c.Evicted.Add(t.Evicted)
+		tx.txCounters = txCounters{}
+	}
 }

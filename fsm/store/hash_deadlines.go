@@ -182,52 +182,12 @@ func (h *Hash) Expire(now int64, limit int) (removed []string) {
 	return removed
 }
 
-// ExpiresAt returns when the key disappears: at its own deadline or with the last field of its hash, whichever is
-// earlier. It returns 0 for never.
-func (it *Item) ExpiresAt() int64 {
-	at := it.ExpireAt()
-	if h := it.UnpackedHash(); h != nil {
-		if last := h.lastDeadline(); last != 0 && (at == 0 || last < at) {
-			return last
-		}
-	}
-	return at
-}
-
-// UnpackedHash returns the item's hash, or nil if it has another type or is packed. Packed hashes have no field
-// deadlines.
-func (it *Item) UnpackedHash() *Hash {
-	if b := it.Big(); b != nil {
-		h, _ := b.Obj.(*Hash)
-		return h
-	}
-	return nil
-}
-
 // FieldsDue counts the fields of an item whose deadline is at or before clock.
 func (it *Item) FieldsDue(clock int64) int {
 	if h := it.UnpackedHash(); h != nil {
 		return h.due(clock, h.Size())
 	}
 	return 0
-}
-
-// IndexedFieldDeadline returns the deadline under which the item is indexed in Keyspace.Fields, or 0.
-func (it *Item) IndexedFieldDeadline() int64 {
-	if h := it.UnpackedHash(); h != nil && h.Deadlines != nil {
-		return h.Deadlines.indexedAt
-	}
-	return 0
-}
-
-// indexFields reindexes a hash by its earliest field deadline. was is the previously indexed deadline, or 0.
-func (ks *Keyspace) indexFields(hash uint64, it *Item, was int64) {
-	at := int64(0)
-	if h := it.UnpackedHash(); h != nil && h.Deadlines != nil {
-		at = h.FirstDeadline()
-		h.Deadlines.indexedAt = at
-	}
-	ks.Fields.update(hash, it.Key(), was, at)
 }
 
 // SetValue changes an item's value in place and reports whether that was possible.

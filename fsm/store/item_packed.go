@@ -34,9 +34,6 @@ func (v Value) Packs(keyBytes int) bool {
 	return f != 0
 }
 
-// Packed reports whether the item holds a collection inline.
-func (it *Item) Packed() bool { return it.form&(formHash|formZSet) != 0 }
-
 func (it *Item) hashView() Hash {
 	return Hash{generation: generation{it.Gen}, Fields: dict.FromBuffer[string](it.valueText())}
 }

@@ -150,19 +150,14 @@ func (b *backend) ScriptStats() info.Scripts {
 
 // Loading is also true during the initial sync of an import, so that clients never read a partial dataset.
 func (b *backend) Loading() bool {
-	if importing, synced := b.Node.Importing(); importing && !synced {
-		return true
-	}
-	return b.replaying()
+	im := b.Machine.Import()
+	return im != nil && !im.Synced || b.replaying()
 }
 
 // replaying reports that the node has not caught up with its cluster since it started.
 func (b *backend) replaying() bool { return b.s.loading.Load() && !b.Node.Leading() }
 
-func (b *backend) Importing() bool {
-	importing, _ := b.Node.Importing()
-	return importing
-}
+func (b *backend) Importing() bool { return b.Machine.Import() != nil }
 
 func (b *backend) ImportInfo() (info.Import, bool) {
 	im, link := b.Node.Import()

@@ -1,6 +1,10 @@
 package command
 
-import "math"
+import (
+	"math"
+	"slices"
+	"strings"
+)
 
 // intDigitsMax is the number of digits of the largest int64, 9223372036854775807.
 const intDigitsMax = 19
@@ -34,4 +38,14 @@ func ParseInt[S ~string | ~[]byte](s S) (n int64, ok bool) {
 		return int64(u), true
 	}
 	return 0, false
+}
+
+// IsWord reports whether arg equals word, ignoring case.
+func IsWord(arg []byte, word string) bool { return strings.EqualFold(string(arg), word) }
+
+// HasWord reports whether any argument equals any of the words, ignoring case.
+func HasWord(args [][]byte, words ...string) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return IsWord(arg, word) })
+	})
 }
