@@ -89,6 +89,15 @@ func (ps *pipelines) get(id raft.ServerID) *pipeline {
 	return ps.byID[id]
 }
 
+// wake signals sleeping pipelines that the log has grown.
+func (ps *pipelines) wake() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, p := range ps.byID {
+		trySignal(p.appended)
+	}
+}
+
 // notifyCommit sends c to one follower, or to all if id is empty. It does not block.
 func (ps *pipelines) notifyCommit(id string, c commitPoint) {
 	var idle []*pipeline

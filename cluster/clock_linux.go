@@ -24,7 +24,7 @@ func (r *bootReading) valid(monotonic time.Duration, wall time.Time) bool {
 
 // Elapsed implements Clock with CLOCK_BOOTTIME, because Go's monotonic clock stops while the machine is suspended. A
 // system call per read would be too slow, so it extrapolates from the last reading.
-func (SystemClock) Elapsed() time.Duration {
+func (*SystemClock) Elapsed() time.Duration {
 	for {
 		last, now := lastBootReading.Load(), time.Now()
 		if last != nil && last.valid(now.Sub(last.at), now) {

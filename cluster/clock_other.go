@@ -7,4 +7,4 @@ import "time"
 var processStart = time.Now()
 
 // Elapsed implements Clock.
-func (SystemClock) Elapsed() time.Duration { return time.Since(processStart) }
+func (*SystemClock) Elapsed() time.Duration { return time.Since(processStart) }

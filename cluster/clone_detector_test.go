@@ -32,7 +32,7 @@ func TestCopyThatCallsFirst(t *testing.T) {
 		"nobody else":  {originalAt{err: errors.New("connection refused")}, true},
 	} {
 		n := &Node{
-			cfg: Config{Peers: c.at, Clock: SystemClock{}}, book: NewAddressBook(), closing: make(chan struct{}), log: slog.New(slog.DiscardHandler),
+			cfg: Config{Peers: c.at, Clock: new(SystemClock)}, book: NewAddressBook(), closing: make(chan struct{}), log: slog.New(slog.DiscardHandler),
 		}
 		n.clones.byNode = make(map[string]*nodeProcesses)
 		n.book.Set("n3", "n3:raft")

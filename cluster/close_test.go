@@ -21,7 +21,9 @@ func (noPeers) Handle(byte, func(transport.Identity, []byte) ([]byte, error))   
 func (noPeers) HandleFast(byte, func(transport.Identity, []byte, []byte) ([]byte, error)) {}
 func (noPeers) CheckListening(string, time.Duration) error                                { return nil }
 
-func openSingleNode(t *testing.T) *cluster.Node { return openSingleNodeWith(t, cluster.SystemClock{}) }
+func openSingleNode(t *testing.T) *cluster.Node {
+	return openSingleNodeWith(t, new(cluster.SystemClock))
+}
 
 func openSingleNodeWith(t *testing.T, clock cluster.Clock) *cluster.Node {
 	t.Helper()

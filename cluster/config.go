@@ -45,20 +45,6 @@ var (
 	}
 )
 
-// Clock is a node's source of time. The wall clock decides expiry; elapsed time never runs backwards.
-type Clock interface {
-	// Now returns the wall clock with a monotonic reading.
-	Now() time.Time
-	// Elapsed returns the time since an arbitrary moment, including time during which the machine was suspended.
-	Elapsed() time.Duration
-}
-
-// SystemClock is the machine's clock.
-type SystemClock struct{}
-
-// Now implements Clock.
-func (SystemClock) Now() time.Time { return time.Now() }
-
 // Peers carries calls between nodes. *transport.Transport implements it; simulations have their own.
 type Peers interface {
 	// Go sends a request and returns at once; done runs exactly once, on the transport's goroutine, and must not block.
@@ -224,7 +210,7 @@ func (c *Config) validate() error {
 	orDefault(&c.TrailingLogs, defaults.TrailingLogs)
 	orDefault(&c.SnapshotInterval, defaults.SnapshotInterval)
 	orDefault(&c.DiskReserve, defaults.DiskReserve)
-	orDefault[Clock](&c.Clock, SystemClock{})
+	orDefault[Clock](&c.Clock, new(SystemClock))
 	orDefault(&c.Book, NewAddressBook())
 	orDefault(&c.Logger, slog.New(slog.DiscardHandler))
 	orDefault(&c.RaftLogger, hclog.NewNullLogger())

@@ -99,20 +99,6 @@ type peerDisk struct {
 	at                  time.Time
 }
 
-// refusal is the reason for refusing client writes. Unless all is set, writes that need no memory are exempt.
-type refusal struct {
-	err error
-	all bool
-}
-
-// errFor returns the error for a proposal's body, or nil if it is accepted. r may be nil.
-func (r *refusal) errFor(body []byte) error {
-	if r == nil || !r.all && !fsm.NeedsMemory(body) {
-		return nil
-	}
-	return r.err
-}
-
 func newDiskMonitor(n *Node) *diskMonitor {
 	d := &diskMonitor{n: n, peers: make(map[string]peerDisk), checked: make(chan struct{})}
 	d.credit.Store(math.MaxInt64)
@@ -122,14 +108,6 @@ func newDiskMonitor(n *Node) *diskMonitor {
 		d.setting = uint64(n.cfg.DiskReserve)
 	}
 	return d
-}
-
-// WriteError returns the reason why client writes are currently refused for lack of space, or nil. It is cheap.
-func (n *Node) WriteError() error {
-	if r := n.disk.refusal.Load(); r != nil {
-		return r.err
-	}
-	return nil
 }
 
 // DiskSpace returns the free bytes on this node's disk and whether space is low, or zero values if it is not monitored.
@@ -239,28 +217,6 @@ func (d *diskMonitor) grantCredit(free, reserve int64) {
 	d.credit.Store(credit)
 	d.deleteCredit.Store(max(free-reserve/2-inflight, 0) / diskDeleteShare)
 	d.appendCredit.Store((free - reserve) / 2)
-}
-
-// admit reports whether client writes of the given size may be logged now. If not, the next check wakes the proposer.
-func (d *diskMonitor) admit(bytes int, needMemory func() bool) bool {
-	if d.fs == nil || takeCredit(&d.credit, bytes) || !needMemory() && takeCredit(&d.deleteCredit, bytes) {
-		d.starvedSince.Store(0)
-		return true
-	}
-	d.starvedSince.CompareAndSwap(0, d.n.cfg.Clock.Now().UnixNano())
-	return false
-}
-
-func takeCredit(credit *atomic.Int64, bytes int) bool {
-	for {
-		c := credit.Load()
-		if c < int64(bytes) {
-			return false
-		}
-		if credit.CompareAndSwap(c, c-int64(bytes)) {
-			return true
-		}
-	}
 }
 
 // awaitCredit waits until the given bytes may be logged, or returns why they may not.

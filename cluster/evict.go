@@ -21,13 +21,6 @@ func newEvictor(n *Node) *evictor {
 
 func (ev *evictor) signal() { trySignal(ev.wake) }
 
-// check starts evicting as soon as applied entries exceed the limit, so that the next write need not wait.
-func (ev *evictor) check() {
-	if over, evictable := ev.n.machine.OverMaxmemory(); over && evictable {
-		ev.signal()
-	}
-}
-
 // run evicts on demand, and periodically to cover elections and failed entries.
 func (ev *evictor) run() {
 	for {
@@ -93,14 +86,4 @@ func (n *Node) SetEviction(e fsm.Eviction) {
 	case <-timeout.C:
 	case <-n.closing:
 	}
-}
-
-// MaxMemory returns the memory limit in bytes, or 0 if there is none.
-func (n *Node) MaxMemory() int64 { return n.maxMemory.Load() }
-
-// OutOfMemory reports whether writes that need memory must be refused, because the limit is exceeded and nothing can be
-// evicted. It is always false on a follower, which just applies the log.
-func (n *Node) OutOfMemory() bool {
-	over, evictable := n.machine.OverMaxmemory()
-	return over && !evictable && n.Leading()
 }

@@ -105,12 +105,3 @@ func (ps *pipelines) keepAwake(on bool) {
 	ps.awake.Store(on)
 	ps.wake()
 }
-
-// wake signals sleeping pipelines that the log has grown.
-func (ps *pipelines) wake() {
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	for _, p := range ps.byID {
-		trySignal(p.appended)
-	}
-}

@@ -15,9 +15,6 @@ type leaderTerm struct {
 	done chan struct{} // closed when the period ends
 }
 
-// Leading reports whether this node serves as the leader. That does not make a read linearizable; ConfirmRead does.
-func (n *Node) Leading() bool { return n.serving.Load() != nil }
-
 // watchLeadership follows Raft's leadership notifications. Raft blocks until each one is received.
 func (n *Node) watchLeadership() {
 	var current *leaderTerm

@@ -364,6 +364,12 @@ func (n *Node) View(calls []command.Call, o command.ReadOptions, r command.Reply
 // Machine returns the node's state machine, for reads and statistics.
 func (n *Node) Machine() *fsm.Machine { return n.machine }
 
+// Leading reports whether this node serves as the leader. That does not make a read linearizable; ConfirmRead does.
+func (n *Node) Leading() bool { return n.serving.Load() != nil }
+
+// Removed reports whether this node was removed from its cluster.
+func (n *Node) Removed() bool { return n.removed.Load() }
+
 // configuration returns Raft's latest configuration, committed or not, which determines quorums.
 func (n *Node) configuration() raft.Configuration {
 	f := n.raft.GetConfiguration()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,62 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/transport"
 )
+
+// probeRequest encodes a probe that requests a promise of the given length, or none for zero. The first version sends
+// an empty body, and treats every probe as a request for Profile.VotePromise.
+func probeRequest(promise time.Duration) []byte {
+	return binary.LittleEndian.AppendUint32(nil, uint32(promise/time.Millisecond))
+}
+
+// probeResponse is encoded as five little-endian u64: term, last log index, applied index, milliseconds since the last
+// contact with the leader, and the wall clock in milliseconds. The vote promise counts from that contact.
+type probeResponse struct {
+	term, lastIndex, applied uint64
+	contactAge               time.Duration
+	wallMillis               int64
+}
+
+const probeBytes = 40
+
+func (p probeResponse) append(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, p.term)
+	dst = binary.LittleEndian.AppendUint64(dst, p.lastIndex)
+	dst = binary.LittleEndian.AppendUint64(dst, p.applied)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(p.contactAge/time.Millisecond))
+	return binary.LittleEndian.AppendUint64(dst, uint64(p.wallMillis))
+}
+
+func decodeProbe(b []byte) (probeResponse, error) {
+	if len(b) != probeBytes {
+		return probeResponse{}, errMalformed
+	}
+	return probeResponse{
+		term:       binary.LittleEndian.Uint64(b),
+		lastIndex:  binary.LittleEndian.Uint64(b[8:]),
+		applied:    binary.LittleEndian.Uint64(b[16:]),
+		contactAge: time.Duration(binary.LittleEndian.Uint64(b[24:])) * time.Millisecond,
+		wallMillis: int64(binary.LittleEndian.Uint64(b[32:])),
+	}, nil
+}
+
+// noContact is the contact age reported to a node that is not this node's leader. It promises nothing.
+const noContact = time.Hour
+
+// handleProbe runs on the transport's goroutine, so it never waits for Raft. It gives this node's leader the requested
+// vote promise. The probe is itself a contact, so the contact age is zero, or the amount by which the promise falls
+// short.
+func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, error) {
+	before := n.leadership()
+	p := probeResponse{term: before.term, contactAge: noContact}
+	if before.id != "" && string(before.id) == peer.NodeID {
+		short := n.givePromise(req)
+		if n.leadership() == before { // otherwise this node may already be voting for another
+			p.contactAge = short
+		}
+	}
+	p.lastIndex, p.applied, p.wallMillis = n.raft.LastIndex(), n.logs.Durable(n.raft.AppliedIndex()), n.cfg.Clock.Now().UnixMilli()
+	return p.append(dst), nil
+}
 
 // peerStatus keeps each peer's last responses to probes and status requests.
 type peerStatus struct {
@@ -145,9 +202,6 @@ const (
 	// rttAging lets the shortest known round trip grow by a millisecond every five seconds, because routes change.
 	rttAging = 5000
 )
-
-// networkDelay is the round trip to the nearest majority, or 0 if that is less than networkDelayMin.
-func (n *Node) networkDelay() time.Duration { return time.Duration(n.quorumRTT.Load()) }
 
 // measureNetwork derives networkDelay from the leader's probes and sets the pipeline depth to match. Nearby followers
 // get a shallow pipeline, so that one that falls behind syncs several entries at once.

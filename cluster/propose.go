@@ -259,10 +259,6 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	return entry, bytes.Join(parts, nil) // Unlike make, Join does not clear the memory first.
 }
 
-func needMemory(ps []*command.Proposal) bool {
-	return slices.ContainsFunc(ps, func(p *command.Proposal) bool { return fsm.NeedsMemory(p.Body) })
-}
-
 // appendHeaderLocked appends the entry's header. If full is set, commands that need memory will fail.
 func (pr *proposer) appendHeaderLocked(data []byte, entry *inflightEntry, full bool) []byte {
 	h := fsm.EntryHeader{
@@ -416,20 +412,6 @@ func (pr *proposer) refuseQueued(err error, keep func(*command.Proposal) bool) {
 	refused := pr.filterQueueLocked(keep)
 	pr.mu.Unlock()
 	refuseAll(refused, err)
-}
-
-// setRefusal applies the disk monitor's verdict to queued and future proposals. Nil accepts them again.
-func (pr *proposer) setRefusal(why *refusal) {
-	pr.mu.Lock()
-	pr.n.disk.refusal.Store(why)
-	var refused []*command.Proposal
-	if why != nil && pr.leading {
-		refused = pr.filterQueueLocked(func(p *command.Proposal) bool { return why.errFor(p.Body) == nil })
-	}
-	pr.mu.Unlock()
-	for _, p := range refused {
-		p.Finish(command.Refused, 0, why.err)
-	}
 }
 
 // filterQueueLocked removes and returns the queued proposals for which keep returns false.

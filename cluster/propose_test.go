@@ -18,7 +18,7 @@ func idleProposer() (*Node, *proposer) {
 		disk:    &diskMonitor{},
 		clock:   logclock.New(time.Now()),
 		machine: fsm.New(),
-		cfg:     Config{Clock: SystemClock{}, BatchBytesGoal: 1000, EntryBytesMax: 2000, BatchInflight: 4, QueueBytesMax: 3000},
+		cfg:     Config{Clock: new(SystemClock), BatchBytesGoal: 1000, EntryBytesMax: 2000, BatchInflight: 4, QueueBytesMax: 3000},
 		closing: make(chan struct{}),
 	}
 	n.cfg.Entropy = func() uint64 { serial++; return serial }

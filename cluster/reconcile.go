@@ -278,9 +278,6 @@ func (n *Node) becomeRemoved() {
 	})
 }
 
-// Removed reports whether this node was removed from its cluster.
-func (n *Node) Removed() bool { return n.removed.Load() }
-
 // outage tracks a member that the leader cannot reach.
 type outage struct {
 	since  time.Time

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -28,57 +27,7 @@ const (
 	methodDigest    = 14 // the consistency check: JSON digest -> nothing
 )
 
-// probeResponse is encoded as five little-endian u64: term, last log index, applied index, milliseconds since the last
-// contact with the leader, and the wall clock in milliseconds. The vote promise counts from that contact.
-type probeResponse struct {
-	term, lastIndex, applied uint64
-	contactAge               time.Duration
-	wallMillis               int64
-}
-
-const probeBytes = 40
-
-func (p probeResponse) append(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, p.term)
-	dst = binary.LittleEndian.AppendUint64(dst, p.lastIndex)
-	dst = binary.LittleEndian.AppendUint64(dst, p.applied)
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(p.contactAge/time.Millisecond))
-	return binary.LittleEndian.AppendUint64(dst, uint64(p.wallMillis))
-}
-
 var errMalformed = errors.New("a node sent a malformed response")
-
-func decodeProbe(b []byte) (probeResponse, error) {
-	if len(b) != probeBytes {
-		return probeResponse{}, errMalformed
-	}
-	return probeResponse{
-		term:       binary.LittleEndian.Uint64(b),
-		lastIndex:  binary.LittleEndian.Uint64(b[8:]),
-		applied:    binary.LittleEndian.Uint64(b[16:]),
-		contactAge: time.Duration(binary.LittleEndian.Uint64(b[24:])) * time.Millisecond,
-		wallMillis: int64(binary.LittleEndian.Uint64(b[32:])),
-	}, nil
-}
-
-// noContact is the contact age reported to a node that is not this node's leader. It promises nothing.
-const noContact = time.Hour
-
-// handleProbe runs on the transport's goroutine, so it never waits for Raft. It gives this node's leader the requested
-// vote promise. The probe is itself a contact, so the contact age is zero, or the amount by which the promise falls
-// short.
-func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, error) {
-	before := n.leadership()
-	p := probeResponse{term: before.term, contactAge: noContact}
-	if before.id != "" && string(before.id) == peer.NodeID {
-		short := n.givePromise(req)
-		if n.leadership() == before { // otherwise this node may already be voting for another
-			p.contactAge = short
-		}
-	}
-	p.lastIndex, p.applied, p.wallMillis = n.raft.LastIndex(), n.logs.Durable(n.raft.AppliedIndex()), n.cfg.Clock.Now().UnixMilli()
-	return p.append(dst), nil
-}
 
 // target returns the RPC destination for a member.
 func (n *Node) target(s raft.Server) transport.Target {
@@ -142,10 +91,4 @@ func (n *Node) callJSON(ctx context.Context, to transport.Target, method byte, r
 		return err
 	}
 	return json.Unmarshal(out, resp)
-}
-
-// probeRequest encodes a probe that requests a promise of the given length, or none for zero. Older builds send an
-// empty body, and treat every probe as a request for Profile.VotePromise.
-func probeRequest(promise time.Duration) []byte {
-	return binary.LittleEndian.AppendUint32(nil, uint32(promise/time.Millisecond))
 }

@@ -1,13 +1,11 @@
 package resp
 
 import (
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/splitargs"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -58,18 +56,6 @@ func (c *conn) leaveMonitor() {
 	c.srv.events.subscribe()
 }
 
-// monitored reports whether a command is to be shown. Administrative commands never are.
-func (m *monitors) monitored(spec *command.Spec) bool {
-	return m.active.Load() && !spec.Is(command.Admin)
-}
-
-// feedMonitors shows a command of this connection to all monitors.
-func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
-	if m := &c.srv.monitors; m.monitored(spec) {
-		m.feed(c.srv.cfg, db, c.nc.RemoteAddr().String(), args)
-	}
-}
-
 // feed shows a command to all monitors. client is an address, or "lua" for a script.
 func (m *monitors) feed(cfg *config.Config, db int, client string, args [][]byte) {
 	m.mu.Lock()
@@ -96,21 +82,6 @@ func monitorLine(now time.Time, db int, client string, args [][]byte) string {
 		b = splitargs.AppendQuoted(append(b, ' '), a)
 	}
 	return string(b)
-}
-
-// monitorScripts shows a batch that contains scripts before it runs, so that each script precedes the commands it
-// calls.
-func (c *conn) monitorScripts() {
-	isScript := func(p pendingCall) bool { return p.spec.Is(command.SkipMonitor) }
-	if !c.srv.monitors.active.Load() || !slices.ContainsFunc(c.pending, isScript) {
-		return
-	}
-	for i := range c.pending {
-		if p := &c.pending[i]; !p.monitored {
-			p.monitored = true
-			c.feedMonitors(p.spec, p.args, c.db)
-		}
-	}
 }
 
 // monitorTxn shows the commands of an executed transaction. EXEC itself is shown after them.

@@ -122,21 +122,6 @@ func clientGetRedir(c *conn, _ [][]byte) {
 
 const tableKeysSetting = "tracking-table-max-keys"
 
-// TracksReads reports whether the keys that the current command reads are to be tracked.
-func (c *conn) TracksReads() bool {
-	switch client := c.tracking; {
-	case client == nil || client.Bcast:
-		return false
-	case c.cachesAll:
-		return true
-	case client.OptIn:
-		return c.caching
-	case client.OptOut:
-		return !c.caching
-	}
-	return true
-}
-
 // endCaching resets CLIENT CACHING after the command or transaction that it applied to.
 func (c *conn) endCaching(spec *command.Spec) {
 	if !c.caching || c.inMulti || spec != nil && spec.Parent != nil && spec.Parent.Name == "client" {

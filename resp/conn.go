@@ -188,6 +188,36 @@ func (c *conn) processPipeline(args [][]byte) bool {
 	return c.flushAndSend() && open && !c.finished()
 }
 
+// bufferStats are the sizes of a connection's buffers, in bytes.
+type bufferStats struct{ query, queryBuffer, args, queued, reply int64 }
+
+// publishBuffers makes the buffer sizes visible to CLIENT LIST. The owner calls it before it sends or waits.
+func (c *conn) publishBuffers() {
+	c.publishBufferStats(bufferStats{query: int64(c.rd.Pending())})
+}
+
+// publishCall publishes the buffer sizes including the current command, as Redis reports them.
+func (c *conn) publishCall(args [][]byte) {
+	c.publishBufferStats(bufferStats{query: int64(c.rd.Pending()) + wire.RequestBytes(args), args: int64(argBytes(args))})
+}
+
+func (c *conn) publishBufferStats(f bufferStats) {
+	f.queryBuffer, f.reply, f.queued = int64(c.rd.BufferBytes()+cap(c.in.ahead)), int64(c.w.Cap()), c.queueBytes
+	sh := &c.shared
+	sh.queryBytes.Store(f.query)
+	sh.queryBuffer.Store(f.queryBuffer)
+	sh.argBytes.Store(f.args)
+	sh.queuedBytes.Store(f.queued)
+	sh.writerBytes.Store(f.reply)
+	if more := f.queryBuffer + f.args + f.queued + f.reply - c.buffers.Load(); more != 0 {
+		c.buffers.Grow(more)
+		c.srv.checkClientMemory()
+	}
+	if f.reply > sh.writerPeak.Load() {
+		sh.writerPeak.Store(f.reply)
+	}
+}
+
 // finished reports whether a connection that is to be closed has no command or push left.
 func (c *conn) finished() bool {
 	return c.shared.closing.Load() && !c.rd.Buffered() && !c.pushes.Waiting.Load()

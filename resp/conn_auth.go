@@ -112,19 +112,6 @@ func (c *conn) checkQueuedACL(q *queuedCall) string {
 		"This command is no longer allowed for the following reason: " + revokedReasons[d.Reason]
 }
 
-// argsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
-// has to check what they access.
-func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
-	if c.rights == nil && c.srv.renames == nil {
-		return args
-	}
-	scripts := spec.RunsScript()
-	if user := c.caller(scripts); user != "" && (scripts || spec.Name == "sort") {
-		return acl.As(user, args)
-	}
-	return args
-}
-
 // txnForLog applies argsForLog to each call of a transaction.
 func (c *conn) txnForLog(calls []command.Call) []command.Call {
 	if c.rights == nil && c.srv.renames == nil {
@@ -198,16 +185,4 @@ func (c *conn) delayFailure() {
 		c.srv.log.Warn("authentication failures", "from", host, "failures", toLog)
 	}
 	tick.Sleep(c.ctx, wait)
-}
-
-// caller returns the identity that the state machine checks a call against: the user, minus renamed commands for
-// scripts. It returns "" if nothing is restricted.
-func (c *conn) caller(scripts bool) string {
-	switch r := c.srv.renames; {
-	case scripts && r != nil:
-		return acl.Restrict(c.account.User.Name, r.Rules)
-	case c.rights != nil:
-		return c.account.User.Name
-	}
-	return ""
 }

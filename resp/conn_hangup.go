@@ -77,9 +77,6 @@ func (h *hangupWatcher) unwatch(c *conn) {
 
 // poll unblocks the clients that have hung up so far.
 func (h *hangupWatcher) poll() {
-	if h.count.Load() == 0 {
-		return
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.poller == nil {

@@ -100,6 +100,32 @@ func (c *conn) send() bool {
 	return c.sendFrom(c.w)
 }
 
+// pushesDue reports whether pushes should be sent now. While the client is behind they stay in the queue, where all
+// receivers share their text, until a command has to be executed.
+func (c *conn) pushesDue() bool { return c.pushes.Waiting.Load() && !c.out.Active.Load() }
+
+// sendDuePushes sends pushes while they are due. It returns false if the connection must be closed.
+func (c *conn) sendDuePushes() bool {
+	for c.pushesDue() {
+		c.takePushes(sendBytesMax)
+		if !c.send() {
+			return false
+		}
+	}
+	return true
+}
+
+// sendPushes sends all queued pushes. It returns false if the connection must be closed.
+func (c *conn) sendPushes() bool {
+	for c.pushes.Waiting.Load() {
+		c.takePushes(batchBytesTarget)
+		if !c.send() {
+			return false
+		}
+	}
+	return true
+}
+
 // sendFrom sends the contents of w and resets it.
 func (c *conn) sendFrom(w *wire.Writer) bool {
 	n := w.Len()

@@ -74,32 +74,6 @@ func (c *conn) writePushes(w *wire.Writer, goal int) {
 	}
 }
 
-// pushesDue reports whether pushes should be sent now. While the client is behind they stay in the queue, where all
-// receivers share their text, until a command has to be executed.
-func (c *conn) pushesDue() bool { return c.pushes.Waiting.Load() && !c.out.Active.Load() }
-
-// sendDuePushes sends pushes while they are due. It returns false if the connection must be closed.
-func (c *conn) sendDuePushes() bool {
-	for c.pushesDue() {
-		c.takePushes(sendBytesMax)
-		if !c.send() {
-			return false
-		}
-	}
-	return true
-}
-
-// sendPushes sends all queued pushes. It returns false if the connection must be closed.
-func (c *conn) sendPushes() bool {
-	for c.pushes.Waiting.Load() {
-		c.takePushes(batchBytesTarget)
-		if !c.send() {
-			return false
-		}
-	}
-	return true
-}
-
 // flushBeforeBlocking sends the earlier replies before a command that may block.
 func (c *conn) flushBeforeBlocking() {
 	if !c.flushAndSend() {
@@ -156,6 +130,3 @@ func (c *conn) receiverCount() (receivers int) {
 func changesSubscriptions(spec *command.Spec) bool {
 	return spec.Flags&(command.PubSub|command.NoScript) == command.PubSub|command.NoScript
 }
-
-// subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
-func (c *conn) subscribedInRESP2() bool { return c.w.Protocol() != wire.RESP3 && c.subs.Total() > 0 }

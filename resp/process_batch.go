@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -38,6 +39,31 @@ func (c *conn) fitsInBatch(size int) bool {
 func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
 	c.prop.AddCall(c.db, c.argsForLog(spec, args))
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, units: 1})
+}
+
+// argsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
+// has to check what they access.
+func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
+	if c.rights == nil && c.srv.renames == nil {
+		return args
+	}
+	scripts := spec.RunsScript()
+	if user := c.caller(scripts); user != "" && (scripts || spec.Name == "sort") {
+		return acl.As(user, args)
+	}
+	return args
+}
+
+// caller returns the identity that the state machine checks a call against: the user, minus renamed commands for
+// scripts. It returns "" if nothing is restricted.
+func (c *conn) caller(scripts bool) string {
+	switch r := c.srv.renames; {
+	case scripts && r != nil:
+		return acl.Restrict(c.account.User.Name, r.Rules)
+	case c.rights != nil:
+		return c.account.User.Name
+	}
+	return ""
 }
 
 const unitOverheadBytes = 64 // entry header, unit head and varints of a call with few arguments
@@ -256,7 +282,9 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 
 // propose submits writes. If leadership has just been transferred, they follow it.
 func (s *Server) propose(ps ...*command.Proposal) {
-	s.hangups.poll()
+	if s.hangups.count.Load() > 0 { // A blocked client that has left must not be served by these writes.
+		s.hangups.poll()
+	}
 	forward := s.forwards()
 	for _, p := range ps {
 		p.Forward, p.ForwardAfterTransfer = forward, true

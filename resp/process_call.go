@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -86,6 +87,33 @@ func (s *Server) recordKeys(spec *command.Spec, args [][]byte, took time.Duratio
 	}
 	if s.hotKeys.Active() {
 		s.hotKeys.Record(args, refs, slot, hotkeys.Cost{Time: took, Bytes: in + out})
+	}
+}
+
+// monitored reports whether a command is to be shown. Administrative commands never are.
+func (m *monitors) monitored(spec *command.Spec) bool {
+	return m.active.Load() && !spec.Is(command.Admin)
+}
+
+// feedMonitors shows a command of this connection to all monitors.
+func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
+	if m := &c.srv.monitors; m.monitored(spec) {
+		m.feed(c.srv.cfg, db, c.nc.RemoteAddr().String(), args)
+	}
+}
+
+// monitorScripts shows a batch that contains scripts before it runs, so that each script precedes the commands it
+// calls.
+func (c *conn) monitorScripts() {
+	isScript := func(p pendingCall) bool { return p.spec.Is(command.SkipMonitor) }
+	if !c.srv.monitors.active.Load() || !slices.ContainsFunc(c.pending, isScript) {
+		return
+	}
+	for i := range c.pending {
+		if p := &c.pending[i]; !p.monitored {
+			p.monitored = true
+			c.feedMonitors(p.spec, p.args, c.db)
+		}
 	}
 }
 

@@ -325,6 +325,9 @@ var allowedWhileSubscribed = map[string]bool{
 	"ping": true, "quit": true, "reset": true,
 }
 
+// subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
+func (c *conn) subscribedInRESP2() bool { return c.w.Protocol() != wire.RESP3 && c.subs.Total() > 0 }
+
 func (c *conn) checkSubscriber(spec *command.Spec) string {
 	if !c.subscribedInRESP2() || allowedWhileSubscribed[spec.Name] {
 		return ""

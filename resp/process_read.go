@@ -218,6 +218,21 @@ func (c *conn) confirmOnce() (strict bool, err error) {
 	return strict, err
 }
 
+// TracksReads reports whether the keys that the current command reads are to be tracked.
+func (c *conn) TracksReads() bool {
+	switch client := c.tracking; {
+	case client == nil || client.Bcast:
+		return false
+	case c.cachesAll:
+		return true
+	case client.OptIn:
+		return c.caching
+	case client.OptOut:
+		return !c.caching
+	}
+	return true
+}
+
 func (c *conn) readConsistency() string {
 	if c.consistency != "" {
 		return c.consistency

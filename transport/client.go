@@ -30,6 +30,14 @@ func (to Target) String() string {
 	return to.NodeID + "@" + to.Addr
 }
 
+// purpose returns the purpose of the connection that carries calls to the target.
+func (to Target) purpose() byte {
+	if to.Shard {
+		return purposeShard
+	}
+	return purposeCalls
+}
+
 // parseTarget is the inverse of String. A node id may contain "@", but an address cannot.
 func parseTarget(s string) Target {
 	if i := strings.LastIndexByte(s, '@'); i >= 0 {

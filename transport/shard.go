@@ -30,11 +30,3 @@ type quota struct {
 	peers           map[Target]*peer // guarded by Transport.peersMu
 	runningHandlers atomic.Int64     // bounded by Config.HandlersMax
 }
-
-// purpose returns the purpose of the connection that carries calls to the target.
-func (to Target) purpose() byte {
-	if to.Shard {
-		return purposeShard
-	}
-	return purposeCalls
-}

@@ -26,7 +26,7 @@ type Item struct {
 	// Gen is the generation in which the item was created. An older item may be shared with a snapshot and must be
 	// replaced, not modified.
 	Gen uint32
-	// Access is this node's LRU and LFU data (engine/lru.go). It is 0 before the first access.
+	// Access is this node's LRU and LFU data (fsm/engine/eviction.go). It is 0 before the first access.
 	Access               atomic.Uint32
 	keyBytes, valueBytes uint16 // lengths of the inline data; 0 in a bigItem
 	form                 form

@@ -44,7 +44,7 @@ type server struct {
 	// raftMetrics collects hashicorp/raft's metrics. It is nil without http-port.
 	raftMetrics *metrics.RaftSink
 	stopping    atomic.Bool // a graceful shutdown has begun
-	clock       wallClock
+	clock       cluster.SystemClock
 
 	wasSharded bool          // the data directory had a book of shards when it was opened
 	stop       chan struct{} // signals the SHUTDOWN command
@@ -317,4 +317,15 @@ func (s *server) respAddr() string {
 		host, _, _ = net.SplitHostPort(s.transport.Addr())
 	}
 	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
+}
+
+// startShards starts the node's part in a cluster of shards. The saved routing table only routes, so a failure to read
+// it is not fatal.
+func (s *server) startShards() {
+	saved, err := s.dir.LoadShards()
+	if err != nil {
+		s.log.Warn("ignoring the saved addresses of the other shards", "err", err)
+	}
+	s.wasSharded = len(saved) > 0 || err != nil
+	s.shards = shard.Start(shard.Config{Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards})
 }

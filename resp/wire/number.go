@@ -30,21 +30,6 @@ func AppendDouble17g(dst []byte, f float64) []byte {
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)
 }
 
-// RequestBytes returns the encoded size of a command.
-func RequestBytes(args [][]byte) int64 {
-	digits := func(n int) (d int) {
-		for d = 1; n >= 10; n /= 10 {
-			d++
-		}
-		return d
-	}
-	n := digits(len(args)) + 3
-	for _, a := range args {
-		n += digits(len(a)) + len(a) + 5
-	}
-	return int64(n)
-}
-
 // IntInRange parses an integer and reports whether it lies between lo and hi inclusive.
 func IntInRange(arg []byte, lo, hi int) (int, bool) {
 	n, ok := command.ParseInt(arg)

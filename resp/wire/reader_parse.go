@@ -239,3 +239,18 @@ func (r *Reader) parseInline() (step, error) {
 	}
 	return stepDone, nil
 }
+
+// RequestBytes returns the encoded size of a command.
+func RequestBytes(args [][]byte) int64 {
+	digits := func(n int) (d int) {
+		for d = 1; n >= 10; n /= 10 {
+			d++
+		}
+		return d
+	}
+	n := digits(len(args)) + 3
+	for _, a := range args {
+		n += digits(len(a)) + len(a) + 5
+	}
+	return int64(n)
+}

@@ -2,11 +2,8 @@ package wire
 
 import (
 	"bytes"
-	"strconv"
 	"strings"
 	"sync/atomic"
-
-	"github.com/tidwall/redcon"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -181,202 +178,6 @@ func (w *Writer) ErrorAt(offset int) string {
 	return string(text)
 }
 
-// line writes a type byte, text without line ends and CR LF.
-func (w *Writer) line(kind byte, text string) {
-	w.buf = append(w.buf, kind)
-	from := len(w.buf)
-	w.buf = append(w.buf, text...)
-	if strings.IndexByte(text, '\r') >= 0 || strings.IndexByte(text, '\n') >= 0 {
-		for i, c := range w.buf[from:] {
-			if c == '\r' || c == '\n' {
-				w.buf[from+i] = ' '
-			}
-		}
-	}
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-// header writes a type byte, a length and CR LF.
-func (w *Writer) header(kind byte, n int) {
-	w.buf = append(w.buf, kind)
-	w.buf = strconv.AppendInt(w.buf, int64(n), 10)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-// Simple writes a status. CR and LF are replaced by spaces.
-func (w *Writer) Simple(s string) { w.line('+', s) }
-
-// Error writes an error of a code and a text, "ERR syntax error". CR and LF are replaced by spaces.
-func (w *Writer) Error(text string) {
-	w.errs = append(w.errs, ErrorCode(text))
-	w.line('-', text)
-}
-
-// Int writes an integer.
-func (w *Writer) Int(n int64) { w.buf = redcon.AppendInt(w.buf, n) }
-
-// Bulk writes a string; nil is the empty one.
-func (w *Writer) Bulk(b []byte) { w.buf = redcon.AppendBulk(w.roomForBulk(len(b)), b) }
-
-// BulkString writes a string.
-func (w *Writer) BulkString(s string) { w.buf = redcon.AppendBulkString(w.roomForBulk(len(s)), s) }
-
-func (w *Writer) roomForBulk(n int) []byte { return bufpool.Grow(w.buf, n+len("$4294967296\r\n\r\n")) }
-
-// Null writes the null, in RESP2 the null bulk.
-func (w *Writer) Null() {
-	if w.proto == RESP3 {
-		w.buf = append(w.buf, "_\r\n"...)
-		return
-	}
-	w.buf = redcon.AppendNull(w.buf)
-}
-
-// NullArray writes the null, in RESP2 the null array.
-func (w *Writer) NullArray() {
-	if w.proto == RESP3 {
-		w.buf = append(w.buf, "_\r\n"...)
-		return
-	}
-	w.buf = append(w.buf, "*-1\r\n"...)
-}
-
-// Array announces n elements.
-func (w *Writer) Array(n int) { w.buf = redcon.AppendArray(w.buf, n) }
-
-// Map announces n pairs, in RESP2 an array of 2n elements.
-func (w *Writer) Map(n int) {
-	if w.proto == RESP3 {
-		w.header('%', n)
-		return
-	}
-	w.Array(2 * n)
-}
-
-// Pairs announces n arrays of two, each of which begins with Pair, in RESP2 their elements in one array.
-func (w *Writer) Pairs(n int) {
-	if w.proto != RESP3 {
-		n *= 2
-	}
-	w.Array(n)
-}
-
-// Pair begins one of Pairs.
-func (w *Writer) Pair() {
-	if w.proto == RESP3 {
-		w.Array(2)
-	}
-}
-
-// Entries announces a map of n entries, each of which begins with Entry, in RESP2 an array of arrays of two.
-func (w *Writer) Entries(n int) { w.aggregate('%', n) }
-
-// Entry begins one of Entries.
-func (w *Writer) Entry() {
-	if w.proto != RESP3 {
-		w.Array(2)
-	}
-}
-
-// Set announces n members, in RESP2 an array.
-func (w *Writer) Set(n int) { w.aggregate('~', n) }
-
-// Push announces an out of band message of n elements, in RESP2 an array.
-func (w *Writer) Push(n int) { w.aggregate('>', n) }
-
-func (w *Writer) aggregate(kind byte, n int) {
-	if w.proto == RESP3 {
-		w.header(kind, n)
-		return
-	}
-	w.Array(n)
-}
-
-// Attribute announces n attribute pairs before a reply. In RESP2 it writes nothing and returns false, and the caller
-// must omit the pairs.
-func (w *Writer) Attribute(n int) bool {
-	if w.proto != RESP3 {
-		return false
-	}
-	w.header('|', n)
-	return true
-}
-
-// Double writes f with 17 significant digits, in RESP2 as a string.
-func (w *Writer) Double(f float64) {
-	var scratch [32]byte // the longest is -2.2250738585072014e-308
-	text := AppendDouble17g(scratch[:0], f)
-	if w.proto != RESP3 {
-		w.Bulk(text)
-		return
-	}
-	w.buf = append(w.buf, ',')
-	w.buf = append(w.buf, text...)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-// Decimal writes an already formatted double, in RESP2 as a string.
-func (w *Writer) Decimal(text string) {
-	if w.proto != RESP3 {
-		w.BulkString(text)
-		return
-	}
-	w.line(',', text)
-}
-
-// BigNumber writes an integer of any size, in RESP2 as a string.
-func (w *Writer) BigNumber(s string) {
-	if w.proto != RESP3 {
-		w.BulkString(s)
-		return
-	}
-	w.line('(', s)
-}
-
-// Bool writes a truth value, in RESP2 1 or 0.
-func (w *Writer) Bool(b bool) {
-	switch {
-	case w.proto == RESP3 && b:
-		w.buf = append(w.buf, "#t\r\n"...)
-	case w.proto == RESP3:
-		w.buf = append(w.buf, "#f\r\n"...)
-	case b:
-		w.Int(1)
-	default:
-		w.Int(0)
-	}
-}
-
-// Verbatim writes a text and its format, in RESP2 a string. The format is cut or padded with spaces to three letters.
-func (w *Writer) Verbatim(format, s string) {
-	if w.proto != RESP3 {
-		w.BulkString(s)
-		return
-	}
-	w.header('=', verbatimPrefixBytes+len(s))
-	for i := range verbatimPrefixBytes - 1 {
-		c := byte(' ')
-		if i < len(format) {
-			c = format[i]
-		}
-		w.buf = append(w.buf, c)
-	}
-	w.buf = append(w.buf, ':')
-	w.buf = append(w.buf, s...)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-const verbatimPrefixBytes = len("txt:")
-
-// Published implements command.Publisher.
-func (w *Writer) Published() {
-	n := 0
-	if w.Receivers != nil {
-		n = w.Receivers()
-	}
-	w.Int(int64(n))
-}
-
 // Deferred leaves a mark for a reply that FillDeferred puts in later.
 func (w *Writer) Deferred() {
 	w.marks = append(w.marks, len(w.buf))
@@ -433,3 +234,68 @@ func (w *Writer) FillDeferred(fill func(i int)) {
 	w.spare = tail
 	w.marks = w.marks[:0]
 }
+
+// ScriptCall counts the calls of one command by scripts that had the same result.
+type ScriptCall struct {
+	Spec     *command.Spec
+	Code     string // of the error, "" if there was none
+	Rejected bool
+	Calls    int64
+}
+
+// calledKindsMax limits the distinct ScriptCall records between two replies. Further ones are not counted.
+const calledKindsMax = 512
+
+// CodeRepeated marks an error that a script has passed on, and that was counted already.
+const CodeRepeated = "-"
+
+// Called implements command.CallCounter.
+func (w *Writer) Called(spec *command.Spec, text string, rejected bool) {
+	k := ScriptCall{Spec: spec, Rejected: rejected, Calls: 1}
+	if text != "" {
+		k.Code = ErrorCode(text)
+	}
+	for i := range w.called {
+		if c := &w.called[i]; c.Spec == spec && c.Rejected == rejected && c.Code == k.Code {
+			c.Calls++
+			return
+		}
+	}
+	if len(w.called) < calledKindsMax {
+		w.called = append(w.called, k)
+	}
+}
+
+// Repeated implements command.CallCounter.
+func (w *Writer) Repeated(text string) {
+	w.errs = append(w.errs, CodeRepeated)
+	w.line('-', text)
+}
+
+// TakeScriptCalls passes each recorded script call to count, and clears the records.
+func (w *Writer) TakeScriptCalls(count func(*ScriptCall)) {
+	for i := range w.called {
+		count(&w.called[i])
+	}
+	w.DropScriptCalls()
+}
+
+// DropScriptCalls clears the recorded script calls and denials.
+func (w *Writer) DropScriptCalls() {
+	clear(w.called)
+	w.called = w.called[:0]
+	w.denials = w.denials[:0]
+}
+
+// scriptDenialsMax limits the denials recorded between two replies.
+const scriptDenialsMax = 128
+
+// Denied implements acl.DenialRecorder.
+func (w *Writer) Denied(d acl.Denial) {
+	if len(w.denials) < scriptDenialsMax {
+		w.denials = append(w.denials, d)
+	}
+}
+
+// Denials returns the ACL denials of scripts since TakeScriptCalls or DropScriptCalls.
+func (w *Writer) Denials() []acl.Denial { return w.denials }

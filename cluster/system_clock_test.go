@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"testing"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestWallClock(t *testing.T) {
-	c := new(wallClock)
+	c := new(SystemClock)
 	for _, d := range []time.Duration{0, time.Hour, -time.Hour, 1500 * time.Microsecond, -10 * 365 * 24 * time.Hour} {
 		before := c.Now()
 		testenv.Must(t, c.SetOffset(d))

@@ -1,0 +1,208 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// readRound counts the answers of one round. done is called exactly once.
+type readRound struct {
+	n       *Node
+	l       *leaderTerm
+	began   time.Duration // by Clock.Elapsed
+	peers   []raft.Server // voters other than this node
+	need    int           // peer responses needed for a quorum
+	promise time.Duration // the requested length of the vote promise
+
+	mu       sync.Mutex
+	acks     []raft.ServerID
+	unasked  []raft.Server
+	answered int
+	ended    bool
+	promises []time.Duration // when each responder's promise expires
+	done     func(error)
+}
+
+func (n *Node) newReadRound(l *leaderTerm, done func(error)) *readRound {
+	t := &readRound{n: n, l: l, began: n.cfg.Clock.Elapsed(), done: done}
+	servers := n.configuration().Servers
+	t.peers = make([]raft.Server, 0, len(servers))
+	voters, self := 0, false
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if string(s.ID) == n.cfg.NodeID {
+			self = true
+			continue
+		}
+		t.peers = append(t.peers, s)
+	}
+	t.need = voters/2 + 1
+	if self {
+		t.need--
+	}
+	return t
+}
+
+func (t *readRound) start() {
+	switch {
+	case t.need <= 0: // this node has become the only voter
+		t.n.reader.fastest.Store(nil)
+		t.done(t.n.checkTerm(t.l))
+		return
+	case len(t.peers) < t.need:
+		t.done(ErrNotConfirmed)
+		return
+	}
+	if t.n.reader.leaseWanted.Swap(false) {
+		t.promise = t.n.cfg.Profile.VotePromise
+	}
+	first, rest := t.split()
+	if len(rest) > 0 {
+		t.unasked = rest
+		t.n.reader.hedger.add(t, t.n.networkDelay()+hedgeDelay)
+	}
+	t.send(first)
+}
+
+// split returns the voters to ask at once, and those to ask if one of these fails or is late.
+func (t *readRound) split() (first, rest []raft.Server) {
+	fastest := t.n.reader.fastest.Load()
+	if fastest == nil || t.promise > 0 || t.n.reader.rounds.Add(1)%askAllEvery == 0 {
+		return t.peers, nil
+	}
+	count := 0
+	for i, s := range t.peers {
+		if slices.Contains(*fastest, s.ID) {
+			t.peers[count], t.peers[i] = s, t.peers[count]
+			count++
+		}
+	}
+	return t.peers[:t.need], t.peers[t.need:]
+}
+
+func (t *readRound) askRest() {
+	t.mu.Lock()
+	rest := t.unasked
+	t.unasked = nil
+	t.mu.Unlock()
+	t.send(rest)
+}
+
+func (t *readRound) send(to []raft.Server) {
+	sent, commit := t.n.cfg.Clock.Elapsed(), t.n.raft.CommitIndex()
+	deadline := t.n.cfg.Clock.Now().Add(t.n.cfg.Profile.Election)
+	for _, s := range to {
+		t.n.cfg.Peers.Go(t.n.target(s), methodProbe, probeRequest(t.promise), deadline, func(resp []byte, peer transport.Identity, err error) {
+			t.record(sent, commit, resp, peer, err)
+		})
+	}
+}
+
+// record counts one voter's response, on the transport's goroutine. sent and commit are the elapsed time and the commit
+// index when the probe was sent.
+func (t *readRound) record(sent time.Duration, commit uint64, resp []byte, peer transport.Identity, err error) {
+	ok, newer := false, false
+	var promise time.Duration
+	if err == nil {
+		if p, perr := decodeProbe(resp); perr == nil {
+			ok = p.term == t.l.term
+			newer = p.term > t.l.term
+			promise = t.began + t.promise - p.contactAge
+			t.n.recordProbe(peer, p, sent, commit)
+		}
+	}
+	t.mu.Lock()
+	if t.ended {
+		t.mu.Unlock()
+		return
+	}
+	t.answered++
+	if ok {
+		t.acks = append(t.acks, raft.ServerID(peer.NodeID))
+		t.promises = append(t.promises, promise)
+	}
+	won := len(t.acks) >= t.need
+	lost := newer || len(t.acks)+len(t.peers)-t.answered < t.need
+	if t.ended = won || lost; t.ended {
+		t.n.reader.hedger.remove(t)
+	}
+	t.mu.Unlock()
+	switch {
+	case won:
+		t.n.reader.fastest.Store(&t.acks)
+		t.n.reader.extendLease(t)
+		t.done(t.n.checkTerm(t.l))
+	case lost:
+		t.done(ErrNotConfirmed)
+	case !ok:
+		t.askRest()
+	}
+}
+
+// checkTerm verifies that this node still serves the term l.
+func (n *Node) checkTerm(l *leaderTerm) error {
+	if n.serving.Load() != l || n.raft.CurrentTerm() != l.term {
+		return ErrNotLeader
+	}
+	return nil
+}
+
+// hedgeDelay is how long past the usual round trip a round waits for the fastest voters until it asks the rest.
+const hedgeDelay = 5 * time.Millisecond
+
+// hedger makes late read-index rounds ask the remaining voters. All rounds share one timer, which keeps running when
+// they end, because starting a timer wakes another thread. The zero value is ready.
+type hedger struct {
+	mu      sync.Mutex
+	pending []hedge // oldest first; at most roundsInflight
+	armed   bool
+}
+
+type hedge struct {
+	round *readRound
+	due   time.Time
+}
+
+// add calls t.askRest after delay, unless t is removed first.
+func (h *hedger) add(t *readRound, delay time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pending = append(h.pending, hedge{t, time.Now().Add(delay)})
+	h.armLocked()
+}
+
+func (h *hedger) remove(t *readRound) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pending = slices.DeleteFunc(h.pending, func(e hedge) bool { return e.round == t })
+}
+
+func (h *hedger) armLocked() {
+	if !h.armed && len(h.pending) > 0 {
+		h.armed = true
+		time.AfterFunc(time.Until(h.pending[0].due), h.fire) // It only starts calls, so it may fire after Close.
+	}
+}
+
+func (h *hedger) fire() {
+	var late *readRound
+	h.mu.Lock()
+	if len(h.pending) > 0 && time.Until(h.pending[0].due) <= 0 {
+		late = h.pending[0].round
+		h.pending = slices.Delete(h.pending, 0, 1)
+	}
+	h.armed = false
+	h.armLocked()
+	h.mu.Unlock()
+	if late != nil {
+		late.askRest()
+	}
+}
