@@ -114,7 +114,7 @@ func TestEventsOfNewerCommands(t *testing.T) {
 		{"DELIFEQ n 2", "del n"},
 		{"RPUSH a 1 2", "rpush a"},
 		{"LMOVEM a b LEFT RIGHT COUNT 2 OBO", "rpush b, lpop a, del a"},
-		{"LMOVEM b b LEFT RIGHT COUNT 2 OBO", "rpush b, lpop b"}, // as LMOVE; the first LMOVEM of Redis had the reverse
+		{"LMOVEM b b LEFT RIGHT COUNT 2 OBO", "rpush b, lpop b"}, // the order of LMOVE
 		{"XADD s IDMP p i ACKED MAXLEN 0 * f v", "xadd s, xtrim s"},
 		{"XADD s IDMP p i * f v", ""},
 	})

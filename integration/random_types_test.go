@@ -286,7 +286,8 @@ PERSIST any
 var typeWords = map[string][]string{
 	"list": {"l1", "l2", "l3"}, "hash": {"h1", "h2"}, "set": {"s1", "s2", "s3"}, "zset": {"z1", "z2", "z3"},
 	"bits": {"b1", "b2", "b3"}, "hll": {"p1", "p2", "p3"}, "geo": {"g1", "g2"},
-	"any": {"list", "hash", "set", "zset", "bits", "hll", "geo", "nokey"},
+	"any":   {"list", "hash", "set", "zset", "bits", "hll", "geo", "nokey"},
+	"other": {"list", "hash", "set", "zset", "bits", "geo", "nokey"},
 	"elem": {"", "a", "b", "c", "d", "e", "ab", "hello world", "1", "2", "3", "-7", "10", "3.5", "007", "\xff\x00", "12345678901234567890",
 		strings.Repeat("x", 64), strings.Repeat("y", 65), "int"},
 	"field":     {"a", "b", "c", "d", "1", "", "f", "g", "\xff", strings.Repeat("f", 65)},
@@ -367,7 +368,7 @@ func (g *typeGenerator) word(w string) []string {
 			return []string{"h1->*"}
 		}
 		return []string{"h*->a"}
-	case slices.Contains(typeWords["other"], w) && w != "nokey" && g.rng.IntN(strange) == 0:
+	case slices.Contains(typeWords["any"], w) && w != "nokey" && g.rng.IntN(strange) == 0:
 		w = "other"
 	}
 	from := typeWords[w]
