@@ -52,17 +52,21 @@ PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(wc -l <"$$RED
 	"skipped for want of root, namespaces or tools" $$(cat "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
 test: fmt-check ## everything that CI runs
 	@$(MAKE) -j2 test-deps compile
-	@$(MAKE) -j2 unit-then-integration lint-when-idle
+	@$(MAKE) -j2 integration compile-race-when-idle
+	@$(MAKE) -j2 unit lint-when-idle
 	@$(PASSED)
 
-# Installing packages and running clusters leave cores idle. The compiler uses them during the former and the linters
-# during the latter, at the lowest priority so that they do not delay tests. The test stages never overlap.
-.PHONY: compile unit-then-integration lint-when-idle
+# Installing packages and running tests leave cores idle. The compiler and the linters use them, at the lowest priority
+# so that they do not delay tests. The test stages never overlap.
+.PHONY: compile compile-race compile-race-when-idle lint-when-idle
 compile:
 	$(LAZY_GC) $(GO) list -export -test ./... >/dev/null
 
-unit-then-integration: unit
-	@$(MAKE) integration
+compile-race:
+	$(LAZY_GC) CGO_ENABLED=1 $(GO) list $(RACE) -export -test $(RACED_PACKAGES) ./fsm ./cluster >/dev/null
+
+compile-race-when-idle:
+	@nice -n 19 $(MAKE) compile-race
 
 lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck
@@ -107,11 +111,14 @@ RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|Test
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/cmddocs ./internal/sockio
+RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
+# Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
+RACE   := -race -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
-GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) -race
+GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
 	$(GO_TEST) $(PLAIN)
-	$(GO_RACE) $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
+	$(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
 	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard)
