@@ -101,6 +101,7 @@ var differences = map[string]string{
 	"object|freq":         "counts accesses on this node only; always an error in a script that goes through the log",
 	"object|idletime":     "counts accesses on this node only; 0 in a script that goes through the log",
 	"object|refcount":     "returns the value that Redis would",
+	"pfcount":             "is a read, so it does not cache the count in bytes 8 to 15 of the value",
 	"pexpire":             byLogTime,
 	"pexpireat":           byLogTime,
 	"psync":               "for external replicas of any node; each node has its own stream: docs/MIGRATION.md",

@@ -28,8 +28,9 @@ and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with C
 - ` + "`appendfsync`" + ` is accepted and changes nothing: a write is on the disks of a majority before its reply. Only
   ` + "`lose-acknowledged-writes yes`" + ` gives that up. SAVE and BGSAVE take Raft snapshots.
 - The time of a write in SLOWLOG and INFO commandstats runs until its reply, the commit included.
-- ` + "`maxmemory`" + ` is compared with the size of the dataset; clients' buffers don't count, and evict nothing. Give the process 2.5 times as
-  much: a follower that is sent a snapshot holds the old data and the new for a moment. Set it on every node: the leader uses its own value.
+- ` + "`maxmemory`" + ` is compared with the size of the dataset; clients' buffers don't count, and evict nothing. The process
+  [needs more](OPERATING.md#disk-and-memory). Set it on every node: the leader uses its own value.
+- Settings for encodings, such as ` + "`hash-max-listpack-entries`" + `, are accepted and change nothing.
 
 This page is generated from the table of commands by ` + "`make rewrite`" + `; a test fails when it is out of date.
 `
@@ -54,7 +55,6 @@ func Page(t *command.Table) string {
 	}
 	writeDifferences(&b, t)
 	writeRefusals(&b)
-	writeMissing(&b, t, groups)
 	writeOwn(&b, t, known)
 	b.WriteString(allCommands)
 	for _, g := range groups {
@@ -120,32 +120,6 @@ func writeOwn(b *strings.Builder, t *command.Table, known map[string]bool) {
 			fmt.Fprintf(b, "| %s | %s | %s |\n", display(s.Name), s.Since, s.Summary)
 		}
 	}
-}
-
-// writeMissing lists the missing Redis 7.0 commands by group, omitting the subcommands of a missing container.
-func writeMissing(b *strings.Builder, t *command.Table, groups []group) {
-	b.WriteString("\n## Not there yet\n\n")
-	some := false
-	for _, g := range groups {
-		var names []string
-		for _, name := range g.commands {
-			container, _, sub := strings.Cut(name, "|")
-			if t.Get(name) == nil && !refused(name) && !(sub && t.Get(container) == nil) {
-				names = append(names, display(name))
-			}
-		}
-		if len(names) > 0 {
-			some = true
-			fmt.Fprintf(b, "- %s: %s\n", title(g.name), strings.Join(names, ", "))
-		}
-	}
-	if !some {
-		b.WriteString("Nothing: every other command of Redis 7.0 is there.\n")
-	}
-}
-
-func refused(name string) bool {
-	return slices.ContainsFunc(refusals, func(r refusal) bool { return slices.Contains(r.names, name) })
 }
 
 func writeRefusals(b *strings.Builder) {

@@ -58,6 +58,19 @@ func TestNotesFit(t *testing.T) {
 	}
 }
 
+// The page says that whatever it does not list as a difference works as in Redis 7.0.
+func TestEveryCommandOfRedisIsThereOrRefused(t *testing.T) {
+	for _, g := range redisGroups() {
+		for _, name := range g.commands {
+			container, _, _ := strings.Cut(name, "|")
+			refuses := func(r refusal) bool { return slices.Contains(r.names, name) || slices.Contains(r.names, container) }
+			if table.Get(name) == nil && !slices.ContainsFunc(refusals, refuses) {
+				t.Errorf("%s is missing", name)
+			}
+		}
+	}
+}
+
 func TestSyntaxFitsArityAndKeys(t *testing.T) {
 	for s := range table.Each {
 		args := syntax.Arguments(s.Syntax)
@@ -113,10 +126,5 @@ func TestPageOfATable(t *testing.T) {
 	}
 	if strings.Contains(page, "### Hash") {
 		t.Error("a group without commands is listed")
-	}
-	_, missing, _ := strings.Cut(page, "## Not there yet")
-	testenv.Contains(t, missing, "CLIENT KILL", "- Hash: HDEL")
-	if strings.Contains(missing, "XGROUP CREATE") {
-		t.Error("a subcommand of a container that is missing is listed")
 	}
 }

@@ -11,6 +11,7 @@ const (
 	whyManager    = "this is left to the service manager"
 	whyCrash      = "the Go runtime writes the crash reports"
 	whySocket     = "sockets of this kind are not supported"
+	whyEncodings  = "encodings are fixed, so that they are the same on all nodes"
 	whyAlways     = "this behaviour is fixed"
 )
 

@@ -26,7 +26,7 @@ var networkSettings = []*Setting{
 	text("requirepass", "", "password of the default user; empty for none").
 		checked("text of at most 512 bytes", maxLen(512)).secret(),
 	text("masterauth", "", "secret for authenticating to other nodes and to an imported Redis").
-		checked("text of at most 512 bytes", maxLen(512)).secret().clusterWide().alias("primaryauth"),
+		checked("text of at most 512 bytes", maxLen(512)).secret().needsRestart().clusterWide().alias("primaryauth"),
 	text("masteruser", "", "user for authenticating to other nodes and to an imported Redis").clusterWide().alias("primaryuser"),
 	text("aclfile", "", "file of ACL users, used by ACL LOAD and ACL SAVE").immutable(),
 	integer("acllog-max-len", 128, 0, maxI64, "entries", "maximum length of ACL LOG"),

@@ -59,21 +59,21 @@ var dataSettings = []*Setting{
 	enum("maxmemory-policy", "noeviction", "eviction policy when maxmemory is reached",
 		"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 		"allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction").clusterWide(),
-	integer("maxmemory-samples", 5, 1, maxI32, "keys", "number of keys sampled for each eviction").clusterWide(),
+	integer("maxmemory-samples", 5, 1, maxI32, "keys", "number of keys sampled for each eviction; values above 64 count as 64").clusterWide(),
 	integer("lfu-log-factor", 10, 0, maxI32, "", "how slowly the access counter of a key grows").clusterWide(),
 	integer("lfu-decay-time", 1, 0, maxI32, "", "minutes after which the access counter of a key falls by one").clusterWide(),
 	integer("hash-max-listpack-entries", 512, 0, maxI64, "entries", "largest hash in the compact encoding").
-		alias("hash-max-ziplist-entries").hooked().clusterWide(),
+		alias("hash-max-ziplist-entries").noEffect(whyEncodings),
 	memory("hash-max-listpack-value", 64, 0, maxI64, "longest field or value of a hash in the compact encoding").
-		alias("hash-max-ziplist-value").hooked().clusterWide(),
+		alias("hash-max-ziplist-value").noEffect(whyEncodings),
 	integer("list-max-listpack-size", -2, -1<<31, maxI32, "", "entries of a list node, or its bytes: -1 (4 kb) to -5 (64 kb)").
-		alias("list-max-ziplist-size").hooked().clusterWide(),
-	integer("set-max-intset-entries", 512, 0, maxI64, "entries", "largest set of integers in the compact encoding").hooked().clusterWide(),
+		alias("list-max-ziplist-size").noEffect(whyEncodings),
+	integer("set-max-intset-entries", 512, 0, maxI64, "entries", "largest set of integers in the compact encoding").noEffect(whyEncodings),
 	integer("zset-max-listpack-entries", 128, 0, maxI64, "entries", "largest sorted set in the compact encoding").
-		alias("zset-max-ziplist-entries").hooked().clusterWide(),
+		alias("zset-max-ziplist-entries").noEffect(whyEncodings),
 	memory("zset-max-listpack-value", 64, 0, maxI64, "longest member of a sorted set in the compact encoding").
-		alias("zset-max-ziplist-value").hooked().clusterWide(),
-	memory("hll-sparse-max-bytes", 3000, 0, maxI64, "largest HyperLogLog in the sparse encoding").hooked().clusterWide(),
-	memory("stream-node-max-bytes", 4096, 0, maxI64, "maximum size of a stream node; 0 for no limit").hooked().clusterWide(),
-	integer("stream-node-max-entries", 100, 0, maxI64, "entries", "maximum number of entries in a stream node; 0 for no limit").hooked().clusterWide(),
+		alias("zset-max-ziplist-value").noEffect(whyEncodings),
+	memory("hll-sparse-max-bytes", 3000, 0, maxI64, "largest HyperLogLog in the sparse encoding").noEffect(whyEncodings),
+	memory("stream-node-max-bytes", 4096, 0, maxI64, "maximum size of a stream node; 0 for no limit").noEffect(whyEncodings),
+	integer("stream-node-max-entries", 100, 0, maxI64, "entries", "maximum number of entries in a stream node; 0 for no limit").noEffect(whyEncodings),
 }

@@ -1,25 +1,9 @@
 package server
 
 import (
-	"errors"
-
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/config"
 )
-
-// hookSettings registers the CONFIG SET hooks that need no running node.
-func hookSettings(cfg *config.Config) {
-	// Redis tools and tests set these encoding limits. Encodings are fixed on all nodes (docs/adr/0008), so the change
-	// is accepted and ignored.
-	for _, name := range []string{
-		"hash-max-listpack-entries", "hash-max-listpack-value", "zset-max-listpack-entries", "zset-max-listpack-value",
-		"set-max-intset-entries", "list-max-listpack-size", "hll-sparse-max-bytes", "stream-node-max-bytes", "stream-node-max-entries",
-	} {
-		cfg.OnChange(name, func(_, _ string) error { return nil })
-	}
-	// masterauth is read once at startup. Accepting a change would suggest that it had taken effect.
-	cfg.OnChange("masterauth", func(_, _ string) error { return errNeedsRestart })
-}
 
 // fsyncMode returns the sync policy of the Raft log. Nearly every redis.conf has "appendfsync everysec" and tools set
 // it too, so that setting alone does not weaken durability (docs/adr/0037).
@@ -60,5 +44,3 @@ func (s *server) logFsync() {
 			"appendfsync", word)
 	}
 }
-
-var errNeedsRestart = errors.New("it is read when the node starts: change the configuration file and restart the node")

@@ -80,7 +80,6 @@ func startServer(cfg *config.Config, l *logs, version string) (*server, error) {
 // start has no effect on other nodes.
 func startOnce(cfg *config.Config, joiner *join.Joiner, l *logs, version string) (*server, error) {
 	s := &server{cfg: cfg, log: l.slog, version: version, stop: make(chan struct{}, 1), fatal: make(chan error, 1)}
-	hookSettings(cfg)
 	if err := clampMaxClients(cfg, s.log); err != nil {
 		return nil, err
 	}
