@@ -6,6 +6,8 @@ VERSION     ?= $(patsubst v%,%,$(shell git describe --tags --dirty 2>/dev/null))
 # The same source gives the same binary: no paths, no C.
 # Tests and linters use the same flags, so that all share one build cache. No target keeps debug information.
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
+# Only tests use go-redis, which takes twice as long to compile with inlining.
+export GOFLAGS += -gcflags=github.com/redis/go-redis/...=-l
 export CGO_ENABLED := 0
 MAKEFLAGS   += --no-print-directory
 BUILD_FLAGS := -ldflags '-s -w$(if $(VERSION), -X main.version=$(VERSION))'
