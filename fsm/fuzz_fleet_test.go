@@ -267,7 +267,7 @@ func inconsistency(ks *store.Keyspace) string {
 					what = "a deadline keeps a replaced item alive"
 				}
 			}
-			if h := it.UnpackedHash(); h != nil && h.FirstDeadline() != 0 {
+			if h := store.UnpackedHash(it); h != nil && h.FirstDeadline() != 0 {
 				fields++
 				if _, ok := ks.Fields.Get(store.Deadline{At: h.FirstDeadline(), Hash: hash, Key: it.Key()}); !ok || h.Deadlines.Order.Len() != h.Deadlines.At.Len() {
 					what = "the deadline of a field is not in order"

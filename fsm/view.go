@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
@@ -17,9 +18,11 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 	}
 	defer m.mu.RUnlock()
 	tx := readTxs.Get().(*engine.Tx)
+	view := tx.View
 	*tx = m.readTx(o)
+	tx.View = view
 	defer func() {
-		*tx = engine.Tx{}
+		*tx = engine.Tx{View: tx.View}
 		readTxs.Put(tx)
 	}()
 	if len(calls) > 2 && !m.failed && m.core.DBs[0].Total.Keys >= prefetchKeysMin {
@@ -119,7 +122,7 @@ func watchesNeedTick(tx *engine.Tx, watches []command.Watch) bool {
 		}
 		if it := tx.State.DBs[w.DB].Get(tx.State.Hash.Sum(w.Key), w.Key); it != nil {
 			tx.Present(it)
-			if h := it.UnpackedHash(); h != nil {
+			if h := store.UnpackedHash(it); h != nil {
 				h.Expired(tx)
 			}
 		}

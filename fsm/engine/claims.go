@@ -18,7 +18,7 @@ func (m *State) ClaimSkipsMax() int {
 }
 
 // CanClaim reports whether XREADGROUP CLAIM would claim or drop an entry that was delivered no later than upTo.
-func (m *State) CanClaim(s *store.Stream, g *store.Group, upTo int64) bool {
+func CanClaim(m *State, s *store.Stream, g *store.Group, upTo int64) bool {
 	skips := m.ClaimSkipsMax()
 	for p := range g.Oldest(upTo) {
 		if _, exists := s.Log.Get(p.ID); exists || skips == 0 {
@@ -38,7 +38,7 @@ func (m *State) Claimable(e *BlockedCall, now int64) (key string, ok bool) {
 			continue
 		}
 		s := it.Value().Obj.(*store.Stream)
-		if g := s.Group(group); g != nil && m.CanClaim(s, g, now-e.idle) {
+		if g := s.Group(group); g != nil && CanClaim(m, s, g, now-e.idle) {
 			return key, true
 		}
 	}

@@ -140,7 +140,7 @@ func (tx *Tx) ExpireFields(limit int) (left int) {
 		}
 		key := []byte(d.Key)
 		it := tx.Keyspace.Get(d.Hash, key)
-		h := Writable(tx, it.UnpackedHash(), store.NewHash)
+		h := Writable(tx, store.UnpackedHash(it), store.NewHash)
 		gone := h.Expire(tx.Now, left)
 		left -= len(gone)
 		for _, j := range tx.State.Journals {

@@ -63,7 +63,8 @@ type Tx struct {
 	// hashed and hash cache the last key hash, because most writes look a key up before they set it.
 	hashed []byte
 	hash   uint64
-	view   store.View // backs the packed collection that Find returned last
+	// View backs the packed collection that Find returned last. It is kept when the Tx is reused.
+	View store.View
 	txCounters
 }
 
@@ -71,7 +72,10 @@ const streamIDBytesMax = 41 // two 20-digit numbers and a dash
 
 // Begin resets the Tx for a new entry.
 func (tx *Tx) Begin(m *State, seed uint64) {
-	*tx = Tx{State: m, Write: true, Now: m.Now, Clock: m.Now, Seed: seed, LFURand: seed, Eviction: m.Eviction.Load()}
+	*tx = Tx{
+		State: m, Write: true, Now: m.Now, Clock: m.Now, Seed: seed, LFURand: seed, Eviction: m.Eviction.Load(),
+		View: tx.View,
+	}
 }
 
 // SelectDB points the Tx at a database.

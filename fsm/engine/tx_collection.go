@@ -13,7 +13,7 @@ func Find[T store.Collection](tx *Tx, key []byte, r command.Reply) (it *store.It
 	if it == nil {
 		return nil, c, true
 	}
-	if c, ok = tx.view.Of(it).(T); !ok {
+	if c, ok = tx.View.Of(it).(T); !ok {
 		r.Error(command.ErrWrongType)
 	}
 	return it, c, ok
@@ -47,7 +47,7 @@ func Writable[T interface {
 	switch {
 	case c == none:
 		c = create(tx.State.Gen)
-	case tx.view.Holds(c):
+	case tx.View.Holds(c):
 		return c
 	case c.Generation() != tx.State.Gen, !tx.State.Undo.mayChange(c):
 		c = c.Clone(tx.State.Gen).(T)
@@ -112,7 +112,7 @@ func (tx *Tx) StoreAfterRemove(key []byte, it *store.Item, c store.Collection, c
 
 // StoreUnwatched saves a stream in which only metadata or groups have changed. As in Redis, this does not invalidate a
 // WATCH.
-func (tx *Tx) StoreUnwatched(it *store.Item, s *store.Stream) {
+func (tx *Tx) StoreUnwatched(it *store.Item, s store.Collection) {
 	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
 	tx.State.Undo.markOwned(s)
 	if !tx.BeforeChange(hash, it.Key(), it) {

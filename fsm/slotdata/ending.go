@@ -88,7 +88,7 @@ func (e *Ending) Write(w *store.PartWriter) {
 
 func (e *Ending) writeFields(w *store.PartWriter, db int, it *store.Item) {
 	var fields []string
-	for field := range it.UnpackedHash().ExpiredFields(e.now) {
+	for field := range store.UnpackedHash(it).ExpiredFields(e.now) {
 		if len(fields) == fieldsPerRecord {
 			w.Buf, fields = appendFields(w.Buf, db, it.Key(), fields), fields[:0]
 			if !w.Reserve(fieldsPerRecord * keyCost) {

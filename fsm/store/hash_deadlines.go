@@ -184,7 +184,7 @@ func (h *Hash) Expire(now int64, limit int) (removed []string) {
 
 // FieldsDue counts the fields of an item whose deadline is at or before clock.
 func (it *Item) FieldsDue(clock int64) int {
-	if h := it.UnpackedHash(); h != nil {
+	if h := UnpackedHash(it); h != nil {
 		return h.due(clock, h.Size())
 	}
 	return 0
@@ -207,7 +207,7 @@ func (ks *Keyspace) DueFields(clock int64, limit int) (n int) {
 		if n >= limit {
 			break
 		}
-		n += ks.Get(d.Hash, UnsafeBytes(d.Key)).UnpackedHash().due(clock, limit-n)
+		n += UnpackedHash(ks.Get(d.Hash, UnsafeBytes(d.Key))).due(clock, limit-n)
 	}
 	return n
 }

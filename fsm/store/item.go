@@ -153,9 +153,9 @@ func (it *Item) Value() Value {
 	}
 	switch {
 	case it.form&formHash != 0:
-		return Value{Obj: new(it.hashView())}
+		return Value{Obj: new(hashView(it))}
 	case it.form&formZSet != 0:
-		return Value{Obj: new(it.zsetView())}
+		return Value{Obj: new(zsetView(it))}
 	}
 	p := it.valueText()
 	if it.Enc == EncodingInt {
@@ -269,7 +269,7 @@ func UnsafeBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), le
 // earlier. It returns 0 for never.
 func (it *Item) ExpiresAt() int64 {
 	at := it.ExpireAt()
-	if h := it.UnpackedHash(); h != nil {
+	if h := UnpackedHash(it); h != nil {
 		if last := h.lastDeadline(); last != 0 && (at == 0 || last < at) {
 			return last
 		}
@@ -279,7 +279,7 @@ func (it *Item) ExpiresAt() int64 {
 
 // UnpackedHash returns the item's hash, or nil if it has another type or is packed. Packed hashes have no field
 // deadlines.
-func (it *Item) UnpackedHash() *Hash {
+func UnpackedHash(it *Item) *Hash {
 	if b := it.Big(); b != nil {
 		h, _ := b.Obj.(*Hash)
 		return h
@@ -289,7 +289,7 @@ func (it *Item) UnpackedHash() *Hash {
 
 // IndexedFieldDeadline returns the deadline under which the item is indexed in Keyspace.Fields, or 0.
 func (it *Item) IndexedFieldDeadline() int64 {
-	if h := it.UnpackedHash(); h != nil && h.Deadlines != nil {
+	if h := UnpackedHash(it); h != nil && h.Deadlines != nil {
 		return h.Deadlines.indexedAt
 	}
 	return 0

@@ -34,15 +34,26 @@ func (v Value) Packs(keyBytes int) bool {
 	return f != 0
 }
 
-func (it *Item) hashView() Hash {
+func hashView(it *Item) Hash {
 	return Hash{generation: generation{it.Gen}, Fields: dict.FromBuffer[string](it.valueText())}
 }
-func (it *Item) zsetView() ZSet { return ZSet{generation{it.Gen}, zset.FromBuffer(it.valueText())} }
+func zsetView(it *Item) ZSet { return ZSet{generation{it.Gen}, zset.FromBuffer(it.valueText())} }
 
 // View is reusable storage for the header of a packed collection, so that a lookup does not allocate.
-type View struct {
-	hash Hash
-	zset ZSet
+type View struct{ hash, zset Collection }
+
+// reuse overwrites the header in a slot of a View, and allocates it on first use.
+func reuse[T any, P interface {
+	*T
+	Collection
+}](slot *Collection, header T) P {
+	p, ok := (*slot).(P)
+	if !ok {
+		p = new(T)
+		*slot = p
+	}
+	*p = header
+	return p
 }
 
 // Of returns the item's object, or nil for an inline string. For a packed item it is valid until the next call.
@@ -51,14 +62,12 @@ func (v *View) Of(it *Item) Object {
 	case it.form&formBig != 0:
 		return it.Big().Obj
 	case it.form&formHash != 0:
-		v.hash = it.hashView()
-		return &v.hash
+		return reuse(&v.hash, hashView(it))
 	case it.form&formZSet != 0:
-		v.zset = it.zsetView()
-		return &v.zset
+		return reuse(&v.zset, zsetView(it))
 	}
 	return nil
 }
 
 // Holds reports whether c points into the view, in which case it must not be retained.
-func (v *View) Holds(c Collection) bool { return c == &v.hash || c == &v.zset }
+func (v *View) Holds(c Collection) bool { return c == v.hash || c == v.zset }

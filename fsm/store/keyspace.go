@@ -82,7 +82,7 @@ func (ks *Keyspace) Put(hash uint64, it *Item) (entered, old *Item) {
 // indexFields reindexes a hash by its earliest field deadline. was is the previously indexed deadline, or 0.
 func (ks *Keyspace) indexFields(hash uint64, it *Item, was int64) {
 	at := int64(0)
-	if h := it.UnpackedHash(); h != nil && h.Deadlines != nil {
+	if h := UnpackedHash(it); h != nil && h.Deadlines != nil {
 		at = h.FirstDeadline()
 		h.Deadlines.indexedAt = at
 	}

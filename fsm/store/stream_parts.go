@@ -2,7 +2,7 @@ package store
 
 import "github.com/redoubtdb/redoubt/fsm/internal/stream"
 
-func (w *PartWriter) writeStream(s *Stream) {
+func writeStreamParts(w *PartWriter, s *Stream) {
 	var p stream.Producers // A window of zero stands for a stream without producers.
 	if s.Producers != nil {
 		p = *s.Producers
@@ -24,7 +24,7 @@ func (w *PartWriter) writeStream(s *Stream) {
 			w.Buf = AppendNumbers(AppendString(AppendString(w.Buf, m.Producer), m.IID), m.ID.Ms, m.ID.Seq)
 		}
 	}
-	s.Groups.Scan(w.writeGroup)
+	s.Groups.Scan(func(g *Group) bool { return writeGroupParts(w, g) })
 }
 
 // enter writes a group or consumer, to which the following elements belong. Each further part repeats it until leave
@@ -37,7 +37,7 @@ func (w *PartWriter) enter(kind byte, name string, numbers ...uint64) (leave fun
 	return func() { w.prefix = w.prefix[:outer] }
 }
 
-func (w *PartWriter) writeGroup(g *Group) bool {
+func writeGroupParts(w *PartWriter, g *Group) bool {
 	defer w.enter(elementGroup, g.Name, g.LastDelivered.Ms, g.LastDelivered.Seq, uint64(g.EntriesRead))()
 	for p := range g.Released() {
 		if !w.writePending(elementReleased, p) {

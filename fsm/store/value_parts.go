@@ -83,15 +83,15 @@ func (w *PartWriter) WriteValue(head []byte, v Value) {
 	w.prefix = append(w.prefix[:0], head...)
 	switch c := v.Obj.(type) {
 	case *List:
-		w.writeList(c)
+		writeListParts(w, c)
 	case *Set:
-		w.writeSet(c)
+		writeSetParts(w, c)
 	case *ZSet:
-		w.writeZSet(c)
+		writeZSetParts(w, c)
 	case *Hash:
-		w.writeHash(c)
+		writeHashParts(w, c)
 	case *Stream:
-		w.writeStream(c)
+		writeStreamParts(w, c)
 	default:
 		w.writeString(v)
 	}
@@ -152,7 +152,7 @@ func (w *PartWriter) writeString(v Value) {
 	}
 }
 
-func (w *PartWriter) writeList(l *List) {
+func writeListParts(w *PartWriter, l *List) {
 	w.begin(layoutList)
 	for _, elem := range l.Elems.From(0) {
 		if !w.element(elementPlain) {
@@ -162,7 +162,7 @@ func (w *PartWriter) writeList(l *List) {
 	}
 }
 
-func (w *PartWriter) writeSet(s *Set) {
+func writeSetParts(w *PartWriter, s *Set) {
 	w.begin(layoutSet, boolNumber(s.Members.Big()), boolNumber(s.Hashed))
 	for member := range s.Elements() {
 		if !w.element(elementPlain) {
@@ -172,7 +172,7 @@ func (w *PartWriter) writeSet(s *Set) {
 	}
 }
 
-func (w *PartWriter) writeZSet(z *ZSet) {
+func writeZSetParts(w *PartWriter, z *ZSet) {
 	w.begin(layoutZSet, boolNumber(z.Members.Big()))
 	for e := range z.Entries() {
 		if !w.element(elementPlain) {
@@ -182,7 +182,7 @@ func (w *PartWriter) writeZSet(z *ZSet) {
 	}
 }
 
-func (w *PartWriter) writeHash(h *Hash) {
+func writeHashParts(w *PartWriter, h *Hash) {
 	w.begin(layoutHash, boolNumber(h.Fields.Big()), boolNumber(h.Deadlines != nil))
 	for field, val := range h.Fields.All() {
 		if !w.element(elementPlain) {

@@ -101,7 +101,7 @@ func serveGroup(tx *engine.Tx, o *readOptions, read *groupRead) {
 	top, exists := s.Log.Last()
 	newer := exists && top.ID.Compare(g.LastDelivered) > 0
 	read.claims = read.undelivered && o.claim
-	claims := read.claims && tx.State.CanClaim(s, g, tx.Now-o.minIdle)
+	claims := read.claims && engine.CanClaim(tx.State, s, g, tx.Now-o.minIdle)
 	if read.undelivered && !newer && !claims {
 		return
 	}
