@@ -197,7 +197,7 @@ func (a *applier) waitFor(index uint64) (<-chan struct{}, func()) {
 // Snapshot implements raft.FSM.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if err := a.err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrFailed, err)
+		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
 	return &snapshot{a.m.Snapshot(), a.n, a.m.Memory(), a.n.logs.AppendedBytes()}, nil
 }
@@ -227,7 +227,7 @@ type restoreReader struct {
 
 func (r *restoreReader) Read(b []byte) (int, error) {
 	if r.n.isStopping() {
-		return 0, ErrClosed
+		return 0, command.ErrClosed
 	}
 	n, err := r.Reader.Read(b)
 	r.bytes += int64(n)

@@ -234,7 +234,7 @@ func (n *Node) proposeUnblock(body []byte, done func(error)) {
 	}
 	leader, known := n.leaderTarget()
 	if !known {
-		done(ErrLeaderUnknown)
+		done(command.ErrLeaderUnknown)
 		return
 	}
 	n.cfg.Peers.Go(leader, methodUnblock, body, n.cfg.Clock.Now().Add(callTimeout), func(_ []byte, _ transport.Identity, err error) { done(err) })
@@ -246,7 +246,7 @@ func (n *Node) handleUnblock(_ transport.Identity, body []byte) ([]byte, error) 
 		return nil, err
 	}
 	if !n.Leading() {
-		return nil, ErrNotLeader
+		return nil, command.ErrNotLeader
 	}
 	return nil, n.applyRaw(fsm.EntryUnblock, body, n.LogTime())
 }
@@ -256,7 +256,7 @@ func (b *blockedCalls) steppedDown() {
 	b.n.spawn(func() {
 		sleep(stepDownGraceFactor*b.n.cfg.Profile.Suspicion, b.n.closing, nil)
 		if !b.n.Leading() {
-			b.failAll(ErrNotLeader, func(_ uint64, prop *command.Proposal) bool { return prop.Forward || prop.Forwarded })
+			b.failAll(command.ErrNotLeader, func(_ uint64, prop *command.Proposal) bool { return prop.Forward || prop.Forwarded })
 		}
 	})
 }

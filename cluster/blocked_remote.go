@@ -132,7 +132,7 @@ func (n *Node) pollPresence(l *leaderTerm, origin uint64, deadline time.Time) (u
 	case <-done:
 		return own, err
 	case <-l.done:
-		return 0, ErrNotLeader
+		return 0, command.ErrNotLeader
 	}
 }
 

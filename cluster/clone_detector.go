@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -195,7 +196,7 @@ func (n *Node) processAt(to transport.Target) (process string, err error) {
 			return peer.Process, err
 		}
 		if !sleep(processRetry, n.closing, nil) {
-			return "", ErrClosed
+			return "", command.ErrClosed
 		}
 	}
 }

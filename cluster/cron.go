@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -37,7 +38,7 @@ func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
 func (n *Node) watchdog() {
 	n.checkStall()
 	n.checkLogEnd()
-	n.proposer.expireBefore(n.cfg.Clock.Now().Add(-n.cfg.WriteTimeout()), ErrWriteTimeout)
+	n.proposer.expireBefore(n.cfg.Clock.Now().Add(-n.cfg.WriteTimeout()), command.ErrWriteTimeout)
 }
 
 // checkStall stops the node if a disk write hangs. A leader with a stalled disk would otherwise lead forever
@@ -45,7 +46,7 @@ func (n *Node) watchdog() {
 func (n *Node) checkStall() {
 	op, waiting, ok := n.cfg.Storage.Stalled()
 	if ok && waiting > n.cfg.StallLimit {
-		n.fatal(fmt.Errorf("%w: the disk has not finished %s for %s", ErrFailed, op, waiting.Round(time.Millisecond)))
+		n.fatal(fmt.Errorf("%w: the disk has not finished %s for %s", command.ErrFailed, op, waiting.Round(time.Millisecond)))
 	}
 }
 
@@ -77,7 +78,7 @@ func (n *Node) transferStuck(err error, since *time.Time) bool {
 	if now.Sub(*since) <= 2*n.cfg.Profile.Election {
 		return false
 	}
-	n.fatal(fmt.Errorf("%w: a finished leadership transfer still blocks writes (hashicorp/raft #696); restart the node to give up leadership", ErrFailed))
+	n.fatal(fmt.Errorf("%w: a finished leadership transfer still blocks writes (hashicorp/raft #696); restart the node to give up leadership", command.ErrFailed))
 	return true
 }
 
@@ -91,7 +92,7 @@ func (n *Node) saveClusterID() {
 		return
 	}
 	if err := n.cfg.Storage.SetClusterID(id); err != nil {
-		n.fatal(fmt.Errorf("%w: record the cluster id: %w", ErrFailed, err))
+		n.fatal(fmt.Errorf("%w: record the cluster id: %w", command.ErrFailed, err))
 	}
 }
 
@@ -111,6 +112,6 @@ func (n *Node) checkLogEnd() {
 		return
 	}
 	if n.logEndMismatches++; n.logEndMismatches >= logEndTicks {
-		n.fatal(fmt.Errorf("%w: the log ends at %d but Raft expects %d, because a snapshot has replaced its end (hashicorp/raft #697); restart the node to recover", ErrFailed, last, believed))
+		n.fatal(fmt.Errorf("%w: the log ends at %d but Raft expects %d, because a snapshot has replaced its end (hashicorp/raft #697); restart the node to recover", command.ErrFailed, last, believed))
 	}
 }

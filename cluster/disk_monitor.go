@@ -233,7 +233,7 @@ func (d *diskMonitor) awaitCredit(bytes int) error {
 		case <-timeout.C:
 			return d.fullError()
 		case <-d.n.closing:
-			return ErrClosed
+			return command.ErrClosed
 		}
 	}
 }

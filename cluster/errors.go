@@ -9,27 +9,12 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// Errors of proposals and reads. They are defined in package command so that resp can match them too.
-var (
-	ErrNotLeader          = command.ErrNotLeader
-	ErrTooLarge           = command.ErrTooLarge
-	ErrQueueFull          = command.ErrQueueFull
-	ErrTransferInProgress = command.ErrTransferInProgress
-	ErrLeaderUnknown      = command.ErrLeaderUnknown
-	ErrNotStarted         = command.ErrNotStarted
-	ErrClosed             = command.ErrClosed
-	ErrNotConfirmed       = command.ErrNotConfirmed
-	ErrReadTimeout        = command.ErrReadTimeout
-	ErrLeadershipLost     = command.ErrLeadershipLost
-	ErrWriteTimeout       = command.ErrWriteTimeout
-	ErrFailed             = command.ErrFailed
-)
-
-// Errors of administrative operations and of Open.
+// Errors of administrative operations and of Open. Those of proposals and reads are in package command, so that resp
+// can match them too.
 var (
 	ErrNoSuchNode = errors.New("no such node in the cluster")
 	// ErrLogGap means that the log and the snapshot are each intact, but the log does not continue from the snapshot.
-	ErrLogGap = fmt.Errorf("%w: the log and the snapshot do not match", ErrFailed)
+	ErrLogGap = fmt.Errorf("%w: the log and the snapshot do not match", command.ErrFailed)
 )
 
 // outcomeOf maps an error from Raft to a proposal's outcome. Only errors that hashicorp/raft v1.7.3 returns before
@@ -42,13 +27,13 @@ var (
 func outcomeOf(err error) (command.Outcome, error) {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader):
-		return command.Refused, ErrNotLeader
+		return command.Refused, command.ErrNotLeader
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return command.Refused, ErrTransferInProgress
+		return command.Refused, command.ErrTransferInProgress
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return command.Refused, ErrQueueFull
+		return command.Refused, command.ErrQueueFull
 	case errors.Is(err, raft.ErrLeadershipLost):
-		return command.Unknown, ErrLeadershipLost
+		return command.Unknown, command.ErrLeadershipLost
 	}
 	return command.Unknown, err
 }

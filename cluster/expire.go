@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // expireBatch limits the keys that one entry expires, and thus how long it holds the machine's lock.
@@ -47,7 +48,7 @@ type timeAdvance struct {
 // ConfirmRead.
 func (n *Node) AdvanceTime() error {
 	if !n.Leading() { // timestamps are only valid once the term has begun
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	n.advanceMu.Lock()
 	a, first := n.advance, false
@@ -62,7 +63,7 @@ func (n *Node) AdvanceTime() error {
 	select {
 	case <-a.done:
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 	_, err := outcomeOf(a.err)
 	return err

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // Active expiry removes keys on all nodes.
@@ -121,7 +121,7 @@ func TestExpiryOnFollowers(t *testing.T) {
 func TestAdvanceTime(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		l, f := s.WaitLeader(), follower(s)
-		if err := f.Node().AdvanceTime(); !errors.Is(err, cluster.ErrNotLeader) {
+		if err := f.Node().AdvanceTime(); !errors.Is(err, command.ErrNotLeader) {
 			t.Errorf("on a follower: %v", err)
 		}
 		if year := time.UnixMilli(f.Node().LogTime()).Year(); year != time.Now().Year() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // ErrNoData means that this node does not have a complete copy of the cluster's data.
@@ -29,7 +30,7 @@ func (n *Node) Export() (*Export, error) {
 		_ = n.awaitApplied(l, n.commitIndex()) // after losing leadership, export as a follower
 	}
 	if err := n.applier.err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrFailed, err)
+		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
 	if im := n.machine.Import(); n.machine.Cluster().ID == "" || im != nil && !im.Synced {
 		return nil, ErrNoData

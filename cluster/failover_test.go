@@ -94,10 +94,10 @@ func TestIsolatedLeader(t *testing.T) {
 				t.Errorf("the deposed leader served read %d: %v", how, got)
 			}
 		}
-		if w := inflight.Wait(); w.Outcome != command.Unknown || !errors.Is(w.Err, cluster.ErrLeadershipLost) {
+		if w := inflight.Wait(); w.Outcome != command.Unknown || !errors.Is(w.Err, command.ErrLeadershipLost) {
 			t.Errorf("in flight: %+v", w)
 		}
-		if w := old.Write("SET", "k", "late"); w.Outcome != command.Refused || !errors.Is(w.Err, cluster.ErrNotLeader) {
+		if w := old.Write("SET", "k", "late"); w.Outcome != command.Refused || !errors.Is(w.Err, command.ErrNotLeader) {
 			t.Errorf("queued: %+v", w)
 		}
 		s.Net.Heal()
@@ -120,7 +120,7 @@ func TestWriteTimeout(t *testing.T) {
 		timeout.Store(int64(20 * time.Millisecond))
 		isolate(s, l)
 		w := l.Write("SET", "k", "v")
-		if w.Outcome != command.Unknown || !errors.Is(w.Err, cluster.ErrWriteTimeout) {
+		if w.Outcome != command.Unknown || !errors.Is(w.Err, command.ErrWriteTimeout) {
 			t.Errorf("%+v", w)
 		}
 	})
@@ -254,7 +254,7 @@ func TestCloseTwice(t *testing.T) {
 		}
 		p := command.NewProposal(command.Discard)
 		n.Propose(p)
-		if <-p.Done; p.Outcome != command.Refused || !errors.Is(p.Err, cluster.ErrClosed) {
+		if <-p.Done; p.Outcome != command.Refused || !errors.Is(p.Err, command.ErrClosed) {
 			t.Errorf("after Close: %d, %v", p.Outcome, p.Err)
 		}
 		if err := n.ConfirmRead(); err == nil {

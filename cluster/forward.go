@@ -46,11 +46,11 @@ func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 			<-sent.Done
 		}
 		err := sent.Err
-		if errors.Is(err, ErrNotLeader) {
-			err = ErrLeaderUnknown // the client did not expect this node to lead
+		if errors.Is(err, command.ErrNotLeader) {
+			err = command.ErrLeaderUnknown // the client did not expect this node to lead
 		}
 		retry := sent.Outcome == command.Refused && !errors.Is(err, transport.ErrTooLarge) &&
-			(errors.Is(err, ErrLeaderUnknown) || transport.NeverSent(err))
+			(errors.Is(err, command.ErrLeaderUnknown) || transport.NeverSent(err))
 		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.sleep(ctx, forwardRetry) {
 			p.Finish(sent.Outcome, sent.Index, err)
 			return
@@ -106,11 +106,11 @@ func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forwardResult {
 	leader, known := n.leaderTarget()
 	term := n.raft.CurrentTerm()
 	if !known {
-		return forwardResult{outcome: command.Refused, err: ErrLeaderUnknown, retryable: true}
+		return forwardResult{outcome: command.Refused, err: command.ErrLeaderUnknown, retryable: true}
 	}
 	if n.machine.Level() < fsm.LevelFirst { // the leader's build may not support forwarding
 		// Retry if this node just has not applied anything yet.
-		return forwardResult{outcome: command.Refused, err: ErrNotLeader, retryable: n.machine.Cluster().ID == ""}
+		return forwardResult{outcome: command.Refused, err: command.ErrNotLeader, retryable: n.machine.Cluster().ID == ""}
 	}
 	attempt, oldest := n.proposer.beginAttempt(entry, term)
 	body := make([]byte, 0, forwardHeaderBytes+len(units))
@@ -147,7 +147,7 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 		return forwardResult{outcome: command.Unknown, err: errDuplicate}.encode(), nil
 	}
 	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
-		return refused(ErrNotLeader, true)
+		return refused(command.ErrNotLeader, true)
 	}
 	if n.machine.Level() < fsm.LevelFirst {
 		return refused(fsm.ErrLevel, false)
@@ -173,7 +173,7 @@ func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, e
 func (n *Node) proposeAndWait(p *command.Proposal) forwardResult {
 	n.Propose(p)
 	<-p.Done
-	return forwardResult{p.Outcome, p.Index, p.Err, errors.Is(p.Err, ErrNotLeader) || errors.Is(p.Err, ErrTransferInProgress)}
+	return forwardResult{p.Outcome, p.Index, p.Err, errors.Is(p.Err, command.ErrNotLeader) || errors.Is(p.Err, command.ErrTransferInProgress)}
 }
 
 // beginAttempt records that an entry is being sent to the leader of term. It returns the numbers of this attempt and of

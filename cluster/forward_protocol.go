@@ -35,8 +35,8 @@ func forwardResultOf(answer []byte, err error) forwardResult {
 
 // wireErrors are the errors that keep their identity across an RPC. Their positions are part of the protocol.
 var wireErrors = []error{
-	nil, ErrNotLeader, ErrTransferInProgress, ErrTooLarge, ErrQueueFull, command.ErrDiskFull, ErrClosed, ErrLeadershipLost, ErrWriteTimeout, ErrFailed,
-	ErrNotStarted,
+	nil, command.ErrNotLeader, command.ErrTransferInProgress, command.ErrTooLarge, command.ErrQueueFull, command.ErrDiskFull, command.ErrClosed, command.ErrLeadershipLost, command.ErrWriteTimeout, command.ErrFailed,
+	command.ErrNotStarted,
 }
 
 // leaderError is an error received from the leader, with its original text.

@@ -50,9 +50,9 @@ func TestDedupIsBounded(t *testing.T) {
 func TestForwardResultEncoding(t *testing.T) {
 	for _, e := range []forwardResult{
 		{outcome: command.Applied, index: 1 << 40},
-		{outcome: command.Refused, err: ErrNotLeader, retryable: true},
+		{outcome: command.Refused, err: command.ErrNotLeader, retryable: true},
 		{outcome: command.Refused, err: fmt.Errorf("%w: 3 bytes are left", command.ErrDiskFull)},
-		{outcome: command.Unknown, err: ErrLeadershipLost},
+		{outcome: command.Unknown, err: command.ErrLeadershipLost},
 		{outcome: command.Unknown, err: errors.New("something else")},
 	} {
 		got := decodeForwardResult(e.encode())

@@ -267,7 +267,7 @@ func TestRelayWaitsForALeader(t *testing.T) {
 			m.Crash()
 		}
 		s.WaitFor("the last node to see that it is alone", 10*time.Second, func() bool { return !others[0].Node().Leading() })
-		if p := relay(others[0], 3*time.Second, "INCR", "n"); p.Outcome != command.Refused || !errors.Is(p.Err, cluster.ErrLeaderUnknown) {
+		if p := relay(others[0], 3*time.Second, "INCR", "n"); p.Outcome != command.Refused || !errors.Is(p.Err, command.ErrLeaderUnknown) {
 			t.Errorf("without a majority: %v, %v", p.Outcome, p.Err)
 		}
 		lead.Start()

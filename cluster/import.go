@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/redislink"
 	"github.com/redoubtdb/redoubt/internal/tick"
@@ -94,7 +95,7 @@ func (n *Node) ImportedBytes() int64 { return n.importer.received.Load() }
 // the data arrive later.
 func (n *Node) StartImport(ctx context.Context, from fsm.ImportSource, replace bool) error {
 	if !n.Leading() {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	if n.machine.Slots() != nil {
 		return ErrImportSharded
@@ -138,7 +139,7 @@ func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, str
 // it deletes the imported data instead.
 func (n *Node) EndImport(ctx context.Context, abandon bool) error {
 	if !n.Leading() {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	state := n.machine.Import()
 	switch {
@@ -157,7 +158,7 @@ func (n *Node) EndImport(ctx context.Context, abandon bool) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 }
 
@@ -201,7 +202,7 @@ func (im *importer) run() {
 		case <-tick.After(importPollPeriod):
 		case <-im.wake:
 		case <-n.closing:
-			im.completeEnd(ErrClosed)
+			im.completeEnd(command.ErrClosed)
 			im.offer(nil, 0)
 			return
 		}
@@ -212,7 +213,7 @@ func (im *importer) run() {
 		}
 		switch end := im.endRequest(); {
 		case l == nil || state == nil:
-			im.completeEnd(ErrNotLeader)
+			im.completeEnd(command.ErrNotLeader)
 			im.promoted.Store(nil)
 			after = time.Time{}
 		case end != nil:

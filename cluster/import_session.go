@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/redislink"
@@ -282,7 +283,7 @@ func (s *importSession) addCommand(args [][]byte, c *redisimport.CommandReader) 
 func (s *importSession) apply(p fsm.ImportPosition, flush, end bool) error {
 	for s.n.disk.awaitCredit(len(s.units.Body)) != nil {
 		if !s.n.sleep(context.Background(), importRetry) || !s.n.Leading() {
-			return ErrNotLeader
+			return command.ErrNotLeader
 		}
 	}
 	p.Skipped, p.FirstSkipped = s.skipped.Skipped, s.skipped.FirstSkipped

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // leaderTerm is one period of leadership. Node.serving points to it from when the term's first entry is applied until
@@ -94,7 +95,7 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 		}
 	}
 	if isClosed(l.done) {
-		return ErrNotLeader // a later term may already be using the log clock
+		return command.ErrNotLeader // a later term may already be using the log clock
 	}
 	n.clock.BeginTerm(time.UnixMilli(n.machine.Now()), n.cfg.Clock.Elapsed())
 	if n.machine.Cluster().ID != "" {
@@ -119,7 +120,7 @@ func (n *Node) stepDown(l *leaderTerm) {
 	if wasServing {
 		n.log.Info("no longer the leader", "term", l.term)
 		n.reader.blockLease(true)
-		n.proposer.stop(ErrNotLeader)
+		n.proposer.stop(command.ErrNotLeader)
 		n.blocked.steppedDown()
 		n.cfg.OnLeadership(false)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -21,7 +22,7 @@ func TestLeaseEndsWithTheTerm(t *testing.T) {
 		t.Errorf("in the term: %v", err)
 	}
 	n.PretendLease(term-1, time.Hour)
-	if err := n.ConfirmLease(); !errors.Is(err, cluster.ErrNotLeader) {
+	if err := n.ConfirmLease(); !errors.Is(err, command.ErrNotLeader) {
 		t.Errorf("after the term: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // raiseLevel raises the cluster's level to the highest one that all members support. A member that is down counts with
@@ -48,6 +49,6 @@ func (n *Node) saveLevel() {
 		return
 	}
 	if err := n.cfg.Storage.SetLevel(uint32(at)); err != nil {
-		n.fatal(fmt.Errorf("%w: record the cluster's level: %w", ErrFailed, err))
+		n.fatal(fmt.Errorf("%w: record the cluster's level: %w", command.ErrFailed, err))
 	}
 }

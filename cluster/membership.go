@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) Admin(ctx context.Context, req AdminRequest) error {
 	}
 	leader, known := n.leaderTarget()
 	if !known {
-		return ErrLeaderUnknown
+		return command.ErrLeaderUnknown
 	}
 	return n.callJSON(ctx, leader, methodAdmin, req, nil)
 }
@@ -56,7 +57,7 @@ func (n *Node) handleAdmin(_ transport.Identity, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	if !n.Leading() {
-		return nil, ErrNotLeader // never forward twice, or two nodes with stale leaders could loop
+		return nil, command.ErrNotLeader // never forward twice, or two nodes with stale leaders could loop
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), adminTimeout)
 	defer cancel()
@@ -98,7 +99,7 @@ func (n *Node) lockMembership(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("another membership operation is in progress: %w", ctx.Err())
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 }
 
@@ -282,7 +283,7 @@ func (n *Node) transferThen(ctx context.Context, req AdminRequest) error {
 			}
 		}
 		if !n.sleep(ctx, n.cfg.Profile.Suspicion/4) {
-			return errors.Join(cmp.Or(ctx.Err(), ErrClosed), err)
+			return errors.Join(cmp.Or(ctx.Err(), command.ErrClosed), err)
 		}
 	}
 }

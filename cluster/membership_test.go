@@ -342,16 +342,16 @@ func TestNodeWithoutCluster(t *testing.T) {
 		m := s.NewMember("n1")
 		m.Start()
 		time.Sleep(5 * time.Second)
-		if w := m.Write("SET", "k", "v"); w.Outcome != command.Refused || !errors.Is(w.Err, cluster.ErrNotLeader) {
+		if w := m.Write("SET", "k", "v"); w.Outcome != command.Refused || !errors.Is(w.Err, command.ErrNotLeader) {
 			t.Errorf("write: %+v", w)
 		}
-		if _, err := m.Read(simtest.Strong, "GET", "k"); !errors.Is(err, cluster.ErrNotLeader) {
+		if _, err := m.Read(simtest.Strong, "GET", "k"); !errors.Is(err, command.ErrNotLeader) {
 			t.Errorf("read: %v", err)
 		}
-		if _, err := m.Read(simtest.Follower, "GET", "k"); !errors.Is(err, cluster.ErrLeaderUnknown) {
+		if _, err := m.Read(simtest.Follower, "GET", "k"); !errors.Is(err, command.ErrLeaderUnknown) {
 			t.Errorf("follower read: %v", err)
 		}
-		if err := m.Node().AcquireLeadership(within(s, time.Second)); !errors.Is(err, cluster.ErrLeaderUnknown) {
+		if err := m.Node().AcquireLeadership(within(s, time.Second)); !errors.Is(err, command.ErrLeaderUnknown) {
 			t.Errorf("takeover: %v", err)
 		}
 		if st := m.Node().Status().State; st != "joining" {

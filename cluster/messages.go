@@ -14,7 +14,7 @@ func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
 		return command.Refused, err
 	}
 	if !n.Leading() {
-		return command.Refused, ErrNotLeader
+		return command.Refused, command.ErrNotLeader
 	}
 	if err := n.applyRaw(fsm.EntryMessages, body, n.LogTime()); err != nil {
 		return outcomeOf(err)

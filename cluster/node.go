@@ -228,7 +228,7 @@ func startPanic(p any) error {
 	if cause, ok := p.(error); ok && errors.Is(cause, raft.ErrLogNotFound) {
 		return fmt.Errorf("%w (%w); start the node with --rejoin", ErrLogGap, cause)
 	}
-	return fmt.Errorf("%w: Raft cannot start: %v", ErrFailed, p)
+	return fmt.Errorf("%w: Raft cannot start: %v", command.ErrFailed, p)
 }
 
 func (n *Node) registerHandlers() {
@@ -262,14 +262,14 @@ func (n *Node) spawn(f func()) {
 // complete with Raft's result or as unknown. It may be called more than once.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
-		n.proposer.close(ErrClosed)
+		n.proposer.close(command.ErrClosed)
 		n.reader.close()
 		err := n.shutdownRaft() // otherwise Raft would wait for RPCs to unreachable nodes to time out
 		n.closeErr = errors.Join(err, n.stopRaft().Error())
 		n.logs.Stop()
 		close(n.closing)
-		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), ErrClosed)
-		n.blocked.failAll(ErrClosed, keepNone)
+		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), command.ErrClosed)
+		n.blocked.failAll(command.ErrClosed, keepNone)
 		n.goMu.Lock()
 		n.closed = true
 		n.goMu.Unlock()
@@ -286,7 +286,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 			n.log.Warn("leadership transfer before shutdown failed", "err", err)
 		}
 	}
-	n.proposer.close(ErrClosed)
+	n.proposer.close(command.ErrClosed)
 	n.drainInflight(ctx)
 	return n.Close()
 }
@@ -330,7 +330,7 @@ func (n *Node) fatal(err error) {
 		n.failed.Store(&err)
 		n.log.Error("this node stops", "err", err)
 		n.logs.Fail(err)
-		n.proposer.close(ErrFailed)
+		n.proposer.close(command.ErrFailed)
 		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), err)
 		n.blocked.failAll(err, keepNone)
 		close(n.failing)
@@ -341,11 +341,13 @@ func (n *Node) fatal(err error) {
 // logFailed handles the failure of a background log write.
 func (n *Node) logFailed(err error) {
 	n.stopRPCs()
-	n.fatal(fmt.Errorf("%w: the log: %w", ErrFailed, err))
+	n.fatal(fmt.Errorf("%w: the log: %w", command.ErrFailed, err))
 }
 
 // StorageFailed must be called on the storage's first error, after which the node may not lead, vote or acknowledge.
-func (n *Node) StorageFailed(err error) { n.fatal(fmt.Errorf("%w: storage: %w", ErrFailed, err)) }
+func (n *Node) StorageFailed(err error) {
+	n.fatal(fmt.Errorf("%w: storage: %w", command.ErrFailed, err))
+}
 
 // Failed returns the node's fatal error, or nil.
 func (n *Node) Failed() error {

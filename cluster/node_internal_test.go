@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -79,7 +80,7 @@ func openExpectingError(t *testing.T, s *MemoryStorage) error {
 		_ = n.Close()
 		t.Fatal("it started")
 	}
-	if !errors.Is(err, ErrFailed) {
+	if !errors.Is(err, command.ErrFailed) {
 		t.Errorf("%v", err)
 	}
 	return err

@@ -111,15 +111,15 @@ func (pr *proposer) enqueueLocked(p *command.Proposal, now time.Time) error {
 	}
 	switch {
 	case fsm.EntryHeaderBytes+len(p.Body) > pr.n.cfg.EntryBytesMax:
-		return ErrTooLarge
+		return command.ErrTooLarge
 	case pr.closed != nil:
 		return pr.closed
 	case !pr.leading && !pr.mayForward(p):
-		return ErrNotLeader
+		return command.ErrNotLeader
 	case diskErr != nil:
 		return diskErr
 	case pr.queueBytes+len(p.Body) > pr.n.cfg.QueueBytesMax:
-		return ErrQueueFull
+		return command.ErrQueueFull
 	}
 	if p.Since.IsZero() {
 		p.Since = now
@@ -333,7 +333,7 @@ func (pr *proposer) handleRaftError(serial uint64, err error) {
 	if entry == nil {
 		return
 	}
-	if outcome == command.Refused && (why == ErrNotLeader || why == ErrTransferInProgress) {
+	if outcome == command.Refused && (why == command.ErrNotLeader || why == command.ErrTransferInProgress) {
 		pr.requeue(entry)
 	}
 	pr.finish(entry, outcome, 0, why)
@@ -371,7 +371,7 @@ func (pr *proposer) expireBefore(t time.Time, err error) {
 		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
 	}
 	pr.mu.Unlock()
-	refuseAll(waiting, ErrNotStarted)
+	refuseAll(waiting, command.ErrNotStarted)
 	for _, serial := range late {
 		pr.abort(serial, command.Unknown, err)
 	}

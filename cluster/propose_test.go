@@ -111,15 +111,15 @@ func TestProposerRefusals(t *testing.T) {
 		size    int
 		want    error
 	}{
-		{"before the term", func(*Node, *proposer) {}, 10, ErrNotLeader},
-		{"too large", func(_ *Node, pr *proposer) { pr.start() }, 2000, ErrTooLarge},
+		{"before the term", func(*Node, *proposer) {}, 10, command.ErrNotLeader},
+		{"too large", func(_ *Node, pr *proposer) { pr.start() }, 2000, command.ErrTooLarge},
 		{"queue full", func(n *Node, pr *proposer) {
 			pr.start()
 			n.Propose(proposalOf(1900))
-		}, 1900, ErrQueueFull},
-		{"after the term", func(_ *Node, pr *proposer) { pr.start(); pr.stop(ErrNotLeader) }, 10, ErrNotLeader},
-		{"closed", func(_ *Node, pr *proposer) { pr.start(); pr.close(ErrClosed) }, 10, ErrClosed},
-		{"closed before a term that comes late", func(_ *Node, pr *proposer) { pr.close(ErrFailed); pr.start() }, 10, ErrFailed},
+		}, 1900, command.ErrQueueFull},
+		{"after the term", func(_ *Node, pr *proposer) { pr.start(); pr.stop(command.ErrNotLeader) }, 10, command.ErrNotLeader},
+		{"closed", func(_ *Node, pr *proposer) { pr.start(); pr.close(command.ErrClosed) }, 10, command.ErrClosed},
+		{"closed before a term that comes late", func(_ *Node, pr *proposer) { pr.close(command.ErrFailed); pr.start() }, 10, command.ErrFailed},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestProposerHoldAndStop(t *testing.T) {
 		t.Fatal("a held proposer made an entry")
 	}
 	pr.setPaused(false)
-	pr.stop(ErrNotLeader)
+	pr.stop(command.ErrNotLeader)
 	if !hasEnded(waiting) || waiting.Outcome != command.Refused {
 		t.Errorf("what waited ended as %d", waiting.Outcome)
 	}
@@ -155,11 +155,11 @@ func TestProposerHoldAndStop(t *testing.T) {
 		t.Error("what was in flight ended with the term")
 	}
 	pr.slots <- struct{}{} // as step does
-	pr.abort(entry.serial, command.Unknown, ErrLeadershipLost)
+	pr.abort(entry.serial, command.Unknown, command.ErrLeadershipLost)
 	if !hasEnded(inflight) || inflight.Outcome != command.Unknown {
 		t.Errorf("what was in flight ended as %d", inflight.Outcome)
 	}
-	pr.abort(entry.serial, command.Unknown, ErrLeadershipLost) // completing it twice has no effect
+	pr.abort(entry.serial, command.Unknown, command.ErrLeadershipLost) // completing it twice has no effect
 	if pr.claim(entry.serial) != nil {
 		t.Error("a flight was ended and is still there to be applied")
 	}
@@ -172,11 +172,11 @@ func TestProposerTimeout(t *testing.T) {
 	n.Propose(p)
 	entry, _ := pr.nextEntry()
 	pr.slots <- struct{}{}
-	if pr.expireBefore(entry.proposedAt, ErrWriteTimeout); hasEnded(p) {
+	if pr.expireBefore(entry.proposedAt, command.ErrWriteTimeout); hasEnded(p) {
 		t.Error("ended at its deadline, not after")
 	}
-	pr.expireBefore(entry.proposedAt.Add(1), ErrWriteTimeout)
-	if !hasEnded(p) || p.Outcome != command.Unknown || !errors.Is(p.Err, ErrWriteTimeout) {
+	pr.expireBefore(entry.proposedAt.Add(1), command.ErrWriteTimeout)
+	if !hasEnded(p) || p.Outcome != command.Unknown || !errors.Is(p.Err, command.ErrWriteTimeout) {
 		t.Errorf("outcome %d, %v", p.Outcome, p.Err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // reader implements the read-index protocol (Raft thesis, section 6.4). A linearizable read needs proof that this
@@ -59,7 +61,7 @@ type readWaiter struct {
 func (n *Node) ConfirmRead() error {
 	l := n.serving.Load()
 	if l == nil {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	index := n.commitIndex()
 	if err := n.confirmLeadership(l); err != nil {
@@ -74,7 +76,7 @@ func (n *Node) ConfirmRead() error {
 func (n *Node) ConfirmReadAsync(done func(error)) {
 	l := n.serving.Load()
 	if l == nil {
-		done(ErrNotLeader)
+		done(command.ErrNotLeader)
 		return
 	}
 	index := n.commitIndex()
@@ -103,11 +105,11 @@ func (n *Node) awaitApplied(l *leaderTerm, index uint64) error {
 	case <-applied:
 		return nil
 	case <-l.done:
-		return ErrNotLeader
+		return command.ErrNotLeader
 	case <-n.failing:
-		return ErrFailed
+		return command.ErrFailed
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 }
 
@@ -127,7 +129,7 @@ func (rd *reader) join(l *leaderTerm, done func(error)) {
 	rd.mu.Lock()
 	if rd.closed {
 		rd.mu.Unlock()
-		done(ErrClosed)
+		done(command.ErrClosed)
 		return
 	}
 	rd.next = append(rd.next, readWaiter{l, done})
@@ -158,7 +160,7 @@ func (rd *reader) begin(reads []readWaiter) {
 	switch l := rd.n.serving.Load(); {
 	case reads == nil:
 	case l == nil:
-		rd.finish(reads, ErrNotLeader)
+		rd.finish(reads, command.ErrNotLeader)
 	default:
 		rd.n.newReadRound(l, func(err error) { rd.finish(reads, err) }).start()
 	}
@@ -183,7 +185,7 @@ func (rd *reader) close() {
 	rd.next, rd.closed = nil, true
 	rd.mu.Unlock()
 	for _, r := range reads {
-		r.done(ErrClosed)
+		r.done(command.ErrClosed)
 	}
 }
 
@@ -192,7 +194,7 @@ func (rd *reader) close() {
 func (n *Node) ConfirmLease() error {
 	l := n.serving.Load()
 	if l == nil {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	index := n.commitIndex()
 	if !n.leaseHolds(l) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -24,7 +25,7 @@ func (n *Node) ConfirmFollowerRead(ctx context.Context) error {
 func (n *Node) requestReadIndex(ctx context.Context) (uint64, error) {
 	leader, known := n.leaderTarget()
 	if !known {
-		return 0, ErrLeaderUnknown
+		return 0, command.ErrLeaderUnknown
 	}
 	resp, err := n.call(ctx, leader, methodReadIndex, nil)
 	if err != nil {
@@ -40,7 +41,7 @@ func (n *Node) requestReadIndex(ctx context.Context) (uint64, error) {
 func (n *Node) handleReadIndex(peer transport.Identity, _ []byte) ([]byte, error) {
 	l := n.serving.Load()
 	if l == nil {
-		return nil, ErrNotLeader
+		return nil, command.ErrNotLeader
 	}
 	// The follower expires keys by log time, which only advances with new entries.
 	if n.machine.NeedsTick(n.LogTime()) {
@@ -64,8 +65,8 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	case <-ch:
 		return nil
 	case <-ctx.Done():
-		return ErrReadTimeout
+		return command.ErrReadTimeout
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 }

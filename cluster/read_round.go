@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -58,7 +59,7 @@ func (t *readRound) start() {
 		t.done(t.n.checkTerm(t.l))
 		return
 	case len(t.peers) < t.need:
-		t.done(ErrNotConfirmed)
+		t.done(command.ErrNotConfirmed)
 		return
 	}
 	if t.n.reader.leaseWanted.Swap(false) {
@@ -141,7 +142,7 @@ func (t *readRound) record(sent time.Duration, commit uint64, resp []byte, peer 
 		t.n.reader.extendLease(t)
 		t.done(t.n.checkTerm(t.l))
 	case lost:
-		t.done(ErrNotConfirmed)
+		t.done(command.ErrNotConfirmed)
 	case !ok:
 		t.askRest()
 	}
@@ -150,7 +151,7 @@ func (t *readRound) record(sent time.Duration, commit uint64, resp []byte, peer 
 // checkTerm verifies that this node still serves the term l.
 func (n *Node) checkTerm(l *leaderTerm) error {
 	if n.serving.Load() != l || n.raft.CurrentTerm() != l.term {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	return nil
 }

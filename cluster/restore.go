@@ -85,9 +85,9 @@ func (n *Node) Restoring() RestoreProgress {
 func (n *Node) Restore(s fsm.RestoreStep, part []byte) (command.Outcome, error) {
 	switch {
 	case !n.Leading():
-		return command.Refused, ErrNotLeader
+		return command.Refused, command.ErrNotLeader
 	case len(part) > RestorePartBytesMax:
-		return command.Refused, fmt.Errorf("%w: a part of %d bytes exceeds the maximum of %d", ErrTooLarge, len(part), RestorePartBytesMax)
+		return command.Refused, fmt.Errorf("%w: a part of %d bytes exceeds the maximum of %d", command.ErrTooLarge, len(part), RestorePartBytesMax)
 	case s.Bytes > RestoreBytesMax:
 		return command.Refused, fmt.Errorf("a backup of %d bytes exceeds the maximum of %d", s.Bytes, int64(RestoreBytesMax))
 	case s.Op != fsm.RestoreDrop:

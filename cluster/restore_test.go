@@ -123,10 +123,10 @@ func TestRestoreRefused(t *testing.T) {
 		fill(s, "a", 30)
 		file := backupFrom(t, s.WaitLeader())
 		n, f := s.WaitLeader().Node(), follower(s).Node()
-		if o, err := f.Restore(fsm.RestoreStep{Op: fsm.RestoreBegin, ID: 1, Bytes: 1}, nil); o != command.Refused || !errors.Is(err, cluster.ErrNotLeader) {
+		if o, err := f.Restore(fsm.RestoreStep{Op: fsm.RestoreBegin, ID: 1, Bytes: 1}, nil); o != command.Refused || !errors.Is(err, command.ErrNotLeader) {
 			t.Errorf("on a follower: %v, %v", o, err)
 		}
-		if o, err := n.Restore(fsm.RestoreStep{Op: fsm.RestorePart, ID: 1}, make([]byte, cluster.RestorePartBytesMax+1)); o != command.Refused || !errors.Is(err, cluster.ErrTooLarge) {
+		if o, err := n.Restore(fsm.RestoreStep{Op: fsm.RestorePart, ID: 1}, make([]byte, cluster.RestorePartBytesMax+1)); o != command.Refused || !errors.Is(err, command.ErrTooLarge) {
 			t.Errorf("a long part: %v, %v", o, err)
 		}
 		if o, err := n.Restore(fsm.RestoreStep{Op: fsm.RestoreBegin, ID: 1, Bytes: cluster.RestoreBytesMax + 1}, nil); o != command.Refused || err == nil {

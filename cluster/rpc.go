@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -71,7 +72,7 @@ func (n *Node) callUntil(ctx context.Context, deadline time.Time, to transport.T
 	case <-ctx.Done():
 		r.err = ctx.Err()
 	case <-n.closing:
-		r.err = ErrClosed
+		r.err = command.ErrClosed
 	}
 	return r.resp, r.peer, r.err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -75,7 +76,7 @@ func (f *rpcFilter) handle(rpc raft.RPC) {
 		}
 	}
 	if f.n.logs.Flush() != nil {
-		rpc.Respond(nil, ErrFailed)
+		rpc.Respond(nil, command.ErrFailed)
 		return
 	}
 	if err := f.n.identifySender(rpc.Command); err != nil {
@@ -109,7 +110,7 @@ func (f *rpcFilter) handle(rpc raft.RPC) {
 		rpc = f.n.interceptVote(rpc, req)
 	}
 	if !f.deliver(rpc) {
-		rpc.Respond(nil, ErrFailed)
+		rpc.Respond(nil, command.ErrFailed)
 	}
 }
 

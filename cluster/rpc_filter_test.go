@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 func nodeWithFilter() *Node {
@@ -58,7 +59,7 @@ func TestUndeliveredRPCIsAnswered(t *testing.T) {
 	late, passedToo := pass()
 	<-passedToo
 	for _, answer := range []<-chan raft.RPCResponse{waiting, late} {
-		if a := <-answer; a.Error != ErrFailed {
+		if a := <-answer; a.Error != command.ErrFailed {
 			t.Error(a)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -48,7 +49,7 @@ func MustSync(l *raft.Log) bool {
 // applied. A concurrent step may still make it void, so the caller must look for its effect in Machine.Slots.
 func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	if !n.Leading() {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	if changes, err := n.machine.CheckSlots(step); err != nil || !changes {
 		return err
@@ -64,7 +65,7 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 		return err
 	}
 	if len(body)+len(data) > entryBytesLimit {
-		return ErrTooLarge
+		return command.ErrTooLarge
 	}
 	if n.machine.Level() < fsm.LevelShards {
 		return n.becomeShard(body)

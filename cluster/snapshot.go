@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // snapshot adapts fsm.Snapshot to raft.FSMSnapshot.
@@ -139,7 +140,7 @@ func (n *Node) Snapshot() error {
 			return err
 		}
 		if !sleep(snapshotRetry, n.closing, nil) {
-			return ErrClosed
+			return command.ErrClosed
 		}
 	}
 }

@@ -93,7 +93,7 @@ func TestTransactionsOnAllReplicas(t *testing.T) {
 		s.WaitConverged()
 		exec := func(m *simtest.Member, key string, want string) {
 			t.Helper()
-			ws := m.Node().Machine().Watch(0, [][]byte{[]byte(key)})
+			ws := m.Node().Machine().Watch(0, [][]byte{[]byte(key)}, 0)
 			if want == "[_*]" {
 				s.MustWrite("SET", key, "changed")
 			}

@@ -37,7 +37,7 @@ func TestStalledLeader(t *testing.T) {
 				if took := time.Since(stalled); took > testStallLimit+500*time.Millisecond {
 					t.Errorf("it took %s", took)
 				}
-				if !errors.Is(l.Fatal(), cluster.ErrFailed) {
+				if !errors.Is(l.Fatal(), command.ErrFailed) {
 					t.Errorf("reason: %v", l.Fatal())
 				}
 				for i, f := range inflight {
@@ -52,7 +52,7 @@ func TestStalledLeader(t *testing.T) {
 				}
 				s.MustWrite("SET", "after", "v")
 				if keep {
-					if w := l.Write("SET", "late", "v"); w.Outcome != command.Refused || !errors.Is(w.Err, cluster.ErrFailed) {
+					if w := l.Write("SET", "late", "v"); w.Outcome != command.Refused || !errors.Is(w.Err, command.ErrFailed) {
 						t.Errorf("a write to the failed node: %+v", w)
 					}
 					if got, err := l.Read(simtest.Strong, "GET", "after"); err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -20,13 +21,13 @@ const transferAttempts = 3
 // refused as on any follower. On success this node no longer leads.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	if !n.Leading() {
-		return ErrNotLeader
+		return command.ErrNotLeader
 	}
 	if id == n.cfg.NodeID {
 		return nil
 	}
 	if !n.transferring.CompareAndSwap(false, true) {
-		return ErrTransferInProgress
+		return command.ErrTransferInProgress
 	}
 	defer n.transferring.Store(false)
 	n.pipelines.keepAwake(true)
@@ -184,7 +185,7 @@ func (n *Node) AcquireLeadership(ctx context.Context) error {
 	}
 	for !n.Leading() {
 		if !n.sleep(ctx, n.cfg.Profile.Suspicion/20) {
-			return cmp.Or(ctx.Err(), ErrClosed)
+			return cmp.Or(ctx.Err(), command.ErrClosed)
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // votePromise is the basis of lease reads: at its leader's request, a voter helps elect no other node for a while. It
@@ -63,7 +65,7 @@ func (t guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddres
 	req := *args
 	req.LeadershipTransfer = args.LeadershipTransfer && t.n.transferTerm.Load() == args.Term
 	if !req.LeadershipTransfer && !t.n.awaitPromise() {
-		return ErrClosed
+		return command.ErrClosed
 	}
 	return t.peerTransport.RequestVote(id, target, &req, resp)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
@@ -93,8 +94,8 @@ func (n *Node) wait(f raft.Future) error {
 	case err := <-done:
 		return err
 	case <-t.C:
-		return ErrWriteTimeout
+		return command.ErrWriteTimeout
 	case <-n.closing:
-		return ErrClosed
+		return command.ErrClosed
 	}
 }

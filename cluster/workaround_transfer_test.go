@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -70,7 +70,7 @@ func TestStuckTransferFlag(t *testing.T) {
 				stuck++
 			}
 			s.MustWrite("SET", "k", "v")
-			if l.Fatal() != nil && !errors.Is(l.Fatal(), cluster.ErrFailed) {
+			if l.Fatal() != nil && !errors.Is(l.Fatal(), command.ErrFailed) {
 				t.Error(l.Fatal())
 			}
 		})

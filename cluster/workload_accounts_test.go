@@ -66,7 +66,7 @@ func (w *workload) compareAndSwap() {
 	if n == nil {
 		return
 	}
-	ws := n.Machine().Watch(0, [][]byte{[]byte("swapped")})
+	ws := n.Machine().Watch(0, [][]byte{[]byte("swapped")}, 0)
 	got, err := m.Read(simtest.Strong, "GET", "swapped")
 	if err != nil {
 		return

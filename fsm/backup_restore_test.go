@@ -111,7 +111,7 @@ func TestRestoreBreaksWatches(t *testing.T) {
 	r.run("SET", "k", "old")
 	file := backupOf(t, r.m[0])
 	m := r.m[0]
-	watches := m.Watch(0, words("k", "absent"))
+	watches := m.Watch(0, words("k", "absent"), 0)
 	stageBackup(t, r, 1, file)
 	if !m.WatchesHold(watches) {
 		t.Fatal("staging a backup broke a WATCH")
@@ -120,7 +120,7 @@ func TestRestoreBreaksWatches(t *testing.T) {
 	if m.WatchesHold(watches[:1]) || m.WatchesHold(watches[1:]) {
 		t.Error("a WATCH from before the restore holds")
 	}
-	watches = m.Watch(0, words("k", "absent"))
+	watches = m.Watch(0, words("k", "absent"), 0)
 	r.run("SET", "other", "1")
 	if !m.WatchesHold(watches) {
 		t.Error("a WATCH from after it does not")

@@ -105,7 +105,7 @@ func TestWatchIgnoresEncodingChange(t *testing.T) {
 		m := New()
 		execute(t, m, before)
 		m.Snapshot()
-		w := m.Watch(0, words("k"))
+		w := m.Watch(0, words("k"), 0)
 		execute(t, m, line)
 		if !m.WatchesHold(w) {
 			t.Errorf("%s, WATCH k, %s: the watch does not hold", before, line)

@@ -81,7 +81,7 @@ func TestWatchSeesWhatCommandsDo(t *testing.T) {
 	} {
 		m := New()
 		execute(t, m, tc.before)
-		w := m.Watch(0, words("k"))
+		w := m.Watch(0, words("k"), 0)
 		call(t, m, strings.Split(tc.between, " ")...) // a trailing space makes an empty argument
 		got := replytest.Render(applyUnit(t, m, command.AppendTxn(nil, w, []command.Call{callOf("GET", "exec")})))
 		if (got == aborted) != (tc.want == aborted) {
@@ -99,7 +99,7 @@ func TestWatchOfAStaleKey(t *testing.T) {
 	}{{0, false}, {deadline - 1, false}, {deadline, true}} {
 		m := New()
 		execute(t, m, "SET k v PXAT "+strconv.FormatInt(deadline, 10))
-		w := m.WatchAt(0, words("k"), tc.clock)
+		w := m.Watch(0, words("k"), tc.clock)
 		applyNext(t, m, rawEntry(EntryTick, deadline, ""))
 		if got := m.WatchesHold(w); got != tc.holds {
 			t.Errorf("watched at %d, with the deadline at %d: EXEC runs: %t", tc.clock, deadline, got)

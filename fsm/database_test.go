@@ -12,7 +12,7 @@ import (
 func TestMissingDatabase(t *testing.T) {
 	m := New()
 	applyNext(t, m, rawEntry(EntryInit, 0, genesis(t, 4)))
-	watches := m.Watch(10, words("k"))
+	watches := m.Watch(10, words("k"), 0)
 	if len(watches) != 1 || m.WatchesHold(watches) {
 		t.Errorf("a watched key of no database: %+v holds", watches)
 	}

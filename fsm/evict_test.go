@@ -122,7 +122,7 @@ func TestVictimsInUseStay(t *testing.T) {
 	r.applyLines(EntryCalls, "SET kept 1", "SET renewed 1", "SET gone 1", "SET expired 1 PX 5")
 	r.setEviction(engine.Eviction{Limit: 1, Policy: engine.EvictRandom, Samples: 5})
 	victims := r.m[0].EvictionCandidates(r.now, 1)
-	watched := r.m[0].Watch(0, words("gone"))
+	watched := r.m[0].Watch(0, words("gone"), 0)
 	r.applyLines(EntryCalls, "APPEND kept x", "DEL renewed", "SET renewed 1")
 	r.now += 10
 	*emitted = nil

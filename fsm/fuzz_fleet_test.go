@@ -99,9 +99,9 @@ func (fl *fleet) watch(p *program) {
 	for i := range keys {
 		keys[i] = []byte(fuzzKeys[p.below(len(fuzzKeys))])
 	}
-	ws := fl.leader.Watch(db, keys)
+	ws := fl.leader.Watch(db, keys, 0)
 	for i, m := range fl.replicas() {
-		if got := m.Watch(db, keys); !reflect.DeepEqual(got, ws) {
+		if got := m.Watch(db, keys, 0); !reflect.DeepEqual(got, ws) {
 			fl.fatal("replica %d watches %+v, the leader %+v", i, got, ws)
 		}
 		if holds, want := m.WatchesHold(fl.watches), fl.leader.WatchesHold(fl.watches); holds != want {

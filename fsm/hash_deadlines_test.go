@@ -237,7 +237,7 @@ func TestReadsWaitForFields(t *testing.T) {
 			t.Errorf("%s waits for a field that it does not look at", words)
 		}
 	}
-	ws := m.Watch(0, words("h"))
+	ws := m.Watch(0, words("h"), 0)
 	if m.ViewTxn(ws, []command.Call{callOf("HGET", "h", "g")}, command.ReadOptions{Clock: testTime + 10, LeaderClock: true}, &replytest.Recorder{}) {
 		t.Error("a watch of a hash does not wait for its fields")
 	}
@@ -247,7 +247,7 @@ func TestReadsWaitForFields(t *testing.T) {
 func TestWatchesOfFields(t *testing.T) {
 	m := New()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"HSET", "h", "f", "v", "g", "w"}, []string{"HPEXPIRE", "h", "10", "FIELDS", "1", "f"}))
-	before, ahead := m.Watch(0, words("h")), m.WatchAt(0, words("h"), testTime+10)
+	before, ahead := m.Watch(0, words("h"), 0), m.Watch(0, words("h"), testTime+10)
 	if !m.WatchesHold(before) || m.WatchesHold(ahead) {
 		t.Errorf("before the deadline: %t, %t", m.WatchesHold(before), m.WatchesHold(ahead))
 	}

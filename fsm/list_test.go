@@ -57,7 +57,7 @@ func TestWatchSeesWhatListCommandsDo(t *testing.T) {
 		m := New()
 		execute(t, m, "RPUSH k a b")
 		execute(t, m, "RPUSH x a b")
-		w := m.Watch(0, words("k"))
+		w := m.Watch(0, words("k"), 0)
 		execute(t, m, line)
 		if held := m.core.WatchesHold(w); held == changes {
 			t.Errorf("%s: a WATCH of k holds: %t", line, held)

@@ -16,7 +16,7 @@ func TestShardRefusesKeysOfOtherSlots(t *testing.T) {
 	r, p := foundedReplicas(t)
 	r.run("SET", "a", "1")
 	r.run("RPUSH", "b", "1")
-	watchA := r.m[0].Watch(0, words("a"))
+	watchA := r.m[0].Watch(0, words("a"), 0)
 	p.release(slotsOfKeys("a"))
 	seq := r.m[0].core.Seq
 	for _, c := range [][2]string{
@@ -34,7 +34,7 @@ func TestShardRefusesKeysOfOtherSlots(t *testing.T) {
 	replyHas(t, r.transact(nil, "SET c 1", "FLUSHALL"), "TRYAGAIN")
 	replyHas(t, r.transact(watchA, "SET a 1"), "TRYAGAIN")
 	replyHas(t, r.transact(watchA, "SET c 1"), "(nil")
-	replyHas(t, r.transact(r.m[0].Watch(0, words("a")), "SET c 1"), "(nil")
+	replyHas(t, r.transact(r.m[0].Watch(0, words("a"), 0), "SET c 1"), "(nil")
 	if r.m[0].core.Seq != seq {
 		t.Error("a refused unit changed a key")
 	}
@@ -110,14 +110,14 @@ func TestWatchFailsOnceItsSlotHasLeft(t *testing.T) {
 	r.run("SET", "a", "1")
 	r.run("SET", "b", "1")
 	for _, set := range []slots.Set{slotsOfKeys("a"), slotsOfKeys("a"), slots.All()} {
-		moved, others := r.m[0].Watch(0, words("a", "{a}absent")), r.m[0].Watch(0, words("b", "c"))
+		moved, others := r.m[0].Watch(0, words("a", "{a}absent"), 0), r.m[0].Watch(0, words("b", "c"), 0)
 		p.release(set)
-		moved = append(moved, r.m[0].Watch(0, words("a", "{a}absent"))...)
+		moved = append(moved, r.m[0].Watch(0, words("a", "{a}absent"), 0)...)
 		p.observe(nil)
 		for i := range moved {
 			replyHas(t, r.transact(moved[i:i+1], "GET a"), "(nil")
 		}
-		replyHas(t, r.transact(r.m[0].Watch(0, words("a", "{a}absent")), "GET a"), `["1"]`)
+		replyHas(t, r.transact(r.m[0].Watch(0, words("a", "{a}absent"), 0), "GET a"), `["1"]`)
 		if set != slots.All() {
 			replyHas(t, r.transact(others, "GET b"), `["1"]`)
 		}

@@ -80,7 +80,7 @@ func TestWatchSeesEntriesOnly(t *testing.T) {
 			if snapshot {
 				m.Snapshot()
 			}
-			w := m.Watch(0, words("s"))
+			w := m.Watch(0, words("s"), 0)
 			execute(t, m, line)
 			if m.WatchesHold(w) != holds {
 				t.Errorf("%s: the watch holds: %t (after a snapshot: %t)", line, !holds, snapshot)

@@ -158,12 +158,10 @@ func (m *Machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
 	engine.Run(tx, c, r)
 }
 
-// Watch returns the current state of each key, for EXEC to compare.
-func (m *Machine) Watch(db int, keys [][]byte) []command.Watch { return m.WatchAt(db, keys, 0) }
-
-// WatchAt returns the state of each key at the leader's time. A key that has expired by then counts as absent even if
-// log time lags, because the entry of the following EXEC cannot be stamped earlier.
-func (m *Machine) WatchAt(db int, keys [][]byte, clock int64) []command.Watch {
+// Watch returns the state of each key, for EXEC to compare. clock is the leader's time, or 0 on a follower. A key that
+// has expired by then counts as absent even if log time lags, because the entry of the following EXEC cannot be stamped
+// earlier.
+func (m *Machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	ws := make([]command.Watch, len(keys))

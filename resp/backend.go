@@ -136,6 +136,6 @@ type Replica struct {
 	// A witness votes but serves no clients.
 	Witness bool
 	Online  bool
-	Offset  uint64
+	Applied uint64
 	Lag     time.Duration
 }

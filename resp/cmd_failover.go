@@ -250,7 +250,7 @@ func (s *Server) awaitSync(ctx context.Context, target string) error {
 			return errNoLongerLeads
 		}
 		for _, r := range s.replicas() {
-			if r.Online && r.Voter && r.Offset >= index && (target == "" || r.RespAddr == target) {
+			if r.Online && r.Voter && r.Applied >= index && (target == "" || r.RespAddr == target) {
 				return nil
 			}
 		}

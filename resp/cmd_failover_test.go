@@ -33,7 +33,7 @@ func TestFailoverRefusals(t *testing.T) {
 	voteless.replicas = voteless.replicas[1:]
 	noVoter := newRoleServer(t, voteless).dial()
 	behind := fakeLeader()
-	behind.replicas[0].Offset = 3 // the log begins at 11
+	behind.replicas[0].Applied = 3 // the log begins at 11
 	snapshotting := newRoleServer(t, behind).dial()
 
 	for _, c := range []struct {
@@ -102,7 +102,7 @@ func TestFailover(t *testing.T) {
 // lagging is a leader whose only voter is behind.
 func lagging() *fakeRoles {
 	f := fakeLeader()
-	f.replicas[0].Offset = 40
+	f.replicas[0].Applied = 40
 	return f
 }
 
@@ -114,7 +114,7 @@ func TestFailoverWaitsForSync(t *testing.T) {
 	}
 	f.await(t, "the replicas are asked", func(f *fakeRoles) bool { return f.waiting > 0 })
 	s.expectPhase("waiting-for-sync")
-	f.set(func(f *fakeRoles) { f.replicas[0].Offset = 100 })
+	f.set(func(f *fakeRoles) { f.replicas[0].Applied = 100 })
 	f.await(t, "the hand-over", func(f *fakeRoles) bool { return len(f.asked) > 0 })
 	s.expectPhase("no-failover")
 	if f.asked[0] != "handover " { // the node chooses

@@ -24,7 +24,7 @@ repl_backlog_first_byte_offset:11
 repl_backlog_histlen:90
 `
 	behind := fakeLeader()
-	behind.replicas[0].Offset, behind.replicas[0].Lag = 9, 2*time.Second
+	behind.replicas[0].Applied, behind.replicas[0].Lag = 9, 2*time.Second
 	behind.replicas[1].Online = false
 	down := fakeFollower()
 	down.linkUp, down.leader = false, ""

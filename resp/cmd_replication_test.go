@@ -21,7 +21,7 @@ func TestRole(t *testing.T) {
 	elect := fakeFollower() // raft's leader, but not serving yet
 	elect.node.LeaderID = "n2"
 	behind := fakeLeader()
-	behind.replicas[0].Offset = 9 // the log begins at 11
+	behind.replicas[0].Applied = 9 // the log begins at 11
 	for name, c := range map[string]struct {
 		f    *fakeRoles
 		want string
@@ -148,7 +148,7 @@ func TestWait(t *testing.T) {
 			t.Errorf("%s = %q, want %q", step.args, got, step.want)
 		}
 	}
-	f.set(func(f *fakeRoles) { f.replicas[0].Offset = 101 })
+	f.set(func(f *fakeRoles) { f.replicas[0].Applied = 101 })
 	if got := do(t, c, "WAIT", "1", "0"); got != "1" {
 		t.Error(got)
 	}
@@ -185,7 +185,7 @@ func TestWaitEnds(t *testing.T) {
 		want string
 	}{
 		"the replicas follow": {func(_ *roleServer, f *fakeRoles) {
-			f.set(func(f *fakeRoles) { f.replicas[0].Offset, f.replicas[1].Offset = 101, 101 })
+			f.set(func(f *fakeRoles) { f.replicas[0].Applied, f.replicas[1].Applied = 101, 101 })
 		}, "2"},
 		"leadership is lost": {func(s *roleServer, f *fakeRoles) {
 			f.set(func(f *fakeRoles) { f.leading = false })

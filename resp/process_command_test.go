@@ -120,7 +120,7 @@ func TestLeaderClientsKeepLinearizableReads(t *testing.T) {
 // A witness is listed as a Sentinel, but never as a node that serves data.
 func TestWitnessIsNoReplica(t *testing.T) {
 	f := fakeLeader()
-	f.replicas = append(f.replicas, Replica{ID: "w1", RespAddr: "127.0.0.1:4", Voter: true, Witness: true, Online: true, Offset: 100})
+	f.replicas = append(f.replicas, Replica{ID: "w1", RespAddr: "127.0.0.1:4", Voter: true, Witness: true, Online: true, Applied: 100})
 	c := unservedConn(t, f)
 	top := c.srv.topology()
 	if all, up := top.Voters(); len(top.Nodes) != 4 || all != 3 || up != 3 {

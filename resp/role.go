@@ -49,7 +49,7 @@ func viewReplica(r Replica, firstIndex uint64) (info.Replica, bool) {
 	if !r.Online || r.RespAddr == "" {
 		return info.Replica{}, false
 	}
-	v := info.Replica{Online: r.Offset+1 >= firstIndex, Offset: r.Offset, Lag: r.Lag, Voter: r.Voter}
+	v := info.Replica{Online: r.Applied+1 >= firstIndex, Offset: r.Applied, Lag: r.Lag, Voter: r.Voter}
 	v.Host, v.Port = topology.SplitAddr(r.RespAddr)
 	return v, true
 }
@@ -104,7 +104,7 @@ func (s *Server) topology() *topology.View {
 		if r.RespAddr == "" {
 			continue // It has not announced its address yet.
 		}
-		n := topology.Node{ID: topology.NodeID(r.ID), Master: leader == r.ID, Voter: r.Voter, Witness: r.Witness, Up: r.Online, Offset: r.Offset, Lag: r.Lag}
+		n := topology.Node{ID: topology.NodeID(r.ID), Master: leader == r.ID, Voter: r.Voter, Witness: r.Witness, Up: r.Online, Offset: r.Applied, Lag: r.Lag}
 		switch {
 		case n.Master: // The leader's heartbeats show whether it is up.
 			n.Up, n.Lag = led, t.LastContact

@@ -62,8 +62,8 @@ func fakeLeader() *fakeRoles {
 		RaftAddr: "127.0.0.1:11", RespAddr: "127.0.0.1:1", LogStore: "wal", LogTimeMillis: 5,
 	}
 	f.replicas = []Replica{
-		{ID: "n2", RespAddr: "127.0.0.1:2", RaftAddr: "127.0.0.1:12", Voter: true, Online: true, Offset: 100, Lag: 1500 * time.Millisecond},
-		{ID: "n3", RespAddr: "127.0.0.1:3", Online: true, Offset: 99},
+		{ID: "n2", RespAddr: "127.0.0.1:2", RaftAddr: "127.0.0.1:12", Voter: true, Online: true, Applied: 100, Lag: 1500 * time.Millisecond},
+		{ID: "n3", RespAddr: "127.0.0.1:3", Online: true, Applied: 99},
 	}
 	return f
 }
@@ -163,7 +163,7 @@ func (f *fakeRoles) WaitReplicas(ctx context.Context, index uint64, want int) in
 	count := func() int {
 		n := 0
 		for _, r := range f.replicas {
-			if r.Offset >= index && (index > 0 || r.Online) {
+			if r.Applied >= index && (index > 0 || r.Online) {
 				n++
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -121,7 +121,7 @@ func (m *Manager) send(ctx context.Context, shard string, to transport.Target, m
 		case <-ctx.Done():
 			return nil, fmt.Errorf("call %s: %w", to, ctx.Err())
 		case <-m.ctx.Done():
-			return nil, cluster.ErrClosed
+			return nil, command.ErrClosed
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -83,7 +83,7 @@ func (v *mover) exportFor(req *pullRequest) (*export, error) {
 		e.idle.Reset(exportIdleMax)
 		return e, nil
 	case !v.m.node.Leading():
-		return nil, cluster.ErrNotLeader
+		return nil, command.ErrNotLeader
 	case e != nil || req.Seq != 1:
 		return nil, errNoExport
 	}

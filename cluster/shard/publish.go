@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -146,7 +145,7 @@ func (p *publisher) handle(peer transport.Identity, req []byte) ([]byte, error) 
 		return nil, errors.New("messages from an unknown shard")
 	}
 	if !p.m.node.Leading() {
-		return nil, cluster.ErrNotLeader
+		return nil, command.ErrNotLeader
 	}
 	r := receipt{binary.LittleEndian.Uint64(req), binary.LittleEndian.Uint64(req[8:])}
 	p.mu.Lock()

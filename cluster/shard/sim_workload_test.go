@@ -118,7 +118,7 @@ func (w *worker) swap(int64) {
 	if node == nil {
 		return
 	}
-	watches := node.Machine().Watch(0, [][]byte{[]byte(key)})
+	watches := node.Machine().Watch(0, [][]byte{[]byte(key)}, 0)
 	value, ok := w.get(simtest.Strong, key)
 	if !ok {
 		return

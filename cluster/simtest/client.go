@@ -196,7 +196,7 @@ func (s *Sim) MustWrite(words ...string) Write {
 	s.T.Helper()
 	end := time.Now().Add(electionLimit)
 	for {
-		w := Write{Outcome: command.Refused, Err: cluster.ErrLeaderUnknown}
+		w := Write{Outcome: command.Refused, Err: command.ErrLeaderUnknown}
 		if l := s.Leader(); l != nil {
 			w = l.Write(words...)
 		}

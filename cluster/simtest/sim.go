@@ -19,6 +19,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // SeedEnv is the environment variable that chooses the seed; LogEnv, if set, prints the nodes' logs.
@@ -308,11 +309,11 @@ func (s *Sim) Admin(req cluster.AdminRequest) {
 func (s *Sim) TryAdmin(req cluster.AdminRequest, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	err := cluster.ErrLeaderUnknown
+	err := command.ErrLeaderUnknown
 	for {
 		if m, n := s.leaderNode(); n != nil {
 			if err = n.Admin(ctx, req); m.Node() != n {
-				err = cluster.ErrClosed // A killed sole voter still commits, to a disk that no longer counts.
+				err = command.ErrClosed // A killed sole voter still commits, to a disk that no longer counts.
 			}
 			if err == nil {
 				return nil

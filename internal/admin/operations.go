@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
@@ -64,7 +65,7 @@ func Perform(ctx context.Context, a *client.Admin, op, node string) error {
 			}
 		}
 		// A node that has just started may not know the leader yet. Replies carry no code for that.
-		refused = refused && !strings.Contains(err.Error(), cluster.ErrLeaderUnknown.Error())
+		refused = refused && !strings.Contains(err.Error(), command.ErrLeaderUnknown.Error())
 		now, viewErr := a.AwaitLeader(ctx)
 		switch {
 		case viewErr != nil:

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -82,7 +83,7 @@ func TestOperationWhoseAnswerIsLost(t *testing.T) {
 		}, 2, ""},
 		{"the node does not know the leader yet", func(f *fakeCluster) string {
 			if f.asked == 1 {
-				return "-ERR " + cluster.ErrLeaderUnknown.Error() + "\r\n"
+				return "-ERR " + command.ErrLeaderUnknown.Error() + "\r\n"
 			}
 			return "+OK\r\n"
 		}, 2, ""},

@@ -45,9 +45,9 @@ func (b *backend) View(calls []command.Call, o command.ReadOptions, r command.Re
 
 func (b *backend) Watch(db int, keys [][]byte) []command.Watch {
 	if b.Node.Leading() {
-		return b.Machine.WatchAt(db, keys, b.Node.LogTime())
+		return b.Machine.Watch(db, keys, b.Node.LogTime())
 	}
-	return b.Machine.Watch(db, keys)
+	return b.Machine.Watch(db, keys, 0)
 }
 
 func (b *backend) LeaderAddr() string {
@@ -75,7 +75,7 @@ func (b *backend) Replicas() []resp.Replica {
 	in := b.Node.Replicas()
 	out := make([]resp.Replica, len(in))
 	for i, r := range in {
-		out[i] = resp.Replica{ID: r.ID, RespAddr: r.RespAddr, RaftAddr: r.RaftAddr, Voter: r.Voter, Witness: r.Witness, Online: r.Online, Offset: r.Applied, Lag: r.Lag}
+		out[i] = resp.Replica(r)
 	}
 	return out
 }
