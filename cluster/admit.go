@@ -21,13 +21,6 @@ func (n *Node) OutOfMemory() bool {
 	return over && !evictable && n.Leading()
 }
 
-// check starts evicting as soon as applied entries exceed the limit, so that the next write need not wait.
-func (ev *evictor) check() {
-	if over, evictable := ev.n.machine.OverMaxmemory(); over && evictable {
-		ev.signal()
-	}
-}
-
 // refusal is the reason for refusing client writes. Unless all is set, writes that need no memory are exempt.
 type refusal struct {
 	err error
@@ -59,8 +52,8 @@ func (pr *proposer) setRefusal(why *refusal) {
 		refused = pr.filterQueueLocked(func(p *command.Proposal) bool { return why.errFor(p.Body) == nil })
 	}
 	pr.mu.Unlock()
-	for _, p := range refused {
-		p.Finish(command.Refused, 0, why.err)
+	if why != nil {
+		refuseAll(refused, why.err)
 	}
 }
 

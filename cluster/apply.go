@@ -72,7 +72,9 @@ func (a *applier) applyAll(logs []*raft.Log) {
 	if err == nil {
 		a.advance(last)
 	}
-	a.n.evictor.check()
+	if over, evictable := a.m.OverMaxmemory(); over && evictable {
+		a.n.evictor.signal() // Evicting now saves the next write from waiting for it.
+	}
 	if s := a.m.TakeCheckpoint(); s != nil {
 		a.n.checker.submit(s)
 	}
@@ -121,32 +123,24 @@ func (a *applier) applyOne(batch fsm.Batch, l *raft.Log) error {
 		batch.Skip(l.Index)
 		return nil
 	}
-	var targets []fsm.Target
-	h, body, err := fsm.DecodeEntry(l.Data)
-	if err != nil {
-		return fmt.Errorf("index %d: %w", l.Index, err)
-	}
-	if batch.Void(h, body) {
-		batch.Skip(l.Index)
-		return nil
-	}
-	a.termBegan = a.termBegan || h.Kind == fsm.EntryTermStart
 	var entry *inflightEntry
-	if h.Origin == a.n.origin && h.Serial != 0 {
-		if entry = a.n.proposer.claim(h.Serial); entry != nil {
-			targets = entry.targets
+	err := batch.Apply(l.Index, l.Data, func(h fsm.EntryHeader) []fsm.Target {
+		a.termBegan = a.termBegan || h.Kind == fsm.EntryTermStart
+		if h.Origin == a.n.origin && h.Serial != 0 {
+			if entry = a.n.proposer.claim(h.Serial); entry != nil {
+				return entry.targets
+			}
 		}
-	}
-	if err := batch.ApplyDecoded(l.Index, h, body, targets); err != nil {
-		if entry != nil {
-			a.n.proposer.finish(entry, command.Unknown, 0, err)
-		}
-		return err
-	}
-	if entry != nil {
+		return nil
+	})
+	switch {
+	case entry == nil:
+	case err != nil:
+		a.n.proposer.finish(entry, command.Unknown, 0, err)
+	default:
 		a.claimed = append(a.claimed, claimedEntry{entry, l.Index})
 	}
-	return nil
+	return err
 }
 
 func (a *applier) err() error {

@@ -357,12 +357,6 @@ func (n *Node) Failed() error {
 	return nil
 }
 
-// View executes read commands on the applied state, whatever the node's role. The caller is responsible for confirming
-// the read first. See fsm.Machine.View.
-func (n *Node) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
-	return n.machine.View(calls, o, r)
-}
-
 // Machine returns the node's state machine, for reads and statistics.
 func (n *Node) Machine() *fsm.Machine { return n.machine }
 

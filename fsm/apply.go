@@ -35,32 +35,22 @@ func (b Batch) End() {
 // Skip advances the applied index past an entry that changes nothing here, such as a Raft configuration change.
 func (b Batch) Skip(index uint64) { b.m.core.Index = index }
 
-// Void reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
-// follower that sees a new term start in the log knows that its unapplied writes will never be applied.
-func (b Batch) Void(h EntryHeader, body []byte) bool {
-	if h.Kind != EntryForwarded {
-		return false
-	}
-	term, _, _, err := SplitForwarded(body)
-	return err == nil && term != b.m.cluster.terms[0].Term
-}
-
-// Apply decodes one entry and applies it, unless it is void. On the node that proposed the entry, targets receive the
-// replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must stop.
-func (b Batch) Apply(index uint64, data []byte, targets []Target) error {
+// Apply decodes one entry and applies it, unless it is void. Just before that it calls targetsOf, if not nil, to learn
+// who on this node receives the replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must
+// stop.
+func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Target) error {
 	h, body, err := DecodeEntry(data)
 	if err != nil {
 		return b.m.fail(index, err)
 	}
-	if b.Void(h, body) {
+	if b.m.void(h, body) {
 		b.Skip(index)
 		return nil
 	}
-	return b.ApplyDecoded(index, h, body, targets)
-}
-
-// ApplyDecoded applies an entry that the caller has already decoded and found not to be void.
-func (b Batch) ApplyDecoded(index uint64, h EntryHeader, body []byte, targets []Target) error {
+	var targets []Target
+	if targetsOf != nil {
+		targets = targetsOf(h)
+	}
 	if err := b.m.apply(index, h, body, targets); err != nil {
 		return b.m.fail(index, err)
 	}
@@ -68,6 +58,16 @@ func (b Batch) ApplyDecoded(index uint64, h EntryHeader, body []byte, targets []
 		b.m.exportChanges()
 	}
 	return nil
+}
+
+// void reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
+// follower that sees a new term start in the log knows that its unapplied writes will never be applied.
+func (m *Machine) void(h EntryHeader, body []byte) bool {
+	if h.Kind != EntryForwarded {
+		return false
+	}
+	term, _, _, err := SplitForwarded(body)
+	return err == nil && term != m.cluster.terms[0].Term
 }
 
 func (m *Machine) fail(index uint64, err error) error {
@@ -115,7 +115,7 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
 	b := m.Begin()
 	defer b.End()
-	return b.Apply(index, data, targets)
+	return b.Apply(index, data, func(EntryHeader) []Target { return targets })
 }
 
 func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) error {

@@ -162,7 +162,7 @@ func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
 		if how == Strong || how == Lease {
 			o.Clock, o.LeaderClock = p.node.LogTime(), true
 		}
-		ok := p.node.View([]command.Call{Call(words...)}, o, r)
+		ok := p.node.Machine().View([]command.Call{Call(words...)}, o, r)
 		if p.killed() {
 			return nil, ErrDown
 		}

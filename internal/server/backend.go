@@ -37,11 +37,6 @@ func (b *backend) Level() uint32                        { return uint32(b.Machin
 func (b *backend) Digest() (uint64, string)             { return b.Machine.DigestAt() }
 func (b *backend) SetClockOffset(d time.Duration) error { return b.s.clock.SetOffset(d) }
 func (b *backend) Snapshot() error                      { return b.Node.Snapshot() }
-func (b *backend) TransferInProgress() bool             { return b.Node.TransferInProgress() }
-
-func (b *backend) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
-	return b.Machine.View(calls, o, r)
-}
 
 func (b *backend) Watch(db int, keys [][]byte) []command.Watch {
 	if b.Node.Leading() {
