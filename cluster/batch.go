@@ -73,7 +73,7 @@ func (r *batchDelay) completed(answered, queued int, took time.Duration, now tim
 	switch gap := now.Add(-took).Sub(r.at); {
 	case gap < took/2:
 		streak = min(r.streak+1, batchStreakMax)
-	case gap < batchWaitMax: // A client that was late once has not changed its habits.
+	case gap < batchWaitMax: // One late write halves the streak instead of resetting it.
 		streak = r.streak / 2
 	}
 	*r = batchDelay{

@@ -68,7 +68,7 @@ func (c *consistencyChecker) applicable() bool {
 	return len(all) > 1 && !slices.ContainsFunc(all, func(m fsm.Member) bool { return m.Version != c.n.cfg.Version })
 }
 
-// submit queues the snapshot of the newest checkpoint, if any. It replaces one that is not hashed yet, because a node
+// submit queues the snapshot of the newest checkpoint. It replaces one that is not hashed yet, because a node
 // that catches up passes many checkpoints.
 func (c *consistencyChecker) submit(s *fsm.Snapshot) {
 	c.checkpointAt.Store(c.n.cfg.Clock.Now().UnixNano())

@@ -15,7 +15,7 @@ import (
 
 // Methods of node-to-node calls. The numbers are part of the protocol between nodes and never change.
 const (
-	methodProbe     = 1  // read index and lease: probeRequest -> probe, fixed binary
+	methodProbe     = 1  // read index and lease: probeRequest -> probeResponse, fixed binary
 	methodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse
 	methodAdmin     = 3  // an operation for the leader: JSON AdminRequest -> nothing
 	methodStatus    = 4  // nothing, or JSON true to include the dashboard -> JSON NodeStatus

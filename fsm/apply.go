@@ -158,15 +158,26 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		default:
 			m.core.Clients.OnRemoteBlocked(m.core.Blocked.Last, h.Origin)
 		}
-		if m.core.HasReadyKeys() {
-			m.serveReadyKeys(tx)
-		}
+		m.serveReadyKeys(tx)
 		if to.Reads != nil {
 			read = m.runPipelinedReads(to.Reads, read, to.Units-left, to.Reply)
 		}
 	}
 	m.counters.Add(tx)
 	return m.reader.err()
+}
+
+// serveReadyKeys retries the blocked calls and blocked reads whose keys the last unit has changed.
+func (m *Machine) serveReadyKeys(tx *engine.Tx) {
+	m.core.ServeBlocked(tx)
+	m.serveReads()
+}
+
+// serveReads retries the blocked reads whose keys have changed.
+func (m *Machine) serveReads() {
+	if m.core.BlockedReads.Any() {
+		m.core.BlockedReads.Serve(m.retryRead)
+	}
 }
 
 // runUnit executes one call or one transaction from the log. Its effects are propagated as one transaction.

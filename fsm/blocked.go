@@ -61,19 +61,6 @@ func (m *Machine) applyUnblock(body []byte, seed uint64) error {
 	return nil
 }
 
-// serveReadyKeys retries the blocked calls and blocked reads whose keys the last unit has changed.
-func (m *Machine) serveReadyKeys(tx *engine.Tx) {
-	m.core.ServeBlocked(tx)
-	m.serveReads()
-}
-
-// serveReads retries the blocked reads whose keys have changed.
-func (m *Machine) serveReads() {
-	if m.core.BlockedReads.Any() {
-		m.core.BlockedReads.Serve(m.retryRead)
-	}
-}
-
 func (m *Machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
 	tx := m.readTx(k.Options)
 	tx.Attempt, tx.Reads, tx.Ready = engine.AttemptRetry, false, key

@@ -23,37 +23,35 @@ const (
 // Machine is the state machine of one node. All methods may be called from any goroutine; Apply and Restore from one
 // at a time.
 type Machine struct {
-	// mu guards everything below. Apply, Restore and Snapshot hold it for writing, View for reading.
+	// mu guards the fields down to exports. Apply, Restore and Snapshot hold it for writing, View for reading.
 	mu   sync.RWMutex
 	core engine.State
 	catalog
-
 	// failed is set when an entry could not be applied completely. All reads are rejected from then on.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
 	reader unitReader
 	// writeTx is reused by every entry to avoid allocations.
-	writeTx engine.Tx
-	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
-	checkpoint atomic.Pointer[Snapshot]
-	// counters is atomic and needs no lock.
-	counters engine.AtomicCounters
-	// compiler caches compiled scripts and does its own locking.
-	compiler script.Compiler
-	// usage is the size of the dataset at the end of the last batch, for readers that take no lock.
-	usage struct {
-		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
-	}
-	// importing is the running import at the end of the last batch.
-	importing   atomic.Pointer[Import]
-	scriptStats scriptStats   // atomic
-	maxLevel    Level         // the highest level that this build supports
-	level       atomic.Uint32 // a copy of cluster.Level for readers that take no lock
+	writeTx  engine.Tx
+	maxLevel Level // the highest level that this build supports
 	// listenUsers is set by OnUsers.
 	listenUsers func(*acl.Users)
 	backups     backupCache
 	slotState   slotState
 	exports     []*SlotExport // those that have not been closed
+
+	// The other fields may be read without the lock. usage and importing are published at the end of each batch.
+	usage struct {
+		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
+	}
+	importing atomic.Pointer[Import]
+	level     atomic.Uint32 // a copy of cluster.Level
+	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
+	checkpoint  atomic.Pointer[Snapshot]
+	counters    engine.AtomicCounters
+	scriptStats scriptStats
+	// compiler caches compiled scripts and does its own locking.
+	compiler script.Compiler
 }
 
 // state is the replicated state: everything that a snapshot must carry.
@@ -146,7 +144,8 @@ func (m *Machine) Slots() *slots.State { return m.slotState.current.Load() }
 // currentImport returns the running import. It is stored with the current term and carried over to the next.
 func (c *clusterState) currentImport() *Import { return c.terms[0].Import }
 
-// Import returns the running import, or nil. The result is immutable. It takes no lock.
+// Import returns the import that was running at the end of the last batch, or nil. The result is immutable. It takes no
+// lock.
 func (m *Machine) Import() *Import { return m.importing.Load() }
 
 // TakeCheckpoint returns and clears the snapshot taken at the last EntryCompare. It returns nil if there is none.

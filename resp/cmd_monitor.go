@@ -93,10 +93,3 @@ func (c *conn) monitorTxn(t *txn) {
 		c.feedMonitors(q.spec, q.args, t.dbs[i])
 	}
 }
-
-// monitorPending shows the last of the calls in pending to monitors before it is executed.
-func (c *conn) monitorPending() {
-	p := &c.pending[len(c.pending)-1]
-	p.monitored = true
-	c.feedMonitors(p.spec, p.args, c.db)
-}

@@ -46,7 +46,7 @@ type conn struct {
 	reads   []command.Call
 	pending []pendingCall
 	results []wire.CallResult // scratch space of recordCalls
-	// readsDone is how many reads the last View executed. enough caches the method value replyBufferFull.
+	// readsDone is how many reads the last View executed. shouldStop caches the method value replyBufferFull.
 	readsDone  int
 	shouldStop func(executed int) bool
 	// inlineReadsMax is how many reads may join the next batch of writes.

@@ -88,7 +88,8 @@ func (q *readQueue) nextBatch() (batch []*conn) {
 	return batch
 }
 
-// confirm starts a confirmation if one is due. It owns the connections of its batch, and Close waits for those.
+// confirm starts a confirmation if one is due. Its callback owns the connections of the batch until it has answered
+// them, so Close waits for it by waiting for them.
 func (l *eventLoop) confirm(q *readQueue, start func(Backend, func(error))) {
 	batch := q.nextBatch()
 	if batch == nil {

@@ -282,12 +282,17 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 
 // propose submits writes. If leadership has just been transferred, they follow it.
 func (s *Server) propose(ps ...*command.Proposal) {
-	if s.hangups.count.Load() > 0 { // A blocked client that has left must not be served by these writes.
-		s.hangups.poll()
-	}
+	s.pollHangups()
 	forward := s.forwards()
 	for _, p := range ps {
 		p.Forward, p.ForwardAfterTransfer = forward, true
 	}
 	s.backend.Propose(ps...)
+}
+
+// pollHangups unblocks the clients that have left, so that later writes do not serve them.
+func (s *Server) pollHangups() {
+	if s.hangups.count.Load() > 0 {
+		s.hangups.poll()
+	}
 }

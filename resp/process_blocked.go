@@ -40,7 +40,7 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 	start, mark := time.Now(), c.w.Len()
 	c.beginBlocked(millis, c.prop)
 	ended := c.awaitProposal(millis)
-	c.srv.hangups.poll()
+	c.srv.pollHangups()
 	c.endBlocked()
 	if !ended {
 		c.detachProposal(spec, args)

@@ -102,6 +102,13 @@ func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
 	}
 }
 
+// monitorPending shows the last of the calls in pending to monitors before it is executed.
+func (c *conn) monitorPending() {
+	p := &c.pending[len(c.pending)-1]
+	p.monitored = true
+	c.feedMonitors(p.spec, p.args, c.db)
+}
+
 // monitorScripts shows a batch that contains scripts before it runs, so that each script precedes the commands it
 // calls.
 func (c *conn) monitorScripts() {

@@ -131,7 +131,8 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 	return true
 }
 
-// loopCommands are frequent connection commands that never wait. WATCH does, for the state machine's lock.
+// loopCommands are frequent connection commands that never wait. WATCH is left out because it takes the state machine's
+// lock.
 var loopCommands = map[string]bool{"ping": true, "multi": true, "unwatch": true}
 
 // tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch has to be answered first.
@@ -192,16 +193,6 @@ func isHTTP(name []byte) bool {
 
 // checkCommand returns the error text of the first check that fails, "" if all pass.
 func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
-	if text := c.checkCall(spec, args); text != "" {
-		return text
-	}
-	if text := c.checkMonitor(spec); text != "" {
-		return text
-	}
-	return c.checkBusy(spec, args)
-}
-
-func (c *conn) checkCall(spec *command.Spec, args [][]byte) string {
 	switch {
 	case spec == nil:
 		return command.ErrUnknownCommand(args)
@@ -242,13 +233,26 @@ func (c *conn) checkCall(spec *command.Spec, args [][]byte) string {
 			return text
 		}
 	}
-	if text := c.checkSubscriber(spec); text != "" || spec.Is(command.Write) {
+	if text := c.checkSubscriber(spec); text != "" {
 		return text
 	}
+	if text := c.checkRead(spec); text != "" {
+		return text
+	}
+	if text := c.checkMonitor(spec); text != "" {
+		return text
+	}
+	return c.checkBusy(spec, args)
+}
+
+// checkRead returns the reason why this node's data cannot be read now, or "".
+func (c *conn) checkRead(spec *command.Spec) string {
 	switch {
-	case spec.InFSM() && !spec.Is(command.Stale):
+	case !spec.InFSM() || spec.Is(command.Write):
+		return ""
+	case !spec.Is(command.Stale):
 		return c.checkStale()
-	case spec.InFSM() && !spec.Is(command.Loading) && !c.srv.backend.Leading():
+	case !spec.Is(command.Loading) && !c.srv.backend.Leading():
 		return c.checkLoading()
 	}
 	return ""

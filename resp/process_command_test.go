@@ -89,11 +89,11 @@ func TestUnknownAfterHalfAReply(t *testing.T) {
 func TestCommandOfALaterLevel(t *testing.T) {
 	c := unservedConn(t, fakeLeader())
 	spec := &command.Spec{Name: "later", Arity: 1, Flags: command.Write, Level: 1}
-	if text := c.checkCall(spec, [][]byte{[]byte("LATER")}); text != "ERR LATER works once every node of the cluster is upgraded" {
+	if text := c.checkCommand(spec, [][]byte{[]byte("LATER")}); text != "ERR LATER works once every node of the cluster is upgraded" {
 		t.Error(text)
 	}
 	spec.Level = 0
-	if text := c.checkCall(spec, [][]byte{[]byte("LATER")}); text != "" {
+	if text := c.checkCommand(spec, [][]byte{[]byte("LATER")}); text != "" {
 		t.Error(text)
 	}
 }

@@ -69,17 +69,3 @@ func NewDatabases(n int) []*store.Keyspace {
 func NewData(databases int) Data {
 	return Data{Created: new(CreationTable), Blocked: NewBlockedCalls(), DBs: NewDatabases(databases)}
 }
-
-// Counters are a node's keyspace statistics since its process started. They are not replicated.
-type Counters struct {
-	// Hits and Misses count the key lookups of read commands that this node answered. As in Redis, writes are not
-	// counted.
-	Hits, Misses uint64
-	// Expired counts the keys removed by expiry.
-	Expired uint64
-	// Evicted counts the keys removed by eviction.
-	Evicted uint64
-}
-
-// AtomicCounters are Counters that several goroutines add to.
-type AtomicCounters struct{ Hits, Misses, Expired, Evicted atomic.Uint64 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -233,17 +234,12 @@ func (tx *Tx) signalModifiedKey(key string) {
 
 // signalModifiedKeyBy notifies blocked calls and client tracking. by identifies the responsible client, or is nil.
 func (tx *Tx) signalModifiedKeyBy(by command.Reply, key string) {
-	if tx.State.Blocked.Waiters.Len() > 0 || tx.State.BlockedReads.count.Load() > 0 {
+	if tx.State.Blocked.Waiters.Len() > 0 || tx.State.BlockedReads.Any() {
 		tx.SignalKeyAsReady(key)
 	}
 	if tx.State.Events.Wanted&command.EventChange != 0 {
 		tx.State.Events.Queue(command.Event{Class: command.EventChange, DB: tx.DB, Key: strings.Clone(key), By: by})
 	}
-}
-
-// HasReadyKeys reports whether a modified key may have woken a blocked call or read.
-func (m *State) HasReadyKeys() bool {
-	return len(m.Blocked.ready) > 0 || m.BlockedReads.count.Load() > 0
 }
 
 func (tx *Tx) journalChange(key string) {
@@ -355,6 +351,20 @@ func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 	}
 	r.BulkString(s)
 }
+
+// Counters are a node's keyspace statistics since its process started. They are not replicated.
+type Counters struct {
+	// Hits and Misses count the key lookups of read commands that this node answered. As in Redis, writes are not
+	// counted.
+	Hits, Misses uint64
+	// Expired counts the keys removed by expiry.
+	Expired uint64
+	// Evicted counts the keys removed by eviction.
+	Evicted uint64
+}
+
+// AtomicCounters are Counters that several goroutines add to.
+type AtomicCounters struct{ Hits, Misses, Expired, Evicted atomic.Uint64 }
 
 // txCounters holds the counts of one Tx, so that atomic additions are paid per batch and not per key.
 type txCounters struct{ hits, misses, expired, Evicted uint64 }

@@ -6,6 +6,6 @@
 // older generation must be copied before it is modified. The order of keys, members and fields depends only on
 // replicated state and is the same on every node.
 //
-// The fields and methods of Item, Keyspace, PartWriter and engine.Tx name no concrete collection. Go compiles the
-// generic containers again in every package that can reach them, which takes about a second a package.
+// The fields and methods of Item, Keyspace, PartWriter, engine.State and engine.Tx name no concrete collection. Go
+// compiles the generic containers again in every package that can reach them, which takes about a second a package.
 package store

@@ -201,6 +201,45 @@ func (it *Item) Next() *Item {
 	return nil
 }
 
+// Expired reports whether the key, or every field of its hash, has expired at time now.
+func (it *Item) Expired(now int64) bool {
+	at := it.ExpiresAt()
+	return at != 0 && at <= now
+}
+
+// ExpiresAt returns when the key disappears: at its own deadline or with the last field of its hash, whichever is
+// earlier. It returns 0 for never.
+func (it *Item) ExpiresAt() int64 {
+	at := it.ExpireAt()
+	if h := UnpackedHash(it); h != nil {
+		if last := h.lastDeadline(); last != 0 && (at == 0 || last < at) {
+			return last
+		}
+	}
+	return at
+}
+
+// UnpackedHash returns the item's hash, or nil if it has another type or is packed. Packed hashes have no field
+// deadlines. The package comment says why this is not a method.
+func UnpackedHash(it *Item) *Hash {
+	if b := it.Big(); b != nil {
+		h, _ := b.Obj.(*Hash)
+		return h
+	}
+	return nil
+}
+
+// IndexedFieldDeadline returns the deadline under which the item is indexed in Keyspace.Fields, or 0.
+func (it *Item) IndexedFieldDeadline() int64 {
+	if h := UnpackedHash(it); h != nil && h.Deadlines != nil {
+		return h.Deadlines.indexedAt
+	}
+	return 0
+}
+
+// Packed reports whether the item holds a collection inline.
+func (it *Item) Packed() bool { return it.form&(formHash|formZSet) != 0 }
+
 // SetDeadline modifies an item of the current generation in place. It returns false if the item has no space for a
 // deadline.
 func (it *Item) SetDeadline(at int64) bool {
@@ -264,42 +303,3 @@ func UnsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), l
 
 // UnsafeBytes converts without copying. The result must not be modified.
 func UnsafeBytes(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
-
-// ExpiresAt returns when the key disappears: at its own deadline or with the last field of its hash, whichever is
-// earlier. It returns 0 for never.
-func (it *Item) ExpiresAt() int64 {
-	at := it.ExpireAt()
-	if h := UnpackedHash(it); h != nil {
-		if last := h.lastDeadline(); last != 0 && (at == 0 || last < at) {
-			return last
-		}
-	}
-	return at
-}
-
-// UnpackedHash returns the item's hash, or nil if it has another type or is packed. Packed hashes have no field
-// deadlines.
-func UnpackedHash(it *Item) *Hash {
-	if b := it.Big(); b != nil {
-		h, _ := b.Obj.(*Hash)
-		return h
-	}
-	return nil
-}
-
-// IndexedFieldDeadline returns the deadline under which the item is indexed in Keyspace.Fields, or 0.
-func (it *Item) IndexedFieldDeadline() int64 {
-	if h := UnpackedHash(it); h != nil && h.Deadlines != nil {
-		return h.Deadlines.indexedAt
-	}
-	return 0
-}
-
-// Expired reports whether the key, or every field of its hash, has expired at time now.
-func (it *Item) Expired(now int64) bool {
-	at := it.ExpiresAt()
-	return at != 0 && at <= now
-}
-
-// Packed reports whether the item holds a collection inline.
-func (it *Item) Packed() bool { return it.form&(formHash|formZSet) != 0 }
