@@ -125,7 +125,7 @@ func (pr *proposer) shouldFlushLocked() bool {
 	var left time.Duration
 	switch rtt := pr.n.networkDelay(); {
 	case len(pr.inflight) > 0 && rtt > 0:
-		left = pr.nextTurn.Sub(now) - timerResolution
+		left = pr.nextEntryAt.Sub(now) - timerResolution
 	case len(pr.inflight) > 0:
 		left = pr.n.cfg.BatchDelayMax - now.Sub(pr.oldest)
 	case rtt == 0:
@@ -141,16 +141,16 @@ func (pr *proposer) shouldFlushLocked() bool {
 // networkDelay is the round trip to the nearest majority, or 0 if that is less than networkDelayMin.
 func (n *Node) networkDelay() time.Duration { return time.Duration(n.quorumRTT.Load()) }
 
-// timerResolution is how late a timer may fire. An entry may be sent that much before its turn, because waiting for
+// timerResolution is how late a timer may fire. An entry may be sent that much before it is due, because waiting for
 // less would take as long.
 const timerResolution = time.Millisecond
 
-// takeTurnLocked schedules the entry that follows the one sent now. Between distant nodes entries overlap on the
-// network but not on the disks, so they are spaced by the disk's share of a commit, and spread evenly over the slots.
-func (pr *proposer) takeTurnLocked(now time.Time) {
-	gap := max((pr.commitTime-pr.n.networkDelay())/2, pr.commitTime/time.Duration(cap(pr.slots)))
-	early := min(max(pr.nextTurn.Sub(now), 0), timerResolution) // The average rate stays at one entry per gap.
-	pr.nextTurn = now.Add(early + min(gap, pr.n.cfg.BatchDelayMax))
+// scheduleNextLocked schedules the entry that follows the one sent now. Between distant nodes entries overlap on the
+// network but not on the disks, so they are spaced by the disk's share of a commit, and spread evenly over a commit.
+func (pr *proposer) scheduleNextLocked(now time.Time) {
+	gap := max((pr.commitTime-pr.n.networkDelay())/2, pr.commitTime/time.Duration(cap(pr.tokens)))
+	early := min(max(pr.nextEntryAt.Sub(now), 0), timerResolution) // The average rate stays at one entry per gap.
+	pr.nextEntryAt = now.Add(early + min(gap, pr.n.cfg.BatchDelayMax))
 }
 
 // idle reports whether no entry is expected soon that would carry the commit index to the followers. If recently

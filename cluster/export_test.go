@@ -18,15 +18,15 @@ func (n *Node) Raft() *raft.Raft { return n.raft }
 // PretendLease makes the node believe that it leads term and holds a lease for d.
 func (n *Node) PretendLease(term uint64, d time.Duration) {
 	n.serving.Store(&leaderTerm{term: term, done: make(chan struct{})})
-	n.reader.leaseMu.Lock()
-	defer n.reader.leaseMu.Unlock()
-	n.reader.lease = n.cfg.Clock.Elapsed() + d
+	n.readIndex.leaseMu.Lock()
+	defer n.readIndex.leaseMu.Unlock()
+	n.readIndex.lease = n.cfg.Clock.Elapsed() + d
 }
 
 // LeaseValid reports whether the lease is valid, even while an entry is being applied.
 func (n *Node) LeaseValid() bool { return n.leaseHolds(n.serving.Load()) }
 
-// RelayAsFirstRelease sends a proposal to the leader the way followers of the first release do.
+// RelayAsFirstRelease sends a proposal to the leader the way followers of the first version do.
 func (n *Node) RelayAsFirstRelease(p *command.Proposal) (command.Outcome, uint64) {
 	leader, _ := n.leaderTarget()
 	r := forwardResultOf(n.call(context.Background(), leader, methodPropose, p.Body))

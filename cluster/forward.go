@@ -157,7 +157,7 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	return result.encode(), nil
 }
 
-// handleLegacyPropose serves followers of the first release, which send PUBLISH and ACL changes by methodPropose.
+// handleLegacyPropose serves followers of the first version, which send PUBLISH and ACL changes by methodPropose.
 func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, error) {
 	units, err := fsm.CountUnits(body)
 	if err != nil {
@@ -228,6 +228,6 @@ func (pr *proposer) proposeLocally(entry *inflightEntry) {
 	if pr.claim(entry.serial) == nil {
 		return
 	}
-	<-pr.slots
+	<-pr.tokens
 	pr.n.Propose(entry.proposals...)
 }

@@ -92,7 +92,7 @@ func (p *pipeline) sleep(index uint64) bool {
 	return false
 }
 
-// idleSleep returns the period of an idle leader's messages. Followers of the first release start an election after
+// idleSleep returns the period of an idle leader's messages. Followers of the first version start an election after
 // 200 ms of silence, so it is shorter until all nodes are upgraded.
 func (n *Node) idleSleep() time.Duration {
 	if n.machine.Level() < fsm.LevelCommands {

@@ -73,7 +73,7 @@ func (n *Node) startLeading(l *leaderTerm) {
 	if isClosed(l.done) || n.failed.Load() != nil { // a failed node may not have applied all committed entries
 		return
 	}
-	n.reader.blockLease(false)
+	n.readIndex.suspendLease(false)
 	n.serving.Store(l)
 	n.proposer.start()
 	n.counters.leaderships.Add(1)
@@ -119,7 +119,7 @@ func (n *Node) stepDown(l *leaderTerm) {
 	close(l.done) // after the swap, so that Leading is false for the goroutines that this wakes
 	if wasServing {
 		n.log.Info("no longer the leader", "term", l.term)
-		n.reader.blockLease(true)
+		n.readIndex.suspendLease(true)
 		n.proposer.stop(command.ErrNotLeader)
 		n.blocked.steppedDown()
 		n.cfg.OnLeadership(false)

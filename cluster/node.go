@@ -38,7 +38,7 @@ type Node struct {
 	clock     *logclock.Clock
 	proposer  *proposer
 	blocked   *blockedCalls
-	reader    *reader
+	readIndex *readIndexer
 	book      *AddressBook
 	pipelines *pipelines
 	peers     *peerStatus
@@ -134,7 +134,7 @@ func Open(cfg Config) (*Node, error) {
 	n.proposer = newProposer(n)
 	n.blocked = newBlockedCalls(n)
 	n.machine.SetBlockedClients(n.blocked)
-	n.reader = &reader{n: n}
+	n.readIndex = &readIndexer{n: n}
 	n.book = cfg.Book
 	n.peers = newPeerStatus()
 	n.clones.byNode = make(map[string]*nodeProcesses)
@@ -263,7 +263,7 @@ func (n *Node) spawn(f func()) {
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		n.proposer.close(command.ErrClosed)
-		n.reader.close()
+		n.readIndex.close()
 		err := n.shutdownRaft() // otherwise Raft would wait for RPCs to unreachable nodes to time out
 		n.closeErr = errors.Join(err, n.stopRaft().Error())
 		n.logs.Stop()

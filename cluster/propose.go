@@ -19,16 +19,16 @@ import (
 type proposer struct {
 	n *Node
 
-	mu         sync.Mutex
-	queue      []*command.Proposal // waiting to be put into an entry
-	queueBytes int
-	oldest     time.Time   // when the current batch began to fill
-	flushTimer *time.Timer // wakes the proposer when the batch is due
-	delay      batchDelay
-	nextTurn   time.Time                 // when the next entry is due, if the nodes are far apart
-	commitTime time.Duration             // moving average of how long an entry is in flight
-	refusedAt  time.Time                 // when proposals that Raft refused were last requeued
-	inflight   map[uint64]*inflightEntry // by serial
+	mu          sync.Mutex
+	queue       []*command.Proposal // waiting to be put into an entry
+	queueBytes  int
+	oldest      time.Time   // when the current batch began to fill
+	flushTimer  *time.Timer // wakes the proposer when the batch is due
+	delay       batchDelay
+	nextEntryAt time.Time                 // when the next entry is due, if the nodes are far apart
+	commitTime  time.Duration             // moving average of how long an entry is in flight
+	refusedAt   time.Time                 // when proposals that Raft refused were last requeued
+	inflight    map[uint64]*inflightEntry // by serial
 	// bytesInflight is the size of the entries in flight, which may not be on disk yet.
 	bytesInflight int
 	serial        uint64
@@ -38,12 +38,12 @@ type proposer struct {
 	closed          error // set once the node closes or fails
 
 	wake    chan struct{}
-	slots   chan struct{}    // a semaphore with one element per entry in flight
+	tokens  chan struct{}    // a semaphore with one element per entry in flight
 	futures chan entryFuture // for awaitFutures
 }
 
-// futuresMax limits the unresolved futures. They can outnumber the slots, because an entry that times out releases its
-// slot.
+// futuresMax limits the unresolved futures. They can outnumber the tokens, because an entry that times out releases its
+// token.
 const futuresMax = 256
 
 type entryFuture struct {
@@ -71,7 +71,7 @@ func newProposer(n *Node) *proposer {
 		n:        n,
 		inflight: make(map[uint64]*inflightEntry),
 		wake:     make(chan struct{}, 1),
-		slots:    make(chan struct{}, n.cfg.BatchInflight),
+		tokens:   make(chan struct{}, n.cfg.BatchInflight),
 		futures:  make(chan entryFuture, futuresMax),
 	}
 	pr.flushTimer = time.AfterFunc(time.Hour, pr.signal) // It only signals, so it may fire after Close.
@@ -137,9 +137,9 @@ func (pr *proposer) mayForward(p *command.Proposal) bool {
 func (pr *proposer) signal() { trySignal(pr.wake) }
 
 func (pr *proposer) run() {
-	// One goroutine per slot keeps a refusal from waiting behind a slow entry until it times out as unknown. Close must
-	// not wait for them; see Node.wait.
-	for range cap(pr.slots) {
+	// One goroutine per token keeps a refusal from waiting behind a slow entry until it times out as unknown. Close
+	// must not wait for them; see Node.wait.
+	for range cap(pr.tokens) {
 		go pr.awaitFutures()
 	}
 	for {
@@ -156,13 +156,13 @@ func (pr *proposer) run() {
 // step proposes one entry. It returns false if none is ready.
 func (pr *proposer) step() bool {
 	select {
-	case pr.slots <- struct{}{}:
+	case pr.tokens <- struct{}{}:
 	case <-pr.n.closing:
 		return false
 	}
 	entry, data := pr.nextEntry()
 	if entry == nil {
-		<-pr.slots
+		<-pr.tokens
 		if pr.idle() {
 			pr.n.notifyCommit("")
 		}
@@ -220,7 +220,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		return nil, nil // the disk monitor wakes the proposer
 	}
 	// A full disk still admits scripts, so flag the entry to stop them at their first write that needs memory.
-	over = over || pr.n.WriteError() != nil
+	denyOOM := over || pr.n.WriteError() != nil
 	pr.serial++
 	entry := &inflightEntry{
 		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: size,
@@ -229,7 +229,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	entry.proposedAt = entry.sentAt
 	parts := make([][]byte, 1+count) // the header and the bodies
 	if pr.leading {
-		parts[0] = pr.appendHeaderLocked(make([]byte, 0, fsm.EntryHeaderBytes), entry, over)
+		parts[0] = pr.appendHeaderLocked(make([]byte, 0, fsm.EntryHeaderBytes), entry, denyOOM)
 	} else {
 		entry.forward = newForwardState()
 	}
@@ -242,7 +242,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		if len(p.Reads.Calls) > 0 {
 			entry.targets[i].Reads = &p.Reads
 		}
-		if p.MayWait {
+		if p.MayBlock {
 			entry.targets[i].OnBlocked = func(waiter uint64) {
 				entry.proposals[i] = nil // blockedCalls completes it from now on
 				pr.n.blocked.add(waiter, p)
@@ -253,23 +253,23 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	}
 	pr.queue = slices.Delete(pr.queue, 0, count)
 	pr.oldest = entry.sentAt
-	pr.takeTurnLocked(entry.sentAt)
+	pr.scheduleNextLocked(entry.sentAt)
 	pr.inflight[entry.serial] = entry
 	pr.bytesInflight += size
 	return entry, bytes.Join(parts, nil) // Unlike make, Join does not clear the memory first.
 }
 
-// appendHeaderLocked appends the entry's header. If full is set, commands that need memory will fail.
-func (pr *proposer) appendHeaderLocked(data []byte, entry *inflightEntry, full bool) []byte {
+// appendHeaderLocked appends the entry's header. If denyOOM is set, commands that need memory will fail.
+func (pr *proposer) appendHeaderLocked(data []byte, entry *inflightEntry, denyOOM bool) []byte {
 	h := fsm.EntryHeader{
 		Kind: fsm.EntryCalls, Time: pr.n.LogTime(), Seed: pr.n.cfg.Entropy(), Origin: pr.n.origin, Serial: entry.serial,
 	}
 	if from := entry.proposals[0].Sender; from.Serial != 0 {
 		entry.fromFollower = true
 		h.Kind, h.Origin, h.Serial = fsm.EntryForwarded, from.Origin, from.Serial
-		return fsm.AppendForwarded(fsm.AppendEntryHeader(data, h), from.Term, full)
+		return fsm.AppendForwarded(fsm.AppendEntryHeader(data, h), from.Term, denyOOM)
 	}
-	if full {
+	if denyOOM {
 		h.Kind = fsm.EntryCallsOOM
 	}
 	return fsm.AppendEntryHeader(data, h)
@@ -309,7 +309,7 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 			p.Finish(o, index, err)
 		}
 	}
-	<-pr.slots
+	<-pr.tokens
 	pr.signal() // flush what has queued up meanwhile
 }
 

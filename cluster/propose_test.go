@@ -154,7 +154,7 @@ func TestProposerHoldAndStop(t *testing.T) {
 	if hasEnded(inflight) {
 		t.Error("what was in flight ended with the term")
 	}
-	pr.slots <- struct{}{} // as step does
+	pr.tokens <- struct{}{} // as step does
 	pr.abort(entry.serial, command.Unknown, command.ErrLeadershipLost)
 	if !hasEnded(inflight) || inflight.Outcome != command.Unknown {
 		t.Errorf("what was in flight ended as %d", inflight.Outcome)
@@ -171,7 +171,7 @@ func TestProposerTimeout(t *testing.T) {
 	p := proposalOf(10)
 	n.Propose(p)
 	entry, _ := pr.nextEntry()
-	pr.slots <- struct{}{}
+	pr.tokens <- struct{}{}
 	if pr.expireBefore(entry.proposedAt, command.ErrWriteTimeout); hasEnded(p) {
 		t.Error("ended at its deadline, not after")
 	}
@@ -184,12 +184,12 @@ func TestProposerTimeout(t *testing.T) {
 // A round that finishes late must not extend the lease of a later term.
 func TestLeaseOfAnEarlierTerm(t *testing.T) {
 	n, _ := idleProposer()
-	n.reader = &reader{n: n}
+	n.readIndex = &readIndexer{n: n}
 	before, now := &leaderTerm{term: 1}, &leaderTerm{term: 2}
 	n.serving.Store(now)
 	for _, l := range []*leaderTerm{before, now} {
-		n.reader.extendLease(&readRound{n: n, l: l, need: 1, promises: []time.Duration{n.cfg.Clock.Elapsed() + time.Hour}})
-		if got := n.reader.lease != 0; got != (l == now) {
+		n.readIndex.extendLease(&readRound{n: n, l: l, need: 1, promises: []time.Duration{n.cfg.Clock.Elapsed() + time.Hour}})
+		if got := n.readIndex.lease != 0; got != (l == now) {
 			t.Errorf("extended by a round of term %d: %v", l.term, got)
 		}
 	}

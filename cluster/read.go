@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// reader implements the read-index protocol (Raft thesis, section 6.4). A linearizable read needs proof that this
+// readIndexer implements the read-index protocol (Raft thesis, section 6.4). A linearizable read needs proof that this
 // leader had not been replaced when the read arrived, and the commit index of that moment must be applied. The leader's
 // applied index is not enough, because a follower may have applied and acknowledged more (docs/adr/0004).
 //
@@ -24,7 +24,7 @@ import (
 //
 // One round serves all reads that were waiting when it began. Rounds overlap only on a slow network, and most contact
 // no more voters than a quorum needs.
-type reader struct {
+type readIndexer struct {
 	n *Node
 
 	mu      sync.Mutex
@@ -36,9 +36,9 @@ type reader struct {
 	fastest atomic.Pointer[[]raft.ServerID] // the voters that formed the last round's quorum, if it needed any
 	hedger  hedger
 
-	leaseMu sync.Mutex
-	lease   time.Duration // when the quorum's vote promises expire, by Clock.Elapsed
-	blocked bool          // set during a leadership transfer, which overrides promises
+	leaseMu        sync.Mutex
+	lease          time.Duration // when the quorum's vote promises expire, by Clock.Elapsed
+	leaseSuspended bool          // set during a leadership transfer, which overrides promises
 	// leaseWanted is set by lease reads. Rounds only request promises then, because promises delay the next election.
 	leaseWanted atomic.Bool
 }
@@ -80,7 +80,7 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 		return
 	}
 	index := n.commitIndex()
-	n.reader.join(l, func(err error) {
+	n.readIndex.join(l, func(err error) {
 		// Later entries matter too, because a read has to wait while they are applied.
 		if err == nil && n.applier.index() < max(index, n.raft.LastIndex()) {
 			n.spawn(func() { done(n.awaitApplied(l, index)) })
@@ -116,12 +116,12 @@ func (n *Node) awaitApplied(l *leaderTerm, index uint64) error {
 // confirmLeadership waits for a round that begins after the call.
 func (n *Node) confirmLeadership(l *leaderTerm) error {
 	result := make(chan error, 1)
-	n.reader.join(l, func(err error) { result <- err })
+	n.readIndex.join(l, func(err error) { result <- err })
 	return <-result // A round always ends, at the latest by its deadline or Close.
 }
 
 // join calls done with the result of a round that begins after the call.
-func (rd *reader) join(l *leaderTerm, done func(error)) {
+func (rd *readIndexer) join(l *leaderTerm, done func(error)) {
 	if rd.fastest.Load() == nil && rd.n.onlyVoter() {
 		done(rd.n.checkTerm(l))
 		return
@@ -146,7 +146,7 @@ func (n *Node) onlyVoter() bool {
 }
 
 // nextRoundLocked returns the reads of the round to begin, or nil if none is waiting or too many rounds are in flight.
-func (rd *reader) nextRoundLocked() (reads []readWaiter) {
+func (rd *readIndexer) nextRoundLocked() (reads []readWaiter) {
 	if len(rd.next) == 0 || rd.running >= roundsInflight || rd.running > 0 && rd.n.networkDelay() == 0 {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (rd *reader) nextRoundLocked() (reads []readWaiter) {
 }
 
 // begin starts a round for the result of nextRoundLocked.
-func (rd *reader) begin(reads []readWaiter) {
+func (rd *readIndexer) begin(reads []readWaiter) {
 	switch l := rd.n.serving.Load(); {
 	case reads == nil:
 	case l == nil:
@@ -167,7 +167,7 @@ func (rd *reader) begin(reads []readWaiter) {
 }
 
 // finish begins the next round and completes the reads of this one.
-func (rd *reader) finish(reads []readWaiter, err error) {
+func (rd *readIndexer) finish(reads []readWaiter, err error) {
 	rd.mu.Lock()
 	rd.running--
 	next := rd.nextRoundLocked()
@@ -179,7 +179,7 @@ func (rd *reader) finish(reads []readWaiter, err error) {
 }
 
 // close fails queued and future reads. Rounds in flight end by their deadlines.
-func (rd *reader) close() {
+func (rd *readIndexer) close() {
 	rd.mu.Lock()
 	reads := rd.next
 	rd.next, rd.closed = nil, true
@@ -214,7 +214,7 @@ func (n *Node) LeaseHolds() bool {
 }
 
 func (n *Node) leaseHolds(l *leaderTerm) bool {
-	rd := n.reader
+	rd := n.readIndex
 	rd.leaseWanted.Store(true)
 	rd.leaseMu.Lock()
 	valid := n.cfg.Clock.Elapsed() < rd.lease
@@ -226,20 +226,20 @@ func (n *Node) leaseHolds(l *leaderTerm) bool {
 
 // extendLease records a quorum's vote promises. Only a leadership transfer overrides them, and it ends the lease first.
 // The margin allows for clock rates that differ by 10%.
-func (rd *reader) extendLease(t *readRound) {
+func (rd *readIndexer) extendLease(t *readRound) {
 	slices.Sort(t.promises)
 	until := t.promises[len(t.promises)-t.need] - t.n.cfg.Profile.VotePromise/10
 	rd.leaseMu.Lock()
 	defer rd.leaseMu.Unlock()
 	// Promises made in an earlier term are void.
-	if until > rd.lease && !rd.blocked && rd.n.serving.Load() == t.l {
+	if until > rd.lease && !rd.leaseSuspended && rd.n.serving.Load() == t.l {
 		rd.lease = until
 	}
 }
 
-// blockLease ends the lease. While on is set, rounds cannot renew it.
-func (rd *reader) blockLease(on bool) {
+// suspendLease ends the lease. While on is set, rounds cannot renew it.
+func (rd *readIndexer) suspendLease(on bool) {
 	rd.leaseMu.Lock()
 	defer rd.leaseMu.Unlock()
-	rd.lease, rd.blocked = 0, on
+	rd.lease, rd.leaseSuspended = 0, on
 }

@@ -55,28 +55,28 @@ func (n *Node) newReadRound(l *leaderTerm, done func(error)) *readRound {
 func (t *readRound) start() {
 	switch {
 	case t.need <= 0: // this node has become the only voter
-		t.n.reader.fastest.Store(nil)
+		t.n.readIndex.fastest.Store(nil)
 		t.done(t.n.checkTerm(t.l))
 		return
 	case len(t.peers) < t.need:
 		t.done(command.ErrNotConfirmed)
 		return
 	}
-	if t.n.reader.leaseWanted.Swap(false) {
+	if t.n.readIndex.leaseWanted.Swap(false) {
 		t.promise = t.n.cfg.Profile.VotePromise
 	}
 	first, rest := t.split()
 	if len(rest) > 0 {
 		t.unasked = rest
-		t.n.reader.hedger.add(t, t.n.networkDelay()+hedgeDelay)
+		t.n.readIndex.hedger.add(t, t.n.networkDelay()+hedgeDelay)
 	}
 	t.send(first)
 }
 
 // split returns the voters to ask at once, and those to ask if one of these fails or is late.
 func (t *readRound) split() (first, rest []raft.Server) {
-	fastest := t.n.reader.fastest.Load()
-	if fastest == nil || t.promise > 0 || t.n.reader.rounds.Add(1)%askAllEvery == 0 {
+	fastest := t.n.readIndex.fastest.Load()
+	if fastest == nil || t.promise > 0 || t.n.readIndex.rounds.Add(1)%askAllEvery == 0 {
 		return t.peers, nil
 	}
 	count := 0
@@ -133,13 +133,13 @@ func (t *readRound) record(sent time.Duration, commit uint64, resp []byte, peer 
 	won := len(t.acks) >= t.need
 	lost := newer || len(t.acks)+len(t.peers)-t.answered < t.need
 	if t.ended = won || lost; t.ended {
-		t.n.reader.hedger.remove(t)
+		t.n.readIndex.hedger.remove(t)
 	}
 	t.mu.Unlock()
 	switch {
 	case won:
-		t.n.reader.fastest.Store(&t.acks)
-		t.n.reader.extendLease(t)
+		t.n.readIndex.fastest.Store(&t.acks)
+		t.n.readIndex.extendLease(t)
 		t.done(t.n.checkTerm(t.l))
 	case lost:
 		t.done(command.ErrNotConfirmed)

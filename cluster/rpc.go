@@ -21,7 +21,7 @@ const (
 	methodStatus    = 4  // nothing, or JSON true to include the dashboard -> JSON NodeStatus
 	methodReadIndex = 5  // a follower's linearizable read: nothing -> confirmed index u64
 	methodRemoved   = 6  // the leader notifies a removed node: nothing -> nothing
-	methodPropose   = 7  // sent only by the first release: units -> forwardResult
+	methodPropose   = 7  // sent only by the first version: units -> forwardResult
 	methodForward   = 8  // origin, serial, term, attempt, oldest attempt (u64 each), units -> forwardResult
 	methodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	methodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64

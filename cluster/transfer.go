@@ -41,7 +41,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		return nil
 	}
 	n.proposer.setPaused(true)
-	n.reader.blockLease(true)
+	n.readIndex.suspendLease(true)
 	sent := false
 	defer func() {
 		n.proposer.setPaused(false) // also on success, so that a later term does not start paused
@@ -51,7 +51,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		// The transfer has failed, so this node keeps leading.
 		n.transferFailed.Store(true)
 		if !sent { // a delayed TimeoutNow could still override the promises, so it rules out leases for this term
-			n.reader.blockLease(false)
+			n.readIndex.suspendLease(false)
 		}
 	}()
 	var last error
@@ -163,10 +163,10 @@ func (n *Node) chooseTarget(id string, except map[string]bool) (raft.Server, boo
 func (n *Node) drainInflight(ctx context.Context) {
 	deadline := time.NewTimer(n.cfg.Profile.Suspicion)
 	defer deadline.Stop()
-	for range cap(n.proposer.slots) {
+	for range cap(n.proposer.tokens) {
 		select {
-		case n.proposer.slots <- struct{}{}:
-			defer func() { <-n.proposer.slots }()
+		case n.proposer.tokens <- struct{}{}:
+			defer func() { <-n.proposer.tokens }()
 		case <-deadline.C:
 			return
 		case <-ctx.Done():

@@ -119,12 +119,12 @@ func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
 }
 
 func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) error {
-	_, full, units, err := SplitForwarded(body)
+	_, denyOOM, units, err := SplitForwarded(body)
 	if err != nil {
 		return err
 	}
 	h.Kind = EntryCalls
-	if full {
+	if denyOOM {
 		h.Kind = EntryCallsOOM
 	}
 	return m.applyUnits(units, h, targets)
@@ -152,7 +152,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 			return err
 		}
 		switch {
-		case !tx.Waits:
+		case !tx.Blocked:
 		case to.OnBlocked != nil:
 			to.OnBlocked(m.core.Blocked.Last)
 		default:
@@ -189,7 +189,7 @@ func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error
 }
 
 func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
-	tx.Waits = false
+	tx.Blocked = false
 	if tx.OOM {
 		if text := oomError(u); text != "" {
 			if u.Txn {
@@ -202,7 +202,7 @@ func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 	}
 	if !u.Txn {
 		tx.Attempt = engine.AttemptFirst
-		err := m.runLogged(tx, &u.Calls[0], r)
+		err := m.runCall(tx, &u.Calls[0], r)
 		tx.Attempt = engine.AttemptNone
 		return err
 	}
@@ -219,17 +219,17 @@ func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 			r.Deferred()
 			continue
 		}
-		if err := m.runLogged(tx, &u.Calls[i], r); err != nil {
+		if err := m.runCall(tx, &u.Calls[i], r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// runLogged executes one call from the log. An unknown command is fatal: the proposer knew it, so continuing would
+// runCall executes one call from the log. An unknown command is fatal: the proposer knew it, so continuing would
 // diverge. A missing database is only the client's error, since the client may have selected it before its node learned
 // the number of databases.
-func (m *Machine) runLogged(tx *engine.Tx, c *command.Call, r command.Reply) error {
+func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error {
 	tx.Caller = nil
 	if user, args, named := acl.CutUser(c.Args); named {
 		tx.Caller, c.Args = m.users.permissionsOf(string(user)), args
@@ -250,8 +250,8 @@ func (m *Machine) runLogged(tx *engine.Tx, c *command.Call, r command.Reply) err
 		return nil
 	}
 	tx.SelectDB(c.DB)
-	tx.Replies = r != command.Discard
-	tx.Reads = tx.Replies && c.Spec.Is(command.ReadOnly)
+	tx.HasClient = r != command.Discard
+	tx.CountsHits = tx.HasClient && c.Spec.Is(command.ReadOnly)
 	// During an import only the source may write. Clients can still publish, and their scripts run read-only.
 	if tx.Write = tx.Imports || m.cluster.currentImport() == nil; !tx.Write {
 		if c.Spec.Is(command.Write) {

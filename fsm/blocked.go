@@ -63,12 +63,12 @@ func (m *Machine) applyUnblock(body []byte, seed uint64) error {
 
 func (m *Machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
 	tx := m.readTx(k.Options)
-	tx.Attempt, tx.Reads, tx.Ready = engine.AttemptRetry, false, key
+	tx.Attempt, tx.CountsHits, tx.Ready = engine.AttemptRetry, false, key
 	m.readCall(&tx, &k.Call, k.Reply)
-	if !tx.Waits {
+	if !tx.Blocked {
 		m.endRead(&tx)
 	}
-	return !tx.Waits
+	return !tx.Blocked
 }
 
 // ViewBlocking executes a read that may block. If it does not block, answered is nil and ok has the same meaning as for
@@ -85,7 +85,7 @@ func (m *Machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 	tx := m.readTx(o)
 	tx.Attempt = engine.AttemptFirst
 	m.readCall(&tx, c, r)
-	if ok = m.endRead(&tx); !ok || !tx.Waits {
+	if ok = m.endRead(&tx); !ok || !tx.Blocked {
 		return nil, nil, ok
 	}
 	o.Clock, o.LeaderClock, o.OnRead = 0, false, nil // retries use log time and do not report the read again

@@ -139,27 +139,27 @@ func DecodeEntry(data []byte) (h EntryHeader, body []byte, err error) {
 // forwardedHeaderBytes is the size of the term (u64) and flags (u8) that precede the units of an EntryForwarded.
 const forwardedHeaderBytes = 9
 
-const forwardedFull = 1 // flag: apply the units as an EntryCallsOOM
+const forwardedDenyOOM = 1 // flag: apply the units as an EntryCallsOOM
 
 // AppendForwarded appends the header of an EntryForwarded's body. term is the term in which the follower sent the
 // units.
-func AppendForwarded(dst []byte, term uint64, full bool) []byte {
+func AppendForwarded(dst []byte, term uint64, denyOOM bool) []byte {
 	flags := byte(0)
-	if full {
-		flags = forwardedFull
+	if denyOOM {
+		flags = forwardedDenyOOM
 	}
 	return append(binary.LittleEndian.AppendUint64(dst, term), flags)
 }
 
 // SplitForwarded decodes the body of an EntryForwarded.
-func SplitForwarded(body []byte) (term uint64, full bool, units []byte, err error) {
+func SplitForwarded(body []byte) (term uint64, denyOOM bool, units []byte, err error) {
 	if len(body) < forwardedHeaderBytes {
 		return 0, false, nil, ErrEntryCorrupt
 	}
-	if body[8]&^forwardedFull != 0 {
+	if body[8]&^forwardedDenyOOM != 0 {
 		return 0, false, nil, ErrEntryVersion
 	}
-	return binary.LittleEndian.Uint64(body), body[8] == forwardedFull, body[forwardedHeaderBytes:], nil
+	return binary.LittleEndian.Uint64(body), body[8] == forwardedDenyOOM, body[forwardedHeaderBytes:], nil
 }
 
 // corruptEntry wraps a decoding error in ErrEntryCorrupt. It returns nil if err is nil.

@@ -131,7 +131,7 @@ func TestPropagateExpiry(t *testing.T) {
 		t.Errorf("a push to a blocked call emits %q", got)
 	}
 	m.OnPropagate(nil)
-	if got := calls(0, "SET a 1"); got != "" || len(m.core.Propagation.Touched) > 0 {
+	if got := calls(0, "SET a 1"); got != "" || len(m.core.Propagation.Modified) > 0 {
 		t.Errorf("without a listener the stream has %q", got)
 	}
 }

@@ -18,11 +18,11 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 	}
 	defer m.mu.RUnlock()
 	tx := readTxs.Get().(*engine.Tx)
-	view := tx.View
+	packed := tx.Packed
 	*tx = m.readTx(o)
-	tx.View = view
+	tx.Packed = packed
 	defer func() {
-		*tx = engine.Tx{View: tx.View}
+		*tx = engine.Tx{Packed: tx.Packed}
 		readTxs.Put(tx)
 	}()
 	if len(calls) > 2 && !m.failed && m.core.DBs[0].Total.Keys >= prefetchKeysMin {
@@ -31,7 +31,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 		g.prefetch(&m.core)
 	}
 	for i := range calls {
-		if tx.Void() {
+		if tx.Abandoned() {
 			break
 		}
 		if m.failed {
@@ -55,7 +55,7 @@ const errFailedRead = "CLUSTERDOWN this node could not apply the log and is stop
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
 func (m *Machine) endRead(tx *engine.Tx) bool {
-	if tx.Void() {
+	if tx.Abandoned() {
 		return false
 	}
 	m.counters.Add(tx)
@@ -100,7 +100,7 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 	}
 	r.Array(len(calls))
 	for i := range calls {
-		if tx.Void() {
+		if tx.Abandoned() {
 			break
 		}
 		if len(calls[i].Args) == 0 {
@@ -134,7 +134,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 	tx := engine.Tx{
 		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch,
-		Seed: o.Seed, Replies: true, Reads: true, OnRead: o.OnRead, Scripts: o.Scripts,
+		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts,
 	}
 	if o.User != "" {
 		tx.Caller = m.users.permissionsOf(o.User)

@@ -40,7 +40,7 @@ func (c *conn) keysInSlot(slot, limit int) (keys []string, count int, err error)
 
 // scanKeys calls each with the keys of the selected database until it returns false.
 func (c *conn) scanKeys(each func(key []byte) bool) error {
-	strict, err := c.confirm()
+	leaderClock, err := c.confirm()
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func (c *conn) scanKeys(each func(key []byte) bool) error {
 	for c.ctx.Err() == nil {
 		var page *wire.Capture
 		call := command.Call{Spec: scan, DB: c.db, Args: [][]byte{[]byte("scan"), cursor, []byte("count"), []byte(strconv.Itoa(slotScanKeys))}}
-		err := c.view(strict, func(o command.ReadOptions) bool {
+		err := c.viewWithRetry(leaderClock, func(o command.ReadOptions) bool {
 			page = wire.NewCapture()
 			return c.srv.backend.View([]command.Call{call}, o, page)
 		})

@@ -95,7 +95,7 @@ func (c *conn) dumpAll(keys [][]byte, watches []command.Watch) (sent []migrate.K
 	dump, pttl := c.srv.table.Get("dump"), c.srv.table.Get("pttl")
 	for i, key := range keys {
 		var payload, ttl *wire.Capture
-		err := c.read(func(o command.ReadOptions) bool {
+		err := c.confirmAndView(func(o command.ReadOptions) bool {
 			payload, ttl = wire.NewCapture(), wire.NewCapture()
 			return c.srv.backend.View([]command.Call{{Spec: dump, Args: [][]byte{[]byte("DUMP"), key}, DB: c.db}}, o, payload) &&
 				c.srv.backend.View([]command.Call{{Spec: pttl, Args: [][]byte{[]byte("PTTL"), key}, DB: c.db}}, o, ttl)

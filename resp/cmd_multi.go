@@ -283,9 +283,9 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 	c.w.SwitchAtMarks(t.protocols)
 	load, err := c.viewScripts(t.scripts, func() error {
 		if len(t.fsm) == 0 && len(watches) == 0 {
-			return c.view(false, view) // No data are read, so no confirmation is needed.
+			return c.viewWithRetry(false, view) // No data are read, so no confirmation is needed.
 		}
-		return c.read(view)
+		return c.confirmAndView(view)
 	})
 	c.w.SwitchAtMarks(nil)
 	if err == errScriptWrites {

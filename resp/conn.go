@@ -49,8 +49,8 @@ type conn struct {
 	// readsDone is how many reads the last View executed. shouldStop caches the method value replyBufferFull.
 	readsDone  int
 	shouldStop func(executed int) bool
-	// inlineReadsMax is how many reads may join the next batch of writes.
-	inlineReadsMax int
+	// pipelinedReadsMax is how many reads may join the next batch of writes.
+	pipelinedReadsMax int
 
 	bulkMax, queryMax int64 // the limits that rd has, in bytes
 	sentinel          bool  // the client came to the Sentinel port
@@ -129,7 +129,7 @@ type sharedState struct {
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, id: s.nextID.Add(1), nc: nc, in: &input{nc: nc, stats: s.stats}, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), inlineReadsMax: readRunMax}
+	c := &conn{srv: s, id: s.nextID.Add(1), nc: nc, in: &input{nc: nc, stats: s.stats}, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
 	c.rd = wire.NewReader(c.in, nil)
 	_, c.secure = nc.(*tls.Conn)
 	c.sock = netpoll.SocketOf(nc)

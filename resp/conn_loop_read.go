@@ -8,7 +8,7 @@ import (
 
 // dispatchReads executes reads that need no confirmation, and queues the others for one.
 func (l *eventLoop) dispatchReads(c *conn) {
-	mode, strict := c.readMode()
+	mode, leaderClock := c.readMode()
 	switch {
 	case len(c.reads) > readRunMax:
 		l.offload(c, c.flushAndSend)
@@ -16,7 +16,7 @@ func (l *eventLoop) dispatchReads(c *conn) {
 		l.rounds.collected = append(l.rounds.collected, c)
 	case mode == readLease && !l.srv.backend.LeaseHolds():
 		l.leases.collected = append(l.leases.collected, c)
-	case mode == readFollower || !c.tryReads(strict, false):
+	case mode == readFollower || !c.tryReads(leaderClock, false):
 		l.offload(c, c.flushAndSend)
 	default:
 		l.deliver(c)
@@ -25,8 +25,8 @@ func (l *eventLoop) dispatchReads(c *conn) {
 
 // tryReads makes one attempt at the batched reads. It returns false if some remain, because log time must advance,
 // because the replies so far must be sent first, or because noWait is set and the state machine is locked.
-func (c *conn) tryReads(strict, noWait bool) bool {
-	if !c.viewOnce(strict, noWait, c.reads) {
+func (c *conn) tryReads(leaderClock, noWait bool) bool {
+	if !c.tryView(leaderClock, noWait, c.reads) {
 		return false
 	}
 	for i := range c.reads[:c.readsDone] {
@@ -130,11 +130,11 @@ func (l *eventLoop) answerReads(waiting []*conn, err error) {
 			continue
 		}
 		l.offload(c, func() bool {
-			strict, err := true, err
+			leaderClock, err := true, err
 			if err != nil { // there may be another leader
-				strict, err = c.confirm()
+				leaderClock, err = c.confirm()
 			}
-			c.endReads(c.ev.since, strict, err)
+			c.endReads(c.ev.since, leaderClock, err)
 			return c.send()
 		})
 	}

@@ -84,8 +84,8 @@ func (c *conn) tooLarge(size int) string {
 // batchRead adds a read to the current batch.
 func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 	if c.prop.Units > 0 {
-		if c.canInlineRead(spec) {
-			c.addInlineRead(spec, args)
+		if c.canPipelineRead(spec) {
+			c.addPipelinedRead(spec, args)
 			return
 		}
 		c.flushWrites()
@@ -100,18 +100,18 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 	c.addRead(spec, args)
 }
 
-// canInlineRead reports whether a read may join the batched writes and run when their entry is applied. Otherwise a
+// canPipelineRead reports whether a read may join the batched writes and run when their entry is applied. Otherwise a
 // pipeline that alternates reads and writes would wait for one commit per write. All replies of a batch are in memory
 // at once, so few reads may join until their replies have proved to be small.
-func (c *conn) canInlineRead(spec *command.Spec) bool {
-	return len(c.prop.Reads.Calls) < c.inlineReadsMax && len(c.pending) < batchCallsMax && c.tracking == nil && !c.relaying &&
+func (c *conn) canPipelineRead(spec *command.Spec) bool {
+	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax && c.tracking == nil && !c.relaying &&
 		!spec.RunsScript() && !spec.Is(command.Blocking) && !c.srv.pauses.Active()
 }
 
-// inlineReadsLimit is roughly how many pipelined commands Redis executes before it sends replies.
-const inlineReadsLimit = 512
+// pipelinedReadsLimit is roughly how many pipelined commands Redis executes before it sends replies.
+const pipelinedReadsLimit = 512
 
-func (c *conn) addInlineRead(spec *command.Spec, args [][]byte) {
+func (c *conn) addPipelinedRead(spec *command.Spec, args [][]byte) {
 	if len(c.prop.Reads.Calls) == 0 {
 		c.prop.Reads.Options = c.readOptions(false)
 		c.prop.Reads.Options.Clock = 0 // log time
@@ -120,14 +120,14 @@ func (c *conn) addInlineRead(spec *command.Spec, args [][]byte) {
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, read: true})
 }
 
-// tuneInlineReads adjusts inlineReadsMax to the size of the last batch's replies.
-func (c *conn) tuneInlineReads(bytes int) {
+// tunePipelinedReads adjusts pipelinedReadsMax to the size of the last batch's replies.
+func (c *conn) tunePipelinedReads(bytes int) {
 	switch reads := len(c.prop.Reads.Calls); {
 	case reads == 0:
 	case bytes/reads > batchBytesTarget/readRunMax:
-		c.inlineReadsMax = 1
+		c.pipelinedReadsMax = 1
 	default:
-		c.inlineReadsMax = min(2*c.inlineReadsMax, inlineReadsLimit)
+		c.pipelinedReadsMax = min(2*c.pipelinedReadsMax, pipelinedReadsLimit)
 	}
 }
 
@@ -162,7 +162,7 @@ func (c *conn) flushWrites() {
 func (c *conn) endWrites(start time.Time, mark int) {
 	if c.prop.Outcome == command.Applied {
 		c.lastIndex, c.sawLeader = c.prop.Index, c.sawLeader || !c.relaying && !c.prop.Forwarded
-		c.tuneInlineReads(c.w.Len() - mark)
+		c.tunePipelinedReads(c.w.Len() - mark)
 	} else {
 		c.dropReplies(mark)
 		text := outcomeText(c.prop.Outcome, c.prop.Err)

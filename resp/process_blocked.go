@@ -34,7 +34,7 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 	}
 	c.addWrite(spec, args)
 	c.monitorPending()
-	c.prop.MayWait = true
+	c.prop.MayBlock = true
 	c.w.Replied = &c.prop.Served // The backend sets Served only for a call that had to wait.
 	millis, _ := spec.Timeout(args)
 	start, mark := time.Now(), c.w.Len()
@@ -190,7 +190,7 @@ func (c *conn) readOrWait(call *command.Call) {
 	over := blockTimer(millis)
 	var answered <-chan struct{}
 	var leave func() bool
-	err := c.read(func(o command.ReadOptions) (ok bool) {
+	err := c.confirmAndView(func(o command.ReadOptions) (ok bool) {
 		answered, leave, ok = c.srv.backend.ViewBlocking(call, o, c.w)
 		return ok
 	})

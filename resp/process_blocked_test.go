@@ -68,7 +68,7 @@ type hookedBackend struct {
 }
 
 func (b *hookedBackend) Propose(ps ...*command.Proposal) {
-	if ps[0].MayWait {
+	if ps[0].MayBlock {
 		b.meanwhile()
 	}
 	b.Backend.Propose(ps...)

@@ -119,8 +119,8 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
 		c.reads[len(c.reads)-1].Routed = c.routed
-	case c.canInlineRead(spec):
-		c.addInlineRead(spec, args)
+	case c.canPipelineRead(spec):
+		c.addPipelinedRead(spec, args)
 	default:
 		return false
 	}

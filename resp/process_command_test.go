@@ -42,7 +42,7 @@ func TestReadWhileKeysExpire(t *testing.T) {
 	b := &expiringBackend{fakeRoles: fakeLeader()}
 	c := unservedConn(t, b)
 	looks := 0
-	err := c.view(true, func(o command.ReadOptions) bool {
+	err := c.viewWithRetry(true, func(o command.ReadOptions) bool {
 		looks++
 		c.w.Int(int64(looks))
 		return o.Clock <= b.moved || looks == 100
@@ -138,7 +138,7 @@ func TestWitnessIsNoReplica(t *testing.T) {
 			t.Errorf("%s: served %v", name, !served)
 		}
 	}
-	if !c.refusedByWitness(&command.Spec{Name: "get", FSM: true}) {
+	if !c.refusedByWitness(&command.Spec{Name: "get", Impl: true}) {
 		t.Error("a witness serves data")
 	}
 }

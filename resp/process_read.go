@@ -18,18 +18,18 @@ const readRunMax = 32
 // flushReads confirms and executes the batched reads.
 func (c *conn) flushReads() {
 	start := time.Now()
-	strict, err := c.confirm()
-	c.endReads(start, strict, err)
+	leaderClock, err := c.confirm()
+	c.endReads(start, leaderClock, err)
 }
 
 // endReads answers the batched reads, given the result of their confirmation. It sends large replies in between, and
 // then confirms again, because the client may have been slow to read.
-func (c *conn) endReads(start time.Time, strict bool, err error) {
+func (c *conn) endReads(start time.Time, leaderClock bool, err error) {
 	for left := c.reads; len(left) > 0 && !c.quit; {
-		left = left[c.executeReads(left[:runLength(left[:min(readRunMax, len(left))])], strict, err, start):]
+		left = left[c.executeReads(left[:runLength(left[:min(readRunMax, len(left))])], leaderClock, err, start):]
 		if len(left) > 0 && c.w.Len() >= batchBytesTarget {
 			c.quit = !c.sendPaced()
-			strict, err = c.confirm()
+			leaderClock, err = c.confirm()
 		}
 		start = time.Now()
 	}
@@ -48,7 +48,7 @@ func runLength(calls []command.Call) int {
 }
 
 // executeReads runs reads until the Writer is full, or fails them all with err. It returns how many it has answered.
-func (c *conn) executeReads(calls []command.Call, strict bool, err error, start time.Time) (executed int) {
+func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, start time.Time) (executed int) {
 	mark := c.w.Len()
 	for i := range calls {
 		c.pending = append(c.pending, pendingCall{spec: calls[i].Spec, args: calls[i].Args})
@@ -57,7 +57,7 @@ func (c *conn) executeReads(calls []command.Call, strict bool, err error, start 
 	var load []string
 	if err == nil {
 		load, err = c.viewScripts(calls[0].Spec.RunsScript(), func() error {
-			return c.view(strict, func(o command.ReadOptions) bool { return c.viewSome(calls, o) })
+			return c.viewWithRetry(leaderClock, func(o command.ReadOptions) bool { return c.viewUntilFull(calls, o) })
 		})
 	}
 	if err == errScriptWrites {
@@ -80,8 +80,8 @@ func (c *conn) executeReads(calls []command.Call, strict bool, err error, start 
 	return c.readsDone
 }
 
-// viewSome runs reads until the Writer is full, and sets readsDone.
-func (c *conn) viewSome(calls []command.Call, o command.ReadOptions) bool {
+// viewUntilFull runs reads until the Writer is full, and sets readsDone.
+func (c *conn) viewUntilFull(calls []command.Call, o command.ReadOptions) bool {
 	c.readsDone, o.ShouldStop = len(calls), c.shouldStop
 	return c.srv.backend.View(calls, o, c.w)
 }
@@ -94,17 +94,17 @@ func (c *conn) replyBufferFull(executed int) bool {
 	return true
 }
 
-// read confirms a read at the connection's consistency level, and runs view until its result is valid.
-func (c *conn) read(view func(command.ReadOptions) bool) error {
-	strict, err := c.confirm()
+// confirmAndView confirms a read at the connection's consistency level, and runs view until its result is valid.
+func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
+	leaderClock, err := c.confirm()
 	if err != nil {
 		return err
 	}
-	return c.view(strict, view)
+	return c.viewWithRetry(leaderClock, view)
 }
 
-func (c *conn) readOptions(strict bool) command.ReadOptions {
-	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), LeaderClock: strict, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64()}
+func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
+	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), LeaderClock: leaderClock, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64()}
 	o.User = c.caller(c.scripts != nil)
 	if c.TracksReads() {
 		o.OnRead = c.tracking.OnRead
@@ -115,12 +115,12 @@ func (c *conn) readOptions(strict bool) command.ReadOptions {
 	return o
 }
 
-// view runs a confirmed read until its result is valid.
-func (c *conn) view(strict bool, view func(command.ReadOptions) bool) error {
+// viewWithRetry runs a confirmed read until its result is valid.
+func (c *conn) viewWithRetry(leaderClock bool, viewWithRetry func(command.ReadOptions) bool) error {
 	mark := c.w.Len()
-	o := c.readOptions(strict)
+	o := c.readOptions(leaderClock)
 	for {
-		if view(o) {
+		if viewWithRetry(o) {
 			return nil
 		}
 		c.dropReplies(mark)
@@ -133,21 +133,21 @@ func (c *conn) view(strict bool, view func(command.ReadOptions) bool) error {
 		// A key has expired by the leader's clock but not in log time, so the log has to advance first. The retry keeps
 		// its clock reading. With a later one, a read of many keys could find newly expired keys forever.
 		if err := c.srv.backend.AdvanceTime(); err != nil {
-			if !strict || c.srv.backend.Leading() {
+			if !leaderClock || c.srv.backend.Leading() {
 				return err
 			}
-			if strict, err = c.confirm(); err != nil { // Ask the new leader.
+			if leaderClock, err = c.confirm(); err != nil { // Ask the new leader.
 				return err
 			}
-			o = c.readOptions(strict)
+			o = c.readOptions(leaderClock)
 		}
 	}
 }
 
-// viewOnce makes one attempt at a confirmed read. It returns false if the read is void.
-func (c *conn) viewOnce(strict, noWait bool, calls []command.Call) bool {
-	mark, o := c.w.Len(), c.readOptions(strict)
-	if o.NoWait = noWait; c.viewSome(calls, o) {
+// tryView makes one attempt at a confirmed read. It returns false if the read is void.
+func (c *conn) tryView(leaderClock, noWait bool, calls []command.Call) bool {
+	mark, o := c.w.Len(), c.readOptions(leaderClock)
+	if o.NoWait = noWait; c.viewUntilFull(calls, o) {
 		return true
 	}
 	c.dropReplies(mark)
@@ -166,9 +166,9 @@ const (
 	readFollower                 // a read index from the leader
 )
 
-// readMode returns the confirmation that this connection's reads need now. strict is set on the leader, whose clock
-// decides expiry.
-func (c *conn) readMode() (m readMode, strict bool) {
+// readMode returns the confirmation that this connection's reads need now. leaderClock is set on the leader, whose
+// clock decides expiry.
+func (c *conn) readMode() (m readMode, leaderClock bool) {
 	if !c.srv.backend.Leading() {
 		// A client that took this node for the leader keeps linearizable reads until it reconnects.
 		led := (c.sawLeader || c.shared.sawLeader.Load()) && !c.readOnly
@@ -191,20 +191,20 @@ func (c *conn) readMode() (m readMode, strict bool) {
 }
 
 // confirm waits until reads may be served. It retries for leaderWaitTimeout, to ride out a change of leader.
-func (c *conn) confirm() (strict bool, err error) {
+func (c *conn) confirm() (leaderClock bool, err error) {
 	for start := time.Now(); ; {
-		strict, err = c.confirmOnce()
+		leaderClock, err = c.confirmOnce()
 		if err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed) || time.Since(start) > leaderWaitTimeout {
-			return strict, err
+			return leaderClock, err
 		}
 		if !tick.Sleep(c.ctx, leaderRetry) {
-			return strict, err
+			return leaderClock, err
 		}
 	}
 }
 
-func (c *conn) confirmOnce() (strict bool, err error) {
-	mode, strict := c.readMode()
+func (c *conn) confirmOnce() (leaderClock bool, err error) {
+	mode, leaderClock := c.readMode()
 	switch b := c.srv.backend; mode {
 	case readLease:
 		err = b.ConfirmLease()
@@ -215,7 +215,7 @@ func (c *conn) confirmOnce() (strict bool, err error) {
 		defer cancel()
 		err = b.ConfirmFollowerRead(ctx)
 	}
-	return strict, err
+	return leaderClock, err
 }
 
 // TracksReads reports whether the keys that the current command reads are to be tracked.

@@ -263,8 +263,8 @@ type roleServer struct {
 
 var roleTable = BuildTable(func(t *command.Table, more ...*command.Spec) {
 	key := []command.KeySpec{{Flags: command.RW, Index: 1, Step: 1}}
-	t.Add(&command.Spec{Name: "set", Arity: -3, Flags: command.Write, FSM: true, Keys: key})
-	t.Add(&command.Spec{Name: "get", Arity: 2, Flags: command.ReadOnly, FSM: true, Keys: key})
+	t.Add(&command.Spec{Name: "set", Arity: -3, Flags: command.Write, Impl: true, Keys: key})
+	t.Add(&command.Spec{Name: "get", Arity: 2, Flags: command.ReadOnly, Impl: true, Keys: key})
 })
 
 func newRoleServer(t *testing.T, f *fakeRoles, settings ...[2]string) *roleServer {

@@ -62,7 +62,7 @@ func (m *Member) Propose(calls ...command.Call) *Pending {
 func (m *Member) ProposeBlocking(words ...string) *Pending {
 	return m.propose(func(p *command.Proposal) {
 		p.AddCall(0, args(words))
-		p.MayWait = true
+		p.MayBlock = true
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// The mark records the highest log index known to be durable. Both log stores treat a damaged or missing tail as a torn
-// write and silently drop it, even if it held acknowledged entries. The mark lets Open detect that.
+// The high-water mark records the highest log index known to be durable. Both log stores treat a damaged or missing
+// tail as a torn write and silently drop it, even if it held acknowledged entries. The mark lets Open detect that.
 //
 // It is written after the log is synced, but appends do not sync it. It is therefore exact after a process crash, and
 // at most a second behind, never ahead, after a power loss. It is lowered and synced before a suffix of the log is
@@ -87,7 +87,7 @@ func decodeMark(b []byte) (markSlot, error) {
 	return s1, err1
 }
 
-type mark struct {
+type highWaterMark struct {
 	f *os.File
 
 	mu    sync.Mutex // guards the fields below
@@ -97,7 +97,7 @@ type mark struct {
 }
 
 // openMark opens the mark file and creates it if it is missing.
-func openMark(path string) (*mark, error) {
+func openMark(path string) (*highWaterMark, error) {
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		b := make([]byte, markFileBytes)
 		copy(b, markSlot{seq: 2}.encode())
@@ -114,7 +114,7 @@ func openMark(path string) (*mark, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &mark{f: f, cur: cur}, nil
+	return &highWaterMark{f: f, cur: cur}, nil
 }
 
 func readMark(path string) (markSlot, error) {
@@ -126,14 +126,14 @@ func readMark(path string) (markSlot, error) {
 	return slot, decodeError(path, err)
 }
 
-func (m *mark) get() (slot markSlot, gen uint64) {
+func (m *highWaterMark) get() (slot markSlot, gen uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.cur, m.gen
 }
 
 // raise moves the mark up to index unless it has been lowered since gen was read. It does not sync.
-func (m *mark) raise(index, gen uint64) error {
+func (m *highWaterMark) raise(index, gen uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if gen != m.gen || index <= m.cur.index {
@@ -143,7 +143,7 @@ func (m *mark) raise(index, gen uint64) error {
 }
 
 // lower moves the mark down to index, durably.
-func (m *mark) lower(index uint64) error {
+func (m *highWaterMark) lower(index uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.gen++
@@ -158,7 +158,7 @@ func (m *mark) lower(index uint64) error {
 }
 
 // reset durably sets the index and the mode. It writes even if neither has changed, for the reason given in rewrite.go.
-func (m *mark) reset(index uint64, async bool) error {
+func (m *highWaterMark) reset(index uint64, async bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.gen++
@@ -169,7 +169,7 @@ func (m *mark) reset(index uint64, async bool) error {
 	return m.f.Sync()
 }
 
-func (m *mark) putLocked(index uint64, async bool) error {
+func (m *highWaterMark) putLocked(index uint64, async bool) error {
 	next := markSlot{seq: m.cur.seq + 1, index: index, async: async}
 	if _, err := m.f.WriteAt(next.encode(), int64(next.seq%2)*markSlotStep); err != nil {
 		return err
@@ -179,7 +179,7 @@ func (m *mark) putLocked(index uint64, async bool) error {
 }
 
 // sync makes the mark durable. It releases the lock first so that appends do not wait for the disk.
-func (m *mark) sync() error {
+func (m *highWaterMark) sync() error {
 	m.mu.Lock()
 	dirty := m.dirty
 	m.dirty = false
@@ -190,4 +190,4 @@ func (m *mark) sync() error {
 	return m.f.Sync()
 }
 
-func (m *mark) close() error { return m.f.Close() }
+func (m *highWaterMark) close() error { return m.f.Close() }

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// logStore adds checksums, the guard and the mark to raft-wal or raft-boltdb. It implements raft.LogStore and
-// raft.MonotonicLogStore.
+// logStore adds checksums, the guard against failing disks and the high-water mark to raft-wal or raft-boltdb. It
+// implements raft.LogStore and raft.MonotonicLogStore.
 type logStore struct {
 	guard       *guard
 	raw         raft.LogStore // wrapped by Options.WrapLog
@@ -25,7 +25,7 @@ type logStore struct {
 	mustSync    func(*raft.Log) bool
 	monotonic   bool
 	async       atomic.Bool // appends return before they are synced; written under mu
-	mark        *mark
+	mark        *highWaterMark
 
 	mu   sync.Mutex // serializes writes and guards the fields below
 	last uint64     // index of the last entry, or 0 if the log is empty

@@ -48,12 +48,12 @@ type Proposal struct {
 	Reply Reply
 	// Reads are the reads that the connection pipelined between the writes. They run only on the node that replies.
 	Reads PipelinedReads
-	// MayWait is set if the only unit is a blocking command outside a transaction. If it blocks, Waiter is its id in
+	// MayBlock is set if the only unit is a blocking command outside a transaction. If it blocks, Waiter is its id in
 	// the replicated state and a later entry writes the reply. Unblock holds the reason if unblocking was requested,
 	// and is otherwise 0. The node owns both until the proposal ends.
-	MayWait bool
-	Waiter  uint64
-	Unblock atomic.Uint32
+	MayBlock bool
+	Waiter   uint64
+	Unblock  atomic.Uint32
 	// Served is set once an entry has unblocked the call. The reply is ready when that entry's batch is applied.
 	Served atomic.Bool
 	// Forward allows a follower to forward the proposal to the leader.
@@ -108,7 +108,7 @@ func (p *Proposal) Reset() {
 	p.Body, p.Units, p.Outcome, p.Err, p.Index, p.Ended = bufpool.Reset(p.Body), 0, Pending, nil, 0, nil
 	clear(p.Reads.Calls)
 	p.Reads.Calls = p.Reads.Calls[:0]
-	p.MayWait, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
+	p.MayBlock, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
 	p.Unblock.Store(0)
 	p.Served.Store(false)
 }

@@ -129,9 +129,9 @@ type Spec struct {
 	// Level is the lowest cluster level (fsm.Level) at which the command exists. An older build would stop if it found
 	// the command in the log. Package fsm sets it.
 	Level uint32
-	// FSM is set by engine.Bind if the state machine executes the command. It is an *engine.Command, a type that this
+	// Impl is set by engine.Bind if the state machine executes the command. It is an *engine.Command, a type that this
 	// package cannot import.
-	FSM any
+	Impl any
 
 	singleKey bool // caches hasSingleKey for Slot
 }
@@ -140,7 +140,7 @@ type Spec struct {
 func (s *Spec) Is(f Flags) bool { return s.Flags&f != 0 }
 
 // InFSM reports whether the state machine executes the command; the others are the connection's or the server's.
-func (s *Spec) InFSM() bool { return s.FSM != nil }
+func (s *Spec) InFSM() bool { return s.Impl != nil }
 
 // MayLog reports whether a command that is not flagged as a write may still need the log, because it affects all nodes
 // (PUBLISH) or may turn out to write (a script). Read-only commands such as PFCOUNT never do.

@@ -130,10 +130,10 @@ const (
 func (tx *Tx) Wait(c *command.Call, keys [][]byte, r command.Reply, none func()) {
 	switch tx.Attempt {
 	case AttemptRetry:
-		tx.Waits = true
+		tx.Blocked = true
 	case AttemptFirst:
 		if !tx.Write {
-			tx.Waits = true // see ViewBlocking
+			tx.Blocked = true // see ViewBlocking
 			return
 		}
 		tx.block(c, keys, r)
@@ -157,7 +157,7 @@ func (tx *Tx) block(c *command.Call, keys [][]byte, r command.Reply) {
 		e.Keys[i] = string(k)
 	}
 	w.Add(e)
-	tx.Waits = true
+	tx.Blocked = true
 }
 
 // SignalKeyAsReady marks a key as ready, so that the calls and reads blocked on it are retried.
@@ -219,13 +219,13 @@ func (m *State) retry(tx *Tx, e *BlockedCall, how attempt) {
 	c := command.Call{Args: e.Args, DB: e.DB}
 	c.Spec = Table.Lookup(c.Args)
 	tx.SelectDB(e.DB)
-	tx.Attempt, tx.Waits, tx.Reads, tx.ReplyTo = how, false, false, r
-	m.PropagateTouched() // changes made outside a call, such as an eviction, come first
+	tx.Attempt, tx.Blocked, tx.CountsHits, tx.ReplyTo = how, false, false, r
+	m.PropagateModified() // changes made outside a call, such as an eviction, come first
 	m.Propagation.Begin()
 	Run(tx, &c, r)
 	m.Propagation.End()
 	tx.Attempt = AttemptNone
-	if !tx.Waits {
+	if !tx.Blocked {
 		m.Blocked.remove(e)
 		m.Clients.Served(e.ID)
 	}

@@ -45,7 +45,7 @@ func (tx *Tx) TrackRead(c *command.Call) {
 		if tx.OnRead != nil {
 			tx.OnRead(c)
 		}
-	case tx.Replies && tx.State.Events.Wanted&command.EventRead != 0:
+	case tx.HasClient && tx.State.Events.Wanted&command.EventRead != 0:
 		refs, err := c.Spec.FindKeys(c.Args)
 		if err != nil {
 			return // the call has no keys, or its executor will reject it
@@ -58,14 +58,14 @@ func (tx *Tx) TrackRead(c *command.Call) {
 
 // NotifyScriptCall queues an EventCall for a command that a script called. Only the replying node does so.
 func (tx *Tx) NotifyScriptCall(c *command.Call) {
-	if tx.Replies && tx.State.Events.Wanted&command.EventCall != 0 {
+	if tx.HasClient && tx.State.Events.Wanted&command.EventCall != 0 {
 		tx.queueEvent(command.Event{Class: command.EventCall, Call: &command.Call{Spec: c.Spec, Args: c.Args, DB: tx.DB}})
 	}
 }
 
 // notifyMiss queues a keymiss event. Only the replying node does so.
 func (tx *Tx) notifyMiss(key []byte) {
-	if !tx.Replies || tx.NoEvents || tx.State.Events.Wanted&command.EventMiss == 0 {
+	if !tx.HasClient || tx.NoEvents || tx.State.Events.Wanted&command.EventMiss == 0 {
 		return
 	}
 	tx.queueEvent(command.Event{Class: command.EventMiss, Name: "keymiss", DB: tx.DB, Key: string(key)})

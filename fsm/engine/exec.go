@@ -70,13 +70,13 @@ func AddContainers(all []Container) {
 // without an executor is left to the server.
 func Bind(c *Command) *command.Spec {
 	if c.Run != nil {
-		c.FSM = c
+		c.Impl = c
 	}
 	return &c.Spec
 }
 
 // CommandOf returns the table entry of a command, which must be one of the state machine's.
-func CommandOf(spec *command.Spec) *Command { return spec.FSM.(*Command) }
+func CommandOf(spec *command.Spec) *Command { return spec.Impl.(*Command) }
 
 // Executable reports whether this build can execute a call from the log.
 func Executable(c *command.Call) bool {
@@ -91,12 +91,12 @@ func Run(tx *Tx, c *command.Call, r command.Reply) {
 	defer func() {
 		if p := recover(); p != nil {
 			tx.State.LastPanic.Store(new(fmt.Sprintf("command %s: %v", c.Spec.Name, p)))
-			tx.State.PropagateTouched()
+			tx.State.PropagateModified()
 			r.Retract()
 			r.Error(command.ErrInternal)
-			tx.Waits = false
+			tx.Blocked = false
 		}
-		if !tx.Waits {
+		if !tx.Blocked {
 			r.EndCall()
 		}
 	}()
@@ -116,7 +116,7 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 
 // CostBefore returns the steps to charge before a call runs. Its reply is charged separately.
 func (tx *Tx) CostBefore(c *command.Call) int {
-	if cmd, ok := c.Spec.FSM.(*Command); ok && cmd.Cost != nil {
+	if cmd, ok := c.Spec.Impl.(*Command); ok && cmd.Cost != nil {
 		return cmd.Cost(tx, c)
 	}
 	return 0
@@ -124,7 +124,7 @@ func (tx *Tx) CostBefore(c *command.Call) int {
 
 // CostAfter returns the steps to charge once a call has run.
 func (tx *Tx) CostAfter(c *command.Call) int {
-	if cmd, ok := c.Spec.FSM.(*Command); ok && cmd.CostAfter != nil {
+	if cmd, ok := c.Spec.Impl.(*Command); ok && cmd.CostAfter != nil {
 		return cmd.CostAfter(tx, c)
 	}
 	return 0

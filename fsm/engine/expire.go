@@ -81,7 +81,7 @@ func ErrExpireTime(c *command.Call) string {
 // SetTTL sets the deadline of an existing key. A deadline in the past deletes the key.
 func (tx *Tx) SetTTL(key []byte, it *store.Item, at int64) {
 	if at <= tx.Now {
-		tx.Remove(key, it)
+		tx.DeleteAndNotify(key, it)
 		return
 	}
 	tx.expireAt(it, at)
@@ -167,5 +167,5 @@ func (tx *Tx) propagateExpiredFields(key []byte, fields []string) {
 		return
 	}
 	e.PropagateWords(tx.DB, append([]string{"HDEL", store.UnsafeString(key)}, fields...)...)
-	e.clearTouched() // otherwise the whole hash would be sent too
+	e.clearModified() // otherwise the whole hash would be sent too
 }

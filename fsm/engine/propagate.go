@@ -19,8 +19,8 @@ type Propagation struct {
 	Listen func(index uint64, stream []byte) // nil while no replica is attached
 	stream []byte                            // commands of the current entry
 	DB     int                               // the stream's selected database; DBUnknown forces a SELECT
-	// Touched lists the keys that the current call has changed, in order.
-	Touched []DBKey
+	// Modified lists the keys that the current call has changed, in order.
+	Modified []DBKey
 	// Failed forces a full resynchronization, because a rule panicked or the dataset was replaced.
 	Failed bool
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
@@ -40,7 +40,7 @@ func (m *State) PropagateEntry() {
 	if e.Listen == nil {
 		return
 	}
-	m.PropagateTouched() // keys removed outside a call, as by eviction
+	m.PropagateModified() // keys removed outside a call, as by eviction
 	if e.Failed {
 		e.Listen(m.Index, nil)
 		e.Failed = false
@@ -52,10 +52,10 @@ func (m *State) PropagateEntry() {
 	}
 }
 
-// touch records that a key has changed.
-func (e *Propagation) touch(db int, key string) {
+// markModified records that a key has changed.
+func (e *Propagation) markModified(db int, key string) {
 	if e.Listen != nil {
-		e.Touched = append(e.Touched, DBKey{db, key})
+		e.Modified = append(e.Modified, DBKey{db, key})
 	}
 }
 
@@ -146,16 +146,16 @@ func AlreadyPropagated(*Tx, *command.Call) {}
 // PropagateCall adds the effects of a finished call to the replication stream.
 func (tx *Tx) PropagateCall(c *command.Call) {
 	e := &tx.State.Propagation
-	if len(e.Touched) == 0 {
+	if len(e.Modified) == 0 {
 		return
 	}
 	defer tx.State.guardPropagation()
 	if rule := CommandOf(c.Spec).Propagate; rule != nil {
 		rule(tx, c)
-		e.clearTouched()
+		e.clearModified()
 		return
 	}
-	tx.State.PropagateTouched()
+	tx.State.PropagateModified()
 }
 
 // guardPropagation recovers from a panic in propagation. Only some nodes propagate, so the panic must not affect the
@@ -164,28 +164,28 @@ func (m *State) guardPropagation() {
 	if p := recover(); p != nil {
 		m.LastPanic.Store(new(fmt.Sprintf("propagation of index %d: %v", m.Index, p)))
 		m.Propagation.Failed = true
-		m.Propagation.clearTouched()
+		m.Propagation.clearModified()
 	}
 }
 
-func (e *Propagation) clearTouched() {
-	clear(e.Touched)
-	e.Touched = e.Touched[:0]
+func (e *Propagation) clearModified() {
+	clear(e.Modified)
+	e.Modified = e.Modified[:0]
 }
 
-// PropagateTouched sends the current value of each changed key.
-func (m *State) PropagateTouched() {
+// PropagateModified sends the current value of each changed key.
+func (m *State) PropagateModified() {
 	e := &m.Propagation
-	if len(e.Touched) == 0 {
+	if len(e.Modified) == 0 {
 		return
 	}
 	defer m.guardPropagation()
-	for i, p := range e.Touched {
-		if i == 0 || p != e.Touched[i-1] {
+	for i, p := range e.Modified {
+		if i == 0 || p != e.Modified[i-1] {
 			m.propagateValue(p)
 		}
 	}
-	e.clearTouched()
+	e.clearModified()
 }
 
 // At returns the item of a key, expired or not, or nil.

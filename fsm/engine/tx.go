@@ -38,9 +38,9 @@ type Tx struct {
 	Eviction *Eviction
 	// OOM is set if the leader was over maxmemory when it proposed the entry.
 	OOM bool
-	// Replies is set if a client of this node waits for the reply. Reads is set if lookups count as hits and misses.
-	// NoEvents suppresses keymiss events.
-	Replies, Reads, NoEvents bool
+	// HasClient is set if a client of this node waits for the reply. CountsHits is set if lookups count as hits and
+	// misses. NoEvents suppresses keymiss events.
+	HasClient, CountsHits, NoEvents bool
 	// ReplyTo identifies the current call's client in tracking events. It is nil outside a call.
 	ReplyTo    command.Reply
 	OnRead     func(c *command.Call)
@@ -53,9 +53,9 @@ type Tx struct {
 	// Scripted is set while a script runs. Script is the call that started it, until its keys are reported to tracking.
 	Scripted bool
 	Script   *command.Call
-	// Attempt says whether a blocking command may block. Waits is set if it did, in which case it wrote no reply.
+	// Attempt says whether a blocking command may block. Blocked is set if it did, in which case it wrote no reply.
 	Attempt attempt
-	Waits   bool
+	Blocked bool
 	Ready   string // the key that triggered an AttemptRetry
 	// Confined, if not nil, has the slots of a move whose data are being applied. Looking up any other key panics.
 	Confined *slots.Set
@@ -64,8 +64,8 @@ type Tx struct {
 	// hashed and hash cache the last key hash, because most writes look a key up before they set it.
 	hashed []byte
 	hash   uint64
-	// View backs the packed collection that Find returned last. It is kept when the Tx is reused.
-	View store.View
+	// Packed backs the packed collection that Find returned last. It is kept when the Tx is reused.
+	Packed store.PackedHeader
 	txCounters
 }
 
@@ -75,7 +75,7 @@ const streamIDBytesMax = 41 // two 20-digit numbers and a dash
 func (tx *Tx) Begin(m *State, seed uint64) {
 	*tx = Tx{
 		State: m, Write: true, Now: m.Now, Clock: m.Now, Seed: seed, LFURand: seed, Eviction: m.Eviction.Load(),
-		View: tx.View,
+		Packed: tx.Packed,
 	}
 }
 
@@ -84,9 +84,9 @@ func (tx *Tx) SelectDB(db int) { tx.DB, tx.Keyspace = db, tx.State.DBs[db] }
 
 // AsRead makes lookups count as hits and misses until end is called. Write commands use it for their source keys.
 func (tx *Tx) AsRead() (end func()) {
-	was := tx.Reads
-	tx.Reads = tx.Replies && tx.Attempt != AttemptRetry
-	return func() { tx.Reads = was }
+	was := tx.CountsHits
+	tx.CountsHits = tx.HasClient && tx.Attempt != AttemptRetry
+	return func() { tx.CountsHits = was }
 }
 
 // Lookup returns the item of a key and records the access. It returns nil if the key is absent or expired; in an entry
@@ -109,7 +109,7 @@ func (tx *Tx) Peek(key []byte) *store.Item {
 		}
 		it = nil
 	}
-	if tx.Reads {
+	if tx.CountsHits {
 		tx.count(it != nil)
 		if it == nil {
 			tx.notifyMiss(key)
@@ -119,7 +119,7 @@ func (tx *Tx) Peek(key []byte) *store.Item {
 }
 
 // Present reports whether an item has not expired. It removes nothing, so it is safe during iteration.
-func (tx *Tx) Present(it *store.Item) bool { return !tx.IsExpired(it.ExpiresAt()) }
+func (tx *Tx) Present(it *store.Item) bool { return !tx.IsExpired(it.EffectiveExpireAt()) }
 
 // IsExpired reports whether a deadline has passed in log time; 0 never does. It sets NeedsTick if only the leader's
 // clock has passed it.
@@ -228,7 +228,7 @@ func (tx *Tx) modified(it *store.Item) {
 
 // signalModifiedKey reports a modified or removed key to propagation, blocked calls and client tracking.
 func (tx *Tx) signalModifiedKey(key string) {
-	tx.State.Propagation.touch(tx.DB, key)
+	tx.State.Propagation.markModified(tx.DB, key)
 	tx.signalModifiedKeyBy(tx.ReplyTo, key)
 }
 
@@ -248,8 +248,8 @@ func (tx *Tx) journalChange(key string) {
 	}
 }
 
-// Put replaces the value of an existing key and keeps its deadline.
-func (tx *Tx) Put(it *store.Item, v store.Value) {
+// SetKeepTTL replaces the value of an existing key and keeps its deadline.
+func (tx *Tx) SetKeepTTL(it *store.Item, v store.Value) {
 	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
 	if _, long := v.Obj.(*store.Blob); long {
 		tx.State.Undo.markOwned(v.Obj)
@@ -293,8 +293,8 @@ func (tx *Tx) HashOf(key []byte) uint64 {
 	return tx.hash
 }
 
-// Remove deletes an existing key and emits the "del" event.
-func (tx *Tx) Remove(key []byte, it *store.Item) {
+// DeleteAndNotify deletes an existing key and emits the "del" event.
+func (tx *Tx) DeleteAndNotify(key []byte, it *store.Item) {
 	tx.Delete(it)
 	tx.Event(command.EventGeneric, "del", key)
 }
@@ -324,8 +324,8 @@ func (tx *Tx) InDB(db int, f func()) {
 	tx.SelectDB(from)
 }
 
-// Void reports whether the read must be abandoned and its replies discarded.
-func (tx *Tx) Void() bool { return tx.NeedsTick || tx.Scripts != nil && tx.Scripts.Void != 0 }
+// Abandoned reports whether the read must be abandoned and its replies discarded.
+func (tx *Tx) Abandoned() bool { return tx.NeedsTick || tx.Scripts != nil && tx.Scripts.Void != 0 }
 
 // LookupSource looks up a key that a write command reads, and counts the hit or miss.
 func LookupSource(tx *Tx, key []byte) *store.Item {

@@ -13,7 +13,7 @@ func Find[T store.Collection](tx *Tx, key []byte, r command.Reply) (it *store.It
 	if it == nil {
 		return nil, c, true
 	}
-	if c, ok = tx.View.Of(it).(T); !ok {
+	if c, ok = tx.Packed.Of(it).(T); !ok {
 		r.Error(command.ErrWrongType)
 	}
 	return it, c, ok
@@ -47,7 +47,7 @@ func Writable[T interface {
 	switch {
 	case c == none:
 		c = create(tx.State.Gen)
-	case tx.View.Holds(c):
+	case tx.Packed.Holds(c):
 		return c
 	case c.Generation() != tx.State.Gen, !tx.State.Undo.mayChange(c):
 		c = c.Clone(tx.State.Gen).(T)
@@ -76,7 +76,7 @@ func (tx *Tx) Store(key []byte, it *store.Item, c store.Collection) bool {
 	case stays && it == nil:
 		tx.Set(key, store.Value{Obj: c}, 0)
 	case stays:
-		tx.Put(it, store.Value{Obj: c})
+		tx.SetKeepTTL(it, store.Value{Obj: c})
 	case it != nil:
 		tx.Delete(it)
 	}
@@ -119,7 +119,7 @@ func (tx *Tx) StoreUnwatched(it *store.Item, s store.Collection) {
 		it, _ = tx.Keyspace.Put(hash, it.Clone(tx.State.Gen))
 	}
 	tx.Keyspace.SetValue(hash, it, store.Value{Obj: s})
-	tx.State.Propagation.touch(tx.DB, it.Key())
+	tx.State.Propagation.markModified(tx.DB, it.Key())
 }
 
 // HashSmallFieldsMax returns hash-max-listpack-entries at the cluster's level.

@@ -84,7 +84,7 @@ func (u *undoLog) Rollback(tx *Tx) {
 	m.Events.pending = m.Events.pending[:u.events]
 	m.Blocked.ready = m.Blocked.ready[:u.ready]
 	e := &m.Propagation
-	e.clearTouched()
+	e.clearModified()
 	e.stream = e.stream[:u.effects]
 	e.DB, e.multiAt, e.commands = u.effectsDB, u.multiAt, u.commands
 	tx.txCounters = u.tally

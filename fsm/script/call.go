@@ -51,10 +51,10 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		return run.reject(c, spec, errText), true
 	}
 	tx := run.tx
-	if tx.Void() {
+	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
-	tx.Reads = run.countsHits && spec.Is(command.ReadOnly)
+	tx.CountsHits = run.countsHits && spec.Is(command.ReadOnly)
 	run.wrote = run.wrote || spec.Is(command.Write)
 	if spec.Is(command.ReadOnly) && tx.Script != nil {
 		tx.TrackRead(tx.Script)
@@ -71,7 +71,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	} else {
 		tx.Execute(&call, reply)
 	}
-	if tx.Void() {
+	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
 	run.recordCall(spec, reply)

@@ -88,11 +88,11 @@ func stringTable(st *lua.State, args [][]byte) lua.Value {
 // afterwards.
 func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r command.Reply) {
 	tx := run.tx
-	db, reads, attempt, deterministic, scripted := tx.DB, tx.Reads, tx.Attempt, tx.Deterministic, tx.Scripted
+	db, reads, attempt, deterministic, scripted := tx.DB, tx.CountsHits, tx.Attempt, tx.Deterministic, tx.Scripted
 	defer func() {
 		run.endUndo(false) // has an effect only if an executor panicked
 		tx.SelectDB(db)
-		tx.Reads, tx.Attempt, tx.Deterministic, tx.Scripted = reads, attempt, deterministic, scripted
+		tx.CountsHits, tx.Attempt, tx.Deterministic, tx.Scripted = reads, attempt, deterministic, scripted
 	}()
 	tx.Attempt, tx.Deterministic, tx.Scripted = engine.AttemptNone, tx.Write || !run.readOnly, true
 	run.beginUndo(st)

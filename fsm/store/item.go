@@ -203,13 +203,13 @@ func (it *Item) Next() *Item {
 
 // Expired reports whether the key, or every field of its hash, has expired at time now.
 func (it *Item) Expired(now int64) bool {
-	at := it.ExpiresAt()
+	at := it.EffectiveExpireAt()
 	return at != 0 && at <= now
 }
 
-// ExpiresAt returns when the key disappears: at its own deadline or with the last field of its hash, whichever is
-// earlier. It returns 0 for never.
-func (it *Item) ExpiresAt() int64 {
+// EffectiveExpireAt returns when the key disappears: at its own deadline or with the last field of its hash, whichever
+// is earlier. It returns 0 for never.
+func (it *Item) EffectiveExpireAt() int64 {
 	at := it.ExpireAt()
 	if h := UnpackedHash(it); h != nil {
 		if last := h.lastDeadline(); last != 0 && (at == 0 || last < at) {

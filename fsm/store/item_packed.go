@@ -39,10 +39,10 @@ func hashView(it *Item) Hash {
 }
 func zsetView(it *Item) ZSet { return ZSet{generation{it.Gen}, zset.FromBuffer(it.valueText())} }
 
-// View is reusable storage for the header of a packed collection, so that a lookup does not allocate.
-type View struct{ hash, zset Collection }
+// PackedHeader is reusable storage for the header of a packed collection, so that a lookup does not allocate.
+type PackedHeader struct{ hash, zset Collection }
 
-// reuse overwrites the header in a slot of a View, and allocates it on first use.
+// reuse overwrites the header in a slot of a PackedHeader, and allocates it on first use.
 func reuse[T any, P interface {
 	*T
 	Collection
@@ -57,7 +57,7 @@ func reuse[T any, P interface {
 }
 
 // Of returns the item's object, or nil for an inline string. For a packed item it is valid until the next call.
-func (v *View) Of(it *Item) Object {
+func (v *PackedHeader) Of(it *Item) Object {
 	switch {
 	case it.form&formBig != 0:
 		return it.Big().Obj
@@ -69,5 +69,5 @@ func (v *View) Of(it *Item) Object {
 	return nil
 }
 
-// Holds reports whether c points into the view, in which case it must not be retained.
-func (v *View) Holds(c Collection) bool { return c == v.hash || c == v.zset }
+// Holds reports whether c points into the header, in which case it must not be retained.
+func (v *PackedHeader) Holds(c Collection) bool { return c == v.hash || c == v.zset }

@@ -11,7 +11,7 @@ import (
 // PropagateDeadline is the rule for commands that only change a key's deadline.
 func PropagateDeadline(tx *engine.Tx, _ *command.Call) {
 	e := &tx.State.Propagation
-	p := e.Touched[0]
+	p := e.Modified[0]
 	switch it := tx.State.At(p); {
 	case it == nil:
 		e.PropagateWords(p.DB, "DEL", p.Key)
@@ -25,7 +25,7 @@ func PropagateDeadline(tx *engine.Tx, _ *command.Call) {
 // PropagatePop returns a rule that sends a blocking pop as the named non-blocking command.
 func PropagatePop(name string) engine.PropagationRule {
 	return func(tx *engine.Tx, c *command.Call) {
-		p := tx.State.Propagation.Touched[0]
+		p := tx.State.Propagation.Modified[0]
 		tx.State.Propagation.PropagateWords(p.DB, name, p.Key)
 	}
 }
@@ -34,7 +34,7 @@ func PropagatePop(name string) engine.PropagationRule {
 func PropagateMultiPop(name string) engine.PropagationRule {
 	return func(tx *engine.Tx, c *command.Call) {
 		n, _ := command.ParseInt(c.Args[2])
-		key := store.UnsafeBytes(tx.State.Propagation.Touched[0].Key)
+		key := store.UnsafeBytes(tx.State.Propagation.Modified[0].Key)
 		tx.Propagate(append([][]byte{[]byte(name), []byte("1"), key}, c.Args[3+n:]...)...)
 	}
 }

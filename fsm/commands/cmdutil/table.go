@@ -19,21 +19,21 @@ type Group string
 
 // Write describes a write command whose only key is its first argument.
 func (g Group) Write(syntax string, arity int, since string, flags command.Flags, use command.KeyFlags,
-	run engine.Executor, summary, cost string, tips ...string,
+	run engine.Executor, summary, complexity string, tips ...string,
 ) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.Write | flags, Group: string(g), Since: since,
-		Keys: engine.OneKey(command.RW | use), Tips: tips, Summary: summary, Complexity: cost,
+		Keys: engine.OneKey(command.RW | use), Tips: tips, Summary: summary, Complexity: complexity,
 	}, Run: run}
 }
 
 // Read describes a read-only command whose only key is its first argument.
 func (g Group) Read(syntax string, arity int, since string, flags command.Flags, use command.KeyFlags,
-	run engine.Executor, summary, cost string, tips ...string,
+	run engine.Executor, summary, complexity string, tips ...string,
 ) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.ReadOnly | flags, Group: string(g), Since: since,
-		Keys: engine.OneKey(command.RO | use), Tips: tips, Summary: summary, Complexity: cost,
+		Keys: engine.OneKey(command.RO | use), Tips: tips, Summary: summary, Complexity: complexity,
 	}, Run: run}
 }
 

@@ -101,7 +101,7 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	if ttl != 0 && ttl <= tx.Now {
 		if old != nil {
-			tx.Remove(key, old)
+			tx.DeleteAndNotify(key, old)
 		}
 	} else {
 		tx.Replace(key, v, ttl)

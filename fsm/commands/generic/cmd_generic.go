@@ -53,7 +53,7 @@ func del(tx *engine.Tx, c *command.Call, r command.Reply) {
 	n := int64(0)
 	for _, key := range c.Args[1:] {
 		if it := tx.Peek(key); it != nil {
-			tx.Remove(key, it)
+			tx.DeleteAndNotify(key, it)
 			n++
 		}
 	}
@@ -176,9 +176,9 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 // propagateMoved is the rule for RENAME, COPY and MOVE. A hash with field deadlines is sent by value, because it may
 // hold expired fields that the replica must not keep under the new name.
 func propagateMoved(tx *engine.Tx, c *command.Call) {
-	for _, p := range tx.State.Propagation.Touched {
+	for _, p := range tx.State.Propagation.Modified {
 		if it := tx.State.At(p); it != nil && it.IndexedFieldDeadline() != 0 {
-			tx.State.PropagateTouched()
+			tx.State.PropagateModified()
 			return
 		}
 	}

@@ -122,7 +122,7 @@ func memoryUsage(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 	}
-	tx.Reads = false // count neither a keyspace hit nor a miss
+	tx.CountsHits = false // count neither a keyspace hit nor a miss
 	if it := peekOrNull(tx, c.Args[2], r); it != nil {
 		r.Int(it.CountedSize())
 	}

@@ -165,7 +165,7 @@ func storeRows(tx *engine.Tx, key []byte, rows []patternValue, r command.Reply) 
 		tx.Set(key, store.Value{Obj: l}, 0)
 		tx.Event(command.EventList, "sortstore", key)
 	} else if it := tx.Lookup(key); it != nil {
-		tx.Remove(key, it)
+		tx.DeleteAndNotify(key, it)
 	}
 	r.Int(int64(len(rows)))
 }

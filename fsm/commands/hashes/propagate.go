@@ -33,7 +33,7 @@ func propagateFieldsGone(tx *engine.Tx, c *command.Call) {
 
 func propagateFieldValues(tx *engine.Tx, fields [][]byte, set bool) {
 	e := &tx.State.Propagation
-	p := e.Touched[0]
+	p := e.Modified[0]
 	it := tx.State.At(p)
 	if it == nil {
 		e.PropagateWords(p.DB, "DEL", p.Key)

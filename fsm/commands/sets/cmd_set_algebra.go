@@ -38,31 +38,31 @@ type setOperation func(sets []*store.Set) iter.Seq[string]
 
 var setOperationCost = cmdutil.PerElement(15)
 
-func setCount(syntax, since, summary, cost string, of setOperation) engine.Command {
+func setCount(syntax, since, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "set", Since: since,
 		Keys:    cmdutil.CountedKeys(1, command.RO|command.Access),
-		Summary: summary, Complexity: cost,
+		Summary: summary, Complexity: complexity,
 	}, Run: of.count, Cost: setOperationCost}
 }
 
-func setAlgebra(syntax, summary, cost string, of setOperation) engine.Command {
+func setAlgebra(syntax, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
-		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered, Summary: summary, Complexity: cost,
+		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered, Summary: summary, Complexity: complexity,
 	}, Run: of.reply, Cost: setOperationCost}
 }
 
 // setStore describes a STORE variant. use exists because Redis 7.0 flags the destination of SINTERSTORE as RW, although
 // the command only overwrites it.
-func setStore(syntax string, use command.KeyFlags, summary, cost string, of setOperation) engine.Command {
+func setStore(syntax string, use command.KeyFlags, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.Write | command.DenyOOM, Group: "set", Since: "1.0.0",
 		Keys: []command.KeySpec{
 			engine.KeyAt(1, use|command.Update),
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1},
 		},
-		Summary: summary, Complexity: cost,
+		Summary: summary, Complexity: complexity,
 	}, Run: of.store, Cost: setOperationCost}
 }
 
@@ -183,7 +183,7 @@ func (of setOperation) store(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.Set(key, store.Value{Obj: store.NewSetOf(tx.State.Gen, members)}, 0)
 		tx.Event(command.EventSet, c.Spec.Name, key)
 	} else if it := tx.Lookup(key); it != nil {
-		tx.Remove(key, it)
+		tx.DeleteAndNotify(key, it)
 	}
 	r.Int(int64(len(members)))
 }

@@ -23,10 +23,10 @@ var xgroupCommands = []engine.Command{
 	group.Help("xgroup|help", "5.0.0", cmdutil.ReplyLines(xgroupHelpLines)),
 }
 
-func xgroupCommand(syntax string, arity int, since string, more command.Flags, use command.KeyFlags, run engine.Executor, summary, cost string) engine.Command {
+func xgroupCommand(syntax string, arity int, since string, more command.Flags, use command.KeyFlags, run engine.Executor, summary, complexity string) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.Write | more, Group: "stream", Since: since,
-		Keys: []command.KeySpec{engine.KeyAt(2, command.RW|use)}, Summary: summary, Complexity: cost,
+		Keys: []command.KeySpec{engine.KeyAt(2, command.RW|use)}, Summary: summary, Complexity: complexity,
 	}, Run: run}
 }
 

@@ -57,13 +57,13 @@ func propagateDelConsumer(tx *engine.Tx, c *command.Call) {
 }
 
 func propagateTrimmed(tx *engine.Tx, c *command.Call) {
-	p := tx.State.Propagation.Touched[0]
+	p := tx.State.Propagation.Modified[0]
 	tx.State.Propagation.PropagateWords(p.DB, "XTRIM", p.Key, "MAXLEN", strconv.Itoa(touchedStream(tx).Size()))
 }
 
 // touchedStream returns the stream that the current call modified.
 func touchedStream(tx *engine.Tx) *store.Stream {
-	return tx.State.At(tx.State.Propagation.Touched[0]).Big().Obj.(*store.Stream)
+	return tx.State.At(tx.State.Propagation.Modified[0]).Big().Obj.(*store.Stream)
 }
 
 // propagateDeleted propagates the deletions and PEL changes of XDELEX and XACKDEL.
@@ -74,7 +74,7 @@ func propagateDeleted(tx *engine.Tx, c *command.Call) {
 	}
 	o, words, _ := parseDeletion(tx, c.Args[from:], command.Discard)
 	ids, _ := idArgs(words, command.Discard)
-	p, s := tx.State.Propagation.Touched[0], touchedStream(tx)
+	p, s := tx.State.Propagation.Modified[0], touchedStream(tx)
 	for _, id := range ids {
 		if _, exists := s.Log.Get(id); !exists {
 			tx.State.Propagation.PropagateWords(p.DB, "XDEL", p.Key, id.String())

@@ -55,7 +55,7 @@ func bitop(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.Set(key, o.result(tx.State.Gen), 0)
 		tx.Event(command.EventString, "set", key)
 	} else if it := tx.Lookup(key); it != nil {
-		tx.Remove(key, it)
+		tx.DeleteAndNotify(key, it)
 	}
 	r.Int(int64(o.n))
 }

@@ -103,7 +103,7 @@ func setKeepTTL(tx *engine.Tx, key []byte, it *store.Item, v store.Value) {
 		tx.Set(key, v, 0)
 		return
 	}
-	tx.Put(it, v)
+	tx.SetKeepTTL(it, v)
 }
 
 func incrbyfloat(tx *engine.Tx, c *command.Call, r command.Reply) {

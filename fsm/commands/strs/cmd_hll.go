@@ -240,7 +240,7 @@ func makeDense(tx *engine.Tx, it *store.Item, p []byte, r command.Reply) bool {
 		return false
 	}
 	if s.MakeDense(); s.Changed() {
-		tx.Put(it, rawBytes(s.Bytes()))
+		tx.SetKeepTTL(it, rawBytes(s.Bytes()))
 	}
 	return true
 }

@@ -199,7 +199,7 @@ func (o *increxOptions) store(tx *engine.Tx, key []byte, it *store.Item, v store
 	timed := o.at != 0 && !(o.enx && volatile)
 	if timed && o.at <= tx.Now {
 		if it != nil {
-			tx.Remove(key, it)
+			tx.DeleteAndNotify(key, it)
 		}
 		return
 	}

@@ -243,7 +243,7 @@ func getdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	replyString(tx, it, r)
 	if it != nil {
-		tx.Remove(c.Args[1], it)
+		tx.DeleteAndNotify(c.Args[1], it)
 	}
 }
 

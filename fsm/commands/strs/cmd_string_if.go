@@ -139,7 +139,7 @@ func delex(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 	}
-	tx.Remove(c.Args[1], it)
+	tx.DeleteAndNotify(c.Args[1], it)
 	r.Int(1)
 }
 
@@ -153,7 +153,7 @@ func delifeq(tx *engine.Tx, c *command.Call, r command.Reply) {
 		equal, _ = valueCondition{ifEqual, c.Args[2]}.matches(tx, it.Value(), r)
 	}
 	if equal {
-		tx.Remove(c.Args[1], it)
+		tx.DeleteAndNotify(c.Args[1], it)
 	}
 	r.Int(engine.BoolInt(equal))
 }

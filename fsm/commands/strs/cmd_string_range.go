@@ -54,7 +54,7 @@ func overwriteString(tx *engine.Tx, it *store.Item, off int, s []byte, r command
 		return false
 	}
 	v := tx.WritableString(it.Value()).Overwrite(off, s, tx.State.Gen)
-	tx.Put(it, v)
+	tx.SetKeepTTL(it, v)
 	r.Int(int64(v.Len()))
 	return true
 }

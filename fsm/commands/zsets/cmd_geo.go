@@ -19,14 +19,14 @@ var geoCommands = []engine.Command{
 	geoRead("geodist key member1 member2 unit[M | KM | FT | MI]",
 		-4, "3.2.0", geodist, "Returns the distance between two members.", "O(log(N)) for N members"),
 	geoRead("geohash key member...",
-		-2, "3.2.0", geohashes, "Returns the positions of members as geohash strings.", costPosition),
+		-2, "3.2.0", geohashes, "Returns the positions of members as geohash strings.", complexityPosition),
 	geoRead("geopos key member...",
-		-2, "3.2.0", geopos, "Returns the longitudes and latitudes of members.", costPosition),
+		-2, "3.2.0", geopos, "Returns the longitudes and latitudes of members.", complexityPosition),
 	geoRead("geosearch key from[FROMMEMBER member | FROMLONLAT longitude latitude] "+
 		"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | "+
 		"polygon((BYPOLYGON num-vertices:integer) vertices(longitude latitude)...)@9.0.0) order[ASC | DESC] "+
 		"count[COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
-		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", costSearch).WithCost(geoSearchCost),
+		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", complexitySearch).WithCost(geoSearchCost),
 	{Spec: command.Spec{
 		Syntax: "geosearchstore destination source from[FROMMEMBER member | FROMLONLAT longitude latitude] " +
 			"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | " +
@@ -34,7 +34,7 @@ var geoCommands = []engine.Command{
 			"count[COUNT count [ANY]] [STOREDIST]",
 		Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
-		Summary: "Stores the members in a circle or a box.", Complexity: costSearch,
+		Summary: "Stores the members in a circle or a box.", Complexity: complexitySearch,
 	}, Run: geosearchstore, Cost: geoSearchCost},
 	engine.Deprecated(radiusCommand("georadius key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC] [STORE key] [STOREDIST key]",
@@ -46,21 +46,21 @@ var geoCommands = []engine.Command{
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS` and `FROMMEMBER`"),
 	engine.Deprecated(geoRead("georadius_ro key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC]",
-		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", costSearch).WithCost(geoSearchCost),
+		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", complexitySearch).WithCost(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` with `BYRADIUS`"),
 	engine.Deprecated(geoRead("georadiusbymember_ro key member radius unit(M | KM | FT | MI) [WITHCOORD] [WITHDIST] "+
 		"[WITHHASH] count[COUNT count [ANY]] order[ASC | DESC]",
 		-5, "3.2.10", georadiusbymember,
-		"Returns the members in a radius around a member.", costSearch).WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
+		"Returns the members in a radius around a member.", complexitySearch).WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
 }
 
 const (
-	costPosition = "O(log(N)) a member, for N members of the set"
-	costSearch   = "O(log(N)^2 + M) for N members, M of which are in the cells that the area touches"
+	complexityPosition = "O(log(N)) a member, for N members of the set"
+	complexitySearch   = "O(log(N)^2 + M) for N members, M of which are in the cells that the area touches"
 )
 
-func geoRead(syntax string, arity int, since string, run engine.Executor, summary, cost string) engine.Command {
-	return geoGroup.Read(syntax, arity, since, 0, command.Access, run, summary, cost)
+func geoRead(syntax string, arity int, since string, run engine.Executor, summary, complexity string) engine.Command {
+	return geoGroup.Read(syntax, arity, since, 0, command.Access, run, summary, complexity)
 }
 
 // radiusCommand describes GEORADIUS or GEORADIUSBYMEMBER, which count as writes because of their STORE option.
@@ -72,7 +72,7 @@ func radiusCommand(syntax string, arity int, run engine.Executor, summary string
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "geo", Since: "3.2.0",
 		Keys: keys, KeysFunc: func(args [][]byte) []command.KeyRef { return findRadiusKeys(args, -arity) },
-		Summary: summary, Complexity: costSearch,
+		Summary: summary, Complexity: complexitySearch,
 	}, Run: run}
 }
 

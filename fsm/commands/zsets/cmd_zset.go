@@ -21,14 +21,14 @@ var zsetCommands = []engine.Command{
 	group.Write("zrem key member...", -3, "1.2.0", command.Fast, command.Delete, zrem,
 		"Removes members of a sorted set.", "O(log(N)) a member, for N members of the set").WithPropagation(engine.Verbatim),
 	group.Write("zpopmin key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmin,
-		"Removes the members of a sorted set that have the lowest scores, and returns them.", costPop).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set that have the lowest scores, and returns them.", complexityPop).WithPropagation(engine.Verbatim),
 	group.Write("zpopmax key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmax,
-		"Removes the members of a sorted set that have the highest scores, and returns them.", costPop).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set that have the highest scores, and returns them.", complexityPop).WithPropagation(engine.Verbatim),
 	{Spec: command.Spec{
 		Syntax: "zmpop numkeys key... where(MIN | MAX) [COUNT count]",
 		Arity:  -4, Flags: command.Write | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(1, command.RW|command.Access|command.Delete),
-		Summary: "Removes members from an end of the first sorted set that has any, and returns them.", Complexity: costPop,
+		Summary: "Removes members from an end of the first sorted set that has any, and returns them.", Complexity: complexityPop,
 	}, Run: zmpop, Propagate: engine.Verbatim},
 	group.Read("zcard key", 2, "1.2.0", command.Fast, 0, zcard,
 		"Returns the number of members of a sorted set.", "O(1)"),
@@ -37,16 +37,16 @@ var zsetCommands = []engine.Command{
 	group.Read("zmscore key member...", -3, "6.2.0", command.Fast, command.Access, zmscore,
 		"Returns the scores of members of a sorted set.", "O(log(N)) a member, for N members of the set"),
 	group.Read("zrank key member [WITHSCORE]@7.2.0", -3, "2.0.0", command.Fast, command.Access, zrank,
-		"Returns the rank of a member of a sorted set.", costRank),
+		"Returns the rank of a member of a sorted set.", complexityRank),
 	group.Read("zrevrank key member [WITHSCORE]@7.2.0", -3, "2.0.0", command.Fast, command.Access, zrevrank,
-		"Returns the rank of a member of a sorted set, counted from the end.", costRank),
+		"Returns the rank of a member of a sorted set, counted from the end.", complexityRank),
 	group.Read("zrandmember key options[count [WITHSCORES]]", -2, "6.2.0", 0, command.Access, zrandmember,
 		"Returns random members of a sorted set.", "O(M*log(N)) for M members that are returned of N", engine.TipsVaries...).WithCost(cmdutil.RandomCost),
 	group.Read("zscan key cursor [MATCH pattern] [COUNT count] [NOSCORES]@8.1.0", -3, "2.8.0", 0, command.Access, zscan,
 		"Iterates over the members of a sorted set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).WithCost(cmdutil.ScanCost),
 }
 
-const costPop = "O(M*log(N)) for M members that are removed of N"
+const complexityPop = "O(M*log(N)) for M members that are removed of N"
 
 // beginRange writes the array header for n calls of replyEntry.
 func beginRange(n int, withScores bool, r command.Reply) {
@@ -80,7 +80,7 @@ func storeEntries(tx *engine.Tx, key []byte, entries []zset.Entry, event string,
 		tx.Set(key, store.Value{Obj: store.NewZSetOf(tx.State.Gen, entries)}, 0)
 		tx.Event(command.EventZset, event, key)
 	} else if it := tx.Peek(key); it != nil {
-		tx.Remove(key, it)
+		tx.DeleteAndNotify(key, it)
 	}
 	r.Int(int64(len(entries)))
 }

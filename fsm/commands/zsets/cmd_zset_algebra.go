@@ -17,44 +17,44 @@ import (
 var zsetAlgebraCommands = []engine.Command{
 	zsetAlgebra("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)] "+
 		"[WITHSCORES]",
-		"6.2.0", zunion.reply, "Returns the union of sorted sets.", costMerge),
+		"6.2.0", zunion.reply, "Returns the union of sorted sets.", complexityMerge),
 	zsetAlgebra("zinter numkeys key... [WEIGHTS weight...] [AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)] "+
 		"[WITHSCORES]",
-		"6.2.0", zinter.reply, "Returns the intersection of sorted sets.", costInter),
+		"6.2.0", zinter.reply, "Returns the intersection of sorted sets.", complexityInter),
 	zsetAlgebra("zdiff numkeys key... [WITHSCORES]",
-		"6.2.0", zdiff.reply, "Returns the members of a sorted set that are in no other.", costDiff),
+		"6.2.0", zdiff.reply, "Returns the members of a sorted set that are in no other.", complexityDiff),
 	zsetAlgebra("zintercard numkeys key... [LIMIT limit]",
-		"7.0.0", zintercard, "Counts the members of the intersection of sorted sets.", costInter),
+		"7.0.0", zintercard, "Counts the members of the intersection of sorted sets.", complexityInter),
 	zsetStore("zunionstore destination numkeys key... [WEIGHTS weight...] "+
 		"[AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)]",
-		"2.0.0", zunion.store, "Stores the union of sorted sets.", costMerge),
+		"2.0.0", zunion.store, "Stores the union of sorted sets.", complexityMerge),
 	zsetStore("zinterstore destination numkeys key... [WEIGHTS weight...] "+
 		"[AGGREGATE aggregate(SUM | MIN | MAX | COUNT@8.8.0)]",
-		"2.0.0", zinter.store, "Stores the intersection of sorted sets.", costInter),
+		"2.0.0", zinter.store, "Stores the intersection of sorted sets.", complexityInter),
 	zsetStore("zdiffstore destination numkeys key...",
-		"6.2.0", zdiff.store, "Stores the members of a sorted set that are in no other.", costDiff),
+		"6.2.0", zdiff.store, "Stores the members of a sorted set that are in no other.", complexityDiff),
 }
 
 const (
-	costMerge = "O(N) + O(M*log(M)) for N members of all sets together, M of which differ"
-	costInter = "O(N*K) + O(M*log(M)) for N members of the smallest of K sets, M of which are in all"
-	costDiff  = "O(N*K) + O(M*log(M)) for N members of the first of K sets, M of which are left"
+	complexityMerge = "O(N) + O(M*log(M)) for N members of all sets together, M of which differ"
+	complexityInter = "O(N*K) + O(M*log(M)) for N members of the smallest of K sets, M of which are in all"
+	complexityDiff  = "O(N*K) + O(M*log(M)) for N members of the first of K sets, M of which are left"
 )
 
 var zsetOperationCost = cmdutil.PerElement(25)
 
-func zsetAlgebra(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
+func zsetAlgebra(syntax, since string, run engine.Executor, summary, complexity string) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "sorted-set", Since: since,
-		Keys: cmdutil.CountedKeys(1, command.RO|command.Access), Summary: summary, Complexity: cost,
+		Keys: cmdutil.CountedKeys(1, command.RO|command.Access), Summary: summary, Complexity: complexity,
 	}, Run: run, Cost: zsetOperationCost}
 }
 
-func zsetStore(syntax, since string, run engine.Executor, summary, cost string) engine.Command {
+func zsetStore(syntax, since string, run engine.Executor, summary, complexity string) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys:    append(engine.OneKey(command.OW|command.Update), cmdutil.CountedKeys(2, command.RO|command.Access)...),
-		Summary: summary, Complexity: cost,
+		Summary: summary, Complexity: complexity,
 	}, Run: run, Cost: zsetOperationCost}
 }
 

@@ -11,45 +11,45 @@ var zsetRangeCommands = []engine.Command{
 	group.Read("zrange key start stop sortby[BYSCORE | BYLEX]@6.2.0 [REV]@6.2.0 [LIMIT offset count]@6.2.0 "+
 		"[WITHSCORES]",
 		-4, "1.2.0", 0, command.Access, rangeForm{generic: true}.reply,
-		"Returns the members of a sorted set in a rank, score or lexicographical range.", costRange),
+		"Returns the members of a sorted set in a rank, score or lexicographical range.", complexityRange),
 	{Spec: command.Spec{
 		Syntax: "zrangestore dst src min max sortby[BYSCORE | BYLEX] [REV] [LIMIT offset count]",
 		Arity:  -5, Flags: command.Write | command.DenyOOM, Group: "sorted-set", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
-		Summary: "Stores the members of a sorted set in a rank, score or lexicographical range.", Complexity: costRange,
+		Summary: "Stores the members of a sorted set in a rank, score or lexicographical range.", Complexity: complexityRange,
 	}, Run: zrangestore, CostAfter: storedCost},
 	engine.Deprecated(group.Read("zrevrange key start:integer stop:integer [WITHSCORES]",
 		-4, "1.2.0", 0, command.Access, rangeForm{reverse: true}.reply,
-		"Returns the members of a sorted set in a range of ranks, counted from the end.", costRange), "6.2.0", "`ZRANGE` with `REV`"),
+		"Returns the members of a sorted set in a range of ranks, counted from the end.", complexityRange), "6.2.0", "`ZRANGE` with `REV`"),
 	engine.Deprecated(group.Read("zrangebyscore key min:double max:double [WITHSCORES]@2.0.0 [LIMIT offset count]",
 		-4, "1.0.5", 0, command.Access, rangeForm{by: byScore}.reply,
-		"Returns the members of a sorted set in a range of scores.", costRange), "6.2.0", "`ZRANGE` with `BYSCORE`"),
+		"Returns the members of a sorted set in a range of scores.", complexityRange), "6.2.0", "`ZRANGE` with `BYSCORE`"),
 	engine.Deprecated(group.Read("zrevrangebyscore key max:double min:double [WITHSCORES] [LIMIT offset count]",
 		-4, "2.2.0", 0, command.Access, rangeForm{by: byScore, reverse: true}.reply,
-		"Returns the members of a sorted set in a range of scores, in reverse order.", costRange),
+		"Returns the members of a sorted set in a range of scores, in reverse order.", complexityRange),
 		"6.2.0", "`ZRANGE` with `REV` and `BYSCORE`"),
 	engine.Deprecated(group.Read("zrangebylex key min max [LIMIT offset count]",
 		-4, "2.8.9", 0, command.Access, rangeForm{by: byLex}.reply,
-		"Returns the members of a sorted set in a lexicographical range.", costRange), "6.2.0", "`ZRANGE` with `BYLEX`"),
+		"Returns the members of a sorted set in a lexicographical range.", complexityRange), "6.2.0", "`ZRANGE` with `BYLEX`"),
 	engine.Deprecated(group.Read("zrevrangebylex key max min [LIMIT offset count]",
 		-4, "2.8.9", 0, command.Access, rangeForm{by: byLex, reverse: true}.reply,
-		"Returns the members of a sorted set in a lexicographical range, in reverse order.", costRange),
+		"Returns the members of a sorted set in a lexicographical range, in reverse order.", complexityRange),
 		"6.2.0", "`ZRANGE` with `REV` and `BYLEX`"),
 	group.Read("zcount key min:double max:double", 4, "2.0.0", command.Fast, command.Access, byScore.count,
-		"Counts the members of a sorted set in a range of scores.", costRank),
+		"Counts the members of a sorted set in a range of scores.", complexityRank),
 	group.Read("zlexcount key min max", 4, "2.8.9", command.Fast, command.Access, byLex.count,
-		"Counts the members of a sorted set in a lexicographical range.", costRank),
+		"Counts the members of a sorted set in a lexicographical range.", complexityRank),
 	group.Write("zremrangebyrank key start:integer stop:integer", 4, "2.0.0", 0, command.Delete, byRank.remove,
-		"Removes the members of a sorted set in a range of ranks.", costRange).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set in a range of ranks.", complexityRange).WithPropagation(engine.Verbatim),
 	group.Write("zremrangebyscore key min:double max:double", 4, "1.2.0", 0, command.Delete, byScore.remove,
-		"Removes the members of a sorted set in a range of scores.", costRange).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set in a range of scores.", complexityRange).WithPropagation(engine.Verbatim),
 	group.Write("zremrangebylex key min max", 4, "2.8.9", 0, command.Delete, byLex.remove,
-		"Removes the members of a sorted set in a lexicographical range.", costRange).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set in a lexicographical range.", complexityRange).WithPropagation(engine.Verbatim),
 }
 
 const (
-	costRank  = "O(log(N)^2) for N members"
-	costRange = "O(log(N)^2 + M) for N members, M of which are in the range"
+	complexityRank  = "O(log(N)^2) for N members"
+	complexityRange = "O(log(N)^2 + M) for N members, M of which are in the range"
 )
 
 // rangeQuery holds the arguments of a command in the ZRANGE family.

@@ -115,7 +115,7 @@ type State struct {
 	slots   map[any]any
 	// Host is arbitrary context for the embedder's builtins.
 	Host any
-	// UnpackPadding makes struct.unpack skip "x", as Redis does. The first release raises an error instead, so the host
+	// UnpackPadding makes struct.unpack skip "x", as Redis does. The first version raises an error instead, so the host
 	// must set this according to the cluster level.
 	UnpackPadding bool
 	// MoreSteps, if set, is called whenever the steps run out. It returns additional steps, or 0 to end the run. After
