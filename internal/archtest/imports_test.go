@@ -63,7 +63,7 @@ var rules = []rule{
 	{"internal/terminal", nil},
 	tool("client", "cluster"),
 	tool("shardmap"),
-	tool("admin", "internal/shardadmin", "cluster"),
+	tool("admin", "internal/shardadmin", "cluster", "fsm/command"),
 	tool("backup", "internal/atomicfile", "cluster", "fsm/...", "resp"),
 	tool("certgen"),
 	tool("devcluster", "internal/config", "internal/shardadmin", "cluster", "cluster/storage"),
