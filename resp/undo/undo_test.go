@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -14,6 +16,7 @@ func TestUndoCommand(t *testing.T) {
 			w.BulkString(s)
 		}
 	}
+	undone := map[string]bool{"xreadgroup": true} // Its entries stay pending, so none is lost.
 	for call, want := range map[string]struct {
 		reply func(w *wire.Writer)
 		undo  string
@@ -23,6 +26,7 @@ func TestUndoCommand(t *testing.T) {
 		"blmpop 0 1 right left": {func(w *wire.Writer) { w.Array(2); bulks(w, "right"); w.Array(2); bulks(w, "a", "b") }, "LPUSH right b a"},
 		"blmpop 0 2 x q RIGHT":  {func(w *wire.Writer) { w.Array(2); bulks(w, "q"); w.Array(2); bulks(w, "c", "b") }, "RPUSH q b c"},
 		"bzpopmin z 0":          {func(w *wire.Writer) { w.Array(3); bulks(w, "z", "m"); w.Double(1.5) }, "ZADD z NX 1.5 m"},
+		"bzpopmax z 0":          {func(w *wire.Writer) { w.Array(3); bulks(w, "z", "m"); w.Double(-2) }, "ZADD z NX -2 m"},
 		"bzmpop 0 1 z MIN COUNT 2": {func(w *wire.Writer) {
 			w.Array(2)
 			bulks(w, "z")
@@ -56,6 +60,16 @@ func TestUndoCommand(t *testing.T) {
 			if text := strings.Join(got, " "); text != want.undo {
 				t.Errorf("%s in protocol %d: %q, want %q", call, protocol, text, want.undo)
 			}
+			if len(got) > 0 {
+				undone[string(args[0])] = true
+			}
+		}
+	}
+	table := command.NewTable()
+	fsm.Commands(table)
+	for s := range table.Each {
+		if s.Is(command.Blocking) && s.Is(command.Write) && !undone[s.Name] {
+			t.Errorf("nothing puts back what %s takes for a client that has left", s.Name)
 		}
 	}
 }
