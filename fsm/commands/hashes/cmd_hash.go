@@ -17,7 +17,8 @@ var hashCommands = []engine.Command{
 		"Sets the value of a hash field if the field does not exist.", "O(1)").WithPropagation(propagateField),
 	engine.Deprecated(group.Write("hmset key (field value)...",
 		-4, "2.0.0", command.DenyOOM|command.Fast, command.Update, hmset,
-		"Sets the values of hash fields.", "O(N) for N fields").WithPropagation(engine.Verbatim), "4.0.0", "`HSET` with several fields"),
+		"Sets the values of hash fields.", "O(N) for N fields").
+		WithPropagation(engine.Verbatim), "4.0.0", "`HSET` with several fields"),
 	group.Write("hincrby key field increment:integer",
 		4, "2.0.0", command.DenyOOM|command.Fast, command.Access|command.Update, hincrby,
 		"Adds to the integer value of a hash field.", "O(1)").WithPropagation(propagateField),
@@ -43,9 +44,11 @@ var hashCommands = []engine.Command{
 	group.Read("hgetall key", 2, "2.0.0", 0, command.Access, hgetall,
 		"Returns all fields of a hash and their values.", "O(N) for N fields of the hash", engine.TipsUnordered...),
 	group.Read("hrandfield key options[count [WITHVALUES]]", -2, "6.2.0", 0, command.Access, hrandfield,
-		"Returns random fields of a hash.", "O(N) for N fields that are returned", engine.TipsVaries...).WithCost(cmdutil.RandomCost),
+		"Returns random fields of a hash.", "O(N) for N fields that are returned", engine.TipsVaries...).
+		WithCost(cmdutil.RandomCost),
 	group.Read("hscan key cursor [MATCH pattern] [COUNT count] [NOVALUES]@7.4.0", -3, "2.8.0", 0, command.Access, hscan,
-		"Iterates over the fields of a hash, page by page.", "O(1) a call, O(N) for all N fields of the hash", engine.TipsVaries...).WithCost(cmdutil.ScanCost),
+		"Iterates over the fields of a hash, page by page.", "O(1) a call, O(N) for all N fields of the hash", engine.TipsVaries...).
+		WithCost(cmdutil.ScanCost),
 }
 
 func hset(tx *engine.Tx, c *command.Call, r command.Reply) {

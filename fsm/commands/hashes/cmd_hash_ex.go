@@ -11,16 +11,19 @@ import (
 var hashExCommands = []engine.Command{
 	group.Write("hgetdel key FIELDS fields(numfields field...)",
 		-5, "8.0.0", command.Fast, command.Access|command.Delete, hgetdel,
-		"Returns the values of hash fields and removes the fields.", "O(N) for N fields").WithPropagation(propagateFieldsGone),
+		"Returns the values of hash fields and removes the fields.", "O(N) for N fields").
+		WithPropagation(propagateFieldsGone),
 	group.Write("hgetex key expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | "+
 		"PXAT unix-time-milliseconds | PERSIST] FIELDS fields(numfields field...)",
 		-5, "8.0.0", command.Fast, command.Access|command.Update, hgetex,
-		"Returns the values of hash fields and sets or clears their time to live.", "O(N) for N fields").WithPropagation(propagateFieldsGone),
+		"Returns the values of hash fields and sets or clears their time to live.", "O(N) for N fields").
+		WithPropagation(propagateFieldsGone),
 	group.Write("hsetex key key-condition[NX | XX]@9.0.0 condition[FNX | FXX] "+
 		"expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] "+
 		"FIELDS fields(numfields data(field value)...)",
 		-6, "8.0.0", command.DenyOOM|command.Fast, command.Update, hsetex,
-		"Sets the values of hash fields and their time to live.", "O(N) for N fields").WithPropagation(propagateFieldsSet),
+		"Sets the values of hash fields and their time to live.", "O(N) for N fields").
+		WithPropagation(propagateFieldsSet),
 }
 
 func hgetdel(tx *engine.Tx, c *command.Call, r command.Reply) {

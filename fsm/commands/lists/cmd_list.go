@@ -24,9 +24,11 @@ var listCommands = []engine.Command{
 		"Appends elements to a list that exists.", "O(N) for N elements").WithPropagation(engine.Verbatim),
 	group.Write("lpop key [count]@6.2.0",
 		-2, "1.0.0", command.Fast, command.Access|command.Delete, pop(quicklist.Front),
-		"Removes and returns elements at the left end of a list.", "O(N) for N elements").WithPropagation(engine.Verbatim),
+		"Removes and returns elements at the left end of a list.", "O(N) for N elements").
+		WithPropagation(engine.Verbatim),
 	group.Write("rpop key [count]@6.2.0", -2, "1.0.0", command.Fast, command.Access|command.Delete, pop(quicklist.Back),
-		"Removes and returns elements at the right end of a list.", "O(N) for N elements").WithPropagation(engine.Verbatim),
+		"Removes and returns elements at the right end of a list.", "O(N) for N elements").
+		WithPropagation(engine.Verbatim),
 	group.Read("llen key", 2, "1.0.0", command.Fast, 0, llen,
 		"Returns the number of elements of a list.", "O(1)"),
 	group.Read("lindex key index", 3, "1.0.0", 0, command.Access, lindex,
@@ -34,13 +36,17 @@ var listCommands = []engine.Command{
 	group.Read("lrange key start:integer stop:integer", 4, "1.0.0", 0, command.Access, lrange,
 		"Returns a range of elements of a list.", "O(S+N) for N elements that begin S away from the nearer end"),
 	group.Write("lset key index element", 4, "1.0.0", command.DenyOOM, command.Update, lset,
-		"Replaces an element of a list by its index.", "O(1) at the ends, O(N) for an element N away from the nearer one").WithPropagation(engine.Verbatim),
+		"Replaces an element of a list by its index.", "O(1) at the ends, O(N) for an element N away from the nearer one").
+		WithPropagation(engine.Verbatim),
 	group.Write("ltrim key start:integer stop:integer", 4, "1.0.0", 0, command.Delete, ltrim,
-		"Removes the elements of a list that are outside a range.", "O(N) for N elements that are removed").WithPropagation(engine.Verbatim),
+		"Removes the elements of a list that are outside a range.", "O(N) for N elements that are removed").
+		WithPropagation(engine.Verbatim),
 	group.Write("lrem key count element", 4, "1.0.0", 0, command.Delete, lrem,
-		"Removes elements of a list by their value.", "O(N) for a list of N elements").WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
+		"Removes elements of a list by their value.", "O(N) for a list of N elements").
+		WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
 	group.Write("linsert key where(BEFORE | AFTER) pivot element", 5, "2.2.0", command.DenyOOM, command.Insert, linsert,
-		"Inserts an element before or after another element in a list.", "O(N) for N elements up to the other one").WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
+		"Inserts an element before or after another element in a list.", "O(N) for N elements up to the other one").
+		WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
 }
 
 // These are the keyspace event names for each end of a list.

@@ -10,9 +10,11 @@ import (
 
 var listBlockCommands = []engine.Command{
 	blockingPopSpec("blpop key... timeout:double",
-		quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("LPOP")),
+		quicklist.Front, "Removes and returns the element at the left end of the first list that has one, or waits for one.").
+		WithPropagation(cmdutil.PropagatePop("LPOP")),
 	blockingPopSpec("brpop key... timeout:double",
-		quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("RPOP")),
+		quicklist.Back, "Removes and returns the element at the right end of the first list that has one, or waits for one.").
+		WithPropagation(cmdutil.PropagatePop("RPOP")),
 	{Spec: command.Spec{
 		Syntax: "blmove source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) timeout:double",
 		Arity:  6, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "6.2.0",

@@ -11,7 +11,8 @@ import (
 
 var listPosCommands = []engine.Command{
 	group.Read("lpos key element [RANK rank] [COUNT num-matches] [MAXLEN len]", -3, "6.0.6", 0, command.Access, lpos,
-		"Returns the indexes of elements of a list by their value.", "O(N) for N elements that are compared").WithCost(cmdutil.PerElement(2)),
+		"Returns the indexes of elements of a list by their value.", "O(N) for N elements that are compared").
+		WithCost(cmdutil.PerElement(2)),
 }
 
 // posOptions are the options of LPOS.

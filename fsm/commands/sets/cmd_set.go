@@ -27,7 +27,8 @@ var setCommands = []engine.Command{
 		Summary: "Moves a member from one set to another.", Complexity: "O(1)",
 	}, Run: smove, Propagate: engine.Verbatim},
 	group.Read("sscan key cursor [MATCH pattern] [COUNT count]", -3, "2.8.0", 0, command.Access, sscan,
-		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).WithCost(cmdutil.ScanCost),
+		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).
+		WithCost(cmdutil.ScanCost),
 }
 
 func sadd(tx *engine.Tx, c *command.Call, r command.Reply) {

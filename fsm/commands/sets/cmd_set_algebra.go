@@ -49,7 +49,8 @@ func setCount(syntax, since, summary, complexity string, of setOperation) engine
 func setAlgebra(syntax, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
-		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered, Summary: summary, Complexity: complexity,
+		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered,
+		Summary: summary, Complexity: complexity,
 	}, Run: of.reply, Cost: setOperationCost}
 }
 

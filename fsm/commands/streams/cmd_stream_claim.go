@@ -15,11 +15,13 @@ var streamClaimCommands = []engine.Command{
 	group.Write("xclaim key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] "+
 		"[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
 		-6, "5.0.0", command.Fast, command.Update, xclaim,
-		"Transfers pending entries of a group to another consumer.", "O(log N) for each of them, for N that are pending", engine.TipsVaries...).WithPropagation(engine.AlreadyPropagated),
+		"Transfers pending entries of a group to another consumer.", "O(log N) for each of them, for N that are pending", engine.TipsVaries...).
+		WithPropagation(engine.AlreadyPropagated),
 	group.Write("xautoclaim key group consumer min-idle-time start [COUNT count] [JUSTID]",
 		-6, "6.2.0", command.Fast, command.Delete, xautoclaim,
 		"Transfers idle pending entries of a group to another consumer.",
-		"O(log N) for each that is looked at, for N that are pending", engine.TipsVaries...).WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated),
+		"O(log N) for each that is looked at, for N that are pending", engine.TipsVaries...).
+		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated),
 }
 
 // claim holds the arguments and the result that XCLAIM and XAUTOCLAIM share.

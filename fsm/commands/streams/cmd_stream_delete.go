@@ -13,11 +13,13 @@ var streamDeleteCommands = []engine.Command{
 	group.Write("xdelex key condition[KEEPREF | DELREF | ACKED] IDS ids(numids id...)",
 		-5, "8.2.0", command.Fast, command.Delete, xdelex,
 		"Removes entries of a stream, with a policy for consumer group references.",
-		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").WithPropagation(propagateDeleted),
+		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").
+		WithPropagation(propagateDeleted),
 	group.Write("xackdel key group condition[KEEPREF | DELREF | ACKED] IDS ids(numids id...)",
 		-6, "8.2.0", command.Fast, command.Update|command.Delete, xackdel,
 		"Acknowledges entries that were delivered to a group, and removes them from the stream.",
-		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").WithPropagation(propagateDeleted),
+		"O(log N) for each of them, for N entries; O(G) more for G groups, unless references are kept").
+		WithPropagation(propagateDeleted),
 }
 
 // references selects how a deletion treats the consumer groups' references to an entry: KEEPREF, DELREF or ACKED.

@@ -10,16 +10,20 @@ import (
 
 var xgroupCommands = []engine.Command{
 	xgroupCommand("xgroup|create key groupname id(id | new_id($)) [MKSTREAM] [ENTRIESREAD entries_read]",
-		-5, "5.0.0", command.DenyOOM, command.Insert, xgroupCreate, "Creates a consumer group.", "O(1)").WithPropagation(engine.Verbatim),
+		-5, "5.0.0", command.DenyOOM, command.Insert, xgroupCreate, "Creates a consumer group.", "O(1)").
+		WithPropagation(engine.Verbatim),
 	xgroupCommand("xgroup|setid key groupname id(id | new_id($)) [ENTRIESREAD entries_read]",
-		-5, "5.0.0", 0, command.Update, xgroupSetID, "Sets the last-delivered ID of a consumer group.", "O(1)").WithPropagation(engine.Verbatim),
+		-5, "5.0.0", 0, command.Update, xgroupSetID, "Sets the last-delivered ID of a consumer group.", "O(1)").
+		WithPropagation(engine.Verbatim),
 	xgroupCommand("xgroup|destroy key groupname",
-		4, "5.0.0", 0, command.Delete, xgroupDestroy, "Removes a consumer group.", "O(1)").WithPropagation(engine.Verbatim),
+		4, "5.0.0", 0, command.Delete, xgroupDestroy, "Removes a consumer group.", "O(1)").
+		WithPropagation(engine.Verbatim),
 	xgroupCommand("xgroup|createconsumer key groupname consumername",
 		5, "6.2.0", command.DenyOOM, command.Insert, xgroupCreateConsumer,
 		"Creates a consumer in a group.", "O(1)").WithPropagation(engine.AlreadyPropagated),
 	xgroupCommand("xgroup|delconsumer key groupname consumername", 5, "5.0.0", 0, command.Delete, xgroupDelConsumer,
-		"Removes a consumer and its pending entries from a group.", "O(N) for N entries that are pending").WithPropagation(propagateDelConsumer),
+		"Removes a consumer and its pending entries from a group.", "O(N) for N entries that are pending").
+		WithPropagation(propagateDelConsumer),
 	group.Help("xgroup|help", "5.0.0", cmdutil.ReplyLines(xgroupHelpLines)),
 }
 

@@ -21,10 +21,12 @@ var streamPendingCommands = []engine.Command{
 		Complexity: "O(log N + M) a stream of N entries, M of which are returned",
 	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated},
 	group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
-		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending").WithPropagation(engine.Verbatim),
+		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending").
+		WithPropagation(engine.Verbatim),
 	group.Read("xpending key group filters[[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
 		-3, "5.0.0", 0, command.Access, xpending,
-		"Returns which entries are pending in a group.", "O(log N + M) for N pending entries, M of which are returned; O(C) for C consumers where none are", engine.TipsVaries...).WithCost(cmdutil.PerElement(pendingSteps)),
+		"Returns which entries are pending in a group.", "O(log N + M) for N pending entries, M of which are returned; O(C) for C consumers where none are", engine.TipsVaries...).
+		WithCost(cmdutil.PerElement(pendingSteps)),
 }
 
 func xack(tx *engine.Tx, c *command.Call, r command.Reply) {

@@ -16,10 +16,12 @@ var bitmapCommands = []engine.Command{
 		"Returns a bit of the string value of a key.", "O(1)"),
 	bitmapGroup.Read("bitcount key index[start:integer end:integer index_unit[BYTE | BIT]@7.0.0]",
 		-2, "2.6.0", 0, command.Access, bitcount,
-		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes").WithCost(cmdutil.PerElement(1)),
+		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes").
+		WithCost(cmdutil.PerElement(1)),
 	bitmapGroup.Read("bitpos key bit index[start:integer end_index[end:integer index_unit[BYTE | BIT]@7.0.0]]",
 		-3, "2.8.7", 0, command.Access, bitpos,
-		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes").WithCost(cmdutil.PerElement(1)),
+		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes").
+		WithCost(cmdutil.PerElement(1)),
 	{Spec: command.Spec{
 		Syntax: "bitop operation(AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0) " +
 			"destkey key...",
@@ -32,7 +34,8 @@ var bitmapCommands = []engine.Command{
 		"write([OVERFLOW (WRAP | SAT | FAIL)] write_operation(SET encoding offset value:integer | "+
 		"INCRBY encoding offset increment:integer))]...",
 		-2, "3.2.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, bitfield,
-		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation").WithPropagation(engine.Verbatim),
+		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation").
+		WithPropagation(engine.Verbatim),
 	bitmapGroup.Read("bitfield_ro key [GET encoding offset]...",
 		-2, "6.0.0", command.Fast, command.Access, bitfieldReadOnly,
 		"Reads integers of any width in a string.", "O(1) for each operation"),

@@ -46,7 +46,8 @@ var stringCommands = []engine.Command{
 	group.Write("getex key expiration[EX seconds | PX milliseconds | EXAT unix-time-seconds | "+
 		"PXAT unix-time-milliseconds | PERSIST]",
 		-2, "6.2.0", command.Fast, command.Access|command.Update, getex,
-		"Returns the string value of a key and sets or clears its time to live.", "O(1)").WithPropagation(cmdutil.PropagateDeadline),
+		"Returns the string value of a key and sets or clears its time to live.", "O(1)").
+		WithPropagation(cmdutil.PropagateDeadline),
 	{Spec: command.Spec{
 		Syntax: "mget key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "string", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: []string{"request_policy:multi_shard"},

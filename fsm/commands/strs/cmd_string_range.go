@@ -13,7 +13,8 @@ var stringRangeCommands = []engine.Command{
 	group.Read("strlen key", 2, "2.2.0", command.Fast, 0, strlen,
 		"Returns the length of the string value of a key.", "O(1)"),
 	group.Write("setrange key offset value", 4, "2.2.0", command.DenyOOM, command.Update, setrange,
-		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written").WithPropagation(engine.Verbatim),
+		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written").
+		WithPropagation(engine.Verbatim),
 	group.Read("getrange key start:integer end:integer", 4, "2.4.0", 0, command.Access, getrange,
 		"Returns a part of the string value of a key.", "O(N) for N bytes returned"),
 	{Spec: command.Spec{

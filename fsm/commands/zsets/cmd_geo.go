@@ -15,7 +15,8 @@ import (
 var geoCommands = []engine.Command{
 	geoGroup.Write("geoadd key condition[NX | XX]@6.2.0 change[CH]@6.2.0 (longitude latitude member)...",
 		-5, "3.2.0", command.DenyOOM, command.Update, geoadd,
-		"Adds members with their coordinates to a sorted set.", "O(log(N)) a member, for N members of the set").WithPropagation(engine.Verbatim),
+		"Adds members with their coordinates to a sorted set.", "O(log(N)) a member, for N members of the set").
+		WithPropagation(engine.Verbatim),
 	geoRead("geodist key member1 member2 unit[M | KM | FT | MI]",
 		-4, "3.2.0", geodist, "Returns the distance between two members.", "O(log(N)) for N members"),
 	geoRead("geohash key member...",
@@ -46,12 +47,14 @@ var geoCommands = []engine.Command{
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS` and `FROMMEMBER`"),
 	engine.Deprecated(geoRead("georadius_ro key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC]",
-		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", complexitySearch).WithCost(geoSearchCost),
+		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", complexitySearch).
+		WithCost(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` with `BYRADIUS`"),
 	engine.Deprecated(geoRead("georadiusbymember_ro key member radius unit(M | KM | FT | MI) [WITHCOORD] [WITHDIST] "+
 		"[WITHHASH] count[COUNT count [ANY]] order[ASC | DESC]",
 		-5, "3.2.10", georadiusbymember,
-		"Returns the members in a radius around a member.", complexitySearch).WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
+		"Returns the members in a radius around a member.", complexitySearch).
+		WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
 }
 
 const (

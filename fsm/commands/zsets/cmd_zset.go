@@ -14,16 +14,20 @@ var zsetCommands = []engine.Command{
 	group.Write("zadd key condition[NX | XX]@3.0.2 comparison[GT | LT]@6.2.0 change[CH]@3.0.2 increment[INCR]@3.0.2 "+
 		"(score member)...",
 		-4, "1.2.0", command.DenyOOM|command.Fast, command.Update, zadd,
-		"Sets the scores of members of a sorted set.", "O(log(N)) a member, for N members of the set").WithPropagation(engine.Verbatim),
+		"Sets the scores of members of a sorted set.", "O(log(N)) a member, for N members of the set").
+		WithPropagation(engine.Verbatim),
 	group.Write("zincrby key increment:integer member",
 		4, "1.2.0", command.DenyOOM|command.Fast, command.Access|command.Update, zincrby,
 		"Adds to the score of a member of a sorted set.", "O(log(N)) for N members").WithPropagation(engine.Verbatim),
 	group.Write("zrem key member...", -3, "1.2.0", command.Fast, command.Delete, zrem,
-		"Removes members of a sorted set.", "O(log(N)) a member, for N members of the set").WithPropagation(engine.Verbatim),
+		"Removes members of a sorted set.", "O(log(N)) a member, for N members of the set").
+		WithPropagation(engine.Verbatim),
 	group.Write("zpopmin key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmin,
-		"Removes the members of a sorted set that have the lowest scores, and returns them.", complexityPop).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set that have the lowest scores, and returns them.", complexityPop).
+		WithPropagation(engine.Verbatim),
 	group.Write("zpopmax key [count]", -2, "5.0.0", command.Fast, command.Access|command.Delete, zpopmax,
-		"Removes the members of a sorted set that have the highest scores, and returns them.", complexityPop).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set that have the highest scores, and returns them.", complexityPop).
+		WithPropagation(engine.Verbatim),
 	{Spec: command.Spec{
 		Syntax: "zmpop numkeys key... where(MIN | MAX) [COUNT count]",
 		Arity:  -4, Flags: command.Write | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
@@ -41,9 +45,11 @@ var zsetCommands = []engine.Command{
 	group.Read("zrevrank key member [WITHSCORE]@7.2.0", -3, "2.0.0", command.Fast, command.Access, zrevrank,
 		"Returns the rank of a member of a sorted set, counted from the end.", complexityRank),
 	group.Read("zrandmember key options[count [WITHSCORES]]", -2, "6.2.0", 0, command.Access, zrandmember,
-		"Returns random members of a sorted set.", "O(M*log(N)) for M members that are returned of N", engine.TipsVaries...).WithCost(cmdutil.RandomCost),
+		"Returns random members of a sorted set.", "O(M*log(N)) for M members that are returned of N", engine.TipsVaries...).
+		WithCost(cmdutil.RandomCost),
 	group.Read("zscan key cursor [MATCH pattern] [COUNT count] [NOSCORES]@8.1.0", -3, "2.8.0", 0, command.Access, zscan,
-		"Iterates over the members of a sorted set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).WithCost(cmdutil.ScanCost),
+		"Iterates over the members of a sorted set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).
+		WithCost(cmdutil.ScanCost),
 }
 
 const complexityPop = "O(M*log(N)) for M members that are removed of N"

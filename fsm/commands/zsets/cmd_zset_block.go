@@ -9,9 +9,11 @@ import (
 
 var zsetBlockCommands = []engine.Command{
 	blockingZpopSpec("bzpopmin key... timeout:double",
-		false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("ZPOPMIN")),
+		false, "Removes and returns the member with the lowest score of the first sorted set that has one, or waits for one.").
+		WithPropagation(cmdutil.PropagatePop("ZPOPMIN")),
 	blockingZpopSpec("bzpopmax key... timeout:double",
-		true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one.").WithPropagation(cmdutil.PropagatePop("ZPOPMAX")),
+		true, "Removes and returns the member with the highest score of the first sorted set that has one, or waits for one.").
+		WithPropagation(cmdutil.PropagatePop("ZPOPMAX")),
 	{Spec: command.Spec{
 		Syntax: "bzmpop timeout:double numkeys key... where(MIN | MAX) [COUNT count]",
 		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",

@@ -44,7 +44,8 @@ var zsetRangeCommands = []engine.Command{
 	group.Write("zremrangebyscore key min:double max:double", 4, "1.2.0", 0, command.Delete, byScore.remove,
 		"Removes the members of a sorted set in a range of scores.", complexityRange).WithPropagation(engine.Verbatim),
 	group.Write("zremrangebylex key min max", 4, "2.8.9", 0, command.Delete, byLex.remove,
-		"Removes the members of a sorted set in a lexicographical range.", complexityRange).WithPropagation(engine.Verbatim),
+		"Removes the members of a sorted set in a lexicographical range.", complexityRange).
+		WithPropagation(engine.Verbatim),
 }
 
 const (
