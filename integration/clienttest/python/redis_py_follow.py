@@ -58,7 +58,11 @@ def write(n):
         r.sadd(key, n)
         return
     # The cluster client of redis-py 4 has neither transactions nor shard channels.
-    r.pipeline().sadd(keys[0], n).sadd(keys[1], n).execute()
+    try:
+        r.pipeline().sadd(keys[0], n).sadd(keys[1], n).execute()
+    except redis.ConnectionError:
+        r.nodes_manager.initialize()  # A pipeline of redis-py 4.3 that cannot connect does not reload the slots.
+        raise
     r.eval("return redis.call('SADD', KEYS[1], ARGV[1])", 1, keys[2], n)
     echo(n)
 
