@@ -72,7 +72,7 @@ func TestHarnessFindsRetries(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 		s.Net.SetDelay(0, time.Millisecond)
-		time.Sleep(time.Second)
+		s.WaitConverged()
 		w.incr("again") // as if the first had not happened
 		w.end()
 		if w.number("counter") <= w.incrs+w.incrsUnknown {

@@ -280,8 +280,10 @@ type unitReader struct {
 func (r *unitReader) reset(s *engine.State, body []byte) {
 	r.units.Reset(body)
 	r.ahead.Reset(body)
-	r.prefetches, r.lead = s.DBs[0].Total.Keys >= prefetchKeysMin, 0
+	r.prefetches, r.lead = worthPrefetching(s), 0
 }
+
+func worthPrefetching(s *engine.State) bool { return s.DBs[0].Total.Keys >= prefetchKeysMin }
 
 func (r *unitReader) next(s *engine.State) *command.Unit {
 	if r.prefetches && r.lead == 0 {

@@ -163,7 +163,6 @@ func presentFields(m *Machine, key string) (out []string) {
 	return out
 }
 
-// Due counts expired fields, and an EntryExpire removes no more than its limit.
 // A command that finds only an expired field changes nothing, whether or not a snapshot shares the hash.
 func TestExpiredFieldIsLeftAlone(t *testing.T) {
 	for _, line := range []string{
@@ -184,6 +183,7 @@ func TestExpiredFieldIsLeftAlone(t *testing.T) {
 	}
 }
 
+// Due counts expired fields, and an EntryExpire removes no more than its limit.
 func TestDueFields(t *testing.T) {
 	r := newReplicas(t)
 	args := []string{"HSET", "h"}

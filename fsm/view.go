@@ -25,7 +25,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 		*tx = engine.Tx{Packed: tx.Packed}
 		readTxs.Put(tx)
 	}()
-	if len(calls) > 2 && !m.failed && m.core.DBs[0].Total.Keys >= prefetchKeysMin {
+	if len(calls) > 2 && !m.failed && worthPrefetching(&m.core) {
 		var g keyGroup
 		g.add(&m.core, calls)
 		g.prefetch(&m.core)

@@ -89,7 +89,7 @@ func (q *readQueue) nextBatch() (batch []*conn) {
 }
 
 // confirm starts a confirmation if one is due. Its callback owns the connections of the batch until it has answered
-// them, so Close waits for it by waiting for them.
+// them. Close waits for all connections, and so for the callback.
 func (l *eventLoop) confirm(q *readQueue, start func(Backend, func(error))) {
 	batch := q.nextBatch()
 	if batch == nil {

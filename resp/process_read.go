@@ -116,11 +116,11 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 }
 
 // viewWithRetry runs a confirmed read until its result is valid.
-func (c *conn) viewWithRetry(leaderClock bool, viewWithRetry func(command.ReadOptions) bool) error {
+func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
 	mark := c.w.Len()
 	o := c.readOptions(leaderClock)
 	for {
-		if viewWithRetry(o) {
+		if view(o) {
 			return nil
 		}
 		c.dropReplies(mark)
