@@ -35,9 +35,11 @@ const (
 	LevelShards Level = 7
 	// LevelCompat corrects replies and effects of the commands newer than Redis 7.0 to those of Redis 8.8.
 	LevelCompat Level = engine.LevelCompat
+	// LevelGuards keeps one entry from taking all nodes down, and later writes from undoing acknowledged ones.
+	LevelGuards Level = engine.LevelGuards
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(LevelCompat, levelNewestCommand)
+	LevelNewest = max(LevelGuards, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

@@ -5,6 +5,7 @@ const (
 	LevelScriptRollback = 3
 	LevelCommands       = 6
 	LevelCompat         = 8
+	LevelGuards         = 9
 )
 
 // HasLevel reports whether the cluster has reached a level. Until it has, a new option of an old command must fail
