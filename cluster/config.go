@@ -96,6 +96,8 @@ type Config struct {
 	Databases int
 	// Witness makes this node a voter that serves no clients (docs/adr/0029).
 	Witness bool
+	// MemoryLimit is the memory that this node's process may use, in bytes. Zero means that no limit is known.
+	MemoryLimit int64
 	// PromoteAfter is how long a new node must have been caught up before it becomes a voter.
 	PromoteAfter time.Duration
 	// DeadAfter is how long a node may be unreachable before the leader removes it, provided that VotersMin voters

@@ -176,7 +176,7 @@ func (n *Node) setServer(old raft.Server, in bool, m fsm.Member) error {
 func (n *Node) recordMember(m fsm.Member) error {
 	old, _ := n.machine.Member(m.ID)
 	m.Drained, m.Standby = old.Drained, old.Standby
-	if m == old {
+	if m = m.At(n.machine.Level()); m == old {
 		return nil
 	}
 	return n.applyJSON(fsm.EntryMember, m)

@@ -121,7 +121,7 @@ func (r *reconciler) step() {
 func (r *reconciler) selfRecorded() bool {
 	own, ok := r.n.machine.Member(r.n.cfg.NodeID)
 	own.Drained, own.Standby = false, false
-	return ok && own == r.n.Self()
+	return ok && own == r.n.Self().At(r.n.machine.Level())
 }
 
 // Self returns this node's member record, without the flags that operators set.
@@ -129,6 +129,7 @@ func (n *Node) Self() fsm.Member {
 	return fsm.Member{
 		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.cfg.RespAddr,
 		Instance: n.cfg.Storage.Instance(), Version: n.cfg.Version, Level: n.cfg.Level, Witness: n.cfg.Witness,
+		MemoryLimit: n.cfg.MemoryLimit,
 	}
 }
 

@@ -72,6 +72,16 @@ type Member struct {
 	Witness bool `json:"witness,omitempty"`
 	// Level is the highest level that the node's build supports.
 	Level Level `json:"level,omitempty"`
+	// MemoryLimit is the memory that the node's process may use, in bytes, or 0 if it knows no limit.
+	MemoryLimit int64 `json:"memory_limit,omitempty"`
+}
+
+// At returns the record as a cluster at level l stores it: without the fields that an older build would drop.
+func (mem Member) At(l Level) Member {
+	if l < LevelGuards {
+		mem.MemoryLimit = 0
+	}
+	return mem
 }
 
 // Cluster is a copy of the cluster's replicated metadata.
@@ -132,7 +142,7 @@ func (c *clusterState) setMember(mem Member) {
 	if old := c.members[mem.ID]; old.Instance != mem.Instance {
 		c.retire(old.Instance)
 	}
-	c.members[mem.ID] = mem
+	c.members[mem.ID] = mem.At(c.Level)
 }
 
 // retiredMax limits how many retired instances are remembered.

@@ -8,6 +8,7 @@ package gctuner
 
 import (
 	"context"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -53,6 +54,20 @@ func SetMemoryLimit(memory int64) {
 	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memory / 100 * heapShare)
 	}
+}
+
+// MemoryLimit returns the memory that the process may use, or 0 if no limit is known. It is the container's limit or
+// the one that GOMEMLIMIT stands for, whichever is lower.
+func MemoryLimit(container int64) int64 {
+	heap := debug.SetMemoryLimit(-1)
+	if os.Getenv("GOMEMLIMIT") == "" || heap <= 0 || heap > math.MaxInt64/100 { // "off" is the largest number
+		return container
+	}
+	implied := heap * 100 / heapShare
+	if container > 0 {
+		return min(container, implied)
+	}
+	return implied
 }
 
 // Run adjusts GOGC until ctx ends, and then restores it. dataBytes returns the size of the dataset, or 0 if that is

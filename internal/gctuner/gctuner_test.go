@@ -149,3 +149,24 @@ func await(t *testing.T, what string, holds func(percent int) bool) {
 }
 
 func gogc() int { return int(sumMetrics("/gc/gogc:percent")) }
+
+func TestMemoryLimit(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, c := range []struct {
+		env                   string
+		heap, container, want int64
+	}{
+		{"", 450 * mib, 500 * mib, 500 * mib},
+		{"", 1<<63 - 1, 0, 0},
+		{"off", 1<<63 - 1, 0, 0},
+		{"360MiB", 360 * mib, 0, 400 * mib},
+		{"360MiB", 360 * mib, 1000 * mib, 400 * mib},
+		{"360MiB", 360 * mib, 300 * mib, 300 * mib},
+	} {
+		t.Setenv("GOMEMLIMIT", c.env)
+		debug.SetMemoryLimit(c.heap)
+		if got := MemoryLimit(c.container); got != c.want {
+			t.Errorf("GOMEMLIMIT=%s in a container of %d: got %d, want %d", c.env, c.container, got, c.want)
+		}
+	}
+}
