@@ -21,6 +21,8 @@ type input struct {
 	summed int
 	err    error
 	rec    *recording // nil unless the consumed bytes are being recorded
+	// valueBytesMax is set by Reader.LimitValues, or 0.
+	valueBytesMax int
 	// long is scratch space for strings that do not fit into buf.
 	long   []byte
 	short  []byte // scratch space for decompressing short strings
@@ -151,10 +153,13 @@ func (in *input) number() uint64 {
 	return n
 }
 
-// size checks a string length against TextBytesMax.
+// size checks a string length against TextBytesMax and the limit of values.
 func (in *input) size(n uint64) int {
 	if n > TextBytesMax {
 		in.corrupt("a text of %d bytes", n)
+		return 0
+	}
+	if !in.checkValueBytes(int(n)) {
 		return 0
 	}
 	return int(n)

@@ -6,7 +6,12 @@ import "slices"
 type recording struct {
 	bytes []byte
 	from  int // offset in buf of the first byte not yet copied
+	// unpacked is the size of the compressed strings among them once they are decompressed.
+	unpacked int
 }
+
+// unpackedFactor is how much larger than its limit a payload may become by decompression.
+const unpackedFactor = 8
 
 func (in *input) record() {
 	if in.rec != nil {
@@ -16,7 +21,8 @@ func (in *input) record() {
 }
 
 // RawPayload returns the next value as a RESTORE payload without decoding it. The result is valid until the next call.
-// If the value exceeds limit bytes, it returns nil and consumes nothing, so that the caller can iterate instead.
+// If the value exceeds limit bytes, or unpackedFactor times that when decompressed, it returns nil and consumes nothing,
+// so that the caller can iterate instead.
 func (r *Reader) RawPayload(limit int) []byte {
 	r.payload = append(r.payload[:0], byte(r.typ))
 	r.recording = recording{bytes: r.payload, from: r.at}
@@ -28,7 +34,7 @@ func (r *Reader) RawPayload(limit int) []byte {
 	if r.rec = nil; r.err != nil {
 		return nil
 	}
-	if len(rec.bytes) > limit {
+	if len(rec.bytes) > limit || rec.unpacked/unpackedFactor > limit {
 		r.rewind(rec.bytes[1:])
 		r.payload = nil
 		return nil

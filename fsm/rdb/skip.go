@@ -78,7 +78,9 @@ func (s skipper) text() {
 		s.bytes(s.size(n))
 	case n == textLZF:
 		packed := s.size(s.number())
-		s.number()
+		if size := s.number(); s.rec != nil {
+			s.rec.unpacked += int(min(size, TextBytesMax))
+		}
 		s.bytes(packed)
 	case n <= textInt32:
 		s.fixed(1 << n)

@@ -109,6 +109,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 			r.Reject("a node of a stream is malformed or out of order")
 			return s
 		}
+		checkSize(r, s)
 	}
 	t := in.Tail()
 	s.Last, s.MaxDeleted, s.Added = stream.ID(t.Last), stream.ID(t.MaxDeleted), int64(t.Added)
@@ -125,6 +126,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 		if s.insertGroup(readGroup(r, g, gen)) {
 			r.Reject("a group is there twice")
 		}
+		checkSize(r, s)
 	}
 	return s
 }

@@ -39,6 +39,16 @@ func ReadRDB(r *rdb.Reader, gen uint32, as SizeRule) Value {
 	}
 }
 
+// checkSize fails a reader with a limit once the collection that is being read has outgrown it.
+func checkSize(r *rdb.Reader, c Collection) {
+	if r.LimitsValues() {
+		r.CheckValueBytes(c.memUsage())
+	}
+}
+
+// flatBytesMax is the longest string that is loaded into one piece, for which it is in memory twice for a moment.
+const flatBytesMax = 32 << 20
+
 // readString returns a value that may alias the reader's buffer until the next read.
 func readString(r *rdb.Reader) Value {
 	whole, size, pieces := r.String()
@@ -65,7 +75,7 @@ func readPieces(r *rdb.Reader, size int, pieces iter.Seq[[]byte]) Value {
 		at += len(piece)
 	}
 	v := Value{Obj: b, Enc: EncodingRaw}
-	if r.Err() == nil && !v.hasHole() {
+	if r.Err() == nil && size <= flatBytesMax && !v.hasHole() {
 		return Value{Obj: Text(v.Text()), Enc: EncodingRaw}
 	}
 	return v
@@ -98,6 +108,7 @@ func readList(r *rdb.Reader, gen uint32) *List {
 	l := NewList(gen)
 	for elem := range r.Elements() {
 		l.Elems.Push(quicklist.Back, elem)
+		checkSize(r, l)
 	}
 	if l.Size() == 0 {
 		r.Reject("a list without elements")
@@ -134,6 +145,7 @@ func readSet(r *rdb.Reader, gen uint32, as SizeRule) *Set {
 		if !add(UnsafeString(member)) {
 			r.Reject("a member of a set is there twice")
 		}
+		checkSize(r, s)
 	}
 	if s.Size() == 0 {
 		r.Reject("a set without members")
@@ -176,6 +188,7 @@ func readZset(r *rdb.Reader, gen uint32, as SizeRule) *ZSet {
 		if !z.Members.Add(zset.Entry{Member: UnsafeString(member), Score: score}) {
 			r.Reject("a member of a sorted set is there twice")
 		}
+		checkSize(r, z)
 	}
 	return z
 }
@@ -221,6 +234,7 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) *Hash {
 		} else if f.Deadline != 0 {
 			h.SetDeadline(UnsafeString(f.Name), f.Deadline)
 		}
+		checkSize(r, h)
 	}
 	return h
 }
