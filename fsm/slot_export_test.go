@@ -132,18 +132,40 @@ func (x *transfer) catchUp(goal int) {
 	x.compare(x.source)
 }
 
-// finish completes the move, and checks that the target has what had not expired at the release.
+// finish completes the move. The target must then remove what had expired at the release, whatever its own time, and
+// with the events that the source would have given.
 func (x *transfer) finish(goal int) {
 	want := restored(x.t, snapshotOf(x.t, x.source))
 	x.atSource(slots.Step{Op: slots.OpRelease, Move: &x.move})
 	want.core.UnblockAll()
-	applyNext(x.t, want, rawEntry(EntryExpire, x.source.Now(), expireEverything))
 	x.sendUntil(goal, func() bool { return x.last.Final() })
+	if c := x.target.Counters(); c != (engine.Counters{}) {
+		x.fatal("hidden keys were counted: %+v", c)
+	}
+	wantEvents := expiryEvents(want, x.move.Slots)
+	applyNext(x.t, want, rawEntry(EntryExpire, max(x.source.Now(), x.target.Now()), expireEverything))
+	events := expiryEvents(x.target, x.move.Slots)
+	if x.logTarget(EntryExpire, expireEverything); !maps.Equal(events, wantEvents) {
+		x.fatal("the target gave the events %.600s, want %.600s", fmt.Sprint(events), fmt.Sprint(wantEvents))
+	}
 	x.compare(want)
 	if x.last.Keys != x.last.TotalKeys || x.export.Backlog() != 0 {
 		x.fatal("the last batch is %+v, and the backlog %d", x.last, x.export.Backlog())
 	}
 	x.export.Close()
+}
+
+// expiryEvents counts the events that expiry gives in some slots from now on.
+func expiryEvents(m *Machine, set slots.Set) map[string]int {
+	counts := map[string]int{}
+	m.OnEvents(command.EventExpired|command.EventHash|command.EventGeneric, func(_ uint64, events []command.Event) {
+		for _, e := range events {
+			if set.Has(slots.Of([]byte(e.Key))) {
+				counts[fmt.Sprint(e.Name, " ", e.DB, " ", e.Key)]++
+			}
+		}
+	})
+	return counts
 }
 
 func (x *transfer) compare(source *Machine) {
@@ -229,9 +251,6 @@ func moveDuring(t *testing.T, v *vocabulary, data []byte, seed uint64) {
 		}
 	}
 	x.finish(goal)
-	if c := x.target.Counters(); c != (engine.Counters{}) {
-		fl.fatal("hidden keys were counted: %+v", c)
-	}
 	if fl.leader.Digest() != fl.follower.Digest() {
 		fl.fatal("the export changed the replicated state")
 	}

@@ -151,7 +151,7 @@ func TestMoveFollowsRemovals(t *testing.T) {
 	}
 }
 
-func TestMoveDropsWhatIsDueAtTheRelease(t *testing.T) {
+func TestMoveExpiresWhatIsDueAtTheRelease(t *testing.T) {
 	x := newTransfer(t)
 	x.repeat(300, "SET k# v PX #")
 	x.repeat(300, "HSETEX hash PX # FIELDS 1 f# v")

@@ -16,7 +16,7 @@ import (
 //   - registers, whose history must be linearizable;
 //   - a list, to which commands, transactions and scripts push unique elements, and a counter of the last two;
 //   - a counter that is incremented with WATCH;
-//   - keys that expire, and must then stay gone.
+//   - keys and hash fields that expire, and must then stay gone and have given one event.
 type workload struct {
 	s       *scene
 	prefix  string
@@ -30,6 +30,8 @@ type workload struct {
 	mu     sync.Mutex
 	pushes map[string]simtest.Write // by element
 	swaps  map[command.Outcome]int
+	// expired has the keys whose write with a deadline was acknowledged.
+	expired []string
 }
 
 // registerOps is the number of operations after which a new register is used, since long histories are slow to check.
@@ -137,6 +139,10 @@ func (w *worker) expire(serial int64) {
 		key := fmt.Sprint(w.prefix, "expiring", serial)
 		if w.write("SET", key, "v", "PX", "20").Outcome == command.Applied {
 			w.expiring, w.misses = key, 0
+			w.awaitExpiry(key)
+		}
+		if key += "hash"; w.write("HSETEX", key, "PX", "20", "FIELDS", "1", "f", "v").Outcome == command.Applied {
+			w.awaitExpiry(key)
 		}
 		return
 	}
@@ -144,6 +150,26 @@ func (w *worker) expire(serial int64) {
 		w.misses++
 	} else if ok && w.misses > 0 {
 		w.s.Violation("%s had expired, and is back at %s", w.expiring, w.at.Host())
+	}
+}
+
+func (w *workload) awaitExpiry(key string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.expired = append(w.expired, key)
+}
+
+func (w *workload) checkExpiries() {
+	for _, key := range w.expired {
+		n, ok := w.s.Expiries(key)
+		// The owner's time may be behind that of the shard that set the deadline.
+		for end := time.Now().Add(time.Minute); ok && n == 0 && time.Now().Before(end); n, ok = w.s.Expiries(key) {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if ok && n != 1 {
+			w.s.Violation("the expiry of %s was announced %d times", key, n)
+			return
+		}
 	}
 }
 
@@ -168,6 +194,7 @@ func (w *workload) check() {
 		w.s.Violation("%s the counter is %d after %d transactions and scripts", w.prefix, counter, counted)
 	}
 	w.checkList(got[3:])
+	w.checkExpiries()
 }
 
 // checkList requires each acknowledged element at the position in its reply, unknown ones at most once, and no others.

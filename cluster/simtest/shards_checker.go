@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -22,9 +23,36 @@ type replay struct {
 	machine *fsm.Machine
 	// trustedFrom is the index from which the claims of a shard that went back in time count again.
 	trustedFrom uint64
+	// expiries counts the events "expired" and "hexpired" by key.
+	expiries map[string]int
 }
 
-func newReplay(trustedFrom uint64) replay { return replay{fsm.New(), trustedFrom} }
+func newReplay(trustedFrom uint64) replay {
+	r := replay{fsm.New(), trustedFrom, map[string]int{}}
+	r.machine.OnEvents(command.EventExpired|command.EventHash, func(_ uint64, events []command.Event) {
+		for _, e := range events {
+			if e.Name == "expired" || e.Name == "hexpired" {
+				r.expiries[e.Key]++
+			}
+		}
+	})
+	return r
+}
+
+// Expiries returns how often the logs of all shards have announced the expiry of a key or of its fields. ok is false
+// if a shard has gone back in time.
+func (c *Shards) Expiries(key string) (n int, ok bool) {
+	c.replayLogs()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.shards {
+		n += s.replay.expiries[key]
+	}
+	return n, !slices.ContainsFunc(c.shards, func(s *Shard) bool {
+		state := s.replay.machine.Slots()
+		return state != nil && state.Incarnation != 0
+	})
+}
 
 // claim returns the shard's state, or nil if it has none that counts.
 func (r *replay) claim() *slots.State {

@@ -2,6 +2,7 @@ package slotdata
 
 import (
 	"iter"
+	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/tree"
@@ -9,13 +10,17 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// fieldsPerRecord keeps the removal of a large hash's expired fields in small steps.
+// fieldsPerRecord keeps the work on a large hash's expired fields in small steps.
 const fieldsPerRecord = 256
+
+// longAgo is a deadline that has passed on every shard, but not at the time 0 at which the target sets it.
+const longAgo = "1"
 
 // Ending holds what follows the last change of a move. First comes the number of keys, as a safeguard before the source
 // deletes its copy. Then come the keys and fields that had expired at the release but were not removed yet, which would
-// reappear at a target whose clock is behind. Raising the target's log time would be cheaper, but one shard's wrong
-// clock could then expire the keys of another.
+// reappear at a target whose clock is behind. They get a deadline in the distant past and stay. Hidden keys never
+// expire, so whichever shard ends up with the slots removes them and announces that, once. Raising the target's log
+// time would be cheaper, but one shard's wrong clock could then expire the keys of another.
 type Ending struct {
 	set    *slots.Set
 	now    int64
@@ -74,12 +79,10 @@ func (e *Ending) Write(w *store.PartWriter) {
 	w.Buf = append(w.Buf, e.counts...)
 	for _, x := range e.dbs {
 		for d := range e.due(w, x.deadlines) {
-			w.Buf = appendKey(w.Buf, recordRemove, x.db, d.Key)
+			w.Buf = appendTimelessCall(w.Buf, x.db, "pexpireat", d.Key, longAgo)
 		}
 		for d := range e.due(w, x.fields) {
-			if it := x.ks.Get(d.Hash, store.UnsafeBytes(d.Key)); it.Expired(e.now) {
-				w.Buf = appendKey(w.Buf, recordRemove, x.db, d.Key)
-			} else {
+			if it := x.ks.Get(d.Hash, store.UnsafeBytes(d.Key)); it.ExpireAt() == 0 || it.ExpireAt() > e.now {
 				e.writeFields(w, x.db, it)
 			}
 		}
@@ -90,12 +93,27 @@ func (e *Ending) writeFields(w *store.PartWriter, db int, it *store.Item) {
 	var fields []string
 	for field := range store.UnpackedHash(it).ExpiredFields(e.now) {
 		if len(fields) == fieldsPerRecord {
-			w.Buf, fields = appendFields(w.Buf, db, it.Key(), fields), fields[:0]
+			w.Buf, fields = appendBackdatedFields(w.Buf, db, it.Key(), fields), fields[:0]
 			if !w.Reserve(fieldsPerRecord * keyCost) {
 				return
 			}
 		}
 		fields = append(fields, field)
 	}
-	w.Buf = appendFields(w.Buf, db, it.Key(), fields)
+	w.Buf = appendBackdatedFields(w.Buf, db, it.Key(), fields)
+}
+
+func appendBackdatedFields(dst []byte, db int, key string, fields []string) []byte {
+	args := []string{"hpexpireat", key, longAgo, "fields", strconv.Itoa(len(fields))}
+	return appendTimelessCall(dst, db, append(args, fields...)...)
+}
+
+// appendTimelessCall appends a call that runs at time 0, when nothing has expired.
+func appendTimelessCall(dst []byte, db int, args ...string) []byte {
+	const flags, time = 0, 0
+	dst = store.AppendNumbers(dst, recordCall, uint64(db), flags, time, uint64(len(args)))
+	for _, arg := range args {
+		dst = store.AppendString(dst, arg)
+	}
+	return dst
 }
