@@ -37,6 +37,16 @@ func (n *Node) ShardID() string {
 	return slots.ShardID(n.machine.Cluster().ID)
 }
 
+// UpcomingLogTime returns LogTime, or the time of the voters' clocks if they were set ahead and the log has yet to
+// follow them.
+func (n *Node) UpcomingLogTime() int64 {
+	now := n.LogTime()
+	if clocks, ok := n.clock.Majority(); ok {
+		return max(now, clocks.Earliest.Add(n.cfg.Clock.Elapsed()).UnixMilli())
+	}
+	return now
+}
+
 // MustSync selects the entries that must be synced even if writes are not. Other shards act on the steps of the slot
 // protocol, so a power cut that took one back could leave a slot with two owners. Batches are included, which keeps
 // the sync of the last one short.

@@ -68,6 +68,7 @@ func (v *mover) handlePull(peer transport.Identity, body []byte) ([]byte, error)
 	if req.Seq != e.last.Batch.Seq {
 		return nil, errors.New("the request is out of order")
 	}
+	e.last.Time = v.m.node.LogTime()
 	return e.last.encode()
 }
 

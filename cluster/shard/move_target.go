@@ -37,7 +37,10 @@ type pullResponse struct {
 	Batch  slots.Batch `json:"batch"`
 	// Refusal is a permanent error, which the target does not retry.
 	Refusal string `json:"refusal,omitempty"`
-	data    []byte
+	// Time is the source's log time when it responded, and asked the target's when it sent the request.
+	Time  int64 `json:"time_ms,omitempty"`
+	asked int64
+	data  []byte
 }
 
 func (r *pullResponse) encode() ([]byte, error) {
@@ -82,6 +85,9 @@ func (v *mover) store(move *slots.Move, r pullResponse) error {
 	if v.m.node.OutOfMemory() && len(r.data) > 0 && !r.Batch.Final() {
 		return errOutOfMemory
 	}
+	if err := checkTime(&r, v.m.node.UpcomingLogTime()); err != nil {
+		return err
+	}
 	if err := v.m.node.ApplySlots(slots.Step{Op: slots.OpBatch, Move: move, Batch: r.Batch}, r.data); err != nil {
 		return err
 	}
@@ -98,9 +104,12 @@ func (v *mover) pull(ctx context.Context, move *slots.Move, previous pullRespons
 		return pullResponse{}, err
 	}
 	for start := time.Now(); v.m.machine.Slots().Importing(move); {
+		asked := v.m.node.UpcomingLogTime()
 		resp, err := v.m.call(ctx, move.Source, methodPull, req)
 		if err == nil {
-			return decodePull(resp)
+			r, err := decodePull(resp)
+			r.asked = asked
+			return r, err
 		}
 		if time.Since(start) > pullTimeout || !tick.Sleep(ctx, moveRetryMin) {
 			return pullResponse{}, fmt.Errorf("no data from the source: %w", err)

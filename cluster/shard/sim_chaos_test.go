@@ -118,6 +118,9 @@ func (op *operator) finish() {
 	op.T.Helper()
 	time.Sleep(5 * time.Second) // Duplicates of requests may still arrive.
 	op.heal()
+	for _, s := range op.All() {
+		s.WaitLogTime() // Slots do not move to a shard whose time is ahead.
+	}
 	if op.joining.State() == nil {
 		op.joining.MustWrite("FLUSHALL") // One of the faults writes a key.
 		op.Admin(addFirstNode(op.joining))

@@ -48,7 +48,15 @@ func (m *Manager) statusOf(ctx context.Context, shard string) (st slots.ShardSta
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err := m.retry(ctx, func() error { return m.ask(ctx, shardRequest{shard, methodStatus, nil, &st}) }); err != nil {
+	var asked int64
+	err := m.retry(ctx, func() error {
+		asked = m.node.UpcomingLogTime()
+		return m.ask(ctx, shardRequest{shard, methodStatus, nil, &st})
+	})
+	if st.Time != 0 {
+		st.TimeOffset = timeOffset(st.Time, asked, m.node.UpcomingLogTime())
+	}
+	if err != nil {
 		st = slots.ShardStatus{ShardInfo: *cmp.Or(m.dir.info(shard), &slots.ShardInfo{Shard: shard}), Error: err.Error()}
 		st.Unreachable = true
 	}
@@ -71,7 +79,7 @@ func (m *Manager) localStatus() slots.ShardStatus {
 	st := slots.ShardStatus{
 		ShardInfo: *m.describe(&s.Report), Memory: m.machine.Memory(), MaxMemory: m.node.MaxMemory(),
 		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
-		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost,
+		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
 	if written := m.dir.info(s.Shard); written != nil {
 		st.Serial = written.Serial

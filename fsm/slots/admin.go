@@ -1,5 +1,7 @@
 package slots
 
+import "time"
+
 // Action says what a Request asks for.
 type Action string
 
@@ -35,6 +37,9 @@ type Status struct {
 	Shards []ShardStatus `json:"shards"`
 }
 
+// TimeTolerance is how far the time of a move's target may be ahead of its source's.
+const TimeTolerance = time.Second
+
 // ShardStatus describes one shard. If its leader did not answer, Error says why and ShardInfo is the last known one.
 type ShardStatus struct {
 	ShardInfo
@@ -43,6 +48,10 @@ type ShardStatus struct {
 	Keys      int64 `json:"keys"`
 	Memory    int64 `json:"memory_bytes"`
 	MaxMemory int64 `json:"max_memory_bytes,omitempty"`
+	// Time is the shard's time in Unix milliseconds, or 0 if it is unknown. TimeOffset is by how many milliseconds it
+	// is certainly ahead of the time of the node that was asked, or behind it if negative.
+	Time       int64 `json:"time_ms,omitempty"`
+	TimeOffset int64 `json:"time_offset_ms,omitempty"`
 	// Busy is set while the shard has a pending migration, an import, a release, garbage or a fence, or has not joined.
 	Busy bool `json:"busy,omitempty"`
 	// These are copied from the shard's State.

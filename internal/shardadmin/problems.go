@@ -7,13 +7,14 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
-// Problems describes what keeps slots from being served. The result is never nil, so its JSON is an array.
+// Problems describes what keeps slots from being served or moved. The result is never nil, so its JSON is an array.
 func Problems(st *slots.Status) []string {
 	problems, known := []string{}, true
 	var claimed slots.Set
@@ -31,6 +32,23 @@ func Problems(st *slots.Status) []string {
 	}
 	if orphans := slots.All().Minus(claimed); known && !orphans.Empty() {
 		problems = append(problems, fmt.Sprintf(`no shard owns slots %s; "redoubt cluster fence-shard" makes a shard take them over`, orphans))
+	}
+	return append(problems, compareTimes(st)...)
+}
+
+// compareTimes describes the shards whose time is ahead of the earliest.
+func compareTimes(st *slots.Status) (problems []string) {
+	timed := slices.DeleteFunc(slices.Clone(st.Shards), func(s slots.ShardStatus) bool { return s.Time == 0 })
+	if len(timed) < 2 {
+		return nil
+	}
+	earliest := slices.MinFunc(timed, func(s, t slots.ShardStatus) int { return cmp.Compare(s.TimeOffset, t.TimeOffset) })
+	for _, s := range timed {
+		if ahead := time.Duration(s.TimeOffset-earliest.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
+			problems = append(problems, fmt.Sprintf("the time of shard %s is %s ahead of shard %s's, so it takes no slots "+
+				"from there, and keys that move the other way live longer; set the clocks right",
+				Name(s.Shard), ahead.Round(100*time.Millisecond), Name(earliest.Shard)))
+		}
 	}
 	return problems
 }

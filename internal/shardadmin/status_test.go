@@ -45,12 +45,15 @@ func TestFind(t *testing.T) {
 
 func TestProblems(t *testing.T) {
 	for want, change := range map[string]func(*slots.ShardStatus){
-		"no shard owns slots 16000-16383": func(s *slots.ShardStatus) { s.Busy = false },
-		"until it hears from aa11":        func(s *slots.ShardStatus) { s.Fenced, s.WaitingFor = true, []string{"aa11"} },
-		"slots 1-2 without their keys":    func(s *slots.ShardStatus) { s.Lost = slots.Range(1, 2) },
-		`unavailable: \x1b[2J`:            func(s *slots.ShardStatus) { s.Error, s.Busy = "\x1b[2J", false },
+		"no shard owns slots 16000-16383":  func(s *slots.ShardStatus) { s.Busy = false },
+		"until it hears from aa11":         func(s *slots.ShardStatus) { s.Fenced, s.WaitingFor = true, []string{"aa11"} },
+		"slots 1-2 without their keys":     func(s *slots.ShardStatus) { s.Lost = slots.Range(1, 2) },
+		"aa22 is 1m0s ahead of shard aa11": func(s *slots.ShardStatus) { s.Time, s.TimeOffset = 1, 60_000 },
+		"aa11 is 1.5s ahead of shard aa22": func(s *slots.ShardStatus) { s.Time, s.TimeOffset = 1, -1500 },
+		`unavailable: \x1b[2J`:             func(s *slots.ShardStatus) { s.Error, s.Busy = "\x1b[2J", false },
 	} {
 		st, out := migrating(), new(strings.Builder)
+		st.Shards[0].Time = 1
 		change(&st.Shards[1])
 		l := Listing{st, Problems(st)}
 		if err := l.Print(out); err != nil || len(l.Problems) != 1 || !strings.Contains(out.String(), want) {
