@@ -20,7 +20,7 @@ func (n *Node) PretendLease(term uint64, d time.Duration) {
 	n.serving.Store(&leaderTerm{term: term, done: make(chan struct{})})
 	n.readIndex.leaseMu.Lock()
 	defer n.readIndex.leaseMu.Unlock()
-	n.readIndex.lease = n.cfg.Clock.Elapsed() + d
+	n.readIndex.lease, n.readIndex.leaseConfig = n.cfg.Clock.Elapsed()+d, n.logs.ConfigurationChanges()
 }
 
 // LeaseValid reports whether the lease is valid, even while an entry is being applied.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -14,6 +15,9 @@ import (
 type leaderTerm struct {
 	term uint64
 	done chan struct{} // closed when the period ends
+	// timeoutNowSent is set once a leadership transfer has reached Raft. A delayed TimeoutNow overrides vote promises,
+	// so it rules out leases for the rest of the term.
+	timeoutNowSent atomic.Bool
 }
 
 // watchLeadership follows Raft's leadership notifications. Raft blocks until each one is received.
@@ -74,8 +78,8 @@ func (n *Node) startLeading(l *leaderTerm) {
 		return
 	}
 	n.readIndex.suspendLease(false)
+	n.proposer.start() // first, so that no write is refused by a node that says that it leads
 	n.serving.Store(l)
-	n.proposer.start()
 	n.counters.leaderships.Add(1)
 	n.log.Info("serving as the leader", "term", l.term, "log_index", n.machine.Index())
 	n.cfg.OnLeadership(true)
@@ -104,13 +108,16 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 	return n.applyJSON(fsm.EntryInit, n.genesis())
 }
 
-// stepDown ends a term, if there is one.
+// stepDown ends a term, if there is one and it has not ended yet.
 func (n *Node) stepDown(l *leaderTerm) {
 	if l == nil {
 		return
 	}
 	n.servingMu.Lock()
 	defer n.servingMu.Unlock()
+	if isClosed(l.done) {
+		return
+	}
 	if n.transferring.Load() {
 		now := n.cfg.Clock.Now()
 		n.transferredAt.Store(&now)

@@ -38,6 +38,7 @@ type readIndexer struct {
 
 	leaseMu        sync.Mutex
 	lease          time.Duration // when the quorum's vote promises expire, by Clock.Elapsed
+	leaseConfig    uint64        // readRound.config of the round that got them
 	leaseSuspended bool          // set during a leadership transfer, which overrides promises
 	// leaseWanted is set by lease reads. Rounds only request promises then, because promises delay the next election.
 	leaseWanted atomic.Bool
@@ -217,7 +218,9 @@ func (n *Node) leaseHolds(l *leaderTerm) bool {
 	rd := n.readIndex
 	rd.leaseWanted.Store(true)
 	rd.leaseMu.Lock()
-	valid := n.cfg.Clock.Elapsed() < rd.lease
+	// A quorum blocks elections in its own configuration and in the next one, which differs by one voter, but not in
+	// later ones. Raft adopts a configuration a moment after it is counted, so the round may have used the one before.
+	valid := n.cfg.Clock.Elapsed() < rd.lease && rd.leaseConfig == n.logs.ConfigurationChanges()
 	rd.leaseMu.Unlock()
 	// The quorum includes this node, which may vote for another before stepDown runs. Voting raises the term first, so
 	// checking the term closes that gap.
@@ -231,9 +234,10 @@ func (rd *readIndexer) extendLease(t *readRound) {
 	until := t.promises[len(t.promises)-t.need] - t.n.cfg.Profile.VotePromise/10
 	rd.leaseMu.Lock()
 	defer rd.leaseMu.Unlock()
-	// Promises made in an earlier term are void.
-	if until > rd.lease && !rd.leaseSuspended && rd.n.serving.Load() == t.l {
-		rd.lease = until
+	// Promises made in an earlier term, or by the voters of an earlier configuration, are void.
+	newer := t.config > rd.leaseConfig || t.config == rd.leaseConfig && until > rd.lease
+	if newer && !rd.leaseSuspended && rd.n.serving.Load() == t.l {
+		rd.lease, rd.leaseConfig = until, t.config
 	}
 }
 

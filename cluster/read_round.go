@@ -17,6 +17,7 @@ type readRound struct {
 	l       *leaderTerm
 	began   time.Duration // by Clock.Elapsed
 	peers   []raft.Server // voters other than this node
+	config  uint64        // logtail.Log.ConfigurationChanges, read before the voters
 	need    int           // peer responses needed for a quorum
 	promise time.Duration // the requested length of the vote promise
 
@@ -30,7 +31,7 @@ type readRound struct {
 }
 
 func (n *Node) newReadRound(l *leaderTerm, done func(error)) *readRound {
-	t := &readRound{n: n, l: l, began: n.cfg.Clock.Elapsed(), done: done}
+	t := &readRound{n: n, l: l, began: n.cfg.Clock.Elapsed(), config: n.logs.ConfigurationChanges(), done: done}
 	servers := n.configuration().Servers
 	t.peers = make([]raft.Server, 0, len(servers))
 	voters, self := 0, false

@@ -42,7 +42,6 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	}
 	n.proposer.setPaused(true)
 	n.readIndex.suspendLease(true)
-	sent := false
 	defer func() {
 		n.proposer.setPaused(false) // also on success, so that a later term does not start paused
 		if n.serving.Load() != l {
@@ -50,7 +49,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		}
 		// The transfer has failed, so this node keeps leading.
 		n.transferFailed.Store(true)
-		if !sent { // a delayed TimeoutNow could still override the promises, so it rules out leases for this term
+		if !l.timeoutNowSent.Load() {
 			n.readIndex.suspendLease(false)
 		}
 	}()
@@ -62,7 +61,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 			return errors.Join(noTarget(id), last)
 		}
 		tried[string(target.ID)] = true
-		if last = n.transferOnce(ctx, l, target, &sent); last == nil || ctx.Err() != nil {
+		if last = n.transferOnce(ctx, l, target); last == nil || ctx.Err() != nil {
 			return last
 		}
 		n.log.Warn("leadership transfer failed", "err", last)
@@ -77,13 +76,13 @@ func noTarget(id string) error {
 	return fmt.Errorf("%w: no other voter is reachable", ErrNoSuchNode)
 }
 
-func (n *Node) transferOnce(ctx context.Context, l *leaderTerm, target raft.Server, sent *bool) error {
+func (n *Node) transferOnce(ctx context.Context, l *leaderTerm, target raft.Server) error {
 	n.drainInflight(ctx)
 	if err := n.awaitTarget(ctx, target); err != nil {
 		return err
 	}
 	n.log.Info("transferring leadership", "to", target.ID)
-	*sent = true
+	l.timeoutNowSent.Store(true)
 	if err := n.wait(n.raft.LeadershipTransferToServer(target.ID, target.Address)); err != nil {
 		return fmt.Errorf("transfer to %s: %w", target.ID, err)
 	}

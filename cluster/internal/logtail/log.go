@@ -56,6 +56,8 @@ type Log struct {
 	hooks Hooks
 
 	configIndex atomic.Uint64
+	configCount atomic.Uint64
+	leaderTerm  atomic.Uint64
 	appended    atomic.Uint64
 
 	mu           sync.Mutex
@@ -139,7 +141,11 @@ func (l *Log) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore.
 func (l *Log) StoreLogs(entries []*raft.Log) (err error) {
-	if l.hooks.IsLeader() && !slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type != raft.LogCommand }) {
+	leader := l.hooks.IsLeader()
+	if leader {
+		l.leaderTerm.Store(entries[0].Term)
+	}
+	if leader && !slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type != raft.LogCommand }) {
 		err = l.storeAsync(entries)
 	} else {
 		err = l.storeSync(entries)
@@ -192,6 +198,9 @@ func (l *Log) appendLocked(entries []*raft.Log) {
 		l.tailBytes += len(e.Data)
 		l.appended.Add(uint64(len(e.Data) + entryOverhead))
 		l.trackConfiguration(e)
+		if e.Type == raft.LogConfiguration {
+			l.configCount.Add(1)
+		}
 	}
 }
 
@@ -313,6 +322,13 @@ func (l *Log) IsMonotonic() bool {
 // Raft reads the whole log at startup, but its own GetConfiguration reports index 0 (v1.7.3). The result does not
 // decrease when that entry is truncated.
 func (l *Log) ConfigurationIndex() uint64 { return l.configIndex.Load() }
+
+// ConfigurationChanges counts the configuration entries that were appended. An entry is counted before Raft uses or
+// sends it.
+func (l *Log) ConfigurationChanges() uint64 { return l.configCount.Load() }
+
+// LeaderTerm returns the term of the newest entries that this node has appended as the leader, or 0.
+func (l *Log) LeaderTerm() uint64 { return l.leaderTerm.Load() }
 
 func (l *Log) trackConfiguration(e *raft.Log) {
 	if e.Type != raft.LogConfiguration {
