@@ -21,6 +21,8 @@ type applier struct {
 	mu      sync.Mutex
 	applied atomic.Uint64 // the last applied index; written under mu
 	waiting map[chan struct{}]uint64
+	// applying is set while a batch is applied, or waits for the machine's lock.
+	applying atomic.Bool
 	// failure is set once an entry could not be applied. From then on nothing may be applied, read or snapshotted.
 	failure error
 	// claimed holds this node's entries in the current batch. They complete after the machine's lock is released.
@@ -62,6 +64,8 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 
 // applyAll applies durable entries under a single hold of the machine's lock, then completes their proposals.
 func (a *applier) applyAll(logs []*raft.Log) {
+	a.applying.Store(true)
+	defer a.applying.Store(false)
 	last := logs[len(logs)-1].Index
 	batch := a.m.Begin()
 	var err error

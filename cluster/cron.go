@@ -38,7 +38,11 @@ func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
 func (n *Node) watchdog() {
 	n.checkStall()
 	n.checkLogEnd()
-	n.proposer.expireBefore(n.cfg.Clock.Now().Add(-n.cfg.WriteTimeout()), command.ErrWriteTimeout)
+	n.proposer.expireLate()
+	// Raft reports the end of a leadership only after it has saved the next term, which a slow disk delays.
+	if l := n.serving.Load(); l != nil && n.raft.State() != raft.Leader {
+		n.stepDown(l)
+	}
 }
 
 // checkStall stops the node if a disk write hangs. A leader with a stalled disk would otherwise lead forever

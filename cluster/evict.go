@@ -1,18 +1,21 @@
 package cluster
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
 
-// evictor enforces maxmemory on the leader by logging the keys to evict (docs/adr/0020). The proposer holds back writes
-// meanwhile, so the data exceed the limit by no more than the entries in flight.
+// evictor enforces maxmemory on the leader by logging the keys to evict (docs/adr/0020). One entry usually
+// suffices, and writes wait for it. If it does not, as when the limit was lowered, they go on under a ceiling that
+// begins at the size of the data and only falls.
 type evictor struct {
 	n        *Node
 	wake     chan struct{}      // signals that the limit may be exceeded
 	requests chan chan struct{} // requests a pass; the inner channel is closed after it
+	ceiling  atomic.Int64       // in bytes; 0 until a pass has applied its first entry
 }
 
 func newEvictor(n *Node) *evictor {
@@ -20,6 +23,12 @@ func newEvictor(n *Node) *evictor {
 }
 
 func (ev *evictor) signal() { trySignal(ev.wake) }
+
+// admits reports whether an entry may be proposed while the data exceed the limit. One at a time may, so that the data
+// exceed the ceiling by no more than that.
+func (ev *evictor) admits(inflight int) bool {
+	return inflight == 0 && ev.n.machine.Memory() < ev.ceiling.Load()
+}
 
 // run evicts on demand, and periodically to cover elections and failed entries.
 func (ev *evictor) run() {
@@ -43,9 +52,14 @@ func (ev *evictor) run() {
 	}
 }
 
+// ceilingDivisor sets the share of the room below the ceiling that each entry takes away. Writes may fill the rest.
+const ceilingDivisor = 4
+
+// evict runs one pass, which lasts until the data fit.
 func (ev *evictor) evict() {
 	n := ev.n
-	evicted := false
+	defer ev.ceiling.Store(0)
+	ceiling := n.machine.Memory()
 	for n.Leading() {
 		stamp := n.LogTime()
 		victims := n.machine.EvictionCandidates(stamp, n.cfg.Entropy())
@@ -56,9 +70,9 @@ func (ev *evictor) evict() {
 			n.log.Debug("keys could not be evicted yet", "err", err)
 			return
 		}
-		evicted = true
-	}
-	if evicted {
+		ceiling -= max(ceiling-n.machine.Memory(), 0) / ceilingDivisor
+		ev.ceiling.Store(ceiling)
+		n.proposer.restartTimeouts(n.cfg.Clock.Now()) // The cluster commits, so writes have only waited for room.
 		n.proposer.signal()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
@@ -98,4 +99,45 @@ func TestOutOfMemory(t *testing.T) {
 			t.Errorf("%d keys are left of a limit that none would be too many for", n)
 		}
 	})
+}
+
+// After the limit is lowered, writes go on beside the eviction. However much they add, the data shrink.
+func TestWritesGoOnWhileEvicting(t *testing.T) {
+	const keys, keysPerWrite = 20_000, 1000
+	for _, valueBytes := range []int{1, 100 << 10} {
+		t.Run(fmt.Sprint(valueBytes, " bytes"), func(t *testing.T) {
+			opts := simtest.Options{Tune: func(_ string, c *cluster.Config) {
+				c.WriteTimeout = func() time.Duration { return 500 * time.Millisecond }
+			}}
+			runCluster(t, 3, opts, func(t testing.TB, s *simtest.Sim) {
+				for i := 0; i < keys; i += keysPerWrite {
+					words := []string{"MSET"}
+					for j := range keysPerWrite {
+						words = append(words, fmt.Sprint(i+j), "v")
+					}
+					s.MustWrite(words...)
+				}
+				s.Net.SetDelay(20*time.Millisecond, 21*time.Millisecond)
+				l := s.WaitLeader()
+				m := l.Node().Machine()
+				before, limit := m.Memory(), fsm.MemoryBase+(m.Memory()-fsm.MemoryBase)/4
+				random, _ := fsm.PolicyByName("allkeys-random")
+				go l.Node().SetEviction(fsm.Eviction{Limit: limit, Policy: random, Samples: 5})
+				writes := 0
+				for end := time.Now().Add(time.Minute); m.Memory() > limit+2*int64(valueBytes); writes++ {
+					got := l.Write("SETRANGE", fmt.Sprint("new", writes), fmt.Sprint(valueBytes), "v")
+					if got.Outcome != command.Applied || got.Replies[0][0] != ':' {
+						t.Fatalf("%+v", got)
+					}
+					if used := m.Memory(); used > before+3*int64(valueBytes)+1000 || time.Now().After(end) {
+						t.Fatalf("%d bytes after %d writes; it began with %d, and the limit is %d", used, writes, before, limit)
+					}
+				}
+				if writes < 5 {
+					t.Errorf("only %d writes during the eviction", writes)
+				}
+				s.WaitConverged()
+			})
+		})
+	}
 }

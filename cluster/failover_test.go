@@ -77,8 +77,8 @@ func TestLeaderCrash(t *testing.T) {
 	})
 }
 
-// An isolated leader completes writes in flight as unknown, refuses later ones, and confirms no read once it is
-// replaced.
+// A leader that stays isolated completes writes in flight as unknown, refuses later ones, and confirms no read once it
+// is replaced.
 func TestIsolatedLeader(t *testing.T) {
 	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
 		s.MustWrite("SET", "k", "old")
@@ -94,7 +94,7 @@ func TestIsolatedLeader(t *testing.T) {
 				t.Errorf("the deposed leader served read %d: %v", how, got)
 			}
 		}
-		if w := inflight.Wait(); w.Outcome != command.Unknown || !errors.Is(w.Err, command.ErrLeadershipLost) {
+		if w := inflight.Wait(); w.Outcome != command.Unknown || !errors.Is(w.Err, command.ErrWriteTimeout) {
 			t.Errorf("in flight: %+v", w)
 		}
 		if w := old.Write("SET", "k", "late"); w.Outcome != command.Refused || !errors.Is(w.Err, command.ErrNotLeader) {

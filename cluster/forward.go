@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
@@ -94,6 +96,9 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 			}
 			continue
 		}
+		if result.outcome == command.Applied {
+			pr.markCommitted(entry)
+		}
 		select { // the entry will either be applied here or be voided by a later term
 		case <-entry.forward.void:
 		case <-entry.forward.claimed:
@@ -105,6 +110,9 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forwardResult {
 	leader, known := n.leaderTarget()
 	term := n.raft.CurrentTerm()
+	if !known && n.raft.State() == raft.Leader { // This node is elected, but does not serve yet.
+		return forwardResult{outcome: command.Refused, err: command.ErrNotStarted, retryable: true}
+	}
 	if !known {
 		return forwardResult{outcome: command.Refused, err: command.ErrLeaderUnknown, retryable: true}
 	}
@@ -194,33 +202,6 @@ func (pr *proposer) beginAttempt(entry *inflightEntry, term uint64) (attempt, ol
 		}
 	}
 	return pr.attempts, oldest
-}
-
-// termBegan voids the entries still in flight that were forwarded in earlier terms, since they can no longer take
-// effect. All entries before the new term must already be applied or claimed.
-func (pr *proposer) termBegan(term uint64) {
-	pr.mu.Lock()
-	defer pr.mu.Unlock()
-	for _, entry := range pr.inflight {
-		if entry.forward != nil && entry.forward.term < term {
-			trySignal(entry.forward.void)
-		}
-	}
-}
-
-// stateReplaced completes forwarded entries as unknown, because the installed snapshot may include them.
-func (pr *proposer) stateReplaced(err error) {
-	pr.mu.Lock()
-	var lost []uint64
-	for serial, entry := range pr.inflight {
-		if entry.forward != nil && entry.forward.term != 0 {
-			lost = append(lost, serial)
-		}
-	}
-	pr.mu.Unlock()
-	for _, serial := range lost {
-		pr.abort(serial, command.Unknown, err)
-	}
 }
 
 // proposeLocally requeues the proposals of an entry that no leader has accepted, now that this node leads.

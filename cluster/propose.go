@@ -33,6 +33,10 @@ type proposer struct {
 	bytesInflight int
 	serial        uint64
 	attempts      uint64 // numbers the requests of forward.go
+	appliedTerm   uint64 // the newest term whose start this node has applied
+	// timeoutFrom is the earliest time from which WriteTimeout counts; see expireLate.
+	timeoutFrom time.Time
+	timer       writeTimer
 	// leading is set while proposals go to the local log. paused holds them in the queue during a leadership transfer.
 	leading, paused bool
 	closed          error // set once the node closes or fails
@@ -64,6 +68,10 @@ type inflightEntry struct {
 	// fromFollower is set if the entry carries a follower's origin. The applier does not recognize it, so Raft's future
 	// completes it.
 	fromFollower bool
+	// lostTerm is the term in which this node logged the entry, once it has lost that leadership. committed is set once
+	// the leader has applied a forwarded entry. Both are guarded by proposer.mu.
+	lostTerm  uint64
+	committed bool
 }
 
 func newProposer(n *Node) *proposer {
@@ -190,7 +198,7 @@ func (pr *proposer) awaitFutures() {
 		select {
 		case f := <-pr.futures:
 			if err := f.Error(); err != nil {
-				pr.handleRaftError(f.serial, err)
+				pr.handleRaftError(f, err)
 			} else if f.fromFollower {
 				if entry := pr.claim(f.serial); entry != nil {
 					pr.finish(entry, command.Applied, f.Index(), nil)
@@ -211,8 +219,8 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		return nil, nil
 	}
 	over, evictable := pr.n.machine.OverMaxmemory()
-	if pr.leading && over && evictable {
-		pr.n.evictor.signal() // the evictor wakes the proposer when it is done
+	if pr.leading && over && evictable && !pr.n.evictor.admits(len(pr.inflight)) {
+		pr.n.evictor.signal() // the evictor wakes the proposer when it has made room
 		return nil, nil
 	}
 	count, size := pr.batchSizeLocked()
@@ -220,7 +228,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		return nil, nil // the disk monitor wakes the proposer
 	}
 	// A full disk still admits scripts, so flag the entry to stop them at their first write that needs memory.
-	denyOOM := over || pr.n.WriteError() != nil
+	denyOOM := over && !evictable || pr.n.WriteError() != nil
 	pr.serial++
 	entry := &inflightEntry{
 		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: size,
@@ -320,23 +328,28 @@ func (pr *proposer) abort(serial uint64, o command.Outcome, err error) {
 	}
 }
 
-// commitRateMin is the rate, in bytes per second, by which a large entry extends Config.WriteTimeout.
-const commitRateMin = 4 << 20
-
 // requeueDelay is how long requeued proposals wait, so that this node can notice that it no longer leads.
 const requeueDelay = 5 * time.Millisecond
 
 // handleRaftError completes an entry whose future has failed.
-func (pr *proposer) handleRaftError(serial uint64, err error) {
-	outcome, why := outcomeOf(err)
-	entry := pr.claim(serial)
-	if entry == nil {
-		return
+func (pr *proposer) handleRaftError(f entryFuture, err error) {
+	switch outcome, why := outcomeOf(err); {
+	case why == command.ErrNotLeader || why == command.ErrTransferInProgress:
+		pr.refuse(f.serial, why)
+	case why == command.ErrLeadershipLost && !f.fromFollower: // a follower asks its own log
+		pr.settleLost(f.serial)
+	default:
+		pr.abort(f.serial, outcome, why)
 	}
-	if outcome == command.Refused && (why == command.ErrNotLeader || why == command.ErrTransferInProgress) {
+}
+
+// refuse completes an entry that this node could not commit as the leader, and that never will be committed. Those of
+// its proposals that may be forwarded get another chance.
+func (pr *proposer) refuse(serial uint64, why error) {
+	if entry := pr.claim(serial); entry != nil {
 		pr.requeue(entry)
+		pr.finish(entry, command.Refused, 0, why)
 	}
-	pr.finish(entry, outcome, 0, why)
 }
 
 // requeue moves the proposals of a claimed entry that may be forwarded back to the queue.
@@ -354,26 +367,6 @@ func (pr *proposer) requeue(entry *inflightEntry) {
 	})
 	if len(again) > 0 {
 		pr.queue, pr.refusedAt = append(again, pr.queue...), pr.n.cfg.Clock.Now()
-	}
-}
-
-// expireBefore times out proposals that arrived before t. Those in flight become unknown, and queued ones are refused.
-func (pr *proposer) expireBefore(t time.Time, err error) {
-	pr.mu.Lock()
-	var late []uint64
-	for serial, entry := range pr.inflight {
-		if entry.proposedAt.Add(time.Duration(entry.bytes/commitRateMin) * time.Second).Before(t) {
-			late = append(late, serial)
-		}
-	}
-	var waiting []*command.Proposal
-	if slices.ContainsFunc(pr.queue, func(p *command.Proposal) bool { return p.Since.Before(t) }) {
-		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
-	}
-	pr.mu.Unlock()
-	refuseAll(waiting, command.ErrNotStarted)
-	for _, serial := range late {
-		pr.abort(serial, command.Unknown, err)
 	}
 }
 

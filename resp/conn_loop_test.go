@@ -147,7 +147,7 @@ func (refusingBackend) Propose(ps ...*command.Proposal) {
 func TestRefusedWriteKeepsEarlierReplies(t *testing.T) {
 	c := resptest.StartWith(t, func(o *resp.Options) { o.Backend = refusingBackend{o.Backend} }).Dial(t)
 	sendRaw(t, c, "PING\r\nSET k v\r\n")
-	for _, want := range []string{"PONG", command.ErrReadOnly} {
+	for _, want := range []string{"PONG", "CLUSTERDOWN the cluster has no leader at the moment; nothing was done"} {
 		if got := receive(t, c).Str; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}

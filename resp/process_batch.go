@@ -197,11 +197,14 @@ func outcomeText(o command.Outcome, err error) string {
 		return fmt.Sprintf("UNKNOWN the write may or may not have been applied: %v", err)
 	}
 	switch {
-	case errors.Is(err, command.ErrNotLeader), errors.Is(err, command.ErrTransferInProgress):
+	case errors.Is(err, command.ErrNotLeader):
 		return command.ErrReadOnly
-	case errors.Is(err, command.ErrLeaderUnknown), errors.Is(err, command.ErrNotStarted):
+	case errors.Is(err, command.ErrLeaderUnknown):
 		// READONLY makes most client libraries find the leader and retry.
 		return fmt.Sprintf("READONLY %v; nothing was done", err)
+	case errors.Is(err, command.ErrNotStarted), errors.Is(err, command.ErrTransferInProgress):
+		// These come from a leader, and READONLY would send its clients to look for another.
+		return fmt.Sprintf("TRYAGAIN %v; nothing was done", err)
 	case errors.Is(err, command.ErrRelayTooLarge):
 		return "ERR the message is " + err.Error()
 	case errors.Is(err, command.ErrTooLarge):

@@ -48,7 +48,13 @@ func (c *conn) redirect(spec *command.Spec, args [][]byte) string {
 // redirectWrite is a follower's answer to a write.
 func (c *conn) redirectWrite(spec *command.Spec, args [][]byte) string {
 	s := c.srv
+	node := s.backend.NodeInfo()
+	elected := node.LeaderID == node.ID && node.State != "follower"
 	switch {
+	case elected && s.backend.Loading():
+		return errLoading
+	case elected: // It is about to serve, or has just begun to, so there is no other node to look for.
+		return noLeaderText
 	case s.clusterMode(), !c.redirects && s.cfg.String(followerWrites) == writesRedirected:
 		if key, ok := firstKey(spec, args); ok {
 			return s.movedToLeader(slots.Of(key))

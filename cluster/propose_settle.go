@@ -1,0 +1,139 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// A node that lives learns from its log what became of each entry that it sent, as a leader or through one: it applies
+// the entry, or it applies the start of a later term first, after which the entry can no longer take effect. Only the
+// write timeout and a snapshot leave the outcome unknown (docs/adr/0032).
+
+// settleLost keeps an entry that Raft has given up with its leadership in flight until the log decides it.
+func (pr *proposer) settleLost(serial uint64) {
+	pr.mu.Lock()
+	entry := pr.inflight[serial]
+	if entry != nil {
+		entry.lostTerm = pr.n.logs.LeaderTerm()
+	}
+	void := entry != nil && entry.lostTerm < pr.appliedTerm
+	pr.mu.Unlock()
+	if void {
+		pr.refuse(serial, command.ErrNotLeader)
+	}
+}
+
+// termBegan voids the entries of earlier terms that are still in flight. All entries before the new term must already
+// be applied or claimed.
+func (pr *proposer) termBegan(term uint64) {
+	var void []uint64
+	pr.mu.Lock()
+	pr.appliedTerm = term
+	for serial, entry := range pr.inflight {
+		switch {
+		case entry.forward != nil && entry.forward.term < term:
+			trySignal(entry.forward.void)
+		case entry.lostTerm != 0 && entry.lostTerm < term:
+			void = append(void, serial)
+		}
+	}
+	pr.mu.Unlock()
+	for _, serial := range void {
+		pr.refuse(serial, command.ErrNotLeader)
+	}
+}
+
+// stateReplaced completes the entries that have been sent as unknown, because the installed snapshot may include them.
+func (pr *proposer) stateReplaced(err error) {
+	pr.mu.Lock()
+	var lost []uint64
+	for serial, entry := range pr.inflight {
+		if entry.forward == nil || entry.forward.term != 0 {
+			lost = append(lost, serial)
+		}
+	}
+	pr.mu.Unlock()
+	for _, serial := range lost {
+		pr.abort(serial, command.Unknown, err)
+	}
+}
+
+// markCommitted records that the leader has applied a forwarded entry, which now waits for this node alone.
+func (pr *proposer) markCommitted(entry *inflightEntry) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	entry.committed = true
+}
+
+// writeTimer tells whether writes have been waiting for the cluster, which is what Config.WriteTimeout limits, or for
+// this node's own work. It belongs to the watchdog's goroutine.
+type writeTimer struct {
+	lastTick time.Time
+	commit   uint64 // the commit index at lastTick
+}
+
+// frozenGapMin is the gap between two ticks of the watchdog from which the process counts as having been frozen.
+const frozenGapMin = time.Second
+
+// expireLate times out the proposals that have waited too long. The timeout begins anew while this node is applying
+// entries that have been committed for a whole tick, as behind a long script, and after it was frozen, because its log
+// may be about to tell the outcome.
+func (pr *proposer) expireLate() {
+	n, t := pr.n, &pr.timer
+	now := n.cfg.Clock.Now()
+	behind := n.applier.applying.Load() && n.applier.index() < t.commit
+	// After the clock was set back, timeoutFrom must not stay in the future.
+	if behind || now.Sub(t.lastTick) > frozenGapMin || now.Before(t.lastTick) {
+		pr.restartTimeouts(now)
+	}
+	*t = writeTimer{now, n.commitIndex()}
+	pr.mu.Lock()
+	from := pr.timeoutFrom
+	pr.mu.Unlock()
+	if limit := now.Add(-n.cfg.WriteTimeout()); from.Before(limit) {
+		pr.expireBefore(limit, command.ErrWriteTimeout)
+	}
+}
+
+// restartTimeouts gives all current proposals the whole write timeout again.
+func (pr *proposer) restartTimeouts(now time.Time) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	pr.timeoutFrom = now
+}
+
+// commitRateMin is the rate, in bytes per second, by which a large entry extends Config.WriteTimeout.
+const commitRateMin = 4 << 20
+
+var errNotStartedWithoutLeader = fmt.Errorf("%w: %w", command.ErrNotStarted, command.ErrLeaderUnknown)
+
+// expireBefore times out proposals that arrived before t. Those in flight become unknown, and queued ones are refused.
+func (pr *proposer) expireBefore(t time.Time, err error) {
+	pr.mu.Lock()
+	var late []uint64
+	for serial, entry := range pr.inflight {
+		extra := time.Duration(entry.bytes/commitRateMin) * time.Second
+		if entry.committed { // It may take as long as this node's disk may, but it never arrives if the node is cut off.
+			extra += pr.n.cfg.StallLimit
+		}
+		if entry.proposedAt.Add(extra).Before(t) {
+			late = append(late, serial)
+		}
+	}
+	var waiting []*command.Proposal
+	if slices.ContainsFunc(pr.queue, func(p *command.Proposal) bool { return p.Since.Before(t) }) {
+		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
+	}
+	why := command.ErrNotStarted
+	if len(waiting) > 0 && !pr.leading && pr.n.leadership().id == "" {
+		why = errNotStartedWithoutLeader
+	}
+	pr.mu.Unlock()
+	refuseAll(waiting, why)
+	for _, serial := range late {
+		pr.abort(serial, command.Unknown, err)
+	}
+}

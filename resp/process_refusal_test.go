@@ -1,0 +1,28 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// READONLY sends clients to look for another node, so none of a leader's reasons to refuse a write may have that code.
+func TestLeaderNeverRefusesWithReadOnly(t *testing.T) {
+	for _, err := range []error{command.ErrNotStarted, command.ErrTransferInProgress, command.ErrQueueFull} {
+		if text := outcomeText(command.Refused, err); !strings.HasPrefix(text, "TRYAGAIN ") {
+			t.Errorf("%v: %s", err, text)
+		}
+	}
+}
+
+// A node that is elected but does not serve yet makes writes wait, even if it has not applied its own address.
+func TestElectedNodeIsNotReadOnly(t *testing.T) {
+	f := fakeFollower()
+	f.node.State, f.node.LeaderID = "candidate", f.node.ID
+	c := &conn{srv: newRoleServer(t, f).Server}
+	args := [][]byte{[]byte("SET"), []byte("k"), []byte("v")}
+	if text := c.redirectRefused(command.ErrReadOnly, c.srv.table.Lookup(args), args); text != noLeaderText {
+		t.Error(text)
+	}
+}
