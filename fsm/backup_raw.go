@@ -111,7 +111,7 @@ func (r *BackupReader) next(k *rawKey) bool {
 // rawGroupBytesGoal is the size at which a rawKeyWriter ends a group of keys early.
 const rawGroupBytesGoal = 256 << 10
 
-// rawKeyWriter is a keyWriter for keys that are encoded already.
+// rawKeyWriter writes keys that are encoded already, in groups as a snapshot does.
 type rawKeyWriter struct {
 	backupWriter
 	db      int

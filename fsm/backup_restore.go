@@ -3,15 +3,15 @@ package fsm
 import (
 	"errors"
 	"fmt"
-	"slices"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// A backup enters a running cluster through the log, in parts. The parts are staged beside the data until a final entry
-// swaps them in. The switch is therefore atomic and happens at the same index on every node, including nodes that crash
-// or lag (docs/adr/0025).
+// A backup enters a running cluster through the log, in parts. The parts are staged on disk until a final entry swaps
+// them in. The switch is therefore atomic and happens at the same index on every node, including nodes that crash or
+// lag (docs/adr/0025).
 
 // Restoring describes a restore in progress.
 type Restoring struct {
@@ -31,8 +31,7 @@ type Restored struct {
 type restoreState struct {
 	current *Restoring // immutable; each step replaces it
 	last    *Restored
-	// parts are the parts received so far. The slice is append-only, so snapshots can share it.
-	parts [][]byte
+	parts   spool.Spool // those received so far
 }
 
 // RestoreOp says what a step of a restore does.
@@ -80,7 +79,7 @@ func (m *Machine) CheckRestore() error {
 
 func (m *Machine) dropRestore() {
 	m.backups.reset()
-	m.restoring.current, m.restoring.parts = nil, nil
+	m.restoring.current, m.restoring.parts = nil, spool.Spool{}
 }
 
 func (m *Machine) applyRestore(index uint64, body []byte) error {
@@ -93,7 +92,7 @@ func (m *Machine) applyRestore(index uint64, body []byte) error {
 	if s.Op == RestoreBegin {
 		if m.cluster.currentImport() == nil && m.CheckRestore() == nil && (r.current == nil || r.current.ID != s.ID) {
 			m.backups.reset()
-			r.current, r.parts = &Restoring{ID: s.ID, Bytes: s.Bytes, LastStepAt: m.core.Now}, nil
+			r.current, r.parts = &Restoring{ID: s.ID, Bytes: s.Bytes, LastStepAt: m.core.Now}, spool.Spool{}
 		}
 		return nil
 	}
@@ -106,7 +105,7 @@ func (m *Machine) applyRestore(index uint64, body []byte) error {
 	case RestorePart:
 		if s.Offset == next.Received && int64(len(part)) <= next.Bytes-next.Received && len(part) > 0 {
 			next.Received += int64(len(part))
-			r.parts = append(r.parts, slices.Clone(part)) // Raft owns the entry's memory
+			r.parts.Append(part, m.resources.NewScratch)
 		}
 		r.current = &next
 	case RestoreEnd:
@@ -121,10 +120,13 @@ func (m *Machine) applyRestore(index uint64, body []byte) error {
 	return nil
 }
 
-// replaceData swaps in the staged backup. The leader has loaded it successfully before proposing this, so a node that
-// fails here runs a different build and must stop rather than diverge.
+// replaceData swaps in the staged backup. The leader has decoded it successfully before proposing this, so a node that
+// fails here has a faulty disk or runs a different build, and must stop rather than diverge.
 func (m *Machine) replaceData(index, id uint64) error {
-	s, err := m.backups.get(id, m.restoring.parts, m.core.Slots)()
+	s, err := m.loadBackup(id)
+	if errors.Is(err, spool.ErrRead) {
+		return fmt.Errorf("the backup of a restore: %w; a restart takes it from the log again", err)
+	}
 	if err == nil {
 		err = m.checkDatabases(&s)
 	}
@@ -164,8 +166,11 @@ func (r *restoreState) snapshot(s *Snapshot) {
 	}
 }
 
-func (s *Snapshot) writeRestoring(w *rdb.Writer) {
-	for _, part := range s.parts {
-		w.Aux(fieldRestoring, "\x00"+store.UnsafeString(part))
-	}
+func (s *Snapshot) writeRestoring(w *rdb.Writer) error {
+	field := []byte{0}
+	return s.parts.Each(func(part []byte) error {
+		field = append(field[:1], part...)
+		w.Aux(fieldRestoring, store.UnsafeString(field))
+		return w.Err()
+	})
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
@@ -24,7 +26,7 @@ func backedUpState(t testing.TB, m *Machine) string {
 	t.Helper()
 	s := m.Snapshot()
 	s.meta = snapshotMeta{Seq: s.meta.Seq, HashKey0: s.meta.HashKey0, HashKey1: s.meta.HashKey1}
-	s.created, s.lastBlockedID, s.parts = nil, 0, nil
+	s.created, s.lastBlockedID, s.parts = nil, 0, spool.Spool{}
 	return string(snapshotBytes(t, s))
 }
 
@@ -172,11 +174,15 @@ func TestCorruptBackupIsNotReportedAsNewer(t *testing.T) {
 	seemed := 0
 	for at := 0; at < len(file); at += 1 + len(file)/testenv.Size(199, 997) {
 		file[at] ^= 0x40
-		if _, err := load(bytes.NewReader(file), nil); errors.Is(err, ErrSnapshotVersion) {
+		if _, err := new(loader).run(bytes.NewReader(file)); errors.Is(err, ErrSnapshotVersion) {
 			seemed++
 		}
 		cut := len(file) - at%12
-		_, err := loadParts([][]byte{file[:at], file[at:max(at, cut)], file[max(at, cut):]}, nil)
+		var parts spool.Spool
+		for _, part := range [][]byte{file[:at], file[at:max(at, cut)], file[max(at, cut):]} {
+			parts.Append(part, nil)
+		}
+		_, err := loadParts(parts, new(loader), new(atomic.Bool))
 		if !errors.Is(err, ErrSnapshotCorrupt) {
 			t.Errorf("with byte %d flipped: %v", at, err)
 		}

@@ -78,7 +78,7 @@ func (m *Machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.failed {
-		r.Error(errFailedRead)
+		r.Error(m.readRefusal())
 		r.EndCall()
 		return nil, nil, true
 	}

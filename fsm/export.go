@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -12,13 +13,17 @@ import (
 // ErrFenced means that a shard cannot tell which of its keys are current.
 var ErrFenced = errors.New("the shard does not know which slots it owns until the other shards have answered")
 
-// Visible returns the snapshot as it may leave the cluster, without hidden keys and the slot state. It fails for a
-// fenced shard, whose export would look complete but be empty.
+// Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state and a staged backup. It
+// fails for a fenced shard, whose export would look complete but be empty.
 func (s *Snapshot) Visible() (*Snapshot, error) {
 	if s.slots != nil && s.slots.Fenced {
 		return nil, ErrFenced
 	}
+	if s.keys.released.Load() {
+		return nil, ErrSnapshotReleased
+	}
 	v := *s
+	v.meta.Restoring, v.parts = nil, spool.Spool{}
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, stagedRecords{}
 	return &v, nil
 }
@@ -37,14 +42,16 @@ func (m *Machine) WriteRDB(dst io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := rdb.NewWriter(dst)
+	w := rdb.NewWriter(s.keys.guard(dst))
 	for _, l := range s.libs {
 		w.Function(l.Code)
 	}
 	for db, ks := range s.dbs {
 		if ks.VisibleKeys() > 0 {
 			w.Database(db, ks.VisibleKeys(), 0)
-			writeKeyspace(ks, w)
+			for group := range s.keys.groups(ks, true) {
+				writeItems(w, group)
+			}
 		}
 	}
 	if _, err := w.Close(); err != nil {
@@ -53,13 +60,10 @@ func (m *Machine) WriteRDB(dst io.Writer) error {
 	return nil
 }
 
-func writeKeyspace(ks *store.Keyspace, w *rdb.Writer) {
-	for it := range ks.Each {
+func writeItems(w *rdb.Writer, items []*store.Item) {
+	for _, it := range items {
 		if w.Err() != nil {
 			return
-		}
-		if ks.Hides(it.Key()) {
-			continue
 		}
 		v := it.Value()
 		if o, ok := v.Obj.(store.Collection); ok {

@@ -138,6 +138,10 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	tx.Begin(&m.core, seed)
 	tx.Now, tx.Imports = 0, true
 	if flush {
+		// An import may fill the node again at once, which a snapshot of the old keys would leave no room for.
+		if m.holdsMuch() {
+			m.snapshots.release()
+		}
 		for db := range m.core.DBs {
 			tx.Flush(db)
 		}

@@ -27,7 +27,7 @@ type Machine struct {
 	mu   sync.RWMutex
 	core engine.State
 	catalog
-	// failed is set when an entry could not be applied completely. All reads are rejected from then on.
+	// failed rejects all reads. It is set for good when an entry could not be applied completely, and while loading is.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
 	reader unitReader
@@ -36,6 +36,8 @@ type Machine struct {
 	maxLevel Level // the highest level that this build supports
 	// listenUsers is set by OnUsers.
 	listenUsers func(*acl.Users)
+	resources   Resources // immutable
+	snapshots   liveSnapshots
 	backups     backupCache
 	slotState   slotState
 	exports     []*SlotExport // those that have not been closed
@@ -45,6 +47,7 @@ type Machine struct {
 		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
 	}
 	importing atomic.Pointer[Import]
+	loading   atomic.Bool   // see Loading
 	level     atomic.Uint32 // a copy of cluster.Level
 	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
 	checkpoint  atomic.Pointer[Snapshot]

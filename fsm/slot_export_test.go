@@ -191,9 +191,9 @@ func exactValues(m *Machine, set slots.Set) map[engine.DBKey]string {
 		for it := range ks.Each {
 			if set.Has(slots.Of(store.UnsafeBytes(it.Key()))) {
 				var b bytes.Buffer
-				k := keyWriter{w: rdb.NewWriter(&b)}
-				k.write(it)
-				k.w.Flush()
+				w := rdb.NewWriter(&b)
+				writeKey(w, it)
+				w.Flush()
 				values[engine.DBKey{DB: db, Key: it.Key()}] = fmt.Sprintf("%d %d %s", it.CountedSize(), encodingHint(it.Value()), b.Bytes())
 			}
 		}

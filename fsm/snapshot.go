@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/script"
@@ -86,7 +87,8 @@ type snapshotMeta struct {
 // keeps applying entries.
 type Snapshot struct {
 	meta          snapshotMeta
-	dbs           []*store.Keyspace
+	dbs           []*store.Keyspace // their items must be read through keys
+	keys          *snapshotKeys
 	created       *engine.CreationTable
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
@@ -95,7 +97,7 @@ type Snapshot struct {
 	libs    []*script.Library
 	users   *acl.Users
 	expires []int // per database, the number of keys with a deadline
-	parts   [][]byte
+	parts   spool.Spool
 	staged  stagedRecords
 	// slots is nil in a cluster without other shards. visibleOnly is set by Visible.
 	slots       *slots.State
@@ -129,6 +131,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	for i, ks := range m.core.DBs {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
 	}
+	s.keys = m.shareKeys(s.dbs)
 	m.restoring.snapshot(s)
 	return s
 }
@@ -158,12 +161,15 @@ func (m *Machine) DigestAt() (index uint64, sum string) {
 	return s.Index(), s.Digest(func(w io.Writer) io.Writer { return w })
 }
 
-// Digest hashes the snapshot. through wraps the hash's writer, so that the caller can throttle the work.
+// Digest hashes the snapshot. through wraps the hash's writer, so that the caller can throttle the work. The result is
+// empty if the snapshot could not be read to its end.
 func (s *Snapshot) Digest(through func(io.Writer) io.Writer) string {
 	of := *s
 	of.meta.Index = 0 // Raft's own entries may be counted differently after a restore
 	h := sha1.New()   //nolint:gosec // see import
-	_, _ = of.WriteTo(through(h))
+	if _, err := of.WriteTo(through(h)); err != nil {
+		return ""
+	}
 	return hex.EncodeToString(h.Sum(nil))
 }
 
@@ -177,25 +183,26 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
 	}
-	w := rdb.NewWriter(dst)
+	w := rdb.NewWriter(s.keys.guard(dst))
 	w.Aux(fieldState, store.UnsafeString(meta))
 	writeTable(w, fieldCreated, s.created)
 	writeTable(w, fieldDeparted, s.departures)
 	s.writeBlocked(w)
 	s.writeCode(w)
 	s.writeUsers(w)
-	s.writeRestoring(w)
+	if err := s.writeRestoring(w); err != nil {
+		return 0, err
+	}
 	s.staged.write(w)
 	s.writeKeys(w)
 	return w.Close()
 }
 
 func (s *Snapshot) writeKeys(w *rdb.Writer) {
-	keys := keyWriter{w: w, visibleOnly: s.visibleOnly}
 	for i, ks := range s.dbs {
 		if hidden, volatile := s.omitted(ks); ks.Keys > hidden {
 			w.Database(i, ks.Keys-hidden, s.expires[i]-volatile)
-			keys.writeDatabase(ks)
+			s.writeDatabase(w, ks)
 		}
 	}
 }

@@ -30,63 +30,42 @@ const (
 	hintExpiring = 1 // of a hash
 )
 
-// keyWriter writes keys in groups, each preceded by its redoubt-keys field.
-type keyWriter struct {
-	w           *rdb.Writer
-	pending     []*store.Item // the pending group
-	visibleOnly bool
-}
-
-// writeDatabase writes the keys of a database, in the order of the key hash.
-func (k *keyWriter) writeDatabase(ks *store.Keyspace) {
-	ks.Items.Scan(func(_ uint64, first *store.Item) bool {
-		from := len(k.pending)
-		k.pending = store.AppendChain(k.pending, first)
-		if k.visibleOnly {
-			visible := slices.DeleteFunc(k.pending[from:], func(it *store.Item) bool { return ks.Hides(it.Key()) })
-			k.pending = k.pending[:from+len(visible)]
+// writeDatabase writes the keys of a database in groups, each preceded by its redoubt-keys field.
+func (s *Snapshot) writeDatabase(w *rdb.Writer, ks *store.Keyspace) {
+	a := newAux(w, fieldKeys)
+	for group := range s.keys.groups(ks, s.visibleOnly) {
+		for _, it := range group {
+			hint := encodingHint(it.Value())
+			a.buf = binary.AppendUvarint(a.buf, it.Version<<1|uint64(engine.BoolInt(hint != 0)))
+			if hint != 0 {
+				a.buf = append(a.buf, hint)
+			}
 		}
-		if len(k.pending) >= keysPerField {
-			k.flush()
-		}
-		return k.w.Err() == nil
-	})
-	k.flush()
-}
-
-func (k *keyWriter) flush() {
-	a := newAux(k.w, fieldKeys)
-	for _, it := range k.pending {
-		hint := encodingHint(it.Value())
-		a.buf = binary.AppendUvarint(a.buf, it.Version<<1|uint64(engine.BoolInt(hint != 0)))
-		if hint != 0 {
-			a.buf = append(a.buf, hint)
+		a.flush()
+		for _, it := range group {
+			if writeKey(w, it); w.Err() != nil {
+				return
+			}
 		}
 	}
-	a.flush()
-	for _, it := range k.pending {
-		k.write(it)
-	}
-	clear(k.pending)
-	k.pending = k.pending[:0]
 }
 
-func (k *keyWriter) write(it *store.Item) {
+func writeKey(w *rdb.Writer, it *store.Item) {
 	v := it.Value()
 	c, ok := v.Obj.(store.Collection)
 	if !ok {
-		k.w.Key(it.Key(), rdb.String, it.ExpireAt())
-		v.WriteString(k.w)
+		w.Key(it.Key(), rdb.String, it.ExpireAt())
+		v.WriteString(w)
 		return
 	}
 	switch c := c.(type) {
 	case *store.Hash:
-		writeDeadlines(c, k.w)
+		writeDeadlines(c, w)
 	case *store.Stream:
-		writeStreamExtra(c, k.w)
+		writeStreamExtra(c, w)
 	}
-	k.w.Key(it.Key(), c.RDBType(), it.ExpireAt())
-	c.WriteRDB(k.w)
+	w.Key(it.Key(), c.RDBType(), it.ExpireAt())
+	c.WriteRDB(w)
 }
 
 // encodingHint returns the hint of a value, or 0 if it needs none.

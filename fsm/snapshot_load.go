@@ -22,12 +22,10 @@ var (
 	ErrSnapshotVersion = errors.New("this build does not support the snapshot's version; upgrade this node")
 )
 
-// Restore replaces the whole state with that of a snapshot. On any error the state is unchanged.
+// Restore replaces the whole state with that of a snapshot. After an error the state is unchanged, unless Loading
+// reports that the old keys have already made room.
 func (m *Machine) Restore(r io.Reader) error {
-	s, err := load(r, nil)
-	if err == nil {
-		err = m.maxLevel.Check(s.cluster.Level)
-	}
+	s, err := (&loader{resources: m.resources, accept: m.acceptSnapshot}).run(r)
 	if err != nil {
 		return err
 	}
@@ -46,8 +44,22 @@ func (m *Machine) Restore(r io.Reader) error {
 	return nil
 }
 
+// acceptSnapshot makes room for a snapshot whose first record has been read, unless this build cannot use it.
+func (m *Machine) acceptSnapshot(s *state) error {
+	if err := m.maxLevel.Check(s.cluster.Level); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.backups.reset(); m.holdsMuch() {
+		m.beginLoading()
+	}
+	return nil
+}
+
 // afterReplace resets derived state and notifies listeners after the dataset has been replaced.
 func (m *Machine) afterReplace() {
+	m.endLoading()
 	m.backups.reset()
 	m.scriptStats.version.Add(1)
 	m.countScripts()
@@ -60,14 +72,13 @@ func (m *Machine) afterReplace() {
 	m.core.Propagation.Failed = m.core.Propagation.Listen != nil // replicas need a full resynchronization
 }
 
-// load reads a snapshot or backup. If into is not nil, it takes only visible keys whose slots that shard owns.
-func load(r io.Reader, into *slots.State) (state, error) {
-	in, err := rdb.NewReader(bufio.NewReader(r))
-	if err != nil {
-		return state{}, snapshotError(err)
+// run reads a snapshot or backup.
+func (l *loader) run(r io.Reader) (_ state, err error) {
+	if l.in, err = rdb.NewReader(bufio.NewReader(r)); err == nil {
+		l.in.LimitValues(clampToInt(l.valueBytesMax))
+		err = l.load()
 	}
-	l := loader{in: in, into: into}
-	if err := l.load(); err != nil {
+	if err != nil {
 		return state{}, snapshotError(err)
 	}
 	return l.s, nil
@@ -86,10 +97,16 @@ func snapshotError(err error) error {
 
 // loader builds a state from a snapshot. The state must not be used until the final checksum is verified.
 type loader struct {
-	in   *rdb.Reader
-	s    state
-	ks   *store.Keyspace // the selected database
-	into *slots.State    // see load
+	// The options may all be zero.
+	into          *slots.State       // takes only the visible keys whose slots this shard owns
+	accept        func(*state) error // is called after the first record
+	measures      bool               // counts the keys and their size, but does not keep them
+	valueBytesMax int64
+	resources     Resources
+
+	in *rdb.Reader
+	s  state
+	ks *store.Keyspace // the selected database
 
 	keyMeta []byte   // unread rest of the redoubt-keys field
 	extra   []byte   // redoubt-value of the next key
@@ -108,7 +125,10 @@ func (l *loader) load() error {
 	if rec.Op != rdb.Aux || string(rec.Name) != fieldState {
 		return l.corrupt("an RDB file of another server")
 	}
-	if err := l.loadMeta(rec.Value); err != nil {
+	if err = l.loadMeta(rec.Value); err == nil && l.accept != nil {
+		err = l.accept(&l.s)
+	}
+	if err != nil {
 		return err
 	}
 	for {
@@ -174,7 +194,7 @@ func (l *loader) loadField(name string, val []byte) error {
 	case fieldStaged:
 		l.s.staged.add(val)
 	case fieldRestoring:
-		l.s.restoring.parts = append(l.s.restoring.parts, slices.Clone(val))
+		l.s.restoring.parts.Append(val, l.resources.NewScratch)
 	default:
 		return fmt.Errorf("%w: field %q", ErrSnapshotVersion, name)
 	}
@@ -225,9 +245,18 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 		}
 	}
 	it := store.NewItem(store.UnsafeString(rec.Name), v, rec.Deadline, 0)
+	if l.measures {
+		l.ks.Keys++
+		l.ks.Total.Bytes += it.Size()
+		return nil
+	}
 	it.Version = mark >> 1
 	engine.SetAccess(it, engine.LFUInitial, 0, l.s.Now/1000) // snapshots carry no access times
 	l.ks.Put(l.s.Hash.Sum(store.UnsafeBytes(it.Key())), it)
+	if r := &l.resources; r.OnOverCapacity != nil && r.MemoryLimit > 0 && l.ks.Total.Bytes > Capacity(r.MemoryLimit) {
+		r.OnOverCapacity(l.ks.Total.Bytes, l.in.Offset())
+		r.OnOverCapacity = nil
+	}
 	return nil
 }
 

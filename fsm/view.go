@@ -35,7 +35,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 			break
 		}
 		if m.failed {
-			r.Error(errFailedRead)
+			r.Error(m.readRefusal())
 			r.EndCall()
 			continue
 		}
@@ -49,9 +49,6 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 
 // readTxs saves View the only allocation that a simple read would need.
 var readTxs = sync.Pool{New: func() any { return new(engine.Tx) }}
-
-// errFailedRead answers reads on a machine that could not apply an entry: the node is about to stop.
-const errFailedRead = "CLUSTERDOWN this node could not apply the log and is stopping; the read was not served"
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
 func (m *Machine) endRead(tx *engine.Tx) bool {
@@ -84,7 +81,7 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if m.failed {
-		r.Error(errFailedRead)
+		r.Error(m.readRefusal())
 		return true
 	}
 	tx := m.readTx(o)
