@@ -37,7 +37,7 @@ func (t *Transport) Handshake(ctx context.Context, addr string) error {
 }
 
 func (t *Transport) connect(ctx context.Context, to Target, purpose byte) (*stream, error) {
-	raw, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", to.Addr)
+	raw, err := t.names.Dial(ctx, to.Addr)
 	if err != nil {
 		return nil, dialError(err)
 	}

@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"syscall"
 	"time"
+
+	"github.com/redoubtdb/redoubt/transport/internal/resolve"
 )
 
 // probeInterval is the delay before CheckListening starts another attempt in parallel. The kernel would retransmit a
@@ -24,7 +25,7 @@ func (t *Transport) CheckListening(addr string, timeout time.Duration) error {
 	defer tick.Stop()
 	for waited := time.Duration(0); waited < timeout; waited += probeInterval {
 		if !t.spawn(func() {
-			err := probe(ctx, addr)
+			err := t.probe(ctx, addr)
 			select {
 			case results <- err:
 			case <-ctx.Done():
@@ -42,15 +43,17 @@ func (t *Transport) CheckListening(addr string, timeout time.Duration) error {
 }
 
 // probe fails only if the remote host or the network reports the address as unreachable. Local errors, such as a lack
-// of file descriptors or a DNS outage, say nothing about the peer.
-func probe(ctx context.Context, addr string) error {
-	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", addr)
+// of file descriptors or a name that is not resolved, say nothing about the peer.
+func (t *Transport) probe(ctx context.Context, addr string) error {
+	conn, err := t.names.DialKnown(ctx, addr)
 	if err == nil {
 		_ = conn.Close()
 		return nil
 	}
-	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound ||
-		isAny(err, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ETIMEDOUT) {
+	if errors.Is(err, resolve.ErrUnresolved) { // It may wrap the name server's own refusal.
+		return nil
+	}
+	if isAny(err, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EHOSTUNREACH, syscall.ENETUNREACH, syscall.ETIMEDOUT) {
 		return dialError(err)
 	}
 	return nil

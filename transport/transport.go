@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/redoubtdb/redoubt/transport/internal/resolve"
 )
 
 const (
@@ -36,6 +38,7 @@ type Transport struct {
 	ln        net.Listener
 	advertise string
 	process   string // see Identity
+	names     resolve.Resolver
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -92,7 +95,16 @@ func newTransport(cfg Config, ln net.Listener, advertise string) *Transport {
 	}
 	t.refusals.logger = cfg.Logger
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.names.Lookup, t.names.Spawn = t.lookupHost, t.spawn
 	return t
+}
+
+// lookupHost asks the system's resolver, until ctx or the transport is done.
+func (t *Transport) lookupHost(ctx context.Context, host string) ([]string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, cancel)()
+	return net.DefaultResolver.LookupHost(ctx, host)
 }
 
 // Addr returns the address that peers dial.

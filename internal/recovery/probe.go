@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -81,6 +82,9 @@ func (s *Survivor) checkSafety(found []probeResult) {
 }
 
 func probeMember(ctx context.Context, a *client.Admin, m *lostMember, clusterID string) probeResult {
+	if err := checkNameServer(ctx, slices.Concat(m.respAddrs, m.raftAddrs)); err != nil {
+		return probeResult{text: "may still run, but the name server does not answer: " + err.Error()}
+	}
 	for _, addr := range m.respAddrs {
 		if addr == "" {
 			continue
@@ -100,6 +104,24 @@ func probeMember(ctx context.Context, a *client.Admin, m *lostMember, clusterID 
 		}
 	}
 	return probeResult{text: "does not answer"}
+}
+
+// checkNameServer fails if no address is resolved and a lookup has got no answer. That a name does not exist is an
+// answer, and the usual one for a lost machine.
+func checkNameServer(ctx context.Context, addrs []string) (failure error) {
+	for _, addr := range addrs {
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			continue
+		}
+		if _, err = net.DefaultResolver.LookupHost(ctx, host); err == nil {
+			return nil
+		}
+		if dns, ok := errors.AsType[*net.DNSError](err); !ok || !dns.IsNotFound {
+			failure = err
+		}
+	}
+	return failure
 }
 
 // probeClientPort probes a client address. It returns false if there is no answer or a different node answers.
