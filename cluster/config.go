@@ -92,6 +92,9 @@ type Config struct {
 	AutoFinalize func() bool
 	// Bootstrap creates a single-node cluster if the storage is empty.
 	Bootstrap bool
+	// OldCopy says that the storage was put back from an older copy. The node then neither votes nor counts toward a
+	// commit until it has caught up (docs/adr/0047).
+	OldCopy bool
 	// Databases is used by Bootstrap. Default 16.
 	Databases int
 	// Witness makes this node a voter that serves no clients (docs/adr/0029).

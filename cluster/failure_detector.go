@@ -218,7 +218,7 @@ func (d *failureDetector) rank() (count int) {
 func (d *failureDetector) preVote() bool {
 	n := d.n
 	index, term := n.lastEntry()
-	trans := n.cfg.Transport.(peerTransport)
+	trans := guardedTransport{peerTransport: n.cfg.Transport.(peerTransport), n: n}
 	req := &raft.RequestPreVoteRequest{RPCHeader: n.rpcHeader(), Term: d.watched.term + 1, LastLogIndex: index, LastLogTerm: term}
 	servers := n.configuration().Servers
 	granted, asked := 1, 0

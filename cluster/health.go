@@ -27,6 +27,9 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 			continue
 		}
 		clocks[a.ID] = a.ClockMillis
+		if a.Rollback != "" && len(out.Problems) == 0 {
+			out.Problems = append(out.Problems, a.Rollback)
+		}
 		if a.ID == out.LeaderID && a.LogTimeAheadMillis != 0 { // the leader is authoritative
 			logAhead = time.Duration(a.LogTimeAheadMillis) * time.Millisecond
 		}
@@ -45,7 +48,7 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 			continue
 		}
 		voters++
-		if m.State != stateUnreachable && m.State != "failed" {
+		if m.State != stateUnreachable && m.State != "failed" && m.OldCopy == "" {
 			up++
 		}
 		if !m.Witness {
@@ -104,6 +107,10 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	if limit := max(aliveWithin, 2*n.cfg.Profile.Heartbeat); m.State == "follower" && (silence < 0 || silence > limit) {
 		report("it has lost contact with the leader")
+	}
+	if m.OldCopy != "" {
+		report("it runs on an old copy of its data (%s): it has no vote until it has caught up, which takes a majority "+
+			"without it, or all voters", m.OldCopy)
 	}
 	if m.Lag > healthyLagMax {
 		report("it is %d entries behind", m.Lag)

@@ -32,6 +32,7 @@ type Node struct {
 
 	detector *failureDetector
 	promise  votePromise
+	rollback atomic.Pointer[rollbackMonitor]
 	// transferTerm is the term in which this node may campaign as the target of a leadership transfer.
 	transferTerm atomic.Uint64
 
@@ -150,6 +151,8 @@ func Open(cfg Config) (*Node, error) {
 	if err := n.startRaft(); err != nil {
 		return nil, err
 	}
+	n.rollback.Store(newRollbackMonitor(n))
+	n.rollback.Load().start()
 	n.registerHandlers()
 	n.rpcFilter.start()
 	if t, ok := cfg.Transport.(interface{ OnDisconnect(func(nodeID string)) }); ok {

@@ -59,7 +59,9 @@ const noContact = time.Hour
 func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, error) {
 	before := n.leadership()
 	p := probeResponse{term: before.term, contactAge: noContact}
-	if before.id != "" && string(before.id) == peer.NodeID {
+	if !n.rollback.Load().guard.MayFollow(peer.NodeID, before.term) {
+		p.term = 0 // An old copy has forgotten later terms, so it confirms no leader.
+	} else if before.id != "" && string(before.id) == peer.NodeID {
 		short := n.givePromise(req)
 		if n.leadership() == before { // otherwise this node may already be voting for another
 			p.contactAge = short

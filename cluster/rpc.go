@@ -26,6 +26,7 @@ const (
 	methodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	methodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
 	methodDigest    = 14 // the consistency check: JSON digest -> nothing
+	methodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
 )
 
 var errMalformed = errors.New("a node sent a malformed response")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -27,6 +28,9 @@ import (
 //
 // It rejects entries and snapshots that do not fit on the disk, and all messages after a failed append, when Raft's
 // view of the log may be wrong.
+//
+// It keeps an old copy of a data directory from voting and acknowledging, and stops the node before it would lose
+// committed entries (rollback.go).
 //
 // Finally, it answers routine heartbeats, since the main loop may be storing a large entry, and lets votes through when
 // the leader is known to be dead (votes.go).
@@ -71,9 +75,12 @@ func (f *rpcFilter) start() {
 func (f *rpcFilter) handle(rpc raft.RPC) {
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 		f.n.detector.recordContact(string(req.ID))
-		if f.answerHeartbeat(rpc, req) {
-			return
-		}
+	}
+	if !f.screen(&rpc) {
+		return
+	}
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && f.answerHeartbeat(rpc, req) {
+		return
 	}
 	if f.n.logs.Flush() != nil {
 		rpc.Respond(nil, command.ErrFailed)
@@ -112,6 +119,21 @@ func (f *rpcFilter) handle(rpc raft.RPC) {
 	if !f.deliver(rpc) {
 		rpc.Respond(nil, command.ErrFailed)
 	}
+}
+
+// screen refuses what an old copy must not act on, and what comes from across a fork. It returns false if that ends
+// the message.
+func (f *rpcFilter) screen(rpc *raft.RPC) bool {
+	r := f.n.rollback.Load()
+	err := cmp.Or(r.admit(rpc.Command), r.checkFork(rpc.Command))
+	if err == nil {
+		return true
+	}
+	rpc.Respond(nil, err)
+	// Raft still sees a refused heartbeat, because an old copy has to find the leader in order to catch up.
+	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
+	rpc.RespChan = make(chan raft.RPCResponse, 1)
+	return ok && transport.IsHeartbeat(req) && !r.history.Forked(string(req.ID))
 }
 
 // answerHeartbeat responds as Raft would to a heartbeat from the current leader, and returns false for any other

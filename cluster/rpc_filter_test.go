@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -14,6 +15,8 @@ func nodeWithFilter() *Node {
 	n := &Node{logBroken: make(chan struct{}), closing: make(chan struct{}), book: NewAddressBook()}
 	n.disk, n.rpcFilter, n.detector = newDiskMonitor(n), n.newRPCFilter(nil), newFailureDetector(n)
 	n.logs = logtail.New(nil, logtail.Hooks{})
+	alone := rollback.Log{Members: []string{""}}
+	n.rollback.Store(&rollbackMonitor{n: n, guard: rollback.New(rollback.Config{Log: alone})})
 	return n
 }
 

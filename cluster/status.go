@@ -48,6 +48,10 @@ type NodeStatus struct {
 	LogSync string `json:"log_sync,omitempty"`
 	// Diverged lists the members whose data differed from this node's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// OldCopy is the evidence that the node runs on an old copy of its data, until it has caught up. Rollback describes
+	// a recent start of so many voters from old copies that writes may be lost.
+	OldCopy  string `json:"old_copy,omitempty"`
+	Rollback string `json:"rollback,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -65,6 +69,8 @@ func (n *Node) Status() NodeStatus {
 		StartedMillis: n.started.UnixMilli(),
 	}
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
+	guard := n.rollback.Load().guard
+	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.TakesEntries = !n.disk.critical.Load()
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
@@ -124,6 +130,8 @@ type MemberStatus struct {
 	DiskLow bool `json:"disk_short"`
 	// LogSync is NodeStatus.LogSync.
 	LogSync string `json:"log_sync,omitempty"`
+	// OldCopy is NodeStatus.OldCopy.
+	OldCopy string `json:"old_copy,omitempty"`
 	// State is NodeStatus.State, or "unreachable".
 	State             string `json:"state"`
 	LastContactMillis int64  `json:"last_contact_ms"`
@@ -287,7 +295,7 @@ func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
-		m.StartedMillis, m.DiskFreeBytes = a.StartedMillis, a.DiskFreeBytes
+		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
 	} else if applied, at, ok := n.peers.lastKnown(id); ok {
 		m.AppliedIndex = applied
 		m.StaleMillis = max(1, n.cfg.Clock.Now().Sub(at).Milliseconds())

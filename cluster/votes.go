@@ -62,6 +62,9 @@ func (n *Node) givePromise(req []byte) (short time.Duration) {
 // their leader. The flag is cleared if the TimeoutNow came from the local failure detector, so that voters decide for
 // themselves.
 func (t guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if !t.n.mayCampaign(id, ballotOf(args)) {
+		return errUntrusted
+	}
 	req := *args
 	req.LeadershipTransfer = args.LeadershipTransfer && t.n.transferTerm.Load() == args.Term
 	if !req.LeadershipTransfer && !t.n.awaitPromise() {

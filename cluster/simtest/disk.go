@@ -36,6 +36,8 @@ type Disk struct {
 	clusterID       string
 	level           uint32
 	routingTable    []byte
+	progress        []byte // JSON
+	committed       uint64
 
 	size       int           // in bytes; 0 means unlimited
 	occupied   int           // bytes used by other programs
@@ -96,7 +98,7 @@ func (d *Disk) crashImageLocked() *Disk {
 	var complete bool
 	f.log, complete = d.log.afterCrash(d.rng)
 	maps.Copy(f.stable, d.stable)
-	f.routingTable = d.routingTable
+	f.routingTable, f.progress, f.committed = d.routingTable, d.progress, d.committed
 	f.snapshots, f.snapSerial, f.clusterID, f.level = slices.Clone(d.snapshots), d.snapSerial, d.clusterID, d.level
 	f.size, f.occupied, f.free, f.delayMax, f.delayFloor, f.rate, f.lazy = d.size, d.occupied, d.free, d.delayMax, d.delayFloor, d.rate, d.lazy
 	if complete { // otherwise all later writes are lost too

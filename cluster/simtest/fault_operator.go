@@ -65,7 +65,7 @@ func (s *Sim) removeLost() bool {
 }
 
 // toleratesFailure reports whether the cluster keeps its quorum after losing any one voter.
-func (s *Sim) toleratesFailure() bool { return len(s.committedVoters()) >= 3 }
+func (s *Sim) toleratesFailure() bool { return !s.hasOldCopy() && len(s.committedVoters()) >= 3 }
 
 // committedVoters returns the leader's voters, after proving with a write that their configuration is committed. It
 // returns nil if there is no leader or the write fails.

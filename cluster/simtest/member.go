@@ -22,6 +22,8 @@ type Member struct {
 	Clock *Clock
 	// Bootstrap makes the next Start bootstrap a cluster.
 	Bootstrap bool
+	// OldCopy tells the next Start that the disk is an old copy.
+	OldCopy bool
 	// Level is the highest level supported after the next Start. Zero means fsm.LevelNewest.
 	Level fsm.Level
 	// Forwards makes the member forward writes while it is a follower, as with follower-writes forward.
@@ -188,6 +190,7 @@ func (p *process) config() cluster.Config {
 	log, raftLog := loggers(m.Host())
 	c := cluster.Config{
 		NodeID: m.ID, RaftAddr: p.ep.addr, RespAddr: m.Self().RespAddr, Version: "sim", Level: m.Level, Bootstrap: m.Bootstrap,
+		OldCopy:   m.OldCopy,
 		Transport: raftTransport{e: p.ep, fast: s.opts.FastHeartbeats}, Peers: peers{p.ep},
 		Storage: p.disk, Clock: m.Clock, Book: p.book,
 		Entropy: s.entropy, OnFatal: p.onFatal, Logger: log, RaftLogger: raftLog,

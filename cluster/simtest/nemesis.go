@@ -33,6 +33,7 @@ var (
 	MemberFaults = []Fault{
 		{"join", joinFault}, {"remove and rejoin", rejoinFault}, {"demote", demoteFault}, {"move", moveFault},
 		{"roll", rollFault}, {"replace", replaceFault}, {"swap addresses", swapFault}, {"clone", cloneFault},
+		{"old copy", oldCopyFault},
 	}
 	// SteadyFaults keep the leader up and connected, so they must not cause a leader change. See RequireStableLeader.
 	SteadyFaults = []Fault{

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// The "committed" file holds the highest index that the node knew to be committed. It is only for operators: after a
-// majority is lost for good, it shows which of a survivor's entries were certainly committed. It is never synced, and
-// it is ignored if missing or damaged. Integers are little endian:
+// The "committed" file holds the highest index that the node knew to be committed. A restarted node refuses to
+// replace those entries, and after a majority is lost for good, operators see which of a survivor's entries were
+// certainly committed. It is never synced, and it is ignored if missing or damaged. Integers are little endian:
 //
 //	0      4          8      16
 //	"RDCI" version=1  index  CRC32C of what is before it
@@ -38,8 +38,13 @@ func (d *Dir) SaveCommitted(index uint64) error {
 }
 
 // Committed returns the last index recorded by SaveCommitted, or 0 if it is unknown.
-func (v *View) Committed() uint64 {
-	b, err := readBounded(v.file(committedName), committedBytes)
+func (d *Dir) Committed() uint64 { return readCommitted(filepath.Join(d.opts.Path, committedName)) }
+
+// Committed returns the last index recorded by SaveCommitted, or 0 if it is unknown.
+func (v *View) Committed() uint64 { return readCommitted(v.file(committedName)) }
+
+func readCommitted(path string) uint64 {
+	b, err := readBounded(path, committedBytes)
 	if err != nil || len(b) != committedBytes || string(b[:4]) != committedMagic ||
 		binary.LittleEndian.Uint32(b[4:]) != committedVersion ||
 		binary.LittleEndian.Uint32(b[16:]) != crc32.Checksum(b[:16], castagnoli) {

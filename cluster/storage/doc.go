@@ -8,10 +8,12 @@
 //	DIR/book            checksummed file: the addresses of other nodes (optional)
 //	DIR/shards          checksummed file: the nodes and slots of all shards (optional)
 //	DIR/history         checksummed file: the console's charts and events (optional)
-//	DIR/committed       the highest log index known to be committed, for operators (optional)
+//	DIR/committed       the highest log index known to be committed (optional)
+//	DIR/progress        checksummed file: how far the members had come, to notice old copies (optional)
 //	DIR/log/            raft-wal segments and their checksummed table "meta", or raft-boltdb's log.db
 //	DIR/snapshots/      one directory per snapshot: "meta" (checksummed) and "state" (the state machine's bytes)
 //	DIR/before-rejoin/  the previous contents, kept until a rejoining node has the cluster's data
+//	DIR/lost-writes-*/  the same, if they hold committed entries that the cluster has lost; never removed
 //
 // A checksummed file consists of the line "redoubt KIND VERSION CRC32C" followed by JSON.
 //

@@ -7,10 +7,11 @@ import (
 
 // These checksummed files are optional. The name of each is also its kind.
 const (
-	bookName    = "book"
-	shardsName  = "shards"
-	historyName = "history"
-	hintVersion = 1
+	bookName     = "book"
+	shardsName   = "shards"
+	historyName  = "history"
+	progressName = "progress"
+	hintVersion  = 1
 )
 
 // LoadBook decodes the address book into v. It leaves v unchanged if none was saved. The caller may continue without
@@ -38,6 +39,12 @@ func (d *Dir) LoadHistory(v any) error { return readHint(d.opts.Path, historyNam
 
 // SaveHistory replaces the console's charts and events. Calls must not overlap.
 func (d *Dir) SaveHistory(v any) error { return d.saveHint(historyName, v) }
+
+// LoadProgress decodes what the node remembers of the members' progress into v. It leaves v unchanged if none was saved.
+func (d *Dir) LoadProgress(v any) error { return readHint(d.opts.Path, progressName, v) }
+
+// SaveProgress replaces that memory. Calls must not overlap.
+func (d *Dir) SaveProgress(v any) error { return d.saveHint(progressName, v) }
 
 // saveHint replaces a file that the node can start without. An error therefore does not fail the directory, and a slow
 // write does not count as a stall.

@@ -43,6 +43,8 @@ type Identity struct {
 	SupersededBy string `json:"superseded_by,omitempty"`
 	// CopyOf, if not empty, explains how the directory was found to be a copy of one that another process uses.
 	CopyOf string `json:"copy_of,omitempty"`
+	// Fork, if not empty, explains how the log was found to have committed entries that the cluster has lost.
+	Fork string `json:"fork,omitempty"`
 	// NotSuccessor is the id of a cluster that was recovered by mistake while this node's cluster kept running.
 	NotSuccessor string `json:"not_successor,omitempty"`
 	// Recovering is set from the start of Recover until it completes.
@@ -97,7 +99,7 @@ func checkForeign(dir string, others []string) error {
 			return nil
 		case lockName, quarantineName, "lost+found":
 		default:
-			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isOther(dir, name, others) {
+			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isKept(name) && !isOther(dir, name, others) {
 				foreign = name
 			}
 		}
@@ -162,6 +164,11 @@ func (d *Dir) SetCopy(why string) error {
 	return d.updateIdentity(func(v *Identity) { v.CopyOf = why })
 }
 
+// SetFork persists that the log has committed entries that the cluster has lost.
+func (d *Dir) SetFork(why string) error {
+	return d.updateIdentity(func(v *Identity) { v.Fork = why })
+}
+
 // SetNotSuccessor persists that the recovered cluster with this id does not replace this node's cluster.
 func (d *Dir) SetNotSuccessor(id string) error {
 	return d.updateIdentity(func(v *Identity) { v.NotSuccessor = id })
@@ -181,7 +188,7 @@ func (d *Dir) Recover(clusterID string, term uint64, entries []*raft.Log) error 
 		return err
 	}
 	return d.updateIdentity(func(v *Identity) {
-		v.ClusterID, v.SupersededBy, v.NotSuccessor, v.Recovering = clusterID, "", "", false
+		v.ClusterID, v.SupersededBy, v.NotSuccessor, v.Fork, v.Recovering = clusterID, "", "", "", false
 	})
 }
 

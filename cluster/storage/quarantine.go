@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // quarantineName is the subdirectory that holds the old files of a rejoining node. It is on the same file system, so
@@ -35,7 +36,7 @@ func Quarantine(path string, others ...string) (err error) {
 		return err
 	}
 	for _, e := range entries {
-		if isOther(path, e.Name(), others) {
+		if isOther(path, e.Name(), others) || isKept(e.Name()) {
 			continue
 		}
 		switch e.Name() {
@@ -65,3 +66,15 @@ func QuarantinePath(path string) string {
 
 // RemoveQuarantine deletes the quarantine.
 func RemoveQuarantine(path string) error { return os.RemoveAll(filepath.Join(path, quarantineName)) }
+
+// keptPrefix starts the name of a former quarantine that only an operator may delete.
+const keptPrefix = "lost-writes-"
+
+func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
+
+// KeepQuarantine ends the quarantine without deleting its files, and returns their new path. instance is that of the
+// quarantined identity.
+func KeepQuarantine(path, instance string) (string, error) {
+	kept := filepath.Join(path, keptPrefix+instance)
+	return kept, renameDurably(filepath.Join(path, quarantineName), kept)
+}

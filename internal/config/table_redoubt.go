@@ -34,6 +34,7 @@ var redoubtSettings = []*Setting{
 	integer("dead-node-timeout", 0, 0, maxI32, "s", "remove a node that has been unreachable for this long, provided min-quorum voters remain; 0 for never").needsRestart().clusterWide(),
 	integer("min-quorum", defaults.VotersMin, 1, 64, "voters", "minimum number of voters that dead-node-timeout leaves").needsRestart().clusterWide(),
 	boolean("rejoin", false, "if this node's data is damaged or predates a cluster recovery, move it aside and copy the cluster's; ignored otherwise").optionalValue().needsRestart(),
+	boolean("old-copy", false, "the data directory was put back from an older copy: do not vote before catching up").optionalValue().needsRestart(),
 	boolean("lose-acknowledged-writes", false, "apply appendfsync everysec or no to the Raft log; this is faster, but a power failure loses acknowledged writes").
 		optionalValue().hooked(),
 	enum("log-store", "wal", "storage engine of the Raft log", "wal", "boltdb").needsRestart(),

@@ -22,8 +22,9 @@ const (
 // FixableByRejoin reports whether a startup error can be fixed by replacing the node's data with the cluster's.
 func FixableByRejoin(err error) bool {
 	var superseded *cluster.SupersededError
+	var fork *cluster.ForkError
 	return errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrLogStoreChanged) || errors.Is(err, cluster.ErrLogGap) ||
-		errors.As(err, &superseded)
+		errors.As(err, &superseded) || errors.As(err, &fork)
 }
 
 // Rejoin quarantines the node's data, which failed to open with cause. It first makes sure that the cluster does not
@@ -124,8 +125,8 @@ func (f *finder) joinAddrs() []string {
 	return f.peerRespAddrs(book)
 }
 
-// DropQuarantine waits until this node is a voter and no longer loading, and then deletes the quarantined data. It
-// returns early if there is none or if ctx ends.
+// DropQuarantine waits until this node is a voter and no longer loading, and then deletes the quarantined data,
+// unless they may have writes that the cluster has lost. It returns early if there are none or if ctx ends.
 func (m *Member) DropQuarantine(ctx context.Context, loading func() bool) {
 	if storage.QuarantinePath(m.dir.Path()) == "" {
 		return
@@ -134,11 +135,25 @@ func (m *Member) DropQuarantine(ctx context.Context, loading func() bool) {
 		if _, in := m.node.Voters()[m.cfg.NodeID]; !in || loading() {
 			continue
 		}
-		if err := storage.RemoveQuarantine(m.dir.Path()); err != nil {
+		if err := m.endQuarantine(); err != nil {
 			m.log.Warn("this node has caught up, but its old data could not be removed", "err", err)
-			return
 		}
-		m.log.Info("this node has caught up: removed its old data")
 		return
 	}
+}
+
+func (m *Member) endQuarantine() error {
+	// An identity that cannot be read is one of the reasons to rejoin.
+	if old, _ := StoredIdentity(m.dir.Path()); old.Fork != "" {
+		kept, err := storage.KeepQuarantine(m.dir.Path(), old.Instance)
+		if err == nil {
+			m.log.Error("this node has caught up; the writes that the cluster has lost are kept until you delete them", "in", kept)
+		}
+		return err
+	}
+	err := storage.RemoveQuarantine(m.dir.Path())
+	if err == nil {
+		m.log.Info("this node has caught up: removed its old data")
+	}
+	return err
 }

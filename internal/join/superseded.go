@@ -15,8 +15,8 @@ import (
 // successorProbeTimeout is how long a starting node waits for its peers to report their cluster generation.
 const successorProbeTimeout = 500 * time.Millisecond
 
-// checkIdentity refuses a directory that holds an interrupted recovery, is a copy of another node's, or belongs to a
-// cluster that was recovered without it.
+// checkIdentity refuses a directory that holds an interrupted recovery, is a copy of another node's, has entries that
+// the cluster has lost, or belongs to a cluster that was recovered without it.
 func checkIdentity(dir *storage.Dir) error {
 	id := dir.Identity()
 	switch {
@@ -24,6 +24,8 @@ func checkIdentity(dir *storage.Dir) error {
 		return fmt.Errorf("%s: a recovery was interrupted; run it again: redoubt cluster recover %s", dir.Path(), dir.Path())
 	case id.CopyOf != "":
 		return fmt.Errorf("%s: %w", dir.Path(), &cluster.CopyError{Why: id.CopyOf})
+	case id.Fork != "":
+		return fmt.Errorf("%s: %w", dir.Path(), &cluster.ForkError{Why: id.Fork})
 	case id.SupersededBy != "":
 		return fmt.Errorf("%s: %w", dir.Path(), &cluster.SupersededError{By: id.SupersededBy})
 	}
@@ -71,8 +73,15 @@ func (m *Member) clusterHasLeader(book *cluster.AddressBook) bool {
 }
 
 // RecordFailure persists a fatal error that must also refuse the next start, which may reach no peer: the cluster was
-// recovered without this node, or the node is a copy of another. It ignores other errors.
+// recovered without this node, the node is a copy of another, or it has entries that the cluster has lost. It ignores
+// other errors.
 func (m *Member) RecordFailure(err error) {
+	if fork, ok := errors.AsType[*cluster.ForkError](err); ok {
+		m.log.Error("the writes that the cluster has lost are kept", "in", m.dir.Path())
+		if err := m.dir.SetFork(fork.Why); err != nil {
+			m.log.Warn("failed to record that the data directory has writes that the cluster has lost", "err", err)
+		}
+	}
 	if superseded, ok := errors.AsType[*cluster.SupersededError](err); ok {
 		if err := m.dir.SetSuperseded(superseded.By); err != nil {
 			m.log.Warn("failed to record that the cluster was recovered without this node", "err", err)

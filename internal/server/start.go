@@ -193,7 +193,6 @@ func (s *server) startNode(l *logs) error {
 	s.hookEviction()
 	s.hookFsync()
 	s.beginLoading()
-	s.spawn(s.saveCommitIndexLoop)
 	s.spawn(s.watchAdminFile)
 	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
 	if err := s.startHTTP(reloader); err != nil {
@@ -262,7 +261,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 	return cluster.Config{
 		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), Version: s.version,
 		Databases: int(s.cfg.Int("databases")), Profile: profile,
-		Witness: s.cfg.Bool("witness"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
+		Witness: s.cfg.Bool("witness"), OldCopy: s.cfg.Bool("old-copy"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
 		DeadAfter: s.cfg.Duration("dead-node-timeout"), VotersMin: int(s.cfg.Int("min-quorum")),
 		BatchBytesGoal: int(s.cfg.Bytes("batch-entry-bytes")), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")),
 		BatchInflight: int(s.cfg.Int("batch-inflight")), QueueBytesMax: int(s.cfg.Bytes("proposal-queue-bytes")),

@@ -1,0 +1,152 @@
+package rollback
+
+import (
+	"fmt"
+	"time"
+)
+
+// MayFollow reports whether the node may acknowledge the entries and the leadership of a node that leads in term.
+func (g *Guard) MayFollow(leader string, term uint64) bool {
+	if g.trusted.Load() {
+		return true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.state.Behind == "" {
+		return g.checked(leader)
+	}
+	// New entries weaken the evidence, so the verdict must survive a restart first.
+	return g.saved.Behind != "" && g.admitted.term != 0 && term >= g.admitted.term
+}
+
+// checked reports whether a node that is not behind has heard enough to deal with a member. One that has started empty
+// knows nobody to ask.
+func (g *Guard) checked(id string) bool {
+	return g.trusted.Load() || g.cfg.Log.Last.Index == 0 ||
+		g.peers[id].heard && g.all(g.log.Members, func(_ peer, tried bool) bool { return tried })
+}
+
+// Ballot is a request for a vote.
+type Ballot struct {
+	Term    uint64
+	Last    Position // the end of the candidate's log
+	PreVote bool
+}
+
+// startingPatience is how many election timeouts a node waits with its vote for a voter that is starting.
+const startingPatience = 5
+
+// MayVote reports whether the node may grant a member's request, or send its own request to that member.
+func (g *Guard) MayVote(with string, b Ballot) bool {
+	if g.trusted.Load() {
+		return true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.state.Behind != "" {
+		// The forgotten votes were for terms that some voter has reached.
+		best := g.admitted.best
+		return best != nil && b.Last.Compare(*best) >= 0 && (b.PreVote || b.Term > g.admitted.term)
+	}
+	// Nodes that are started together come up a moment apart, and the last one may be the one that remembers.
+	age := time.Since(g.started)
+	return g.checked(with) && g.all(g.log.Voters, func(p peer, _ bool) bool {
+		return p.heard || !p.starting && age >= g.cfg.ElectionTimeout/2 || age >= startingPatience*g.cfg.ElectionTimeout
+	})
+}
+
+// rollCall admits a node that is behind once all voters have reported. Whatever is left of the committed entries is then
+// in the most advanced log. That log also says who the voters are.
+func (g *Guard) rollCall() {
+	if g.admitted.best != nil {
+		return
+	}
+	best, bestID, term := g.log, g.cfg.ID, g.log.Term
+	for id, p := range g.peers {
+		if p.report == nil {
+			continue
+		}
+		if term = max(term, p.report.Term); p.report.Last.Compare(best.Last) > 0 && p.report.votes(id) {
+			best, bestID = p.report.Log, id
+		}
+	}
+	if len(best.Voters) == 0 || !g.all(best.Voters, func(p peer, _ bool) bool { return p.report != nil }) {
+		return
+	}
+	g.admitted = admission{term: max(term, 1), best: &best.Last}
+	g.notify()
+	intact := 0
+	for _, id := range best.Voters {
+		if id != g.cfg.ID && !g.peers[id].report.Behind {
+			intact++
+		}
+	}
+	if intact <= len(best.Voters)/2 {
+		g.giveNotice(len(best.Voters)-intact, bestID, best)
+	}
+}
+
+func (g *Guard) giveNotice(behind int, bestID string, best Log) {
+	loss := "writes that were acknowledged after it are lost, if there were any"
+	committed := uint64(0)
+	for _, p := range g.state.Progress {
+		committed = max(committed, p.Index)
+	}
+	if committed > best.Last.Index {
+		loss = fmt.Sprintf("the acknowledged writes after it, at least up to entry %d, are lost", committed)
+	}
+	g.notice, g.noticeAt = fmt.Sprintf("%d of %d voters started from old copies, so the cluster continues from the most "+
+		"advanced log, which %s has up to entry %d: %s", behind, len(best.Voters), bestID, best.Last.Index, loss), time.Now()
+	g.cfg.Logger.Error("OLD COPIES: " + g.notice)
+}
+
+// noticeShown is how long Notice tells of a rollback. The log keeps it.
+const noticeShown = time.Hour
+
+// Notice describes a recent rollback of so many voters that writes may be lost. It is "" if there was none.
+func (g *Guard) Notice() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.noticeAt) > noticeShown {
+		return ""
+	}
+	return g.notice
+}
+
+// Recover makes an untrusted node trusted with the help of a leader. confirm must have a quorum confirm a leader, and
+// return its term and the end of its log. catchUp must wait until the node has applied that entry, which takes
+// MayFollow. Recover gives up if either fails, and may be called again. Calls must not overlap.
+func (g *Guard) Recover(confirm func() (Position, bool), catchUp func(index uint64) bool) {
+	g.mu.Lock()
+	behind := g.state.Behind
+	// A forgotten vote may still be electing another leader, unless a roll call has shown the terms of all voters.
+	early := behind != "" && g.admitted.term == 0 && time.Since(g.started) < 2*g.cfg.ElectionTimeout
+	g.mu.Unlock()
+	if early {
+		return
+	}
+	// A node that is behind confirms no leader unless it may follow it, so this quorum does not depend on its past.
+	// The end of the log matters, not the commit index: the leader may still count a forgotten acknowledgement.
+	end, ok := confirm()
+	if ok && g.ifStill(behind, func() { g.follow(end.Term) }) && catchUp(end.Index) {
+		g.ifStill(behind, g.trust)
+	}
+}
+
+func (g *Guard) follow(term uint64) {
+	if g.admitted.term == 0 {
+		g.admitted.term = term
+		g.notify()
+	}
+}
+
+// ifStill runs f and returns true, unless the node has become trusted or was found to be behind in the meantime.
+func (g *Guard) ifStill(behind string, f func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.trusted.Load() || g.state.Behind != behind {
+		return false
+	}
+	f()
+	return true
+}

@@ -1,0 +1,62 @@
+package rollback
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Position identifies a log entry.
+type Position struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// Compare is positive if a log that ends at p is more up to date than one that ends at q (Raft thesis, section 3.6.1).
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+}
+
+// Progress is how far a member had come: what its data directory is certain to hold from then on.
+type Progress struct {
+	Instance string `json:"instance"` // of the data directory
+	// Epoch grows whenever the member has passed its check after a start. It exposes a copy from before that start even
+	// if the log has not grown, and it makes earlier records obsolete after a rollback was dealt with.
+	Epoch int64  `json:"epoch"`
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"` // of a committed entry that it has synced
+}
+
+func (p Progress) after(q Progress) bool {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index)) > 0
+}
+
+// Log describes a node's Raft state at one moment.
+type Log struct {
+	Term   uint64   `json:"term"`
+	Last   Position `json:"last"`
+	Voters []string `json:"voters"`
+
+	Members []string `json:"-"` // voters and non-voters
+	Synced  uint64   `json:"-"` // the index of a committed entry that would survive a power cut
+}
+
+func (l Log) votes(id string) bool { return slices.Contains(l.Voters, id) }
+
+// Report is what members tell each other, in both directions of an exchange.
+type Report struct {
+	Log
+	Progress map[string]Progress `json:"progress"` // by node ID
+	Behind   bool                `json:"behind,omitempty"`
+	// Committed is the last entry that the sender knows to be committed. Forked is set in a response if the sender's
+	// own history contradicts the request's.
+	Committed Mark `json:"committed"`
+	Forked    bool `json:"forked,omitempty"`
+}
+
+// State is what a Guard keeps across restarts.
+type State struct {
+	Epoch int64 `json:"epoch"`
+	// Behind is the evidence of a rollback that the node has not recovered from yet.
+	Behind   string              `json:"behind,omitempty"`
+	Progress map[string]Progress `json:"progress,omitempty"`
+}
