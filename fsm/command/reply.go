@@ -60,6 +60,28 @@ type Sharer interface {
 	BulkShared(s string)
 }
 
+// Appender is optionally implemented by a Reply that can take a string that is not contiguous.
+type Appender interface {
+	// BulkAppend is like Bulk for the n bytes that appendTo appends. It need not call appendTo.
+	BulkAppend(n int, appendTo func(dst []byte) []byte)
+}
+
+// Bounded is optionally implemented by a Reply that drops the reply of a call if that is too large. The call runs to
+// its end all the same, because its outcome must not depend on one node's memory.
+type Bounded interface {
+	// BeginBounded follows BeginCall. If EndBounded returns true, the reply is incomplete and must be retracted.
+	BeginBounded()
+	EndBounded() (overflowed bool)
+}
+
+// Rewinder is implemented by a Reply that can take back the reply of a transaction, which the memory budget may abort
+// halfway. Without it the reply stays an array, in which an OOM error means that the whole transaction was discarded.
+type Rewinder interface {
+	// RewindTxn discards everything that was written, and every call that has ended, since BeginTxn.
+	BeginTxn()
+	RewindTxn()
+}
+
 // Discard drops everything. It is used on nodes where no client waits for the reply.
 var Discard Reply = discard{}
 
@@ -89,3 +111,5 @@ func (discard) Deferred()               {}
 func (discard) BeginCall()              {}
 func (discard) EndCall()                {}
 func (discard) Retract()                {}
+
+func (discard) BulkAppend(int, func([]byte) []byte) {}

@@ -42,6 +42,7 @@ type BlockedCalls struct {
 	byKey   map[DBKey][]*BlockedCall       // each list is sorted by id; the map is never iterated
 	Claims  tree.Map[uint64, *BlockedCall] // the calls that use CLAIM
 	ready   []DBKey                        // keys with blocked calls that the current unit changed
+	bytes   int64                          // the estimated size of the calls
 }
 
 const (
@@ -82,6 +83,9 @@ func NewBlockedCalls() BlockedCalls {
 		Claims: tree.NewMap[uint64, *BlockedCall]()}
 }
 
+// blockedBytes estimates the size of a blocked call, whose keys are stored twice and indexed.
+func blockedBytes(args [][]byte) int64 { return 2 * StoredBytes(args) }
+
 // Add adds a waiter.
 func (w *BlockedCalls) Add(e *BlockedCall) {
 	e.wakeOnDelete = Table.Lookup(e.Args).Name == "xreadgroup"
@@ -92,6 +96,7 @@ func (w *BlockedCalls) Add(e *BlockedCall) {
 		w.Claims.Set(e.ID, e)
 	}
 	w.Waiters.Set(e.ID, e)
+	w.bytes += blockedBytes(e.Args)
 	for _, key := range e.Keys {
 		at := DBKey{e.DB, key}
 		if list := w.byKey[at]; len(list) == 0 || list[len(list)-1] != e { // a key may be named twice
@@ -103,6 +108,7 @@ func (w *BlockedCalls) Add(e *BlockedCall) {
 // remove removes a waiter.
 func (w *BlockedCalls) remove(e *BlockedCall) {
 	w.Waiters.Delete(e.ID)
+	w.bytes -= blockedBytes(e.Args)
 	w.Claims.Delete(e.ID)
 	for _, key := range e.Keys {
 		at := DBKey{e.DB, key}
@@ -146,6 +152,11 @@ func (tx *Tx) block(c *command.Call, keys [][]byte, r command.Reply) {
 	w := &tx.State.Blocked
 	if w.Waiters.Len() >= waitersMax {
 		r.Error(errWaiters)
+		return
+	}
+	// Waiting workers are how a full queue drains, so they have a share of the budget however large the data are.
+	if n := blockedBytes(c.Args); n > tx.Room() && w.bytes+n > tx.budget.limit/workingShare {
+		tx.Refuse(r)
 		return
 	}
 	w.Last++

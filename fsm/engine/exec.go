@@ -23,6 +23,15 @@ type Command struct {
 	// Cost is set if the command scans much data for a small reply, because a script could stall every node for hours
 	// by calling it in a loop. CostAfter is for work that is known only once the call has run.
 	Cost, CostAfter Cost
+	// Amplifies is set for a write that can take much more memory than its arguments do. Its executor must ask the
+	// budget first; see Tx.Reserve.
+	Amplifies bool
+}
+
+// Amplifying returns the command with Amplifies set.
+func (c Command) Amplifying() Command {
+	c.Amplifies = true
+	return c
 }
 
 // WithPropagation returns the command with Propagate set.
@@ -88,13 +97,22 @@ func Executable(c *command.Call) bool {
 // executors are deterministic, so they are the same on every node.
 func Run(tx *Tx, c *command.Call, r command.Reply) {
 	r.BeginCall()
+	bounded, _ := r.(command.Bounded)
+	if bounded != nil {
+		bounded.BeginBounded()
+	}
 	defer func() {
+		if bounded != nil && bounded.EndBounded() {
+			r.Retract()
+			r.Error(replyTooLarge(tx, c.Spec))
+		}
 		if p := recover(); p != nil {
 			tx.State.LastPanic.Store(new(fmt.Sprintf("command %s: %v", c.Spec.Name, p)))
 			tx.State.PropagateModified()
 			r.Retract()
 			r.Error(command.ErrInternal)
 			tx.Blocked = false
+			tx.EndCall()
 		}
 		if !tx.Blocked {
 			r.EndCall()
@@ -104,13 +122,31 @@ func Run(tx *Tx, c *command.Call, r command.Reply) {
 	tx.Execute(c, r)
 }
 
+// replyTooLarge returns the error that replaces a reply for which this node has no memory. Clients take OOM to mean
+// that nothing was done, so a call that may have had effects gets the code that promises nothing.
+func replyTooLarge(tx *Tx, spec *command.Spec) string {
+	if tx.Write && !spec.Is(command.ReadOnly) {
+		return "UNKNOWN the command was executed, but its reply is too large for the memory of this node"
+	}
+	return "OOM the reply is too large for the memory of this node"
+}
+
 // Execute runs the executor of a call and passes its effects on to journals and replicas.
 func (tx *Tx) Execute(c *command.Call, r command.Reply) {
+	tx.budget.refused = false
+	undone := tx.Limited() && c.Spec.Is(command.Write) && tx.State.Undo.On
+	if undone {
+		tx.State.Undo.beginCall(tx, c)
+	}
 	if len(tx.State.Journals) > 0 && tx.Write && WritesKeys(c.Spec) {
 		tx.executeRecorded(c, r)
 	} else {
 		CommandOf(c.Spec).Run(tx, c, r)
 	}
+	if undone {
+		tx.State.Undo.endCall(tx)
+	}
+	tx.EndCall()
 	tx.PropagateCall(c)
 }
 

@@ -21,8 +21,10 @@ type Propagation struct {
 	DB     int                               // the stream's selected database; DBUnknown forces a SELECT
 	// Modified lists the keys that the current call has changed, in order.
 	Modified []DBKey
-	// Failed forces a full resynchronization, because a rule panicked or the dataset was replaced.
-	Failed bool
+	// Failed forces a full resynchronization, because a rule panicked, the dataset was replaced, or the commands of an
+	// entry exceed BytesMax. That takes less memory, since a snapshot is sent as it is written.
+	Failed   bool
+	BytesMax int // 0 means no limit
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
 	// it.
 	inUnit            bool
@@ -75,7 +77,7 @@ const (
 func (e *Propagation) End() {
 	e.inUnit = false
 	switch {
-	case e.Listen == nil || e.commands == 0:
+	case e.Listen == nil || e.commands == 0 || e.Failed:
 	case e.commands == 1:
 		e.stream = append(e.stream[:e.multiAt], e.stream[e.multiAt+len(encodedMulti):]...)
 	default:
@@ -101,6 +103,9 @@ func (e *Propagation) PropagateWords(db int, words ...string) {
 
 // Head starts a command of n arguments, which the caller adds with Arg.
 func (e *Propagation) Head(db, n int) {
+	if !e.fits(0) {
+		return
+	}
 	if db != e.DB {
 		e.DB = db
 		e.appendLength('*', 2)
@@ -117,8 +122,19 @@ func (e *Propagation) Head(db, n int) {
 
 // Arg adds an argument to the command that Head has begun.
 func (e *Propagation) Arg(a []byte) {
+	if !e.fits(len(a)) {
+		return
+	}
 	e.appendLength('$', len(a))
 	e.stream = append(append(e.stream, a...), "\r\n"...)
+}
+
+// fits reports whether the stream takes that many more bytes. If not, the replicas are resynchronized instead.
+func (e *Propagation) fits(bytes int) bool {
+	if e.BytesMax > 0 && len(e.stream)+bytes > e.BytesMax {
+		e.Failed, e.DB = true, DBUnknown
+	}
+	return !e.Failed
 }
 
 func (e *Propagation) appendLength(mark byte, n int) {
@@ -199,6 +215,9 @@ func (m *State) propagateValue(p DBKey) {
 	it := m.At(p)
 	if it == nil {
 		m.Propagation.PropagateWords(p.DB, "DEL", p.Key)
+		return
+	}
+	if !m.Propagation.fits(int(it.CountedSize())) {
 		return
 	}
 	at := strconv.FormatInt(it.ExpireAt(), 10)

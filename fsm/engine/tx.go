@@ -66,6 +66,7 @@ type Tx struct {
 	hash   uint64
 	// Packed backs the packed collection that Find returned last. It is kept when the Tx is reused.
 	Packed store.PackedHeader
+	budget budget
 	txCounters
 }
 
@@ -345,11 +346,24 @@ func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 			return
 		}
 	}
-	s, ok := v.Flat()
-	if !ok {
-		s = v.Text()
+	if s, ok := v.Flat(); ok {
+		r.BulkString(s)
+		return
 	}
-	r.BulkString(s)
+	ReplyRange(v, 0, v.Len(), r)
+}
+
+// ReplyRange writes bytes [from, to) of a string value as a bulk reply. A blob is not flattened unless r needs that,
+// because on most nodes nobody waits for the reply.
+func ReplyRange(v store.Value, from, to int, r command.Reply) {
+	if _, long := v.Obj.(*store.Blob); long {
+		if r, ok := r.(command.Appender); ok {
+			blob := v // Otherwise v would escape to the heap for short strings too.
+			r.BulkAppend(to-from, func(dst []byte) []byte { return blob.AppendRange(dst, from, to) })
+			return
+		}
+	}
+	r.BulkString(v.Slice(from, to))
 }
 
 // Counters are a node's keyspace statistics since its process started. They are not replicated.

@@ -4,12 +4,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// undoLog rolls back the writes of a script that hits a limit (docs/adr/0019). While a script runs, existing values are
-// copied on write, as if a snapshot held them, and the originals are recorded here. The cost is proportional to the
-// changes, not to the dataset.
+// undoLog rolls back the writes of a script that hits a limit (docs/adr/0019), or of a transaction that exceeds the
+// budget. While one runs, existing values are copied on write, as if a snapshot held them, and the originals are
+// recorded here. The cost is proportional to the changes, not to the dataset.
 //
 // The records depend only on replicated state, so all nodes roll back identically.
 type undoLog struct {
@@ -24,10 +25,14 @@ type undoLog struct {
 	// dbs holds the databases from before the script's first flush or swap, or is nil.
 	dbs []*store.Keyspace
 	all store.Usage
+	// touched is the size of the recorded items, and released the most that calls can have removed or overwritten. See
+	// retained. expected is the size of the data if the current call only adds its arguments.
+	touched, released, expected int64
 	// The remaining fields save buffer lengths and counters from the start of the script.
 	events, ready, effects       int
 	effectsDB, multiAt, commands int
 	tally                        txCounters
+	effectsFailed                bool
 }
 
 // undoStep records the previous item of a key. was is nil if the key did not exist.
@@ -46,7 +51,7 @@ func (u *undoLog) Begin(tx *Tx) {
 	e := &m.Propagation
 	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.txCounters
 	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
-	u.effectsDB, u.multiAt, u.commands = e.DB, e.multiAt, e.commands
+	u.effectsDB, u.multiAt, u.commands, u.effectsFailed = e.DB, e.multiAt, e.commands, e.Failed
 	for _, j := range tx.State.Journals {
 		j.Savepoint()
 	}
@@ -54,7 +59,7 @@ func (u *undoLog) Begin(tx *Tx) {
 
 // End stops recording and discards the records.
 func (u *undoLog) End() {
-	u.On, u.dbs, u.latest = false, nil, nil
+	u.On, u.dbs, u.latest, u.touched, u.released = false, nil, nil, 0, 0
 	clear(u.steps)
 	if u.steps = u.steps[:0]; cap(u.steps) > undoRetainMax {
 		u.steps = nil
@@ -64,6 +69,25 @@ func (u *undoLog) End() {
 	}
 	clear(u.owned)
 }
+
+// undoStepBytes is the size of an undoStep, with the spare capacity of its slice.
+const undoStepBytes = 64
+
+// retained estimates the memory that has left the data but is kept for a rollback. An item shares with its copy what
+// the script has not changed, and a key that the script has made is not kept, so both sums are upper bounds.
+func (u *undoLog) retained() int64 {
+	return min(u.touched, u.released) + undoStepBytes*int64(len(u.steps))
+}
+
+// beginCall and endCall bracket a write, to learn how much it has removed or overwritten.
+func (u *undoLog) beginCall(tx *Tx, c *command.Call) {
+	u.expected = tx.State.DBs[0].Total.Bytes
+	for _, arg := range c.Args {
+		u.expected += int64(len(arg))
+	}
+}
+
+func (u *undoLog) endCall(tx *Tx) { u.released += max(0, u.expected-tx.State.DBs[0].Total.Bytes) }
 
 // Rollback restores the data and drops the script's events and propagated commands. The modification counter and the
 // CreationTable are not rewound, because a version must never denote two states.
@@ -86,7 +110,7 @@ func (u *undoLog) Rollback(tx *Tx) {
 	e := &m.Propagation
 	e.clearModified()
 	e.stream = e.stream[:u.effects]
-	e.DB, e.multiAt, e.commands = u.effectsDB, u.multiAt, u.commands
+	e.DB, e.multiAt, e.commands, e.Failed = u.effectsDB, u.multiAt, u.commands, u.effectsFailed
 	tx.txCounters = u.tally
 	for _, j := range tx.State.Journals {
 		j.Rollback()
@@ -120,6 +144,7 @@ func (tx *Tx) BeforeChange(hash uint64, key string, it *store.Item) bool {
 		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, key: strings.Clone(key)})
 	case !u.ownsItem(it):
 		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, key: key, was: it})
+		u.touched += it.CountedSize()
 	}
 	return tx.mutableInPlace(it)
 }
@@ -140,6 +165,8 @@ func (tx *Tx) beforeDrop(hash uint64, it *store.Item) {
 func (tx *Tx) beforeSet(hash uint64, key []byte) {
 	if it := tx.Keyspace.Get(hash, key); it != nil {
 		tx.beforeDrop(hash, it)
+		u := &tx.State.Undo
+		u.released, u.expected = u.released+it.CountedSize(), u.expected-it.CountedSize()
 	} else {
 		tx.BeforeChange(hash, store.UnsafeString(key), nil)
 	}
@@ -149,7 +176,7 @@ func (tx *Tx) beforeSet(hash uint64, key []byte) {
 func (tx *Tx) BeforeFlush() {
 	u := &tx.State.Undo
 	if u.On && u.dbs == nil {
-		u.dbs = slices.Clone(tx.State.DBs)
+		u.dbs, u.touched = slices.Clone(tx.State.DBs), u.all.Bytes
 	}
 	clear(u.owned)
 }

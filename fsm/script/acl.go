@@ -28,7 +28,7 @@ func (run *scriptRun) aclError(spec *command.Spec, args [][]byte) string {
 // redisACLCheck implements redis.acl_check_cmd. For a command that scripts cannot call, it returns true only if the
 // user is unrestricted.
 func redisACLCheck(c *lua.Call) {
-	args, errText := callArgs(c)
+	args, errText := runOf(c).callArgs(c)
 	if errText != "" {
 		raise(c, errText)
 	}

@@ -39,7 +39,7 @@ func errorTable(c *lua.Call, text string) lua.Value {
 
 // call runs a command for the script, within the script's own log entry or read, using the ordinary executor.
 func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
-	args, errText := callArgs(c)
+	args, errText := run.callArgs(c)
 	if errText != "" {
 		return errorTable(c, errText), true
 	}
@@ -54,6 +54,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
+	run.checkBudget(c.State(), spec, args)
 	tx.CountsHits = run.countsHits && spec.Is(command.ReadOnly)
 	run.wrote = run.wrote || spec.Is(command.Write)
 	if spec.Is(command.ReadOnly) && tx.Script != nil {
@@ -62,7 +63,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	}
 	call := command.Call{Spec: spec, Args: args, DB: tx.DB}
 	c.State().Spend(callSteps + tx.CostBefore(&call))
-	reply := &luaReply{st: c.State(), resp3: run.resp3}
+	reply := &luaReply{st: c.State(), resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
 	if own := connectionCommands[spec]; own != nil {
 		own(tx, args, reply)
 	} else if isNodeLocal(spec) {
@@ -74,9 +75,15 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
+	if tx.Refused() {
+		c.State().Exhaust()
+	}
 	run.recordCall(spec, reply)
 	tx.NotifyScriptCall(&call)
-	c.State().Spend(tx.CostAfter(&call)) // also aborts the run if the reply exceeded a limit
+	c.State().Spend(tx.CostAfter(&call)) // also aborts the run if the reply has used up the steps
+	if reply.full && reply.guarded {
+		c.State().Exhaust()
+	}
 	return reply.value, reply.failed
 }
 
@@ -105,10 +112,11 @@ func (run *scriptRun) reject(c *lua.Call, spec *command.Spec, text string) lua.V
 }
 
 // callArgs turns the arguments of redis.call into those of a command.
-func callArgs(c *lua.Call) (args [][]byte, errText string) {
+func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 	if c.NArgs() == 0 {
 		return nil, errCallNothing
 	}
+	defer run.tx.EndCall() // The copies must fit, but it is the command that asks for what it keeps of them.
 	args = make([][]byte, c.NArgs())
 	for i, v := range c.Args() {
 		s, ok := v.Str()
@@ -118,7 +126,10 @@ func callArgs(c *lua.Call) (args [][]byte, errText string) {
 		if !ok {
 			return nil, errCallArgs
 		}
-		c.State().Charge(len(s))
+		run.chargeCopy(c.State(), &run.argBytes, len(s))
+		if !run.tx.Borrow(len(s), command.Discard) {
+			c.State().Exhaust()
+		}
 		args[i] = []byte(s)
 	}
 	return args, ""

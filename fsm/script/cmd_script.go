@@ -82,7 +82,7 @@ func splitKeys(c *command.Call, r command.Reply) (keys, args [][]byte, ok bool) 
 
 func eval(tx *engine.Tx, c *command.Call, r command.Reply) {
 	keys, args, ok := splitKeys(c, r)
-	if !ok {
+	if !ok || !mayCompile(tx, len(c.Args[1]), r) {
 		return
 	}
 	sha := SHA(c.Args[1])
@@ -137,6 +137,7 @@ func runScript(tx *engine.Tx, sha string, s *compiled, keys, args [][]byte, ro b
 	}
 	run := &scriptRun{name: sha, readOnly: ro || s.flags&flagNoWrites != 0, flags: s.flags, keys: keys}
 	st := newRun(tx, evalLibrary, run, r)
+	defer tx.Unpin()
 	err := st.Protect(func() {
 		st.SetGlobal("KEYS", stringTable(st, keys))
 		st.SetGlobal("ARGV", stringTable(st, args))
@@ -197,6 +198,9 @@ func scriptKill(_ *engine.Tx, _ *command.Call, r command.Reply) {
 func scriptLoad(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !tx.Write {
 		r.Error(command.ErrReadOnly)
+		return
+	}
+	if !mayCompile(tx, len(c.Args[2]), r) {
 		return
 	}
 	sha := SHA(c.Args[2])

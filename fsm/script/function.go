@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -149,7 +150,11 @@ func loadLibrary(tx *engine.Tx, code string) (lib *Library, errText string) {
 		return nil, errText
 	}
 	load := &libraryLoad{lib: &Library{name: name, Code: code}, callbacks: map[string]lua.Value{}}
-	st := lua.NewState(loadingLibrary, loadLimits, 0)
+	if !tx.Reserve(len(code), command.Discard) || !mayCompile(tx, len(code), command.Discard) {
+		return nil, command.ErrOOM
+	}
+	st := newState(tx, loadingLibrary, loadLimits, 0)
+	defer tx.Unpin()
 	if errText = registerFunctions(tx, st, load); errText != "" {
 		return nil, errText
 	}
@@ -171,6 +176,8 @@ func registerFunctions(tx *engine.Tx, st *lua.State, load *libraryLoad) (errText
 	switch {
 	case err == nil:
 		return ""
+	case err.Fatal && tx.Limited() && err.Error() == lua.ErrBytes:
+		return command.ErrOOM
 	case err.Fatal:
 		return "ERR Error registering functions: FUNCTION LOAD timeout: it takes too many steps or too much memory"
 	}

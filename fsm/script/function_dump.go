@@ -13,6 +13,9 @@ import (
 // A function dump is an RDB payload of library sources, so Redis and Redoubt can restore each other's dumps.
 
 func functionDump(tx *engine.Tx, _ *command.Call, r command.Reply) {
+	if !tx.Borrow(cmdutil.DumpFactor*stateOf(tx).Functions.Bytes, r) {
+		return
+	}
 	w := rdb.NewPayload()
 	for _, l := range stateOf(tx).Functions.Libs {
 		w.Function(l.Code)
@@ -53,8 +56,11 @@ func readDump(tx *engine.Tx, dump []byte) (libs []*Library, errText string) {
 	}
 	seen := map[string]bool{}
 	for !in.AtEnd() {
+		tx.LimitPayload(in)
 		code, err := in.Function()
 		switch {
+		case errors.Is(err, rdb.ErrValueTooLarge):
+			return nil, command.ErrOOM
 		case errors.Is(err, rdb.ErrOldFunction):
 			return nil, "ERR Pre-GA function format not supported"
 		case errors.Is(err, rdb.ErrUnknown):

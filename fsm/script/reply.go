@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // luaReply converts a command's reply to Lua values by Redis's rules. Types that Lua lacks become single-field tables,
@@ -20,6 +21,8 @@ type luaReply struct {
 	// value is the completed reply. failed is set if it is an error, and full if the run exceeded a limit.
 	value        lua.Value
 	failed, full bool
+	// guarded is set from engine.LevelGuards on. Below it, a script goes on with a reply that has exhausted its memory.
+	guarded bool
 }
 
 var _ command.Reply = (*luaReply)(nil)
@@ -130,6 +133,14 @@ func (r *luaReply) BulkString(s string) { r.put(r.text(s)) }
 func (r *luaReply) Bulk(b []byte) {
 	if r.charge(textBytes + len(b)); !r.full {
 		r.put(lua.String(string(b)))
+	}
+}
+
+// BulkAppend implements command.Appender. It must charge exactly what BulkString does, because nodes may hold one
+// string in different forms.
+func (r *luaReply) BulkAppend(n int, appendTo func([]byte) []byte) {
+	if r.charge(textBytes + n); !r.full || !r.guarded {
+		r.put(lua.String(store.UnsafeString(appendTo(make([]byte, 0, n)))))
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 // huge reply.
 func (run *scriptRun) measure(st *lua.State, v lua.Value, depth int) {
 	const elementBytes = 16
-	st.Charge(elementBytes)
+	run.chargeCopy(st, &run.resultBytes, elementBytes)
 	if s, ok := v.Str(); ok {
-		st.Charge(len(s))
+		run.chargeCopy(st, &run.resultBytes, len(s))
 	}
 	t := v.Table()
 	if t == nil || depth == replyDepthMax {
@@ -38,7 +38,7 @@ func (run *scriptRun) measure(st *lua.State, v lua.Value, depth int) {
 		}
 	default:
 		s, _ := body.Str()
-		st.Charge(len(s))
+		run.chargeCopy(st, &run.resultBytes, len(s))
 	}
 }
 

@@ -50,6 +50,8 @@ type scriptRun struct {
 	hasSlot    bool
 	wrote      bool
 	rolledBack bool // the writes were rolled back
+	// argBytes and resultBytes are the totals of chargeCopy, each of which may reach copyBytesMax.
+	argBytes, resultBytes, copyBytesMax int64
 }
 
 func runOf(c *lua.Call) *scriptRun { return c.State().Host.(*scriptRun) }
@@ -60,15 +62,16 @@ func SHA[S ~string | ~[]byte](s S) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// newRun creates the Lua state for run, with lib as its global environment.
+// newRun creates the Lua state for run, with lib as its global environment. The caller must call tx.Unpin when
+// the run has ended.
 func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *lua.State {
 	limits := Limits
 	if tx.Scripts != nil && tx.Scripts.ShouldContinue != nil {
 		limits.Steps = min(limits.Steps, scriptSliceSteps)
 	}
-	st := lua.NewState(lib, limits, tx.Rand())
+	st := newState(tx, lib, limits, tx.Rand())
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
-	run.tx, run.countsHits = tx, r != command.Discard
+	run.tx, run.countsHits, run.copyBytesMax = tx, r != command.Discard, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
 	run.pollForInterrupt(st, limits.Steps)
 	st.Host = run
@@ -130,7 +133,7 @@ func (run *scriptRun) errorText(err *lua.Error) string {
 	case err.Fatal && s == lua.ErrSteps:
 		text = run.stepLimitError()
 	case err.Fatal:
-		text = errScriptBytes
+		text = run.memoryError()
 	case ok:
 		text = "ERR " + s
 	case err.Value.Table() != nil:
@@ -140,7 +143,7 @@ func (run *scriptRun) errorText(err *lua.Error) string {
 	default:
 		text = "ERR " + describeThrown(err.Value)
 	}
-	if run.rolledBack {
+	if run.rolledBack && text != command.ErrOOM { // Clients match that text.
 		text += errUndone
 	}
 	text = cutAtNUL(text)

@@ -50,6 +50,8 @@ type Journal struct {
 	// inCall is set during a call, which began with seed. changed is set once it has changed a key of Slots.
 	inCall, changed bool
 	seed            uint64
+	// dropped has the removals of the current call, for the case that it is refused.
+	dropped []byte
 }
 
 // Take returns the changes since its last call. After an error some changes are missing.
@@ -69,13 +71,19 @@ func (j *Journal) covers(key string) bool {
 }
 
 // BeginCall implements engine.Journal, as do all methods below.
-func (j *Journal) BeginCall(tx *engine.Tx) { j.inCall, j.changed, j.seed = true, false, tx.Seed }
+func (j *Journal) BeginCall(tx *engine.Tx) {
+	j.inCall, j.changed, j.seed, j.dropped = true, false, tx.Seed, j.dropped[:0]
+}
 
 func (j *Journal) Changing(key string) { j.changed = j.changed || j.inCall && j.covers(key) }
 
 // EndCall records the call only if it changed something. One that the user's permissions refused is thus left out.
 func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 	if j.inCall = false; !j.changed {
+		return
+	}
+	if tx.Refused() { // The target has no budget and would execute the call. All that it did here was to expire keys.
+		j.records = append(j.records, j.dropped...)
 		return
 	}
 	random, served := tx.Seed != j.seed, tx.Attempt == engine.AttemptRetry
@@ -99,7 +107,11 @@ func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 
 // Dropping records nothing within a call, because the call removes the key at the target too.
 func (j *Journal) Dropping(db int, key string) {
-	if !j.inCall && j.covers(key) {
+	switch {
+	case !j.covers(key):
+	case j.inCall:
+		j.dropped = appendKey(j.dropped, recordRemove, db, key)
+	default:
 		j.records = appendKey(j.records, recordRemove, db, key)
 	}
 }

@@ -80,3 +80,9 @@ func (l *List) Has(s []byte) bool {
 	_, ok := l.FirstOf(s)
 	return ok
 }
+
+// ListElementSize estimates what an element of n bytes adds to the size of a list.
+func ListElementSize(n int) int {
+	const lengthsBytes = 4 // its length, before and after it
+	return withSlack(n + lengthsBytes)
+}

@@ -202,3 +202,6 @@ func (s *Set) Scan(cursor uint64, count int, f func(member string)) (next uint64
 	}
 	return 0
 }
+
+// SetMemberSize estimates what a member of n bytes adds to the size of a large set.
+func SetMemberSize(n int) int { return setMemberBytes + n }

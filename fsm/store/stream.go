@@ -265,3 +265,11 @@ func (s *Stream) TrackProducers() *stream.Producers {
 	}
 	return s.Producers
 }
+
+// GrowthBy estimates what the group grows by if that many more entries become pending for a consumer.
+func (g *Group) GrowthBy(consumer []byte, pending int) int {
+	if _, exists := g.Consumer(UnsafeString(consumer)); exists {
+		return pendingBytes * pending
+	}
+	return pendingBytes*pending + consumerBytes + len(consumer)
+}

@@ -121,3 +121,6 @@ func (z *ZSet) ScoreOf(member string) (float64, bool) { return z.Members.Score(m
 
 // Entries yields the members and scores in score order.
 func (z *ZSet) Entries() iter.Seq[zset.Entry] { return z.Members.Ascend(0) }
+
+// ZSetMemberSize estimates what a member of n bytes adds to the size of a large sorted set.
+func ZSetMemberSize(n int) int { return scoreBytes + n }

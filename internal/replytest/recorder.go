@@ -18,6 +18,7 @@ type Recorder struct {
 	// beganValues and beganOpen hold the state at the last BeginCall, for Retract.
 	beganValues []respclient.Value
 	beganOpen   []frame
+	txnAt       int // len(values) at the last BeginTxn
 }
 
 // frame is an aggregate whose elements are still to come.
@@ -168,3 +169,7 @@ func (r *Recorder) EndCall() {}
 func (r *Recorder) Retract() {
 	r.values, r.open = r.beganValues, append(r.open[:0], r.beganOpen...)
 }
+
+// BeginTxn and RewindTxn implement command.Rewinder.
+func (r *Recorder) BeginTxn()  { r.txnAt = len(r.values) }
+func (r *Recorder) RewindTxn() { r.values, r.open = r.values[:r.txnAt], nil }

@@ -20,8 +20,8 @@ const (
 const errorCodeBytesMax = 31
 
 // Writer encodes replies into memory, as Redis 7.0 does, and implements command.Reply. One goroutine owns it at a time:
-// the connection's, or the one that applies the log while the connection waits. Limits are enforced by the output
-// buffer, not here.
+// the connection's, or the one that applies the log while the connection waits. Quota bounds the reply that is being
+// written, and the output buffer bounds those that wait for the client.
 type Writer struct {
 	buf    []byte
 	shared sharedString
@@ -41,6 +41,14 @@ type Writer struct {
 	// Replied, if not nil, is set when a call ends. Unlike the rest it may be read by another goroutine.
 	Replied *atomic.Bool
 	unused  decay
+	// Quota, if not nil, is charged for a large buffer. It must be set before the first reply.
+	Quota *Quota
+	share *share
+	// bounded is set between BeginBounded and EndBounded, and overflowed once that reply has exceeded the quota.
+	bounded, overflowed bool
+	// txn and txnEnds hold the lengths of buf, marks, errs and ends at the last BeginTxn.
+	txn     callMark
+	txnEnds int
 }
 
 // callMark holds the lengths of buf, marks and errs at the last BeginCall.
@@ -59,6 +67,9 @@ var (
 	_ command.Publisher   = (*Writer)(nil)
 	_ command.Sharer      = (*Writer)(nil)
 	_ command.CallCounter = (*Writer)(nil)
+	_ command.Appender    = (*Writer)(nil)
+	_ command.Bounded     = (*Writer)(nil)
+	_ command.Rewinder    = (*Writer)(nil)
 )
 
 // NewWriter returns an empty Writer for RESP2.
@@ -120,6 +131,7 @@ func (w *Writer) Reset() {
 	}
 	w.buf, w.marks, w.errs, w.ends = w.buf[:0], w.marks[:0], w.errs[:0], w.ends[:0]
 	w.from, w.shared = 0, sharedString{}
+	w.share.set(0)
 }
 
 // BeginCall implements command.Reply.
@@ -142,6 +154,17 @@ func (w *Writer) Retract() {
 	w.copyShared()
 	w.buf, w.marks, w.errs = w.buf[:w.began.bytes], w.marks[:w.began.marks], w.errs[:w.began.errs]
 	w.followSwitches()
+}
+
+// BeginTxn implements command.Rewinder.
+func (w *Writer) BeginTxn() {
+	w.txn, w.txnEnds = callMark{len(w.buf), len(w.marks), len(w.errs)}, len(w.ends)
+}
+
+// RewindTxn implements command.Rewinder.
+func (w *Writer) RewindTxn() {
+	w.began, w.ends, w.from = w.txn, w.ends[:w.txnEnds], w.txn.bytes
+	w.Retract()
 }
 
 // TakeCalls appends to dst the result of each call that has ended since the last TakeCalls.

@@ -7,12 +7,13 @@ import (
 	"unsafe"
 
 	"github.com/tidwall/redcon"
-
-	"github.com/redoubtdb/redoubt/internal/bufpool"
 )
 
 // line writes a type byte, text without line ends and CR LF.
 func (w *Writer) line(kind byte, text string) {
+	if !w.room(len(text)) {
+		return
+	}
 	w.buf = append(w.buf, kind)
 	from := len(w.buf)
 	w.buf = append(w.buf, text...)
@@ -43,15 +44,33 @@ func (w *Writer) Error(text string) {
 }
 
 // Int writes an integer.
-func (w *Writer) Int(n int64) { w.buf = redcon.AppendInt(w.buf, n) }
+func (w *Writer) Int(n int64) {
+	if w.room(0) {
+		w.buf = redcon.AppendInt(w.buf, n)
+	}
+}
 
 // Bulk writes a string; nil is the empty one.
-func (w *Writer) Bulk(b []byte) { w.buf = redcon.AppendBulk(w.roomForBulk(len(b)), b) }
+func (w *Writer) Bulk(b []byte) {
+	if w.room(len(b)) {
+		w.buf = redcon.AppendBulk(w.buf, b)
+	}
+}
 
 // BulkString writes a string.
-func (w *Writer) BulkString(s string) { w.buf = redcon.AppendBulkString(w.roomForBulk(len(s)), s) }
+func (w *Writer) BulkString(s string) {
+	if w.room(len(s)) {
+		w.buf = redcon.AppendBulkString(w.buf, s)
+	}
+}
 
-func (w *Writer) roomForBulk(n int) []byte { return bufpool.Grow(w.buf, n+len("$4294967296\r\n\r\n")) }
+// BulkAppend implements command.Appender.
+func (w *Writer) BulkAppend(n int, appendTo func([]byte) []byte) {
+	if w.room(n) {
+		w.header('$', n)
+		w.buf = append(appendTo(w.buf), '\r', '\n')
+	}
+}
 
 // Null writes the null, in RESP2 the null bulk.
 func (w *Writer) Null() {
@@ -183,6 +202,9 @@ func (w *Writer) Verbatim(format, s string) {
 		w.BulkString(s)
 		return
 	}
+	if !w.room(len(s)) {
+		return
+	}
 	w.header('=', verbatimPrefixBytes+len(s))
 	for i := range verbatimPrefixBytes - 1 {
 		c := byte(' ')
@@ -223,7 +245,9 @@ func (w *Writer) BulkShared(s string) {
 		w.BulkString(s)
 		return
 	}
-	w.buf = w.roomForBulk(len(s))
+	if !w.room(len(s)) {
+		return
+	}
 	w.copyShared()
 	w.header('$', len(s))
 	w.shared = sharedString{len(w.buf), s}

@@ -65,3 +65,6 @@ func RandomCost(_ *engine.Tx, c *command.Call) int {
 	n, _ := command.ParseInt(c.Args[2])
 	return repeatSteps * int(min(max(-n, 0), engine.RandomRepeatsMax))
 }
+
+// DumpFactor is how many times its size a value takes while it is serialized and compressed.
+const DumpFactor = 2

@@ -1,6 +1,8 @@
 package generic
 
 import (
+	"errors"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -21,14 +23,14 @@ var dumpCommands = []engine.Command{
 		Arity: -4, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "2.6.0", Categories: []string{"dangerous"},
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update)},
 		Summary: "Creates a key from a serialized value.", Complexity: "O(N) for a value of N elements or bytes, O(N*log(N)) for a sorted set",
-	}, Run: restore},
+	}, Run: restore, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "restore-asking key ttl serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 [IDLETIME seconds]@5.0.0 " +
 			"[FREQ frequency]@5.0.0",
 		Arity: -4, Flags: command.Write | command.DenyOOM | command.Asking, Group: "server", Since: "3.0.0",
 		Categories: []string{"keyspace", "dangerous"}, Keys: []command.KeySpec{engine.KeyAt(1, command.OW|command.Update)},
 		Summary: "Restores a key during a Redis Cluster slot migration.", Complexity: "O(N) for a value of N elements or bytes, O(N*log(N)) for a sorted set",
-	}, Run: restore},
+	}, Run: restore, Amplifies: true},
 }
 
 const (
@@ -40,6 +42,9 @@ func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 	it := tx.Lookup(c.Args[1])
 	if it == nil {
 		r.Null()
+		return
+	}
+	if !tx.Borrow(cmdutil.DumpFactor*int(it.CountedSize()), r) {
 		return
 	}
 	w := rdb.NewPayload()
@@ -91,9 +96,8 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	v, errText := decodePayload(tx, c.Args[3])
-	if errText != "" {
-		r.Error(errText)
+	v, ok := decodePayload(tx, c.Args[3], r)
+	if !ok {
 		return
 	}
 	if ttl != 0 && !o.absolute {
@@ -112,22 +116,29 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 // decodePayload decodes a DUMP payload. A string value is valid only until the next payload is read.
-func decodePayload(tx *engine.Tx, payload []byte) (v store.Value, errText string) {
+func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Value, ok bool) {
 	in := &tx.State.Payload
 	defer in.Release()
 	if !in.OpenPayload(payload) {
-		return v, cmdutil.ErrDumpChecksum
+		r.Error(cmdutil.ErrDumpChecksum)
+		return v, false
 	}
-	if _, err := in.Value(); err != nil {
-		return v, errDumpFormat
+	tx.LimitPayload(in)
+	if _, err := in.Value(); err == nil {
+		v = store.ReadRDB(in, tx.State.Gen, tx.State.Sizes)
 	}
-	if v = store.ReadRDB(in, tx.State.Gen, tx.State.Sizes); in.Err() != nil {
-		return v, errDumpFormat
+	switch err := in.Err(); {
+	case errors.Is(err, rdb.ErrValueTooLarge):
+		tx.Refuse(r)
+		return v, false
+	case err != nil:
+		r.Error(errDumpFormat)
+		return v, false
 	}
 	if s, ok := v.Obj.(*store.Stream); ok && tx.HasLevel(engine.LevelCommands) {
 		s.Restored(in.Buffered())
 	}
-	return v, ""
+	return v, true
 }
 
 // restoreAccessInfo applies IDLETIME or FREQ to the restored key.

@@ -44,7 +44,7 @@ var genericCommands = []engine.Command{
 		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RO|command.Access), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Copies a key's value to another key.", Complexity: "O(N) for a collection of N elements, O(1) for a short string",
-	}, Run: copyKey, Propagate: propagateMoved},
+	}, Run: copyKey, Propagate: propagateMoved, Amplifies: true},
 	group.Write("move key db", 3, "1.0.0", command.Fast, command.Access|command.Update, move,
 		"Moves a key to another database.", "O(1)").WithPropagation(propagateMoved),
 }
@@ -164,6 +164,9 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 	it := engine.LookupSource(tx, c.Args[1])
 	if it == nil || (!replace && existsIn(tx, db, c.Args[2])) {
 		r.Int(0)
+		return
+	}
+	if !tx.Reserve(int(it.CountedSize()), r) { // The copy shares memory only until one of the two is changed.
 		return
 	}
 	tx.InDB(db, func() {

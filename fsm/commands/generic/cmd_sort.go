@@ -17,7 +17,7 @@ var sortCommands = []engine.Command{
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set, and returns or stores them.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
-	}, Run: sortOrStore, Cost: cmdutil.PerElement(40)},
+	}, Run: sortOrStore, Cost: cmdutil.PerElement(40), Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "sort_ro key [BY pattern#1] [LIMIT offset count] [GET pattern#1]... order[ASC | DESC] sorting[ALPHA]",
 		Arity:  -2, Flags: command.ReadOnly | command.MovableKeys, Group: "generic", Since: "7.0.0",
@@ -157,6 +157,13 @@ func replyRows(rows []patternValue, r command.Reply) {
 
 // storeRows overwrites key with a list of the rows, in which missing values become empty strings.
 func storeRows(tx *engine.Tx, key []byte, rows []patternValue, r command.Reply) {
+	bytes := 0
+	for _, f := range rows {
+		bytes += store.ListElementSize(len(f.text))
+	}
+	if !tx.Reserve(bytes, r) {
+		return
+	}
 	if len(rows) > 0 {
 		l := store.NewList(tx.State.Gen)
 		for _, f := range rows {

@@ -73,6 +73,10 @@ const (
 	sortWorkMax = 1 << 32
 	// sortLookupBytes is the fixed cost of a lookup.
 	sortLookupBytes = 64
+	// These are the sizes of an element of the slices that SORT builds, with an allowance for their growth.
+	sortableBytes = 48
+	elementBytes  = 32
+	rowBytes      = 48
 )
 
 const (
@@ -92,7 +96,18 @@ func (s *sorter) spend(bytes int) bool {
 	return s.budget >= 0
 }
 
-// get looks up a pattern for an element. ok is false if the budget is exhausted.
+// borrow charges the memory budget and returns false once it is exhausted.
+func (s *sorter) borrow(bytes int) bool { return s.tx.Borrow(bytes, command.Discard) }
+
+// exhausted returns the error for the budget that has run out.
+func (s *sorter) exhausted() string {
+	if s.tx.Refused() {
+		return command.ErrOOM
+	}
+	return errSortWork
+}
+
+// get looks up a pattern for an element. ok is false if either budget is exhausted.
 func (s *sorter) get(p *sortPattern, elem string) (f patternValue, ok bool) {
 	if !s.spend(sortLookupBytes + p.bytes + len(elem)) {
 		return f, false
@@ -115,7 +130,7 @@ func (s *sorter) get(p *sortPattern, elem string) (f patternValue, ok bool) {
 	if v.Kind() != store.KindString || p.field != "" {
 		return f, true
 	}
-	if !s.spend(v.Len()) {
+	if !s.spend(v.Len()) || v.Len() > store.BlobBytesMin && !s.borrow(v.Len()) { // A blob has to be flattened.
 		return f, false
 	}
 	return patternValue{v.Text(), true}, true
@@ -133,10 +148,16 @@ func (s *sorter) elements(q sequence) (elems []string, errText string) {
 	from, to := s.window(q.Size())
 	if s.noSort {
 		backwards := s.desc && q.Kind() != store.KindSet // Redis ignores DESC for an unsorted set
-		return elementsBetween(q, from, to, backwards), ""
+		return s.elementsBetween(q, from, to, backwards)
+	}
+	if !s.borrow(sortableBytes*q.Size() + elementBytes*(to-from)) {
+		return nil, s.exhausted()
 	}
 	all := make([]sortable, 0, q.Size())
 	for elem := range q.Elements() {
+		if !s.borrowCopy(q, elem) {
+			return nil, s.exhausted()
+		}
 		e := sortable{elem: elem}
 		if errText := s.loadSortKey(&e); errText != "" {
 			return nil, errText
@@ -150,6 +171,11 @@ func (s *sorter) elements(q sequence) (elems []string, errText string) {
 	return elems, ""
 }
 
+// borrowCopy charges for an element of q. Only a list yields copies.
+func (s *sorter) borrowCopy(q sequence, elem string) bool {
+	return q.Kind() != store.KindList || s.borrow(len(elem))
+}
+
 // window applies LIMIT to n elements.
 func (s *sorter) window(n int) (from, to int) {
 	from = int(min(max(s.offset, 0), int64(n)))
@@ -160,7 +186,7 @@ func (s *sorter) window(n int) (from, to int) {
 }
 
 // elementsBetween returns the elements with ranks [from, to), counted from the end if backwards is set.
-func elementsBetween(q sequence, from, to int, backwards bool) (elems []string) {
+func (s *sorter) elementsBetween(q sequence, from, to int, backwards bool) (elems []string, errText string) {
 	if backwards {
 		n := q.Size()
 		from, to = n-to, n-from
@@ -171,6 +197,9 @@ func elementsBetween(q sequence, from, to int, backwards bool) (elems []string) 
 			break
 		}
 		if rank >= from {
+			if !s.borrow(elementBytes) || !s.borrowCopy(q, elem) {
+				return nil, s.exhausted()
+			}
 			elems = append(elems, elem)
 		}
 		rank++
@@ -178,7 +207,7 @@ func elementsBetween(q sequence, from, to int, backwards bool) (elems []string) 
 	if backwards {
 		slices.Reverse(elems)
 	}
-	return elems
+	return elems, ""
 }
 
 // loadSortKey fills in the sort key of an element.
@@ -187,7 +216,7 @@ func (s *sorter) loadSortKey(e *sortable) (errText string) {
 	if s.by != nil {
 		var ok bool
 		if e.by, ok = s.get(s.by, e.elem); !ok {
-			return errSortWork
+			return s.exhausted()
 		}
 	}
 	if s.alpha || !e.by.found {
@@ -220,6 +249,9 @@ func (s *sorter) compare(a, b sortable) (c int) {
 
 // rows expands each element by the GET patterns, if there are any.
 func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
+	if !s.borrow(rowBytes * len(elems) * max(1, len(s.gets))) {
+		return nil, s.exhausted()
+	}
 	for _, elem := range elems {
 		if len(s.gets) == 0 {
 			rows = append(rows, patternValue{elem, true})
@@ -227,7 +259,7 @@ func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 		for i := range s.gets {
 			f, ok := s.get(&s.gets[i], elem)
 			if !ok {
-				return nil, errSortWork
+				return nil, s.exhausted()
 			}
 			rows = append(rows, f)
 		}

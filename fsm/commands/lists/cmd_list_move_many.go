@@ -19,7 +19,7 @@ var listMoveManyCommands = []engine.Command{
 		Arity: -5, Flags: command.Write | command.DenyOOM, Group: "list", Since: "8.10.0",
 		Keys:    listMoveKeys,
 		Summary: "Moves elements from an end of a list to an end of another list and returns them.", Complexity: "O(N) for N elements",
-	}, Run: lmovem, Propagate: engine.AlreadyPropagated},
+	}, Run: lmovem, Propagate: engine.AlreadyPropagated, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "blmovem source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) " +
 			"timeout:double how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",
@@ -27,7 +27,7 @@ var listMoveManyCommands = []engine.Command{
 		Keys: listMoveKeys, Categories: []string{"blocking"},
 		Timeout: func(args [][]byte) (int64, bool) { return engine.TimeoutOf(args[5]) },
 		Summary: "Moves elements from a list to another list and returns them, or waits for them.", Complexity: "O(N) for N elements",
-	}, Run: blmovem, Propagate: engine.AlreadyPropagated},
+	}, Run: blmovem, Propagate: engine.AlreadyPropagated, Amplifies: true},
 }
 
 // listMove holds the arguments of LMOVE, LMOVEM and their blocking variants.
@@ -85,8 +85,13 @@ func (m *listMove) run(tx *engine.Tx, r command.Reply) bool {
 	if !ok {
 		return true
 	}
+	const elementBytes = 48 // a slice and a small allocation; the bytes themselves only change places
+	n := int(min(m.count, int64(l.Size())))
+	if n > 1 && !tx.Borrow(elementBytes*n, r) {
+		return true
+	}
 	l = engine.Writable(tx, l, store.NewList)
-	elems := make([][]byte, min(m.count, int64(l.Size())))
+	elems := make([][]byte, n)
 	for i := range elems {
 		elems[i] = bytes.Clone(l.Elems.Pop(m.from))
 	}

@@ -67,7 +67,9 @@ func lpos(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	var found []int
 	if l != nil {
-		found = positionsOf(l, c.Args[2], o)
+		if found, ok = positionsOf(tx, l, c.Args[2], o, r); !ok {
+			return
+		}
 	}
 	switch {
 	case o.hasCount:
@@ -83,7 +85,8 @@ func lpos(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 // positionsOf returns the indexes of the elements that equal s.
-func positionsOf(l *store.List, s []byte, o posOptions) (found []int) {
+func positionsOf(tx *engine.Tx, l *store.List, s []byte, o posOptions, r command.Reply) (found []int, ok bool) {
+	const positionBytes = 16 // with an allowance for the growth of the slice
 	elems, rank := l.Elems.From(0), o.rank
 	if rank < 0 {
 		elems, rank = l.Elems.Backward(), -rank
@@ -100,9 +103,12 @@ func positionsOf(l *store.List, s []byte, o posOptions) (found []int) {
 		if matches++; matches < rank {
 			continue
 		}
+		if !tx.Borrow(positionBytes, r) {
+			return nil, false
+		}
 		if found = append(found, i); int64(len(found)) == o.count {
 			break
 		}
 	}
-	return found
+	return found, true
 }

@@ -64,7 +64,7 @@ func setStore(syntax string, use command.KeyFlags, summary, complexity string, o
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1},
 		},
 		Summary: summary, Complexity: complexity,
-	}, Run: of.store, Cost: setOperationCost}
+	}, Run: of.store, Cost: setOperationCost, Amplifies: true}
 }
 
 // setOperands looks up the sets, with nil for each missing key.
@@ -161,9 +161,27 @@ func diffSets(sets []*store.Set) iter.Seq[string] {
 
 // reply implements SINTER, SUNION and SDIFF.
 func (of setOperation) reply(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if sets, ok := setOperands(tx, c.Args[1:], r); ok {
-		replyMembers(slices.Collect(of(sets)), r)
+	if members, ok := of.collect(tx, c.Args[1:], r); ok {
+		replyMembers(members, r)
 	}
+}
+
+// resultMemberBytes is the working memory for each member of a result, in a slice and in the map of a union.
+const resultMemberBytes = 64
+
+// collect returns the result of the operation on the sets at keys.
+func (of setOperation) collect(tx *engine.Tx, keys [][]byte, r command.Reply) (members []string, ok bool) {
+	sets, ok := setOperands(tx, keys, r)
+	if !ok {
+		return nil, false
+	}
+	for m := range of(sets) {
+		if !tx.Borrow(resultMemberBytes, r) {
+			return nil, false
+		}
+		members = append(members, m)
+	}
+	return members, true
 }
 
 func replyMembers(members []string, r command.Reply) {
@@ -175,11 +193,15 @@ func replyMembers(members []string, r command.Reply) {
 
 // store implements SINTERSTORE, SUNIONSTORE and SDIFFSTORE. An empty result deletes the destination.
 func (of setOperation) store(tx *engine.Tx, c *command.Call, r command.Reply) {
-	sets, ok := setOperands(tx, c.Args[2:], r)
-	if !ok {
+	members, ok := of.collect(tx, c.Args[2:], r)
+	bytes := 0
+	for _, m := range members {
+		bytes += store.SetMemberSize(len(m))
+	}
+	if !ok || !tx.Reserve(bytes, r) {
 		return
 	}
-	key, members := c.Args[1], slices.Collect(of(sets))
+	key := c.Args[1]
 	if len(members) > 0 {
 		tx.Set(key, store.Value{Obj: store.NewSetOf(tx.State.Gen, members)}, 0)
 		tx.Event(command.EventSet, c.Spec.Name, key)
@@ -218,8 +240,11 @@ func (of setOperation) count(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	count := int64(0)
+	count, remembers := int64(0), c.Spec.Name == "sunioncard"
 	for range of(sets) {
+		if remembers && !tx.Borrow(resultMemberBytes, r) {
+			return
+		}
 		if count++; count == limit { // 0 is no limit
 			break
 		}

@@ -48,6 +48,9 @@ func retryGroupRead(tx *engine.Tx, c *command.Call, o *readOptions, r command.Re
 		return
 	}
 	read := groupRead{key: o.keys[i], undelivered: true}
+	if !reserveGroupReads(tx, o, []groupRead{read}, r) {
+		return
+	}
 	if serveGroup(tx, o, &read); !read.served {
 		tx.Wait(c, o.keys, r, r.NullArray)
 		return

@@ -16,12 +16,12 @@ var streamClaimCommands = []engine.Command{
 		"[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
 		-6, "5.0.0", command.Fast, command.Update, xclaim,
 		"Transfers pending entries of a group to another consumer.", "O(log N) for each of them, for N that are pending", engine.TipsVaries...).
-		WithPropagation(engine.AlreadyPropagated),
+		WithPropagation(engine.AlreadyPropagated).Amplifying(),
 	group.Write("xautoclaim key group consumer min-idle-time start [COUNT count] [JUSTID]",
 		-6, "6.2.0", command.Fast, command.Delete, xautoclaim,
 		"Transfers idle pending entries of a group to another consumer.",
 		"O(log N) for each that is looked at, for N that are pending", engine.TipsVaries...).
-		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated),
+		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated).Amplifying(),
 }
 
 // claim holds the arguments and the result that XCLAIM and XAUTOCLAIM share.
@@ -139,6 +139,10 @@ func xclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
+	forced := len(o.ids) * int(engine.BoolInt(o.force))
+	if !tx.Borrow(deliveryBytes*len(o.ids), r) || !tx.Reserve(g.GrowthBy(o.consumer, forced), r) {
+		return
+	}
 	s = engine.Writable(tx, s, store.NewStream)
 	g = s.WritableGroup(g)
 	if o.last.Compare(g.LastDelivered) > 0 {
@@ -210,6 +214,10 @@ func xautoclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	it, s, g, ok := findPending(tx, c, r)
 	if !ok {
+		return
+	}
+	// Each entry is collected twice, by the scan and by the transfer.
+	if !tx.Borrow(2*deliveryBytes*int(min(o.count, int64(g.Len()))), r) || !tx.Reserve(g.GrowthBy(o.consumer, 0), r) {
 		return
 	}
 	found := scanIdlePending(s, g, &o, tx.Clock)

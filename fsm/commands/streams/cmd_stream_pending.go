@@ -19,7 +19,7 @@ var streamPendingCommands = []engine.Command{
 		Timeout:    blockOption,
 		Summary:    "Returns new entries of streams, or pending ones, to a consumer of a group.",
 		Complexity: "O(log N + M) a stream of N entries, M of which are returned",
-	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated},
+	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated, Amplifies: true},
 	group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
 		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending").
 		WithPropagation(engine.Verbatim),

@@ -43,6 +43,9 @@ func xreadgroup(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 	}
+	if !reserveGroupReads(tx, &o, reads, r) {
+		return
+	}
 	served := 0
 	for i := range reads {
 		if serveGroup(tx, &o, &reads[i]); reads[i].served {
@@ -91,6 +94,38 @@ func parseGroupRead(tx *engine.Tx, o *readOptions, i int, r command.Reply) (read
 	read.after, ok = idArg(o.ids[i], r)
 	read.undelivered = read.after == stream.Max // Redis represents ">" as the maximum ID
 	return read, ok
+}
+
+// deliveryBytes is the working memory for each entry that is delivered or claimed.
+const deliveryBytes = 192
+
+// reserveGroupReads asks the budget for the entries that the reads may deliver. The groups must exist.
+func reserveGroupReads(tx *engine.Tx, o *readOptions, reads []groupRead, r command.Reply) bool {
+	if !tx.Limited() {
+		return true
+	}
+	for i := range reads {
+		s := tx.State.At(engine.DBKey{DB: tx.DB, Key: store.UnsafeString(reads[i].key)}).Big().Obj.(*store.Stream)
+		g := s.Group(o.group)
+		fresh, again := 0, 0
+		if from, more := g.LastDelivered.Next(); more && reads[i].undelivered {
+			fresh = s.Log.Count(from, stream.Max, o.count)
+		}
+		if !reads[i].undelivered {
+			own, _ := g.Consumer(store.UnsafeString(o.consumer))
+			again = own.Pending
+		} else if o.claim {
+			again = g.Len()
+		}
+		pending := fresh
+		if o.noAck {
+			pending = 0
+		}
+		if !tx.Borrow(deliveryBytes*min(fresh+again, o.count), r) || !tx.Reserve(g.GrowthBy(o.consumer, pending), r) {
+			return false
+		}
+	}
+	return true
 }
 
 // serveGroup delivers the entries of one stream, if there are any. The group must exist.

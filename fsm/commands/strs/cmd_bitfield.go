@@ -106,6 +106,9 @@ func bitfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 		runBitfield(&bitString{v: v}, ops, r)
 		return
 	}
+	if !reserveLength(tx, v, last/8+1, r) {
+		return
+	}
 	grown := last/8 >= v.Len()
 	s := newBitString(tx.WritableString(v), max(last/8+1, v.Len()), tx.State.Gen)
 	changed := runBitfield(s, ops, r)

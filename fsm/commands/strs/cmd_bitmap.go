@@ -11,7 +11,7 @@ import (
 var bitmapCommands = []engine.Command{
 	bitmapGroup.Write("setbit key offset value:integer",
 		4, "2.2.0", command.DenyOOM, command.Access|command.Update, setbit,
-		"Sets or clears a bit of the string value of a key.", "O(1)").WithPropagation(engine.Verbatim),
+		"Sets or clears a bit of the string value of a key.", "O(1)").WithPropagation(engine.Verbatim).Amplifying(),
 	bitmapGroup.Read("getbit key offset", 3, "2.2.0", command.Fast, command.Access, getbit,
 		"Returns a bit of the string value of a key.", "O(1)"),
 	bitmapGroup.Read("bitcount key index[start:integer end:integer index_unit[BYTE | BIT]@7.0.0]",
@@ -29,13 +29,13 @@ var bitmapCommands = []engine.Command{
 		Keys: []command.KeySpec{engine.KeyAt(2, command.OW|command.Update),
 			{Flags: command.RO | command.Access, Index: 3, Last: -1, Step: 1}},
 		Summary: "Stores the bitwise AND, OR, XOR or NOT of strings.", Complexity: "O(N) for N bytes of all strings",
-	}, Run: bitop, Cost: cmdutil.PerElement(2)},
+	}, Run: bitop, Cost: cmdutil.PerElement(2), Amplifies: true},
 	bitmapGroup.Write("bitfield key operation[GET encoding offset | "+
 		"write([OVERFLOW (WRAP | SAT | FAIL)] write_operation(SET encoding offset value:integer | "+
 		"INCRBY encoding offset increment:integer))]...",
 		-2, "3.2.0", command.DenyOOM, command.Access|command.Update|command.VariableFlags, bitfield,
 		"Reads, sets and increments integers of any width in a string.", "O(1) for each operation").
-		WithPropagation(engine.Verbatim),
+		WithPropagation(engine.Verbatim).Amplifying(),
 	bitmapGroup.Read("bitfield_ro key [GET encoding offset]...",
 		-2, "6.0.0", command.Fast, command.Access, bitfieldReadOnly,
 		"Reads integers of any width in a string.", "O(1) for each operation"),
@@ -72,6 +72,9 @@ func setbit(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	v := stringOf(it)
+	if !reserveLength(tx, v, at/8+1, r) {
+		return
+	}
 	was := v.Bit(at)
 	r.Int(was)
 	if was == on && at/8 < v.Len() {

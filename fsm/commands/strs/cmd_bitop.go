@@ -47,7 +47,7 @@ func bitop(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	o, ok := newBitop(tx, bitOperation(op), c.Args[3:], r)
-	if !ok {
+	if !ok || !tx.Reserve(o.n, r) {
 		return
 	}
 	key := c.Args[2]

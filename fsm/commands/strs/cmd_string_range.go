@@ -14,7 +14,7 @@ var stringRangeCommands = []engine.Command{
 		"Returns the length of the string value of a key.", "O(1)"),
 	group.Write("setrange key offset value", 4, "2.2.0", command.DenyOOM, command.Update, setrange,
 		"Overwrites a part of the string value of a key, starting at an offset.", "O(M) for M bytes written").
-		WithPropagation(engine.Verbatim),
+		WithPropagation(engine.Verbatim).Amplifying(),
 	group.Read("getrange key start:integer end:integer", 4, "2.4.0", 0, command.Access, getrange,
 		"Returns a part of the string value of a key.", "O(N) for N bytes returned"),
 	{Spec: command.Spec{
@@ -69,6 +69,12 @@ func stringFits(off int64, n int, r command.Reply) bool {
 	return true
 }
 
+// reserveLength asks the budget for the growth of a string to n bytes. Padding takes no memory at first, but counts in
+// full, because filling it later does not change the size of the value.
+func reserveLength(tx *engine.Tx, v store.Value, n int, r command.Reply) bool {
+	return tx.Reserve(n-v.Len(), r)
+}
+
 func strlen(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if it, ok := lookupString(tx, c.Args[1], r); ok {
 		r.Int(int64(stringOf(it).Len()))
@@ -89,6 +95,7 @@ func setrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 	case len(s) == 0:
 		r.Int(int64(stringOf(it).Len()))
 	case !stringFits(off, len(s), r):
+	case int(off) > stringOf(it).Len() && !reserveLength(tx, stringOf(it), int(off)+len(s), r):
 	case it == nil:
 		v := store.RawValue("").Overwrite(int(off), s, tx.State.Gen)
 		tx.Set(c.Args[1], v, 0)
@@ -113,7 +120,7 @@ func getrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	from, to := byteRange(start, end, it.Value().Len())
-	r.BulkString(it.Value().Slice(from, to))
+	engine.ReplyRange(it.Value(), from, to, r)
 }
 
 // byteRange converts the positions of GETRANGE or BITCOUNT to [from, to). Reversed negative positions give an empty

@@ -60,6 +60,9 @@ func lcs(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
+	if !tx.Borrow(lcsBytes(va.Len(), vb.Len()), r) {
+		return
+	}
 	t := newLCSTable(va.Text(), vb.Text())
 	switch {
 	case o.length:
@@ -77,6 +80,12 @@ type lcsTable struct {
 	a, b   string
 	dropA  []uint64
 	length int
+}
+
+// lcsBytes returns the memory for strings of a and b bytes: their copies, the table, two rows, and the matches.
+func lcsBytes(a, b int) int {
+	const cellBytes, matchBytes = 4, 48
+	return a + b + a*b/8 + 2*cellBytes*b + matchBytes*min(a, b)
 }
 
 func newLCSTable(a, b string) *lcsTable {

@@ -36,7 +36,7 @@ var geoCommands = []engine.Command{
 		Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members in a circle or a box.", Complexity: complexitySearch,
-	}, Run: geosearchstore, Cost: geoSearchCost},
+	}, Run: geosearchstore, Cost: geoSearchCost, Amplifies: true},
 	engine.Deprecated(radiusCommand("georadius key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC] [STORE key] [STOREDIST key]",
 		-6, georadius, "Returns or stores the members in a radius around a position.").WithCost(geoSearchCost),
@@ -76,7 +76,7 @@ func radiusCommand(syntax string, arity int, run engine.Executor, summary string
 		Syntax: syntax, Arity: arity, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "geo", Since: "3.2.0",
 		Keys: keys, KeysFunc: func(args [][]byte) []command.KeyRef { return findRadiusKeys(args, -arity) },
 		Summary: summary, Complexity: complexitySearch,
-	}, Run: run}
+	}, Run: run, Amplifies: true}
 }
 
 // findRadiusKeys returns the source key and the destination of the last STORE. ACL checks rely on it, so it must agree

@@ -80,7 +80,9 @@ func runGeoQuery(tx *engine.Tx, c *command.Call, z *store.ZSet, q *geoQuery, opt
 			r.Error("ERR too many vertices for an area of so many members")
 			return
 		}
-		found = q.search(z)
+		if found = q.search(z, func() bool { return tx.Borrow(geoMatchBytes, r) }); tx.Refused() {
+			return
+		}
 	}
 	if q.store == nil {
 		q.reply(found, r)
@@ -266,9 +268,12 @@ type geoMatch struct {
 	dist float64 // from the center, in the query's unit
 }
 
-// search returns the matches, sorted and cut to COUNT.
-func (q *geoQuery) search(z *store.ZSet) []geoMatch {
-	found := q.walk(z)
+// geoMatchBytes is the size of a geoMatch, with an allowance for the growth of its slice.
+const geoMatchBytes = 96
+
+// search returns the matches, sorted and cut to COUNT. It calls grow for each, and gives up if that returns false.
+func (q *geoQuery) search(z *store.ZSet, grow func() bool) []geoMatch {
+	found := q.walk(z, grow)
 	order := q.order
 	if order == 0 && q.count > 0 && !q.anyMatch {
 		order = 1 // COUNT without ANY implies ASC
@@ -283,7 +288,7 @@ func (q *geoQuery) search(z *store.ZSet) []geoMatch {
 }
 
 // walk collects the matches from the geohash cells that cover the area.
-func (q *geoQuery) walk(z *store.ZSet) (found []geoMatch) {
+func (q *geoQuery) walk(z *store.ZSet, grow func() bool) (found []geoMatch) {
 	for _, cell := range q.area.Scores() {
 		from := z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
 		for e := range z.Members.Ascend(from) {
@@ -295,6 +300,9 @@ func (q *geoQuery) walk(z *store.ZSet) (found []geoMatch) {
 			}
 			at := decodePoint(e.Score)
 			if meters, within := q.area.Distance(at); within {
+				if !grow() {
+					return nil
+				}
 				found = append(found, geoMatch{e, at, meters / q.unit})
 			}
 		}

@@ -82,6 +82,13 @@ func replyEntries(entries []zset.Entry, withScores bool, r command.Reply) {
 
 // storeEntries overwrites key with the sorted entries, or deletes it if there are none, and replies with their number.
 func storeEntries(tx *engine.Tx, key []byte, entries []zset.Entry, event string, r command.Reply) {
+	bytes := 0
+	for _, e := range entries {
+		bytes += store.ZSetMemberSize(len(e.Member))
+	}
+	if !tx.Reserve(bytes, r) {
+		return
+	}
 	if len(entries) > 0 {
 		tx.Set(key, store.Value{Obj: store.NewZSetOf(tx.State.Gen, entries)}, 0)
 		tx.Event(command.EventZset, event, key)

@@ -55,7 +55,7 @@ func zsetStore(syntax, since string, run engine.Executor, summary, complexity st
 		Syntax: syntax, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys:    append(engine.OneKey(command.OW|command.Update), cmdutil.CountedKeys(2, command.RO|command.Access)...),
 		Summary: summary, Complexity: complexity,
-	}, Run: run, Cost: zsetOperationCost}
+	}, Run: run, Cost: zsetOperationCost, Amplifies: true}
 }
 
 // scored is the common view of a set and a sorted set.
@@ -148,7 +148,8 @@ type mergeOptions struct{ weights, withScores, limit bool }
 
 // mergeOperation is a union, an intersection or a difference.
 type mergeOperation struct {
-	compute func(*mergeQuery) []zset.Entry
+	// compute returns the result, unsorted. It calls grow before it adds a member, and gives up if that returns false.
+	compute func(q *mergeQuery, grow func() bool) []zset.Entry
 	weights bool // WEIGHTS and AGGREGATE are accepted
 }
 
@@ -159,15 +160,32 @@ var (
 )
 
 func (op mergeOperation) reply(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if q, ok := parseMerge(tx, c, 1, mergeOptions{weights: op.weights, withScores: true}, r); ok {
-		replyEntries(op.compute(&q), q.withScores, r)
+	q, ok := parseMerge(tx, c, 1, mergeOptions{weights: op.weights, withScores: true}, r)
+	if !ok {
+		return
+	}
+	if entries, ok := op.run(tx, &q, r); ok {
+		replyEntries(entries, q.withScores, r)
 	}
 }
 
 func (op mergeOperation) store(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if q, ok := parseMerge(tx, c, 2, mergeOptions{weights: op.weights}, r); ok {
-		storeEntries(tx, c.Args[1], op.compute(&q), c.Spec.Name, r)
+	q, ok := parseMerge(tx, c, 2, mergeOptions{weights: op.weights}, r)
+	if !ok {
+		return
 	}
+	if entries, ok := op.run(tx, &q, r); ok {
+		storeEntries(tx, c.Args[1], entries, c.Spec.Name, r)
+	}
+}
+
+// resultEntryBytes is the working memory for each member of a result, in a slice and in the map of a union.
+const resultEntryBytes = 88
+
+// run returns the sorted result.
+func (op mergeOperation) run(tx *engine.Tx, q *mergeQuery, r command.Reply) (entries []zset.Entry, ok bool) {
+	entries = op.compute(q, func() bool { return tx.Borrow(resultEntryBytes, r) })
+	return sorted(entries), !tx.Refused()
 }
 
 func zintercard(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -281,7 +299,7 @@ func sorted(entries []zset.Entry) []zset.Entry {
 	return entries
 }
 
-func union(q *mergeQuery) []zset.Entry {
+func union(q *mergeQuery, grow func() bool) []zset.Entry {
 	q.sortBySize()
 	var out []zset.Entry
 	at := map[string]int{} // index of each member in out
@@ -292,15 +310,25 @@ func union(q *mergeQuery) []zset.Entry {
 				out[i].Score = q.aggregate(out[i].Score, score)
 				continue
 			}
+			if !grow() {
+				return nil
+			}
 			at[e.Member] = len(out)
 			out = append(out, zset.Entry{Member: e.Member, Score: score})
 		}
 	}
-	return sorted(out)
+	return out
 }
 
-func intersection(q *mergeQuery) []zset.Entry {
-	return sorted(slices.Collect(q.intersect()))
+func intersection(q *mergeQuery, grow func() bool) []zset.Entry {
+	var out []zset.Entry
+	for e := range q.intersect() {
+		if !grow() {
+			return nil
+		}
+		out = append(out, e)
+	}
+	return out
 }
 
 // intersect yields the intersection, unsorted.
@@ -322,16 +350,20 @@ func (q *mergeQuery) intersect() iter.Seq[zset.Entry] {
 	}
 }
 
-func difference(q *mergeQuery) []zset.Entry {
+func difference(q *mergeQuery, grow func() bool) []zset.Entry {
 	var out []zset.Entry
 	for e := range q.inputs[0].Entries() {
 		elsewhere := func(in input) bool {
 			_, exists := in.ScoreOf(e.Member)
 			return exists
 		}
-		if !slices.ContainsFunc(q.inputs[1:], elsewhere) {
-			out = append(out, e)
+		if slices.ContainsFunc(q.inputs[1:], elsewhere) {
+			continue
 		}
+		if !grow() {
+			return nil
+		}
+		out = append(out, e)
 	}
-	return sorted(out)
+	return out
 }

@@ -17,7 +17,7 @@ var zsetRangeCommands = []engine.Command{
 		Arity:  -5, Flags: command.Write | command.DenyOOM, Group: "sorted-set", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members of a sorted set in a rank, score or lexicographical range.", Complexity: complexityRange,
-	}, Run: zrangestore, CostAfter: storedCost},
+	}, Run: zrangestore, CostAfter: storedCost, Amplifies: true},
 	engine.Deprecated(group.Read("zrevrange key start:integer stop:integer [WITHSCORES]",
 		-4, "1.2.0", 0, command.Access, rangeForm{reverse: true}.reply,
 		"Returns the members of a sorted set in a range of ranks, counted from the end.", complexityRange), "6.2.0", "`ZRANGE` with `REV`"),
@@ -95,6 +95,10 @@ func zrangestore(tx *engine.Tx, c *command.Call, r command.Reply) {
 		z = store.NewZSet(tx.State.Gen)
 	}
 	from, to := q.resolve(z)
+	const entryBytes = 24
+	if !tx.Borrow(entryBytes*(to-from), r) {
+		return
+	}
 	entries := z.Range(from, to)
 	// Redis inserts the members one by one, so the destination is a listpack until the first long member.
 	if len(entries) <= store.ZSetSmallMembersMax {

@@ -4,12 +4,12 @@ import "strings"
 
 // The memory and steps charged for compiling one byte of source.
 const (
-	compileBytes = 40
+	CompileBytes = 40
 	compileSteps = 1
 )
 
 func (c *Call) compile(source, chunk string) {
-	c.st.Charge(compileBytes * len(source))
+	c.st.Charge(CompileBytes * len(source))
 	c.st.Spend(compileSteps * len(source))
 	p, err := Compile(source, chunk)
 	if err != nil {

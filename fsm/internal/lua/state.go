@@ -121,6 +121,8 @@ type State struct {
 	// MoreSteps, if set, is called whenever the steps run out. It returns additional steps, or 0 to end the run. After
 	// returning 0 it must keep returning 0.
 	MoreSteps func() int64
+	// MoreBytes, if set, is called when the memory runs out. It returns at least the missing bytes, or 0 to end the run.
+	MoreBytes func(missing int64) int64
 }
 
 // NewState starts a run with a private copy of l's globals. seed initializes math.random.
@@ -179,18 +181,32 @@ func (st *State) refill() bool {
 
 // Charge charges the bytes and steps of an allocation, and aborts the run if either is exhausted.
 func (st *State) Charge(bytes int) {
-	if st.bytes -= int64(bytes); st.bytes < 0 {
-		st.fatal(ErrBytes)
+	if st.bytes -= int64(bytes); st.bytes < 0 && !st.hasBytes(0) {
+		st.Exhaust()
 	}
-	st.Spend(allocSteps + bytes/allocStepBytes)
+	st.SpendOnCopy(bytes)
 }
 
+// SpendOnCopy charges only the steps of an allocation.
+func (st *State) SpendOnCopy(bytes int) { st.Spend(allocSteps + bytes/allocStepBytes) }
+
+// hasBytes reports whether n bytes are left, after asking for more if necessary.
+func (st *State) hasBytes(n int64) bool {
+	if st.bytes < n && st.MoreBytes != nil {
+		st.bytes += st.MoreBytes(n - st.bytes)
+	}
+	return st.bytes >= n
+}
+
+// Exhaust aborts the run for lack of memory.
+func (st *State) Exhaust() { st.fatal(ErrBytes) }
+
 // ChargeDeferred charges bytes and steps without raising an error, for callers that cannot be interrupted. It reports
-// whether anything is left; if not, the next Charge or Spend raises the error.
+// whether anything is left. If not, the caller must end the run: Spend does so only if it lacks steps.
 func (st *State) ChargeDeferred(bytes, steps int) bool {
 	st.bytes -= int64(bytes)
 	st.steps -= int64(steps + bytes/allocStepBytes)
-	return st.bytes >= 0 && (st.steps >= 0 || st.refill())
+	return st.hasBytes(0) && (st.steps >= 0 || st.refill())
 }
 
 const stringBytes = 32 // overhead per string
@@ -207,8 +223,8 @@ func (st *State) CheckStringSize(n int) {
 	switch {
 	case n > st.limits.StringBytes:
 		st.throw(String(st.cur.where() + "string is too long"))
-	case int64(n) > st.bytes:
-		st.fatal(ErrBytes)
+	case !st.hasBytes(int64(n)):
+		st.Exhaust()
 	}
 }
 

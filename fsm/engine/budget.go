@@ -1,0 +1,171 @@
+package engine
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+)
+
+// budget bounds the memory that the calls of a Tx take (docs/adr/0041). In an entry it decides outcomes, so every
+// number that enters it must be a function of the replicated state: an estimate from lengths and counts, never a
+// capacity or a representation. Changing an estimate requires a new cluster level.
+type budget struct {
+	// limit bounds the data plus the three amounts below. It is 0 if there is none.
+	limit int64
+	// borrowed lasts until the current call ends, pinned until the current script does, and held until the unit does.
+	borrowed, pinned, held int64
+	refused                bool // the current call has been refused
+	// readers is nil in an entry. Otherwise it sums up what concurrent reads take, of which posted is this one's part.
+	readers *atomic.Int64
+	posted  int64
+}
+
+const (
+	// workingShare is the fraction of the limit that is available as working memory however large the data are, so
+	// that reads, and scripts that remove data, work when memory is full.
+	workingShare = 8
+	// postBytesMin keeps small reads from contending for the counter that they share.
+	postBytesMin = 64 << 10
+	// ArgBytes is the overhead that an argument is assumed to have once it is stored.
+	ArgBytes = 64
+)
+
+// LimitMemory bounds the data plus what the calls of tx allocate. A Tx begins without a limit, which suits commands that
+// another server has already acknowledged. Concurrent reads pass a common counter as readers, and an entry passes nil.
+func (tx *Tx) LimitMemory(bytes int64, readers *atomic.Int64) {
+	tx.budget.limit, tx.budget.readers = bytes, readers
+}
+
+// Limited reports whether there is a memory limit.
+func (tx *Tx) Limited() bool { return tx.budget.limit != 0 }
+
+// Room returns the number of bytes by which the data may grow. It is negative if they are over the limit.
+func (tx *Tx) Room() int64 {
+	if !tx.Limited() {
+		return math.MaxInt64
+	}
+	s := tx.State
+	return tx.budget.limit - s.DBs[0].Total.Bytes - s.Blocked.bytes - s.Undo.retained() - tx.budget.working()
+}
+
+// working returns the memory in use besides the data.
+func (b *budget) working() int64 {
+	n := b.borrowed + b.pinned + b.held
+	if b.readers != nil {
+		n += b.readers.Load() - b.posted
+	}
+	return n
+}
+
+// canBorrow reports whether that much more working memory is available.
+func (tx *Tx) canBorrow(bytes int64) bool {
+	b := &tx.budget
+	return b.working()+bytes <= b.limit/workingShare || bytes <= tx.Room()
+}
+
+// post tells the other reads what this one takes.
+func (b *budget) post() {
+	if b.readers == nil {
+		return
+	}
+	if n := b.borrowed + b.pinned; n < b.posted || n >= b.posted+postBytesMin {
+		b.readers.Add(n - b.posted)
+		b.posted = n
+	}
+}
+
+// Reserve charges for bytes by which the current call is about to grow the data. If they do not fit, it replies with an
+// OOM error and returns false. The executor must call it before it allocates them, and before it changes anything.
+func (tx *Tx) Reserve(bytes int, r command.Reply) bool {
+	return !tx.Limited() || bytes <= 0 || tx.charge(int64(bytes), int64(bytes) <= tx.Room(), r)
+}
+
+// Borrow is like Reserve, for memory that is garbage once the call has ended.
+func (tx *Tx) Borrow(bytes int, r command.Reply) bool {
+	return !tx.Limited() || tx.charge(int64(bytes), tx.canBorrow(int64(bytes)), r)
+}
+
+func (tx *Tx) charge(bytes int64, fits bool, r command.Reply) bool {
+	if !fits {
+		tx.Refuse(r)
+		return false
+	}
+	tx.budget.borrowed += bytes
+	tx.budget.post()
+	return true
+}
+
+// LimitPayload keeps a reader from decoding a value that does not fit. A value is in memory twice while it is decoded.
+func (tx *Tx) LimitPayload(in *rdb.Reader) {
+	if tx.Limited() {
+		in.LimitValues(int(max(tx.Room()/2, 1)))
+	}
+}
+
+// Refuse answers the current call with an OOM error because it does not fit into the budget.
+func (tx *Tx) Refuse(r command.Reply) {
+	tx.budget.refused = true
+	r.Error(command.ErrOOM)
+}
+
+// Refused reports whether the latest call did not fit into the budget.
+func (tx *Tx) Refused() bool { return tx.budget.refused }
+
+// EndCall releases what the current call has reserved or borrowed. What it has stored counts as data from now on.
+func (tx *Tx) EndCall() {
+	if b := &tx.budget; b.borrowed != 0 {
+		b.borrowed = 0
+		b.post()
+	}
+}
+
+// Pin charges for a script's own memory, which lasts until Unpin. It reports whether the bytes are available.
+func (tx *Tx) Pin(bytes int64) bool {
+	if !tx.canBorrow(bytes) {
+		return false
+	}
+	tx.budget.pinned += bytes
+	tx.budget.post()
+	return true
+}
+
+// Unpin releases everything that Pin has charged for.
+func (tx *Tx) Unpin() {
+	tx.budget.pinned = 0
+	tx.budget.post()
+}
+
+// Hold charges for the events of a script's call, which are queued until EndUnit. It reports whether the bytes are
+// available. They are charged on every node, whether or not anybody listens there.
+func (tx *Tx) Hold(bytes int) bool {
+	if !tx.Limited() {
+		return true
+	}
+	fits := tx.canBorrow(int64(bytes))
+	if fits {
+		tx.budget.held += int64(bytes)
+	}
+	return fits
+}
+
+// heldBytesMax is how much of the events of a unit may wait for the end of the entry.
+const heldBytesMax = 1 << 10
+
+// EndUnit releases what Hold has charged for.
+func (tx *Tx) EndUnit() {
+	if tx.budget.held > heldBytesMax {
+		tx.State.DeliverEvents()
+	}
+	tx.budget.held = 0
+}
+
+// StoredBytes estimates what the arguments of a call take once they are stored.
+func StoredBytes(args [][]byte) int64 {
+	n := ArgBytes * len(args)
+	for _, a := range args {
+		n += len(a)
+	}
+	return int64(n)
+}
