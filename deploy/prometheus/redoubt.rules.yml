@@ -63,6 +63,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "one in a hundred log writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer"
+      - alert: RedoubtOldCopy
+        expr: redoubt_old_copy == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} was started from an old copy of its data; see redoubt cluster status"
       - alert: RedoubtDiskFull
         expr: redoubt_disk_short == 1
         labels: {severity: critical}

@@ -86,6 +86,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.DiskLow {
 		s += ",disk full"
 	}
+	if m.OldCopy != "" {
+		s += ",old copy"
+	}
 	if len(m.Diverged) > 0 {
 		s += ",DIFFERS from " + strings.Join(m.Diverged, "+")
 	}

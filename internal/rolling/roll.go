@@ -143,7 +143,7 @@ func rollOrder(st *cluster.ClusterStatus) []string {
 func unhealthyReason(st *cluster.ClusterStatus) string {
 	for _, m := range st.Members {
 		serves := m.State == "leader" || m.State == "follower"
-		if !serves || m.DiskLow || !m.Voter && !m.Standby || m.Lag > rollLagMax {
+		if !serves || m.DiskLow || m.OldCopy != "" || !m.Voter && !m.Standby || m.Lag > rollLagMax {
 			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, admin.StateText(m), cmp.Or(strings.Join(m.Problems, "; "), fmt.Sprintf("%d entries behind", m.Lag)))
 		}
 	}

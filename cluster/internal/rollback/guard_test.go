@@ -1,0 +1,139 @@
+package rollback
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	three  = []string{"a", "b", "c"}
+	ownLog = Log{Term: 4, Last: Position{4, 100}, Voters: three, Members: three}
+	intact = Progress{Instance: "i", Epoch: 7, Term: 4, Index: 100}
+)
+
+func start(oldCopy bool) *Guard {
+	return New(Config{
+		ID: "a", Instance: "i", Saved: State{Epoch: 7}, Log: ownLog, OldCopy: oldCopy, ElectionTimeout: time.Second,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+}
+
+func remembers(p Progress) Report { return Report{Log: ownLog, Progress: map[string]Progress{"a": p}} }
+
+func save(g *Guard) {
+	s, _, _ := g.State()
+	g.Saved(s)
+}
+
+func TestEvidence(t *testing.T) {
+	for want, p := range map[string]Progress{
+		"at entry 101": {"i", 7, 4, 101},
+		"in term 5":    {"i", 7, 5, 90},
+		"a start":      {"i", 8, 4, 90},
+	} {
+		g := start(false)
+		grown := ownLog
+		grown.Term, grown.Last = 9, Position{9, 500} // Entries that came since the start are no excuse.
+		if g.Observe("b", remembers(p), grown); !strings.Contains(g.Behind(), want) {
+			t.Errorf("%+v: %q, want %q", p, g.Behind(), want)
+		}
+	}
+	for _, p := range []Progress{intact, {}, {"other", 9, 9, 900}, {"i", 6, 9, 900}} {
+		g := start(false)
+		g.Observe("b", remembers(p), ownLog)
+		if g.Unsupported("c"); !g.Trusted() {
+			t.Errorf("%+v: %q", p, g.Behind())
+		}
+	}
+}
+
+// A virtual machine that is put back with its memory does not start again.
+func TestRunningNodeGoesBack(t *testing.T) {
+	g := start(false)
+	g.Unsupported("b")
+	g.Unsupported("c")
+	if _, told := g.Report(ownLog).Progress["a"]; told {
+		t.Fatal("the node tells of an epoch that a crash would lose")
+	}
+	save(g)
+	p := g.Report(ownLog).Progress["a"]
+	p.Index = ownLog.Last.Index + 1
+	if g.Observe("b", remembers(p), ownLog); g.MayFollow("b", 4) {
+		t.Error("it still acknowledges entries")
+	}
+}
+
+func TestUncheckedNodeWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ballot := start(false), Ballot{Term: 5, Last: ownLog.Last}
+		if g.Observe("b", remembers(intact), ownLog); g.MayFollow("b", 4) {
+			t.Error("it follows before it has tried all members")
+		}
+		if g.Failed("c", true); !g.MayFollow("b", 4) || g.MayFollow("c", 4) {
+			t.Error("it must follow exactly the member that it has heard")
+		}
+		if time.Sleep(time.Second); g.MayVote("b", ballot) {
+			t.Error("it votes while a voter is starting")
+		}
+		if time.Sleep(startingPatience * time.Second); !g.MayVote("b", ballot) {
+			t.Error("it waits for ever")
+		}
+	})
+}
+
+func TestRollCall(t *testing.T) {
+	g, best := start(true), Log{Term: 6, Last: Position{5, 120}, Voters: three}
+	g.Observe("b", Report{Log: best, Progress: map[string]Progress{"c": {Epoch: 1, Index: 150}}}, ownLog)
+	if save(g); g.MayVote("b", Ballot{Term: 7, Last: best.Last}) || g.MayFollow("b", 6) {
+		t.Error("it takes part before all voters have reported")
+	}
+	g.Observe("c", Report{Log: ownLog, Behind: true}, ownLog)
+	for b, want := range map[Ballot]bool{
+		{Term: 7, Last: best.Last}: true, {Term: 7, Last: ownLog.Last}: false, {Term: 6, Last: best.Last}: false,
+	} {
+		if g.MayVote("b", b) != want {
+			t.Errorf("%+v: want %t", b, want)
+		}
+	}
+	if g.MayFollow("c", 5) || !g.MayFollow("b", 6) {
+		t.Error("it must follow only a leader of the highest term")
+	}
+	if got := g.Notice(); !strings.Contains(got, "2 of 3") || !strings.Contains(got, "up to entry 150, are lost") {
+		t.Errorf("notice: %q", got)
+	}
+}
+
+// A confirmation that this node took part in is worthless once the node turns out to be behind.
+func TestEvidenceDuringRecovery(t *testing.T) {
+	g := start(false)
+	g.Recover(func() (Position, bool) { return Position{4, 100}, true }, func(uint64) bool {
+		g.Observe("b", remembers(Progress{"i", 7, 4, 101}), ownLog)
+		return true
+	})
+	if save(g); g.Trusted() || g.MayFollow("b", 4) {
+		t.Error("it has recovered")
+	}
+}
+
+func TestHistory(t *testing.T) {
+	var h History
+	for term := range uint64(termsMax + 10) {
+		h.Note(Position{term + 1, 100 * (term + 1)})
+		h.Note(Position{term + 1, 100*(term+1) + 50})
+	}
+	if got := len(h.Terms()); got != termsMax {
+		t.Errorf("%d terms", got)
+	}
+	known := Mark{Position{20, 2010}, 1}
+	for m, want := range map[Mark]bool{
+		{}: false, known: false, {Position: known.Position}: false, {Position: Position{21, 2060}}: false,
+		{known.Position, 2}: true, {Position: Position{20, 2100}}: true, {Position: Position{22, 2100}}: true,
+	} {
+		if h.Contradicts(m, known, Mark{}) != want {
+			t.Errorf("%+v: want %t", m, want)
+		}
+	}
+}
