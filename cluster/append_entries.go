@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +19,9 @@ func (t guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 	if transport.IsHeartbeat(args) {
 		return t.heartbeat(id, target, args, resp)
 	}
-	limitAppend(args, t.logs)
+	if err := limitAppend(args, t.logs); err != nil {
+		return err
+	}
 	return t.peerTransport.AppendEntries(id, target, args, resp)
 }
 
@@ -37,19 +38,14 @@ func (t guardedTransport) AppendEntriesPipeline(id raft.ServerID, target raft.Se
 // and 32 entries of the maximum size would exceed any timeout.
 const messageBytesMax = 8 << 20
 
-// limitAppend caps an outgoing message's commit index at what is durable here, and its entries at messageBytesMax. Raft
-// resumes after the last entry that was actually sent.
-func limitAppend(req *raft.AppendEntriesRequest, logs *logtail.Log) {
+// limitAppend caps an outgoing message's commit index at what is durable here, and its entries at messageBytesMax,
+// whose data it fills in. Raft resumes after the last entry that was actually sent.
+func limitAppend(req *raft.AppendEntriesRequest, logs *logtail.Log) (err error) {
 	if req.LeaderCommitIndex != 0 { // a heartbeat must not wait for the log's lock
 		req.LeaderCommitIndex = logs.Durable(req.LeaderCommitIndex)
 	}
-	bytes := 0
-	for i, l := range req.Entries {
-		if bytes += len(l.Data); bytes > messageBytesMax && i > 0 {
-			req.Entries = slices.Delete(req.Entries, i, len(req.Entries))
-			return
-		}
-	}
+	req.Entries, err = logs.Fill(req.Entries, messageBytesMax)
+	return err
 }
 
 // pipelines tracks Raft's open pipelines, so that followers can be sent the commit index while Raft has nothing to
@@ -136,7 +132,9 @@ type pipeline struct {
 
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	limitAppend(req, p.logs)
+	if err := limitAppend(req, p.logs); err != nil {
+		return nil, err
+	}
 	f, err := p.send(req, resp)
 	p.idle.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
 	if p.idle.Load() {

@@ -49,17 +49,30 @@ func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for done := 0; done < len(logs); {
-		n, err := a.awaitDurable(logs[done:])
+		next, err := a.nextEntries(logs[done:])
 		if err != nil {
 			for i := range out[done:] {
 				out[done+i] = err
 			}
 			break
 		}
-		a.applyAll(logs[done : done+n])
-		done += n
+		a.applyAll(next)
+		done += len(next)
 	}
 	return out
+}
+
+// nextEntries returns the first few of the committed entries, with their data, once they may be applied.
+func (a *applier) nextEntries(logs []*raft.Log) ([]*raft.Log, error) {
+	n, err := a.awaitDurable(logs)
+	if err != nil {
+		return nil, err
+	}
+	if logs, err = a.n.logs.Fill(logs[:n], messageBytesMax); err != nil {
+		a.fail(err)
+		a.n.logFailed(err)
+	}
+	return logs, err
 }
 
 // applyAll applies durable entries under a single hold of the machine's lock, then completes their proposals.
@@ -205,7 +218,13 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	r := restoreReader{Reader: rc, n: a.n}
 	if err := a.m.Restore(&r); err != nil {
-		return fmt.Errorf("restore snapshot: %w", err)
+		err = fmt.Errorf("restore snapshot: %w", err)
+		if a.m.Loading() { // The old keys have made room, so only a restart can bring them back.
+			if a.fail(err); !a.n.isStopping() {
+				a.n.fatal(fmt.Errorf("%w: %w", command.ErrFailed, err))
+			}
+		}
+		return err
 	}
 	a.n.disk.snapshot.record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())

@@ -90,7 +90,9 @@ func (c *consistencyChecker) run() {
 			if c.n.isStopping() { // the digest may be incomplete
 				return
 			}
-			c.broadcast(digest{s.Index(), sum})
+			if sum != "" { // Otherwise the data were replaced meanwhile.
+				c.broadcast(digest{s.Index(), sum})
+			}
 		case <-c.n.closing:
 			return
 		}

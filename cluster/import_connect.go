@@ -30,6 +30,9 @@ func (n *Node) openSource(ctx context.Context, from fsm.ImportSource) (*redislin
 		err = n.checkNotOwnReplica(l)
 	}
 	if err == nil {
+		err = n.checkSourceSize(l)
+	}
+	if err == nil {
 		err = l.RequestFullSync()
 	}
 	if err != nil {
@@ -37,6 +40,29 @@ func (n *Node) openSource(ctx context.Context, from fsm.ImportSource) (*redislin
 	}
 	l.CloseWith(context.Background())
 	return l, nil
+}
+
+// checkSourceSize refuses a source whose data do not fit. They take about as much here as there.
+func (n *Node) checkSourceSize(l *redislink.Link) error {
+	if n.MemoryLimit() == 0 {
+		return nil
+	}
+	info, err := l.Do("INFO", "memory")
+	if errors.As(err, new(redislink.ReplyError)) {
+		return nil // The user may run PSYNC but not INFO. checkImportCapacity still applies.
+	}
+	if err != nil {
+		return err
+	}
+	return n.CheckCapacity("its data", redislink.DataBytes(info))
+}
+
+// checkImportCapacity blocks an import that has filled the nodes. It can neither evict keys nor refuse a write.
+func (n *Node) checkImportCapacity() error {
+	if err := n.CheckCapacity("the data imported so far", n.machine.Memory()); err != nil {
+		return fmt.Errorf("%w: %w. Give the nodes more memory, or abort the import (redoubt import --stop)", errBlocked, err)
+	}
+	return nil
 }
 
 // checkNotOwnReplica refuses a Redis that replicates this cluster, as Sentinels arrange for a former source. The import

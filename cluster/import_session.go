@@ -70,6 +70,9 @@ func (im *importer) runSession(l *leaderTerm) error {
 	if s == nil {
 		return nil
 	}
+	if err := im.n.checkImportCapacity(); err != nil { // The source need not dump its data again in vain.
+		return err
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	im.n.spawn(func() {
@@ -281,6 +284,11 @@ func (s *importSession) addCommand(args [][]byte, c *redisimport.CommandReader) 
 
 // apply logs the buffered commands together with the resulting stream position. It waits while the disk is full.
 func (s *importSession) apply(p fsm.ImportPosition, flush, end bool) error {
+	if s.units.Calls > 0 {
+		if err := s.n.checkImportCapacity(); err != nil {
+			return err
+		}
+	}
 	for s.n.disk.awaitCredit(len(s.units.Body)) != nil {
 		if !s.n.sleep(context.Background(), importRetry) || !s.n.Leading() {
 			return command.ErrNotLeader

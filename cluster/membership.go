@@ -143,6 +143,9 @@ func (n *Node) addNonvoter(ctx context.Context, m fsm.Member) error {
 	if known && old.Instance != m.Instance {
 		return fmt.Errorf("%w: node %s is a member with other data; remove it first (redoubt cluster remove %s), then join again", ErrRefusedOp, m.ID, m.ID)
 	}
+	if err := n.checkMemberCapacity(m, n.machine.Memory()); err != nil && !known {
+		return fmt.Errorf("%w: %w", ErrRefusedOp, err)
+	}
 	if err := n.takeAddress(ctx, m); err != nil {
 		return err
 	}

@@ -131,6 +131,7 @@ func Open(cfg Config) (*Node, error) {
 	n.promise.start = time.Now()
 	n.detector = newFailureDetector(n)
 	n.machine.SetMaxLevel(cfg.Level)
+	n.machine.SetResources(cfg.resources())
 	n.applier = newApplier(n, n.machine)
 	n.proposer = newProposer(n)
 	n.blocked = newBlockedCalls(n)
@@ -214,7 +215,7 @@ func (n *Node) startRaft() (err error) {
 	guarded := guardedTransport{logs: n.logs, pipelines: n.pipelines, peerTransport: n.cfg.Transport.(peerTransport), n: n}
 	n.rpcFilter = n.newRPCFilter(guarded.peerTransport.Consumer())
 	stable, snapshots := bootstrapStable{s.Stable(), &n.bootstrapping}, trackedSnapshots{s.Snapshots(), &n.snapshotAt}
-	n.raft, err = raft.NewRaft(rc, n.applier, n.logs, stable, snapshots, guarded)
+	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), stable, snapshots, guarded)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -14,9 +15,9 @@ import (
 const (
 	// RestorePartBytesMax limits the part of a backup that one entry carries. Larger entries delay heartbeats.
 	RestorePartBytesMax = 256 << 10
-	// RestoreBytesMax limits the size of a backup, all of which is held in memory until it replaces the data.
+	// RestoreBytesMax limits the size of a backup.
 	RestoreBytesMax = 1 << 40
-	// restoreIdleTimeout is how long a restore may be idle before the leader drops it. It takes memory, and its client
+	// restoreIdleTimeout is how long a restore may be idle before the leader drops it. It takes space, and its client
 	// may be gone.
 	restoreIdleTimeout = 2 * time.Minute
 	// backupsMax limits concurrent backups, each of which retains the values overwritten since it began.
@@ -91,15 +92,7 @@ func (n *Node) Restore(s fsm.RestoreStep, part []byte) (command.Outcome, error) 
 	case s.Bytes > RestoreBytesMax:
 		return command.Refused, fmt.Errorf("a backup of %d bytes exceeds the maximum of %d", s.Bytes, int64(RestoreBytesMax))
 	case s.Op != fsm.RestoreDrop:
-		if err := n.machine.CheckRestore(); err != nil {
-			return command.Refused, err
-		}
-		if err := n.disk.awaitCredit(len(part)); err != nil {
-			return command.Refused, err
-		}
-	}
-	if s.Op == fsm.RestoreEnd {
-		if err := n.machine.LoadBackup(s.ID); err != nil { // never log an entry that cannot be applied
+		if err := n.admitRestore(s, len(part)); err != nil {
 			return command.Refused, err
 		}
 	}
@@ -116,18 +109,51 @@ func (n *Node) Restore(s fsm.RestoreStep, part []byte) (command.Outcome, error) 
 	return command.Applied, nil
 }
 
+// restoreCopies is how often a part is on a node's disk: in the log, and in the scratch file where it waits.
+const restoreCopies = 2
+
+// admitRestore returns why a step must not be logged.
+func (n *Node) admitRestore(s fsm.RestoreStep, partBytes int) error {
+	if err := n.machine.CheckRestore(); err != nil {
+		return err
+	}
+	if err := n.disk.awaitCredit(restoreCopies * partBytes); err != nil {
+		return err
+	}
+	switch s.Op {
+	case fsm.RestoreBegin:
+		if free := int64(n.disk.free.Load()); free > 0 && free < restoreCopies*s.Bytes {
+			return fmt.Errorf("a backup of %s needs %s on each node's disk, and the leader has %s free",
+				mib(s.Bytes), mib(restoreCopies*s.Bytes), mib(free))
+		}
+		return n.checkBackupCapacity(s.Bytes) // The keys take about as much as the file, or more.
+	case fsm.RestoreEnd:
+		return n.prepareBackup(s.ID) // never log an entry that cannot be applied
+	}
+	return nil
+}
+
+// prepareBackup decodes a complete backup, and checks that all members can hold it.
+func (n *Node) prepareBackup(id uint64) error {
+	memory, err := n.machine.PrepareBackup(id)
+	if err != nil {
+		return err
+	}
+	return n.checkBackupCapacity(memory)
+}
+
 // restoreHeadBytes is an upper bound on the size of a step without its part.
 const restoreHeadBytes = 256
 
-// advanceRestore runs periodically on every node. It loads a completely received backup in advance, so that the final
+// advanceRestore runs periodically on every node. It prepares a completely received backup, so that the final
 // entry applies quickly. The leader also drops an abandoned restore.
 func (n *Node) advanceRestore() {
 	current, _ := n.machine.Restoring()
-	if current == nil {
+	if current == nil || n.machine.Loading() {
 		return
 	}
 	if current.Received == current.Bytes && n.restores.begin(current.ID) {
-		n.spawn(func() { n.restores.end(current.ID, n.machine.LoadBackup(current.ID), n.LogTime()) })
+		n.spawn(func() { n.restores.end(current.ID, n.prepareBackup(current.ID), n.LogTime()) })
 	}
 	if n.Leading() && n.restores.abandoned(current, n.LogTime()) {
 		n.log.Warn("dropping an abandoned restore; the data are unchanged", "restore", current.ID)
@@ -148,7 +174,11 @@ func (r *restoreLoader) begin(id uint64) bool {
 func (r *restoreLoader) end(id uint64, err error, at int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.id == id {
+	switch {
+	case r.id != id:
+	case errors.Is(err, fsm.ErrNotRestoring): // A snapshot has interrupted it, and may hold the same restore.
+		r.id = 0
+	default:
 		r.loaded, r.problem, r.ended = err == nil, err, at
 	}
 }

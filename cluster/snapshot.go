@@ -49,6 +49,12 @@ func (z *snapshotSizes) newest() (size int64, logged uint64) {
 	return z.size, z.logged
 }
 
+func (z *snapshotSizes) newestMemory() int64 {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	return z.memory
+}
+
 func (z *snapshotSizes) record(size, memory int64, logged uint64) {
 	z.mu.Lock()
 	defer z.mu.Unlock()

@@ -15,8 +15,20 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// SlotBacklogBytesMax is the backlog at which an export fails.
+// SlotBacklogBytesMax is the backlog at which an export fails, unless the node's memory limit asks for less.
 const SlotBacklogBytesMax = 512 << 20
+
+// slotBacklogShare is the inverse of the share of a memory limit that a backlog may take. The values that its writes
+// have replaced stay in the copy, and take about as much again.
+const slotBacklogShare = 8
+
+// SlotBacklogLimit returns the backlog at which an export of this node fails. It takes no lock.
+func (m *Machine) SlotBacklogLimit() int {
+	if limit := m.resources.MemoryLimit; limit > 0 {
+		return int(min(limit/slotBacklogShare, SlotBacklogBytesMax))
+	}
+	return SlotBacklogBytesMax
+}
 
 // exportsMax limits the open exports, each of which holds a snapshot and a backlog.
 const exportsMax = 8
@@ -73,7 +85,7 @@ func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 	}
 	e := &SlotExport{
 		m: m, move: move, level: m.core.Level, keys: slotdata.NewCopy(&m.core, move.Slots),
-		journal: slotdata.Journal{Slots: move.Slots, BytesMax: SlotBacklogBytesMax},
+		journal: slotdata.Journal{Slots: move.Slots, BytesMax: m.SlotBacklogLimit()},
 	}
 	e.pull, e.stop = iter.Pull(e.produce)
 	m.exports, m.core.Journals = append(m.exports, e), append(m.core.Journals, &e.journal)

@@ -35,6 +35,13 @@ func (s *stagedRecords) write(w *rdb.Writer) {
 	}
 }
 
+// StagedBytes returns the size of the pieces of a move that wait for their last one.
+func (m *Machine) StagedBytes() int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.staged.bytes
+}
+
 // importBatch applies the data of a batch to the hidden keys of the move.
 func (m *Machine) importBatch(move *slots.Move, data []byte) error {
 	if len(data) == 0 {

@@ -20,6 +20,12 @@ type Backups interface {
 	Restoring() RestoreInfo
 }
 
+// restoreChecker is optionally implemented by a Backend.
+type restoreChecker interface {
+	// CheckRestoreMemory returns why a backup whose keys take the given memory cannot be restored.
+	CheckRestoreMemory(memory int64, dropFirst bool) error
+}
+
 // RestoreInfo is the JSON reply of REDOUBT RESTORE STATUS.
 type RestoreInfo struct {
 	// ID identifies the current restore, or is 0 if there is none. Bytes is the size of its file.
@@ -31,6 +37,8 @@ type RestoreInfo struct {
 	Problem string `json:"problem,omitempty"`
 	// Restored is the ID of the last restore that has taken effect.
 	Restored uint64 `json:"restored"`
+	// MemoryLimit is that of the smallest member, if one is known. REDOUBT RESTORE CHECK is then available.
+	MemoryLimit int64 `json:"memory_limit,omitempty"`
 }
 
 var backupCommands = []entry{
@@ -38,7 +46,7 @@ var backupCommands = []entry{
 		"Streams a backup of this node's data as a series of strings. An empty one marks the end.").
 		withComplexity("O(N) for N keys"),
 	newEntry("cluster", "redoubt|restore (BEGIN id:integer bytes:integer | PART id:integer offset data | "+
-		"END id:integer | DROP id:integer | STATUS)",
+		"END id:integer | DROP id:integer | STATUS | CHECK memory:integer [DROPFIRST])",
 		-3, command.Admin|command.NoScript|command.NoMulti|command.SkipSlowlog, "0.1.0", restoreBackup,
 		"Uploads a backup in parts, and then replaces the data with it.").
 		withComplexity("O(N) for N bytes"),
@@ -90,11 +98,18 @@ func (s *backupSender) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// restoreBackup is REDOUBT RESTORE BEGIN id bytes | PART id offset data | END id | DROP id | STATUS.
+// restoreBackup is REDOUBT RESTORE.
 func restoreBackup(c *conn, args [][]byte) {
 	step, b := strings.ToLower(string(args[2])), c.srv.backend
-	if step == "status" && len(args) == 3 {
+	switch {
+	case b.Leading() && b.Loading() && !b.Importing(): // The last step is being applied.
+		c.w.Error(errLoading)
+		return
+	case step == "status" && len(args) == 3:
 		restoreStatus(c)
+		return
+	case step == "check":
+		checkRestore(c, args[3:])
 		return
 	}
 	want, known := map[string]int{"begin": 5, "part": 6, "end": 4, "drop": 4}[step]
@@ -124,6 +139,27 @@ func restoreBackup(c *conn, args [][]byte) {
 	default:
 		c.w.Error(text)
 	}
+}
+
+// checkRestore is REDOUBT RESTORE CHECK memory [DROPFIRST]. It changes nothing.
+func checkRestore(c *conn, args [][]byte) {
+	dropFirst := len(args) == 2 && strings.EqualFold(string(args[1]), "dropfirst")
+	if len(args) != 1 && !dropFirst {
+		c.w.Error(command.ErrSyntax)
+		return
+	}
+	memory, ok := command.ParseInt(args[0])
+	if !ok || memory < 0 {
+		c.w.Error(command.ErrNotInteger)
+		return
+	}
+	if b, ok := c.srv.backend.(restoreChecker); ok {
+		if err := b.CheckRestoreMemory(memory, dropFirst); err != nil {
+			c.w.Error("ERR " + err.Error())
+			return
+		}
+	}
+	c.w.Simple("OK")
 }
 
 // restoreStatus is a linearizable read, so a step that it does not show has not been applied and never will be.

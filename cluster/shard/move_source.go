@@ -93,6 +93,7 @@ func (v *mover) exportFor(req *pullRequest) (*export, error) {
 		return nil, err
 	}
 	e := &export{id: rand.Uint64(), move: req.Move, batches: batches}
+	e.throttle.backlogMax = v.m.machine.SlotBacklogLimit()
 	e.idle = time.AfterFunc(exportIdleMax, func() { v.closeExports(func(other *export) bool { return other == e }) })
 	v.exports[req.Move.Target] = e
 	return e, nil
@@ -112,6 +113,11 @@ func (v *mover) advance(e *export) error {
 		return err
 	}
 	e.last = pullResponse{Export: e.id, Batch: batch, data: data}
+	if batch.Seq == 1 {
+		for _, u := range v.m.machine.SlotUsage(e.move.Slots) {
+			e.last.Memory += u.Bytes
+		}
+	}
 	if e.throttle.update(time.Now(), batch, e.batches.Backlog()) {
 		v.mu.Lock()
 		v.publishThrottled()

@@ -37,6 +37,8 @@ type pullResponse struct {
 	Batch  slots.Batch `json:"batch"`
 	// Refusal is a permanent error, which the target does not retry.
 	Refusal string `json:"refusal,omitempty"`
+	// Memory is the size of the slots' keys. Only the first batch has it, and older versions omit it.
+	Memory int64 `json:"memory,omitempty"`
 	// Time is the source's log time when it responded, and asked the target's when it sent the request.
 	Time  int64 `json:"time_ms,omitempty"`
 	asked int64
@@ -82,8 +84,8 @@ func (v *mover) receive(ctx context.Context, move *slots.Move) (slots.Batch, err
 }
 
 func (v *mover) store(move *slots.Move, r pullResponse) error {
-	if v.m.node.OutOfMemory() && len(r.data) > 0 && !r.Batch.Final() {
-		return errOutOfMemory
+	if err := v.checkMemory(&r); err != nil {
+		return err
 	}
 	if err := checkTime(&r, v.m.node.UpcomingLogTime()); err != nil {
 		return err
@@ -95,6 +97,23 @@ func (v *mover) store(move *slots.Move, r pullResponse) error {
 		return errMoveEnded
 	}
 	return nil
+}
+
+// checkMemory refuses a move whose keys do not fit: at its first batch, or later if the data of either side have grown.
+func (v *mover) checkMemory(r *pullResponse) error {
+	if len(r.data) == 0 || r.Batch.Final() {
+		return nil
+	}
+	if v.m.node.OutOfMemory() {
+		return errOutOfMemory
+	}
+	// Staged pieces are in memory twice while they are joined.
+	arriving := max(r.Memory, 2*int64(v.m.machine.StagedBytes()+len(r.data)))
+	err := v.m.node.CheckCapacity("the target's data with the slots", v.m.machine.Memory()+arriving)
+	if err != nil && v.m.machine.NeedsSweep() {
+		return errors.New("the target has no room until it has deleted the keys of an earlier move")
+	}
+	return err
 }
 
 // pull fetches the batch that follows previous.

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -15,11 +14,9 @@ const (
 	// overflow, so that one garbage collection at the target does not start the throttling.
 	longWindow           = 3 * time.Second
 	longWindowBacklogMin = 1 << 20
-	longWindowBacklogMax = copyBacklogMax
-	// copyBacklogMax is the backlog from which writes are slowed during the copy, when none of it is sent yet. They may
-	// then use the remaining space at a rate that would fill it in copyHorizon, so they never quite do.
-	copyBacklogMax = fsm.SlotBacklogBytesMax / 2
-	copyHorizon    = 30 * time.Second
+	// During the copy none of the backlog is sent yet. Once it is half full, writes may use the remaining space at a
+	// rate that would fill it in copyHorizon, so they never quite do.
+	copyHorizon = 30 * time.Second
 	// writeDelayMax keeps a slowed write below the timeouts of client libraries.
 	writeDelayMax = time.Second
 	rateMin       = 1
@@ -27,6 +24,8 @@ const (
 
 // throttle slows the writes to moving slots if the target would otherwise never catch up.
 type throttle struct {
+	backlogMax int // at which the export fails
+
 	mu   sync.Mutex
 	rate float64   // in bytes a second; 0 means no limit
 	next time.Time // the next free turn
@@ -46,11 +45,11 @@ func (t *throttle) update(now time.Time, b slots.Batch, backlog int) (toggled bo
 	case b.Final():
 		t.rate = 0
 	case !b.Synced || t.since.IsZero():
-		if t.rate = 0; backlog > copyBacklogMax {
-			t.rate = max(rateMin, float64(fsm.SlotBacklogBytesMax-backlog)/copyHorizon.Seconds())
+		if t.rate = 0; backlog > t.backlogMax/2 {
+			t.rate = max(rateMin, float64(t.backlogMax-backlog)/copyHorizon.Seconds())
 		}
 	case window < throttleWindow,
-		window < longWindow && !wasOn && backlog > longWindowBacklogMin && backlog < longWindowBacklogMax:
+		window < longWindow && !wasOn && backlog > longWindowBacklogMin && backlog < t.backlogMax/2:
 		return false
 	default:
 		sent := float64(b.Bytes - t.sent)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -18,7 +19,7 @@ func TestThrottleLetsTheTargetCatchUp(t *testing.T) {
 		"much faster":           {50, 100, true},
 		"scripts":               {5, 2000, true},
 	} {
-		var th throttle
+		th := throttle{backlogMax: fsm.SlotBacklogBytesMax}
 		now, backlog, batch := time.Unix(1, 0), 1_000_000, slots.Batch{Synced: true}
 		clientFree := now
 		for ; backlog > 0; now = now.Add(time.Millisecond) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/tick"
 )
@@ -161,7 +162,7 @@ func (v *mover) run(ctx context.Context, migration string, move *slots.Move) err
 		return nil
 	}
 	log.Warn("a move of slots was interrupted", "err", err)
-	if errors.Is(err, errOutOfMemory) || errors.Is(err, errTimeAhead) {
+	if errors.Is(err, errOutOfMemory) || errors.Is(err, cluster.ErrNoMemory) || errors.Is(err, errTimeAhead) {
 		_ = v.fail(migration, err)
 	}
 	_ = v.abandon(move, err) // If this fails, the next call of migrate or the next leader does it.

@@ -70,8 +70,11 @@ others may join before or after the restore.
 
 The file is verified first. If the cluster holds data, the command asks for confirmation unless --yes is
 given. Clients keep using the old data during the upload, and then all nodes switch atomically. A failure
-before the switch leaves the data unchanged. Each node needs memory for the old data, the new data and the
-file, and disk space for the file.
+before the switch leaves the data unchanged. Each node needs disk space for twice the file.
+
+Under a memory limit, a backup that does not fit is refused before the upload. If it fits only without the
+old data, --drop-first lets the nodes free those at the switch, once the backup is verified. They answer
+LOADING until they have loaded it.
 
 Each shard receives the keys of its slots, however many shards the backup was taken from. All shards load
 their part before the first one switches. The parts need as much space in TMPDIR as the file.
@@ -85,6 +88,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		},
 	}
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
+	cmd.Flags().BoolVar(&o.DropFirst, "drop-first", false, "if memory is short, free the old data before loading the new, and serve nothing meanwhile")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "restore only the slots of the shard of the node at --addr")
 	return connect(cmd, a)
 }

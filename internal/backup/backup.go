@@ -19,6 +19,7 @@ type Options struct {
 	ThisShard bool // only the shard of the node at Admin.Addr
 	Follower  bool // Save reads from the most up-to-date follower
 	Yes       bool // Restore replaces data without asking
+	DropFirst bool // Restore may pause the cluster, if the old and the new data do not fit together
 }
 
 // Save writes a backup.

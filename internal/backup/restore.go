@@ -33,6 +33,7 @@ func Restore(ctx context.Context, a *client.Admin, ui *terminal.UI, path string,
 		return err
 	}
 	j := &restoreJob{Admin: a, progress: ui.Progress, file: io.NewSectionReader(f, 0, size), meta: &meta, outcomes: map[string]outcome{}}
+	j.dropFirst = o.DropFirst
 	if o.ThisShard {
 		if shards = slices.DeleteFunc(shards, func(s *shardmap.Shard) bool { return !s.Asked }); len(shards) == 0 {
 			return slots.ErrRemoved

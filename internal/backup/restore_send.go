@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -27,6 +28,8 @@ const (
 	// keepAlivePeriod is well below the two minutes after which a leader drops an idle restore.
 	keepAlivePeriod = 20 * time.Second
 )
+
+var errLoading = fmt.Errorf("%w: the leader is loading data", client.ErrRetry)
 
 // outcome is what a restore has done to a shard.
 type outcome int
@@ -92,12 +95,20 @@ func (s *restoreSender) keepAlive(ctx context.Context) error {
 }
 
 func (s *restoreSender) run(ctx context.Context, commit bool) error {
+	return s.retry(ctx, func() (bool, error) { return s.next(ctx, commit) })
+}
+
+// retry calls step until it is done, fails for good, or has made no progress for retryTimeout.
+func (s *restoreSender) retry(ctx context.Context, step func() (done bool, err error)) error {
 	for since := time.Now(); ctx.Err() == nil; {
-		switch done, err := s.next(ctx, commit); {
+		switch done, err := step(); {
 		case done:
 			return nil
 		case err == nil:
 			since = time.Now()
+		case s.outcome == unknown && errors.Is(err, errLoading): // The switch takes as long as it takes.
+			since = time.Now()
+			tick.Sleep(ctx, retryInterval)
 		case !errors.Is(err, client.ErrRetry), time.Since(since) > retryTimeout:
 			return err
 		default:
@@ -108,18 +119,39 @@ func (s *restoreSender) run(ctx context.Context, commit bool) error {
 	return ctx.Err()
 }
 
-// next performs the next step. Errors that wrap client.ErrRetry are worth retrying.
-func (s *restoreSender) next(ctx context.Context, commit bool) (done bool, err error) {
+func (s *restoreSender) status(ctx context.Context) (now resp.RestoreInfo, err error) {
 	if err := s.connect(ctx); err != nil {
-		return false, err
+		return now, err
 	}
 	v, err := s.do("STATUS")
 	if err != nil {
-		return false, err
+		return now, err
 	}
-	var now resp.RestoreInfo
 	if err := json.Unmarshal([]byte(v.Str), &now); err != nil {
-		return false, fmt.Errorf("status of the restore: %w", err)
+		return now, fmt.Errorf("status of the restore: %w", err)
+	}
+	return now, nil
+}
+
+// checkMemory returns the leader's reason, if any, to refuse keys that take the given memory.
+func (s *restoreSender) checkMemory(ctx context.Context, memory int64, dropFirst bool) error {
+	words := []string{"CHECK", strconv.FormatInt(memory, 10)}
+	if dropFirst {
+		words = append(words, "DROPFIRST")
+	}
+	return s.retry(ctx, func() (done bool, err error) {
+		if err = s.connect(ctx); err == nil {
+			_, err = s.do(words...)
+		}
+		return err == nil, err
+	})
+}
+
+// next performs the next step. Errors that wrap client.ErrRetry are worth retrying.
+func (s *restoreSender) next(ctx context.Context, commit bool) (done bool, err error) {
+	now, err := s.status(ctx)
+	if err != nil {
+		return false, err
 	}
 	switch {
 	case now.Restored == s.id:
@@ -183,6 +215,8 @@ func (s *restoreSender) do(words ...string) (respclient.Value, error) {
 	switch {
 	case err != nil:
 		return v, fmt.Errorf("%w: %w", client.ErrRetry, err)
+	case v.IsError() && strings.HasPrefix(v.Str, "LOADING "):
+		return v, errLoading
 	case v.IsError() && client.IsTransient(v.Str):
 		return v, fmt.Errorf("%w: %s", client.ErrRetry, v.Str)
 	}

@@ -14,9 +14,11 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/shardmap"
 	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/resp"
 )
 
 // Each shard receives the keys of its own slots, and none switches before all have loaded theirs. Nothing keeps slots
@@ -30,10 +32,11 @@ var errSlotsMoved = errors.New("slots have moved during the restore")
 // restoreJob restores one verified backup.
 type restoreJob struct {
 	*client.Admin
-	progress *terminal.Progress
-	file     *io.SectionReader
-	meta     *backup.Meta
-	only     string // the id of the only shard to restore, or ""
+	progress  *terminal.Progress
+	file      *io.SectionReader
+	meta      *backup.Meta
+	only      string // the id of the only shard to restore, or ""
+	dropFirst bool   // see Options
 	// outcomes has, by shard, what the latest attempt that may have changed it did.
 	outcomes map[string]outcome
 	keys     int
@@ -87,6 +90,9 @@ func (j *restoreJob) attempt(ctx context.Context, shards shardmap.Map) error {
 	for i, s := range shards {
 		senders[i] = newRestoreSender(s.Admin, files[i])
 		defer senders[i].close(ctx)
+		if err := j.checkMemory(ctx, senders[i]); err != nil {
+			return s.Wrap(err)
+		}
 	}
 	if err = j.stage(ctx, shards, senders); err == nil {
 		err = j.checkUnmoved(ctx, shards, true)
@@ -108,6 +114,30 @@ func (j *restoreJob) attempt(ctx context.Context, shards shardmap.Map) error {
 		return moved
 	}
 	return cmp.Or(err, moved)
+}
+
+// checkMemory asks a shard whether it has room for its part, before any shard gets a byte. The size of a file says
+// little about that of its keys, so they are decoded one by one.
+func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
+	var now resp.RestoreInfo
+	err := s.retry(ctx, func() (done bool, err error) {
+		now, err = s.status(ctx)
+		return err == nil, err
+	})
+	if err != nil || now.MemoryLimit == 0 {
+		return err
+	}
+	j.progress.Begin("measured", s.file.Size())
+	read := &countingWriter{w: io.Discard, progress: j.progress}
+	memory, err := fsm.MeasureRDB(io.TeeReader(io.NewSectionReader(s.file, 0, s.file.Size()), read), 0, now.MemoryLimit)
+	j.progress.End()
+	switch {
+	case errors.Is(err, rdb.ErrValueTooLarge):
+		return fmt.Errorf("not enough memory: one value of the backup exceeds the smallest member's limit of %s", terminal.FormatBytes(now.MemoryLimit))
+	case err != nil:
+		return err
+	}
+	return s.checkMemory(ctx, memory, j.dropFirst)
 }
 
 // checkUnmoved returns errSlotsMoved if slots have moved since before was fetched, or with orMoving are about to.

@@ -145,10 +145,11 @@ func (b *backend) ScriptStats() info.Scripts {
 	return info.Scripts(b.Machine.ScriptStats())
 }
 
-// Loading is also true during the initial sync of an import, so that clients never read a partial dataset.
+// Loading is also true during the initial sync of an import and while the data are being replaced, so that clients never
+// read a partial dataset.
 func (b *backend) Loading() bool {
 	im := b.Machine.Import()
-	return im != nil && !im.Synced || b.replaying()
+	return im != nil && !im.Synced || b.Machine.Loading() || b.replaying()
 }
 
 // replaying reports that the node has not caught up with its cluster since it started.
@@ -190,6 +191,7 @@ func (b *backend) Restore(step string, id uint64, n int64, part []byte) (command
 func (b *backend) Restoring() resp.RestoreInfo {
 	r := b.Node.Restoring()
 	out := resp.RestoreInfo{ID: r.ID, Bytes: r.Bytes, Received: r.Received, Loaded: r.Loaded, Restored: r.Restored}
+	out.MemoryLimit = b.Node.MemoryLimit()
 	if r.Problem != nil {
 		out.Problem = r.Problem.Error()
 	}
