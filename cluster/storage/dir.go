@@ -106,7 +106,7 @@ func (d *Dir) Close() error {
 func (d *Dir) closeAll(failed bool) error {
 	var err error
 	if d.log != nil {
-		err = errors.Join(err, d.log.close(failed))
+		err = errors.Join(err, d.log.close(failed), d.log.applyMark.close())
 	}
 	if d.stable != nil {
 		err = errors.Join(err, d.stable.close())

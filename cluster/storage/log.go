@@ -26,6 +26,7 @@ type logStore struct {
 	monotonic   bool
 	async       atomic.Bool // appends return before they are synced; written under mu
 	mark        *highWaterMark
+	applyMark   *ApplyMark // may be nil
 
 	mu   sync.Mutex // serializes writes and guards the fields below
 	last uint64     // index of the last entry, or 0 if the log is empty
@@ -139,6 +140,7 @@ func (s *logStore) appendLocked(logs []*raft.Log) error {
 	if err := s.copyLocked(logs); err != nil {
 		return err
 	}
+	s.applyMark.appending(logs[len(logs)-1].Index)
 	err := s.raw.StoreLogs(s.ptrs)
 	clear(s.logs) // do not keep the data alive
 	if err != nil {

@@ -198,6 +198,9 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last = last
+	if s.applyMark, err = openApplyMark(filepath.Join(d.opts.Path, applyMarkName), last, bootID()); err != nil {
+		d.opts.Logger.Warn("this node will not notice a log entry that kills it", "err", err)
+	}
 	return s.mark.reset(last, s.async.Load())
 }
 
