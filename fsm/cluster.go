@@ -111,6 +111,8 @@ func (m *Machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 			c.ID = r.ClusterID
 			return m.applyStep(slots.Step{Op: slots.OpFence, Incarnation: r.Incarnation}, nil)
 		})
+	case EntryVoid:
+		return nil
 	case EntryForget:
 		c.retire(c.members[string(body)].Instance)
 		delete(c.members, string(body))
