@@ -8,7 +8,9 @@ type events struct {
 	Wanted  command.EventClass // the classes that the listener subscribed to
 	Listen  func(index uint64, events []command.Event)
 	Forward func(channel, message string) // gets the messages for other shards
-	pending []command.Event
+	// BeforeShow, if set, is called before events or the stream of replicas leave the state machine.
+	BeforeShow func()
+	pending    []command.Event
 }
 
 // Event queues a keyspace event, like Redis's notifyKeyspaceEvent.
@@ -19,6 +21,12 @@ func (tx *Tx) Event(class command.EventClass, name string, key []byte) {
 }
 
 func (e *events) Queue(ev command.Event) { e.pending = append(e.pending, ev) }
+
+func (e *events) showing() {
+	if e.BeforeShow != nil {
+		e.BeforeShow()
+	}
+}
 
 // QueueFlush queues an event that invalidates all keys.
 func (e *events) QueueFlush(by command.Reply) {
@@ -95,6 +103,7 @@ func (m *State) DeliverEvents() {
 	if len(e.pending) == 0 {
 		return
 	}
+	m.Events.showing()
 	e.Listen(m.Index, e.pending)
 	if m.Slots != nil && e.Forward != nil {
 		for i := range e.pending {

@@ -47,6 +47,7 @@ func (m *State) PropagateEntry() {
 		e.Listen(m.Index, nil)
 		e.Failed = false
 	} else if len(e.stream) > 0 {
+		m.Events.showing()
 		e.Listen(m.Index, e.stream)
 	}
 	if e.stream = e.stream[:0]; cap(e.stream) > streamBytesRetainMax {
