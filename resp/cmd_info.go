@@ -135,6 +135,7 @@ func (s *Server) Dashboard() info.Dashboard {
 		OpsPerSecond: rates.Ops, InPerSecond: rates.In, OutPerSecond: rates.Out, Clients: clients.Connected, Blocked: clients.Blocked,
 		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), Resident: sysinfo.ProcessRSS(), RecentSeconds: int(info.HistoryPeriod / time.Second),
 		Recent: samples, Slow: info.SlowCalls(&s.commandLogs[slowLog]), MasterName: s.cfg.String("sentinel-master-name"), TLS: s.cfg.Int("port") == 0,
+		ElapsedMillis: s.recent.ElapsedMillis(),
 	}
 	for _, k := range s.backend.KeyspaceInfo() {
 		p.Keys, p.Expiring = p.Keys+k.Keys, p.Expiring+k.Expires

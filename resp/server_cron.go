@@ -7,13 +7,11 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
-const (
-	samplePeriod   = tick.Busy
-	peakEverySteps = 10 // once a second
-)
+const peakEverySteps = 10 // once a second
 
 // cron does the periodic work, as Redis's serverCron does, until the server closes.
 func (s *Server) cron() {
+	defer s.recent.Sample(s.stats) // The console's history gets the last seconds too.
 	for step := 0; ; step++ {
 		now := time.Since(s.started).Nanoseconds() + 1
 		s.samples.SampleRates(s.stats, s.importedBytes(), now)
@@ -25,9 +23,7 @@ func (s *Server) cron() {
 			s.closeSlow()
 			s.backlog.Cron()
 		}
-		if step%int(info.HistoryPeriod/samplePeriod) == 0 {
-			s.recent.Sample(s.stats)
-		}
+		s.recent.Tick(s.stats, time.Now())
 		busy := step%2 != 0 || s.samples.Rates() != info.Rates{}
 		if !busy {
 			step++ // An idle period is two steps long.

@@ -9,15 +9,19 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 const (
-	period = 5 * time.Second // the duration of a info.Sample
+	period = info.HistoryPeriod
+	// pollDelay lets the members end an interval before they are asked for it.
+	pollDelay = 2 * tick.Idle
 	// The record is saved every savePeriod while there are commands or events, and every idleSavePeriod otherwise.
 	savePeriod     = time.Minute
 	idleSavePeriod = 30 * time.Minute
@@ -47,6 +51,7 @@ type record struct {
 	Term       uint64            `json:"term"`
 	Leaderless bool              `json:"leaderless"`
 	Members    map[string]member `json:"members"`
+	Cursors    map[string]cursor `json:"cursors,omitempty"`
 }
 
 // New returns a Recorder that continues the stored history. The server passes cluster.Node.ClusterDetail as status.
@@ -61,7 +66,11 @@ func New(status func(context.Context) cluster.ClusterStatus, store Store, log *s
 
 // Run records until ctx ends and then saves the record.
 func (r *Recorder) Run(ctx context.Context) {
-	defer r.save()
+	defer func() {
+		// The requests to the others fail at once, but this node's own last seconds are there.
+		r.addSamples(time.Now(), r.status(ctx))
+		r.save()
+	}()
 	// The first second is left out, because a node that has just started knows no leader yet.
 	wait, saved, active := time.Second, time.Now(), false
 	for tick.Sleep(ctx, wait) {
@@ -74,26 +83,34 @@ func (r *Recorder) Run(ctx context.Context) {
 			r.save()
 			saved, active = time.Now(), false
 		}
-		wait = time.Until(time.Now().Truncate(period).Add(period))
+		wait = time.Until(time.Now().Truncate(period).Add(period + pollDelay))
 	}
 }
 
 // observe adds a status to the record, and reports whether it shows commands or events.
 func (r *Recorder) observe(now time.Time, st cluster.ClusterStatus) (active bool) {
-	samples := make(map[string]sample, len(st.Members))
-	for _, m := range st.Members {
-		if s, ok := sampleOf(m); ok {
-			samples[m.ID], active = s, active || s.Ops > 0
-		}
-	}
+	active = r.addSamples(now, st)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	events := r.record.changes(now, st)
+	r.record.Events = newest(append(r.record.Events, events...), eventsMax)
+	maps.DeleteFunc(r.record.Cursors, func(id string, _ cursor) bool {
+		_, stays := r.record.Members[id]
+		return !stays
+	})
+	return active || len(events) > 0
+}
+
+func (r *Recorder) addSamples(now time.Time, st cluster.ClusterStatus) (active bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, w := range windows {
-		r.record.Points[i] = w.add(r.record.Points[i], now, samples)
+		r.record.Points[i] = w.until(r.record.Points[i], now)
 	}
-	events := r.record.changes(now, st)
-	r.record.Events = newest(append(r.record.Events, events...), eventsMax)
-	return active || len(events) > 0
+	for _, m := range st.Members {
+		active = r.record.addMember(now, m) || active
+	}
+	return active
 }
 
 func (r *Recorder) save() {

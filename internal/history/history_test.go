@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 type memoryStore struct {
@@ -110,4 +113,56 @@ func TestSavesSeldomWhileIdleAndContinuesAfterARestart(t *testing.T) {
 			t.Errorf("after ten idle minutes more: %d saves, %d minutes, events %v", saves, minutes, r.record.Events)
 		}
 	})
+}
+
+// Every interval counts once in every window, however the polls fall, and across restarts of member and recorder.
+func TestEveryIntervalCountsOnce(t *testing.T) {
+	const released = `{"points":[[],[{"at_s":3540,"nodes":{"a":{"n":12,"ops":1,"p99_us":7}}}],[],[]],"term":2}`
+	store, began := &memoryStore{saved: []byte(released)}, time.Unix(3600, 0)
+	r := New(nil, store, slog.New(slog.DiscardHandler))
+	var recent []info.Sample
+	var started, total int64
+	interval := func(millis, commands, slowest int64) {
+		in := info.Sample{Commands: commands, Max: slowest, Millis: millis, EndMillis: millis}
+		if n := len(recent); n > 0 {
+			in.EndMillis += recent[n-1].EndMillis
+		}
+		recent, total = append(recent, in), total+commands
+	}
+	poll := func(lateMillis int64) {
+		elapsed := recent[len(recent)-1].EndMillis + lateMillis
+		d, err := json.Marshal(info.Dashboard{Recent: recent, RecentSeconds: 5, ElapsedMillis: elapsed})
+		testenv.Must(t, err)
+		m := cluster.MemberStatus{ID: "a", State: "leader", StartedMillis: started + 1, Dashboard: d}
+		r.observe(began.Add(time.Duration(started+elapsed)*time.Millisecond), led(m))
+	}
+	interval(5000, 30, 1)
+	poll(400)
+	poll(4990)
+	interval(5000, 200_000, 900_000) // No poll finds it as the newest.
+	interval(5000, 30, 1)
+	poll(400)
+	r.save()
+	interval(20_000, 3, 1)
+	interval(2000, 500, 1)
+	r = New(nil, store, slog.New(slog.DiscardHandler))
+	poll(0)
+	recent, started = nil, 38_000
+	interval(2000, 700, 1)
+	poll(400)
+	for i, points := range r.record.Points {
+		sum, periods, slowest := 0.0, 0, int64(0)
+		for _, p := range points {
+			if s := p.Nodes["a"]; p.At >= began.Unix() {
+				sum += float64(s.Ops) * float64(s.Count) * period.Seconds()
+				periods, slowest = periods+s.Count, max(slowest, s.Max)
+			}
+		}
+		if math.Abs(sum-float64(total)) > 1 || periods != 8 || slowest != 900_000 {
+			t.Errorf("steps of %s: %.0f of %d commands in %d periods: %v", windows[i].step, sum, total, periods, points)
+		}
+	}
+	if old := r.record.Points[1][0].Nodes["a"]; old.P99 != 7 {
+		t.Errorf("the stored history is gone: %+v", old)
+	}
 }

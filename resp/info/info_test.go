@@ -49,7 +49,7 @@ func TestDashboardSamples(t *testing.T) {
 	near := func(us, want int64) bool { return us >= want && us <= want+want/16 }
 	m := r.samples
 	if len(m) != 4 || m[0].Ops != 20 || !near(m[0].P50, 1000) || !near(m[0].P99, 40000) || m[1].Ops != 10 || !near(m[1].P99, 2000) ||
-		m[2] != (Sample{}) || m[3].Ops != 0 {
+		m[2].Commands != 0 || m[2].P99 != 0 || m[3].Commands != 5 {
 		t.Errorf("%+v", m)
 	}
 	for range 2 * recentMax {
@@ -77,3 +77,30 @@ func TestHeapStats(t *testing.T) {
 		t.Errorf("resident %d of %d", rss, total)
 	}
 }
+
+// One bad second shows in its interval, and ticks that are late or missing lose nothing.
+func TestHistoryCountsEverySecond(t *testing.T) {
+	st := stats.NewCounters(func() stats.KeyCounters { return stats.KeyCounters{} }, config.New().Live("latency-tracking"))
+	var r History
+	tick := func(atMillis int64, calls int, took time.Duration) {
+		for range calls {
+			st.RecordCall(getSpec, took, "")
+		}
+		r.Tick(st, time.UnixMilli(atMillis))
+	}
+	tick(0, 0, 0)
+	tick(1000, 40_000, time.Millisecond)
+	tick(2000, 50, time.Second)
+	tick(5000, 0, 0)
+	tick(6000, 1000, time.Millisecond)
+	tick(6500, 1, time.Second)
+	tick(7000, 999, time.Millisecond)
+	tick(25_000, 0, 0)
+	m := r.Samples()[1:]
+	if len(m) != 2 || m[0].Commands != 40_050 || m[0].PeakOps != 40_000 || m[0].P99 < 1e6 ||
+		m[1].Ops != 100 || m[1].Millis != 20_000 || m[1].P99 > 2000 || m[1].Max < 1e6 {
+		t.Errorf("%+v", m)
+	}
+}
+
+var getSpec = &command.Spec{Name: "get"}

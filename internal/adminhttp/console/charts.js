@@ -4,17 +4,22 @@
 
 const rate = (n) => n > 0 && n < 10 ? String(+n.toPrecision(2)) : count(n);
 
+// A sample that was fetched late has counts and latencies, but not the values of a moment.
+const gauge = (s, value) => s.resident_bytes || s.disk_free_bytes ? value || 0 : undefined;
+
 // A chart's value is undefined where a sample has none: there is no latency without commands.
 const charts = [
   { id: "ops", title: "Operations a second", text: rate, value: (s) => s.ops || 0 },
+  { id: "peak", title: "Operations in the busiest second", text: count, value: (s) => Math.max(s.peak_ops || 0, Math.round(s.ops || 0)) },
   { id: "p50", title: "Latency p50", text: micros, value: (s) => s.p50_us },
   { id: "p99", title: "Latency p99", text: micros, value: (s) => s.p99_us },
-  { id: "lag", title: "Replication lag, in log entries", text: count, value: (s) => s.lag || 0 },
+  { id: "slowest", title: "Slowest command", text: micros, value: (s) => s.max_us },
+  { id: "lag", title: "Replication lag, in log entries", text: count, value: (s) => gauge(s, s.lag) },
   { id: "memory", title: "Memory of the process", text: bytes, value: (s) => s.resident_bytes },
-  { id: "disk", title: "Disk free", text: bytes, value: (s) => s.disk_free_bytes || 0 },
+  { id: "disk", title: "Disk free", text: bytes, value: (s) => gauge(s, s.disk_free_bytes) },
   { id: "hits", title: "Hit ratio", text: percent, value: (s) => hitRatio(s.hits, s.misses) },
   { id: "evicted", title: "Evictions a second", text: rate, value: (s) => s.evicted || 0 },
-  { id: "clients", title: "Clients", text: count, value: (s) => s.clients || 0 },
+  { id: "clients", title: "Clients", text: count, value: (s) => gauge(s, s.clients) },
 ];
 const colours = 7; // .c0 to .c6 of the style sheet
 
