@@ -73,6 +73,10 @@ const (
 func admin(c *conn, args [][]byte) {
 	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
 	defer cancel()
+	if len(args) == 4 && string(args[2]) == "remove" && !c.mayRemove(ctx, args) {
+		c.w.Error("NOPERM without +redoubt|admin this user can remove only a member that does not answer")
+		return
+	}
 	c.replyDone("ERR ", c.srv.backend.Admin(ctx, string(args[2]), stringsOf(args[3:])))
 }
 

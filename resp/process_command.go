@@ -284,7 +284,7 @@ func (c *conn) checkAuthenticated(spec *command.Spec) string {
 }
 
 func (c *conn) checkACL(spec *command.Spec, args [][]byte) string {
-	if c.rights == nil || c.isDiscovery(spec) {
+	if c.rights == nil || c.isDiscovery(spec) || c.isNodeCall(spec, args) {
 		return ""
 	}
 	c.denial = c.rights.Check(spec, args)

@@ -7,7 +7,9 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/config"
@@ -20,15 +22,61 @@ func newJoiner(cfg *config.Config, log *slog.Logger) *join.Joiner {
 	return join.New(join.Config{
 		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
 		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
-		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Ask: memberClient{cfg}.ask, Logger: log,
+		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Ask: (&memberClient{cfg: cfg, log: log}).ask, Logger: log,
 	})
 }
 
 // memberClient reaches the client ports of other nodes with this node's current passwords and certificates.
-type memberClient struct{ cfg *config.Config }
+type memberClient struct {
+	cfg *config.Config
+	log *slog.Logger
+	// refusalLogged is when a refusal was last logged, in Unix seconds.
+	refusalLogged atomic.Int64
+}
 
-// ask implements join.Config.Ask.
-func (m memberClient) ask(ctx context.Context, addr, serverName string, words ...string) (respclient.Value, error) {
+const refusalLogPeriod = time.Minute
+
+// ask implements join.Config.Ask. Its callers repeat a failed request calmly, because other nodes may be starting. A
+// refused login does not pass by itself, so it is logged here.
+func (m *memberClient) ask(ctx context.Context, addr, serverName string, words ...string) (respclient.Value, error) {
+	reply, err := m.send(ctx, addr, serverName, words)
+	if errors.As(err, new(deniedError)) {
+		now, last := time.Now().Unix(), m.refusalLogged.Load()
+		if now-last >= int64(refusalLogPeriod.Seconds()) && m.refusalLogged.CompareAndSwap(last, now) {
+			m.log.Error("ANOTHER NODE REFUSES THIS NODE'S LOGIN OR COMMAND", "addr", addr, "err", err, "cure", m.cure())
+		}
+	}
+	return reply, err
+}
+
+// deniedError is a refusal of this node's user or password.
+type deniedError struct{ error }
+
+func (e deniedError) Unwrap() error { return e.error }
+
+func isDenial(reply respclient.Value) bool {
+	code, _, _ := strings.Cut(reply.Text(), " ")
+	return reply.IsError() && (code == "NOAUTH" || code == "NOPERM" || code == "WRONGPASS")
+}
+
+func replyError(reply respclient.Value) error {
+	if isDenial(reply) {
+		return deniedError{client.ReplyError(reply)}
+	}
+	return client.ReplyError(reply)
+}
+
+func (m *memberClient) cure() string {
+	user := m.cfg.String("masteruser")
+	if user == "" {
+		return "give this node the cluster's requirepass, or set masteruser to a user that has masterauth as its password " +
+			"and the rights +psync +replconf +ping"
+	}
+	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth; "+
+		"members of an older version also need +redoubt|status +redoubt|admin", user)
+}
+
+func (m *memberClient) send(ctx context.Context, addr, serverName string, words []string) (respclient.Value, error) {
 	c, err := m.dial(ctx, addr, serverName)
 	if err != nil {
 		return respclient.Value{}, err
@@ -36,16 +84,21 @@ func (m memberClient) ask(ctx context.Context, addr, serverName string, words ..
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // Shutdown must not wait for the reply.
 	reply, err := c.Do(words...)
+	if err == nil && isDenial(reply) && m.cfg.String("masteruser") != "" { // The default user may be open, but restricted.
+		if err = m.authenticate(c); err == nil {
+			reply, err = c.Do(words...)
+		}
+	}
 	if err != nil {
 		return respclient.Value{}, fmt.Errorf("ask %s: %w", addr, err)
 	}
-	return reply, client.ReplyError(reply)
+	return reply, replyError(reply)
 }
 
 // dial connects to a member's client port and authenticates only if asked to. It tries this node's requirepass
 // first, which nodes usually share, and then masterauth, as a Redis replica would. That order keeps the peer secret off
 // the wire when the two differ.
-func (m memberClient) dial(ctx context.Context, addr, serverName string) (*respclient.Conn, error) {
+func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*respclient.Conn, error) {
 	// Assume that the other nodes require TLS if this one does.
 	secure := m.cfg.NodeTLS() || m.cfg.Int("port") == 0
 	c, err := client.Dial(ctx, addr, client.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg)})
@@ -62,6 +115,7 @@ func (m memberClient) dial(ctx context.Context, addr, serverName string) (*respc
 		}
 	case strings.HasPrefix(reply.Text(), "NOAUTH"):
 		err = m.authenticate(c)
+	case isDenial(reply): // The default user need not have the right to PING.
 	default:
 		err = client.ReplyError(reply) // for example protected mode
 	}
@@ -73,7 +127,7 @@ func (m memberClient) dial(ctx context.Context, addr, serverName string) (*respc
 
 var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to its client password")
 
-func (m memberClient) authenticate(c *respclient.Conn) error {
+func (m *memberClient) authenticate(c *respclient.Conn) error {
 	user, auth, own := m.cfg.String("masteruser"), m.cfg.String("masterauth"), m.cfg.String("requirepass")
 	var tries [][]string
 	if own != "" && user == "" {
@@ -85,11 +139,11 @@ func (m memberClient) authenticate(c *respclient.Conn) error {
 	case auth != "" && auth != own:
 		tries = append(tries, []string{"AUTH", auth})
 	}
-	err := errNoPassword
+	var err error = deniedError{errNoPassword}
 	for _, args := range tries {
 		var reply respclient.Value
 		if reply, err = c.Do(args...); err == nil {
-			err = client.ReplyError(reply)
+			err = replyError(reply)
 		}
 		if err == nil {
 			return nil
