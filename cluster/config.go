@@ -167,6 +167,9 @@ type Config struct {
 
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
+	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.
+	Certificates    func() []Certificate
+	IgnoredSettings func() []string
 
 	// OnLeadership is called when this node starts or stops serving as the leader. It must return quickly.
 	OnLeadership func(leading bool)

@@ -131,7 +131,8 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	if off := n.timeAhead(time.UnixMilli(clocks[m.ID])); clocks[m.ID] != 0 && off.Abs() > logclock.Tolerance {
 		report("its clock is %s that of a majority", formatOffset(off))
 	}
-	return out
+	out = append(out, certificateProblems(m.Certificates)...)
+	return append(out, m.IgnoredSettings...)
 }
 
 // formatOffset formats a clock offset as "1s ahead of" or "1s behind".

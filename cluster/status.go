@@ -52,6 +52,10 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
+	// Certificates are the TLS certificates that the node uses, the earliest to expire first.
+	Certificates []Certificate `json:"certificates,omitempty"`
+	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
+	IgnoredSettings []string `json:"ignored_settings,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -74,6 +78,12 @@ func (n *Node) Status() NodeStatus {
 	st.TakesEntries = !n.disk.critical.Load()
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
+	}
+	if n.cfg.Certificates != nil {
+		st.Certificates = n.cfg.Certificates()
+	}
+	if n.cfg.IgnoredSettings != nil {
+		st.IgnoredSettings = n.cfg.IgnoredSettings()
 	}
 	st.SnapshotIndex, st.Diverged = n.snapshotIndex(), n.CheckResult().Diverged
 	if first, err := n.cfg.Storage.Log().FirstIndex(); err == nil {
@@ -152,6 +162,9 @@ type MemberStatus struct {
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// Certificates and IgnoredSettings are those of NodeStatus.
+	Certificates    []Certificate `json:"certificates,omitempty"`
+	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
 	// Dashboard is the node's dashboard data. Only ClusterDetail sets it.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -294,6 +307,7 @@ func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex, a.Version
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
 		m.Level = a.Level // an older leader may have left it out of the log
+		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
 	} else if applied, at, ok := n.peers.lastKnown(id); ok {

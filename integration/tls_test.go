@@ -55,6 +55,8 @@ func TestCertificatesReplaced(t *testing.T) {
 	if out, err := asked("tls"); err != nil || out != "v" {
 		t.Fatalf("redis-cli --tls: %q, %v", out, err)
 	}
+	testenv.Contains(t, lead.Do("INFO", "tls").Str, "tls_certificate_days_left:", "use=server,days_left=", "use=ca,days_left=")
+	testenv.Contains(t, mustCLI(t, lead, "status"), "DAYS LEFT")
 	if who := issuer(t, webAddr[lead]); who == "Next CA" {
 		t.Fatalf("the certificate of the HTTP port is by %q", who)
 	}

@@ -2,12 +2,15 @@ package integration
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // checkReadOnlyUser checks that the user "reader" can only read r:*, also in scripts and transactions.
@@ -103,5 +106,49 @@ func TestACLUsersReplicate(t *testing.T) {
 	c.Do("ACL", "DELUSER", "reader")
 	if v, err := open.Do("GET", "r:1"); err == nil {
 		t.Errorf("a deleted user gets %v", v)
+	}
+}
+
+// TestACLFileRolledOut runs nodes whose user has only a Redis replica's rights, and edits their ACL file.
+func TestACLFileRolledOut(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users.acl")
+	write := func(more string) {
+		const base = "user default on nopass ~* +@all -redoubt|admin\nuser backup on >b +psync\n"
+		testenv.Must(t, os.WriteFile(file, []byte(base+more), 0o600))
+	}
+	write("user node on >secret +ping\nuser gone on >g\n")
+	c := testcluster.New(t, testcluster.Options{Flags: []string{"--aclfile", file, "--masterauth", "secret"}})
+	first := c.Add()
+	first.Flags = []string{"--bootstrap"}
+	first.Launch()
+	c.AwaitVoters(1)
+	second := c.Add()
+	second.Flags = []string{"--join", first.RespAddr, "--masteruser", "node"}
+	second.Launch()
+	c.Await("the refusal is logged with its cure", func() bool { return strings.Contains(second.Log(), "ACL SETUSER node on") })
+	first.Do("ACL", "SETUSER", "manual", "on")
+
+	write("user node on >secret +psync +replconf +ping\n")
+	first.Term()
+	first.Launch()
+	c.AwaitVoters(2)
+	if got := first.Do("ACL", "USERS").Strings(); !slices.Equal(got, []string{"backup", "default", "manual", "node"}) {
+		t.Errorf("the users are %v", got)
+	}
+	c.Await("the status names the new node's old file", func() bool {
+		return strings.Contains(first.Do("REDOUBT", "STATUS").Str, "not in effect for the users gone, manual, node")
+	})
+	for login, calls := range map[string][]string{
+		"node secret": {"STATUS DETAIL", "ADMIN remove " + second.ID, "ADMIN drain " + first.ID, "ADMIN transfer", "BACKUP"},
+		"backup b":    {"STATUS", "ADMIN join {}"},
+	} {
+		conn := dial(t, first.RespAddr)
+		sendAll(t, conn, strings.Fields("AUTH "+login))
+		for _, call := range calls {
+			if v := mustDo(t, conn, strings.Fields("REDOUBT "+call)...); !strings.HasPrefix(v.Str, "NOPERM") {
+				t.Errorf("%s: %s: %.100s", login, call, v.Str)
+			}
+		}
 	}
 }

@@ -209,7 +209,7 @@ func aclSetUser(c *conn, args [][]byte) {
 	case err != nil:
 		c.w.Error("ERR " + err.Error())
 		return
-	case !c.srv.isAdmin(u) && c.srv.removesLastAdmin(name):
+	case !c.srv.IsAdministrator(u) && c.srv.removesLastAdmin(name):
 		c.w.Error(errLastAdmin)
 		return
 	}
@@ -282,11 +282,14 @@ func aclLoad(c *conn, _ [][]byte) {
 		c.w.Error("ERR " + err.Error())
 		return
 	}
-	if !slices.ContainsFunc(users.All(), c.srv.isAdmin) {
+	if !slices.ContainsFunc(users.All(), c.srv.IsAdministrator) {
 		c.srv.log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
 	c.srv.seedUsers()
 	errText, _ := c.srv.proposeUsers(c.ctx, users.Calls(c.srv.users.current.Load().Users)...)
+	if errText == "" {
+		c.srv.users.onFile(users)
+	}
 	c.replyACLChange(errText, func() { c.w.Simple("OK") })
 }
 
@@ -300,6 +303,9 @@ func aclSave(c *conn, _ [][]byte) {
 		c.srv.log.Warn("ACL SAVE failed", "file", file, "err", err)
 		c.w.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return
+	}
+	if saved, err := auth.ReadUsers(file, c.srv.userDefaults()); err == nil {
+		c.srv.users.onFile(saved)
 	}
 	c.w.Simple("OK")
 }

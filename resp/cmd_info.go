@@ -70,6 +70,11 @@ func (s *Server) infoText(asSentinel bool, words ...string) string {
 	})
 	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
 	section("Raft", byDefault, func() { t.Raft(b.NodeInfo(), b.LeaderAddr()) })
+	if all || defaults || has("tls") {
+		if certificates := b.NodeInfo().Certificates; len(certificates) > 0 {
+			section("TLS", byDefault, func() { t.TLS(certificates) })
+		}
+	}
 	section("Sentinel", toSentinel, func() { t.Sentinel(s.masterName(), s.topology()) })
 	return t.String()
 }

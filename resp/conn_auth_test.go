@@ -14,7 +14,7 @@ import (
 // BenchmarkAccess measures the ACL check that every command pays for.
 func BenchmarkAccess(b *testing.B) {
 	s := &Server{cfg: config.New(), table: roleTable}
-	s.users.init(s.table, nil)
+	s.users.init(s.table, nil, nil)
 	users, err := acl.NewUsers().WithDefinition("app", strings.Fields("on nopass ~app:* ~shared:* +@all -@dangerous"), s.userDefaults())
 	testenv.Must(b, err)
 	users.Changed = 1

@@ -39,6 +39,8 @@ type Options struct {
 	EntryBytesMax int
 	// Users come from auth.ConfiguredUsers and may be nil. They seed a cluster that has no users yet.
 	Users *acl.Users
+	// OnUsersFile, if not nil, gets the users of the ACL file after ACL LOAD and ACL SAVE.
+	OnUsersFile func(*acl.Users)
 	// TLS serves tls-port.
 	TLS    *tls.Config
 	Logger *slog.Logger
@@ -150,7 +152,7 @@ func NewServer(o Options) *Server {
 	s.sentinelPeers = sentinel.NewPeers()
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.hotKeys.Clock = s.hotKeysClock
-	s.users.init(s.table, o.Users)
+	s.users.init(s.table, o.Users, o.OnUsersFile)
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),

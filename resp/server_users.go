@@ -22,6 +22,8 @@ type aclState struct {
 	commands *acl.Commands
 	// seed holds the users from this node's configuration, or nil. They apply until the log has users.
 	seed *acl.Users
+	// onFile is Options.OnUsersFile.
+	onFile func(*acl.Users)
 	// changed signals watchUsers that current has changed. Its capacity is 1.
 	changed   chan struct{}
 	seeding   sync.Mutex // serializes seedUsers
@@ -30,8 +32,11 @@ type aclState struct {
 	throttle  auth.Throttle
 }
 
-func (b *aclState) init(table *command.Table, seed *acl.Users) {
+func (b *aclState) init(table *command.Table, seed *acl.Users, onFile func(*acl.Users)) {
 	b.commands, b.seed, b.changed = acl.NewCommands(table), seed, make(chan struct{}, 1)
+	if b.onFile = onFile; onFile == nil {
+		b.onFile = func(*acl.Users) {}
+	}
 	b.update(acl.NewUsers())
 }
 
@@ -128,13 +133,24 @@ func (s *Server) proposeUsers(ctx context.Context, calls ...[][]byte) (errText s
 	return v.Err, p.Index
 }
 
+// Users returns the users that are in effect on this node.
+func (s *Server) Users() *acl.Users { return s.users.current.Load().Users }
+
+// ChangeUsers applies calls of package acl atomically, through the leader. After an error the outcome may be unknown.
+func (s *Server) ChangeUsers(ctx context.Context, calls [][][]byte) error {
+	if errText, _ := s.proposeUsers(ctx, calls...); errText != "" {
+		return errors.New(errText)
+	}
+	return nil
+}
+
 // errLastAdmin refuses a change that Redis allows. Redis recovers by reading its ACL file at the next start, but here
 // the change would be permanent.
 const errLastAdmin = "ERR this would remove the last administrator: first create another user with all permissions, " +
 	"for example with ACL SETUSER admin on >PASSWORD ~* &* +@all"
 
-// isAdmin reports whether the user can log in and run ACL SETUSER.
-func (s *Server) isAdmin(u *acl.User) bool {
+// IsAdministrator reports whether the user can log in and run ACL SETUSER.
+func (s *Server) IsAdministrator(u *acl.User) bool {
 	entered := u.NoPass || u.NodePass || len(u.Passwords) > 0 || s.cfg.String("tls-auth-clients-user") != "off"
 	call := [][]byte{[]byte("acl"), []byte("setuser"), []byte(u.Name)}
 	return u.On && entered && s.users.commands.Compile(u).Check(s.table.Lookup(call), call).Reason == acl.Allowed
@@ -143,9 +159,9 @@ func (s *Server) isAdmin(u *acl.User) bool {
 // removesLastAdmin reports whether removing the named users would remove the last administrator.
 func (s *Server) removesLastAdmin(without ...string) bool {
 	users := s.users.current.Load().Users
-	one := func(name string) bool { u := users.Get(name); return u != nil && s.isAdmin(u) }
+	one := func(name string) bool { u := users.Get(name); return u != nil && s.IsAdministrator(u) }
 	return slices.ContainsFunc(without, one) && !slices.ContainsFunc(users.All(), func(u *acl.User) bool {
-		return !slices.Contains(without, u.Name) && s.isAdmin(u)
+		return !slices.Contains(without, u.Name) && s.IsAdministrator(u)
 	})
 }
 
@@ -156,10 +172,7 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) error
 		return errors.Join(errors.New("the name or the hash is malformed"), err)
 	}
 	s.seedUsers()
-	if errText, _ := s.proposeUsers(ctx, acl.SetCall(name, d, rules)); errText != "" {
-		return errors.New(errText)
-	}
-	return nil
+	return s.ChangeUsers(ctx, [][][]byte{acl.SetCall(name, d, rules)})
 }
 
 // enforceACL closes the connections of deleted users, and of subscribers that have lost access to one of their

@@ -8,6 +8,7 @@
 //	DIR/book            checksummed file: the addresses of other nodes (optional)
 //	DIR/shards          checksummed file: the nodes and slots of all shards (optional)
 //	DIR/history         checksummed file: the console's charts and events (optional)
+//	DIR/users           checksummed file: the configured users at the last start (optional)
 //	DIR/committed       the highest log index known to be committed (optional)
 //	DIR/progress        checksummed file: how far the members had come, to notice old copies (optional)
 //	DIR/log/            raft-wal segments and their checksummed table "meta", or raft-boltdb's log.db

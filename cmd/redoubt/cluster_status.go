@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -94,10 +95,26 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Role,
 			terminal.YesNo(m.Voter), admin.StateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
 	}
+	printCertificates(t, st.Members)
 	if err := t.Flush(); err != nil {
 		return err
 	}
 	return printProblems(w, st)
+}
+
+func printCertificates(t io.Writer, members []cluster.MemberStatus) {
+	if slices.ContainsFunc(members, func(m cluster.MemberStatus) bool { return len(m.Certificates) > 0 }) {
+		fmt.Fprintln(t, "\nID\tCERTIFICATE\tDAYS LEFT\tSUBJECT")
+	}
+	for _, m := range members {
+		for _, c := range m.Certificates {
+			left := strconv.Itoa(c.DaysLeft)
+			if c.DaysLeft < 0 {
+				left = "expired"
+			}
+			terminal.PrintText(t, "%s\t%s\t%s\t%s\n", m.ID, c.Use, left, c.Subject)
+		}
+	}
 }
 
 func printProblems(w io.Writer, st *cluster.ClusterStatus) error {

@@ -97,6 +97,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "clients of {{ $labels.instance }} do not know whether {{ $value | printf \"%.0f\" }} writes were applied"
+      - alert: RedoubtCertificateExpires
+        expr: (redoubt_certificate_expiry_timestamp_seconds - time()) / 86400 < 14
+        labels: {severity: warning}
+        annotations:
+          summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | printf \"%.1f\" }} days left"
+      - alert: RedoubtCertificateExpired
+        expr: redoubt_certificate_expiry_timestamp_seconds <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} has expired"
+      - alert: RedoubtSettingsIgnored
+        expr: redoubt_settings_ignored == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the configured users or password of {{ $labels.instance }} are not in effect"
   # These alerts go by what leaders report, because a follower that is cut off keeps reporting the past.
   - name: redoubt-shards
     rules:

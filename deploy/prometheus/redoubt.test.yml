@@ -194,3 +194,15 @@ tests:
           - exp_labels: {severity: warning, job: redoubt, shard: a}
             exp_annotations: {summary: "a migration to shard a has failed"}
       - {eval_time: 17m, alertname: RedoubtMigrationFailed}
+  - name: one certificate has a week left, and another a year
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_certificate_expiry_timestamp_seconds{instance="n1", use="server"}', values: "605400x80"}
+      - {series: 'redoubt_certificate_expiry_timestamp_seconds{instance="n1", use="ca"}', values: "31536000x80"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RedoubtCertificateExpired}
+      - eval_time: 10m
+        alertname: RedoubtCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, use: server}
+            exp_annotations: {summary: "the server certificate of n1 has 7.0 days left"}

@@ -53,7 +53,8 @@ var rules = []rule{
 	{"resp/pause", []string{"fsm/command"}},
 	{"resp/resptest", []string{"fsm/...", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "resp/wire", "internal/..."}},
 	{"cmd", []string{"internal/...", "cluster", "cluster/storage", "fsm/slots", "resp/info"}},
-	{"internal/server", []string{"internal/atomicfile", "internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/sysinfo", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "transport"}},
+	{"internal/aclsync", []string{"fsm/acl"}},
+	{"internal/server", []string{"internal/aclsync", "internal/atomicfile", "internal/client", "cluster", "cluster/shard", "cluster/storage", "fsm/...", "internal/gctuner", "internal/join", "internal/tick", "internal/config", "internal/sysinfo", "internal/metrics", "internal/respclient", "internal/splitargs", "internal/certreload", "internal/adminhttp", "internal/history", "resp", "resp/auth", "resp/info", "resp/listen", "resp/rename", "resp/replication", "resp/stats", "transport"}},
 	{"deploy", nil}, // tools of the release
 	{"integration", []string{"integration/...", "internal/...", "fsm/command"}}, // sees the program from outside
 	{"internal/join", []string{"cluster", "cluster/storage", "fsm", "internal/respclient", "internal/tick", "transport"}},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,8 +24,9 @@ type Paths struct {
 
 // Keys holds parsed certificates. It is immutable.
 type Keys struct {
-	Server, Client *tls.Certificate // nil if not configured
-	CAs            *x509.CertPool   // nil if not configured
+	Server, Client *tls.Certificate    // nil if not configured
+	CAs            *x509.CertPool      // nil if not configured
+	authorities    []*x509.Certificate // those in CAs
 }
 
 const (
@@ -138,18 +140,29 @@ func (p Paths) parse(c *contents) (*Keys, error) {
 		return k, nil
 	}
 	k.CAs = x509.NewCertPool()
-	found := false
-	for i, pem := range c.authorities {
-		ok := k.CAs.AppendCertsFromPEM(pem)
-		if !ok && i == 0 && p.CA != "" {
+	for i, file := range c.authorities {
+		k.authorities = append(k.authorities, parseCertificates(file)...)
+		if len(k.authorities) == 0 && i == 0 && p.CA != "" {
 			return nil, fmt.Errorf("%s holds no certificate", p.CA)
 		}
-		found = found || ok
 	}
-	if !found {
+	for _, ca := range k.authorities {
+		k.CAs.AddCert(ca)
+	}
+	if len(k.authorities) == 0 {
 		return nil, fmt.Errorf("%s holds no certificate", p.CADir)
 	}
 	return k, nil
+}
+
+// parseCertificates skips what x509.CertPool.AppendCertsFromPEM skips.
+func parseCertificates(file []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
+			all = append(all, c)
+		}
+	}
+	return all
 }
 
 func parseKeyPair(certFile, keyFile string, cert, key []byte) (*tls.Certificate, error) {

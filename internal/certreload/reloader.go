@@ -22,8 +22,7 @@ type Settings struct {
 }
 
 const (
-	reloadInterval = time.Second         // minimum time between reads of the files
-	expirySoon     = 14 * 24 * time.Hour // loading a certificate that expires sooner logs a warning
+	reloadInterval = time.Second // minimum time between reads of the files
 	// ticketKeyLife is how long a key encrypts new session tickets. It decrypts them for the same time again.
 	ticketKeyLife = 24 * time.Hour
 )
@@ -41,15 +40,18 @@ type Reloader struct {
 	lastError string // last reload error, so that it is logged only once
 }
 
-// state is the result of one reload. It is immutable except for the ticket keys.
+// state is the result of one reload. It is immutable except for the last three fields, which Reloader.mu guards.
 type state struct {
 	keys     *Keys
 	clients  *tls.Config
 	settings Settings
 	files    *contents
+	// certificates is the result of listCertificates.
+	certificates []Certificate
 
-	tickets     [][32]byte // newest first; Reloader.mu guards this field and the next
+	tickets     [][32]byte // newest first
 	ticketsMade time.Time
+	logged      []time.Time // when the expiry of each of certificates was last logged
 }
 
 // renewTickets rotates the session ticket keys. Each state has its own, so that no session survives a certificate
@@ -90,6 +92,7 @@ func (r *Reloader) refresh() *state {
 		if r.now().Sub(r.lastRead) >= reloadInterval {
 			r.logError(r.read())
 			r.current.Load().renewTickets(r.now())
+			r.logExpiries(r.current.Load())
 		}
 		r.mu.Unlock()
 	}
@@ -125,26 +128,17 @@ func (r *Reloader) read() error {
 	if next.clients, err = s.serverConfig(next.keys); err != nil {
 		return err
 	}
+	next.certificates = listCertificates(next.keys)
+	next.logged = make([]time.Time, len(next.certificates))
 	next.renewTickets(r.now())
 	r.current.Store(next)
 	r.lastError = ""
-	r.logCertificate(next, old != nil)
-	return nil
-}
-
-// logCertificate logs a reload or an approaching expiry. An expired certificate is still used: the local clock may be
-// wrong, and the decision is the client's.
-func (r *Reloader) logCertificate(s *state, again bool) {
-	leaf := s.keys.Server.Leaf
-	end := []any{"file", s.settings.Cert, "subject", leaf.Subject.String(), "not_after", leaf.NotAfter.UTC().Format(time.RFC3339)}
-	switch {
-	case !leaf.NotAfter.After(r.now()):
-		r.log.Error("the TLS certificate has expired: clients and peers will reject it", end...)
-	case leaf.NotAfter.Sub(r.now()) < expirySoon:
-		r.log.Warn("the TLS certificate expires soon", end...)
-	case again:
-		r.log.Info("new connections use the new TLS files", end...)
+	if leaf := next.keys.Server.Leaf; old != nil {
+		r.log.Info("new connections use the new TLS files", "file", s.Cert, "subject", leaf.Subject.String(),
+			"not_after", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
+	r.logExpiries(next)
+	return nil
 }
 
 // serverConfig builds the configuration of the client port.

@@ -4,6 +4,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	gometrics "github.com/armon/go-metrics"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -24,7 +25,11 @@ func testSources() Sources {
 				Errors:   map[string]int64{"ERR": 2}, Keyspace: []info.Keyspace{{DB: 3, Keys: 5, Expires: 1}},
 			}
 		},
-		Status:       func() cluster.NodeStatus { return cluster.NodeStatus{ID: "n1", State: "leader", AppliedIndex: 10} },
+		Status: func() cluster.NodeStatus {
+			return cluster.NodeStatus{ID: "n1", State: "leader", AppliedIndex: 10, Certificates: []cluster.Certificate{
+				{Use: "ca", Subject: "CN=a", NotAfter: time.Unix(50, 0)}, {Use: "ca", Subject: "CN=a", NotAfter: time.Unix(60, 0)},
+			}}
+		},
 		Node:         func() cluster.Stats { return cluster.Stats{QueuedWrites: 4} },
 		Replicas:     func() []cluster.Replica { return []cluster.Replica{{ID: "n2", Applied: 7, Online: true}} },
 		Compared:     func() cluster.CheckResult { return cluster.CheckResult{Index: 8, Diverged: []string{"n2"}} },
@@ -63,6 +68,7 @@ func TestScrape(t *testing.T) {
 		`redoubt_keys{db="3"} 5`,
 		`redoubt_disk_write_seconds_sum{op="log append"} 0.25`,
 		`redoubt_writes_queued 4`,
+		`redoubt_certificate_expiry_timestamp_seconds{subject="CN=a",use="ca"} 50`,
 		`raft_replication_logs{peer_id="n2"} 2`,
 		`raft_commitTime_sum 4`,
 		`raft_commitTime_count 2`,

@@ -57,6 +57,10 @@ var families = []family{
 	scalar("redoubt_compared_index", Gauge, "log index of the last consistency check", func(p *snapshot) float64 { return float64(p.compared.Index) }),
 	scalar("redoubt_differing_nodes", Gauge, "nodes whose data differed from this node's at the last consistency check; must be 0",
 		func(p *snapshot) float64 { return float64(len(p.compared.Diverged)) }),
+	{Name: "redoubt_certificate_expiry_timestamp_seconds", Type: Gauge, Labels: []string{"use", "subject"},
+		Help: "when a TLS certificate in use expires; use is server, client, intermediate or ca", write: certificateExpiries},
+	scalar("redoubt_settings_ignored", Gauge, "1 if the node's aclfile, user lines or requirepass are not in effect",
+		func(p *snapshot) float64 { return boolValue(len(p.status.IgnoredSettings) > 0) }),
 
 	{Name: "redoubt_disk_write_seconds", Type: Histogram, Help: "duration of disk writes including fsync, by operation", Labels: []string{"op"},
 		histogram: diskWrites},
@@ -185,5 +189,16 @@ func diskWrites(p *snapshot, put func(uint64, float64, map[float64]uint64, ...st
 		}
 		// The count and the buckets are not read atomically.
 		put(uint64(max(d.Count, d.UpTo[storage.TimingBounds-1])), d.Seconds, buckets, d.Op)
+	}
+}
+
+// certificateExpiries reports the earliest of the certificates that share their labels.
+func certificateExpiries(p *snapshot, put func(float64, ...string)) {
+	seen := map[[2]string]bool{}
+	for _, c := range p.status.Certificates {
+		if labels := [2]string{c.Use, c.Subject}; !seen[labels] {
+			seen[labels] = true
+			put(float64(c.NotAfter.Unix()), labels[:]...)
+		}
 	}
 }

@@ -18,7 +18,9 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/aclsync"
 	"github.com/redoubtdb/redoubt/internal/adminhttp"
+	"github.com/redoubtdb/redoubt/internal/certreload"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/config"
 	"github.com/redoubtdb/redoubt/internal/gctuner"
@@ -42,7 +44,9 @@ type server struct {
 	opened    atomic.Pointer[cluster.Node] // same as node, for goroutines that may run while it opens
 	shards    *shard.Manager
 	resp      *resp.Server
-	http      *adminhttp.Server // nil without http-port
+	http      *adminhttp.Server    // nil without http-port
+	keys      *certreload.Reloader // nil without TLS
+	users     *aclsync.Syncer
 	// raftMetrics collects hashicorp/raft's metrics. It is nil without http-port.
 	raftMetrics *metrics.RaftSink
 	stopping    atomic.Bool // a graceful shutdown has begun
@@ -153,8 +157,8 @@ func (s *server) fail(err error) {
 }
 
 func (s *server) startNode(l *logs) error {
-	reloader, err := openTLS(s.cfg, s.log)
-	if err != nil {
+	var err error
+	if s.keys, err = openTLS(s.cfg, s.log); err != nil {
 		return err
 	}
 	if s.cfg.Int("http-port") != 0 {
@@ -164,7 +168,7 @@ func (s *server) startNode(l *logs) error {
 	}
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
-		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, reloader), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
+		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
 		Self:   s.identity,
 		Verify: s.verify, Logger: s.log,
 	})
@@ -175,10 +179,11 @@ func (s *server) startNode(l *logs) error {
 	if err != nil {
 		return err
 	}
+	s.users = s.newUserSyncer(users)
 	backend := &backend{s: s}
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
-		Users: users, TLS: clientTLS(s.cfg, reloader), Logger: s.log, Now: s.clock.Now,
+		Users: users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
 	})
 	if err := s.resp.Listen(); err != nil {
 		return addPortHint(err, "port")
@@ -194,12 +199,14 @@ func (s *server) startNode(l *logs) error {
 	s.hookFsync()
 	s.beginLoading()
 	s.spawn(s.watchAdminFile)
+	s.spawn(s.watchCertificates)
 	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
-	if err := s.startHTTP(reloader); err != nil {
+	if err := s.startHTTP(s.keys); err != nil {
 		s.resp.Close(0)
 		return err
 	}
 	s.resp.Serve()
+	s.spawn(func(ctx context.Context) { s.syncUsers(ctx, users != nil) })
 	s.log.Info("ready to accept connections", "node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr())
 	s.logFsync()
 	s.member.Start()
@@ -283,6 +290,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 			}
 		},
 		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
+		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
 		AutoFinalize: s.cfg.Live("auto-finalize-upgrade").Bool,
 		Dashboard:    func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
 	}

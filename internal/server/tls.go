@@ -1,12 +1,18 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math"
+	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/certreload"
 	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -79,4 +85,33 @@ func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
 		keys := k.Keys()
 		return transport.TLSKeys{Accept: keys.Server, Dial: keys.Client, CAs: keys.CAs}
 	}}
+}
+
+// watchCertificates keeps the status and the log up to date with the files and the time.
+func (s *server) watchCertificates(ctx context.Context) {
+	for s.keys != nil && tick.Wait(ctx, time.Second) {
+		s.keys.Check()
+	}
+}
+
+// certificates implements cluster.Config.Certificates.
+func (s *server) certificates() (all []cluster.Certificate) {
+	if s.keys == nil {
+		return nil
+	}
+	for _, c := range s.keys.Certificates() {
+		left := time.Until(c.NotAfter)
+		all = append(all, cluster.Certificate{
+			Use: c.Use, Subject: c.Subject, NotAfter: c.NotAfter,
+			DaysLeft: int(math.Floor(left.Hours() / 24)), Soon: left < certreload.ExpirySoon,
+		})
+	}
+	return all
+}
+
+func infoCertificates(all []cluster.Certificate) (out []info.Certificate) {
+	for _, c := range all {
+		out = append(out, info.Certificate{Use: c.Use, Subject: c.Subject, NotAfter: c.NotAfter, DaysLeft: c.DaysLeft})
+	}
+	return out
 }

@@ -28,6 +28,8 @@ type Node struct {
 	DiskLow       bool
 	// LogTimeAheadMillis is how far log time is ahead of a majority's clocks. It is negative if log time is behind.
 	LogTimeMillis, LogTimeAheadMillis int64
+	// Certificates are for INFO tls, the earliest to expire first.
+	Certificates []Certificate
 	// The rest is for INFO raft. Diverged lists the nodes that diverged in the consistency check at ComparedIndex.
 	QueuedWrites, EntriesInFlight int
 	Leaderships                   uint64
