@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -20,6 +21,9 @@ func (t guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddr
 		return t.heartbeat(id, target, args, resp)
 	}
 	if err := limitAppend(args, t.logs); err != nil {
+		return err
+	}
+	if err := t.pipelines.guard.Rewrite(args); err != nil {
 		return err
 	}
 	return t.peerTransport.AppendEntries(id, target, args, resp)
@@ -56,6 +60,7 @@ type pipelines struct {
 	idleSleep func() time.Duration
 	leads     func(term uint64) bool // reports whether Raft is the leader of that term
 	stopping  <-chan struct{}
+	guard     *poison.Guard // replaces void entries
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
 	awake atomic.Bool
 
@@ -133,6 +138,9 @@ type pipeline struct {
 // AppendEntries implements raft.AppendPipeline.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if err := limitAppend(req, p.logs); err != nil {
+		return nil, err
+	}
+	if err := p.all.guard.Rewrite(req); err != nil {
 		return nil, err
 	}
 	f, err := p.send(req, resp)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -17,6 +18,12 @@ import (
 type applier struct {
 	n *Node
 	m *fsm.Machine
+
+	guard *poison.Guard
+	// turn is held by Raft's calls and by resume. It is a channel because its holder may wait for the disk.
+	turn     chan struct{}
+	setAside uint64 // the last entry that was committed while the node was parked; guarded by turn
+	ballots  uint64 // counts the attempts to make an entry void; guarded by Node.membershipLock
 
 	mu      sync.Mutex
 	applied atomic.Uint64 // the last applied index; written under mu
@@ -39,7 +46,7 @@ type claimedEntry struct {
 var _ raft.BatchingFSM = (*applier)(nil)
 
 func newApplier(n *Node, m *fsm.Machine) *applier {
-	return &applier{n: n, m: m, waiting: make(map[chan struct{}]uint64)}
+	return &applier{n: n, m: m, turn: make(chan struct{}, 1), waiting: make(map[chan struct{}]uint64)}
 }
 
 // Apply implements raft.FSM.
@@ -47,6 +54,12 @@ func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
+	a.turn <- struct{}{}
+	defer func() { <-a.turn }()
+	return a.applyCommitted(logs)
+}
+
+func (a *applier) applyCommitted(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	for done := 0; done < len(logs); {
 		next, err := a.nextEntries(logs[done:])
@@ -56,7 +69,15 @@ func (a *applier) ApplyBatch(logs []*raft.Log) []any {
 			}
 			break
 		}
-		a.applyAll(next)
+		if admitted := a.guard.Admit(next); admitted > 0 {
+			next = next[:admitted]
+			a.applyAll(next)
+		} else {
+			a.park(next)
+			for i := range next {
+				out[done+i] = errParked
+			}
+		}
 		done += len(next)
 	}
 	return out
@@ -83,7 +104,11 @@ func (a *applier) applyAll(logs []*raft.Log) {
 	batch := a.m.Begin()
 	var err error
 	for i := 0; i < len(logs) && err == nil; i++ {
-		err = a.applyOne(batch, logs[i])
+		var l *raft.Log
+		if l, err = a.guard.Begin(logs[i]); err == nil {
+			err = a.applyOne(batch, l)
+			a.guard.Finish(l.Index)
+		}
 	}
 	batch.End()
 	if err == nil {
@@ -207,6 +232,11 @@ func (a *applier) waitFor(index uint64) (<-chan struct{}, func()) {
 
 // Snapshot implements raft.FSM.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
+	a.turn <- struct{}{}
+	defer func() { <-a.turn }()
+	if a.guard.Parked() != nil {
+		return nil, errParked
+	}
 	if err := a.err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
@@ -216,6 +246,8 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM.
 func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
+	a.turn <- struct{}{}
+	defer func() { <-a.turn }()
 	r := restoreReader{Reader: rc, n: a.n}
 	if err := a.m.Restore(&r); err != nil {
 		err = fmt.Errorf("restore snapshot: %w", err)
@@ -225,6 +257,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 			}
 		}
 		return err
+	}
+	if err := a.guard.Restored(a.m.Index()); err != nil {
+		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	a.n.disk.snapshot.record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())

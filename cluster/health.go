@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
@@ -63,6 +64,8 @@ func (n *Node) evaluateHealth(out *ClusterStatus, answers []*NodeStatus) {
 		return // not in a cluster
 	case up < out.Quorum:
 		report("%d of %d voters answer, and writes need %d: start the others, or see docs/DISASTER.md", up, voters, out.Quorum)
+	case slices.ContainsFunc(out.Members, func(m MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }):
+		report("the leader is parked, so nothing is served: run redoubt cluster %s or %s", OpRetryEntry, OpVoidEntry)
 	case out.LeaderID == "":
 		report("there is no leader at the moment")
 	case len(out.Members) == 1:
@@ -102,7 +105,12 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	case "removed":
 		report("it was removed from the cluster")
 	case "candidate":
-		report("it is looking for a leader")
+		if m.Parked == nil { // a parked node that was elected does not serve
+			report("it is looking for a leader")
+		}
+	}
+	if e := m.Parked; e != nil {
+		report("it has died %d times while applying %s, and applies no more: see docs/DISASTER.md", e.Deaths, e)
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	if limit := max(aliveWithin, 2*n.cfg.Profile.Heartbeat); m.State == "follower" && (silence < 0 || silence > limit) {

@@ -67,8 +67,10 @@ func (n *Node) startLeading(l *leaderTerm) {
 		if n.transferStuck(err, &stuck) {
 			return
 		}
-		if !sleep(n.cfg.Profile.Suspicion/4, l.done, n.closing) {
-			return
+		for again := true; again; again = n.applier.guard.Parked() != nil { // retries would only fill the log
+			if !sleep(n.cfg.Profile.Suspicion/4, l.done, n.closing) {
+				return
+			}
 		}
 	}
 	n.saveClusterID() // A joining node that saved the cluster ID first would conclude that this one has lost its data.

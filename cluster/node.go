@@ -168,6 +168,7 @@ func Open(cfg Config) (*Node, error) {
 	n.spawn(func() { n.everyTick(n.keysExpireSoon, n.cron) })
 	clocks := &clockMonitor{n: n, warnedAt: make(map[string]time.Time)}
 	n.spawn(func() { n.every(func() time.Duration { return logclock.Period }, clocks.check) })
+	n.spawn(func() { n.everyTick(n.applier.guard.Busy, n.applier.guard.Watch) })
 	n.spawn(n.reconcileLoop)
 	n.spawn(n.watchLogSize)
 	n.spawn(n.importer.run)
@@ -212,6 +213,11 @@ func (n *Node) startRaft() (err error) {
 		IsLeader: func() bool { r := started.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: n.pipelines.wake, OnError: n.stopRPCs, OnAsyncError: n.logFailed,
 	})
+	if n.applier.guard, err = n.openGuard(); err != nil {
+		return fmt.Errorf("read the storage: %w", err)
+	}
+	n.pipelines.guard = n.applier.guard
+	n.machine.SetBeforeShow(n.applier.guard.Show)
 	guarded := guardedTransport{logs: n.logs, pipelines: n.pipelines, peerTransport: n.cfg.Transport.(peerTransport), n: n}
 	n.rpcFilter = n.newRPCFilter(guarded.peerTransport.Consumer())
 	stable, snapshots := bootstrapStable{s.Stable(), &n.bootstrapping}, trackedSnapshots{s.Snapshots(), &n.snapshotAt}
@@ -248,6 +254,7 @@ func (n *Node) registerHandlers() {
 	p.Handle(methodUnblock, n.handleUnblock)
 	p.Handle(methodPresence, n.handlePresence)
 	p.Handle(methodDigest, n.handleDigest)
+	p.Handle(methodParked, n.handleParked)
 }
 
 // spawn runs f on a goroutine that Close waits for. After Close, f runs untracked and returns soon, because everything

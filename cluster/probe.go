@@ -68,6 +68,7 @@ func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, er
 		}
 	}
 	p.lastIndex, p.applied, p.wallMillis = n.raft.LastIndex(), n.logs.Durable(n.raft.AppliedIndex()), n.cfg.Clock.Now().UnixMilli()
+	p.applied = n.applier.reached(p.applied)
 	return p.append(dst), nil
 }
 

@@ -75,9 +75,11 @@ func (r *rollbackMonitor) markAt(index uint64) rollback.Mark {
 	return markOf(&l)
 }
 
-// markOf sums the entry's header, which has a time and a random seed.
+// markOf sums the entry's header, which has a time and a random seed. It leaves out the kind, in which the stand-in
+// of a void entry differs.
 func markOf(l *raft.Log) rollback.Mark {
-	sum := crc32.ChecksumIEEE(l.Data[:min(len(l.Data), fsm.EntryHeaderBytes)])
+	const afterKind = 2
+	sum := crc32.ChecksumIEEE(l.Data[min(len(l.Data), afterKind):min(len(l.Data), fsm.EntryHeaderBytes)])
 	return rollback.Mark{Position: rollback.Position{Term: l.Term, Index: l.Index}, Sum: sum}
 }
 

@@ -26,6 +26,7 @@ const (
 	methodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	methodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
 	methodDigest    = 14 // the consistency check: JSON digest -> nothing
+	methodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
 	methodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
 )
 

@@ -56,6 +56,8 @@ type NodeStatus struct {
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
 	IgnoredSettings []string `json:"ignored_settings,omitempty"`
+	// Parked is the entry that the node does not apply because it has died in it, or nil.
+	Parked *ParkedEntry `json:"parked,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -75,6 +77,7 @@ func (n *Node) Status() NodeStatus {
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
 	guard := n.rollback.Load().guard
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
+	st.Parked = n.applier.guard.Parked()
 	st.TakesEntries = !n.disk.critical.Load()
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
@@ -165,6 +168,8 @@ type MemberStatus struct {
 	// Certificates and IgnoredSettings are those of NodeStatus.
 	Certificates    []Certificate `json:"certificates,omitempty"`
 	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
+	// Parked is NodeStatus.Parked.
+	Parked *ParkedEntry `json:"parked,omitempty"`
 	// Dashboard is the node's dashboard data. Only ClusterDetail sets it.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -306,6 +311,7 @@ func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
 	if a != nil {
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex, a.Version
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
+		m.Parked = a.Parked
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 )
 
 // checker verifies Raft's safety properties. The network, the disks and the monitor report leaders, entries and digests
@@ -118,7 +120,7 @@ func (ck *checker) recordEntryLocked(node string, e *raft.Log, before uint64) {
 		}
 		return
 	}
-	if old.sum != now.sum {
+	if old.sum != now.sum && !poison.IsStandIn(e) {
 		ck.violation("two entries at index %d of term %d: of %s and %s", e.Index, e.Term, old.node, node)
 	}
 	if old.prevTerm != 0 && before != 0 && old.prevTerm != before {

@@ -25,6 +25,8 @@ type Disk struct {
 	checker  *checker
 	starting atomic.Bool // the node is still opening and cannot be notified of a failure
 
+	applyMark applyMark
+
 	mu              sync.Mutex
 	rng             *rand.Rand
 	log             logFile

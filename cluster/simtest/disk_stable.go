@@ -7,6 +7,8 @@ import (
 	"maps"
 	"strconv"
 	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 )
 
 // errNotFound has the text that raft compares with.
@@ -17,6 +19,12 @@ var errNotFound = errors.New("not found")
 type diskStable struct{ d *Disk }
 
 func (s diskStable) Set(key, val []byte) error {
+	if string(key) == poison.RecordKey { // The state machine may be locked, and virtual time cannot pass then.
+		s.d.mu.Lock()
+		defer s.d.mu.Unlock()
+		s.d.stable[poison.RecordKey] = bytes.Clone(val)
+		return nil
+	}
 	if changes := s.d.stageStable(string(key), bytes.Clone(val)); changes != nil {
 		return s.d.setStable(changes)
 	}

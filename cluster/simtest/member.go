@@ -37,6 +37,7 @@ type Member struct {
 	proc               *process // nil while it is down
 	fatal              error    // why the last process ended by itself
 	book               cluster.BookState
+	diesOn             string       // see DieOn
 	applyDelay         atomic.Int64 // see SlowApplier
 	retired            bool         // never started again; guarded by lifecycle
 }
@@ -168,6 +169,7 @@ func (p *process) listen() error {
 	disk := m.disk
 	p.disk = disk
 	disk.open()
+	disk.applyMark.check.Store(new(p.checkPoison))
 	if m.Bootstrap && disk.blank() && !m.sim.claimBootstrap(m) {
 		disk.checker = newChecker(m.sim.trace.violation) // a separate cluster has its own terms and entries
 	}

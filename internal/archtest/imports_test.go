@@ -26,10 +26,10 @@ var rules = []rule{
 	{"fsm", []string{"fsm/...", "internal/glob", "internal/splitargs"}},
 	{"transport", []string{"transport/...", "internal/sockio"}},
 	{"cluster", []string{"cluster/internal/...", "fsm", "fsm/command", "fsm/rdb", "fsm/redisimport", "internal/defaults", "internal/redislink", "internal/tick", "transport"}},
-	{"cluster/internal", []string{"fsm", "fsm/command"}},
+	{"cluster/internal", []string{"fsm", "fsm/acl", "fsm/command"}},
 	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/...", "internal/bufpool", "internal/tick"}},
-	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
+	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/internal/poison", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
 	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/sysinfo", "internal/respclient", "internal/splitargs"}},
 	{"resp/hotkeys", []string{"fsm/command", "resp/topology", "resp/wire"}},
 	{"resp/slotstats", []string{"fsm/command", "resp/topology", "resp/wire"}},
