@@ -79,3 +79,15 @@ func TestNoPromiseWithoutALeader(t *testing.T) {
 		s.Net.Heal()
 	})
 }
+
+// A lease ends when the voters change, because those that promised may no longer block an election.
+func TestLeaseEndsWithTheVoters(t *testing.T) {
+	wan := func(_ string, c *cluster.Config) { c.Profile = cluster.ProfileWAN }
+	runCluster(t, 5, simtest.Options{Tune: wan}, func(t testing.TB, s *simtest.Sim) {
+		old := s.WaitLeader()
+		s.OutgrowLease()
+		if s.WaitLeader() == old {
+			t.Error("no other leader was elected")
+		}
+	})
+}

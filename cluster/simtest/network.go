@@ -30,6 +30,7 @@ type Network struct {
 	rng                *rand.Rand
 	listeners          map[string]*endpoint // by address
 	cuts               map[link]bool
+	rejected           map[link]bool // cuts at which a probe fails at once
 	delayMin, delayMax time.Duration
 	slow               map[link]time.Duration // added to the delay
 	rate               int                    // bytes per second on each connection; 0 means unlimited
@@ -46,6 +47,7 @@ func newNetwork(seed uint64, l *checker) *Network {
 	w := &Network{
 		checker: l, slow: make(map[link]time.Duration),
 		rng: rand.New(rand.NewPCG(seed, 1)), listeners: make(map[string]*endpoint), cuts: make(map[link]bool),
+		rejected: make(map[link]bool),
 		delayMin: delayMinDefault, delayMax: delayMaxDefault,
 	}
 	w.wg.Add(1) // released by close, so that an Add from zero never races with Wait
@@ -128,6 +130,26 @@ func (w *Network) Cut(a, b string) {
 	w.CutOneWay(b, a)
 }
 
+// Reject is like Cut, but with resets, so that each node takes the other for dead at once.
+func (w *Network) Reject(a, b string) {
+	w.Cut(a, b)
+	w.mu.Lock()
+	w.rejected[link{a, b}], w.rejected[link{b, a}] = true, true
+	all := slices.Collect(maps.Values(w.listeners))
+	w.mu.Unlock()
+	for _, e := range all {
+		if f, other := e.onGone.Load(), map[string]string{a: b, b: a}[e.id]; f != nil && other != "" {
+			(*f)(other)
+		}
+	}
+}
+
+func (w *Network) isRejected(from, to string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rejected[link{from, to}]
+}
+
 // Partition cuts all links between different groups and leaves other links unchanged.
 func (w *Network) Partition(groups ...[]string) {
 	for i, g := range groups {
@@ -146,6 +168,7 @@ func (w *Network) Heal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.cuts)
+	clear(w.rejected)
 	clear(w.slow)
 }
 

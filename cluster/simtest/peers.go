@@ -35,7 +35,7 @@ func (p peers) CheckListening(addr string, timeout time.Duration) error {
 	ended := make(chan error, attempts)
 	for range attempts {
 		to := p.e.net.listener(addr)
-		if to == nil {
+		if to == nil || p.e.net.isRejected(p.e.id, to.id) {
 			return errRefused
 		}
 		p.e.net.spawn(func() {
