@@ -41,7 +41,7 @@ type unblockRequest struct {
 }
 
 // stepDownGraceFactor is how long, in multiples of Profile.Suspicion, a former leader waits for the next term to
-// unblock its clients.
+// unblock its clients, unless the write timeout is longer.
 const stepDownGraceFactor = 5
 
 // unblockBatch limits the calls that one entry unblocks.
@@ -254,7 +254,7 @@ func (n *Node) handleUnblock(_ transport.Identity, body []byte) ([]byte, error) 
 // steppedDown gives the next term some time to unblock this node's clients, then fails those that remain.
 func (b *blockedCalls) steppedDown() {
 	b.n.spawn(func() {
-		sleep(stepDownGraceFactor*b.n.cfg.Profile.Suspicion, b.n.closing, nil)
+		sleep(max(stepDownGraceFactor*b.n.cfg.Profile.Suspicion, b.n.cfg.WriteTimeout()), b.n.closing, nil)
 		if !b.n.Leading() {
 			b.failAll(command.ErrNotLeader, func(_ uint64, prop *command.Proposal) bool { return prop.Forward || prop.Forwarded })
 		}

@@ -37,6 +37,7 @@ func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
 // watchdog detects hangs, so it must never wait for Raft or the disk.
 func (n *Node) watchdog() {
 	n.checkStall()
+	n.checkDiskLatency()
 	n.checkLogEnd()
 	n.proposer.expireLate()
 	// Raft reports the end of a leadership only after it has saved the next term, which a slow disk delays.

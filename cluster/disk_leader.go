@@ -70,7 +70,7 @@ func (d *diskMonitor) pollPeers() (wait func()) {
 			}
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.peers[st.ID] = peerDisk{st.DiskLow, st.TakesEntries, d.n.cfg.Clock.Now()}
+			d.peers[st.ID] = peerDisk{st.DiskLow, st.TakesEntries, st.diskLatency(), st.LastIndex, d.n.cfg.Clock.Now()}
 		})
 	}
 	return wg.Wait

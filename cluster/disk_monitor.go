@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/disklatency"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -85,6 +86,9 @@ type diskMonitor struct {
 	transferring  atomic.Bool             // a leadership transfer for lack of space is running
 	warnedAt      atomic.Int64            // when rejected entries were last logged, in Unix nanoseconds
 
+	latency     disklatency.Meter // see disk_slow.go
+	handingOver atomic.Bool       // a leader is looking for a node with a faster disk
+
 	mu    sync.Mutex
 	peers map[string]peerDisk // each peer's last report
 
@@ -96,6 +100,8 @@ type diskMonitor struct {
 
 type peerDisk struct {
 	low, acceptsEntries bool // NodeStatus.DiskLow and TakesEntries
+	latency             disklatency.Report
+	lastIndex           uint64
 	at                  time.Time
 }
 

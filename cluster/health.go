@@ -129,6 +129,10 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	if m.DiskLow {
 		report("its disk is nearly full: it refuses writes until there is room")
 	}
+	if m.DiskSlow {
+		report("its disk is slow: writes take up to %s, so it leads only if no other node would do better",
+			time.Duration(m.DiskStallMillis)*time.Millisecond)
+	}
 	switch m.LogSync {
 	case "", "always":
 	case "memory":

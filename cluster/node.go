@@ -173,6 +173,7 @@ func Open(cfg Config) (*Node, error) {
 	n.spawn(n.watchLogSize)
 	n.spawn(n.importer.run)
 	n.spawn(n.disk.run)
+	n.spawn(n.probeDisk)
 	n.spawn(n.evictor.run)
 	n.spawn(n.checker.run)
 	if n.cfg.SaveBook != nil {
@@ -209,7 +210,7 @@ func (n *Node) startRaft() (err error) {
 		r := started.Load()
 		return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 	}
-	n.logs = logtail.New(s.Log(), logtail.Hooks{
+	n.logs = logtail.New(n.disk.latency.Measure(s.Log()), logtail.Hooks{
 		IsLeader: func() bool { r := started.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: n.pipelines.wake, OnError: n.stopRPCs, OnAsyncError: n.logFailed,
 	})

@@ -41,6 +41,10 @@ type NodeStatus struct {
 	// DiskFreeBytes is the free space on the node's disk. DiskLow is set while it refuses writes for lack of space.
 	DiskFreeBytes uint64 `json:"disk_free_bytes"`
 	DiskLow       bool   `json:"disk_short"`
+	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did, or 0.
+	// Older nodes omit both.
+	DiskSlow        bool  `json:"disk_slow,omitempty"`
+	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
 	// TakesEntries is set while the node has enough space to accept a leader's entries. Older nodes omit it.
 	TakesEntries bool `json:"takes_entries,omitempty"`
 	// LogSync is the fsync policy: "always", "everysec", "no", or "memory" if the directory is not on a disk. Older
@@ -78,6 +82,8 @@ func (n *Node) Status() NodeStatus {
 	guard := n.rollback.Load().guard
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked = n.applier.guard.Parked()
+	latency := n.disk.latency.Report()
+	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.critical.Load()
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
@@ -141,6 +147,9 @@ type MemberStatus struct {
 	Witness bool `json:"witness"`
 	// DiskLow is set if the node is low on disk space. It then refuses writes and avoids leading.
 	DiskLow bool `json:"disk_short"`
+	// DiskSlow and DiskStallMillis are those of NodeStatus. A node with a slow disk avoids leading.
+	DiskSlow        bool  `json:"disk_slow,omitempty"`
+	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
 	// LogSync is NodeStatus.LogSync.
 	LogSync string `json:"log_sync,omitempty"`
 	// OldCopy is NodeStatus.OldCopy.
@@ -315,6 +324,7 @@ func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
+		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
 	} else if applied, at, ok := n.peers.lastKnown(id); ok {
 		m.AppliedIndex = applied

@@ -136,11 +136,11 @@ func (n *Node) awaitTarget(ctx context.Context, target raft.Server) error {
 }
 
 // chooseTarget picks a reachable voter that is not drained, a witness or in except. If id is set, only that node
-// qualifies. It prefers nodes with free disk space, then the longest log.
+// qualifies. It prefers nodes with free disk space, then a disk that is not slow, then the longest log.
 func (n *Node) chooseTarget(id string, except map[string]bool) (raft.Server, bool) {
 	var best raft.Server
 	var bestIndex uint64
-	found, bestShort := false, false
+	found, least := false, 0
 	for _, s := range n.configuration().Servers {
 		sid := string(s.ID)
 		if s.Suffrage != raft.Voter || sid == n.cfg.NodeID || except[sid] || (id != "" && sid != id) || !n.alive(sid) {
@@ -149,9 +149,10 @@ func (n *Node) chooseTarget(id string, except map[string]bool) (raft.Server, boo
 		if m, ok := n.machine.Member(sid); ok && (m.Drained || m.Witness) {
 			continue
 		}
-		short := n.disk.peerLow(sid)
-		if seen, ok := n.peers.get(sid); ok && (!found || bestShort && !short || bestShort == short && seen.lastIndex > bestIndex) {
-			best, bestIndex, found, bestShort = s, seen.lastIndex, true, short
+		handicap := n.disk.handicap(sid)
+		seen, ok := n.peers.get(sid)
+		if ok && (!found || handicap < least || handicap == least && seen.lastIndex > bestIndex) {
+			best, bestIndex, found, least = s, seen.lastIndex, true, handicap
 		}
 	}
 	best.Address = raft.ServerAddress(n.book.Resolve(best))

@@ -134,6 +134,8 @@ raft_log_time_ms:5
 raft_log_time_ahead_ms:0
 raft_disk_free_bytes:77
 raft_disk_short:1
+raft_disk_slow:1
+raft_disk_stall_ms:300
 raft_queued_writes:0
 raft_entries_in_flight:3
 raft_leaderships:0
@@ -143,6 +145,7 @@ raft_differs_from:n1,n3
 `
 	f := fakeFollower()
 	f.node.DiskFreeBytes, f.node.DiskLow = 77, true
+	f.node.DiskSlow, f.node.DiskStallMillis = true, 300
 	f.node.EntriesInFlight, f.node.ComparedIndex, f.node.Diverged = 3, 90, []string{"n1", "n3"}
 	s := newRoleServer(t, f)
 	if got := lines(s.infoText(false, "raft")); got != want {

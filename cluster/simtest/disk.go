@@ -47,7 +47,8 @@ type Disk struct {
 	free       uint64        // if not 0, overrides the reported free bytes
 	delayMax   time.Duration // longest delay of a write, at least delayFloor
 	delayFloor time.Duration
-	rate       int // bytes of log entries per second; 0 means unlimited
+	latency    time.Duration // added to every write
+	rate       int           // bytes of log entries per second; 0 means unlimited
 	lazy       bool
 	hang       chan struct{} // writes wait until it is closed
 	failNext   bool
@@ -161,7 +162,7 @@ func (d *Disk) run(c *diskWrite) error {
 		delay = time.Duration(d.rng.Int64N(int64(d.delayMax)))
 	}
 	if !d.orphan {
-		delay += timeOf(c.bytes, d.rate)
+		delay += d.latency + timeOf(c.bytes, d.rate)
 	}
 	d.mu.Unlock()
 	if hang != nil {

@@ -26,6 +26,7 @@ var (
 		{"snapshot", snapshotFault}, {"snapshot storm", snapshotStormFault},
 		{"slow applier", slowApplierFault}, {"large entries", largeEntriesFault},
 		{"slow disk", slowDiskFault}, {"disk hiccup", hangFault}, {"disk stall", stallFault}, {"disk failure", diskFailureFault},
+		{"throttled disk", throttledDiskFault},
 	}
 	// OneClock keeps a majority of the clocks correct, and AllClocks does not.
 	OneClock     = []Fault{{"one clock", oneClockFault}}
@@ -33,6 +34,7 @@ var (
 	MemberFaults = []Fault{
 		{"join", joinFault}, {"remove and rejoin", rejoinFault}, {"demote", demoteFault}, {"move", moveFault},
 		{"roll", rollFault}, {"replace", replaceFault}, {"swap addresses", swapFault}, {"clone", cloneFault},
+		{"outgrow a lease", (*Sim).OutgrowLease},
 		{"old copy", oldCopyFault},
 	}
 	// SteadyFaults keep the leader up and connected, so they must not cause a leader change. See RequireStableLeader.
@@ -46,6 +48,7 @@ var (
 // exclusiveFaults never overlap, which keeps a clone's original reachable; see cloneFault.
 var exclusiveFaults = []string{
 	"clone", "long absence", "isolate", "isolate the leader", "halve", "ring", "cut one way", "lose messages", "slow network", "slow links",
+	"outgrow a lease",
 }
 
 // InjectFaults injects random faults for d, one at a time from each list and all lists concurrently. It then calls
@@ -95,6 +98,7 @@ func (s *Sim) HealAll() {
 		m.Disk().Unhang()
 		m.Disk().SetDelay(0)
 		m.Disk().SetRate(0)
+		m.Disk().SetLatency(0)
 		m.SlowApplier(0)
 		s.withLifecycleLock(m, func() { s.ensureStarted(m) })
 	}

@@ -69,6 +69,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} was started from an old copy of its data; see redoubt cluster status"
+      - alert: RedoubtDiskStalls
+        expr: redoubt_disk_slow == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} is so slow that the node avoids leading"
       - alert: RedoubtDiskFull
         expr: redoubt_disk_short == 1
         labels: {severity: critical}

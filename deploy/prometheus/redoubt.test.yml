@@ -206,3 +206,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, use: server}
             exp_annotations: {summary: "the server certificate of n1 has 7.0 days left"}
+  - name: a disk is slow
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_disk_slow{job="redoubt", instance="n1"}', values: "1x80"}
+      - {series: 'redoubt_disk_slow{job="redoubt", instance="n2"}', values: "0x80"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RedoubtDiskStalls
+        exp_alerts:
+          - exp_labels: {severity: warning, job: redoubt, instance: n1}
+            exp_annotations: {summary: "the disk of n1 is so slow that the node avoids leading"}

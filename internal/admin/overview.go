@@ -86,6 +86,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.DiskLow {
 		s += ",disk full"
 	}
+	if m.DiskSlow {
+		s += ",disk slow"
+	}
 	if m.OldCopy != "" {
 		s += ",old copy"
 	}

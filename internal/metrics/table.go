@@ -68,6 +68,8 @@ var families = []family{
 	scalar("redoubt_old_copy", Gauge, "1 while the node has no vote because its data went back in time, and for an hour if a majority's did",
 		func(p *snapshot) float64 { return boolValue(p.status.OldCopy != "" || p.status.Rollback != "") }),
 	scalar("redoubt_disk_short", Gauge, "1 while writes are refused because the disk is nearly full", func(p *snapshot) float64 { return boolValue(p.status.DiskLow) }),
+	scalar("redoubt_disk_slow", Gauge, "1 while the disk is so slow that the node avoids leading",
+		func(p *snapshot) float64 { return boolValue(p.status.DiskSlow) }),
 	scalar("redoubt_snapshots_total", Counter, "snapshots written", func(p *snapshot) float64 { return float64(p.node.Snapshots) }),
 	scalar("redoubt_snapshot_seconds_total", Counter, "total time spent writing snapshots, including pauses", func(p *snapshot) float64 { return p.node.SnapshotSeconds }),
 	scalar("redoubt_snapshot_last_seconds", Gauge, "duration of the latest snapshot", func(p *snapshot) float64 { return p.node.LastSnapshotSeconds }),

@@ -23,6 +23,9 @@ type Node struct {
 	// LogSync is when a write is on this node's disk: always (before its reply), everysec, no, or memory.
 	LogSync         string
 	ClockSkewMillis int64
+	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did.
+	DiskSlow        bool
+	DiskStallMillis int64
 	// DiskLow is set while the node refuses writes for lack of disk space.
 	DiskFreeBytes uint64
 	DiskLow       bool
@@ -68,6 +71,8 @@ func (t *Text) Raft(n Node, leaderAddr string) {
 	t.Field("raft_log_time_ahead_ms", n.LogTimeAheadMillis)
 	t.Field("raft_disk_free_bytes", n.DiskFreeBytes)
 	t.flag("raft_disk_short", n.DiskLow)
+	t.flag("raft_disk_slow", n.DiskSlow)
+	t.Field("raft_disk_stall_ms", n.DiskStallMillis)
 	t.Field("raft_queued_writes", n.QueuedWrites)
 	t.Field("raft_entries_in_flight", n.EntriesInFlight)
 	t.Field("raft_leaderships", n.Leaderships)

@@ -93,7 +93,7 @@ function makeCard(id, own) {
 const reachable = (m) => m.state === "leader" || m.state === "follower";
 
 function stateOf(m) {
-  const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.disk_short && "disk full"].filter(Boolean);
+  const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.disk_short && "disk full", m.disk_slow && "disk slow"].filter(Boolean);
   const kind = !reachable(m) ? "bad" : notes.length > 0 || !m.voter ? "warn" : "good";
   return [kind, [m.state, ...notes].join(", ")];
 }
