@@ -241,7 +241,7 @@ func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	if !engine.Executable(c) {
 		return ErrEntryVersion
 	}
-	if m.core.Slots != nil && !admitted && !m.admitCall(c, r) {
+	if m.core.Slots != nil && !admitted && !m.admitCall(tx, c, r) {
 		return nil
 	}
 	if c.DB < 0 || c.DB >= len(m.core.DBs) {

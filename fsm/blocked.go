@@ -76,16 +76,17 @@ func (m *Machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
 // false if the call was already answered; after it returns, r is no longer written to.
 func (m *Machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command.Reply) (answered <-chan struct{}, leave func() bool, ok bool) {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
+	rd := m.beginRead(o)
+	defer rd.end()
 	if m.failed {
 		r.Error(m.readRefusal())
 		r.EndCall()
 		return nil, nil, true
 	}
-	tx := m.readTx(o)
-	tx.Attempt = engine.AttemptFirst
-	m.readCall(&tx, c, r)
-	if ok = m.endRead(&tx); !ok || !tx.Blocked {
+	// Only the entries that it finds can make this read long, so one that blocks has not released the lock.
+	rd.tx.Attempt, rd.left = engine.AttemptFirst, []command.Call{*c}
+	m.readCall(&rd.tx, c, r)
+	if ok = rd.finish(); !ok || !rd.tx.Blocked {
 		return nil, nil, ok
 	}
 	o.Clock, o.LeaderClock, o.OnRead = 0, false, nil // retries use log time and do not report the read again

@@ -31,9 +31,9 @@ type Machine struct {
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
 	reader unitReader
-	// writeTx is reused by every entry to avoid allocations.
-	writeTx  engine.Tx
-	maxLevel Level // the highest level that this build supports
+	// writeTx is reused by every entry, and pipelinedTx by its reads, to avoid allocations.
+	writeTx, pipelinedTx engine.Tx
+	maxLevel             Level // the highest level that this build supports
 	// listenUsers is set by OnUsers.
 	listenUsers func(*acl.Users)
 	resources   Resources // immutable
@@ -41,6 +41,9 @@ type Machine struct {
 	backups     backupCache
 	slotState   slotState
 	exports     []*SlotExport // those that have not been closed
+
+	// copyMu is taken after mu. It orders the reads that copy the state, because a copy raises the generations.
+	copyMu sync.Mutex
 
 	// The other fields may be read without the lock. usage and importing are published at the end of each batch.
 	usage struct {

@@ -6,14 +6,14 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
 // A shard checks ownership when it executes a command, because the slot may have left since the server routed it.
 // Whether a command is refused depends on the log alone. Only the text of the error is local to the node.
 
 // slotError returns the error for a result of command.Spec.Slot that this shard does not serve, or "".
-func (m *Machine) slotError(slot int) string {
-	s := m.core.Slots
+func (m *Machine) slotError(s *slots.State, slot int) string {
 	switch {
 	case slot == command.CrossSlot:
 		return command.ErrCrossSlot
@@ -32,8 +32,8 @@ func (m *Machine) slotError(slot int) string {
 }
 
 // admitCall reports whether this shard serves a call. If not, it replies with the error.
-func (m *Machine) admitCall(c *command.Call, r command.Reply) bool {
-	text := m.slotError(c.Spec.Slot(c.Args))
+func (m *Machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
+	text := m.slotError(tx.State.Slots, c.Spec.Slot(c.Args))
 	if text != "" {
 		engine.RejectCall(r, text)
 	}
@@ -45,7 +45,7 @@ func (m *Machine) admitCall(c *command.Call, r command.Reply) bool {
 // the WATCH.
 func (m *Machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply) bool {
 	slot, flushes := txnSlot(calls)
-	text := m.slotError(slot)
+	text := m.slotError(tx.State.Slots, slot)
 	if flushes && text == "" {
 		text = tx.FlushError()
 	}
@@ -75,7 +75,7 @@ func txnSlot(calls []command.Call) (slot int, flushes bool) {
 // redirectBlocked answers the blocked calls and reads that this shard no longer serves.
 func (m *Machine) redirectBlocked() {
 	m.core.RejectBlocked(func(e *engine.BlockedCall) string {
-		return m.slotError(engine.Table.Lookup(e.Args).Slot(e.Args))
+		return m.slotError(m.core.Slots, engine.Table.Lookup(e.Args).Slot(e.Args))
 	})
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()

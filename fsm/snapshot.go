@@ -113,7 +113,7 @@ func (m *Machine) Snapshot() *Snapshot {
 }
 
 func (m *Machine) snapshotLocked() *Snapshot {
-	m.core.Gen++
+	m.core.Gen = store.NextGeneration(m.core.Gen)
 	m.core.Propagation.DB = engine.DBUnknown
 	s := &Snapshot{
 		meta: snapshotMeta{

@@ -1,54 +1,43 @@
 package fsm
 
 import (
-	"sync"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
-// first or a script cannot run as a read. The caller must then discard what was written to r.
+// first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what was
+// written to r.
 func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	if !o.NoWait {
 		m.mu.RLock()
 	} else if !m.mu.TryRLock() {
 		return false
 	}
-	defer m.mu.RUnlock()
-	tx := readTxs.Get().(*engine.Tx)
-	packed := tx.Packed
-	*tx = m.readTx(o)
-	tx.Packed = packed
-	defer func() {
-		*tx = engine.Tx{Packed: tx.Packed}
-		readTxs.Put(tx)
-	}()
-	if len(calls) > 2 && !m.failed && worthPrefetching(&m.core) {
+	rd, failed := m.beginRead(o), m.failed
+	defer rd.end()
+	if len(calls) > 2 && !failed && worthPrefetching(&m.core) {
 		var g keyGroup
 		g.add(&m.core, calls)
 		g.prefetch(&m.core)
 	}
 	for i := range calls {
-		if tx.Abandoned() {
+		if rd.tx.Abandoned() {
 			break
 		}
-		if m.failed {
+		if failed { // The read has not left the lock, because it runs nothing.
 			r.Error(m.readRefusal())
 			r.EndCall()
 			continue
 		}
-		m.readCall(tx, &calls[i], r)
+		rd.run(calls[i:], r)
 		if o.ShouldStop != nil && o.ShouldStop(i+1) {
 			break
 		}
 	}
-	return m.endRead(tx)
+	return rd.finish()
 }
-
-// readTxs saves View the only allocation that a simple read would need.
-var readTxs = sync.Pool{New: func() any { return new(engine.Tx) }}
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
 func (m *Machine) endRead(tx *engine.Tx) bool {
@@ -64,14 +53,9 @@ func (m *Machine) endRead(tx *engine.Tx) bool {
 // returns the index of the first remaining read. The entry was stamped after the reads arrived, so they never need a
 // tick.
 func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, units int, r command.Reply) int {
-	if next == len(reads.Calls) || reads.Calls[next].Units > units {
-		return next
+	for ; next < len(reads.Calls) && reads.Calls[next].Units <= units; next++ {
+		m.runPipelinedRead(reads, &reads.Calls[next].Call, r)
 	}
-	tx := m.readTx(reads.Options)
-	for ; next < len(reads.Calls) && reads.Calls[next].Units == units; next++ {
-		m.readCall(&tx, &reads.Calls[next].Call, r)
-	}
-	m.endRead(&tx)
 	return next
 }
 
@@ -79,16 +63,17 @@ func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, units i
 // read is void.
 func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
+	rd := m.beginRead(o)
+	defer rd.end()
 	if m.failed {
 		r.Error(m.readRefusal())
 		return true
 	}
-	tx := m.readTx(o)
-	if m.core.Slots != nil && !m.admitTxn(&tx, calls, r) {
+	tx := &rd.tx
+	if m.core.Slots != nil && !m.admitTxn(tx, calls, r) {
 		return true
 	}
-	if watchesNeedTick(&tx, watches) {
+	if watchesNeedTick(tx, watches) {
 		return false
 	}
 	if !m.core.WatchesHold(watches) {
@@ -104,9 +89,9 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 			r.Deferred()
 			continue
 		}
-		m.readCall(&tx, &calls[i], r)
+		rd.run(calls[i:], r)
 	}
-	return m.endRead(&tx)
+	return rd.finish()
 }
 
 // watchesNeedTick reports whether a watched key or one of its fields has expired by the reader's clock but not in log
@@ -139,11 +124,12 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 	return tx
 }
 
+// readCall executes one read. tx may be on a copy, so it must not use what the lock guards.
 func (m *Machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if s := m.core.Slots; s != nil && s != c.Routed && !m.admitCall(c, r) {
+	if s := tx.State.Slots; s != nil && s != c.Routed && !m.admitCall(tx, c, r) {
 		return
 	}
-	if c.DB >= len(m.core.DBs) {
+	if c.DB >= len(tx.State.DBs) {
 		r.Error(command.ErrDBIndex)
 		r.EndCall()
 		return

@@ -83,6 +83,8 @@ type Proposal struct {
 type PipelinedReads struct {
 	Calls   []PipelinedRead
 	Options ReadOptions
+	// Postponed is filled while the entry is applied, and only if Options.Copies is set.
+	Postponed []PostponedRead
 }
 
 // PipelinedRead is a read that runs after the first Units units of its proposal.
@@ -107,7 +109,7 @@ func NewProposal(r Reply) *Proposal {
 func (p *Proposal) Reset() {
 	p.Body, p.Units, p.Outcome, p.Err, p.Index, p.Ended = bufpool.Reset(p.Body), 0, Pending, nil, 0, nil
 	clear(p.Reads.Calls)
-	p.Reads.Calls = p.Reads.Calls[:0]
+	p.Reads.Calls, p.Reads.Postponed = p.Reads.Calls[:0], nil
 	p.MayBlock, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
 	p.Unblock.Store(0)
 	p.Served.Store(false)

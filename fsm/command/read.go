@@ -23,6 +23,31 @@ type ReadOptions struct {
 	User string
 	// Scripts controls scripts in the read. If it is nil, they run unsupervised and cannot write.
 	Scripts *ScriptReads
+	// Copies, if not nil, lets a long read release the machine's lock and continue on a copy of the state
+	// (docs/adr/0044). For PipelinedReads it lets long ones be postponed.
+	Copies CopyLimiter
+}
+
+// CopyLimiter bounds the copies that long reads keep alive.
+type CopyLimiter interface {
+	// AllowCopy reports whether a read may continue on a copy. If not, the read is void. It is asked again if the read
+	// becomes large later. It must not block or call the machine.
+	AllowCopy(LongRead) bool
+}
+
+// LongRead describes a read that would hold the machine's lock for too long.
+type LongRead struct {
+	// Large is set if it is expected to take more than some tens of milliseconds.
+	Large bool
+	// Bytes is the size of the data in its copy. The copy keeps that much memory alive if writes replace all of them.
+	Bytes int64
+}
+
+// PostponedRead is a pipelined read that was too long to run within its entry. Its reply is a Reply.Deferred.
+type PostponedRead struct {
+	LongRead
+	// Run executes it on a copy of the state that it would have seen. It may wait for the machine's lock.
+	Run func(Reply)
 }
 
 // ScriptReads controls scripts that run inside a read and reports their outcome (docs/adr/0022).

@@ -3,7 +3,10 @@
 // goroutine and reads no clock. A filled Table is safe for concurrent use; a Proposal or Reply has one owner at a time.
 package command
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Flags are Redis 7.0's command flags, as COMMAND INFO prints them.
 type Flags uint32
@@ -112,8 +115,10 @@ type Spec struct {
 	// Timeout returns the timeout of a blocking command in milliseconds, where 0 means forever. ok is false if the call
 	// does not block or its timeout is invalid.
 	Timeout func(args [][]byte) (millis int64, ok bool)
-	Group   string
-	Since   string
+	// OnlyReads, if not nil, recognizes the calls of a write command that can run as reads, such as SORT without STORE.
+	OnlyReads func(args [][]byte) bool
+	Group     string
+	Since     string
 	// Categories are ACL categories beyond those that follow from flags and group, without the "@".
 	Categories []string
 	// Tips are Redis 7.0's command tips.
@@ -149,6 +154,17 @@ func (s *Spec) MayLog() bool { return s.InFSM() && s.Is(MayReplicate) && !s.Is(W
 // RunsScript reports whether the command runs a script or function, whose effects are unknown until it executes.
 func (s *Spec) RunsScript() bool {
 	return s.Is(SkipMonitor) && s.Is(MovableKeys) && s.Group == "scripting"
+}
+
+// Writes reports whether a call is a write.
+func (s *Spec) Writes(args [][]byte) bool {
+	return s.Is(Write) && (s.OnlyReads == nil || !s.OnlyReads(args))
+}
+
+// NamesAllKeys reports whether the command has keys, and touches none but those that FindKeys returns.
+func (s *Spec) NamesAllKeys() bool {
+	unknown := func(k KeySpec) bool { return k.Index == 0 && k.Keyword == "" }
+	return len(s.Keys) > 0 && !s.RunsScript() && !slices.ContainsFunc(s.Keys, unknown)
 }
 
 // ArityOK checks an argument count that includes the command name.

@@ -114,6 +114,9 @@ func Run(tx *Tx, c *command.Call, r command.Reply) {
 			tx.Blocked = false
 			tx.EndCall()
 		}
+		if tx.Meter.Void {
+			r.Retract()
+		}
 		if !tx.Blocked {
 			r.EndCall()
 		}

@@ -67,6 +67,8 @@ type Tx struct {
 	// Packed backs the packed collection that Find returned last. It is kept when the Tx is reused.
 	Packed store.PackedHeader
 	budget budget
+	// Meter measures the work of a read.
+	Meter Meter
 	txCounters
 }
 
@@ -326,7 +328,9 @@ func (tx *Tx) InDB(db int, f func()) {
 }
 
 // Abandoned reports whether the read must be abandoned and its replies discarded.
-func (tx *Tx) Abandoned() bool { return tx.NeedsTick || tx.Scripts != nil && tx.Scripts.Void != 0 }
+func (tx *Tx) Abandoned() bool {
+	return tx.NeedsTick || tx.Meter.Void || tx.Scripts != nil && tx.Scripts.Void != 0
+}
 
 // LookupSource looks up a key that a write command reads, and counts the hit or miss.
 func LookupSource(tx *Tx, key []byte) *store.Item {
@@ -338,6 +342,9 @@ func LookupSource(tx *Tx, key []byte) *store.Item {
 func (tx *Tx) ReplyValue(v store.Value, r command.Reply) {
 	if v.Enc == store.EncodingInt {
 		r.Bulk(strconv.AppendInt(tx.Digits[:0], v.Num, 10))
+		return
+	}
+	if v.Obj != nil && !tx.AffordBytes(v.Len()) {
 		return
 	}
 	if text, ok := v.Obj.(store.Text); ok {

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"maps"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -15,6 +16,14 @@ type Cache struct {
 	// Order lists the scripts in load order. It is append-only, because snapshots share it.
 	Order []*CachedScript
 	Bytes int
+	// shared is set while a copy may be reading bySHA.
+	shared bool
+}
+
+// Copy returns a read-only copy that other goroutines may use while s changes.
+func (s *Cache) Copy() *Cache {
+	s.shared = true
+	return new(*s)
 }
 
 // CachedScript is one script of the Cache.
@@ -33,6 +42,9 @@ func (s *Cache) add(sha, source string) bool {
 	}
 	if !s.fits(len(source)) {
 		return false
+	}
+	if s.shared {
+		s.bySHA, s.shared = maps.Clone(s.bySHA), false
 	}
 	if s.bySHA == nil {
 		s.bySHA = map[string]*CachedScript{}

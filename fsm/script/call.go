@@ -62,7 +62,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		tx.Script = nil
 	}
 	call := command.Call{Spec: spec, Args: args, DB: tx.DB}
-	c.State().Spend(callSteps + tx.CostBefore(&call))
+	cost := tx.CostBefore(&call)
+	tx.Meter.Steps -= cost // A cost is a worst case, and the executor tells the meter what it really does.
+	c.State().Spend(callSteps + cost)
 	reply := &luaReply{st: c.State(), resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
 	if own := connectionCommands[spec]; own != nil {
 		own(tx, args, reply)
@@ -168,7 +170,7 @@ func (run *scriptRun) checkCall(spec *command.Spec, args [][]byte) string {
 		return "ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts"
 	case run.readOnly && spec.Is(command.Write|command.MayReplicate):
 		return errCallReadOnly
-	case !run.tx.Write && needsLog(spec):
+	case !run.tx.Write && needsLog(run.tx, spec, args):
 		return rejectWrite(run.tx)
 	// Once a script has written, it may finish despite maxmemory, so that it is not applied halfway.
 	case run.tx.OOM && spec.Is(command.DenyOOM) && run.flags&flagAllowOOM == 0 && !run.wrote:

@@ -8,21 +8,29 @@ import (
 
 // This file supports scripts that run as reads, outside the log (ADR 22).
 
-// scriptSliceSteps is the number of steps, about 10 ms, between checks of whether a script in a read may continue.
-const scriptSliceSteps = 1_000_000
+const (
+	// scriptSliceSteps is the number of steps, about 10 ms, between checks of whether a script in a read may continue.
+	scriptSliceSteps = 1_000_000
+	// firstSliceSteps is short, so that a long script moves to a copy of the state before writes notice it.
+	firstSliceSteps = 25_000
+)
 
-// pollForInterrupt makes a script in a read check periodically with its node whether it may continue.
-func (run *scriptRun) pollForInterrupt(st *lua.State, taken int64) {
+// pollForInterrupt makes a script in a read report its work, and check periodically with its node whether it may
+// continue. slice is the number of steps that it begins with.
+func (run *scriptRun) pollForInterrupt(st *lua.State, slice int64) {
 	reads := run.tx.Scripts
 	if reads == nil || reads.ShouldContinue == nil {
 		return
 	}
+	taken := int64(0)
 	st.MoreSteps = func() int64 {
-		if !reads.ShouldContinue(taken >= Limits.Steps) {
+		taken += slice
+		slow := taken >= min(scriptSliceSteps, Limits.Steps)
+		if !run.tx.Afford(int(slice)) || slow && !reads.ShouldContinue(taken >= Limits.Steps) {
 			return 0
 		}
-		taken += scriptSliceSteps
-		return scriptSliceSteps
+		slice = min(taken, scriptSliceSteps)
+		return slice
 	}
 }
 
@@ -37,8 +45,14 @@ func (run *scriptRun) stepLimitError() string {
 	return errScriptSteps
 }
 
-// needsLog reports whether a command is available only to scripts that run in the log.
-func needsLog(spec *command.Spec) bool { return spec.Is(command.Write) || spec.MayLog() }
+// needsLog reports whether a call is available only to scripts that run in the log. A node that refuses writes also
+// refuses SORT without STORE, as a Redis replica does.
+func needsLog(tx *engine.Tx, spec *command.Spec, args [][]byte) bool {
+	if tx.Scripts == nil || tx.Scripts.Refusal != "" || tx.Scripts.OOM {
+		return spec.Is(command.Write) || spec.MayLog()
+	}
+	return spec.Writes(args) || spec.MayLog()
+}
 
 // rejectWrite returns the error for a script that tries to write during a read. If it returns "", it has abandoned the
 // read so that the script is retried through the log.

@@ -67,7 +67,7 @@ func SHA[S ~string | ~[]byte](s S) string {
 func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *lua.State {
 	limits := Limits
 	if tx.Scripts != nil && tx.Scripts.ShouldContinue != nil {
-		limits.Steps = min(limits.Steps, scriptSliceSteps)
+		limits.Steps = min(limits.Steps, firstSliceSteps)
 	}
 	st := newState(tx, lib, limits, tx.Rand())
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)

@@ -21,7 +21,7 @@ type Copy struct {
 
 // NewCopy captures the keys. It needs exclusive access to s; the result needs none.
 func NewCopy(s *engine.State, set slots.Set) *Copy {
-	s.Gen++
+	s.Gen = store.NextGeneration(s.Gen)
 	c := &Copy{dbs: make([]iter.Seq[*store.Item], len(s.DBs))}
 	for db, ks := range s.DBs {
 		if ks.Keys > 0 {

@@ -46,7 +46,7 @@ func NewEnding(s *engine.State, set *slots.Set) *Ending {
 		}
 		e.counts = store.AppendNumbers(e.counts, recordCount, uint64(db), uint64(keys))
 		if e.anyDue(ks.Deadlines) || e.anyDue(ks.Fields) {
-			s.Gen++
+			s.Gen = store.NextGeneration(s.Gen)
 			e.dbs = append(e.dbs, expiring{db, ks.Snapshot(), ks.Deadlines.Copy(), ks.Fields.Copy()})
 		}
 	}

@@ -1,6 +1,10 @@
 package store
 
-import "github.com/redoubtdb/redoubt/fsm/slots"
+import (
+	"cmp"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
 
 // A key is hidden if its shard does not own its slot. It stays in the keyspace, so that a change of ownership takes no
 // time per key. Get, Put and Remove treat it like any other key; code that finds keys without their names must skip it.
@@ -79,6 +83,10 @@ func (s *Sampler) draw(random uint64) *Item {
 // search walks over the owned slots from a random position.
 func (s *Sampler) search(random uint64, filter func(*Item) bool) (found *Item) {
 	ks := s.Keyspace
+	if ks.bySlot == nil { // A copy has no slot index, but it also delays nobody.
+		visible := func(it *Item) bool { return !ks.Hides(it.Key()) && filter(it) }
+		return cmp.Or(ks.RandomKey(random, visible), ks.RandomKey(0, visible))
+	}
 	if s.slots == nil {
 		for slot, keys := range ks.bySlot.in(ks.owned) {
 			if s.hasCandidates(keys.Counts) {

@@ -94,6 +94,7 @@ func BeginScan[T store.Collection](tx *engine.Tx, c *command.Call, namesOnly str
 	if coll, ok = engine.FindOr[T](tx, c.Args[1], r, func() { ReplyScan(0, nil, r) }); ok {
 		o, ok = engine.ParseScanOptions(c.Args[3:], false, namesOnly, r)
 		o.Cursor = cursor
+		ok = ok && tx.AffordElements(coll, min(o.PageSize(), coll.Size()), engine.ElementSteps)
 	}
 	return coll, o, ok
 }

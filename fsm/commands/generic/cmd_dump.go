@@ -38,13 +38,16 @@ const (
 	errDumpFormat = "ERR Bad data format"
 )
 
+// dumpStepBytes is how much of a value is encoded and checksummed in one step.
+const dumpStepBytes = 4
+
 func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 	it := tx.Lookup(c.Args[1])
 	if it == nil {
 		r.Null()
 		return
 	}
-	if !tx.Borrow(cmdutil.DumpFactor*int(it.CountedSize()), r) {
+	if size := int(it.CountedSize()); !tx.Afford(size/dumpStepBytes) || !tx.Borrow(cmdutil.DumpFactor*size, r) {
 		return
 	}
 	w := rdb.NewPayload()

@@ -43,7 +43,13 @@ func listed(tx *engine.Tx, it *store.Item) bool {
 func keys(tx *engine.Tx, c *command.Call, r command.Reply) {
 	pattern := c.Args[1]
 	all := string(pattern) == "*"
+	if !tx.Afford(engine.ElementSteps * tx.Keyspace.Keys) {
+		return
+	}
 	var found []string
+	if all {
+		found = make([]string, 0, tx.Keyspace.Keys)
+	}
 	tx.Keyspace.Ascend(0, func(_ uint64, it *store.Item) bool {
 		if (all || glob.Match(pattern, it.Key(), false)) && listed(tx, it) {
 			found = append(found, it.Key())
@@ -62,7 +68,7 @@ func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	o, ok := engine.ParseScanOptions(c.Args[2:], true, "", r)
-	if !ok {
+	if !ok || !tx.Afford(engine.ElementSteps*min(o.PageSize(), tx.Keyspace.Keys)) {
 		return
 	}
 	var found []string
@@ -83,6 +89,9 @@ func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 func randomkey(tx *engine.Tx, _ *command.Call, r command.Reply) {
+	if !affordExpired(tx) {
+		return
+	}
 	if it := randomItem(tx); it != nil {
 		r.BulkString(it.Key())
 	} else {
@@ -106,6 +115,9 @@ func randomItem(tx *engine.Tx) *store.Item {
 
 // dbsize excludes expired keys, and hashes whose fields have all expired, even before they are removed.
 func dbsize(tx *engine.Tx, _ *command.Call, r command.Reply) {
+	if !affordExpired(tx) {
+		return
+	}
 	n := tx.Keyspace.VisibleKeys()
 	for d := range tx.Keyspace.Deadlines.Due(tx.Clock) {
 		if !tx.IsExpired(d.At) {
@@ -120,6 +132,20 @@ func dbsize(tx *engine.Tx, _ *command.Call, r command.Reply) {
 		}
 	}
 	r.Int(int64(n))
+}
+
+// expiredKeysFew is how many expired keys a read passes over without announcing it.
+const expiredKeysFew = 1000
+
+// affordExpired announces a walk over the keys that have expired but were not removed yet, if there are many.
+func affordExpired(tx *engine.Tx) bool {
+	steps := 0
+	for _, index := range []*store.ExpiryIndex{tx.Keyspace.Deadlines, tx.Keyspace.Fields} {
+		if d, ok := index.GetAt(expiredKeysFew); ok && d.At <= tx.Now {
+			steps += engine.ElementSteps * index.Len()
+		}
+	}
+	return tx.Afford(steps)
 }
 
 func keysCost(tx *engine.Tx, _ *command.Call) int { return cmdutil.KeySteps * tx.Keyspace.Items.Len() }

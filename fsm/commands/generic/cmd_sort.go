@@ -14,7 +14,7 @@ var sortCommands = []engine.Command{
 			"[STORE destination#2]",
 		Arity: -2, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "generic", Since: "1.0.0",
 		Keys: append(sortKeys(), command.KeySpec{Flags: command.OW | command.Update}), KeysFunc: findSortKeys,
-		Categories: sortCategories,
+		OnlyReads: cmdutil.StoresNothing, Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set, and returns or stores them.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
 	}, Run: sortOrStore, Cost: cmdutil.PerElement(40), Amplifies: true},
@@ -113,6 +113,9 @@ func sortOrStore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 }
 
+// sortSteps is the work of sorting one element, or of looking up a pattern for it.
+const sortSteps = 50
+
 // sortValue computes the result of SORT or SORT_RO.
 func sortValue(tx *engine.Tx, c *command.Call, readOnly bool, r command.Reply) (rows []patternValue, o sortOptions, ok bool) {
 	defer tx.AsRead()()
@@ -127,6 +130,9 @@ func sortValue(tx *engine.Tx, c *command.Call, readOnly bool, r command.Reply) (
 	it, q, ok := engine.Find[sequence](tx, c.Args[1], r)
 	if !ok || it == nil {
 		return nil, o, ok
+	}
+	if !tx.AffordElements(q, q.Size(), sortSteps*(1+len(o.gets))) {
+		return nil, o, false
 	}
 	if o.noSort && (o.stores || tx.Scripted) && q.Kind() == store.KindSet {
 		// Redis sorts in this case too, because its replicas do not share the iteration order of a set.

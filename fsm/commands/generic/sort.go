@@ -93,7 +93,7 @@ type patternValue struct {
 // spend charges the budget and returns false once it is exhausted.
 func (s *sorter) spend(bytes int) bool {
 	s.budget -= bytes
-	return s.budget >= 0
+	return s.budget >= 0 && s.tx.AffordBytes(bytes)
 }
 
 // borrow charges the memory budget and returns false once it is exhausted.

@@ -202,11 +202,11 @@ func hget(tx *engine.Tx, c *command.Call, r command.Reply) {
 }
 
 func replyField(h *store.Hash, tx *engine.Tx, field []byte, r command.Reply) {
-	if val, exists := h.Get(tx, field); exists {
+	if val, exists := h.Get(tx, field); !exists {
+		r.Null()
+	} else if tx.AffordBytes(len(val)) {
 		r.BulkString(val)
-		return
 	}
-	r.Null()
 }
 
 func hmget(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -242,7 +242,7 @@ func hexists(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 func hkeys(tx *engine.Tx, c *command.Call, r command.Reply) {
 	h, ok := engine.FindOr[*store.Hash](tx, c.Args[1], r, func() { r.Array(0) })
-	if !ok {
+	if !ok || !tx.AffordAll(h) {
 		return
 	}
 	r.Array(h.Length(tx))
@@ -253,7 +253,7 @@ func hkeys(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 func hvals(tx *engine.Tx, c *command.Call, r command.Reply) {
 	h, ok := engine.FindOr[*store.Hash](tx, c.Args[1], r, func() { r.Array(0) })
-	if !ok {
+	if !ok || !tx.AffordAll(h) {
 		return
 	}
 	r.Array(h.Length(tx))
@@ -264,7 +264,7 @@ func hvals(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 func hgetall(tx *engine.Tx, c *command.Call, r command.Reply) {
 	h, ok := engine.FindOr[*store.Hash](tx, c.Args[1], r, func() { r.Map(0) })
-	if !ok {
+	if !ok || !tx.AffordAll(h) {
 		return
 	}
 	r.Map(h.Length(tx))

@@ -9,7 +9,7 @@ import (
 func hrandfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if len(c.Args) == 2 {
 		h, ok := engine.FindOr[*store.Hash](tx, c.Args[1], r, r.Null)
-		if ok {
+		if ok && affordRanks(tx, h) {
 			n, at := h.ByRank(tx)
 			field, _ := at(tx.RandN(n))
 			r.BulkString(field)
@@ -21,7 +21,7 @@ func hrandfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	h, ok := engine.FindOr[*store.Hash](tx, c.Args[1], r, func() { r.Array(0) })
-	if !ok {
+	if !ok || !affordRanks(tx, h) || !tx.AffordRandom(h, count) {
 		return
 	}
 	n, at := h.ByRank(tx)
@@ -49,4 +49,10 @@ func hrandfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 		begin = r.Pairs
 	}
 	engine.RandomElements(tx, count, n, begin, reply)
+}
+
+// affordRanks announces Hash.ByRank, which lists all fields if some have expired.
+func affordRanks(tx *engine.Tx, h *store.Hash) bool {
+	first := h.FirstDeadline()
+	return first == 0 || first > tx.Now || tx.AffordAll(h)
 }

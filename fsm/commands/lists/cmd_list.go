@@ -157,7 +157,9 @@ func lindex(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Null()
 		return
 	}
-	r.Bulk(l.Elems.At(at))
+	if elem := l.Elems.At(at); tx.AffordBytes(len(elem)) {
+		r.Bulk(elem)
+	}
 }
 
 func lrange(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -170,6 +172,9 @@ func lrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	from, to := l.Bounds(first, last)
+	if !tx.AffordElements(l, to-from, engine.ElementSteps/2) {
+		return
+	}
 	r.Array(to - from)
 	if from == to {
 		return

@@ -93,7 +93,7 @@ func positionsOf(tx *engine.Tx, l *store.List, s []byte, o posOptions, r command
 	}
 	compared, matches := int64(0), int64(0)
 	for i, elem := range elems {
-		if o.maxLen > 0 && compared == o.maxLen {
+		if o.maxLen > 0 && compared == o.maxLen || !tx.Afford(1) {
 			break
 		}
 		compared++

@@ -74,7 +74,7 @@ func srem(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 func smembers(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s, ok := engine.FindOr[*store.Set](tx, c.Args[1], r, func() { r.Set(0) })
-	if !ok {
+	if !ok || !tx.AffordAll(s) {
 		return
 	}
 	r.Set(s.Size())

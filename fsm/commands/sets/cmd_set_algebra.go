@@ -34,9 +34,12 @@ var setAlgebraCommands = []engine.Command{
 }
 
 // setOperation yields the result of an intersection, union or difference. A nil set stands for a missing key.
-type setOperation func(sets []*store.Set) iter.Seq[string]
+type setOperation func(tx *engine.Tx, sets []*store.Set) iter.Seq[string]
 
-var setOperationCost = cmdutil.PerElement(15)
+// memberSteps is the work of looking a member up in one set.
+const memberSteps = 15
+
+var setOperationCost = cmdutil.PerElement(memberSteps)
 
 func setCount(syntax, since, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
@@ -93,13 +96,16 @@ func distinctSets(sets []*store.Set) (out []*store.Set) {
 }
 
 // intersectSets yields the intersection in the order of the smallest set.
-func intersectSets(sets []*store.Set) iter.Seq[string] {
+func intersectSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if slices.Contains(sets, nil) {
 			return
 		}
 		bySize := distinctSets(sets)
 		slices.SortStableFunc(bySize, func(a, b *store.Set) int { return cmp.Compare(a.Size(), b.Size()) })
+		if !tx.AffordElements(bySize[0], bySize[0].Size(), memberSteps*len(bySize)) {
+			return
+		}
 		for m := range bySize[0].Elements() {
 			lacks := func(s *store.Set) bool { return !s.Has(m) }
 			if !slices.ContainsFunc(bySize[1:], lacks) && !yield(m) {
@@ -109,10 +115,13 @@ func intersectSets(sets []*store.Set) iter.Seq[string] {
 	}
 }
 
-func unionSets(sets []*store.Set) iter.Seq[string] {
+func unionSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		seen := map[string]bool{}
 		for _, s := range distinctSets(sets) {
+			if !tx.AffordElements(s, s.Size(), memberSteps) {
+				return
+			}
 			for m := range s.Elements() {
 				if seen[m] {
 					continue
@@ -127,9 +136,9 @@ func unionSets(sets []*store.Set) iter.Seq[string] {
 
 // diffSets yields the members of the first set that are in no other. It probes the other sets for each member of
 // the first, or the reverse, whichever takes fewer lookups.
-func diffSets(sets []*store.Set) iter.Seq[string] {
+func diffSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	first, others := sets[0], distinctSets(sets[1:])
-	if first == nil {
+	if first == nil || !tx.AffordElements(first, first.Size(), memberSteps*len(sets)) {
 		return func(func(string) bool) {}
 	}
 	otherMembers := 0
@@ -175,7 +184,7 @@ func (of setOperation) collect(tx *engine.Tx, keys [][]byte, r command.Reply) (m
 	if !ok {
 		return nil, false
 	}
-	for m := range of(sets) {
+	for m := range of(tx, sets) {
 		if !tx.Borrow(resultMemberBytes, r) {
 			return nil, false
 		}
@@ -241,7 +250,7 @@ func (of setOperation) count(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	count, remembers := int64(0), c.Spec.Name == "sunioncard"
-	for range of(sets) {
+	for range of(tx, sets) {
 		if remembers && !tx.Borrow(resultMemberBytes, r) {
 			return
 		}

@@ -99,7 +99,8 @@ func srandmember(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	s, ok := engine.FindOr[*store.Set](tx, c.Args[1], r, func() { r.Array(0) })
-	if ok && engine.RepeatsFit(tx, count, s.Size(), func(rank int) int { return len(s.At(rank)) }, r) {
+	if ok && tx.AffordRandom(s, count) &&
+		engine.RepeatsFit(tx, count, s.Size(), func(rank int) int { return len(s.At(rank)) }, r) {
 		engine.RandomElements(tx, count, s.Size(), r.Array, func(rank int) { r.BulkString(s.At(rank)) })
 	}
 }

@@ -129,7 +129,7 @@ func capCount(n int, count int64) int {
 func replyStreamFull(tx *engine.Tx, s *store.Stream, count int64, r command.Reply) {
 	replyStreamHead(tx, s, 2, r)
 	r.BulkString("entries")
-	replyStreamEntries(tx, capCount(s.Log.Len(), count), s.Log.Range(stream.ID{}, stream.Max), r)
+	replyStreamEntries(tx, s, capCount(s.Log.Len(), count), s.Log.Range(stream.ID{}, stream.Max), r)
 	r.BulkString("groups")
 	r.Array(s.Groups.Len())
 	for g := range s.Groups.Scan {
@@ -138,6 +138,9 @@ func replyStreamFull(tx *engine.Tx, s *store.Stream, count int64, r command.Repl
 }
 
 func replyGroupFull(tx *engine.Tx, s *store.Stream, g *store.Group, count int64, r command.Reply) {
+	if !tx.Afford(itemSteps * (1 + g.ConsumerCount())) {
+		return
+	}
 	released := g.ReleasedCount()
 	r.Map(7 + min(released, 1))
 	r.BulkString("name")
@@ -183,7 +186,7 @@ func replyProgress(tx *engine.Tx, s *store.Stream, g *store.Group, r command.Rep
 // replyDelivered writes the first n pending entries of walk, including their owners if consumers is set.
 func replyDelivered(tx *engine.Tx, n int, walk iter.Seq[stream.Pending], consumers bool, r command.Reply) {
 	r.Array(n)
-	if n == 0 {
+	if n == 0 || !tx.Afford(itemSteps*n) {
 		return
 	}
 	for p := range walk {
@@ -206,7 +209,7 @@ func replyDelivered(tx *engine.Tx, n int, walk iter.Seq[stream.Pending], consume
 
 func xinfoGroups(tx *engine.Tx, c *command.Call, r command.Reply) {
 	_, s, ok := existingStream(tx, c.Args[2], command.ErrNoSuchKey, r)
-	if !ok {
+	if !ok || !tx.Afford(itemSteps*s.Groups.Len()) {
 		return
 	}
 	r.Array(s.Groups.Len())
@@ -228,6 +231,9 @@ func xinfoConsumers(tx *engine.Tx, c *command.Call, r command.Reply) {
 	g := s.Group(c.Args[3])
 	if g == nil {
 		r.Error(errNoGroup(c))
+		return
+	}
+	if !tx.Afford(itemSteps * g.ConsumerCount()) {
 		return
 	}
 	r.Array(g.ConsumerCount())

@@ -118,7 +118,7 @@ func parsePending(args [][]byte, r command.Reply) (o pendingOptions, ok bool) {
 
 func xpending(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if len(c.Args) == 3 {
-		if _, _, g, ok := findPending(tx, c, r); ok {
+		if _, _, g, ok := findPending(tx, c, r); ok && tx.Afford(itemSteps*g.ConsumerCount()) {
 			replyPendingSummary(tx, g, r)
 		}
 		return
@@ -172,7 +172,7 @@ func replyPending(tx *engine.Tx, g *store.Group, o *pendingOptions, r command.Re
 	}
 	var found []stream.Pending
 	for p := range walk {
-		if p.ID.Compare(o.to) > 0 || int64(len(found)) >= o.count {
+		if p.ID.Compare(o.to) > 0 || int64(len(found)) >= o.count || !tx.Afford(itemSteps) {
 			break
 		}
 		if p.Released() || idleSince(tx, p.Delivered) >= o.minIdle {

@@ -89,14 +89,17 @@ func replyStreamRange(tx *engine.Tx, c *command.Call, from, to stream.ID, walk f
 	case most <= 0:
 		r.NullArray()
 	default:
-		replyStreamEntries(tx, s.Log.Count(from, to, int(most)), walk(&s.Log, from, to), r)
+		replyStreamEntries(tx, s, s.Log.Count(from, to, int(most)), walk(&s.Log, from, to), r)
 	}
 }
 
-// replyStreamEntries writes the first n entries of a walk.
-func replyStreamEntries(tx *engine.Tx, n int, walk iter.Seq[stream.Entry], r command.Reply) {
+// itemSteps is the work of replying with an entry, a pending entry, a consumer or a group.
+const itemSteps = 3 * engine.ElementSteps
+
+// replyStreamEntries writes the first n entries of a walk over s.
+func replyStreamEntries(tx *engine.Tx, s *store.Stream, n int, walk iter.Seq[stream.Entry], r command.Reply) {
 	r.Array(n)
-	if n == 0 {
+	if n == 0 || !tx.AffordElements(s, n, itemSteps) {
 		return
 	}
 	for e := range walk {
@@ -263,7 +266,7 @@ func xread(tx *engine.Tx, c *command.Call, r command.Reply) {
 	for _, p := range parts {
 		r.Entry()
 		r.Bulk(p.key)
-		replyStreamEntries(tx, p.n, p.s.Log.Range(p.from, stream.Max), r)
+		replyStreamEntries(tx, p.s, p.n, p.s.Log.Range(p.from, stream.Max), r)
 	}
 }
 

@@ -156,7 +156,9 @@ func bitcount(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 	}
-	r.Int(int64(v.CountBits(from, to)))
+	if tx.AffordBytes((to - from) / 8) {
+		r.Int(int64(v.CountBits(from, to)))
+	}
 }
 
 // bitcountRange parses the range of BITCOUNT in a string of n bytes, as bits [from, to).
@@ -196,7 +198,7 @@ func bitpos(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	v := it.Value()
 	from, to, ok := bitposRange(c.Args[3:], v.Len(), r)
-	if !ok {
+	if !ok || !tx.AffordBytes(max(to-from, 0)/8) {
 		return
 	}
 	at := v.FindBit(byte(bit), from, to)

@@ -105,6 +105,9 @@ func pfcount(tx *engine.Tx, c *command.Call, r command.Reply) {
 		countHLL(tx, c.Args[1], r)
 		return
 	}
+	if !tx.Afford(hllCost(tx, c)) {
+		return
+	}
 	if set, _, ok := mergeHLLs(tx, c.Args[1:], r); ok {
 		r.Int(set.Count())
 	}

@@ -107,7 +107,7 @@ func digest(tx *engine.Tx, c *command.Call, r command.Reply) {
 	case !ok:
 	case it == nil:
 		r.Null()
-	default:
+	case tx.AffordBytes(it.Value().Len()):
 		r.BulkString(digestOf(it.Value()))
 	}
 }

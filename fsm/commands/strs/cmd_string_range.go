@@ -120,7 +120,9 @@ func getrange(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	from, to := byteRange(start, end, it.Value().Len())
-	engine.ReplyRange(it.Value(), from, to, r)
+	if tx.AffordBytes(to - from) {
+		engine.ReplyRange(it.Value(), from, to, r)
+	}
 }
 
 // byteRange converts the positions of GETRANGE or BITCOUNT to [from, to). Reversed negative positions give an empty

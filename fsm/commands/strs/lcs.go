@@ -60,7 +60,8 @@ func lcs(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
-	if !tx.Borrow(lcsBytes(va.Len(), vb.Len()), r) {
+	const stepCells = 4
+	if !tx.Afford(va.Len()*vb.Len()/stepCells) || !tx.Borrow(lcsBytes(va.Len(), vb.Len()), r) {
 		return
 	}
 	t := newLCSTable(va.Text(), vb.Text())

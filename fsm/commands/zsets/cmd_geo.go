@@ -75,7 +75,7 @@ func radiusCommand(syntax string, arity int, run engine.Executor, summary string
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "geo", Since: "3.2.0",
 		Keys: keys, KeysFunc: func(args [][]byte) []command.KeyRef { return findRadiusKeys(args, -arity) },
-		Summary: summary, Complexity: complexitySearch,
+		OnlyReads: cmdutil.StoresNothing, Summary: summary, Complexity: complexitySearch,
 	}, Run: run, Amplifies: true}
 }
 

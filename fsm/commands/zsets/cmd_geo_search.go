@@ -80,7 +80,7 @@ func runGeoQuery(tx *engine.Tx, c *command.Call, z *store.ZSet, q *geoQuery, opt
 			r.Error("ERR too many vertices for an area of so many members")
 			return
 		}
-		if found = q.search(z, func() bool { return tx.Borrow(geoMatchBytes, r) }); tx.Refused() {
+		if found = q.search(tx, z, func() bool { return tx.Borrow(geoMatchBytes, r) }); tx.Refused() {
 			return
 		}
 	}
@@ -272,8 +272,8 @@ type geoMatch struct {
 const geoMatchBytes = 96
 
 // search returns the matches, sorted and cut to COUNT. It calls grow for each, and gives up if that returns false.
-func (q *geoQuery) search(z *store.ZSet, grow func() bool) []geoMatch {
-	found := q.walk(z, grow)
+func (q *geoQuery) search(tx *engine.Tx, z *store.ZSet, grow func() bool) []geoMatch {
+	found := q.walk(tx, z, grow)
 	order := q.order
 	if order == 0 && q.count > 0 && !q.anyMatch {
 		order = 1 // COUNT without ANY implies ASC
@@ -288,7 +288,8 @@ func (q *geoQuery) search(z *store.ZSet, grow func() bool) []geoMatch {
 }
 
 // walk collects the matches from the geohash cells that cover the area.
-func (q *geoQuery) walk(z *store.ZSet, grow func() bool) (found []geoMatch) {
+func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found []geoMatch) {
+	const candidateSteps = 60 // includes sorting it and replying with it
 	for _, cell := range q.area.Scores() {
 		from := z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
 		for e := range z.Members.Ascend(from) {
@@ -297,6 +298,9 @@ func (q *geoQuery) walk(z *store.ZSet, grow func() bool) (found []geoMatch) {
 			}
 			if q.anyMatch && int64(len(found)) >= q.count {
 				return found
+			}
+			if !tx.Afford(candidateSteps + len(q.area.Vertices)) {
+				return nil
 			}
 			at := decodePoint(e.Score)
 			if meters, within := q.area.Distance(at); within {

@@ -202,7 +202,8 @@ func zrandmember(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	z, ok := engine.FindOr[*store.ZSet](tx, c.Args[1], r, func() { r.Array(0) })
-	if !ok || !engine.RepeatsFit(tx, count, z.Size(), func(rank int) int { return len(z.Members.At(rank).Member) }, r) {
+	if !ok || !tx.AffordRandom(z, count) ||
+		!engine.RepeatsFit(tx, count, z.Size(), func(rank int) int { return len(z.Members.At(rank).Member) }, r) {
 		return
 	}
 	engine.RandomElements(tx, count, z.Size(),

@@ -60,7 +60,7 @@ func zsetStore(syntax, since string, run engine.Executor, summary, complexity st
 
 // scored is the common view of a set and a sorted set.
 type scored interface {
-	Size() int
+	store.Collection
 	ScoreOf(member string) (score float64, exists bool)
 	Entries() iter.Seq[zset.Entry]
 }
@@ -136,6 +136,7 @@ func nanToZero(score float64) float64 {
 
 // mergeQuery holds the arguments of a union, intersection or difference.
 type mergeQuery struct {
+	tx         *engine.Tx
 	inputs     []input
 	aggregate  func(a, b float64) float64
 	count      bool // AGGREGATE COUNT: a sum in which every score is 1
@@ -217,7 +218,7 @@ func parseMerge(tx *engine.Tx, c *command.Call, at int, o mergeOptions, r comman
 		return q, false
 	}
 	keys, rest := c.Args[at+1:at+1+int(n)], c.Args[at+1+int(n):]
-	q.aggregate = aggregates[0].of
+	q.tx, q.aggregate = tx, aggregates[0].of
 	return q, addInputs(tx, &q, keys, r) && q.parseOptions(tx, rest, o, r)
 }
 
@@ -294,6 +295,12 @@ func (q *mergeQuery) sortBySize() {
 	slices.SortStableFunc(q.inputs, func(a, b input) int { return cmp.Compare(a.Size(), b.Size()) })
 }
 
+// afford announces a walk over an input, with some lookups for each member and the sorting of the result.
+func (q *mergeQuery) afford(in *input, lookups int) bool {
+	const lookupSteps, sortSteps = 15, 30
+	return q.tx.AffordElements(in.scored, in.Size(), sortSteps+lookups*lookupSteps)
+}
+
 func sorted(entries []zset.Entry) []zset.Entry {
 	slices.SortFunc(entries, zset.Compare)
 	return entries
@@ -304,6 +311,9 @@ func union(q *mergeQuery, grow func() bool) []zset.Entry {
 	var out []zset.Entry
 	at := map[string]int{} // index of each member in out
 	for _, in := range q.inputs {
+		if !q.afford(&in, 1) {
+			return nil
+		}
 		for e := range in.Entries() {
 			score := nanToZero(q.weighted(&in, e.Score))
 			if i, exists := at[e.Member]; exists {
@@ -336,6 +346,9 @@ func (q *mergeQuery) intersect() iter.Seq[zset.Entry] {
 	q.sortBySize()
 	first, others := &q.inputs[0], q.inputs[1:]
 	return func(yield func(zset.Entry) bool) {
+		if !q.afford(first, len(q.inputs)) {
+			return
+		}
 		for e := range first.Entries() {
 			score, exists := nanToZero(q.weighted(first, e.Score)), true
 			for i := 0; i < len(others) && exists; i++ {
@@ -351,6 +364,9 @@ func (q *mergeQuery) intersect() iter.Seq[zset.Entry] {
 }
 
 func difference(q *mergeQuery, grow func() bool) []zset.Entry {
+	if !q.afford(&q.inputs[0], len(q.inputs)) {
+		return nil
+	}
 	var out []zset.Entry
 	for e := range q.inputs[0].Entries() {
 		elsewhere := func(in input) bool {

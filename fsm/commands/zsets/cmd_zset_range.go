@@ -76,8 +76,10 @@ func (f rangeForm) reply(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	z, ok := engine.FindOr[*store.ZSet](tx, c.Args[1], r, func() { r.Array(0) })
-	if ok {
-		from, to := q.resolve(z)
+	if !ok {
+		return
+	}
+	if from, to := q.resolve(z); tx.AffordElements(z, to-from, engine.ElementSteps) {
 		replyZSetRange(z, from, to, q.reverse, q.withScores, r)
 	}
 }

@@ -1,0 +1,243 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// A read begins under the machine's read lock. Once it turns out to be long, it copies the state, releases the lock and
+// continues on the copy. Both hold the same data, so the read stays atomic (ADR 44).
+
+// The limits are in steps of engine.Meter.
+const (
+	// lockedStepsMax, about half a millisecond, is the most that a read does under the lock.
+	lockedStepsMax = 50_000
+	// pipelinedStepsMax is lower, because hundreds of pipelined reads can run within one entry.
+	pipelinedStepsMax = lockedStepsMax / 8
+	// briefStepsMax is where a read begins to count as command.LongRead.Large.
+	briefStepsMax = 100 * lockedStepsMax
+	// argSteps is the work for each argument of a call, which may be a key or a field to look up.
+	argSteps = 20
+	// borrowedKeysMax is the most keys that are copied one by one. For more, copying everything is quicker.
+	borrowedKeysMax = 1024
+)
+
+// reading is a read in progress, from beginRead to end.
+type reading struct {
+	tx     engine.Tx
+	m      *Machine
+	copies command.CopyLimiter
+	// left holds the current call and those after it.
+	left []command.Call
+	// copied is set once the read has released the lock. pinned is the size of the data in its copy.
+	copied bool
+	pinned int64
+}
+
+// readings saves a simple read its only allocation.
+var readings = sync.Pool{New: func() any { return new(reading) }}
+
+// beginRead takes over the read lock, which the caller holds.
+func (m *Machine) beginRead(o command.ReadOptions) *reading {
+	rd := readings.Get().(*reading)
+	packed := rd.tx.Packed
+	rd.tx, rd.m, rd.copies = m.readTx(o), m, o.Copies
+	rd.tx.Packed = packed
+	if o.Copies != nil {
+		rd.tx.Meter = engine.Meter{Limit: lockedStepsMax, Supervisor: rd}
+	}
+	return rd
+}
+
+// end releases the lock or the copy.
+func (rd *reading) end() {
+	if !rd.copied {
+		rd.m.mu.RUnlock()
+	}
+	*rd = reading{tx: engine.Tx{Packed: rd.tx.Packed}}
+	readings.Put(rd)
+}
+
+// run executes the first of calls.
+func (rd *reading) run(calls []command.Call, r command.Reply) {
+	if rd.left = calls; rd.tx.Afford(argSteps * len(calls[0].Args)) {
+		rd.m.readCall(&rd.tx, &calls[0], r)
+	}
+}
+
+// finish is Machine.endRead, which needs the lock for the events.
+func (rd *reading) finish() bool {
+	if rd.copied {
+		rd.m.mu.RLock()
+		rd.m.leaveCopy(&rd.tx)
+		rd.copied = false
+	}
+	return rd.m.endRead(&rd.tx)
+}
+
+// leaveCopy points a Tx back at the machine's state. The caller holds the lock.
+func (m *Machine) leaveCopy(tx *engine.Tx) {
+	if p := tx.State.LastPanic.Load(); p != nil {
+		m.core.LastPanic.Store(p)
+	}
+	tx.State = &m.core
+}
+
+// OverLimit moves the read to a copy, or makes it void if there may be no more copies. It is called again when a read
+// that seemed brief becomes large.
+func (rd *reading) OverLimit() {
+	meter := &rd.tx.Meter
+	var plan copyPlan
+	if !rd.copied {
+		plan = rd.m.planCopy(rd.left)
+		rd.pinned = plan.bytes
+	}
+	large := meter.Steps > briefStepsMax
+	if rd.tx.Abandoned() || !rd.copies.AllowCopy(command.LongRead{Large: large, Bytes: rd.pinned}) {
+		meter.Void = true
+		return
+	}
+	if meter.Limit = briefStepsMax; large {
+		meter.Limit = math.MaxInt
+	}
+	if rd.copied {
+		return
+	}
+	rd.trackLeft()
+	rd.tx.State = rd.m.copyState(plan)
+	rd.tx.SelectDB(rd.tx.DB)
+	rd.copied = true
+	rd.m.mu.RUnlock()
+}
+
+// trackLeft reports the remaining calls to client tracking while no write can come between. Reported later, a key that
+// had changed meanwhile would stay in the client's cache forever.
+func (rd *reading) trackLeft() {
+	if rd.tx.OnRead == nil {
+		return
+	}
+	for i := range rd.left {
+		if c := &rd.left[i]; len(c.Args) > 0 && (c.Spec.Is(command.ReadOnly) || c.Spec.RunsScript()) {
+			rd.tx.OnRead(c)
+		}
+	}
+	rd.tx.OnRead = nil
+}
+
+// copyPlan says what some calls need of the state. A copy of just their keys keeps less garbage alive than one of
+// everything, and spares later writes from cloning the pages of the key table.
+type copyPlan struct {
+	everything bool
+	keys       []plannedKey
+	bytes      int64
+}
+
+type plannedKey struct {
+	db   int
+	hash uint64
+}
+
+func (m *Machine) planCopy(calls []command.Call) (plan copyPlan) {
+	everything := copyPlan{everything: true, bytes: m.core.DBs[0].Total.Bytes}
+	for i := range calls {
+		c := &calls[i]
+		if len(c.Args) == 0 || c.DB >= len(m.core.DBs) {
+			continue
+		}
+		if !c.Spec.NamesAllKeys() {
+			return everything
+		}
+		refs, err := c.Spec.FindKeys(c.Args)
+		if err != nil || len(refs) == 0 || len(plan.keys)+len(refs) > borrowedKeysMax {
+			return everything
+		}
+		for _, ref := range refs {
+			hash := m.core.Hash.Sum(c.Args[ref.Pos])
+			if it := m.core.DBs[c.DB].Get(hash, c.Args[ref.Pos]); it != nil {
+				plan.keys = append(plan.keys, plannedKey{c.DB, hash})
+				plan.bytes += it.CountedSize()
+			}
+		}
+	}
+	plan.bytes = min(plan.bytes, everything.bytes) // A key may have been named many times.
+	return plan
+}
+
+// copyState carries out a plan. The caller holds the lock, at least for reading.
+func (m *Machine) copyState(plan copyPlan) *engine.State {
+	m.copyMu.Lock()
+	defer m.copyMu.Unlock()
+	empty := store.NewKeyspace(new(*m.core.DBs[0].Total))
+	dbs := slices.Repeat([]*store.Keyspace{empty}, len(m.core.DBs))
+	for _, k := range plan.keys {
+		if dbs[k.db] == empty {
+			dbs[k.db] = store.NewKeyspace(empty.Total)
+		}
+		dbs[k.db].Borrow(m.core.DBs[k.db], k.hash)
+	}
+	state := m.core.CopyForRead(dbs)
+	if !plan.everything {
+		return state
+	}
+	for i, ks := range m.core.DBs {
+		if ks.Keys > 0 {
+			dbs[i] = ks.Copy()
+		}
+	}
+	state.Owner = scriptsCopy{Cache: m.scripts.Copy(), Functions: new(m.functions), Compiler: &m.compiler}
+	return state
+}
+
+// scriptsCopy is the script.Owner of a copy.
+type scriptsCopy script.State
+
+func (s scriptsCopy) ScriptState() script.State { return script.State(s) }
+
+// postponer stops a pipelined read that turns out to be long, because it runs while an entry is being applied.
+type postponer struct{ meter *engine.Meter }
+
+func (p postponer) OverLimit() { p.meter.Void = true }
+
+// runPipelinedRead executes a pipelined read. If it is long, it leaves a placeholder and a copy of the state instead,
+// from which the connection gets the reply once the entry is applied.
+func (m *Machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Call, r command.Reply) {
+	tx := &m.pipelinedTx
+	packed := tx.Packed
+	*tx = m.readTx(reads.Options)
+	tx.Packed = packed
+	if reads.Options.Copies != nil {
+		tx.Meter = engine.Meter{Limit: pipelinedStepsMax, Supervisor: postponer{&tx.Meter}}
+	}
+	if tx.Afford(argSteps * len(c.Args)) {
+		m.readCall(tx, c, r)
+	} else {
+		r.EndCall()
+	}
+	reads.Options.Seed = tx.Rand() // Two calls must not draw the same numbers.
+	if !m.endRead(tx) {
+		r.Deferred()
+		reads.Postponed = append(reads.Postponed, m.postpone(*c, reads.Options, tx.Meter.Steps))
+	}
+	*tx = engine.Tx{Packed: tx.Packed}
+}
+
+func (m *Machine) postpone(c command.Call, o command.ReadOptions, steps int) command.PostponedRead {
+	plan, tx := m.planCopy([]command.Call{c}), m.readTx(o)
+	tx.State = m.copyState(plan)
+	return command.PostponedRead{
+		LongRead: command.LongRead{Large: steps > briefStepsMax, Bytes: plan.bytes},
+		Run: func(r command.Reply) {
+			m.readCall(&tx, &c, r)
+			m.mu.RLock()
+			defer m.mu.RUnlock()
+			m.leaveCopy(&tx)
+			m.endRead(&tx)
+		},
+	}
+}
