@@ -263,8 +263,11 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 	c.prop.AddTxn(watches, c.txnForLog(t.calls))
 	c.executing = true
 	c.w.SwitchAtMarks(t.protocols)
-	c.srv.propose(c.prop)
+	if c.awaitWindow() {
+		c.srv.propose(c.prop)
+	}
 	<-c.prop.Done
+	c.inflow.End(c.prop.Outcome == command.Applied)
 	c.w.SwitchAtMarks(nil)
 	c.executing = false
 	if c.prop.Outcome == command.Applied {

@@ -13,6 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/inflow"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -51,6 +53,9 @@ type conn struct {
 	shouldStop func(executed int) bool
 	// pipelinedReadsMax is how many reads may join the next batch of writes.
 	pipelinedReadsMax int
+	// copies and inflow are the connection's turns among long reads and among large writes.
+	copies longread.Pass
+	inflow inflow.Client
 
 	bulkMax, queryMax int64 // the limits that rd has, in bytes
 	sentinel          bool  // the client came to the Sentinel port
@@ -131,6 +136,8 @@ type sharedState struct {
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, id: s.nextID.Add(1), nc: nc, in: &input{nc: nc, stats: s.stats}, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
 	c.rd = wire.NewReader(c.in, nil)
+	c.rd.SetThrottle(inputThrottle{c})
+	c.copies, c.inflow = s.longReads.NewPass(), s.inflow.NewClient()
 	_, c.secure = nc.(*tls.Conn)
 	c.sock = netpoll.SocketOf(nc)
 	c.out.Init(&s.clientBuffers)

@@ -39,6 +39,7 @@ func (c *conn) unlink() {
 	c.endTracking()
 	c.leaveMonitor()
 	c.pushes.Close()
+	c.inflow.EndInput()
 	c.cancel()
 	c.buffers.Grow(-c.buffers.Load())
 }

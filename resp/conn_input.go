@@ -30,6 +30,12 @@ func (c *conn) nextCommand() ([][]byte, error) {
 		}
 		args, err := c.rd.Next()
 		c.shared.reading.Store(false)
+		if err == wire.ErrThrottled {
+			if !c.awaitInputMemory() {
+				return nil, errClosing
+			}
+			continue
+		}
 		if err == nil && !c.sendPushes() { // These pushes predate the command.
 			return nil, errClosing
 		}
@@ -57,6 +63,7 @@ func (c *conn) awaitInput() (deadline time.Time, ready bool) {
 	}
 	_ = c.nc.SetReadDeadline(deadline)
 	c.updateReaderLimits()
+	c.restInput()
 	c.publishBuffers()
 	c.shared.reading.Store(true)
 	return deadline, !c.pushesDue()

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/sockio"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // eventLoop serves many connections with three goroutines. The reader batches the commands that have arrived and
@@ -209,6 +210,7 @@ func (l *eventLoop) schedule(c *conn) {
 
 // setIdle makes a connection idle, or schedules another turn if it has more input or pushes.
 func (l *eventLoop) setIdle(c *conn) {
+	c.restInput()
 	c.publishBuffers()
 	l.disown(c, !c.in.drained || c.rd.Buffered() || c.pushesDue())
 }
@@ -270,6 +272,10 @@ func (l *eventLoop) onReadable(c *conn) {
 		case err == sockio.ErrWouldBlock:
 			l.dispatch(c)
 			return
+		case err == wire.ErrThrottled: // Only the first call of a turn reads, so there is no batch.
+			c.ev.lastTurn = false
+			l.offload(c, c.awaitInputMemory)
+			return
 		case err != nil && len(c.reads)+len(c.pending)+c.w.Len() == 0 && !c.pushes.Waiting.Load():
 			c.replyProtocolError(err)
 			l.end(c)
@@ -299,6 +305,8 @@ func (l *eventLoop) onReadable(c *conn) {
 // dispatch passes the batch of a turn to the log or to the read path.
 func (l *eventLoop) dispatch(c *conn) {
 	switch {
+	case c.prop.Units > 0 && !c.inflow.TryPropose(len(c.prop.Body)):
+		l.offload(c, c.flushAndSend)
 	case c.prop.Units > 0:
 		c.monitorScripts()
 		c.prop.Ended = c.ev.ended
@@ -334,10 +342,21 @@ func (l *eventLoop) replyLoop() {
 	for range l.replies {
 		ended = l.ended.takeAll(ended)
 		for _, c := range ended {
-			c.endWrites(c.ev.since, c.ev.mark)
-			l.deliver(c)
+			l.answerWrites(c)
 		}
 	}
+}
+
+func (l *eventLoop) answerWrites(c *conn) {
+	if len(c.prop.Reads.Postponed) == 0 {
+		c.endWrites(c.ev.since, c.ev.mark)
+		l.deliver(c)
+		return
+	}
+	l.offload(c, func() bool {
+		c.endWrites(c.ev.since, c.ev.mark)
+		return c.flushAndSend()
+	})
 }
 
 // deliver sends the replies and pushes of a connection that the caller owns, and ends its turn.

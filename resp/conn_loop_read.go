@@ -24,7 +24,8 @@ func (l *eventLoop) dispatchReads(c *conn) {
 }
 
 // tryReads makes one attempt at the batched reads. It returns false if some remain, because log time must advance,
-// because the replies so far must be sent first, or because noWait is set and the state machine is locked.
+// because one is long, because the replies so far must be sent first, or because noWait is set and the state machine
+// is locked.
 func (c *conn) tryReads(leaderClock, noWait bool) bool {
 	if !c.tryView(leaderClock, noWait, c.reads) {
 		return false

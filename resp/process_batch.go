@@ -102,10 +102,11 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 
 // canPipelineRead reports whether a read may join the batched writes and run when their entry is applied. Otherwise a
 // pipeline that alternates reads and writes would wait for one commit per write. All replies of a batch are in memory
-// at once, so few reads may join until their replies have proved to be small.
+// at once, so few reads may join until their replies have proved to be small. A long read is postponed with a copy
+// of its keys, so reads that would need a copy of everything do not join.
 func (c *conn) canPipelineRead(spec *command.Spec) bool {
 	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax && c.tracking == nil && !c.relaying &&
-		!spec.RunsScript() && !spec.Is(command.Blocking) && !c.srv.pauses.Active()
+		(spec.Is(command.Fast) || spec.NamesAllKeys()) && !spec.Is(command.Blocking) && !c.srv.pauses.Active()
 }
 
 // pipelinedReadsLimit is roughly how many pipelined commands Redis executes before it sends replies.
@@ -148,9 +149,12 @@ func (c *conn) flush() {
 // flushWrites proposes the batched writes and waits for the outcome.
 func (c *conn) flushWrites() {
 	start, mark := time.Now(), c.w.Len()
-	if c.relaying {
+	switch {
+	case !c.awaitWindow():
+		<-c.prop.Done
+	case c.relaying:
 		c.relay()
-	} else {
+	default:
 		c.monitorScripts()
 		c.srv.propose(c.prop)
 		<-c.prop.Done
@@ -160,7 +164,9 @@ func (c *conn) flushWrites() {
 
 // endWrites completes the batch once its proposal has finished. mark is the offset of its first reply.
 func (c *conn) endWrites(start time.Time, mark int) {
+	c.inflow.End(c.prop.Outcome == command.Applied)
 	if c.prop.Outcome == command.Applied {
+		c.runPostponedReads()
 		c.lastIndex, c.sawLeader = c.prop.Index, c.sawLeader || !c.relaying && !c.prop.Forwarded
 		c.tunePipelinedReads(c.w.Len() - mark)
 	} else {

@@ -168,11 +168,14 @@ func (c *conn) lookupCommand(args [][]byte) *command.Spec {
 	return nil
 }
 
-// goesToLog reports whether a command is proposed from this node. Writes always are. Commands that only may write are
-// proposed if the node accepts writes, unless they are tried as a read first. Otherwise they run as reads, and their
-// executor refuses to write.
+// goesToLog reports whether a command is proposed from this node. Writes are, except for a call such as SORT without
+// STORE that can be served as a read. Commands that only may write are proposed if the node accepts writes, unless they
+// are tried as a read first. Otherwise they run as reads, and their executor refuses to write.
 func (c *conn) goesToLog(spec *command.Spec, args [][]byte) bool {
-	return spec.Is(command.Write) && spec.InFSM() || spec.MayLog() && c.srv.acceptsWrites() && !c.tryAsRead(spec, args)
+	if spec.Is(command.Write) && spec.InFSM() {
+		return spec.Writes(args) || c.srv.pauses.Active() || c.checkStale() != ""
+	}
+	return spec.MayLog() && c.srv.acceptsWrites() && !c.tryAsRead(spec, args)
 }
 
 func (c *conn) afterCommand(spec *command.Spec) bool {
@@ -477,6 +480,7 @@ func (c *conn) awaitUnpause(spec *command.Spec, read bool) bool {
 	if left, _ := p.Remaining(read && !pause.HeldAsWrite[spec.Name]); left > 0 || spec.RunsScript() {
 		c.flushBeforeBlocking()
 	}
+	c.inflow.Received()
 	if read {
 		return !c.quit && p.WaitFor(c.ctx, spec)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
@@ -105,7 +106,7 @@ func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
 
 func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), LeaderClock: leaderClock, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64()}
-	o.User = c.caller(c.scripts != nil)
+	o.User, o.Copies = c.caller(c.scripts != nil), &c.copies
 	if c.TracksReads() {
 		o.OnRead = c.tracking.OnRead
 	}
@@ -119,12 +120,21 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
 	mark := c.w.Len()
 	o := c.readOptions(leaderClock)
+	defer c.copies.Leave()
 	for {
 		if view(o) {
 			return nil
 		}
 		c.dropReplies(mark)
+		if read, refused := c.copies.Refused(); refused {
+			if err := c.awaitCopy(read); err != nil {
+				return err
+			}
+			o = c.readOptions(leaderClock)
+			continue
+		}
 		if s := c.scripts; s != nil && s.Void != 0 {
+			c.copies.Leave()
 			if err := s.resolveVoid(); err != nil {
 				return err
 			}
@@ -144,10 +154,11 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 	}
 }
 
-// tryView makes one attempt at a confirmed read. It returns false if the read is void.
+// tryView makes one attempt at a confirmed read. It returns false if the read is void or long, because the caller has
+// other connections to serve.
 func (c *conn) tryView(leaderClock, noWait bool, calls []command.Call) bool {
 	mark, o := c.w.Len(), c.readOptions(leaderClock)
-	if o.NoWait = noWait; c.viewUntilFull(calls, o) {
+	if o.NoWait, o.Copies = noWait, (longread.Never{}); c.viewUntilFull(calls, o) {
 		return true
 	}
 	c.dropReplies(mark)

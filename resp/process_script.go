@@ -18,7 +18,8 @@ import (
 // Scripts that only read run as reads: docs/adr/0022-scripts-that-read.md.
 
 const (
-	// scriptReadMax limits a read-only script that has exceeded the log's step budget, because writes wait for it.
+	// scriptReadMax limits a read-only script that has exceeded the log's step budget, because it occupies a core and
+	// a copy of the state.
 	scriptReadMax = 2 * time.Second
 	// scriptWritersMax limits the set of scripts known to write. A full set is cleared.
 	scriptWritersMax = 10_000

@@ -25,7 +25,7 @@ func (r *scriptRead) Allows(spec *command.Spec, args [][]byte) bool {
 	return r.c.rights == nil || r.c.rights.Check(spec, args).Reason == acl.Allowed
 }
 
-// Call implements command.NodeCommands. The script holds the state machine's read lock, and a handler that took it
+// Call implements command.NodeCommands. The script may hold the state machine's read lock, and a handler that took it
 // again would deadlock with a waiting writer. So the read is given up, resolveCall runs the handler, and the script
 // finds the reply when it starts again.
 func (r *scriptRead) Call(call command.Call, reply command.Reply) {
@@ -64,6 +64,7 @@ func (r *scriptRead) resolveCall() {
 func (r *scriptRead) runHandler(call command.Call) []byte {
 	c := &conn{srv: r.c.srv, ctx: r.c.ctx, sawLeader: r.c.sawLeader, w: wire.NewWriter()}
 	c.access, c.consistency, c.db = r.c.access, r.c.consistency, call.DB
+	c.copies = c.srv.longReads.NewPass()
 	c.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](c, call.Args)
 	return c.w.Bytes()

@@ -18,6 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tick"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/inflow"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -90,6 +92,9 @@ type Server struct {
 	clientBuffers       atomic.Int64
 	clientMemoryDefault int64
 	evicting            atomic.Bool
+	// inflow and longReads make large writes and long reads take turns.
+	inflow    *inflow.Control
+	longReads *longread.Limiter
 	// samples are INFO's rates and peaks.
 	samples       info.Sampler
 	recent        info.History
@@ -148,6 +153,7 @@ func NewServer(o Options) *Server {
 	s.witness = s.cfg.Bool("witness")
 	s.hub, s.sentinelHub = new(pubsub.Hub), new(pubsub.Hub)
 	s.events.srv = s
+	s.inflow, s.longReads = s.newInflow(), newLongReads()
 	s.tracker = tracking.NewTable(s.cfg.Live(tableKeysSetting), s.delivery)
 	s.sentinelPeers = sentinel.NewPeers()
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)

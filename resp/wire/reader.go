@@ -118,12 +118,13 @@ var (
 // The arguments may be written to, but not beyond their length. A client is unauthenticated at first; as the limits
 // depend on it, run a command that may authenticate before asking for the next one.
 type Reader struct {
-	src    io.Reader
-	srcErr error // returned together with bytes; reported by the next read
-	limits *Limits
-	authed bool
-	queued int64
-	err    error // sticky
+	src      io.Reader
+	srcErr   error // returned together with bytes; reported by the next read
+	limits   *Limits
+	throttle Throttle // may be nil
+	authed   bool
+	queued   int64
+	err      error // sticky
 
 	buf   []byte // buf[start:] is the current command and what follows it
 	start int
@@ -263,8 +264,11 @@ func (r *Reader) fill() error {
 		r.srcErr = nil
 		return r.sourceError(err)
 	}
-	r.makeRoom(pending)
-	n, err := r.read(r.buf[len(r.buf):cap(r.buf)])
+	end, err := r.prepare(pending)
+	if err != nil {
+		return err
+	}
+	n, err := r.read(r.buf[len(r.buf):end])
 	if n == 0 {
 		return r.sourceError(err)
 	}
@@ -272,6 +276,16 @@ func (r *Reader) fill() error {
 	r.buf = r.buf[:len(r.buf)+n]
 	r.full = len(r.buf) == cap(r.buf)
 	return nil
+}
+
+// prepare makes room for a read, and returns how far the buffer may be filled.
+func (r *Reader) prepare(pending int) (end int, err error) {
+	size := r.size(pending)
+	if r.throttle != nil && r.authed && r.queued+int64(max(size, r.need())) > activeBufferBytes {
+		return r.admit(pending, size)
+	}
+	r.makeRoom(pending, size)
+	return size, nil
 }
 
 // read returns at least one byte or an error.
@@ -292,10 +306,9 @@ func (r *Reader) sourceError(err error) error {
 	return err
 }
 
-// makeRoom moves the current command to the front of a buffer with free space. A command moves once to the front and
+// makeRoom moves the current command to the front of a buffer of that size. A command moves once to the front and
 // once per doubling, so the cost is linear.
-func (r *Reader) makeRoom(pending int) {
-	size := r.size(pending)
+func (r *Reader) makeRoom(pending, size int) {
 	switch {
 	case size == cap(r.buf) && r.start == 0: // a copy onto itself is not free on every platform
 	case size == cap(r.buf):
@@ -343,10 +356,7 @@ func (r *Reader) size(pending int) int {
 	if pending == 0 {
 		return r.emptySize(have)
 	}
-	need := 0 // end of the current argument, if its length is known
-	if r.remaining > 0 && r.bulk != bulkUnknown {
-		need = r.pos - r.start + int(r.bulk) + lineEndBytes
-	}
+	need := r.need()
 	if need > 0 && need <= have {
 		return have
 	}
@@ -362,6 +372,14 @@ func (r *Reader) size(pending int) int {
 		size = min(size, need)
 	}
 	return size
+}
+
+// need returns where in the command the current argument ends, or 0 if its length is not known.
+func (r *Reader) need() int {
+	if r.remaining == 0 || r.bulk == bulkUnknown {
+		return 0
+	}
+	return r.pos - r.start + int(r.bulk) + lineEndBytes
 }
 
 // emptySize returns the capacity for a buffer that has no pending bytes.

@@ -1,0 +1,77 @@
+package resp
+
+import (
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/inflow"
+)
+
+// Clients that write faster than the cluster commits are slowed down: docs/adr/0045-backpressure.md.
+
+const (
+	// inputDivisor divides the limit of all clients' buffers to get the part for large writes. That leaves room for the
+	// copies that a write needs on its way into the log, and keeps waiting writers from being evicted.
+	inputDivisor  = 4
+	inputBytesMax = 64 << 20
+	// windowDivisor divides proposal-queue-bytes to get the largest window, because followers fill the leader's queue
+	// too.
+	windowDivisor = 8
+	// idleBodyBytes is the largest proposal buffer that an idle client keeps while memory is tight.
+	idleBodyBytes = 4 << 10
+)
+
+func (s *Server) newInflow() *inflow.Control {
+	return inflow.New(inflow.Config{
+		InputBytes:     func() int64 { return min(s.clientMemoryLimit()/inputDivisor, inputBytesMax) },
+		WindowBytesMax: s.cfg.Bytes("proposal-queue-bytes") / windowDivisor,
+		WriteTimeout:   func() time.Duration { return s.cfg.Duration("write-timeout-ms") },
+	})
+}
+
+// inputThrottle is the wire.Throttle of a connection.
+type inputThrottle struct{ c *conn }
+
+// Admit holds back only what may become a write.
+func (t inputThrottle) Admit(name []byte, occupied, announced int64) bool {
+	c := t.c
+	writes := func(spec *command.Spec) bool { return spec != nil && spec.Is(command.Write|command.MayReplicate) }
+	args := [][]byte{name}
+	if c.srv.renames != nil {
+		c.srv.renames.Apply(args)
+	}
+	if !writes(c.srv.table.Lookup(args)) && (len(c.queue) == 0 || !writes(c.queue[len(c.queue)-1].spec)) {
+		return true
+	}
+	return c.inflow.Receive(occupied, announced)
+}
+
+func (t inputThrottle) Tight() bool {
+	return t.c.srv.clientBuffers.Load() > t.c.srv.clientMemoryLimit()/inputDivisor
+}
+
+// restInput frees what a client that has been answered no longer needs.
+func (c *conn) restInput() {
+	if c.rd.Idle() && len(c.queue) == 0 {
+		c.inflow.EndInput()
+	}
+	if cap(c.prop.Body) > idleBodyBytes && len(c.prop.Body) == 0 && (inputThrottle{c}).Tight() {
+		c.prop.Body = nil
+	}
+}
+
+// awaitWindow waits until the connection's proposal may be submitted. Otherwise it refuses the proposal.
+func (c *conn) awaitWindow() bool {
+	if c.inflow.AwaitPropose(len(c.prop.Body), c.ctx.Done()) {
+		return true
+	}
+	c.prop.Finish(command.Refused, 0, command.ErrNotStarted)
+	return false
+}
+
+// awaitInputMemory waits until the Reader may continue after wire.ErrThrottled. It returns false if the client is
+// killed first.
+func (c *conn) awaitInputMemory() bool {
+	c.publishBuffers()
+	return c.inflow.AwaitInput(c.ctx.Done())
+}

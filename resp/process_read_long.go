@@ -1,0 +1,53 @@
+package resp
+
+import (
+	"cmp"
+	"runtime"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/sysinfo"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
+)
+
+// Long reads run on copies of the state: docs/adr/0044-long-reads-on-copies.md.
+
+const (
+	// copyMemoryDivisor divides the machine's memory to get what the copies of one lane may keep alive together.
+	copyMemoryDivisor = 8
+	// copyMemoryFallback stands for the machine's memory if that is unknown.
+	copyMemoryFallback = 8 << 30
+)
+
+func newLongReads() *longread.Limiter {
+	memory := cmp.Or(sysinfo.AvailableMemory(), copyMemoryFallback)
+	return longread.NewLimiter(runtime.GOMAXPROCS(0), memory/copyMemoryDivisor)
+}
+
+// awaitCopy waits until a long read may run. It needs no new confirmation, because a later state is as good.
+func (c *conn) awaitCopy(read command.LongRead) error {
+	if !c.copies.Wait(read, c.ctx.Done()) {
+		return errKilled
+	}
+	if c.scripts != nil {
+		c.scripts.since = time.Now()
+	}
+	return nil
+}
+
+// runPostponedReads fills in the replies of the pipelined reads that were too long to run within their entry.
+func (c *conn) runPostponedReads() {
+	postponed := c.prop.Reads.Postponed
+	if len(postponed) == 0 {
+		return
+	}
+	c.w.FillDeferred(func(i int) {
+		defer c.copies.Leave()
+		if err := c.awaitCopy(postponed[i].LongRead); err != nil {
+			c.w.Error(readErrorText(err))
+		} else {
+			postponed[i].Run(c.w)
+		}
+		postponed[i].Run = nil // This frees its copy.
+	})
+}

@@ -1,0 +1,88 @@
+package resp_test
+
+import (
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/resp/resptest"
+)
+
+const longListLen = 20_000
+
+func pushLongList(t *testing.T, s *resptest.Server) {
+	args := append([]string{"RPUSH", "list"}, strings.Fields(strings.Repeat("1 ", longListLen))...)
+	expect(t, s.Dial(t), strconv.Itoa(longListLen), args...)
+}
+
+func TestLongReadsBetweenWritesSeeTheirPlaceInThePipeline(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *resptest.Server) {
+		pushLongList(t, s)
+		c := s.Dial(t)
+		expect(t, c, "3000000", "SETRANGE", "blob", "2999999", "x")
+		before := s.Backend.Entries()
+		sendRaw(t, c, encode("RPUSH list 2", "LRANGE list 0 -1", "RPUSH list 3", "LLEN list", "LRANGE list 0 -1", "DEL list"))
+		for i, want := range []int{1, 1, 2, 2, 2} {
+			if v := receive(t, c); max(int(v.Int), len(v.Elems)) != longListLen+want {
+				t.Errorf("reply %d: %d, %d elements", i, v.Int, len(v.Elems))
+			}
+		}
+		if v := receive(t, c); v.Int != 1 || s.Backend.Entries() != before+1 {
+			t.Errorf("DEL: %v, after %d entries", v, s.Backend.Entries()-before)
+		}
+		sendRaw(t, c, encode("APPEND blob y", "GET blob", "SETRANGE blob 2999999 z")) // This stays in the event loop.
+		if _, v := receive(t, c), receive(t, c); !strings.HasSuffix(v.Str, "xy") || receive(t, c).Int != 3000001 {
+			t.Errorf("GET gave %d bytes", len(v.Str))
+		}
+	})
+}
+
+func TestSortWithoutStoreIsARead(t *testing.T) {
+	s := resptest.Start(t)
+	c := s.Dial(t)
+	expect(t, c, "2", "RPUSH", "l", "2", "1")
+	expect(t, c, "1", "GEOADD", "g", "1", "1", "m")
+	script := text(t, c, "SCRIPT", "LOAD", "return redis.call('sort', 'l')")
+	before := s.Backend.Entries()
+	for _, line := range []string{"SORT l", "GEORADIUS g 1 1 5 km", "GEORADIUSBYMEMBER g m 5 km", "EVALSHA " + script + " 0"} {
+		if got := elems(t, c, strings.Fields(line)...); len(got) == 0 || s.Backend.Entries() != before {
+			t.Errorf("%s: %v, with %d entries", line, got, s.Backend.Entries()-before)
+		}
+	}
+	if expect(t, c, "2", "SORT", "l", "StOrE", "to"); s.Backend.Entries() != before+1 {
+		t.Error("SORT with STORE was not logged")
+	}
+}
+
+// More clients than there are copies all get their replies, once.
+func TestLongReadsTakeTurns(t *testing.T) {
+	s := resptest.Start(t)
+	pushLongList(t, s)
+	var all sync.WaitGroup
+	for range 12 {
+		c := s.Dial(t)
+		all.Go(func() {
+			v, err := c.Do("EVAL_RO", "local n = 0 for i = 1, 3e6 do n = n + 1 end return #redis.call('lrange', 'list', 0, -1)", "0")
+			if err != nil || v.Int != longListLen {
+				t.Errorf("%v, %v", v, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func TestWritesPassARunningScript(t *testing.T) {
+	s := resptest.Start(t, "busy-reply-threshold 600000")
+	s.SetTimeouts(time.Hour)
+	reader, writer := s.Dial(t), s.Dial(t)
+	send(t, reader, "EVAL_RO", "while true do end", "0")
+	testenv.Eventually(t, "the script runs", s.ScriptRunning)
+	expect(t, writer, "OK", "SET", "k", "v")
+	expect(t, writer, "v", "GET", "k")
+	expect(t, writer, "OK", "CONFIG", "SET", "busy-reply-threshold", "1")
+	testenv.Eventually(t, "SCRIPT KILL works", func() bool { return text(t, writer, "SCRIPT", "KILL") == "OK" })
+	testenv.Contains(t, receive(t, reader).Str, "killed by user")
+}
