@@ -235,6 +235,7 @@ func TestModes(t *testing.T) {
 		systems     int
 	}{
 		{"idle", "1", 2}, {"memory", "1", 2}, {"restart", "1", 2}, {"snapshot", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
+		{"long-read", "1", 2},
 		{"distance", "3", 1},
 	} {
 		t.Run(m.name, func(t *testing.T) {

@@ -16,6 +16,8 @@
 // The mode "distance" measures latency with nodes that are 0, 1 and 5 ms apart. Run it for every change to batching,
 // reads or heartbeats.
 //
+// The mode "long-read" measures the latency of SET while another client repeats KEYS * over five million keys.
+//
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.
 //

@@ -72,6 +72,7 @@ var modes = map[string]mode{
 	"memory":      {(*bench).memory, []int{50}, []int{1}, []int{100}, []int{1_000_000}, time.Second},
 	"restart":     {(*bench).restart, []int{50}, []int{1}, []int{100}, []int{5_000_000}, time.Second},
 	"snapshot":    {(*bench).snapshot, []int{50}, []int{1}, []int{256}, []int{2_000_000}, 5 * time.Second},
+	"long-read":   {(*bench).longRead, []int{10}, []int{1}, []int{3}, []int{5_000_000}, 5 * time.Second},
 	"failover":    {(*bench).failover, []int{4}, []int{1}, []int{3}, []int{1000}, time.Second},
 	"big":         {(*bench).big, []int{10}, []int{1}, []int{100}, []int{10_000_000}, time.Second},
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
