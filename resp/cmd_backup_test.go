@@ -47,7 +47,9 @@ func TestRestoreSyntax(t *testing.T) {
 		"REDOUBT RESTORE": "ERR wrong number of arguments for 'redoubt|restore' command", "REDOUBT RESTORE NOW": "ERR syntax error",
 		"REDOUBT RESTORE BEGIN 1": "ERR syntax error", "REDOUBT RESTORE END 1 2": "ERR syntax error",
 		"REDOUBT RESTORE BEGIN x 1": "ERR value is not an integer or out of range", "REDOUBT RESTORE PART 1 -1 x": "ERR value is not an integer or out of range",
-		"REDOUBT RESTORE END 0":  "ERR value is not an integer or out of range",
+		"REDOUBT RESTORE END 0": "ERR value is not an integer or out of range",
+		"REDOUBT RESTORE CHECK": "ERR syntax error", "REDOUBT RESTORE CHECK 1 NOW": "ERR syntax error",
+		"REDOUBT RESTORE CHECK -1": "ERR value is not an integer or out of range", "REDOUBT RESTORE CHECK 1 DROPFIRST": "OK",
 		"REDOUBT RESTORE DROP 1": "ERR restore: a cluster in memory restores nothing; nothing was done",
 	} {
 		if v, err := c.Do(strings.Fields(words)...); err != nil || v.Str != want {

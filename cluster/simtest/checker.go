@@ -257,7 +257,7 @@ func (s *Sim) checkProcesses(before map[*process]checkProgress) map[*process]che
 		}
 		if index != last.digested && (at[index] > 1 || p.disk.checker.hasDigest(index)) {
 			var sum string
-			if index, sum = p.node.Machine().DigestAt(); p.killed() || p.node.Failed() != nil {
+			if index, sum = p.node.Machine().DigestAt(); sum == "" || p.killed() || p.node.Failed() != nil {
 				continue
 			}
 			p.disk.checker.recordDigest(p.m.ID, index, sum)

@@ -54,6 +54,9 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 		im.printServer(c)
 		problems = append(problems, im.findProblems(ctx, c, leader)...)
 	}
+	if err := im.checkSourceFits(ctx, source); err != nil {
+		problems = append(problems, err.Error())
+	}
 	if relayed {
 		problems = append(problems, im.checkRelay(ctx, source, c)...)
 	} else {

@@ -61,13 +61,13 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	if err := im.checkTarget(ctx); err != nil {
 		return err
 	}
-	start := time.Now()
+	start, room := time.Now(), im.room(ctx)
 	im.sender = newSender(ctx, im.Admin, im.ui)
 	defer im.sender.close()
 	var done *redisimport.File
 	if in.aof {
-		done, err = im.importAOF(in)
-	} else if err = im.validateRDB(in); err == nil {
+		done, err = im.importAOF(in, room)
+	} else if err = im.validateRDB(in, room); err == nil {
 		im.ui.Progress.Begin("sent", in.size())
 		done, err = im.send(in.files[0])
 	}

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -47,7 +48,7 @@ func (im *importer) checkUnsupported() error {
 
 // validateRDB reads the whole RDB file first, so that problems are reported before the cluster is changed. It skips a
 // pipe, which can be read only once.
-func (im *importer) validateRDB(in *dump) error {
+func (im *importer) validateRDB(in *dump, room int64) error {
 	f := in.files[0]
 	if f.rewind() != nil {
 		return nil
@@ -59,6 +60,9 @@ func (im *importer) validateRDB(in *dump) error {
 	}
 	if err == nil {
 		err = f.rewind()
+	}
+	if err == nil {
+		err = cmp.Or(checkFileFits(f, room), f.rewind())
 	}
 	return err
 }

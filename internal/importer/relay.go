@@ -66,6 +66,9 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	case other != "":
 		return fmt.Errorf("an import from %s is running or was killed: complete it with that address and --cut-over, or abort it with redoubt import --stop", other)
 	}
+	if err := im.checkSourceFits(ctx, source); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer r.closeFeeds()

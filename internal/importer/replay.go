@@ -30,8 +30,11 @@ type replay struct {
 }
 
 // importAOF replays the AOF and sends the resulting dataset to the cluster.
-func (im *importer) importAOF(in *dump) (*redisimport.File, error) {
+func (im *importer) importAOF(in *dump, room int64) (*redisimport.File, error) {
 	machine, err := im.replay(in)
+	if err == nil {
+		err = checkRoom(machine.Memory(), room)
+	}
 	if err != nil {
 		return nil, err
 	}

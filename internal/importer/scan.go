@@ -38,6 +38,9 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 		return err
 	}
 	defer source.disconnect()
+	if err := im.checkSourceFits(ctx, source); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changes, err := im.watchKeys(ctx, source)
