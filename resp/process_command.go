@@ -396,6 +396,9 @@ func (c *conn) checkWrite() string {
 	if !c.srv.backend.Leading() {
 		return "" // Only the leader can count replicas.
 	}
+	if c.srv.backend.Loading() { // A restore is replacing the data, and the write could only time out behind it.
+		return errLoading
+	}
 	if want := c.srv.live.minReplicas.Int(); want > 0 && c.goodReplicas() < want {
 		return "NOREPLICAS Not enough good replicas to write."
 	}
