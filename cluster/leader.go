@@ -104,10 +104,12 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 		return command.ErrNotLeader // a later term may already be using the log clock
 	}
 	n.clock.BeginTerm(time.UnixMilli(n.machine.Now()), n.cfg.Clock.Elapsed())
-	if n.machine.Cluster().ID != "" {
-		return nil
+	if n.machine.Cluster().ID == "" {
+		if err := n.applyJSON(fsm.EntryInit, n.genesis()); err != nil {
+			return err
+		}
 	}
-	return n.applyJSON(fsm.EntryInit, n.genesis())
+	return n.syncBudget() // The first client may already be greedy.
 }
 
 // stepDown ends a term, if there is one and it has not ended yet.

@@ -180,6 +180,9 @@ func (r *reconciler) repair(servers []raft.Server) error {
 	if err := n.raiseLevel(servers); err != nil {
 		return err
 	}
+	if err := n.syncBudget(); err != nil {
+		return err
+	}
 	for _, s := range servers {
 		if err := r.repairServer(s); err != nil { // one server's failure must not hold up the others
 			n.log.Debug("membership reconciliation failed", "member", s.ID, "err", err)

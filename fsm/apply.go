@@ -101,6 +101,8 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 		return m.applyImport(index, body, h.Seed)
 	case EntryLevel:
 		return m.applyLevel(body)
+	case EntryBudget:
+		return applyJSON(body, m.applyBudget)
 	case EntrySlots:
 		return m.applySlots(body)
 	case EntryMessages:
@@ -135,6 +137,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	tx := &m.writeTx
 	tx.Begin(&m.core, h.Seed)
 	tx.OOM = h.Kind == EntryCallsOOM
+	tx.LimitMemory(m.memoryLimit(), nil)
 	var to Target
 	left, read := 0, 0
 	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
@@ -159,6 +162,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 			m.core.Clients.OnRemoteBlocked(m.core.Blocked.Last, h.Origin)
 		}
 		m.serveReadyKeys(tx)
+		tx.EndUnit()
 		if to.Reads != nil {
 			read = m.runPipelinedReads(to.Reads, read, to.Units-left, to.Reply)
 		}
@@ -190,7 +194,7 @@ func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error
 
 func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	tx.Blocked = false
-	if tx.OOM {
+	if tx.OOM || !unitFits(tx, u) {
 		if text := oomError(u); text != "" {
 			if u.Txn {
 				r.Error(text) // an aborted transaction has no calls to count
@@ -213,17 +217,7 @@ func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 		r.NullArray()
 		return nil
 	}
-	r.Array(len(u.Calls))
-	for i := range u.Calls {
-		if len(u.Calls[i].Args) == 0 {
-			r.Deferred()
-			continue
-		}
-		if err := m.runCall(tx, &u.Calls[i], r); err != nil {
-			return err
-		}
-	}
-	return nil
+	return m.runTxn(tx, u.Calls, r)
 }
 
 // runCall executes one call from the log. An unknown command is fatal: the proposer knew it, so continuing would

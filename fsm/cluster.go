@@ -19,6 +19,7 @@ type clusterState struct {
 	ID        string
 	Databases int
 	Level     Level
+	budget    Budget
 	members   map[string]Member
 	retired   []string     // instances of former members, oldest first, at most retiredMax
 	terms     [2]termStart // the current term and the previous one

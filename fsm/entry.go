@@ -74,6 +74,8 @@ const (
 	// EntryMessages holds messages that were published in other shards. The body is { channel  message }*, each a
 	// uvarint length and bytes.
 	EntryMessages EntryKind = 20
+	// EntryBudget sets the memory budget. The body is a Budget in JSON. It needs LevelGuards.
+	EntryBudget EntryKind = 21
 	// EntryVoid only advances log time. Without a body it stands in for an entry that was made void. A body in JSON is
 	// the verdict on such an entry, which package cluster acts on.
 	EntryVoid EntryKind = 23
@@ -83,7 +85,7 @@ var entryKindNames = [...]string{
 	EntryCalls: "calls", EntryTick: "tick", EntryExpire: "expire", EntryInit: "init", EntryTermStart: "lead", EntryMember: "member",
 	EntryForget: "forget", EntryUnblock: "unblock", EntryEvict: "evict", EntryCallsOOM: "calls while memory is full",
 	EntryRecover: "recover", EntryImport: "import", EntryRestore: "restore", EntryCompare: "compare", EntryLevel: "level",
-	EntryForwarded: "forwarded calls", EntrySlots: "slots", EntryMessages: "messages", EntryVoid: "void",
+	EntryForwarded: "forwarded calls", EntrySlots: "slots", EntryMessages: "messages", EntryBudget: "budget", EntryVoid: "void",
 }
 
 func (k EntryKind) known() bool { return int(k) < len(entryKindNames) && entryKindNames[k] != "" }

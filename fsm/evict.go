@@ -43,7 +43,7 @@ const (
 func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	e := *m.core.Eviction.Load()
+	e := m.eviction()
 	excess := MemoryBase + m.core.DBs[0].Total.Bytes - e.Limit
 	if e.Limit == 0 || excess <= 0 || e.Policy == 0 || m.cluster.currentImport() != nil {
 		return nil
@@ -255,7 +255,7 @@ func oomError(u *command.Unit) string {
 		switch {
 		case len(args) == 0 || !needsMemory(engine.Table.Lookup(args)):
 		case u.Txn:
-			return "EXECABORT Transaction discarded because of: " + command.ErrOOM
+			return errTxnOOM
 		default:
 			return command.ErrOOM
 		}

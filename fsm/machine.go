@@ -50,8 +50,11 @@ type Machine struct {
 		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
 	}
 	importing atomic.Pointer[Import]
-	loading   atomic.Bool   // see Loading
-	level     atomic.Uint32 // a copy of cluster.Level
+	loading   atomic.Bool            // see Loading
+	level     atomic.Uint32          // a copy of cluster.Level
+	budget    atomic.Pointer[Budget] // a copy of cluster.budget
+	// readBytes is the working memory of the reads in progress.
+	readBytes atomic.Int64
 	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
 	checkpoint  atomic.Pointer[Snapshot]
 	counters    engine.AtomicCounters
@@ -131,7 +134,7 @@ func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no
 // lock.
 func (m *Machine) OverMaxmemory() (over, evictable bool) {
-	e := m.core.Eviction.Load()
+	e := m.eviction()
 	if e.Limit == 0 || m.Memory() <= e.Limit || m.Import() != nil { // An import must not lose keys.
 		return false, false
 	}

@@ -48,6 +48,9 @@ func (m *Machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) 
 		m.scriptStats.version.Add(1)
 	}
 	m.countScripts()
+	if tx.Limited() {
+		tx.LimitMemory(m.memoryLimit(), nil)
+	}
 }
 
 func (m *Machine) countScripts() {

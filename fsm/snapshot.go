@@ -46,6 +46,7 @@ const (
 	snapshotVersion        = 5
 	snapshotVersionRestore = 6 // adds restore state, which older builds would silently drop
 	snapshotVersionShards  = 7 // adds the slot state
+	snapshotVersionGuards  = 8 // adds the state of LevelGuards
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -78,6 +79,8 @@ type snapshotMeta struct {
 	Base      uint64     `json:"version_base,omitempty"`
 	Restoring *Restoring `json:"restoring,omitempty"`
 	Restored  *Restored  `json:"restored,omitempty"`
+	// Budget is only set if a member knows its memory limit.
+	Budget Budget `json:"budget,omitzero"`
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
@@ -121,6 +124,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 			ClusterID: m.cluster.ID, Databases: m.cluster.Databases, Level: m.cluster.Level,
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
+			Budget: m.cluster.budget,
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
@@ -178,6 +182,9 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	head := s.meta
 	if s.slots != nil && !s.visibleOnly {
 		head.Version, head.Slots = snapshotVersionShards, s.slots
+	}
+	if head.Budget != (Budget{}) {
+		head.Version = snapshotVersionGuards
 	}
 	meta, err := json.Marshal(head)
 	if err != nil {

@@ -34,6 +34,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.failExports(errExportReplaced) // This comes first, or an export could see its release without the changes before it.
 	m.core.Data, m.catalog = s.Data, s.catalog
 	m.setLevel(s.cluster.Level)
+	m.setBudget(s.cluster.budget)
 	m.publish()
 	if s.Slots != m.Slots() {
 		m.setSlots(s.Slots)
@@ -290,7 +291,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return l.corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionShards {
+	if meta.Version > snapshotVersionGuards {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()
@@ -299,7 +300,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	l.s.VersionBase, l.s.restoring = meta.Base, restoreState{current: meta.Restoring, last: meta.Restored}
 	l.s.cluster = clusterState{
 		ID: meta.ClusterID, Databases: meta.Databases, Level: meta.Level,
-		members: map[string]Member{}, retired: meta.Retired, terms: meta.Leads,
+		members: map[string]Member{}, retired: meta.Retired, terms: meta.Leads, budget: meta.Budget,
 	}
 	for _, mem := range meta.Members {
 		l.s.cluster.members[mem.ID] = mem

@@ -118,6 +118,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch,
 		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts,
 	}
+	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
 	if o.User != "" {
 		tx.Caller = m.users.permissionsOf(o.User)
 	}

@@ -119,7 +119,7 @@ type Operations interface {
 	SetActiveExpire(on bool)
 	// KeyspaceInfo counts each database's keys and those that expire.
 	KeyspaceInfo() []info.Keyspace
-	// MemoryInfo returns the size of the dataset.
+	// MemoryInfo returns the size of the dataset. It must not take the state machine's lock.
 	MemoryInfo() info.Dataset
 	// KeyCounters are what the state machine of this node has counted since the process started.
 	KeyCounters() stats.KeyCounters

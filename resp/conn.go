@@ -145,7 +145,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.updateReaderLimits()
 	c.shouldStop = c.replyBufferFull
 	c.prop = command.NewProposal(c.w)
-	c.w.Receivers = c.receiverCount
+	c.w.Receivers, c.w.Quota = c.receiverCount, s.replyQuota
 	c.sawLeader, c.sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)
 	c.shared.sawLeader.Store(c.sawLeader)
 	c.subs.Hub, c.subs.Client = c.hub(), c

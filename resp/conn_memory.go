@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/sysinfo"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 const (
@@ -37,6 +38,38 @@ func defaultClientMemory() int64 {
 		return max(total/clientMemoryDivisor, clientMemoryMin)
 	}
 	return clientMemoryFallback
+}
+
+// These are the shares of a node's memory, in percent, that bound replies while they are written (docs/adr/0041).
+const (
+	// repliesPercent bounds the buffers of all clients, and repliesAndDataPercent those together with the dataset.
+	repliesPercent        = 33
+	repliesAndDataPercent = 80
+	// repliesPercentMin is available however large the dataset is.
+	repliesPercentMin = 6
+	// Buffers up to modestReplyBytes get modestRepliesPercent more, so that a greedy client cannot cost the others
+	// their replies.
+	modestRepliesPercent = 8
+	modestReplyBytes     = 2 << 20
+)
+
+// newReplyQuota returns the quota for a process that may use the given memory, or all of the machine's if that is 0.
+func (s *Server) newReplyQuota(memory int64) *wire.Quota {
+	if memory = cmp.Or(memory, sysinfo.AvailableMemory()); memory == 0 {
+		return nil
+	}
+	percent := memory / 100
+	return &wire.Quota{Limit: func(bytes int) int64 {
+		limit := min(repliesPercent*percent, repliesAndDataPercent*percent-s.backend.MemoryInfo().Used)
+		limit = max(limit, repliesPercentMin*percent)
+		if s.live.clientsMax.Int() != 0 { // The operator may allow more.
+			limit = max(limit, s.clientMemoryLimit())
+		}
+		if bytes <= modestReplyBytes {
+			limit += modestRepliesPercent * percent
+		}
+		return limit - s.clientBuffers.Load()
+	}}
 }
 
 // checkClientMemory starts to evict the largest clients if all clients together are over the limit.

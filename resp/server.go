@@ -29,6 +29,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/slotstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/tracking"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Options configures a Server. Config, Backend, Table and EntryBytesMax are required.
@@ -39,6 +40,8 @@ type Options struct {
 	Table *command.Table
 	// EntryBytesMax is the most bytes that one log entry, and so one command or transaction, may take.
 	EntryBytesMax int
+	// MemoryLimit is the memory that the process may use, in bytes. It bounds replies. Default the machine's memory.
+	MemoryLimit int64
 	// Users come from auth.ConfiguredUsers and may be nil. They seed a cluster that has no users yet.
 	Users *acl.Users
 	// OnUsersFile, if not nil, gets the users of the ACL file after ACL LOAD and ACL SAVE.
@@ -92,6 +95,7 @@ type Server struct {
 	clientBuffers       atomic.Int64
 	clientMemoryDefault int64
 	evicting            atomic.Bool
+	replyQuota          *wire.Quota // nil if the memory of the node is unknown
 	// inflow and longReads make large writes and long reads take turns.
 	inflow    *inflow.Control
 	longReads *longread.Limiter
@@ -139,6 +143,7 @@ func NewServer(o Options) *Server {
 		cfg: o.Config, backend: o.Backend, table: o.Table, entryBytesMax: o.EntryBytesMax, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
 		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), runID: replication.NewID(), clientMemoryDefault: defaultClientMemory(),
 	}
+	s.replyQuota = s.newReplyQuota(o.MemoryLimit)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
 	if s.log == nil {

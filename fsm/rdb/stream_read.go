@@ -16,7 +16,11 @@ func (r *Reader) Stream() *StreamValue {
 	return &StreamValue{Nodes: r.nodes, Tail: r.tail, Groups: r.groups}
 }
 
-const idBytes = 16
+const (
+	idBytes = 16
+	// streamFieldBytes is the memory for decoding one field of an entry, which may take four bytes in a node.
+	streamFieldBytes = 128
+)
 
 func bigID(b []byte) ID { return ID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])} }
 
@@ -40,7 +44,11 @@ func (r *Reader) nodes(yield func(*Node) bool) {
 		b := r.text()
 		p := openListpack(b)
 		node.Bytes, node.Count, node.Deleted = len(b), p.count(), p.count()
-		for names := p.count(); names > 0 && !p.bad; names-- {
+		names := p.count()
+		if !r.checkValueBytes(names * streamFieldBytes) {
+			return
+		}
+		for ; names > 0 && !p.bad; names-- {
 			node.Names = append(node.Names, string(p.next()))
 		}
 		p.bad = p.bad || p.int() != 0
@@ -73,6 +81,9 @@ func (r *Reader) entries(p *pack, node *Node, yield func(*Entry) bool) {
 		if !e.SameFields {
 			n = p.count()
 			elements = 4 + 2*n
+		}
+		if !r.checkValueBytes(n * streamFieldBytes) {
+			return
 		}
 		e.Fields, digits = e.Fields[:0], digits[:0]
 		for i := 0; i < n && !p.bad; i++ {

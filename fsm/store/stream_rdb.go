@@ -105,7 +105,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 	s := NewStream(gen)
 	in := r.Stream()
 	for n := range in.Nodes {
-		if !s.loadNode(n) {
+		if !s.loadNode(r, n) {
 			r.Reject("a node of a stream is malformed or out of order")
 			return s
 		}
@@ -132,7 +132,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 }
 
 // loadNode appends a node. Redis's node size is configurable, so an oversized node is split.
-func (s *Stream) loadNode(in *rdb.Node) bool {
+func (s *Stream) loadNode(r *rdb.Reader, in *rdb.Node) bool {
 	n := stream.BeginNode(stream.ID(in.ID), in.Names)
 	whole, last := in.Count+in.Deleted <= stream.NodeEntriesMax, n.Base
 	for e := range in.Entries {
@@ -143,6 +143,10 @@ func (s *Stream) loadNode(in *rdb.Node) bool {
 			n.Add(last, e.Fields)
 		case len(e.Fields) == 0 || !s.Log.TryAppend(last, e.Fields):
 			return false
+		default:
+			if checkSize(r, s); r.Err() != nil { // Each piece of a split node repeats the names of the fields.
+				return false
+			}
 		}
 	}
 	if !whole {

@@ -184,6 +184,7 @@ func (s *server) startNode(l *logs) error {
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		Users: users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
+		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()),
 	})
 	if err := s.resp.Listen(); err != nil {
 		return addPortHint(err, "port")

@@ -1,0 +1,150 @@
+package fsm
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+)
+
+// Budget bounds the memory of the state machine, so that no entry can exhaust the smallest member (docs/adr/0041). It
+// is the body of EntryBudget. The zero value means no bound.
+type Budget struct {
+	// Data bounds Machine.Memory as maxmemory does, and takes its place if that is unset or higher.
+	Data int64 `json:"data,omitempty"`
+	// Peak bounds the data plus what the running command allocates. A command that would exceed it is refused.
+	Peak int64 `json:"peak,omitempty"`
+}
+
+// Budget returns the budget that is in force. It takes no lock.
+func (m *Machine) Budget() Budget {
+	if b := m.budget.Load(); b != nil {
+		return *b
+	}
+	return Budget{}
+}
+
+func (m *Machine) applyBudget(b Budget) error {
+	if b.Data < 0 || b.Peak < 0 {
+		return ErrEntryCorrupt
+	}
+	m.setBudget(b)
+	return nil
+}
+
+func (m *Machine) setBudget(b Budget) {
+	m.cluster.budget = b
+	m.budget.Store(&b)
+	m.core.Propagation.BytesMax = int(b.Peak / propagationShare)
+}
+
+// propagationShare is the fraction of Budget.Peak that one entry may send to Redis replicas. It is small because a
+// value is copied three times on its way there.
+const propagationShare = 6
+
+// eviction returns this node's eviction settings with the budget applied. Keys are evicted only if the operator has
+// set maxmemory, as in Redis.
+func (m *Machine) eviction() engine.Eviction {
+	e := *m.core.Eviction.Load()
+	switch most := m.Budget().Data; {
+	case most == 0:
+	case e.Limit == 0:
+		e.Limit, e.Policy = most, 0
+	default:
+		e.Limit = min(e.Limit, most)
+	}
+	return e
+}
+
+// memoryLimit returns what the budget leaves for keys and commands, or 0 if there is no budget.
+func (m *Machine) memoryLimit() int64 {
+	peak := m.cluster.budget.Peak
+	if peak == 0 {
+		return 0
+	}
+	// Code never takes more than half, or a cluster with a large script cache could not run the scripts.
+	return peak - min(MemoryBase+int64(m.scripts.Bytes+m.functions.Bytes), peak/2)
+}
+
+// unitFits reports whether the budget has room for the arguments of a unit. Commands that can store more than that ask
+// for it themselves.
+func unitFits(tx *engine.Tx, u *command.Unit) bool {
+	if !tx.Limited() {
+		return true
+	}
+	bytes := int64(0)
+	for i := range u.Calls {
+		bytes += engine.StoredBytes(u.Calls[i].Args)
+	}
+	return bytes <= tx.Room()
+}
+
+// undoablePrefix returns the number of leading calls of a transaction that are rolled back if the budget refuses one of
+// them. Redis never runs out of memory halfway through a transaction, so its later commands may rely on the earlier
+// ones. The prefix ends before the first call that cannot be undone, such as PUBLISH, or that has an undo log of its
+// own. Recording costs time, so it also ends with the last call that can be refused.
+func undoablePrefix(tx *engine.Tx, calls []command.Call) (n int) {
+	if !tx.Limited() {
+		return 0
+	}
+	for i := range calls {
+		_, args, _ := acl.CutUser(calls[i].Args)
+		if len(args) == 0 {
+			continue
+		}
+		spec := engine.Table.Lookup(args)
+		if spec == nil || !spec.InFSM() || spec.Is(command.NoScript|command.PubSub) {
+			break
+		}
+		if engine.CommandOf(spec).Amplifies {
+			n = i + 1
+		}
+	}
+	return n
+}
+
+// runTxn executes the calls of a transaction that has been admitted.
+func (m *Machine) runTxn(tx *engine.Tx, calls []command.Call, r command.Reply) error {
+	undoable := undoablePrefix(tx, calls)
+	rewinder, _ := r.(command.Rewinder)
+	if undoable > 0 {
+		m.core.Undo.Begin(tx)
+		defer m.core.Undo.End()
+		if rewinder != nil {
+			rewinder.BeginTxn()
+		}
+	}
+	r.Array(len(calls))
+	for i := range calls {
+		c := &calls[i]
+		if i == undoable && i > 0 {
+			m.core.Undo.End()
+		}
+		if len(c.Args) == 0 {
+			r.Deferred()
+			continue
+		}
+		if err := m.runCall(tx, c, r); err != nil {
+			return err
+		}
+		if i < undoable && tx.Refused() && c.Spec.Is(command.Write) {
+			m.core.Undo.Rollback(tx)
+			abortTxn(rewinder, r, len(calls)-i-1)
+			return nil
+		}
+	}
+	return nil
+}
+
+const errTxnOOM = "EXECABORT Transaction discarded because of: " + command.ErrOOM
+
+// abortTxn replaces the reply of a transaction with an error. If r cannot take back what it was given, the remaining
+// calls get that error instead.
+func abortTxn(rewinder command.Rewinder, r command.Reply, remaining int) {
+	if rewinder != nil {
+		rewinder.RewindTxn()
+		remaining = 1
+	}
+	for range remaining {
+		r.Error(errTxnOOM)
+	}
+}
