@@ -1,3 +1,5 @@
+//go:build !portable
+
 package netpoll
 
 import (
@@ -49,6 +51,9 @@ func New() (*Poller, error) {
 	}
 	return p, nil
 }
+
+// NewForHangups returns a Poller for AddHangup, Remove, AwaitEvent and Poll. Unlike New it works on every platform.
+func NewForHangups() (*Poller, error) { return New() }
 
 // pollHangup fires once, when the peer closes.
 const pollHangup = unix.EPOLLRDHUP | unix.EPOLLONESHOT
