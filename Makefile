@@ -74,7 +74,7 @@ lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck
 
 test-full: SHORT :=
-test-full: test-deps lint lint-clienttest unit fuzz-short integration conformance-quick ## make test, the long way
+test-full: test-deps lint lint-clienttest cross unit fuzz-short integration conformance-quick ## make test, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
@@ -100,6 +100,11 @@ NORMAL_GC := -exec 'env -u GOGC'
 vet:
 	$(LAZY_GC) $(GO) vet ./...
 
+.PHONY: cross
+cross: ## build and vet for macOS
+	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/redoubt
+	GOOS=darwin GOARCH=arm64 $(LAZY_GC) $(GO) vet $(UNIT)
+
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...
 
@@ -118,8 +123,11 @@ RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
 RACE   := -race -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
 GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
+# These also run with the poller of the platforms other than Linux.
+PORTABLE := TestBlockedClient|TestCloseWithBlocked|TestWaitClientGone|TestPutBackOfServed|TestPushWaits|TestWaitOutlasts
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
 	$(GO_TEST) $(PLAIN)
+	$(GO_TEST) $(NORMAL_GC) -tags portable -run '$(PORTABLE)' ./resp
 	$(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/putback"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -39,6 +40,7 @@ type Node struct {
 	clock     *logclock.Clock
 	proposer  *proposer
 	blocked   *blockedCalls
+	putBacks  *putback.Coordinator
 	readIndex *readIndexer
 	book      *AddressBook
 	pipelines *pipelines
@@ -155,6 +157,7 @@ func Open(cfg Config) (*Node, error) {
 	n.rollback.Store(newRollbackMonitor(n))
 	n.rollback.Load().start()
 	n.registerHandlers()
+	n.startPutBacks()
 	n.rpcFilter.start()
 	if t, ok := cfg.Transport.(interface{ OnDisconnect(func(nodeID string)) }); ok {
 		t.OnDisconnect(n.detector.disconnected)

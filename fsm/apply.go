@@ -33,7 +33,10 @@ func (b Batch) End() {
 }
 
 // Skip advances the applied index past an entry that changes nothing here, such as a Raft configuration change.
-func (b Batch) Skip(index uint64) { b.m.core.Index = index }
+func (b Batch) Skip(index uint64) {
+	b.m.core.Index = index
+	b.m.core.Pops.Forget() // A member that has seen a pop may have been removed.
+}
 
 // Apply decodes one entry and applies it, unless it is void. Just before that it calls targetsOf, if not nil, to learn
 // who on this node receives the replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must
@@ -79,6 +82,7 @@ func (m *Machine) fail(index uint64, err error) error {
 func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
 	m.core.Index = index
 	m.core.Now = max(m.core.Now, h.Time)
+	m.expirePops(h.Kind)
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
 	switch h.Kind {
@@ -95,6 +99,8 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 		return nil
 	case EntryUnblock:
 		return m.applyUnblock(body, h.Seed)
+	case EntryPutBack:
+		return m.applyPutBack(index, body, h)
 	case EntryEvict:
 		return m.applyEvict(body, h.Seed)
 	case EntryImport:

@@ -79,6 +79,9 @@ const (
 	// EntryVoid only advances log time. Without a body it stands in for an entry that was made void. A body in JSON is
 	// the verdict on such an entry, which package cluster acts on.
 	EntryVoid EntryKind = 23
+	// EntryPutBack reverses a blocking pop. The body is { after u64  units }. It has no effect unless its index is
+	// after + 1. It needs LevelGuards.
+	EntryPutBack EntryKind = 24
 )
 
 var entryKindNames = [...]string{
@@ -86,6 +89,7 @@ var entryKindNames = [...]string{
 	EntryForget: "forget", EntryUnblock: "unblock", EntryEvict: "evict", EntryCallsOOM: "calls while memory is full",
 	EntryRecover: "recover", EntryImport: "import", EntryRestore: "restore", EntryCompare: "compare", EntryLevel: "level",
 	EntryForwarded: "forwarded calls", EntrySlots: "slots", EntryMessages: "messages", EntryBudget: "budget", EntryVoid: "void",
+	EntryPutBack: "put back",
 }
 
 func (k EntryKind) known() bool { return int(k) < len(entryKindNames) && entryKindNames[k] != "" }

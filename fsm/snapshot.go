@@ -116,6 +116,7 @@ func (m *Machine) Snapshot() *Snapshot {
 }
 
 func (m *Machine) snapshotLocked() *Snapshot {
+	m.core.Pops.SeeAll() // The snapshot may be for a backup or an export.
 	m.core.Gen = store.NextGeneration(m.core.Gen)
 	m.core.Propagation.DB = engine.DBUnknown
 	s := &Snapshot{

@@ -129,7 +129,7 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 		}
 		for i, w := range conns {
 			if i < 2 {
-				if v, err := w.Receive(); err != nil || !v.IsError() || !strings.HasPrefix(v.Str, "UNBLOCKED force unblock") {
+				if v, err := w.Receive(); err != nil || !v.IsNull() {
 					t.Errorf("%s: %s, %v; want to be told that nothing was taken", waits[i][0], v.Text(), err)
 				}
 			}

@@ -180,7 +180,11 @@ func (c *conn) serve() {
 // connection must be closed.
 func (c *conn) processPipeline(args [][]byte) bool {
 	c.awaitClient(args...)
-	open := c.processCommand(args)
+	return c.processBuffered(c.processCommand(args))
+}
+
+// processBuffered is the rest of processPipeline, given the result of its first command.
+func (c *conn) processBuffered(open bool) bool {
 	for open && c.rd.Buffered() {
 		args, err := c.rd.Next()
 		if err != nil {

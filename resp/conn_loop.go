@@ -292,7 +292,9 @@ func (l *eventLoop) onReadable(c *conn) {
 			l.offload(c, func() bool { return c.sendPushes() && c.processPipeline(args) })
 			return
 		case !c.processCommandInLoop(args):
-			l.offload(c, func() bool { return c.processPipeline(args) })
+			if !l.blockInLoop(c, args) {
+				l.offload(c, func() bool { return c.processPipeline(args) })
+			}
 			return
 		case !c.rd.Buffered(), len(c.reads)+len(c.pending) >= batchCallsMax, len(c.prop.Body) >= batchBytesTarget:
 			// The batch points into the read buffer, so nothing more can be read until it has been answered.
@@ -320,13 +322,17 @@ func (l *eventLoop) dispatch(c *conn) {
 
 // submit passes on the batches of this round together, so that writes share an entry and reads share a confirmation.
 func (l *eventLoop) submit() {
+	l.proposeWrites()
+	l.confirm(&l.rounds, Backend.ConfirmReadAsync)
+	l.confirm(&l.leases, confirmLeaseAsync)
+}
+
+func (l *eventLoop) proposeWrites() {
 	if len(l.proposals) > 0 {
 		l.srv.propose(l.proposals...)
 		clear(l.proposals)
 		l.proposals = l.proposals[:0]
 	}
-	l.confirm(&l.rounds, Backend.ConfirmReadAsync)
-	l.confirm(&l.leases, confirmLeaseAsync)
 }
 
 // proposalEnded passes a connection to the reply goroutine. It runs while the log is applied, and must not block.

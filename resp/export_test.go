@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bytes"
 	"net"
 	"testing"
 	"time"
@@ -37,10 +36,4 @@ func SocketPair(t *testing.T, l net.Listener) (client, server net.Conn) {
 		t.Fatal(err)
 	}
 	return client, server
-}
-
-// UndoPop acts as if the client of a blocking command had disconnected just before the given reply.
-func (s *Server) UndoPop(db int, line, reply string) {
-	args := bytes.Fields([]byte(line))
-	s.undoPop(s.table.Lookup(args), db, args, []byte(reply))
 }

@@ -296,6 +296,10 @@ func (s *Server) propose(ps ...*command.Proposal) {
 	for _, p := range ps {
 		p.Forward, p.ForwardAfterTransfer = forward, true
 	}
+	if s.hangups.departures.Load() > 0 {
+		s.proposeAfterDepartures(ps)
+		return
+	}
 	s.backend.Propose(ps...)
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/undo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -18,6 +17,15 @@ func (c *conn) blocks(spec *command.Spec, args [][]byte) bool {
 	}
 	_, ok := spec.Timeout(args)
 	return ok
+}
+
+// blockedWrite is a blocking write that has been proposed.
+type blockedWrite struct {
+	spec   *command.Spec
+	args   [][]byte
+	millis int64 // the timeout, or 0
+	start  time.Time
+	mark   int // offset of the reply in the Writer
 }
 
 // blockWrite executes a blocking write. It gets a proposal to itself, because later replies have to wait for it. The
@@ -32,41 +40,117 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 		c.rejectCommand(spec, c.tooLarge(size))
 		return
 	}
+	c.awaitBlockedWrite(c.beginBlockedWrite(spec, args))
+}
+
+// blockInLoop proposes a blocking write from the event loop, so that the writes and waits of its clients keep the order
+// in which they were read. Only the wait is offloaded. If anything would have to come first, it returns false and has
+// done nothing.
+func (l *eventLoop) blockInLoop(c *conn, args [][]byte) bool {
+	spec := c.lookupCommand(args)
+	if spec == nil || !spec.Is(command.Write) || !c.blocks(spec, args) || len(c.reads)+len(c.pending)+c.w.Len() > 0 {
+		return false
+	}
+	if c.inMulti || c.caching || c.reply != replyOn || c.srv.pauses.Active() || callBytes(args) > c.srv.entryBytesMax ||
+		c.checkCommand(spec, args) != "" || c.throttled {
+		return false
+	}
+	c.shared.lastUsed.Store(c.srv.now().UnixNano())
+	c.shared.lastCmd.Store(spec)
+	l.proposeWrites()
+	b := c.beginBlockedWrite(spec, args)
+	l.offload(c, func() bool {
+		c.awaitBlockedWrite(b)
+		return c.processBuffered(c.afterCommand(spec))
+	})
+	return true
+}
+
+// beginBlockedWrite proposes a blocking write, without waiting. The connection must have no batch.
+func (c *conn) beginBlockedWrite(spec *command.Spec, args [][]byte) blockedWrite {
 	c.addWrite(spec, args)
 	c.monitorPending()
+	b := blockedWrite{spec: spec, args: args, start: time.Now(), mark: c.w.Len()}
+	b.millis, _ = spec.Timeout(args)
+	c.proposeBlocked(b)
+	return b
+}
+
+func (c *conn) proposeBlocked(b blockedWrite) {
 	c.prop.MayBlock = true
 	c.w.Replied = &c.prop.Served // The backend sets Served only for a call that had to wait.
-	millis, _ := spec.Timeout(args)
-	start, mark := time.Now(), c.w.Len()
-	c.beginBlocked(millis, c.prop)
-	ended := c.awaitProposal(millis)
-	c.srv.pollHangups()
-	c.endBlocked()
-	if !ended {
-		c.detachProposal(spec, args)
-		return
-	}
-	c.w.Replied = nil
-	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
-	if applied && c.w.Len() == mark { // The call was unblocked without a reply.
-		c.quit = true
-		if !c.disconnected() {
-			c.w.Error(errUnblockedByRole)
-			c.w.EndCall()
+	c.beginBlocked(b.millis, c.prop)
+}
+
+// awaitBlockedWrite waits for the reply. A new term ends the wait in the log, and shows that nothing was consumed.
+// Workers exit on an error reply, so the call is then proposed again, for the time that is left.
+func (c *conn) awaitBlockedWrite(b blockedWrite) {
+	over := blockTimer(b.millis)
+	for repeated := false; ; repeated = true {
+		ended := c.awaitProposal(over)
+		c.srv.pollHangups()
+		c.endBlocked()
+		if !ended {
+			c.detachProposal(b)
+			return
 		}
+		c.w.Replied = nil
+		refused := repeated && c.prop.Outcome == command.Refused
+		if !refused && !c.interrupted(b) {
+			c.endBlockedWrite(b)
+			return
+		}
+		asked := command.UnblockReason(c.prop.Unblock.Load())
+		c.dropReplies(b.mark)
+		c.prop.Reset()
+		if c.quit = c.quit || refused || asked == command.UnblockGone || !c.mayWaitHere(b); c.quit || asked != 0 {
+			c.endUnserved(b, asked)
+			return
+		}
+		c.prop.AddCall(c.db, c.argsForLog(b.spec, b.args))
+		c.proposeBlocked(b)
 	}
-	c.endWrites(start, mark)
-	if !applied || !c.shared.hungUp.Load() {
-		return
+}
+
+// interrupted reports whether the log has ended the wait without an element, a timeout or CLIENT UNBLOCK.
+func (c *conn) interrupted(b blockedWrite) bool {
+	return c.prop.Outcome == command.Applied && (c.w.Len() == b.mark || c.w.ErrorAt(b.mark) == errUnblockedByRole)
+}
+
+// mayWaitHere reports whether the client can stay with this node for its blocking write.
+func (c *conn) mayWaitHere(b blockedWrite) bool {
+	return !c.disconnected() && !c.shared.closing.Load() && (c.srv.backend.Leading() || c.srv.forwards()) &&
+		c.checkCommand(b.spec, b.args) == ""
+}
+
+// endUnserved answers a blocking write that has consumed nothing, and is no longer in the log.
+func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
+	if !c.disconnected() {
+		c.replyUnserved(how)
 	}
-	reply := bytes.Clone(c.w.Bytes()[mark:])
-	if waited { // As in Redis, a half-closed client that had to wait gets no reply.
-		c.quit = true
-		c.w.Truncate(mark)
-	} else if c.sendAll() && netpoll.Delivered(c.sock, lingerTimeout) {
-		return
+	c.recordCalls(time.Since(b.start))
+	c.dropMuted(b.mark)
+	c.clearPending()
+}
+
+// replyUnserved ends a wait. A client that has to move to another node gets the reply of a timeout before its
+// connection is closed, because libraries take both calmly.
+func (c *conn) replyUnserved(how command.UnblockReason) {
+	if how == command.UnblockError {
+		c.w.Error(errUnblockedByClient)
+	} else {
+		c.w.NullArray()
 	}
-	c.srv.undoPop(spec, c.db, args, reply)
+	c.w.EndCall()
+}
+
+// endBlockedWrite completes a blocking write whose proposal has finished.
+func (c *conn) endBlockedWrite(b blockedWrite) {
+	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
+	c.endWrites(b.start, b.mark)
+	if applied && c.shared.hungUp.Load() {
+		c.rescuePop(b, waited)
+	}
 }
 
 // disconnected reports whether a blocked client has hung up or was killed. It gets no reply then.
@@ -74,16 +158,19 @@ func (c *conn) disconnected() bool { return c.shared.hungUp.Load() || c.shared.k
 
 // detachProposal ends the connection while its proposal is in flight. The backend keeps the proposal and its Writer, so
 // the connection gets new ones.
-func (c *conn) detachProposal(spec *command.Spec, args [][]byte) {
+func (c *conn) detachProposal(b blockedWrite) {
 	c.quit = true
 	s, db, prop, w := c.srv, c.db, c.prop, c.w
-	args = slices.Clone(args)
+	args := slices.Clone(b.args)
 	for i := range args { // They point into the read buffer.
 		args[i] = bytes.Clone(args[i])
 	}
 	go func() { // Every proposal finishes, so this goroutine does too.
-		if <-prop.Done; prop.Outcome == command.Applied {
-			s.undoPop(spec, db, args, w.Bytes())
+		if <-prop.Done; prop.Outcome != command.Applied {
+			return
+		}
+		if call := undo.Command(b.spec.Name, args, w.Bytes()); call != nil {
+			s.putBack(w, db, call)
 		}
 	}()
 	c.w = wire.NewWriter()
@@ -113,8 +200,7 @@ func (c *conn) endBlocked() {
 
 // awaitProposal waits for a blocking command's proposal, and asks the backend to unblock it when there is a reason. It
 // returns false if the connection is closing and the outcome is still unknown after killTimeout.
-func (c *conn) awaitProposal(millis int64) (ended bool) {
-	over := blockTimer(millis)
+func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
 	killed, asked := c.ctx.Done(), command.UnblockReason(0)
 	var limit <-chan time.Time
 	for {
@@ -229,18 +315,9 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-c
 		}
 	}
 	c.quit = c.quit || how == command.UnblockGone
-	if !leave() {
-		return
+	if leave() {
+		c.replyUnserved(how)
 	}
-	switch how {
-	case command.UnblockTimeout:
-		c.w.NullArray()
-	case command.UnblockError:
-		c.w.Error(errUnblockedByClient)
-	case command.UnblockGone:
-		c.w.Error(errUnblockedByRole)
-	}
-	c.w.EndCall()
 }
 
 // blockTimer returns a channel that fires after the timeout. A timeout of 0 never fires.
@@ -249,47 +326,4 @@ func blockTimer(millis int64) <-chan time.Time {
 		return nil
 	}
 	return time.After(time.Duration(millis) * time.Millisecond)
-}
-
-// undoPop puts back what a blocking command took for a client that has left. It returns once that is committed or has
-// become impossible.
-func (s *Server) undoPop(spec *command.Spec, db int, args [][]byte, reply []byte) {
-	call := undo.Command(spec.Name, args, reply)
-	if call == nil {
-		return
-	}
-	outcome, slot := command.Refused, s.table.Lookup(call).Slot(call)
-	for start := time.Now(); s.acceptsWrites() && s.ctx.Err() == nil; s.sleep(waitPollPeriod) {
-		if st := s.backend.Slots(); st == nil || slot >= 0 && st.Owns(slot) {
-			outcome = s.writeHere(db, call)
-		} else if slot >= 0 && time.Since(start) < undoTimeout {
-			outcome = s.backend.WriteAtOwner(s.ctx, slot, db, call)
-		} else {
-			break
-		}
-		if outcome != command.Refused {
-			break // After an unknown outcome, a retry could insert the element twice.
-		}
-	}
-	if outcome != command.Applied {
-		s.log.Warn("elements popped for a disconnected client may not have been put back", "command", spec.Name)
-	}
-}
-
-// undoTimeout is how long undoPop tries to reach the owner of a slot that has left since the pop.
-const undoTimeout = time.Minute
-
-// writeHere logs a write that has no client. It counts as refused if its slot leaves before it is applied.
-func (s *Server) writeHere(db int, call [][]byte) command.Outcome {
-	result := wire.NewCapture()
-	p := command.NewProposal(result)
-	p.AddCall(db, call)
-	s.propose(p)
-	switch <-p.Done; {
-	case p.Outcome != command.Applied || result.Err == "":
-		return p.Outcome
-	case s.isRoutingError(result.Err):
-		return command.Refused
-	}
-	return command.Unknown // It has failed, for example at maxmemory, and a script may have done a part of its work.
 }

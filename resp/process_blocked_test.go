@@ -1,18 +1,23 @@
 package resp_test
 
 import (
+	"bytes"
 	"io"
 	"log/slog"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/respclient"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -21,10 +26,13 @@ func TestBlockedClientDisconnects(t *testing.T) {
 	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
 		c, lost := s.Dial(t), 0
 		const rounds = 20
-		for range rounds {
+		for round := range rounds {
 			worker := dial()
 			write(t, worker, respclient.AppendCommand(nil, "BLPOP", "q", "0"))
 			testenv.Eventually(t, "the worker is blocked", func() bool { return s.Backend.Blocked() == 1 })
+			if round%2 == 1 { // Unread input must not hide the hang-up.
+				write(t, worker, "PING\r\n")
+			}
 			_ = worker.Close()
 			text(t, c, "RPUSH", "q", "job")
 			if text(t, c, "LLEN", "q") != "1" {
@@ -61,63 +69,200 @@ func TestCloseWithBlockedClients(t *testing.T) {
 	}
 }
 
-// hookedBackend calls meanwhile before it applies a blocking command.
+// hookedBackend calls meanwhile before it applies a blocking command. It reports put-backs instead of making them.
 type hookedBackend struct {
 	*resptest.Backend
-	meanwhile func()
+	meanwhile atomic.Pointer[func(*command.Proposal) (handled bool)]
+	// unblocking runs before the wait of a client that has left is ended.
+	unblocking atomic.Pointer[func()]
+	putBacks   chan string
+	outcome    atomic.Uint32 // of put-backs
+}
+
+func startHooked(t *testing.T) (*resptest.Server, *hookedBackend, *testenv.Output) {
+	b, log := &hookedBackend{putBacks: make(chan string, 1)}, &testenv.Output{}
+	b.outcome.Store(uint32(command.Applied))
+	return resptest.StartWith(t, func(o *resp.Options) {
+		b.Backend = o.Backend.(*resptest.Backend)
+		o.Backend, o.Logger = b, slog.New(slog.NewTextHandler(log, nil))
+	}), b, log
 }
 
 func (b *hookedBackend) Propose(ps ...*command.Proposal) {
 	if ps[0].MayBlock {
-		b.meanwhile()
+		if f := b.meanwhile.Swap(nil); f != nil && (*f)(ps[0]) {
+			return
+		}
 	}
 	b.Backend.Propose(ps...)
 }
 
-// An element popped for a client that has left is put back. A half-closed client still gets its reply, as in Redis.
-func TestPutBack(t *testing.T) {
-	log := &hookedBackend{}
-	s := resptest.StartWith(t, func(o *resp.Options) {
-		log.Backend = o.Backend.(*resptest.Backend)
-		o.Backend = log
-	})
+func (b *hookedBackend) Unblock(p *command.Proposal, how command.UnblockReason) {
+	if f := b.unblocking.Swap(nil); f != nil {
+		(*f)()
+	}
+	b.Backend.Unblock(p, how)
+}
+
+func (b *hookedBackend) PutBack(_ command.Reply, _ int, call [][]byte) command.Outcome {
+	b.putBacks <- string(bytes.Join(call, []byte(" ")))
+	return command.Outcome(b.outcome.Load())
+}
+
+// takePutBack returns the put-back that was asked for, or "".
+func (b *hookedBackend) takePutBack() string {
+	select {
+	case call := <-b.putBacks:
+		return call
+	default:
+		return ""
+	}
+}
+
+const poppedA = "*2\r\n$1\r\nq\r\n$1\r\na\r\n"
+
+// A pop that finds its element is put back only for a client that cannot have read it.
+func TestPutBackOfImmediatePop(t *testing.T) {
+	if _, err := netpoll.New(); err != nil {
+		t.Skip("this platform cannot tell a closed connection from a half-closed one")
+	}
+	s, b, _ := startHooked(t)
 	c := s.Dial(t)
-	text(t, c, "RPUSH", "q", "a", "b", "c")
 	for _, half := range []bool{false, true} {
+		text(t, c, "RPUSH", "q", "a")
 		worker := s.DialRaw(t).(*net.TCPConn)
 		awaitClients(t, c, 2)
-		log.meanwhile = func() {
+		b.meanwhile.Store(new(func(*command.Proposal) bool {
 			if half {
 				_ = worker.CloseWrite()
 			} else {
 				_ = worker.Close()
 			}
-		}
+			return false
+		}))
 		write(t, worker, respclient.AppendCommand(nil, "BLPOP", "q", "0"))
+		want := "LPUSH q a"
 		if half {
-			if said, err := io.ReadAll(worker); string(said) != "*2\r\n$1\r\nq\r\n$1\r\na\r\n" {
+			said := make([]byte, len(poppedA))
+			if _, err := io.ReadFull(worker, said); string(said) != poppedA {
 				t.Errorf("half a connection was told %q, %v", said, err)
 			}
+			_, _, want = worker.SetLinger(0), worker.Close(), ""
 		}
 		awaitClients(t, c, 1)
-		want := "a b c"
-		if half {
-			want = "b c"
-		}
-		v, err := c.Do("LRANGE", "q", "0", "-1")
-		if got := strings.Join(v.Strings(), " "); got != want {
-			t.Errorf("the list is %q, %v, want %q", got, err, want)
+		if got := b.takePutBack(); got != want {
+			t.Errorf("half-closed %v: the put-back is %q, want %q", half, got, want)
 		}
 	}
 }
 
-// An element that cannot be put back must not vanish without a trace.
-func TestFailedPutBackIsLogged(t *testing.T) {
-	var log testenv.Output
-	s := resptest.StartWith(t, func(o *resp.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	text(t, s.Dial(t), "SET", "q", "not a list")
-	s.UndoPop(0, "BLPOP q 0", "*2\r\n$1\r\nq\r\n$1\r\na\r\n")
+// A waiting client that is served while it hangs up is sent the element only if that is certainly not put back.
+func TestPutBackOfServedWait(t *testing.T) {
+	s, b, log := startHooked(t)
+	for _, tc := range []struct {
+		wait          string
+		outcome       command.Outcome
+		putBack, said string
+	}{
+		{"BLPOP q 0", command.Applied, "LPUSH q a", ""},
+		{"BLPOP q 0", command.Unknown, "LPUSH q a", ""},
+		{"BLPOP q 0", command.Refused, "LPUSH q a", poppedA},
+		{"BLMOVE q busy LEFT LEFT 0", command.Applied, "", "$1\r\na\r\n"},
+	} {
+		b.outcome.Store(uint32(tc.outcome))
+		b.unblocking.Store(new(func() {
+			push := command.NewProposal(command.Discard)
+			push.AddCall(0, bytes.Fields([]byte("RPUSH q a")))
+			b.Backend.Propose(push)
+		}))
+		worker := s.DialRaw(t).(*net.TCPConn)
+		write(t, worker, tc.wait+"\r\n")
+		testenv.Eventually(t, "the worker is blocked", func() bool { return b.Blocked() == 1 })
+		_ = worker.CloseWrite()
+		said, err := io.ReadAll(worker)
+		if putBack := b.takePutBack(); string(said) != tc.said || putBack != tc.putBack {
+			t.Errorf("%+v: the client was told %q, %v, and the put-back is %q", tc, said, err, putBack)
+		}
+	}
 	testenv.Contains(t, log.String(), "may not have been put back")
+}
+
+// A push must not serve a client that has hung up while its call was still on the way into the log.
+func TestPushWaitsForDeparture(t *testing.T) {
+	s, b, _ := startHooked(t)
+	c, other, worker := s.Dial(t), s.Dial(t), s.DialRaw(t)
+	inFlight := make(chan *command.Proposal)
+	b.meanwhile.Store(new(func(p *command.Proposal) bool { inFlight <- p; return true }))
+	write(t, worker, "BLPOP jobs 0\r\n")
+	pop, noticed := <-inFlight, make(chan struct{})
+	b.unblocking.Store(new(func() { close(noticed) }))
+	_ = worker.Close()
+	<-noticed
+	send(t, c, "RPUSH", "jobs", "a")
+	for range 10 { // Other keys are not delayed.
+		text(t, other, "SET", "k", "v")
+	}
+	b.Backend.Propose(pop)
+	b.Backend.Unblock(pop, command.UnblockGone)
+	_, err := c.Receive()
+	testenv.Must(t, err)
+	if got := text(t, c, "LLEN", "jobs"); got != "1" {
+		t.Errorf("the list has %s elements", got)
+	}
+}
+
+// A wait that a new term has ended goes on if the client can stay. Otherwise it ends as a timeout does.
+func TestWaitOutlastsNewTerm(t *testing.T) {
+	s, b, _ := startHooked(t)
+	newTerm := func(follows bool) {
+		b.meanwhile.Store(new(func(p *command.Proposal) bool {
+			b.Follow(follows)
+			engine.RejectCall(p.Reply, "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
+			p.Finish(command.Applied, 1, nil)
+			return true
+		}))
+	}
+	worker := s.DialRaw(t)
+	newTerm(false)
+	write(t, worker, "BLPOP q 0\r\n")
+	testenv.Eventually(t, "the worker is blocked again", func() bool { return b.Blocked() == 1 })
+	newTerm(true)
+	write(t, worker, "BLPOP q 0\r\nPING\r\n")
+	text(t, s.Dial(t), "RPUSH", "q", "a")
+	if said, err := io.ReadAll(worker); string(said) != poppedA+"*-1\r\n" || err != nil {
+		t.Errorf("the worker was told %q, %v", said, err)
+	}
+}
+
+// Of two clients that block one right after the other, the first is served first.
+func TestWaitersKeepTheirOrder(t *testing.T) {
+	if _, err := netpoll.New(); err != nil {
+		t.Skip("without an event loop, connections are read in no particular order")
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // one event loop
+	s := resptest.Start(t)
+	c, first, second := s.Dial(t), s.Dial(t), s.Dial(t)
+	swapped := 0
+	const rounds = 100
+	for range rounds {
+		for _, w := range []*respclient.Conn{first, second} {
+			text(t, w, "PING") // The loop has the connection back.
+		}
+		send(t, first, "BLPOP", "q", "0")
+		send(t, second, "BLPOP", "q", "0")
+		testenv.Eventually(t, "both are blocked", func() bool { return s.Backend.Blocked() == 2 })
+		text(t, c, "RPUSH", "q", "1", "2")
+		v, err := first.Receive()
+		testenv.Must(t, err)
+		if nested(v) != "[q 1]" {
+			swapped++
+		}
+		_, err = second.Receive()
+		testenv.Must(t, err)
+	}
+	if swapped > rounds/10 { // A connection that is still busy with its last reply is read later.
+		t.Errorf("the later client was served first %d of %d times", swapped, rounds)
+	}
 }
 
 // A blocked XREAD gets only what the first command or transaction added to one stream, whatever is pipelined after it.

@@ -121,7 +121,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 	mark := c.w.Len()
 	o := c.readOptions(leaderClock)
 	defer c.copies.Leave()
-	for {
+	for waited := time.Duration(0); ; {
 		if view(o) {
 			return nil
 		}
@@ -140,10 +140,16 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			}
 			continue
 		}
+		if !leaderClock { // The next entry decides whether an element is put back at one of the keys.
+			if waited += time.Millisecond; waited > leaderWaitTimeout || !tick.Sleep(c.ctx, time.Millisecond) {
+				return command.ErrLeaderUnknown
+			}
+			continue
+		}
 		// A key has expired by the leader's clock but not in log time, so the log has to advance first. The retry keeps
 		// its clock reading. With a later one, a read of many keys could find newly expired keys forever.
 		if err := c.srv.backend.AdvanceTime(); err != nil {
-			if !leaderClock || c.srv.backend.Leading() {
+			if c.srv.backend.Leading() {
 				return err
 			}
 			if leaderClock, err = c.confirm(); err != nil { // Ask the new leader.

@@ -26,7 +26,8 @@ type Shards interface {
 	// call of WriteDelay reserves a turn.
 	Throttled(slot int) bool
 	WriteDelay(slot, bytes int) time.Duration
-	// WriteAtOwner sends a write, once, to the other shard that owns its slot, and discards the reply.
+	// WriteAtOwner sends a write, once, to the other shard that owns its slot, and discards the reply. The
+	// server does not call it.
 	WriteAtOwner(ctx context.Context, slot, db int, args [][]byte) command.Outcome
 	// ShardsStatus asks the leaders of all shards.
 	ShardsStatus(ctx context.Context) slots.Status

@@ -3,7 +3,6 @@ package resp_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -36,9 +35,6 @@ type shardBackend struct {
 	overtake atomic.Pointer[func()]
 	status   atomic.Pointer[slots.Status]
 	requests chan slots.Request
-	// WriteAtOwner sends its call to remoteCalls, and then takes its result from remoteOutcomes.
-	remoteCalls    chan string
-	remoteOutcomes chan command.Outcome
 }
 
 func (b *shardBackend) Loading() bool                     { return b.loading.Load() }
@@ -66,11 +62,6 @@ func (b *shardBackend) Propose(ps ...*command.Proposal) {
 	b.Backend.Propose(ps...)
 }
 
-func (b *shardBackend) WriteAtOwner(_ context.Context, slot, db int, args [][]byte) command.Outcome {
-	b.remoteCalls <- fmt.Sprintf("%d %d %s", slot, db, args)
-	return <-b.remoteOutcomes
-}
-
 func (b *shardBackend) ShardsStatus(context.Context) slots.Status { return *b.status.Load() }
 
 func (b *shardBackend) ShardsAdmin(_ context.Context, req slots.Request) (bool, error) {
@@ -91,7 +82,6 @@ type twoShards struct {
 
 func startTwoShards(t *testing.T, lines ...string) *twoShards {
 	s := &twoShards{t: t, backend: &shardBackend{requests: make(chan slots.Request, 4)}}
-	s.backend.remoteCalls, s.backend.remoteOutcomes = make(chan string), make(chan command.Outcome)
 	s.backend.status.Store(&slots.Status{Cluster: "test", Self: "test"})
 	s.Server = resptest.StartWith(t, func(o *resp.Options) {
 		s.backend.Backend, o.Backend = o.Backend.(*resptest.Backend), s.backend
@@ -211,27 +201,6 @@ func TestShardSubscriptionsEndWithTheirSlot(t *testing.T) {
 		PUBSUB SHARDCHANNELS => ["c"]
 		PUBLISH b still => (integer) 1`)
 	expectReplies(t, c, `["message", "b", "still"]`)
-}
-
-// If a slot leaves before a popped element is put back, the element goes to the new owner, and at most once.
-func TestPutBackFollowsItsSlot(t *testing.T) {
-	s := startTwoShards(t)
-	release := s.prepareRelease(only(slotB))
-	s.backend.overtake.Store(new(func() { s.here(release) }))
-	go func() {
-		defer close(s.backend.remoteCalls)
-		s.UndoPop(2, "BLPOP b 0", "*2\r\n$1\r\nb\r\n$3\r\njob\r\n")
-	}()
-	defer close(s.backend.remoteOutcomes)
-	for _, outcome := range []command.Outcome{command.Refused, command.Unknown} {
-		if call := <-s.backend.remoteCalls; call != "3300 2 [LPUSH b job]" {
-			t.Fatalf("the owner got %q", call)
-		}
-		s.backend.remoteOutcomes <- outcome
-	}
-	if call, repeated := <-s.backend.remoteCalls; repeated {
-		t.Errorf("%s was repeated after an unknown outcome", call)
-	}
 }
 
 func TestShardsCommand(t *testing.T) {

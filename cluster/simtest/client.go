@@ -73,6 +73,15 @@ func (w *Pending) Unblock(how command.UnblockReason) {
 	}
 }
 
+// PutBack asks the node to reverse the completed blocking pop with a command, as if its client had left.
+func (w *Pending) PutBack(words ...string) command.Outcome {
+	outcome := w.proc.node.PutBack(w.reply, 0, args(words))
+	if w.proc.killed() {
+		return command.Unknown
+	}
+	return outcome
+}
+
 // Proposal returns the write's proposal and its node, which is nil if the member was down.
 func (w *Pending) Proposal() (*cluster.Node, *command.Proposal) {
 	if w.proc == nil {
@@ -153,7 +162,7 @@ func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
 	if p == nil {
 		return nil, ErrDown
 	}
-	for {
+	for start := time.Now(); ; {
 		if err := p.confirm(how); err != nil {
 			return nil, err
 		}
@@ -169,7 +178,9 @@ func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
 		if ok {
 			return r.Values, nil
 		}
-		if err := p.node.AdvanceTime(); err != nil {
+		if !o.LeaderClock && time.Since(start) < readTimeout { // A put-back is being decided.
+			time.Sleep(time.Millisecond)
+		} else if err := p.node.AdvanceTime(); err != nil {
 			return nil, err
 		}
 	}

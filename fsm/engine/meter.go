@@ -63,5 +63,6 @@ func (m *State) CopyForRead(dbs []*store.Keyspace) *State {
 	c := &State{Level: m.Level}
 	c.Index, c.Now, c.DBs, c.Hash, c.Sizes, c.Slots = m.Index, m.Now, dbs, m.Hash, m.Sizes, m.Slots
 	c.Events.Wanted = m.Events.Wanted
+	m.Pops.copyTo(&c.Pops)
 	return c
 }

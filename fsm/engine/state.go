@@ -48,6 +48,7 @@ type State struct {
 	// Clients receives the replies of blocked calls.
 	Clients      BlockedClients
 	BlockedReads BlockedReads
+	Pops         Pops
 	// Eviction is never nil. It and LastPanic need no lock.
 	Eviction atomic.Pointer[Eviction]
 	// LastPanic describes the last executor that panicked, in an entry or a View.

@@ -103,6 +103,7 @@ func (tx *Tx) storePacked(key []byte, was *store.Item, c store.Collection) {
 
 // StoreAfterRemove saves a collection that has lost elements and emits event, followed by "del" if it became empty.
 func (tx *Tx) StoreAfterRemove(key []byte, it *store.Item, c store.Collection, class command.EventClass, event string) {
+	tx.State.Pops.removed = removal{key, it.ExpireAt(), true}
 	exists := tx.Store(key, it, c)
 	tx.Event(class, event, key)
 	if !exists {

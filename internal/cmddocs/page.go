@@ -21,8 +21,8 @@ and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with C
 - Keys and fields expire by log time, which follows the clocks of a majority, is the same on all nodes and never goes back.
   Until an expired key is removed through the log, DBSIZE counts it but reads do not find it.
 - Blocked clients (BLPOP and similar) are part of the replicated state and are served in order, also across snapshots. A
-  failover ends the wait with Redis's UNBLOCKED error and pops nothing. An element popped for a client that disconnected
-  before the reply was sent is put back.
+  failover pops nothing: the wait goes on, or ends as a timeout does and the connection is closed. An element popped for
+  a client that has just disconnected is put back, unless any client can have seen that it was gone.
 - A malformed call of a command newer than Redis 7.0 may get a different error than in Redis.
 - SCAN cursors stay valid across restarts and failover.
 - ` + "`appendfsync`" + ` is accepted and changes nothing: a write is on the disks of a majority before its reply. Only

@@ -1,7 +1,7 @@
 // Package undo builds the command that reverses a blocking pop. It is pure, so any goroutine may call it.
 //
 // Serving a blocked client takes a commit, not microseconds as in Redis, and a client that disconnects meanwhile would
-// lose the element. So the server puts back what it popped for a client that is known to have left before its reply.
+// lose the element. So the server offers the cluster to put it back (docs/adr/0017).
 package undo
 
 import (
@@ -11,42 +11,13 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// moveBack returns moved elements that are still in the destination list. It pushes before it removes, because the push
-// may fail.
-const moveBack = `local push,side=ARGV[#ARGV-1],ARGV[#ARGV]
-for i=1,#ARGV-2 do if redis.call('LPOS',KEYS[2],ARGV[i]) then
-redis.call(push,KEYS[1],ARGV[i])
-redis.call('LREM',KEYS[2],side,ARGV[i])
-end end`
-
-// moveCommand undoes a move. taken is in the order of the destination list.
-func moveCommand(name string, args, taken [][]byte) [][]byte {
-	fromLeft, toLeft := name != "brpoplpush" && command.IsWord(args[3], "left"), name == "brpoplpush" || command.IsWord(args[4], "left")
-	push, end := "RPUSH", "-1"
-	if fromLeft {
-		push = "LPUSH"
-	}
-	if toLeft {
-		end = "1"
-	}
-	// The element popped last goes back first.
-	if bulk := command.IsWord(args[len(args)-1], "bulk"); bulk && fromLeft || !bulk && !toLeft {
-		taken = slices.Clone(taken)
-		slices.Reverse(taken)
-	}
-	call := [][]byte{[]byte("EVAL"), []byte(moveBack), []byte("2"), args[1], args[2]}
-	return append(append(call, taken...), []byte(push), []byte(end))
-}
-
-// Command returns the command that puts back what a blocking command took, given its encoded reply. It returns nil if
-// nothing was taken, or if nothing is lost because the entries are pending in a consumer group.
+// Command returns the command that puts back what a blocking command took, given its encoded reply. Its first argument
+// is the key. It returns nil if nothing was taken, or if nothing is lost, because the elements are in the destination
+// of a move or pending in a consumer group.
 func Command(name string, args [][]byte, reply []byte) (call [][]byte) {
 	decoded := wire.NewCapture()
 	wire.Replay(reply, decoded)
 	taken := decoded.Strings
-	if len(taken) > 0 && (name == "blmove" || name == "blmovem" || name == "brpoplpush") {
-		return moveCommand(name, args, taken)
-	}
 	if len(taken) < 2 {
 		return nil
 	}
@@ -60,7 +31,7 @@ func Command(name string, args [][]byte, reply []byte) (call [][]byte) {
 		slices.Reverse(taken) // The element popped last goes back first.
 		return append([][]byte{[]byte(push), key}, taken...)
 	case "bzpopmin", "bzpopmax", "bzmpop":
-		call = [][]byte{[]byte("ZADD"), key, []byte("NX")} // A score that was set since then wins.
+		call = [][]byte{[]byte("ZADD"), key, []byte("NX")}
 		for i := 0; i+1 < len(taken); i += 2 {
 			call = append(call, taken[i+1], taken[i])
 		}

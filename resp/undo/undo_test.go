@@ -16,7 +16,8 @@ func TestUndoCommand(t *testing.T) {
 			w.BulkString(s)
 		}
 	}
-	undone := map[string]bool{"xreadgroup": true} // Its entries stay pending, so none is lost.
+	// These lose nothing: the entries stay pending, and the elements are in the destination.
+	undone := map[string]bool{"xreadgroup": true, "blmove": true, "blmovem": true, "brpoplpush": true}
 	for call, want := range map[string]struct {
 		reply func(w *wire.Writer)
 		undo  string
@@ -40,11 +41,8 @@ func TestUndoCommand(t *testing.T) {
 		}, "ZADD z NX 1 m 2 n"},
 		"blpop r 0":                            {func(w *wire.Writer) { w.NullArray() }, ""},
 		"blpop e 0":                            {func(w *wire.Writer) { w.Error("UNBLOCKED by somebody") }, ""},
-		"blmove q w LEFT RIGHT 0":              {func(w *wire.Writer) { bulks(w, "a") }, "EVAL " + moveBack + " 2 q w a LPUSH -1"},
-		"brpoplpush q w 0":                     {func(w *wire.Writer) { bulks(w, "a") }, "EVAL " + moveBack + " 2 q w a RPUSH 1"},
-		"blmovem q w LEFT LEFT 0 COUNT 2 BULK": {func(w *wire.Writer) { bulks(w, "a", "b") }, "EVAL " + moveBack + " 2 q w b a LPUSH 1"},
-		"blmovem q w LEFT LEFT 0 COUNT 2 OBO":  {func(w *wire.Writer) { bulks(w, "b", "a") }, "EVAL " + moveBack + " 2 q w b a LPUSH 1"},
-		"brpoplpush n w 0":                     {func(w *wire.Writer) { w.Null() }, ""},
+		"blmove q w LEFT RIGHT 0":              {func(w *wire.Writer) { bulks(w, "a") }, ""},
+		"blmovem q w LEFT LEFT 0 COUNT 2 BULK": {func(w *wire.Writer) { w.Array(2); bulks(w, "a", "b") }, ""},
 	} {
 		for _, protocol := range []int{wire.RESP2, wire.RESP3} {
 			w, args := wire.NewWriter(), [][]byte(nil)

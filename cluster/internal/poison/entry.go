@@ -43,7 +43,8 @@ func describe(l *raft.Log) Entry {
 		fallthrough
 	case fsm.EntryCalls, fsm.EntryCallsOOM:
 		e.What, e.Voidable = describeCalls(body), true
-	case fsm.EntryExpire, fsm.EntryEvict, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryRestore, fsm.EntryCompare:
+	case fsm.EntryExpire, fsm.EntryEvict, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryRestore, fsm.EntryCompare,
+		fsm.EntryPutBack:
 		e.Voidable = true
 	}
 	return e
