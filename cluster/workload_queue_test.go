@@ -15,13 +15,20 @@ import (
 
 // queues is a workload of producers and blocking consumers on all nodes. Consumers vanish by disconnecting, or when
 // their node crashes or is partitioned. Every pushed element must be delivered once or remain queued, unless a vanished
-// consumer could have taken it.
+// consumer could have taken it. What is put back for such a consumer must not undo a DEL, a deadline or a move, nor
+// contradict a read on any node.
 type queues struct {
 	w      *workload
 	serial atomic.Int64 // of elements
 	mu     sync.Mutex
 	made   map[string]*element
 	lost   []lostWait
+	// absent has, for each element, a read that did not find it after its push.
+	absent map[string]absence
+	moved  []string // the elements that BLMOVE has returned
+	// cleared is until when a DEL of unknown outcome may have removed elements, by kind.
+	cleared  map[int]time.Time
+	putBacks int
 }
 
 // element records one push and its deliveries.
@@ -31,6 +38,7 @@ type element struct {
 	at           *simtest.Member
 	began, ended time.Time // of the push
 	outcome      command.Outcome
+	index        uint64   // of the push
 	taken        []string // a description of each delivery
 }
 
@@ -40,6 +48,12 @@ func (e *element) String() string {
 		at = " at " + e.at.ID
 	}
 	return fmt.Sprintf("%s of %s, pushed%s from %s to %s (outcome %d),", e.text, queueKinds[e.kind].key, at, simtest.SinceStart(e.began), simtest.SinceStart(e.ended), e.outcome)
+}
+
+// absence is the first read that found an element to be gone.
+type absence struct {
+	who   string
+	ended time.Time
 }
 
 // lostWait is a blocking call whose client never saw the result.
@@ -58,20 +72,25 @@ var queueKinds = []struct {
 	key   string
 	push  func(text string) []string
 	waits [][]string
-	left  []string
+	look  string // reads the whole queue
 }{
 	{
 		"jobs", func(text string) []string { return []string{"RPUSH", "jobs", text} },
 		[][]string{{"BLPOP", "jobs", "0"}, {"BRPOP", "jobs", "0"}, {"BLMPOP", "0", "1", "jobs", "LEFT"}, {"BLMOVE", "jobs", "done", "LEFT", "LEFT", "0"}},
-		[]string{"LRANGE", "jobs", "0", "-1"},
+		"LRANGE",
 	}, {
 		"ranked", func(text string) []string { return []string{"ZADD", "ranked", "1", text} },
 		[][]string{{"BZPOPMIN", "ranked", "0"}, {"BZPOPMAX", "ranked", "0"}, {"BZMPOP", "0", "1", "ranked", "MIN"}},
-		[]string{"ZRANGE", "ranked", "0", "-1"},
+		"ZRANGE",
 	},
 }
 
-func newQueues(w *workload) *queues { return &queues{w: w, made: make(map[string]*element)} }
+// farDeadline is set with every push, so no queue may exist without it.
+const farDeadline = "9000000000000"
+
+func newQueues(w *workload) *queues {
+	return &queues{w: w, made: map[string]*element{}, absent: map[string]absence{}, cleared: map[int]time.Time{}}
+}
 
 func startQueues(w *workload, consumers int) *queues {
 	q := newQueues(w)
@@ -92,8 +111,9 @@ func (q *queues) produce() {
 
 func (q *queues) push(kind int, m *simtest.Member) {
 	e := &element{kind: kind, text: fmt.Sprintf("e%d", q.serial.Add(1)), at: m, began: time.Now()}
-	got := m.Write(queueKinds[kind].push(e.text)...)
-	e.outcome, e.ended = got.Outcome, time.Now()
+	push, expire := queueKinds[kind].push(e.text), []string{"PEXPIREAT", queueKinds[kind].key, farDeadline}
+	got := m.ProposeTxn(nil, simtest.Call(push...), simtest.Call(expire...)).Wait()
+	e.outcome, e.index, e.ended = got.Outcome, got.Index, time.Now()
 	q.w.countOutcome(got)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -112,14 +132,8 @@ func (q *queues) consume(who string) {
 		way := ways[s.Rand(len(ways))]
 		began, call := time.Now(), m.ProposeBlocking(way...)
 		if !call.CompletesWithin(s.Between(0, 2*time.Second)) {
-			// A call that is not applied yet can be served after its client has left. Package resp then puts the
-			// element back, which is not simulated here.
-			if s.Rand(2) == 0 && cluster.IsBlocked(call.Proposal()) {
-				call.Unblock(command.UnblockGone)
-				q.lose(kind, m)
-				if s.Rand(2) == 0 {
-					q.push(kind, m) // the departed client must not consume this one
-				}
+			if s.Rand(2) == 0 {
+				q.leave(kind, m, way, call)
 				continue
 			}
 			call.Unblock(command.UnblockTimeout)
@@ -129,10 +143,128 @@ func (q *queues) consume(who string) {
 			q.lose(kind, m)
 		case command.Applied:
 			q.take(fmt.Sprintf("%s by %s at %s from %s to %s", who, way[0], m.ID, simtest.SinceStart(began), simtest.SinceStart(time.Now())), got.Replies)
+			q.present(who, began, got.Replies)
+			q.noteMove(way, got.Replies)
 		default: // refused
 			time.Sleep(s.Between(0, 100*time.Millisecond))
 		}
 	}
+}
+
+// leave disconnects a blocked client just before or just after a push. What was popped for it is put back, as package
+// resp does, while other clients look at the queue.
+func (q *queues) leave(kind int, m *simtest.Member, way []string, call *simtest.Pending) {
+	s := q.w.s
+	if cluster.IsBlocked(call.Proposal()) && s.Rand(2) == 0 {
+		call.Unblock(command.UnblockGone)
+		q.lose(kind, m)
+		q.push(kind, m) // the departed client must not consume this one
+		return
+	}
+	q.w.wg.Go(func() {
+		q.push(kind, q.w.member())
+		time.Sleep(s.Between(0, 30*time.Millisecond))
+		q.look(kind, q.w.member())
+	})
+	time.Sleep(s.Between(0, 5*time.Millisecond))
+	call.Unblock(command.UnblockGone)
+	got, outcome := call.Wait(), command.Refused
+	texts := elementsOf(got.Replies)
+	if len(texts) > 0 && way[0] != "BLMOVE" {
+		outcome = call.PutBack(queueKinds[kind].push(texts[0])...)
+	}
+	switch {
+	case got.Outcome == command.Unknown, outcome == command.Unknown:
+		q.lose(kind, m)
+	case outcome == command.Applied:
+		q.mu.Lock()
+		q.putBacks++
+		q.mu.Unlock()
+	default:
+		q.take("a client that had left "+m.ID, got.Replies)
+		q.noteMove(way, got.Replies)
+	}
+}
+
+// look reads a queue and its deadline from the state of any node, or reads and deletes it through the log.
+func (q *queues) look(kind int, m *simtest.Member) {
+	k, n := queueKinds[kind], m.Node()
+	if n == nil {
+		return
+	}
+	who, began, index := "a reader at "+m.ID, time.Now(), n.Machine().Index()
+	read := []string{k.look, k.key, "0", "-1"}
+	if q.w.s.Rand(4) > 0 {
+		if got, err := m.Read(simtest.Stale, read...); err == nil && m.Node() == n {
+			q.noteAbsent(who, kind, index, got)
+		}
+		if got, _ := m.Read(simtest.Stale, "PTTL", k.key); slices.Equal(got, []string{":-1"}) {
+			q.w.s.Violation("%s has lost its deadline at %s", k.key, m.ID)
+		}
+		return
+	}
+	switch got := m.ProposeTxn(nil, simtest.Call(read...), simtest.Call("DEL", k.key)).Wait(); got.Outcome {
+	case command.Applied:
+		q.present("DEL", began, got.Replies)
+		q.take("DEL at "+m.ID, got.Replies)
+		q.noteAbsent("DEL at "+m.ID, kind, got.Index-1, nil)
+	case command.Unknown:
+		q.mu.Lock()
+		q.cleared[kind] = time.Now().Add(goneWithin)
+		q.mu.Unlock()
+	}
+}
+
+func elementsOf(replies []string) (texts []string) {
+	for _, r := range replies {
+		if strings.HasPrefix(r, "$e") {
+			texts = append(texts, r[1:])
+		}
+	}
+	return texts
+}
+
+// noteAbsent records the elements that were pushed up to index, and that a read of a state at or after it lacks.
+func (q *queues) noteAbsent(who string, kind int, index uint64, replies []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	found := elementsOf(replies)
+	for text, e := range q.made {
+		_, known := q.absent[text]
+		if !known && e.kind == kind && e.outcome == command.Applied && e.index <= index && !slices.Contains(found, text) {
+			q.absent[text] = absence{who, time.Now()}
+		}
+	}
+}
+
+// present checks that an operation does not find elements that were known to be gone before it began.
+func (q *queues) present(who string, began time.Time, replies []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, text := range elementsOf(replies) {
+		if a, gone := q.absent[text]; gone && a.ended.Before(began) {
+			q.w.s.Violation("element %s came back for %s, after %s had found it gone", q.made[text], who, a.who)
+		}
+	}
+}
+
+func (q *queues) noteMove(way, replies []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if way[0] == "BLMOVE" {
+		q.moved = append(q.moved, elementsOf(replies)...)
+	}
+}
+
+// final reads a whole key once all clients have stopped.
+func (q *queues) final(look, key string) []string {
+	s := q.w.s
+	s.MustWrite("DEL", "nothing") // a barrier for earlier entries
+	got, err := s.WaitLeader().Read(simtest.Strong, look, key, "0", "-1")
+	if err != nil {
+		s.T.Fatalf("%s %s: %v", look, key, err)
+	}
+	return got
 }
 
 func (q *queues) lose(kind int, m *simtest.Member) {
@@ -165,13 +297,21 @@ func (q *queues) check() {
 	s.T.Helper()
 	left := map[string]bool{}
 	for _, kind := range queueKinds {
-		s.MustWrite("DEL", "nothing") // a barrier for earlier entries
-		got, err := s.WaitLeader().Read(simtest.Strong, kind.left...)
-		if err != nil {
-			s.T.Fatalf("%q: %v", kind.left, err)
+		got := q.final(kind.look, kind.key)
+		q.present("the last read", time.Now(), got)
+		for _, text := range elementsOf(got) {
+			left[text] = true
 		}
-		for _, r := range got[1:] {
-			left[r[1:]] = true
+	}
+	done := elementsOf(q.final("LRANGE", "done"))
+	for _, text := range q.moved {
+		if !slices.Contains(done, text) {
+			s.Violation("element %s was moved, and is not in the destination", q.made[text])
+		}
+	}
+	for _, text := range done {
+		if left[text] {
+			s.Violation("element %s is in the source and in the destination", q.made[text])
 		}
 	}
 	var missing []*element
@@ -183,7 +323,7 @@ func (q *queues) check() {
 			s.Violation("element %s was delivered to %s and is still there", e, e.taken[0])
 		case e.outcome == command.Refused && (len(e.taken) > 0 || left[e.text]):
 			s.Violation("element %s was refused, and there all the same", e)
-		case e.outcome == command.Applied && len(e.taken) == 0 && !left[e.text]:
+		case e.outcome == command.Applied && len(e.taken) == 0 && !left[e.text] && e.began.After(q.cleared[e.kind]):
 			missing = append(missing, e)
 		}
 	}
@@ -247,5 +387,6 @@ func (q *queues) String() string {
 	for _, e := range q.made {
 		taken += len(e.taken)
 	}
-	return fmt.Sprintf("%d elements pushed, %d delivered, %d clients vanished", len(q.made), taken, len(q.lost))
+	return fmt.Sprintf("%d elements pushed, %d delivered, %d put back, %d clients vanished",
+		len(q.made), taken, q.putBacks, len(q.lost))
 }

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Makes sure that what the tests run beside Go is there: redis-server 7.0 (the oracle for replies), Tcl (which Redis's own tests are
-# written in), strace (which makes disks fail), a C compiler (the race detector needs one), and Node.js with npm and redis-py (clients
-# of the server), HAProxy (a way to connect), and Chromium (for the console). As root on Debian or Ubuntu, and in CI where sudo asks for
-# no password, it installs them with apt-get; else it says what is missing. It asks nothing, and starts no service. Root also gets
-# what cuts power and links in the chaos tests.
+# written in), strace (which makes disks fail), a C compiler (the race detector needs one), and Node.js with npm, redis-py, Celery and RQ
+# (clients of the server), HAProxy (a way to connect), and Chromium (for the console). As root on Debian or Ubuntu, and in CI where
+# sudo asks for no password, it installs them with apt-get; else it says what is missing.
+# It asks nothing, and starts no service. Root also gets what cuts power and links in the chaos tests.
 set -eu
 
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -19,6 +19,7 @@ have npm || missing="$missing npm"
 have haproxy || missing="$missing haproxy"
 have chromium || have chromium-browser || have google-chrome || missing="$missing chromium"
 /usr/bin/python3 -c 'import redis' 2>/dev/null || missing="$missing python3-redis"
+/usr/bin/python3 -c 'import celery, rq' 2>/dev/null || missing="$missing python3-celery python3-rq"
 
 as=
 if [ "$(id -u)" != 0 ] && [ -n "${CI:-}" ] && have sudo && sudo -n true 2>/dev/null; then

@@ -134,7 +134,7 @@ func (c *client) finishWrite(last respclient.Value, words []string) check.Outcom
 }
 
 // readOnly is the set of commands that do not write.
-var readOnly = map[string]bool{"GET": true, "MGET": true, "LRANGE": true, "MULTI": true, "EXEC": true}
+var readOnly = map[string]bool{"GET": true, "MGET": true, "LRANGE": true, "PTTL": true, "MULTI": true, "EXEC": true}
 
 func (c *client) count(cmds [][]string, o check.Outcome) {
 	if slices.ContainsFunc(cmds, func(words []string) bool { return !readOnly[words[0]] }) {

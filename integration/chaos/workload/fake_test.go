@@ -262,6 +262,14 @@ func (s *fake) one(keys map[string]fakeValue, words []string) string {
 	case "RPUSH": // A list is stored as comma-terminated elements.
 		s.write(words[1], was.text+words[2]+",", was.expires)
 		return ":1\r\n"
+	case "PTTL":
+		switch {
+		case was.text == "":
+			return ":-2\r\n"
+		case was.expires.IsZero():
+			return ":-1\r\n"
+		}
+		return fmt.Sprintf(":%d\r\n", time.Until(was.expires).Milliseconds())
 	case "LRANGE":
 		return string(respclient.AppendCommand(nil, strings.FieldsFunc(was.text, func(r rune) bool { return r == ',' })...))
 	case "BLPOP", "BLMOVE": // The fake never blocks.

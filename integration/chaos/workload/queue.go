@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -26,19 +27,24 @@ const (
 	deadWorkerDelay = 15 * time.Second
 	// replyDelayMax is how long a reply may be in transit.
 	replyDelayMax = 200 * time.Millisecond
+	// queueDeadline is set with every push, so no queue may exist without it. It is never reached.
+	queueDeadline = "9000000000000"
 )
 
 // queue pushes jobs while workers block on them with BLPOP or BLMOVE, or hang up while blocked. No job may be lost or
-// delivered twice.
+// delivered twice. What is put back for a worker that hung up must not undo a DEL, a deadline or a move, nor
+// contradict a read.
 type queue struct {
 	*run
 	last atomic.Int64 // the last job number
 
-	mu     sync.Mutex
-	pushes [queues][]check.QueuePush
-	takes  [queues][]check.QueueTake
-	left   [queues][]int
-	read   bool // Final has filled in left
+	mu             sync.Mutex
+	pushes         [queues][]check.QueuePush
+	takes          [queues][]check.QueueTake
+	looks          [queues][]check.QueueLook
+	moved          [queues][]int // seen in the destination
+	left, finished [queues][]int // the source and the destination at the end
+	read           bool          // Final has filled in left and finished
 }
 
 func newQueue(r *run) Workload { return &queue{run: r} }
@@ -51,7 +57,9 @@ func (w *queue) Run(ctx context.Context) {
 		for c.begin() {
 			switch i := c.rng.IntN(queues); {
 			case c.id%2 == 0:
-				w.push(c, i)
+				if w.push(c, i); c.rng.IntN(4) == 0 {
+					w.look(c, i)
+				}
 			case c.rng.IntN(4) == 0:
 				w.hangUp(c, i)
 			default:
@@ -63,7 +71,8 @@ func (w *queue) Run(ctx context.Context) {
 
 func (w *queue) push(c *client, i int) {
 	op := check.QueuePush{Client: c.id, Element: int(w.last.Add(1))}
-	_, op.Outcome, op.Span = c.write("RPUSH", w.key(i), strconv.Itoa(op.Element))
+	_, _, op.Outcome, op.Span = c.txn(
+		[]string{"RPUSH", w.key(i), strconv.Itoa(op.Element)}, []string{"PEXPIREAT", w.key(i), queueDeadline})
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pushes[i] = append(w.pushes[i], op)
@@ -75,15 +84,62 @@ func (w *queue) took(i int, op check.QueueTake) {
 	w.takes[i] = append(w.takes[i], op)
 }
 
-// work waits for a job. BLMOVE needs no record, because the job is always in one of the two lists.
+// saw records what an operation found in the source, and in the destination.
+func (w *queue) saw(i int, look check.QueueLook, moved ...int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.looks[i], w.moved[i] = append(w.looks[i], look), append(w.moved[i], moved...)
+}
+
+// look reads a queue, its deadline and the newest moved jobs. It sometimes deletes the first queue, and only that,
+// because a DEL of unknown outcome excuses any loss before it.
+func (w *queue) look(c *client, i int) {
+	cmds := [][]string{{"LRANGE", w.key(i), "0", "-1"}, {"PTTL", w.key(i)}, {"LRANGE", w.done(i), "-10", "-1"}}
+	deletes := i == 0 && c.rng.IntN(2) == 0
+	if deletes {
+		cmds = append(cmds, []string{"DEL", w.key(i)})
+	}
+	replies, executed, outcome, span := c.txn(cmds...)
+	if !executed {
+		if span.Return += int64(deadWorkerDelay); deletes && outcome == check.Unknown {
+			w.took(i, check.QueueTake{Client: c.id, InDoubt: true, All: true, Span: span})
+		}
+		return
+	}
+	if replies[1].Int == -1 {
+		c.addViolations(fmt.Sprintf("queue %s: DEADLINE LOST: client %d found none %s", w.key(i), c.id, span))
+	}
+	found := w.numbers(w.key(i), replies[0])
+	look := check.QueueLook{Client: c.id, Elements: found, Whole: true, Deleted: deletes, Span: span}
+	w.saw(i, look, w.numbers(w.done(i), replies[2])...)
+	for n := 0; deletes && n < len(found); n++ {
+		w.took(i, check.QueueTake{Client: c.id, Element: found[n], Span: span})
+	}
+}
+
+func (w *queue) numbers(key string, list respclient.Value) []int {
+	elements := make([]int, len(list.Elems))
+	for i, v := range list.Elems {
+		elements[i] = int(w.number(key, v))
+	}
+	return elements
+}
+
+// work waits for a job. BLMOVE counts as no take, because the job is always in one of the two lists.
 func (w *queue) work(c *client, i int) {
 	timeout := strconv.FormatFloat(queueWait.Seconds(), 'f', -1, 64)
 	if c.rng.IntN(2) == 0 {
-		c.write("BLMOVE", w.key(i), w.done(i), "LEFT", "RIGHT", timeout)
+		if v, _, span := c.write("BLMOVE", w.key(i), w.done(i), "LEFT", "RIGHT", timeout); v.Str != "" {
+			job := int(w.number(w.key(i), v))
+			w.saw(i, check.QueueLook{Client: c.id, Elements: []int{job}, Span: span}, job)
+		}
 		return
 	}
 	v, outcome, span := c.write("BLPOP", w.key(i), timeout)
 	op := check.QueueTake{Client: c.id, Span: span, Element: w.element(v), InDoubt: outcome == check.Unknown}
+	if op.Element != 0 {
+		w.saw(i, check.QueueLook{Client: c.id, Elements: []int{op.Element}, Span: span})
+	}
 	if op.InDoubt {
 		op.Call, op.Return = 0, op.Return+int64(deadWorkerDelay) // The job may have been pushed long ago.
 	}
@@ -98,7 +154,7 @@ func (w *queue) element(v respclient.Value) int {
 	return int(w.number(v.Elems[0].Str, v.Elems[1]))
 }
 
-// closeExport blocks and then half-closes the connection, like a restarting worker, and reads any remaining reply. A
+// hangUp blocks and then half-closes the connection, like a restarting worker, and reads any remaining reply. A
 // job pushed after the server has closed the connection must not go to this worker.
 func (w *queue) hangUp(c *client, i int) {
 	if !c.connect(c.ctx, c.isLeader) {
@@ -114,7 +170,11 @@ func (w *queue) hangUp(c *client, i int) {
 	defer conn.Close()
 	op := check.QueueTake{Client: c.id, Span: check.Span{Call: c.now()}}
 	var v respclient.Value
-	if err = conn.Send("BLPOP", w.key(i), "0"); err == nil {
+	wait, moves := []string{"BLPOP", w.key(i), "0"}, c.rng.IntN(3) == 0
+	if moves {
+		wait = []string{"BLMOVE", w.key(i), w.done(i), "LEFT", "RIGHT", "0"}
+	}
+	if err = conn.Send(wait...); err == nil {
 		conn.Timeout = time.Millisecond + time.Duration(c.rng.Int64N(int64(hangUpDelayMax)))
 		v, err = conn.Receive() // A job that is already queued arrives at once.
 	}
@@ -126,12 +186,14 @@ func (w *queue) hangUp(c *client, i int) {
 		}
 	}
 	op.Return, op.Element = c.now(), w.element(v)
-	op.InDoubt = err != nil || v.IsError() && c.outcomeOf(v, []string{"BLPOP"}) == check.Unknown
+	op.InDoubt = err != nil || v.IsError() && c.outcomeOf(v, wait) == check.Unknown
 	if op.InDoubt && !(waited && errors.Is(err, io.EOF) && c.alive()) { // The node is down, unreachable or unsure.
 		op.Call, op.Return = 0, op.Return+int64(deadWorkerDelay)
 	}
 	c.countRead(err == nil && !v.IsError())
-	w.took(i, op)
+	if !moves {
+		w.took(i, op)
+	}
 }
 
 // alive reports whether the client's node still answers. The connections of a killed node end in EOF too, possibly
@@ -154,12 +216,14 @@ func (w *queue) Final(ctx context.Context) error {
 	c := newClient(ctx, w.run, w.o.Clients)
 	defer c.close()
 	for i := range queues {
-		for _, key := range []string{w.key(i), w.done(i)} {
-			elements, err := w.list(c, key)
-			if err != nil {
-				return err
-			}
-			w.left[i] = append(w.left[i], elements...)
+		var err error
+		begin := c.now()
+		if w.left[i], err = w.list(c, w.key(i)); err != nil {
+			return err
+		}
+		w.saw(i, check.QueueLook{Client: c.id, Elements: w.left[i], Span: check.Span{Call: begin, Return: c.now()}})
+		if w.finished[i], err = w.list(c, w.done(i)); err != nil {
+			return err
 		}
 	}
 	w.read = true
@@ -169,15 +233,9 @@ func (w *queue) Final(ctx context.Context) error {
 // list reads an entire list, retrying until it gets a reply.
 func (w *queue) list(c *client, key string) ([]int, error) {
 	for c.connect(c.ctx, c.isLeader) {
-		v, _, ok := c.query("LRANGE", key, "0", "-1")
-		if !ok {
-			continue
+		if v, _, ok := c.query("LRANGE", key, "0", "-1"); ok {
+			return w.numbers(key, v), nil
 		}
-		elements := make([]int, len(v.Elems))
-		for i := range v.Elems {
-			elements[i] = int(w.number(key, v.Elems[i]))
-		}
-		return elements, nil
 	}
 	return nil, fmt.Errorf("%s: %s can't be read: %w", w.name, key, context.Cause(c.ctx))
 }
@@ -186,7 +244,10 @@ func (w *queue) list(c *client, key string) ([]int, error) {
 func (w *queue) Check() Report {
 	out := w.result()
 	for i := 0; w.read && i < queues; i++ {
-		out.Violations = append(out.Violations, check.Queue(w.key(i), w.pushes[i], w.takes[i], w.left[i])...)
+		out.Violations = slices.Concat(out.Violations,
+			check.Queue(w.key(i), w.pushes[i], w.takes[i], slices.Concat(w.left[i], w.finished[i])),
+			check.QueueReturns(w.key(i), w.pushes[i], w.looks[i]),
+			check.QueueMoves(w.key(i), w.moved[i], w.finished[i]))
 	}
 	return out
 }

@@ -24,6 +24,8 @@ type QueueTake struct {
 	Element int
 	// InDoubt means that the reply was lost, so the pop may have consumed one element pushed during the span.
 	InDoubt bool
+	// All is set with InDoubt for a DEL, which may have removed every element pushed before the span ended.
+	All bool
 	Span
 }
 
@@ -65,12 +67,70 @@ func Queue(key string, pushes []QueuePush, takes []QueueTake, left []int) []stri
 	}
 	var missing []*QueuePush
 	for i := range pushes {
-		if pushes[i].Outcome == Acked && found[pushes[i].Element] == "" {
+		deleted := func(d QueueTake) bool { return d.All && !d.before(pushes[i].Span) }
+		if pushes[i].Outcome == Acked && found[pushes[i].Element] == "" && !slices.ContainsFunc(doubts, deleted) {
 			missing = append(missing, &pushes[i])
 		}
 	}
 	for _, push := range unexplained(missing, doubts) {
 		f.add("queue %s: LOST: no worker has it, and it is not left: %s", key, push)
+	}
+	return f.list
+}
+
+// QueueLook is an operation that found elements in a queue.
+type QueueLook struct {
+	Client   int
+	Elements []int
+	// Whole is set if the queue had no other elements. Deleted is set if the operation then removed them all.
+	Whole, Deleted bool
+	Span
+}
+
+// QueueReturns checks that no element is found in a queue after a read or a DEL has shown it to be gone.
+func QueueReturns(key string, pushes []QueuePush, looks []QueueLook) []string {
+	var f findings
+	looks = slices.Clone(looks)
+	slices.SortFunc(looks, func(a, b QueueLook) int { return cmp.Compare(a.Call, b.Call) })
+	last := make(map[int]QueueLook) // the last look that found each element
+	for _, l := range looks {
+		for _, element := range l.Elements {
+			last[element] = l
+		}
+	}
+	for _, push := range pushes {
+		found, ok := last[push.Element]
+		if !ok || push.Outcome != Acked {
+			continue
+		}
+		next, _ := slices.BinarySearchFunc(looks, push.Return, func(l QueueLook, at int64) int { return cmp.Compare(l.Call, at) })
+		for _, l := range looks[next:] {
+			if l.Call >= found.Call {
+				break
+			}
+			gone := l.Deleted || l.Whole && !slices.Contains(l.Elements, push.Element)
+			if gone && push.before(l.Span) && l.before(found.Span) {
+				f.add("queue %s: CAME BACK: %s; it was gone for client %d %s, and there for client %d %s",
+					key, push, l.Client, l.Span, found.Client, found.Span)
+				break
+			}
+		}
+	}
+	return f.list
+}
+
+// QueueMoves checks that the elements that were seen to be moved are in the destination at the end.
+func QueueMoves(key string, moved, destination []int) []string {
+	var f findings
+	stayed := make(map[int]bool, len(destination))
+	for _, element := range destination {
+		stayed[element] = true
+	}
+	for _, element := range moved {
+		if !stayed[element] {
+			f.add("queue %s: MOVE UNDONE: %d was seen in the destination, and is no longer there", key, element)
+			stayed[element] = true // Report it once.
+		}
 	}
 	return f.list
 }

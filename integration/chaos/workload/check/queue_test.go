@@ -25,8 +25,33 @@ func TestQueue(t *testing.T) {
 		"a worker may have it":         {three, []QueueTake{got(1), doubt(15, 21)}, nil, ""},
 		"a worker had gone before":     {three, []QueueTake{got(1), doubt(15, 19)}, nil, "LOST"},
 		"one worker, two elements":     {three, []QueueTake{doubt(0, 40)}, nil, "LOST"},
+		"a DEL may have taken both":    {three, []QueueTake{{InDoubt: true, All: true, Span: Span{40, 41}}}, nil, ""},
+		"a DEL came before one":        {three, []QueueTake{{InDoubt: true, All: true, Span: Span{14, 15}}}, nil, "LOST"},
 		"two workers, each has one":    {three, []QueueTake{doubt(0, 40), doubt(0, 15)}, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) { wantViolation(t, Queue("q", tc.pushes, tc.takes, tc.left), tc.want) })
 	}
+}
+
+func TestQueueReturns(t *testing.T) {
+	pushes := []QueuePush{{Element: 1, Outcome: Acked, Span: Span{10, 12}}}
+	found := QueueLook{Elements: []int{1}, Span: Span{30, 32}}
+	for name, tc := range map[string]struct {
+		look QueueLook
+		want string
+	}{
+		"it was there":              {QueueLook{Elements: []int{1}, Whole: true, Span: Span{20, 22}}, ""},
+		"another one was popped":    {QueueLook{Elements: []int{2}, Span: Span{20, 22}}, ""},
+		"a read beside the push":    {QueueLook{Whole: true, Span: Span{11, 22}}, ""},
+		"a read beside the pop":     {QueueLook{Whole: true, Span: Span{20, 31}}, ""},
+		"a read has found it gone":  {QueueLook{Whole: true, Span: Span{20, 22}}, "CAME BACK"},
+		"it is there after its DEL": {QueueLook{Elements: []int{1}, Whole: true, Deleted: true, Span: Span{20, 22}}, "CAME BACK"},
+	} {
+		t.Run(name, func(t *testing.T) { wantViolation(t, QueueReturns("q", pushes, []QueueLook{found, tc.look}), tc.want) })
+	}
+}
+
+func TestQueueMoves(t *testing.T) {
+	wantViolation(t, QueueMoves("q", []int{1, 1}, []int{2, 1}), "")
+	wantViolation(t, QueueMoves("q", []int{1}, []int{2}), "MOVE UNDONE")
 }
