@@ -11,6 +11,7 @@
 //	DIR/users           checksummed file: the configured users at the last start (optional)
 //	DIR/committed       the highest log index known to be committed (optional)
 //	DIR/progress        checksummed file: how far the members had come, to notice old copies (optional)
+//	DIR/applying        the entry that is being applied, for the next process (optional)
 //	DIR/log/            raft-wal segments and their checksummed table "meta", or raft-boltdb's log.db
 //	DIR/snapshots/      one directory per snapshot: "meta" (checksummed) and "state" (the state machine's bytes)
 //	DIR/before-rejoin/  the previous contents, kept until a rejoining node has the cluster's data
