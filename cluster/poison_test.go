@@ -122,7 +122,12 @@ func TestVoidEntriesInARow(t *testing.T) {
 		}
 		first := awaitParked(s, s.Members()...)
 		testenv.Must(t, voidEntry(s, s.Member("n1"), first.Index))
-		s.WaitFor("the next deaths", 10*time.Second, func() bool { return len(s.Up()) == 0 })
+		for _, m := range s.Members() {
+			s.WaitFor("the next entry", time.Minute, func() bool {
+				awaitParked(s, s.Members()...)
+				return awaitParked(s, m).Index > first.Index
+			})
+		}
 		second := awaitParked(s, s.Members()...)
 		testenv.Must(t, voidEntry(s, s.Member("n1"), second.Index))
 		wantPoison(s, "_")

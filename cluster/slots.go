@@ -49,10 +49,10 @@ func (n *Node) UpcomingLogTime() int64 {
 
 // MustSync selects the entries that must be synced even if writes are not. Other shards act on the steps of the slot
 // protocol, so a power cut that took one back could leave a slot with two owners. Batches are included, which keeps
-// the sync of the last one short.
+// the sync of the last one short. Nodes also record the verdict on a void entry outside the log.
 func MustSync(l *raft.Log) bool {
 	h, _, err := fsm.DecodeEntry(l.Data)
-	return l.Type == raft.LogCommand && err == nil && h.Kind == fsm.EntrySlots
+	return l.Type == raft.LogCommand && err == nil && (h.Kind == fsm.EntrySlots || h.Kind == fsm.EntryVoid)
 }
 
 // ApplySlots logs a step of the slot protocol on the leader, unless it would change nothing, and waits until it is
