@@ -32,6 +32,8 @@ func outcomeOf(err error) (command.Outcome, error) {
 		return command.Refused, command.ErrTransferInProgress
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return command.Refused, command.ErrQueueFull
+	case errors.Is(err, command.ErrTooLarge):
+		return command.Refused, err
 	case errors.Is(err, raft.ErrLeadershipLost):
 		return command.Unknown, command.ErrLeadershipLost
 	}

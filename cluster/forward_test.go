@@ -37,8 +37,8 @@ func TestForward(t *testing.T) {
 			}
 		}
 		for _, m := range s.Members() {
-			if got := m.Write("SET", "k", oversized); got.Outcome != command.Refused {
-				t.Errorf("%s took an entry that is too large: %v, %v", m.ID, got.Outcome, got.Err)
+			if got := m.Write("SET", "k", oversized); got.Outcome != command.Applied {
+				t.Errorf("%s refused a write of several entries: %v, %v", m.ID, got.Outcome, got.Err)
 			}
 		}
 	})
@@ -199,8 +199,8 @@ func TestRelay(t *testing.T) {
 			}
 		}
 		for _, m := range s.Members() {
-			if p := relay(m, time.Minute, "SET", "k", oversized); p.Outcome != command.Refused {
-				t.Errorf("%s took an entry that is too large: %v, %v", m.ID, p.Outcome, p.Err)
+			if p := relay(m, time.Minute, "SET", "k", oversized); p.Outcome != command.Applied {
+				t.Errorf("%s refused a write of several entries: %v, %v", m.ID, p.Outcome, p.Err)
 			}
 		}
 	})

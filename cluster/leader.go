@@ -161,6 +161,9 @@ func (n *Node) applyEntry(kind fsm.EntryKind, body any, stamp int64) error {
 }
 
 func (n *Node) applyRaw(kind fsm.EntryKind, body []byte, stamp int64) error {
+	if fsm.EntryHeaderBytes+len(body) > entryBytesLimit {
+		return command.ErrTooLarge // The log store would refuse it, and Raft would give up its leadership.
+	}
 	return n.wait(n.raft.Apply(n.encodeEntry(kind, body, stamp), n.opTimeout()))
 }
 

@@ -43,6 +43,7 @@ type proposer struct {
 
 	wake    chan struct{}
 	tokens  chan struct{}    // a semaphore with one element per entry in flight
+	stagers chan struct{}    // a semaphore with one element per proposal that is being staged
 	futures chan entryFuture // for awaitFutures
 }
 
@@ -80,6 +81,7 @@ func newProposer(n *Node) *proposer {
 		inflight: make(map[uint64]*inflightEntry),
 		wake:     make(chan struct{}, 1),
 		tokens:   make(chan struct{}, n.cfg.BatchInflight),
+		stagers:  make(chan struct{}, stagersMax),
 		futures:  make(chan entryFuture, futuresMax),
 	}
 	pr.flushTimer = time.AfterFunc(time.Hour, pr.signal) // It only signals, so it may fire after Close.
@@ -98,7 +100,9 @@ func (n *Node) Propose(ps ...*command.Proposal) {
 	var refused []*command.Proposal
 	var why []error
 	for _, p := range ps {
-		if err := pr.enqueueLocked(p, now); err != nil {
+		if pr.needsStagingLocked(p) {
+			n.spawn(func() { pr.stage(p) })
+		} else if err := pr.enqueueLocked(p, now); err != nil {
 			refused, why = append(refused, p), append(why, err)
 		}
 	}

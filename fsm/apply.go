@@ -83,6 +83,7 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 	m.core.Index = index
 	m.core.Now = max(m.core.Now, h.Time)
 	m.expirePops(h.Kind)
+	m.staging.dropIdle(m.core.Now)
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
 	switch h.Kind {
@@ -146,7 +147,11 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	tx.LimitMemory(m.memoryLimit(), nil)
 	var to Target
 	left, read := 0, 0
+	defer m.stagedUnits.reset()
 	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
+		if len(m.staging) > 0 || m.stagedUnits.id != "" {
+			u = m.stagedUnits.resolve(u, &m.staging)
+		}
 		for left == 0 && len(targets) > 0 {
 			to, left, read = targets[0], targets[0].Units, 0
 			targets = targets[1:]

@@ -61,9 +61,31 @@ func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
 		}
 		p.chosen[v.it] = true
 		excess -= v.it.CountedSize()
-		body = appendVictim(body, v.db, m.core.VersionOf(v.it), v.it.Key())
+		db, key := v.db, v.it.Key()
+		if len(key) > victimKeyBytesMax && m.cluster.Level >= LevelGuards {
+			db, key = db|victimByHash, string(binary.LittleEndian.AppendUint64(nil, m.core.Hash.Sum(store.UnsafeBytes(key))))
+		}
+		body = appendVictim(body, db, m.core.VersionOf(v.it), key)
 	}
 	return body
+}
+
+// A key may be longer than a log entry. One above victimKeyBytesMax is therefore named by the eight bytes of its hash,
+// and victimByHash is set in the number of its database.
+const (
+	victimKeyBytesMax = 16 << 10
+	victimByHash      = 1 << 30
+)
+
+// keyByHash returns the first key with the given hash, or nil.
+func keyByHash(ks *store.Keyspace, hash uint64) (key []byte) {
+	ks.Ascend(hash, func(h uint64, it *store.Item) bool {
+		if h == hash {
+			key = store.UnsafeBytes(it.Key())
+		}
+		return false
+	})
+	return key
 }
 
 // appendVictim appends a key and its current version to the body of an EntryEvict.
@@ -210,10 +232,16 @@ func (m *Machine) applyEvict(body []byte, seed uint64) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
 	err := EachVictim(body, func(db, version uint64, key []byte) bool {
-		if db >= uint64(len(m.core.DBs)) {
+		byHash := db&victimByHash != 0
+		if db &^= victimByHash; db >= uint64(len(m.core.DBs)) || byHash && len(key) != 8 {
 			return false
 		}
 		tx.SelectDB(int(db))
+		if byHash {
+			if key = keyByHash(tx.Keyspace, binary.LittleEndian.Uint64(key)); key == nil {
+				return true
+			}
+		}
 		hash := tx.HashOf(key)
 		switch it := tx.Keyspace.Get(hash, key); {
 		case it == nil || m.core.VersionOf(it) != version || tx.Keyspace.Hides(it.Key()):
@@ -253,7 +281,7 @@ func oomError(u *command.Unit) string {
 	for i := range u.Calls {
 		_, args, _ := acl.CutUser(u.Calls[i].Args)
 		switch {
-		case len(args) == 0 || !needsMemory(engine.Table.Lookup(args)):
+		case len(args) == 0 || !needsMemory(lookupLogged(args)):
 		case u.Txn:
 			return errTxnOOM
 		default:

@@ -116,6 +116,19 @@ func TestEvictionOfAllKeys(t *testing.T) {
 	}
 }
 
+func TestEvictionOfAKeyLongerThanAnEntry(t *testing.T) {
+	r := newReplicas(t)
+	r.apply(EntryLevel, AppendLevel(nil, LevelGuards))
+	r.applyLines(EntryCalls, "SET "+strings.Repeat("k", 2*victimKeyBytesMax)+" v")
+	r.setEviction(engine.Eviction{Limit: 1, Policy: engine.EvictionPolicies["allkeys-lru"], Samples: 5})
+	if n := len(r.m[0].EvictionCandidates(r.now, 1)); n > 32 {
+		t.Errorf("the entry has %d bytes", n)
+	}
+	if r.evict(t); r.m[0].core.DBs[0].Keys != 0 {
+		t.Error("the key is still there")
+	}
+}
+
 // A victim that was modified after it was chosen stays. The others emit events and break watches.
 func TestVictimsInUseStay(t *testing.T) {
 	r, emitted := listening(t, command.EventEvicted|command.EventGeneric|command.EventExpired)

@@ -23,7 +23,7 @@ func (s *Snapshot) Visible() (*Snapshot, error) {
 		return nil, ErrSnapshotReleased
 	}
 	v := *s
-	v.meta.Restoring, v.parts = nil, spool.Spool{}
+	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, stagedRecords{}
 	return &v, nil
 }

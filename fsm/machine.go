@@ -30,7 +30,8 @@ type Machine struct {
 	// failed rejects all reads. It is set for good when an entry could not be applied completely, and while loading is.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
-	reader unitReader
+	reader      unitReader
+	stagedUnits stagedUnits
 	// writeTx is reused by every entry, and pipelinedTx by its reads, to avoid allocations.
 	writeTx, pipelinedTx engine.Tx
 	maxLevel             Level // the highest level that this build supports
@@ -79,6 +80,7 @@ type catalog struct {
 	users     users
 	restoring restoreState
 	staged    stagedRecords
+	staging   staging
 	indexing  *indexCursor // immutable; nil unless a new shard is still indexing its keys
 }
 

@@ -37,6 +37,7 @@ import (
 //	redoubt-value      see snapshot_keys.go
 //	redoubt-restoring  one part of a staged backup; see backup_restore.go
 //	redoubt-moving     one staged piece of a move's records; see slot_import.go
+//	redoubt-staging    one part of a large write; see staging.go
 //
 // A string is a uvarint length followed by the bytes. A field that exceeds fieldBytesGoal continues in another field of
 // the same name.
@@ -102,6 +103,7 @@ type Snapshot struct {
 	expires []int // per database, the number of keys with a deadline
 	parts   spool.Spool
 	staged  stagedRecords
+	staging staging
 	// slots is nil in a cluster without other shards. visibleOnly is set by Visible.
 	slots       *slots.State
 	departures  *engine.CreationTable
@@ -131,7 +133,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
 		lastBlockedID: m.core.Blocked.Last, blocked: m.core.Blocked.Waiters.Copy(),
 		scripts: m.scripts.Order, libs: m.functions.Libs, users: m.users.all, expires: make([]int, len(m.core.DBs)),
-		slots: m.core.Slots, departures: m.core.Departures, staged: m.staged,
+		slots: m.core.Slots, departures: m.core.Departures, staged: m.staged, staging: slices.Clone(m.staging),
 	}
 	for i, ks := range m.core.DBs {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
@@ -184,7 +186,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.slots != nil && !s.visibleOnly {
 		head.Version, head.Slots = snapshotVersionShards, s.slots
 	}
-	if head.Budget != (Budget{}) {
+	if head.Budget != (Budget{}) || len(s.staging) > 0 {
 		head.Version = snapshotVersionGuards
 	}
 	meta, err := json.Marshal(head)
@@ -202,6 +204,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 		return 0, err
 	}
 	s.staged.write(w)
+	s.staging.write(w)
 	s.writeKeys(w)
 	return w.Close()
 }

@@ -194,6 +194,10 @@ func (l *loader) loadField(name string, val []byte) error {
 		return l.loadUsers(val)
 	case fieldStaged:
 		l.s.staged.add(val)
+	case fieldStaging:
+		if !l.s.staging.load(val) {
+			return l.corrupt("a staged write is malformed")
+		}
 	case fieldRestoring:
 		l.s.restoring.parts.Append(val, l.resources.NewScratch)
 	default:

@@ -22,3 +22,8 @@ var (
 	ErrWriteTimeout   = errors.New("the write was not committed in time")
 	ErrFailed         = errors.New("this node has failed and is stopping")
 )
+
+// Rejection refuses a proposal with the text of an error reply, code included.
+type Rejection string
+
+func (r Rejection) Error() string { return string(r) }
