@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -34,17 +35,16 @@ func (c *Config) resources() fsm.Resources {
 func mib(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
 
 // CheckCapacity returns ErrNoMemory, with the figures, unless every member can hold a dataset of the given size. what
-// names that dataset.
+// names that dataset. The operator may have raised the capacity by a high maxmemory.
 func (n *Node) CheckCapacity(what string, memory int64) error {
-	return checkCapacity(what, memory, "the smallest member", n.MemoryLimit())
+	limit := n.MemoryLimit()
+	return checkRoom(what, memory, "the smallest member", limit, max(fsm.Capacity(limit), n.machine.Budget().Data))
 }
 
-func checkCapacity(what string, memory int64, node string, limit int64) error {
-	if limit == 0 || memory <= fsm.Capacity(limit) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s would take %s, but %s has room for %s of data within its limit of %s",
-		ErrNoMemory, what, mib(memory), node, mib(fsm.Capacity(limit)), mib(limit))
+// checkImportRoom is stricter than CheckCapacity, because the budget must have room for the source's next commands.
+func (n *Node) checkImportRoom(what string, memory int64) error {
+	limit := n.MemoryLimit()
+	return checkRoom(what, memory, "the smallest member", limit, cmp.Or(n.machine.Budget().Data, fsm.Capacity(limit)))
 }
 
 // checkMemberCapacity refuses to send data of the given size to a member that they would kill. One with as much memory
@@ -53,7 +53,16 @@ func (n *Node) checkMemberCapacity(m fsm.Member, memory int64) error {
 	if own := n.cfg.MemoryLimit; own > 0 && m.MemoryLimit >= own {
 		return nil
 	}
-	return checkCapacity("the cluster's data", memory, "node "+m.ID, m.MemoryLimit)
+	room := max(fsm.Capacity(m.MemoryLimit), budgetFor(m.MemoryLimit, n.MaxMemory()).Peak)
+	return checkRoom("the cluster's data", memory, "node "+m.ID, m.MemoryLimit, room)
+}
+
+func checkRoom(what string, memory int64, node string, limit, room int64) error {
+	if limit == 0 || memory <= room {
+		return nil
+	}
+	return fmt.Errorf("%w: %s would take %s, but %s has room for %s of data within its limit of %s",
+		ErrNoMemory, what, mib(memory), node, mib(room), mib(limit))
 }
 
 // CheckRestoreMemory returns why a backup that takes the given memory cannot be restored. Beyond the advised use of

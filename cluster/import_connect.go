@@ -54,12 +54,12 @@ func (n *Node) checkSourceSize(l *redislink.Link) error {
 	if err != nil {
 		return err
 	}
-	return n.CheckCapacity("its data", redislink.DataBytes(info))
+	return n.checkImportRoom("its data", redislink.DataBytes(info))
 }
 
 // checkImportCapacity blocks an import that has filled the nodes. It can neither evict keys nor refuse a write.
 func (n *Node) checkImportCapacity() error {
-	if err := n.CheckCapacity("the data imported so far", n.machine.Memory()); err != nil {
+	if err := n.checkImportRoom("the data imported so far", n.machine.Memory()); err != nil {
 		return fmt.Errorf("%w: %w. Give the nodes more memory, or abort the import (redoubt import --stop)", errBlocked, err)
 	}
 	return nil

@@ -221,3 +221,15 @@ func TestMeasureRDB(t *testing.T) {
 		}
 	}
 }
+
+// A command of an import's source that exceeds the budget fails on all replicas, and the import says so.
+func TestImportWithinTheBudget(t *testing.T) {
+	r := newReplicas(t)
+	r.apply(EntryBudget, toJSON(t, Budget{Data: 4 << 20, Peak: 5 << 20}))
+	im := importStep(t, r, ImportStep{Begin: &ImportSource{Host: "source"}, Replace: true})
+	im = importStep(t, r, ImportStep{ID: im.ID, Step: im.Step},
+		[]string{"SET", "a", strings.Repeat("v", 3<<20)}, []string{"COPY", "a", "b"}, []string{"SET", "c", "v"})
+	if im.Failed != 1 || !strings.HasPrefix(im.Failure, "OOM") || r.run("DBSIZE").Int != 2 {
+		t.Errorf("%+v", im)
+	}
+}
