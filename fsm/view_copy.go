@@ -220,7 +220,7 @@ func (m *Machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Cal
 		r.EndCall()
 	}
 	reads.Options.Seed = tx.Rand() // Two calls must not draw the same numbers.
-	if !m.endRead(tx) {
+	if m.endRead(tx); tx.Meter.Void {
 		r.Deferred()
 		reads.Postponed = append(reads.Postponed, m.postpone(*c, reads.Options, tx.Meter.Steps))
 	}

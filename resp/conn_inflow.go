@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 )
 
-// Clients that write faster than the cluster commits are slowed down: docs/adr/0045-backpressure.md.
+// Clients that write faster than the cluster commits are slowed down: docs/adr/0001-group-commit.md.
 
 const (
 	// inputDivisor divides the limit of all clients' buffers to get the part for large writes. That leaves room for the

@@ -82,6 +82,12 @@ type Rewinder interface {
 	RewindTxn()
 }
 
+// Presizer is optionally implemented by a Reply that saves copies if it knows the size of a long reply in advance.
+type Presizer interface {
+	// ExpectBulks says that these strings are about to be written.
+	ExpectBulks(texts []string)
+}
+
 // Discard drops everything. It is used on nodes where no client waits for the reply.
 var Discard Reply = discard{}
 

@@ -89,9 +89,14 @@ func ParseCursor(s []byte) (uint64, bool) {
 	return n, err == nil
 }
 
+const presizeNamesMin = 10_000
+
 // ReplyNames writes an array of bulk strings.
 func ReplyNames(names []string, r command.Reply) {
 	r.Array(len(names))
+	if r, ok := r.(command.Presizer); ok && len(names) >= presizeNamesMin {
+		r.ExpectBulks(names)
+	}
 	for _, n := range names {
 		r.BulkString(n)
 	}

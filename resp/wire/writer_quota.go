@@ -57,9 +57,41 @@ func (w *Writer) grow(n int) bool {
 		w.buf, w.overflowed = w.buf[:w.began.bytes], true
 		return false
 	}
-	w.buf = slices.Grow(bufpool.Grow(w.buf, n), n)
+	if len(w.buf)+n > hugeBufferBytes {
+		w.buf = growHuge(w.buf, n)
+	} else {
+		w.buf = slices.Grow(bufpool.Grow(w.buf, n), n)
+	}
 	w.share.set(cap(w.buf))
 	return true
+}
+
+// hugeBufferBytes is the largest buffer that is grown in one go.
+const hugeBufferBytes = 2 << 20
+
+// growHuge is slices.Grow in pieces. Go cannot preempt a single copy, so a garbage collection that began meanwhile
+// would keep all other goroutines stopped until it is done.
+func growHuge(b []byte, n int) []byte {
+	grown := make([]byte, 0, max(len(b)+n, cap(b)+cap(b)/4))
+	for piece := range slices.Chunk(b, bufpool.KeepBytes) {
+		grown = appendPiece(grown, piece)
+	}
+	return grown
+}
+
+//go:noinline
+func appendPiece(b, piece []byte) []byte { return append(b, piece...) } // The call is the point of preemption.
+
+// ExpectBulks implements command.Presizer.
+func (w *Writer) ExpectBulks(texts []string) {
+	n := 0
+	for _, s := range texts {
+		n += len(s) + len("$0\r\n\r\n")
+		for rest := len(s); rest >= 10; rest /= 10 {
+			n++
+		}
+	}
+	w.room(n)
 }
 
 // claim takes the memory for a buffer of at least need bytes from the quota, in addition to the old buffer's.

@@ -1,4 +1,4 @@
-// Package inflow slows clients down that write faster than the cluster commits (ADR 45). It does so at two points:
+// Package inflow slows clients down that write faster than the cluster commits (ADR 1). It does so at two points:
 //
 //   - A large write is not read from its socket until there is memory for it, so TCP holds the client back.
 //   - Writes are not proposed until they fit into a window of bytes that commit well within the write timeout.
