@@ -181,7 +181,9 @@ func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, e
 func (n *Node) proposeAndWait(p *command.Proposal) forwardResult {
 	n.Propose(p)
 	<-p.Done
-	return forwardResult{p.Outcome, p.Index, p.Err, errors.Is(p.Err, command.ErrNotLeader) || errors.Is(p.Err, command.ErrTransferInProgress)}
+	passing := errors.Is(p.Err, command.ErrNotLeader) || errors.Is(p.Err, command.ErrTransferInProgress) ||
+		errors.Is(p.Err, command.ErrQueueFull)
+	return forwardResult{p.Outcome, p.Index, p.Err, passing}
 }
 
 // beginAttempt records that an entry is being sent to the leader of term. It returns the numbers of this attempt and of
