@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -66,7 +67,9 @@ func (r *run) runFault(timed, after context.Context, k *fault.Kind, rnd *rand.Ra
 	var err error
 	w.description, err = f.Begin(beginning)
 	cancel()
-	if err != nil {
+	if errors.Is(err, fault.ErrFinding) {
+		r.problem("%v", err)
+	} else if err != nil {
 		r.logf("%v", err)
 		w.failed = true
 	}

@@ -25,6 +25,7 @@ type options struct {
 	modes             []string
 	seed              uint64
 	rate, clients     int
+	memoryMiB         int64
 	dir, binary       string
 	control           string
 	flags             []string // server flags
@@ -55,6 +56,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.Uint64Var(&o.seed, "seed", 0, "random seed, which repeats the choices of a run but not its timing; 0 picks one")
 	fs.IntVar(&o.rate, "rate", 0, "operations per second per workload; 0 for no limit")
 	fs.IntVar(&o.clients, "clients", 0, "concurrent clients per workload; 0 for the default")
+	fs.Int64Var(&o.memoryMiB, "memory", 400, "memory limit of each node in `MiB`; 0 for none")
 	fs.StringVar(&o.dir, "o", "", "`directory` for logs and histories (default: a temporary one, kept on failure)")
 	fs.StringVar(&o.binary, "binary", "", "redoubt binary to test instead of a fresh build")
 	fs.StringVar(&o.control, "control", "", "a negative control: "+strings.Join(controlNames(), ", "))
@@ -100,8 +102,8 @@ func (o *options) complete() error {
 		return fmt.Errorf("-nodes must be %d to %d", nodesMin, nodesMax)
 	case o.shards < 1 || o.shards > shardsMax:
 		return fmt.Errorf("-shards must be 1 to %d", shardsMax)
-	case o.rate < 0 || o.clients < 0:
-		return errors.New("-rate and -clients must not be negative")
+	case o.rate < 0 || o.clients < 0 || o.memoryMiB < 0:
+		return errors.New("-rate, -clients and -memory must not be negative")
 	}
 	for _, w := range o.workloads {
 		if !slices.Contains(workload.Names(), w) {

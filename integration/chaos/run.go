@@ -76,9 +76,12 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	if len(r.kinds) == 0 {
 		return errors.New("none of the faults is available on this machine")
 	}
+	if r.o.memoryMiB > 0 && fault.Cgroups() != nil {
+		r.logf("no cgroups here (%v): the memory limit is imitated", fault.Cgroups())
+	}
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
-		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), Log: r.logf,
+		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
 	if err != nil {
 		return fmt.Errorf("start the cluster: %w", err)

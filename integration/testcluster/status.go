@@ -29,14 +29,17 @@ type Status struct {
 
 // Member is one node in a Status.
 type Member struct {
-	ID       string `json:"id"`
-	RaftAddr string `json:"raft_addr"`
-	RespAddr string `json:"resp_addr"`
-	Voter    bool   `json:"voter"`
-	Drained  bool   `json:"drained"`
-	Standby  bool   `json:"standby"`
-	State    string `json:"state"`
-	Applied  uint64 `json:"applied_index"`
+	ID       string   `json:"id"`
+	RaftAddr string   `json:"raft_addr"`
+	RespAddr string   `json:"resp_addr"`
+	Voter    bool     `json:"voter"`
+	Drained  bool     `json:"drained"`
+	Standby  bool     `json:"standby"`
+	State    string   `json:"state"`
+	Applied  uint64   `json:"applied_index"`
+	OldCopy  string   `json:"old_copy"`
+	Parked   any      `json:"parked"`
+	Problems []string `json:"problems"`
 }
 
 // Member returns the member with the given ID.

@@ -34,6 +34,8 @@ type Options struct {
 	Isolated bool
 	// Disk is the file system for the data directories.
 	Disk Disk
+	// MemoryLimit is each node's limit in bytes, or 0 for none.
+	MemoryLimit int64
 	// Log receives progress messages. It may be nil.
 	Log func(format string, args ...any)
 }
@@ -65,6 +67,8 @@ type Node struct {
 	disk  *Volume // nil for a plain directory
 	flags []string
 	proc  *process // guarded by the cluster's lock
+	// oldCopy makes the node start with --old-copy, until the cluster has settled. The cluster's lock guards it.
+	oldCopy bool
 }
 
 // add creates and starts a node. The first one bootstraps the cluster, and later ones join it.
@@ -176,6 +180,9 @@ var snapshotFlags = []string{"--snapshot-threshold", "2000", "--snapshot-interva
 func (n *Node) args() []string {
 	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--resp-addr", n.RespAddr, "--raft-addr", n.RaftAddr,
 		"--masterauth", secret, "--protected-mode", "no", "--enable-debug-command", "yes"}
+	if n.oldCopy {
+		args = append(args, "--old-copy")
+	}
 	return slices.Concat(args, snapshotFlags, n.c.o.Flags, n.flags)
 }
 

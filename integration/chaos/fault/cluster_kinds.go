@@ -17,6 +17,7 @@ var clusterKinds = []*Kind{
 	{Name: "membership", inject: membership},
 	{Name: "snapshot-storm", inject: snapshotStorm},
 	{Name: "newcomer", LosesDisk: true, inject: newcomer},
+	{Name: "old-copy", LosesDisk: true, inject: oldCopy},
 	{Name: "swap-addresses", inject: swap},
 }
 

@@ -23,7 +23,7 @@ const (
 
 const (
 	imageBytes = 400 << 20 // The XFS image is a sparse file. mkfs.xfs needs at least 300 MiB.
-	tmpfsSize  = "300m"    // a realistic small volume
+	tmpfsBytes = 300 << 20 // a realistic small volume
 	unmountMax = 10 * time.Second
 	// fillStepMin is the smallest allocation that Fill tries. Less space is of no use to the log.
 	fillStepMin = 4 << 10
@@ -46,7 +46,7 @@ func newVolume(kind Disk, mount string) (*Volume, error) {
 		return nil, err
 	}
 	if kind == Tmpfs {
-		return &Volume{kind: kind, mount: mount}, tool("mount", "-t", "tmpfs", "-o", "size="+tmpfsSize, "tmpfs", mount)
+		return &Volume{kind: kind, mount: mount}, tool("mount", "-t", "tmpfs", "-o", fmt.Sprint("size=", tmpfsBytes), "tmpfs", mount)
 	}
 	return NewXFS(mount, imageBytes)
 }

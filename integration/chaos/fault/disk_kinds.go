@@ -17,6 +17,7 @@ var diskKinds = []*Kind{
 	{Name: "disk-full", needs: needsSmallDisk, inject: fillDisks(oneOf(theLeader, theLeader, anyOne, aMajority, all))},
 	{Name: "fsync-error", MayStopNodes: true, needs: needsStrace, inject: syncFault(anyOne, syncError)},
 	{Name: "fsync-delay", needs: needsStrace, inject: syncFault(oneOf(theLeader, anyOne, all), syncDelay)},
+	{Name: "slow-leader-disk", needs: needsStrace, inject: slowLeaderDisk},
 	{Name: "fsync-hang", MayStopNodes: true, Duration: hangLasts, needs: needsStrace, inject: syncFault(leaderMostly, syncHang)},
 	{Name: "power-cut", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(oneOf(anyOne, theLeader, aMajority, all))},
 	{Name: "power-cut-all", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(all)},

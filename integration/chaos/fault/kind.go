@@ -17,6 +17,8 @@ type Fault struct {
 	c    *Cluster
 	r    *rand.Rand
 	undo []func() error
+	// mixed is set if other faults are active at the same time.
+	mixed bool
 }
 
 // injection begins a fault and returns a short description of it.
@@ -75,7 +77,7 @@ type Kind struct {
 func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault { return &Fault{kind: k, c: c, r: r} }
 
 // kinds lists every kind except "mixed", which is composed from them.
-var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, diskKinds, clockKinds, shardKinds)
+var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, diskKinds, greedyKinds, clockKinds, shardKinds)
 
 // Kinds lists the names of all kinds.
 func Kinds() []string {
@@ -211,6 +213,7 @@ func mixed(of []*Kind) *Kind {
 		// Clock faults begin first and end last, because they need a node that responds.
 		var descriptions []string
 		for _, p := range append(clocks, others...) {
+			p.mixed = true
 			f.onEnd(p.End)
 			what, err := p.Begin(ctx)
 			if err != nil {

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,9 +32,13 @@ type Exit struct {
 	At          time.Time
 	Code        int    // -1 if killed by a signal
 	LastLogLine string // the last line of its log
+	OutOfMemory bool   // it was killed for exceeding its memory limit
 }
 
 func (e Exit) String() string {
+	if e.OutOfMemory {
+		return fmt.Sprintf("%s %s was killed for exceeding its memory limit: %s", e.At.Format(time.TimeOnly), e.Node, e.LastLogLine)
+	}
 	return fmt.Sprintf("%s %s exited unexpectedly with status %d: %s", e.At.Format(time.TimeOnly), e.Node, e.Code, e.LastLogLine)
 }
 
@@ -50,31 +55,36 @@ func (n *Node) Launch() error {
 		return err
 	}
 	defer f.Close()
-	args := c.net.enter(n, append([]string{c.o.Binary}, n.args()...))
-	cmd := exec.Command(args[0], args[1:]...)
+	memory, err := confine(c.o.MemoryLimit, c.o.Disk)
+	if err != nil {
+		return fmt.Errorf("limit the memory of %s: %w", n.ID, err)
+	}
+	cmd := memory.command(c.net.enter(n, append([]string{c.o.Binary}, n.args()...)))
 	cmd.Stdout, cmd.Stderr = f, f
 	cmd.SysProcAttr = testcluster.SysProcAttr()
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", n.ID, err)
+		return fmt.Errorf("start %s: %w", n.ID, errors.Join(err, memory.release()))
 	}
 	p := &process{cmd: cmd, exited: make(chan struct{})}
 	n.proc = p
 	c.wg.Go(func() {
-		_ = cmd.Wait() // The exit status is read from ProcessState.
-		n.recordExit(p)
+		n.recordExit(p, memory.wait(cmd))
 		close(p.exited)
+		if err := memory.release(); err != nil {
+			c.o.Log("%v", err)
+		}
 	})
 	return nil
 }
 
 // recordExit records the exit of p unless it was requested.
-func (n *Node) recordExit(p *process) {
+func (n *Node) recordExit(p *process, outOfMemory bool) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	if p.exitRequested {
+	if p.exitRequested && !outOfMemory {
 		return
 	}
-	e := Exit{Node: n.ID, At: time.Now(), Code: p.cmd.ProcessState.ExitCode(), LastLogLine: n.lastLine()}
+	e := Exit{Node: n.ID, At: time.Now(), Code: p.cmd.ProcessState.ExitCode(), LastLogLine: n.lastLine(), OutOfMemory: outOfMemory}
 	n.c.exits = append(n.c.exits, e)
 	n.c.o.Log("%s", e)
 }

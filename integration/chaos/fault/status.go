@@ -82,7 +82,15 @@ func (c *Cluster) Leader(ctx context.Context) *Node {
 
 // AwaitSettled waits until all nodes agree on the leader and see each other as reachable voters.
 func (c *Cluster) AwaitSettled(ctx context.Context) error {
-	return retry(ctx, AwaitTimeout, "the cluster is settled", c.checkSettled)
+	if err := retry(ctx, AwaitTimeout, "the cluster is settled", c.checkSettled); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.nodes {
+		n.oldCopy = false
+	}
+	return nil
 }
 
 // checkSettled returns the reason why the cluster has not settled, or nil.
@@ -115,6 +123,9 @@ func checkMembers(st *testcluster.Status, nodes []*Node) error {
 		leads := m.State == "leader" && m.ID == st.LeaderID
 		if !m.Voter || !leads && m.State != "follower" {
 			return fmt.Errorf("%s is %s, voter: %t", m.ID, m.State, m.Voter)
+		}
+		if m.OldCopy != "" || m.Parked != nil {
+			return fmt.Errorf("%s: %s", m.ID, strings.Join(m.Problems, "; "))
 		}
 	}
 	return nil
