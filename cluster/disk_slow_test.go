@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +32,7 @@ func writeSteadily(s *simtest.Sim, period time.Duration) {
 func namedSlow(s *simtest.Sim, m *simtest.Member) bool {
 	st := s.WaitLeader().Node().ClusterStatus(within(s, time.Second))
 	row, _ := st.Member(m.ID)
-	return row.DiskSlow && slices.ContainsFunc(row.Problems, func(p string) bool { return strings.Contains(p, "disk is slow") })
+	return row.DiskSlow && strings.Contains(strings.Join(row.Problems, "\n"), "disk is slow")
 }
 
 // A leader with a slow disk hands over within seconds, once, and is named until its disk has recovered.

@@ -6,9 +6,9 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 )
 
-// OutgrowLease lets the leader and one other voter agree on a lease, promotes all other members while it lasts, and then
-// rejects the leader's connections. With five members, the new voters have promised nothing and are a majority. It is
-// a violation if the lease still holds once another node leads.
+// OutgrowLease lets the leader and one other voter agree on a lease, promotes all other members while it lasts, and
+// then rejects the leader's connections. With five members, the new voters have promised nothing and are a majority. It
+// is a violation if the lease still holds once another node leads.
 func (s *Sim) OutgrowLease() {
 	l, n := s.leaderNode()
 	if n == nil {

@@ -142,8 +142,8 @@ func (m *Meter) WorseThan(other Report) bool {
 	return m.slow && longest > 0 && longest >= betterFactor*other.Longest
 }
 
-// ProbeIfIdle measures probe, a small synced write, if nothing was written for a while. After a slow write it does so at
-// once, so that the verdict comes within seconds however few writes there are. Calls must not overlap.
+// ProbeIfIdle measures probe, a small synced write, if nothing was written for a while. After a slow write it does so
+// at once, so that the verdict comes within seconds however few writes there are. Calls must not overlap.
 func (m *Meter) ProbeIfIdle(probe func()) {
 	m.lock()
 	pause := probeHealthy
