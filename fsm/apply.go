@@ -144,7 +144,9 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	tx := &m.writeTx
 	tx.Begin(&m.core, h.Seed)
 	tx.OOM = h.Kind == EntryCallsOOM
-	tx.LimitMemory(m.memoryLimit(), nil)
+	if h.Kind != EntryPutBack { // It restores acknowledged data.
+		tx.LimitMemory(m.memoryLimit(), nil)
+	}
 	var to Target
 	left, read := 0, 0
 	defer m.stagedUnits.reset()

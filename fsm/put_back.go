@@ -20,7 +20,7 @@ func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	key := call[1]
-	pop := m.core.Pops.Last(key)
+	pop := m.core.UnseenPop(key)
 	if pop == nil || pop.Reply != r {
 		return p, false
 	}
@@ -38,7 +38,7 @@ func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 func (m *Machine) PopUnseen(key []byte, index, after uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	pop := m.core.Pops.Last(key)
+	pop := m.core.UnseenPop(key)
 	if pop == nil || pop.Index != index || after != 0 && after != m.core.Index {
 		return false
 	}

@@ -71,8 +71,11 @@ func TestWhatSeesAPop(t *testing.T) {
 		"WATCH":                       {func(m *Machine) { m.Watch(0, words("q"), 0) }, true},
 		"a snapshot":                  {func(m *Machine) { m.Snapshot() }, true},
 		"eviction":                    {func(m *Machine) { applyNext(t, m, rawEntry(EntryEvict, testTime, "")) }, true},
-		"a change of members":         {func(m *Machine) { b := m.Begin(); b.Skip(m.core.Index + 1); b.End() }, true},
-		"a long time":                 {func(m *Machine) { applyNext(t, m, rawEntry(EntryTick, testTime+60_000, "")) }, true},
+		"a new term": {func(m *Machine) {
+			applyNext(t, m, rawEntry(EntryTermStart, testTime, toJSON(t, TermStart{Term: 2, NodeID: "n"})))
+		}, true},
+		"a change of members": {func(m *Machine) { b := m.Begin(); b.Skip(m.core.Index + 1); b.End() }, true},
+		"a long time":         {func(m *Machine) { applyNext(t, m, rawEntry(EntryTick, testTime+60_000, "")) }, true},
 	} {
 		m, p, _ := popped(t, nil)
 		if tc.then(m); m.PopUnseen(p.Key, p.Index, 0) == tc.seen {
@@ -88,6 +91,10 @@ func TestAnnouncedPopIsSeen(t *testing.T) {
 	} {
 		if _, _, ok := popped(t, listen); ok {
 			t.Errorf("a pop can be put back in spite of %s", name)
+		}
+		m, p, _ := popped(t, nil)
+		if listen(m); m.PopUnseen(p.Key, p.Index, 0) {
+			t.Errorf("a put-back can be announced to %s", name)
 		}
 	}
 }
@@ -108,6 +115,30 @@ func TestPutBackFencesReads(t *testing.T) {
 	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, p.Units)))
 	if got := viewCall(m, "LINDEX", "q", "0").Text() + " " + viewCall(m, "PEXPIRETIME", "q").Text(); got != "x "+popDeadline {
 		t.Errorf("the element and its deadline are %s", got)
+	}
+}
+
+// A long read goes on to further keys on its copy of the state.
+func TestReadOnCopySeesPop(t *testing.T) {
+	for _, fenced := range []bool{false, true} {
+		m, p, _ := popped(t, func(m *Machine) { execute(t, m, "SETRANGE blob 20000000 x") })
+		if fenced {
+			m.PopUnseen(p.Key, p.Index, m.Index())
+		}
+		var l limiter
+		_, served := viewAll(m, callsOf("BITCOUNT blob", "LLEN q"), supervised(&l))
+		if unseen := m.PopUnseen(p.Key, p.Index, 0); len(l.asked) == 0 || served == fenced || unseen {
+			t.Errorf("fenced %v: %d copies, served %v, unseen %v", fenced, len(l.asked), served, unseen)
+		}
+	}
+}
+
+func TestPutBackIsExemptFromTheBudget(t *testing.T) {
+	m, p, _ := popped(t, nil)
+	applyNext(t, m, budgetEntry(t, 1))
+	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, m.Index(), p.Units)))
+	if itemOf(m, "q") == nil {
+		t.Error("the element was not put back")
 	}
 }
 

@@ -47,12 +47,19 @@ type removal struct {
 
 func lengthBit(length int) uint64 { return 1 << (length % 64) }
 
-// Last returns the last pop at a key, or nil if it has been seen or forgotten.
-func (p *Pops) Last(key []byte) *Pop {
-	if pop := p.byKey[string(key)]; pop != nil && !pop.seen.Load() && pop.number > p.seenTo.Load() {
-		return pop
+// UnseenPop returns the last pop at a key, or nil if it has been seen or forgotten, or if its reversal would be seen.
+func (m *State) UnseenPop(key []byte) *Pop {
+	pop := m.Pops.at(key)
+	if pop == nil || pop.seen.Load() || pop.number <= m.Pops.seenTo.Load() || m.announcesPops() {
+		return nil
 	}
-	return nil
+	return pop
+}
+
+// announcesPops reports whether subscribers or Redis replicas are told of a pop and of its reversal.
+func (m *State) announcesPops() bool {
+	const classes = command.EventList | command.EventZset | command.EventGeneric | command.EventNew
+	return m.Events.Wanted&classes != 0 || m.Propagation.Listen != nil
 }
 
 // Fence makes the reads that would see a pop void until an entry after index is applied.
@@ -110,14 +117,11 @@ func (tx *Tx) observe(c *command.Call) {
 	}
 }
 
-// popEvents are the classes of the keyspace events that a pop or its reversal emits.
-const popEvents = command.EventList | command.EventZset | command.EventGeneric | command.EventNew
-
 // notePop remembers the pop of the blocking call that has just run.
 func (tx *Tx) notePop(c *command.Call) {
 	m, p := tx.State, &tx.State.Pops
-	if m.Events.Wanted&popEvents != 0 || m.Propagation.Listen != nil {
-		return // Subscribers or Redis replicas have been told of it.
+	if m.announcesPops() {
+		return
 	}
 	p.count++
 	p.newest = m.Now
