@@ -44,7 +44,7 @@ func defaultClientMemory() int64 {
 const (
 	// repliesPercent bounds the buffers of all clients, and repliesAndDataPercent those together with the dataset.
 	repliesPercent        = 33
-	repliesAndDataPercent = 80
+	repliesAndDataPercent = 70
 	// repliesPercentMin is available however large the dataset is.
 	repliesPercentMin = 6
 	// Buffers up to modestReplyBytes get modestRepliesPercent more, so that a greedy client cannot cost the others

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/heaproom"
 )
 
 // budget bounds the memory that the calls of a Tx take (docs/adr/0041). In an entry it decides outcomes, so every
@@ -20,20 +21,24 @@ type budget struct {
 	// readers is nil in an entry. Otherwise it sums up what concurrent reads take, of which posted is this one's part.
 	readers *atomic.Int64
 	posted  int64
+	// cleared is the working memory for which the heap has been prepared. See prepareHeap.
+	cleared int64
 }
 
 const (
 	// workingShare is the fraction of the limit that is available as working memory however large the data are, so
 	// that reads, and scripts that remove data, work when memory is full.
 	workingShare = 8
+	// heapStepShare is the fraction of the limit that makes a step of prepareHeap.
+	heapStepShare = 16
 	// postBytesMin keeps small reads from contending for the counter that they share.
 	postBytesMin = 64 << 10
 	// ArgBytes is the overhead that an argument is assumed to have once it is stored.
 	ArgBytes = 64
 )
 
-// LimitMemory bounds the data plus what the calls of tx allocate. A Tx begins without a limit, which suits commands that
-// another server has already acknowledged. Concurrent reads pass a common counter as readers, and an entry passes nil.
+// LimitMemory bounds the data plus what the calls of tx allocate. A Tx begins without a limit, which suits commands
+// that another shard has acknowledged. Concurrent reads pass a common counter as readers, and an entry passes nil.
 func (tx *Tx) LimitMemory(bytes int64, readers *atomic.Int64) {
 	tx.budget.limit, tx.budget.readers = bytes, readers
 }
@@ -76,6 +81,16 @@ func (b *budget) post() {
 	}
 }
 
+// prepareHeap moves garbage out of the way each time the working memory has grown by a step. bytes were just charged,
+// and a slice that holds the earlier ones may be about to be copied. It decides nothing.
+func (b *budget) prepareHeap(bytes int64) {
+	n := b.borrowed + b.pinned
+	if b.cleared = min(b.cleared, n-bytes); n-b.cleared > b.limit/heapStepShare {
+		heaproom.Make(max(bytes, n/2))
+		b.cleared = n
+	}
+}
+
 // Reserve charges for bytes by which the current call is about to grow the data. If they do not fit, it replies with an
 // OOM error and returns false. The executor must call it before it allocates them, and before it changes anything.
 func (tx *Tx) Reserve(bytes int, r command.Reply) bool {
@@ -93,6 +108,7 @@ func (tx *Tx) charge(bytes int64, fits bool, r command.Reply) bool {
 		return false
 	}
 	tx.budget.borrowed += bytes
+	tx.budget.prepareHeap(bytes)
 	tx.budget.post()
 	return true
 }
@@ -127,6 +143,7 @@ func (tx *Tx) Pin(bytes int64) bool {
 		return false
 	}
 	tx.budget.pinned += bytes
+	tx.budget.prepareHeap(bytes)
 	tx.budget.post()
 	return true
 }

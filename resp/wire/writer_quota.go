@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/internal/bufpool"
+	"github.com/redoubtdb/redoubt/internal/heaproom"
 )
 
 // Quota bounds the memory of the large replies that the Writers of a server hold at one time. A short command can ask
@@ -35,6 +36,8 @@ const (
 	unboundedBytesMax = 256
 	// slackBytes leaves room for the headers, nulls and doubles that follow an element, which are written unchecked.
 	slackBytes = 64
+	// largeBytesMin is the size of a buffer from which garbage may have to make way for it.
+	largeBytesMin = 2 << 20
 )
 
 // BeginBounded implements command.Bounded.
@@ -60,6 +63,9 @@ func (w *Writer) grow(n int) bool {
 	if len(w.buf)+n > hugeBufferBytes {
 		w.buf = growHuge(w.buf, n)
 	} else {
+		if len(w.buf)+n > largeBytesMin {
+			heaproom.Make(int64(w.grownSize(len(w.buf) + n)))
+		}
 		w.buf = slices.Grow(bufpool.Grow(w.buf, n), n)
 	}
 	w.share.set(cap(w.buf))
@@ -94,6 +100,9 @@ func (w *Writer) ExpectBulks(texts []string) {
 	w.room(n)
 }
 
+// grownSize estimates the size of the next buffer.
+func (w *Writer) grownSize(need int) int { return max(need, cap(w.buf)+cap(w.buf)/4) }
+
 // claim takes the memory for a buffer of at least need bytes from the quota, in addition to the old buffer's.
 func (w *Writer) claim(need int) bool {
 	if w.bounded && w.overflowed {
@@ -103,7 +112,7 @@ func (w *Writer) claim(need int) bool {
 		w.share = &share{quota: w.Quota}
 		runtime.AddCleanup(w, func(s *share) { s.set(0) }, w.share) // A connection may end without a Reset.
 	}
-	size := max(need, cap(w.buf)+cap(w.buf)/4)
+	size := w.grownSize(need)
 	if len(w.marks) > 0 { // FillDeferred will make a copy.
 		size *= 2
 	}

@@ -73,10 +73,10 @@ const (
 	sortWorkMax = 1 << 32
 	// sortLookupBytes is the fixed cost of a lookup.
 	sortLookupBytes = 64
-	// These are the sizes of an element of the slices that SORT builds, with an allowance for their growth.
+	// These are the sizes of an element of the slices that SORT builds. That of the elements grows by copying.
 	sortableBytes = 48
 	elementBytes  = 32
-	rowBytes      = 48
+	rowBytes      = 24
 )
 
 const (
@@ -251,6 +251,9 @@ func (s *sorter) compare(a, b sortable) (c int) {
 func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 	if !s.borrow(rowBytes * len(elems) * max(1, len(s.gets))) {
 		return nil, s.exhausted()
+	}
+	if s.tx.Limited() { // Otherwise nothing bounds the product, and the lookups may give up long before.
+		rows = make([]patternValue, 0, len(elems)*max(1, len(s.gets)))
 	}
 	for _, elem := range elems {
 		if len(s.gets) == 0 {
