@@ -136,11 +136,12 @@ func (n *Node) serveParked(ctx context.Context, req parkedRequest) (resp parkedR
 }
 
 // callParked sends a request to a member, which may be this node.
-func (n *Node) callParked(ctx context.Context, to transport.Target, req parkedRequest) (resp parkedResponse, err error) {
+func (n *Node) callParked(ctx context.Context, to transport.Target, req parkedRequest) (parkedResponse, error) {
 	if to.NodeID == n.cfg.NodeID {
 		return n.serveParked(ctx, req)
 	}
-	err = n.callJSON(ctx, to, methodParked, req, &resp)
+	var resp parkedResponse
+	err := n.callJSON(ctx, to, methodParked, req, &resp)
 	return resp, err
 }
 

@@ -87,7 +87,8 @@ func TestVoidEntry(t *testing.T) {
 			t.Errorf("%+v", e)
 		}
 		first := s.Member("n1")
-		if st := first.Node().ClusterStatus(within(s, time.Second)); !strings.Contains(strings.Join(st.Members[1].Problems, ""), e.String()) {
+		st := first.Node().ClusterStatus(within(s, time.Second))
+		if !strings.Contains(strings.Join(st.Members[1].Problems, ""), e.String()) {
 			t.Errorf("%+v", st)
 		}
 		standby.Crash()
@@ -245,7 +246,10 @@ func TestParkedMajorityFollows(t *testing.T) {
 			return id != "" && id != large.ID
 		})
 		large.Start()
-		s.WaitFor("the large node to lead", 30*time.Second, func() bool { awaitParked(s, small...); return s.Leader() == large })
+		s.WaitFor("the large node to lead", 30*time.Second, func() bool {
+			awaitParked(s, small...)
+			return s.Leader() == large
+		})
 		wantRefusal(t, voidEntry(s, large, e.Index), "has finished")
 		for _, m := range small {
 			m.DieOn("")

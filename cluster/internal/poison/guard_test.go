@@ -47,7 +47,8 @@ func newMachine(t *testing.T) *machine {
 
 func (m *machine) kill() {
 	var err error
-	m.Guard, err = Open(Config{Stable: m.store, Log: m.store, Progress: m, Proves: !m.old, Fail: func(err error) { m.t.Error(err) }})
+	fail := func(err error) { m.t.Error(err) }
+	m.Guard, err = Open(Config{Stable: m.store, Log: m.store, Progress: m, Proves: !m.old, Fail: fail})
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -166,7 +167,8 @@ func TestSnapshotThatSkipsTheVerdictDropsTheEntry(t *testing.T) {
 func TestNodeThatAppliedAVoidEntryStops(t *testing.T) {
 	m := newMachine(t)
 	m.reach(bad + 1)
-	if _, err := m.Begin(verdict(9, 2, Verdict{Index: bad, Ballot: Ballot{2, 1}, Void: true})[0]); !errors.Is(err, ErrDiverged) {
+	logs := verdict(9, 2, Verdict{Index: bad, Ballot: Ballot{2, 1}, Void: true})
+	if _, err := m.Begin(logs[0]); !errors.Is(err, ErrDiverged) {
 		t.Error(err)
 	}
 }

@@ -53,7 +53,9 @@ func Void(ctx context.Context, c Cluster, index uint64, b Ballot, retire []strin
 }
 
 // survey asks for the proofs without promises, so that a refusal leaves everything as it was.
-func survey(ctx context.Context, c Cluster, members []string, index uint64, retire []string) (proven, unproven []string, err error) {
+func survey(
+	ctx context.Context, c Cluster, members []string, index uint64, retire []string,
+) (proven, unproven []string, err error) {
 	var trying, problems, missing []string
 	for _, id := range members {
 		answer, err := c.Ask(ctx, id, index, Ballot{})

@@ -113,7 +113,7 @@ var greedyWrites = []func(appetite) commands{
 	func(a appetite) commands { return transaction(a.ranges()) },
 	func(a appetite) commands { return a.script("redis.call('COPY', KEYS[1], KEYS[i+1], 'REPLACE')") },
 	func(a appetite) commands {
-		return a.script("redis.call('SETRANGE', KEYS[i+1], " + strconv.Itoa(documentBytes) + ", 'x')")
+		return a.script(fmt.Sprintf("redis.call('SETRANGE', KEYS[i+1], %d, 'x')", documentBytes))
 	},
 }
 

@@ -37,7 +37,7 @@ type Exit struct {
 
 func (e Exit) String() string {
 	if e.OutOfMemory {
-		return fmt.Sprintf("%s %s was killed for exceeding its memory limit: %s", e.At.Format(time.TimeOnly), e.Node, e.LastLogLine)
+		return fmt.Sprintf("%s %s was killed at its memory limit: %s", e.At.Format(time.TimeOnly), e.Node, e.LastLogLine)
 	}
 	return fmt.Sprintf("%s %s exited unexpectedly with status %d: %s", e.At.Format(time.TimeOnly), e.Node, e.Code, e.LastLogLine)
 }
@@ -84,7 +84,8 @@ func (n *Node) recordExit(p *process, outOfMemory bool) {
 	if p.exitRequested && !outOfMemory {
 		return
 	}
-	e := Exit{Node: n.ID, At: time.Now(), Code: p.cmd.ProcessState.ExitCode(), LastLogLine: n.lastLine(), OutOfMemory: outOfMemory}
+	e := Exit{Node: n.ID, At: time.Now(), Code: p.cmd.ProcessState.ExitCode(), LastLogLine: n.lastLine()}
+	e.OutOfMemory = outOfMemory
 	n.c.exits = append(n.c.exits, e)
 	n.c.o.Log("%s", e)
 }
