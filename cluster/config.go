@@ -82,6 +82,8 @@ type Config struct {
 	NodeID string
 	// RaftAddr and RespAddr are the addresses that other nodes and clients reach this node at. Required.
 	RaftAddr, RespAddr string
+	// TLSPort is the port for TLS clients if the node has one beside that of RespAddr.
+	TLSPort int
 	// Version is this build's version, shown to operators.
 	Version string
 	// Level is the highest cluster level that this node supports. It defaults to fsm.LevelNewest; tests set it to

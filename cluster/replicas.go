@@ -15,6 +15,8 @@ type Replica struct {
 	Applied                uint64
 	// Lag is how long ago the follower answered last.
 	Lag time.Duration
+	// TLSPort is that of fsm.Member.
+	TLSPort int
 }
 
 // ProbeReplicas probes the other members in the background, so that Replicas is current on a follower.
@@ -29,7 +31,7 @@ func (n *Node) Replicas() []Replica {
 		id := string(s.ID)
 		r := Replica{ID: id, Voter: s.Suffrage == raft.Voter, Online: n.alive(id)}
 		if m, ok := n.machine.Member(id); ok {
-			r.RespAddr, r.RaftAddr, r.Witness = m.RespAddr, m.RaftAddr, m.Witness
+			r.RespAddr, r.RaftAddr, r.Witness, r.TLSPort = m.RespAddr, m.RaftAddr, m.Witness, m.TLSPort
 		}
 		if seen, ok := n.peers.get(id); ok {
 			r.Applied, r.Lag = seen.applied, now.Sub(seen.at)

@@ -71,6 +71,8 @@ type Member struct {
 	Standby bool `json:"standby,omitempty"`
 	// Witness is set if the node only votes. It serves no clients and gives up leadership if elected.
 	Witness bool `json:"witness,omitempty"`
+	// TLSPort is the port for TLS clients if the node has one beside that of RespAddr.
+	TLSPort int `json:"tls_port,omitempty"`
 	// Level is the highest level that the node's build supports.
 	Level Level `json:"level,omitempty"`
 	// MemoryLimit is the memory that the node's process may use, in bytes, or 0 if it knows no limit.
@@ -80,6 +82,7 @@ type Member struct {
 // At returns the record as a cluster at level l stores it: without the fields that an older build would drop.
 func (mem Member) At(l Level) Member {
 	if l < LevelGuards {
+		mem.TLSPort = 0
 		mem.MemoryLimit = 0
 	}
 	return mem

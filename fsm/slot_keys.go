@@ -100,3 +100,9 @@ func (m *Machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok 
 	}
 	return keys, count, true
 }
+
+// EvictsAnyKey reports whether this node has one of the allkeys policies. It takes no lock.
+func (m *Machine) EvictsAnyKey() bool {
+	policy := m.core.Eviction.Load().Policy
+	return policy != 0 && !policy.Volatile()
+}

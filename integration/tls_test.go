@@ -3,14 +3,17 @@ package integration
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testcert"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -147,4 +150,29 @@ func dialTLS(t *testing.T, addr, dir string) *respclient.Conn {
 	conn := respclient.NewConn(nc)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
+}
+
+// TestTLSClientsGetTLSPorts runs two shards whose nodes have both kinds of port.
+func TestTLSClientsGetTLSPorts(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	cert, key := testcert.SelfSigned(t, "node", time.Hour).Write(filepath.Join(dir, "crt"), filepath.Join(dir, "key"))
+	tlsAddr := map[*testcluster.Node]string{}
+	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1, Prepare: func(n *testcluster.Node) {
+		tlsAddr[n] = testcluster.FreeAddr(t)
+		_, port := splitAddr(t, tlsAddr[n])
+		n.Flags = append(n.Flags, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
+	}})
+	asked, owner := s.Owner("b").Nodes[0], s.Owner("a").Nodes[0]
+	nc, err := tls.Dial("tcp", tlsAddr[asked], &tls.Config{InsecureSkipVerify: true})
+	testenv.Must(t, err)
+	secure := respclient.NewConn(nc)
+	defer secure.Close()
+	for c, want := range map[*respclient.Conn]string{secure: tlsAddr[owner], dial(t, asked.RespAddr): owner.RespAddr} {
+		_, port := splitAddr(t, want)
+		testenv.Contains(t, mustDo(t, c, "GET", "a").Str, want)
+		testenv.Contains(t, mustDo(t, c, "CLUSTER", "NODES").Str, want)
+		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SLOTS")), port)
+		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SHARDS")), "tls-port", port)
+	}
 }

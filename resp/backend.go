@@ -138,4 +138,6 @@ type Replica struct {
 	Online  bool
 	Applied uint64
 	Lag     time.Duration
+	// TLSPort is 0 unless the member has a TLS port beside that of RespAddr.
+	TLSPort int
 }

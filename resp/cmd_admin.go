@@ -18,9 +18,9 @@ var adminCommands = []entry{{
 		newEntry("cluster", "redoubt|status [DETAIL]", -2, adminAnyTime|command.SkipSlowlog, "0.1.0", clusterStatus,
 			"Returns the state of all nodes as JSON; DETAIL adds their workload.").
 			withComplexity("O(N) for N nodes"),
-		newEntry("cluster", "redoubt|shards (STATUS | USAGE | ADMIN request)",
+		newEntry("cluster", "redoubt|shards (STATUS | USAGE | CLIENTS | ADMIN request)",
 			-3, adminAnyTime|command.NoMulti|command.SkipSlowlog, "0.1.0", shardsCommand,
-			"Returns the state of all shards or the sizes of this shard's slots as JSON, or changes the shards.").
+			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, or changes the shards.").
 			withComplexity("O(N) for N shards or slots"),
 		newEntry("cluster", "redoubt|digest", 2, command.Admin|command.NoScript, "0.1.0", digest,
 			"Returns a fingerprint of the applied state and its log index.").

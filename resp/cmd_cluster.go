@@ -57,13 +57,13 @@ var clusterCommands = []entry{
 			clusterEntry("myshardid", 2, 0, "7.2.0", withTopology(clusterMyShardID),
 				"Returns the id of this node's shard.").
 				withTips(tipsNondeterministic...),
-			clusterEntry("nodes", 2, 0, "3.0.0", withTopology(clusterNodes),
+			clusterEntry("nodes", 2, 0, "3.0.0", withClientPorts(clusterNodes),
 				"Lists the nodes, a line each.").withTips(tipsNondeterministic...).withComplexity(linearInNodes),
-			clusterEntry("replicas node-id", 3, command.Admin, "5.0.0", withTopology(clusterReplicas),
+			clusterEntry("replicas node-id", 3, command.Admin, "5.0.0", withClientPorts(clusterReplicas),
 				"Lists the followers.").withTips(tipsNondeterministic...),
 			clusterEntry("shards", 2, 0, "7.0.0", withTopology(clusterShards),
 				"Describes the shards and their nodes.").withTips(tipsNondeterministic...).withComplexity(linearInNodes),
-			clusterEntry("slaves node-id", 3, command.Admin, "3.0.0", withTopology(clusterReplicas),
+			clusterEntry("slaves node-id", 3, command.Admin, "3.0.0", withClientPorts(clusterReplicas),
 				"Lists the followers.").withTips(tipsNondeterministic...).
 				replaced("5.0.0", "`CLUSTER REPLICAS`"),
 			clusterEntry("slot-stats filter(SLOTSRANGE range(start-slot end-slot) | "+
@@ -71,7 +71,7 @@ var clusterCommands = []entry{
 				-4, command.Loading, "8.2.0", whenLoaded(clusterSlotStats),
 				"Returns the usage of slots.").
 				withTips("nondeterministic_output", "request_policy:all_shards").withComplexity("O(N) for N keys in the database"),
-			clusterEntry("slots", 2, 0, "3.0.0", withTopology(clusterSlots),
+			clusterEntry("slots", 2, 0, "3.0.0", withClientPorts(clusterSlots),
 				"Maps slots to nodes.").withTips(tipsNondeterministic...).withComplexity(linearInNodes).
 				replaced("7.0.0", "`CLUSTER SHARDS`"),
 			unsupportedEntry("addslots slot...", -3, "3.0.0", slotsMigrate),
@@ -177,6 +177,7 @@ func clusterKeySlot(c *conn, args [][]byte) { c.w.Int(int64(slots.Of(args[2]))) 
 func clusterInfo(c *conn, _ [][]byte, t topology.Cluster) { c.w.Verbatim("txt", info.ClusterState(t)) }
 
 func clusterNodes(c *conn, _ [][]byte, t topology.Cluster) {
+	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
 	now := c.srv.now()
 	var b strings.Builder
 	for _, s := range t {
@@ -219,9 +220,15 @@ func clusterFailureReports(c *conn, args [][]byte, t topology.Cluster) {
 	}
 }
 
-func clusterSlots(c *conn, _ [][]byte, t topology.Cluster) { t.WriteSlots(c.w) }
+func clusterSlots(c *conn, _ [][]byte, t topology.Cluster) {
+	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+	t.WriteSlots(c.w)
+}
 
-func clusterShards(c *conn, _ [][]byte, t topology.Cluster) { t.WriteShards(c.w) }
+func clusterShards(c *conn, _ [][]byte, t topology.Cluster) {
+	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+	t.WriteShards(c.w)
+}
 
 // clusterLinks lists nothing, because there is no cluster bus.
 func clusterLinks(c *conn, _ [][]byte) { c.w.Array(0) }

@@ -76,6 +76,7 @@ func (c *conn) isLocal() bool {
 func configResetStat(c *conn, _ [][]byte) {
 	c.srv.stats.Reset()
 	c.srv.resetSlotStats()
+	c.srv.slotUse.Reset()
 	c.srv.stats.ImportedBase.Store(c.srv.backend.ImportedBytes())
 	c.w.Simple("OK")
 }

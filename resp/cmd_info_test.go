@@ -151,7 +151,8 @@ raft_differs_from:n1,n3
 	if got := lines(s.infoText(false, "raft")); got != want {
 		t.Error(got)
 	}
-	if got := lines(s.infoText(false, "persistence")); !strings.Contains(got, "aof_last_write_status:err\n") {
+	if got := lines(s.infoText(false, "persistence")); !strings.Contains(got, "aof_last_write_status:err\n") ||
+		!strings.Contains(got, "aof_enabled:1\n") || !strings.Contains(got, "aof_current_size:") {
 		t.Error(got)
 	}
 }

@@ -8,13 +8,15 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
-// shardsCommand is REDOUBT SHARDS STATUS, USAGE and ADMIN. Package slots defines their JSON.
+// shardsCommand is REDOUBT SHARDS STATUS, USAGE, CLIENTS and ADMIN. Package slots defines their JSON.
 func shardsCommand(c *conn, args [][]byte) {
 	switch {
 	case len(args) == 3 && command.IsWord(args[2], "status"):
 		c.replyShardsStatus()
 	case len(args) == 3 && command.IsWord(args[2], "usage"):
 		c.replySlotUsage()
+	case len(args) == 3 && command.IsWord(args[2], "clients"):
+		c.replyBulk(json.Marshal(c.srv.slotUse.Report()))
 	case len(args) == 4 && command.IsWord(args[2], "admin"):
 		var req slots.Request
 		if err := json.Unmarshal(args[3], &req); err != nil {

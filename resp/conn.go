@@ -138,7 +138,9 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.rd = wire.NewReader(c.in, nil)
 	c.rd.SetThrottle(inputThrottle{c})
 	c.copies, c.inflow = s.longReads.NewPass(), s.inflow.NewClient()
-	_, c.secure = nc.(*tls.Conn)
+	if _, c.secure = nc.(*tls.Conn); c.secure {
+		c.w.Redirect = s.tlsAddr
+	}
 	c.sock = netpoll.SocketOf(nc)
 	c.out.Init(&s.clientBuffers)
 	c.buffers.Total, c.pushes.Bytes.Total = &s.clientBuffers, &s.clientBuffers

@@ -9,6 +9,9 @@ import (
 type session struct {
 	access
 	db int
+	// usedKeys is set once the client has sent a command with keys. crossSlotCounted is set from counting the current
+	// command until its end, because it may be checked several times.
+	usedKeys, crossSlotCounted bool
 	// dirty is set if a command inside MULTI was rejected, so that EXEC will fail.
 	inMulti, dirty bool
 	queue          []queuedCall

@@ -128,6 +128,7 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 		c.shared.lastUsed.Store(c.srv.now().UnixNano())
 	}
 	c.shared.lastCmd.Store(spec)
+	c.crossSlotCounted = false
 	return true
 }
 
@@ -144,6 +145,7 @@ func (c *conn) tryLocal(spec *command.Spec, args [][]byte) bool {
 	now := c.srv.now()
 	c.shared.lastUsed.Store(now.UnixNano())
 	c.shared.lastCmd.Store(spec)
+	c.crossSlotCounted = false
 	if queued {
 		c.enqueue(spec, args)
 	} else {
@@ -180,6 +182,7 @@ func (c *conn) goesToLog(spec *command.Spec, args [][]byte) bool {
 
 func (c *conn) afterCommand(spec *command.Spec) bool {
 	c.endCaching(spec)
+	c.crossSlotCounted = false
 	if c.reply != replyOn {
 		c.flush() // The replies must be dropped before the mode changes.
 		if c.reply == replySkip {
@@ -319,8 +322,8 @@ func (c *conn) checkRouting(spec *command.Spec, args [][]byte) string {
 	if text := c.redirect(spec, args); text != "" && !c.srv.backend.Leading() {
 		return text
 	}
-	if !c.srv.cluster {
-		return ""
+	if text := c.checkUnsharded(spec, args); text != "" || !c.srv.cluster {
+		return text
 	}
 	return checkClusterDB(spec, args)
 }

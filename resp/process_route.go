@@ -17,9 +17,10 @@ import (
 
 const (
 	// errSlotInDoubt makes processCommand hold the command. A client sees it only if that takes too long.
-	errSlotInDoubt = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
-	errSlotUnowned = "CLUSTERDOWN Hash slot not served"
-	errFenced      = "CLUSTERDOWN this shard was recovered and waits for the other shards; nothing was done"
+	errSlotInDoubt  = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
+	errSlotUnowned  = "CLUSTERDOWN Hash slot not served"
+	errFenced       = "CLUSTERDOWN this shard was recovered and waits for the other shards; nothing was done"
+	errShardRemoved = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 )
 
 // route returns the reason why this node of a shard does not execute a command now, or "". It also sets c.throttled and
@@ -33,7 +34,7 @@ func (c *conn) route(spec *command.Spec, args [][]byte) string {
 	case slot == command.NoSlot && spec.Name == "swapdb":
 		return checkClusterDB(spec, args)
 	case slot == command.NoSlot:
-		return ""
+		return c.srv.checkMessaging(spec)
 	}
 	if !b.Leading() {
 		// A node that has begun to lead in the meantime must not redirect the client to itself.
@@ -47,6 +48,16 @@ func (c *conn) route(spec *command.Spec, args [][]byte) string {
 	}
 	c.routed = st
 	c.throttled = !spec.Is(command.ReadOnly) && b.Throttled(slot) && c.writesNow(spec, args)
+	return ""
+}
+
+// checkMessaging sends publishers and subscribers away from a removed shard, which exchanges no messages any more. A
+// script without keys may publish.
+func (s *Server) checkMessaging(spec *command.Spec) string {
+	if st := s.backend.Slots(); st != nil && st.Removed &&
+		(spec.Name == "publish" || spec.Name == "subscribe" || spec.Name == "psubscribe" || spec.RunsScript()) {
+		return errShardRemoved
+	}
 	return ""
 }
 
@@ -151,7 +162,9 @@ func movedText(slot int, addr string) string {
 // isRoutingError reports whether an error says that a shard cannot execute the command because of its slot.
 func (s *Server) isRoutingError(text string) bool {
 	switch wire.ErrorCode(text) {
-	case "MOVED", "CROSSSLOT", "TRYAGAIN", "CLUSTERDOWN":
+	case "CROSSSLOT":
+		return true
+	case "MOVED", "TRYAGAIN", "CLUSTERDOWN":
 		return s.backend.Sharded()
 	}
 	return false

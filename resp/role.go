@@ -98,7 +98,7 @@ func (s *Server) topology() *topology.View {
 	young := s.now().Sub(s.started) < startGracePeriod
 	self := &t.Nodes[0]
 	*self = topology.Node{ID: topology.NodeID(node.ID), Myself: true, Master: leader == node.ID, Voter: true, Up: true, Offset: node.AppliedIndex}
-	self.Name, self.Witness = node.ID, s.witness
+	self.Name, self.Witness, self.TLSPort = node.ID, s.witness, node.TLSPort
 	self.SetAddrs(node.RespAddr, node.RaftAddr)
 	for _, r := range others {
 		if r.RespAddr == "" {
@@ -111,7 +111,7 @@ func (s *Server) topology() *topology.View {
 		case !n.Up && n.Lag == 0:
 			n.Up = young // It has not had time to answer.
 		}
-		n.Name = r.ID
+		n.Name, n.TLSPort = r.ID, r.TLSPort
 		n.SetAddrs(r.RespAddr, r.RaftAddr)
 		t.Nodes = append(t.Nodes, n)
 	}

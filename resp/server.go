@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -102,6 +103,7 @@ type Server struct {
 	// samples are INFO's rates and peaks.
 	samples       info.Sampler
 	recent        info.History
+	slotUse       slotuse.Recorder
 	latency       stats.LatencyMonitor
 	hub           *pubsub.Hub
 	events        eventRouter

@@ -67,6 +67,9 @@ func (s *Server) watchSlots() {
 				s.resetSlotStats() // Cluster mode may just have begun.
 			}
 			s.endShardSubscriptions()
+			if st.Removed {
+				s.closeSubscribers()
+			}
 		}
 		select {
 		case <-changed:
@@ -85,4 +88,13 @@ func (s *Server) endShardSubscriptions() {
 			d.Send(c, output.Push{Kind: output.UnsubscribeKind, Channel: name})
 		}
 	})
+}
+
+// closeSubscribers makes the subscribers of a removed shard connect to another.
+func (s *Server) closeSubscribers() {
+	subscribers := map[*conn]bool{}
+	s.hub.Each(func(c output.Receiver, _ pubsub.Kind, _ string) { subscribers[c.(*conn)] = true })
+	for c := range subscribers {
+		c.closeAfterReplyIf(nil)
+	}
 }

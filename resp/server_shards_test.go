@@ -216,3 +216,17 @@ func TestShardsCommand(t *testing.T) {
 	testenv.Contains(t, text(t, c, "REDOUBT", "SHARDS", "USAGE"), `[{"slot":3300,"keys":1,`)
 	testenv.Contains(t, text(t, c, "REDOUBT", "SHARDS", "STATUS"), `"self":"test"`)
 }
+
+func TestRemovedShardSendsSubscribersAway(t *testing.T) {
+	s := startTwoShards(t)
+	subscriber, c := s.Dial(t), s.Dial(t)
+	must(subscriber.Do("SUBSCRIBE", "news"))
+	s.complete(s.release(slots.Range(0, 8191)))
+	s.here(slots.Step{Op: slots.OpLeave})
+	if !ended(subscriber) {
+		t.Error("the subscriber stays")
+	}
+	const removed = "-CLUSTERDOWN this shard was removed from its cluster; nothing was done"
+	expect(t, c, removed, "PUBLISH", "news", "x")
+	expect(t, c, removed, "SUBSCRIBE", "news")
+}

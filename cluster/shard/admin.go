@@ -36,7 +36,7 @@ const migrationIDBytes = 20
 
 func checkRequest(req *slots.Request) error {
 	switch req.Action {
-	case slots.ActionAdd:
+	case slots.ActionAdd, slots.ActionCheckAdd:
 		return cluster.CheckAddress(req.RaftAddr)
 	case slots.ActionMigrate:
 		if id, err := hex.DecodeString(req.Migration); err != nil || len(id) != migrationIDBytes {
@@ -55,7 +55,7 @@ func checkRequest(req *slots.Request) error {
 // route sends a request to the leader that must carry it out.
 func (m *Manager) route(ctx context.Context, req *slots.Request) error {
 	self := m.node.ShardID()
-	if req.Action == slots.ActionAdd || req.Action == slots.ActionForget || req.Shard == self {
+	if a := req.Action; a == slots.ActionAdd || a == slots.ActionCheckAdd || a == slots.ActionForget || req.Shard == self {
 		return m.ask(ctx, shardRequest{self, methodAdmin, req, nil})
 	}
 	if m.dir.info(req.Shard) == nil {
@@ -83,6 +83,9 @@ func (m *Manager) handleAdmin(ctx context.Context, r request[slots.Request]) (no
 	switch req.Action {
 	case slots.ActionAdd:
 		return none, m.add(ctx, req.RaftAddr)
+	case slots.ActionCheckAdd:
+		_, err = m.checkAdd(ctx, req.RaftAddr)
+		return none, err
 	case slots.ActionRemove:
 		return none, m.leave(ctx)
 	case slots.ActionForget:

@@ -133,3 +133,23 @@ func TestRemoveAndForget(t *testing.T) {
 		dying.WaitFor("the forgotten shard to find out", 10*time.Second, func() bool { return dying.State().Removed })
 	})
 }
+
+// One follower that cannot dial the other cluster is enough, on either side, since it may come to lead.
+func TestAddChecksBothWays(t *testing.T) {
+	simtest.RunShards(t, 1, simtest.Options{}, func(c *simtest.Shards) {
+		a, b := c.NewShard(2), c.NewShard(2)
+		for _, pair := range [][2]*simtest.Shard{{a, b}, {b, a}} {
+			c.Net.CutOneWay(followerOf(pair[0]).Host(), followerOf(pair[1]).Host())
+			req := slots.Request{Action: slots.ActionAdd, RaftAddr: b.Leader().Self().RaftAddr}
+			if err := adminOnce(a, req); err == nil || !strings.Contains(err.Error(), "cannot reach the peer port") {
+				c.T.Errorf("got %v", err)
+			}
+			c.Net.Heal()
+		}
+		mustAdmin(a, slots.Request{Action: slots.ActionCheckAdd, RaftAddr: addRequest(b).RaftAddr})
+		if a.State() != nil || b.State() != nil {
+			c.T.Error("a cluster has become a shard")
+		}
+		mustAdmin(a, addRequest(b))
+	})
+}

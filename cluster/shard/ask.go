@@ -91,9 +91,15 @@ func (m *Manager) askNode(ctx context.Context, q shardRequest, to transport.Targ
 func (m *Manager) retry(ctx context.Context, try func() error) error {
 	err := try()
 	for pause := retryMin; errors.Is(err, ErrTryAgain) && m.ctx.Err() == nil && tick.Sleep(ctx, pause); pause = min(2*pause, retryMax) {
-		if next := try(); ctx.Err() == nil || !errors.Is(next, ErrTryAgain) { // A try that was cut short explains nothing.
+		if next := try(); !ended(ctx) || !errors.Is(next, ErrTryAgain) { // A try that was cut short explains nothing.
 			err = next
 		}
 	}
 	return err
+}
+
+// ended also holds in the moment when a call has met the deadline of ctx, and ctx has not noticed it yet.
+func ended(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
 }

@@ -52,7 +52,7 @@ func newInfo(r *slots.Report, nodes []slots.Node) *slots.ShardInfo {
 func (m *Manager) selfNode() slots.Node {
 	self := m.node.Self()
 	return slots.Node{
-		Name: self.ID, RespAddr: self.RespAddr, RaftAddr: self.RaftAddr,
+		Name: self.ID, RespAddr: self.RespAddr, RaftAddr: self.RaftAddr, TLSPort: self.TLSPort,
 		Leader: m.node.Leading(), Voter: m.node.Voters()[self.ID], Witness: self.Witness, Online: true,
 	}
 }
@@ -65,7 +65,7 @@ func (m *Manager) describe(r *slots.Report) *slots.ShardInfo {
 	for _, n := range m.node.Replicas() {
 		if n.RespAddr != "" { // Otherwise it is still joining, or another node has taken its address.
 			nodes = append(nodes, slots.Node{
-				Name: n.ID, RespAddr: n.RespAddr, RaftAddr: n.RaftAddr,
+				Name: n.ID, RespAddr: n.RespAddr, RaftAddr: n.RaftAddr, TLSPort: n.TLSPort,
 				Leader: n.ID == leader, Voter: n.Voter, Witness: n.Witness, Online: n.Online, Offset: n.Applied,
 			})
 		}

@@ -18,22 +18,38 @@ type invitation struct {
 	Pages     []*slots.ShardInfo `json:"pages,omitempty"`
 }
 
+func (m *Manager) newInvitation() invitation {
+	return invitation{From: m.node.ShardID(), Databases: m.machine.Databases()}
+}
+
+// checkAdd returns the id that the cluster of the node at addr would have as a shard, or the reason why it cannot
+// become one. It changes nothing.
+func (m *Manager) checkAdd(ctx context.Context, addr string) (shard string, err error) {
+	if err := m.checkShardable(); err != nil {
+		return "", err
+	}
+	if shard, err = m.invite(ctx, "", addr, m.newInvitation()); err != nil {
+		return "", err
+	}
+	if s := m.machine.Slots(); s != nil {
+		switch p, known := s.Peers[shard]; {
+		case p.Removed:
+			return "", errWasRemoved
+		case known:
+			return shard, nil
+		case len(s.Peers)+1 >= slots.ShardsMax:
+			return "", fmt.Errorf("a cluster can have at most %d shards, removed ones included", slots.ShardsMax)
+		}
+	}
+	return shard, m.checkReach(ctx, shard, addr)
+}
+
 // add makes the cluster of the node at addr a shard. Becoming a shard is final, so both sides are checked first. For a
 // shard that has joined already, it only makes the two exchange their addresses.
 func (m *Manager) add(ctx context.Context, addr string) error {
-	if err := m.checkShardable(); err != nil {
-		return err
-	}
-	in := invitation{From: m.node.ShardID(), Databases: m.machine.Databases()}
-	shard, err := m.invite(ctx, "", addr, in)
+	shard, err := m.checkAdd(ctx, addr)
 	if err != nil {
 		return err
-	}
-	switch s := m.machine.Slots(); {
-	case s != nil && s.Peers[shard].Removed:
-		return errWasRemoved
-	case s != nil && len(s.Peers)+1 >= slots.ShardsMax:
-		return fmt.Errorf("a cluster can have at most %d shards, removed ones included", slots.ShardsMax)
 	}
 	if err := m.apply(slots.Step{Op: slots.OpFound}); err != nil {
 		return err
@@ -42,6 +58,7 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 	if ours.Info == nil {
 		return transient{errNoLeader}
 	}
+	in := m.newInvitation()
 	in.Report = ours.Report
 	in.Pages, _ = m.dir.infosAfter(nil)
 	if _, err := m.invite(ctx, shard, addr, in); err != nil {

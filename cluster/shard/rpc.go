@@ -13,15 +13,17 @@ import (
 // Methods of calls between shards. The numbers are part of the protocol between nodes and never change. From
 // methodGossip on, the bodies named here travel in a request and a response, as JSON, and may be repeated.
 const (
-	methodPull     = transport.ShardMethodMin     // see pullRequest
-	methodPublish  = transport.ShardMethodMin + 1 // see publisher
-	methodGossip   = transport.ShardMethodMin + 2 // gossip -> gossipReply
-	methodTable    = transport.ShardMethodMin + 3 // the same, from a leader to its follower
-	methodExchange = transport.ShardMethodMin + 4 // statement -> statement
-	methodStatus   = transport.ShardMethodMin + 5 // nothing -> slots.ShardStatus
-	methodAdmin    = transport.ShardMethodMin + 6 // slots.Request -> nothing
-	methodJoin     = transport.ShardMethodMin + 7 // invitation -> the shard's id
-	methodWrite    = transport.ShardMethodMin + 8 // remoteWrite -> whether it was applied; never repeated
+	methodPull     = transport.ShardMethodMin      // see pullRequest
+	methodPublish  = transport.ShardMethodMin + 1  // see publisher
+	methodGossip   = transport.ShardMethodMin + 2  // gossip -> gossipReply
+	methodTable    = transport.ShardMethodMin + 3  // the same, from a leader to its follower
+	methodExchange = transport.ShardMethodMin + 4  // statement -> statement
+	methodStatus   = transport.ShardMethodMin + 5  // nothing -> slots.ShardStatus
+	methodAdmin    = transport.ShardMethodMin + 6  // slots.Request -> nothing
+	methodJoin     = transport.ShardMethodMin + 7  // invitation -> the shard's id
+	methodWrite    = transport.ShardMethodMin + 8  // remoteWrite -> whether it was applied; never repeated
+	methodReach    = transport.ShardMethodMin + 9  // the sender's peerNodes -> the receiver's
+	methodDial     = transport.ShardMethodMin + 10 // peerNodes -> nothing
 )
 
 func (m *Manager) registerHandlers() {
@@ -33,6 +35,8 @@ func (m *Manager) registerHandlers() {
 		methodAdmin:    serve(m, m.onConfirmedLeader, m.handleAdmin),
 		methodJoin:     serve(m, m.onConfirmedLeader, m.handleJoin),
 		methodWrite:    serve(m, onAnyNode, m.handleWrite),
+		methodReach:    serve(m, m.onConfirmedLeader, m.handleReach),
+		methodDial:     serve(m, onAnyNode, m.handleDial),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -43,7 +47,7 @@ func timeoutOf(method byte) time.Duration {
 	switch method {
 	case methodAdmin:
 		return 3 * callTimeout
-	case methodExchange, methodJoin, methodWrite:
+	case methodExchange, methodJoin, methodWrite, methodReach, methodDial:
 		return callTimeout
 	}
 	return queryTimeout

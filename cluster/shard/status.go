@@ -81,6 +81,7 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
+	st.EvictsAnyKey = m.machine.EvictsAnyKey()
 	if written := m.dir.info(s.Shard); written != nil {
 		st.Serial = written.Serial
 	}

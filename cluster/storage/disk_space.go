@@ -92,3 +92,11 @@ func DiskUsage(path string) (n int64, err error) {
 	})
 	return n, err
 }
+
+// Usage returns the bytes that the log and the snapshots take on the disk.
+func (d *Dir) Usage() (log, snapshots int64, err error) {
+	if log, err = diskBytes(filepath.Join(d.opts.Path, logName)); err == nil {
+		snapshots, err = DiskUsage(filepath.Join(d.opts.Path, snapshotsName))
+	}
+	return log, snapshots, err
+}

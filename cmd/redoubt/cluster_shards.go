@@ -23,7 +23,7 @@ func shardCommands(a *client.Admin) []*cobra.Command {
 	o := &shardadmin.Operation{Admin: a, Plan: shardadmin.Plan{Shards: []string{}, Moves: []shardadmin.Move{}}}
 	return []*cobra.Command{
 		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
-		fenceCommand(o), unfenceCommand(o),
+		copyCommand(o), fenceCommand(o), unfenceCommand(o),
 	}
 }
 
@@ -58,8 +58,8 @@ func listShardsCommand(a *client.Admin) *cobra.Command {
 		Long: `Show each shard's slots, keys, memory and nodes, and the progress of migrations.
 
 Problems are listed below the tables: shards that are unavailable or fenced, slots that have no owner or have
-lost their keys, and shards whose leaders differ in users, functions or important settings. The exit status is 0
-whenever the node at --addr answers.`,
+lost their keys, and shards whose leaders differ in time, users, functions or important settings. The exit status
+is 0 whenever the node at --addr answers.`,
 		Example: "  redoubt cluster shards\n  redoubt cluster shards --output json | jq -r '.problems[]'",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -104,8 +104,26 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 const migrationHelp = `
 
 Clients keep reading and writing while slots move. The plan is refused if it would take a shard above its
-maxmemory. It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
+maxmemory, unless that shard has an allkeys policy, or if a target lacks users or functions of its source.
+It runs as migrations of about 256 MiB, one at a time, and a failover repeats only the current one.
 After Ctrl-C the cluster completes that migration by itself, and running the command again continues.`
+
+// moveSlots is changeShards for the commands that move slots.
+func moveSlots(o *shardadmin.Operation, cmd *cobra.Command, run func(ctx context.Context, args []string) (string, error)) *cobra.Command {
+	cmd.Flags().BoolVar(&o.IgnoreDifferences, "ignore-differences", false, "go on even if a target lacks users or functions of its source")
+	return changeShards(o, cmd, run)
+}
+
+func copyCommand(o *shardadmin.Operation) *cobra.Command {
+	return changeShards(o, &cobra.Command{
+		Use:   "copy-users-and-functions SHARD",
+		Short: "Give all shards the users and functions of one",
+		Long: `Copy the users and function libraries of a shard to all others, and replace those of the same names. Nothing
+is deleted: to remove a user or a library, remove it on every shard.` + shardHelp,
+		Example: "  redoubt cluster copy-users-and-functions 3fa2",
+		Args:    cobra.ExactArgs(1),
+	}, func(ctx context.Context, args []string) (string, error) { return o.CopyUsersAndFunctions(ctx, args[0]) })
+}
 
 func rebalanceCommand(o *shardadmin.Operation) *cobra.Command {
 	cmd := &cobra.Command{
@@ -117,7 +135,7 @@ same amount of data instead, to within 2% if the sizes of the slots allow it.` +
 		Args:    cobra.NoArgs,
 	}
 	by := cmd.Flags().String("by", shardadmin.BySlots, "the `measure` to even out: slots or memory")
-	return changeShards(o, cmd, func(ctx context.Context, _ []string) (string, error) { return o.Rebalance(ctx, *by) })
+	return moveSlots(o, cmd, func(ctx context.Context, _ []string) (string, error) { return o.Rebalance(ctx, *by) })
 }
 
 func moveCommand(o *shardadmin.Operation) *cobra.Command {
@@ -130,7 +148,7 @@ func moveCommand(o *shardadmin.Operation) *cobra.Command {
 	}
 	to := cmd.Flags().String("to", "", "the `shard` that gets the slots")
 	_ = cmd.MarkFlagRequired("to") // This fails only for an undefined flag.
-	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
+	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) {
 		return o.MoveSlots(ctx, strings.Join(args, ","), *to)
 	})
 }
@@ -159,7 +177,7 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 		Args:    cobra.ExactArgs(1),
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
-	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
+	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
 }
 
 func fenceCommand(o *shardadmin.Operation) *cobra.Command {

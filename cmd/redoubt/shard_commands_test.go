@@ -39,6 +39,9 @@ func TestShardCommands(t *testing.T) {
 	})
 
 	operate("move-slots", "7629", "--to", first.resp, "--yes")
+	_, refusal, _ := run(t, "cluster", "remove-shard", third.resp, "--addr", third.resp, "--yes")
+	testenv.Contains(t, refusal, "nothing was changed", `user "app", function library "lib"`)
+	operate("copy-users-and-functions", third.resp, "--yes")
 	testenv.Contains(t, runCluster(t, "remove-shard", third.resp, "--addr", third.resp, "--yes"), "Removed shard")
 	first.stop()
 	first.process = launch(t, devArgs...)

@@ -40,6 +40,9 @@ func (s *Spec) Slot(args [][]byte) int {
 	return slot
 }
 
+// SingleKey reports whether the first argument is always the only key, so that no call can span slots.
+func (s *Spec) SingleKey() bool { return s.singleKey }
+
 // hasSingleKey reports whether the first argument is always the only key.
 func (s *Spec) hasSingleKey() bool {
 	return s.KeysFunc == nil && len(s.Keys) == 1 && s.Keys[0].Index == 1 && s.Keys[0].Last == 0 && s.Keys[0].plain()

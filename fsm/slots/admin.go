@@ -14,6 +14,8 @@ const (
 	ActionCancel  Action = "cancel"  // cancels Migration, whose target is Shard
 	ActionFence   Action = "fence"   // makes Shard compare its slots with all others, and take those without an owner
 	ActionUnfence Action = "unfence" // lets the fenced Shard serve without the shards that it waits for
+
+	ActionCheckAdd Action = "check-add" // fails if ActionAdd would, and changes nothing
 )
 
 // Request is an operator's change to the shards. Any node of any shard accepts it, as REDOUBT SHARDS ADMIN and its
@@ -48,6 +50,8 @@ type ShardStatus struct {
 	Keys      int64 `json:"keys"`
 	Memory    int64 `json:"memory_bytes"`
 	MaxMemory int64 `json:"max_memory_bytes,omitempty"`
+	// EvictsAnyKey is set if the shard has one of the allkeys policies.
+	EvictsAnyKey bool `json:"evicts_any_key,omitempty"`
 	// Time is the shard's time in Unix milliseconds, or 0 if it is unknown. TimeOffset is by how many milliseconds it
 	// is certainly ahead of the time of the node that was asked, or behind it if negative.
 	Time       int64 `json:"time_ms,omitempty"`
@@ -66,4 +70,14 @@ type Usage struct {
 	Slot  int   `json:"slot"`
 	Keys  int64 `json:"keys"`
 	Bytes int64 `json:"bytes"`
+}
+
+// ClientUse is what the clients of one node have done that matters for a first shard. REDOUBT SHARDS CLIENTS replies
+// with its JSON.
+type ClientUse struct {
+	// CrossSlot counts, by command, the calls with keys in several slots.
+	CrossSlot map[string]int64 `json:"cross_slot_calls"`
+	// Using has the hosts that have sent commands with keys, and Asking those that have asked where the slots are.
+	Using  []string `json:"hosts_using_keys"`
+	Asking []string `json:"hosts_asking_for_slots"`
 }

@@ -36,6 +36,8 @@ type Node struct {
 	Voter    bool   `json:"voter,omitempty"`
 	Witness  bool   `json:"witness,omitempty"`
 	Online   bool   `json:"online,omitempty"`
+	// TLSPort is 0 unless the node has a TLS port beside that of RespAddr.
+	TLSPort int `json:"tls_port,omitempty"`
 	// Offset is the node's applied index when the ShardInfo was written.
 	Offset uint64 `json:"offset,omitempty"`
 }

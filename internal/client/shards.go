@@ -61,11 +61,11 @@ func (a *Admin) shardAddrs() []string {
 
 func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error) {
 	v, err := a.Do(ctx, addr, "REDOUBT", "SHARDS", "STATUS")
-	if isUnavailable(err) {
+	if IsUnavailable(err) {
 		// Older versions lack the command, and older ACL rules do not allow it.
 		st, statusErr := a.Status(ctx, addr)
 		switch {
-		case isUnavailable(statusErr), statusErr == nil && !st.Sharded:
+		case IsUnavailable(statusErr), statusErr == nil && !st.Sharded:
 			return &slots.Status{Shards: []slots.ShardStatus{{ShardInfo: slots.ShardInfo{Owned: slots.All()}}}}, nil
 		case statusErr != nil:
 			return nil, statusErr
@@ -82,10 +82,10 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 	return st, nil
 }
 
-// isUnavailable reports whether a node does not know a subcommand, or does not allow it to this user.
-func isUnavailable(err error) bool {
+// IsUnavailable reports whether a node does not know a command, or does not allow it to this user.
+func IsUnavailable(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
-	return ok && (strings.HasPrefix(r.Text, "ERR unknown subcommand") || strings.HasPrefix(r.Text, "NOPERM"))
+	return ok && (strings.HasPrefix(r.Text, "ERR unknown ") || strings.HasPrefix(r.Text, "NOPERM"))
 }
 
 // FindShard returns the shard with the given id, or nil.

@@ -110,6 +110,7 @@ func TestSetErrors(t *testing.T) {
 		{[]string{"latency-tracking-info-percentiles", "101"}, related("latency-tracking-info-percentiles", "latency-tracking-info-percentiles parameters should sit between [0.0,100.0]"), ErrInvalidValue},
 		{[]string{"cluster-announce-hostname", "a$"}, related("cluster-announce-hostname", "Hostnames may only contain alphanumeric characters, hyphens or dots"), ErrInvalidValue},
 	}
+	c.OnChange("cluster-announce-hostname", func(_, _ string) error { return nil })
 	for _, tc := range cases {
 		before := fmt.Sprint(c.Get("*"))
 		err := c.Set(pairs(tc.args...), false)

@@ -59,18 +59,12 @@ var compatSettings = []*Setting{
 	boolean("cluster-allow-pubsubshard-when-down", true, "serve shard channels while the cluster is down").noEffect(whyNoBus),
 	boolean("cluster-allow-reads-when-down", false, "serve reads while the cluster is down").noEffect(whyNoBus),
 	boolean("cluster-allow-replica-migration", true, "replicas move between shards").noEffect(whyNoBus),
-	text("cluster-announce-ip", "", "announced address").noEffect("use resp-advertise instead"),
-	integer("cluster-announce-port", 0, 0, portMax, "", "announced port").noEffect("use resp-advertise instead"),
-	integer("cluster-announce-tls-port", 0, 0, portMax, "", "announced TLS port").noEffect("use resp-advertise instead"),
 	integer("cluster-announce-bus-port", 0, 0, portMax, "", "announced bus port").noEffect("use raft-advertise instead"),
-	text("cluster-announce-hostname", "", "announced name").checked("a host name", checkHostname).
-		noEffect("use resp-advertise instead"),
 	text("cluster-config-file", "nodes.conf", "file for the cluster state").immutable().noEffect("membership is in the Raft log"),
 	memory("cluster-link-sendbuf-limit", 0, 0, maxI64, "send buffer limit of a cluster bus link").noEffect(whyNoBus),
 	integer("cluster-migration-barrier", 1, 0, maxI32, "", "replicas that a master keeps").noEffect(whyNoBus),
 	integer("cluster-node-timeout", 15000, 0, maxI64, "ms", "time after which a silent node counts as failed").noEffect("use raft-profile instead"),
 	integer("cluster-port", 0, 0, portMax, "", "cluster bus port").immutable().noEffect("use raft-addr instead"),
-	enum("cluster-preferred-endpoint-type", "ip", "kind of address given to clients", "ip", "hostname", "unknown-endpoint").noEffect(whyNoBus),
 	boolean("cluster-replica-no-failover", false, "never lead").alias("cluster-slave-no-failover").noEffect("non-voters never lead"),
 	integer("cluster-replica-validity-factor", 10, 0, maxI32, "", "maximum data age of a replica at failover").
 		alias("cluster-slave-validity-factor").noEffect(whyRaft),

@@ -37,4 +37,11 @@ var networkSettings = []*Setting{
 	text("replica-announce-ip", "", "address advertised to clients instead of the bind address").alias("slave-announce-ip").hooked(),
 	integer("replica-announce-port", 0, 0, portMax, "", "port advertised to clients; 0 for the listen port").
 		alias("slave-announce-port").hooked(),
+	text("cluster-announce-ip", "", "like replica-announce-ip, which overrides it").hooked(),
+	integer("cluster-announce-port", 0, 0, portMax, "", "like replica-announce-port, which overrides it").hooked(),
+	integer("cluster-announce-tls-port", 0, 0, portMax, "", "port advertised to TLS clients; 0 for tls-port").hooked(),
+	text("cluster-announce-hostname", "", "name advertised to clients if cluster-preferred-endpoint-type is hostname").
+		checked("a host name", checkHostname).hooked(),
+	enum("cluster-preferred-endpoint-type", "ip", "hostname advertises cluster-announce-hostname; unknown-endpoint is like ip",
+		"ip", "hostname", "unknown-endpoint").hooked(),
 }

@@ -43,6 +43,7 @@ var serverSettings = []*Setting{
 	integer("repl-ping-replica-period", 10, 1, maxI32, "s", "interval between pings to Redis replicas").alias("repl-ping-slave-period"),
 	integer("repl-timeout", 60, 1, maxI32, "s", "timeout of the link to a Redis replica"),
 	boolean("cluster-enabled", false, "support the Redis Cluster protocol; always on in a cluster of several shards").immutable().clusterWide(),
+	boolean("cluster-enforce-slots", false, "refuse commands whose keys are in several slots, as a rehearsal for shards").clusterWide(),
 	{
 		Name: "cluster-slot-stats-enabled", Kind: EnumSet, Default: "no", Enum: []string{"no", "yes", "cpu", "net", "mem"},
 		Doc: "statistics that CLUSTER SLOT-STATS collects besides key counts; mem has no effect",

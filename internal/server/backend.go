@@ -59,6 +59,7 @@ func (b *backend) NodeInfo() info.Node {
 		CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, LastIndex: st.LastIndex, SnapshotIndex: st.SnapshotIndex,
 		FirstIndex: st.FirstIndex, Voters: voters, NonVoters: nonVoters, ReplID: c.ReplID, ReplID2: c.ReplID2,
 		ReplOffset2: c.ReplOffset2, RaftAddr: st.RaftAddr, RespAddr: st.RespAddr, LogStore: b.s.cfg.String("log-store"), LogSync: st.LogSync,
+		TLSPort: b.Node.Self().TLSPort, LogBytes: b.s.diskUsage.log.Load(), SnapshotBytes: b.s.diskUsage.snapshots.Load(),
 		Certificates: infoCertificates(st.Certificates), DiskFreeBytes: st.DiskFreeBytes, DiskLow: st.DiskLow, DiskSlow: st.DiskSlow, DiskStallMillis: st.DiskStallMillis,
 		LogTimeMillis: b.Machine.Now(), LogTimeAheadMillis: st.LogTimeAheadMillis, ClockSkewMillis: b.Node.ClockSkew().Milliseconds(),
 		QueuedWrites: counters.QueuedWrites, EntriesInFlight: counters.InFlight, Leaderships: counters.Leaderships, Snapshots: counters.Snapshots,

@@ -47,6 +47,7 @@ type server struct {
 	http      *adminhttp.Server    // nil without http-port
 	keys      *certreload.Reloader // nil without TLS
 	users     *aclsync.Syncer
+	diskUsage diskUsage
 	// raftMetrics collects hashicorp/raft's metrics. It is nil without http-port.
 	raftMetrics *metrics.RaftSink
 	stopping    atomic.Bool // a graceful shutdown has begun
@@ -201,6 +202,7 @@ func (s *server) startNode(l *logs) error {
 	s.beginLoading()
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
+	s.spawn(s.measureDisk)
 	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
 	if err := s.startHTTP(s.keys); err != nil {
 		s.resp.Close(0)
@@ -267,7 +269,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 		profile = cluster.ProfileWAN
 	}
 	return cluster.Config{
-		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), Version: s.version,
+		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), TLSPort: s.announcedTLSPort(), Version: s.version,
 		Databases: int(s.cfg.Int("databases")), Profile: profile,
 		Witness: s.cfg.Bool("witness"), OldCopy: s.cfg.Bool("old-copy"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
 		DeadAfter: s.cfg.Duration("dead-node-timeout"), VotersMin: int(s.cfg.Int("min-quorum")),
@@ -307,14 +309,7 @@ func (s *server) respAddr() string {
 	if a := s.cfg.String("resp-advertise"); a != "" {
 		return a
 	}
-	port := s.cfg.Int("port")
-	if port == 0 {
-		port = s.cfg.Int("tls-port")
-	}
-	if p := s.cfg.Int("replica-announce-port"); p != 0 {
-		port = p
-	}
-	host := s.cfg.String("replica-announce-ip")
+	host, port := s.announcedHost(), s.announcedPort()
 	for _, b := range s.cfg.Words("bind") {
 		if host != "" {
 			break

@@ -3,6 +3,7 @@ package shardadmin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,6 +59,9 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		case checkAnswers(st, c.shard.Shard) == nil:
 			o.printf("%s already belongs to this cluster, as shard %s.", c.admin.Addr, Name(c.shard.Shard))
 		case !slices.Contains(o.Plan.Shards, c.shard.Shard):
+			if err := o.checkAdd(ctx, c); err != nil {
+				return "", fmt.Errorf("%s: %w", addr, err)
+			}
 			chosen, o.Plan.Shards = append(chosen, c), append(o.Plan.Shards, c.shard.Shard)
 			o.describe(c, want)
 		}
@@ -67,6 +71,7 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	}
 	if st.Cluster == "" {
 		o.printf(firstShardNotice)
+		o.describeClients(ctx, client.FindShard(st, st.Self))
 	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err
@@ -78,6 +83,16 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		o.printf("Added shard %s.", Name(c.shard.Shard))
 	}
 	return fmt.Sprintf(`The cluster has %d shards. Run "redoubt cluster rebalance" to spread the slots over them.`, len(st.Shards)), nil
+}
+
+// checkAdd has the clusters make the checks of an addition, above all that their nodes reach each other.
+func (o *Operation) checkAdd(ctx context.Context, c *candidate) error {
+	err := o.request(ctx, slots.Request{Action: slots.ActionCheckAdd, RaftAddr: c.shard.Leader().RaftAddr})
+	if r, ok := errors.AsType[*client.Refusal](err); ok && strings.HasPrefix(r.Text, "ERR unknown action") {
+		o.printf("Warning: this cluster's version cannot check beforehand that the nodes reach each other.")
+		return nil
+	}
+	return err
 }
 
 // describe prints the plan for one new shard.

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
 	"github.com/redoubtdb/redoubt/internal/terminal"
@@ -90,12 +88,7 @@ func (c *candidate) copyProfile(ctx context.Context, want *profile) error {
 	if c.profile == nil {
 		return nil
 	}
-	for _, words := range c.profile.copyCommands(want, cmp.Or(c.admin.Options.User, acl.DefaultName)) {
-		if _, err := c.admin.Do(ctx, c.shard.Leader().RespAddr, words...); err != nil {
-			return fmt.Errorf("%s: %w", strings.Join(words[:3], " "), err)
-		}
-	}
-	return nil
+	return c.profile.copyTo(ctx, c.admin.ForShard(c.shard), want)
 }
 
 // ledShard returns a shard that has a leader. A cluster without other shards reports no error while it has none.

@@ -18,6 +18,9 @@ import (
 // migrationBytesMax bounds the work that is lost when a failover restarts the copy of a migration.
 const migrationBytesMax = 256 << 20
 
+// cacheShareParts limits a migration to that fraction of a cache, which cannot evict the keys that are still arriving.
+const cacheShareParts = 8
+
 // reshard shows the moves that lead to a layout, asks for confirmation and runs them. It returns a summary, or "" if
 // nothing has to move.
 func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string, error) {
@@ -29,22 +32,33 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 	if err := cmp.Or(v.printPlan(o.UI.Out, moves, next), v.checkMemory(moves)); err != nil {
 		return "", err
 	}
+	for _, id := range v.overflowing(moves) {
+		o.printf("Warning: shard %s will reach its maxmemory and evict keys.", Name(id))
+	}
+	if err := o.checkNothingStays(ctx, moves); err != nil {
+		return "", err
+	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}
 	ctx, stop := terminal.Interruptible(ctx)
 	defer stop()
-	return o.migrateAll(ctx, v.usage.migrations(moves))
+	return o.migrateAll(ctx, v.migrations(moves))
 }
 
 // migrations splits moves into migrations of bounded size, each with an id.
-func (u *usage) migrations(moves []Move) (all []Move) {
+func (v *survey) migrations(moves []Move) (all []Move) {
+	u := &v.usage
 	for _, m := range moves {
 		if m.Migration != "" {
 			all = append(all, m)
 			continue
 		}
-		for _, part := range u.split(m.Slots, migrationBytesMax) {
+		limit := int64(migrationBytesMax)
+		if target := client.FindShard(v.Status, m.Target); target.EvictsAnyKey && target.MaxMemory > 0 {
+			limit = min(limit, target.MaxMemory/cacheShareParts)
+		}
+		for _, part := range u.split(m.Slots, limit) {
 			var id [20]byte
 			_, _ = rand.Read(id[:]) // It never fails.
 			m.Migration, m.Slots = hex.EncodeToString(id[:]), part

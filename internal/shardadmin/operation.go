@@ -14,6 +14,8 @@ type Operation struct {
 	*client.Admin
 	UI          *terminal.UI
 	Yes, DryRun bool
+	// IgnoreDifferences lets slots move to a shard that lacks users or functions of their source.
+	IgnoreDifferences bool
 	// Patience is how long to wait for a shard that is unavailable or makes no progress.
 	Patience time.Duration
 	// Plan is filled in by the operation.

@@ -20,7 +20,8 @@ func Problems(st *slots.Status) []string {
 	var claimed slots.Set
 	for _, s := range st.Shards {
 		if err := checkAnswers(st, s.Shard); err != nil {
-			problems, known = append(problems, err.Error()), false
+			problems, known = append(problems, err.Error()+
+				`; if it runs, but all of its addresses have changed, "redoubt cluster add-shard" with a new one reconnects it`), false
 		} else if err := checkUnfenced(&s); err != nil {
 			problems, known = append(problems, err.Error()+"; it serves no keys, and no slots can move (see docs/DISASTER.md)"), false
 		}

@@ -61,6 +61,10 @@ func (o *Operation) evacuate(ctx context.Context, id string) error {
 	case err != nil:
 		return err
 	case summary == "":
+		heir := v.Shards[(v.index(id)+1)%len(v.Shards)].Shard // The shard may have the only copy of a user or function.
+		if err := o.checkNothingStays(ctx, []Move{{Source: id, Target: heir}}); err != nil {
+			return err
+		}
 		o.printf("Shard %s owns no slots and will be removed.", Name(id))
 		return o.confirm("yes")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 // migrating has two shards. The first has released slots that the second does not own yet.
@@ -74,5 +75,27 @@ func TestCopyLocksNobodyOut(t *testing.T) {
 	}
 	if have.users["default"] = parseUser("on nopass ~* +@all"); have.checkFits(want) == nil {
 		t.Error("a shard without the cluster's requirepass was accepted")
+	}
+}
+
+func TestFullCacheTakesSlotsInSmallSteps(t *testing.T) {
+	st := migrating()
+	st.Shards[1].Migrations, st.Shards[1].Busy, st.Shards[1].EvictsAnyKey = nil, false, true
+	v := newSurvey(st, slots.All())
+	for slot := range 100 {
+		v.usage[slot].Bytes = 10
+	}
+	moves := v.moves(v.layout.without(0))
+	if err := v.checkMemory(moves); err != nil || len(v.overflowing(moves)) != 1 || len(v.migrations(moves)) < cacheShareParts {
+		t.Errorf("%d migrations, %v", len(v.migrations(moves)), err)
+	}
+}
+
+func TestClientWarnings(t *testing.T) {
+	use := slots.ClientUse{CrossSlot: map[string]int64{"brpop": 1, "mset": 500}, Using: []string{"b", "a", "b"}, Asking: []string{"a"}}
+	got := strings.Join(clientWarnings(use, map[string]string{"db0": "", "db3": ""}), "\n")
+	testenv.Contains(t, got, "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,")
+	if got := clientWarnings(slots.ClientUse{Using: use.Asking, Asking: use.Asking}, nil); got != nil {
+		t.Errorf("a cluster client causes %q", got)
 	}
 }

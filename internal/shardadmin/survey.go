@@ -134,21 +134,38 @@ func (v *survey) moves(next layout) (all []Move) {
 	return all
 }
 
-// checkMemory refuses moves that would take a shard above its maxmemory. Slots that leave the shard do not count in its
-// favor, because their keys are deleted only later.
-func (v *survey) checkMemory(moves []Move) error {
-	incoming := map[string]int64{}
+// needs returns the memory that a shard needs for the moves, and whether they take it above its maxmemory. Slots that
+// leave the shard do not count in its favor, because their keys are deleted only later.
+func (v *survey) needs(s *slots.ShardStatus, moves []Move) (bytes int64, exceeds bool) {
+	var more int64
 	for _, m := range moves {
-		incoming[m.Target] += m.Bytes
-	}
-	for _, s := range v.Shards {
-		used := s.Memory
-		if s.Busy { // Memory includes a partial copy, or keys that are about to be deleted.
-			_, used = v.usage.sum(s.Owned)
+		if m.Target == s.Shard {
+			more += m.Bytes
 		}
-		if more := incoming[s.Shard]; more > 0 && s.MaxMemory > 0 && used+more > s.MaxMemory {
+	}
+	used := s.Memory
+	if s.Busy { // Memory includes a partial copy, or keys that are about to be deleted.
+		_, used = v.usage.sum(s.Owned)
+	}
+	return used + more, more > 0 && s.MaxMemory > 0 && used+more > s.MaxMemory
+}
+
+// overflowing returns the shards that the moves take above their maxmemory.
+func (v *survey) overflowing(moves []Move) (ids []string) {
+	for i := range v.Shards {
+		if _, exceeds := v.needs(&v.Shards[i], moves); exceeds {
+			ids = append(ids, v.Shards[i].Shard)
+		}
+	}
+	return ids
+}
+
+// checkMemory refuses moves that would take a shard above its maxmemory, unless it is a cache that makes room.
+func (v *survey) checkMemory(moves []Move) error {
+	for _, s := range v.Shards {
+		if bytes, exceeds := v.needs(&s, moves); exceeds && !s.EvictsAnyKey {
 			return fmt.Errorf("nothing was changed: shard %s would need %s, but its maxmemory is %s; raise that, or move fewer slots to it with move-slots",
-				Name(s.Shard), terminal.FormatBytes(used+more), terminal.FormatBytes(s.MaxMemory))
+				Name(s.Shard), terminal.FormatBytes(bytes), terminal.FormatBytes(s.MaxMemory))
 		}
 	}
 	return nil

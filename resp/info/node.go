@@ -31,6 +31,10 @@ type Node struct {
 	DiskLow       bool
 	// LogTimeAheadMillis is how far log time is ahead of a majority's clocks. It is negative if log time is behind.
 	LogTimeMillis, LogTimeAheadMillis int64
+	// SnapshotBytes and LogBytes are the sizes of the snapshots and of the log on disk.
+	SnapshotBytes, LogBytes int64
+	// TLSPort is 0 unless the node has a TLS port beside that of RespAddr.
+	TLSPort int
 	// Certificates are for INFO tls, the earliest to expire first.
 	Certificates []Certificate
 	// The rest is for INFO raft. Diverged lists the nodes that diverged in the consistency check at ComparedIndex.

@@ -20,8 +20,8 @@ type Saves struct {
 	Failed, RDB, AOF, AOFScheduled bool
 }
 
-// Persistence writes INFO persistence. It reports snapshots as RDB saves and log entries as changes. The Raft log is
-// not an AOF, so aof_enabled is 0.
+// Persistence writes INFO persistence. It reports snapshots as RDB saves and log entries as changes. Dashboards take
+// aof_enabled for durability, so the Raft log stands for the AOF unless it is in memory.
 func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	status := "ok"
 	if n.State == StateFailed || n.DiskLow {
@@ -46,7 +46,9 @@ func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	t.Field("rdb_last_bgsave_time_sec", took)
 	t.Field("rdb_current_bgsave_time_sec", -1)
 	t.Field("rdb_saves", n.Snapshots)
-	t.zeros("rdb_last_cow_size", "aof_enabled")
+	t.zeros("rdb_last_cow_size")
+	durable := n.LogSync != "memory"
+	t.flag("aof_enabled", durable)
 	t.flag("aof_rewrite_in_progress", s.AOF)
 	t.flag("aof_rewrite_scheduled", s.AOFScheduled)
 	t.Field("aof_last_rewrite_time_sec", -1)
@@ -56,6 +58,12 @@ func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	t.Field("aof_last_write_status", status)
 	t.Field("raft_log_sync", n.LogSync) // the policy in effect, which may differ from appendfsync
 	t.zeros("aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size")
+	if durable {
+		t.Field("aof_current_size", n.SnapshotBytes+n.LogBytes)
+		t.Field("aof_base_size", n.SnapshotBytes)
+		t.flag("aof_pending_rewrite", s.AOFScheduled)
+		t.zeros("aof_buffer_length", "aof_pending_bio_fsync", "aof_delayed_fsync")
+	}
 }
 
 // Stats writes INFO stats. replIn counts the bytes received from import sources.

@@ -53,6 +53,7 @@ func viewOf(p *slots.ShardInfo) *View {
 			continue // It has not announced its address yet.
 		}
 		n := Node{ID: m.ID, Name: m.Name, Master: m.Leader, Voter: m.Voter, Witness: m.Witness, Up: m.Online, Offset: m.Offset}
+		n.TLSPort = m.TLSPort
 		n.SetAddrs(m.RespAddr, m.RaftAddr)
 		if t.Nodes = append(t.Nodes, n); n.Master {
 			t.Master, t.HasLeader = &t.Nodes[len(t.Nodes)-1], !p.Unreachable
@@ -60,6 +61,17 @@ func viewOf(p *slots.ShardInfo) *View {
 		}
 	}
 	return t
+}
+
+// UseTLSPorts replaces the port of each node that has a TLS port beside it.
+func (c Cluster) UseTLSPorts() {
+	for _, s := range c {
+		for i := range s.Nodes {
+			if n := &s.Nodes[i]; n.TLSPort != 0 {
+				n.Port = n.TLSPort
+			}
+		}
+	}
 }
 
 // Find returns the node with that id and its shard, or nils.

@@ -102,9 +102,12 @@ func (s *Shard) write(w *wire.Writer) {
 		case !n.Master && n.Offset == 0:
 			health = "loading"
 		}
-		w.Map(7)
+		w.Map(7 + min(n.TLSPort, 1))
 		w.StringField("id", n.ID)
 		w.IntField("port", n.Port)
+		if n.TLSPort != 0 {
+			w.IntField("tls-port", n.TLSPort)
+		}
 		w.StringField("ip", n.Host)
 		w.StringField("endpoint", n.Host)
 		w.StringField("role", role)

@@ -15,6 +15,7 @@ type Node struct {
 	Name    string // the setting node-id
 	Host    string
 	Port    int
+	TLSPort int // 0 unless the node has a TLS port beside Port
 	BusPort int // the peer port
 
 	Myself, Master, Voter bool

@@ -38,6 +38,8 @@ type Writer struct {
 	spare   []byte // scratch space of FillDeferred
 	// Receivers returns the reply to PUBLISH. If it is nil, the reply is 0.
 	Receivers func() int
+	// Redirect, if not nil, translates the address in a MOVED or REDIRECT error.
+	Redirect func(addr string) string
 	// Replied, if not nil, is set when a call ends. Unlike the rest it may be read by another goroutine.
 	Replied *atomic.Bool
 	unused  decay

@@ -39,7 +39,12 @@ func (w *Writer) Simple(s string) { w.line('+', s) }
 
 // Error writes an error of a code and a text, "ERR syntax error". CR and LF are replaced by spaces.
 func (w *Writer) Error(text string) {
-	w.errs = append(w.errs, ErrorCode(text))
+	code := ErrorCode(text)
+	if w.Redirect != nil && (code == "MOVED" || code == "REDIRECT") {
+		at := strings.LastIndexByte(text, ' ') + 1
+		text = text[:at] + w.Redirect(text[at:])
+	}
+	w.errs = append(w.errs, code)
 	w.line('-', text)
 }
 

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"cmp"
+	"net"
+	"strconv"
+)
+
+// announcedHost returns the host that a setting gives for clients, or "".
+func (s *server) announcedHost() string {
+	name := ""
+	if s.cfg.String("cluster-preferred-endpoint-type") == "hostname" {
+		name = s.cfg.String("cluster-announce-hostname")
+	}
+	return cmp.Or(s.cfg.String("replica-announce-ip"), name, s.cfg.String("cluster-announce-ip"))
+}
+
+// announcedPort returns the port of respAddr: the plain one, unless it is closed.
+func (s *server) announcedPort() int64 {
+	port := s.cfg.Int
+	if port("port") == 0 {
+		return cmp.Or(port("replica-announce-port"), port("cluster-announce-tls-port"), port("cluster-announce-port"), port("tls-port"))
+	}
+	return cmp.Or(port("replica-announce-port"), port("cluster-announce-port"), port("port"))
+}
+
+// announcedTLSPort returns the port for TLS clients if the node has two, and otherwise 0. If the plain port is
+// advertised under another number, only a setting can tell what has become of the other.
+func (s *server) announcedTLSPort() int {
+	plain, secure := s.cfg.Int("port"), s.cfg.Int("tls-port")
+	if plain == 0 || secure == 0 {
+		return 0
+	}
+	if _, advertised, _ := net.SplitHostPort(s.respAddr()); advertised != strconv.FormatInt(plain, 10) {
+		secure = 0
+	}
+	return int(cmp.Or(s.cfg.Int("cluster-announce-tls-port"), secure))
+}

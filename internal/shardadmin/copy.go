@@ -1,0 +1,126 @@
+package shardadmin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/client"
+)
+
+// profiles reads the profiles of the leaders of some shards.
+func (o *Operation) profiles(ctx context.Context, ids []string) (all map[string]*profile, st *slots.Status, err error) {
+	all = map[string]*profile{}
+	st, err = o.awaitStatus(ctx, func(st *slots.Status) error {
+		for _, id := range ids {
+			if all[id] != nil {
+				continue
+			}
+			s, err := ledShard(st, id)
+			if err == nil {
+				all[id], err = readProfile(ctx, o.ForShard(s))
+			}
+			if err != nil {
+				return fmt.Errorf("shard %s: %w", Name(id), err)
+			}
+		}
+		return nil
+	})
+	return all, st, err
+}
+
+// lacks names the users and function libraries of want that p does not have in the same form.
+func (p *profile) lacks(want *profile) (all []string) {
+	for _, name := range differing(p.users, want.users) {
+		all = append(all, fmt.Sprintf("user %q", name))
+	}
+	for _, name := range differing(p.libraries, want.libraries) {
+		all = append(all, fmt.Sprintf("function library %q", name))
+	}
+	return all
+}
+
+// checkNothingStays refuses to send clients to a shard that lacks users or functions that they have now. It does not
+// copy them, because the target may be the one that is up to date, as after a DELUSER that missed the source.
+func (o *Operation) checkNothingStays(ctx context.Context, moves []Move) error {
+	if o.IgnoreDifferences {
+		return nil
+	}
+	var ids []string
+	for _, m := range moves {
+		ids = append(ids, m.Source, m.Target)
+	}
+	profiles, _, err := o.profiles(ctx, ids)
+	if client.IsUnavailable(err) { // This user may not read them, or the commands are renamed.
+		o.printf("Warning: users and functions were not compared: %v.", err)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, m := range moves {
+		if missing := profiles[m.Target].lacks(profiles[m.Source]); len(missing) > 0 {
+			return fmt.Errorf(`nothing was changed: shard %s has what is missing or different on shard %s: %s; `+
+				`"redoubt cluster copy-users-and-functions %[1]s" copies it to all shards, and --ignore-differences goes on without`,
+				Name(m.Source), Name(m.Target), strings.Join(missing, ", "))
+		}
+	}
+	return nil
+}
+
+// CopyUsersAndFunctions gives all other shards the users and function libraries of one. Additional ones stay.
+func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (string, error) {
+	st, source, err := o.find(ctx, from)
+	if err != nil {
+		return "", err
+	}
+	var ids []string
+	for i := range st.Shards {
+		ids = append(ids, st.Shards[i].Shard)
+	}
+	profiles, _, err := o.profiles(ctx, ids)
+	if err != nil {
+		return "", err
+	}
+	want := profiles[source.Shard]
+	for _, id := range ids {
+		if missing := profiles[id].lacks(want); len(missing) > 0 {
+			if err := profiles[id].checkFits(want); err != nil {
+				return "", fmt.Errorf("shard %s: %w", Name(id), err)
+			}
+			o.Plan.Shards = append(o.Plan.Shards, id)
+			o.printf("Shard %s gets %s.", Name(id), strings.Join(missing, ", "))
+		}
+	}
+	if len(o.Plan.Shards) == 0 {
+		return "Nothing to copy.", nil
+	}
+	if err := o.confirm("yes"); err != nil {
+		return "", err
+	}
+	for _, id := range o.Plan.Shards {
+		_, err := o.awaitStatus(ctx, func(st *slots.Status) error {
+			s, err := ledShard(st, id)
+			if err != nil {
+				return err
+			}
+			return profiles[id].copyTo(ctx, o.ForShard(s), want)
+		})
+		if err != nil {
+			return "", fmt.Errorf("shard %s: %w", Name(id), err)
+		}
+	}
+	return fmt.Sprintf("All shards have the users and functions of shard %s.", Name(source.Shard)), nil
+}
+
+// copyTo gives the leader at a.Addr, whose profile is p, the users and functions of want. It may be repeated.
+func (p *profile) copyTo(ctx context.Context, a *client.Admin, want *profile) error {
+	for _, words := range p.copyCommands(want, cmp.Or(a.Options.User, acl.DefaultName)) {
+		if _, err := a.Do(ctx, a.Addr, words...); err != nil {
+			return fmt.Errorf("%s: %w", strings.Join(words[:3], " "), err)
+		}
+	}
+	return nil
+}
