@@ -43,6 +43,7 @@ process list, set ` + client.PasswordEnv + ` or ` + redisPasswordEnv + ` instead
 	connectionFlags(a, cmd.PersistentFlags())
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
+	cmd.AddCommand(retryEntryCommand(a), voidEntryCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

@@ -83,6 +83,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.Standby {
 		s += ",standby"
 	}
+	if m.Parked != nil {
+		s += ",PARKED"
+	}
 	if m.DiskLow {
 		s += ",disk full"
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 )
 
@@ -16,6 +17,14 @@ func (s storageAdapter) ClusterID() string { return s.Identity().ClusterID }
 
 // Stable returns a stable store that never returns a write error to raft.
 func (s storageAdapter) Stable() raft.StableStore { return failStopStore{s.Dir.Stable()} }
+
+// ApplyProgress returns the word in which the node notes the entry that it applies, or nil.
+func (s storageAdapter) ApplyProgress() cluster.ApplyProgress {
+	if p := s.ApplyMark(); p != nil {
+		return p
+	}
+	return nil
+}
 
 // LogBytes returns the log's size on disk, or 0 if unknown.
 func (s storageAdapter) LogBytes() int64 {
