@@ -53,7 +53,8 @@ func largeMachine(t *testing.T) *Machine {
 	long := strings.Repeat("x", 2<<20)
 	calls = append(calls, []string{"HSET", "wide", "f", long}, []string{"RPUSH", "tall", long},
 		[]string{"SCRIPT", "LOAD", keysScript}, []string{"FUNCTION", "LOAD",
-			"#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, callback=function() " + keysScript + " end}"})
+			"#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, " +
+				"callback=function() " + keysScript + " end}"})
 	applyNext(t, m, entryOf(testTime, 0, calls...))
 	return m
 }
@@ -100,7 +101,8 @@ func callsOf(lines ...string) (calls []command.Call) {
 }
 
 func supervised(copies command.CopyLimiter) command.ReadOptions {
-	return command.ReadOptions{Copies: copies, Scripts: &command.ScriptReads{ShouldContinue: func(bool) bool { return true }}}
+	scripts := &command.ScriptReads{ShouldContinue: func(bool) bool { return true }}
+	return command.ReadOptions{Copies: copies, Scripts: scripts}
 }
 
 func viewAll(m *Machine, calls []command.Call, o command.ReadOptions) (replies []respclient.Value, ok bool) {
@@ -154,7 +156,8 @@ func TestLongReadsHoldUpNoWriteAndSeeNone(t *testing.T) {
 			if got, ok := viewAll(m, calls, o); !ok || !slices.EqualFunc(got, want, equalValues) {
 				t.Errorf("valid: %v; the replies differ from those under the lock", ok)
 			}
-			if _, ok := viewAll(m, calls, supervised(&limiter{allow: func(command.LongRead) bool { return false }})); ok {
+			never := &limiter{allow: func(command.LongRead) bool { return false }}
+			if _, ok := viewAll(m, calls, supervised(never)); ok {
 				t.Error("the read was served although it was refused a copy")
 			}
 		})
@@ -180,8 +183,9 @@ func TestShortReadsOfLargeValuesNeedNoCopy(t *testing.T) {
 	m := largeMachine(t)
 	for _, line := range []string{
 		"SCAN 0", "DBSIZE", "RANDOMKEY", "LRANGE list 0 99", "LPOS list 5", "ZRANGE zset 0 99", "HSCAN hash 0",
-		"ZRANGEBYSCORE zset 0 +inf LIMIT 0 10", "SINTER set few", "SDIFF few set", "ZINTER 2 zset few", "SRANDMEMBER set 5",
-		"XRANGE stream - + COUNT 10", "XPENDING stream g0 - + 10", "GEOSEARCH geo FROMLONLAT 1 2 BYRADIUS 1 m",
+		"ZRANGEBYSCORE zset 0 +inf LIMIT 0 10", "SINTER set few", "SDIFF few set", "ZINTER 2 zset few",
+		"SRANDMEMBER set 5", "XRANGE stream - + COUNT 10", "XPENDING stream g0 - + 10",
+		"GEOSEARCH geo FROMLONLAT 1 2 BYRADIUS 1 m",
 		"BITCOUNT blob 0 99", "GETRANGE blob 0 99", "EVAL return(redis.call('sinter','set','few')) 0",
 	} {
 		var l limiter
@@ -218,8 +222,10 @@ func TestCopyIsDescribedToTheLimiter(t *testing.T) {
 		{callsOf("SMEMBERS set"), []command.LongRead{{Bytes: set}}},
 		{callsOf("SMEMBERS set", "DBSIZE"), []command.LongRead{{Bytes: all}}},
 		{callsOf("SRANDMEMBER set -150000"), []command.LongRead{{Large: true, Bytes: set}}},
-		{callsOf("SMEMBERS set", "SRANDMEMBER set -150000"), []command.LongRead{{Bytes: 2 * set}, {Large: true, Bytes: 2 * set}}},
-		{[]command.Call{callOf("EVAL", "while true do end", "0")}, []command.LongRead{{Bytes: all}, {Large: true, Bytes: all}}},
+		{callsOf("SMEMBERS set", "SRANDMEMBER set -150000"),
+			[]command.LongRead{{Bytes: 2 * set}, {Large: true, Bytes: 2 * set}}},
+		{[]command.Call{callOf("EVAL", "while true do end", "0")},
+			[]command.LongRead{{Bytes: all}, {Large: true, Bytes: all}}},
 	} {
 		l := limiter{allow: func(read command.LongRead) bool { return !read.Large }}
 		if viewAll(m, tt.calls, supervised(&l)); !slices.Equal(l.asked, tt.want) {

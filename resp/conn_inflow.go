@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Clients that write faster than the cluster commits are slowed down: docs/adr/0001-group-commit.md.
@@ -17,6 +18,8 @@ const (
 	// windowDivisor divides proposal-queue-bytes to get the largest window, because followers fill the leader's queue
 	// too.
 	windowDivisor = 8
+	// optionArgsMax is how many arguments may follow a large one in a command that is not expected to grow further.
+	optionArgsMax = 8
 	// idleBodyBytes is the largest proposal buffer that an idle client keeps while memory is tight.
 	idleBodyBytes = 4 << 10
 )
@@ -33,17 +36,17 @@ func (s *Server) newInflow() *inflow.Control {
 type inputThrottle struct{ c *conn }
 
 // Admit holds back only what may become a write.
-func (t inputThrottle) Admit(name []byte, occupied, announced int64) bool {
+func (t inputThrottle) Admit(p wire.Partial) bool {
 	c := t.c
 	writes := func(spec *command.Spec) bool { return spec != nil && spec.Is(command.Write|command.MayReplicate) }
-	args := [][]byte{name}
+	args := [][]byte{p.Name}
 	if c.srv.renames != nil {
 		c.srv.renames.Apply(args)
 	}
 	if !writes(c.srv.table.Lookup(args)) && (len(c.queue) == 0 || !writes(c.queue[len(c.queue)-1].spec)) {
 		return true
 	}
-	return c.inflow.Receive(occupied, announced)
+	return c.inflow.Receive(p.Occupied, p.Announced, c.inMulti || p.ArgsLeft > optionArgsMax)
 }
 
 func (t inputThrottle) Tight() bool {

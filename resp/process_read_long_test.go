@@ -24,7 +24,8 @@ func TestLongReadsBetweenWritesSeeTheirPlaceInThePipeline(t *testing.T) {
 		c := s.Dial(t)
 		expect(t, c, "3000000", "SETRANGE", "blob", "2999999", "x")
 		before := s.Backend.Entries()
-		sendRaw(t, c, encode("RPUSH list 2", "LRANGE list 0 -1", "RPUSH list 3", "LLEN list", "LRANGE list 0 -1", "DEL list"))
+		sendRaw(t, c, encode("RPUSH list 2", "LRANGE list 0 -1", "RPUSH list 3", "LLEN list",
+			"LRANGE list 0 -1", "DEL list"))
 		for i, want := range []int{1, 1, 2, 2, 2} {
 			if v := receive(t, c); max(int(v.Int), len(v.Elems)) != longListLen+want {
 				t.Errorf("reply %d: %d, %d elements", i, v.Int, len(v.Elems))
@@ -47,7 +48,9 @@ func TestSortWithoutStoreIsARead(t *testing.T) {
 	expect(t, c, "1", "GEOADD", "g", "1", "1", "m")
 	script := text(t, c, "SCRIPT", "LOAD", "return redis.call('sort', 'l')")
 	before := s.Backend.Entries()
-	for _, line := range []string{"SORT l", "GEORADIUS g 1 1 5 km", "GEORADIUSBYMEMBER g m 5 km", "EVALSHA " + script + " 0"} {
+	for _, line := range []string{
+		"SORT l", "GEORADIUS g 1 1 5 km", "GEORADIUSBYMEMBER g m 5 km", "EVALSHA " + script + " 0",
+	} {
 		if got := elems(t, c, strings.Fields(line)...); len(got) == 0 || s.Backend.Entries() != before {
 			t.Errorf("%s: %v, with %d entries", line, got, s.Backend.Entries()-before)
 		}
@@ -61,11 +64,12 @@ func TestSortWithoutStoreIsARead(t *testing.T) {
 func TestLongReadsTakeTurns(t *testing.T) {
 	s := resptest.Start(t)
 	pushLongList(t, s)
+	const script = "local n = 0 for i = 1, 3e6 do n = n + 1 end return #redis.call('lrange', 'list', 0, -1)"
 	var all sync.WaitGroup
 	for range 12 {
 		c := s.Dial(t)
 		all.Go(func() {
-			v, err := c.Do("EVAL_RO", "local n = 0 for i = 1, 3e6 do n = n + 1 end return #redis.call('lrange', 'list', 0, -1)", "0")
+			v, err := c.Do("EVAL_RO", script, "0")
 			if err != nil || v.Int != longListLen {
 				t.Errorf("%v, %v", v, err)
 			}

@@ -5,12 +5,21 @@ import "errors"
 // Throttle lets a server bound the memory of many Readers together. It is not asked about small commands, nor before
 // the client has authenticated.
 type Throttle interface {
-	// Admit reports whether more of a large command or transaction may be read. name is that of the current command,
-	// or nil if it has not arrived. The Reader will then occupy the given bytes, including those of SetQueued, and
-	// announced is what it is known to need before the command is complete.
-	Admit(name []byte, occupied, announced int64) bool
+	// Admit reports whether more of a large command or transaction may be read.
+	Admit(Partial) bool
 	// Tight reports that memory is scarce. The Reader then keeps no spare room, and reads little ahead.
 	Tight() bool
+}
+
+// Partial describes a command that has not arrived completely.
+type Partial struct {
+	// Name is nil if it has not arrived either.
+	Name []byte
+	// ArgsLeft counts the arguments that are incomplete or missing.
+	ArgsLeft int
+	// Occupied is the size that the Reader's buffer is about to have, and Announced what the command is known to need.
+	// Both include the bytes of SetQueued.
+	Occupied, Announced int64
 }
 
 // ErrThrottled is returned by Next if the Throttle has not admitted a read. Next may be called again.
@@ -32,7 +41,7 @@ func (r *Reader) admit(pending, size int) (end int, err error) {
 		end = min(size, max(known+readAheadBytes, activeBufferBytes))
 	}
 	large := r.queued+int64(known) > readAheadBytes
-	if large && !r.throttle.Admit(r.name(), r.queued+int64(size), r.queued+int64(known)) {
+	if large && !r.throttle.Admit(Partial{r.name(), r.remaining, r.queued + int64(size), r.queued + int64(known)}) {
 		if cap(r.buf) > max(2*pending, activeBufferBytes) { // It is left over from an earlier command.
 			r.makeRoom(pending, max(2*pending, idleBufferBytes))
 		}
@@ -56,7 +65,8 @@ func (r *Reader) Idle() (empty bool) {
 	if r.ready || r.Pending() > 0 {
 		return false
 	}
-	if have := cap(r.buf); have > reuseBufferBytes || have > activeBufferBytes && r.throttle != nil && r.throttle.Tight() {
+	have := cap(r.buf)
+	if have > reuseBufferBytes || have > activeBufferBytes && r.throttle != nil && r.throttle.Tight() {
 		r.full = false
 		r.makeRoom(0, idleBufferBytes)
 	}

@@ -29,6 +29,7 @@ const (
 // Config sizes a Control.
 type Config struct {
 	// InputBytes returns the limit for the large writes that have been read, wholly or in part, and not been answered.
+	// Those of unknown size get half as much again.
 	InputBytes func() int64
 	// WindowBytesMax limits the window. Small proposals bypass it while they add up to less than the same amount.
 	WindowBytesMax int64
@@ -38,9 +39,11 @@ type Config struct {
 
 // Control holds the limits that all clients share. Any goroutine may use it.
 type Control struct {
-	cfg           Config
-	input, window *quota.Pool
-	small         atomic.Int64 // bytes of the proposals that have bypassed the window
+	cfg Config
+	// Writes of unknown size, such as transactions, have a pool of their own. Many of them can fill it with their
+	// beginnings, and then nobody else gets in until those have been completed one by one.
+	sized, unsized, window *quota.Pool
+	small                  atomic.Int64 // bytes of the proposals that have bypassed the window
 
 	mu          sync.Mutex
 	windowBytes int64
@@ -49,11 +52,14 @@ type Control struct {
 // New returns a Control.
 func New(cfg Config) *Control {
 	window := min(2*windowBytesMin, cfg.WindowBytesMax)
-	return &Control{cfg: cfg, input: quota.NewPool(0), window: quota.NewPool(window), windowBytes: window}
+	return &Control{
+		cfg: cfg, sized: quota.NewPool(0), unsized: quota.NewPool(0),
+		window: quota.NewPool(window), windowBytes: window,
+	}
 }
 
 // Waiting returns how many clients are held back.
-func (f *Control) Waiting() int { return f.input.Waiting() + f.window.Waiting() }
+func (f *Control) Waiting() int { return f.sized.Waiting() + f.unsized.Waiting() + f.window.Waiting() }
 
 // adapt moves the window towards what commits in the time aimed at, given one proposal's size and duration.
 func (f *Control) adapt(bytes int64, took time.Duration, applied bool) {
@@ -79,8 +85,10 @@ func (f *Control) NewClient() Client { return Client{control: f} }
 
 // Client is one connection's part in a Control. It belongs to the connection's owner.
 type Client struct {
-	control       *Control
-	input, window quota.Share
+	control *Control
+	// sized, unsized and window are its shares of the Control's pools. isUnsized selects one of the first two.
+	sized, unsized, window quota.Share
+	isUnsized              bool
 	// wanted and occupied are the arguments of the last call of Receive.
 	wanted, occupied int64
 	// slow is set once the client has run out of patience with its current write.
@@ -90,37 +98,57 @@ type Client struct {
 	since    time.Time
 }
 
+// input returns the pool and the share of the current large write.
+func (c *Client) input() (*quota.Pool, *quota.Share) {
+	if c.isUnsized {
+		return c.control.unsized, &c.unsized
+	}
+	return c.control.sized, &c.sized
+}
+
 // Receive reports whether more of a large write may be read now. It will occupy the given bytes after this read, and
-// is announced to grow to the second number. If not, call AwaitInput.
-func (c *Client) Receive(occupied, announced int64) bool {
-	pool := c.control.input
-	pool.SetLimit(c.control.cfg.InputBytes())
-	c.slow = c.slow || pool.Lapsed(&c.input)
+// is announced to grow to the second number, or further if unsized is set. If not, call AwaitInput.
+func (c *Client) Receive(occupied, announced int64, unsized bool) bool {
+	if !c.sized.Held() && !c.unsized.Held() {
+		c.isUnsized = unsized
+	}
+	pool, share := c.input()
+	limit := c.control.cfg.InputBytes()
+	if c.isUnsized {
+		limit /= 2
+	}
+	pool.SetLimit(limit)
+	c.slow = c.slow || pool.Lapsed(share)
 	if c.wanted, c.occupied = max(occupied, announced), occupied; c.slow {
 		c.wanted = occupied
 	}
-	if !pool.TryTake(&c.input, c.wanted) {
+	if !pool.TryTake(share, c.wanted) {
 		return false
 	}
-	pool.Lapse(&c.input, patience, occupied)
+	pool.Lapse(share, patience, occupied)
 	return true
 }
 
 // AwaitInput waits until the last call of Receive would succeed. It returns false if cancel is closed first.
 func (c *Client) AwaitInput(cancel <-chan struct{}) bool {
-	if !c.control.input.Take(&c.input, c.wanted, cancel) {
+	pool, share := c.input()
+	if !pool.Take(share, c.wanted, cancel) {
 		return false
 	}
-	c.control.input.Lapse(&c.input, patience, c.occupied)
+	pool.Lapse(share, patience, c.occupied)
 	return true
 }
 
 // Received says that the client's write is complete, and that what it waits for now is not the client.
-func (c *Client) Received() { c.control.input.KeepActive(&c.input) }
+func (c *Client) Received() {
+	pool, share := c.input()
+	pool.KeepActive(share)
+}
 
 // EndInput says that the client occupies no memory for a large write any more. It is cheap if it did not.
 func (c *Client) EndInput() {
-	c.control.input.Release(&c.input)
+	pool, share := c.input()
+	pool.Release(share)
 	c.slow = false
 }
 

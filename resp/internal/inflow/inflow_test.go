@@ -68,11 +68,24 @@ func TestClientThatOnlyAnnouncesKeepsNobodyOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newControl()
 		stalled, other := f.NewClient(), f.NewClient()
-		if !stalled.Receive(1000, 500*megabyte) || other.Receive(1000, megabyte) {
+		if !stalled.Receive(1000, 500*megabyte, false) || other.Receive(1000, megabyte, false) {
 			t.Fatal("the first client should have all the memory")
 		}
-		if !other.AwaitInput(nil) || !stalled.Receive(2000, 500*megabyte) || !new(f.NewClient()).Receive(1000, megabyte) {
+		if !other.AwaitInput(nil) || !stalled.Receive(2000, 500*megabyte, false) ||
+			!new(f.NewClient()).Receive(1000, megabyte, false) {
 			t.Error("a slow client still counts with what it has announced")
+		}
+	})
+}
+
+func TestTransactionsDoNotKeepPlainWritesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, admitted := newControl(), 0
+		for new(f.NewClient()).Receive(megabyte, megabyte, true) {
+			admitted++
+		}
+		if admitted != 2 || !new(f.NewClient()).Receive(megabyte, 4*megabyte, false) {
+			t.Errorf("%d transactions were admitted, and a plain write has to wait", admitted)
 		}
 	})
 }

@@ -4,7 +4,8 @@
 // fair queueing, as if all of them progressed at the same rate, so a small request passes large ones without starving
 // them. A holder that needs more goes first, because it cannot give back what it has until it is served.
 //
-// A Pool may be used by any goroutine. A Share belongs to one goroutine at a time, and to one Pool.
+// A Pool may be used by any goroutine. A Share belongs to one goroutine at a time. Once Lapse has been
+// called for it, it must stay with that Pool.
 package quota
 
 import (
