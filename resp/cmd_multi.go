@@ -62,7 +62,7 @@ func watch(c *conn, args [][]byte) {
 	}
 	keys, size := c.unwatched(args[1:])
 	if c.watchBytes+size > int64(c.srv.entryBytesMax) { // EXEC's entry carries them
-		c.w.Error(c.tooLarge(int(c.watchBytes + size)))
+		c.w.Error(c.srv.exceedsEntry(int(c.watchBytes + size)))
 		return
 	}
 	if c.watched == nil {
@@ -109,8 +109,8 @@ func (c *conn) enqueue(spec *command.Spec, args [][]byte) {
 	mark := c.w.Len()
 	if !c.dirty {
 		size := int64(queuedBytes(spec, args))
-		if total := unitOverheadBytes + c.watchBytes + c.queueEntry + size; total > int64(c.srv.entryBytesMax) {
-			c.rejectCommand(spec, c.tooLarge(int(total)))
+		if text := c.srv.checkSize(spec, int(unitOverheadBytes+c.watchBytes+c.queueEntry+size)); text != "" {
+			c.rejectCommand(spec, text)
 			return
 		}
 		c.queueCall(spec, args, size)

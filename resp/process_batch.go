@@ -20,8 +20,8 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 		return
 	}
 	size := callBytes(args)
-	if size > c.srv.entryBytesMax {
-		c.rejectCommand(spec, c.tooLarge(size))
+	if text := c.srv.checkSize(spec, size); text != "" {
+		c.rejectCommand(spec, text)
 		return
 	}
 	if !c.fitsInBatch(size) {
@@ -77,8 +77,21 @@ func callBytes(args [][]byte) int {
 	return n
 }
 
-func (c *conn) tooLarge(size int) string {
-	return fmt.Sprintf("ERR the command or transaction takes %d bytes, more than the %d that one log entry may hold (raft-max-entry-bytes)", size, c.srv.entryBytesMax)
+// checkSize returns the error for a write that is too large, or "". spec is its command, or the latest of a transaction.
+func (s *Server) checkSize(spec *command.Spec, size int) string {
+	switch {
+	case size <= s.entryBytesMax:
+		return ""
+	case s.writeBytesMax == s.entryBytesMax || spec.Name == "publish" && s.backend.Slots() != nil:
+		return s.exceedsEntry(size) // Other shards get a message in one entry.
+	case size > s.writeBytesMax:
+		return fmt.Sprintf("ERR the command or transaction takes %d bytes, more than the limit of %d", size, s.writeBytesMax)
+	}
+	return ""
+}
+
+func (s *Server) exceedsEntry(size int) string {
+	return fmt.Sprintf("ERR the command or transaction takes %d bytes, more than the %d that one log entry may hold (raft-max-entry-bytes)", size, s.entryBytesMax)
 }
 
 // batchRead adds a read to the current batch.
@@ -201,6 +214,9 @@ func (c *conn) dropReplies(mark int) {
 func outcomeText(o command.Outcome, err error) string {
 	if o == command.Unknown {
 		return fmt.Sprintf("UNKNOWN the write may or may not have been applied: %v", err)
+	}
+	if rejection, ok := errors.AsType[command.Rejection](err); ok {
+		return string(rejection)
 	}
 	switch {
 	case errors.Is(err, command.ErrNotLeader):

@@ -37,7 +37,7 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 		return
 	}
 	if size := callBytes(args); size > c.srv.entryBytesMax {
-		c.rejectCommand(spec, c.tooLarge(size))
+		c.rejectCommand(spec, c.srv.exceedsEntry(size))
 		return
 	}
 	c.awaitBlockedWrite(c.beginBlockedWrite(spec, args))

@@ -190,8 +190,8 @@ var errKilled = errors.New("the client was killed")
 func (c *conn) proposeScript(call *command.Call) {
 	tried := c.pending[0] // The script ran alone, and monitors may have seen it.
 	c.clearPending()
-	if size := callBytes(call.Args); size > c.srv.entryBytesMax {
-		c.rejectCommand(call.Spec, c.tooLarge(size))
+	if text := c.srv.checkSize(call.Spec, callBytes(call.Args)); text != "" {
+		c.rejectCommand(call.Spec, text)
 		return
 	}
 	if !c.srv.pauses.WaitWrites(c.ctx) {

@@ -39,8 +39,9 @@ type Options struct {
 	Backend Backend
 	// Table must come from BuildTable.
 	Table *command.Table
-	// EntryBytesMax is the most bytes that one log entry, and so one command or transaction, may take.
-	EntryBytesMax int
+	// EntryBytesMax is the most bytes that one log entry may take. WriteBytesMax, if higher, is the limit of a command or
+	// transaction, which the backend then spreads over several entries.
+	EntryBytesMax, WriteBytesMax int
 	// MemoryLimit is the memory that the process may use, in bytes. It bounds replies. Default the machine's memory.
 	MemoryLimit int64
 	// Users come from auth.ConfiguredUsers and may be nil. They seed a cluster that has no users yet.
@@ -62,6 +63,7 @@ type Server struct {
 	backend       Backend
 	table         *command.Table
 	entryBytesMax int
+	writeBytesMax int
 	tls           *tls.Config
 	log           *slog.Logger
 	now           func() time.Time
@@ -142,7 +144,8 @@ type liveSettings struct {
 // NewServer returns a server that does not listen yet.
 func NewServer(o Options) *Server {
 	s := &Server{
-		cfg: o.Config, backend: o.Backend, table: o.Table, entryBytesMax: o.EntryBytesMax, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
+		entryBytesMax: o.EntryBytesMax, writeBytesMax: max(o.EntryBytesMax, o.WriteBytesMax),
+		cfg: o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
 		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), runID: replication.NewID(), clientMemoryDefault: defaultClientMemory(),
 	}
 	s.replyQuota = s.newReplyQuota(o.MemoryLimit)

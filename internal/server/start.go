@@ -184,7 +184,8 @@ func (s *server) startNode(l *logs) error {
 	backend := &backend{s: s}
 	s.resp = resp.NewServer(resp.Options{
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
-		Users: users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
+		WriteBytesMax: fsm.WriteBytesMax,
+		Users:         users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()),
 	})
 	if err := s.resp.Listen(); err != nil {
