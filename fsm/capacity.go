@@ -33,8 +33,8 @@ type ScratchFile = spool.File
 func (m *Machine) SetResources(r Resources) { m.resources = r }
 
 const (
-	// Data may take capacityPercent of a memory limit, less overheadBytes for the log's tail, the messages in flight and
-	// the runtime. The rest is for garbage and for the kernel.
+	// Data may take capacityPercent of a memory limit, less overheadBytes for the log's tail, the messages in flight
+	// and the runtime. The rest is for garbage and for the kernel.
 	capacityPercent = 85
 	overheadBytes   = 80 << 20
 	// peakPercent of the limit may be data for a moment. It covers two datasets of the 40 % that the docs advise.

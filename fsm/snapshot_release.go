@@ -96,7 +96,8 @@ func (l *liveSnapshots) release() {
 	*l = nil
 }
 
-// shareKeys registers the databases of a new snapshot. One that is taken while the machine is loading has no valid keys.
+// shareKeys registers the databases of a new snapshot. One that is taken while the machine is loading has no valid
+// keys.
 func (m *Machine) shareKeys(dbs []*store.Keyspace) *snapshotKeys {
 	k := &snapshotKeys{dbs: dbs}
 	if m.Loading() {

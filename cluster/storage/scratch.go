@@ -12,8 +12,8 @@ type ScratchFile = interface {
 	io.WriterAt
 }
 
-// Scratch creates a file without a name in the directory. Its space is freed when it is garbage collected or the process
-// ends. It is never synced, and its errors do not fail the directory.
+// Scratch creates a file without a name in the directory. Its space is freed when it is garbage collected or the
+// process ends. It is never synced, and its errors do not fail the directory.
 func (d *Dir) Scratch() (ScratchFile, error) {
 	f, err := os.CreateTemp(d.opts.Path, "scratch-*"+tmpSuffix) // Open removes it after a crash at this point.
 	if err != nil {

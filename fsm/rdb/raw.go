@@ -21,8 +21,8 @@ func (in *input) record() {
 }
 
 // RawPayload returns the next value as a RESTORE payload without decoding it. The result is valid until the next call.
-// If the value exceeds limit bytes, or unpackedFactor times that when decompressed, it returns nil and consumes nothing,
-// so that the caller can iterate instead.
+// If the value exceeds limit bytes, or unpackedFactor times that when decompressed, it returns nil and consumes
+// nothing, so that the caller can iterate instead.
 func (r *Reader) RawPayload(limit int) []byte {
 	r.payload = append(r.payload[:0], byte(r.typ))
 	r.recording = recording{bytes: r.payload, from: r.at}

@@ -20,7 +20,7 @@ import (
 // halfway, and these checks refuse it before its first key instead.
 
 // room returns how much data the shards take together before they refuse writes. It is 0 if there is no such limit,
-// because a shard has no maxmemory or evicts keys, or if it is not known.
+// because a shard has neither maxmemory nor a budget, or evicts keys, or if it is not known.
 func (im *importer) room(ctx context.Context) (total int64) {
 	shards, _ := shardmap.Fetch(ctx, im.Admin) // Sending has the same failures, and retries or reports them.
 	for _, s := range shards {
@@ -35,7 +35,7 @@ func (im *importer) room(ctx context.Context) (total int64) {
 		setting, _ := strconv.ParseInt(info["maxmemory"], 10, 64)
 		budget, _ := strconv.ParseInt(info["maxmemory_budget"], 10, 64)
 		limit := min(cmp.Or(setting, budget), cmp.Or(budget, setting))
-		if limit == 0 || info["maxmemory_policy"] != "noeviction" {
+		if limit == 0 || setting > 0 && info["maxmemory_policy"] != "noeviction" {
 			return 0
 		}
 		total += limit
@@ -47,7 +47,7 @@ func checkRoom(memory, room int64) error {
 	if room == 0 || memory <= room {
 		return nil
 	}
-	return fmt.Errorf("not enough memory: the keys would take %s, but the cluster refuses writes above %s (maxmemory)",
+	return fmt.Errorf("not enough memory: the keys would take %s, but the cluster refuses writes above %s (see INFO memory)",
 		terminal.FormatBytes(memory), terminal.FormatBytes(room))
 }
 
@@ -58,7 +58,7 @@ func checkFileFits(src io.Reader, room int64) error {
 	}
 	memory, err := fsm.MeasureRDB(src, time.Now().UnixMilli(), room)
 	if errors.Is(err, rdb.ErrValueTooLarge) {
-		return fmt.Errorf("not enough memory: one value takes more than the %s above which the cluster refuses writes (maxmemory)",
+		return fmt.Errorf("not enough memory: one value takes more than the %s above which the cluster refuses writes (see INFO memory)",
 			terminal.FormatBytes(room))
 	}
 	return checkRoom(memory, room)

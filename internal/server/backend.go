@@ -132,7 +132,7 @@ func (b *backend) KeyCounters() stats.KeyCounters {
 func (b *backend) Export() (replication.Export, error) { return b.Node.Export() }
 
 func (b *backend) MemoryInfo() info.Dataset {
-	return info.Dataset{Used: b.Machine.Memory(), Empty: fsm.MemoryBase}
+	return info.Dataset{Used: b.Machine.Memory(), Empty: fsm.MemoryBase, Budget: b.Machine.Budget().Data}
 }
 
 func (b *backend) Shutdown() {
@@ -146,8 +146,8 @@ func (b *backend) ScriptStats() info.Scripts {
 	return info.Scripts(b.Machine.ScriptStats())
 }
 
-// Loading is also true during the initial sync of an import and while the data are being replaced, so that clients never
-// read a partial dataset.
+// Loading is also true during the initial sync of an import and while the data are being replaced, so that clients
+// never read a partial dataset.
 func (b *backend) Loading() bool {
 	im := b.Machine.Import()
 	return im != nil && !im.Synced || b.Machine.Loading() || b.replaying()

@@ -11,7 +11,10 @@ import (
 )
 
 // Dataset holds the bytes that count against maxmemory, and the same number for an empty dataset.
-type Dataset struct{ Used, Empty int64 }
+type Dataset struct {
+	Used, Empty int64
+	Budget      int64 // what the members' memory limits allow Used to be, or 0
+}
 
 // Scripts feeds INFO memory and FUNCTION STATS. Logged is set while a script runs inside a log entry.
 type Scripts struct {
@@ -52,6 +55,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.scripts(scripts)
 	human("maxmemory", cfg.Bytes("maxmemory"))
 	t.Field("maxmemory_policy", cfg.String("maxmemory-policy"))
+	t.Field("maxmemory_budget", m.Budget)
 	t.Field("allocator_frag_ratio", ratio(h.active, h.used))
 	t.Field("allocator_frag_bytes", h.active-h.used)
 	t.Field("allocator_rss_ratio", ratio(h.resident, h.active))

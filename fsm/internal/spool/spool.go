@@ -36,8 +36,8 @@ type part struct {
 	kept  []byte // the bytes themselves, unless they are in the file
 }
 
-// Append adds a copy of b. It calls create, which may be nil, if it has no file yet. A part that cannot be written stays
-// in memory, because the entry that carries it is committed and must be applied.
+// Append adds a copy of b. It calls create, which may be nil, if it has no file yet. A part that cannot be written
+// stays in memory, because the entry that carries it is committed and must be applied.
 func (s *Spool) Append(b []byte, create func() (File, error)) {
 	if s.file == nil && create != nil {
 		if f, err := create(); err == nil {

@@ -1,0 +1,67 @@
+package integration
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
+)
+
+// writeSparse writes values that count as 1 MiB each, and take little space in a file.
+func writeSparse(t *testing.T, c *respclient.Conn, from, to int) {
+	t.Helper()
+	for i := from; i < to; i++ {
+		mustDo(t, c, "SETRANGE", "sparse"+strconv.Itoa(i), "1048575", "x")
+	}
+}
+
+// TestBulkDataWithinMemoryLimit runs restores and imports against a node with a limit of 100 MiB, half of which data
+// may take.
+func TestBulkDataWithinMemoryLimit(t *testing.T) {
+	from, redisAddr := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0], startRedis(t)
+	fits, tooLarge := filepath.Join(t.TempDir(), "fits.rdb"), filepath.Join(t.TempDir(), "large.rdb")
+	writeSparse(t, from.Dial(), 0, 44)
+	mustRun(t, "backup", "--addr", from.RespAddr, "-o", fits)
+	writeSparse(t, from.Dial(), 44, 60)
+	mustRun(t, "backup", "--addr", from.RespAddr, "-o", tooLarge)
+
+	t.Setenv("GOMEMLIMIT", "90MiB")
+	to := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--maxmemory", "48mb"}}).Nodes[0]
+	redoubt, redis := to.Dial(), dial(t, redisAddr)
+	writeSparse(t, redoubt, 100, 143)
+	writeSparse(t, redis, 0, 60)
+	for want, args := range map[string][]string{
+		"--drop-first frees":        {"restore", fits, "--yes"},
+		"the backup would take 60.": {"restore", tooLarge, "--yes", "--drop-first"},
+		"the keys would take 60.":   {"import", tooLarge, "--replace"},
+		"its data would take":       {"import", "redis://" + redisAddr, "--remove-all-data"},
+	} {
+		output, status := runRedoubt(t, append(args, "--addr", to.RespAddr)...)
+		if keys := mustDo(t, redoubt, "DBSIZE").Int; status != 1 || !strings.Contains(output, want) || keys != 43 {
+			t.Errorf("%v: exit status %d, %d keys: %s", args, status, keys, output)
+		}
+	}
+	mustRun(t, "restore", fits, "--yes", "--drop-first", "--addr", to.RespAddr)
+	if keys := mustDo(t, redoubt, "DBSIZE").Int; keys != 44 {
+		t.Errorf("%d keys after the restore", keys)
+	}
+
+	// A source that outgrows the node blocks the import, which then stays close to the capacity.
+	mustDo(t, redis, "FLUSHALL")
+	mustDo(t, redis, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	mustRun(t, "import", "redis://"+redisAddr, "--remove-all-data", "--addr", to.RespAddr)
+	for i := range 60 {
+		mustDo(t, redis, "SET", strconv.Itoa(i), strings.Repeat("v", 1<<20))
+	}
+	redoubt = to.Dial()
+	testenv.Eventually(t, "the import is blocked", func() bool {
+		return strings.Contains(mustDo(t, redoubt, "INFO", "replication").Str, "import_blocked:1")
+	})
+	if keys := mustDo(t, redoubt, "DBSIZE").Int; keys > 51 {
+		t.Errorf("%d keys were imported", keys)
+	}
+}
