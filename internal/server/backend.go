@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 	"time"
 
@@ -98,6 +99,12 @@ func (b *backend) JoinCluster(ctx context.Context, respAddr string) error {
 
 // Admin runs an operation of REDOUBT ADMIN. The argument of join is an fsm.Member in JSON.
 func (b *backend) Admin(ctx context.Context, op string, args []string) error {
+	switch op {
+	case cluster.OpRetryEntry:
+		return b.Node.RetryEntry(ctx)
+	case cluster.OpVoidEntry:
+		return voidEntry(ctx, b.Node, args)
+	}
 	req := cluster.AdminRequest{Op: op}
 	if op == cluster.OpJoin {
 		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &req.Member) != nil {
@@ -107,6 +114,15 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		req.Node = args[0]
 	}
 	return b.Node.Admin(ctx, req)
+}
+
+func voidEntry(ctx context.Context, n *cluster.Node, args []string) error {
+	if len(args) > 0 {
+		if index, err := strconv.ParseUint(args[0], 10, 64); err == nil {
+			return n.VoidEntry(ctx, index, args[1:])
+		}
+	}
+	return errors.New("void-entry takes the index of a log entry, and the ids of the nodes that may be retired")
 }
 
 func (b *backend) ClusterStatus(ctx context.Context, detail bool) ([]byte, error) {
