@@ -29,5 +29,5 @@ func TestReplyTooLargeForTheNode(t *testing.T) {
 			t.Errorf("%s %s: %.80q", step.args[0], step.args[1], got.Str)
 		}
 	}
-	expect(t, c, "(integer) 0", "EXISTS", "long")
+	expect(t, c, "0", "EXISTS", "long")
 }
