@@ -252,9 +252,7 @@ func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 	if !s.borrow(rowBytes * len(elems) * max(1, len(s.gets))) {
 		return nil, s.exhausted()
 	}
-	if s.tx.Limited() { // Otherwise nothing bounds the product, and the lookups may give up long before.
-		rows = make([]patternValue, 0, len(elems)*max(1, len(s.gets)))
-	}
+	rows = make([]patternValue, 0, min(len(elems)*max(1, len(s.gets)), max(len(elems), s.budget/sortLookupBytes)))
 	for _, elem := range elems {
 		if len(s.gets) == 0 {
 			rows = append(rows, patternValue{elem, true})
