@@ -113,7 +113,8 @@ func TestPutBackFencesReads(t *testing.T) {
 		}
 	}
 	applyNext(t, m, rawEntry(EntryPutBack, testTime, AppendPutBack(nil, after, p.Units)))
-	if got := viewCall(m, "LINDEX", "q", "0").Text() + " " + viewCall(m, "PEXPIRETIME", "q").Text(); got != "x "+popDeadline {
+	got := viewCall(m, "LINDEX", "q", "0").Text() + " " + viewCall(m, "PEXPIRETIME", "q").Text()
+	if got != "x "+popDeadline {
 		t.Errorf("the element and its deadline are %s", got)
 	}
 }

@@ -139,8 +139,8 @@ func (p *Pops) add(pop *Pop) {
 	p.lengths |= lengthBit(len(pop.key))
 }
 
-// copyTo prepares the Pops of a copy of the state. A read on it may go on to any key, so it sees all pops, and the fence
-// applies to it too.
+// copyTo prepares the Pops of a copy of the state. A read on it may go on to any key, so it sees all pops, and the
+// fence applies to it too.
 func (p *Pops) copyTo(c *Pops) {
 	p.SeeAll()
 	if p.fenced != nil {

@@ -3,7 +3,7 @@
 //
 // The leader holds writes back for a moment, and asks every member whether the pop is unseen at the end of the log. A
 // member that agrees serves no read of the key until it has applied the next entry. The put-back takes effect only if
-// it is that entry. Safety rests on these two rules alone; holding writes back only lets the put-back be the next entry.
+// it is that entry. Safety rests on these two rules alone; holding writes back only makes success likely.
 package putback
 
 import (

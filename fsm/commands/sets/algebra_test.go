@@ -6,8 +6,12 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
+
+// tx measures no work, like the Tx of an entry.
+var tx = &engine.Tx{}
 
 // naiveAlgebra is the reference implementation. It decides for each member separately whether to keep it.
 func naiveAlgebra(sets []*store.Set, keep func(in []bool) bool) []string {
@@ -52,9 +56,9 @@ func TestSetAlgebra(t *testing.T) {
 		inAny := func(in []bool) bool { return slices.Contains(in, true) }
 		inFirst := func(in []bool) bool { return in[0] && !slices.Contains(in[1:], true) }
 		for what, pair := range map[string][2][]string{
-			"intersection": {slices.Collect(intersectSets(sets)), naiveAlgebra(sets, inAll)},
-			"union":        {slices.Collect(unionSets(sets)), naiveAlgebra(sets, inAny)},
-			"difference":   {slices.Collect(diffSets(sets)), naiveAlgebra(sets, inFirst)},
+			"intersection": {slices.Collect(intersectSets(tx, sets)), naiveAlgebra(sets, inAll)},
+			"union":        {slices.Collect(unionSets(tx, sets)), naiveAlgebra(sets, inAny)},
+			"difference":   {slices.Collect(diffSets(tx, sets)), naiveAlgebra(sets, inFirst)},
 		} {
 			if slices.Sort(pair[0]); !slices.Equal(pair[0], pair[1]) {
 				t.Fatalf("%s of %d sets: %q, want %q", what, len(sets), pair[0], pair[1])
@@ -71,13 +75,13 @@ func TestSetAlgebraWithRepeatedKey(t *testing.T) {
 	}
 	big, one := store.NewSetOf(0, members), store.NewSetOf(0, members[:1])
 	sets := slices.Repeat([]*store.Set{big, nil}, 50_000)
-	if n := len(slices.Collect(unionSets(sets))); n != len(members) {
+	if n := len(slices.Collect(unionSets(tx, sets))); n != len(members) {
 		t.Errorf("union: %d", n)
 	}
-	if n := len(slices.Collect(diffSets(append([]*store.Set{big}, slices.Repeat([]*store.Set{one}, 50_000)...)))); n != len(members)-1 {
+	if n := len(slices.Collect(diffSets(tx, append([]*store.Set{big}, slices.Repeat([]*store.Set{one}, 50_000)...)))); n != len(members)-1 {
 		t.Errorf("difference: %d", n)
 	}
-	if n := len(slices.Collect(intersectSets(slices.Repeat([]*store.Set{big}, 50_000)))); n != len(members) {
+	if n := len(slices.Collect(intersectSets(tx, slices.Repeat([]*store.Set{big}, 50_000)))); n != len(members) {
 		t.Errorf("intersection: %d", n)
 	}
 }

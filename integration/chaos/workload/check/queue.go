@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 )
 
 // QueuePush is the push of a unique element.
@@ -103,13 +104,13 @@ func QueueReturns(key string, pushes []QueuePush, looks []QueueLook) []string {
 		if !ok || push.Outcome != Acked {
 			continue
 		}
-		next, _ := slices.BinarySearchFunc(looks, push.Return, func(l QueueLook, at int64) int { return cmp.Compare(l.Call, at) })
+		next := sort.Search(len(looks), func(i int) bool { return push.before(looks[i].Span) })
 		for _, l := range looks[next:] {
 			if l.Call >= found.Call {
 				break
 			}
 			gone := l.Deleted || l.Whole && !slices.Contains(l.Elements, push.Element)
-			if gone && push.before(l.Span) && l.before(found.Span) {
+			if gone && l.before(found.Span) {
 				f.add("queue %s: CAME BACK: %s; it was gone for client %d %s, and there for client %d %s",
 					key, push, l.Client, l.Span, found.Client, found.Span)
 				break
