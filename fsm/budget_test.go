@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/replytest"
 	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
 func budgetEntry(t testing.TB, peak int64) []byte {
@@ -72,21 +73,21 @@ func isOOM(v respclient.Value) bool { return v.IsError() && strings.HasPrefix(v.
 // constant. Their working memory is a small fraction of the data that they visit, and their replies are bounded as they
 // are written.
 const withinArguments = `
-	set setnx setex psetex getset mset msetnx msetex append incr decr incrby decrby incrbyfloat increx getdel getex delex
-	delifeq get mget digest strlen getrange substr getbit bitcount bitpos bitfield_ro pfadd pfmerge pfdebug pfcount pfselftest
-	hset hsetnx hmset hincrby hincrbyfloat hexpire hpexpire hexpireat hpexpireat hsetex hdel hpersist hgetdel hgetex hget hmget
-	hlen hstrlen hexists hkeys hvals hgetall hrandfield hscan httl hpttl hexpiretime hpexpiretime
-	lpush rpush lpushx rpushx lset linsert lmove rpoplpush blmove brpoplpush lpop rpop ltrim lrem lmpop blpop brpop blmpop llen
-	lindex lrange sadd srem smove spop smembers sismember smismember scard sscan sintercard sdiffcard srandmember
-	zadd zincrby zrem zpopmin zpopmax zmpop zremrangebyrank zremrangebyscore zremrangebylex bzpopmin bzpopmax bzmpop zcard
-	zscore zmscore zrank zrevrank zrandmember zscan zrange zrevrange zrangebyscore zrevrangebyscore zrangebylex zrevrangebylex
-	zcount zlexcount zintercard geoadd geodist geohash geopos
-	xadd xsetid xidmprecord xdel xtrim xack xdelex xackdel xnack xcfgset xlen xrange xrevrange xread xpending xgroup|create
-	xgroup|createconsumer xgroup|setid xgroup|destroy xgroup|delconsumer xgroup|help xinfo|stream xinfo|groups xinfo|consumers
-	xinfo|help del unlink rename renamenx move expire pexpire expireat pexpireat persist flushdb flushall swapdb exists touch
-	type ttl pttl expiretime pexpiretime keys scan randomkey dbsize object|encoding object|freq object|idletime object|refcount
-	object|help memory|usage publish spublish script|debug script|exists script|flush script|help script|kill script|show
-	function|delete function|flush function|help function|kill function|list function|stats`
+	set setnx setex psetex getset mset msetnx msetex append incr decr incrby decrby incrbyfloat increx getdel getex
+	delex delifeq get mget digest strlen getrange substr getbit bitcount bitpos bitfield_ro pfadd pfmerge pfdebug
+	pfcount pfselftest hset hsetnx hmset hincrby hincrbyfloat hexpire hpexpire hexpireat hpexpireat hsetex hdel
+	hpersist hgetdel hgetex hget hmget hlen hstrlen hexists hkeys hvals hgetall hrandfield hscan httl hpttl hexpiretime
+	hpexpiretime lpush rpush lpushx rpushx lset linsert lmove rpoplpush blmove brpoplpush lpop rpop ltrim lrem lmpop
+	blpop brpop blmpop llen lindex lrange sadd srem spop smembers sismember smismember scard sscan sintercard sdiffcard
+	srandmember zadd zincrby zrem zpopmin zpopmax zmpop zremrangebyrank zremrangebyscore zremrangebylex bzpopmin
+	bzpopmax bzmpop zcard zscore zmscore zrank zrevrank zrandmember zscan zrange zrevrange zrangebyscore
+	zrevrangebyscore zrangebylex zrevrangebylex zcount zlexcount zintercard geoadd geodist geohash geopos xadd xsetid
+	xidmprecord xdel xtrim xack xdelex xackdel xcfgset xlen xrange xrevrange xread xpending xgroup|create
+	xgroup|createconsumer xgroup|setid xgroup|destroy xgroup|delconsumer xgroup|help xinfo|stream xinfo|groups
+	xinfo|consumers xinfo|help del unlink move expire pexpire expireat pexpireat persist flushdb flushall swapdb exists
+	touch type ttl pttl expiretime pexpiretime keys scan randomkey dbsize object|encoding object|freq object|idletime
+	object|refcount object|help memory|usage publish spublish script|debug script|exists script|flush script|help
+	script|kill script|show function|delete function|flush function|help function|kill function|list function|stats`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.
 type greedyCase struct {
@@ -120,13 +121,14 @@ func greedyCases() []greedyCase {
 	return []greedyCase{
 		{[]string{"SETRANGE s 4000000 x", "SET small x"}, append(lines(
 			"SETRANGE d 9000000 x", "SETRANGE small 9000000 x", "SETBIT d 90000000 1", "BITFIELD d SET u8 90000000 1",
-			"BITOP NOT d s", "COPY s d", "DUMP s", "LCS small s"),
+			"BITOP NOT d s", "COPY s d", "DUMP s", "LCS small s", "RENAME s "+long, "RENAMENX s "+long),
 			[]string{"RESTORE", "d", "0", packed}, []string{"RESTORE-ASKING", "d", "0", packedList})},
 		{[]string{"RPUSH l" + numbered(5*n, "1"), "RPUSH few" + numbered(500, "1"), "SET doc1 " + long[:20_000]}, lines(
 			"SORT few BY nosort GET doc* STORE d", "SORT l STORE d", "SORT_RO few"+numbered(200, "GET nothing"),
 			"LPOS l 1 COUNT 0", "LMOVEM l d LEFT RIGHT COUNT 100000 OBO", "BLMOVEM l d LEFT RIGHT 0 COUNT 100000 OBO")},
 		{[]string{"SADD s" + numbered(n, "m#")}, lines(
-			"SINTERSTORE d s", "SUNIONSTORE d s", "SDIFFSTORE d s", "SINTER s", "SUNION s", "SDIFF s", "SUNIONCARD 1 s")},
+			"SINTERSTORE d s", "SUNIONSTORE d s", "SDIFFSTORE d s", "SINTER s", "SUNION s", "SDIFF s", "SUNIONCARD 1 s",
+			"SMOVE s "+long+" m1")},
 		{[]string{"GEOADD z" + numbered(n, "1 1 m#")}, lines(
 			"ZUNIONSTORE d 1 z", "ZINTERSTORE d 1 z", "ZDIFFSTORE d 1 z", "ZRANGESTORE d z 0 -1", "ZUNION 1 z", "ZINTER 1 z",
 			"ZDIFF 1 z", "GEOSEARCHSTORE d z FROMLONLAT 1 1 BYRADIUS 1 km", "GEORADIUS z 1 1 1 km STORE d",
@@ -135,9 +137,10 @@ func greedyCases() []greedyCase {
 		{append(strings.Split(numbered(n/4, "XADD x #-0 f v,")+" XGROUP CREATE x g 0, XGROUP CREATE x busy 0", ","),
 			"XREADGROUP GROUP busy c STREAMS x >"), lines(
 			"XREADGROUP GROUP g c STREAMS x >", "XREADGROUP GROUP busy c STREAMS x 0", "XAUTOCLAIM x busy d 0 0 COUNT 100000",
-			"XCLAIM x g c 0"+numbered(n/4, "#-0")+" FORCE")},
+			"XCLAIM x g c 0"+numbered(n/4, "#-0")+" FORCE", "XNACK x g FAIL IDS 5000"+numbered(n/4, "#-0")+" FORCE")},
 		{nil, [][]string{
-			{"EVAL", loop, "0"}, {"EVAL_RO", loop, "0"}, {"EVALSHA", script.SHA(loop), "0"}, {"EVALSHA_RO", script.SHA(loop), "0"},
+			{"EVAL", loop, "0"}, {"EVAL_RO", loop, "0"},
+			{"EVALSHA", script.SHA(loop), "0"}, {"EVALSHA_RO", script.SHA(loop), "0"},
 			{"SCRIPT", "LOAD", "--" + long[:20_000]},
 			{"FUNCTION", "LOAD", "#!lua name=m\nlocal s = 'x' for i = 1, 22 do s = s .. s end " +
 				"redis.register_function('g', function() end)"},
@@ -200,11 +203,10 @@ func TestBudgetBoundsTheSum(t *testing.T) {
 		m := withRoom(t, room, "SETRANGE s 50000 x")
 		body, units := encodeCalls(strings.Split(numbered(1000, pattern+",")+" DBSIZE", ",")...)
 		rec := &replytest.Recorder{}
-		if err := m.Apply(m.Index()+1, append(rawEntry(EntryCalls, testTime, ""), body...), []Target{{Units: units, Reply: rec}}); err != nil {
-			t.Fatal(err)
-		}
+		testenv.Must(t, m.Apply(m.Index()+1, rawEntry(EntryCalls, testTime, body), []Target{{Units: units, Reply: rec}}))
 		got, _ := rec.Take()
-		if peak := m.Budget().Peak; m.Memory() > peak+peak/50 || !isOOM(got[len(got)-2]) || len(got) == units && isOOM(got[0]) {
+		peak := m.Budget().Peak
+		if m.Memory() > peak+peak/50 || !isOOM(got[len(got)-2]) || len(got) == units && isOOM(got[0]) {
 			t.Errorf("%.30s: %d bytes of %d; replies %.100q", pattern, m.Memory(), peak, rendered(got[len(got)-2:]))
 		}
 	}
@@ -251,7 +253,8 @@ func TestBudgetAbortsTransactionsAndScripts(t *testing.T) {
 	if got := r.run("EVAL", reuse+" return redis.call('copy', 't', 's')", "0"); got.Int != 1 {
 		t.Errorf("a script that reuses memory: %s", replytest.Render(got))
 	}
-	if got := r.transact(nil, "DEL t", "SETBIT a 9 1", "PUBLISH c m", "SETRANGE b 9000000 x"); len(got.Elems) != 4 || !isOOM(got.Elems[3]) {
+	got := r.transact(nil, "DEL t", "SETBIT a 9 1", "PUBLISH c m", "SETRANGE b 9000000 x")
+	if len(got.Elems) != 4 || !isOOM(got.Elems[3]) {
 		t.Errorf("a refusal after a message: %s", replytest.Render(got))
 	}
 	r.agree()
@@ -307,7 +310,8 @@ func TestBudgetStandsInForMaxmemory(t *testing.T) {
 		if !over || evictable {
 			t.Errorf("after a restore: over %t, evictable %t", over, evictable)
 		}
-		if over, evictable = m.OverMaxmemory(); !over || evictable != evicts || (m.EvictionCandidates(testTime, 1) != nil) != evicts {
+		over, evictable = m.OverMaxmemory()
+		if !over || evictable != evicts || (m.EvictionCandidates(testTime, 1) != nil) != evicts {
 			t.Errorf("maxmemory %d: over %t, evictable %t", limit, over, evictable)
 		}
 	}
@@ -328,8 +332,8 @@ func TestScriptMemoryWithoutBudget(t *testing.T) {
 		redis.call('del', 'a')
 		for i = 1, #due do redis.call('rpush', 'b', due[i]) end
 		return due`
-	const exceed = `redis.call('set', 'half', 1) return type(redis.call('mget', 's', 's'))`
-	for level, want := range map[Level][2]string{LevelCompat: {"0", "nothing stays"}, LevelGuards: {"600", "nothing stays"}} {
+	const exceed = `redis.call('set', 'half', 1) return redis.call('mget', 's', 's')[1][1]`
+	for level, want := range map[Level][2]string{LevelCompat: {"0", "index"}, LevelGuards: {"600", "nothing stays"}} {
 		m := New()
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: level})))
 		execute(t, m, "RPUSH a"+numbered(600, strings.Repeat("x", 1000)))

@@ -23,8 +23,8 @@ type Command struct {
 	// Cost is set if the command scans much data for a small reply, because a script could stall every node for hours
 	// by calling it in a loop. CostAfter is for work that is known only once the call has run.
 	Cost, CostAfter Cost
-	// Amplifies is set for a write that can take much more memory than its arguments do. Its executor must ask the
-	// budget first; see Tx.Reserve.
+	// Amplifies is set for a write that can take more memory than its arguments do, or that takes memory although it
+	// lacks command.DenyOOM. Its executor must ask the budget first; see Tx.Reserve.
 	Amplifies bool
 }
 

@@ -2,6 +2,7 @@ package generic
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -33,12 +34,12 @@ var genericCommands = []engine.Command{
 		Syntax: "rename key newkey", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Renames a key and overwrites the destination.", Complexity: "O(1)",
-	}, Run: rename, Propagate: propagateMoved},
+	}, Run: rename, Propagate: propagateMoved, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "renamenx key newkey", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Insert)},
 		Summary: "Renames a key if the destination does not exist.", Complexity: "O(1)",
-	}, Run: renamenx, Propagate: propagateMoved},
+	}, Run: renamenx, Propagate: propagateMoved, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "copy source destination [DB destination-db] [REPLACE]",
 		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
@@ -88,6 +89,9 @@ func rename(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(command.ErrNoSuchKey)
 		return
 	}
+	if !cmdutil.ReserveName(tx, c.Args[2], r) {
+		return
+	}
 	if it.Key() != string(c.Args[2]) {
 		renameKey(tx, c.Args[1], it, c.Args[2])
 	}
@@ -101,7 +105,7 @@ func renamenx(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(command.ErrNoSuchKey)
 	case tx.Lookup(c.Args[2]) != nil: // includes renaming a key to itself
 		r.Int(0)
-	default:
+	case cmdutil.ReserveName(tx, c.Args[2], r):
 		renameKey(tx, c.Args[1], it, c.Args[2])
 		r.Int(1)
 	}

@@ -25,7 +25,7 @@ var setCommands = []engine.Command{
 		Arity:  4, Flags: command.Write | command.Fast, Group: "set", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.RW|command.Insert)},
 		Summary: "Moves a member from one set to another.", Complexity: "O(1)",
-	}, Run: smove, Propagate: engine.Verbatim},
+	}, Run: smove, Propagate: engine.Verbatim, Amplifies: true},
 	group.Read("sscan key cursor [MATCH pattern] [COUNT count]", -3, "2.8.0", 0, command.Access, sscan,
 		"Iterates over the members of a set, page by page.", "O(1) a call, O(N) for all N members of the set", engine.TipsVaries...).
 		WithCost(cmdutil.ScanCost),
@@ -122,6 +122,9 @@ func smove(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	if s == dst || !s.Has(member) {
 		r.Int(engine.BoolInt(s.Has(member)))
+		return
+	}
+	if dst == nil && !cmdutil.ReserveName(tx, to, r) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewSet)

@@ -14,7 +14,7 @@ var streamNackCommands = []engine.Command{
 	group.Write("xnack key group mode(SILENT | FAIL | FATAL) IDS ids(numids id...) [RETRYCOUNT count] [FORCE]",
 		-7, "8.8.0", command.Fast, command.Update, xnack,
 		"Releases pending entries of a group, so that any consumer can claim them at once.",
-		"O(log N) for each of them, for N that are pending").WithPropagation(engine.AlreadyPropagated),
+		"O(log N) for each of them, for N that are pending").WithPropagation(engine.AlreadyPropagated).Amplifying(),
 }
 
 // deliveriesFatal is the delivery count with which XNACK FATAL marks an entry as unprocessable.
@@ -84,7 +84,7 @@ func xnack(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	o, ok := parseNack(c.Args[3:], r)
-	if !ok {
+	if !ok || o.force && !tx.Reserve(g.GrowthBy(nil, len(o.ids)), r) {
 		return
 	}
 	released := o.ids[:0]
