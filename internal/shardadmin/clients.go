@@ -37,7 +37,11 @@ func (o *Operation) describeClients(ctx context.Context, own *slots.ShardStatus)
 	}
 	keyspace, _ := a.Info(ctx, a.Addr, "keyspace") // A user who may not ask gets no warning about databases.
 	if warnings := clientWarnings(all, keyspace); len(warnings) > 0 {
-		o.printf("\nWHAT WILL BREAK, going by the clients since the nodes started:\n  - %s\n%s", strings.Join(warnings, "\n  - "), rehearsal)
+		o.printf("\nWHAT WILL BREAK, going by the clients since the nodes started:")
+		for _, w := range warnings {
+			o.printf("  - %s", w)
+		}
+		o.printf(rehearsal)
 	}
 }
 
