@@ -29,7 +29,7 @@ var rules = []rule{
 	{"cluster/internal", []string{"fsm", "fsm/acl", "fsm/command"}},
 	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/...", "internal/bufpool", "internal/tick"}},
-	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/internal/poison", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
+	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/internal/poison", "cluster/internal/rollback", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
 	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/sysinfo", "internal/respclient", "internal/splitargs"}},
 	{"resp/hotkeys", []string{"fsm/command", "resp/topology", "resp/wire"}},
 	{"resp/slotstats", []string{"fsm/command", "resp/topology", "resp/wire"}},

@@ -72,7 +72,6 @@ var differences = map[string]string{
 	"eval":                "commands about the node (INFO, PUBSUB, COMMAND, SLOWLOG, CLUSTER...) only in scripts that never write",
 	"hotkeys":             "covers this node's clients; CPU is the time until the reply, with a write's commit; calls by scripts count for the script's keys",
 	"waitaof":             "counts as WAIT does, since a node syncs a write before it applies it; refused where `lose-acknowledged-writes` weakens the leader's log, and unaware of that setting on followers",
-	"exec":                "the commands are one log entry, and must fit into it",
 	"expire":              byLogTime,
 	"expireat":            byLogTime,
 	"failover":            "a transfer of leadership",

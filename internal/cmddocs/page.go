@@ -17,7 +17,6 @@ and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with C
 
 ## What differs in general
 
-- A command or transaction must fit into one log entry: 32 MiB (` + "`raft-max-entry-bytes`" + `), values included.
 - Keys and fields expire by log time, which follows the clocks of a majority, is the same on all nodes and never goes back.
   Until an expired key is removed through the log, DBSIZE counts it but reads do not find it.
 - Blocked clients (BLPOP and similar) are part of the replicated state and are served in order, also across snapshots. A

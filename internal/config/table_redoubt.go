@@ -44,7 +44,7 @@ var redoubtSettings = []*Setting{
 	integer("snapshot-threshold", defaults.SnapshotThreshold, 1, maxI32, "entries", "number of new log entries that triggers a snapshot").needsRestart(),
 	integer("snapshot-interval", int64(defaults.SnapshotInterval.Seconds()), 1, maxI32, "s", "how often snapshot-threshold is checked").needsRestart(),
 	integer("trailing-logs", defaults.TrailingLogs, 0, maxI32, "entries", "log entries kept after a snapshot for lagging followers").needsRestart(),
-	memory("raft-max-entry-bytes", defaults.EntryBytesMax, raftEntryBytesMin, raftEntryBytesMax, "maximum size of a log entry, and therefore of a write; it can only be lowered").
+	memory("raft-max-entry-bytes", defaults.EntryBytesMax, raftEntryBytesMin, raftEntryBytesMax, "maximum size of a log entry; a larger write takes several").
 		needsRestart().clusterWide(),
 	memory("batch-entry-bytes", defaults.BatchBytesGoal, batchBytesMin, raftEntryBytesMax, "target size for batching writes into one log entry; large values may share up to 1 MiB").needsRestart(),
 	integer("batch-inflight", defaults.BatchInflight, 1, batchInflightMax, "entries", "maximum number of log entries in flight").needsRestart(),
