@@ -85,8 +85,8 @@ func (pr *proposer) stageParts(p *command.Proposal, id string) error {
 	return nil
 }
 
-// unstage frees the parts of a write that has failed. If that fails too, they expire. It cannot blur an unknown outcome:
-// the write is applied before it, or not at all.
+// unstage frees the parts of a write that has failed. If that fails too, they expire. It cannot blur an unknown
+// outcome: the write is applied before it, or not at all.
 func (pr *proposer) unstage(id string) {
 	p := command.NewProposal(command.Discard)
 	p.Forward = true

@@ -40,7 +40,8 @@ func (d *Dir) LoadHistory(v any) error { return readHint(d.opts.Path, historyNam
 // SaveHistory replaces the console's charts and events. Calls must not overlap.
 func (d *Dir) SaveHistory(v any) error { return d.saveHint(historyName, v) }
 
-// LoadProgress decodes what the node remembers of the members' progress into v. It leaves v unchanged if none was saved.
+// LoadProgress decodes what the node remembers of the members' progress into v. It leaves v unchanged if none was
+// saved.
 func (d *Dir) LoadProgress(v any) error { return readHint(d.opts.Path, progressName, v) }
 
 // SaveProgress replaces that memory. Calls must not overlap.

@@ -1,6 +1,7 @@
-// Package heaproom keeps a large allocation from taking the process past its memory limit. Go lets garbage fill the heap
-// up to GOMEMLIMIT, and starts a collection only after an allocation has crossed it. One that is larger than the margin
-// between GOMEMLIMIT and the container's limit then gets the process killed, although most of the heap is garbage.
+// Package heaproom keeps a large allocation from taking the process past its memory limit. Go lets garbage fill the
+// heap up to GOMEMLIMIT, and starts a collection only after an allocation has crossed it. One that is larger than the
+// margin between GOMEMLIMIT and the container's limit then gets the process killed, although most of the heap is
+// garbage.
 //
 // Any goroutine may call it. It has no effect that a program can observe, except on time and memory.
 package heaproom

@@ -55,8 +55,8 @@ func (g *Guard) MayVote(with string, b Ballot) bool {
 	})
 }
 
-// rollCall admits a node that is behind once all voters have reported. Whatever is left of the committed entries is then
-// in the most advanced log. That log also says who the voters are.
+// rollCall admits a node that is behind once all voters have reported. Whatever is left of the committed entries is
+// then in the most advanced log. That log also says who the voters are.
 func (g *Guard) rollCall() {
 	if g.admitted.best != nil {
 		return

@@ -38,8 +38,8 @@ func (h *History) Terms() []Position {
 	return slices.Clone(h.terms)
 }
 
-// Contradicts reports whether the entry m cannot be part of this history. known holds committed entries beyond the noted
-// ones. It relies on terms never falling within a log.
+// Contradicts reports whether the entry m cannot be part of this history. known holds committed entries beyond the
+// noted ones. It relies on terms never falling within a log.
 func (h *History) Contradicts(m Mark, known ...Mark) bool {
 	for _, p := range h.Terms() {
 		known = append(known, Mark{Position: p})

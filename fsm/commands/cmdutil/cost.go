@@ -72,8 +72,8 @@ const DumpFactor = 2
 // shortNameBytesMax is the longest key that ReserveName lets pass.
 const shortNameBytesMax = 256
 
-// ReserveName asks the budget for the name of a key that a command moves data to. Redis allows such commands when memory
-// is full, and applications rely on that, so a short name always fits.
+// ReserveName asks the budget for the name of a key that a command moves data to. Redis allows such commands when
+// memory is full, and applications rely on that, so a short name always fits.
 func ReserveName(tx *engine.Tx, key []byte, r command.Reply) bool {
 	return len(key) <= shortNameBytesMax || tx.Reserve(len(key), r)
 }
