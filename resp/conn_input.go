@@ -78,7 +78,7 @@ func (c *conn) updateReaderLimits() {
 		return
 	}
 	c.bulkMax, c.queryMax = bulk, query
-	c.rd.SetLimits(&wire.Limits{BulkBytesMax: bulk, QueryBufferMax: query})
+	c.rd.SetLimits(&wire.Limits{BulkBytesMax: bulk, QueryBufferMax: query, MemoryMax: c.srv.requestBytesMax})
 }
 
 // wakeReader interrupts the read of the connection's goroutine. If that has just returned, the next read may wake

@@ -40,6 +40,15 @@ func defaultClientMemory() int64 {
 	return clientMemoryFallback
 }
 
+// requestBytesMax returns the size of the largest command or transaction that a node can read within its memory limit,
+// or 0 if it has none. A client that retried a larger one would kill one node after the other.
+func requestBytesMax(o Options) int64 {
+	if o.MemoryLimit == 0 {
+		return 0
+	}
+	return max(o.MemoryLimit/clientMemoryDivisor, int64(o.EntryBytesMax))
+}
+
 // These are the shares of a node's memory, in percent, that bound replies while they are written (docs/adr/0041).
 const (
 	// repliesPercent bounds the buffers of all clients, and repliesAndDataPercent those together with the dataset.

@@ -59,18 +59,19 @@ type Options struct {
 
 // Server serves RESP clients. Its methods may be called from any goroutine.
 type Server struct {
-	cfg           *config.Config
-	backend       Backend
-	table         *command.Table
-	entryBytesMax int
-	writeBytesMax int
-	tls           *tls.Config
-	log           *slog.Logger
-	now           func() time.Time
-	noLoops       bool
-	witness       bool // this node votes and serves no data (ADR 29)
-	live          liveSettings
-	timeouts      timeouts
+	cfg             *config.Config
+	backend         Backend
+	table           *command.Table
+	entryBytesMax   int
+	writeBytesMax   int
+	requestBytesMax int64 // see requestBytesMax
+	tls             *tls.Config
+	log             *slog.Logger
+	now             func() time.Time
+	noLoops         bool
+	witness         bool // this node votes and serves no data (ADR 29)
+	live            liveSettings
+	timeouts        timeouts
 
 	stats       *stats.Counters
 	commandLogs [len(commandLogTypes)]stats.CommandLog
@@ -148,7 +149,7 @@ func NewServer(o Options) *Server {
 		cfg: o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
 		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), runID: replication.NewID(), clientMemoryDefault: defaultClientMemory(),
 	}
-	s.replyQuota = s.newReplyQuota(o.MemoryLimit)
+	s.replyQuota, s.requestBytesMax = s.newReplyQuota(o.MemoryLimit), requestBytesMax(o)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
 	if s.log == nil {

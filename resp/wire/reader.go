@@ -16,6 +16,8 @@ type Limits struct {
 	// QueryBufferMax is the most bytes that one command may take on the wire, together with what SetQueued states
 	// (client-query-buffer-limit).
 	QueryBufferMax int64
+	// MemoryMax is like QueryBufferMax, but follows from the memory of the process, and is reported to the client.
+	MemoryMax int64
 	// MultibulkMax is the most arguments of one command. Redis 7.0 allows 2147483647 and so has no real bound here.
 	MultibulkMax int
 	// These limits apply in addition until SetAuthenticated(true).
@@ -28,6 +30,7 @@ var defaultLimits = Limits{
 	InlineBytesMax:     64 << 10,
 	BulkBytesMax:       512 << 20,
 	QueryBufferMax:     1 << 30,
+	MemoryMax:          math.MaxInt64,
 	MultibulkMax:       1 << 20,
 	UnauthBulkBytesMax: 16 << 10,
 	UnauthMultibulkMax: 10,
@@ -46,6 +49,7 @@ func (l *Limits) filled() *Limits {
 		InlineBytesMax:     max(orDefault(l.InlineBytesMax, defaultLimits.InlineBytesMax), lineBytesMin),
 		BulkBytesMax:       orDefault(l.BulkBytesMax, defaultLimits.BulkBytesMax),
 		QueryBufferMax:     min(orDefault(l.QueryBufferMax, defaultLimits.QueryBufferMax), math.MaxInt/4),
+		MemoryMax:          orDefault(l.MemoryMax, defaultLimits.MemoryMax),
 		MultibulkMax:       orDefault(l.MultibulkMax, defaultLimits.MultibulkMax),
 		UnauthBulkBytesMax: orDefault(l.UnauthBulkBytesMax, defaultLimits.UnauthBulkBytesMax),
 		UnauthMultibulkMax: orDefault(l.UnauthMultibulkMax, defaultLimits.UnauthMultibulkMax),
@@ -69,6 +73,8 @@ var ErrProtocol = errors.New("resp: protocol error")
 
 // ErrQueryBufferLimit says that a command is larger than the limits allow. Redis closes such a client without a reply.
 var ErrQueryBufferLimit = errors.New("resp: query buffer limit reached")
+
+var errMemoryLimit = &ProtocolError{"the command or transaction is too large for the memory limit of this node"}
 
 // ProtocolError is a malformed request. The server sends Reply and closes the connection, because the next command's
 // start cannot be found.

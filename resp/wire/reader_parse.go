@@ -109,6 +109,9 @@ func (r *Reader) parseBulkLength() (ok bool, err error) {
 	if n > r.commandBytesMax()-int64(end-r.start)-lineEndBytes {
 		return false, ErrQueryBufferLimit
 	}
+	if n > r.limits.MemoryMax-r.queued-int64(end-r.start) {
+		return false, errMemoryLimit
+	}
 	r.advance(end)
 	r.bulk = n
 	return true, nil

@@ -352,3 +352,13 @@ func TestHTTPRequestIsInline(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+func TestMemoryMaxRefusesBeforeTheBytes(t *testing.T) {
+	r := NewReader(strings.NewReader("*1\r\n$4\r\nPING\r\n*2\r\n$4\r\nECHO\r\n$1000\r\n"), &Limits{MemoryMax: 1000})
+	if _, err := r.Next(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Next(); err != errMemoryLimit {
+		t.Errorf("got %v", err)
+	}
+}
