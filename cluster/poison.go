@@ -240,7 +240,11 @@ func (v voiding) Ask(ctx context.Context, id string, index uint64, b poison.Ball
 	if !in {
 		s = raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(m.RaftAddr)}
 	}
-	resp, err := v.n.callParked(ctx, v.n.target(s), parkedRequest{Op: opAskEntry, Index: index, Ballot: b})
+	req := parkedRequest{Op: opAskEntry, Index: index, Ballot: b}
+	resp, err := v.n.callParked(ctx, v.n.target(s), req)
+	for err != nil && v.n.sleep(ctx, parkedPeriod) { // A node that has just restarted must not count as lost.
+		resp, err = v.n.callParked(ctx, v.n.target(s), req)
+	}
 	switch {
 	case err != nil:
 		return "", err
