@@ -101,7 +101,7 @@ func TestCommitNotification(t *testing.T) {
 	ps := &pipelines{idleSleep: func() time.Duration { return 0 }, spawn: func(f func()) { f() }}
 	p := ps.open("f", inner, logtail.New(raft.NewInmemStore(), logtail.Hooks{}))
 	if _, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 4, Entries: []*raft.Log{
-		{Index: 5, Term: 2}, {Index: 6, Term: 3},
+		{Index: 5, Term: 2, Data: []byte("a")}, {Index: 6, Term: 3, Data: []byte("b")},
 	}}, nil); err != nil {
 		t.Fatal(err)
 	}
