@@ -23,7 +23,7 @@ type scratchStorage interface {
 // resources describes this process to its state machine.
 func (c *Config) resources() fsm.Resources {
 	r := fsm.Resources{MemoryLimit: c.MemoryLimit, OnOverCapacity: func(memory, read int64) {
-		c.Logger.Error("the snapshot needs more memory than this node's limit leaves, so the process may be killed; raise the limit",
+		c.Logger.Error("the snapshot needs more memory than the limit leaves, and may get this node killed",
 			"node", c.NodeID, "limit", mib(c.MemoryLimit), "loaded", mib(memory), "of_snapshot_bytes", read)
 	}}
 	if s, ok := c.Storage.(scratchStorage); ok {
@@ -73,8 +73,10 @@ func (n *Node) CheckRestoreMemory(memory int64, dropFirst bool) error {
 		return err
 	}
 	if room := max(fsm.PeakCapacity(limit), fsm.Capacity(limit)); old+memory > room {
-		return fmt.Errorf("%w: the backup would take %s beside the present %s, but the smallest member has room for %s within its limit of %s; "+
-			"--drop-first frees the present data once the backup is verified, and the cluster answers LOADING until it is loaded",
+		return fmt.Errorf("%w: the backup would take %s beside the present %s, "+
+			"but the smallest member has room for %s within its limit of %s; "+
+			"--drop-first frees the present data once the backup is verified, "+
+			"and the cluster answers LOADING until it is loaded",
 			ErrNoMemory, mib(memory), mib(old), mib(room), mib(limit))
 	}
 	return nil

@@ -88,7 +88,8 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		},
 	}
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
-	cmd.Flags().BoolVar(&o.DropFirst, "drop-first", false, "if memory is short, free the old data before loading the new, and serve nothing meanwhile")
+	cmd.Flags().BoolVar(&o.DropFirst, "drop-first", false,
+		"if memory is short, free the old data before loading the new, and serve nothing meanwhile")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "restore only the slots of the shard of the node at --addr")
 	return connect(cmd, a)
 }

@@ -133,7 +133,8 @@ func (j *restoreJob) checkMemory(ctx context.Context, s *restoreSender) error {
 	j.progress.End()
 	switch {
 	case errors.Is(err, rdb.ErrValueTooLarge):
-		return fmt.Errorf("not enough memory: one value of the backup exceeds the smallest member's limit of %s", terminal.FormatBytes(now.MemoryLimit))
+		return fmt.Errorf("not enough memory: one value of the backup exceeds the smallest member's limit of %s",
+			terminal.FormatBytes(now.MemoryLimit))
 	case err != nil:
 		return err
 	}
