@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/heaproom"
 )
 
 // snapshot adapts fsm.Snapshot to raft.FSMSnapshot.
@@ -118,7 +119,8 @@ func (h pacerHost) Activity() uint64 {
 
 func (h pacerHost) Stopped() bool { return h.n.isStopping() }
 
-func (h pacerHost) Urgent() bool { return h.n.disk.tight.Load() }
+// Urgent includes tight memory, because a snapshot keeps alive whatever is overwritten while it is written.
+func (h pacerHost) Urgent() bool { return h.n.disk.tight.Load() || heaproom.Tight() }
 
 func (h pacerHost) LogBytes() int64 {
 	if s, ok := h.n.cfg.Storage.(logSizer); ok {

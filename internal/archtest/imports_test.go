@@ -25,7 +25,7 @@ var rules = []rule{
 	{"fsm/script", []string{"fsm/acl", "fsm/command", "fsm/commands/cmdutil", "fsm/engine", "fsm/internal/...", "fsm/rdb", "fsm/store", "internal/glob", "internal/splitargs"}},
 	{"fsm", []string{"fsm/...", "internal/glob", "internal/splitargs"}},
 	{"transport", []string{"transport/...", "internal/sockio"}},
-	{"cluster", []string{"cluster/internal/...", "fsm", "fsm/command", "fsm/rdb", "fsm/redisimport", "internal/defaults", "internal/redislink", "internal/tick", "transport"}},
+	{"cluster", []string{"internal/heaproom", "cluster/internal/...", "fsm", "fsm/command", "fsm/rdb", "fsm/redisimport", "internal/defaults", "internal/redislink", "internal/tick", "transport"}},
 	{"cluster/internal", []string{"fsm", "fsm/acl", "fsm/command"}},
 	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/...", "internal/bufpool", "internal/tick"}},

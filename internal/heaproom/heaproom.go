@@ -30,3 +30,10 @@ func Make(bytes int64) {
 		runtime.GC()
 	}
 }
+
+// Tight reports whether more than two thirds of GOMEMLIMIT were in use after the last collection.
+func Tight() bool {
+	s := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(s)
+	return s[1].Value.Uint64() > s[0].Value.Uint64()/3*2
+}

@@ -31,3 +31,15 @@ func TestMakeCollectsOnlyWhenThatHelps(t *testing.T) {
 		t.Error("collected again without new objects")
 	}
 }
+
+func TestTightCountsOnlyLiveObjects(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(120 << 20))
+	sink = make([]byte, 100<<20)
+	if runtime.GC(); !Tight() {
+		t.Error("a full heap is not tight")
+	}
+	sink = nil
+	if runtime.GC(); Tight() {
+		t.Error("an empty heap is tight")
+	}
+}

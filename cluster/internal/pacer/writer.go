@@ -1,8 +1,8 @@
 // Package pacer slows down snapshots, exports and digests so that they leave CPU and disk to clients (docs/adr/0015). A
 // Writer belongs to one goroutine, on which it also calls its Host.
 //
-// It runs at full speed when no clients are active, when disk space is tight, when the log has grown too much
-// meanwhile, or when it has slept for two minutes in total.
+// It runs at full speed when no clients are active, when disk space or memory is tight, when the log has grown too
+// much meanwhile, or when it has slept for two minutes in total.
 package pacer
 
 import (
@@ -42,7 +42,7 @@ type Host interface {
 	Activity() uint64
 	// Stopped reports whether the node is shutting down.
 	Stopped() bool
-	// Urgent reports whether the node needs the snapshot quickly, to free disk space.
+	// Urgent reports whether the node needs the snapshot quickly, to free disk space or memory.
 	Urgent() bool
 	// LogBytes returns the size of the log on disk, or 0 if it is unknown.
 	LogBytes() int64
