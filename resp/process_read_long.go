@@ -21,7 +21,22 @@ const (
 
 func newLongReads() *longread.Limiter {
 	memory := cmp.Or(sysinfo.AvailableMemory(), copyMemoryFallback)
-	return longread.NewLimiter(runtime.GOMAXPROCS(0), memory/copyMemoryDivisor)
+	cores := runtime.GOMAXPROCS(0)
+	limiter := longread.NewLimiter(cores, memory/copyMemoryDivisor)
+	if cores == 1 {
+		limiter.OnLarge = lendThread
+	}
+	return limiter
+}
+
+// lendThread gives a large read a thread of its own on a node that has only one. While all threads are busy, Go polls
+// the network only every 10 ms, and a write would wait that long at each of its steps.
+func lendThread(running bool) {
+	if running {
+		runtime.GOMAXPROCS(2)
+	} else {
+		runtime.GOMAXPROCS(1)
+	}
 }
 
 // awaitCopy waits until a long read may run. It needs no new confirmation, because a later state is as good.

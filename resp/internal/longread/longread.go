@@ -11,7 +11,11 @@ import (
 )
 
 // Limiter holds the lanes. Any goroutine may use it.
-type Limiter struct{ brief, large lane }
+type Limiter struct {
+	brief, large lane
+	// OnLarge, if not nil, is called when a large read begins and when it ends. It must be set before the first read.
+	OnLarge func(running bool)
+}
 
 // lane limits both the number of reads and the bytes of their copies, by charging each read at least for one seat.
 type lane struct {
@@ -49,8 +53,19 @@ func (p *Pass) AllowCopy(read command.LongRead) bool {
 		p.refused, p.wasRefused = read, true
 		return false
 	}
-	p.lane = lane
+	p.enter(lane)
 	return true
+}
+
+func (p *Pass) enter(lane *lane) {
+	p.lane = lane
+	p.notify(true)
+}
+
+func (p *Pass) notify(running bool) {
+	if l := p.limiter; p.lane == &l.large && l.OnLarge != nil {
+		l.OnLarge(running)
+	}
 }
 
 // laneOf leaves the current lane and returns the one for a read.
@@ -70,13 +85,14 @@ func (p *Pass) Wait(read command.LongRead, cancel <-chan struct{}) bool {
 	if !lane.pool.Take(&p.share, max(read.Bytes, lane.seat), cancel) {
 		return false
 	}
-	p.lane = lane
+	p.enter(lane)
 	return true
 }
 
 // Leave ends the read. It is cheap if that was not long.
 func (p *Pass) Leave() {
 	if p.lane != nil {
+		p.notify(false)
 		p.lane.pool.Release(&p.share)
 	}
 	p.lane, p.wasRefused = nil, false

@@ -42,3 +42,18 @@ func TestReadThatBecomesLargeWaitsOutsideTheBriefLane(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyLargeReadsAreReported(t *testing.T) {
+	l, running := NewLimiter(1, 100), false
+	l.OnLarge = func(on bool) { running = on }
+	p := l.NewPass()
+	if p.AllowCopy(command.LongRead{}); running {
+		t.Error("a brief read was reported")
+	}
+	if p.AllowCopy(command.LongRead{Large: true}); !running {
+		t.Error("a large read was not reported")
+	}
+	if p.Leave(); running {
+		t.Error("its end was not reported")
+	}
+}
