@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"reflect"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -375,5 +376,20 @@ func (s walSegment) Append(entries []types.LogEntry) error {
 		}
 		entries[i].Data, free = buf.Bytes(), buf.AvailableBuffer()
 	}
-	return s.SegmentWriter.Append(entries)
+	if err := s.SegmentWriter.Append(entries); err != nil {
+		return err
+	}
+	if sealed, _, _ := s.Sealed(); sealed {
+		dropCommitBuffer(s.SegmentWriter)
+	}
+	return nil
+}
+
+// dropCommitBuffer frees the scratch buffer of a sealed segment. raft-wal keeps the writer as the segment's reader, and
+// with it a buffer of up to twice the largest batch, so a log of large entries would stay in memory. It has no method
+// for this. The buffer is empty between appends, and only appends use it.
+func dropCommitBuffer(w types.SegmentWriter) {
+	if buf := reflect.ValueOf(w).Elem().FieldByName("writer").FieldByName("commitBuf"); buf.Len() == 0 {
+		*(*[]byte)(buf.Addr().UnsafePointer()) = nil
+	}
 }
