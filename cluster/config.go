@@ -167,6 +167,8 @@ type Config struct {
 	// CompareInterval returns the current period of the consistency check. Nil or zero disables the check.
 	CompareInterval func() time.Duration
 
+	// AnswerScript answers, on the leader, the questions that a follower has passed to AskLeader. Optional.
+	AnswerScript func(questions []byte) ([]byte, error)
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
 	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.

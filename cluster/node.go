@@ -250,6 +250,7 @@ func (n *Node) registerHandlers() {
 	p.HandleFast(methodProbe, n.handleProbe)
 	p.Handle(methodReadIndex, n.handleReadIndex)
 	p.Handle(methodStatus, n.handleStatus)
+	p.Handle(methodAsk, n.handleAsk)
 	p.Handle(methodAnnounce, n.handleAnnounce)
 	p.Handle(methodAdmin, n.handleAdmin)
 	p.Handle(methodRemoved, n.handleRemoved)

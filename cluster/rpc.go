@@ -26,6 +26,7 @@ const (
 	methodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	methodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
 	methodDigest    = 14 // the consistency check: JSON digest -> nothing
+	methodAsk       = 21 // a script's questions for the leader: see Config.AnswerScript
 	methodPutBack   = 24 // for the leader: JSON fsm.PutBack -> JSON command.Outcome
 	methodPopUnseen = 25 // from the leader: JSON putback.Question -> JSON true or false
 	methodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse

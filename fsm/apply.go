@@ -163,6 +163,10 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		} else {
 			left--
 		}
+		if tx.Skipped > 0 {
+			tx.Skipped--
+			continue
+		}
 		tx.ReplyTo = to.Reply
 		if err := m.runUnit(tx, u, to.Reply); err != nil {
 			return err
@@ -176,7 +180,9 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		}
 		m.serveReadyKeys(tx)
 		tx.EndUnit()
-		if to.Reads != nil {
+		if tx.Stopped { // The client's node proposes this unit again, with the units and reads behind it.
+			tx.Stopped = false
+		} else if to.Reads != nil {
 			read = m.runPipelinedReads(to.Reads, read, to.Units-left, to.Reply)
 		}
 	}
@@ -238,6 +244,7 @@ func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 // the number of databases.
 func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error {
 	tx.Caller = nil
+	tx.Answers, c.Args = command.CutAnswers(c.Args)
 	if user, args, named := acl.CutUser(c.Args); named {
 		tx.Caller, c.Args = m.users.permissionsOf(string(user)), args
 	}
@@ -259,13 +266,13 @@ func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	tx.SelectDB(c.DB)
 	tx.HasClient = r != command.Discard
 	tx.CountsHits = tx.HasClient && c.Spec.Is(command.ReadOnly)
-	// During an import only the source may write. Clients can still publish, and their scripts run read-only.
+	// During an import only the source may write. Clients can still publish and load scripts, which run read-only.
 	if tx.Write = tx.Imports || m.cluster.currentImport() == nil; !tx.Write {
 		if c.Spec.Is(command.Write) {
 			engine.RejectCall(r, command.ErrReadOnly)
 			return nil
 		}
-		tx.Write = c.Spec.Is(command.PubSub)
+		tx.Write = c.Spec.Is(command.PubSub) || c.Spec.Name == "script|load" && tx.HasLevel(engine.LevelGuards)
 	}
 	if c.Spec.Is(command.NoScript) && c.Spec.Group == "scripting" {
 		m.runScripting(tx, c, r)

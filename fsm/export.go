@@ -25,6 +25,7 @@ func (s *Snapshot) Visible() (*Snapshot, error) {
 	v := *s
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, stagedRecords{}
+	v.meta.ScriptTime, v.evictable = 0, nil
 	return &v, nil
 }
 

@@ -63,6 +63,7 @@ func fingerprint(m *Machine) string {
 	defer func(gen uint32) { m.core.Gen = gen }(m.core.Gen) // drop the snapshot, so that later writes happen in place
 	s := m.Snapshot()
 	s.meta.Seq, s.meta.Time, s.created, s.scripts = 0, 0, nil, nil
+	s.meta.ScriptTime, s.evictable = 0, nil
 	return fmt.Sprint(s.Digest(func(w io.Writer) io.Writer { return w }), *m.core.DBs[0].Total, m.CountDue(store.FieldDeadlineMax, 1e6), m.BlockedCount())
 }
 

@@ -55,7 +55,7 @@ func (m *Machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) 
 
 func (m *Machine) countScripts() {
 	f := &m.scriptStats
-	f.scripts.Store(int64(len(m.scripts.Order)))
+	f.scripts.Store(int64(m.scripts.Len()))
 	f.scriptBytes.Store(int64(m.scripts.Bytes))
 	f.libraries.Store(int64(len(m.functions.Libs)))
 	f.functions.Store(int64(m.functions.Len()))

@@ -29,6 +29,7 @@ import (
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
 //	redoubt-scripts    { source }*, as strings in load order
+//	redoubt-evaluated  { source }*, the scripts that may be evicted, the least recently used first
 //	redoubt-functions  { name  functions u16  { name  flags u8  described u8  description }* }*, for the preceding
 //	                   libraries
 //	redoubt-users      { name  born uvarint  changed uvarint  rules }*, where rules is a uvarint count and strings;
@@ -54,6 +55,7 @@ const (
 	fieldDeparted  = "redoubt-departed"
 	fieldBlocked   = "redoubt-waiting"
 	fieldScripts   = "redoubt-scripts"
+	fieldEvaluated = "redoubt-evaluated"
 	fieldFunctions = "redoubt-functions"
 	fieldUsers     = "redoubt-users"
 
@@ -82,6 +84,8 @@ type snapshotMeta struct {
 	Restored  *Restored  `json:"restored,omitempty"`
 	// Budget is only set if a member knows its memory limit.
 	Budget Budget `json:"budget,omitzero"`
+	// ScriptTime is only set while it is not behind Time, because only then it affects a later script.
+	ScriptTime int64 `json:"script_time_us,omitempty"`
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
@@ -96,14 +100,14 @@ type Snapshot struct {
 	created       *engine.CreationTable
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
-	// scripts is the script cache in load order.
-	scripts []*script.CachedScript
-	libs    []*script.Library
-	users   *acl.Users
-	expires []int // per database, the number of keys with a deadline
-	parts   spool.Spool
-	staged  stagedRecords
-	staging staging
+	// scripts is the script cache in load order, without the evictable scripts, which backups leave out.
+	scripts, evictable []*script.CachedScript
+	libs               []*script.Library
+	users              *acl.Users
+	expires            []int // per database, the number of keys with a deadline
+	parts              spool.Spool
+	staged             stagedRecords
+	staging            staging
 	// slots is nil in a cluster without other shards. visibleOnly is set by Visible.
 	slots       *slots.State
 	departures  *engine.CreationTable
@@ -137,6 +141,9 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	}
 	for i, ks := range m.core.DBs {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
+	}
+	if s.evictable = m.scripts.Evictable(); m.core.ScriptTime >= m.core.Now*1000 {
+		s.meta.ScriptTime = m.core.ScriptTime
 	}
 	s.keys = m.shareKeys(s.dbs)
 	m.restoring.snapshot(s)
@@ -186,7 +193,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.slots != nil && !s.visibleOnly {
 		head.Version, head.Slots = snapshotVersionShards, s.slots
 	}
-	if head.Budget != (Budget{}) || len(s.staging) > 0 {
+	if head.Budget != (Budget{}) || len(s.staging) > 0 || head.ScriptTime != 0 || len(s.evictable) > 0 {
 		head.Version = snapshotVersionGuards
 	}
 	meta, err := json.Marshal(head)
@@ -279,15 +286,20 @@ func appendBlockedCall(e *engine.BlockedCall, dst []byte) []byte {
 	return dst
 }
 
-// writeCode writes scripts and libraries. It includes each library's registered functions, so that loading runs no Lua.
-func (s *Snapshot) writeCode(w *rdb.Writer) {
-	a := newAux(w, fieldScripts)
-	for _, cached := range s.scripts {
+func writeScripts(w *rdb.Writer, field string, scripts []*script.CachedScript) {
+	a := newAux(w, field)
+	for _, cached := range scripts {
 		a.buf = store.AppendString(a.buf, cached.Source)
 		a.flushIfFull()
 	}
 	a.flush()
-	a = newAux(w, fieldFunctions)
+}
+
+// writeCode writes scripts and libraries. It includes each library's registered functions, so that loading runs no Lua.
+func (s *Snapshot) writeCode(w *rdb.Writer) {
+	writeScripts(w, fieldScripts, s.scripts)
+	writeScripts(w, fieldEvaluated, s.evictable)
+	a := newAux(w, fieldFunctions)
 	for _, l := range s.libs {
 		w.Function(l.Code)
 		a.buf = l.AppendTo(a.buf)

@@ -186,6 +186,10 @@ func (l *loader) loadField(name string, val []byte) error {
 		if !l.s.scripts.Load(val) {
 			return l.corrupt("scripts malformed")
 		}
+	case fieldEvaluated:
+		if l.s.needsLevel = LevelGuards; !l.s.scripts.LoadEvictable(val) {
+			return l.corrupt("scripts malformed")
+		}
 	case fieldFunctions:
 		if !l.s.functions.Load(val, l.nextSource) {
 			return l.corrupt("functions malformed")
@@ -299,7 +303,7 @@ func (l *loader) loadMeta(payload []byte) error {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()
-	l.s.Index, l.s.Now, l.s.Seq = meta.Index, meta.Time, meta.Seq
+	l.s.Index, l.s.Now, l.s.Seq, l.s.ScriptTime = meta.Index, meta.Time, meta.Seq, meta.ScriptTime
 	l.s.DBs, l.s.Hash = engine.NewDatabases(meta.Databases), store.HashKey{K0: meta.HashKey0, K1: meta.HashKey1}
 	l.s.VersionBase, l.s.restoring = meta.Base, restoreState{current: meta.Restoring, last: meta.Restored}
 	l.s.cluster = clusterState{

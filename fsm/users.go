@@ -56,6 +56,7 @@ func init() {
 	for _, c := range []engine.Command{
 		{Spec: command.Spec{Name: acl.CallSet, Arity: -3, Flags: command.NoScript}, Run: execSetUser},
 		{Spec: command.Spec{Name: acl.CallDelete, Arity: -2, Flags: command.NoScript}, Run: execDelUser},
+		script.CacheCommand,
 	} {
 		logTable.Add(engine.Bind(&c))
 	}

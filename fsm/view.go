@@ -115,7 +115,7 @@ func watchesNeedTick(tx *engine.Tx, watches []command.Watch) bool {
 func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 	tx := engine.Tx{
 		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
-		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch,
+		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
 		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts,
 	}
 	tx.LimitMemory(m.memoryLimit(), &m.readBytes)

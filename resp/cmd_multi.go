@@ -227,7 +227,7 @@ func (c *conn) plan(queue []queuedCall) txn {
 			t.locals, t.dbs[i] = append(t.locals, q), db
 			continue
 		}
-		if !q.spec.InFSM() || relayed(q.spec) && !c.goesToLog(q.spec, q.args) {
+		if !q.spec.InFSM() || (relayed(q.spec) || changesScriptCache(q.spec)) && !c.goesToLog(q.spec, q.args) {
 			t.locals = append(t.locals, q)
 			switch q.spec.Name {
 			case "select":
@@ -260,7 +260,12 @@ func (t *txn) switchTo(proto int) {
 
 func (c *conn) execWrites(t txn, watches []command.Watch) {
 	start, mark := time.Now(), c.w.Len()
-	c.prop.AddTxn(watches, c.txnForLog(t.calls))
+	calls, err := c.answerTxn(&t, c.txnForLog(t.calls))
+	if err != nil {
+		c.w.Error(c.redirectExec(outcomeText(command.Refused, err), t.fsm))
+		return
+	}
+	c.prop.AddTxn(watches, calls)
 	c.executing = true
 	c.w.SwitchAtMarks(t.protocols)
 	if c.awaitWindow() {
@@ -327,7 +332,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 		c.w.BeginCall()
 		if q.denied != "" {
 			c.w.Error(q.denied)
-		} else if q.spec.InFSM() {
+		} else if relayed(q.spec) {
 			c.publishInExec(q.spec, q.args)
 		} else {
 			handlers[q.spec](c, q.args)

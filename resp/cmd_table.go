@@ -57,7 +57,7 @@ func BuildTable(fsmCommands func(t *command.Table, more ...*command.Spec)) *comm
 	for _, s := range own {
 		t.Add(s)
 	}
-	for name, run := range answeredWhileBusy {
+	for name, run := range scriptHandlers {
 		if spec := t.Get(name); spec != nil {
 			handlers[spec] = run
 		}

@@ -45,6 +45,7 @@ type conn struct {
 
 	// The current batch holds either writes, in prop and pending, or reads.
 	prop    *command.Proposal
+	asking  askingState
 	reads   []command.Call
 	pending []pendingCall
 	results []wire.CallResult // scratch space of recordCalls
@@ -147,7 +148,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.updateReaderLimits()
 	c.shouldStop = c.replyBufferFull
 	c.prop = command.NewProposal(c.w)
-	c.w.Receivers, c.w.Quota = c.receiverCount, s.replyQuota
+	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.replyQuota, c.noteUnanswered
 	c.sawLeader, c.sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)
 	c.shared.sawLeader.Store(c.sawLeader)
 	c.subs.Hub, c.subs.Client = c.hub(), c

@@ -307,7 +307,7 @@ func (l *eventLoop) onReadable(c *conn) {
 // dispatch passes the batch of a turn to the log or to the read path.
 func (l *eventLoop) dispatch(c *conn) {
 	switch {
-	case c.prop.Units > 0 && !c.inflow.TryPropose(len(c.prop.Body)):
+	case c.prop.Asks, c.prop.Units > 0 && !c.inflow.TryPropose(len(c.prop.Body)):
 		l.offload(c, c.flushAndSend)
 	case c.prop.Units > 0:
 		c.monitorScripts()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // batchWrite adds a write to the current batch.
@@ -39,6 +40,9 @@ func (c *conn) fitsInBatch(size int) bool {
 func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
 	c.prop.AddCall(c.db, c.argsForLog(spec, args))
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, units: 1})
+	if c.asking.next && spec.RunsScript() {
+		c.prop.Asks = true
+	}
 }
 
 // argsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
@@ -161,6 +165,10 @@ func (c *conn) flush() {
 
 // flushWrites proposes the batched writes and waits for the outcome.
 func (c *conn) flushWrites() {
+	if c.prop.Asks {
+		c.flushAsking()
+		return
+	}
 	start, mark := time.Now(), c.w.Len()
 	switch {
 	case !c.awaitWindow():
@@ -249,6 +257,28 @@ const (
 
 // relayed reports whether a node that accepts no writes relays this command to the leader.
 func relayed(spec *command.Spec) bool { return spec.MayLog() && spec.Is(command.PubSub) }
+
+// changesScriptCache reports whether a command is SCRIPT LOAD or SCRIPT FLUSH. Cluster clients send those to all nodes,
+// since each Redis replica has a cache of its own, so a follower forwards them.
+func changesScriptCache(spec *command.Spec) bool {
+	return spec.Name == "script|load" || spec.Name == "script|flush"
+}
+
+// forwardNow has the leader log one call, and writes its reply. It leaves the current batch alone.
+func (c *conn) forwardNow(args [][]byte) {
+	w := wire.NewWriter()
+	w.SetProtocol(c.w.Protocol())
+	p := command.NewProposal(w)
+	p.AddCall(c.db, args)
+	p.Forward = true
+	c.srv.backend.Propose(p)
+	if <-p.Done; p.Outcome != command.Applied {
+		c.w.Error(outcomeText(p.Outcome, p.Err))
+		return
+	}
+	c.lastIndex = p.Index
+	wire.Replay(w.Bytes(), c.w)
+}
 
 // batchRelayed adds a message to a batch for the leader.
 func (c *conn) batchRelayed(spec *command.Spec, args [][]byte) {

@@ -54,6 +54,9 @@ func (c *conn) processCommand(args [][]byte) bool {
 			c.flush()
 		}
 		c.batchWrite(spec, args)
+	case changesScriptCache(spec):
+		c.flush()
+		c.execute(spec, args, now)
 	case relayed(spec):
 		c.batchRelayed(spec, args)
 	case spec.InFSM() && c.blocks(spec, args):

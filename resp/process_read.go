@@ -105,7 +105,10 @@ func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
 }
 
 func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
-	o := command.ReadOptions{Clock: c.srv.backend.Time().UnixMilli(), LeaderClock: leaderClock, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64()}
+	now := c.srv.backend.Time().UnixMicro()
+	o := command.ReadOptions{
+		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64(),
+	}
 	o.User, o.Copies = c.caller(c.scripts != nil), &c.copies
 	if c.TracksReads() {
 		o.OnRead = c.tracking.OnRead

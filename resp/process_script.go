@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"crypto/sha1" //nolint:gosec // Redis names scripts by it
 	"encoding/hex"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -21,8 +23,8 @@ const (
 	// scriptReadMax limits a read-only script that has exceeded the log's step budget, because it occupies a core and
 	// a copy of the state.
 	scriptReadMax = 2 * time.Second
-	// scriptWritersMax limits the set of scripts known to write. A full set is cleared.
-	scriptWritersMax = 10_000
+	// knownScriptsMax limits scriptState.known. A full map is cleared.
+	knownScriptsMax = 10_000
 )
 
 // errScriptWrites means that a script tried to write, and has to run again in the log.
@@ -36,8 +38,30 @@ type scriptState struct {
 	mu sync.Mutex
 	// running holds the reads whose scripts have run long enough to call mayContinue.
 	running []*scriptRead
-	// writers names the scripts that turned out to write. A missing name only costs a wasted attempt.
-	writers map[string]struct{}
+	// known has the scripts that went to the log, by scriptName. A missing name only costs a wasted attempt.
+	known map[string]knownScript
+
+	time atomic.Int64 // the last result of uniqueTime
+}
+
+// knownScript is what this node has found out about a script.
+type knownScript struct {
+	writes bool
+	plan   *nodecall.Plan
+}
+
+// uniqueTime implements command.ScriptReads.UniqueTime.
+func (s *scriptState) uniqueTime(micros int64) int64 {
+	for {
+		last := s.time.Load()
+		next := max(micros, last+1)
+		if last-micros > time.Second.Microseconds() { // A follower's clock has been set back.
+			next = micros
+		}
+		if s.time.CompareAndSwap(last, next) {
+			return next
+		}
+	}
 }
 
 // scriptRead is a read that runs scripts. It belongs to the connection's owner, except where noted.
@@ -46,6 +70,9 @@ type scriptRead struct {
 	c      *conn
 	since  time.Time
 	killed atomic.Bool
+	// asksLeader is set on a follower that forwards writes. A script that may write gets the leader's answers there,
+	// or one that checks the role first would never write.
+	asksLeader bool
 	// replies are those of the node's commands by callKey, and unresolved is the call that has none yet.
 	replies    map[string][]byte
 	unresolved command.Call
@@ -60,7 +87,7 @@ func sha1Hex(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// scriptName returns a script's key in writers. That of a function has a version, because functions can be replaced.
+// scriptName returns a script's key in known. That of a function has a version, because functions can be replaced.
 func (s *Server) scriptName(spec *command.Spec, args [][]byte) string {
 	switch spec.Name {
 	case "eval", "eval_ro":
@@ -71,29 +98,43 @@ func (s *Server) scriptName(spec *command.Spec, args [][]byte) string {
 	return strings.ToLower(string(args[1])) + " " + strconv.FormatUint(s.backend.ScriptStats().Version, 10)
 }
 
-// scriptWrites reports whether a call's script is known to write.
-func (s *Server) scriptWrites(spec *command.Spec, args [][]byte) bool {
+// knownScript returns what is known about a call's script.
+func (s *Server) knownScript(spec *command.Spec, args [][]byte) (k knownScript, ok bool) {
 	name := s.scriptName(spec, args)
 	s.scripts.mu.Lock()
 	defer s.scripts.mu.Unlock()
-	_, known := s.scripts.writers[name]
-	return known
+	k, ok = s.scripts.known[name]
+	return k, ok
 }
 
-func (s *Server) noteWriter(call *command.Call) {
+// noteScript changes what is known about a call's script.
+func (s *Server) noteScript(call *command.Call, change func(k *knownScript)) {
 	name := s.scriptName(call.Spec, call.Args)
 	s.scripts.mu.Lock()
 	defer s.scripts.mu.Unlock()
-	if s.scripts.writers == nil || len(s.scripts.writers) >= scriptWritersMax {
-		s.scripts.writers = make(map[string]struct{})
+	k, ok := s.scripts.known[name]
+	if s.scripts.known == nil || !ok && len(s.scripts.known) >= knownScriptsMax {
+		s.scripts.known = make(map[string]knownScript)
 	}
-	s.scripts.writers[name] = struct{}{}
+	change(&k)
+	s.scripts.known[name] = k
+}
+
+// noteSource records a script that goes to the log, and whether it is known to write.
+func (s *Server) noteSource(call *command.Call, source string, writes bool) {
+	plan := nodecall.Inspect(source)
+	s.noteScript(call, func(k *knownScript) { k.writes, k.plan = k.writes || writes, cmp.Or(k.plan, plan) })
 }
 
 // tryAsRead reports whether a script is tried as a read first. That is always so while writes are refused, so that it
 // fails only if it does write.
 func (c *conn) tryAsRead(spec *command.Spec, args [][]byte) bool {
-	return spec.RunsScript() && (!c.srv.scriptWrites(spec, args) || c.checkWrite() != "")
+	if !spec.RunsScript() {
+		return false
+	}
+	k, _ := c.srv.knownScript(spec, args)
+	c.asking.next = k.plan.MayAsk(args) && c.srv.logsAnswers()
+	return !k.writes || c.checkWrite() != ""
 }
 
 // viewScripts runs a read that may contain scripts, and returns the sources that are not in the script cache yet.
@@ -110,7 +151,8 @@ func (c *conn) viewScripts(scripted bool, view func() error) (load []string, err
 func (c *conn) beginScripts() {
 	r := &scriptRead{c: c, since: time.Now()}
 	r.Refusal, r.OOM, r.WritesPaused, r.ShouldContinue = c.checkWrite(), c.srv.backend.OutOfMemory(), c.srv.pauses.Active(), r.mayContinue
-	r.Node, c.scripts = r, r
+	r.asksLeader = r.Refusal == "" && !c.srv.backend.Leading() && c.srv.logsAnswers()
+	r.Node, r.UniqueTime, c.scripts = r, c.srv.scripts.uniqueTime, r
 }
 
 func (c *conn) endScripts() {
@@ -173,7 +215,7 @@ func (r *scriptRead) resolveVoid() error {
 		return nil
 	}
 	if r.Void == command.ScriptNeedsLog {
-		r.c.srv.noteWriter(r.Running)
+		r.c.srv.noteSource(r.Running, r.Source, true)
 		return errScriptWrites
 	}
 	if !r.c.srv.pauses.WaitWrites(r.c.ctx) {
@@ -201,6 +243,7 @@ func (c *conn) proposeScript(call *command.Call) {
 	c.prop.AddCall(call.DB, c.argsForLog(call.Spec, call.Args))
 	tried.units = 1
 	c.pending = append(c.pending, tried)
+	c.prop.Asks = c.srv.logsAnswers() // It may ask what its source does not show.
 	c.flushWrites()
 }
 
@@ -212,7 +255,11 @@ func (c *conn) loadScripts(sources []string) {
 	}
 	p := command.NewProposal(command.Discard)
 	for _, text := range sources {
-		if args := [][]byte{[]byte("SCRIPT"), []byte("LOAD"), []byte(text)}; len(p.Body)+callBytes(args) <= c.srv.entryBytesMax {
+		args := [][]byte{[]byte(command.CallCacheScript), []byte(text)}
+		if !c.srv.logsAnswers() {
+			args = [][]byte{[]byte("SCRIPT"), []byte("LOAD"), args[1]}
+		}
+		if len(p.Body)+callBytes(args) <= c.srv.entryBytesMax {
 			p.AddCall(0, args)
 		}
 	}
@@ -237,14 +284,17 @@ func (r *scriptRead) busyText() string {
 	return errBusyScript
 }
 
-// answeredWhileBusy are handlers for commands of the state machine that must work while a script holds its lock.
-var answeredWhileBusy = map[string]handler{
+// scriptHandlers are handlers for commands of the state machine that must work while a script holds its lock, or that a
+// follower forwards.
+var scriptHandlers = map[string]handler{
+	"script|load":    (*conn).forwardNow,
+	"script|flush":   (*conn).forwardNow,
 	"script|kill":    func(c *conn, _ [][]byte) { c.killScript(false) },
 	"function|kill":  func(c *conn, _ [][]byte) { c.killScript(true) },
 	"function|stats": functionStats,
 }
 
-// bypassesFSM reports whether a command has to use its handler in answeredWhileBusy now.
+// bypassesFSM reports whether a command has to use its handler in scriptHandlers now.
 func (s *Server) bypassesFSM(spec *command.Spec) bool {
 	return spec.Is(command.AllowBusy) && spec.InFSM() && (s.scripts.active.Load() || s.backend.ScriptStats().Logged)
 }

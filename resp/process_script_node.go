@@ -19,18 +19,25 @@ func (r *scriptRead) Lookup(args [][]byte) *command.Spec { return r.c.srv.table.
 
 // Allows implements command.NodeCommands.
 func (r *scriptRead) Allows(spec *command.Spec, args [][]byte) bool {
-	if renames := r.c.srv.renames; renames != nil && renames.Hidden[cmp.Or(spec.Parent, spec).Name] {
+	return r.c.scriptMayCall(spec, args)
+}
+
+// scriptMayCall reports whether this connection's scripts may call one of the node's commands.
+func (c *conn) scriptMayCall(spec *command.Spec, args [][]byte) bool {
+	if renames := c.srv.renames; renames != nil && renames.Hidden[cmp.Or(spec.Parent, spec).Name] {
 		return false
 	}
-	return r.c.rights == nil || r.c.rights.Check(spec, args).Reason == acl.Allowed
+	return c.rights == nil || c.rights.Check(spec, args).Reason == acl.Allowed
 }
 
 // Call implements command.NodeCommands. The script may hold the state machine's read lock, and a handler that took it
 // again would deadlock with a waiting writer. So the read is given up, resolveCall runs the handler, and the script
 // finds the reply when it starts again.
 func (r *scriptRead) Call(call command.Call, reply command.Reply) {
-	if !asksBackend(call.Spec) {
-		wire.Replay(r.runHandler(call), reply)
+	if r.asksLeader && !r.Running.Spec.Is(command.ReadOnly) {
+		r.Void = command.ScriptNeedsLog
+	} else if !asksBackend(call.Spec) {
+		wire.Replay(r.c.runForScript(call), reply)
 	} else if encoded, ok := r.replies[callKey(call)]; ok {
 		wire.Replay(encoded, reply)
 	} else if len(r.replies) < scriptRestartsMax {
@@ -56,16 +63,16 @@ func (r *scriptRead) resolveCall() {
 	if r.replies == nil {
 		r.replies = map[string][]byte{}
 	}
-	r.replies[callKey(r.unresolved)], r.Void = r.runHandler(r.unresolved), 0
+	r.replies[callKey(r.unresolved)], r.Void = r.c.runForScript(r.unresolved), 0
 }
 
-// runHandler returns the reply in RESP3, which keeps all types. As in Redis the script has a client of its own, so
+// runForScript returns the reply in RESP3, which keeps all types. As in Redis the script has a client of its own, so
 // that READONLY does not change the caller's connection.
-func (r *scriptRead) runHandler(call command.Call) []byte {
-	c := &conn{srv: r.c.srv, ctx: r.c.ctx, sawLeader: r.c.sawLeader, w: wire.NewWriter()}
-	c.access, c.consistency, c.db = r.c.access, r.c.consistency, call.DB
-	c.copies = c.srv.longReads.NewPass()
-	c.w.SetProtocol(wire.RESP3)
-	handlers[call.Spec](c, call.Args)
-	return c.w.Bytes()
+func (c *conn) runForScript(call command.Call) []byte {
+	own := &conn{srv: c.srv, ctx: c.ctx, sawLeader: c.sawLeader, w: wire.NewWriter()}
+	own.access, own.consistency, own.db = c.access, c.consistency, call.DB
+	own.copies = c.srv.longReads.NewPass()
+	own.w.SetProtocol(wire.RESP3)
+	handlers[call.Spec](own, call.Args)
+	return own.w.Bytes()
 }

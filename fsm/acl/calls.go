@@ -3,6 +3,8 @@ package acl
 import (
 	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // These internal commands appear only in the log. Clients cannot send them, because their command table lacks them.
@@ -45,8 +47,9 @@ func (u *Users) Resolve(name string) (user *User, restricted bool) {
 	return &own, true
 }
 
-// CutUser removes the prefix that As added. A call without one is unrestricted.
+// CutUser removes the prefix that As added, and any answers before it. A call without a user is unrestricted.
 func CutUser(args [][]byte) (user []byte, call [][]byte, named bool) {
+	_, args = command.CutAnswers(args)
 	if len(args) < 3 || string(args[0]) != callAs {
 		return nil, args, false
 	}

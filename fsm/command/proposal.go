@@ -56,6 +56,8 @@ type Proposal struct {
 	Unblock  atomic.Uint32
 	// Served is set once an entry has unblocked the call. The reply is ready when that entry's batch is applied.
 	Served atomic.Bool
+	// Asks is set while the units include a script that needs Answers. Only the connection uses it.
+	Asks bool
 	// Forward allows a follower to forward the proposal to the leader.
 	Forward bool
 	// ForwardAfterTransfer allows a node that has just transferred leadership to forward the proposal to the new
@@ -111,6 +113,7 @@ func (p *Proposal) Reset() {
 	clear(p.Reads.Calls)
 	p.Reads.Calls, p.Reads.Postponed = p.Reads.Calls[:0], nil
 	p.MayBlock, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
+	p.Asks = false
 	p.Unblock.Store(0)
 	p.Served.Store(false)
 }

@@ -4,6 +4,8 @@ package command
 type ReadOptions struct {
 	// Clock is the caller's wall clock in milliseconds, from which TTLs are computed. Expiry itself follows log time.
 	Clock int64
+	// Micros are the microseconds that Clock leaves out.
+	Micros int64
 	// LeaderClock says that Clock is the leader's. A key that has expired by Clock but not in log time then makes the
 	// read void, so that the caller advances log time and retries.
 	LeaderClock bool
@@ -66,9 +68,15 @@ type ScriptReads struct {
 	Killed         bool
 	// Node executes node-level commands. If it is nil, they are rejected.
 	Node NodeCommands
+	// UniqueTime, if not nil, returns a time in microseconds that it has not returned before, and at least the given one.
+	UniqueTime func(micros int64) int64
+	// Inspect is set if only Source is wanted. No script runs, and no reply is written.
+	Inspect bool
 
 	// Running is the call being executed.
 	Running *Call
+	// Source is the code of its script, or of its function's library.
+	Source string
 	// Void is set if a script made the read void.
 	Void ScriptVoid
 	// Unloaded collects the sources of scripts that must still be added to the replicated cache for EVALSHA.

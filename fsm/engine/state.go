@@ -15,6 +15,8 @@ type Data struct {
 	Seq   uint64 // modification counter: the source of key versions
 	DBs   []*store.Keyspace
 	Hash  store.HashKey
+	// ScriptTime is the last TIME that a logged script has seen, in microseconds.
+	ScriptTime int64
 	// Sizes selects the listpack limits, which depend on the cluster's level.
 	Sizes store.SizeRule
 	// Created lets WATCH detect the creation of an absent key. See command.Watch.

@@ -27,6 +27,8 @@ type Tx struct {
 	// Clock is the reader's wall clock in a View, used for displayed values such as TTL. In an entry it is the log
 	// time.
 	Clock int64
+	// Micros are the microseconds that Clock leaves out.
+	Micros int64
 	// NeedsTick is set if LeaderClock is set and a read meets a key or field that has expired by Clock but not by Now.
 	// The read must be retried after log time has advanced.
 	NeedsTick   bool
@@ -53,6 +55,11 @@ type Tx struct {
 	// Scripted is set while a script runs. Script is the call that started it, until its keys are reported to tracking.
 	Scripted bool
 	Script   *command.Call
+	// Answers are the encoded command.Answers of the current call. Stopped is set if its script lacked one and will be
+	// proposed again, with the Skipped units that follow it.
+	Answers []byte
+	Stopped bool
+	Skipped int
 	// Attempt says whether a blocking command may block. Blocked is set if it did, in which case it wrote no reply.
 	Attempt attempt
 	Blocked bool
@@ -78,7 +85,7 @@ const streamIDBytesMax = 41 // two 20-digit numbers and a dash
 func (tx *Tx) Begin(m *State, seed uint64) {
 	*tx = Tx{
 		State: m, Write: true, Now: m.Now, Clock: m.Now, Seed: seed, LFURand: seed, Eviction: m.Eviction.Load(),
-		Packed: tx.Packed,
+		Packed: tx.Packed, Micros: int64(seed % 1000), // See fsm.EntryHeader.SetTime.
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 // deniedTexts holds the error that a script gets for each kind of ACL denial.
 var deniedTexts = [...]string{
-	acl.ByCommand: "ERR The user executing the script can't run this command or subcommand",
+	acl.ByCommand: command.ErrScriptDenied,
 	acl.ByKey:     "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
 	acl.ByChannel: "ERR The user executing the script can't publish to the channel mentioned in the command",
 }

@@ -2,6 +2,7 @@ package script
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -9,13 +10,16 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// Cache is the replicated script cache that EVALSHA uses. When it is full, SCRIPT LOAD fails, and EVAL runs its script
-// without caching it.
+// Cache is the replicated script cache that EVALSHA uses. As in Redis 7.4, scripts from SCRIPT LOAD stay until SCRIPT
+// FLUSH, and those from EVAL are evicted. Only their use in the log counts, because nodes must evict the same ones.
 type Cache struct {
 	bySHA map[string]*CachedScript
-	// Order lists the scripts in load order. It is append-only, because snapshots share it.
+	// Order lists the scripts that stay, in load order. It is append-only, because snapshots share it.
 	Order []*CachedScript
-	Bytes int
+	// recent lists the other scripts, the least recently used first.
+	recent []*CachedScript
+	// Bytes is the size of all scripts, and recentBytes that of recent.
+	Bytes, recentBytes int
 	// shared is set while a copy may be reading bySHA.
 	shared bool
 }
@@ -23,41 +27,123 @@ type Cache struct {
 // Copy returns a read-only copy that other goroutines may use while s changes.
 func (s *Cache) Copy() *Cache {
 	s.shared = true
-	return new(*s)
+	c := *s
+	c.recent = nil
+	return &c
 }
 
 // CachedScript is one script of the Cache.
 type CachedScript struct{ Source string }
 
+// Len returns the number of scripts.
+func (s *Cache) Len() int { return len(s.bySHA) }
+
+// Evictable returns the scripts that are not in Order, the least recently used first.
+func (s *Cache) Evictable() []*CachedScript { return slices.Clone(s.recent) }
+
 const (
 	scriptsMax           = 10000
+	evictableMax         = 500
 	scriptCacheBytesMax  = 64 << 20
 	errScriptCacheIsFull = "ERR the script cache is full (10000 scripts or 64 MiB); SCRIPT FLUSH empties it"
 )
 
-// add caches a script. It returns false if the cache is full.
+// add caches a script for good. It returns false if the cache is full.
 func (s *Cache) add(sha, source string) bool {
+	i := s.indexInRecent(sha)
+	switch {
+	case s.bySHA[sha] != nil && i < 0:
+		return true
+	case len(s.Order) >= scriptsMax || !s.hasRoom(len(source)):
+		return false
+	case i >= 0:
+		s.evict(i)
+	}
+	s.Order = append(s.Order, s.insert(sha, source))
+	return true
+}
+
+// evaluated caches the script of an EVAL, if there is room. The scripts of an import stay, because its source relies
+// on them.
+func (s *Cache) evaluated(tx *engine.Tx, sha, source string) {
+	if !tx.HasLevel(engine.LevelGuards) || tx.Imports {
+		s.add(sha, source)
+		return
+	}
+	s.addEvictable(sha, source)
+}
+
+func (s *Cache) addEvictable(sha, source string) bool {
 	if s.bySHA[sha] != nil {
+		s.touch(sha)
 		return true
 	}
-	if !s.fits(len(source)) {
+	if !s.hasRoom(len(source)) {
 		return false
 	}
+	if len(s.recent) == evictableMax {
+		s.evict(0)
+	}
+	e := s.insert(sha, source)
+	s.recent, s.recentBytes = append(s.recent, e), s.recentBytes+len(source)
+	return true
+}
+
+// admits reports whether evaluated would cache a new script.
+func (s *Cache) admits(tx *engine.Tx, bytes int) bool {
+	return s.hasRoom(bytes) && (len(s.Order) < scriptsMax || tx.HasLevel(engine.LevelGuards))
+}
+
+// hasRoom reports whether evictions can make room for a script of that size.
+func (s *Cache) hasRoom(bytes int) bool { return s.Bytes-s.recentBytes+bytes <= scriptCacheBytesMax }
+
+// touch records the use of a script.
+func (s *Cache) touch(sha string) {
+	if i := s.indexInRecent(sha); i >= 0 {
+		e := s.recent[i]
+		s.recent = append(slices.Delete(s.recent, i, i+1), e)
+	}
+}
+
+// indexInRecent searches from the end, where the scripts are that run often.
+func (s *Cache) indexInRecent(sha string) int {
+	e := s.bySHA[sha]
+	for i, o := range slices.Backward(s.recent) {
+		if o == e {
+			return i
+		}
+	}
+	return -1
+}
+
+// insert adds a script to bySHA, and evicts others until it fits.
+func (s *Cache) insert(sha, source string) *CachedScript {
+	for s.Bytes+len(source) > scriptCacheBytesMax {
+		s.evict(0)
+	}
+	e := &CachedScript{source}
+	s.own()[sha] = e
+	s.Bytes += len(source)
+	return e
+}
+
+// evict removes recent[i].
+func (s *Cache) evict(i int) {
+	source := s.recent[i].Source
+	delete(s.own(), SHA(source))
+	s.recent = slices.Delete(s.recent, i, i+1)
+	s.Bytes, s.recentBytes = s.Bytes-len(source), s.recentBytes-len(source)
+}
+
+// own returns bySHA for changing it.
+func (s *Cache) own() map[string]*CachedScript {
 	if s.shared {
 		s.bySHA, s.shared = maps.Clone(s.bySHA), false
 	}
 	if s.bySHA == nil {
 		s.bySHA = map[string]*CachedScript{}
 	}
-	e := &CachedScript{source}
-	s.bySHA[sha] = e
-	s.Order = append(s.Order, e)
-	s.Bytes += len(source)
-	return true
-}
-
-func (s *Cache) fits(bytes int) bool {
-	return len(s.Order) < scriptsMax && s.Bytes+bytes <= scriptCacheBytesMax
+	return s.bySHA
 }
 
 // compiled is a compiled script and the flags from its shebang.
@@ -135,11 +221,16 @@ func findScript(tx *engine.Tx, sha string) (source string, ok bool) {
 }
 
 // Load adds the scripts of a snapshot record. It returns false if the record is malformed.
-func (s *Cache) Load(payload []byte) bool {
+func (s *Cache) Load(payload []byte) bool { return loadScripts(payload, s.add) }
+
+// LoadEvictable is Load for the scripts of Evictable.
+func (s *Cache) LoadEvictable(payload []byte) bool { return loadScripts(payload, s.addEvictable) }
+
+func loadScripts(payload []byte, add func(sha, source string) bool) bool {
 	d := store.Decoder{Rest: payload}
 	for len(d.Rest) > 0 && !d.Bad {
 		source := string(d.Bytes())
-		if d.Bad || !s.add(SHA(source), source) {
+		if d.Bad || !add(SHA(source), source) {
 			return false
 		}
 	}

@@ -10,9 +10,9 @@ import (
 const (
 	errCallNothing  = "ERR Please specify at least one argument for this redis lib call"
 	errCallArgs     = "ERR Lua redis lib command arguments must be strings or integers"
-	errCallUnknown  = "ERR Unknown Redis command called from script"
-	errCallArity    = "ERR Wrong number of args calling Redis command from script"
-	errCallNoScript = "ERR This Redis command is not allowed from script"
+	errCallUnknown  = command.ErrScriptUnknown
+	errCallArity    = command.ErrScriptArity
+	errCallNoScript = command.ErrScriptNoScript
 	errCallReadOnly = "ERR Write commands are not allowed from read-only scripts."
 )
 
@@ -44,6 +44,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		return errorTable(c, errText), true
 	}
 	spec, errText := run.lookup(args)
+	if errText == errCallNode && run.usesAnswers() {
+		return run.askNode(c, args)
+	}
 	if errText == "" {
 		errText = run.checkCall(spec, args)
 	}
@@ -67,7 +70,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	c.State().Spend(callSteps + cost)
 	reply := &luaReply{st: c.State(), resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
 	if own := connectionCommands[spec]; own != nil {
-		own(tx, args, reply)
+		own(run, args, reply)
 	} else if isNodeLocal(spec) {
 		c.State().Spend(nodeCallSteps)
 		tx.Scripts.Node.Call(call, reply)
@@ -79,6 +82,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	}
 	if tx.Refused() {
 		c.State().Exhaust()
+	}
+	if spec.Is(command.PubSub) && spec.MayLog() && !reply.failed && !c.Discarded() && run.usesAnswers() {
+		reply.value = lua.Int(run.receivers(c, args))
 	}
 	run.recordCall(spec, reply)
 	tx.NotifyScriptCall(&call)

@@ -1,17 +1,14 @@
 package script
 
 import (
-	"strconv"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
 // ConnectionTable lists the connection commands that are reimplemented here for scripts, so that they use log time and
 // the script's selected database.
 var (
 	ConnectionTable    = command.NewTable()
-	connectionCommands = map[*command.Spec]func(tx *engine.Tx, args [][]byte, r command.Reply){}
+	connectionCommands = map[*command.Spec]func(run *scriptRun, args [][]byte, r command.Reply){}
 )
 
 func init() {
@@ -19,7 +16,7 @@ func init() {
 		name  string
 		arity int
 		group string
-		run   func(tx *engine.Tx, args [][]byte, r command.Reply)
+		run   func(run *scriptRun, args [][]byte, r command.Reply)
 	}{
 		{"ping", -1, "connection", scriptPing}, {"echo", 2, "connection", scriptEcho}, {"time", 1, "server", scriptTime},
 		{"select", 2, "connection", scriptSelect},
@@ -30,7 +27,7 @@ func init() {
 	}
 }
 
-func scriptPing(_ *engine.Tx, args [][]byte, r command.Reply) {
+func scriptPing(_ *scriptRun, args [][]byte, r command.Reply) {
 	switch {
 	case len(args) > 2:
 		r.Error("ERR wrong number of arguments for 'ping' command")
@@ -41,24 +38,17 @@ func scriptPing(_ *engine.Tx, args [][]byte, r command.Reply) {
 	}
 }
 
-func scriptEcho(_ *engine.Tx, args [][]byte, r command.Reply) { r.Bulk(args[1]) }
+func scriptEcho(_ *scriptRun, args [][]byte, r command.Reply) { r.Bulk(args[1]) }
 
-// scriptTime returns log time, which is frozen while a script runs.
-func scriptTime(tx *engine.Tx, _ [][]byte, r command.Reply) {
-	r.Array(2)
-	r.BulkString(strconv.FormatInt(tx.Clock/1000, 10))
-	r.BulkString(strconv.FormatInt(tx.Clock%1000*1000, 10))
-}
-
-func scriptSelect(tx *engine.Tx, args [][]byte, r command.Reply) {
+func scriptSelect(run *scriptRun, args [][]byte, r command.Reply) {
 	n, ok := command.ParseInt(args[1])
 	switch {
 	case !ok:
 		r.Error(command.ErrNotInteger)
-	case n < 0 || n >= int64(len(tx.State.DBs)):
+	case n < 0 || n >= int64(len(run.tx.State.DBs)):
 		r.Error(command.ErrDBIndex)
 	default:
-		tx.SelectDB(int(n))
+		run.tx.SelectDB(int(n))
 		r.Simple("OK")
 	}
 }

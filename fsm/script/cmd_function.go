@@ -56,6 +56,9 @@ func fcall(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR Function not found")
 		return
 	}
+	if onlyInspects(tx, f.lib.Code) {
+		return
+	}
 	if _, ok := command.ParseInt(c.Args[2]); !ok {
 		r.Error("ERR Bad number of keys provided")
 		return
@@ -68,7 +71,7 @@ func fcall(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(errText)
 		return
 	}
-	run := &scriptRun{name: f.name, readOnly: ro || f.flags&flagNoWrites != 0, flags: f.flags, keys: keys}
+	run := &scriptRun{name: f.name, readOnly: ro || f.flags&flagNoWrites != 0, flags: f.flags, keys: keys, started: c}
 	st := newRun(tx, loadingLibrary, run, r)
 	defer tx.Unpin()
 	load := &libraryLoad{lib: &Library{name: f.lib.name, Code: f.lib.Code}, callbacks: map[string]lua.Value{}}

@@ -92,11 +92,11 @@ func eval(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	if tx.Write {
-		stateOf(tx).Cache.add(sha, s.source) // the script runs even if the cache is full
+		stateOf(tx).Cache.evaluated(tx, sha, s.source) // the script runs even if the cache is full
 	} else {
 		requestLoad(tx, sha, s.source)
 	}
-	runScript(tx, sha, s, keys, args, c.Spec.Is(command.ReadOnly), r)
+	runScript(tx, c, sha, s, keys, args, r)
 }
 
 const (
@@ -124,18 +124,24 @@ func evalsha(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(errText)
 		return
 	}
-	if !tx.Write {
+	if tx.Write {
+		stateOf(tx).Cache.touch(sha)
+	} else {
 		requestLoad(tx, sha, s.source)
 	}
-	runScript(tx, sha, s, keys, args, c.Spec.Is(command.ReadOnly), r)
+	runScript(tx, c, sha, s, keys, args, r)
 }
 
-func runScript(tx *engine.Tx, sha string, s *compiled, keys, args [][]byte, ro bool, r command.Reply) {
+func runScript(tx *engine.Tx, c *command.Call, sha string, s *compiled, keys, args [][]byte, r command.Reply) {
+	if onlyInspects(tx, s.source) {
+		return
+	}
+	ro := c.Spec.Is(command.ReadOnly)
 	if errText := checkFlags(tx, s.flags, ro); errText != "" {
 		r.Error(errText)
 		return
 	}
-	run := &scriptRun{name: sha, readOnly: ro || s.flags&flagNoWrites != 0, flags: s.flags, keys: keys}
+	run := &scriptRun{name: sha, readOnly: ro || s.flags&flagNoWrites != 0, flags: s.flags, keys: keys, started: c}
 	st := newRun(tx, evalLibrary, run, r)
 	defer tx.Unpin()
 	err := st.Protect(func() {
@@ -213,6 +219,17 @@ func scriptLoad(tx *engine.Tx, c *command.Call, r command.Reply) {
 	default:
 		r.BulkString(sha)
 	}
+}
+
+// CacheCommand is the internal command that caches a script which EVAL has run as a read.
+var CacheCommand = engine.Command{
+	Spec: command.Spec{Name: command.CallCacheScript, Arity: 2, Flags: command.NoScript, Group: "scripting"},
+	Run: func(tx *engine.Tx, c *command.Call, r command.Reply) {
+		if tx.Write {
+			stateOf(tx).Cache.evaluated(tx, SHA(c.Args[1]), string(c.Args[1]))
+		}
+		r.Simple("OK")
+	},
 }
 
 var scriptHelpLines = []string{

@@ -66,9 +66,18 @@ func rejectWrite(tx *engine.Tx) string {
 	return tx.Scripts.Refusal
 }
 
+// onlyInspects tells a read the source of its script, and reports whether that is all that it wants.
+func onlyInspects(tx *engine.Tx, source string) bool {
+	if tx.Scripts == nil {
+		return false
+	}
+	tx.Scripts.Source = source
+	return tx.Scripts.Inspect
+}
+
 // requestLoad asks the node to add a script to the replicated cache, if it is missing there and would fit.
 func requestLoad(tx *engine.Tx, sha, source string) {
-	if s := stateOf(tx).Cache; tx.Scripts != nil && s.bySHA[sha] == nil && s.fits(len(source)) {
+	if s := stateOf(tx).Cache; tx.Scripts != nil && s.bySHA[sha] == nil && s.admits(tx, len(source)) {
 		tx.Scripts.Unloaded = append(tx.Scripts.Unloaded, source)
 	}
 }

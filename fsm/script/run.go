@@ -44,6 +44,10 @@ type scriptRun struct {
 	library    *libraryLoad        // non-nil while a library's top level runs
 	countsHits bool                // the client is on this node, so lookups count as hits or misses
 	counter    command.CallCounter // receives command statistics; may be nil
+	asker      command.Asker       // learns of missing answers; may be nil
+	started    *command.Call       // the call that runs the script
+	decoded    *command.Answers    // see answers
+	micros     int64               // what TIME has returned, or 0
 	flags      scriptFlags
 	keys       [][]byte // the declared keys
 	slot       int      // the slot to which a shard confines the script, if hasSlot is set
@@ -73,6 +77,7 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
 	run.tx, run.countsHits, run.copyBytesMax = tx, r != command.Discard, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
+	run.asker, _ = r.(command.Asker)
 	run.pollForInterrupt(st, limits.Steps)
 	st.Host = run
 	return st
@@ -108,6 +113,9 @@ func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r co
 		err = st.Protect(func() { run.measure(st, v, 0) })
 	}
 	run.endUndo(err == nil || !err.Fatal)
+	if tx.Stopped {
+		return
+	}
 	if err != nil {
 		run.replyError(err.Value.Table(), run.errorText(err), r)
 		return

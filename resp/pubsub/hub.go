@@ -91,7 +91,17 @@ func (h *Hub) Count(spec *command.Spec, channel string) (receivers int) {
 	if spec.Name == "spublish" {
 		return len(h.topics[ShardChannel][channel])
 	}
-	receivers = len(h.topics[Channel][channel])
+	return len(h.topics[Channel][channel]) + h.matching(channel)
+}
+
+// Matching returns the number of subscribers of the patterns that match a channel.
+func (h *Hub) Matching(channel string) int {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.matching(channel)
+}
+
+func (h *Hub) matching(channel string) (receivers int) {
 	for pattern, subscribers := range h.topics[Pattern] {
 		if glob.Match(pattern, channel, false) {
 			receivers += len(subscribers)
@@ -105,6 +115,22 @@ func (h *Hub) Subscribers(k Kind, name string) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return len(h.topics[k][name])
+}
+
+// Census calls f with the number of subscribers of every name, unless there are more than namesMax names. f must not
+// call the Hub.
+func (h *Hub) Census(namesMax int, f func(k Kind, name string, subscribers int)) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if len(h.topics[Channel])+len(h.topics[Pattern])+len(h.topics[ShardChannel]) > namesMax {
+		return false
+	}
+	for k := range Kinds {
+		for name, subscribers := range h.topics[k] {
+			f(k, name, len(subscribers))
+		}
+	}
+	return true
 }
 
 // Names lists the subscribed names that match pattern, or all if it is nil.

@@ -40,6 +40,8 @@ type Writer struct {
 	Receivers func() int
 	// Redirect, if not nil, translates the address in a MOVED or REDIRECT error.
 	Redirect func(addr string) string
+	// OnUnanswered, if not nil, is called by Unanswered. ended is the number of calls since TakeCalls.
+	OnUnanswered func(script *command.Call, question [][]byte, stopped bool, ended int)
 	// Replied, if not nil, is set when a call ends. Unlike the rest it may be read by another goroutine.
 	Replied *atomic.Bool
 	unused  decay
@@ -67,6 +69,7 @@ type CallResult struct {
 
 var (
 	_ command.Publisher   = (*Writer)(nil)
+	_ command.Asker       = (*Writer)(nil)
 	_ command.Sharer      = (*Writer)(nil)
 	_ command.CallCounter = (*Writer)(nil)
 	_ command.Appender    = (*Writer)(nil)
@@ -324,3 +327,10 @@ func (w *Writer) Denied(d acl.Denial) {
 
 // Denials returns the ACL denials of scripts since TakeScriptCalls or DropScriptCalls.
 func (w *Writer) Denials() []acl.Denial { return w.denials }
+
+// Unanswered implements command.Asker.
+func (w *Writer) Unanswered(script *command.Call, question [][]byte, stopped bool) {
+	if w.OnUnanswered != nil {
+		w.OnUnanswered(script, question, stopped, len(w.ends))
+	}
+}

@@ -31,8 +31,8 @@ func spublish(tx *engine.Tx, c *command.Call, r command.Reply) {
 	publishTo(tx, command.EventShardMessage, c, r)
 }
 
-// publishTo emits a message. Only the publisher's node knows the number of receivers and replies with it. A script
-// could act on that number, so it gets 0 on every node.
+// publishTo emits a message. Only the publisher's node knows the number of receivers and replies with it. Any
+// other Reply gets 0, which package script replaces by the number in the entry.
 func publishTo(tx *engine.Tx, class command.EventClass, c *command.Call, r command.Reply) {
 	if !tx.Write {
 		r.Error(command.ErrReadOnly)

@@ -16,7 +16,12 @@ type Call struct {
 	fromLua bool   // the caller is Lua code, not another builtin
 	// method is set for a call with colon syntax.
 	method bool
+	// statement is set if the caller takes no results.
+	statement bool
 }
+
+// Discarded reports whether the call is a statement, so that the program cannot see its results.
+func (c *Call) Discarded() bool { return c.statement }
 
 // State returns the run that the call belongs to.
 func (c *Call) State() *State { return c.st }

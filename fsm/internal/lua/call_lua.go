@@ -137,6 +137,7 @@ func (t *Coroutine) callBuiltin(fn *Function, at, n, want int, f *frame) bool {
 	}
 	c := st.calls[st.depth]
 	c.st, c.t, c.args, c.rets, c.name, c.fromLua, c.method = st, t, t.stack[at+1:at+1+n], c.rets[:0], "", f != nil, false
+	c.statement = want == 0
 	if f != nil {
 		what := f.names().b
 		c.name, c.method = what.name, what.kind == "method"

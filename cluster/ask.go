@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// AskLeader returns the leader's answers to the questions of a script that this node is about to forward
+// (docs/adr/0048), or nil if this node leads. It waits for a leader as long as a forwarded write does.
+func (n *Node) AskLeader(ctx context.Context, questions []byte) ([]byte, error) {
+	deadline := n.cfg.Clock.Now().Add(n.forwardTimeout())
+	for !n.Leading() {
+		if leader, known := n.leaderTarget(); known {
+			if answers, _, err := n.callUntil(ctx, deadline, leader, methodAsk, questions); err == nil {
+				return answers, nil
+			}
+		}
+		if !n.cfg.Clock.Now().Before(deadline) || !n.sleep(ctx, forwardRetry) {
+			return nil, command.ErrLeaderUnknown
+		}
+	}
+	return nil, nil
+}
+
+func (n *Node) handleAsk(_ transport.Identity, questions []byte) ([]byte, error) {
+	if !n.Leading() || n.cfg.AnswerScript == nil {
+		return nil, command.ErrNotLeader
+	}
+	return n.cfg.AnswerScript(questions)
+}
