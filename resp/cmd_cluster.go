@@ -177,7 +177,7 @@ func clusterKeySlot(c *conn, args [][]byte) { c.w.Int(int64(slots.Of(args[2]))) 
 func clusterInfo(c *conn, _ [][]byte, t topology.Cluster) { c.w.Verbatim("txt", info.ClusterState(t)) }
 
 func clusterNodes(c *conn, _ [][]byte, t topology.Cluster) {
-	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+	c.noteSlotsRequest()
 	now := c.srv.now()
 	var b strings.Builder
 	for _, s := range t {
@@ -221,12 +221,12 @@ func clusterFailureReports(c *conn, args [][]byte, t topology.Cluster) {
 }
 
 func clusterSlots(c *conn, _ [][]byte, t topology.Cluster) {
-	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+	c.noteSlotsRequest()
 	t.WriteSlots(c.w)
 }
 
 func clusterShards(c *conn, _ [][]byte, t topology.Cluster) {
-	c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+	c.noteSlotsRequest()
 	t.WriteShards(c.w)
 }
 
@@ -242,5 +242,12 @@ func clusterFailover(c *conn, args [][]byte) {
 		c.w.Error("ERR You should send CLUSTER FAILOVER to a replica")
 	default:
 		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.acquireLeadership(c.ctx))
+	}
+}
+
+// noteSlotsRequest records that a client has asked for the slots. A script's own client has no address.
+func (c *conn) noteSlotsRequest() {
+	if c.nc != nil {
+		c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
 	}
 }

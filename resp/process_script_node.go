@@ -70,7 +70,7 @@ func (r *scriptRead) resolveCall() {
 // that READONLY does not change the caller's connection.
 func (c *conn) runForScript(call command.Call) []byte {
 	own := &conn{srv: c.srv, ctx: c.ctx, sawLeader: c.sawLeader, w: wire.NewWriter()}
-	own.access, own.consistency, own.db = c.access, c.consistency, call.DB
+	own.access, own.consistency, own.secure, own.db = c.access, c.consistency, c.secure, call.DB
 	own.copies = c.srv.longReads.NewPass()
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, call.Args)
