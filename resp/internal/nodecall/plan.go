@@ -114,13 +114,22 @@ func (s *site) inArgs(in input) int {
 	return slices.IndexFunc(in.args, func(arg []byte) bool { return s.asks([][]byte{arg}) })
 }
 
-// Expected returns the questions that earlier calls of the script suggest.
+// Expected returns the questions that earlier calls of the script suggest, and the PUBLISH calls in its source.
 func (p *Plan) Expected(call [][]byte) (questions [][][]byte) {
 	if p == nil {
 		return nil
 	}
+	in := inputOf(call)
 	for _, t := range p.learned {
-		questions = append(questions, t.fill(inputOf(call)))
+		questions = append(questions, t.fill(in))
+	}
+	for _, s := range p.sites {
+		if len(s.args) < 2 || !s.used {
+			continue
+		}
+		if args := s.args[:2].fill(in); IsPublish(args[0]) {
+			questions = append(questions, args)
+		}
 	}
 	return questions
 }
@@ -145,7 +154,8 @@ func (p *Plan) Possible(call [][]byte) (questions [][][]byte, anyChannel bool) {
 		}
 		switch {
 		case !s.asks(args):
-		case IsPublish(args[0]) && len(args) > 1, !s.open:
+		case IsPublish(args[0]) && len(args) > 1: // It is expected.
+		case !s.open:
 			questions = append(questions, args)
 		case IsPublish(args[0]), command.IsWord(args[0], "pubsub"):
 			anyChannel = true
