@@ -63,6 +63,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "one in a hundred log writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer"
+      - alert: RedoubtParked
+        expr: redoubt_parked == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has died twice in one log entry; redoubt cluster status names it"
       - alert: RedoubtOldCopy
         expr: redoubt_old_copy == 1
         for: 1m

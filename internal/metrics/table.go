@@ -65,6 +65,8 @@ var families = []family{
 	{Name: "redoubt_disk_write_seconds", Type: Histogram, Help: "duration of disk writes including fsync, by operation", Labels: []string{"op"},
 		histogram: diskWrites},
 	scalar("redoubt_disk_free_bytes", Gauge, "free space on the disk of the data directory", func(p *snapshot) float64 { return float64(p.status.DiskFreeBytes) }),
+	scalar("redoubt_parked", Gauge, "1 while the node applies nothing because it has died twice in one log entry",
+		func(p *snapshot) float64 { return boolValue(p.status.Parked != nil) }),
 	scalar("redoubt_old_copy", Gauge, "1 while the node has no vote because its data went back in time, and for an hour if a majority's did",
 		func(p *snapshot) float64 { return boolValue(p.status.OldCopy != "" || p.status.Rollback != "") }),
 	scalar("redoubt_disk_short", Gauge, "1 while writes are refused because the disk is nearly full", func(p *snapshot) float64 { return boolValue(p.status.DiskLow) }),
