@@ -105,7 +105,7 @@ func (p *Plan) MayAsk(call [][]byte) bool {
 		if len(s.args) > 0 {
 			return s.asks(s.args[:1].fill(in))
 		}
-		return p.named || s.inArgs(in) >= 0
+		return s.used || p.named || s.inArgs(in) >= 0
 	})
 }
 
@@ -142,14 +142,15 @@ func (p *Plan) Possible(call [][]byte) (questions [][][]byte, anyChannel bool) {
 	}
 	in := inputOf(call)
 	questions = p.Expected(call)
-	anyChannel = slices.ContainsFunc(questions, Counts)
+	anyChannel = slices.ContainsFunc(questions[:len(p.learned)], Counts)
 	for _, s := range p.sites {
 		args := s.args.fill(in)
 		if len(args) == 0 { // The commonest such call is redis.call(unpack(ARGV)).
-			if i := s.inArgs(in); i >= 0 {
+			i := s.inArgs(in)
+			if i >= 0 {
 				questions = append(questions, in.args[i:])
 			}
-			anyChannel = true
+			anyChannel = anyChannel || s.used && (p.named || i >= 0)
 			continue
 		}
 		switch {
