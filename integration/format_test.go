@@ -32,10 +32,11 @@ func (k noFlushTarget) Open() (replytest.Conn, error) {
 	return noFlushConn{c}, err
 }
 
-// Do leaves out the FLUSHALL that every script begins with.
+// Do replaces the FLUSHALL that every script begins with by READONLY, without which a shard's followers serve no reads.
 func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 	if args[0] == "FLUSHALL" {
-		return respclient.Value{}, nil
+		_, err := k.Conn.Do("READONLY")
+		return respclient.Value{}, err
 	}
 	return k.Conn.Do(args...)
 }
@@ -49,8 +50,12 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 //	boltdb.tgz    the same as data.tgz, with the boltdb log store
 //	restored.tgz  a snapshot of version 6, taken after a restore of that backup
 //
-// These files never change. For a new format, copy the scripts into a new directory and run
-// go test ./integration -run TestOldFormats -make-format N.
+// format-2 has the same files from the release with level 8, and:
+//
+//	shard.tgz     a shard that has taken all slots from another: a snapshot of version 7, followed by a move's batches
+//
+// These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
+// and run go test ./integration -run TestOldFormats -make-format N.
 func TestOldFormats(t *testing.T) {
 	t.Parallel()
 	if *makeFormat != "" {
@@ -142,6 +147,21 @@ func writeFormat(t *testing.T, dir string) {
 	c.Do("SAVE")
 	c.Stop()
 	pack(t, c.Nodes[0].Dir, filepath.Join(dir, "restored.tgz"))
+
+	writeShard(t, dir)
+}
+
+// writeShard moves the data of a format to a second shard, removes the first, and packs the second.
+func writeShard(t *testing.T, dir string) {
+	first := startWithScripts(t, dir).Nodes[0]
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	n := c.Nodes[0]
+	mustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
+	mustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
+	c.Do("SAVE")
+	mustRun(t, "cluster", "remove-shard", first.RespAddr, "--addr", n.RespAddr, "--yes")
+	c.Stop()
+	pack(t, n.Dir, filepath.Join(dir, "shard.tgz"))
 }
 
 // sizeRecord is the PAX record with a file's real size. The archive omits the trailing zeros of preallocated files.
