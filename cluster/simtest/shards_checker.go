@@ -23,16 +23,16 @@ type replay struct {
 	machine *fsm.Machine
 	// trustedFrom is the index from which the claims of a shard that went back in time count again.
 	trustedFrom uint64
-	// expiries counts the events "expired" and "hexpired" by key.
-	expiries map[string]int
+	// expiries counts the events "expired" and "hexpired" by key. It is a pointer so that Shard is comparable.
+	expiries *map[string]int
 }
 
 func newReplay(trustedFrom uint64) replay {
-	r := replay{fsm.New(), trustedFrom, map[string]int{}}
+	r := replay{fsm.New(), trustedFrom, &map[string]int{}}
 	r.machine.OnEvents(command.EventExpired|command.EventHash, func(_ uint64, events []command.Event) {
 		for _, e := range events {
 			if e.Name == "expired" || e.Name == "hexpired" {
-				r.expiries[e.Key]++
+				(*r.expiries)[e.Key]++
 			}
 		}
 	})
@@ -46,7 +46,7 @@ func (c *Shards) Expiries(key string) (n int, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.shards {
-		n += s.replay.expiries[key]
+		n += (*s.replay.expiries)[key]
 	}
 	return n, !slices.ContainsFunc(c.shards, func(s *Shard) bool {
 		state := s.replay.machine.Slots()
