@@ -13,7 +13,7 @@ import (
 )
 
 func (n *Node) dialSource(ctx context.Context, from fsm.ImportSource) (*redislink.Link, error) {
-	_, port, _ := net.SplitHostPort(n.cfg.RespAddr)
+	_, port, _ := net.SplitHostPort(n.clientAddr().respAddr)
 	return redislink.Dial(ctx, redislink.Options{
 		Addr: sourceAddr(from), User: from.User, Password: from.Password, DefaultAuth: n.cfg.SourceAuth,
 		TLS: from.TLS, TLSConfig: n.cfg.SourceTLS, ListeningPort: port, Received: &n.importer.received,

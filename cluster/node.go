@@ -86,8 +86,9 @@ type Node struct {
 	notSuccessor      atomic.Pointer[string] // see Config.NotSuccessor
 	newestClusterSeen atomic.Pointer[string] // see observeCluster
 
-	bootstrapping atomic.Bool              // see bootstrapStable
-	discovered    atomic.Pointer[[]string] // see SetDiscovered
+	bootstrapping atomic.Bool                // see bootstrapStable
+	discovered    atomic.Pointer[[]string]   // see SetDiscovered
+	changedAddr   atomic.Pointer[clientAddr] // see SetClientAddr
 
 	lastSnapshot  atomic.Pointer[time.Time]
 	snapshotAt    atomic.Uint64 // see snapshotIndex

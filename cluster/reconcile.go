@@ -126,8 +126,9 @@ func (r *reconciler) selfRecorded() bool {
 
 // Self returns this node's member record, without the flags that operators set.
 func (n *Node) Self() fsm.Member {
+	client := n.clientAddr()
 	return fsm.Member{
-		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.cfg.RespAddr, TLSPort: n.cfg.TLSPort,
+		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: client.respAddr, TLSPort: client.tlsPort,
 		Instance: n.cfg.Storage.Instance(), Version: n.cfg.Version, Level: n.cfg.Level, Witness: n.cfg.Witness,
 		MemoryLimit: n.cfg.MemoryLimit,
 	}

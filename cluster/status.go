@@ -71,7 +71,8 @@ func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()
 	_, leaderID := n.raft.LeaderWithID()
 	st := NodeStatus{
-		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.cfg.RespAddr, Version: n.cfg.Version, Level: uint32(n.cfg.Level),
+		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.clientAddr().respAddr,
+		Version: n.cfg.Version, Level: uint32(n.cfg.Level),
 		State: n.State(), Term: n.raft.CurrentTerm(), LeaderID: string(leaderID),
 		CommitIndex: n.commitIndex(), AppliedIndex: n.machine.Index(), LastIndex: n.raft.LastIndex(),
 		UptimeSeconds: int64(now.Sub(n.started) / time.Second), ClusterID: n.cfg.Storage.ClusterID(),

@@ -160,3 +160,20 @@ func TestAnnouncedAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestAnnouncedAddressChangesAtRunTime(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 2, Flags: []string{"--cluster-enabled", "yes"}})
+	for _, n := range c.Nodes {
+		if _, err := n.Try("CONFIG", "SET", "cluster-announce-ip", "two words"); err == nil {
+			t.Errorf("%s advertises an address that no client can dial", n.ID)
+		}
+		n.Do("CONFIG", "SET", "cluster-announce-ip", n.ID+".example", "cluster-announce-port", "7001")
+	}
+	for _, n := range c.Nodes {
+		c.Await(n.ID+" shows the new addresses", func() bool {
+			nodes := n.Do("CLUSTER", "NODES").Str
+			return strings.Contains(nodes, " n1.example:7001@") && strings.Contains(nodes, " n2.example:7001@")
+		})
+	}
+}

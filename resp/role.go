@@ -158,9 +158,12 @@ func (s *Server) ownAddr() string {
 		return *a
 	}
 	addr := s.backend.NodeInfo().RespAddr // NodeInfo is too slow to call for every command.
-	s.announced.Store(&addr)
+	s.announced.CompareAndSwap(nil, &addr)
 	return addr
 }
+
+// SetAnnouncedAddr tells the server that the RespAddr of its backend's NodeInfo has changed.
+func (s *Server) SetAnnouncedAddr(addr string) { s.announced.Store(&addr) }
 
 // leaderAddr returns the leader's RESP address in the format of Redis's redirections, or "" if there is no leader.
 func (s *Server) leaderAddr() string {

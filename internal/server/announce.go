@@ -6,6 +6,23 @@ import (
 	"strconv"
 )
 
+// hookAnnounce applies runtime changes of the advertised address.
+func (s *server) hookAnnounce() {
+	for _, name := range []string{
+		"replica-announce-ip", "replica-announce-port", "cluster-announce-ip", "cluster-announce-port",
+		"cluster-announce-tls-port", "cluster-announce-hostname", "cluster-preferred-endpoint-type",
+	} {
+		s.cfg.OnChange(name, func(_, _ string) error {
+			addr := s.respAddr()
+			if err := s.node.SetClientAddr(addr, s.announcedTLSPort()); err != nil {
+				return err
+			}
+			s.resp.SetAnnouncedAddr(addr)
+			return nil
+		})
+	}
+}
+
 // announcedHost returns the host that a setting gives for clients, or "".
 func (s *server) announcedHost() string {
 	name := ""

@@ -200,6 +200,7 @@ func (s *server) startNode(l *logs) error {
 	s.startShards()
 	s.hookEviction()
 	s.hookFsync()
+	s.hookAnnounce()
 	s.beginLoading()
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
