@@ -43,8 +43,8 @@ func (c *conn) noteUnanswered(script *command.Call, question [][]byte, stopped b
 	}
 }
 
-// flushAsking is flushWrites for a batch whose scripts may have questions. If a script is stopped for lack of an answer,
-// the calls before it are complete, and it is proposed again with those behind it.
+// flushAsking is flushWrites for a batch whose scripts may have questions. If a script is stopped for lack of an
+// answer, the calls before it are complete, and it is proposed again with those behind it.
 func (c *conn) flushAsking() {
 	c.monitorScripts()
 	var lacked [][][]byte // by the first call of left

@@ -96,7 +96,8 @@ const (
 // Encode returns the stored form. Its order is arbitrary, so only a proposing node may call it.
 func (a *Answers) Encode() []byte {
 	flags := uint64(0)
-	for flag, set := range [...]bool{answersRetry: a.Retry, answersComplete: a.Complete, answersDenyNumSub: a.DeniesNumSub} {
+	bits := [...]bool{answersRetry: a.Retry, answersComplete: a.Complete, answersDenyNumSub: a.DeniesNumSub}
+	for flag, set := range bits {
 		if set {
 			flags |= uint64(flag)
 		}
@@ -121,8 +122,8 @@ func DecodeAnswers(b []byte) *Answers {
 	r := UnitReader{body: b}
 	flags := r.uvarint()
 	a := &Answers{
-		Retry: flags&answersRetry != 0, Complete: flags&answersComplete != 0, DeniesNumSub: flags&answersDenyNumSub != 0,
-		Following: int(min(r.uvarint(), math.MaxInt32)),
+		Retry: flags&answersRetry != 0, Complete: flags&answersComplete != 0,
+		DeniesNumSub: flags&answersDenyNumSub != 0, Following: int(min(r.uvarint(), math.MaxInt32)),
 	}
 	for r.err == nil && r.at < len(b) {
 		tag, name, value := r.uvarint(), string(r.bytes()), r.bytes()

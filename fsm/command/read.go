@@ -68,7 +68,7 @@ type ScriptReads struct {
 	Killed         bool
 	// Node executes node-level commands. If it is nil, they are rejected.
 	Node NodeCommands
-	// UniqueTime, if not nil, returns a time in microseconds that it has not returned before, and at least the given one.
+	// UniqueTime, if not nil, returns a time in microseconds that is new, and at least the given one.
 	UniqueTime func(micros int64) int64
 	// Inspect is set if only Source is wanted. No script runs, and no reply is written.
 	Inspect bool

@@ -24,7 +24,8 @@ type Plan struct {
 	learned []template
 }
 
-// site is a call in a source. args is cut at the first argument that cannot be foreseen, and open is set if there is one.
+// site is a call in a source. args is cut at the first argument that cannot be foreseen, and open is set if there is
+// one. used is set unless the call is a statement.
 type site struct {
 	args       template
 	open, used bool
@@ -56,7 +57,9 @@ var nodeCommands = strings.Fields(`info pubsub cluster command memory lastsave s
 
 // IsNodeCommand reports whether a name is that of a command that a script may ask the node for.
 func IsNodeCommand(name []byte) bool {
-	return slices.ContainsFunc(nodeCommands, func(c string) bool { return len(c) == len(name) && command.IsWord(name, c) })
+	return slices.ContainsFunc(nodeCommands, func(c string) bool {
+		return len(c) == len(name) && command.IsWord(name, c)
+	})
 }
 
 // asks reports whether a call that begins with these arguments can be a question.
