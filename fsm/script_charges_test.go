@@ -20,11 +20,14 @@ func TestScriptChargesOfReleasedLevel(t *testing.T) {
 		source       string
 	}{
 		{5671, 8105,
-			`local t = {1, 2, a = 3} for i = 1, 20 do t[i], t['k' .. i] = i, {} end for k in pairs(t) do t[k] = nil end`},
+			`local t = {1, 2, a = 3} for i = 1, 20 do t[i], t['k' .. i] = i, {} end ` +
+				`for k in pairs(t) do t[k] = nil end`},
 		{2766, 10886,
-			`local function f(n, ...) if n > 0 then return 1 + f(n - 1, n, ...) end return select('#', ...) end return f(20)`},
+			`local function f(n, ...) if n > 0 then return 1 + f(n - 1, n, ...) end ` +
+				`return select('#', ...) end return f(20)`},
 		{1511, 5200,
-			`local co = coroutine.wrap(function(a) error(coroutine.yield(a .. 1)) end) co('x') return {pcall(co, 'y')}`},
+			`local co = coroutine.wrap(function(a) error(coroutine.yield(a .. 1)) end) ` +
+				`co('x') return {pcall(co, 'y')}`},
 		{3736, 4596,
 			`return string.format('%5d %s', '12' + 1, ('ab'):rep(50):gsub('(a)b', '%1c'):upper()), tonumber('007')`},
 		{933, 2928,
