@@ -15,7 +15,7 @@ import (
 // the third was down all along, so it cannot know. All three are stopped.
 func forgetWrite(t *testing.T) (c *testcluster.Cluster, leader, behind, old *testcluster.Node) {
 	c = testcluster.Start(t, testcluster.Options{Nodes: 3})
-	leader, behind, old = c.Leader(), c.Followers()[0], c.Followers()[1]
+	behind, old = c.Followers()[0], c.Followers()[1]
 	behind.AwaitCaughtUp()
 	behind.Kill9()
 	snapshot := filepath.Join(t.TempDir(), "snapshot")

@@ -81,7 +81,8 @@ func callBytes(args [][]byte) int {
 	return n
 }
 
-// checkSize returns the error for a write that is too large, or "". spec is its command, or the latest of a transaction.
+// checkSize returns the error for a write that is too large, or "". spec is its command, or the latest of a
+// transaction.
 func (s *Server) checkSize(spec *command.Spec, size int) string {
 	switch {
 	case size <= s.entryBytesMax:
