@@ -208,7 +208,9 @@ func BenchmarkScript(b *testing.B) {
 		"Counter": `if redis.call("incr", KEYS[1] .. "n") == 1 then redis.call("expire", KEYS[1] .. "n", 60) end`,
 		"Hash":    `redis.call("hset", KEYS[1], "a", 7)`,
 		"Long":    `redis.call("zadd", "z", 1, KEYS[1]) redis.call("rpush", "l", KEYS[1]) redis.call("lpop", "l")`,
-		"Reads":   `return redis.call("hget", KEYS[1], "a")`,
+		"JSON": `local t = {} for i = 1, 200 do t[i] = {id = i, name = "n" .. i} end
+			redis.call("hset", KEYS[1], "a", #cjson.decode(cjson.encode(t)))`,
+		"Reads": `return redis.call("hget", KEYS[1], "a")`,
 	} {
 		b.Run(name, func(b *testing.B) {
 			benchApply(b, fill, func(key string) []string { return []string{"EVAL", source, "1", key} })

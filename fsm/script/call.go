@@ -1,6 +1,8 @@
 package script
 
 import (
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
@@ -64,18 +66,19 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		tx.TrackRead(tx.Script)
 		tx.Script = nil
 	}
-	call := command.Call{Spec: spec, Args: args, DB: tx.DB}
-	cost := tx.CostBefore(&call)
+	call, reply := &run.current, &run.reply
+	*call = command.Call{Spec: spec, Args: args, DB: tx.DB}
+	cost := tx.CostBefore(call)
 	tx.Meter.Steps -= cost // A cost is a worst case, and the executor tells the meter what it really does.
 	c.State().Spend(callSteps + cost)
-	reply := &luaReply{st: c.State(), resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
+	*reply = luaReply{st: c.State(), open: reply.open[:0], resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
 	if own := connectionCommands[spec]; own != nil {
 		own(run, args, reply)
 	} else if isNodeLocal(spec) {
 		c.State().Spend(nodeCallSteps)
-		tx.Scripts.Node.Call(call, reply)
+		tx.Scripts.Node.Call(*call, reply)
 	} else {
-		tx.Execute(&call, reply)
+		tx.Execute(call, reply)
 	}
 	if tx.Abandoned() {
 		c.Abort(errVoid)
@@ -87,8 +90,8 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		reply.value = lua.Int(run.receivers(c, args))
 	}
 	run.recordCall(spec, reply)
-	tx.NotifyScriptCall(&call)
-	c.State().Spend(tx.CostAfter(&call)) // also aborts the run if the reply has used up the steps
+	tx.NotifyScriptCall(call)
+	c.State().Spend(tx.CostAfter(call)) // also aborts the run if the reply has used up the steps
 	if reply.full && reply.guarded {
 		c.State().Exhaust()
 	}
@@ -126,6 +129,7 @@ func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 	}
 	defer run.tx.EndCall() // The copies must fit, but it is the command that asks for what it keeps of them.
 	args = make([][]byte, c.NArgs())
+	var shared []byte
 	for i, v := range c.Args() {
 		s, ok := v.Str()
 		if n, isNum := v.Num(); isNum {
@@ -138,10 +142,21 @@ func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 		if !run.tx.Borrow(len(s), command.Discard) {
 			c.State().Exhaust()
 		}
-		args[i] = []byte(s)
+		if len(s) > sharedArgsBytes {
+			args[i] = []byte(s)
+			continue
+		}
+		if shared == nil || len(s) > cap(shared) {
+			shared = make([]byte, 0, sharedArgsBytes)
+		}
+		shared = append(shared, s...)
+		args[i], shared = slices.Clip(shared), shared[len(s):]
 	}
 	return args, ""
 }
+
+// sharedArgsBytes is the size of the allocations that short arguments share.
+const sharedArgsBytes = 64
 
 // lookup resolves the command that a script calls. It returns an error for a node-local command that is unavailable.
 func (run *scriptRun) lookup(args [][]byte) (spec *command.Spec, errText string) {

@@ -73,6 +73,7 @@ func fcall(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	run := &scriptRun{name: f.name, readOnly: ro || f.flags&flagNoWrites != 0, flags: f.flags, keys: keys, started: c}
 	st := newRun(tx, loadingLibrary, run, r)
+	defer st.Release()
 	defer tx.Unpin()
 	load := &libraryLoad{lib: &Library{name: f.lib.name, Code: f.lib.Code}, callbacks: map[string]lua.Value{}}
 	if errText := registerFunctions(tx, st, load); errText != "" {

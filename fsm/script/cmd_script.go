@@ -143,6 +143,7 @@ func runScript(tx *engine.Tx, c *command.Call, sha string, s *compiled, keys, ar
 	}
 	run := &scriptRun{name: sha, readOnly: ro || s.flags&flagNoWrites != 0, flags: s.flags, keys: keys, started: c}
 	st := newRun(tx, evalLibrary, run, r)
+	defer st.Release()
 	defer tx.Unpin()
 	err := st.Protect(func() {
 		st.SetGlobal("KEYS", stringTable(st, keys))

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -251,6 +252,9 @@ func (r *luaReply) Retract()   {}
 
 // format17g prints a number as C's %.17g does.
 func format17g(f float64) string {
+	if 0 < f && f < 1<<53 && f == math.Trunc(f) {
+		return strconv.FormatInt(int64(f), 10)
+	}
 	switch s := strconv.FormatFloat(f, 'g', 17, 64); s {
 	case "+Inf":
 		return "inf"

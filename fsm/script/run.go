@@ -54,6 +54,9 @@ type scriptRun struct {
 	hasSlot    bool
 	wrote      bool
 	rolledBack bool // the writes were rolled back
+	// current and reply belong to the redis.call in progress. They are here to save two allocations for each.
+	current command.Call
+	reply   luaReply
 	// argBytes and resultBytes are the totals of chargeCopy, each of which may reach copyBytesMax.
 	argBytes, resultBytes, copyBytesMax int64
 }
@@ -63,7 +66,9 @@ func runOf(c *lua.Call) *scriptRun { return c.State().Host.(*scriptRun) }
 // SHA returns the hexadecimal SHA-1 that identifies a script.
 func SHA[S ~string | ~[]byte](s S) string {
 	sum := sha1.Sum([]byte(s)) //nolint:gosec // see import
-	return hex.EncodeToString(sum[:])
+	var text [shaBytes]byte
+	hex.Encode(text[:], sum[:])
+	return string(text[:])
 }
 
 // newRun creates the Lua state for run, with lib as its global environment. The caller must call tx.Unpin when

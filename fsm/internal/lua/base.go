@@ -46,7 +46,7 @@ func baseError(c *Call) {
 
 // level returns the position at stack level n, where 1 is the builtin's caller. Builtins have no position.
 func (c *Call) level(n int) string {
-	host := !c.fromLua
+	host := c.caller == nil
 	for at := len(c.t.frames) - 1; at >= 0; at-- {
 		if host {
 			n--
@@ -125,7 +125,7 @@ func baseSetmetatable(c *Call) {
 
 func baseRawequal(c *Call) {
 	c.st.chargeScan(c.Any(0))
-	c.Push(Bool(c.args[0] == c.Any(1)))
+	c.Push(Bool(c.args[0].Equal(c.Any(1))))
 }
 
 func baseRawget(c *Call) {

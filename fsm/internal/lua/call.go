@@ -8,14 +8,11 @@ import (
 
 // Call is one call of a builtin: its arguments, and its results so far. It is valid until the builtin returns.
 type Call struct {
-	st      *State
-	t       *Coroutine
-	args    []Value
-	rets    []Value
-	name    string // the name at the call site, for error messages
-	fromLua bool   // the caller is Lua code, not another builtin
-	// method is set for a call with colon syntax.
-	method bool
+	st     *State
+	t      *Coroutine
+	args   []Value
+	rets   []Value
+	caller *frame // nil if the caller is another builtin
 	// statement is set if the caller takes no results.
 	statement bool
 }
@@ -58,7 +55,7 @@ func (c *Call) Abort(text string) { c.st.fatal(text) }
 // Errorf raises an error message prefixed with the caller's position.
 func (c *Call) Errorf(format string, args ...any) {
 	where := ""
-	if c.fromLua {
+	if c.caller != nil {
 		where = c.t.where()
 	}
 	c.st.throw(String(where + fmt.Sprintf(format, args...)))
@@ -66,13 +63,17 @@ func (c *Call) Errorf(format string, args ...any) {
 
 // ArgError raises a "bad argument" error for argument i, counted from 0.
 func (c *Call) ArgError(i int, text string) {
+	var callee operand
+	if c.caller != nil {
+		callee = c.caller.names().b
+	}
 	n := i + 1
-	if c.method {
+	if callee.kind == "method" {
 		if n--; n == 0 {
-			c.Errorf("calling '%s' on bad self (%s)", c.name, text)
+			c.Errorf("calling '%s' on bad self (%s)", callee.name, text)
 		}
 	}
-	c.Errorf("bad argument #%d to '%s' (%s)", n, cmp.Or(c.name, "?"), text)
+	c.Errorf("bad argument #%d to '%s' (%s)", n, cmp.Or(callee.name, "?"), text)
 }
 
 func (c *Call) typeError(i int, want string) {

@@ -21,7 +21,7 @@ func (t *Coroutine) growStack(n int) {
 	}
 	size := max(64, len(t.stack)*2, n)
 	t.st.Charge((size - len(t.stack)) * valueBytes)
-	grown := make([]Value, size)
+	grown := t.st.values.take(size)
 	copy(grown, t.stack)
 	t.stack = grown
 }
@@ -88,7 +88,7 @@ func (t *Coroutine) pushFrame(fn *Function, at, n, want int) {
 	i := len(t.frames)
 	if i == cap(t.frames) || t.frames[:i+1][i] == nil {
 		t.st.Charge(frameBytes)
-		t.frames = append(t.frames, &frame{})
+		t.frames = append(t.frames, &t.st.frames.take(1)[0])
 	} else {
 		t.frames = t.frames[:i+1]
 	}
@@ -136,12 +136,8 @@ func (t *Coroutine) callBuiltin(fn *Function, at, n, want int, f *frame) bool {
 		st.calls = append(st.calls, &Call{})
 	}
 	c := st.calls[st.depth]
-	c.st, c.t, c.args, c.rets, c.name, c.fromLua, c.method = st, t, t.stack[at+1:at+1+n], c.rets[:0], "", f != nil, false
+	c.st, c.t, c.args, c.rets, c.caller = st, t, t.stack[at+1:at+1+n], c.rets[:0], f
 	c.statement = want == 0
-	if f != nil {
-		what := f.names().b
-		c.name, c.method = what.name, what.kind == "method"
-	}
 	limit, host := t.limit, t.inBuiltin
 	t.limit, t.inBuiltin = max(limit, at+1+n), true
 	st.Spend(n / 8)

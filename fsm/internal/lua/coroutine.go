@@ -88,7 +88,7 @@ func coResume(c *Call) {
 func (c *Call) wrapped(co *Coroutine) {
 	rets, err := c.resume(co, c.args)
 	if err != nil {
-		if s, ok := err.Value.Str(); ok && c.fromLua {
+		if s, ok := err.Value.Str(); ok && c.caller != nil {
 			err.Value = c.st.NewString(c.t.where() + s)
 		}
 		panic(&thrown{*err})

@@ -2,8 +2,8 @@
 // program and its input, and every run is bounded in steps and memory.
 //
 // Compile produces an immutable Proto that goroutines may share. A Library is a set of globals that is built once and
-// then only read. A State is a single run on a single goroutine, and is discarded afterwards. A run leaves no trace in
-// a Proto or a Library.
+// then only read. A State is a single run on a single goroutine, and is released afterwards. A run leaves no trace in
+// a Proto, a Library or the memory that later runs reuse.
 //
 // Each instruction costs a step. Slower operations, such as copies, long comparisons and backtracking, cost steps in
 // proportion to their work, and each allocation costs bytes. A run that exhausts its Limits ends with an Error that the

@@ -6,14 +6,14 @@ type generator struct {
 	p      *Proto
 	free   int // the first unused register
 	line   int
-	consts map[Value]int32
+	consts map[valueKey]int32
 	breaks [][]int // unpatched break jumps of each enclosing loop
 }
 
 func generate(f *funcBody, source string) *Proto {
 	g := &generator{
 		p:      &Proto{upvals: f.upvals, params: len(f.params), vararg: f.vararg, source: source, line: f.line},
-		consts: map[Value]int32{},
+		consts: map[valueKey]int32{},
 		line:   f.line,
 	}
 	for _, v := range f.params {
@@ -79,9 +79,9 @@ func (g *generator) constant(v Value) int32 {
 		g.p.consts = append(g.p.consts, v)
 		return int32(-len(g.p.consts))
 	}
-	key := v
+	key := v.key()
 	if v.IsNumber() && v.n == 0 && 1/v.n < 0 {
-		key = Value{boolTag{}, -1} // -0 and 0 must be separate constants.
+		key = valueKey{boolTag{}, -1} // -0 and 0 must be separate constants.
 	}
 	i, ok := g.consts[key]
 	if !ok {

@@ -13,6 +13,7 @@ func run(t testing.TB, src string, limits Limits) (out string, left int64, err *
 		t.Fatal(cerr)
 	}
 	st := NewState(library, limits, seed48(7))
+	defer st.Release()
 	rets, err := st.Run(p)
 	var parts []string
 	for _, v := range rets {

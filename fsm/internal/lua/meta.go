@@ -10,7 +10,7 @@ func (st *State) metatable(v Value) *Table {
 	switch o := v.o.(type) {
 	case *Table:
 		return o.meta
-	case string:
+	case stringData:
 		return st.lib.strings
 	}
 	return nil
@@ -38,7 +38,7 @@ const metaLoopsMax = 100
 
 // chargeScan charges for hashing or scanning k if it is a long string.
 func (st *State) chargeScan(k Value) {
-	if s, ok := k.o.(string); ok && len(s) > 2*stepBytes {
+	if s, ok := k.Str(); ok && len(s) > 2*stepBytes {
 		st.Spend(len(s) / stepBytes)
 	}
 }
@@ -107,7 +107,7 @@ func (t *Coroutine) rawSet(tab *Table, k, val Value) {
 	case isNaN(k):
 		t.errorf("table index is NaN")
 	}
-	t.st.chargeGrowth(tab, tab.Set(k, val))
+	t.st.Put(tab, k, val)
 }
 
 var arithEvents = map[opcode]string{
@@ -168,8 +168,8 @@ func power(x, y float64) float64 {
 // length returns #v. Lua 5.1 ignores __len on tables.
 func (t *Coroutine) length(v Value) Value {
 	switch o := v.o.(type) {
-	case string:
-		return Int(len(o))
+	case stringData:
+		return Number(v.n)
 	case *Table:
 		t.st.Spend(lengthSteps(o))
 		return Int(o.Len())
@@ -180,7 +180,7 @@ func (t *Coroutine) length(v Value) Value {
 
 func (t *Coroutine) equal(a, b Value) bool {
 	t.st.chargeScan(a)
-	if a == b {
+	if a.Equal(b) {
 		return true
 	}
 	x, y := a.Table(), b.Table()
@@ -188,7 +188,7 @@ func (t *Coroutine) equal(a, b Value) bool {
 		return false
 	}
 	h := x.meta.GetStr("__eq")
-	if h.IsNil() || h != y.meta.GetStr("__eq") {
+	if h.IsNil() || !h.Equal(y.meta.GetStr("__eq")) {
 		return false
 	}
 	return t.call1(h, a, b).Truth()
@@ -227,7 +227,7 @@ func (t *Coroutine) less(a, b Value, orEqual bool) bool {
 // orderMetamethod returns the metamethod for event if a and b have the same one.
 func (t *Coroutine) orderMetamethod(a, b Value, event string) Value {
 	h := t.st.metamethod(a, event)
-	if h.IsNil() || h != t.st.metamethod(b, event) {
+	if h.IsNil() || !h.Equal(t.st.metamethod(b, event)) {
 		return Nil
 	}
 	return h
@@ -274,7 +274,7 @@ func (t *Coroutine) concatError(vs []Value, count int) {
 func joinable(vs []Value) int {
 	n := 0
 	for i := len(vs) - 1; i >= 0; i-- {
-		if _, ok := vs[i].o.(string); !ok && !vs[i].IsNumber() {
+		if _, ok := vs[i].Str(); !ok && !vs[i].IsNumber() {
 			break
 		}
 		n++
@@ -284,11 +284,23 @@ func joinable(vs []Value) int {
 
 func (t *Coroutine) join(vs []Value) Value {
 	size := 0
-	parts := make([]string, len(vs))
-	for i, v := range vs {
-		parts[i], _ = v.ToString()
-		size += len(parts[i])
+	var number [32]byte
+	for _, v := range vs {
+		if s, ok := v.Str(); ok {
+			size += len(s)
+		} else {
+			size += len(AppendNumber(number[:0], v.n))
+		}
 	}
-	t.st.CheckStringSize(size)
-	return t.st.NewString(strings.Join(parts, ""))
+	t.st.ChargeString(size)
+	var b strings.Builder
+	b.Grow(size)
+	for _, v := range vs {
+		if s, ok := v.Str(); ok {
+			b.WriteString(s)
+		} else {
+			b.Write(AppendNumber(number[:0], v.n))
+		}
+	}
+	return String(b.String())
 }

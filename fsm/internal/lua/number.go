@@ -25,6 +25,14 @@ func FormatNumber(n float64) string {
 	return strconv.FormatFloat(n, 'g', 14, 64)
 }
 
+// AppendNumber appends what FormatNumber returns.
+func AppendNumber(b []byte, n float64) []byte {
+	if 0 < n && n < 1e14 && n == math.Trunc(n) {
+		return strconv.AppendInt(b, int64(n), 10)
+	}
+	return append(b, FormatNumber(n)...)
+}
+
 const spaces = " \t\n\v\f\r"
 
 const (
@@ -34,6 +42,9 @@ const (
 
 // ParseNumber parses s like C's strtod, ignoring surrounding whitespace.
 func ParseNumber(s string) (n float64, ok bool) {
+	if n, digits := LeadingInteger(s); digits == len(s) && digits > 0 {
+		return n, true
+	}
 	if len(s) > paddedBytesMax {
 		return 0, false
 	}
@@ -58,6 +69,17 @@ func ParseNumber(s string) (n float64, ok bool) {
 		n = -n
 	}
 	return n, ok
+}
+
+// LeadingInteger returns the value and the number of the decimal digits at the start of s. It stops at 15, which a
+// float64 holds exactly.
+func LeadingInteger(s string) (n float64, digits int) {
+	const digitsMax = 15
+	sum := int64(0)
+	for ; digits < min(len(s), digitsMax) && s[digits]-'0' <= 9; digits++ {
+		sum = sum*10 + int64(s[digits]-'0')
+	}
+	return float64(sum), digits
 }
 
 func parseDecimal(s string) (float64, bool) {

@@ -101,6 +101,7 @@ func Funcs(lib string, fs map[string]func(c *Call)) *Table {
 
 // State is one run of a program.
 type State struct {
+	arena
 	lib     *Library
 	globals *Table
 	limits  Limits
@@ -111,7 +112,6 @@ type State struct {
 	main    *Coroutine
 	cur     *Coroutine
 	depth   int // nesting of Go calls
-	calls   []*Call
 	slots   map[any]any
 	// Host is arbitrary context for the embedder's builtins.
 	Host any
@@ -127,26 +127,27 @@ type State struct {
 
 // NewState starts a run with a private copy of l's globals. seed initializes math.random.
 func NewState(l *Library, limits Limits, seed uint64) *State {
-	st := &State{limits: limits, steps: limits.Steps, bytes: limits.Bytes, random: seed}
+	st := states.Get().(*State)
+	st.limits, st.steps, st.bytes, st.random = limits, limits.Steps, limits.Bytes, seed
 	st.UseLibrary(l)
-	st.main = &Coroutine{st: st, status: running}
-	st.cur = st.main
+	st.main.st, st.main.status, st.cur = st, running, st.main
 	return st
 }
 
 // UseLibrary replaces the run's globals with those of l.
 func (st *State) UseLibrary(l *Library) {
-	g := *l.globals
-	g.ents = slices.Clone(g.ents)
+	g := &st.tables.take(1)[0]
+	*g = *l.globals
+	g.ents = append(st.entries.take(len(g.ents))[:0], g.ents...)
 	g.id = fixedID("_G")
-	st.lib, st.globals = l, &g
-	st.SetGlobal("_G", TableValue(&g))
+	st.lib, st.globals = l, g
+	st.SetGlobal("_G", TableValue(g))
 	g.readonly = true
 }
 
 // SetGlobal overrides a global for this run. It does nothing unless the Library defines name.
 func (st *State) SetGlobal(name string, v Value) {
-	if i := st.globals.find(String(name)); i >= 0 {
+	if i := st.globals.findString(name); i >= 0 {
 		st.globals.ents[i].val = v
 	}
 }
@@ -213,9 +214,14 @@ const stringBytes = 32 // overhead per string
 
 // NewString charges for a newly built string and returns it as a Value.
 func (st *State) NewString(s string) Value {
-	st.CheckStringSize(len(s))
-	st.Charge(stringBytes + len(s))
+	st.ChargeString(len(s))
 	return String(s)
+}
+
+// ChargeString charges for a new string of n bytes.
+func (st *State) ChargeString(n int) {
+	st.CheckStringSize(n)
+	st.Charge(stringBytes + n)
 }
 
 // CheckStringSize raises an error if a string of n bytes would exceed a limit. Call it before building the string.

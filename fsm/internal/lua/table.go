@@ -10,8 +10,8 @@ import (
 type Table struct {
 	arr      []Value
 	ents     []entry
-	index    map[Value]int32 // nil while ents is short enough for a linear search
-	dead     int             // deleted entries, which stay until the table grows so that next can find them
+	index    *index // nil while ents is short enough for a linear search
+	dead     int    // deleted entries, which stay until the table grows so that next can find them
 	meta     *Table
 	readonly bool
 	id       uint64
@@ -19,9 +19,28 @@ type Table struct {
 
 type entry struct{ key, val Value }
 
+// index has the position of each key in ents. Strings are kept apart because Go looks them up several times faster.
+type index struct {
+	strings map[string]int32
+	others  map[valueKey]int32
+}
+
+func (x *index) set(k Value, at int) {
+	if s, ok := k.Str(); ok {
+		x.strings[s] = int32(at)
+		return
+	}
+	if x.others == nil {
+		x.others = map[valueKey]int32{}
+	}
+	x.others[k.key()] = int32(at)
+}
+
 const (
 	// scanMax is the largest hash part that has no index.
 	scanMax = 8
+	// firstCapacity is the capacity that an empty part grows to.
+	firstCapacity = 4
 
 	valueBytes = 24
 	tableBytes = 96
@@ -55,27 +74,40 @@ func (t *Table) GetInt(i int) Value {
 
 // GetStr returns t[s] without metamethods.
 func (t *Table) GetStr(s string) Value {
-	if t.index == nil {
-		for i := range t.ents {
-			if k, ok := t.ents[i].key.o.(string); ok && k == s {
-				return t.ents[i].val
-			}
-		}
-		return Nil
+	if i := t.findString(s); i >= 0 {
+		return t.ents[i].val
 	}
-	return t.Get(String(s))
+	return Nil
 }
 
-// find returns the index of k in ents, or -1.
-func (t *Table) find(k Value) int {
+func (t *Table) findString(s string) int {
 	if t.index != nil {
-		if i, ok := t.index[k]; ok {
+		if i, ok := t.index.strings[s]; ok {
 			return int(i)
 		}
 		return -1
 	}
 	for i := range t.ents {
-		if t.ents[i].key == k {
+		if k, ok := t.ents[i].key.Str(); ok && k == s {
+			return i
+		}
+	}
+	return -1
+}
+
+// find returns the index of k in ents, or -1.
+func (t *Table) find(k Value) int {
+	if s, ok := k.Str(); ok {
+		return t.findString(s)
+	}
+	if t.index != nil {
+		if i, ok := t.index.others[k.key()]; ok {
+			return int(i)
+		}
+		return -1
+	}
+	for i := range t.ents {
+		if k.Equal(t.ents[i].key) {
 			return i
 		}
 	}
@@ -136,8 +168,7 @@ func growForAppend[T any](s []T) []T {
 	if len(s) < cap(s) {
 		return s
 	}
-	const least = 4
-	return append(make([]T, 0, max(least, 2*len(s))), s...)
+	return append(make([]T, 0, max(firstCapacity, 2*len(s))), s...)
 }
 
 func (t *Table) replace(i int, v Value) {
@@ -160,7 +191,7 @@ func (t *Table) add(k, v Value) (grown int) {
 	n := len(t.ents)
 	switch {
 	case t.index != nil:
-		t.index[k] = int32(n - 1)
+		t.index.set(k, n-1)
 	case n > scanMax:
 		t.reindex()
 	}
@@ -176,9 +207,9 @@ func (t *Table) compact() {
 }
 
 func (t *Table) reindex() {
-	t.index = make(map[Value]int32, 2*len(t.ents))
+	t.index = &index{strings: map[string]int32{}}
 	for i := range t.ents {
-		t.index[t.ents[i].key] = int32(i)
+		t.index.set(t.ents[i].key, i)
 	}
 }
 
@@ -203,14 +234,15 @@ func (t *Table) Len() int {
 // the end. ok is false if k is not in the table.
 func (t *Table) Next(k Value) (key, val Value, skipped int, ok bool) {
 	i := 0 // in arr, and then in ents
-	switch at, inArray := t.locate(k); {
-	case k.IsNil():
-	case inArray:
-		i = at
-	case at < 0:
-		return Nil, Nil, 0, false
-	default:
-		return t.nextEntry(at+1, 0)
+	if !k.IsNil() {
+		switch at, inArray := t.locate(k); {
+		case inArray:
+			i = at
+		case at < 0:
+			return Nil, Nil, 0, false
+		default:
+			return t.nextEntry(at+1, 0)
+		}
 	}
 	for ; i < len(t.arr); i++ {
 		if !t.arr[i].IsNil() {

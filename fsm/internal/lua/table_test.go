@@ -12,7 +12,7 @@ import (
 func TestTableAgainstModel(t *testing.T) {
 	for seed := range testenv.Size[uint64](50, 300) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		tab, model := &Table{}, map[Value]Value{}
+		tab, model := &Table{}, map[valueKey]entry{}
 		for range 400 {
 			k := Int(rng.IntN(24) - 2)
 			switch rng.IntN(4) {
@@ -26,8 +26,8 @@ func TestTableAgainstModel(t *testing.T) {
 				v = Nil
 			}
 			tab.Set(k, v)
-			if model[k] = v; v.IsNil() {
-				delete(model, k)
+			if model[k.key()] = (entry{k, v}); v.IsNil() {
+				delete(model, k.key())
 			}
 			checkTable(t, tab, model)
 			if t.Failed() {
@@ -37,15 +37,15 @@ func TestTableAgainstModel(t *testing.T) {
 	}
 }
 
-func checkTable(t *testing.T, tab *Table, model map[Value]Value) {
-	for k, v := range model {
-		if got := tab.Get(k); got != v {
-			t.Errorf("%v is %v, want %v", k, got, v)
+func checkTable(t *testing.T, tab *Table, model map[valueKey]entry) {
+	for k, e := range model {
+		if got := tab.Get(e.key); !got.Equal(e.val) {
+			t.Errorf("%v is %v, want %v", k, got, e.val)
 		}
 	}
 	seen := 0
 	for k, v, _, ok := tab.Next(Nil); !k.IsNil(); k, v, _, ok = tab.Next(k) {
-		if !ok || model[k] != v {
+		if !ok || !model[k.key()].val.Equal(v) {
 			t.Errorf("next gives %v = %v, %t", k, v, ok)
 		}
 		seen++
@@ -53,7 +53,7 @@ func checkTable(t *testing.T, tab *Table, model map[Value]Value) {
 	if seen != len(model) {
 		t.Errorf("next gives %d keys of %d", seen, len(model))
 	}
-	if n := tab.Len(); n > 0 && model[Int(n)].IsNil() || !model[Int(n+1)].IsNil() {
+	if n := tab.Len(); n > 0 && model[Int(n).key()].val.IsNil() || !model[Int(n+1).key()].val.IsNil() {
 		t.Errorf("%d is no border", n)
 	}
 }

@@ -3,17 +3,43 @@ package lua
 import (
 	"fmt"
 	"strconv"
+	"unsafe"
 )
 
-// Value is a Lua value. The zero Value is nil. Two Values are equal in Go if they are rawequal in Lua.
+// Value is a Lua value. The zero Value is nil.
 type Value struct {
-	o any     // nil, boolTag, numTag, string, *Table, *Function, *Coroutine or *Userdata
-	n float64 // the number; 1 for true
+	_ [0]func() // == would compare the addresses of strings; see Equal
+	o any       // nil, boolTag, numTag, stringData, *Table, *Function, *Coroutine or *Userdata
+	n float64   // the number; 1 for true; the length of a string
+}
+
+// Equal implements rawequal.
+func (v Value) Equal(w Value) bool {
+	if s, ok := v.Str(); ok {
+		other, ok := w.Str()
+		return ok && s == other
+	}
+	return v.n == w.n && v.o == w.o
+}
+
+// valueKey is a Value as the key of a Go map.
+type valueKey struct {
+	o any
+	n float64
+}
+
+func (v Value) key() valueKey {
+	if s, ok := v.Str(); ok {
+		return valueKey{o: s}
+	}
+	return valueKey{v.o, v.n}
 }
 
 type (
 	numTag  struct{}
 	boolTag struct{}
+	// stringData points to the bytes of a string. A pointer fits into an interface, whereas a string would be allocated.
+	stringData *byte
 )
 
 // Userdata is a host value that is opaque to programs.
@@ -23,7 +49,7 @@ type Userdata struct{ Name string }
 var Nil Value
 
 // Number makes a number.
-func Number(n float64) Value { return Value{numTag{}, n} }
+func Number(n float64) Value { return Value{o: numTag{}, n: n} }
 
 // Int makes a number from an integer.
 func Int(n int) Value { return Number(float64(n)) }
@@ -31,13 +57,13 @@ func Int(n int) Value { return Number(float64(n)) }
 // Bool makes a boolean.
 func Bool(b bool) Value {
 	if b {
-		return Value{boolTag{}, 1}
+		return Value{o: boolTag{}, n: 1}
 	}
-	return Value{boolTag{}, 0}
+	return Value{o: boolTag{}}
 }
 
 // String makes a string without charging for it. Use State.NewString if the program controls the length.
-func String(s string) Value { return Value{o: s} }
+func String(s string) Value { return Value{o: stringData(unsafe.StringData(s)), n: float64(len(s))} }
 
 // TableValue wraps t in a Value.
 func TableValue(t *Table) Value { return Value{o: t} }
@@ -76,12 +102,19 @@ func (v Value) IsBool() bool {
 
 // Str returns a string value.
 func (v Value) Str() (s string, ok bool) {
-	s, ok = v.o.(string)
-	return s, ok
+	if data, ok := v.o.(stringData); ok {
+		return unsafe.String(data, int(v.n)), true
+	}
+	return "", false
 }
 
 // Num returns a number value.
-func (v Value) Num() (n float64, ok bool) { return v.n, v.IsNumber() }
+func (v Value) Num() (n float64, ok bool) {
+	if _, isString := v.o.(stringData); isString {
+		return 0, false
+	}
+	return v.n, v.IsNumber()
+}
 
 // Table returns the table in v, or nil if v has another type.
 func (v Value) Table() *Table {
@@ -104,7 +137,7 @@ func (v Value) Type() string {
 		return "boolean"
 	case numTag:
 		return "number"
-	case string:
+	case stringData:
 		return "string"
 	case *Table:
 		return "table"
@@ -118,24 +151,21 @@ func (v Value) Type() string {
 
 // ToNumber converts a number or numeric string, as arithmetic does.
 func (v Value) ToNumber() (n float64, ok bool) {
-	switch o := v.o.(type) {
-	case numTag:
+	if v.IsNumber() {
 		return v.n, true
-	case string:
-		return ParseNumber(o)
+	}
+	if s, ok := v.Str(); ok {
+		return ParseNumber(s)
 	}
 	return 0, false
 }
 
 // ToString converts a string or number, as concatenation does.
 func (v Value) ToString() (s string, ok bool) {
-	switch o := v.o.(type) {
-	case string:
-		return o, true
-	case numTag:
+	if v.IsNumber() {
 		return FormatNumber(v.n), true
 	}
-	return "", false
+	return v.Str()
 }
 
 // Function is a closure over a Proto, or a builtin.
@@ -170,10 +200,9 @@ func (st *State) display(v Value) string {
 		return "nil"
 	case boolTag:
 		return strconv.FormatBool(v.n != 0)
-	case numTag:
-		return FormatNumber(v.n)
-	case string:
-		return o
+	case numTag, stringData:
+		s, _ := v.ToString()
+		return s
 	case *Table:
 		return "table: " + st.address(&o.id)
 	case *Function:

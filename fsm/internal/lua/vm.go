@@ -169,12 +169,12 @@ const cellBytes = 32
 
 func (st *State) newTable(array, hash int) *Table {
 	st.Charge(tableBytes + array*valueBytes)
-	tab := &Table{}
+	tab := &st.tables.take(1)[0]
 	if array > 0 {
-		tab.arr = make([]Value, 0, array)
+		tab.arr = st.values.take(array)[:0]
 	}
 	if hash > 0 {
-		tab.ents = make([]entry, 0, hash)
+		tab.ents = st.entries.take(hash)[:0]
 	}
 	return tab
 }
@@ -184,6 +184,9 @@ func (st *State) NewTable() *Table { return st.newTable(0, 0) }
 
 // Put assigns t[k] without metamethods and charges for any growth. k must not be nil or NaN.
 func (st *State) Put(t *Table, k, v Value) {
+	if cap(t.ents) == 0 && !k.IsNumber() && !v.IsNil() {
+		t.ents = st.entries.take(firstCapacity)[:0]
+	}
 	st.chargeGrowth(t, t.Set(k, v))
 }
 

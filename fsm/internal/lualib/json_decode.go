@@ -1,6 +1,7 @@
 package lualib
 
 import (
+	"cmp"
 	"strings"
 	"unicode/utf8"
 
@@ -13,26 +14,39 @@ type decoder struct {
 	o     *jsonOptions
 	s     string
 	pos   int
-	kind  string
+	kind  tokenKind
 	begin int // of the token
 	val   lua.Value
 	depth int
+	// problem describes an invalid token.
+	problem string
+	// recent holds short strings by a hash, because the objects of an array repeat their keys.
+	recent [16]lua.Value
 }
 
-// Token kinds, named as in cjson's error messages. The kind of an invalid token is a description of the error.
+type tokenKind uint8
+
 const (
-	tokObjBegin = "T_OBJ_BEGIN"
-	tokObjEnd   = "T_OBJ_END"
-	tokArrBegin = "T_ARR_BEGIN"
-	tokArrEnd   = "T_ARR_END"
-	tokString   = "T_STRING"
-	tokNumber   = "T_NUMBER"
-	tokBoolean  = "T_BOOLEAN"
-	tokNull     = "T_NULL"
-	tokColon    = "T_COLON"
-	tokComma    = "T_COMMA"
-	tokEnd      = "T_END"
+	tokInvalid tokenKind = iota
+	tokObjBegin
+	tokObjEnd
+	tokArrBegin
+	tokArrEnd
+	tokString
+	tokNumber
+	tokBoolean
+	tokNull
+	tokColon
+	tokComma
+	tokEnd
 )
+
+// tokenNames are those of cjson's error messages.
+var tokenNames = [...]string{
+	tokObjBegin: "T_OBJ_BEGIN", tokObjEnd: "T_OBJ_END", tokArrBegin: "T_ARR_BEGIN", tokArrEnd: "T_ARR_END",
+	tokString: "T_STRING", tokNumber: "T_NUMBER", tokBoolean: "T_BOOLEAN", tokNull: "T_NULL", tokColon: "T_COLON",
+	tokComma: "T_COMMA", tokEnd: "T_END",
+}
 
 func jsonDecode(c *lua.Call, o *jsonOptions) {
 	if c.NArgs() != 1 {
@@ -52,17 +66,22 @@ func jsonDecode(c *lua.Call, o *jsonOptions) {
 }
 
 func (d *decoder) fail(expected string) {
-	d.c.Errorf("Expected %s but found %s at character %d", expected, d.kind, d.begin+1)
+	found := cmp.Or(tokenNames[d.kind], d.problem)
+	d.c.Errorf("Expected %s but found %s at character %d", expected, found, d.begin+1)
 }
 
-var punctuation = [256]string{
+func (d *decoder) invalid(at int, problem string) {
+	d.kind, d.begin, d.problem = tokInvalid, at, problem
+}
+
+var punctuation = [256]tokenKind{
 	'{': tokObjBegin, '}': tokObjEnd, '[': tokArrBegin, ']': tokArrEnd, ':': tokColon, ',': tokComma,
 }
 
 // next reads a token.
 func (d *decoder) next() {
 	d.c.State().Spend(2)
-	for d.pos < len(d.s) && strings.IndexByte(" \t\n\r", d.s[d.pos]) >= 0 {
+	for d.pos < len(d.s) && isSpace(d.s[d.pos]) {
 		d.pos++
 	}
 	d.begin = d.pos
@@ -71,11 +90,12 @@ func (d *decoder) next() {
 		return
 	}
 	switch ch := d.s[d.pos]; {
-	case punctuation[ch] != "":
+	case punctuation[ch] != tokInvalid:
 		d.kind = punctuation[ch]
 		d.pos++
 	case ch == '"':
 		d.string()
+	case '1' <= ch && ch <= '9' && d.integer():
 	case d.word("true", tokBoolean, lua.Bool(true)), d.word("false", tokBoolean, lua.Bool(false)),
 		d.word("null", tokNull, jsonNull):
 	default:
@@ -83,7 +103,20 @@ func (d *decoder) next() {
 	}
 }
 
-func (d *decoder) word(w, kind string, v lua.Value) bool {
+func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
+
+// integer reads a positive integer without a leading zero, which is what most numbers are.
+func (d *decoder) integer() bool {
+	n, digits := lua.LeadingInteger(d.s[d.pos:])
+	if end := d.pos + digits; end < len(d.s) && isNumeral(d.s[end]) {
+		return false
+	}
+	d.kind, d.val = tokNumber, lua.Number(n)
+	d.pos += digits
+	return true
+}
+
+func (d *decoder) word(w string, kind tokenKind, v lua.Value) bool {
 	if !strings.HasPrefix(d.s[d.pos:], w) {
 		return false
 	}
@@ -104,11 +137,11 @@ func (d *decoder) number() {
 	}
 	text := d.s[d.pos:end]
 	if !numeralStart(text, d.o.decodeInvalid) {
-		d.kind = "invalid token"
+		d.invalid(d.begin, "invalid token")
 		return
 	}
 	if !d.o.decodeInvalid && isNonJSONNumber(text) {
-		d.kind = "invalid number"
+		d.invalid(d.begin, "invalid number")
 		return
 	}
 	for ; len(text) > 0; text = text[:len(text)-1] {
@@ -118,7 +151,7 @@ func (d *decoder) number() {
 			return
 		}
 	}
-	d.kind = "invalid number"
+	d.invalid(d.begin, "invalid number")
 }
 
 const numeralMax = 400
@@ -145,7 +178,7 @@ func (d *decoder) string() {
 	i := from
 	for {
 		if i >= len(d.s) {
-			d.begin, d.kind = i, "unexpected end of string"
+			d.invalid(i, "unexpected end of string")
 			return
 		}
 		switch d.s[i] {
@@ -155,14 +188,14 @@ func (d *decoder) string() {
 			if b != nil {
 				s = string(append(b, s...))
 			}
-			d.kind, d.val = tokString, d.c.State().NewString(strings.Clone(s))
+			d.kind, d.val = tokString, d.newString(s)
 			d.pos = i + 1
 			return
 		case '\\':
 			b = append(b, d.s[from:i]...)
 			out, n, errMsg := unescape(b, d.s[i:])
 			if errMsg != "" {
-				d.begin, d.kind = i, errMsg
+				d.invalid(i, errMsg)
 				return
 			}
 			b, i = out, i+n
@@ -171,6 +204,20 @@ func (d *decoder) string() {
 		}
 		i++
 	}
+}
+
+// newString charges for a copy of s, and returns it or an equal one.
+func (d *decoder) newString(s string) lua.Value {
+	const keyBytesMax = 32
+	d.c.State().ChargeString(len(s))
+	if s == "" || len(s) > keyBytesMax {
+		return lua.String(strings.Clone(s))
+	}
+	v := &d.recent[(len(s)+int(s[0])+3*int(s[len(s)/2]))%len(d.recent)]
+	if old, _ := v.Str(); old != s {
+		*v = lua.String(strings.Clone(s))
+	}
+	return *v
 }
 
 var plainEscapes = map[byte]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}

@@ -3,6 +3,7 @@ package lualib
 import (
 	"math"
 	"strconv"
+	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 )
@@ -18,10 +19,17 @@ func jsonEncode(c *lua.Call, o *jsonOptions) {
 	if c.NArgs() != 1 {
 		c.ArgError(0, "expected 1 argument")
 	}
-	e := &encoder{c: c, o: o}
+	buf := encodeBuffers.Get().(*[encodeBufferBytes]byte)
+	defer encodeBuffers.Put(buf)
+	e := &encoder{c: c, o: o, buf: buf[:0]}
 	e.value(c.Arg(0), 0)
 	c.PushString(string(e.buf))
 }
+
+// encodeBuffers save most texts from being copied as they grow.
+var encodeBuffers = sync.Pool{New: func() any { return new([encodeBufferBytes]byte) }}
+
+const encodeBufferBytes = 32 << 10
 
 // charge charges for one value and checks the output against the run's limits.
 func (e *encoder) charge() {
@@ -45,7 +53,7 @@ func (e *encoder) value(v lua.Value, depth int) {
 	case "table":
 		e.table(v.Table(), depth+1)
 	default:
-		if v != jsonNull {
+		if !v.Equal(jsonNull) {
 			e.c.Errorf("Cannot serialise %s: type not supported", v.Type())
 		}
 		e.buf = append(e.buf, "null"...)
@@ -67,7 +75,7 @@ func (e *encoder) number(n float64) {
 		}
 	}
 	if e.o.precision == 14 {
-		e.buf = append(e.buf, lua.FormatNumber(n)...)
+		e.buf = lua.AppendNumber(e.buf, n)
 		return
 	}
 	e.buf = strconv.AppendFloat(e.buf, n, 'g', e.o.precision, 64)
@@ -75,11 +83,24 @@ func (e *encoder) number(n float64) {
 
 const hexDigits = "0123456789abcdef"
 
+// escaped marks the bytes that a string cannot hold as they are.
+var escaped = func() (set [256]bool) {
+	for ch := range set {
+		set[ch] = ch < ' ' || ch == 0x7f || ch == '"' || ch == '\\' || ch == '/'
+	}
+	return set
+}()
+
 func (e *encoder) string(s string) {
 	e.c.State().CheckStringSize(len(e.buf) + len(s))
 	e.c.State().Spend(len(s) / 16)
 	e.buf = append(e.buf, '"')
+	from := 0
 	for i := range len(s) {
+		if !escaped[s[i]] {
+			continue
+		}
+		e.buf, from = append(e.buf, s[from:i]...), i+1
 		switch ch := s[i]; ch {
 		case '"', '\\', '/':
 			e.buf = append(e.buf, '\\', ch)
@@ -94,14 +115,10 @@ func (e *encoder) string(s string) {
 		case '\r':
 			e.buf = append(e.buf, '\\', 'r')
 		default:
-			if ch < ' ' || ch == 0x7f {
-				e.buf = append(e.buf, '\\', 'u', '0', '0', hexDigits[ch>>4], hexDigits[ch&15])
-				continue
-			}
-			e.buf = append(e.buf, ch)
+			e.buf = append(e.buf, '\\', 'u', '0', '0', hexDigits[ch>>4], hexDigits[ch&15])
 		}
 	}
-	e.buf = append(e.buf, '"')
+	e.buf = append(append(e.buf, s[from:]...), '"')
 }
 
 func (e *encoder) table(t *lua.Table, depth int) {

@@ -1,0 +1,71 @@
+package lua
+
+import "sync"
+
+// Most runs are short, and would spend more time in the allocator and the garbage collector than on their instructions.
+// So a run takes its first objects from memory that earlier runs have used. It is charged as if all were new, and a
+// slice has the same capacity wherever it comes from, so no program can tell.
+
+// arena is the memory that outlives a run.
+type arena struct {
+	tables  slab[Table]
+	entries slab[entry]
+	values  slab[Value]
+	frames  slab[frame]
+	calls   []*Call
+}
+
+// slabItemsMax limits a slab, and with it an arena to about 400 KiB.
+const slabItemsMax = 2048
+
+// slab hands out zeroed items. It grows between runs, if the last one needed more.
+type slab[T any] struct {
+	items  []T
+	used   int
+	missed bool
+}
+
+// take returns n items, with no capacity beyond them.
+func (s *slab[T]) take(n int) []T {
+	if n > len(s.items)-s.used {
+		s.missed = true
+		return make([]T, n)
+	}
+	s.used += n
+	return s.items[s.used-n : s.used : s.used]
+}
+
+func (s *slab[T]) reset() {
+	const least = 16
+	if s.missed && len(s.items) < slabItemsMax {
+		s.items = make([]T, max(least, 2*len(s.items)))
+	} else {
+		clear(s.items[:s.used])
+	}
+	s.used, s.missed = 0, false
+}
+
+var states = sync.Pool{New: func() any { return &State{main: &Coroutine{}} }}
+
+// Release ends the run and lets a later one reuse its memory. The State and its tables must not be used afterwards;
+// strings stay valid. Calling it is optional.
+func (st *State) Release() {
+	st.tables.reset()
+	st.entries.reset()
+	st.values.reset()
+	st.frames.reset()
+	for _, c := range st.calls {
+		rets := c.rets[:0]
+		if cap(rets) > retsKeptMax {
+			rets = nil
+		}
+		clear(rets[:cap(rets)])
+		*c = Call{rets: rets}
+	}
+	*st.main = Coroutine{}
+	*st = State{arena: st.arena, main: st.main}
+	states.Put(st)
+}
+
+// retsKeptMax is the largest buffer for a builtin's results that is kept.
+const retsKeptMax = 8
