@@ -117,7 +117,7 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 			return false
 		}
 		c.addWrite(spec, args)
-	case !spec.Is(command.Fast) || relayed(spec):
+	case !readsInLoop(spec) || relayed(spec):
 		return false
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
@@ -133,6 +133,12 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 	c.shared.lastCmd.Store(spec)
 	c.crossSlotCounted = false
 	return true
+}
+
+// readsInLoop reports whether an event loop tries a read itself. One that turns out to be long is void there, and runs
+// again on a goroutine (ADR 44). Scripts, and commands that may touch any key, begin on one.
+func readsInLoop(spec *command.Spec) bool {
+	return spec.Is(command.Fast) || spec.Is(command.ReadOnly) && spec.NamesAllKeys()
 }
 
 // loopCommands are frequent connection commands that never wait. WATCH is left out because it takes the state machine's

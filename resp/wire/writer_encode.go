@@ -57,16 +57,24 @@ func (w *Writer) Int(n int64) {
 
 // Bulk writes a string; nil is the empty one.
 func (w *Writer) Bulk(b []byte) {
-	if w.room(len(b)) {
-		w.buf = redcon.AppendBulk(w.buf, b)
-	}
+	w.BulkString(unsafe.String(unsafe.SliceData(b), len(b)))
 }
 
 // BulkString writes a string.
 func (w *Writer) BulkString(s string) {
-	if w.room(len(s)) {
-		w.buf = redcon.AppendBulkString(w.buf, s)
+	if !w.room(len(s)) {
+		return
 	}
+	buf := w.buf
+	switch n := len(s); { // The elements of a collection are mostly short, and their headers much of the work.
+	case n < 10:
+		buf = append(buf, '$', byte('0'+n), '\r', '\n')
+	case n < 100:
+		buf = append(buf, '$', byte('0'+n/10), byte('0'+n%10), '\r', '\n')
+	default:
+		buf = append(strconv.AppendInt(append(buf, '$'), int64(n), 10), '\r', '\n')
+	}
+	w.buf = append(append(buf, s...), '\r', '\n')
 }
 
 // BulkAppend implements command.Appender.
