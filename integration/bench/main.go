@@ -76,6 +76,7 @@ var modes = map[string]mode{
 	"failover":    {(*bench).failover, []int{4}, []int{1}, []int{3}, []int{1000}, time.Second},
 	"big":         {(*bench).big, []int{10}, []int{1}, []int{100}, []int{10_000_000}, time.Second},
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
+	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},
 }
 
@@ -83,7 +84,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs := flag.NewFlagSet("bench", flag.ContinueOnError)
 	fs.SetOutput(errOut)
 	fs.StringVar(&o.mode, "mode", "matrix", "what is measured: "+strings.Join(slices.Sorted(maps.Keys(modes)), ", "))
-	quick := fs.Bool("quick", false, "matrix: fewer and shorter measurements")
+	quick := fs.Bool("quick", false, "matrix, valkey: fewer or shorter measurements")
 	numbers(fs, &o.conns, "conns", "numbers of connections")
 	numbers(fs, &o.pipelines, "pipelines", "commands in flight on each connection")
 	numbers(fs, &o.sizes, "sizes", "bytes of a value")
@@ -120,6 +121,9 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	}
 	if *quick && o.mode == "matrix" {
 		m.sizes, m.cell = []int{3}, 400*time.Millisecond
+	}
+	if *quick && o.mode == "valkey" {
+		m.cell = 800 * time.Millisecond
 	}
 	for list, usual := range map[*[]int][]int{&o.conns: m.conns, &o.pipelines: m.pipelines, &o.sizes: m.sizes, &o.keys: m.keys} {
 		if *list == nil {

@@ -40,7 +40,7 @@ func (o *moveOptions) register(fs *flag.FlagSet) {
 	choices(fs, &o.faults, "fault", faultNames, "move: faults for Redoubt to survive, one move for each")
 	choices(fs, &o.steps, "phase", stepNames, "move: the steps at which each fault strikes (default copying)")
 	fs.DurationVar(&o.outage, "outage", 4*time.Second, "move: how long a partition or a full disk lasts")
-	fs.StringVar(&o.valkey, "valkey", "", "move: a valkey-server of version 9 to compare with")
+	fs.StringVar(&o.valkey, "valkey", "", "move, valkey: a valkey-server of version 9 to compare with")
 }
 
 // choices adds a flag that takes some of the names, or "all". It stores their indexes in ascending order.
