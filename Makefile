@@ -192,7 +192,7 @@ bench: ## redoubt beside Redis and etcd, about 15 minutes; needs redis-server 7.
 bench-quick: ## the same in about 3 minutes
 	$(GO) run ./integration/bench -quick $(BENCHFLAGS)
 
-bench-deps: ## install what only the benchmarks need: etcd
+bench-deps: ## install what only the benchmarks need: etcd, Valkey, BullMQ and Sidekiq
 	integration/bench/deps.sh
 
 bench-others: ## redis-benchmark's default set, large collections, much data, latency under a snapshot and over distance, idle nodes, memory, restart and failover, about 50 minutes
