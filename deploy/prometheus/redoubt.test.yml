@@ -217,3 +217,30 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1}
             exp_annotations: {summary: "the disk of n1 is so slow that the node avoids leading"}
+  - name: one node runs on an old copy, ignores its users and has a certificate that has expired
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_old_copy{instance="n1"}', values: "1x80"}
+      - {series: 'redoubt_old_copy{instance="n2"}', values: "0x80"}
+      - {series: 'redoubt_settings_ignored{instance="n1"}', values: "1x80"}
+      - {series: 'redoubt_settings_ignored{instance="n2"}', values: "0x80"}
+      - {series: 'redoubt_certificate_expiry_timestamp_seconds{instance="n1", use="server"}', values: "300x80"}
+    alert_rule_test:
+      - {eval_time: 30s, alertname: RedoubtOldCopy}
+      - eval_time: 2m
+        alertname: RedoubtOldCopy
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "n1 was started from an old copy of its data; see redoubt cluster status"}
+      - {eval_time: 4m, alertname: RedoubtCertificateExpired}
+      - eval_time: 6m
+        alertname: RedoubtCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1, use: server}
+            exp_annotations: {summary: "the server certificate of n1 has expired"}
+      - {eval_time: 9m, alertname: RedoubtSettingsIgnored}
+      - eval_time: 11m
+        alertname: RedoubtSettingsIgnored
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "the configured users or password of n1 are not in effect"}
