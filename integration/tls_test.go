@@ -175,4 +175,14 @@ func TestTLSClientsGetTLSPorts(t *testing.T) {
 		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SLOTS")), port)
 		testenv.Contains(t, fmt.Sprint(mustDo(t, c, "CLUSTER", "SHARDS")), "tls-port", port)
 	}
+	redirects := func(port string) {
+		testcluster.Await(t, "TLS clients are sent to port "+port, func() bool {
+			return strings.HasSuffix(mustDo(t, secure, "GET", "a").Str, ":"+port)
+		})
+	}
+	owner.Do("CONFIG", "SET", "cluster-announce-tls-port", "7001")
+	redirects("7001")
+	owner.Kill9()
+	owner.Restart("--cluster-announce-tls-port", "7002")
+	redirects("7002")
 }

@@ -57,6 +57,9 @@ func configSet(c *conn, args [][]byte) {
 	default:
 		for _, p := range pairs {
 			c.srv.log.Info("setting changed", "name", p[0], "value", c.srv.cfg.LogText(p[0]), "client", c.nc.RemoteAddr())
+			if s, _ := config.Lookup(p[0]); s.NoEffect != "" {
+				c.srv.log.Warn("the setting has no effect", "name", p[0], "reason", s.NoEffect)
+			}
 		}
 		c.w.Simple("OK")
 	}
