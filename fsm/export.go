@@ -26,6 +26,7 @@ func (s *Snapshot) Visible() (*Snapshot, error) {
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, stagedRecords{}
 	v.meta.ScriptTime, v.evictable = 0, nil
+	v.meta.FormerSlots = nil
 	return &v, nil
 }
 

@@ -82,6 +82,8 @@ type catalog struct {
 	staged    stagedRecords
 	staging   staging
 	indexing  *indexCursor // immutable; nil unless a new shard is still indexing its keys
+	// formerSlots is nil unless the cluster has been a shard and is a plain one again.
+	formerSlots *slots.State
 }
 
 // New returns an empty machine.
@@ -151,6 +153,16 @@ func (m *Machine) OverMaxmemory() (over, evictable bool) {
 
 // Slots returns this shard's slot state, or nil in a cluster without other shards. It takes no lock.
 func (m *Machine) Slots() *slots.State { return m.slotState.current.Load() }
+
+// FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil. It takes no lock.
+func (m *Machine) FormerSlots() *slots.State { return m.slotState.former.Load() }
+
+// Libraries returns the code of each function library by its name.
+func (m *Machine) Libraries() map[string]string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.functions.Sources()
+}
 
 // currentImport returns the running import. It is stored with the current term and carried over to the next.
 func (c *clusterState) currentImport() *Import { return c.terms[0].Import }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 
@@ -11,6 +12,7 @@ import (
 // slotState publishes the slot state to readers that take no lock.
 type slotState struct {
 	current atomic.Pointer[slots.State]
+	former  atomic.Pointer[slots.State]
 	listen  func()
 	// ownerAddr is set by SetRouter.
 	ownerAddr func(slot int) string
@@ -40,15 +42,19 @@ func (m *Machine) CheckSlots(step slots.Step) (changes bool, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	next, err := m.nextSlots(step)
-	return next != m.core.Slots || err == nil && step.Op == slots.OpSweep && m.needsSweep(), err
+	return next != m.lastSlots() || err == nil && step.Op == slots.OpSweep && m.needsSweep(), err
 }
+
+// lastSlots returns the state that the next step is applied to.
+func (m *Machine) lastSlots() *slots.State { return cmp.Or(m.core.Slots, m.formerSlots) }
 
 // nextSlots returns the state after a step, which is the current one if the step is refused or changes nothing.
 func (m *Machine) nextSlots(step slots.Step) (*slots.State, error) {
-	next, err := m.core.Slots.Apply(slots.ShardID(m.cluster.ID), m.core.Now, step)
-	if next != m.core.Slots {
+	last := m.lastSlots()
+	next, err := last.Apply(slots.ShardID(m.cluster.ID), m.core.Now, step)
+	if next != last {
 		if err := m.checkOp(step.Op); err != nil {
-			return m.core.Slots, err
+			return last, err
 		}
 	}
 	return next, err
@@ -59,14 +65,16 @@ func (m *Machine) checkOp(op slots.Op) error {
 	switch {
 	case m.cluster.ID == "":
 		return errors.New("the cluster is not initialized yet")
-	case op != slots.OpFound && op != slots.OpJoin && op != slots.OpBegin && op != slots.OpRelease:
+	case op == slots.OpUnshard && m.cluster.Level < LevelGuards:
+		return errors.New("the upgrade of all nodes must be finished first")
+	case op != slots.OpFound && op != slots.OpJoin && op != slots.OpBegin && op != slots.OpRelease && op != slots.OpUnshard:
 	case m.cluster.currentImport() != nil:
 		return errors.New("a live import is running")
 	case m.restoring.current != nil:
 		return errors.New("a backup is being restored")
 	case op == slots.OpJoin && m.core.DBs[0].Total.Keys > 0:
 		return errors.New("the cluster has keys, and only an empty one can become a shard")
-	case m.indexing != nil:
+	case m.indexing != nil && op != slots.OpUnshard:
 		return errors.New("the shard is still indexing its keys by slot")
 	}
 	return nil
@@ -89,7 +97,7 @@ func (m *Machine) applyStep(step slots.Step, data []byte) error {
 	if errors.Is(err, slots.ErrUnknownOp) {
 		return ErrEntryVersion
 	}
-	if next == m.core.Slots {
+	if next == m.lastSlots() {
 		return nil
 	}
 	if err := m.maxLevel.Check(LevelShards); err != nil {
@@ -101,12 +109,24 @@ func (m *Machine) applyStep(step slots.Step, data []byte) error {
 			next, _ = m.nextSlots(slots.Step{Op: slots.OpAbandon, Move: step.Move, Reason: err.Error()})
 		}
 	}
-	if was := m.core.Slots; was == nil || was.Owned != next.Owned || was.Fenced != next.Fenced {
+	if next.Plain {
+		m.unshard(next)
+	} else if was := m.core.Slots; was == nil || was.Owned != next.Owned || was.Fenced != next.Fenced {
 		m.changeOwnership(next)
 	} else {
 		m.setSlots(next)
 	}
 	return nil
+}
+
+// unshard makes the only shard a plain cluster. It serves the same keys as before, so watches and blocked calls go on.
+func (m *Machine) unshard(last *slots.State) {
+	for _, ks := range m.core.DBs {
+		ks.DropSlotIndex()
+	}
+	m.failExports(errExportReplaced)
+	m.indexing, m.formerSlots = nil, last
+	m.setSlots(nil)
 }
 
 // changeOwnership moves to a state that serves other slots than the current one, or to the first state.
@@ -120,7 +140,7 @@ func (m *Machine) changeOwnership(next *slots.State) {
 		had = m.core.Slots.Owned
 	} else {
 		m.setLevel(max(m.cluster.Level, LevelShards))
-		m.indexing = &indexCursor{}
+		m.indexing, m.formerSlots = &indexCursor{}, nil
 		m.advanceIndex()
 	}
 	m.setSlots(next)
@@ -147,6 +167,7 @@ func setOwned(dbs []*store.Keyspace, s *slots.State) {
 // setSlots publishes a state.
 func (m *Machine) setSlots(next *slots.State) {
 	m.core.Slots = next
+	m.slotState.former.Store(m.formerSlots)
 	m.slotState.current.Store(next)
 	if m.slotState.listen != nil {
 		m.slotState.listen()

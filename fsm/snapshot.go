@@ -89,6 +89,8 @@ type snapshotMeta struct {
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
+	// FormerSlots is only set in a cluster that is no longer a shard.
+	FormerSlots *slots.State `json:"former_slots,omitempty"`
 }
 
 // Snapshot is a copy-on-write view of the state at one log index. Any goroutine may write it out while the machine
@@ -131,7 +133,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 			ClusterID: m.cluster.ID, Databases: m.cluster.Databases, Level: m.cluster.Level,
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
-			Budget: m.cluster.budget,
+			Budget: m.cluster.budget, FormerSlots: m.formerSlots,
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
@@ -194,6 +196,9 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 		head.Version, head.Slots = snapshotVersionShards, s.slots
 	}
 	if head.Budget != (Budget{}) || len(s.staging) > 0 || head.ScriptTime != 0 || len(s.evictable) > 0 {
+		head.Version = snapshotVersionGuards
+	}
+	if head.FormerSlots != nil || head.Slots != nil && head.Slots.Tentative {
 		head.Version = snapshotVersionGuards
 	}
 	meta, err := json.Marshal(head)

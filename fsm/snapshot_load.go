@@ -36,7 +36,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.setLevel(s.cluster.Level)
 	m.setBudget(s.cluster.budget)
 	m.publish()
-	if s.Slots != m.Slots() {
+	if s.Slots != m.Slots() || s.formerSlots != m.FormerSlots() {
 		m.setSlots(s.Slots)
 	}
 	m.afterReplace()
@@ -324,6 +324,7 @@ func (l *loader) loadSlots(meta *snapshotMeta) error {
 	if l.s.Slots, l.s.indexing = meta.Slots, meta.Indexing; meta.Slots != nil {
 		l.s.needsLevel = LevelShards
 	}
+	l.s.formerSlots = meta.FormerSlots
 	setOwned(l.s.DBs, cmp.Or(l.into, meta.Slots))
 	return nil
 }

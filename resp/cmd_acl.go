@@ -66,10 +66,10 @@ func aclUsers(c *conn, _ [][]byte) {
 	c.w.BulkStrings(names)
 }
 
-func aclList(c *conn, _ [][]byte) { c.w.BulkStrings(c.srv.userLines()) }
+func aclList(c *conn, _ [][]byte) { c.w.BulkStrings(c.srv.UserLines()) }
 
-// userLines returns all users in the format of an ACL file.
-func (s *Server) userLines() (lines []string) {
+// UserLines returns all users in the format of an ACL file.
+func (s *Server) UserLines() (lines []string) {
 	accounts := s.users.current.Load()
 	for _, u := range accounts.Users.All() {
 		lines = append(lines, "user "+accounts.ByName[u.Name].Rights().Line(u.ForNode(s.cfg.String("requirepass"))))
@@ -299,7 +299,7 @@ func aclSave(c *conn, _ [][]byte) {
 		c.w.Error(errNoACLFile)
 		return
 	}
-	if err := config.ReplaceFile(file, []byte(strings.Join(c.srv.userLines(), "\n")+"\n")); err != nil {
+	if err := config.ReplaceFile(file, []byte(strings.Join(c.srv.UserLines(), "\n")+"\n")); err != nil {
 		c.srv.log.Warn("ACL SAVE failed", "file", file, "err", err)
 		c.w.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return

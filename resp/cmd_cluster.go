@@ -125,7 +125,7 @@ const errNoCluster = "ERR This instance has cluster support disabled"
 
 func inCluster(run handler) handler {
 	return func(c *conn, args [][]byte) {
-		if !c.srv.clusterMode() {
+		if !c.srv.servesClusterClients() {
 			c.w.Error(errNoCluster)
 			return
 		}
@@ -136,7 +136,7 @@ func inCluster(run handler) handler {
 // readOnly is READONLY and READWRITE. As in Valkey 8 they are also for clients that understand REDIRECT.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte) {
-		if !c.srv.clusterMode() && !c.redirects {
+		if !c.srv.servesClusterClients() && !c.redirects {
 			c.w.Error(errNoCluster)
 			return
 		}

@@ -42,6 +42,26 @@ type Shards interface {
 // clusterMode reports whether the node speaks the Redis Cluster protocol. A shard always does.
 func (s *Server) clusterMode() bool { return s.cluster || s.backend.Sharded() }
 
+// FormerShard is an optional part of a Backend.
+type FormerShard interface {
+	// FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil.
+	FormerSlots() *slots.State
+}
+
+// servesClusterClients reports whether the node answers CLUSTER. A cluster that has had other shards goes on doing so,
+// because its applications have cluster clients.
+func (s *Server) servesClusterClients() bool {
+	if s.clusterMode() {
+		return true
+	}
+	b, ok := s.backend.(FormerShard)
+	if !ok {
+		return false
+	}
+	former := b.FormerSlots()
+	return former != nil && len(former.Peers) > 0
+}
+
 // ownedSlots returns the slots that this node's shard serves.
 func (s *Server) ownedSlots() slots.Set {
 	if st := s.backend.Slots(); st != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -23,7 +24,7 @@ func (m *Manager) Admin(ctx context.Context, req slots.Request) error {
 	if err := m.retry(ctx, func() error { return m.route(ctx, &req) }); err != nil {
 		return err
 	}
-	if req.Action == slots.ActionAdd { // The caller's next command should find this node in cluster mode.
+	if req.Action == slots.ActionAdd || req.Action == slots.ActionUnshard { // The next command should find the new mode.
 		m.catchUp(ctx)
 	}
 	if req.Action == slots.ActionRemove || req.Action == slots.ActionForget {
@@ -45,7 +46,8 @@ func checkRequest(req *slots.Request) error {
 		if req.Source == req.Shard {
 			return errors.New("the source and the target are the same shard")
 		}
-	case slots.ActionRemove, slots.ActionForget, slots.ActionCancel, slots.ActionFence, slots.ActionUnfence:
+	case slots.ActionRemove, slots.ActionForget, slots.ActionCancel, slots.ActionFence, slots.ActionUnfence,
+		slots.ActionUnshard:
 	default:
 		return fmt.Errorf("unknown action %.40q", req.Action)
 	}
@@ -55,7 +57,8 @@ func checkRequest(req *slots.Request) error {
 // route sends a request to the leader that must carry it out.
 func (m *Manager) route(ctx context.Context, req *slots.Request) error {
 	self := m.node.ShardID()
-	if a := req.Action; a == slots.ActionAdd || a == slots.ActionCheckAdd || a == slots.ActionForget || req.Shard == self {
+	own := []slots.Action{slots.ActionAdd, slots.ActionCheckAdd, slots.ActionForget, slots.ActionUnshard}
+	if req.Shard == self || slices.Contains(own, req.Action) {
 		return m.ask(ctx, shardRequest{self, methodAdmin, req, nil})
 	}
 	if m.dir.info(req.Shard) == nil {
@@ -91,9 +94,11 @@ func (m *Manager) handleAdmin(ctx context.Context, r request[slots.Request]) (no
 	case slots.ActionForget:
 		return none, m.forget(ctx, req.Shard)
 	case slots.ActionMigrate:
-		return none, m.queue(req)
+		return none, m.queue(ctx, req)
 	case slots.ActionCancel:
 		return none, m.apply(slots.Step{Op: slots.OpCancel, Migration: req.Migration})
+	case slots.ActionUnshard:
+		return none, m.apply(slots.Step{Op: slots.OpUnshard})
 	case slots.ActionFence:
 		return none, m.apply(slots.Step{Op: slots.OpFence})
 	case slots.ActionUnfence:
@@ -118,8 +123,14 @@ func (m *Manager) apply(step slots.Step) error {
 	return err
 }
 
-func (m *Manager) queue(req *slots.Request) error {
-	if err := m.apply(slots.Step{Op: slots.OpMigrate, Migration: req.Migration, Shard: req.Source, Slots: req.Slots}); err != nil {
+func (m *Manager) queue(ctx context.Context, req *slots.Request) error {
+	step := slots.Step{Op: slots.OpMigrate, Migration: req.Migration, Shard: req.Source, Slots: req.Slots}
+	if isNew, _ := m.machine.CheckSlots(step); isNew && !req.IgnoreDifferences {
+		if err := m.checkDefinitions(ctx, req.Source); err != nil {
+			return err
+		}
+	}
+	if err := m.apply(step); err != nil {
 		return err
 	}
 	for _, queued := range m.machine.Slots().Migrations {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -15,7 +16,9 @@ import (
 type directory struct {
 	state func() *slots.State
 	self  func() slots.Node // stands in for this shard's nodes until its leader has written a ShardInfo
-	view  atomic.Pointer[view]
+	// former returns the last state of a cluster that is no longer a shard.
+	former func() *slots.State
+	view   atomic.Pointer[view]
 	// unsaved signals any change of the ShardInfos, and unsavedAddrs one that matters for finding a shard.
 	unsaved, unsavedAddrs chan struct{}
 
@@ -37,7 +40,7 @@ type view struct {
 func newDirectory(state func() *slots.State, self func() slots.Node) *directory {
 	d := &directory{
 		state: state, self: self, unsaved: make(chan struct{}, 1), unsavedAddrs: make(chan struct{}, 1),
-		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{},
+		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{}, former: func() *slots.State { return nil },
 	}
 	d.view.Store(&view{replaced: make(chan struct{})})
 	return d
@@ -75,6 +78,9 @@ func (d *directory) rebuildLocked() {
 	s := d.state()
 	if s == nil {
 		d.publishLocked(nil, nil)
+		if d.former() != nil {
+			trySignal(d.unsaved)
+		}
 		return
 	}
 	own := newInfo(&s.Report, []slots.Node{d.self()})
@@ -127,10 +133,13 @@ func (d *directory) learn(clusterID string, infos ...*slots.ShardInfo) {
 	}
 }
 
+// last returns the applied state, also if the cluster is no longer a shard.
+func (d *directory) last() *slots.State { return cmp.Or(d.state(), d.former()) }
+
 // clusterID returns the id of the cluster of shards, or "". A node may remember one that its applied state lacks,
 // because it has just started or because its log was cut back.
 func (d *directory) clusterID() string {
-	if s := d.state(); s != nil {
+	if s := d.last(); s != nil {
 		return s.Cluster
 	}
 	d.mu.Lock()
@@ -143,7 +152,10 @@ func (d *directory) others(self string) []string {
 	if s := d.state(); s != nil {
 		return s.Others()
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.versions())), func(id string) bool { return id == self })
+	former := d.former()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.versions())), func(id string) bool {
+		return id == self || former != nil && former.Peers[id].Removed
+	})
 }
 
 func (d *directory) info(shard string) *slots.ShardInfo {

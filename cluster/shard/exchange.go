@@ -21,6 +21,9 @@ type exchangeMessage struct {
 func (m *Manager) exchangeMessage() exchangeMessage {
 	s := m.machine.Slots()
 	if s == nil {
+		if former := m.machine.FormerSlots(); former != nil { // It tells a shard that returns of its removal.
+			return exchangeMessage{Report: &former.Report}
+		}
 		return exchangeMessage{}
 	}
 	// The ShardInfo is at least as new as the report, so a shard never acts on a report that its routing table
@@ -63,7 +66,13 @@ func (m *Manager) observe(st exchangeMessage) error {
 		return nil
 	}
 	us, listed := r.Peers[m.node.ShardID()]
-	if listed || m.machine.Slots() != nil {
+	if m.machine.FormerSlots() != nil {
+		defer func() { // The report counts only if it has made the cluster a shard again.
+			if m.machine.Slots() != nil {
+				m.dir.learn(r.Cluster, st.Info)
+			}
+		}()
+	} else if listed || m.machine.Slots() != nil {
 		m.dir.learn(r.Cluster, st.Info)
 	}
 	if us.Removed && !m.removalRecorded.Swap(true) {

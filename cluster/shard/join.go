@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -31,7 +32,7 @@ func (m *Manager) checkAdd(ctx context.Context, addr string) (shard string, err 
 	if shard, err = m.invite(ctx, "", addr, m.newInvitation()); err != nil {
 		return "", err
 	}
-	if s := m.machine.Slots(); s != nil {
+	if s := m.dir.last(); s != nil {
 		switch p, known := s.Peers[shard]; {
 		case p.Removed:
 			return "", errWasRemoved
@@ -44,14 +45,19 @@ func (m *Manager) checkAdd(ctx context.Context, addr string) (shard string, err 
 	return shard, m.checkReach(ctx, shard, addr)
 }
 
-// add makes the cluster of the node at addr a shard. Becoming a shard is final, so both sides are checked first. For a
-// shard that has joined already, it only makes the two exchange their addresses.
+// add makes the cluster of the node at addr a shard. Applications notice that at once, so both sides are checked first.
+// For a shard that has joined already, it only makes the two exchange their addresses.
 func (m *Manager) add(ctx context.Context, addr string) error {
 	shard, err := m.checkAdd(ctx, addr)
 	if err != nil {
 		return err
 	}
-	if err := m.apply(slots.Step{Op: slots.OpFound}); err != nil {
+	m.adding.Add(1)
+	defer func() {
+		m.adding.Add(-1)
+		m.undoFailedAdd()
+	}()
+	if err := m.apply(slots.Step{Op: slots.OpFound, Tentative: m.machine.Level() >= fsm.LevelGuards}); err != nil {
 		return err
 	}
 	ours := m.exchangeMessage()
@@ -66,6 +72,17 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 	}
 	_, err = m.exchange(ctx, shard)
 	return err
+}
+
+// undoFailedAdd makes the cluster a plain one again if its first addition has ended without another shard. The leader
+// also calls it regularly, for an addition that its predecessor has begun.
+func (m *Manager) undoFailedAdd() {
+	if s := m.machine.Slots(); s == nil || !s.Tentative || m.adding.Load() > 0 {
+		return
+	}
+	if m.apply(slots.Step{Op: slots.OpUnshard, Tentative: true}) == nil && m.machine.Slots() == nil {
+		m.log.Warn("the addition of a shard has failed, so this is a cluster without shards again")
+	}
 }
 
 // invite returns the id of the invited shard.

@@ -67,6 +67,7 @@ func (m *Manager) runLinks(ctx context.Context) {
 		revision leaderRevision
 	}
 	for ctx.Err() == nil {
+		m.undoFailedAdd()
 		table, s, revision := m.RoutingTable(), m.machine.Slots(), m.leaderRevision()
 		if info := m.refreshInfo(); info != announced.info || revision != announced.revision {
 			announced.info, announced.revision = info, revision

@@ -25,6 +25,8 @@ type Config struct {
 	Save  func(table []byte) error
 	// BatchBytes is the size of a move's batches. It defaults to 256 KiB.
 	BatchBytes int
+	// Users returns the lines of ACL LIST. If it is nil, a migration does not compare users.
+	Users func() []string
 }
 
 // Manager runs a node's part in a cluster of shards.
@@ -46,6 +48,8 @@ type Manager struct {
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
 	removalRecorded atomic.Bool
+	// adding counts the additions of shards that this node is carrying out.
+	adding atomic.Int32
 }
 
 // Start registers the handlers of calls between shards and starts the background work.
@@ -55,6 +59,7 @@ func Start(cfg Config) *Manager {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.dir = newDirectory(m.machine.Slots, m.selfNode)
+	m.dir.former = m.machine.FormerSlots
 	if err := m.dir.load(cfg.Saved); err != nil {
 		m.log.Warn("ignoring the saved routing table", "err", err)
 	}

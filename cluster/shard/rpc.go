@@ -24,6 +24,7 @@ const (
 	methodWrite    = transport.ShardMethodMin + 8  // remoteWrite -> whether it was applied; never repeated
 	methodReach    = transport.ShardMethodMin + 9  // the sender's peerNodes -> the receiver's
 	methodDial     = transport.ShardMethodMin + 10 // peerNodes -> nothing
+	methodDefined  = transport.ShardMethodMin + 11 // nothing -> definitions.Set
 )
 
 func (m *Manager) registerHandlers() {
@@ -37,6 +38,7 @@ func (m *Manager) registerHandlers() {
 		methodWrite:    serve(m, onAnyNode, m.handleWrite),
 		methodReach:    serve(m, m.onConfirmedLeader, m.handleReach),
 		methodDial:     serve(m, onAnyNode, m.handleDial),
+		methodDefined:  serve(m, m.onConfirmedLeader, m.handleDefined),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })

@@ -53,6 +53,10 @@ func (m *Manager) saveLoop() {
 }
 
 func (m *Manager) save() error {
+	// A plain cluster saves no table, unless it knows other shards: the node may only be replaying that part of its log.
+	if former := m.dir.former(); former != nil && len(m.dir.others(former.Shard)) == 0 {
+		return m.cfg.Save(nil)
+	}
 	infos, _ := m.dir.infosAfter(nil)
 	b, err := json.Marshal(savedTable{m.dir.clusterID(), infos})
 	if err != nil {

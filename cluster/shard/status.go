@@ -26,7 +26,7 @@ func (m *Manager) catchUp(ctx context.Context) bool {
 func (m *Manager) Status(ctx context.Context) slots.Status {
 	current := m.catchUp(ctx)
 	st := slots.Status{Cluster: m.dir.clusterID(), Self: m.node.ShardID()}
-	if st.Cluster == "" || current && m.machine.Slots() == nil {
+	if st.Cluster == "" || current && m.machine.Slots() == nil || m.machine.FormerSlots() != nil {
 		return slots.Status{Self: st.Self, Shards: []slots.ShardStatus{m.localStatus()}}
 	}
 	ids := append(m.dir.others(st.Self), st.Self)
@@ -64,6 +64,9 @@ func (m *Manager) statusOf(ctx context.Context, shard string) (st slots.ShardSta
 }
 
 func (m *Manager) handleStatus(context.Context, request[struct{}]) (slots.ShardStatus, error) {
+	if m.machine.FormerSlots() != nil {
+		return slots.ShardStatus{}, transient{errors.New("it is a cluster without shards again")}
+	}
 	if m.machine.Slots() == nil {
 		return slots.ShardStatus{}, transient{errors.New("the shard's log has lost the record of its slots")}
 	}

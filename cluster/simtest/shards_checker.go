@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -54,6 +55,9 @@ func (c *Shards) Expiries(key string) (n int, ok bool) {
 	})
 }
 
+// lastState returns the slot state, also if the cluster is a plain one again.
+func (r *replay) lastState() *slots.State { return cmp.Or(r.machine.Slots(), r.machine.FormerSlots()) }
+
 // claim returns the shard's state, or nil if it has none that counts.
 func (r *replay) claim() *slots.State {
 	if r.machine.Index() < r.trustedFrom {
@@ -86,13 +90,13 @@ func (s *Shard) replayLogLocked(p *process) {
 		return
 	}
 	for s.replay.machine.Index() < applied {
-		before := s.replay.machine.Slots()
+		before := s.replay.lastState()
 		entry, err := s.replay.next(p.disk)
 		if err != nil {
 			s.Violation("the log of %s cannot be replayed: %v", p.m.ID, err)
 			return
 		}
-		after := s.replay.machine.Slots()
+		after := s.replay.lastState()
 		if after != before {
 			step, _ := decodeStep(entry)
 			s.stepAppliedLocked(Step{Step: step, On: s, Applied: true, Before: before, After: after})

@@ -28,10 +28,13 @@ func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, v) }
 func (d *Dir) LoadShards() ([]byte, error) {
 	var book json.RawMessage
 	err := readHint(d.opts.Path, shardsName, &book)
+	if string(book) == "null" {
+		book = nil
+	}
 	return book, err
 }
 
-// SaveShards replaces the routing table, which must be JSON. Calls must not overlap.
+// SaveShards replaces the routing table, which must be JSON or nil. Calls must not overlap.
 func (d *Dir) SaveShards(book []byte) error { return d.saveHint(shardsName, json.RawMessage(book)) }
 
 // LoadHistory decodes the console's history into v. It leaves v unchanged if none was saved.

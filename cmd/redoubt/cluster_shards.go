@@ -23,7 +23,7 @@ func shardCommands(a *client.Admin) []*cobra.Command {
 	o := &shardadmin.Operation{Admin: a, Plan: shardadmin.Plan{Shards: []string{}, Moves: []shardadmin.Move{}}}
 	return []*cobra.Command{
 		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
-		copyCommand(o), fenceCommand(o), unfenceCommand(o),
+		copyCommand(o), fenceCommand(o), unfenceCommand(o), unshardCommand(o),
 	}
 }
 
@@ -83,7 +83,7 @@ cluster, which needs the same masterauth or certificate authority, requirepass a
 functions are copied to it first. It owns no slots until you run "redoubt cluster rebalance".
 
 From the second shard on, applications need a Redis Cluster client, and the keys of a command must be in one
-slot. This cannot be undone.
+slot. If the addition of the second shard fails, these rules end by themselves.
 
 The command waits for clusters that are still starting and skips those that are already shards, so a deployment
 can run it every time. It also reconnects a shard whose addresses have all changed.`,
@@ -178,6 +178,17 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
 	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
+}
+
+func unshardCommand(o *shardadmin.Operation) *cobra.Command {
+	return changeShards(o, &cobra.Command{
+		Use:   "unshard",
+		Short: "Make the only shard a plain cluster again",
+		Long: `End the rules of shards after all other shards have been removed, so that commands may use any keys
+together again. No key moves and no client is disconnected. Shards can be added again later.`,
+		Example: "  redoubt cluster unshard --dry-run",
+		Args:    cobra.NoArgs,
+	}, func(ctx context.Context, _ []string) (string, error) { return o.Unshard(ctx) })
 }
 
 func fenceCommand(o *shardadmin.Operation) *cobra.Command {

@@ -49,6 +49,29 @@ func TestShardCommands(t *testing.T) {
 	first.awaitReply("v", "GET", "k")
 }
 
+func TestUnshard(t *testing.T) {
+	t.Parallel()
+	first, second := newNode(t, "n1").start(t, "--bootstrap"), newNode(t, "n1").start(t, "--bootstrap")
+	operate := func(args ...string) string { return runCluster(t, append(args, "--yes", "--addr", first.resp)...) }
+	first.awaitReply("OK", "SET", "k", "v")
+	operate("add-shard", second.resp)
+	runClusterFails(t, "remove all but one", "unshard", "--yes", "--addr", first.resp)
+	// The shard that stays is not the one that began the cluster.
+	operate("remove-shard", first.resp)
+	testenv.Contains(t, runCluster(t, "unshard", "--yes", "--addr", second.resp), "no shards now")
+	for restarted := range 2 {
+		second.awaitReply("OK", "MSET", "a", "1", "b", "2")
+		second.awaitReply("v", "GET", "k")
+		second.awaitReply("OK", "READONLY")
+		if restarted == 0 {
+			second.stop()
+			second.start(t)
+		}
+	}
+	third := newNode(t, "n1").start(t, "--bootstrap")
+	testenv.Contains(t, runCluster(t, "add-shard", third.resp, "--yes", "--addr", second.resp), "has 2 shards")
+}
+
 // TestShardCommandsWithFailures kills the node through which a rebalance runs, and puts a shard back from a copy.
 func TestShardCommandsWithFailures(t *testing.T) {
 	testenv.FullOnly(t, "TestShardCommands")

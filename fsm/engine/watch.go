@@ -37,7 +37,7 @@ func (m *State) WatchState(db int, key []byte, now int64) (version, createdSeq u
 	if db >= len(m.DBs) {
 		return 0, 0
 	}
-	if m.Slots != nil {
+	if m.Slots != nil || m.Departures != nil { // A watch may be older than the end of the shards.
 		slot := slots.Of(key)
 		if !m.Slots.Owns(slot) {
 			return versionElsewhere, 0

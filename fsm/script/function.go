@@ -221,3 +221,12 @@ func (f *Functions) Load(payload []byte, source func(*store.Decoder) string) boo
 
 // Len returns the number of functions in all libraries.
 func (f *Functions) Len() int { return len(f.byName) }
+
+// Sources returns the code of each library by its name.
+func (f *Functions) Sources() map[string]string {
+	all := make(map[string]string, len(f.Libs))
+	for _, l := range f.Libs {
+		all[l.name] = l.Code
+	}
+	return all
+}

@@ -16,6 +16,7 @@ const (
 	ActionUnfence Action = "unfence" // lets the fenced Shard serve without the shards that it waits for
 
 	ActionCheckAdd Action = "check-add" // fails if ActionAdd would, and changes nothing
+	ActionUnshard  Action = "unshard"   // makes the only shard a plain cluster again
 )
 
 // Request is an operator's change to the shards. Any node of any shard accepts it, as REDOUBT SHARDS ADMIN and its
@@ -28,6 +29,8 @@ type Request struct {
 	Migration string `json:"migration,omitempty"`
 	Source    string `json:"source,omitempty"`
 	Slots     Set    `json:"slots,omitzero"`
+	// IgnoreDifferences queues a migration even if its target lacks users or functions of its source.
+	IgnoreDifferences bool `json:"ignore_differences,omitempty"`
 }
 
 // Status is what the leaders of all shards say now. REDOUBT SHARDS STATUS replies with its JSON. A cluster without

@@ -32,6 +32,10 @@ type State struct {
 	Answers map[string]*Claims `json:"answers,omitempty"`
 	// Lost has the slots that the shard took over empty when its last fence ended, because nobody had their keys.
 	Lost Set `json:"lost,omitzero"`
+	// Tentative is set from a tentative OpFound until the first other shard is known.
+	Tentative bool `json:"tentative,omitempty"`
+	// Plain is set after OpUnshard. The cluster then behaves as if it had no State. See applyPlain.
+	Plain bool `json:"plain,omitempty"`
 }
 
 // Report is the part of a shard's state that other shards act on.
@@ -118,7 +122,7 @@ func (s *State) setPeer(id string, p Peer) {
 	if s.Peers == nil {
 		s.Peers = map[string]Peer{}
 	}
-	s.Peers[id] = p
+	s.Peers[id], s.Tentative = p, s.Tentative && p.Removed
 }
 
 // gain makes the shard the owner of slots whose previous owner had the given epoch.

@@ -16,6 +16,7 @@ const (
 	OpObserve Op = "observe" // acts on another shard's Report
 	OpLeave   Op = "leave"   // removes this shard, which must own nothing
 	OpForget  Op = "forget"  // removes Shard, which is gone for good, and takes over its slots without their keys
+	OpUnshard Op = "unshard" // makes the only shard a plain cluster again
 
 	OpMigrate Op = "migrate" // queues Migration, which brings Slots from Shard
 	OpCancel  Op = "cancel"  // ends Migration; with a Reason it counts as failed
@@ -40,6 +41,8 @@ type Step struct {
 	Slots       Set     `json:"slots,omitzero"`
 	Incarnation uint64  `json:"age,omitempty"`
 	Reason      string  `json:"reason,omitempty"`
+	// Tentative marks an OpFound that is taken back if no shard joins, and the OpUnshard that does so.
+	Tentative bool `json:"tentative,omitempty"`
 }
 
 // Errors of Apply.
@@ -60,6 +63,9 @@ func (s *State) Apply(self string, now int64, step Step) (*State, error) {
 	}
 	if s == nil {
 		return first(self, now, step)
+	}
+	if s.Plain {
+		return s.applyPlain(now, step)
 	}
 	if s.Removed && step.Op != OpSweep && step.Op != OpLeave {
 		return s, ErrRemoved
@@ -91,7 +97,7 @@ func (step *Step) complete() bool {
 		return step.Report != nil
 	case OpBatch, OpAbandon, OpRelease:
 		return step.Move != nil
-	case OpFound, OpLeave, OpForget, OpMigrate, OpCancel, OpSweep, OpFence, OpUnfence:
+	case OpFound, OpLeave, OpForget, OpMigrate, OpCancel, OpSweep, OpFence, OpUnfence, OpUnshard:
 		return true
 	}
 	return false
@@ -101,9 +107,12 @@ func (step *Step) complete() bool {
 func first(self string, now int64, step Step) (*State, error) {
 	s := &State{Report: Report{Cluster: self, Shard: self, Revision: Revision{Version: 1}}}
 	if step.Op == OpFound {
-		s.Joined = true
+		s.Joined, s.Tentative = true, step.Tentative
 		s.gain(All(), 0)
 		return s, nil
+	}
+	if step.Op == OpUnshard {
+		return nil, nil
 	}
 	if step.Op != OpJoin && step.Op != OpObserve {
 		return nil, ErrNotSharded
@@ -138,6 +147,8 @@ func (s *State) apply(now int64, step Step) error {
 		return s.leave()
 	case OpForget:
 		return s.forget(now, step.Shard)
+	case OpUnshard:
+		return s.unshard(step.Tentative)
 	case OpMigrate:
 		return s.queue(Migration{ID: step.Migration, Source: step.Shard, Slots: step.Slots, CreatedAt: now})
 	case OpCancel:

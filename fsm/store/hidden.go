@@ -31,6 +31,9 @@ func (ks *Keyspace) SetOwned(owned *slots.Set) {
 	}
 }
 
+// DropSlotIndex undoes SetOwned. No key may be hidden.
+func (ks *Keyspace) DropSlotIndex() { ks.owned, ks.bySlot = nil, nil }
+
 func (ks *Keyspace) addHidden(change Counts) {
 	ks.Hidden.add(change)
 	ks.Total.Hidden.add(change)

@@ -27,7 +27,7 @@ var rules = []rule{
 	{"transport", []string{"transport/...", "internal/sockio"}},
 	{"cluster", []string{"internal/heaproom", "cluster/internal/...", "fsm", "fsm/command", "fsm/rdb", "fsm/redisimport", "internal/defaults", "internal/redislink", "internal/tick", "transport"}},
 	{"cluster/internal", []string{"fsm", "fsm/acl", "fsm/command"}},
-	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/tick", "transport"}},
+	{"cluster/shard", []string{"cluster", "fsm", "fsm/command", "internal/definitions", "internal/tick", "transport"}},
 	{"cluster/storage", []string{"cluster/storage/...", "internal/bufpool", "internal/tick"}},
 	{"cluster/simtest", []string{"internal/testenv", "cluster", "cluster/internal/poison", "cluster/internal/rollback", "cluster/shard", "fsm", "fsm/command", "transport"}}, // a helper of tests
 	{"resp", []string{"fsm/acl", "fsm/command/...", "resp/...", "internal/sockio", "internal/tick", "internal/bufpool", "internal/config", "internal/glob", "internal/sysinfo", "internal/respclient", "internal/splitargs"}},
@@ -72,7 +72,7 @@ var rules = []rule{
 	tool("inspect", "cluster", "cluster/storage", "fsm/..."),
 	tool("recovery", "cluster", "cluster/storage", "fsm"),
 	tool("rolling", "internal/admin", "internal/shardadmin", "cluster"),
-	tool("shardadmin", "fsm/acl"),
+	tool("shardadmin", "fsm/acl", "internal/definitions"),
 }
 
 // tool returns the rule of a package behind a subcommand. Only those that work on a data directory know the storage,

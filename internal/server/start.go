@@ -335,5 +335,7 @@ func (s *server) startShards() {
 		s.log.Warn("ignoring the saved addresses of the other shards", "err", err)
 	}
 	s.wasSharded = len(saved) > 0 || err != nil
-	s.shards = shard.Start(shard.Config{Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards})
+	s.shards = shard.Start(shard.Config{
+		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/definitions"
 	"github.com/redoubtdb/redoubt/internal/terminal"
 )
 
@@ -21,8 +22,8 @@ This cluster has had a single shard so far. With a second one, even before any s
   - The keys of a command, transaction or script must be in one slot, and scripts must declare them.
     A hash tag keeps keys together: {user1}:cart and {user1}:orders.
   - KEYS, SCAN, DBSIZE, FLUSHALL and changes to users and functions apply to one shard at a time.
-THERE IS NO ROLLBACK: these rules stay if the shards are removed again, and versions of Redoubt
-without shards can no longer open the data.`
+To end these rules, remove the other shards and run "redoubt cluster unshard". THERE IS NO ROLLBACK
+to a version of Redoubt without shards: it can no longer open the data.`
 
 // Grow adds the clusters at addrs as shards and spreads the slots evenly, without output or questions.
 func Grow(ctx context.Context, a *client.Admin, addrs []string, patience time.Duration) error {
@@ -69,7 +70,8 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	if len(chosen) == 0 {
 		return "Nothing to add.", nil
 	}
-	if st.Cluster == "" {
+	first := st.Cluster == ""
+	if first {
 		o.printf(firstShardNotice)
 		o.describeClients(ctx, client.FindShard(st, st.Self))
 	}
@@ -78,11 +80,25 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	}
 	for _, c := range chosen {
 		if st, err = o.join(ctx, c, want); err != nil {
+			if first {
+				o.describeFailedFirstAdd(ctx)
+			}
 			return "", fmt.Errorf("%s: %w", c.admin.Addr, err)
 		}
+		first = false
 		o.printf("Added shard %s.", Name(c.shard.Shard))
 	}
 	return fmt.Sprintf(`The cluster has %d shards. Run "redoubt cluster rebalance" to spread the slots over them.`, len(st.Shards)), nil
+}
+
+// describeFailedFirstAdd says which rules apply to the applications now.
+func (o *Operation) describeFailedFirstAdd(ctx context.Context) {
+	if st, err := Status(ctx, o.Admin); err == nil && st.Cluster == "" {
+		o.printf("The cluster has no shards, as before.")
+		return
+	}
+	o.printf(`The rules of shards may apply already: see "redoubt cluster shards". Run add-shard again, or go back with
+"redoubt cluster remove-shard", if the new shard is listed, and "redoubt cluster unshard".`)
 }
 
 // checkAdd has the clusters make the checks of an addition, above all that their nodes reach each other.
@@ -102,10 +118,10 @@ func (o *Operation) describe(c *candidate, want *profile) {
 		return
 	}
 	o.printf("The cluster at %s (%s) will become shard %s.", c.admin.Addr, terminal.Count(len(c.shard.Nodes), "node"), Name(c.shard.Shard))
-	if users := differing(c.profile.users, want.users); len(users) > 0 {
+	if users := definitions.Differing(c.profile.users, want.users); len(users) > 0 {
 		o.printf("  Users to copy: %s", strings.Join(users, ", "))
 	}
-	if libraries := differing(c.profile.libraries, want.libraries); len(libraries) > 0 {
+	if libraries := definitions.Differing(c.profile.libraries, want.libraries); len(libraries) > 0 {
 		o.printf("  Function libraries to copy: %s", strings.Join(libraries, ", "))
 	}
 	after := profile{users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: c.profile.settings}

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/definitions"
 )
 
 // profiles reads the profiles of the leaders of some shards.
@@ -32,19 +33,7 @@ func (o *Operation) profiles(ctx context.Context, ids []string) (all map[string]
 	return all, st, err
 }
 
-// lacks names the users and function libraries of want that p does not have in the same form.
-func (p *profile) lacks(want *profile) (all []string) {
-	for _, name := range differing(p.users, want.users) {
-		all = append(all, fmt.Sprintf("user %q", name))
-	}
-	for _, name := range differing(p.libraries, want.libraries) {
-		all = append(all, fmt.Sprintf("function library %q", name))
-	}
-	return all
-}
-
-// checkNothingStays refuses to send clients to a shard that lacks users or functions that they have now. It does not
-// copy them, because the target may be the one that is up to date, as after a DELUSER that missed the source.
+// checkNothingStays makes for a whole plan, before it begins, the check that each target makes for one migration.
 func (o *Operation) checkNothingStays(ctx context.Context, moves []Move) error {
 	if o.IgnoreDifferences {
 		return nil
@@ -61,10 +50,9 @@ func (o *Operation) checkNothingStays(ctx context.Context, moves []Move) error {
 		return err
 	}
 	for _, m := range moves {
-		if missing := profiles[m.Target].lacks(profiles[m.Source]); len(missing) > 0 {
-			return fmt.Errorf(`nothing was changed: shard %s has what is missing or different on shard %s: %s; `+
-				`"redoubt cluster copy-users-and-functions %[1]s" copies it to all shards, and --ignore-differences goes on without`,
-				Name(m.Source), Name(m.Target), strings.Join(missing, ", "))
+		err := definitions.CheckMove(m.Source, m.Target, profiles[m.Source].definitions(), profiles[m.Target].definitions())
+		if err != nil {
+			return fmt.Errorf("nothing was changed: %w, and --ignore-differences goes on without", err)
 		}
 	}
 	return nil
@@ -86,7 +74,7 @@ func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (str
 	}
 	want := profiles[source.Shard]
 	for _, id := range ids {
-		if missing := profiles[id].lacks(want); len(missing) > 0 {
+		if missing := profiles[id].definitions().Lacks(want.definitions()); len(missing) > 0 {
 			if err := profiles[id].checkFits(want); err != nil {
 				return "", fmt.Errorf("shard %s: %w", Name(id), err)
 			}

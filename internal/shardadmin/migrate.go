@@ -114,7 +114,10 @@ func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last 
 		known := client.FindShard(st, m.Target).Migrations
 		i := slices.IndexFunc(known, func(k slots.Migration) bool { return k.ID == m.Migration })
 		if i < 0 {
-			err := o.ChangeShards(ctx, slots.Request{Action: slots.ActionMigrate, Migration: m.Migration, Source: m.Source, Shard: m.Target, Slots: m.Slots})
+			err := o.ChangeShards(ctx, slots.Request{
+				Action: slots.ActionMigrate, Migration: m.Migration, Source: m.Source, Shard: m.Target, Slots: m.Slots,
+				IgnoreDifferences: o.IgnoreDifferences,
+			})
 			if err == nil {
 				last.ID = m.Migration
 			}

@@ -4,25 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/definitions"
 )
 
 // profile is what each shard keeps for itself, although applications expect it to be the same on all.
 type profile struct {
-	users     map[string]user
+	users     map[string]definitions.User
 	libraries map[string]string // the code of each function library
 	settings  map[string]string
-	// requirepass is that setting in the form of user.passwords, or "" if it cannot be read.
+	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read.
 	requirepass string
 }
-
-// user has the ACL rules of a user, separated by spaces.
-type user struct{ passwords, permissions string }
 
 // comparedSettings change what applications see or what they are promised. Shards may well differ in maxmemory.
 var comparedSettings = []string{
@@ -32,15 +29,12 @@ var comparedSettings = []string{
 
 // readProfile reads the profile of the node at a.Addr.
 func readProfile(ctx context.Context, a *client.Admin) (*profile, error) {
-	p := &profile{users: map[string]user{}, libraries: map[string]string{}}
+	p := &profile{libraries: map[string]string{}}
 	v, err := a.Do(ctx, a.Addr, "ACL", "LIST")
 	if err != nil {
 		return nil, fmt.Errorf("read the users: %w", err)
 	}
-	for _, line := range v.Strings() {
-		name, rules, _ := strings.Cut(strings.TrimPrefix(line, "user "), " ")
-		p.users[name] = parseUser(rules)
-	}
+	p.users = definitions.ParseUsers(v.Strings())
 	if v, err = a.Do(ctx, a.Addr, "FUNCTION", "LIST", "WITHCODE"); err != nil {
 		return nil, fmt.Errorf("read the functions: %w", err)
 	}
@@ -61,24 +55,7 @@ func readProfile(ctx context.Context, a *client.Admin) (*profile, error) {
 	return p, nil
 }
 
-func parseUser(rules string) user {
-	var passwords, permissions []string
-	for rule := range strings.SplitSeq(rules, " ") {
-		switch {
-		case rule == "nopass" || strings.HasPrefix(rule, "#"):
-			passwords = append(passwords, rule)
-		case rule != "sanitize-payload" && rule != "skip-sanitize-payload": // These have no effect.
-			permissions = append(permissions, rule)
-		}
-	}
-	slices.Sort(passwords)
-	return user{strings.Join(passwords, " "), strings.Join(permissions, " ")}
-}
-
-// differing returns the keys of want for which have has no value or a different one, in order.
-func differing[V comparable](have, want map[string]V) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return have[name] == want[name] })
-}
+func (p *profile) definitions() definitions.Set { return definitions.New(p.users, p.libraries) }
 
 // differences describes how p differs from another profile. It reveals no passwords.
 func (p *profile) differences(other *profile) []string {
@@ -92,14 +69,14 @@ func (p *profile) differences(other *profile) []string {
 }
 
 func describeDiffering[V comparable](kind string, have, want map[string]V) (all []string) {
-	for _, name := range differing(want, have) {
+	for _, name := range definitions.Differing(want, have) {
 		format := "it has an additional %s %q"
 		if _, both := want[name]; both {
 			format = "%s %q is defined differently"
 		}
 		all = append(all, fmt.Sprintf(format, kind, name))
 	}
-	for _, name := range differing(have, want) {
+	for _, name := range definitions.Differing(have, want) {
 		if _, both := have[name]; !both {
 			all = append(all, fmt.Sprintf("%s %q is missing", kind, name))
 		}
@@ -113,7 +90,7 @@ func (p *profile) checkFits(want *profile) error {
 		return fmt.Errorf("it has %s databases, but this cluster has %s", has, needs)
 	}
 	// A copy of the password would override requirepass, so a later change of that setting would miss this shard.
-	if passwords := want.users[acl.DefaultName].passwords; passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].passwords != passwords {
+	if passwords := want.users[acl.DefaultName].Passwords; passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
 		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
 	}
 	return nil
@@ -122,18 +99,18 @@ func (p *profile) checkFits(want *profile) error {
 // copyCommands returns the commands that give a shard with profile p the users and functions of want. Additional ones
 // stay. The user who sends the commands changes last, when every other administrator exists.
 func (p *profile) copyCommands(want *profile, sender string) (commands [][]string) {
-	for _, name := range differing(p.libraries, want.libraries) {
+	for _, name := range definitions.Differing(p.libraries, want.libraries) {
 		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", want.libraries[name]})
 	}
-	users := differing(p.users, want.users)
+	users := definitions.Differing(p.users, want.users)
 	if i := slices.Index(users, sender); i >= 0 {
 		users = append(slices.Delete(users, i, i+1), sender)
 	}
 	for _, name := range users {
 		u := want.users[name]
-		rules := "resetkeys resetchannels clearselectors " + u.permissions
-		if u.passwords != p.users[name].passwords { // Otherwise the default user keeps following requirepass.
-			rules = strings.TrimSpace("resetpass "+u.passwords) + " " + rules
+		rules := "resetkeys resetchannels clearselectors " + u.Permissions
+		if u.Passwords != p.users[name].Passwords { // Otherwise the default user keeps following requirepass.
+			rules = strings.TrimSpace("resetpass "+u.Passwords) + " " + rules
 		}
 		commands = append(commands, append([]string{"ACL", "SETUSER", name}, strings.Split(rules, " ")...))
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/definitions"
 	"github.com/redoubtdb/redoubt/internal/testenv"
 )
 
@@ -64,16 +65,16 @@ func TestProblems(t *testing.T) {
 }
 
 func TestCopyLocksNobodyOut(t *testing.T) {
-	have := &profile{users: map[string]user{"default": parseUser("on #1 ~* +@all"), "same": parseUser("off sanitize-payload -@all")}}
-	want := &profile{requirepass: "#1", users: map[string]user{
-		"default": parseUser("off #1 -@all"), "ops": parseUser("on #2 ~* +@all"), "same": parseUser("off -@all"),
+	have := &profile{users: map[string]definitions.User{"default": definitions.ParseUser("on #1 ~* +@all"), "same": definitions.ParseUser("off sanitize-payload -@all")}}
+	want := &profile{requirepass: "#1", users: map[string]definitions.User{
+		"default": definitions.ParseUser("off #1 -@all"), "ops": definitions.ParseUser("on #2 ~* +@all"), "same": definitions.ParseUser("off -@all"),
 	}}
 	const commands = "[[ACL SETUSER ops resetpass #2 resetkeys resetchannels clearselectors on ~* +@all] " +
 		"[ACL SETUSER default resetkeys resetchannels clearselectors off -@all]]"
 	if got := fmt.Sprint(have.copyCommands(want, "default")); got != commands || have.checkFits(want) != nil {
 		t.Error(got, have.checkFits(want))
 	}
-	if have.users["default"] = parseUser("on nopass ~* +@all"); have.checkFits(want) == nil {
+	if have.users["default"] = definitions.ParseUser("on nopass ~* +@all"); have.checkFits(want) == nil {
 		t.Error("a shard without the cluster's requirepass was accepted")
 	}
 }

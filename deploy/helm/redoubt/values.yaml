@@ -2,8 +2,8 @@
 #   kubectl exec redoubt-0 -- /redoubt cluster remove redoubt-4
 nodes: 3
 
-# Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need a Redis Cluster client, and
-# that cannot be undone (docs/SHARDS.md). Before lowering it, remove the surplus shards as docs/DEPLOYMENT.md describes.
+# Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need a Redis Cluster client
+# (docs/SHARDS.md). Before lowering it, remove the surplus shards as docs/DEPLOYMENT.md describes.
 shards: 1
 # What a job evens out between the shards whenever their number or the image changes: slots, memory or none.
 rebalance: slots

@@ -1,0 +1,32 @@
+package shardadmin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+const unshardNotice = `The cluster will have no shards again:
+  - Commands, transactions and scripts may use any keys together.
+  - Cluster clients keep working, because the nodes go on answering CLUSTER. Those that look for
+    cluster_enabled in INFO need "cluster-enabled yes" on every node, which allows only database 0.`
+
+// Unshard makes a cluster that is back at one shard a plain one.
+func (o *Operation) Unshard(ctx context.Context) (string, error) {
+	st, err := o.awaitStatus(ctx, func(st *slots.Status) error { return checkAnswers(st, st.Self) })
+	switch {
+	case err != nil:
+		return "", err
+	case st.Cluster == "":
+		return "The cluster has no shards.", nil
+	case len(st.Shards) > 1:
+		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with "redoubt cluster remove-shard"`, len(st.Shards))
+	}
+	o.Plan.Shards = []string{st.Self}
+	o.printf(unshardNotice)
+	if err := o.confirm("yes"); err != nil {
+		return "", err
+	}
+	return "The cluster has no shards now.", o.request(ctx, slots.Request{Action: slots.ActionUnshard})
+}
