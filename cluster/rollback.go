@@ -155,7 +155,8 @@ func (r *rollbackMonitor) tell(id string, own rollback.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, now := r.told[id], told{own.Progress[r.n.cfg.NodeID], time.Now(), true}
-	if id == r.n.cfg.NodeID || last.pending || r.guard.Trusted() && last.own == now.own && now.at.Sub(last.at) < reportPeriod {
+	current := r.guard.Trusted() && last.own == now.own && now.at.Sub(last.at) < reportPeriod
+	if id == r.n.cfg.NodeID || last.pending || current {
 		return
 	}
 	r.told[id] = now
@@ -266,28 +267,20 @@ var errUntrusted = errors.New("this node is an old copy, or has yet to rule that
 // admit returns an error for a message that Raft must not act on. A node that has just started waits for its check,
 // because a refusal makes the leader back off.
 func (r *rollbackMonitor) admit(command any) error {
-	if r.guard.Trusted() {
+	if _, frequent := command.(*raft.AppendEntriesRequest); frequent && r.guard.Trusted() {
 		return nil
 	}
-	limit := time.NewTimer(2 * max(statusTimeout, r.n.cfg.Profile.Suspicion))
-	defer limit.Stop()
-	for {
-		changed := r.guard.Changed()
+	for end := time.Now().Add(2 * max(statusTimeout, r.n.cfg.Profile.Suspicion)); ; {
+		changed, checked := r.guard.Changed(), r.guard.Trusted() || r.guard.Behind() != ""
 		from, ok := r.allows(command)
 		if ok {
 			return nil
 		}
-		if r.guard.Behind() != "" {
+		if checked || time.Now().After(end) || r.n.isStopping() {
 			return errUntrusted
 		}
 		r.tell(from, r.report())
-		select {
-		case <-changed:
-		case <-limit.C:
-			return errUntrusted
-		case <-r.n.stopping:
-			return errUntrusted
-		}
+		sleep(uncheckedRetry, changed, r.n.stopping) // Time alone also ends the wait for an absent voter.
 	}
 }
 

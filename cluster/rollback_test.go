@@ -243,3 +243,24 @@ func logOf(m *simtest.Member) (entries []string) {
 	}
 	return entries
 }
+
+// Copies that are taken a moment apart remember nothing against each other, but the newest knows what was committed.
+func TestRestoreOfCopiesTakenTogether(t *testing.T) {
+	runCluster(t, 3, simtest.Options{ExpectViolations: true}, func(t testing.TB, s *simtest.Sim) {
+		newest := s.Member("n3") // It campaigns last.
+		s.Admin(op(cluster.OpTransfer, newest.ID))
+		time.Sleep(settle)
+		older := restOf(s, newest)
+		copies := []simtest.Copy{older[0].CopyDisk(), older[1].CopyDisk()}
+		fill(s, "late", 5)
+		time.Sleep(50 * time.Millisecond)
+		s.CrashAll()
+		newest.ForgetProgress()
+		for i, m := range older {
+			m.PutBack(copies[i])
+		}
+		startAll(s)
+		requireKeys(s, "late", 5)
+		s.WaitConverged()
+	})
+}

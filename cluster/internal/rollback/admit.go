@@ -33,14 +33,12 @@ type Ballot struct {
 	PreVote bool
 }
 
-// startingPatience is how many election timeouts a node waits with its vote for a voter that is starting.
+// startingPatience is how many election timeouts a node keeps its vote for a voter that is starting, or that has
+// committed entries that the candidate lacks.
 const startingPatience = 5
 
 // MayVote reports whether the node may grant a member's request, or send its own request to that member.
 func (g *Guard) MayVote(with string, b Ballot) bool {
-	if g.trusted.Load() {
-		return true
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.state.Behind != "" {
@@ -48,19 +46,24 @@ func (g *Guard) MayVote(with string, b Ballot) bool {
 		best := g.admitted.best
 		return best != nil && b.Last.Compare(*best) >= 0 && (b.PreVote || b.Term > g.admitted.term)
 	}
-	// Nodes that are started together come up a moment apart, and the last one may be the one that remembers.
 	age := time.Since(g.started)
+	if age >= startingPatience*g.cfg.ElectionTimeout {
+		return g.checked(with)
+	}
 	return g.checked(with) && g.all(g.log.Voters, func(p peer, _ bool) bool {
-		return p.heard || !p.starting && age >= g.cfg.ElectionTimeout/2 || age >= startingPatience*g.cfg.ElectionTimeout
+		// Copies that were taken a moment apart remember nothing against each other. But only old copies could elect a
+		// candidate that lacks a committed entry.
+		if p.report != nil {
+			return b.Last.Compare(p.report.Committed.Position) >= 0
+		}
+		// Nodes that are started together come up a moment apart, and the last one may be the one that remembers.
+		return g.trusted.Load() || p.heard || !p.starting && age >= g.cfg.ElectionTimeout/2
 	})
 }
 
 // rollCall admits a node that is behind once all voters have reported. Whatever is left of the committed entries is
 // then in the most advanced log. That log also says who the voters are.
 func (g *Guard) rollCall() {
-	if g.admitted.best != nil {
-		return
-	}
 	best, bestID, term := g.log, g.cfg.ID, g.log.Term
 	for id, p := range g.peers {
 		if p.report == nil {
@@ -71,6 +74,13 @@ func (g *Guard) rollCall() {
 		}
 	}
 	if len(best.Voters) == 0 || !g.all(best.Voters, func(p peer, _ bool) bool { return p.report != nil }) {
+		return
+	}
+	if g.admitted.best != nil {
+		// A leader reports entries that its disk is still writing. If a crash has lost them, nobody could be elected.
+		if best.Last.Compare(*g.admitted.best) < 0 {
+			g.admitted.best = &best.Last
+		}
 		return
 	}
 	g.admitted = admission{term: max(term, 1), best: &best.Last}

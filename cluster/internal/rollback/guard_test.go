@@ -106,6 +106,16 @@ func TestRollCall(t *testing.T) {
 	}
 }
 
+func TestRollCallFollowsAShortenedLog(t *testing.T) {
+	g, log := start(true), Log{Term: 4, Last: Position{4, 120}, Voters: three}
+	g.Observe("c", Report{Log: ownLog}, ownLog)
+	g.Observe("b", Report{Log: log}, ownLog)
+	log.Last.Index--
+	if g.Observe("b", Report{Log: log}, ownLog); !g.MayVote("b", Ballot{Term: 5, Last: log.Last}) {
+		t.Error("it waits for an entry that no voter has")
+	}
+}
+
 // A confirmation that this node took part in is worthless once the node turns out to be behind.
 func TestEvidenceDuringRecovery(t *testing.T) {
 	g := start(false)
