@@ -70,7 +70,10 @@ func (d *diskMonitor) pollPeers() (wait func()) {
 			}
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.peers[st.ID] = peerDisk{st.DiskLow, st.TakesEntries, st.diskLatency(), st.LastIndex, d.n.cfg.Clock.Now()}
+			d.peers[st.ID] = peerDisk{
+				low: st.DiskLow, acceptsEntries: st.TakesEntries, mayLead: st.Parked == nil && st.OldCopy == "",
+				latency: st.diskLatency(), lastIndex: st.LastIndex, at: d.n.cfg.Clock.Now(),
+			}
 		})
 	}
 	return wg.Wait

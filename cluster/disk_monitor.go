@@ -100,6 +100,7 @@ type diskMonitor struct {
 
 type peerDisk struct {
 	low, acceptsEntries bool // NodeStatus.DiskLow and TakesEntries
+	mayLead             bool // it is neither parked nor an old copy
 	latency             disklatency.Report
 	lastIndex           uint64
 	at                  time.Time

@@ -96,7 +96,7 @@ func (n *Node) findSuccessor(index uint64) (id string) {
 		}
 		better++
 		m, _ := n.machine.Member(string(s.ID))
-		if !m.Drained && !m.Witness && !p.low && (id == "" || p.latency.Longest < best.Longest) {
+		if !m.Drained && !m.Witness && !p.low && p.mayLead && (id == "" || p.latency.Longest < best.Longest) {
 			id, best = string(s.ID), p.latency
 		}
 	}
@@ -106,9 +106,11 @@ func (n *Node) findSuccessor(index uint64) (id string) {
 	return id
 }
 
-// handicap ranks a peer as a leader by what it has last reported about its disk. Lower is better.
+// handicap ranks a peer as a leader by what it has last reported. Lower is better.
 func (d *diskMonitor) handicap(id string) int {
 	switch p, ok := d.peer(id); {
+	case ok && !p.mayLead:
+		return 3
 	case ok && p.low:
 		return 2
 	case ok && p.latency.Slow:

@@ -122,9 +122,11 @@ func TestVoidEntriesInARow(t *testing.T) {
 			s.Leader().Propose(simtest.Call("INCR", key))
 		}
 		first := awaitParked(s, s.Members()...)
-		testenv.Must(t, voidEntry(s, s.Member("n1"), first.Index))
 		for _, m := range s.Members() {
 			s.WaitFor("the next entry", time.Minute, func() bool {
+				if n := m.Node(); n != nil { // The answer may be lost, because the nodes die in the next entry.
+					_ = n.VoidEntry(within(s, time.Second), first.Index, nil)
+				}
 				awaitParked(s, s.Members()...)
 				return awaitParked(s, m).Index > first.Index
 			})
@@ -273,5 +275,24 @@ func TestFalseAlarmEnds(t *testing.T) {
 		}
 		s.WaitFor("a leader", 70*time.Second, func() bool { time.Sleep(time.Second); return s.Leader() != nil })
 		wantPoison(s, "$1")
+	})
+}
+
+// A parked node has the whole log and a good disk, but would serve nobody.
+func TestParkedNodeIsNoSuccessor(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		leader := s.WaitLeader()
+		parked, well := restOf(s, leader)[0], restOf(s, leader)[1]
+		poison(s, parked)
+		s.WaitFor("a long pause before its next attempt", 2*time.Minute, func() bool {
+			time.Sleep(100 * time.Millisecond)
+			return awaitParked(s, parked).Deaths >= 5
+		})
+		if err := leader.Node().TransferLeadership(within(s, 5*time.Second), parked.ID); err == nil {
+			t.Fatal("leadership went to the parked node")
+		}
+		well.Disk().SetLatency(5 * time.Millisecond)
+		leader.Disk().SetLatency(300 * time.Millisecond)
+		s.WaitFor("the hand-over", 15*time.Second, func() bool { return s.Leader() == well })
 	})
 }

@@ -114,18 +114,21 @@ func (n *Node) WritesInFlight() bool {
 	return len(pr.queue) > 0 || len(pr.inflight) > 0
 }
 
-// awaitTarget waits up to Profile.Suspicion for the target to confirm that it has the whole log. Raft must not be asked
-// to transfer to a node that replication cannot reach: a second such request blocks all writes until the pending RPC
-// times out, because the send to triggerDeferErrorCh cannot be canceled (v1.7.3, hashicorp/raft #696).
+// awaitTarget waits up to Profile.Suspicion for the target to confirm that it has the whole log, and is not parked at an
+// entry that this node has applied. Raft must not be asked to transfer to a node that replication cannot reach: a second
+// such request blocks all writes until the pending RPC times out, because the send to triggerDeferErrorCh cannot be
+// canceled (v1.7.3, hashicorp/raft #696).
 func (n *Node) awaitTarget(ctx context.Context, target raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Profile.Suspicion)
 	defer cancel()
-	want, term := n.raft.LastIndex(), n.raft.CurrentTerm()
+	want, applied, term := n.raft.LastIndex(), n.applier.index(), n.raft.CurrentTerm()
+	n.notifyCommit(string(target.ID))
 	for wait := time.Millisecond; ; wait = min(2*wait, n.cfg.Profile.Commit) {
 		resp, err := n.call(ctx, transport.Target{NodeID: string(target.ID), Addr: string(target.Address)}, methodProbe, probeRequest(0))
 		if err == nil {
 			var p probeResponse
-			if p, err = decodeProbe(resp); err == nil && p.term == term && p.lastIndex >= want {
+			p, err = decodeProbe(resp)
+			if err == nil && p.term == term && p.lastIndex >= want && p.applied >= applied {
 				return nil
 			}
 		}
