@@ -14,7 +14,7 @@ const (
 )
 
 // keyGroup collects keys whose cache misses should overlap. Prefetching changes no state, so it can simply guess that a
-// call's first argument is its key.
+// call's first argument is its key, and that a script uses the first of its keys.
 type keyGroup struct {
 	hashes [exthash.GroupMax]uint64
 	n, db  int
@@ -23,8 +23,12 @@ type keyGroup struct {
 // add takes as many calls as fit. It skips those that are in another database than the group's first.
 func (g *keyGroup) add(s *engine.State, calls []command.Call) {
 	for _, c := range calls[:min(len(calls), len(g.hashes)-g.n)] {
-		if len(c.Args) > 1 && len(c.Args[1]) <= prefetchKeyBytesMax && (g.n == 0 || c.DB == g.db) {
-			g.hashes[g.n], g.db = s.Hash.Sum(c.Args[1]), c.DB
+		key := 1
+		if c.Spec != nil && c.Spec.RunsScript() {
+			key = 3 // after the script and the number of keys
+		}
+		if len(c.Args) > key && len(c.Args[key]) <= prefetchKeyBytesMax && (g.n == 0 || c.DB == g.db) {
+			g.hashes[g.n], g.db = s.Hash.Sum(c.Args[key]), c.DB
 			g.n++
 		}
 	}

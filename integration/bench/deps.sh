@@ -21,6 +21,7 @@ elif [ -n "$missing" ]; then
 fi
 
 node=integration/clienttest/node
-[ -d $node/node_modules/bullmq ] || (cd $node && npm ci --ignore-scripts --omit=optional --no-audit --no-fund) || status=1
+[ -d $node/node_modules/bullmq ] ||
+	(cd $node && npm ci --ignore-scripts --omit=optional --no-audit --no-fund) || status=1
 [ -n "$(REDOUBT_ORACLE='' scripts/newer-servers.sh)" ] || status=1
 exit $status

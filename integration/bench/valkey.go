@@ -111,7 +111,8 @@ func (s *system) measureApplication(a application) {
 func redisBenchmark(conns int, args ...string) func(b *bench, addr string, count int) float64 {
 	return func(b *bench, addr string, count int) float64 {
 		host, port, _ := net.SplitHostPort(addr)
-		flags := []string{"-h", host, "-p", port, "-c", strconv.Itoa(conns), "-n", strconv.Itoa(count), "-r", "100000", "--csv"}
+		flags := []string{"-h", host, "-p", port, "-c", strconv.Itoa(conns), "-n", strconv.Itoa(count)}
+		flags = append(flags, "-r", "100000", "--csv")
 		reader := csv.NewReader(strings.NewReader(b.output("redis-benchmark", slices.Concat(flags, args)...)))
 		reader.LazyQuotes, reader.FieldsPerRecord = true, -1 // The title is the command, whose quotes are not escaped.
 		rows, err := reader.ReadAll()
@@ -126,7 +127,8 @@ func redisBenchmark(conns int, args ...string) func(b *bench, addr string, count
 // lrange reads a list of its own, because redis-benchmark's test would count the writes that fill one as CPU time.
 func lrange(b *bench, addr string, count int) float64 {
 	host, port, _ := net.SplitHostPort(addr)
-	b.output("redis-cli", slices.Concat([]string{"-h", host, "-p", port, "rpush", "list"}, slices.Repeat([]string{"xxx"}, 100))...)
+	elements := slices.Repeat([]string{"xxx"}, 100)
+	b.output("redis-cli", append([]string{"-h", host, "-p", port, "rpush", "list"}, elements...)...)
 	return redisBenchmark(50, "lrange", "list", "0", "99")(b, addr, count)
 }
 
