@@ -60,7 +60,8 @@ func (m *Machine) holdsMuch() bool {
 	return limit > 0 && m.core.DBs[0].Total.Bytes > limit/negligibleShare
 }
 
-// beginLoading drops the keys. Reads and snapshots fail until endLoading. The caller holds the lock.
+// beginLoading drops the keys. Reads and snapshots fail until endLoading. The caller holds the lock. Not every node
+// calls it, so it must drop nothing that a restore keeps.
 func (m *Machine) beginLoading() {
 	if m.holdsMuch() {
 		m.snapshots.release()
@@ -68,7 +69,7 @@ func (m *Machine) beginLoading() {
 	m.failExports(errExportReplaced)
 	m.failed = true
 	m.loading.Store(true)
-	m.core.DBs, m.staged, m.writeTx = engine.NewDatabases(len(m.core.DBs)), stagedRecords{}, engine.Tx{}
+	m.core.DBs, m.writeTx = engine.NewDatabases(len(m.core.DBs)), engine.Tx{}
 	setOwned(m.core.DBs, m.core.Slots)
 	m.publish()
 }

@@ -53,6 +53,7 @@ func (m *Machine) acceptSnapshot(s *state) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.backups.reset(); m.holdsMuch() {
+		m.staged = stagedRecords{}
 		m.beginLoading()
 	}
 	return nil
