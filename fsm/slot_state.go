@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -67,7 +68,7 @@ func (m *Machine) checkOp(op slots.Op) error {
 		return errors.New("the cluster is not initialized yet")
 	case op == slots.OpUnshard && m.cluster.Level < LevelGuards:
 		return errors.New("the upgrade of all nodes must be finished first")
-	case op != slots.OpFound && op != slots.OpJoin && op != slots.OpBegin && op != slots.OpRelease && op != slots.OpUnshard:
+	case !slices.Contains([]slots.Op{slots.OpFound, slots.OpJoin, slots.OpBegin, slots.OpRelease, slots.OpUnshard}, op):
 	case m.cluster.currentImport() != nil:
 		return errors.New("a live import is running")
 	case m.restoring.current != nil:

@@ -40,7 +40,8 @@ type view struct {
 func newDirectory(state func() *slots.State, self func() slots.Node) *directory {
 	d := &directory{
 		state: state, self: self, unsaved: make(chan struct{}, 1), unsavedAddrs: make(chan struct{}, 1),
-		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{}, former: func() *slots.State { return nil },
+		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{},
+		former: func() *slots.State { return nil },
 	}
 	d.view.Store(&view{replaced: make(chan struct{})})
 	return d

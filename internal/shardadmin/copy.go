@@ -50,8 +50,8 @@ func (o *Operation) checkNothingStays(ctx context.Context, moves []Move) error {
 		return err
 	}
 	for _, m := range moves {
-		err := definitions.CheckMove(m.Source, m.Target, profiles[m.Source].definitions(), profiles[m.Target].definitions())
-		if err != nil {
+		source, target := profiles[m.Source].definitions(), profiles[m.Target].definitions()
+		if err := definitions.CheckMove(m.Source, m.Target, source, target); err != nil {
 			return fmt.Errorf("nothing was changed: %w, and --ignore-differences goes on without", err)
 		}
 	}

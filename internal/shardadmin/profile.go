@@ -90,7 +90,8 @@ func (p *profile) checkFits(want *profile) error {
 		return fmt.Errorf("it has %s databases, but this cluster has %s", has, needs)
 	}
 	// A copy of the password would override requirepass, so a later change of that setting would miss this shard.
-	if passwords := want.users[acl.DefaultName].Passwords; passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
+	passwords := want.users[acl.DefaultName].Passwords
+	if passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
 		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
 	}
 	return nil

@@ -21,7 +21,7 @@ func (o *Operation) Unshard(ctx context.Context) (string, error) {
 	case st.Cluster == "":
 		return "The cluster has no shards.", nil
 	case len(st.Shards) > 1:
-		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with "redoubt cluster remove-shard"`, len(st.Shards))
+		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with remove-shard`, len(st.Shards))
 	}
 	o.Plan.Shards = []string{st.Self}
 	o.printf(unshardNotice)
