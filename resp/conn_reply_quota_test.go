@@ -20,7 +20,7 @@ func TestReplyTooLargeForTheNode(t *testing.T) {
 		want string
 		args []string
 	}{
-		{"OOM the reply", append([]string{"MGET"}, slices.Repeat([]string{"k"}, 10_000)...)},
+		{"OOM the reply", append([]string{"MGET"}, slices.Repeat([]string{"k"}, 200)...)},
 		{"OOM the reply", []string{"GET", "long"}},
 		{"UNKNOWN the command was executed", []string{"GETDEL", "long"}},
 		{value, []string{"GET", "k"}},

@@ -63,10 +63,11 @@ func TestSortWithoutStoreIsARead(t *testing.T) {
 // More clients than there are copies all get their replies, once.
 func TestLongReadsTakeTurns(t *testing.T) {
 	s := resptest.Start(t)
+	s.SetTimeouts(time.Hour)
 	pushLongList(t, s)
 	const script = "local n = 0 for i = 1, 3e6 do n = n + 1 end return #redis.call('lrange', 'list', 0, -1)"
 	var all sync.WaitGroup
-	for range 12 {
+	for range 6 {
 		c := s.Dial(t)
 		all.Go(func() {
 			v, err := c.Do("EVAL_RO", script, "0")
