@@ -255,6 +255,7 @@ type endpoint struct {
 	onGone     atomic.Pointer[func(id string)]
 
 	consumer    chan raft.RPC
+	handlerSet  chan struct{} // closed by SetHandler
 	stopped     chan struct{} // closed when the process ends
 	stopOnce    sync.Once
 	raftStopped chan struct{} // closed when its raft ends
@@ -272,7 +273,7 @@ func (w *Network) listen(e *endpoint) error {
 	if w.listeners[e.addr] != nil {
 		return fmt.Errorf("simulated network: address %s is in use", e.addr)
 	}
-	e.net, e.consumer = w, make(chan raft.RPC)
+	e.net, e.consumer, e.handlerSet = w, make(chan raft.RPC), make(chan struct{})
 	e.stopped, e.raftStopped = make(chan struct{}), make(chan struct{})
 	e.handlers = make(map[byte]handler)
 	w.listeners[e.addr] = e

@@ -34,7 +34,11 @@ func (t raftTransport) SetHeartbeatHandler(h func(rpc raft.RPC)) {
 }
 
 // SetHandler routes inbound RPCs to h, each on its own goroutine.
-func (t raftTransport) SetHandler(h func(raft.RPC)) { t.e.handler.Store(&h) }
+func (t raftTransport) SetHandler(h func(raft.RPC)) {
+	if t.e.handler.Swap(&h) == nil {
+		close(t.e.handlerSet)
+	}
+}
 
 // OnDisconnect registers f to be called when another process exits.
 func (t raftTransport) OnDisconnect(f func(nodeID string)) { t.e.onGone.Store(&f) }
@@ -200,6 +204,8 @@ func (e *endpoint) dispatch(to *endpoint, cmd any, data []byte, limit <-chan tim
 	select {
 	case to.consumer <- rpc:
 		return responses, nil
+	case <-to.handlerSet: // The node was starting, and will never read the consumer.
+		return responses, e.callHandler(to, *to.handler.Load(), rpc, limit)
 	case <-to.stopped:
 	case <-to.raftStopped:
 	case <-e.stopped:
