@@ -202,6 +202,8 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: the transport must support pre-votes and Close", errConfig)
 	case c.EntryBytesMax > entryBytesLimit || c.EntryBytesMax < 0:
 		return fmt.Errorf("%w: an entry size of %d bytes exceeds the maximum of %d", errConfig, c.EntryBytesMax, entryBytesLimit)
+	case c.OldCopy && !keepsProgress(c.Storage):
+		return fmt.Errorf("%w: this storage cannot record that it is an old copy", errConfig)
 	case c.Witness && c.Bootstrap:
 		return fmt.Errorf("%w: a witness serves no clients, so it cannot create a cluster", errConfig)
 	case c.Databases < 0 || c.Databases > fsm.DatabasesMax:

@@ -155,7 +155,6 @@ func Open(cfg Config) (*Node, error) {
 	if err := n.startRaft(); err != nil {
 		return nil, err
 	}
-	n.rollback.Store(newRollbackMonitor(n))
 	n.rollback.Load().start()
 	n.registerHandlers()
 	n.startPutBacks()
@@ -234,6 +233,7 @@ func (n *Node) startRaft() (err error) {
 	if l, ok := s.(logSizer); ok {
 		n.logs.AddAppendedBytes(uint64(l.LogBytes()))
 	}
+	n.rollback.Store(newRollbackMonitor(n)) // before anything is applied, which may ask for the status
 	return n.electIfAlone()
 }
 

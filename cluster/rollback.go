@@ -45,6 +45,11 @@ type progressStore interface {
 	SaveCommitted(index uint64) error
 }
 
+func keepsProgress(s Storage) bool {
+	_, ok := s.(progressStore)
+	return ok
+}
+
 // savedProgress is the content of the progress file.
 type savedProgress struct {
 	rollback.State
