@@ -327,7 +327,7 @@ func TestLongStringsAreNotFlattenedForNobody(t *testing.T) {
 
 func TestScriptMemoryWithoutBudget(t *testing.T) {
 	defer func(bytes int64) { script.Limits.Bytes = bytes }(script.Limits.Bytes)
-	script.Limits.Bytes = 1 << 20
+	script.Limits.Bytes = 800 << 10
 	const move = `local due = redis.call('lrange', 'a', 0, -1)
 		redis.call('del', 'a')
 		for i = 1, #due do redis.call('rpush', 'b', due[i]) end

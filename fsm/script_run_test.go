@@ -179,7 +179,7 @@ func TestStoppedScriptOfATransaction(t *testing.T) {
 // All replicas stop a script at the same point.
 func TestScriptsThatReachALimit(t *testing.T) {
 	defer func(l lua.Limits) { script.Limits = l }(script.Limits)
-	script.Limits = lua.Limits{Steps: 10_000_000, Bytes: 64 << 20, StringBytes: 16 << 20}
+	script.Limits = lua.Limits{Steps: 10_000_000, Bytes: 52 << 20, StringBytes: 16 << 20}
 	r := newReplicas(t)
 	r.run("EVAL", `for i = 0, 999 do redis.call("sadd", "set", i) redis.call("rpush", "list", ("x"):rep(1000)) end`, "0")
 	for _, c := range []struct{ src, want string }{
@@ -381,7 +381,7 @@ const (
 	scriptCacheBytesMax  = 64 << 20
 	replyDepthMax        = 1000
 	errScriptSteps       = "ERR Script stopped: it took more than 100000000 steps"
-	errScriptBytes       = "ERR Script stopped: it used more than 256 MiB of memory"
+	errScriptBytes       = "ERR Script stopped: it used more than 320 MiB of memory"
 	errUndone            = ", and nothing stays of what it has written"
 	errScriptCacheIsFull = "ERR the script cache is full (10000 scripts or 64 MiB); SCRIPT FLUSH empties it"
 	errNoScript          = "NOSCRIPT No matching script. Please use EVAL."

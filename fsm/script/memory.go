@@ -1,6 +1,8 @@
 package script
 
 import (
+	"fmt"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
@@ -8,12 +10,22 @@ import (
 
 // A run's memory is limited by the cluster's budget (docs/adr/0041), or by Limits.Bytes if there is none.
 
+// allowance returns the memory of a run without a budget. From LevelGuards on it is a quarter more than its limit,
+// which lets a script move the 260,000 delayed jobs of 1 KB that it can move in Redis.
+func allowance(tx *engine.Tx, limit int64) int64 {
+	if tx.HasLevel(engine.LevelGuards) {
+		return limit + limit/4
+	}
+	return limit
+}
+
 // pinBytes is the step in which a run takes memory from the budget.
 const pinBytes = 16 << 10
 
 // newState starts a run. Under a budget, the caller must call tx.Unpin when the run has ended.
 func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *lua.State {
 	if !tx.Limited() {
+		limits.Bytes = allowance(tx, limits.Bytes)
 		return lua.NewState(lib, limits, seed)
 	}
 	limits.Bytes = 0
@@ -32,7 +44,7 @@ func (run *scriptRun) memoryError() string {
 	if run.tx.Limited() {
 		return command.ErrOOM
 	}
-	return errScriptBytes
+	return fmt.Sprintf("ERR Script stopped: it used more than %d MiB of memory", allowance(run.tx, scriptBytesMax)>>20)
 }
 
 // mayCompile charges for compiling a source. That is done even if this node has the compiled code, since others may
@@ -59,7 +71,7 @@ func (run *scriptRun) chargeCopy(st *lua.State, total *int64, bytes int) {
 // copyBytesMax returns the allowance of chargeCopy for a run that begins now.
 func copyBytesMax(tx *engine.Tx) int64 {
 	if !tx.Limited() {
-		return Limits.Bytes
+		return allowance(tx, Limits.Bytes)
 	}
 	return max(Limits.Bytes, tx.Room())
 }

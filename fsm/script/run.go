@@ -31,7 +31,6 @@ var Limits = lua.Limits{Steps: scriptStepsMax, Bytes: scriptBytesMax, StringByte
 // These are the errors for a script that exceeds its limits.
 var (
 	errScriptSteps = "ERR Script stopped: it took more than " + strconv.Itoa(scriptStepsMax) + " steps"
-	errScriptBytes = "ERR Script stopped: it used more than " + strconv.Itoa(scriptBytesMax>>20) + " MiB of memory"
 	errUndone      = ", and nothing stays of what it has written"
 )
 
