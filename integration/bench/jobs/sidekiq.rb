@@ -14,6 +14,7 @@ class EmptyJob
   def perform(n) = DONE << n
 end
 
+Redis.silence_deprecations = true # Sidekiq 6.4 would print three warnings for each job.
 Sidekiq.logger = Sidekiq::Logger.new($stderr, level: Logger::ERROR)
 Sidekiq.options.update(queues: [QUEUE], concurrency: CONCURRENCY)
 Sidekiq.redis = {size: 2 * CONCURRENCY + 5}
