@@ -174,16 +174,21 @@ func TestSimClocksDiffer(t *testing.T) {
 	testenv.FullOnly(t, "TestSimCut")
 	eachSeed(t, "ahead", 2, func(t *testing.T, seed uint64) {
 		runScene(t, seed, simOptions(seed), func(s *scene) {
-			for _, m := range s.source.Members() {
-				m.Clock.Set(3 * time.Second)
+			setAhead := func(d time.Duration) {
+				for _, m := range s.source.Members() {
+					m.Clock.Set(d)
+				}
+				time.Sleep(5 * time.Second)
 			}
-			time.Sleep(5 * time.Second)
+			setAhead(700 * time.Millisecond) // Slots cannot move back beyond the clock tolerance.
 			s.underLoad(func() {
-				for range 3 {
+				for range 2 {
 					s.Migrate(s.source, s.target, quarter(moving))
 					s.Migrate(s.target, s.source, quarter(moving))
 				}
 			})
+			setAhead(3 * time.Second)
+			s.underLoad(func() { s.Migrate(s.source, s.target, quarter(moving)) })
 		})
 	})
 }
