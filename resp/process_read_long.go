@@ -19,12 +19,17 @@ const (
 	copyMemoryFallback = 8 << 30
 )
 
-func newLongReads() *longread.Limiter {
-	memory := cmp.Or(sysinfo.AvailableMemory(), copyMemoryFallback)
+func newLongReads(o Options) *longread.Limiter {
+	memory := cmp.Or(o.MemoryLimit, sysinfo.AvailableMemory(), copyMemoryFallback)
 	cores := runtime.GOMAXPROCS(0)
 	limiter := longread.NewLimiter(cores, memory/copyMemoryDivisor)
-	if cores == 1 {
-		limiter.OnLarge = lendThread
+	limiter.OnLarge = func(running bool) {
+		if cores == 1 {
+			lendThread(running)
+		}
+		if o.OnLargeRead != nil {
+			o.OnLargeRead(running)
+		}
 	}
 	return limiter
 }

@@ -44,6 +44,8 @@ type Options struct {
 	EntryBytesMax, WriteBytesMax int
 	// MemoryLimit is the memory that the process may use, in bytes. It bounds replies. Default the machine's memory.
 	MemoryLimit int64
+	// OnLargeRead, if not nil, is called when a read that may need large buffers begins, and when it ends.
+	OnLargeRead func(running bool)
 	// Users come from auth.ConfiguredUsers and may be nil. They seed a cluster that has no users yet.
 	Users *acl.Users
 	// OnUsersFile, if not nil, gets the users of the ACL file after ACL LOAD and ACL SAVE.
@@ -164,7 +166,7 @@ func NewServer(o Options) *Server {
 	s.witness = s.cfg.Bool("witness")
 	s.hub, s.sentinelHub = new(pubsub.Hub), new(pubsub.Hub)
 	s.events.srv = s
-	s.inflow, s.longReads = s.newInflow(), newLongReads()
+	s.inflow, s.longReads = s.newInflow(), newLongReads(o)
 	s.tracker = tracking.NewTable(s.cfg.Live(tableKeysSetting), s.delivery)
 	s.sentinelPeers = sentinel.NewPeers()
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)

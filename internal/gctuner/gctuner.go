@@ -1,5 +1,5 @@
 // Package gctuner adjusts GOGC to the size of the heap. Its settings are process-wide, so only the server command calls
-// it, on one goroutine.
+// it.
 //
 // By default the heap doubles between collections. A large dataset would then need twice its size in memory, while a
 // heap of a few megabytes would be collected dozens of times a second under load. The percentage therefore falls as the
@@ -81,6 +81,7 @@ func Run(ctx context.Context, dataBytes func() uint64) {
 	defer stop()
 	was := debug.SetGCPercent(percentFor(liveBytes(), sumMetrics(scannedBytes)))
 	defer debug.SetGCPercent(was)
+	defer setPercent(0)
 	var r idleDetector
 	var base baseline
 	var idleCheck, growthCheck <-chan time.Time // nil while the node is idle, to avoid wakeups
@@ -106,7 +107,7 @@ func Run(ctx context.Context, dataBytes func() uint64) {
 		base.update(data)
 		if next := base.percent(data, sumMetrics(objectBytes)); worthChanging(percent, next) {
 			percent = next
-			debug.SetGCPercent(percent)
+			setPercent(percent)
 		}
 		if growthCheck = nil; idleCheck != nil && base.live >= growthHeapMin {
 			growthCheck = time.After(growthPeriod)

@@ -186,7 +186,7 @@ func (s *server) startNode(l *logs) error {
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
 		Users:         users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
-		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()),
+		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst,
 	})
 	if err := s.resp.Listen(); err != nil {
 		return addPortHint(err, "port")
