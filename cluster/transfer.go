@@ -114,10 +114,10 @@ func (n *Node) WritesInFlight() bool {
 	return len(pr.queue) > 0 || len(pr.inflight) > 0
 }
 
-// awaitTarget waits up to Profile.Suspicion for the target to confirm that it has the whole log, and is not parked at an
-// entry that this node has applied. Raft must not be asked to transfer to a node that replication cannot reach: a second
-// such request blocks all writes until the pending RPC times out, because the send to triggerDeferErrorCh cannot be
-// canceled (v1.7.3, hashicorp/raft #696).
+// awaitTarget waits up to Profile.Suspicion for the target to confirm that it has the whole log, and is not parked at
+// an entry that this node has applied. Raft must not be asked to transfer to a node that replication cannot reach: a
+// second such request blocks all writes until the pending RPC times out, because the send to triggerDeferErrorCh cannot
+// be canceled (v1.7.3, hashicorp/raft #696).
 func (n *Node) awaitTarget(ctx context.Context, target raft.Server) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Profile.Suspicion)
 	defer cancel()
