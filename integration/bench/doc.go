@@ -20,7 +20,7 @@
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's
-// root after "make bench-deps", and takes about two minutes with -quick.
+// root after "make bench-deps", and takes about three minutes with -quick.
 //
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.
