@@ -148,6 +148,28 @@ func TestFailedVote(t *testing.T) {
 	c.AwaitVoters(3)
 }
 
+// TestFailedSyncDuringAnEntry fails the record that a long entry causes (docs/adr/0043). That ends the goroutine that
+// holds the state machine's lock, and the node must exit all the same.
+func TestFailedSyncDuringAnEntry(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	n := c.Leader()
+	failSyncs(t, n.Pid(), filepath.Join(n.Dir, "stable.db"))
+	done := make(chan struct{})
+	defer func() { <-done }()
+	go func() {
+		defer close(done)
+		for err := error(nil); err == nil; {
+			_, err = n.Try("GET", "k")
+		}
+	}()
+	_, _ = n.Try("EVAL", "redis.call('set', 'k', 1) while true do end", "0")
+	if exit := n.Wait(); exit.Code != 1 {
+		t.Errorf("exit status %d", exit.Code)
+	}
+	testenv.Contains(t, n.Log(), "stable write")
+}
+
 // failSyncs attaches strace to a process, so that every further sync of the given file fails.
 func failSyncs(t *testing.T, pid int, path string) {
 	t.Helper()

@@ -157,14 +157,18 @@ func (s *server) shutdown() error {
 	return s.closeAll()
 }
 
-// abort stops the node after a failure, without transferring leadership or waiting long for a disk that may be stuck.
+// abort stops the node after a failure, without transferring leadership or waiting long. The disk may be stuck, and
+// a goroutine that a failed write has ended may still hold the lock that clients wait for.
 func (s *server) abort() {
-	s.resp.Close(abortTimeout)
 	done := make(chan struct{})
-	go func() { _ = s.closeAll(); close(done) }()
+	go func() {
+		s.resp.Close(abortTimeout)
+		_ = s.closeAll()
+		close(done)
+	}()
 	select {
 	case <-done:
-	case <-time.After(abortTimeout):
+	case <-time.After(3 * abortTimeout):
 	}
 }
 
