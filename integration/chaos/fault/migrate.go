@@ -160,7 +160,9 @@ func (ms Migrations) Problems() (out []string) {
 	moved := false
 	for _, m := range ms {
 		moved = moved || m.Phase == slots.Done
-		if m.Phase == slots.Failed && !strings.Contains(m.Error, slots.ErrNotOwner.Error()) {
+		// Greedy writes fill the memory of a target, which is then right to refuse.
+		expected := strings.Contains(m.Error, slots.ErrNotOwner.Error()) || strings.Contains(m.Error, "reached maxmemory")
+		if m.Phase == slots.Failed && !expected {
 			out = append(out, fmt.Sprintf("migration %s failed: %s", m.ID, m.Error))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -22,8 +23,12 @@ const (
 func slowLeaderDisk(ctx context.Context, f *Fault) (string, error) {
 	delay := slowSyncMin + time.Duration(f.r.Int64N(int64(slowSyncMin)))
 	option := fmt.Sprintf("delay_enter=%d", delay.Microseconds())
+	wasSlow := slices.ContainsFunc(f.c.Nodes(), func(n *Node) bool {
+		info, _ := n.raftInfo() // A node that does not answer is not known to be slow.
+		return info["raft_disk_slow"] == "1"
+	})
 	what, err := syncFault(theLeader, func(*rand.Rand) string { return option })(ctx, f)
-	if err != nil || f.mixed { // Another fault may have left no better leader.
+	if err != nil || f.mixed || wasSlow { // Another fault may have left no better leader (docs/adr/0045).
 		return what, err
 	}
 	began := time.Now()
