@@ -48,7 +48,7 @@ run: build ## build, and run three nodes on this machine (ports 6379 to 6381, da
 # The gate for each change: every test of behaviour. test-full makes more histories and random programs of the same kinds, fuzzes, runs
 # Redis's own tests and those of the harness itself: for nights and releases.
 SHORT := -short
-# Tests that this machine does not allow write their names here (internal/testenv).
+# Tests that this machine does not allow write their names here (internal/testkit/testenv).
 test test-full: export REDOUBT_SKIPPED := $(shell mktemp -u)
 PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(wc -l <"$$REDOUBT_SKIPPED") \
 	"skipped for want of root, namespaces or tools" $$(cat "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
@@ -117,7 +117,7 @@ lint-clienttest:
 RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites
-PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/cmddocs ./internal/sockio
+PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
 RACE   := -race -gcflags='all=-l -dwarf=false'
@@ -137,7 +137,7 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 .PHONY: rewrite
 rewrite: test-deps ## regenerate the levels of commands, the reference pages and the replies in the scripts
 	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
-	$(GO) test -vet=off ./internal/cmddocs ./internal/config ./internal/metrics -rewrite
+	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
 
 fuzz: ## every fuzz target for FUZZTIME

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // startWaiters starts n blocking pops on the leader, and waits until they are blocked on every node.

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/defaults"
+	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/transport"
 )
 

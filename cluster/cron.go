@@ -9,7 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // cronPeriod is the period of background work.

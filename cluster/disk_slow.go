@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/disklatency"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // Every write waits for the leader's disk, so a leader whose disk is slow hands over if a majority of the voters has

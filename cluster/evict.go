@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // evictor enforces maxmemory on the leader by logging the keys to evict (docs/adr/0020). One entry usually

@@ -13,8 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/redislink"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // In a live import the leader acts as a replica of an external Redis. Its position is kept in the log (fsm.Import), so
@@ -70,7 +70,7 @@ type importer struct {
 	link ImportLink
 	conn net.Conn // the current session's connection
 	// offered is the link that StartImport opened for the import identified by offeredBy.
-	offered   *redislink.Link
+	offered   *psync.Link
 	offeredBy uint64
 	// ending is the pending request of EndImport.
 	ending *importEnd

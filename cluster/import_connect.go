@@ -9,19 +9,19 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/redislink"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
 )
 
-func (n *Node) dialSource(ctx context.Context, from fsm.ImportSource) (*redislink.Link, error) {
+func (n *Node) dialSource(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {
 	_, port, _ := net.SplitHostPort(n.clientAddr().respAddr)
-	return redislink.Dial(ctx, redislink.Options{
+	return psync.Dial(ctx, psync.Options{
 		Addr: sourceAddr(from), User: from.User, Password: from.Password, DefaultAuth: n.cfg.SourceAuth,
 		TLS: from.TLS, TLSConfig: n.cfg.SourceTLS, ListeningPort: port, Received: &n.importer.received,
 	})
 }
 
 // openSource connects to a prospective source, checks it and requests a full sync.
-func (n *Node) openSource(ctx context.Context, from fsm.ImportSource) (*redislink.Link, error) {
+func (n *Node) openSource(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {
 	l, err := n.dialSource(ctx, from)
 	if err != nil {
 		return nil, err
@@ -43,18 +43,18 @@ func (n *Node) openSource(ctx context.Context, from fsm.ImportSource) (*redislin
 }
 
 // checkSourceSize refuses a source whose data do not fit. They take about as much here as there.
-func (n *Node) checkSourceSize(l *redislink.Link) error {
+func (n *Node) checkSourceSize(l *psync.Link) error {
 	if n.MemoryLimit() == 0 {
 		return nil
 	}
 	info, err := l.Do("INFO", "memory")
-	if errors.As(err, new(redislink.ReplyError)) {
+	if errors.As(err, new(psync.ReplyError)) {
 		return nil // The user may run PSYNC but not INFO. checkImportCapacity still applies.
 	}
 	if err != nil {
 		return err
 	}
-	return n.checkImportRoom("its data", redislink.DataBytes(info))
+	return n.checkImportRoom("its data", psync.DataBytes(info))
 }
 
 // checkImportCapacity blocks an import that has filled the nodes. It can neither evict keys nor refuse a write.
@@ -67,9 +67,9 @@ func (n *Node) checkImportCapacity() error {
 
 // checkNotOwnReplica refuses a Redis that replicates this cluster, as Sentinels arrange for a former source. The import
 // would flush the data here, and thereby there too.
-func (n *Node) checkNotOwnReplica(l *redislink.Link) error {
+func (n *Node) checkNotOwnReplica(l *psync.Link) error {
 	info, err := l.Do("INFO", "replication")
-	if errors.As(err, new(redislink.ReplyError)) {
+	if errors.As(err, new(psync.ReplyError)) {
 		return nil // the user may run PSYNC but not INFO
 	}
 	field := func(name string) string {
@@ -85,7 +85,7 @@ func (n *Node) checkNotOwnReplica(l *redislink.Link) error {
 
 // offer saves an open link for the first session of the import identified by by, and closes any earlier one. l may be
 // nil.
-func (im *importer) offer(l *redislink.Link, by uint64) {
+func (im *importer) offer(l *psync.Link, by uint64) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	if im.offered != nil {
@@ -94,7 +94,7 @@ func (im *importer) offer(l *redislink.Link, by uint64) {
 	im.offered, im.offeredBy = l, by
 }
 
-func (im *importer) takeOffered(by uint64) *redislink.Link {
+func (im *importer) takeOffered(by uint64) *psync.Link {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	l := im.offered
@@ -106,7 +106,7 @@ func (im *importer) takeOffered(by uint64) *redislink.Link {
 }
 
 // connect returns the link that StartImport opened, or dials the source or the replica promoted in its place.
-func (s *importSession) connect(ctx context.Context) (*redislink.Link, error) {
+func (s *importSession) connect(ctx context.Context) (*psync.Link, error) {
 	if l := s.im.takeOffered(s.state.By); l != nil {
 		l.CloseWith(ctx)
 		return l, nil
@@ -154,7 +154,7 @@ var errOtherData = fmt.Errorf("%w: its replication id is not that of the import'
 
 // switchSource logs a new source after checking that it has the same data. A promoted replica keeps its former master's
 // replication ID.
-func (s *importSession) switchSource(l *redislink.Link, to *fsm.ImportSource) error {
+func (s *importSession) switchSource(l *psync.Link, to *fsm.ImportSource) error {
 	if s.n.machine.Level() < fsm.LevelImports {
 		return fmt.Errorf("%w: the source is %s now, which an import can follow once all nodes are upgraded", errBlocked, sourceAddr(*to))
 	}

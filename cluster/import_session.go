@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
-	"github.com/redoubtdb/redoubt/internal/redislink"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
 )
 
 const (
@@ -37,7 +37,7 @@ type importSession struct {
 	state     fsm.Import // as of this session's last step
 	by        uint64
 	units     redisimport.Batch
-	link      *redislink.Link
+	link      *psync.Link
 	newSource *fsm.ImportSource // a new source for the next step to record, or nil
 	// skipped counts what was skipped since the full sync began, including by earlier sessions.
 	skipped fsm.ImportPosition
@@ -97,7 +97,7 @@ func (im *importer) runSession(l *leaderTerm) error {
 
 // attach registers the connection that EndImport interrupts. It clears the read deadline, because ackLoop detects a
 // silent source.
-func (im *importer) attach(link *redislink.Link) {
+func (im *importer) attach(link *psync.Link) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	_ = link.Conn.SetReadDeadline(time.Time{})
@@ -114,7 +114,7 @@ func (s *importSession) ackLoop(ctx context.Context) {
 		select {
 		case <-tick.C:
 			s.ack()
-			if _, link := s.n.Import(); time.Since(link.LastContact) > redislink.ReplTimeout {
+			if _, link := s.n.Import(); time.Since(link.LastContact) > psync.ReplTimeout {
 				return
 			}
 		case <-ctx.Done():
@@ -157,7 +157,7 @@ func (s *importSession) run() error {
 }
 
 // fullSync streams the source's dump into the log, and returns the reader of the commands that follow it.
-func (s *importSession) fullSync(answer redislink.PsyncReply) (rest io.Reader, err error) {
+func (s *importSession) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) {
 	s.skipped = fsm.ImportPosition{}
 	if err := s.apply(fsm.ImportPosition{}, true, false); err != nil {
 		return nil, err
@@ -193,7 +193,7 @@ func (s *importSession) fullSync(answer redislink.PsyncReply) (rest io.Reader, e
 		rest = f.Rest()
 		end := make([]byte, len(mark))
 		if _, err := io.ReadFull(rest, end); err != nil || string(end) != mark {
-			return nil, fmt.Errorf("the first copy does not end with its mark: %w", errors.Join(redislink.ErrProtocol, err))
+			return nil, fmt.Errorf("the first copy does not end with its mark: %w", errors.Join(psync.ErrProtocol, err))
 		}
 	}
 	s.units.DB = f.StreamDB

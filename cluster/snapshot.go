@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // snapshot adapts fsm.Snapshot to raft.FSMSnapshot.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // A second transfer to an unreachable node blocks all writes until the pending RPC to that node times out.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // chaosSeeds returns one seed per history. REDOUBT_SIM_RUNS overrides their number.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func openBackups(t *testing.T, files ...[]byte) (parts []*BackupReader) {

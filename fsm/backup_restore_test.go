@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/script"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func backupOf(t testing.TB, m *Machine) []byte {

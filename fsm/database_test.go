@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
 // A client can select a database before its node knows how many the cluster has. Neither a logged call nor a WATCH in a

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/replytest"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // recordingPublisher records when it is asked for the number of receivers.

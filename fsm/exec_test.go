@@ -6,7 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
 // halfReplies are what an executor may have written when it panics.

@@ -13,8 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // randomScript returns a script that depends on random numbers and table order, and that may fail halfway.

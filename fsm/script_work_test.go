@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/script"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // Realistic heavy scripts stay within the limits.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/replytest"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestShardRefusesKeysOfOtherSlots(t *testing.T) {

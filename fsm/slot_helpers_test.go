@@ -7,9 +7,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/replytest"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // mockPeer takes a shard through the slot protocol by making up the reports of a second shard.

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // setMany sets n keys whose names begin with prefix.

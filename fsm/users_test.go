@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
 // All replicas enforce the caller's permissions inside scripts and for SORT's patterns.

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/replytest"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // redisCLI runs redis-cli against a node and returns its output.

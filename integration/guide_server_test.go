@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // guide simulates the servers 10.0.0.x of a page. Each consists of a loopback address, a directory and a shell.

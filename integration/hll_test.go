@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 // TestHLLBytes runs random PFADD and PFMERGE commands on Redis and Redoubt. The encoded strings and the estimates must

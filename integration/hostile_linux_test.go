@@ -10,7 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // limitFiles sets a process's soft limit on file descriptors and returns the previous one.

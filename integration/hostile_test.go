@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 const hostileTimeout = 20 * time.Second

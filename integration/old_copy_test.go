@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // forgetWrite leaves an acknowledged write on the leader alone: the node that shared it is put back from a copy, and

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/replytest"
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testcert"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 const secret = "correct horse battery staple"

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/internal/browser"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestShardsConsole follows the console, the metrics and the readiness of a shard through a failure of its peer, a

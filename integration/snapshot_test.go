@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/netfault"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/netfault"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // frequentSnapshots makes nodes take snapshots and compact their logs frequently.

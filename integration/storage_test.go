@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestStorageRefusals starts nodes with unusable directories or ports. Each must print a one-line reason and exit with

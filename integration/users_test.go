@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // checkReadOnlyUser checks that the user "reader" can only read r:*, also in scripts and transactions.

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 )
 

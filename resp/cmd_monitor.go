@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )

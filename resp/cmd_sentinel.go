@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/glob"
+	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // BenchmarkAccess measures the ACL check that every command pays for.

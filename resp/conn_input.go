@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/wire"

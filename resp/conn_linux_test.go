@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // tcp-keepalive 0 disables probes, and the setting also applies to TLS connections.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )

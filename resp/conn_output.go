@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/wire"

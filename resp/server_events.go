@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/sentinel"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // acceptLoop accepts connections until the transport is closed. It backs off on errors such as running out of file

@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // dial establishes an authenticated connection. It gives up after timeout, or when ctx or the transport is done.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/netfault"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/netfault"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // snapshotOf returns random data and a matching request.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/testcert"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // authority is a CA that lives for one test.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // testdata/format-1/shards is the routing table that a node of a two-shard cluster saved. The file never changes.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestSimChaos moves slots at random, adds a shard and removes one, while all faults hit every shard and the network

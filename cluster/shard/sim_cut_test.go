@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // cutPoint is a step of the protocol, at the moment when it is appended to the log or when it is applied.

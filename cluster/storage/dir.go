@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 const (

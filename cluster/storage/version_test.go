@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // withNextVersion re-encodes a checksummed file with its version incremented.

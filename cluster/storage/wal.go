@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/redoubtdb/redoubt/internal/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 )
 
 const (

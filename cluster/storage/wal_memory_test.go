@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestSealedSegmentsHoldNoMemory(t *testing.T) {

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/redoubtdb/redoubt/internal/backup"
-	"github.com/redoubtdb/redoubt/internal/client"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/backup"
 )
 
 func backupCommand() *cobra.Command {
-	a, o, path := new(client.Admin), backup.Options{}, ""
+	a, o, path := new(clusterclient.Admin), backup.Options{}, ""
 	cmd := &cobra.Command{
 		Use:   "backup -o FILE",
 		Short: "Back up a running cluster to a file",
@@ -61,7 +61,7 @@ its offset, and the exit status is then 1. Use - to read standard input.`,
 }
 
 func restoreCommand() *cobra.Command {
-	a, o := new(client.Admin), backup.Options{}
+	a, o := new(clusterclient.Admin), backup.Options{}
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Replace a running cluster's data with a backup",
@@ -95,7 +95,7 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 }
 
 func exportCommand() *cobra.Command {
-	a, o, path := new(client.Admin), backup.Options{}, ""
+	a, o, path := new(clusterclient.Admin), backup.Options{}, ""
 	cmd := &cobra.Command{
 		Use:   "export -o FILE",
 		Short: "Export a running node's data as an RDB file",

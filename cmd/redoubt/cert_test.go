@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/certreload"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestCert(t *testing.T) {

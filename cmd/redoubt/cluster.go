@@ -11,14 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/rolling"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 func clusterCommand() *cobra.Command {
-	a := new(client.Admin)
+	a := new(clusterclient.Admin)
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Inspect and manage a running cluster",
@@ -30,7 +29,7 @@ and retries if not.
 In a cluster of several shards, commands that name a node apply to the shard of the node at --addr.
 
 The password is a client password: requirepass, or that of the ACL user given by --user. To keep it out of the
-process list, set ` + client.PasswordEnv + ` or ` + redisPasswordEnv + ` instead.`,
+process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` instead.`,
 		Example: `  redoubt cluster status
   redoubt cluster status --addr 10.0.0.1,10.0.0.2 --output json
   redoubt cluster transfer-leader --to n2
@@ -62,20 +61,20 @@ func report(cmd *cobra.Command, op, node, format string, args ...any) error {
 }
 
 // changeMember returns the RunE of a command that applies op to a member and prints result.
-func changeMember(a *client.Admin, op, result string) func(*cobra.Command, []string) error {
+func changeMember(a *clusterclient.Admin, op, result string) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		id, err := targetNode(cmd.Context(), a, args)
 		if err != nil {
 			return fmt.Errorf("%s: %w", op, err)
 		}
-		if err := admin.Perform(cmd.Context(), a, op, id); err != nil {
+		if err := clusteradmin.Perform(cmd.Context(), a, op, id); err != nil {
 			return err
 		}
 		return report(cmd, op, id, result, id)
 	}
 }
 
-func removeCommand(a *client.Admin) *cobra.Command {
+func removeCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
 		Short: "Permanently remove a node from the cluster",
@@ -88,7 +87,7 @@ if the remaining reachable voters would not form a majority.`,
 	}
 }
 
-func promoteCommand(a *client.Admin) *cobra.Command {
+func promoteCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "promote ID",
 		Short: "Make a node a voter",
@@ -100,7 +99,7 @@ node is still catching up, the command is refused and the node is promoted once 
 	}
 }
 
-func demoteCommand(a *client.Admin) *cobra.Command {
+func demoteCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "demote ID",
 		Short: "Make a node a non-voter",
@@ -113,7 +112,7 @@ voters would not form a majority.`,
 	}
 }
 
-func transferCommand(a *client.Admin) *cobra.Command {
+func transferCommand(a *clusterclient.Admin) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "transfer-leader",
@@ -123,7 +122,7 @@ during the transfer, usually for a few milliseconds. Clients of the old leader a
 		Example: "  redoubt cluster transfer-leader\n  redoubt cluster transfer-leader --to n2",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := admin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
+			if err := clusteradmin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
 				return err
 			}
 			now, err := a.AwaitLeader(cmd.Context())
@@ -137,7 +136,7 @@ during the transfer, usually for a few milliseconds. Clients of the old leader a
 	return cmd
 }
 
-func drainCommand(a *client.Admin) *cobra.Command {
+func drainCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "drain [ID]",
 		Short: "Keep a node from leading, before maintenance",
@@ -149,7 +148,7 @@ It still votes and serves as a follower. The default is the node at --addr.`,
 	}
 }
 
-func undrainCommand(a *client.Admin) *cobra.Command {
+func undrainCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain [ID]",
 		Short:   "Let a drained node lead again",
@@ -161,7 +160,7 @@ func undrainCommand(a *client.Admin) *cobra.Command {
 }
 
 // targetNode returns the node id given as an argument, or else that of the node at --addr.
-func targetNode(ctx context.Context, a *client.Admin, args []string) (string, error) {
+func targetNode(ctx context.Context, a *clusterclient.Admin, args []string) (string, error) {
 	if len(args) > 0 {
 		return args[0], nil
 	}
@@ -175,7 +174,7 @@ func targetNode(ctx context.Context, a *client.Admin, args []string) (string, er
 	return st.NodeID, nil
 }
 
-func snapshotCommand(a *client.Admin) *cobra.Command {
+func snapshotCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "snapshot",
 		Short: "Take a snapshot of a node's state now",
@@ -184,7 +183,7 @@ Nodes also take snapshots automatically to keep their logs short.`,
 		Example: "  redoubt cluster snapshot --addr 127.0.0.1:6380",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := admin.Snapshot(cmd.Context(), a); err != nil {
+			if err := clusteradmin.Snapshot(cmd.Context(), a); err != nil {
 				return fmt.Errorf("snapshot: %w", err)
 			}
 			return report(cmd, "snapshot", "", "the node at %s has taken a snapshot", a.Addr)
@@ -192,7 +191,7 @@ Nodes also take snapshots automatically to keep their logs short.`,
 	}
 }
 
-func joinCommand(a *client.Admin) *cobra.Command {
+func joinCommand(a *clusterclient.Admin) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "join",
@@ -203,11 +202,11 @@ requirepass, then its masteruser and masterauth.`,
 		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			to, err := client.WithPort(to)
+			to, err := clusterclient.WithPort(to)
 			if err != nil {
 				return fmt.Errorf("--to takes host or host:port: %w", err)
 			}
-			id, err := admin.Join(cmd.Context(), a, to)
+			id, err := clusteradmin.Join(cmd.Context(), a, to)
 			if err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
@@ -223,8 +222,8 @@ requirepass, then its masteruser and masterauth.`,
 	return cmd
 }
 
-func rollCommand(a *client.Admin) *cobra.Command {
-	r := new(rolling.Restart)
+func rollCommand(a *clusterclient.Admin) *cobra.Command {
+	r := new(clusteradmin.Restart)
 	cmd := &cobra.Command{
 		Use:   "roll",
 		Short: "Restart or upgrade all nodes, one at a time",

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
-func retryEntryCommand(a *client.Admin) *cobra.Command {
+func retryEntryCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   cluster.OpRetryEntry,
 		Short: "Let parked nodes try their log entry again",
@@ -30,7 +30,7 @@ given them more memory. Nothing is lost. A node that dies again parks again.`,
 	}
 }
 
-func voidEntryCommand(a *client.Admin) *cobra.Command {
+func voidEntryCommand(a *clusterclient.Admin) *cobra.Command {
 	var retire []string
 	var yes bool
 	cmd := &cobra.Command{
@@ -55,7 +55,7 @@ Nothing changes unless you confirm in a terminal or pass --yes. The command is s
 				err = confirmVoid(cmd, a, index, retire)
 			}
 			if err == nil {
-				err = admin.VoidEntry(cmd.Context(), a, index, retire)
+				err = clusteradmin.VoidEntry(cmd.Context(), a, index, retire)
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", cluster.OpVoidEntry, err)
@@ -68,12 +68,12 @@ Nothing changes unless you confirm in a terminal or pass --yes. The command is s
 	return cmd
 }
 
-func confirmVoid(cmd *cobra.Command, a *client.Admin, index uint64, retire []string) error {
+func confirmVoid(cmd *cobra.Command, a *clusterclient.Admin, index uint64, retire []string) error {
 	st, err := a.Status(cmd.Context(), a.Addr)
 	if err != nil {
 		return err
 	}
-	e := admin.ParkedAt(st, index)
+	e := clusteradmin.ParkedAt(st, index)
 	if e == nil {
 		return fmt.Errorf("no node is parked at entry %d", index)
 	}

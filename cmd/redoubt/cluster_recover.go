@@ -8,12 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/recovery"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/recovery"
 )
 
-func recoverCommand(a *client.Admin) *cobra.Command {
+func recoverCommand(a *clusterclient.Admin) *cobra.Command {
 	var yes, force bool
 	cmd := &cobra.Command{
 		Use:   "recover DIR",

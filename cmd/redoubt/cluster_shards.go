@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shardadmin"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 const shardHelp = "\n\nSHARD is the beginning of a shard's id, or the client address of one of its nodes."
 
-func shardCommands(a *client.Admin) []*cobra.Command {
+func shardCommands(a *clusterclient.Admin) []*cobra.Command {
 	o := &shardadmin.Operation{Admin: a, Plan: shardadmin.Plan{Shards: []string{}, Moves: []shardadmin.Move{}}}
 	return []*cobra.Command{
 		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
@@ -51,7 +51,7 @@ func changeShards(o *shardadmin.Operation, cmd *cobra.Command, run func(ctx cont
 	return cmd
 }
 
-func listShardsCommand(a *client.Admin) *cobra.Command {
+func listShardsCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "shards",
 		Short: "Show the shards, their slots and running migrations",

@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shardadmin"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
-func statusCommand(a *client.Admin) *cobra.Command {
+func statusCommand(a *clusterclient.Admin) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the leader and the state of each node",
@@ -41,7 +41,7 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
   redoubt cluster status --output json | jq -r .leader_id`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := admin.FetchOverview(cmd.Context(), a)
+			st, err := clusteradmin.FetchOverview(cmd.Context(), a)
 			if err != nil {
 				return fmt.Errorf("status: %w", err)
 			}
@@ -54,7 +54,7 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 
 // printImport reports a running import, during which the leader's INFO shows it as a replica. It prints nothing if the
 // user may not run INFO.
-func printImport(ctx context.Context, w io.Writer, a *client.Admin, st *cluster.ClusterStatus) error {
+func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *cluster.ClusterStatus) error {
 	lead, led := st.Leader()
 	if !led {
 		return nil
@@ -93,7 +93,7 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	for _, m := range st.Members {
 		contact, applied, lag := progressColumns(m)
 		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.RespAddr, "?"), m.RaftAddr, m.Role,
-			terminal.YesNo(m.Voter), admin.StateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
+			terminal.YesNo(m.Voter), clusteradmin.StateText(m), contact, applied, lag, cmp.Or(m.Version, "?"))
 	}
 	printCertificates(t, st.Members)
 	if err := t.Flush(); err != nil {
@@ -151,7 +151,7 @@ func lastContact(m cluster.MemberStatus) string {
 	return (time.Duration(m.LastContactMillis) * time.Millisecond).String()
 }
 
-func printOverview(w io.Writer, o *admin.Overview) (err error) {
+func printOverview(w io.Writer, o *clusteradmin.Overview) (err error) {
 	if len(o.Shards) == 0 {
 		err = printStatus(w, o.ClusterStatus)
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/terminal"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -52,7 +52,7 @@ func TestHostileText(t *testing.T) {
 	cmd := new(cobra.Command)
 	cmd.SetOut(&said)
 	err := errors.Join(printStatus(&status, st), printTop(&top, st, 80), report(cmd, "drain", bad, "%s is drained", bad))
-	said.WriteString(terminal.ErrorText(&client.Refusal{Text: bad}) + "\n")
+	said.WriteString(terminal.ErrorText(&clusterclient.Refusal{Text: bad}) + "\n")
 	for _, out := range []struct {
 		lines int
 		text  string
@@ -77,7 +77,7 @@ func TestStatusShowsRemovalAndImport(t *testing.T) {
 	})
 	st = &cluster.ClusterStatus{LeaderID: "n1", Members: []cluster.MemberStatus{{ID: "n1", RespAddr: leader, State: "leader"}}}
 	b.Reset()
-	a := &client.Admin{Addr: leader}
+	a := &clusterclient.Admin{Addr: leader}
 	if err := printImport(t.Context(), &b, a, st); err != nil || !strings.Contains(b.String(), "the Redis at 10.9.8.7:6379 (link up)") {
 		t.Errorf("%q, %v", &b, err)
 	}

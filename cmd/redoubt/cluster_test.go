@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
@@ -212,7 +212,7 @@ func TestPasswordErrors(t *testing.T) {
 	if _, err := a.LeaderAddr(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	runClusterFails(t, client.PasswordEnv, "status", "--addr", n.resp)
+	runClusterFails(t, clusterclient.PasswordEnv, "status", "--addr", n.resp)
 	runClusterFails(t, "WRONGPASS", "status", "--addr", n.resp, "--password", "wrong")
 	testenv.Contains(t, runCluster(t, "status", "--addr", n.resp, "--password", "secret"), "leader n1")
 }

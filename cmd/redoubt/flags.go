@@ -10,18 +10,18 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // redisPasswordEnv is where redis-cli looks for a password.
 const redisPasswordEnv = "REDISCLI_AUTH"
 
 // connectionFlags registers the address, credential and TLS flags.
-func connectionFlags(a *client.Admin, f *pflag.FlagSet) {
+func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
 	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host or host:port; with a comma-separated list, the first that answers is used")
 	f.StringVar(&a.Options.User, "user", "", "ACL user (default: the default user)")
-	f.StringVar(&a.Options.Password, "password", "", "password (default: the environment variable "+client.PasswordEnv+" or "+redisPasswordEnv+")")
+	f.StringVar(&a.Options.Password, "password", "", "password (default: the environment variable "+clusterclient.PasswordEnv+" or "+redisPasswordEnv+")")
 	f.BoolVar(&a.Options.TLS, "tls", false, "connect with TLS")
 	f.StringVar(&a.Options.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
 	f.StringVar(&a.Options.Files.Cert, "cert", "", "PEM `file` of a client certificate")
@@ -29,22 +29,22 @@ func connectionFlags(a *client.Admin, f *pflag.FlagSet) {
 }
 
 // checkConnection validates the flags, reads the password from the environment and picks the address to use.
-func checkConnection(a *client.Admin) error {
+func checkConnection(a *clusterclient.Admin) error {
 	if (a.Options.Files.Cert == "") != (a.Options.Files.Key == "") {
 		return errors.New("--cert and --key must be used together")
 	}
 	if !a.Options.TLS && (a.Options.Files.Cert != "" || a.Options.Files.CA != "") {
 		return errors.New("--cacert, --cert and --key need --tls")
 	}
-	a.Options.Password = cmp.Or(a.Options.Password, os.Getenv(client.PasswordEnv), os.Getenv(redisPasswordEnv))
+	a.Options.Password = cmp.Or(a.Options.Password, os.Getenv(clusterclient.PasswordEnv), os.Getenv(redisPasswordEnv))
 	if a.Options.User != "" && a.Options.Password == "" {
-		return errors.New("--user needs a password: --password or the environment variable " + client.PasswordEnv)
+		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)
 	}
 	return a.ChooseAddr()
 }
 
 // connect gives cmd the connection flags, and checks them before it runs.
-func connect(cmd *cobra.Command, a *client.Admin) *cobra.Command {
+func connect(cmd *cobra.Command, a *clusterclient.Admin) *cobra.Command {
 	connectionFlags(a, cmd.Flags())
 	cmd.PreRunE = func(*cobra.Command, []string) error { return checkConnection(a) }
 	return cmd

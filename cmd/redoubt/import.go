@@ -6,13 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/certreload"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/importer"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
 func importCommand() *cobra.Command {
-	a := new(client.Admin)
+	a := new(clusterclient.Admin)
 	var o importer.Options
 	stop := false
 	cmd := &cobra.Command{

@@ -15,8 +15,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/inspect"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/inspect"
 )
 
 func inspectCommand() *cobra.Command {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 func main() { os.Exit(execute(root())) }
@@ -16,7 +16,7 @@ func main() { os.Exit(execute(root())) }
 // execute runs the command, prints its error if it fails, and returns the exit status.
 func execute(cmd *cobra.Command) int {
 	if err := cmd.Execute(); err != nil {
-		cmd.PrintErrln("redoubt:", terminal.ErrorText(err)+client.FlagHint(err))
+		cmd.PrintErrln("redoubt:", terminal.ErrorText(err)+clusterclient.FlagHint(err))
 		return 1
 	}
 	return 0

@@ -20,9 +20,9 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // runMainEnv makes the test binary behave as the program, so that tests run real processes of what was just compiled.
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	// These tests mostly wait for elections and timeouts, so more of them can run at once than there are cores. An
 	// explicit
 	// -parallel is parsed later and wins.
-	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(client.PasswordEnv), os.Unsetenv(redisPasswordEnv))
+	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(clusterclient.PasswordEnv), os.Unsetenv(redisPasswordEnv))
 	if err != nil {
 		panic(err)
 	}
@@ -257,8 +257,8 @@ func (n *node) awaitReply(want string, words ...string) {
 	n.await(strings.Join(words, " ")+" returns "+want, func() bool { return n.ask(words...) == want })
 }
 
-func (n *node) admin() *client.Admin {
-	return &client.Admin{Addr: n.resp}
+func (n *node) admin() *clusterclient.Admin {
+	return &clusterclient.Admin{Addr: n.resp}
 }
 
 // awaitCluster waits until there is a leader and ok holds.

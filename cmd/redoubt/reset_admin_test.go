@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // Access to the data directory is enough to get into a cluster that has no usable administrator.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // assertStartRefused runs a server that must not start. It expects exit status 1 and the reason once, on the last line

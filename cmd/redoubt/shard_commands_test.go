@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestShardCommands grows a cluster of "redoubt dev" by a third shard, shrinks it again and restarts it.

@@ -17,15 +17,15 @@ import (
 	"golang.org/x/term"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/client"
-	"github.com/redoubtdb/redoubt/internal/shardadmin"
-	"github.com/redoubtdb/redoubt/internal/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
 func topCommand() *cobra.Command {
-	a, once := new(client.Admin), false
+	a, once := new(clusterclient.Admin), false
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live statistics of all nodes",
@@ -39,7 +39,7 @@ or Ctrl-C to quit. With several shards, nodes are shown as SHARD/ID.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := cmd.OutOrStdout()
 			if once || !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {
-				st, err := admin.FetchOverview(cmd.Context(), a, "DETAIL")
+				st, err := clusteradmin.FetchOverview(cmd.Context(), a, "DETAIL")
 				if err != nil {
 					return fmt.Errorf("top: %w", err)
 				}
@@ -61,7 +61,7 @@ const (
 )
 
 // watch redraws the screen every second until q is pressed or a signal arrives.
-func watch(ctx context.Context, a *client.Admin, out io.Writer) error {
+func watch(ctx context.Context, a *clusterclient.Admin, out io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	before, err := term.MakeRaw(int(os.Stdin.Fd()))
@@ -86,7 +86,7 @@ func watch(ctx context.Context, a *client.Admin, out io.Writer) error {
 	defer tick.Stop()
 	for {
 		var b strings.Builder
-		st, err := admin.FetchOverview(ctx, a, "DETAIL")
+		st, err := clusteradmin.FetchOverview(ctx, a, "DETAIL")
 		if err == nil {
 			err = printTopOverview(&b, st, terminalColumns())
 		}
@@ -129,7 +129,7 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 	recent := make([][]info.Sample, len(members))
 	for i, m := range members {
 		if len(m.Dashboard) == 0 {
-			terminal.PrintText(t, "%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s\t\n", m.ID, admin.StateText(m), formatCount(float64(m.Lag)))
+			terminal.PrintText(t, "%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s\t\n", m.ID, clusteradmin.StateText(m), formatCount(float64(m.Lag)))
 			continue
 		}
 		var p info.Dashboard
@@ -141,7 +141,7 @@ func printTopTable(w io.Writer, members []cluster.MemberStatus, width int) error
 			last = p.Recent[n-1]
 		}
 		recent[i] = p.Recent
-		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", m.ID, admin.StateText(m), formatCount(p.OpsPerSecond), formatMicros(last.P50), formatMicros(last.P99),
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", m.ID, clusteradmin.StateText(m), formatCount(p.OpsPerSecond), formatMicros(last.P50), formatMicros(last.P99),
 			formatCount(float64(p.Clients)), formatCount(float64(p.Keys)), formatMemory(p.Memory), formatMemory(p.Resident), formatCount(float64(m.Lag)))
 	}
 	if err := t.Flush(); err != nil {
@@ -219,18 +219,18 @@ func sparkline(recent []info.Sample, width int) string {
 }
 
 // printTopOverview prints the nodes of all shards in one table.
-func printTopOverview(w io.Writer, o *admin.Overview, width int) error {
+func printTopOverview(w io.Writer, o *clusteradmin.Overview, width int) error {
 	if len(o.Shards) == 0 {
 		return cmp.Or(printTop(w, o.ClusterStatus, width), shardadmin.PrintProblems(w, o.ShardProblems))
 	}
 	var members []cluster.MemberStatus
 	for _, s := range o.Shards {
 		if s.Status == nil {
-			members = append(members, cluster.MemberStatus{ID: admin.NodeName(s.Shard, "*"), State: "unreachable"})
+			members = append(members, cluster.MemberStatus{ID: clusteradmin.NodeName(s.Shard, "*"), State: "unreachable"})
 			continue
 		}
 		for _, m := range s.Status.Members {
-			m.ID = admin.NodeName(s.Shard, m.ID)
+			m.ID = clusteradmin.NodeName(s.Shard, m.ID)
 			members = append(members, m)
 		}
 	}

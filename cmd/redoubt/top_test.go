@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/internal/admin"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -53,7 +53,7 @@ func TestMonitoring(t *testing.T) {
 }
 
 func TestStateShowsDivergence(t *testing.T) {
-	if s := admin.StateText(cluster.MemberStatus{State: "follower", Diverged: []string{"n1", "n3"}}); s != "follower,DIFFERS from n1+n3" {
+	if s := clusteradmin.StateText(cluster.MemberStatus{State: "follower", Diverged: []string{"n1", "n3"}}); s != "follower,DIFFERS from n1+n3" {
 		t.Error(s)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
 // ruleError is an error in Redis's wording, without an error code.

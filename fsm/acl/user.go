@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
 // DefaultName is the user of a connection that has not authenticated as another.

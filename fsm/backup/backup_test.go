@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // file returns a backup that holds one string of the given size.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 )
 
 // Outcome says how a proposal ended. No code path may blur the three outcomes: clients retry what was certainly not

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestRawPayload checks that a value is copied verbatim, or left to be iterated if it exceeds the limit.

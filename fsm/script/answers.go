@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/internal/glob"
+	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
 // A logged script learns what only a node knows from the answers in its entry (ADR 48).

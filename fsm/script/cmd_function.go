@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/internal/glob"
+	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
 var fcallCommands = []engine.Command{

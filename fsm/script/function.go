@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
 // Functions is the replicated set of function libraries. Snapshots share it, so every change builds a new value.

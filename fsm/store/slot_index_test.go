@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // indexTrial changes a keyspace at random, and compares everything that uses the slot index with a walk over all keys.

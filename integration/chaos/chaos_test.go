@@ -18,7 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // programEnv makes the test binary run main.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestIdleWorkersSurviveFailovers keeps a Celery and an RQ worker idle through ten transfers and three kills of the

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 // statusTimeout limits a polled command. It is short because the caller retries.

@@ -1,7 +1,7 @@
 package info
 
 import (
-	"github.com/redoubtdb/redoubt/internal/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 

@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/redoubtdb/redoubt/internal/config"
-	"github.com/redoubtdb/redoubt/internal/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 

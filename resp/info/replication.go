@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // Replication writes INFO replication, which is Raft's state in Redis's terms: offsets are log indexes, and the backlog

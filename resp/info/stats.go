@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/tracking"

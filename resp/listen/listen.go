@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // Open listens on every configured port of every address in bind. If it fails, no listener is left open.

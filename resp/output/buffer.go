@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // ChunkBytes is the size of the chunks that collect small replies, like Redis's PROTO_REPLY_CHUNK_BYTES.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // The soft limit applies only to a buffer that stays above it for the whole time.

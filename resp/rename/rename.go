@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // Map holds the result of a node's rename-command lines. It is immutable.

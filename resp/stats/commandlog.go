@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/config"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 )
 
 // CommandLog keeps the newest commands that have passed a threshold of time or size. The zero value is empty.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // chunks returns data in pieces of the given sizes, repeating the last size, and then returns err.

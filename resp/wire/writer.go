@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 )
 
 // The protocol versions that HELLO knows.

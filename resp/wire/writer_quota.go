@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/internal/bufpool"
-	"github.com/redoubtdb/redoubt/internal/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // Quota bounds the memory of the large replies that the Writers of a server hold at one time. A short command can ask

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
-	"github.com/redoubtdb/redoubt/internal/glob"
+	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
 var scanCommands = []engine.Command{

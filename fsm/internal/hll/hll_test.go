@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // TestHash checks against the output of PFDEBUG DECODE on redis-server 7.0 after PFADD of x, y and z.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // testLimits are large enough for ordinary programs.

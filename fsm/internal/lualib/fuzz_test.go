@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 var library = func() *lua.Library {

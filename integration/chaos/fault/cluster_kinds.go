@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // clusterKinds are administrative operations.

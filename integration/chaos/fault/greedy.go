@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // greedyKinds send small commands that ask for much memory. A node may carry them out or refuse them, but not die.

@@ -3,7 +3,7 @@ package fault
 import (
 	"testing"
 
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestConfinementKillsAboveTheLimit(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // probeEnv turns the test binary into a small stand-in for a node. Its value is an action and its arguments.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
-	"github.com/redoubtdb/redoubt/internal/testenv"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 const counterSlots = 3

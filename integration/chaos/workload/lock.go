@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 const (

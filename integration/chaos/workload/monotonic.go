@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
 // sessionReads is the most reads on one connection before the reader switches nodes.

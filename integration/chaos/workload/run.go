@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload/check"
-	"github.com/redoubtdb/redoubt/internal/respclient"
-	"github.com/redoubtdb/redoubt/internal/tick"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 const (

@@ -1,0 +1,318 @@
+package config
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+)
+
+// Limits of configuration files.
+const (
+	fileBytesMax    = 1 << 20
+	lineBytesMax    = 64 << 10
+	includeDepthMax = 16
+	includeFilesMax = 256
+	problemsMax     = 100 // errors reported
+)
+
+// unsupported directives would change what the server does if they were skipped, so they are errors.
+var unsupported = map[string]string{
+	"loadmodule": "modules are not supported",
+	"sentinel":   "every node answers Sentinel commands itself",
+}
+
+// ParseFile loads a file in redis.conf syntax over the current values and remembers its path for Rewrite. On error the
+// values are unchanged and the error has a FileError for each invalid line. Users and Renames are set even then, so
+// that their errors can be reported too.
+//
+// As in Redis, relative includes start at the working directory. The last of repeated directives wins, except that save
+// and join accumulate and client-output-buffer-limit changes only the classes it names.
+func (c *Config) ParseFile(path string) ([]Warning, error) {
+	abs, err := filepath.Abs(path)
+	if err != nil {
+		return nil, fmt.Errorf("config: %w", err)
+	}
+	data, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return c.load(path, abs, data)
+}
+
+// ParseReader loads a configuration from r, using name in errors. It leaves Rewrite without a file.
+func (c *Config) ParseReader(name string, r io.Reader) ([]Warning, error) {
+	data, err := readLimited(name, r)
+	if err != nil {
+		return nil, err
+	}
+	return c.load(name, "", data)
+}
+
+func (c *Config) load(name, path string, data []byte) ([]Warning, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := newLoader(c.values())
+	l.parse(name, data, 0)
+	c.directives, c.renames = l.directives, l.renames
+	if len(l.problems) > 0 {
+		return l.warnings, JoinErrors(l.problems...)
+	}
+	c.commit(l.vals)
+	c.file = path
+	return l.warnings, nil
+}
+
+// values returns a copy of all values. The caller holds mu.
+func (c *Config) values() []*value {
+	vals := make([]*value, len(c.cells))
+	for i := range c.cells {
+		vals[i] = c.cells[i].val.Load()
+	}
+	return vals
+}
+
+// commit stores the values that differ from those in place. The caller holds mu.
+func (c *Config) commit(vals []*value) {
+	for i, v := range vals {
+		if c.cells[i].val.Load() != v {
+			c.cells[i].store(v)
+		}
+	}
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("config: %w", err)
+	}
+	defer f.Close()
+	return readLimited(path, f)
+}
+
+func readLimited(name string, r io.Reader) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, fileBytesMax+1))
+	if err != nil {
+		return nil, fmt.Errorf("config: read %s: %w", name, err)
+	}
+	if len(data) > fileBytesMax {
+		return nil, fmt.Errorf("%w: %s is larger than %d bytes", ErrLimit, name, fileBytesMax)
+	}
+	return DecodeText(data), nil
+}
+
+// DecodeText normalizes a text file. It strips a byte order mark, converts UTF-16 as saved by Windows editors to UTF-8,
+// and converts classic Mac line endings.
+func DecodeText(data []byte) []byte {
+	data = decodeBOM(data)
+	if !bytes.ContainsRune(data, '\n') {
+		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
+	}
+	return data
+}
+
+func decodeBOM(data []byte) []byte {
+	var order binary.ByteOrder = binary.LittleEndian
+	switch {
+	case bytes.HasPrefix(data, []byte("\xff\xfe")):
+	case bytes.HasPrefix(data, []byte("\xfe\xff")):
+		order = binary.BigEndian
+	default:
+		return bytes.TrimPrefix(data, []byte("\ufeff"))
+	}
+	units := make([]uint16, 0, len(data)/2)
+	for b := data[2:]; len(b) > 1; b = b[2:] {
+		units = append(units, order.Uint16(b))
+	}
+	return []byte(string(utf16.Decode(units)))
+}
+
+// loader stages the values from files or flags, so that nothing changes if loading fails.
+type loader struct {
+	vals       []*value
+	seen       []bool // assigned in this pass
+	directives []Directive
+	renames    []Directive
+	warnings   []Warning
+	problems   []error
+	files      int
+}
+
+func newLoader(vals []*value) *loader { return &loader{vals: vals, seen: make([]bool, len(vals))} }
+
+func (l *loader) parse(file string, data []byte, depth int) {
+	number := 0
+	for line := range bytes.Lines(data) {
+		number++
+		if err := l.line(file, number, line, depth); err != nil && len(l.problems) < problemsMax {
+			l.problems = append(l.problems, err)
+		}
+	}
+}
+
+func (l *loader) line(file string, number int, line []byte, depth int) error {
+	fail := func(kind error, format string, args ...any) error {
+		return &FileError{File: file, Line: number, Text: fmt.Sprintf(format, args...), Err: kind}
+	}
+	if len(line) > lineBytesMax {
+		return fail(ErrLimit, "the line is longer than %d bytes", lineBytesMax)
+	}
+	args, err := lineWords(line)
+	if err != nil {
+		return fail(ErrSyntax, "%v", err)
+	}
+	if len(args) == 0 {
+		return nil
+	}
+	if bytes.IndexByte(line, 0) >= 0 {
+		return fail(ErrSyntax, "the line contains NUL bytes: save the file as plain text, in UTF-8")
+	}
+	name, args := strings.ToLower(args[0]), args[1:]
+	switch name {
+	case "include":
+		return l.include(fail, args, depth)
+	case "user":
+		if len(args) == 0 {
+			return fail(ErrInvalidValue, "'user' takes a name and rules")
+		}
+		l.directives = append(l.directives, Directive{file, number, args})
+		return nil
+	case "rename-command":
+		if len(args) != 2 {
+			return fail(ErrInvalidValue, "'rename-command' takes a command and its new name, which may be empty")
+		}
+		l.renames = append(l.renames, Directive{file, number, args})
+		return nil
+	}
+	if why, ok := unsupported[name]; ok {
+		return fail(ErrUnsupported, "'%s' is not supported: %s", name, why)
+	}
+	r, ok := find(name)
+	if !ok {
+		why, wrong := classifyUnknown(name)
+		if wrong != "" {
+			return fail(ErrUnknown, "%s", wrong)
+		}
+		l.warnings = append(l.warnings, Warning{File: file, Line: number, Name: name, Reason: why})
+		return nil
+	}
+	s := table[r.index]
+	err = l.assign(r, args)
+	if err != nil && s.NoEffect == "" {
+		return fail(ErrInvalidValue, "%s", s.explain(r.name, args, err))
+	}
+	if s.NoEffect != "" { // An invalid value is tolerated here, since it may be valid in another version.
+		same := err == nil && l.vals[r.index].text == parsedDefaults[r.index].text
+		l.warnings = append(l.warnings, Warning{File: file, Line: number, Name: r.name, Reason: s.NoEffect, Default: same})
+	}
+	return nil
+}
+
+// lineWords returns the words of a line, none for a blank line or a comment.
+func lineWords(line []byte) ([]string, error) {
+	line = bytes.Trim(line, " \t\r\n")
+	if len(line) == 0 || line[0] == '#' {
+		return nil, nil
+	}
+	split, err := splitargs.Split(line)
+	if err != nil {
+		return nil, err
+	}
+	args := make([]string, len(split))
+	for i, w := range split {
+		args[i] = string(w)
+	}
+	return args, nil
+}
+
+func (l *loader) assign(r ref, args []string) error {
+	s := table[r.index]
+	if s.expand != nil {
+		return l.assignShorthand(s, args)
+	}
+	var old *value
+	if s.merge || s.accumulate && l.seen[r.index] {
+		old = l.vals[r.index]
+	}
+	v, err := s.parse(old, args)
+	if err != nil {
+		return err
+	}
+	l.vals[r.index], l.seen[r.index] = v, true
+	return nil
+}
+
+func (l *loader) assignShorthand(s *Setting, args []string) error {
+	if len(args) != 1 {
+		return wrongArity
+	}
+	pairs, err := s.expand(args[0])
+	if err != nil {
+		return err
+	}
+	for _, p := range pairs {
+		if err := l.assign(byName[p[0]], []string{p[1]}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// include loads other files in place of the line. It is not an error if a pattern matches nothing.
+func (l *loader) include(fail func(error, string, ...any) error, args []string, depth int) error {
+	if len(args) != 1 {
+		return fail(ErrInvalidValue, "'include' takes one file name or pattern")
+	}
+	if depth+1 >= includeDepthMax {
+		return fail(ErrLimit, "files are included more than %d deep", includeDepthMax)
+	}
+	paths := args
+	if glob.HasMeta(args[0]) {
+		var err error
+		if paths, err = filepath.Glob(args[0]); err != nil {
+			return fail(ErrSyntax, "include %q: %v", args[0], err)
+		}
+		slices.Sort(paths)
+	}
+	for _, p := range paths {
+		if l.files++; l.files > includeFilesMax {
+			return fail(ErrLimit, "more than %d files are included", includeFilesMax)
+		}
+		data, err := readFile(p)
+		if err != nil {
+			return fail(err, "include: %s", strings.TrimPrefix(err.Error(), "config: "))
+		}
+		l.parse(p, data, depth+1)
+	}
+	return nil
+}
+
+// explain describes the expected and the given value.
+func (s *Setting) explain(name string, args []string, err error) string {
+	if errors.Is(err, wrongArity) && !s.multi() {
+		return fmt.Sprintf("'%s' takes one value, got %d", name, len(args))
+	}
+	got := fmt.Sprintf("%q", shorten(strings.Join(args, " ")))
+	if s.Sensitive {
+		got = masked
+	}
+	return fmt.Sprintf("'%s' takes %s, got %s", name, s.Expects(), got)
+}
+
+const shownBytesMax = 64 // how much of a rejected value an error quotes
+
+func shorten(s string) string {
+	if len(s) > shownBytesMax {
+		return s[:shownBytesMax] + "..."
+	}
+	return s
+}

@@ -1,0 +1,53 @@
+package clusterclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+)
+
+const (
+	defaultPort = "6379"
+	pingTimeout = 2 * time.Second // per address, when several are given
+)
+
+// ChooseAddr adds the default port to Addr. If Addr is a list, it picks the first that answers.
+func (a *Admin) ChooseAddr() error {
+	addrs := strings.FieldsFunc(a.Addr, func(r rune) bool { return r == ',' || r == ' ' })
+	for i := range addrs {
+		var err error
+		if addrs[i], err = WithPort(addrs[i]); err != nil {
+			return fmt.Errorf("--addr takes host or host:port: %w", err)
+		}
+	}
+	switch len(addrs) {
+	case 0:
+		return errors.New("--addr is empty: it takes host or host:port")
+	case 1:
+		a.Addr = addrs[0]
+		return nil
+	}
+	var errs []error
+	for _, addr := range addrs {
+		err := ping(context.Background(), addr, a.Options, pingTimeout)
+		if err == nil {
+			a.Addr = addr
+			return nil
+		}
+		errs = append(errs, fmt.Errorf("node at %s: %w", addr, err))
+	}
+	return errors.Join(errs...)
+}
+
+// WithPort adds the default Redis port to an address that has none.
+func WithPort(addr string) (string, error) {
+	host := strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
+	if !strings.Contains(host, ":") || net.ParseIP(host) != nil {
+		return net.JoinHostPort(host, defaultPort), nil
+	}
+	_, _, err := net.SplitHostPort(addr)
+	return addr, err
+}

@@ -1,0 +1,192 @@
+package clusterclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// Timeouts and retry limits of the tools.
+const (
+	ReplyTimeout  = 20 * time.Second // longer than the 15 s that a node allows an operation
+	leaderTimeout = 10 * time.Second // wait for a leader
+	quickTimeout  = 3 * time.Second
+	PollInterval  = 100 * time.Millisecond
+)
+
+// Admin operates a cluster through the node at Addr. It belongs to one goroutine.
+type Admin struct {
+	Addr    string
+	Options Options
+	reached bool     // the cluster has answered before
+	shard   string   // set by ForShard
+	members []string // further addresses of the same Raft cluster; copies of the Admin share the array
+	shards  knownShards
+}
+
+// Refusal is an error reply from a node, as opposed to a network failure.
+type Refusal struct{ Text string }
+
+// Error returns the reply without the "ERR" and "remote:" prefixes.
+func (r *Refusal) Error() string {
+	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(r.Text, "ERR "), "remote: "))
+}
+
+// PasswordEnv is the environment variable that keeps a password out of the process list and the shell's history.
+const PasswordEnv = "REDOUBT_PASSWORD"
+
+// Errors that callers check for.
+var (
+	ErrNoLeader = errors.New("the cluster has no leader")
+	ErrPassword = errors.New("the node asks for a password: give --password, or set the environment variable " + PasswordEnv)
+)
+
+// Do sends one command to a node and returns its reply. An error reply is a *Refusal.
+func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
+	c, err := Dial(ctx, addr, a.Options)
+	if err != nil {
+		return respclient.Value{}, fmt.Errorf("node at %s: %w", addr, err)
+	}
+	defer c.Close()
+	defer closeOnCancel(ctx, c)()
+	c.Timeout = ReplyTimeout
+	v, err := c.Do(words...)
+	if err != nil {
+		return v, fmt.Errorf("node at %s: %w", addr, a.Options.DiagnoseNoReply(ctx, addr, err))
+	}
+	return v, NodeError(v)
+}
+
+// NodeError turns a node's error reply into ErrPassword or a *Refusal, and returns nil for other replies.
+func NodeError(v respclient.Value) error {
+	switch {
+	case !v.IsError() || isRedis(v.Str):
+		return ReplyError(v)
+	case strings.HasPrefix(v.Str, "NOAUTH"):
+		return ErrPassword
+	}
+	return &Refusal{Text: v.Str}
+}
+
+// Status returns the cluster's status as seen by the node at addr. The options are those of REDOUBT STATUS.
+func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cluster.ClusterStatus, error) {
+	words := append([]string{"REDOUBT", "STATUS"}, options...)
+	v, err := a.Do(ctx, addr, words...)
+	if errors.Is(err, io.EOF) { // A leader disconnects its clients when it steps down.
+		v, err = a.Do(ctx, addr, words...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	st := new(cluster.ClusterStatus)
+	if err := json.Unmarshal([]byte(v.Str), st); err != nil {
+		return nil, fmt.Errorf("node at %s: status: %w", addr, err)
+	}
+	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
+		return nil, fmt.Errorf("the node at %s no longer belongs to this shard", addr)
+	}
+	return st, nil
+}
+
+// QuickStatus gives up on a node's status after a few seconds. It is for callers that have other nodes to ask.
+func (a *Admin) QuickStatus(ctx context.Context, addr string, options ...string) (*cluster.ClusterStatus, error) {
+	ctx, cancel := context.WithCancel(ctx) // A deadline would not end the wait for a reply.
+	defer cancel()
+	timer := time.AfterFunc(quickTimeout, cancel)
+	st, err := a.Status(ctx, addr, options...)
+	if !timer.Stop() && err != nil {
+		err = fmt.Errorf("the node at %s does not answer", addr)
+	}
+	return st, err
+}
+
+// AwaitStatus polls until the cluster has a leader and accept returns true, or the timeout expires. It asks a.Addr
+// first and then the members that it last saw, because that node may be down or have left the cluster.
+func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept func(*cluster.ClusterStatus) bool) (*cluster.ClusterStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	addrs, status := a.Addrs(), a.Status
+	if len(addrs) > 1 {
+		status = a.QuickStatus
+	}
+	var before error // error of the previous round
+	for {
+		err := ErrNoLeader
+		for _, addr := range addrs {
+			st, askErr := status(ctx, addr)
+			if askErr != nil {
+				// Our own timeout says nothing about the node, so keep the earlier error.
+				if err = askErr; ctx.Err() != nil && before != nil {
+					err = before
+				}
+				continue
+			}
+			if len(st.Members) == 0 && len(addrs) == 1 {
+				return nil, fmt.Errorf("the node at %s is not in a cluster", addr)
+			}
+			if _, ok := st.Leader(); ok && accept(st) {
+				a.rememberMembers(st)
+				return st, nil
+			}
+		}
+		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || !a.reached && !errors.Is(err, ErrNoLeader) {
+			return nil, err // A node that has never answered is more likely a wrong address than a transient failure.
+		}
+		before = err
+		if !tick.Sleep(ctx, PollInterval) {
+			return nil, err
+		}
+	}
+}
+
+func (a *Admin) rememberMembers(st *cluster.ClusterStatus) {
+	a.reached, a.members = true, nil
+	for _, m := range st.Members {
+		if m.RespAddr != "" && m.RespAddr != a.Addr {
+			a.members = append(a.members, m.RespAddr)
+		}
+	}
+}
+
+// AwaitLeader returns the first status that has a leader.
+func (a *Admin) AwaitLeader(ctx context.Context) (*cluster.ClusterStatus, error) {
+	return a.AwaitStatus(ctx, leaderTimeout, func(*cluster.ClusterStatus) bool { return true })
+}
+
+// LeaderAddr waits for the cluster to have a leader and returns its client address.
+func (a *Admin) LeaderAddr(ctx context.Context) (string, error) {
+	st, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	leader, _ := st.Leader()
+	return leader.RespAddr, nil
+}
+
+// Info returns the fields of one INFO section of the node at addr.
+func (a *Admin) Info(ctx context.Context, addr, section string) (map[string]string, error) {
+	v, err := a.Do(ctx, addr, "INFO", section)
+	return respclient.ParseInfo(v.Str), err
+}
+
+// ErrRetry marks a failure that may go away on a retry.
+var ErrRetry = errors.New("the cluster is not accepting writes")
+
+// IsTransient reports whether an error reply describes a temporary inability to take writes.
+func IsTransient(text string) bool {
+	code, _, _ := strings.Cut(text, " ")
+	switch code {
+	case "READONLY", "UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "NOREPLICAS", "MISCONF":
+		return true
+	}
+	return false
+}

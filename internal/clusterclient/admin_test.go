@@ -1,0 +1,72 @@
+package clusterclient
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/resptest"
+)
+
+// A client that already uses TLS has nothing to probe for, and must not open a connection.
+func TestNoProbeWithTLS(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	testenv.Must(t, err)
+	defer l.Close()
+	if err := (Options{TLS: true}).DiagnoseNoReply(t.Context(), l.Addr().String(), io.EOF); err != io.EOF {
+		t.Error(err)
+	}
+	marker, err := net.Dial("tcp", l.Addr().String())
+	testenv.Must(t, err)
+	defer marker.Close()
+	first, err := l.Accept()
+	testenv.Must(t, err)
+	defer first.Close()
+	if first.RemoteAddr().String() != marker.LocalAddr().String() {
+		t.Error("a probe connection was opened")
+	}
+}
+
+func TestRefusalText(t *testing.T) {
+	err := error(&Refusal{Text: "ERR remote: refused: node n1 is the last voter "})
+	var r *Refusal
+	if !errors.As(err, &r) || r.Error() != "refused: node n1 is the last voter" {
+		t.Error(r)
+	}
+}
+
+// fakeLeader returns the address of a node that reports a leader at leaderAddr.
+func fakeLeader(t *testing.T, clusterID, leaderAddr string) string {
+	st, _ := json.Marshal(cluster.ClusterStatus{ClusterID: clusterID, LeaderID: "n", Members: []cluster.MemberStatus{{ID: "n", State: "leader", RespAddr: leaderAddr}}})
+	return resptest.Fake(t, func([]string) string { return "+" + string(st) + "\r\n" })
+}
+
+func TestAddressOfAnotherShardIsSkipped(t *testing.T) {
+	nodes := []slots.Node{{RespAddr: fakeLeader(t, "b", "wrong")}, {RespAddr: fakeLeader(t, "a", "right")}}
+	a := new(Admin).ForShard(&slots.ShardStatus{ShardInfo: slots.ShardInfo{Shard: slots.ShardID("a"), Nodes: nodes}})
+	if addr, err := a.LeaderAddr(t.Context()); addr != "right" {
+		t.Error(addr, err)
+	}
+}
+
+func TestLeaderIsFoundPastAFrozenNode(t *testing.T) {
+	testenv.FullOnly(t, "it waits for a timeout")
+	frozen, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer frozen.Close()
+	a := &Admin{Addr: fakeLeader(t, "a", fakeLeader(t, "a", "next")), Options: Options{Password: "p"}}
+	if _, err := a.LeaderAddr(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	a.Addr = frozen.Addr().String()
+	if addr, err := a.LeaderAddr(t.Context()); addr != "next" {
+		t.Error(addr, err)
+	}
+}

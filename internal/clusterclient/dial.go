@@ -1,0 +1,186 @@
+package clusterclient
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// Options are how the tools (and a joining node) connect to a node's RESP port.
+type Options struct {
+	User, Password string
+	TLS            bool
+	ServerName     string           // TLS server name; defaults to the host of the address
+	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
+}
+
+const dialTimeout = 5 * time.Second
+
+// These errors describe a server that is not what the client expected. FlagHint names the flag that helps.
+var (
+	errSpeaksTLS = errors.New("the server requires TLS")
+	errNoTLS     = errors.New("the server does not use TLS")
+	errRedis     = errors.New(`this is a Redis server, not Redoubt; "redoubt import redis://HOST:PORT" copies its data`)
+)
+
+// Dial connects to a RESP port, and logs in if there is a password.
+func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
+	d := net.Dialer{Timeout: dialTimeout}
+	nc, err := d.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	if o.TLS {
+		conf, err := o.TLSConfig(addr)
+		if err != nil {
+			return nil, errors.Join(err, nc.Close())
+		}
+		tc := tls.Client(nc, conf)
+		// A plaintext server may wait forever for the end of a line.
+		handshakeCtx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		if err := tc.HandshakeContext(handshakeCtx); err != nil {
+			if ping(ctx, addr, Options{}, probeTimeout) == nil {
+				err = errNoTLS
+			}
+			_ = nc.Close() // A cancelled handshake has closed it already.
+			return nil, err
+		}
+		nc = tc
+	}
+	c := respclient.NewConn(nc)
+	if o.Password == "" {
+		return c, nil
+	}
+	args := []string{"AUTH", o.Password}
+	if o.User != "" {
+		args = []string{"AUTH", o.User, o.Password}
+	}
+	defer closeOnCancel(ctx, c)()
+	reply, err := c.Do(args...)
+	if err == nil {
+		err = authError(ReplyError(reply))
+	} else {
+		err = o.DiagnoseNoReply(ctx, addr, err)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("authenticate at %s: %w", addr, err), c.Close())
+	}
+	return c, nil
+}
+
+// closeOnCancel ends the wait for a reply when ctx is canceled, as by Ctrl-C. A deadline lets the reply arrive.
+func closeOnCancel(ctx context.Context, c *respclient.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			_ = c.Close()
+		}
+	})
+}
+
+// ping checks that a server replies to PING. An error reply counts as a reply.
+func ping(ctx context.Context, addr string, o Options, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	c, err := Dial(ctx, addr, o)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	c.Timeout = timeout
+	_, err = c.Do("PING")
+	return err
+}
+
+const probeTimeout = time.Second
+
+// DiagnoseNoReply explains why a plaintext connection got no reply. It returns errSpeaksTLS if the server completes a
+// TLS handshake, and err otherwise.
+func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) error {
+	if o.TLS {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var d net.Dialer
+	nc, dialErr := d.DialContext(ctx, "tcp", addr)
+	if dialErr != nil {
+		return err
+	}
+	defer nc.Close()
+	// The certificate need not be verified, because no data is sent.
+	if tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) == nil {
+		return errSpeaksTLS
+	}
+	return err
+}
+
+// ReplyError turns an error reply into an error.
+func ReplyError(v respclient.Value) error {
+	switch {
+	case !v.IsError():
+		return nil
+	case isRedis(v.Str):
+		return errRedis
+	}
+	return errors.New(v.Text())
+}
+
+// isRedis reports whether an error reply comes from a server without the REDOUBT command.
+func isRedis(text string) bool {
+	return strings.HasPrefix(text, "ERR unknown command") && strings.Contains(text, "REDOUBT")
+}
+
+// LoginError is a server's refusal of a user and password.
+type LoginError struct{ error }
+
+// authError ignores the error of a server that has no password, so that a script can pass one to every node.
+func authError(err error) error {
+	if err == nil || strings.Contains(err.Error(), "without any password configured") {
+		return nil
+	}
+	return LoginError{err}
+}
+
+// TLSConfig returns the configuration for a connection to addr.
+func (o Options) TLSConfig(addr string) (*tls.Config, error) {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := o.Files.Load()
+	if err != nil {
+		return nil, err
+	}
+	conf := &tls.Config{ServerName: cmp.Or(o.ServerName, host), MinVersion: tls.VersionTLS12, RootCAs: keys.CAs}
+	if keys.Client != nil {
+		conf.Certificates = []tls.Certificate{*keys.Client}
+	}
+	return conf, nil
+}
+
+// FlagHint returns a suffix for an error message that names the flag to fix it, or "".
+func FlagHint(err error) string {
+	var authority x509.UnknownAuthorityError
+	switch {
+	case errors.Is(err, errSpeaksTLS):
+		return ": add --tls"
+	case errors.Is(err, errNoTLS):
+		return ": remove --tls"
+	case errors.As(err, &authority):
+		return "; give the certificate authority's file with --cacert"
+	// crypto/tls does not export the type of a peer's alert.
+	case strings.Contains(err.Error(), "tls: certificate required"):
+		return "; give your client certificate with --cert and --key"
+	}
+	return ""
+}

@@ -1,0 +1,6 @@
+// Package clusterclient reaches a running Redoubt cluster over its RESP ports, for the tools and for a node that joins.
+// Where package respclient speaks to one server of any kind, this one knows leaders, shards and their slots.
+//
+// Dial makes one connection; an Admin finds the leader and the shards. An Admin belongs to one goroutine, keeps no
+// connection between calls, and bounds every wait.
+package clusterclient

@@ -1,0 +1,178 @@
+package adminhttp
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+)
+
+// Limits of the key viewer.
+const (
+	stringBytesMax = 4 << 10 // bytes shown of a string
+	cellBytesMax   = 256     // bytes shown of an element
+	rowsMax        = 50
+	fetchBytesMax  = 1 << 20 // fetching stops after this many bytes
+	fetchesMax     = 4 * rowsMax
+)
+
+// keyView is the beginning of a key's value, as a table.
+type keyView struct {
+	Type      string     `json:"type"` // "none" if the key does not exist
+	TTLMillis int64      `json:"ttl_ms"`
+	Length    int64      `json:"length"` // bytes of a string, otherwise elements
+	Columns   []string   `json:"columns"`
+	Rows      [][]string `json:"rows"`
+	Partial   bool       `json:"partial"` // there is more than Rows
+}
+
+// fetch returns the rows at a cursor and the next cursor; "0" is both the start and the end. It requests one element at
+// a time, because an element can be many megabytes and no command returns only part of one.
+type fetch func(conn *respclient.Conn, key, cursor string) (rows [][]string, next string, err error)
+
+var keyTypes = map[string]struct {
+	length  string // the command that returns the length
+	columns []string
+	fetch   fetch // nil for strings
+}{
+	"string": {"STRLEN", []string{"Value"}, nil},
+	"list":   {"LLEN", []string{"Index", "Element"}, fetchByRank("LRANGE")},
+	"zset":   {"ZCARD", []string{"Rank", "Member", "Score"}, fetchByRank("ZRANGE", "WITHSCORES")},
+	"set":    {"SCARD", []string{"Member"}, fetchByScan("SSCAN", 1)},
+	"hash":   {"HLEN", []string{"Field", "Value"}, fetchByScan("HSCAN", 2)},
+	"stream": {"XLEN", []string{"ID", "Field", "Value"}, fetchEntry},
+}
+
+// key serves the key viewer. It runs ordinary commands on the user's connection, so the user's ACL applies.
+func (s *Server) key(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
+	var in struct {
+		DB  int
+		Key string
+	}
+	if !readJSON(w, r, &in) {
+		return
+	}
+	if strings.HasPrefix(in.Key, `"`) {
+		words, err := splitargs.Split([]byte(in.Key))
+		if err != nil || len(words) != 1 {
+			http.Error(w, `a name that begins with a quote is read as redis-cli reads it: "a\x00b"`, http.StatusBadRequest)
+			return
+		}
+		in.Key = string(words[0])
+	}
+	view, err := viewKey(conn, in.DB, in.Key)
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, view)
+}
+
+func viewKey(conn *respclient.Conn, db int, key string) (view keyView, err error) {
+	if db != 0 {
+		if _, err := do(conn, "SELECT", strconv.Itoa(db)); err != nil {
+			return view, err
+		}
+	}
+	v, err := do(conn, "TYPE", key)
+	if v.IsError() && strings.HasPrefix(v.Str, "MOVED ") { // a follower with cluster-enabled
+		if _, err = do(conn, "READONLY"); err == nil {
+			v, err = do(conn, "TYPE", key)
+		}
+	}
+	t, known := keyTypes[v.Str]
+	view = keyView{Type: v.Str, Columns: t.columns}
+	if err != nil || !known {
+		return view, err
+	}
+	if v, err = do(conn, "PTTL", key); err != nil {
+		return view, err
+	}
+	view.TTLMillis = v.Int
+	if v, err = do(conn, t.length, key); err != nil {
+		return view, err
+	}
+	view.Length = v.Int
+	if t.fetch != nil {
+		view.Rows, view.Partial, err = firstRows(conn, key, t.fetch)
+		return view, err
+	}
+	v, err = do(conn, "GETRANGE", key, "0", strconv.Itoa(stringBytesMax)) // one byte more than is shown
+	view.Rows, view.Partial = [][]string{{clip(v.Str, stringBytesMax)}}, len(v.Str) > stringBytesMax
+	return view, err
+}
+
+func firstRows(conn *respclient.Conn, key string, f fetch) (rows [][]string, partial bool, err error) {
+	cursor, fetched := "0", 0
+	for n := 0; n < fetchesMax && fetched < fetchBytesMax; n++ {
+		var more [][]string
+		if more, cursor, err = f(conn, key, cursor); err != nil {
+			return nil, false, err
+		}
+		for _, row := range more {
+			if len(rows) == rowsMax {
+				return rows, true, nil
+			}
+			for i, cell := range row {
+				fetched += len(cell)
+				row[i] = clip(cell, cellBytesMax)
+			}
+			rows = append(rows, row)
+		}
+		if cursor == "0" {
+			return rows, false, nil
+		}
+	}
+	return rows, true, nil
+}
+
+func fetchByRank(command string, options ...string) fetch {
+	return func(conn *respclient.Conn, key, cursor string) ([][]string, string, error) {
+		v, err := do(conn, append([]string{command, key, cursor, cursor}, options...)...)
+		if err != nil || len(v.Elems) == 0 {
+			return nil, "0", err
+		}
+		rank, err := strconv.Atoi(cursor)
+		return [][]string{append([]string{cursor}, v.Strings()...)}, strconv.Itoa(rank + 1), err
+	}
+}
+
+func fetchByScan(command string, columns int) fetch {
+	return func(conn *respclient.Conn, key, cursor string) ([][]string, string, error) {
+		v, err := do(conn, command, key, cursor, "COUNT", "1")
+		if err != nil || len(v.Elems) != 2 {
+			return nil, "0", err
+		}
+		return slices.Collect(slices.Chunk(v.Elems[1].Strings(), columns)), v.Elems[0].Str, nil
+	}
+}
+
+func fetchEntry(conn *respclient.Conn, key, cursor string) (rows [][]string, next string, err error) {
+	v, err := do(conn, "XRANGE", key, cursor, "+", "COUNT", "1")
+	if err != nil || len(v.Elems) == 0 {
+		return nil, "0", err
+	}
+	id, fields := v.Elems[0].Elems[0].Str, v.Elems[0].Elems[1]
+	for pair := range slices.Chunk(fields.Strings(), 2) {
+		rows = append(rows, append([]string{id}, pair...))
+	}
+	if id == "18446744073709551615-18446744073709551615" { // A range that starts after the highest ID is an error.
+		return rows, "0", nil
+	}
+	return rows, "(" + id, nil
+}
+
+// clip formats at most n bytes of s. It cuts at a rune boundary so that text is not mistaken for binary.
+func clip(s string, n int) string {
+	if len(s) <= n {
+		return splitargs.Readable(s)
+	}
+	for back := 1; back < utf8.UTFMax && !utf8.RuneStart(s[n]); back++ {
+		n--
+	}
+	return splitargs.Readable(s[:n]) + "…"
+}

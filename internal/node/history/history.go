@@ -1,0 +1,136 @@
+// Package history records the members' statistics and events over time, for the console.
+//
+// Each node's Recorder polls all members every few seconds, on the goroutine that calls Run. A dead member's history
+// therefore survives on the others, and recording works without a leader or the log, which is when it matters most
+// (docs/adr/0027).
+package history
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
+)
+
+const (
+	period = info.HistoryPeriod
+	// pollDelay lets the members end an interval before they are asked for it.
+	pollDelay = 2 * tick.Idle
+	// The record is saved every savePeriod while there are commands or events, and every idleSavePeriod otherwise.
+	savePeriod     = time.Minute
+	idleSavePeriod = 30 * time.Minute
+)
+
+// Store keeps the record across restarts. It is called by one goroutine at a time.
+type Store interface {
+	LoadHistory(v any) error
+	SaveHistory(v any) error
+}
+
+// Recorder keeps the record. Window may be called from any goroutine.
+type Recorder struct {
+	status func(context.Context) cluster.ClusterStatus
+	store  Store
+	log    *slog.Logger
+
+	mu     sync.Mutex // Only Run's goroutine writes record, so it may read it without the lock.
+	record record
+}
+
+// record is the saved history. It holds no keys, values or commands.
+type record struct {
+	Points [len(windows)][]point `json:"points"` // oldest first
+	Events []event               `json:"events"` // in the order in which they were noticed
+	// Term is the last term seen to have a leader. Leaderless is set while there is none.
+	Term       uint64            `json:"term"`
+	Leaderless bool              `json:"leaderless"`
+	Members    map[string]member `json:"members"`
+	Cursors    map[string]cursor `json:"cursors,omitempty"`
+}
+
+// New returns a Recorder that continues the stored history. The server passes cluster.Node.ClusterDetail as status.
+func New(status func(context.Context) cluster.ClusterStatus, store Store, log *slog.Logger) *Recorder {
+	r := &Recorder{status: status, store: store, log: log}
+	if err := store.LoadHistory(&r.record); err != nil {
+		log.Warn("failed to load the console's history; starting a new one", "err", err)
+		r.record = record{}
+	}
+	return r
+}
+
+// Run records until ctx ends and then saves the record.
+func (r *Recorder) Run(ctx context.Context) {
+	defer func() {
+		// The requests to the others fail at once, but this node's own last seconds are there.
+		r.addSamples(time.Now(), r.status(ctx))
+		r.save()
+	}()
+	// The first second is left out, because a node that has just started knows no leader yet.
+	wait, saved, active := time.Second, time.Now(), false
+	for tick.Sleep(ctx, wait) {
+		now, st := time.Now(), r.status(ctx)
+		if ctx.Err() != nil {
+			return // Cancelled requests would make members look unreachable.
+		}
+		active = r.observe(now, st) || active
+		if since := time.Since(saved); since >= idleSavePeriod || active && since >= savePeriod {
+			r.save()
+			saved, active = time.Now(), false
+		}
+		wait = time.Until(time.Now().Truncate(period).Add(period + pollDelay))
+	}
+}
+
+// observe adds a status to the record, and reports whether it shows commands or events.
+func (r *Recorder) observe(now time.Time, st cluster.ClusterStatus) (active bool) {
+	active = r.addSamples(now, st)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	events := r.record.changes(now, st)
+	r.record.Events = newest(append(r.record.Events, events...), eventsMax)
+	maps.DeleteFunc(r.record.Cursors, func(id string, _ cursor) bool {
+		_, stays := r.record.Members[id]
+		return !stays
+	})
+	return active || len(events) > 0
+}
+
+func (r *Recorder) addSamples(now time.Time, st cluster.ClusterStatus) (active bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, w := range windows {
+		r.record.Points[i] = w.until(r.record.Points[i], now)
+	}
+	for _, m := range st.Members {
+		active = r.record.addMember(now, m) || active
+	}
+	return active
+}
+
+func (r *Recorder) save() {
+	if err := r.store.SaveHistory(&r.record); err != nil {
+		r.log.Debug("failed to save the console's history", "err", err) // a full or failing disk is reported elsewhere
+	}
+}
+
+// Window returns as JSON all events, and the points of the shortest window that covers span, or else of the longest.
+func (r *Recorder) Window(span time.Duration) ([]byte, error) {
+	i := 0
+	for i < len(windows)-1 && windows[i].span < span {
+		i++
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return json.Marshal(map[string]any{
+		"now_s": time.Now().Unix(), "step_s": windows[i].step.Seconds(),
+		"points": r.record.Points[i], "events": r.record.Events,
+	})
+}
+
+func newest[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }

@@ -1,0 +1,125 @@
+package join
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// Nodes started with the same bootstrap-expect N and join settings form a cluster by themselves. One bootstraps and the
+// others join it as usual. A node does not bootstrap if it finds an existing cluster, cannot reach every join address,
+// or finds other than N nodes, so two sides of a partition cannot both do so. The node with the lowest id bootstraps
+// once a majority reports having found the same nodes. If it crashes meanwhile, it restarts either with state, and
+// leads, or without, and discovers again.
+
+const (
+	discoveryInterval = 500 * time.Millisecond
+	// discoveryLogPeriod limits how often the reason for waiting is logged.
+	discoveryLogPeriod = 10 * time.Second
+)
+
+// discovery is the result of one round of discovery.
+type discovery struct {
+	cluster     string              // an address of a node that is in a cluster
+	found       map[string][]string // nodes without a cluster, and the ids that each has found
+	unreachable []string            // addresses that did not answer
+}
+
+// discover runs rounds of discovery until this node is in a cluster.
+func (m *Member) discover(ctx context.Context, named []string) {
+	var logged time.Time
+	for {
+		g := m.discoverOnce(ctx, named)
+		err := m.formCluster(ctx, g)
+		if m.memberCount() > 0 {
+			return
+		}
+		if err != nil && time.Since(logged) > discoveryLogPeriod {
+			logged = time.Now()
+			m.log.Info("no cluster yet", "reason", err)
+		}
+		if !tick.Sleep(ctx, discoveryInterval) {
+			return
+		}
+	}
+}
+
+// formCluster joins an existing cluster, or bootstraps if that falls to this node. The error says what it waits for.
+func (m *Member) formCluster(ctx context.Context, g discovery) error {
+	if g.cluster != "" {
+		if err := m.Join(ctx, g.cluster); err != nil {
+			return err
+		}
+		m.logJoined(ctx, g.cluster)
+		return nil
+	}
+	self := m.cfg.NodeID
+	m.node.SetDiscovered(g.ids(self))
+	if err := g.shouldBootstrap(self, m.cfg.Expect); err != nil {
+		return err
+	}
+	if m.cfg.Witness {
+		return fmt.Errorf("%s is a witness and cannot bootstrap the cluster: give the witness the id that sorts last", self)
+	}
+	m.log.Info("found all nodes of the new cluster; bootstrapping it", "nodes", strings.Join(g.ids(self), " "))
+	return m.node.Bootstrap()
+}
+
+// shouldBootstrap returns nil if this node should bootstrap now, and otherwise the reason why not.
+func (g discovery) shouldBootstrap(self string, expect int) error {
+	ids, agreed := g.ids(self), 1
+	for _, theirs := range g.found {
+		if slices.Equal(theirs, ids) {
+			agreed++
+		}
+	}
+	switch {
+	case len(g.unreachable) > 0:
+		return fmt.Errorf("%d of %d nodes were found (%s), and there is no answer from %s", len(ids), expect, strings.Join(ids, " "), strings.Join(g.unreachable, " "))
+	case len(ids) != expect:
+		return fmt.Errorf("join names %d nodes (%s), and bootstrap-expect is %d", len(ids), strings.Join(ids, " "), expect)
+	case agreed <= expect/2:
+		return fmt.Errorf("%d of %d nodes have found all others", agreed, expect)
+	case ids[0] != self:
+		return fmt.Errorf("%s will bootstrap the cluster", ids[0])
+	}
+	return nil
+}
+
+// ids returns the sorted ids of the waiting nodes, including this one.
+func (g discovery) ids(self string) []string {
+	ids := slices.AppendSeq([]string{self}, maps.Keys(g.found))
+	slices.Sort(ids)
+	return ids
+}
+
+// discoverOnce asks all join addresses for their status.
+func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
+	g := discovery{found: make(map[string][]string)}
+	for a := range m.queryStatuses(ctx, m.resolve(ctx, named)) {
+		switch {
+		case a.err != nil:
+			g.unreachable = append(g.unreachable, a.addr)
+		case len(a.st.Members) > 0:
+			g.cluster = a.addr
+		case a.st.NodeID != m.cfg.NodeID:
+			g.found[a.st.NodeID] = a.st.Discovered
+		}
+	}
+	slices.Sort(g.unreachable)
+	return g
+}
+
+// logJoined logs a successful join, with a note if the cluster cannot yet tolerate a failure.
+func (m *Member) logJoined(ctx context.Context, by string) {
+	m.log.Info("joined the cluster", "by", by)
+	if st, err := m.askStatus(ctx, by); err == nil && len(st.Members) == 2 && m.cfg.Expect < 3 {
+		m.log.Info("this cluster has two nodes", "hint", cluster.TwoVotersWarning)
+	}
+}

@@ -1,0 +1,95 @@
+package join
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	joinTimeout  = 15 * time.Second // one attempt
+	joinRetryMin = 200 * time.Millisecond
+	joinRetryMax = 5 * time.Second
+)
+
+// Start starts the goroutine that brings this node into the configured cluster, retrying until it succeeds. A failed
+// join never leads to a bootstrap. A node with state is already a member, and uses the addresses only to find peers
+// that have moved.
+func (m *Member) Start() {
+	addrs := m.joinAddrs()
+	if len(addrs) == 0 && m.cfg.Expect != 1 {
+		m.logAlone()
+		return
+	}
+	run := m.joinLoop
+	if m.cfg.Expect > 0 {
+		run = m.discover
+	}
+	switch {
+	case m.memberCount() == 0: // The node may have state nonetheless, if it was stopped while joining.
+	case m.hadState:
+		m.log.Info("this node has state, so it does not join again; the join addresses are used only to find a leader")
+		run = m.rediscover
+	default:
+		return // The node has just bootstrapped.
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	m.stop = cancel
+	m.running.Go(func() { run(ctx, addrs) })
+}
+
+// logAlone logs advice for a node that has no join addresses.
+func (m *Member) logAlone() {
+	switch m.memberCount() {
+	case 0:
+		m.log.Warn("this node is not in a cluster and serves no data: start it with --bootstrap to create one, or with "+
+			"--join and the client address of a member, or add it with redoubt cluster join", "addr", m.respAddr)
+	case 1:
+		m.log.Info("this cluster has one node", "hint", cluster.SingleNodeWarning)
+	}
+}
+
+func (m *Member) joinLoop(ctx context.Context, addrs []string) {
+	wait := joinRetryMin
+	for i := 0; ; i++ {
+		all := m.resolve(ctx, addrs)
+		addr := all[i%len(all)]
+		err := m.Join(ctx, addr)
+		if err == nil {
+			m.logJoined(ctx, addr)
+			return
+		}
+		level := slog.LevelInfo
+		if wait == joinRetryMax { // Early failures are normal while the other nodes start.
+			level = slog.LevelWarn
+		}
+		m.log.Log(ctx, level, "could not join yet", "by", addr, "err", err)
+		if !tick.Sleep(ctx, wait) {
+			return
+		}
+		if m.memberCount() > 0 {
+			return // The leader has begun to add this node, and its announcements complete the join.
+		}
+		wait = min(2*wait, joinRetryMax)
+	}
+}
+
+// Join sends a join request to a member's client address. The member forwards it to the leader.
+func (m *Member) Join(ctx context.Context, addr string) error {
+	if m.memberCount() > 0 {
+		return errors.New("this node is in a cluster already")
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	self, err := json.Marshal(m.node.Self())
+	if err != nil {
+		return err
+	}
+	_, err = m.ask(ctx, addr, "REDOUBT", "ADMIN", cluster.OpJoin, string(self))
+	return err
+}

@@ -1,0 +1,138 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Config says which cluster a node is meant to be in.
+type Config struct {
+	NodeID       string
+	Dir          string   // the data directory
+	IgnoredFiles []string // the operator's files, which stay in Dir when the data is set aside
+	FreeBytesMin uint64   // the disk space that a node needs besides its data
+
+	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
+	Bootstrap bool     // create a single-node cluster, unless there is a cluster already
+	Expect    int      // create a cluster once this many nodes have found each other; 0 disables it
+	Witness   bool
+	Rejoin    bool // the operator allows unusable data to be replaced
+
+	// Ask sends one command to a client port, and returns soon after ctx ends. serverName, if not empty, is the name to
+	// verify with TLS. An error reply is returned both as the value and as an error. Calls may overlap.
+	Ask    func(ctx context.Context, addr, serverName string, words ...string) (respclient.Value, error)
+	Logger *slog.Logger
+}
+
+// Joiner takes the steps that need a closed data directory.
+type Joiner struct{ *finder }
+
+// finder asks other nodes about their clusters.
+type finder struct {
+	cfg   Config
+	log   *slog.Logger
+	names sync.Map // host names by resolved address
+}
+
+// New returns a Joiner. It starts nothing.
+func New(cfg Config) *Joiner { return &Joiner{&finder{cfg: cfg, log: cfg.Logger}} }
+
+// Member is a node with an open data directory, on its way into a cluster or already there.
+type Member struct {
+	*finder
+	dir      *storage.Dir
+	hadState bool          // the data directory had Raft state when it was opened
+	respAddr string        // this node's client address; set by Check
+	node     *cluster.Node // set by Attach
+
+	// These hold the first peer of each kind that NotePeer has seen.
+	callers    chan transport.Identity // a cluster member, while this node is not in a cluster
+	successors chan transport.Identity // a member of a later generation of this node's cluster
+
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// Open checks that a node may start on a data directory. The caller remains the directory's owner.
+func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
+	if err := checkIdentity(dir); err != nil {
+		return nil, err
+	}
+	m := &Member{
+		finder: j.finder, dir: dir, stop: func() {},
+		callers: make(chan transport.Identity, 1), successors: make(chan transport.Identity, 1),
+	}
+	if dir.Identity().HasState {
+		var err error
+		if m.hadState, err = cluster.HasState(dir.Log(), dir.Stable(), dir.Snapshots()); err != nil {
+			return nil, err
+		}
+	}
+	// Only new ids are validated, so an existing node keeps working.
+	if !m.hadState && storage.QuarantinePath(dir.Path()) == "" {
+		if err := cluster.CheckID(j.cfg.NodeID); err != nil {
+			return nil, fmt.Errorf("node-id %w", err)
+		}
+	}
+	if m.hadState && j.cfg.Bootstrap {
+		j.log.Info("this node has state: bootstrap is ignored")
+	}
+	return m, nil
+}
+
+// NotePeer must be given every peer that the transport meets before the Raft node is open. Check goes by them.
+func (m *Member) NotePeer(peer transport.Identity) {
+	met := m.successors
+	switch own := m.dir.Identity().ClusterID; {
+	case own == "" && peer.ClusterID != "":
+		met = m.callers
+	case !cluster.Supersedes(peer.ClusterID, own):
+		return
+	}
+	select {
+	case met <- peer:
+	default:
+	}
+}
+
+// Check asks the other nodes whether Raft may start, and reports whether it should bootstrap a cluster. respAddr is
+// this node's client address.
+func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
+	m.respAddr = respAddr
+	if m.hadState {
+		return false, m.checkSuccessor(peers, book)
+	}
+	return m.checkBootstrap()
+}
+
+// Attach supplies the Raft node, which Start, Join and DropQuarantine need.
+func (m *Member) Attach(node *cluster.Node) { m.node = node }
+
+// Close stops the goroutine of Start and waits for it. It may be called more than once.
+func (m *Member) Close() {
+	m.stop()
+	m.running.Wait()
+}
+
+// StoredIdentity returns the identity of a data directory, or of the data quarantined in it. It returns the zero value
+// if there is none.
+func StoredIdentity(dir string) (id storage.Identity, err error) {
+	err = storage.WithView(cmp.Or(storage.QuarantinePath(dir), dir), func(v *storage.View) (err error) {
+		id, err = v.Identity()
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, storage.ErrForeign) { // Open refuses a foreign directory.
+		err = nil
+	}
+	return id, err
+}

@@ -1,0 +1,66 @@
+package join
+
+import (
+	"context"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	rediscoverInterval = time.Second
+	// rediscoverAfter is how long a member goes without a leader before it tries the join addresses.
+	rediscoverAfter      = 2 * time.Second
+	rediscoverBackoffMax = 30 * time.Second
+)
+
+// rediscover reconnects a member that has no leader because addresses have changed. It asks the join addresses for
+// their peer ports and announces this node there. The replies are only hints, since every peer still has to
+// authenticate on its peer port.
+func (m *Member) rediscover(ctx context.Context, addrs []string) {
+	lastLeader, wait, next := time.Now(), rediscoverInterval, time.Time{}
+	if m.memberCount() == 1 {
+		m.warnOtherCluster(ctx, addrs)
+	}
+	for tick.Wait(ctx, rediscoverInterval) {
+		now := time.Now()
+		if id, _ := m.node.Leader(); id != "" || m.node.Removed() {
+			lastLeader, wait, next = now, rediscoverInterval, time.Time{}
+			continue
+		}
+		if now.Sub(lastLeader) < rediscoverAfter || now.Before(next) {
+			continue
+		}
+		for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, addrs))) {
+			m.announceTo(a)
+		}
+		next, wait = time.Now().Add(wait), min(2*wait, rediscoverBackoffMax)
+	}
+}
+
+// warnOtherCluster warns a single node whose join addresses belong to a different cluster.
+func (m *Member) warnOtherCluster(ctx context.Context, addrs []string) {
+	if addr, id := m.otherCluster(ctx, addrs, m.dir.Identity().ClusterID); addr != "" {
+		m.log.Warn("this node does not join the cluster that join names: it holds data from running as its own cluster. "+
+			"To join, back up that data (redoubt backup), empty the data directory and restart", "addr", addr, "cluster", id)
+	}
+}
+
+// announceTo announces this node to one that has answered, provided both are in the same cluster.
+func (m *Member) announceTo(a statusResult) {
+	addr, st := a.addr, a.st
+	if a.err != nil {
+		m.log.Info("no known leader; failed to get the status of a join address", "addr", addr, "err", a.err)
+		return
+	}
+	if own := m.dir.Identity().ClusterID; own != "" && own != st.ClusterID {
+		m.log.Warn("a join address belongs to another cluster", "addr", addr, "cluster", st.ClusterID)
+		return
+	}
+	for _, peer := range st.Members {
+		if peer.ID == st.NodeID && peer.ID != m.cfg.NodeID {
+			m.log.Info("no known leader; contacting a member found at a join address", "addr", addr, "member", peer.ID, "raft", peer.RaftAddr)
+			m.node.AnnounceTo(peer.RaftAddr)
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	// rejoinTimeout is how long a node that wants to rejoin looks for a cluster with a leader.
+	rejoinTimeout      = 10 * time.Second
+	rejoinPollInterval = 200 * time.Millisecond
+)
+
+// FixableByRejoin reports whether a startup error can be fixed by replacing the node's data with the cluster's.
+func FixableByRejoin(err error) bool {
+	var superseded *cluster.SupersededError
+	var fork *cluster.ForkError
+	return errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrLogStoreChanged) || errors.Is(err, cluster.ErrLogGap) ||
+		errors.As(err, &superseded) || errors.As(err, &fork)
+}
+
+// Rejoin quarantines the node's data, which failed to open with cause. It first makes sure that the cluster does not
+// need it: there is a leader, so a majority without this node has every acknowledged write, and the node is no longer a
+// member.
+func (j *Joiner) Rejoin(cause error) error {
+	id, dir := j.cfg.NodeID, j.cfg.Dir
+	addrs := j.joinAddrs()
+	if len(addrs) == 0 {
+		return fmt.Errorf("%w; rejoin is refused: no other node is known, and this may be the only copy of the data; name a member with --join, or see docs/DISASTER.md", cause)
+	}
+	if err := j.checkRejoinSpace(dir); err != nil {
+		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), rejoinTimeout)
+	defer cancel()
+	if err := j.leaveCluster(ctx, id, addrs); err != nil {
+		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
+	}
+	if err := storage.Quarantine(dir, j.cfg.IgnoredFiles...); err != nil {
+		return fmt.Errorf("rejoin: %w", err)
+	}
+	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", storage.QuarantinePath(dir))
+	return nil
+}
+
+// checkRejoinSpace requires space for a second copy of the data, because the old files stay until the node catches up.
+func (j *Joiner) checkRejoinSpace(dir string) error {
+	size, err := storage.DiskUsage(dir)
+	if err != nil {
+		return err
+	}
+	free, _, err := storage.DiskSpace(dir)
+	if err != nil {
+		return nil // A lack of space will show during the copy.
+	}
+	if want := uint64(size) + j.cfg.FreeBytesMin; free < want {
+		err = fmt.Errorf("the old files are kept until the new ones are complete, which takes %d MiB on the disk of %s, and %d are free", want>>20, dir, free>>20)
+	}
+	return err
+}
+
+// leaveCluster has the leader remove this node, if it is still a member.
+func (j *Joiner) leaveCluster(ctx context.Context, id string, addrs []string) error {
+	own, last := j.ownCluster(), error(nil)
+	for ctx.Err() == nil {
+		for _, addr := range addrs {
+			st, err := j.askStatus(ctx, addr)
+			if err != nil {
+				last = err
+				continue
+			}
+			lead, led := st.Leader()
+			if !led {
+				last = fmt.Errorf("node at %s: the cluster has no leader", addr)
+				continue
+			}
+			m, in := st.Member(id)
+			switch {
+			case own != "" && own != st.ClusterID && !cluster.Supersedes(st.ClusterID, own):
+				return fmt.Errorf("the node at %s is in cluster %s, but this node's data belongs to cluster %s", addr, st.ClusterID, own)
+			case !in:
+				return nil
+			case m.State != "unreachable":
+				return fmt.Errorf("node %s runs elsewhere, at %s", id, m.RespAddr)
+			}
+			reply, err := j.ask(ctx, lead.RespAddr, "REDOUBT", "ADMIN", cluster.OpRemove, id)
+			if last = err; reply.IsError() {
+				refusal := strings.TrimPrefix(strings.TrimPrefix(reply.Str, "ERR "), "remote: ")
+				return fmt.Errorf("%s, the leader, refuses to remove this node: %s", lead.ID, refusal)
+			}
+		}
+		tick.Sleep(ctx, rejoinPollInterval)
+	}
+	return fmt.Errorf("no leader was found within %s, so the cluster may need this node's data for a majority: %w", rejoinTimeout, last)
+}
+
+// ownCluster returns the cluster id in the data directory, or "" if it cannot be read.
+func (j *Joiner) ownCluster() string {
+	id, err := StoredIdentity(j.cfg.Dir)
+	if err != nil {
+		j.log.Warn("failed to read the cluster id from the data directory", "err", err)
+	}
+	return id.ClusterID
+}
+
+// joinAddrs returns the configured join addresses. A rejoining node without any uses its old address book.
+func (f *finder) joinAddrs() []string {
+	addrs := f.cfg.Addrs
+	dir := f.cfg.Dir
+	if len(addrs) > 0 || !f.cfg.Rejoin && storage.QuarantinePath(dir) == "" {
+		return addrs
+	}
+	var book cluster.BookState
+	if err := storage.ReadBook(cmp.Or(storage.QuarantinePath(dir), dir), &book); err != nil {
+		f.log.Warn("failed to read the address book", "err", err)
+	}
+	return f.peerRespAddrs(book)
+}
+
+// DropQuarantine waits until this node is a voter and no longer loading, and then deletes the quarantined data,
+// unless they may have writes that the cluster has lost. It returns early if there are none or if ctx ends.
+func (m *Member) DropQuarantine(ctx context.Context, loading func() bool) {
+	if storage.QuarantinePath(m.dir.Path()) == "" {
+		return
+	}
+	for tick.Sleep(ctx, rejoinPollInterval) {
+		if _, in := m.node.Voters()[m.cfg.NodeID]; !in || loading() {
+			continue
+		}
+		if err := m.endQuarantine(); err != nil {
+			m.log.Warn("this node has caught up, but its old data could not be removed", "err", err)
+		}
+		return
+	}
+}
+
+func (m *Member) endQuarantine() error {
+	// An identity that cannot be read is one of the reasons to rejoin.
+	if old, _ := StoredIdentity(m.dir.Path()); old.Fork != "" {
+		kept, err := storage.KeepQuarantine(m.dir.Path(), old.Instance)
+		if err == nil {
+			m.log.Error("this node has caught up; the writes that the cluster has lost are kept until you delete them", "in", kept)
+		}
+		return err
+	}
+	err := storage.RemoveQuarantine(m.dir.Path())
+	if err == nil {
+		m.log.Info("this node has caught up: removed its old data")
+	}
+	return err
+}

@@ -1,0 +1,92 @@
+package metrics
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/OPERATING.md anew")
+
+const (
+	deploy     = "../../../deploy"
+	guide      = "../../../docs/OPERATING.md"
+	tableBegin = "<!-- metrics: go test ./internal/node/metrics -rewrite -->\n"
+	tableEnd   = "<!-- end of metrics -->\n"
+)
+
+// raftNames lists the hashicorp/raft metrics that the deploy files use. TestScrape checks that they are exported.
+var raftNames = map[string]bool{"raft_commitTime": true}
+
+var named = regexp.MustCompile(`\b(redoubt|raft)_[a-zA-Z_]+`)
+
+func readFile(t *testing.T, path ...string) string {
+	t.Helper()
+	b := testenv.ReadFile(t, filepath.Join(path...))
+	return string(b)
+}
+
+// A dashboard or alert that uses a nonexistent metric would silently show nothing.
+func TestDeployFilesUseKnownMetrics(t *testing.T) {
+	known := make(map[string]bool)
+	for _, f := range allFamilies {
+		known[f.Name] = true
+		if f.Type == Histogram {
+			known[f.Name+"_bucket"], known[f.Name+"_sum"], known[f.Name+"_count"] = true, true, true
+		}
+	}
+	for _, name := range []string{"grafana/redoubt.json", "prometheus/redoubt.rules.yml", "prometheus/redoubt.test.yml"} {
+		text := readFile(t, deploy, name)
+		found := named.FindAllString(text, -1)
+		if len(found) == 0 {
+			t.Errorf("%s names no metric", name)
+		}
+		for _, m := range found {
+			if !known[m] && !raftNames[strings.TrimSuffix(strings.TrimSuffix(m, "_sum"), "_count")] {
+				t.Errorf("%s: there is no metric %s", name, m)
+			}
+		}
+		if strings.HasSuffix(name, ".json") && !json.Valid([]byte(text)) {
+			t.Errorf("%s is no JSON", name)
+		}
+	}
+}
+
+func TestAlertsAreExplained(t *testing.T) {
+	rules, text := readFile(t, deploy, "prometheus/redoubt.rules.yml"), readFile(t, guide)
+	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
+	if len(alerts) == 0 {
+		t.Error("no alert found")
+	}
+	for _, a := range alerts {
+		if !strings.Contains(text, "| "+a[1]+" |") {
+			t.Errorf("docs/OPERATING.md does not say what to do at %s", a[1])
+		}
+	}
+}
+
+func TestGuideHasAllMetrics(t *testing.T) {
+	var b strings.Builder
+	b.WriteString("| metric | type | labels | what |\n| --- | --- | --- | --- |\n")
+	for _, f := range allFamilies {
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", f.Name, f.Type, strings.Join(f.Labels, ", "), f.Help)
+	}
+	head, rest, found := strings.Cut(readFile(t, guide), tableBegin)
+	there, tail, ended := strings.Cut(rest, tableEnd)
+	switch {
+	case !found || !ended:
+		t.Fatal("docs/OPERATING.md has no place for the table of metrics")
+	case there == b.String():
+	case *rewrite:
+		testenv.Must(t, os.WriteFile(guide, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644))
+	default:
+		t.Error("the table of metrics in docs/OPERATING.md is out of date: go test ./internal/node/metrics -rewrite")
+	}
+}

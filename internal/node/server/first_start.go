@@ -1,0 +1,60 @@
+package server
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/node/join"
+)
+
+// applyFirstStartDefaults handles a start without node-id: it takes the id from the data directory or generates one. If
+// no cluster is configured either, it turns on bootstrap, so that a bare "redoubt server" serves as Redis would. It
+// does that only on a loopback peer port. A node that other machines can reach may belong to a cluster, and would take
+// writes that this cluster never sees. Package join still has the last word.
+func applyFirstStartDefaults(cfg *config.Config, flags *pflag.FlagSet) error {
+	if cfg.String("node-id") != "" {
+		return nil
+	}
+	id, err := join.StoredIdentity(cfg.String("dir"))
+	if err != nil {
+		return err
+	}
+	if id.NodeID == "" {
+		id.NodeID = "node-" + strings.ToLower(rand.Text()[:randomIDLength])
+	}
+	if err := flags.Set("node-id", id.NodeID); err != nil {
+		return err
+	}
+	if id.ClusterID == "" && !hasClusterSettings(cfg) {
+		if !isLoopbackOnly(cfg) {
+			return fmt.Errorf("other machines can reach this node at raft-addr %s, so specify whether it creates a cluster or joins one: "+
+				"--bootstrap for the first node, --join HOST:PORT with the client address of a member for all others", cfg.String("raft-addr"))
+		}
+		if err := flags.Set("bootstrap", "yes"); err != nil {
+			return err
+		}
+	}
+	_, err = cfg.ApplyFlags(flags)
+	return errors.Join(err, cfg.Validate())
+}
+
+// randomIDLength is the number of random characters in a generated node id.
+const randomIDLength = 6
+
+// hasClusterSettings reports whether the settings say which cluster the node is to be in.
+func hasClusterSettings(cfg *config.Config) bool {
+	return cfg.Bool("bootstrap") || len(cfg.JoinAddrs()) > 0 || cfg.Int("bootstrap-expect") > 0 || cfg.Bool("witness") || cfg.Bool("rejoin")
+}
+
+// isLoopbackOnly reports whether the peer port is unreachable from other machines.
+func isLoopbackOnly(cfg *config.Config) bool {
+	host, _, _ := net.SplitHostPort(cfg.String("raft-addr"))
+	ip := net.ParseIP(host)
+	return cfg.String("raft-advertise") == "" && (host == "localhost" || ip != nil && ip.IsLoopback())
+}

@@ -1,0 +1,85 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
+	"github.com/redoubtdb/redoubt/internal/node/history"
+	"github.com/redoubtdb/redoubt/internal/node/metrics"
+)
+
+// startHTTP opens the HTTP port, if configured. It does not wait for the node to join or catch up, so that health
+// checks can report those states.
+func (s *server) startHTTP(keys *certreload.Reloader) error {
+	port := s.cfg.Int("http-port")
+	if port == 0 {
+		return nil
+	}
+	handler, err := metrics.Handler(metrics.Sources{
+		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.CheckResult,
+		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable,
+		Ready: func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
+	}, s.raftMetrics)
+	if err != nil {
+		return fmt.Errorf("metrics: %w", err)
+	}
+	host := s.cfg.String("http-bind")
+	if host == "*" {
+		host = ""
+	}
+	o := adminhttp.Options{
+		Addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
+		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
+		History: history.New(s.node.ClusterDetail, s.dir, s.log),
+		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
+	}
+	if httpUsesTLS(s.cfg) {
+		if keys.Keys().Server == nil {
+			return errors.New("http-tls needs tls-cert-file and tls-key-file")
+		}
+		o.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return keys.Keys().Server, nil
+		}}
+	}
+	if s.http, err = adminhttp.Listen(o); err != nil {
+		return addPortHint(err, "http-port")
+	}
+	s.log.Info("serving health checks, metrics and the console", "http", s.http.Addr())
+	return nil
+}
+
+// health answers the health checks. A removed node does not count as failed, because a restart would not help.
+//
+// A fenced shard stays ready. It waits for other shards, and unready pods would block the rollouts and evictions that
+// may be needed to bring those back. They would also leave the Service through which an operator ends the fence.
+func (s *server) health() adminhttp.Health {
+	state, shard := s.node.State(), s.node.Machine().Slots()
+	h := adminhttp.Health{Leader: s.node.Leading(), Fenced: shard != nil && shard.Fenced}
+	up, _ := s.node.LinkUp()
+	switch {
+	case state == "failed" || state == "shutdown":
+		h.Failed = "the node has failed: its log says why"
+	case s.stopping.Load():
+		h.Waiting = "the node is stopping"
+	case shard != nil && shard.Removed:
+		h.Waiting = "the node's shard was removed from its cluster"
+	case h.Leader:
+	case s.cfg.Bool("witness"):
+		h.Waiting = "the node is a witness: it votes, and serves no clients"
+	case state == "removed":
+		h.Waiting = "the node was removed from its cluster"
+	case state == "joining":
+		h.Waiting = "the node is not in a cluster yet"
+	case !up:
+		h.Waiting = "the node has no contact with a leader"
+	case s.loading.Load(), s.node.Machine().Loading():
+		h.Waiting = "the node does not have the cluster's data yet"
+	}
+	return h
+}

@@ -1,0 +1,153 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/join"
+)
+
+// newJoiner translates the settings that say which cluster the node belongs to.
+func newJoiner(cfg *config.Config, log *slog.Logger) *join.Joiner {
+	return join.New(join.Config{
+		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
+		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
+		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Ask: (&memberClient{cfg: cfg, log: log}).ask, Logger: log,
+	})
+}
+
+// memberClient reaches the client ports of other nodes with this node's current passwords and certificates.
+type memberClient struct {
+	cfg *config.Config
+	log *slog.Logger
+	// refusalLogged is when a refusal was last logged, in Unix seconds.
+	refusalLogged atomic.Int64
+}
+
+const refusalLogPeriod = time.Minute
+
+// ask implements join.Config.Ask. Its callers repeat a failed request calmly, because other nodes may be starting. A
+// refused login does not pass by itself, so it is logged here.
+func (m *memberClient) ask(ctx context.Context, addr, serverName string, words ...string) (respclient.Value, error) {
+	reply, err := m.send(ctx, addr, serverName, words)
+	if errors.As(err, new(deniedError)) {
+		now, last := time.Now().Unix(), m.refusalLogged.Load()
+		if now-last >= int64(refusalLogPeriod.Seconds()) && m.refusalLogged.CompareAndSwap(last, now) {
+			m.log.Error("ANOTHER NODE REFUSES THIS NODE'S LOGIN OR COMMAND", "addr", addr, "err", err, "cure", m.cure())
+		}
+	}
+	return reply, err
+}
+
+// deniedError is a refusal of this node's user or password.
+type deniedError struct{ error }
+
+func (e deniedError) Unwrap() error { return e.error }
+
+func isDenial(reply respclient.Value) bool {
+	code, _, _ := strings.Cut(reply.Text(), " ")
+	return reply.IsError() && (code == "NOAUTH" || code == "NOPERM" || code == "WRONGPASS")
+}
+
+func replyError(reply respclient.Value) error {
+	if isDenial(reply) {
+		return deniedError{clusterclient.ReplyError(reply)}
+	}
+	return clusterclient.ReplyError(reply)
+}
+
+func (m *memberClient) cure() string {
+	user := m.cfg.String("masteruser")
+	if user == "" {
+		return "give this node the cluster's requirepass, or set masteruser to a user that has masterauth as its password " +
+			"and the rights +psync +replconf +ping"
+	}
+	return fmt.Sprintf("on the cluster, run ACL SETUSER %s on >MASTERAUTH +psync +replconf +ping with this node's masterauth; "+
+		"members of an older version also need +redoubt|status +redoubt|admin", user)
+}
+
+func (m *memberClient) send(ctx context.Context, addr, serverName string, words []string) (respclient.Value, error) {
+	c, err := m.dial(ctx, addr, serverName)
+	if err != nil {
+		return respclient.Value{}, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // Shutdown must not wait for the reply.
+	reply, err := c.Do(words...)
+	if err == nil && isDenial(reply) && m.cfg.String("masteruser") != "" { // The default user may be open, but restricted.
+		if err = m.authenticate(c); err == nil {
+			reply, err = c.Do(words...)
+		}
+	}
+	if err != nil {
+		return respclient.Value{}, fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return reply, replyError(reply)
+}
+
+// dial connects to a member's client port and authenticates only if asked to. It tries this node's requirepass
+// first, which nodes usually share, and then masterauth, as a Redis replica would. That order keeps the peer secret off
+// the wire when the two differ.
+func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*respclient.Conn, error) {
+	// Assume that the other nodes require TLS if this one does.
+	secure := m.cfg.NodeTLS() || m.cfg.Int("port") == 0
+	c, err := clusterclient.Dial(ctx, addr, clusterclient.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg)})
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })() // A starting node accepts long before it replies.
+	reply, err := c.Do("PING")
+	switch {
+	case err != nil:
+		err = clusterclient.Options{TLS: secure}.DiagnoseNoReply(ctx, addr, err)
+		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+			err = fmt.Errorf("%w (join takes the address where a member serves clients, not its raft-addr)", err)
+		}
+	case strings.HasPrefix(reply.Text(), "NOAUTH"):
+		err = m.authenticate(c)
+	case isDenial(reply): // The default user need not have the right to PING.
+	default:
+		err = clusterclient.ReplyError(reply) // for example protected mode
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("connect to %s: %w", addr, err), c.Close())
+	}
+	return c, nil
+}
+
+var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to its client password")
+
+func (m *memberClient) authenticate(c *respclient.Conn) error {
+	user, auth, own := m.cfg.String("masteruser"), m.cfg.String("masterauth"), m.cfg.String("requirepass")
+	var tries [][]string
+	if own != "" && user == "" {
+		tries = append(tries, []string{"AUTH", own})
+	}
+	switch {
+	case auth != "" && user != "":
+		tries = append(tries, []string{"AUTH", user, auth})
+	case auth != "" && auth != own:
+		tries = append(tries, []string{"AUTH", auth})
+	}
+	var err error = deniedError{errNoPassword}
+	for _, args := range tries {
+		var reply respclient.Value
+		if reply, err = c.Do(args...); err == nil {
+			err = replyError(reply)
+		}
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// Anyone who can write to a data directory already has full access to the data, and so needs no password to become an
+// administrator. "redoubt reset-admin" leaves a file with a user name and password hash there, and the node picks it
+// up.
+
+const (
+	adminFileName     = "reset-admin"
+	adminFileBytesMax = 1 << 10
+	adminFilePeriod   = time.Second // polling interval
+	adminFileTimeout  = 10 * time.Second
+)
+
+// RequestAdmin asks the node of a data directory to create an administrator, and returns the password.
+func RequestAdmin(dir, name string) (password string, err error) {
+	if !acl.ValidName(name) {
+		return "", fmt.Errorf("--name %q: a user name must not contain spaces", name)
+	}
+	password = rand.Text()
+	return password, writeAdminFile(filepath.Join(dir, adminFileName), name, password)
+}
+
+// writeAdminFile writes the request atomically. When run as root it gives the file to the directory's owner.
+func writeAdminFile(path, name, password string) error {
+	dir, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(filepath.Dir(path), "identity")); err != nil {
+		return fmt.Errorf("%s is not a node's data directory: %w", filepath.Dir(path), err)
+	}
+	return atomicfile.Write(path, func(f *os.File) error {
+		_, err := fmt.Fprintf(f, "%s %s\n", name, acl.Hash(password))
+		if owner, ok := dir.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 {
+			err = errors.Join(err, f.Chown(int(owner.Uid), int(owner.Gid)))
+		}
+		return err
+	})
+}
+
+// AwaitAdmin waits for the node to delete the file, which it does after creating the user.
+func AwaitAdmin(ctx context.Context, dir string) error {
+	ctx, cancel := context.WithTimeout(ctx, adminFileTimeout)
+	defer cancel()
+	for tick.Sleep(ctx, clusterclient.PollInterval) {
+		if _, err := os.Stat(filepath.Join(dir, adminFileName)); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	return errors.New("the user does not exist yet: the node creates it once it is running and its cluster has a leader; see its log")
+}
+
+// watchAdminFile executes the requests of "redoubt reset-admin".
+func (s *server) watchAdminFile(ctx context.Context) {
+	path := filepath.Join(s.dir.Path(), adminFileName)
+	for tick.Wait(ctx, adminFilePeriod) {
+		info, err := os.Lstat(path)
+		if err != nil {
+			continue
+		}
+		if name, err := s.consumeAdminFile(ctx, path, info); err != nil {
+			s.log.Warn("cannot create the administrator requested by reset-admin yet", "err", err)
+		} else {
+			s.log.Warn("created the administrator requested by reset-admin", "user", name)
+		}
+	}
+}
+
+func (s *server) consumeAdminFile(ctx context.Context, path string, info fs.FileInfo) (name string, err error) {
+	if !info.Mode().IsRegular() || info.Size() > adminFileBytesMax {
+		return "", fmt.Errorf("%s was not written by redoubt reset-admin: remove it", path)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	name, hash, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	if err := s.resp.MakeAdministrator(ctx, name, hash); err != nil {
+		return "", err
+	}
+	return name, os.Remove(path)
+}

@@ -1,0 +1,23 @@
+package server
+
+import (
+	"log/slog"
+	"net"
+	"path/filepath"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+func TestNotify(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "notify")
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
+	testenv.Must(t, err)
+	defer l.Close()
+	t.Setenv("NOTIFY_SOCKET", path)
+	notify(notifyReady, slog.New(slog.DiscardHandler))
+	b := make([]byte, 1024)
+	if n, err := l.Read(b); err != nil || string(b[:n]) != notifyReady {
+		t.Errorf("%q, %v", b[:n], err)
+	}
+}

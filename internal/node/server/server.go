@@ -1,0 +1,201 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/node/gctuner"
+	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/rename"
+)
+
+// LoadConfig reads the file and the flags. The error lists every problem, and warnings are returned even on error.
+func LoadConfig(flags *pflag.FlagSet, file string) (cfg *config.Config, warnings []config.Warning, err error) {
+	cfg = config.New()
+	if file != "" {
+		warnings, err = cfg.ParseFile(file)
+	}
+	more, flagError := cfg.ApplyFlags(flags)
+	_, userError := auth.ConfiguredUsers(cfg, commandTable())
+	_, renameError := rename.Parse(cfg, commandTable())
+	err = config.JoinErrors(err, flagError, userError, renameError)
+	if err == nil {
+		err = cfg.Validate()
+	}
+	return cfg, append(warnings, more...), err
+}
+
+// Run runs a node with the results of LoadConfig until it is told to stop or fails. The process must then exit.
+func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, version string) error {
+	if err := applyFirstStartDefaults(cfg, flags); err != nil {
+		return err
+	}
+	// A closed terminal or log pipe must not kill the server.
+	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+	logs, err := openLogs(cfg)
+	if err != nil {
+		return err
+	}
+	if text := config.Summary(warnings); text != "" {
+		logs.slog.Warn(text)
+	}
+	limitThreads(int(cfg.Int("io-threads")))
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
+	var started atomic.Pointer[server]
+	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
+	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	var s *server
+	if !awaitStart(signals, func() { s, err = startServer(cfg, logs, version) }) {
+		logs.slog.Info("stopping before the node has started")
+		return nil
+	}
+	if storage.IsDiskFull(err) {
+		return awaitDiskSpace(cfg, logs, signals, err)
+	}
+	if err != nil {
+		logs.logFatal("not started", err)
+		return err
+	}
+	started.Store(s)
+	notify(notifyReady, logs.slog)
+	select {
+	case sig := <-signals:
+		logs.slog.Info("stopping", "signal", sig.String())
+	case <-s.stop:
+		logs.slog.Info("stopping", "by", "SHUTDOWN")
+	case err := <-s.fatal:
+		s.abort()
+		if storage.IsDiskFull(err) {
+			return awaitDiskSpace(cfg, logs, signals, err)
+		}
+		logs.logFatal("stopped", err)
+		return err
+	}
+	notify(notifyStopping, logs.slog)
+	// A second signal or a stalled disk cuts the graceful shutdown short. The goroutine then ends with the process.
+	stopped := make(chan error, 1)
+	go func() { stopped <- s.shutdown() }()
+	select {
+	case err = <-stopped:
+	case <-signals:
+		err = errors.New("stopped immediately by a second signal")
+	case err = <-s.fatal:
+		logs.logFatal("stopping immediately", err)
+	}
+	return err
+}
+
+// dataBytes returns the size of the dataset, or 0 if s is nil.
+func (s *server) dataBytes() uint64 {
+	if s == nil {
+		return 0
+	}
+	return uint64(s.node.Machine().Memory())
+}
+
+// startGracePeriod is how long a stop signal waits for a start in progress.
+const startGracePeriod = time.Second
+
+// awaitStart runs start and reports whether it finished. A signal that arrives meanwhile stays in the channel, so that
+// a node that has just begun to serve stops gracefully. A long replay or a hung disk cannot be interrupted, so after
+// startGracePeriod the goroutine is left to end with the process. The data is then as after a crash.
+func awaitStart(signals chan os.Signal, start func()) bool {
+	done := make(chan struct{})
+	go func() { start(); close(done) }()
+	select {
+	case <-done:
+		return true
+	case sig := <-signals:
+		select {
+		case signals <- sig:
+		default: // Later signals have filled the channel.
+		}
+	}
+	select {
+	case <-done:
+		return true
+	case <-time.After(startGracePeriod):
+		return false
+	}
+}
+
+// limitThreads lowers GOMAXPROCS to n. Zero means no limit.
+func limitThreads(n int) {
+	if 0 < n && n < runtime.GOMAXPROCS(0) {
+		runtime.GOMAXPROCS(n)
+	}
+}
+
+// shutdown transfers leadership, answers in-flight requests and stops the node.
+func (s *server) shutdown() error {
+	s.stopping.Store(true)
+	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.Duration("handover-timeout-ms"))
+	defer cancel()
+	if s.node.Leading() {
+		if err := s.node.TransferLeadership(ctx, ""); err != nil {
+			s.log.Info("leadership transfer failed", "err", err)
+		}
+		s.resp.AwaitDrained()
+	}
+	s.resp.Close(s.cfg.Duration("shutdown-timeout"))
+	return s.closeAll()
+}
+
+// abort stops the node after a failure, without transferring leadership or waiting long. The disk may be stuck, and
+// a goroutine that a failed write has ended may still hold the lock that clients wait for.
+func (s *server) abort() {
+	done := make(chan struct{})
+	go func() {
+		s.resp.Close(abortTimeout)
+		_ = s.closeAll()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(3 * abortTimeout):
+	}
+}
+
+const abortTimeout = time.Second
+
+func (s *server) closeAll() error {
+	s.member.Close()
+	var errs []error
+	s.closeOnce.Do(func() {
+		if s.http != nil {
+			errs = append(errs, s.http.Close())
+		}
+		if s.node != nil {
+			errs = append(errs, s.node.Close())
+		}
+		if s.shards != nil {
+			s.shards.Close()
+		}
+		s.stopBackground()
+		s.spawned.Wait()
+		if s.transport != nil {
+			errs = append(errs, s.transport.Close())
+		}
+		errs = append(errs, s.dir.Close())
+	})
+	if err := errors.Join(errs...); err != nil {
+		return fmt.Errorf("stop: %w", err)
+	}
+	return nil
+}

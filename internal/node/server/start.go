@@ -1,0 +1,343 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/aclsync"
+	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
+	"github.com/redoubtdb/redoubt/internal/node/gctuner"
+	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/metrics"
+	"github.com/redoubtdb/redoubt/resp"
+	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// server is a running node: the data directory, the peer port, the Raft node and the client ports.
+type server struct {
+	cfg       *config.Config
+	version   string
+	log       *slog.Logger
+	dir       *storage.Dir
+	member    *join.Member
+	transport *transport.Transport
+	node      *cluster.Node
+	opened    atomic.Pointer[cluster.Node] // same as node, for goroutines that may run while it opens
+	shards    *shard.Manager
+	resp      *resp.Server
+	http      *adminhttp.Server    // nil without http-port
+	keys      *certreload.Reloader // nil without TLS
+	users     *aclsync.Syncer
+	diskUsage diskUsage
+	// raftMetrics collects hashicorp/raft's metrics. It is nil without http-port.
+	raftMetrics *metrics.RaftSink
+	stopping    atomic.Bool // a graceful shutdown has begun
+	clock       cluster.SystemClock
+
+	wasSharded bool          // the data directory had a book of shards when it was opened
+	stop       chan struct{} // signals the SHUTDOWN command
+	fatal      chan error    // receives the error that stops the node
+
+	loading atomic.Bool // this node does not have the cluster's data yet
+
+	background     context.Context // passed to goroutines started by spawn
+	stopBackground context.CancelFunc
+	spawned        sync.WaitGroup
+
+	closeOnce sync.Once
+}
+
+// startServer starts the node. If its data is unusable and --rejoin is set, it starts over with the cluster's data.
+func startServer(cfg *config.Config, l *logs, version string) (*server, error) {
+	joiner := newJoiner(cfg, l.slog)
+	if err := joiner.LeaveUnusedCluster(); err != nil {
+		return nil, err
+	}
+	s, err := startOnce(cfg, joiner, l, version)
+	if err == nil || !cfg.Bool("rejoin") || !join.FixableByRejoin(err) {
+		return s, err
+	}
+	l.slog.Warn("this node's data is unusable; rejoining the cluster", "err", err)
+	if err := joiner.Rejoin(err); err != nil {
+		return nil, err
+	}
+	return startOnce(cfg, joiner, l, version)
+}
+
+// startOnce takes the directory lock, checks the identity, opens the ports and only then starts Raft, so that a refused
+// start has no effect on other nodes.
+func startOnce(cfg *config.Config, joiner *join.Joiner, l *logs, version string) (*server, error) {
+	s := &server{cfg: cfg, log: l.slog, version: version, stop: make(chan struct{}, 1), fatal: make(chan error, 1)}
+	if err := clampMaxClients(cfg, s.log); err != nil {
+		return nil, err
+	}
+	if err := s.openStorage(joiner); err != nil {
+		return nil, err
+	}
+	s.background, s.stopBackground = context.WithCancel(context.Background())
+	if err := s.startNode(l); err != nil {
+		return nil, errors.Join(err, s.closeAll())
+	}
+	return s, nil
+}
+
+func (s *server) openStorage(joiner *join.Joiner) error {
+	mode, err := fsyncMode(s.cfg)
+	if err != nil {
+		return err
+	}
+	s.dir, err = storage.Open(storage.Options{
+		Path: s.cfg.String("dir"), IgnoredFiles: otherFiles(s.cfg), NodeID: s.cfg.String("node-id"), LogStore: s.cfg.String("log-store"),
+		Fsync: mode, MustSync: cluster.MustSync, OnFailure: s.storageFailed, Logger: s.log, StallLimit: cluster.StallLimitDefault,
+		SnapshotReserveBytes: cluster.DiskFloor(uint64(s.cfg.Bytes("disk-reserve-bytes"))),
+	})
+	if err != nil {
+		return err
+	}
+	if s.member, err = joiner.Open(s.dir); err != nil {
+		return errors.Join(err, s.dir.Close())
+	}
+	return nil
+}
+
+// otherFiles lists the files that operators may keep in the data directory, as they do with Redis.
+func otherFiles(cfg *config.Config) []string {
+	return []string{
+		cfg.String("logfile"), cfg.File(), cfg.String("aclfile"), cfg.String("tls-cert-file"), cfg.String("tls-key-file"), cfg.String("tls-ca-cert-file"),
+	}
+}
+
+// storageFailed passes the first storage error to the node, which stops leading and answers what is in flight.
+func (s *server) storageFailed(err error) {
+	if n := s.opened.Load(); n != nil {
+		n.StorageFailed(err)
+		return
+	}
+	s.fail(err)
+}
+
+// verify authorizes peer connections. It rejects all of them until the Raft node is open.
+func (s *server) verify(peer transport.Identity) error {
+	if n := s.opened.Load(); n != nil {
+		return n.VerifyPeer(peer)
+	}
+	s.member.NotePeer(peer)
+	return transport.ErrStarting
+}
+
+// nodeFailed handles a fatal error of the Raft node.
+func (s *server) nodeFailed(err error) {
+	s.member.RecordFailure(err)
+	s.fail(err)
+}
+
+func (s *server) fail(err error) {
+	select {
+	case s.fatal <- err:
+	default:
+	}
+}
+
+func (s *server) startNode(l *logs) error {
+	var err error
+	if s.keys, err = openTLS(s.cfg, s.log); err != nil {
+		return err
+	}
+	if s.cfg.Int("http-port") != 0 {
+		if s.raftMetrics, err = metrics.InstallRaftSink(); err != nil {
+			return fmt.Errorf("metrics: %w", err)
+		}
+	}
+	s.transport, err = transport.Listen(transport.Config{
+		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
+		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
+		Self:   s.identity,
+		Verify: s.verify, Logger: s.log,
+	})
+	if err != nil {
+		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
+	}
+	users, err := auth.ConfiguredUsers(s.cfg, commandTable())
+	if err != nil {
+		return err
+	}
+	s.users = s.newUserSyncer(users)
+	backend := &backend{s: s}
+	s.resp = resp.NewServer(resp.Options{
+		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
+		WriteBytesMax: fsm.WriteBytesMax,
+		Users:         users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
+		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst,
+	})
+	if err := s.resp.Listen(); err != nil {
+		return addPortHint(err, "port")
+	}
+	if err := s.openNode(l); err != nil {
+		s.resp.Close(0)
+		return err
+	}
+	backend.Node, backend.Machine = s.node, s.node.Machine()
+	s.member.Attach(s.node)
+	s.startShards()
+	s.hookEviction()
+	s.hookFsync()
+	s.hookAnnounce()
+	s.beginLoading()
+	s.spawn(s.watchAdminFile)
+	s.spawn(s.watchCertificates)
+	s.spawn(s.measureDisk)
+	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
+	if err := s.startHTTP(s.keys); err != nil {
+		s.resp.Close(0)
+		return err
+	}
+	s.resp.Serve()
+	s.spawn(func(ctx context.Context) { s.syncUsers(ctx, users != nil) })
+	s.log.Info("ready to accept connections", "node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr())
+	s.logFsync()
+	s.member.Start()
+	return nil
+}
+
+// addPortHint adds the name of the relevant flag to an EADDRINUSE error.
+func addPortHint(err error, setting string) error {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w: stop the process that uses it, or choose another with --%s", err, setting)
+	}
+	return err
+}
+
+// openNode opens the Raft node. It uses a separate goroutine because a storage failure ends the calling one; see
+// failStopStore.
+func (s *server) openNode(l *logs) error {
+	book := s.loadBook()
+	bootstrap, err := s.member.Check(s.transport, book, s.respAddr())
+	if err != nil {
+		return err
+	}
+	cfg := s.nodeConfig(l, book)
+	cfg.Bootstrap = bootstrap
+	ended := make(chan error, 1)
+	go func() {
+		n, err := cluster.Open(cfg)
+		if err == nil {
+			s.opened.Store(n)
+		}
+		ended <- err
+	}()
+	select {
+	case err := <-ended:
+		s.node = s.opened.Load()
+		return err
+	case err := <-s.fatal:
+		return err
+	}
+}
+
+// loadBook reads the last known peer addresses. They are only hints, so a failure is not fatal.
+func (s *server) loadBook() *cluster.AddressBook {
+	book := cluster.NewAddressBook()
+	var state cluster.BookState
+	if err := s.dir.LoadBook(&state); err != nil {
+		s.log.Warn("ignoring the address book: finding peers that have moved may take longer", "err", err)
+		return book
+	}
+	book.Load(s.cfg.String("node-id"), state)
+	return book
+}
+
+func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
+	profile := cluster.ProfileLAN
+	if s.cfg.String("raft-profile") == "wan" {
+		profile = cluster.ProfileWAN
+	}
+	return cluster.Config{
+		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), TLSPort: s.announcedTLSPort(), Version: s.version,
+		Databases: int(s.cfg.Int("databases")), Profile: profile,
+		Witness: s.cfg.Bool("witness"), OldCopy: s.cfg.Bool("old-copy"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
+		DeadAfter: s.cfg.Duration("dead-node-timeout"), VotersMin: int(s.cfg.Int("min-quorum")),
+		BatchBytesGoal: int(s.cfg.Bytes("batch-entry-bytes")), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")),
+		BatchInflight: int(s.cfg.Int("batch-inflight")), QueueBytesMax: int(s.cfg.Bytes("proposal-queue-bytes")),
+		WriteTimeout: s.cfg.Live("write-timeout-ms").Duration, SnapshotThreshold: uint64(s.cfg.Int("snapshot-threshold")),
+		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
+		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: l.raft}),
+		Peers:     s.transport, Storage: storageAdapter{s.dir}, Clock: &s.clock, Book: book,
+		MemoryLimit:  gctuner.MemoryLimit(sysinfo.MemoryLimit()),
+		Eviction:     evictionConfig(s.cfg),
+		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
+		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: l.raft,
+		SourceAuth: func() (user, password string) { return s.cfg.String("masteruser"), s.cfg.String("masterauth") },
+		SourceTLS: func(addr string) (*tls.Config, error) {
+			return clusterclient.Options{Files: tlsPaths(s.cfg)}.TLSConfig(addr)
+		},
+		OnLeadership: func(leading bool) {
+			if leading {
+				s.resp.Promoted()
+			} else {
+				s.resp.Demoted()
+			}
+		},
+		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
+		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
+		AutoFinalize: s.cfg.Live("auto-finalize-upgrade").Bool,
+		AnswerScript: func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
+		Dashboard:    func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
+	}
+}
+
+func (s *server) identity() transport.Identity {
+	id := s.dir.Identity()
+	return transport.Identity{ClusterID: id.ClusterID, NodeID: id.NodeID, Instance: id.Instance}
+}
+
+// respAddr returns the advertised client address, which defaults to the first specific bind address.
+func (s *server) respAddr() string {
+	if a := s.cfg.String("resp-advertise"); a != "" {
+		return a
+	}
+	host, port := s.announcedHost(), s.announcedPort()
+	for _, b := range s.cfg.Words("bind") {
+		if host != "" {
+			break
+		}
+		if b = strings.TrimPrefix(b, "-"); b != "*" && b != "0.0.0.0" && b != "::" && b != "::*" {
+			host = b
+		}
+	}
+	if host == "" { // Only wildcards are bound, so use the host of the peer port.
+		host, _, _ = net.SplitHostPort(s.transport.Addr())
+	}
+	return net.JoinHostPort(host, strconv.FormatInt(port, 10))
+}
+
+// startShards starts the node's part in a cluster of shards. The saved routing table only routes, so a failure to read
+// it is not fatal.
+func (s *server) startShards() {
+	saved, err := s.dir.LoadShards()
+	if err != nil {
+		s.log.Warn("ignoring the saved addresses of the other shards", "err", err)
+	}
+	s.wasSharded = len(saved) > 0 || err != nil
+	s.shards = shard.Start(shard.Config{
+		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
+	})
+}

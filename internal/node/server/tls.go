@@ -1,0 +1,117 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// openTLS loads the certificates and makes CONFIG SET reload them. It returns nil if TLS is not used.
+func openTLS(cfg *config.Config, log *slog.Logger) (*certreload.Reloader, error) {
+	reload := func() error { return nil }
+	var k *certreload.Reloader
+	if cfg.Int("tls-port") != 0 || cfg.NodeTLS() || httpUsesTLS(cfg) {
+		var err error
+		if k, err = certreload.Open(func() certreload.Settings { return tlsSettings(cfg) }, log); err != nil {
+			return nil, err
+		}
+		reload = k.Reload
+	}
+	for _, name := range config.TLSReload() {
+		cfg.OnChange(name, func(_, _ string) error {
+			if p := tlsPaths(cfg); cfg.NodeTLS() && p.CA == "" && p.CADir == "" {
+				return errNodeAuthorities
+			}
+			return reload()
+		})
+	}
+	return k, nil
+}
+
+var errNodeAuthorities = errors.New("TLS between nodes needs tls-ca-cert-file or tls-ca-cert-dir")
+
+func tlsSettings(cfg *config.Config) certreload.Settings {
+	s := certreload.Settings{
+		Paths:     tlsPaths(cfg),
+		Protocols: cfg.String("tls-protocols"), Ciphers: cfg.String("tls-ciphers"), NoTickets: !cfg.Bool("tls-session-caching"),
+	}
+	if cfg.Int("tls-port") == 0 { // clients are not served with TLS
+		return s
+	}
+	switch cfg.String("tls-auth-clients") {
+	case "yes":
+		s.ClientAuth = tls.RequireAndVerifyClientCert
+	case "optional":
+		s.ClientAuth = tls.VerifyClientCertIfGiven
+	}
+	return s
+}
+
+func tlsPaths(cfg *config.Config) certreload.Paths {
+	return certreload.Paths{
+		Cert: cfg.String("tls-cert-file"), Key: cfg.String("tls-key-file"),
+		ClientCert: cfg.String("tls-client-cert-file"), ClientKey: cfg.String("tls-client-key-file"),
+		CA: cfg.String("tls-ca-cert-file"), CADir: cfg.String("tls-ca-cert-dir"),
+	}
+}
+
+// clientTLS returns the configuration of the client port, or nil without tls-port.
+func clientTLS(cfg *config.Config, k *certreload.Reloader) *tls.Config {
+	if cfg.Int("tls-port") == 0 {
+		return nil
+	}
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return k.Clients(), nil }}
+}
+
+// httpUsesTLS reports whether the HTTP port speaks TLS.
+func httpUsesTLS(cfg *config.Config) bool { return cfg.Int("http-port") != 0 && cfg.Bool("http-tls") }
+
+// nodeTLS returns the configuration of the peer port, or nil without node-tls.
+func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
+	if !cfg.NodeTLS() {
+		return nil
+	}
+	return &transport.TLSConfig{Keys: func() transport.TLSKeys {
+		keys := k.Keys()
+		return transport.TLSKeys{Accept: keys.Server, Dial: keys.Client, CAs: keys.CAs}
+	}}
+}
+
+// watchCertificates keeps the status and the log up to date with the files and the time.
+func (s *server) watchCertificates(ctx context.Context) {
+	for s.keys != nil && tick.Wait(ctx, time.Second) {
+		s.keys.Check()
+	}
+}
+
+// certificates implements cluster.Config.Certificates.
+func (s *server) certificates() (all []cluster.Certificate) {
+	if s.keys == nil {
+		return nil
+	}
+	for _, c := range s.keys.Certificates() {
+		left := time.Until(c.NotAfter)
+		all = append(all, cluster.Certificate{
+			Use: c.Use, Subject: c.Subject, NotAfter: c.NotAfter,
+			DaysLeft: int(math.Floor(left.Hours() / 24)), Soon: left < certreload.ExpirySoon,
+		})
+	}
+	return all
+}
+
+func infoCertificates(all []cluster.Certificate) (out []info.Certificate) {
+	for _, c := range all {
+		out = append(out, info.Certificate{Use: c.Use, Subject: c.Subject, NotAfter: c.NotAfter, DaysLeft: c.DaysLeft})
+	}
+	return out
+}

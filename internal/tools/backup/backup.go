@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// Options say which nodes take part.
+type Options struct {
+	ThisShard bool // only the shard of the node at Admin.Addr
+	Follower  bool // Save reads from the most up-to-date follower
+	Yes       bool // Restore replaces data without asking
+	DropFirst bool // Restore may pause the cluster, if the old and the new data do not fit together
+}
+
+// Save writes a backup.
+func Save(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path string, o Options) error {
+	if path == "-" {
+		_, meta, err := fetch(ctx, a, ui.Progress, o, ui.Out)
+		if err == nil && len(meta.Shards) > 0 {
+			fmt.Fprint(ui.Progress.Out, metaText(&meta))
+		}
+		return err
+	}
+	start := time.Now()
+	var size int64
+	var meta backup.Meta
+	err := writeAtomically(ctx, path, func(ctx context.Context, w *syncedWriter) (err error) {
+		if size, _, err = fetch(ctx, a, ui.Progress, o, w); err == nil {
+			meta, err = check(w.file, size, terminal.NewProgress(io.Discard))
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w; no backup was written", err)
+	}
+	fmt.Fprintf(ui.Out, "%s: %s in %s\n%s", path, terminal.FormatBytes(size), time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+	return nil
+}
+
+// bestFollower returns the address of the most up-to-date follower, except one whose data differs from the leader's.
+func bestFollower(ctx context.Context, a *clusterclient.Admin) (string, error) {
+	st, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	addr, most := "", uint64(0)
+	for _, m := range st.Members {
+		if m.State == "follower" && m.AppliedIndex >= most && !slices.Contains(m.Diverged, st.LeaderID) {
+			addr, most = m.RespAddr, m.AppliedIndex
+		}
+	}
+	if addr == "" {
+		return "", errors.New("no follower is responding and has the leader's data; omit --follower to back up another node")
+	}
+	return addr, nil
+}
+
+// fetch writes the backup. The first node's metadata tell whether there are other shards, so that neither an ACL nor a
+// shard that is added meanwhile can hide them.
+func fetch(ctx context.Context, a *clusterclient.Admin, progress *terminal.Progress, o Options, dst io.Writer) (size int64, meta backup.Meta, err error) {
+	addr := a.Addr
+	if o.Follower {
+		if addr, err = bestFollower(ctx, a); err != nil {
+			return 0, meta, err
+		}
+	}
+	firstCtx, closeFirst := context.WithCancel(ctx)
+	defer closeFirst()
+	first, err := dialStream(firstCtx, addr, a.Options)
+	if err != nil {
+		return 0, meta, err
+	}
+	var head bytes.Buffer
+	meta, err = backup.ReadMeta(io.TeeReader(first, &head))
+	if err != nil {
+		return 0, meta, first.explain(err)
+	}
+	progress.Begin("received", 0)
+	defer progress.End()
+	to := &countingWriter{w: dst, progress: progress}
+	if meta.Cluster == "" || o.ThisShard {
+		size, err = io.Copy(to, io.MultiReader(&head, first))
+		return size, meta, err
+	}
+	closeFirst()
+	meta, err = fetchShards(ctx, a, o.Follower, to)
+	return to.n, meta, err
+}

@@ -1,0 +1,162 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// Export writes an RDB file, and prints the summary only once the file is in place.
+func Export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path string, o Options) error {
+	if path == "-" {
+		return export(ctx, a, o, ui.Out, ui.Progress.Out)
+	}
+	var summary bytes.Buffer
+	err := writeAtomically(ctx, path, func(ctx context.Context, w *syncedWriter) error { return export(ctx, a, o, w, &summary) })
+	if err == nil {
+		_, err = summary.WriteTo(ui.Out)
+	}
+	return err
+}
+
+// export writes the RDB file to dst and a summary to out.
+func export(ctx context.Context, a *clusterclient.Admin, o Options, dst, out io.Writer) error {
+	start, written := time.Now(), &countingWriter{w: dst}
+	switch st, err := clusterclient.Shards(ctx, a); {
+	case err != nil:
+		return fmt.Errorf("export from %s: %w", a.Addr, err)
+	case st.Cluster != "" && !o.ThisShard: // A backup is an RDB file too.
+		meta, err := fetchShards(ctx, a, false, written)
+		if err == nil {
+			fmt.Fprintf(out, "%d bytes in %s\n%s", written.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+		}
+		return err
+	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
+		if v, _ := a.Do(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
+			fmt.Fprintln(out, "warning: REDOUBT SHARDS is not available; if the cluster has several shards, this is only one of them")
+		}
+	}
+	index, keys, err := fetchRDB(ctx, a, written)
+	if err != nil {
+		return fmt.Errorf("export from %s: %w", a.Addr, err)
+	}
+	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", index, keys, written.n, time.Since(start).Round(10*time.Millisecond))
+	return nil
+}
+
+// fetchRDB copies the node's RDB stream to dst and validates it on the way.
+func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index, keys uint64, err error) {
+	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+	c.Timeout = clusterclient.ReplyTimeout
+	src, err := requestRDB(c)
+	if err != nil {
+		return 0, 0, err
+	}
+	var head bytes.Buffer
+	if index, err = readLogIndex(io.TeeReader(src, &head)); err == nil {
+		keys, err = countKeys(io.TeeReader(io.MultiReader(&head, src), dst))
+	}
+	return index, keys, err
+}
+
+// requestRDB starts a diskless, RDB-only SYNC and returns its payload.
+func requestRDB(c *respclient.Conn) (io.Reader, error) {
+	for _, words := range [][]string{{"REPLCONF", "capa", "eof"}, {"REPLCONF", "rdb-only", "1"}} {
+		v, err := c.Do(words...)
+		if err = cmp.Or(err, clusterclient.NodeError(v)); err != nil {
+			return nil, err
+		}
+	}
+	if err := c.Send("SYNC"); err != nil {
+		return nil, err
+	}
+	rd := bufio.NewReaderSize(c, 1<<20)
+	line, err := rd.ReadString('\n')
+	mark, ok := strings.CutPrefix(strings.TrimRight(line, "\r\n"), "$EOF:")
+	if err == nil && (!ok || mark == "") {
+		err = errors.New(strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "-"))
+	}
+	return &eofMarkReader{rd, mark}, err
+}
+
+// eofMarkReader reads a diskless SYNC payload, which ends with an EOF mark just before the connection closes.
+type eofMarkReader struct {
+	rd   *bufio.Reader
+	mark string
+}
+
+// Read implements io.Reader. It holds back the last bytes until it knows that they are not the mark.
+func (m *eofMarkReader) Read(p []byte) (int, error) {
+	b, err := m.rd.Peek(len(m.mark) + 1)
+	switch {
+	case err == io.EOF && string(b) == m.mark:
+		return 0, io.EOF
+	case err == io.EOF:
+		return 0, io.ErrUnexpectedEOF
+	case err != nil:
+		return 0, err
+	}
+	return m.rd.Read(p[:min(len(p), m.rd.Buffered()-len(m.mark))])
+}
+
+type countingWriter struct {
+	w        io.Writer
+	n        int64
+	progress *terminal.Progress // optional
+}
+
+// Write implements io.Writer.
+func (c *countingWriter) Write(p []byte) (int, error) {
+	n, err := c.w.Write(p)
+	if c.n += int64(n); c.progress != nil {
+		c.progress.UpdateNow(c.n, 0)
+	}
+	return n, err
+}
+
+// readLogIndex reads the file's first record, which holds the log index.
+func readLogIndex(in io.Reader) (uint64, error) {
+	r, err := rdb.NewReader(in)
+	if err != nil {
+		return 0, err
+	}
+	var state struct{ Index uint64 }
+	if rec, err := r.Next(); err != nil || rec.Op != rdb.Aux || json.Unmarshal(rec.Value, &state) != nil {
+		return 0, cmp.Or(err, errors.New("the node's data does not include its log index"))
+	}
+	return state.Index, nil
+}
+
+// countKeys reads the whole file, verifies its checksum and returns the number of keys.
+func countKeys(in io.Reader) (uint64, error) {
+	f, err := redisimport.OpenFile(in, redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault}, func(*redisimport.Call) error { return nil })
+	if err != nil {
+		return 0, err
+	}
+	for more := true; more; {
+		if more, err = f.Next(); err != nil {
+			return 0, err
+		}
+	}
+	_, err = io.Copy(io.Discard, in)
+	return f.Keys, err
+}

@@ -1,0 +1,142 @@
+package clusteradmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	// confirmTimeout is how long a change may take to show after its reply was lost.
+	confirmTimeout = 3 * time.Second
+	operationTries = 3
+)
+
+// happened reports whether two statuses show that an operation has taken effect.
+func happened(op, node string, before, now *cluster.ClusterStatus) bool {
+	switch m, found := now.Member(node); op {
+	case cluster.OpTransfer:
+		return now.LeaderID == node || node == "" && now.LeaderID != before.LeaderID
+	case cluster.OpRemove:
+		return !found
+	case cluster.OpPromote:
+		return m.Voter && !m.Standby
+	case cluster.OpDemote:
+		return found && !m.Voter
+	case cluster.OpDrain:
+		return m.Drained && now.LeaderID != node
+	case cluster.OpUndrain:
+		return found && !m.Drained
+	}
+	return false
+}
+
+// Perform runs an operation of REDOUBT ADMIN on a node, which a transfer may leave empty. All operations are
+// idempotent, so one is retried if its reply was lost and the cluster does not show its effect, or if it was refused
+// during a leader change.
+func Perform(ctx context.Context, a *clusterclient.Admin, op, node string) error {
+	words := []string{"REDOUBT", "ADMIN", op}
+	if node != "" {
+		words = append(words, node)
+	}
+	before, err := a.AwaitLeader(ctx)
+	if err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	last, addr := before, a.Addr
+	for try := 1; ; try++ {
+		_, err := a.Do(ctx, addr, words...)
+		if err == nil {
+			return nil
+		}
+		_, refused := errors.AsType[*clusterclient.Refusal](err)
+		if !refused {
+			done := func(now *cluster.ClusterStatus) bool { return happened(op, node, before, now) }
+			if _, viewErr := a.AwaitStatus(ctx, confirmTimeout, done); viewErr == nil {
+				return nil
+			}
+		}
+		// A node that has just started may not know the leader yet. Replies carry no code for that.
+		refused = refused && !strings.Contains(err.Error(), command.ErrLeaderUnknown.Error())
+		now, viewErr := a.AwaitLeader(ctx)
+		switch {
+		case viewErr != nil:
+			return fmt.Errorf("%s: %w; checking the result also failed: %w", op, err, viewErr)
+		case try == operationTries, refused && now.Term == last.Term: // A refusal is final unless the leader changed.
+			return fmt.Errorf("%s: %w", op, err)
+		}
+		last = now
+		m, _ := now.Leader()
+		addr = m.RespAddr
+	}
+}
+
+// snapshotTimeout is how long a snapshot may take before the command stops waiting for it.
+const snapshotTimeout = 10 * time.Minute
+
+// Snapshot makes the node at a.Addr take a snapshot, and waits until it is on disk.
+func Snapshot(ctx context.Context, a *clusterclient.Admin) error {
+	if _, err := a.Do(ctx, a.Addr, "BGSAVE"); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
+	defer cancel()
+	for {
+		info, err := a.Info(ctx, a.Addr, "persistence")
+		if err != nil {
+			return err
+		}
+		if info["rdb_bgsave_in_progress"] != "1" {
+			if info["rdb_last_bgsave_status"] == "err" {
+				return errors.New("the node could not write it; see its log")
+			}
+			return nil
+		}
+		if !tick.Sleep(ctx, clusterclient.PollInterval) {
+			return fmt.Errorf("still running: %w", ctx.Err())
+		}
+	}
+}
+
+// Join asks the node at a.Addr to join a cluster and returns its id. It refuses a node that is already a member, for
+// which REPLICAOF has a different meaning.
+func Join(ctx context.Context, a *clusterclient.Admin, to string) (string, error) {
+	host, port, err := net.SplitHostPort(to)
+	if err != nil {
+		return "", err
+	}
+	st, err := a.Status(ctx, a.Addr)
+	if err != nil {
+		return "", err
+	}
+	switch len(st.Members) {
+	case 0:
+	case 1:
+		return "", fmt.Errorf("the node at %s (%s) is in a cluster already, as its only node; if nothing was written to it, restart it with --join %s",
+			a.Addr, st.NodeID, to)
+	default:
+		return "", fmt.Errorf("the node at %s (%s) is in a cluster already", a.Addr, st.NodeID)
+	}
+	_, err = a.Do(ctx, a.Addr, "REPLICAOF", host, port)
+	if _, refused := errors.AsType[*clusterclient.Refusal](err); err == nil || refused {
+		return st.NodeID, err
+	}
+	// The reply was lost, so ask the cluster whether the node has joined.
+	member := clusterclient.Admin{Addr: to, Options: a.Options}
+	_, viewErr := member.AwaitStatus(ctx, confirmTimeout, func(now *cluster.ClusterStatus) bool {
+		_, in := now.Member(st.NodeID)
+		return in
+	})
+	if viewErr != nil {
+		return "", err
+	}
+	return st.NodeID, nil
+}

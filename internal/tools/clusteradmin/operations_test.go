@@ -1,0 +1,99 @@
+package clusteradmin
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/resp/resptest"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// fakeCluster simulates two nodes with a leader that the test controls.
+type fakeCluster struct {
+	mu     sync.Mutex
+	leader string
+	term   uint64
+	asked  int
+	admin  func(f *fakeCluster) string // called with mu held
+	addrs  map[string]string
+}
+
+func newFakeCluster(t *testing.T, admin func(*fakeCluster) string) *fakeCluster {
+	f := &fakeCluster{leader: "n1", term: 1, admin: admin, addrs: map[string]string{}}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, id := range []string{"n1", "n2"} {
+		f.addrs[id] = resptest.Fake(t, func(words []string) string { return f.answer(t, words) })
+	}
+	return f
+}
+
+func (f *fakeCluster) answer(t *testing.T, words []string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if words[1] == "ADMIN" {
+		f.asked++
+		return f.admin(f)
+	}
+	st := cluster.ClusterStatus{LeaderID: f.leader, Term: f.term}
+	for _, id := range []string{"n1", "n2"} {
+		m := cluster.MemberStatus{ID: id, RespAddr: f.addrs[id], State: "follower"}
+		if id == f.leader {
+			m.State = "leader"
+		}
+		st.Members = append(st.Members, m)
+	}
+	b, err := json.Marshal(st)
+	if err != nil {
+		t.Error(err)
+	}
+	w := wire.NewWriter()
+	w.Bulk(b)
+	return string(w.Bytes())
+}
+
+func (f *fakeCluster) transfer() (asked int, err error) {
+	err = Perform(context.Background(), &clusterclient.Admin{Addr: f.addrs["n1"]}, cluster.OpTransfer, "")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.asked, err
+}
+
+func TestOperationWhoseAnswerIsLost(t *testing.T) {
+	move := func(f *fakeCluster) { f.leader, f.term = "n2", f.term+1 }
+	for _, tc := range []struct {
+		name  string
+		admin func(*fakeCluster) string
+		asked int
+		fails string
+	}{
+		{"it happened", func(f *fakeCluster) string { move(f); return "" }, 1, ""},
+		{"refused while the leader changed", func(f *fakeCluster) string {
+			if f.asked == 1 {
+				f.term++
+				return "-ERR not the leader\r\n"
+			}
+			move(f)
+			return "+OK\r\n"
+		}, 2, ""},
+		{"the node does not know the leader yet", func(f *fakeCluster) string {
+			if f.asked == 1 {
+				return "-ERR " + command.ErrLeaderUnknown.Error() + "\r\n"
+			}
+			return "+OK\r\n"
+		}, 2, ""},
+		{"refused for good", func(*fakeCluster) string { return "-ERR remote: refused: no\r\n" }, 1, "transfer-leader: refused: no"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			asked, err := newFakeCluster(t, tc.admin).transfer()
+			if asked != tc.asked || (err == nil) != (tc.fails == "") || err != nil && err.Error() != tc.fails {
+				t.Errorf("asked %d times, %v", asked, err)
+			}
+		})
+	}
+}

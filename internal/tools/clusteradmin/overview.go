@@ -1,0 +1,102 @@
+package clusteradmin
+
+import (
+	"context"
+	"strings"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+)
+
+// Overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
+type Overview struct {
+	*cluster.ClusterStatus
+	Shards        []ShardOverview `json:"shards,omitempty"`
+	ShardProblems []string        `json:"shard_problems,omitempty"`
+}
+
+// ShardOverview has either the Status of a shard's nodes or the Error that prevented it.
+type ShardOverview struct {
+	Shard  string                 `json:"shard"`
+	Slots  slots.Set              `json:"slots"`
+	Status *cluster.ClusterStatus `json:"status,omitempty"`
+	Error  string                 `json:"error,omitempty"`
+}
+
+// FetchOverview fails only if the node at a.Addr does not answer. The options are those of REDOUBT STATUS.
+func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...string) (*Overview, error) {
+	own, err := a.Status(ctx, a.Addr, options...)
+	o := &Overview{ClusterStatus: own}
+	if err != nil || !own.Sharded {
+		return o, err
+	}
+	all, err := shardadmin.Status(ctx, a)
+	if err != nil {
+		o.ShardProblems = []string{"the other shards are not shown: " + err.Error()}
+		return o, nil
+	}
+	o.Shards, o.ShardProblems = make([]ShardOverview, len(all.Shards)), shardadmin.Problems(all)
+	var wg sync.WaitGroup
+	for i, s := range all.Shards {
+		o.Shards[i] = ShardOverview{Shard: s.Shard, Slots: s.Owned}
+		if s.Shard == slots.ShardID(own.ClusterID) {
+			o.Shards[i].Status = own
+		} else {
+			wg.Go(func() { o.Shards[i].fetch(ctx, a.ForShard(&s), options) })
+		}
+	}
+	wg.Wait()
+	return o, nil
+}
+
+func (s *ShardOverview) fetch(ctx context.Context, a *clusterclient.Admin, options []string) {
+	for _, addr := range a.Addrs() {
+		st, err := a.QuickStatus(ctx, addr, options...)
+		if err == nil {
+			s.Status, s.Error = st, ""
+			return
+		}
+		s.Error = err.Error()
+	}
+}
+
+// NodeName qualifies a node's id, which is unique only within its shard. shard is empty in a cluster without others.
+func NodeName(shard, id string) string {
+	if shard == "" {
+		return id
+	}
+	return shardadmin.Name(shard) + "/" + id
+}
+
+// StateText returns a member's state with its flags.
+func StateText(m cluster.MemberStatus) string {
+	s := m.State
+	if m.Drained {
+		s += ",drained"
+	}
+	if m.Witness {
+		s += ",witness"
+	}
+	if m.Standby {
+		s += ",standby"
+	}
+	if m.Parked != nil {
+		s += ",PARKED"
+	}
+	if m.DiskLow {
+		s += ",disk full"
+	}
+	if m.DiskSlow {
+		s += ",disk slow"
+	}
+	if m.OldCopy != "" {
+		s += ",old copy"
+	}
+	if len(m.Diverged) > 0 {
+		s += ",DIFFERS from " + strings.Join(m.Diverged, "+")
+	}
+	return s
+}

@@ -1,0 +1,200 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/resp"
+)
+
+const (
+	// These are the import rates of a cluster on modest hardware, used to estimate the duration.
+	copyKeysPerSecond  = 50_000
+	copyBytesPerSecond = 50 << 20
+)
+
+// comparedSettings are the settings whose differences clients would notice.
+var comparedSettings = []string{"maxmemory", "maxmemory-policy", "notify-keyspace-events", "timeout", "proto-max-bulk-len"}
+
+// checkSource implements --check. It changes nothing on either side, and fails if anything would stop the import.
+func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool) error {
+	source, err := s.openMasters(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.disconnect()
+	leader, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	keyspace, err := im.keyspace(ctx)
+	if err != nil {
+		return err
+	}
+	var problems []string
+	if keyspace != "" && !im.opts.RemoveAllData && !im.opts.Replace {
+		problems = append(problems, "the cluster holds data, which the import would remove; use --remove-all-data to allow that")
+	}
+	var c *sourceConn
+	for _, m := range source.masters {
+		if c, err = source.conn(ctx, m.addr); err != nil {
+			return err
+		}
+		im.printServer(c)
+		problems = append(problems, im.findProblems(ctx, c, leader)...)
+	}
+	if err := im.checkSourceFits(ctx, source); err != nil {
+		problems = append(problems, err.Error())
+	}
+	if relayed {
+		problems = append(problems, im.checkRelay(ctx, source, c)...)
+	} else {
+		problems = append(problems, im.checkMaster(ctx, s)...)
+	}
+	for _, name := range comparedSettings {
+		v, err := im.Do(ctx, leader, "CONFIG", "GET", name)
+		if there := c.setting(name); err == nil && len(v.Elems) == 2 && there != v.Elems[1].Str {
+			im.ui.Printf("differs: %s is %q on the source and %q on the cluster", name, there, v.Elems[1].Str)
+		}
+	}
+	for _, p := range problems {
+		im.ui.Printf("REFUSED: %s", p)
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("%d problems prevent an import from %s", len(problems), s.addr())
+	}
+	im.ui.Printf("nothing stands in the way")
+	return nil
+}
+
+// checkRelay checks what a relay needs of the source, of which c is any master.
+func (im *importer) checkRelay(ctx context.Context, source *sourceMasters, c *sourceConn) (problems []string) {
+	im.ui.Printf("this command relays the data, so it must keep running until the cut-over")
+	if !source.cluster {
+		im.ui.Printf("the cluster has shards: its clients need cluster mode, and the keys of a command must share a slot")
+	}
+	_, conflict := source.libraries(ctx)
+	if !errors.Is(conflict, errLibraryConflict) {
+		conflict = nil
+	}
+	for _, err := range []error{conflict, source.checkSettled(ctx), c.checkFence(), c.checkNotCutOver()} {
+		if err != nil {
+			problems = append(problems, err.Error())
+		}
+	}
+	return problems
+}
+
+func (im *importer) printServer(c *sourceConn) {
+	product := "Redis " + c.info["redis_version"]
+	if v := c.info["valkey_version"]; v != "" { // Valkey also reports redis_version 7.2.4.
+		product = "Valkey " + v
+	}
+	im.ui.Printf("%s is %s, role %s", c.addr, product, c.info["role"])
+	keys := 0
+	for _, db := range c.databases() {
+		text, _, _ := strings.Cut(strings.TrimPrefix(c.info["db"+strconv.Itoa(db)], "keys="), ",")
+		n, _ := strconv.Atoi(text)
+		keys += n
+		im.ui.Printf("database %d: %d keys", db, n)
+	}
+	used, _ := strconv.ParseInt(c.info["used_memory"], 10, 64)
+	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
+	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
+}
+
+// findProblems lists the reasons why the cluster would reject the source's data or its clients' commands.
+func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader string) (problems []string) {
+	if v, err := im.Do(ctx, leader, "CONFIG", "GET", "databases"); err == nil && len(v.Elems) == 2 {
+		most, _ := strconv.Atoi(v.Elems[1].Str)
+		for _, db := range c.databases() {
+			if db >= most {
+				problems = append(problems, fmt.Sprintf("database %d has keys, and the cluster has %d databases", db, most))
+			}
+		}
+	}
+	if v, err := c.ask("COMMAND", "INFO", "psync"); err == nil && (len(v.Elems) != 1 || v.Elems[0].IsNull()) {
+		im.ui.Printf("the source does not allow replication (PSYNC): its keys would be copied by SCAN and DUMP")
+	}
+	if v, err := c.ask("MODULE", "LIST"); err == nil && len(v.Elems) > 0 {
+		im.ui.Printf("it has %d modules: values of their types are refused, or skipped with --skip-unsupported", len(v.Elems))
+	}
+	return append(problems, im.unknownCommands(c)...)
+}
+
+// unknownCommands checks the source's command statistics for writes that are unknown to Redoubt or renamed on the
+// source. Either would stop the import.
+func (im *importer) unknownCommands(c *sourceConn) (problems []string) {
+	table := resp.BuildTable(fsm.Commands)
+	v, err := c.ask("INFO", "commandstats")
+	if err != nil {
+		return nil
+	}
+	called := respclient.ParseInfo(v.Str)
+	for _, field := range slices.Sorted(maps.Keys(called)) {
+		name := strings.TrimPrefix(field, "cmdstat_")
+		calls, _, _ := strings.Cut(called[field], ",")
+		here := table.Get(name)
+		if name == field || here != nil && !here.Is(command.Write) {
+			continue
+		}
+		info, err := c.ask("COMMAND", "INFO", name)
+		if err != nil || len(info.Elems) != 1 {
+			continue
+		}
+		switch there := info.Elems[0].Elems; {
+		case here != nil && len(there) == 0:
+			problems = append(problems, fmt.Sprintf("%s was renamed on the source (%s): the import would stop at its next use", strings.ToUpper(name), calls))
+		case here != nil:
+		case redisimport.IsUnsupported([][]byte{[]byte(name), nil}):
+			if !im.opts.SkipUnsupported {
+				problems = append(problems, fmt.Sprintf("the source's clients use %s (%s), which writes an unsupported type: --skip-unsupported skips such values", strings.ToUpper(name), calls))
+			}
+		case len(there) > 2 && slices.Contains(there[2].Strings(), "write"):
+			problems = append(problems, fmt.Sprintf("the source's clients use %s (%s), which is unknown here: the import would stop at its next use", strings.ToUpper(name), calls))
+		default:
+			im.ui.Printf("unknown here: %s (%s)", strings.ToUpper(name), calls)
+		}
+	}
+	return problems
+}
+
+// checkMaster checks the source's topology for a cut-over: its master, replicas and Sentinels.
+func (im *importer) checkMaster(ctx context.Context, s *liveSource) (problems []string) {
+	master, err := s.master(ctx)
+	if err != nil {
+		return []string{"--cut-over: " + err.Error()}
+	}
+	defer master.Close()
+	if master.addr != s.addr() {
+		im.ui.Printf("the writes go to its master, %s: --cut-over stops them there", master.addr)
+	}
+	for _, addr := range master.replicas() {
+		im.ui.Printf("replica: %s", addr)
+	}
+	if master.major() < 6 || strings.HasPrefix(master.info["redis_version"], "6.0") {
+		problems = append(problems, "--cut-over: CLIENT PAUSE ... WRITE needs Redis 6.2; stop the writers manually")
+	}
+	seen, err := im.findSentinels(ctx, s, master)
+	if err != nil {
+		problems = append(problems, "--cut-over: "+err.Error())
+	}
+	if len(seen) > 0 && master.major() < scriptFenceVersion {
+		im.ui.Printf("after the cut-over Sentinels make it a replica of the cluster, whose data this version cannot read: keep its dump.rdb")
+	}
+	for i := range seen {
+		im.ui.Printf("Sentinel: %s, master name %s", seen[i].addr(), seen[i].Name)
+	}
+	return problems
+}

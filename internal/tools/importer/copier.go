@@ -1,0 +1,168 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+const (
+	scanCount = 200 // keys per SCAN page, and per master in a pipeline of DUMPs
+	// expireTimeSince is the first major version of Redis with PEXPIRETIME.
+	expireTimeSince = 7
+	redirectsMax    = 5
+)
+
+// keyCopier copies the current values of keys from the source to the cluster, by DUMP and RESTORE.
+type keyCopier struct {
+	im     *importer
+	source *sourceMasters
+	keys   uint64
+	bytes  int64
+	// onCopied, if set, is told the size of each value.
+	onCopied func(k dbKey, bytes int)
+}
+
+// keyRead is a key to read from one server. asking is set if the key's slot is migrating there.
+type keyRead struct {
+	key    string
+	asking bool
+}
+
+// copyChanged overwrites or deletes the given keys, and waits until the cluster has confirmed that.
+func (c *keyCopier) copyChanged(ctx context.Context, changed map[int][]string) (err error) {
+	for db, keys := range changed {
+		for batch := range slices.Chunk(keys, scanCount*len(c.source.masters)) {
+			if err == nil {
+				err = c.copyBatch(ctx, db, batch, true)
+			}
+		}
+	}
+	return cmp.Or(c.im.sender.finish(), err)
+}
+
+// copyBatch reads keys from all their masters at once. With replace it also deletes keys that are gone.
+func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replace bool) error {
+	if err := cmp.Or(ctx.Err(), c.im.checkDatabase(db)); err != nil {
+		return err
+	}
+	reads := map[string][]keyRead{}
+	for _, key := range keys {
+		addr := c.source.owner(key)
+		reads[addr] = append(reads[addr], keyRead{key: key})
+	}
+	for range redirectsMax {
+		for addr, list := range reads {
+			if err := c.request(ctx, addr, db, list); err != nil {
+				return sourceError{err}
+			}
+		}
+		redirected := map[string][]keyRead{}
+		for addr, list := range reads {
+			for _, r := range list {
+				if err := c.receive(c.source.conns[addr], r, replace, redirected); err != nil {
+					return err
+				}
+			}
+		}
+		if reads = redirected; len(reads) == 0 {
+			return nil
+		}
+	}
+	return sourceError{errors.New("the masters of the source disagree about the owner of a slot")}
+}
+
+func (c *keyCopier) request(ctx context.Context, addr string, db int, reads []keyRead) error {
+	conn, err := c.source.conn(ctx, addr)
+	if err == nil {
+		err = conn.selectDB(db)
+	}
+	if err != nil {
+		return err
+	}
+	names := []string{"PEXPIRETIME", "DUMP"}
+	if conn.major() < expireTimeSince {
+		names[0] = "PTTL"
+	}
+	var buf []byte
+	for _, r := range reads {
+		for _, name := range names {
+			if r.asking {
+				buf = respclient.AppendCommand(buf, "ASKING")
+			}
+			buf = respclient.AppendCommand(buf, name, r.key)
+		}
+	}
+	return conn.SendRaw(buf)
+}
+
+// receive reads the replies for one key, and either sends it to the cluster or adds it to redirected.
+func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirected map[string][]keyRead) (err error) {
+	var deadline, value respclient.Value
+	refused := ""
+	for _, v := range []*respclient.Value{&deadline, &value} {
+		if *v, err = conn.Receive(); err == nil && r.asking {
+			*v, err = conn.Receive()
+		}
+		if err != nil {
+			return sourceError{fmt.Errorf("DUMP at %s: %w", conn.addr, err)}
+		}
+		if v.IsError() {
+			refused = v.Str
+		}
+	}
+	switch f := strings.Fields(refused); {
+	case len(f) == 3 && (f[0] == "MOVED" || f[0] == "ASK"):
+		addr := dialAddr(f[2], conn.addr)
+		redirected[addr] = append(redirected[addr], keyRead{r.key, f[0] == "ASK"})
+		return nil
+	case refused != "":
+		return sourceError{fmt.Errorf("DUMP of the key %.100q at %s: %s", r.key, conn.addr, refused)}
+	case deadline.Int >= 0 && conn.major() < expireTimeSince:
+		deadline.Int += time.Now().UnixMilli()
+	}
+	return c.store(dbKey{conn.db, r.key}, []byte(value.Str), max(deadline.Int, 0), replace)
+}
+
+// store sends a key to the cluster. The payload is empty if the key no longer exists.
+func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
+	im, name := c.im, []byte(k.key)
+	if len(payload) > 0 && rdb.IsUnsupported(payload) {
+		if im.unsupported.add(k.db, name, "a value of a module, or an array"); !im.opts.SkipUnsupported {
+			return im.checkUnsupported()
+		}
+		payload = nil
+	}
+	o := sendOptions(replace)
+	// A large value may expire before its parts are complete, which must not leave the old value in place.
+	if replace && (len(payload) == 0 || deadline != 0 && len(payload) > o.RestoreBytesMax) {
+		if err := im.sender.enqueue(&redisimport.Call{DB: k.db, Key: name, Args: argsOf("DEL", k.key), Unordered: true}); err != nil {
+			return err
+		}
+	}
+	if len(payload) == 0 {
+		return nil
+	}
+	if c.keys, c.bytes = c.keys+1, c.bytes+int64(len(payload)); c.onCopied != nil {
+		c.onCopied(k, len(payload))
+	}
+	return redisimport.Restore(k.db, name, deadline, payload, o, im.sender.enqueue)
+}
+
+// restoreFunctions loads libraries into every shard, with a policy of FUNCTION RESTORE.
+func (c *keyCopier) restoreFunctions(libraries map[string]string, policy string) error {
+	w := rdb.NewPayload()
+	for _, name := range slices.Sorted(maps.Keys(libraries)) {
+		w.Function(libraries[name])
+	}
+	return c.im.sender.broadcast("FUNCTION", "RESTORE", string(w.Payload()), policy)
+}

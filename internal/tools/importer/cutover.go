@@ -1,0 +1,193 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	cutOverPollInterval = 5 * time.Millisecond // polling interval while the source's writers are paused
+	// cutOverTimeout bounds the wait for the cluster to take over.
+	cutOverTimeout = 10 * time.Second
+	// noWrites is a value of min-replicas-to-write that no Redis can satisfy, so it refuses all writes.
+	noWrites = "1000000"
+	// Replicating from this unreachable address makes an old Redis read-only.
+	nowhereHost, nowherePort = "127.0.0.1", "0"
+)
+
+// cutOver moves writes from an imported Redis to the cluster. A failure before the cluster takes writes is rolled back.
+type cutOver struct {
+	im     *importer
+	leader string
+	master *sourceConn // the Redis that takes the writes
+	// replicas and lag are the original values of min-replicas-to-write and min-replicas-max-lag.
+	replicas, lag string
+	sentinels     []sentinelPeer
+}
+
+// cutOverFrom performs the cut-over and prints each step.
+func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
+	leader, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	master, err := s.master(ctx)
+	if err != nil {
+		return err
+	}
+	defer master.Close()
+	if master.addr != s.addr() {
+		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.addr)
+	}
+	c := &cutOver{im: im, leader: leader, master: master}
+	if err := c.awaitOffset(ctx, master.offset()); err != nil { // Catch up first to keep the pause short.
+		return err
+	}
+	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
+		return err
+	}
+	ignored := make(chan os.Signal, 1) // An interrupted cut-over would leave neither side taking writes.
+	signal.Notify(ignored, os.Interrupt, syscall.SIGTERM)
+	defer signal.Stop(ignored)
+	took, err := c.run(ctx)
+	if err != nil {
+		return err
+	}
+	how := "min-replicas-to-write"
+	if master.major() < scriptFenceVersion {
+		how += " and REPLICAOF " + nowhereHost + " " + nowherePort
+	}
+	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.addr, how)
+	if err := c.moveClients(ctx, s); err != nil || len(c.sentinels) == 0 {
+		return err
+	}
+	signal.Stop(ignored)
+	c.awaitSentinelDiscovery(ctx, s)
+	return nil
+}
+
+// run pauses the source's writers, waits for the cluster to catch up, and promotes it.
+func (c *cutOver) run(ctx context.Context) (took time.Duration, err error) {
+	began := time.Now()
+	if err := c.pause(c.im.opts.MaxPause); err != nil {
+		return 0, fmt.Errorf("%w; nothing was changed. Before Redis 6.2, stop the writers and then run REPLICAOF NO ONE on the leader", err)
+	}
+	if err = c.fence(); err == nil {
+		err = c.master.refreshInfo()
+	}
+	if err == nil {
+		err = c.awaitOffset(ctx, c.master.offset())
+	}
+	if err == nil && c.master.major() < scriptFenceVersion {
+		_, err = c.master.ask("REPLICAOF", nowhereHost, nowherePort)
+	}
+	if err != nil {
+		return 0, errors.Join(err, c.unfence())
+	}
+	if err := c.takeOver(ctx); err != nil {
+		_, unpause := c.master.ask("CLIENT", "UNPAUSE")
+		return 0, errors.Join(err, unpause)
+	}
+	return time.Since(began), nil
+}
+
+// pause holds the master's writers. The pause ends by itself if this process dies.
+func (c *cutOver) pause(maxPause time.Duration) error {
+	_, err := c.master.ask("CLIENT", "PAUSE", strconv.FormatInt((maxPause+cutOverTimeout).Milliseconds(), 10), "WRITE")
+	return err
+}
+
+// scriptFenceVersion is the first major version of Redis whose scripts respect min-replicas-to-write.
+const scriptFenceVersion = 7
+
+// fence makes the source refuse writes even after the pause ends.
+func (c *cutOver) fence() error {
+	c.replicas, c.lag = c.master.setting("min-replicas-to-write"), c.master.setting("min-replicas-max-lag")
+	if c.replicas == noWrites {
+		c.replicas = "0" // The value was left by an interrupted attempt.
+	}
+	if c.lag == "0" { // A lag of 0 disables min-replicas-to-write.
+		if err := c.master.set("min-replicas-max-lag", "10"); err != nil {
+			return err
+		}
+	}
+	return c.master.set("min-replicas-to-write", noWrites)
+}
+
+// unfence restores the source's settings and ends the pause.
+func (c *cutOver) unfence() (err error) {
+	if c.master.major() < scriptFenceVersion {
+		_, err = c.master.ask("REPLICAOF", "NO", "ONE")
+	}
+	if c.lag == "0" {
+		err = errors.Join(err, c.master.set("min-replicas-max-lag", c.lag))
+	}
+	err = errors.Join(err, c.master.set("min-replicas-to-write", c.replicas))
+	_, unpause := c.master.ask("CLIENT", "UNPAUSE")
+	return errors.Join(err, unpause)
+}
+
+// awaitOffset waits until the cluster has applied the master's replication stream up to the offset.
+func (c *cutOver) awaitOffset(ctx context.Context, offset int64) error {
+	for end := time.Now().Add(c.im.opts.MaxPause); ; {
+		info, err := c.im.Info(ctx, c.leader, "replication")
+		if err != nil {
+			return err
+		}
+		if err := c.im.checkFailures(info); err != nil {
+			return err
+		}
+		id, known := info["import_replid"]
+		same := !known || id == c.master.replicationID()
+		have, _ := strconv.ParseInt(info["slave_repl_offset"], 10, 64)
+		switch {
+		case info["role"] == "slave" && same && have >= offset:
+			return nil
+		case time.Now().Before(end):
+		case !same:
+			return fmt.Errorf("the cluster follows another Redis, not %s: their replication ids are %s and %s; nothing was changed", c.master.addr, id, c.master.replicationID())
+		default:
+			return fmt.Errorf("the cluster has not caught up with the source after %s; nothing was changed", c.im.opts.MaxPause)
+		}
+		if !tick.Sleep(ctx, cutOverPollInterval) {
+			return ctx.Err()
+		}
+	}
+}
+
+// checkFailures refuses the cut-over if replicated writes have failed, since the datasets then differ.
+func (im *importer) checkFailures(info map[string]string) error {
+	n := info["import_failed_commands"]
+	if n == "" || n == "0" || im.opts.LoseFailedWrites {
+		return nil
+	}
+	return fmt.Errorf("%s writes of the source failed on the cluster, the first with %s. The keys differ, and nothing was changed. "+
+		"Fix the source's clients, abort this import (redoubt import --stop) and start it again, "+
+		"or discard these writes with --lose-failed-writes", n, info["import_first_failure"])
+}
+
+// takeOver ends the import. If the outcome is unknown, the source keeps refusing writes.
+func (c *cutOver) takeOver(ctx context.Context) error {
+	_, err := c.im.Do(ctx, c.leader, "REPLICAOF", "NO", "ONE")
+	if err == nil {
+		return nil
+	}
+	for end := time.Now().Add(cutOverTimeout); time.Now().Before(end); {
+		if info, lookErr := c.im.replication(ctx); lookErr == nil && info["role"] == "master" {
+			c.leader, err = c.im.LeaderAddr(ctx)
+			return err
+		}
+		if !tick.Sleep(ctx, pollInterval) {
+			break
+		}
+	}
+	return fmt.Errorf("%w; the source refuses writes: if the cluster has not taken over, set its min-replicas-to-write to %s", err, c.replicas)
+}

@@ -1,0 +1,224 @@
+package importer
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+)
+
+// dump is an RDB file, or the files of an AOF in replay order.
+type dump struct {
+	aof   bool
+	files []*dumpFile
+}
+
+// dumpFile reads one file of a dump and decompresses it if it is gzipped.
+type dumpFile struct {
+	*bufio.Reader
+	name string
+	size int64 // 0 if unknown
+	file *os.File
+}
+
+const stdinName = "-"
+
+// peekBytes is how much of a file is examined to detect its format.
+const peekBytes = 64 << 10
+
+func openDumpFile(path string) (*dumpFile, error) {
+	if path == stdinName {
+		f := &dumpFile{name: "the standard input", file: os.Stdin}
+		return f, f.initReader()
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	f := &dumpFile{name: path, file: file}
+	st, err := file.Stat()
+	if err == nil && st.Mode().IsRegular() {
+		f.size = st.Size()
+	}
+	if err == nil {
+		err = f.initReader()
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), file.Close())
+	}
+	return f, nil
+}
+
+// initReader sets up the reader. The file must be positioned at its start.
+func (f *dumpFile) initReader() error {
+	f.Reader = bufio.NewReaderSize(f.file, peekBytes)
+	if head, _ := f.Peek(2); string(head) != "\x1f\x8b" {
+		return nil
+	}
+	packed, err := gzip.NewReader(f.Reader)
+	if err != nil {
+		return err
+	}
+	f.size, f.Reader = 0, bufio.NewReaderSize(packed, peekBytes)
+	return nil
+}
+
+// rewind restarts reading at the beginning of the file. It fails on a pipe.
+func (f *dumpFile) rewind() error {
+	if _, err := f.file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	return f.initReader()
+}
+
+// Close closes the files.
+func (d *dump) Close() error {
+	var errs []error
+	for _, f := range d.files {
+		errs = append(errs, f.file.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// size returns the sum of the known file sizes.
+func (d *dump) size() (sum int64) {
+	for _, f := range d.files {
+		sum += f.size
+	}
+	return sum
+}
+
+// openDump opens a dump and detects its format from the content, not the name.
+func openDump(path string) (*dump, error) {
+	if st, err := os.Stat(path); err == nil && st.IsDir() {
+		if path, err = findManifest(path); err != nil {
+			return nil, err
+		}
+	}
+	f, err := openDumpFile(path)
+	if err != nil {
+		return nil, err
+	}
+	d := &dump{files: []*dumpFile{f}}
+	switch head, err := f.Peek(peekBytes); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, errors.Join(fmt.Errorf("%s: %w", f.name, err), d.Close())
+	case rdb.IsFile(head):
+		d.aof = isPreamble(head)
+	case len(head) == 0, head[0] == '*', bytes.HasPrefix(head, []byte("#TS:")):
+		d.aof = true
+	case head[0] == '#', bytes.HasPrefix(head, []byte("file ")):
+		listed, err := openListed(f, path)
+		return listed, errors.Join(err, d.Close())
+	default:
+		return nil, errors.Join(fmt.Errorf("%s: neither an RDB file, an append-only file nor a manifest", f.name), d.Close())
+	}
+	return d, nil
+}
+
+// findManifest finds the manifest of an appendonlydir. A "temp-" manifest was left by a crash and never took effect.
+func findManifest(dir string) (string, error) {
+	found, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
+	if err != nil {
+		return "", err
+	}
+	found = slices.DeleteFunc(found, func(path string) bool { return strings.HasPrefix(filepath.Base(path), "temp-") })
+	if len(found) != 1 {
+		return "", fmt.Errorf("%s: expected one manifest in an appendonlydir, found %d. To import another file, give its path", dir, len(found))
+	}
+	return found[0], nil
+}
+
+// isPreamble reports whether the aux fields of an RDB file mark it as the preamble of an AOF.
+func isPreamble(head []byte) bool {
+	r, err := rdb.NewReader(bytes.NewReader(head))
+	for err == nil {
+		var rec rdb.Record
+		if rec, err = r.Next(); rec.Op != rdb.Aux {
+			return false
+		}
+		if name := string(rec.Name); name == "aof-preamble" || name == "aof-base" {
+			return string(rec.Value) == "1"
+		}
+	}
+	return false
+}
+
+// openListed opens the files that a manifest lists.
+func openListed(manifest io.Reader, path string) (*dump, error) {
+	names, err := readManifest(manifest)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	d := &dump{aof: true}
+	for _, name := range names {
+		f, err := openDumpFile(filepath.Join(filepath.Dir(path), name))
+		if err != nil {
+			return nil, errors.Join(err, d.Close())
+		}
+		d.files = append(d.files, f)
+	}
+	return d, nil
+}
+
+// readManifest lists the files of an append-only log: the base, then the increments in their order.
+//
+//	{ file NAME seq NUMBER type b|i|h LF }*
+func readManifest(manifest io.Reader) ([]string, error) {
+	type increment struct {
+		name string
+		seq  int
+	}
+	var names []string
+	var more []increment
+	lines := bufio.NewScanner(manifest)
+	for n := 1; lines.Scan(); n++ {
+		if text := lines.Text(); text == "" || text[0] == '#' {
+			continue
+		}
+		words, err := splitargs.Split(lines.Bytes())
+		fields := map[string]string{}
+		for i := 0; i+1 < len(words); i += 2 {
+			fields[string(words[i])] = string(words[i+1])
+		}
+		seq, seqErr := strconv.Atoi(fields["seq"])
+		name := fields["file"]
+		if err != nil || seqErr != nil || name == "" || name != filepath.Base(name) {
+			return nil, fmt.Errorf("line %d is not a valid manifest entry: %q", n, lines.Text())
+		}
+		switch fields["type"] {
+		case "b":
+			names = append(names, name)
+		case "i":
+			more = append(more, increment{name, seq})
+		}
+	}
+	slices.SortFunc(more, func(a, b increment) int { return a.seq - b.seq })
+	for _, inc := range more {
+		names = append(names, inc.name)
+	}
+	return names, lines.Err()
+}
+
+// normalizeSource adds "redis://" to an argument that looks like host:port, unless a file of that name exists.
+func normalizeSource(text string) string {
+	if _, err := os.Stat(text); err == nil || strings.Contains(text, "://") {
+		return text
+	}
+	_, port, err := net.SplitHostPort(text[strings.LastIndexByte(text, '@')+1:])
+	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || strings.ContainsRune(text, filepath.Separator) {
+		return text
+	}
+	return "redis://" + text
+}

@@ -1,0 +1,121 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// Options correspond to the flags of "redoubt import", whose help explains them.
+type Options struct {
+	Replace, Merge, SkipUnsupported bool
+	// The others apply to a running Redis.
+	CheckOnly, RemoveAllData                  bool
+	CutOver, LoseFailedWrites, LeaveSentinels bool
+	MaxPause                                  time.Duration
+	SourceFiles                               certreload.Paths // for a rediss:// source
+}
+
+// MaxPauseDefault is the default of Options.MaxPause.
+const MaxPauseDefault = 10 * time.Second
+
+// importer holds the state of one import.
+type importer struct {
+	*clusterclient.Admin
+	ui          *terminal.UI
+	opts        Options
+	unsupported unsupportedItems
+	databases   int
+	sender      *sender
+}
+
+// Run imports a source, which is a path, "-" for standard input, or the address of a running Redis.
+func Run(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string, o Options) error {
+	im := &importer{Admin: a, ui: ui, opts: o}
+	switch source = normalizeSource(source); {
+	case o.MaxPause <= 0:
+		return errors.New("--max-pause must be positive")
+	case strings.Contains(source, "://"):
+		return im.runLive(ctx, source)
+	case o.CutOver || o.CheckOnly:
+		return errors.New("--cut-over and --check are for a running Redis, not for a file")
+	}
+	return im.runFile(ctx, source)
+}
+
+func (im *importer) runFile(ctx context.Context, path string) error {
+	in, err := openDump(path)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err := im.checkTarget(ctx); err != nil {
+		return err
+	}
+	start, room := time.Now(), im.room(ctx)
+	im.sender = newSender(ctx, im.Admin, im.ui)
+	defer im.sender.close()
+	var done *redisimport.File
+	if in.aof {
+		done, err = im.importAOF(in, room)
+	} else if err = im.validateRDB(in, room); err == nil {
+		im.ui.Progress.Begin("sent", in.size())
+		done, err = im.send(in.files[0])
+	}
+	if done == nil {
+		im.ui.Progress.End()
+		return fmt.Errorf("import %s: %w; nothing was sent", path, err)
+	}
+	keys := done.Keys
+	finished := im.sender.finish() // Keys read before any damage are still sent.
+	im.ui.Progress.End()
+	switch {
+	case finished != nil:
+		return fmt.Errorf("import %s: %w; %d keys were read, the last %d commands may not have been applied", path, finished, keys, im.sender.unconfirmed())
+	case err != nil:
+		return fmt.Errorf("import %s: %w; the %d keys before it are in the cluster", path, err, keys)
+	}
+	im.report(im.ui.Out, done, time.Since(start))
+	return nil
+}
+
+// checkTarget refuses a non-empty cluster without --replace or --merge.
+func (im *importer) checkTarget(ctx context.Context) error {
+	keyspace, err := im.surveyTarget(ctx)
+	if err == nil && keyspace != "" && !im.opts.Replace && !im.opts.Merge {
+		return errors.New("the cluster holds data: use --replace or --merge to decide which value wins if a key already exists")
+	}
+	return err
+}
+
+// surveyTarget reads the cluster's number of databases, and describes the keys of all shards.
+func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err error) {
+	leader, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return "", err
+	}
+	v, err := im.Do(ctx, leader, "CONFIG", "GET", "databases")
+	if im.databases = 1; len(v.Elems) == 2 {
+		im.databases, err = strconv.Atoi(v.Elems[1].Str)
+	}
+	if err != nil {
+		return "", err
+	}
+	return im.keyspace(ctx)
+}
+
+func (im *importer) keyspace(ctx context.Context) (string, error) {
+	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
+	if err != nil {
+		return "", err
+	}
+	return shards.Keyspace(ctx)
+}

@@ -1,0 +1,226 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	pollInterval = 200 * time.Millisecond
+	// stopHintAfter is how long a problem persists before the user is reminded of --stop.
+	stopHintAfter = time.Minute
+)
+
+// runLive starts the import of a running Redis, or attaches to one in progress, and waits for the initial sync.
+func (im *importer) runLive(ctx context.Context, text string) error {
+	s, err := parseSource(text)
+	if err != nil {
+		return err
+	}
+	s.opts.Files = im.opts.SourceFiles
+	relayed, err := im.needsRelay(ctx, s)
+	if err != nil {
+		return fmt.Errorf("import %s: %w", s.addr(), err)
+	}
+	if im.opts.CheckOnly {
+		return im.checkSource(ctx, s, relayed)
+	}
+	info, err := im.replication(ctx)
+	switch {
+	case err != nil:
+	case info["role"] == "slave":
+		err = im.checkSameSource(ctx, s, info)
+	case relayed:
+		if err = im.runRelay(ctx, s); err == nil {
+			return nil
+		}
+	case im.opts.Merge:
+		err = errLiveMerge
+	default:
+		err = im.beginLive(ctx, s)
+	}
+	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.HasPrefix(refusal.Text, "NOPSYNC") {
+		return im.copyKeys(ctx, s)
+	}
+	if err == nil {
+		err = im.awaitSynced(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("import %s: %w", s.addr(), err)
+	}
+	if !im.opts.CutOver {
+		im.ui.Printf("the cluster has the data of %s and follows it; nothing can be written here until --cut-over", s.addr())
+		return nil
+	}
+	if err := im.cutOverFrom(ctx, s); err != nil {
+		return fmt.Errorf("cut over from %s: %w", s.addr(), err)
+	}
+	return nil
+}
+
+var errLiveMerge = errors.New("importing a running Redis replaces all data: --merge is for files")
+
+// needsRelay reports whether either side has shards. A source that is unreachable from here is left to the cluster.
+func (im *importer) needsRelay(ctx context.Context, s *liveSource) (bool, error) {
+	shards, err := clusterclient.FetchSlotMap(ctx, im.Admin)
+	if err != nil || shards.Sharded() {
+		return true, err
+	}
+	if c, err := s.dial(ctx, s.addr()); err == nil {
+		return c.isCluster(), c.Close()
+	}
+	return false, nil
+}
+
+// checkSameSource checks that s is the source of the import in progress. It compares replication ids, and falls back to
+// addresses if the source is unreachable from here or the initial sync has only just begun.
+func (im *importer) checkSameSource(ctx context.Context, s *liveSource, info map[string]string) error {
+	same := info["master_host"] == s.host && info["master_port"] == s.port
+	if id := info["import_replid"]; id != "" {
+		c, err := s.dial(ctx, s.addr())
+		switch {
+		case err == nil:
+			same = id == c.replicationID() || id == c.info["master_replid2"]
+			_ = c.Close()
+		case im.opts.CutOver:
+			return err
+		}
+	}
+	if same {
+		return nil
+	}
+	return fmt.Errorf("the cluster is importing from another Redis, %s:%s; redoubt import --stop aborts that import", info["master_host"], info["master_port"])
+}
+
+// Stop aborts the import of a running Redis and removes the imported data.
+func Stop(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI) error {
+	im := &importer{Admin: a, ui: ui}
+	addr, err := im.LeaderAddr(ctx)
+	if err == nil {
+		_, err = im.Do(ctx, addr, "REDOUBT", "IMPORT", "ABORT")
+	}
+	if errors.As(err, new(*clusterclient.Refusal)) {
+		if found, relayErr := im.stopRelay(ctx); found {
+			err = relayErr
+		}
+	}
+	if err == nil {
+		im.ui.Printf("the import was aborted: the imported data was removed, and the cluster takes writes")
+	}
+	return err
+}
+
+// replication returns the leader's INFO replication.
+func (im *importer) replication(ctx context.Context) (map[string]string, error) {
+	addr, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return im.Info(ctx, addr, "replication")
+}
+
+// mayRemove reports whether the user has agreed to replace all data of the cluster. For files --replace only overwrites
+// matching keys, so an interactive user is asked to confirm it. Scripts get a warning.
+func (im *importer) mayRemove(ctx context.Context) (bool, error) {
+	if im.opts.RemoveAllData || !im.opts.Replace {
+		return im.opts.RemoveAllData, nil
+	}
+	keyspace, err := im.keyspace(ctx)
+	if err != nil || keyspace == "" {
+		return true, err
+	}
+	if !im.ui.Interactive() {
+		im.ui.Warnf("this removes all data of the cluster, not only the keys that the source has; scripts should use --remove-all-data")
+		return true, nil
+	}
+	fmt.Fprintf(im.ui.Out, "This removes all data of the cluster, including keys that the source does not have:\n%s", keyspace)
+	if !im.ui.Confirm("yes") {
+		return false, errors.New("nothing was changed")
+	}
+	return true, nil
+}
+
+func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
+	if err := s.checkNotCutOver(ctx); err != nil {
+		return err
+	}
+	addr, err := im.LeaderAddr(ctx)
+	if err != nil {
+		return err
+	}
+	words := []string{"REDOUBT", "IMPORT", s.host, s.port}
+	switch {
+	case s.opts.User != "":
+		words = append(words, "AUTH2", s.opts.User, s.opts.Password)
+	case s.opts.Password != "":
+		words = append(words, "AUTH", s.opts.Password)
+	}
+	if s.opts.TLS {
+		words = append(words, "TLS")
+	}
+	remove, err := im.mayRemove(ctx)
+	if err != nil {
+		return err
+	}
+	if remove {
+		words = append(words, "REPLACE")
+	}
+	if im.opts.SkipUnsupported {
+		words = append(words, "SKIP-UNSUPPORTED")
+	}
+	_, err = im.Do(ctx, addr, words...)
+	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.Contains(refusal.Text, "holds data") {
+		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
+	}
+	return err
+}
+
+// awaitSynced shows the progress of the initial sync until it completes.
+func (im *importer) awaitSynced(ctx context.Context) error {
+	defer im.ui.Progress.End()
+	problem, since := "", time.Now()
+	for {
+		info, err := im.replication(ctx)
+		switch {
+		case err != nil:
+			return err
+		case info["role"] != "slave":
+			return errors.New("the import was ended by somebody else")
+		case info["master_sync_in_progress"] == "0" && info["master_link_status"] == "up":
+			if n := info["import_skipped"]; n != "" && n != "0" {
+				im.ui.Warnf("%s keys and writes were left out because their types are unsupported; the first: %s", n, info["import_first_skipped"])
+			}
+			return nil
+		case info["import_blocked"] == "1":
+			return fmt.Errorf("the import is blocked: %s. It resumes once that is fixed; redoubt import --stop aborts it", info["import_problem"])
+		}
+		switch p := info["import_problem"]; {
+		case p != problem:
+			if problem, since = p, time.Now(); p != "" {
+				fmt.Fprintln(im.ui.Progress.Out, "the cluster is retrying:", terminal.Sanitize(p))
+			}
+		case p != "" && time.Since(since) > stopHintAfter:
+			fmt.Fprintln(im.ui.Progress.Out, "still retrying (redoubt import --stop aborts the import):", terminal.Sanitize(p))
+			since = time.Now()
+		}
+		total, _ := strconv.ParseInt(info["master_sync_total_bytes"], 10, 64)
+		read, _ := strconv.ParseInt(info["master_sync_read_bytes"], 10, 64)
+		keys, _ := strconv.ParseUint(info["import_keys"], 10, 64)
+		// The sync has started or restarted.
+		if im.ui.Progress.Start.IsZero() || im.ui.Progress.Total != total || read < im.ui.Progress.Bytes {
+			im.ui.Progress.Begin("copied", total)
+		}
+		im.ui.Progress.UpdateNow(read, keys)
+		if !tick.Sleep(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+}

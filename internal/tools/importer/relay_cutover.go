@@ -1,0 +1,154 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// checkFence fails for a server that cannot be made to refuse all writes.
+func (c *sourceConn) checkFence() error {
+	if c.major() < scriptFenceVersion || c.setting("min-replicas-to-write") == "" {
+		return fmt.Errorf("--cut-over needs CONFIG and Redis 7.0 or later at %s: import without it, stop the writers and press Ctrl-C", c.addr)
+	}
+	return nil
+}
+
+// cutOver makes all masters refuse writes and copies their last changes. After a failure they take writes again.
+func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary string, err error) {
+	// Catch up first to keep the pause short.
+	if err := r.retry(ctx, func() error { return r.completeRound(ctx) }); err != nil {
+		return "", err
+	}
+	masters := slices.Clone(r.source.masters)
+	var fences []*cutOver
+	for _, m := range masters {
+		c, err := r.source.dial(ctx, m.addr)
+		if err != nil {
+			return "", err
+		}
+		defer c.Close()
+		if err = c.checkFence(); err == nil && !r.source.cluster {
+			_, err = r.im.findSentinels(ctx, r.source.liveSource, c) // They may know of another master.
+		}
+		if err != nil {
+			return "", err
+		}
+		fences = append(fences, &cutOver{im: r.im, master: c})
+	}
+	began := time.Now()
+	err = whileFenced(fences, maxPause, func() error {
+		if err := r.completeRound(ctx); err != nil {
+			return err
+		}
+		if !slices.EqualFunc(masters, r.source.masters, func(a, b sourceNode) bool { return a.addr == b.addr }) {
+			return errors.New("the source has failed over")
+		}
+		return nil
+	})
+	if err != nil {
+		return "", fmt.Errorf("cut over: %w", err)
+	}
+	r.fenced = true
+	summary = fmt.Sprintf("the cluster takes writes now, %s after the source accepted its last write; the source now refuses writes (min-replicas-to-write)\n", time.Since(began).Round(time.Millisecond))
+	summary += r.fenceReplicas(ctx, fences[0].master) + r.compareCounts(ctx)
+	for _, f := range fences {
+		_, _ = f.master.ask("CLIENT", "UNPAUSE") // The pause also ends by itself.
+		f.unblockClients()
+	}
+	return summary, nil
+}
+
+// whileFenced stops the writes of all masters and runs catchUp. It lets them write again as soon as that fails or has
+// taken maxPause.
+func whileFenced(fences []*cutOver, maxPause time.Duration, catchUp func() error) error {
+	unfence := func(fences []*cutOver) (err error) {
+		for _, f := range fences {
+			if failed := f.unfence(); failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s may still refuse writes, so check its min-replicas-to-write: %w", f.master.addr, failed))
+			}
+		}
+		return err
+	}
+	for i, f := range fences {
+		if err := f.pause(maxPause); err != nil {
+			return errors.Join(err, unfence(fences[:i]))
+		}
+		if err := f.fence(); err != nil {
+			return errors.Join(err, unfence(fences[:i+1]))
+		}
+	}
+	done := make(chan error, 1)
+	go func() { done <- catchUp() }()
+	select {
+	case err := <-done:
+		if err != nil {
+			return errors.Join(err, unfence(fences))
+		}
+		return nil
+	case <-time.After(maxPause):
+		err := unfence(fences)
+		return errors.Join(fmt.Errorf("the last changes were not copied within %s (--max-pause), so the source takes writes again", maxPause), err, <-done)
+	}
+}
+
+// fenceReplicas keeps a failover from making the source writable again. It returns warnings.
+func (r *relay) fenceReplicas(ctx context.Context, master *sourceConn) (warnings string) {
+	var addrs []string
+	for _, n := range r.source.others {
+		addrs = append(addrs, n.addr)
+	}
+	if !r.source.cluster { // The feed itself is listed with port 0.
+		addrs = slices.DeleteFunc(master.replicas(), func(addr string) bool { return strings.HasSuffix(addr, ":0") })
+	}
+	for _, addr := range addrs {
+		c, err := r.source.conn(ctx, addr)
+		if err == nil {
+			err = (&cutOver{master: c}).fence()
+		}
+		if err != nil {
+			warnings += fmt.Sprintf("warning: a replica would take writes if it were promoted: %s\n", terminal.Sanitize(err.Error()))
+		}
+	}
+	return warnings
+}
+
+// compareCounts returns a warning if the two sides differ in their number of keys that never expire.
+func (r *relay) compareCounts(ctx context.Context) string {
+	shards, err := clusterclient.FetchSlotMap(ctx, r.im.Admin)
+	if err != nil || shards.CheckIdle() != nil {
+		return ""
+	}
+	keyspace, err := shards.Keyspace(ctx)
+	here, there := persistentKeys(keyspace)-1, 0 // The marker does not count.
+	for _, m := range r.source.masters {
+		c, failed := r.source.conn(ctx, m.addr)
+		if failed != nil {
+			return ""
+		}
+		v, failed := c.ask("INFO", "keyspace")
+		there, err = there+persistentKeys(v.Str), cmp.Or(err, failed)
+	}
+	if err != nil || here == there {
+		return ""
+	}
+	return fmt.Sprintf("warning: the source has %d keys without an expiry time, and the cluster %d; check for skipped values, eviction and other writers\n", there, here)
+}
+
+// persistentKeys counts the keys without an expiry time in lines of INFO keyspace.
+func persistentKeys(text string) (n int) {
+	for line := range strings.Lines(text) {
+		var db, keys, expires int
+		if _, err := fmt.Sscanf(strings.TrimSpace(line), "db%d:keys=%d,expires=%d", &db, &keys, &expires); err == nil {
+			n += keys - expires
+		}
+	}
+	return n
+}

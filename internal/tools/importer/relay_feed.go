@@ -1,0 +1,191 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	ackPeriod = 250 * time.Millisecond
+	// commandBytesMax is Redis's default limit for a client's query buffer.
+	commandBytesMax = 1 << 30
+)
+
+// feed is the replication stream of one master. It outlives its connection, and follows the master's successor.
+type feed struct {
+	changes         *changeSet
+	skipUnsupported bool
+
+	addr, replID string
+	link         *psync.Link
+	ctx          context.Context // ends with the connection
+	hangUp       context.CancelFunc
+	running      sync.WaitGroup
+	ended        chan struct{} // closed when the stream has ended with err
+	err          error
+	db           int // selected in the stream
+
+	// received is the offset up to which changes are recorded. acked is the one that the master is told, or -1 during
+	// the full sync.
+	received, acked atomic.Int64
+	bytes           atomic.Int64
+	keys            atomic.Uint64
+}
+
+// dial connects to a master.
+func (f *feed) dial(ctx context.Context, addr string, o clusterclient.Options) (err error) {
+	f.ctx, f.hangUp = context.WithCancel(ctx)
+	f.addr = addr
+	f.link, err = psync.Dial(f.ctx, psync.Options{
+		Addr: addr, User: o.User, Password: o.Password, TLS: o.TLS, TLSConfig: o.TLSConfig, ListeningPort: "0", Received: &f.bytes,
+	})
+	return err
+}
+
+func (f *feed) close() {
+	f.hangUp()
+	f.running.Wait()
+}
+
+// load passes the keys of a full sync to take, and then follows the stream.
+func (f *feed) load(o redisimport.Options, take redisimport.Sink) error {
+	reply, err := f.link.Psync("", 0)
+	if err != nil {
+		return err
+	}
+	f.acked.Store(-1)
+	f.running.Go(f.ackLoop)
+	src, _, mark, err := f.link.Payload()
+	if err != nil {
+		return err
+	}
+	file, err := redisimport.OpenFile(timedReader{src, f.link.Conn}, o, take)
+	for more := err == nil; more; {
+		more, err = file.Next()
+		f.keys.Store(file.Keys)
+	}
+	if err != nil {
+		return err
+	}
+	if src = f.link.Reader; mark != "" {
+		src = file.Rest()
+		end := make([]byte, len(mark))
+		if _, err := io.ReadFull(src, end); err != nil || string(end) != mark {
+			return cmp.Or(err, psync.ErrProtocol)
+		}
+	}
+	f.replID, f.db = reply.ReplID, file.StreamDB
+	f.received.Store(reply.Offset)
+	f.acked.Store(reply.Offset)
+	f.follow(src)
+	return nil
+}
+
+// resume continues the stream at the given master.
+func (f *feed) resume(ctx context.Context, addr string, o clusterclient.Options) error {
+	if f.close(); !errors.As(f.err, new(sourceError)) {
+		return f.err
+	}
+	if err := f.dial(ctx, addr, o); err != nil {
+		return sourceError{err}
+	}
+	reply, err := f.link.Psync(f.replID, f.received.Load())
+	if err != nil {
+		return sourceError{err}
+	}
+	if reply.Full {
+		return resyncError(addr + " cannot continue the replication stream")
+	}
+	f.replID = reply.ReplID
+	f.running.Go(f.ackLoop)
+	f.follow(f.link.Reader)
+	return nil
+}
+
+// follow records the changes of the stream in the background.
+func (f *feed) follow(src io.Reader) {
+	f.ended, f.err = make(chan struct{}), nil
+	stream := redisimport.NewCommandReader(timedReader{src, f.link.Conn}, f.received.Load(), commandBytesMax)
+	f.running.Go(func() {
+		defer close(f.ended)
+		for {
+			args, err := stream.Next()
+			if err != nil {
+				err = sourceError{err}
+			} else {
+				err = f.changes.record(&f.db, args, f.skipUnsupported)
+			}
+			if err != nil {
+				f.err = fmt.Errorf("replication from %s: %w", f.addr, err)
+				return
+			}
+			f.received.Store(stream.Offset())
+			if announcesMigration(args) { // Valkey holds the command until all replicas have it.
+				f.ack(stream.Offset())
+			}
+		}
+	})
+}
+
+func (f *feed) up() bool {
+	select {
+	case <-f.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// await waits until the changes up to an offset are recorded.
+func (f *feed) await(offset int64) error {
+	for f.received.Load() < offset {
+		select {
+		case <-f.ended:
+			return f.err
+		case <-time.After(time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// ackLoop keeps the master from dropping this replica. The reader notices a broken connection.
+func (f *feed) ackLoop() {
+	for tick.Sleep(f.ctx, ackPeriod) {
+		if offset := f.acked.Load(); offset < 0 {
+			_ = f.link.Send("\n")
+		} else {
+			f.ack(offset)
+		}
+	}
+}
+
+func (f *feed) ack(offset int64) {
+	_ = f.link.SendCommand("REPLCONF", "ACK", strconv.FormatInt(offset, 10))
+}
+
+// timedReader fails when the connection behind a reader falls silent.
+type timedReader struct {
+	src  io.Reader
+	conn net.Conn
+}
+
+// Read implements io.Reader.
+func (r timedReader) Read(p []byte) (int, error) {
+	if err := r.conn.SetReadDeadline(time.Now().Add(psync.ReplTimeout)); err != nil {
+		return 0, err
+	}
+	return r.src.Read(p)
+}

@@ -1,0 +1,267 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// markerKey exists in the cluster while a relay runs, and stays if the relay is killed. It keeps a second import from
+// starting, and carries --cut-over and --stop from another process. It is a hash with these fields:
+//
+//	owner, source      a random id of the relay, and the address of its source
+//	request            "ID ACTION MAX-PAUSE", set by the other process
+//	alive              changes while the relay works on the request
+//	waiting            changes while the other process waits for the answer
+//	answered           the request to which summary and error belong
+const markerKey = "redoubt:import:live"
+
+const (
+	requestCutOver = "cut-over"
+	requestStop    = "stop"
+)
+
+// Tests shorten these timeouts.
+var (
+	// silenceTimeout is how long a relay may ignore a request before it counts as dead.
+	silenceTimeout = 20 * time.Second
+	// requesterTimeout is how long a relay waits for a sign that a cut-over is still wanted.
+	requesterTimeout = 5 * time.Second
+)
+
+var (
+	errStopped   = errors.New("the import was aborted with --stop")
+	errNotOwner  = errors.New("the import was aborted, or its key " + markerKey + " was removed from the cluster")
+	errWithdrawn = errors.New("the process that asked for it has ended")
+	errRelayGone = errors.New("the process that ran the import is not responding, and the cluster's data is incomplete; abort it with redoubt import --stop")
+)
+
+// marker is one process's access to markerKey.
+type marker struct {
+	ctx        context.Context
+	id, source string
+	cutOvers   chan struct{} // signals that a cut-over is pending
+	unwatch    func()
+
+	mu       sync.Mutex // guards the rest once the marker is claimed
+	admin    *clusterclient.Admin
+	out      *sender
+	pending  string        // the request that has not been answered yet
+	maxPause time.Duration // of the pending request
+}
+
+func newMarker(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, source string) *marker {
+	return &marker{ctx: ctx, id: rand.Text(), source: source, cutOvers: make(chan struct{}, 1), admin: new(*a), out: newSender(ctx, a, ui)}
+}
+
+func (m *marker) close() { m.out.close() }
+
+func (m *marker) read() (map[string]string, error) {
+	v, err := m.out.do("HGETALL", markerKey)
+	return v.Fields(), err
+}
+
+func (m *marker) write(name string, args ...string) error {
+	_, err := m.out.do(append([]string{name, markerKey}, args...)...)
+	return err
+}
+
+// running returns the source of the relay that has claimed the marker, or "".
+func (m *marker) running() (string, error) {
+	fields, err := m.read()
+	return fields["source"], err
+}
+
+// claim takes the marker and watches it until release. It calls abort if the relay must end.
+func (m *marker) claim(abort context.CancelCauseFunc) error {
+	if err := cmp.Or(m.write("HSETNX", "owner", m.id), m.write("HSETNX", "source", m.source), m.write("PERSIST"), m.poll()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(m.ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for tick.Sleep(ctx, pollInterval) {
+			if err := m.poll(); err != nil {
+				abort(err)
+			}
+		}
+	})
+	m.unwatch = func() {
+		cancel()
+		watcher.Wait()
+	}
+	return nil
+}
+
+func (m *marker) poll() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	fields, err := m.read()
+	if err != nil || fields["owner"] != m.id {
+		return cmp.Or(err, errNotOwner)
+	}
+	request := fields["request"]
+	if request == "" || request == fields["answered"] {
+		return nil
+	}
+	var id, action string
+	_, _ = fmt.Sscan(request, &id, &action, &m.maxPause) // An unknown action is ignored.
+	if action == requestCutOver && m.pending == "" {
+		m.cutOvers <- struct{}{} // This cannot block, because the last one has been answered.
+	}
+	m.pending = request
+	if err = m.write("HINCRBY", "alive", "1"); action == requestStop {
+		return errStopped
+	}
+	return err
+}
+
+// confirmCutOver returns the pause of the pending cut-over once its requester has shown that it still waits. The
+// request may have been made hours ago, and one that was interrupted since then must not stop the source's writers.
+func (m *marker) confirmCutOver(ctx context.Context) (maxPause time.Duration, err error) {
+	look := func() (string, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		fields, err := m.read()
+		maxPause = m.maxPause
+		return fields["waiting"], err
+	}
+	before, err := look()
+	for start := time.Now(); err == nil && time.Since(start) < requesterTimeout && tick.Sleep(ctx, clusterclient.PollInterval); {
+		var now string
+		if now, err = look(); err == nil && now != before {
+			return maxPause, nil
+		}
+	}
+	return 0, cmp.Or(err, errWithdrawn)
+}
+
+// emptyCluster removes all data but the marker.
+func (m *marker) emptyCluster() error {
+	if err := m.poll(); err != nil { // The data may be someone else's by now.
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.flushAll()
+}
+
+// flushAll empties all shards. It does so again if slots have moved meanwhile, since their keys may have escaped.
+func (m *marker) flushAll() error {
+	var before clusterclient.SlotMap
+	_, err := clusterclient.AwaitSlotMap(m.ctx, m.admin, func(now clusterclient.SlotMap) error {
+		if err := now.CheckIdle(); err != nil || before != nil && before.Unchanged(now) {
+			return err
+		}
+		if cmp.Or(m.out.broadcast("FUNCTION", "FLUSH"), m.out.broadcast("FLUSHALL"), m.rewrite()) != nil {
+			return nil // The sender has retried already, and reports the failure below.
+		}
+		before = now
+		return errors.New("slots keep moving between the shards")
+	})
+	return cmp.Or(m.out.finish(), err)
+}
+
+// rewrite restores the marker if this process has claimed it.
+func (m *marker) rewrite() error {
+	if m.unwatch == nil {
+		return nil
+	}
+	return m.write("HSET", "owner", m.id, "source", m.source)
+}
+
+// answer reports the outcome of the pending request.
+func (m *marker) answer(summary string, outcome error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	request, text := m.pending, ""
+	if m.pending = ""; outcome != nil {
+		text = outcome.Error()
+	}
+	return m.write("HSET", "answered", request, "summary", summary, "error", text)
+}
+
+// release gives up the marker. A process that waits for an answer removes the rest of it. fenced says that the import
+// has ended with a cut-over.
+func (m *marker) release(summary string, fenced bool, outcome error) error {
+	m.unwatch()
+	switch {
+	case errors.Is(outcome, errNotOwner):
+		return nil
+	case m.pending == "":
+		return m.write("DEL")
+	case errors.Is(outcome, errStopped):
+		outcome = nil
+	case outcome == nil && strings.Contains(m.pending, requestStop):
+		outcome = errors.New("the import has just been completed, so its data was not removed")
+	case outcome == nil && !fenced:
+		outcome = errors.New("the import was ended before the cut-over, so the source still takes writes")
+	}
+	return cmp.Or(m.write("HDEL", "owner", "source"), m.answer(summary, outcome), m.write("EXPIRE", "60"))
+}
+
+// request asks the running relay for an action, and prints its summary.
+func (m *marker) request(action string, maxPause time.Duration) error {
+	request := fmt.Sprintf("%s %s %d", m.id, action, maxPause)
+	alive, sent := "", false
+	for heard := time.Now(); time.Since(heard) < silenceTimeout; tick.Sleep(m.ctx, clusterclient.PollInterval) {
+		fields, err := m.read()
+		switch {
+		case err != nil:
+		case fields["answered"] == request:
+			return m.takeAnswer(fields)
+		case fields["owner"] != "" && (!sent || fields["request"] == ""): // A full sync erases the request.
+			sent, err = true, m.write("HSET", "request", request)
+		case fields["owner"] != "" && fields["request"] != request:
+			err = errors.New("another --cut-over or --stop has replaced this one")
+		case fields["owner"] != "":
+			if err = m.write("HINCRBY", "waiting", "1"); fields["alive"] != alive {
+				alive, heard = fields["alive"], time.Now()
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return cmp.Or(m.write("HDEL", "request", "waiting"), errRelayGone)
+}
+
+func (m *marker) takeAnswer(fields map[string]string) (err error) {
+	for line := range strings.Lines(fields["summary"]) {
+		m.out.ui.Printf("%s", strings.TrimSpace(line))
+	}
+	if fields["error"] != "" {
+		err = errors.New(fields["error"])
+	}
+	return errors.Join(err, m.write("HDEL", "request", "alive", "waiting", "answered", "summary", "error"))
+}
+
+// stopRelay aborts a relay and empties the cluster. It returns false if there is none.
+func (im *importer) stopRelay(ctx context.Context) (found bool, err error) {
+	m := newMarker(ctx, im.Admin, im.ui, "")
+	defer m.close()
+	before, err := m.read()
+	if err != nil || before["owner"] == "" {
+		return false, err
+	}
+	if err = m.request(requestStop, 0); errors.Is(err, errRelayGone) {
+		// Only a killed relay leaves its id behind. One that has ended without seeing the request may have cut over.
+		var after map[string]string
+		if after, err = m.read(); err == nil && after["owner"] != before["owner"] {
+			err = errors.New("the import has ended meanwhile, so its data was not removed")
+		}
+	}
+	if err != nil {
+		return true, err
+	}
+	return true, m.flushAll()
+}

@@ -1,0 +1,97 @@
+package importer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/resptest"
+)
+
+func TestRecordChanges(t *testing.T) {
+	for stream, want := range map[string]string{
+		"SELECT 2,MSET a 1 b 2,PUBLISH c m": "map[2:[a b]]",
+		"SUNIONSTORE to a b":                "map[0:[to]]",
+		"SORT a BY w* STORE to":             "map[0:[to]]",
+		"MOVE a 3":                          "map[0:[a] 3:[a]]",
+		"COPY 1 2 REPLACE DB 4":             "map[0:[2] 4:[2]]",
+		"XGROUP CREATE s g 0,PFCOUNT h":     "map[0:[h s]]",
+		"CLUSTER SYNCSLOTS FINISH":          "map[]",
+		"CLUSTER SETSLOT 1 NODE id":         "map[]",
+		"CLUSTER FLUSHSLOT 1":               "resync",
+		"flushall":                          "resync",
+		"JSON.SET a $ 1":                    "stop",
+		"EVAL script 1 a":                   "stop",
+		"RENAMED a":                         "stop",
+	} {
+		var s changeSet
+		var err error
+		db := 0
+		for line := range strings.SplitSeq(stream, ",") {
+			err = cmp.Or(err, s.record(&db, argsOf(strings.Fields(line)...), false))
+		}
+		changed, _ := s.take(nil)
+		for _, keys := range changed {
+			slices.Sort(keys)
+		}
+		got := fmt.Sprint(changed)
+		if errors.As(err, new(resyncError)) {
+			got = "resync"
+		} else if err != nil {
+			got = "stop"
+		}
+		if got != want {
+			t.Errorf("%s: %s (%v), want %s", stream, got, err, want)
+		}
+	}
+}
+
+func TestParseClusterNodes(t *testing.T) {
+	got, err := parseClusterNodes(`c ::1:3@13 slave,fail a 0 0 1 disconnected
+a :1@11 myself,master - 0 0 1 connected 0-5 6 [6->-b]
+b 10.0.0.2:2@12,two,shard-id=x master - 0 0 2 connected 7-16383
+`, "one:1", true)
+	want := []sourceNode{
+		{id: "a", addr: "one:1", slots: slots.Range(0, 6), migrates: true},
+		{id: "b", addr: "two:2", slots: slots.Range(7, 16383)},
+		{id: "c", addr: "[::1]:3", failed: true},
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+// The source must take writes again at the limit, and not only once the slow copy has ended.
+func TestSlowCutOverIsUndone(t *testing.T) {
+	unpaused := make(chan struct{})
+	var replicas atomic.Value
+	conn, err := respclient.Dial(resptest.Fake(t, func(words []string) string {
+		switch words[1] {
+		case "GET":
+			return "*2\r\n+name\r\n+1\r\n"
+		case "SET":
+			replicas.Store(words[3])
+		case "UNPAUSE":
+			close(unpaused)
+		}
+		return "+OK\r\n"
+	}))
+	testenv.Must(t, err)
+	defer conn.Close()
+	master := &sourceConn{Conn: conn, info: map[string]string{"redis_version": "7.0.0"}}
+	err = whileFenced([]*cutOver{{master: master}}, time.Millisecond, func() error {
+		<-unpaused
+		return nil
+	})
+	if err == nil || replicas.Load() != "1" {
+		t.Errorf("min-replicas-to-write is %v: %v", replicas.Load(), err)
+	}
+}

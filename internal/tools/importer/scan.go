@@ -1,0 +1,211 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	// changedPeriod is the interval at which changed keys are copied.
+	changedPeriod = 500 * time.Millisecond
+	// eventClasses are the notify-keyspace-events classes needed to see every change to a key.
+	eventClasses = "g$lshztxe"
+)
+
+// copyKeys copies a source without PSYNC by SCAN and DUMP. If the source publishes keyspace notifications, it also
+// copies changed keys again.
+func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
+	im.ui.Printf("%s does not allow replication (PSYNC). Its keys are copied by SCAN and DUMP.", s.addr())
+	if im.opts.CutOver {
+		return errors.New("--cut-over needs PSYNC: stop the source's writers, copy it without --cut-over, and point the clients to the cluster")
+	}
+	if err := im.checkTarget(ctx); err != nil {
+		return err
+	}
+	source, err := s.openMasters(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.disconnect()
+	if err := im.checkSourceFits(ctx, source); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	changes, err := im.watchKeys(ctx, source)
+	if err != nil {
+		return err
+	}
+	im.sender = newSender(ctx, im.Admin, im.ui)
+	defer im.sender.close()
+	c := &keyCopier{im: im, source: source}
+	im.ui.Progress.Begin("copied", 0)
+	if err := c.copyAll(ctx); err != nil {
+		return fmt.Errorf("copy %s: %w; %d keys were read", s.addr(), err, c.keys)
+	}
+	im.ui.Progress.End()
+	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the copy has already failed.
+	im.ui.Printf("%d keys were copied", c.keys)
+	if changes == nil {
+		return nil
+	}
+	return c.follow(ctx, changes)
+}
+
+// copyAll copies the function libraries and every database of every master.
+func (c *keyCopier) copyAll(ctx context.Context) error {
+	libraries, err := c.source.libraries(ctx)
+	switch {
+	case errors.Is(err, errLibraryConflict):
+		return err
+	case err != nil && !strings.Contains(err.Error(), "unknown command"): // Servers before Redis 7 have no functions.
+		c.im.ui.Warnf("function libraries are not copied: %s", err.Error())
+	}
+	if policy := "APPEND"; len(libraries) > 0 {
+		if c.im.opts.Replace {
+			policy = "REPLACE"
+		}
+		if err := c.restoreFunctions(libraries, policy); err != nil {
+			return err
+		}
+	}
+	for _, m := range c.source.masters {
+		conn, err := c.source.fresh(ctx, m.addr)
+		if err != nil {
+			return err
+		}
+		for _, db := range conn.databases() {
+			if err := c.scan(ctx, conn, db); err != nil {
+				return err
+			}
+		}
+	}
+	// A scan misses the keys that migrate to a master that it has passed.
+	return cmp.Or(c.im.sender.finish(), c.source.checkSettled(ctx))
+}
+
+func (c *keyCopier) scan(ctx context.Context, conn *sourceConn, db int) error {
+	if err := conn.selectDB(db); err != nil {
+		return err
+	}
+	for cursor := "0"; ; {
+		v, err := conn.ask("SCAN", cursor, "COUNT", strconv.Itoa(scanCount))
+		if err != nil {
+			return err
+		}
+		if len(v.Elems) != 2 {
+			return fmt.Errorf("SCAN at %s: %w", conn.addr, respclient.ErrProtocol)
+		}
+		if err := c.copyBatch(ctx, db, v.Elems[1].Strings(), c.im.opts.Replace); err != nil {
+			return err
+		}
+		c.im.ui.Progress.UpdateNow(c.bytes, c.keys)
+		if cursor = v.Elems[0].Str; cursor == "0" {
+			return nil
+		}
+	}
+}
+
+// follow copies changed keys until the user interrupts it, and then copies the remainder.
+func (c *keyCopier) follow(ctx context.Context, changes *changeSet) error {
+	c.im.ui.Printf("Changes are followed from now on. Stop the source's writers, and end this command (Ctrl-C): it copies what is left.")
+	ended, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	for {
+		last := !tick.Sleep(ended, changedPeriod)
+		if last && !tick.Sleep(ctx, changedPeriod) { // Wait for notifications that are still in flight.
+			return ctx.Err()
+		}
+		keys, err := changes.take(nil)
+		if err == nil {
+			err = c.copyChanged(ctx, keys)
+		}
+		if err == nil {
+			err = c.source.checkSettled(ctx) // Only the original masters are watched.
+		}
+		if err != nil {
+			return fmt.Errorf("follow %s: %w; its latest writes were not copied", c.source.addr(), err)
+		}
+		if last {
+			c.im.ui.Printf("All changes that %s has reported are in the cluster. Point the clients there.", c.source.addr())
+			return nil
+		}
+	}
+}
+
+// watchKeys subscribes to the keyspace notifications of all masters until ctx ends, or returns nil if they are
+// disabled. Either way it prints which changes will be missed.
+func (im *importer) watchKeys(ctx context.Context, source *sourceMasters) (*changeSet, error) {
+	patterns := map[*sourceConn]string{}
+	for _, m := range source.masters {
+		c, err := source.dial(ctx, m.addr)
+		if err != nil {
+			return nil, err
+		}
+		context.AfterFunc(ctx, func() { _ = c.Close() })
+		letters := c.setting("notify-keyspace-events")
+		all := strings.Contains(letters, "A") || !strings.ContainsFunc(eventClasses, func(r rune) bool { return !strings.ContainsRune(letters, r) })
+		switch {
+		case all && strings.Contains(letters, "K"):
+			patterns[c] = "__keyspace@*__:*"
+		case all && strings.Contains(letters, "E"):
+			patterns[c] = "__keyevent@*__:*"
+		default:
+			im.ui.Printf("Writes during the copy may be missed: stop the source's writers first, or set its notify-keyspace-events to KA.")
+			return nil, nil
+		}
+	}
+	im.ui.Printf("Changes are followed through keyspace notifications. These miss FLUSHALL, FLUSHDB, SWAPDB, FUNCTION LOAD and any change while disconnected.")
+	changes := new(changeSet)
+	for c, pattern := range patterns {
+		if _, err := c.ask("PSUBSCRIBE", pattern); err != nil {
+			return nil, err
+		}
+		c.Timeout = 365 * 24 * time.Hour                // The source may be idle for any length of time.
+		go func() { changes.fail(changes.listen(c)) }() // It ends when ctx closes the connection.
+	}
+	return changes, nil
+}
+
+// listen receives notifications until the connection closes.
+func (s *changeSet) listen(c *sourceConn) error {
+	for {
+		v, err := c.Receive()
+		if err == nil {
+			err = s.recordEvent(v.Strings())
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// recordEvent records the key of a pmessage. The channel and payload are either "__keyspace@0__:key" and an event, or
+// "__keyevent@0__:event" and a key.
+func (s *changeSet) recordEvent(words []string) error {
+	if len(words) != 4 {
+		return nil
+	}
+	head, key, _ := strings.Cut(words[2], "__:")
+	kind, number, _ := strings.Cut(head, "@")
+	db, err := strconv.Atoi(number)
+	if err != nil {
+		return fmt.Errorf("%w: the event %.100q", respclient.ErrProtocol, words[2])
+	}
+	if kind == "__keyevent" {
+		key = words[3]
+	}
+	s.add(db, key)
+	return nil
+}

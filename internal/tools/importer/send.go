@@ -1,0 +1,235 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	// A window holds this much for each shard, up to windowShardsMax of them.
+	windowBytes     = 4 << 20
+	windowCalls     = 32_000
+	windowShardsMax = 8
+	// txnBytes limits an ordered window, which becomes one log entry.
+	txnBytes = 256 << 10
+	// retryTimeout is how long a window is retried.
+	retryTimeout  = time.Minute
+	retryInterval = 100 * time.Millisecond
+)
+
+// sender sends each command to the leader of its key's shard. It fills one window while the previous one is in flight,
+// and repeats the commands that were redirected, refused or left unanswered. Package redisimport generates commands
+// that are safe to repeat.
+type sender struct {
+	ctx      context.Context
+	ui       *terminal.UI
+	next     *window
+	scale    int        // the number of shards that a window is sized for
+	inflight chan error // receives the result of the window in flight; nil if there is none
+	err      error      // the first failure, after which nothing is sent
+
+	// The other fields belong to the goroutine of the window in flight.
+	admin  *clusterclient.Admin
+	last   *window
+	shards clusterclient.SlotMap // nil if it must be fetched
+	owners [slots.Count]uint16
+	links  map[string]*shardLink
+	// kept counts keys that already existed and were left unchanged.
+	kept   uint64
+	warned bool // about an unclaimed entry
+}
+
+// window is a batch of commands of one database and kind.
+type window struct {
+	windowKind
+	buf   []byte
+	calls []call
+	// unclaimed is set if an XCLAIM has returned nothing, because the message of a pending entry no longer exists.
+	unclaimed bool
+}
+
+type windowKind struct {
+	db     int
+	global bool // the commands go to every shard
+	// ordered commands build one value in the given slot. They are sent as a transaction, because a shard may refuse
+	// one command of a pipeline and accept the next.
+	ordered bool
+	slot    int
+}
+
+// call is one command of a window.
+type call struct {
+	from, to int // its place in the buffer
+	slot     int
+	expires  bool              // see redisimport.Call
+	reply    *respclient.Value // receives the reply, unless it is nil
+	unknown  bool              // it may have been applied before
+	kept     bool
+	done     bool
+}
+
+func newSender(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI) *sender {
+	return &sender{ctx: ctx, ui: ui, admin: new(*a), scale: 1, next: new(window), last: new(window), links: map[string]*shardLink{}}
+}
+
+func (s *sender) close() {
+	_ = s.await()
+	s.disconnect()
+}
+
+func (s *sender) disconnect() {
+	for _, l := range s.links {
+		l.close()
+	}
+	s.shards = nil
+}
+
+// unconfirmed returns the number of commands without a reply, after finish has failed.
+func (s *sender) unconfirmed() int { return len(s.last.calls) + len(s.next.calls) }
+
+// enqueue is a redisimport.Sink.
+func (s *sender) enqueue(c *redisimport.Call) error { return s.add(c, nil) }
+
+func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
+	slot, alone := slots.Of(c.Key), c.Barrier || c.Global
+	kind := windowKind{db: c.DB, global: c.Global}
+	if !alone && !c.Unordered {
+		kind.ordered, kind.slot = true, slot
+	}
+	if alone || kind != s.next.windowKind {
+		if err := s.flush(); err != nil {
+			return err
+		}
+	}
+	w, from := s.next, len(s.next.buf)
+	w.windowKind, w.buf = kind, respclient.AppendCommand(w.buf, c.Args...)
+	w.calls = append(w.calls, call{from: from, to: len(w.buf), slot: slot, expires: c.Expires, reply: reply})
+	full := len(w.buf) >= s.scale*windowBytes || len(w.calls) >= s.scale*windowCalls || w.ordered && len(w.buf) >= txnBytes
+	if alone || full && !c.WithNext {
+		return s.flush()
+	}
+	return nil
+}
+
+// do runs a command that is safe to repeat and whose first argument is a key of database 0.
+func (s *sender) do(words ...string) (v respclient.Value, err error) {
+	if err = s.add(&redisimport.Call{Key: []byte(words[1]), Args: argsOf(words...), Barrier: true}, &v); err == nil {
+		err = s.await()
+	}
+	return v, err
+}
+
+// broadcast runs a command that is safe to repeat on every shard.
+func (s *sender) broadcast(words ...string) error {
+	return cmp.Or(s.enqueue(&redisimport.Call{Args: argsOf(words...), Global: true}), s.await())
+}
+
+func argsOf(words ...string) [][]byte {
+	args := make([][]byte, len(words))
+	for i, w := range words {
+		args[i] = []byte(w)
+	}
+	return args
+}
+
+// finish sends the last window and waits for all replies.
+func (s *sender) finish() error { return cmp.Or(s.flush(), s.await()) }
+
+func (s *sender) flush() error {
+	if len(s.next.calls) == 0 || s.await() != nil {
+		return s.err
+	}
+	s.scale = min(max(len(s.shards), 1), windowShardsMax)
+	s.last, s.next = s.next, &window{buf: s.last.buf[:0], calls: s.last.calls[:0]}
+	s.inflight = make(chan error, 1)
+	go func() { s.inflight <- s.deliver(s.last) }()
+	return nil
+}
+
+// await waits for the window in flight.
+func (s *sender) await() error {
+	if s.inflight != nil {
+		s.err = <-s.inflight
+		s.inflight = nil
+	}
+	return s.err
+}
+
+// deliver sends a window until all of its commands are confirmed, and removes those that are.
+func (s *sender) deliver(w *window) error {
+	for since := time.Now(); ; {
+		err := s.locate(w.global)
+		if err == nil {
+			err = s.scatter(w)
+		}
+		w.calls = slices.DeleteFunc(w.calls, func(c call) bool {
+			if c.done && c.kept {
+				s.kept++
+			}
+			return c.done
+		})
+		if w.unclaimed && !s.warned {
+			s.warned = true
+			s.ui.Printf("warning: a large stream has pending entries whose messages were deleted; they are not imported")
+		}
+		if !errors.Is(err, clusterclient.ErrRetry) || time.Since(since) > retryTimeout {
+			return err
+		}
+		if s.disconnect(); !tick.Sleep(s.ctx, retryInterval) {
+			return s.ctx.Err()
+		}
+	}
+}
+
+// locate finds the owners of the slots, unless they are known and need not be fresh. A slot that is between two owners
+// goes to the first shard, which redirects it.
+func (s *sender) locate(fresh bool) (err error) {
+	if s.shards != nil && !fresh {
+		return nil
+	}
+	if s.shards, err = clusterclient.FetchSlotMap(s.ctx, s.admin); err != nil {
+		return retryable(err)
+	}
+	clear(s.owners[:])
+	for i, shard := range s.shards {
+		for slot := range shard.Owned.Slots() {
+			s.owners[slot] = uint16(i)
+		}
+		if s.links[shard.Shard] == nil {
+			s.links[shard.Shard] = new(shardLink)
+		}
+	}
+	return nil
+}
+
+// scatter sends a window once, to all shards in parallel.
+func (s *sender) scatter(w *window) error {
+	shares := make([][]*call, len(s.shards))
+	for i := range w.calls {
+		owner := s.owners[w.calls[i].slot]
+		shares[owner] = append(shares[owner], &w.calls[i])
+	}
+	for i := 0; w.global && i < len(shares); i++ {
+		shares[i] = []*call{new(w.calls[0])}
+	}
+	err := s.shards.Each(func(i int, shard *clusterclient.Shard) error {
+		return s.links[shard.Shard].send(s.ctx, shard.Admin, w, shares[i])
+	})
+	if w.global {
+		w.calls[0].done, w.calls[0].unknown = err == nil, true
+	}
+	return err
+}
+
+func retryable(err error) error { return fmt.Errorf("%w: %w", clusterclient.ErrRetry, err) }

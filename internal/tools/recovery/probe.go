@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// probeTimeout is how long a member may take to answer before it counts as gone.
+const probeTimeout = 5 * time.Second
+
+// probeResult is the result of probing a member.
+type probeResult struct {
+	alive       bool   // it runs and, as far as is known, is in this cluster
+	clusterID   string // empty if unknown
+	term, index uint64
+	text        string
+}
+
+// probeMembers probes all other members and records any reasons against a recovery.
+func probeMembers(ctx context.Context, a *clusterclient.Admin, s *Survivor) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	found := make([]probeResult, len(s.Members))
+	var asked sync.WaitGroup
+	for i := range s.Members {
+		// A recovered copy would replace a running shard in the eyes of the others, so its own addresses count too.
+		if m := &s.Members[i]; m.ID != s.NodeID || s.Shard != "" {
+			asked.Go(func() { found[i] = probeMember(ctx, a, m, s.ClusterID) })
+		}
+	}
+	asked.Wait()
+	s.checkSafety(found)
+}
+
+// checkSafety records a problem if the recovery would split the cluster or abandon data that another member has.
+func (s *Survivor) checkSafety(found []probeResult) {
+	var alive []string
+	for i, p := range found {
+		m := &s.Members[i]
+		if m.ID == s.NodeID {
+			if m.Now = "this directory"; p.alive {
+				s.addProblem("node %s is running, so this directory is a copy; recovering it would replace that shard", m.ID)
+			}
+			continue
+		}
+		m.Now = p.text
+		switch {
+		case cluster.Supersedes(p.clusterID, s.ClusterID):
+			s.addProblem("the cluster was recovered on %s already: start this node with --rejoin", m.ID)
+		case p.alive && p.term > s.Term, p.alive && p.index > s.LastIndex:
+			s.addProblem("%s has more than this directory (term %d, last entry %d): recover from its directory", m.ID, p.term, p.index)
+		}
+		if p.alive && m.Voter {
+			alive = append(alive, m.ID)
+		}
+	}
+	quorum := s.voters()/2 + 1
+	switch {
+	case s.self == nil:
+		s.addProblem("node %s is not a member of its cluster: it was removed, or had not joined yet", s.NodeID)
+	case s.Shard != "" && s.voters() == 1 && s.self.Suffrage == raft.Voter:
+		// The node could start by itself, but its directory may be an old copy, and only a recovery fences it.
+	case s.voters() == 1 && len(s.Members) == 1 && !s.interrupted:
+		s.addProblem("node %s is the only node of its cluster and needs no recovery; just start it", s.NodeID)
+	case len(alive) >= quorum:
+		s.addProblem("%s answer, a majority of the %d voters: the cluster is not lost; start this node", strings.Join(alive, " and "), s.voters())
+	case s.self.Suffrage == raft.Voter && len(alive)+1 >= quorum:
+		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(alive, " and "), s.voters())
+	}
+}
+
+func probeMember(ctx context.Context, a *clusterclient.Admin, m *lostMember, clusterID string) probeResult {
+	if err := checkNameServer(ctx, slices.Concat(m.respAddrs, m.raftAddrs)); err != nil {
+		return probeResult{text: "may still run, but the name server does not answer: " + err.Error()}
+	}
+	for _, addr := range m.respAddrs {
+		if addr == "" {
+			continue
+		}
+		if p, answered := probeClientPort(ctx, a, addr, m.ID, clusterID); answered {
+			return p
+		}
+	}
+	for _, addr := range m.raftAddrs {
+		if addr == "" {
+			continue
+		}
+		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+		if err == nil {
+			_ = c.Close()
+			return probeResult{alive: true, text: "its peer port is open, but its status is unknown"}
+		}
+	}
+	return probeResult{text: "does not answer"}
+}
+
+// checkNameServer fails if no address is resolved and a lookup has got no answer. That a name does not exist is an
+// answer, and the usual one for a lost machine.
+func checkNameServer(ctx context.Context, addrs []string) (failure error) {
+	for _, addr := range addrs {
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			continue
+		}
+		if _, err = net.DefaultResolver.LookupHost(ctx, host); err == nil {
+			return nil
+		}
+		if dns, ok := errors.AsType[*net.DNSError](err); !ok || !dns.IsNotFound {
+			failure = err
+		}
+	}
+	return failure
+}
+
+// probeClientPort probes a client address. It returns false if there is no answer or a different node answers.
+func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clusterID string) (p probeResult, answered bool) {
+	st, err := a.Status(ctx, addr)
+	_, refused := errors.AsType[*clusterclient.Refusal](err)
+	switch {
+	case errors.Is(err, clusterclient.ErrPassword) || refused || errors.As(err, new(clusterclient.LoginError)):
+		return probeResult{alive: true, text: "answers, but refuses to report its status: " + err.Error()}, true
+	case err != nil, st.NodeID != id:
+		return p, false
+	case len(st.Members) == 0:
+		return probeResult{text: "running, but has lost its data"}, true
+	case st.ClusterID != clusterID && !cluster.Supersedes(clusterID, st.ClusterID):
+		return probeResult{clusterID: st.ClusterID, text: "running in cluster " + st.ClusterID}, true
+	}
+	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term}
+	if info, err := a.Info(ctx, addr, "raft"); err == nil {
+		p.index, _ = strconv.ParseUint(info["raft_last_index"], 10, 64)
+	}
+	p.text = fmt.Sprintf("running, term %d, last entry %d", p.term, p.index)
+	return p, true
+}

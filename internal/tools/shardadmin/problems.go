@@ -1,0 +1,104 @@
+package shardadmin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// Problems describes what keeps slots from being served or moved. The result is never nil, so its JSON is an array.
+func Problems(st *slots.Status) []string {
+	problems, known := []string{}, true
+	var claimed slots.Set
+	for _, s := range st.Shards {
+		if err := checkAnswers(st, s.Shard); err != nil {
+			problems, known = append(problems, err.Error()+
+				`; if it runs, but all of its addresses have changed, "redoubt cluster add-shard" with a new one reconnects it`), false
+		} else if err := checkUnfenced(&s); err != nil {
+			problems, known = append(problems, err.Error()+"; it serves no keys, and no slots can move (see docs/DISASTER.md)"), false
+		}
+		if !s.Lost.Empty() {
+			problems = append(problems, fmt.Sprintf(`shard %s took over slots %s without their keys, which were lost (see docs/DISASTER.md); `+
+				`"redoubt cluster fence-shard %[1]s" clears this notice`, Name(s.Shard), s.Lost))
+		}
+		claimed, known = claimed.Union(s.Owned), known && !s.Busy
+	}
+	if orphans := slots.All().Minus(claimed); known && !orphans.Empty() {
+		problems = append(problems, fmt.Sprintf(`no shard owns slots %s; "redoubt cluster fence-shard" makes a shard take them over`, orphans))
+	}
+	return append(problems, compareTimes(st)...)
+}
+
+// compareTimes describes the shards whose time is ahead of the earliest.
+func compareTimes(st *slots.Status) (problems []string) {
+	timed := slices.DeleteFunc(slices.Clone(st.Shards), func(s slots.ShardStatus) bool { return s.Time == 0 })
+	if len(timed) < 2 {
+		return nil
+	}
+	earliest := slices.MinFunc(timed, func(s, t slots.ShardStatus) int { return cmp.Compare(s.TimeOffset, t.TimeOffset) })
+	for _, s := range timed {
+		if ahead := time.Duration(s.TimeOffset-earliest.TimeOffset) * time.Millisecond; ahead > slots.TimeTolerance {
+			problems = append(problems, fmt.Sprintf("the time of shard %s is %s ahead of shard %s's, so it takes no slots "+
+				"from there, and keys that move the other way live longer; set the clocks right",
+				Name(s.Shard), ahead.Round(100*time.Millisecond), Name(earliest.Shard)))
+		}
+	}
+	return problems
+}
+
+// PrintProblems prints a paragraph with one line for each problem, if there are any.
+func PrintProblems(w io.Writer, problems []string) (err error) {
+	if len(problems) > 0 {
+		_, err = fmt.Fprintln(w)
+	}
+	for _, p := range problems {
+		err = cmp.Or(err, terminal.PrintText(w, "%s\n", p))
+	}
+	return err
+}
+
+// compareProfiles describes how shards differ from the most common profile.
+func compareProfiles(ctx context.Context, a *clusterclient.Admin, st *slots.Status) (problems []string) {
+	if len(st.Shards) < 2 {
+		return nil
+	}
+	profiles, errs := make([]*profile, len(st.Shards)), make([]error, len(st.Shards))
+	var wg sync.WaitGroup
+	for i, s := range st.Shards {
+		if s.Error == "" {
+			wg.Go(func() { profiles[i], errs[i] = readProfile(ctx, a.ForShard(&s)) })
+		}
+	}
+	wg.Wait()
+	usual := mostCommon(profiles)
+	for i, p := range profiles {
+		name := Name(st.Shards[i].Shard)
+		if errs[i] != nil {
+			problems = append(problems, fmt.Sprintf("shard %s was not compared with the others: %v", name, errs[i]))
+		} else if p != nil {
+			for _, d := range p.differences(profiles[usual]) {
+				problems = append(problems, fmt.Sprintf("shard %s differs from shard %s: %s", name, Name(st.Shards[usual].Shard), d))
+			}
+		}
+	}
+	return problems
+}
+
+// mostCommon returns the index of the first profile that has the most equals. It ignores those that are nil.
+func mostCommon(profiles []*profile) int {
+	votes := make([]int, len(profiles))
+	for _, p := range profiles {
+		if p != nil {
+			votes[slices.IndexFunc(profiles, func(q *profile) bool { return q != nil && len(p.differences(q)) == 0 })]++
+		}
+	}
+	return slices.Index(votes, slices.Max(votes))
+}

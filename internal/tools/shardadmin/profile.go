@@ -1,0 +1,119 @@
+package shardadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// profile is what each shard keeps for itself, although applications expect it to be the same on all.
+type profile struct {
+	users     map[string]definitions.User
+	libraries map[string]string // the code of each function library
+	settings  map[string]string
+	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read.
+	requirepass string
+}
+
+// comparedSettings change what applications see or what they are promised. Shards may well differ in maxmemory.
+var comparedSettings = []string{
+	"databases", "maxmemory-policy", "notify-keyspace-events", "lose-acknowledged-writes", "min-replicas-to-write",
+	"read-consistency", "follower-read-consistency", "follower-writes", "proto-max-bulk-len", "raft-max-entry-bytes",
+}
+
+// readProfile reads the profile of the node at a.Addr.
+func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) {
+	p := &profile{libraries: map[string]string{}}
+	v, err := a.Do(ctx, a.Addr, "ACL", "LIST")
+	if err != nil {
+		return nil, fmt.Errorf("read the users: %w", err)
+	}
+	p.users = definitions.ParseUsers(v.Strings())
+	if v, err = a.Do(ctx, a.Addr, "FUNCTION", "LIST", "WITHCODE"); err != nil {
+		return nil, fmt.Errorf("read the functions: %w", err)
+	}
+	for _, library := range v.Elems {
+		f := library.Fields()
+		p.libraries[f["library_name"]] = f["library_code"]
+	}
+	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "requirepass", "bootstrap-expect"}, comparedSettings...)...)
+	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
+		return nil, fmt.Errorf("read the settings: %w", err)
+	}
+	p.settings = v.Fields()
+	if password, ok := p.settings["requirepass"]; password != "" {
+		p.requirepass = "#" + acl.Hash(password)
+	} else if ok {
+		p.requirepass = "nopass"
+	}
+	return p, nil
+}
+
+func (p *profile) definitions() definitions.Set { return definitions.New(p.users, p.libraries) }
+
+// differences describes how p differs from another profile. It reveals no passwords.
+func (p *profile) differences(other *profile) []string {
+	all := append(describeDiffering("user", p.users, other.users), describeDiffering("function library", p.libraries, other.libraries)...)
+	for _, name := range comparedSettings {
+		if len(p.settings) > 0 && len(other.settings) > 0 && p.settings[name] != other.settings[name] {
+			all = append(all, fmt.Sprintf("%s is %q instead of %q", name, p.settings[name], other.settings[name]))
+		}
+	}
+	return all
+}
+
+func describeDiffering[V comparable](kind string, have, want map[string]V) (all []string) {
+	for _, name := range definitions.Differing(want, have) {
+		format := "it has an additional %s %q"
+		if _, both := want[name]; both {
+			format = "%s %q is defined differently"
+		}
+		all = append(all, fmt.Sprintf(format, kind, name))
+	}
+	for _, name := range definitions.Differing(have, want) {
+		if _, both := have[name]; !both {
+			all = append(all, fmt.Sprintf("%s %q is missing", kind, name))
+		}
+	}
+	return all
+}
+
+// checkFits refuses a new shard whose configuration files must change before it can join the cluster of want.
+func (p *profile) checkFits(want *profile) error {
+	if has, needs := p.settings["databases"], want.settings["databases"]; has != "" && needs != "" && has != needs {
+		return fmt.Errorf("it has %s databases, but this cluster has %s", has, needs)
+	}
+	// A copy of the password would override requirepass, so a later change of that setting would miss this shard.
+	passwords := want.users[acl.DefaultName].Passwords
+	if passwords == want.requirepass && passwords != "" && p.users[acl.DefaultName].Passwords != passwords {
+		return errors.New("its default user has a different password; start its nodes with this cluster's requirepass")
+	}
+	return nil
+}
+
+// copyCommands returns the commands that give a shard with profile p the users and functions of want. Additional ones
+// stay. The user who sends the commands changes last, when every other administrator exists.
+func (p *profile) copyCommands(want *profile, sender string) (commands [][]string) {
+	for _, name := range definitions.Differing(p.libraries, want.libraries) {
+		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", want.libraries[name]})
+	}
+	users := definitions.Differing(p.users, want.users)
+	if i := slices.Index(users, sender); i >= 0 {
+		users = append(slices.Delete(users, i, i+1), sender)
+	}
+	for _, name := range users {
+		u := want.users[name]
+		rules := "resetkeys resetchannels clearselectors " + u.Permissions
+		if u.Passwords != p.users[name].Passwords { // Otherwise the default user keeps following requirepass.
+			rules = strings.TrimSpace("resetpass "+u.Passwords) + " " + rules
+		}
+		commands = append(commands, append([]string{"ACL", "SETUSER", name}, strings.Split(rules, " ")...))
+	}
+	return commands
+}

@@ -1,0 +1,102 @@
+package shardadmin
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/definitions"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// migrating has two shards. The first has released slots that the second does not own yet.
+func migrating() *slots.Status {
+	return &slots.Status{Cluster: "aa11", Self: "aa11", Shards: []slots.ShardStatus{
+		{ShardInfo: slots.ShardInfo{Shard: "aa11", Owned: slots.Range(0, 15999), Nodes: []slots.Node{{RespAddr: "h1:6379", Leader: true}}}},
+		{ShardInfo: slots.ShardInfo{Shard: "aa22"}, Busy: true, Memory: 900, MaxMemory: 1000, Migrations: []slots.Migration{
+			{ID: "m1", Source: "aa11", Target: "aa22", Slots: slots.Range(16000, 16383), Phase: slots.CatchingUp},
+		}},
+	}}
+}
+
+func TestPlanContinuesRunningMigration(t *testing.T) {
+	v := newSurvey(migrating(), slots.All())
+	v.usage[16000].Bytes = 900
+	moves := v.moves(v.layout.evenSlots())
+	if len(moves) != 2 || moves[0].Migration != "m1" || moves[1].Slots.String() != "8192-15999" {
+		t.Errorf("%+v", moves)
+	}
+	if err := errors.Join(v.checkOwners(slots.All()), v.checkMemory(moves)); err != nil {
+		t.Error(err)
+	}
+	v.usage[9000].Bytes = 101
+	if v.checkMemory(v.moves(v.layout.evenSlots())) == nil {
+		t.Error("the plan exceeds maxmemory but was accepted")
+	}
+}
+
+func TestFind(t *testing.T) {
+	for name, want := range map[string]string{"aa2": "aa22", "h1": "aa11", "h1:6379": "aa11", "aa": "", "": "", "h1:1": ""} {
+		if s, err := Find(migrating(), name); (err != nil) != (want == "") || err == nil && s.Shard != want {
+			t.Errorf("%q: %v, %v", name, s, err)
+		}
+	}
+}
+
+func TestProblems(t *testing.T) {
+	for want, change := range map[string]func(*slots.ShardStatus){
+		"no shard owns slots 16000-16383":  func(s *slots.ShardStatus) { s.Busy = false },
+		"until it hears from aa11":         func(s *slots.ShardStatus) { s.Fenced, s.WaitingFor = true, []string{"aa11"} },
+		"slots 1-2 without their keys":     func(s *slots.ShardStatus) { s.Lost = slots.Range(1, 2) },
+		"aa22 is 1m0s ahead of shard aa11": func(s *slots.ShardStatus) { s.Time, s.TimeOffset = 1, 60_000 },
+		"aa11 is 1.5s ahead of shard aa22": func(s *slots.ShardStatus) { s.Time, s.TimeOffset = 1, -1500 },
+		`unavailable: \x1b[2J`:             func(s *slots.ShardStatus) { s.Error, s.Busy = "\x1b[2J", false },
+	} {
+		st, out := migrating(), new(strings.Builder)
+		st.Shards[0].Time = 1
+		change(&st.Shards[1])
+		l := Listing{st, Problems(st)}
+		if err := l.Print(out); err != nil || len(l.Problems) != 1 || !strings.Contains(out.String(), want) {
+			t.Errorf("want only %q, got %v\n%s", want, err, out)
+		}
+	}
+}
+
+func TestCopyLocksNobodyOut(t *testing.T) {
+	have := &profile{users: map[string]definitions.User{"default": definitions.ParseUser("on #1 ~* +@all"), "same": definitions.ParseUser("off sanitize-payload -@all")}}
+	want := &profile{requirepass: "#1", users: map[string]definitions.User{
+		"default": definitions.ParseUser("off #1 -@all"), "ops": definitions.ParseUser("on #2 ~* +@all"), "same": definitions.ParseUser("off -@all"),
+	}}
+	const commands = "[[ACL SETUSER ops resetpass #2 resetkeys resetchannels clearselectors on ~* +@all] " +
+		"[ACL SETUSER default resetkeys resetchannels clearselectors off -@all]]"
+	if got := fmt.Sprint(have.copyCommands(want, "default")); got != commands || have.checkFits(want) != nil {
+		t.Error(got, have.checkFits(want))
+	}
+	if have.users["default"] = definitions.ParseUser("on nopass ~* +@all"); have.checkFits(want) == nil {
+		t.Error("a shard without the cluster's requirepass was accepted")
+	}
+}
+
+func TestFullCacheTakesSlotsInSmallSteps(t *testing.T) {
+	st := migrating()
+	st.Shards[1].Migrations, st.Shards[1].Busy, st.Shards[1].EvictsAnyKey = nil, false, true
+	v := newSurvey(st, slots.All())
+	for slot := range 100 {
+		v.usage[slot].Bytes = 10
+	}
+	moves := v.moves(v.layout.without(0))
+	if err := v.checkMemory(moves); err != nil || len(v.overflowing(moves)) != 1 || len(v.migrations(moves)) < cacheShareParts {
+		t.Errorf("%d migrations, %v", len(v.migrations(moves)), err)
+	}
+}
+
+func TestClientWarnings(t *testing.T) {
+	use := slots.ClientUse{CrossSlot: map[string]int64{"brpop": 1, "mset": 500}, Using: []string{"b", "a", "b"}, Asking: []string{"a"}}
+	got := strings.Join(clientWarnings(use, map[string]string{"db0": "", "db3": ""}), "\n")
+	testenv.Contains(t, got, "MSET (500), BRPOP (1)\n", "at b\n", "Keys in db3,")
+	if got := clientWarnings(slots.ClientUse{Using: use.Asking, Asking: use.Asking}, nil); got != nil {
+		t.Errorf("a cluster client causes %q", got)
+	}
+}

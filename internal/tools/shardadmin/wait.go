@@ -1,0 +1,111 @@
+package shardadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	// Each poll makes a node ask the leaders of all shards, so a long wait polls slowly.
+	pollMin, pollMax = 10 * time.Millisecond, 500 * time.Millisecond
+	// quietWait is how long a wait lasts before its reason is printed, and the least time between two reasons.
+	quietWait = 2 * time.Second
+)
+
+// notYet is an error that is expected to go away.
+type notYet struct{ error }
+
+func notYetf(format string, args ...any) error { return notYet{fmt.Errorf(format, args...)} }
+
+// errProgress tells await that the work is unfinished but has advanced.
+var errProgress = errors.New("in progress")
+
+// transient reports whether an error may be due to a node that is starting, down or failing over.
+func transient(err error) bool {
+	if r, ok := errors.AsType[*clusterclient.Refusal](err); ok {
+		return clusterclient.IsTransient(r.Text)
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op != "remote error" // That is a TLS alert.
+	}
+	return errors.As(err, new(notYet)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, context.DeadlineExceeded)
+}
+
+// await repeats try until it succeeds, fails for good, or has made no progress for --patience. It says why it waits.
+func (o *Operation) await(ctx context.Context, try func() error) error {
+	start := time.Now()
+	advancedAt, printedAt, printed := start, start, ""
+	for first := true; ; first = false {
+		switch err := try(); {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, errProgress):
+			advancedAt, printedAt = time.Now(), time.Now()
+		case !transient(err) || !o.reached && errors.As(err, new(*net.OpError)):
+			return err
+		case time.Since(advancedAt) > o.Patience:
+			return fmt.Errorf("gave up after %s: %w", o.Patience, err)
+		case !first && time.Since(printedAt) > quietWait && err.Error() != printed:
+			printedAt, printed = time.Now(), err.Error()
+			o.printf("Waiting: %s", printed)
+		}
+		tick.Sleep(ctx, min(pollMin+time.Since(start)/10, pollMax))
+	}
+}
+
+// AwaitStart repeats connect while the cluster is starting. Later failures to connect are retried as well.
+func (o *Operation) AwaitStart(ctx context.Context, connect func() error) error {
+	o.reached = true
+	return o.await(ctx, connect)
+}
+
+// awaitStatus calls try with a fresh status until it succeeds or fails for good. It returns the last status.
+func (o *Operation) awaitStatus(ctx context.Context, try func(*slots.Status) error) (st *slots.Status, err error) {
+	err = o.await(ctx, func() (err error) {
+		if st, err = Status(ctx, o.Admin); err != nil {
+			return err
+		}
+		o.reached = true
+		return try(st)
+	})
+	return st, err
+}
+
+// request sends a request until it is accepted. The status before each try finds a node that is up.
+func (o *Operation) request(ctx context.Context, req slots.Request) error {
+	_, err := o.awaitStatus(ctx, func(*slots.Status) error { return o.ChangeShards(ctx, req) })
+	return err
+}
+
+// checkAnswers returns an error unless the status has current data about a shard.
+func checkAnswers(st *slots.Status, id string) error {
+	switch s := clusterclient.FindShard(st, id); {
+	case s == nil:
+		return fmt.Errorf("shard %s is no longer in the cluster", Name(id))
+	case s.Error != "":
+		// Only the innermost cause is of interest. What wraps it is long and changes from one try to the next.
+		causes := strings.Split(s.Error, ": ")
+		return notYetf("shard %s is unavailable: %s", Name(id), causes[len(causes)-1])
+	}
+	return nil
+}
+
+func checkUnfenced(s *slots.ShardStatus) error {
+	if s.Fenced {
+		return notYetf("shard %s is fenced until it hears from %s", Name(s.Shard), cmp.Or(names(s.WaitingFor), "all other shards"))
+	}
+	return nil
+}
