@@ -5,18 +5,6 @@ import (
 	"time"
 )
 
-// Certificate describes a TLS certificate that a node uses.
-type Certificate struct {
-	// Use is "server", "client", "intermediate" or "ca".
-	Use      string    `json:"use"`
-	Subject  string    `json:"subject"`
-	NotAfter time.Time `json:"not_after"`
-	// DaysLeft counts whole days by the node's clock. It is negative from the moment of the expiry.
-	DaysLeft int `json:"days_left"`
-	// Soon is set if the certificate should be replaced now.
-	Soon bool `json:"expires_soon,omitempty"`
-}
-
 func certificateProblems(all []Certificate) (problems []string) {
 	for _, c := range all {
 		name, end := fmt.Sprintf("its TLS certificate %q (%s)", c.Subject, c.Use), c.NotAfter.UTC().Format(time.RFC3339)

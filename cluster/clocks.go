@@ -14,14 +14,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 )
 
-// Clock is a node's source of time. The wall clock decides expiry; elapsed time never runs backwards.
-type Clock interface {
-	// Now returns the wall clock with a monotonic reading.
-	Now() time.Time
-	// Elapsed returns the time since an arbitrary moment, including time during which the machine was suspended.
-	Elapsed() time.Duration
-}
-
 // SystemClock is the machine's clock. DEBUG CLOCK-OFFSET shifts its wall reading, as a faulty time server would. The
 // monotonic reading is unchanged, so timeouts and leases are not affected.
 type SystemClock struct{ offset atomic.Int64 } // nanoseconds

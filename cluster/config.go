@@ -16,23 +16,6 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// Profile is a set of timeouts. All nodes of a cluster should use the same one.
-//
-// Raft's own timeouts (Heartbeat, Election, LeaderLease) are generous so that a slow leader is not deposed. The failure
-// detector replaces a dead one sooner.
-type Profile struct {
-	Heartbeat   time.Duration // a leader that is silent this long is replaced, even if its host is up
-	Election    time.Duration // a candidate retries after one to two times this; at least Heartbeat
-	LeaderLease time.Duration // a leader that reaches no majority for this long steps down; at most Heartbeat
-	// Suspicion is how long the leader may be silent before a follower checks its host, and the timeout of that check.
-	Suspicion time.Duration
-	// VotePromise is how long a voter promises, on request, not to elect another leader. Lease reads depend on it.
-	// Older builds assume the values below without asking.
-	VotePromise time.Duration
-	Commit      time.Duration // Raft's commit timeout, which paces a follower's catch-up
-	RPC         time.Duration // the transport's timeout for one Raft RPC
-}
-
 // ProfileLAN is for nodes within a data centre; ProfileWAN for nodes with tens of milliseconds between them.
 var (
 	ProfileLAN = Profile{

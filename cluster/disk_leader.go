@@ -72,7 +72,7 @@ func (d *diskMonitor) pollPeers() (wait func()) {
 			defer d.mu.Unlock()
 			d.peers[st.ID] = peerDisk{
 				low: st.DiskLow, acceptsEntries: st.TakesEntries, mayLead: st.Parked == nil && st.OldCopy == "",
-				latency: st.diskLatency(), lastIndex: st.LastIndex, at: d.n.cfg.Clock.Now(),
+				latency: diskLatency(st), lastIndex: st.LastIndex, at: d.n.cfg.Clock.Now(),
 			}
 		})
 	}

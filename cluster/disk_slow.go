@@ -127,6 +127,6 @@ func (n *Node) campaignDelay() time.Duration {
 	return 0
 }
 
-func (st *NodeStatus) diskLatency() disklatency.Report {
+func diskLatency(st NodeStatus) disklatency.Report {
 	return disklatency.Report{Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond}
 }

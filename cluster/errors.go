@@ -1,41 +1,20 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // Errors of administrative operations and of Open. Those of proposals and reads are in package command, so that resp
 // can match them too.
 var (
-	ErrNoSuchNode = errors.New("no such node in the cluster")
+	ErrNoSuchNode = api.ErrNoSuchNode
+	// ErrRefusedOp is returned for an operation that would harm the cluster or is invalid in its current state.
+	ErrRefusedOp = api.ErrRefusedOp
 	// ErrLogGap means that the log and the snapshot are each intact, but the log does not continue from the snapshot.
 	ErrLogGap = fmt.Errorf("%w: the log and the snapshot do not match", command.ErrFailed)
 )
 
-// outcomeOf maps an error from Raft to a proposal's outcome. Only errors that hashicorp/raft v1.7.3 returns before
-// dispatching an entry mean Refused; all others mean Unknown:
-//   - ErrNotLeader answers entries taken from the apply queue by a follower, a candidate, or a leader that is stepping
-//     down, before they are appended (raft.go: runFollower, runCandidate, leaderLoop);
-//   - ErrLeadershipTransferInProgress and ErrEnqueueTimeout likewise;
-//   - ErrLeadershipLost, ErrRaftShutdown, ErrAbortedByRestore and errors of the log store come when the entry may be on
-//     this disk or on another's.
-func outcomeOf(err error) (command.Outcome, error) {
-	switch {
-	case errors.Is(err, raft.ErrNotLeader):
-		return command.Refused, command.ErrNotLeader
-	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return command.Refused, command.ErrTransferInProgress
-	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return command.Refused, command.ErrQueueFull
-	case errors.Is(err, command.ErrTooLarge):
-		return command.Refused, err
-	case errors.Is(err, raft.ErrLeadershipLost):
-		return command.Unknown, command.ErrLeadershipLost
-	}
-	return command.Unknown, err
-}
+func outcomeOf(err error) (command.Outcome, error) { return api.OutcomeOf(err) }

@@ -35,9 +35,6 @@ type AdminRequest struct {
 	Member fsm.Member `json:"member"`
 }
 
-// ErrRefusedOp is returned for an operation that would harm the cluster or is invalid in its current state.
-var ErrRefusedOp = errors.New("refused")
-
 // Admin runs an operation on the leader, from any node, and returns once it is committed.
 func (n *Node) Admin(ctx context.Context, req AdminRequest) error {
 	if n.Leading() {
@@ -351,13 +348,4 @@ func (n *Node) drain(ctx context.Context, id string, on bool) error {
 		return n.TransferLeadership(ctx, "")
 	}
 	return nil
-}
-
-func countVoters(servers []raft.Server) (voters int) {
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	return voters
 }

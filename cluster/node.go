@@ -13,8 +13,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/putback"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -24,6 +26,8 @@ import (
 type Node struct {
 	cfg       Config
 	log       *slog.Logger
+	life      *lifecycle.Group
+	rpc       *peerrpc.Client
 	raft      *raft.Raft
 	machine   *fsm.Machine
 	applier   *applier
@@ -98,13 +102,10 @@ type Node struct {
 	failing          chan struct{} // closed by fatal
 	logBroken        chan struct{} // closed by the first failed log write, before Raft sees the error
 	logBrokenOnce    sync.Once
-	logEndMismatches int           // owned by checkLogEnd
-	closing          chan struct{} // closed by Close
+	logEndMismatches int             // owned by checkLogEnd
+	closing          <-chan struct{} // life.Closing
 	closeOnce        sync.Once
 	closeErr         error
-	wg               sync.WaitGroup
-	goMu             sync.Mutex // orders wg.Go with closed
-	closed           bool
 	fatalOnce        sync.Once
 	stopOnce         sync.Once
 	stopping         chan struct{} // closed when raft's shutdown begins
@@ -125,8 +126,9 @@ func Open(cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger.With("node", cfg.NodeID), machine: fsm.New(), origin: cfg.Entropy() | 1,
 		notify: make(chan bool, 1), membershipLock: make(chan struct{}, 1), started: cfg.Clock.Now(),
 		failing: make(chan struct{}), logBroken: make(chan struct{}), elected: make(chan struct{}, 1),
-		closing: make(chan struct{}), stopping: make(chan struct{}),
+		life: lifecycle.New(), stopping: make(chan struct{}),
 	}
+	n.closing, n.rpc = n.life.Closing(), n.newRPCClient()
 	if cfg.NotSuccessor != "" {
 		n.notSuccessor.Store(&cfg.NotSuccessor)
 	}
@@ -263,18 +265,6 @@ func (n *Node) registerHandlers() {
 	p.Handle(methodParked, n.handleParked)
 }
 
-// spawn runs f on a goroutine that Close waits for. After Close, f runs untracked and returns soon, because everything
-// that it could wait for has ended.
-func (n *Node) spawn(f func()) {
-	n.goMu.Lock()
-	defer n.goMu.Unlock()
-	if n.closed {
-		go f()
-		return
-	}
-	n.wg.Go(f)
-}
-
 // Close stops the node without transferring leadership; see Shutdown. Queued proposals are refused, and those in flight
 // complete with Raft's result or as unknown. It may be called more than once.
 func (n *Node) Close() error {
@@ -284,14 +274,11 @@ func (n *Node) Close() error {
 		err := n.shutdownRaft() // otherwise Raft would wait for RPCs to unreachable nodes to time out
 		n.closeErr = errors.Join(err, n.stopRaft().Error())
 		n.logs.Stop()
-		close(n.closing)
+		n.life.Close()
 		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), command.ErrClosed)
 		n.blocked.failAll(command.ErrClosed, keepNone)
-		n.goMu.Lock()
-		n.closed = true
-		n.goMu.Unlock()
 	})
-	n.wg.Wait()
+	n.life.Wait()
 	return n.closeErr
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -14,20 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
-
-// The function must not run on the caller's goroutine, which may hold a lock that it needs.
-func TestSpawnAfterClose(t *testing.T) {
-	n := &Node{closed: true}
-	var mu sync.Mutex
-	done := make(chan struct{})
-	mu.Lock()
-	n.spawn(func() {
-		mu.Lock()
-		close(done)
-	})
-	mu.Unlock()
-	<-done
-}
 
 // MemoryStorage is a storage in memory whose stable store can fail.
 type MemoryStorage struct {

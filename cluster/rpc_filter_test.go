@@ -6,13 +6,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 func nodeWithFilter() *Node {
-	n := &Node{logBroken: make(chan struct{}), closing: make(chan struct{}), book: NewAddressBook()}
+	n := &Node{logBroken: make(chan struct{}), life: lifecycle.New(), book: NewAddressBook()}
+	n.closing = n.life.Closing()
 	n.disk, n.rpcFilter, n.detector = newDiskMonitor(n), n.newRPCFilter(nil), newFailureDetector(n)
 	n.logs = logtail.New(nil, logtail.Hooks{})
 	alone := rollback.Log{Members: []string{""}}
@@ -68,6 +70,6 @@ func TestUndeliveredRPCIsAnswered(t *testing.T) {
 	}
 	n.logBroken = make(chan struct{})
 	_, passed = pass()
-	close(n.closing)
+	n.life.Close()
 	<-passed
 }

@@ -13,59 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// NodeStatus is a node's report about itself.
-type NodeStatus struct {
-	ID            string `json:"id"`
-	RaftAddr      string `json:"raft_addr"`
-	RespAddr      string `json:"resp_addr"`
-	Version       string `json:"version"`
-	Level         uint32 `json:"level"` // the highest fsm.Level that the build supports
-	State         string `json:"state"` // leader, follower, candidate, removed, failed, joining
-	Term          uint64 `json:"term"`
-	LeaderID      string `json:"leader_id"`
-	CommitIndex   uint64 `json:"commit_index"`
-	AppliedIndex  uint64 `json:"applied_index"`
-	LastIndex     uint64 `json:"last_index"`
-	SnapshotIndex uint64 `json:"snapshot_index"`
-	FirstIndex    uint64 `json:"first_index"`
-	// LastContactMillis is the time since the leader's last message. It is 0 on the leader, and -1 if there has been
-	// none.
-	LastContactMillis int64  `json:"last_contact_ms"`
-	UptimeSeconds     int64  `json:"uptime_s"`
-	ClusterID         string `json:"cluster_id"`
-	ClockMillis       int64  `json:"clock_ms"`
-	// StartedMillis is when the process started, which reveals a restart. Older nodes omit it.
-	StartedMillis int64 `json:"started_ms,omitempty"`
-	// LogTimeAheadMillis is how far log time is ahead of the clocks; see Node.LogTimeAhead.
-	LogTimeAheadMillis int64 `json:"log_time_ahead_ms"`
-	// DiskFreeBytes is the free space on the node's disk. DiskLow is set while it refuses writes for lack of space.
-	DiskFreeBytes uint64 `json:"disk_free_bytes"`
-	DiskLow       bool   `json:"disk_short"`
-	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did, or 0.
-	// Older nodes omit both.
-	DiskSlow        bool  `json:"disk_slow,omitempty"`
-	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
-	// TakesEntries is set while the node has enough space to accept a leader's entries. Older nodes omit it.
-	TakesEntries bool `json:"takes_entries,omitempty"`
-	// LogSync is the fsync policy: "always", "everysec", "no", or "memory" if the directory is not on a disk. Older
-	// nodes omit it.
-	LogSync string `json:"log_sync,omitempty"`
-	// Diverged lists the members whose data differed from this node's at the last consistency check.
-	Diverged []string `json:"differs,omitempty"`
-	// OldCopy is the evidence that the node runs on an old copy of its data, until it has caught up. Rollback describes
-	// a recent start of so many voters from old copies that writes may be lost.
-	OldCopy  string `json:"old_copy,omitempty"`
-	Rollback string `json:"rollback,omitempty"`
-	// Certificates are the TLS certificates that the node uses, the earliest to expire first.
-	Certificates []Certificate `json:"certificates,omitempty"`
-	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
-	IgnoredSettings []string `json:"ignored_settings,omitempty"`
-	// Parked is the entry that the node does not apply because it has died in it, or nil.
-	Parked *ParkedEntry `json:"parked,omitempty"`
-	// Dashboard is the node's dashboard data, if requested.
-	Dashboard json.RawMessage `json:"picture,omitempty"`
-}
-
 // Status returns this node's status.
 func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()
@@ -133,91 +80,6 @@ func (n *Node) State() string {
 		return "shutdown"
 	}
 	return "follower"
-}
-
-// MemberStatus is one node's row in a ClusterStatus.
-type MemberStatus struct {
-	ID       string `json:"id"`
-	RaftAddr string `json:"raft_addr"`
-	RespAddr string `json:"resp_addr"`
-	Role     string `json:"role"` // leader or follower
-	Voter    bool   `json:"voter"`
-	Drained  bool   `json:"drained"`
-	Standby  bool   `json:"standby"`
-	// Witness is set if the node votes but serves no clients.
-	Witness bool `json:"witness"`
-	// DiskLow is set if the node is low on disk space. It then refuses writes and avoids leading.
-	DiskLow bool `json:"disk_short"`
-	// DiskSlow and DiskStallMillis are those of NodeStatus. A node with a slow disk avoids leading.
-	DiskSlow        bool  `json:"disk_slow,omitempty"`
-	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
-	// LogSync is NodeStatus.LogSync.
-	LogSync string `json:"log_sync,omitempty"`
-	// OldCopy is NodeStatus.OldCopy.
-	OldCopy string `json:"old_copy,omitempty"`
-	// State is NodeStatus.State, or "unreachable".
-	State             string `json:"state"`
-	LastContactMillis int64  `json:"last_contact_ms"`
-	AppliedIndex      uint64 `json:"applied_index"`
-	// Lag is how many entries the node is behind the most advanced one.
-	Lag     uint64 `json:"lag"`
-	Version string `json:"version"`
-	// Level is the highest fsm.Level that the node's build supports.
-	Level uint32 `json:"level"`
-	// UptimeSeconds is 0 if the node did not respond.
-	UptimeSeconds int64 `json:"uptime_s"`
-	// StartedMillis and DiskFreeBytes are those of NodeStatus.
-	StartedMillis int64  `json:"started_ms,omitempty"`
-	DiskFreeBytes uint64 `json:"disk_free_bytes,omitempty"`
-	// Problems explains to an operator why the node is unhealthy.
-	Problems []string `json:"problems,omitempty"`
-	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.
-	StaleMillis int64 `json:"stale_ms,omitempty"`
-	// Diverged lists the members whose data differed from this one's at the last consistency check.
-	Diverged []string `json:"differs,omitempty"`
-	// Certificates and IgnoredSettings are those of NodeStatus.
-	Certificates    []Certificate `json:"certificates,omitempty"`
-	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
-	// Parked is NodeStatus.Parked.
-	Parked *ParkedEntry `json:"parked,omitempty"`
-	// Dashboard is the node's dashboard data. Only ClusterDetail sets it.
-	Dashboard json.RawMessage `json:"picture,omitempty"`
-}
-
-// ClusterStatus is the state of all members, as seen from one of them.
-type ClusterStatus struct {
-	NodeID    string         `json:"node_id"` // the node that was asked
-	ClusterID string         `json:"cluster_id"`
-	LeaderID  string         `json:"leader_id"`
-	Term      uint64         `json:"term"`
-	Quorum    int            `json:"quorum"`
-	Members   []MemberStatus `json:"members"`
-	// Level is the cluster's current fsm.Level.
-	Level uint32 `json:"level"`
-	// CanLose is how many more voters may fail before writes are refused.
-	CanLose int `json:"can_lose"`
-	// Problems lists those of the cluster as a whole.
-	Problems []string `json:"problems,omitempty"`
-	// Sharded is set if this cluster is a shard of a larger one.
-	Sharded bool `json:"sharded,omitempty"`
-	// Discovered is only set on a node without a cluster; see Node.SetDiscovered.
-	Discovered []string `json:"gathered,omitempty"`
-}
-
-// Member finds a member by its id.
-func (st *ClusterStatus) Member(id string) (MemberStatus, bool) {
-	for _, m := range st.Members {
-		if m.ID == id {
-			return m, true
-		}
-	}
-	return MemberStatus{}, false
-}
-
-// Leader returns the member that the status names as leader, and whether that member itself reports being leader.
-func (st *ClusterStatus) Leader() (MemberStatus, bool) {
-	m, ok := st.Member(st.LeaderID)
-	return m, ok && m.State == "leader"
 }
 
 func (n *Node) handleStatus(_ transport.Identity, req []byte) ([]byte, error) {
@@ -304,8 +166,6 @@ func (n *Node) buildClusterStatus(own NodeStatus, servers []raft.Server, answers
 	}
 	return out
 }
-
-const stateUnreachable = "unreachable"
 
 // memberStatus builds a member's row from its response or, if a is nil, from the log and earlier responses.
 func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {

@@ -1,0 +1,26 @@
+package cluster
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+)
+
+type (
+	// Profile is a set of timeouts. All nodes of a cluster should use the same one.
+	Profile = api.Profile
+	// Clock is a node's source of time. The wall clock decides expiry; elapsed time never runs backwards.
+	Clock = api.Clock
+	// NodeStatus is a node's report about itself.
+	NodeStatus = api.NodeStatus
+	// ClusterStatus is the state of all members, as seen from one of them.
+	ClusterStatus = api.ClusterStatus
+	// MemberStatus is one node's row in a ClusterStatus.
+	MemberStatus = api.MemberStatus
+	// Certificate describes a TLS certificate that a node uses.
+	Certificate = api.Certificate
+)
+
+const stateUnreachable = api.StateUnreachable
+
+func countVoters(servers []raft.Server) int { return api.CountVoters(servers) }
