@@ -56,7 +56,7 @@ func aclCat(c *conn, args [][]byte) {
 	c.w.BulkStrings(names)
 }
 
-func aclWhoAmI(c *conn, _ [][]byte) { c.w.BulkString(c.account.User.Name) }
+func aclWhoAmI(c *conn, _ [][]byte) { c.w.BulkString(c.Account.User.Name) }
 
 func aclUsers(c *conn, _ [][]byte) {
 	var names []string
@@ -213,7 +213,7 @@ func aclSetUser(c *conn, args [][]byte) {
 		c.w.Error(errLastAdmin)
 		return
 	}
-	errText, index := c.srv.proposeUsers(c.ctx, acl.SetCall(name, d, rules))
+	errText, index := c.srv.proposeUsers(c.Ctx, acl.SetCall(name, d, rules))
 	if errText == "" && c.srv.users.current.Load().Users.Changed < index {
 		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
@@ -263,7 +263,7 @@ func aclDelUser(c *conn, args [][]byte) {
 	case c.srv.removesLastAdmin(names...):
 		errText = errLastAdmin
 	case len(names) > 0:
-		errText, _ = c.srv.proposeUsers(c.ctx, acl.DeleteCall(names...))
+		errText, _ = c.srv.proposeUsers(c.Ctx, acl.DeleteCall(names...))
 	}
 	c.replyACLChange(errText, func() { c.w.Int(int64(len(names))) })
 }
@@ -286,7 +286,7 @@ func aclLoad(c *conn, _ [][]byte) {
 		c.srv.log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
 	c.srv.seedUsers()
-	errText, _ := c.srv.proposeUsers(c.ctx, users.Calls(c.srv.users.current.Load().Users)...)
+	errText, _ := c.srv.proposeUsers(c.Ctx, users.Calls(c.srv.users.current.Load().Users)...)
 	if errText == "" {
 		c.srv.users.onFile(users)
 	}

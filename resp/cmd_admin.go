@@ -61,7 +61,7 @@ func consistency(c *conn, args [][]byte) {
 		c.w.Error("ERR read consistency must be linearizable, lease, stale or default")
 		return
 	}
-	c.consistency = mode
+	c.Consistency = mode
 	c.w.Simple("OK")
 }
 
@@ -71,7 +71,7 @@ const (
 )
 
 func admin(c *conn, args [][]byte) {
-	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
 	if len(args) == 4 && string(args[2]) == "remove" && !c.mayRemove(ctx, args) {
 		c.w.Error("NOPERM without +redoubt|admin this user can remove only a member that does not answer")
@@ -87,7 +87,7 @@ func clusterStatus(c *conn, args [][]byte) {
 		c.w.Error(command.ErrSyntax)
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, statusTimeout)
 	defer cancel()
 	c.replyBulk(c.srv.backend.ClusterStatus(ctx, detail))
 }

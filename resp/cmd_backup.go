@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
 // Backups exports and restores the dataset.
@@ -58,7 +60,7 @@ const backupWriteTimeout = time.Minute
 
 func sendBackup(c *conn, _ [][]byte) {
 	switch {
-	case c.reply != replyOn:
+	case c.Reply != session.ReplyOn:
 		c.w.Error("ERR a backup requires CLIENT REPLY ON")
 		return
 	case c.srv.backend.Loading(): // The state is older than before the restart.
@@ -66,7 +68,7 @@ func sendBackup(c *conn, _ [][]byte) {
 		return
 	}
 	if !c.sendAll() { // Earlier replies go first.
-		c.quit = true
+		c.Quit = true
 		return
 	}
 	out := &backupSender{c: c}
@@ -75,7 +77,7 @@ func sendBackup(c *conn, _ [][]byte) {
 	} else {
 		c.w.Bulk(nil)
 	}
-	c.quit = c.quit || out.err != nil
+	c.Quit = c.Quit || out.err != nil
 	c.setWriteTimeout(0)
 }
 
@@ -131,7 +133,7 @@ func restoreBackup(c *conn, args [][]byte) {
 		part = args[5]
 	}
 	outcome, err := b.Restore(step, uint64(id), n, part)
-	switch text := outcomeText(outcome, err); {
+	switch text := writes.OutcomeText(outcome, err); {
 	case outcome == command.Applied:
 		c.w.Simple("OK")
 	case strings.HasPrefix(text, "CLUSTERDOWN"): // The cluster is up; the leader refused the step.
@@ -165,7 +167,7 @@ func checkRestore(c *conn, args [][]byte) {
 // restoreStatus is a linearizable read, so a step that it does not show has not been applied and never will be.
 func restoreStatus(c *conn) {
 	if err := c.srv.backend.ConfirmRead(); err != nil {
-		c.w.Error(outcomeText(command.Refused, err))
+		c.w.Error(writes.OutcomeText(command.Refused, err))
 		return
 	}
 	text, err := json.Marshal(c.srv.backend.Restoring())

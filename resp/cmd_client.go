@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // These are the CLIENT subcommands of Redis 7.0, and the newer ones that client libraries send.
@@ -65,7 +66,7 @@ func clientEntry(syntax string, arity int, f command.Flags, since string, run ha
 	return newEntry("connection", "client|"+syntax, arity, f, since, run, summary)
 }
 
-func clientID(c *conn, _ [][]byte) { c.w.Int(c.id) }
+func clientID(c *conn, _ [][]byte) { c.w.Int(c.ID()) }
 
 func clientSetName(c *conn, args [][]byte) {
 	if c.setName(args[2]) {
@@ -86,9 +87,9 @@ func clientSetInfo(c *conn, args [][]byte) {
 	option, dest := string(args[2]), (*string)(nil)
 	switch {
 	case strings.EqualFold(option, "lib-name"):
-		dest = &c.shared.libName
+		dest = &c.Shared.LibName
 	case strings.EqualFold(option, "lib-ver"):
-		dest = &c.shared.libVer
+		dest = &c.Shared.LibVer
 	default:
 		c.w.Error("ERR Unrecognized option '" + option + "'")
 		return
@@ -97,22 +98,22 @@ func clientSetInfo(c *conn, args [][]byte) {
 		c.w.Error("ERR " + option + " cannot contain spaces, newlines or special characters.")
 		return
 	}
-	c.shared.mu.Lock()
+	c.Shared.Mu.Lock()
 	*dest = string(args[3])
-	c.shared.mu.Unlock()
+	c.Shared.Mu.Unlock()
 	c.w.Simple("OK")
 }
 
 func clientNoEvict(c *conn, args [][]byte) {
 	if on, ok := c.onOff(args[2]); ok {
-		c.shared.noEvict.Store(on)
+		c.Shared.NoEvict.Store(on)
 		c.w.Simple("OK")
 	}
 }
 
 func clientNoTouch(c *conn, args [][]byte) {
 	if on, ok := c.onOff(args[2]); ok {
-		c.shared.noTouch.Store(on)
+		c.Shared.NoTouch.Store(on)
 		c.w.Simple("OK")
 	}
 }
@@ -121,13 +122,13 @@ func clientNoTouch(c *conn, args [][]byte) {
 func clientReply(c *conn, args [][]byte) {
 	switch mode := args[2]; {
 	case command.IsWord(mode, "on"):
-		c.reply = replyOn
+		c.Reply = session.ReplyOn
 		c.w.Simple("OK")
 	case command.IsWord(mode, "off"):
-		c.reply = replyOff
+		c.Reply = session.ReplyOff
 	case command.IsWord(mode, "skip"):
-		if c.reply != replyOff {
-			c.reply = replySkipNext
+		if c.Reply != session.ReplyOff {
+			c.Reply = session.ReplySkipNext
 		}
 	default:
 		c.w.Error(command.ErrSyntax)
@@ -165,11 +166,11 @@ func clientUnblock(c *conn, args [][]byte) {
 		c.w.Error(errUnknownArgs("CLIENT", args[1]))
 		return
 	}
-	how := uint32(unblockTimeout)
+	how := uint32(session.UnblockTimeout)
 	if len(args) == 4 {
 		switch {
 		case command.IsWord(args[3], "error"):
-			how = unblockError
+			how = session.UnblockError
 		case !command.IsWord(args[3], "timeout"):
 			c.w.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 			return
@@ -179,8 +180,8 @@ func clientUnblock(c *conn, args [][]byte) {
 	if !ok {
 		return
 	}
-	if o := c.srv.conn(id); o != nil && o.shared.blocked.Load() {
-		o.shared.unblock.Store(how)
+	if o := c.srv.conn(id); o != nil && o.Shared.Blocked.Load() {
+		o.Shared.Unblock.Store(how)
 		o.wakeBlocked()
 		c.w.Int(1)
 		return
@@ -190,6 +191,6 @@ func clientUnblock(c *conn, args [][]byte) {
 
 // clientCapa handles Valkey 8's CLIENT CAPA. It ignores unknown capabilities.
 func clientCapa(c *conn, args [][]byte) {
-	c.redirects = c.redirects || command.HasWord(args[2:], "redirect")
+	c.Redirects = c.Redirects || command.HasWord(args[2:], "redirect")
 	c.w.Simple("OK")
 }

@@ -44,7 +44,7 @@ func (c *conn) parseClientFilter(args [][]byte, kill bool) (f clientFilter, errT
 				f.ids = ids
 			}
 			sorted := slices.Sorted(slices.Values(ids))
-			test = func(o *conn) bool { _, found := slices.BinarySearch(sorted, o.id); return found }
+			test = func(o *conn) bool { _, found := slices.BinarySearch(sorted, o.ID()); return found }
 			args = args[1+len(ids):]
 		} else {
 			test, errText = c.parseClientTest(option, args[1])
@@ -110,7 +110,7 @@ func (c *conn) parseClientTest(option string, arg []byte) (test clientTest, errT
 		} else if n < 0 || n > last {
 			errText = fmt.Sprintf("ERR %s number should be between 0 and %d", strings.ToUpper(option), last)
 		}
-		return func(o *conn) bool { return o.shared.db.Load() == n }, errText
+		return func(o *conn) bool { return o.Shared.DB.Load() == n }, errText
 	case "maxage", "idle":
 		if !isNumber {
 			errText = "ERR " + name + " is not an integer or out of range"
@@ -121,7 +121,7 @@ func (c *conn) parseClientTest(option string, arg []byte) (test clientTest, errT
 		if name == "idle" {
 			return func(o *conn) bool { return o.idleSeconds(now) >= n }, errText
 		}
-		return func(o *conn) bool { return wholeSeconds(now.Sub(o.shared.created)) >= n }, errText
+		return func(o *conn) bool { return wholeSeconds(now.Sub(o.Shared.Created)) >= n }, errText
 	}
 	return nil, command.ErrSyntax
 }
@@ -131,39 +131,39 @@ var filterLetters = map[string]string{"flags": "OSMPxbtRBdcuAUreTIiEN", "capa": 
 
 // attribute returns the text that the filter of that name looks at. Any goroutine may call it.
 func (c *conn) attribute(name string) string {
-	sh := &c.shared
+	sh := &c.Shared
 	switch name {
 	case "user":
-		return sh.user.Load().Name
+		return sh.User.Load().Name
 	case "addr":
-		return c.nc.RemoteAddr().String()
+		return c.Addr.String()
 	case "laddr":
-		return c.nc.LocalAddr().String()
+		return c.LAddr.String()
 	case "ip":
-		host, _ := topology.SplitAddr(c.nc.RemoteAddr().String())
+		host, _ := topology.SplitAddr(c.Addr.String())
 		return host
 	case "flags":
 		tracked, _ := c.srv.tracker.Describe(c.w)
 		return c.flagLetters(tracked)
 	case "capa":
-		if sh.redirects.Load() {
+		if sh.Redirects.Load() {
 			return "r"
 		}
 		return ""
 	}
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
+	sh.Mu.Lock()
+	defer sh.Mu.Unlock()
 	switch name {
 	case "lib-name":
-		return sh.libName
+		return sh.LibName
 	case "lib-ver":
-		return sh.libVer
+		return sh.LibVer
 	}
-	return sh.name
+	return sh.Name
 }
 
 func (c *conn) idleSeconds(now time.Time) int64 {
-	return wholeSeconds(now.Sub(time.Unix(0, c.shared.lastUsed.Load())))
+	return wholeSeconds(now.Sub(time.Unix(0, c.Shared.LastUsed.Load())))
 }
 
 // clientKill handles both forms of CLIENT KILL. The old one takes an address and replies OK; the new one takes filters

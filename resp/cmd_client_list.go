@@ -37,10 +37,10 @@ func parseClientType(arg []byte) (t clientType, errText string) {
 
 // clientType never returns typeMaster, and typeReplica only for external replicas: members use the peer port.
 func (c *conn) clientType() clientType {
-	if c.shared.replica.Load() {
+	if c.Shared.Replica.Load() {
 		return typeReplica
 	}
-	if c.subs.Any() {
+	if c.Subs.Any() {
 		return typePubSub
 	}
 	return typeNormal
@@ -64,7 +64,7 @@ func (s *Server) sortedConns() []*conn {
 			all = append(all, c)
 		}
 	})
-	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *conn) int { return cmp.Compare(a.ID(), b.ID()) })
 	return all
 }
 
@@ -100,35 +100,35 @@ func clientList(c *conn, args [][]byte) {
 // appendInfo appends the connection's line of CLIENT LIST, with the fields of Redis 7.0 in their order and those of 7.2
 // behind them.
 func (c *conn) appendInfo(b []byte, now time.Time) []byte {
-	sh := &c.shared
-	sh.mu.Lock()
-	name, libName, libVer := sh.name, sh.libName, sh.libVer
-	sh.mu.Unlock()
+	sh := &c.Shared
+	sh.Mu.Lock()
+	name, libName, libVer := sh.Name, sh.LibName, sh.LibVer
+	sh.Mu.Unlock()
 	text := func(field, v string) { b = append(append(append(append(b, field...), '='), v...), ' ') }
 	number := func(field string, n int64) { text(field, strconv.FormatInt(n, 10)) }
 
-	number("id", c.id)
-	text("addr", c.nc.RemoteAddr().String())
-	text("laddr", c.nc.LocalAddr().String())
+	number("id", c.ID())
+	text("addr", c.Addr.String())
+	text("laddr", c.LAddr.String())
 	number("fd", netpoll.Descriptor(c.sock))
 	text("name", name)
-	number("age", wholeSeconds(now.Sub(sh.created)))
+	number("age", wholeSeconds(now.Sub(sh.Created)))
 	number("idle", c.idleSeconds(now))
 	tracked, redirect := c.srv.tracker.Describe(c.w)
 	text("flags", c.flagLetters(tracked))
-	number("db", sh.db.Load())
-	number("sub", c.subs.Count(pubsub.Channel))
-	number("psub", c.subs.Count(pubsub.Pattern))
-	number("ssub", c.subs.Count(pubsub.ShardChannel))
-	number("multi", sh.multi.Load())
+	number("db", sh.DB.Load())
+	number("sub", c.Subs.Count(pubsub.Channel))
+	number("psub", c.Subs.Count(pubsub.Pattern))
+	number("ssub", c.Subs.Count(pubsub.ShardChannel))
+	number("multi", sh.Multi.Load())
 
-	query, buffer, writer := sh.queryBytes.Load(), sh.queryBuffer.Load(), sh.writerBytes.Load()
+	query, buffer, writer := sh.Buffers.Query.Load(), sh.Buffers.QueryCap.Load(), sh.Buffers.Reply.Load()
 	number("qbuf", query)
 	number("qbuf-free", max(buffer-query, 0))
-	number("argv-mem", sh.argBytes.Load())
-	number("multi-mem", sh.queuedBytes.Load())
+	number("argv-mem", sh.Buffers.Args.Load())
+	number("multi-mem", sh.Buffers.Queued.Load())
 	number("rbs", writer)
-	number("rbp", sh.writerPeak.Load())
+	number("rbp", sh.Buffers.Peak.Load())
 	// The chunk being sent stands for Redis's static buffer, and the other chunks and pushes for its reply list.
 	sending, chunks, queued := c.out.Stats()
 	pushes, pushBytes := c.pushes.Stats()
@@ -142,13 +142,13 @@ func (c *conn) appendInfo(b []byte, now time.Time) []byte {
 	}
 	text("events", events)
 	cmd := "NULL"
-	if spec := sh.lastCmd.Load(); spec != nil {
+	if spec := sh.LastCmd.Load(); spec != nil {
 		cmd = spec.Name
 	}
 	text("cmd", cmd)
-	text("user", sh.user.Load().Name)
+	text("user", sh.User.Load().Name)
 	number("redir", redirect)
-	number("resp", sh.proto.Load())
+	number("resp", sh.Proto.Load())
 	text("lib-name", libName)
 	text("lib-ver", libVer)
 	b[len(b)-1] = '\n'
@@ -160,14 +160,14 @@ func wholeSeconds(d time.Duration) int64 { return int64(max(d, 0) / time.Second)
 // flagLetters returns the flags field of CLIENT LIST. tracked holds the flags of CLIENT TRACKING.
 func (c *conn) flagLetters(tracked string) string {
 	var b []byte
-	sh := &c.shared
+	sh := &c.Shared
 	for _, f := range []struct {
 		set     bool
 		letters string
 	}{
-		{sh.replica.Load(), "S"}, {sh.monitoring.Load(), "O"}, {c.subs.Any(), "P"}, {sh.multi.Load() >= 0, "x"}, {sh.blocked.Load(), "b"}, {true, tracked},
-		{c.watchBroken(), "d"}, {sh.closing.Load(), "c"}, {sh.readOnly.Load(), "r"},
-		{sh.noEvict.Load(), "e"}, {sh.noTouch.Load(), "T"},
+		{sh.Replica.Load(), "S"}, {sh.Monitoring.Load(), "O"}, {c.Subs.Any(), "P"}, {sh.Multi.Load() >= 0, "x"}, {sh.Blocked.Load(), "b"}, {true, tracked},
+		{c.watchBroken(), "d"}, {sh.Closing.Load(), "c"}, {sh.ReadOnly.Load(), "r"},
+		{sh.NoEvict.Load(), "e"}, {sh.NoTouch.Load(), "T"},
 	} {
 		if f.set {
 			b = append(b, f.letters...)
@@ -181,6 +181,6 @@ func (c *conn) flagLetters(tracked string) string {
 
 // watchBroken reports whether a key that the connection watches has been modified: EXEC will fail.
 func (c *conn) watchBroken() bool {
-	watches := c.shared.watches.Load()
+	watches := c.Shared.Watches.Load()
 	return watches != nil && !c.srv.backend.WatchesHold(*watches)
 }

@@ -136,11 +136,11 @@ func inCluster(run handler) handler {
 // readOnly is READONLY and READWRITE. As in Valkey 8 they are also for clients that understand REDIRECT.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte) {
-		if !c.srv.servesClusterClients() && !c.redirects {
+		if !c.srv.servesClusterClients() && !c.Redirects {
 			c.w.Error(errNoCluster)
 			return
 		}
-		c.readOnly = on
+		c.ReadOnly = on
 		c.w.Simple("OK")
 	}
 }
@@ -241,13 +241,13 @@ func clusterFailover(c *conn, args [][]byte) {
 	case c.srv.backend.Leading():
 		c.w.Error("ERR You should send CLUSTER FAILOVER to a replica")
 	default:
-		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.acquireLeadership(c.ctx))
+		c.replyDone("ERR leadership could not be moved to this node: ", c.srv.acquireLeadership(c.Ctx))
 	}
 }
 
 // noteSlotsRequest records that a client has asked for the slots. A script's own client has no address.
 func (c *conn) noteSlotsRequest() {
 	if c.nc != nil {
-		c.srv.slotUse.AsksForSlots(c.nc.RemoteAddr())
+		c.srv.slotUse.AsksForSlots(c.Addr)
 	}
 }

@@ -22,7 +22,7 @@ func (c *conn) keysInSlot(slot, limit int) (keys []string, count int, err error)
 		if _, err := c.confirm(); err != nil || !b.Slots().Owns(slot) {
 			return nil, 0, err
 		}
-		if keys, count, indexed := b.KeysInSlot(c.db, slot, limit); indexed {
+		if keys, count, indexed := b.KeysInSlot(c.DB, slot, limit); indexed {
 			return keys, count, nil
 		}
 	}
@@ -45,9 +45,9 @@ func (c *conn) scanKeys(each func(key []byte) bool) error {
 		return err
 	}
 	scan, cursor := c.srv.table.Get("scan"), []byte("0")
-	for c.ctx.Err() == nil {
+	for c.Ctx.Err() == nil {
 		var page *wire.Capture
-		call := command.Call{Spec: scan, DB: c.db, Args: [][]byte{[]byte("scan"), cursor, []byte("count"), []byte(strconv.Itoa(slotScanKeys))}}
+		call := command.Call{Spec: scan, DB: c.DB, Args: [][]byte{[]byte("scan"), cursor, []byte("count"), []byte(strconv.Itoa(slotScanKeys))}}
 		err := c.viewWithRetry(leaderClock, func(o command.ReadOptions) bool {
 			page = wire.NewCapture()
 			return c.srv.backend.View([]command.Call{call}, o, page)
@@ -64,7 +64,7 @@ func (c *conn) scanKeys(each func(key []byte) bool) error {
 			return nil
 		}
 	}
-	return c.ctx.Err()
+	return c.Ctx.Err()
 }
 
 // parseSlot parses a slot number. If it returns false, it has replied with an error.

@@ -56,7 +56,7 @@ func configSet(c *conn, args [][]byte) {
 		c.w.Error("ERR CONFIG SET failed - " + err.Error())
 	default:
 		for _, p := range pairs {
-			c.srv.log.Info("setting changed", "name", p[0], "value", c.srv.cfg.LogText(p[0]), "client", c.nc.RemoteAddr())
+			c.srv.log.Info("setting changed", "name", p[0], "value", c.srv.cfg.LogText(p[0]), "client", c.Addr)
 			if s, _ := config.Lookup(p[0]); s.NoEffect != "" {
 				c.srv.log.Warn("the setting has no effect", "name", p[0], "reason", s.NoEffect)
 			}
@@ -67,7 +67,7 @@ func configSet(c *conn, args [][]byte) {
 
 // isLocal reports whether the client is on this machine.
 func (c *conn) isLocal() bool {
-	switch a := c.nc.RemoteAddr().(type) {
+	switch a := c.Addr.(type) {
 	case *net.TCPAddr:
 		return a.IP.IsLoopback()
 	case *net.UnixAddr:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -68,32 +69,32 @@ func selectDB(c *conn, args [][]byte) {
 		c.w.Error(errText)
 		return
 	}
-	c.db = n
+	c.DB = n
 	c.w.Simple("OK")
 }
 
 func quit(c *conn, _ [][]byte) {
 	c.leaveMonitor()
-	c.quit = true
-	c.shared.closed.Store(true) // Once the client has the reply, CLIENT LIST must not show it.
+	c.Quit = true
+	c.Shared.Closed.Store(true) // Once the client has the reply, CLIENT LIST must not show it.
 	c.w.Simple("OK")
 }
 
 func reset(c *conn, _ [][]byte) {
-	skipped := c.reply == replySkip
-	c.subs.Clear()
+	skipped := c.Reply == session.ReplySkip
+	c.Subs.Clear()
 	c.endTracking()
 	c.leaveMonitor()
 	c.takePushes(noLimit)
 	c.resetSession()
 	if skipped {
-		c.reply = replySkip // SKIP still applies to RESET's own reply.
+		c.Reply = session.ReplySkip // SKIP still applies to RESET's own reply.
 	}
-	c.shared.mu.Lock()
-	c.shared.name = ""
-	c.shared.mu.Unlock()
-	c.shared.noEvict.Store(false)
-	c.shared.noTouch.Store(false)
+	c.Shared.Mu.Lock()
+	c.Shared.Name = ""
+	c.Shared.Mu.Unlock()
+	c.Shared.NoEvict.Store(false)
+	c.Shared.NoTouch.Store(false)
 	c.w.Simple("RESET")
 }
 
@@ -180,7 +181,7 @@ func hello(c *conn, args [][]byte) {
 		c.w.Error(errWrongPass)
 		return
 	}
-	if !c.authenticated && c.srv.authRequired() {
+	if !c.Authenticated && c.srv.authRequired() {
 		c.w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
 	}
@@ -195,7 +196,7 @@ func hello(c *conn, args [][]byte) {
 		role = "master"
 	}
 	mode, n := c.srv.mode(), 7
-	if c.sentinel {
+	if c.Sentinel {
 		mode, n = "sentinel", 6 // without the role
 	}
 	c.w.Map(n)
@@ -203,9 +204,9 @@ func hello(c *conn, args [][]byte) {
 	c.w.StringField("version", info.RedisVersion)
 	c.w.IntField("proto", c.w.Protocol())
 	c.w.BulkString("id")
-	c.w.Int(c.id)
+	c.w.Int(c.ID())
 	c.w.StringField("mode", mode)
-	if !c.sentinel {
+	if !c.Sentinel {
 		c.w.StringField("role", role)
 	}
 	c.w.BulkString("modules")
@@ -218,8 +219,8 @@ func (c *conn) setName(name []byte) bool {
 		c.w.Error("ERR Client names cannot contain spaces, newlines or special characters.")
 		return false
 	}
-	c.shared.mu.Lock()
-	c.shared.name = string(name)
-	c.shared.mu.Unlock()
+	c.Shared.Mu.Lock()
+	c.Shared.Name = string(name)
+	c.Shared.Mu.Unlock()
 	return true
 }

@@ -120,7 +120,7 @@ func debugSleep(c *conn, args [][]byte) {
 	d := time.Duration(min(max(seconds, 0), debugSleepMax.Seconds()) * float64(time.Second))
 	select {
 	case <-time.After(d):
-	case <-c.ctx.Done():
+	case <-c.Ctx.Done():
 	case <-c.srv.ctx.Done():
 	}
 	c.w.Simple("OK")
@@ -186,7 +186,7 @@ func (c *conn) peek(name string, args ...[]byte) (text string, ok bool) {
 		return "", false
 	}
 	r := wire.NewCapture()
-	call := command.Call{Spec: spec, Args: args, DB: c.db}
+	call := command.Call{Spec: spec, Args: args, DB: c.DB}
 	c.srv.backend.View([]command.Call{call}, command.ReadOptions{Clock: c.srv.now().UnixMilli(), NoTouch: true}, r)
 	if len(r.Strings) > 0 {
 		return string(r.Strings[0]), true

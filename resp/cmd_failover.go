@@ -70,7 +70,7 @@ func failover(c *conn, args [][]byte) {
 const abortTimeout = time.Second
 
 func (c *conn) abortFailover() (errText string) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.srv.timeouts.abortFailover)
+	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.timeouts.abortFailover)
 	defer cancel()
 	wasLeading := c.srv.backend.Leading()
 	found, err := c.srv.abortFailover(ctx)

@@ -71,7 +71,7 @@ func (c *conn) endImport() bool {
 		c.w.Error(errImportElsewhere + b.LeaderAddr())
 		return true
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
 	c.replyDone("ERR could not end the import: ", b.EndImport(ctx, false))
 	return true
@@ -80,7 +80,7 @@ func (c *conn) endImport() bool {
 // importCommand is REDOUBT IMPORT host port [AUTH password] [AUTH2 user password] [TLS] [REPLACE] [SKIP-UNSUPPORTED],
 // and REDOUBT IMPORT ABORT.
 func importCommand(c *conn, args [][]byte) {
-	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
 	if len(args) == 3 && command.IsWord(args[2], "abort") {
 		c.replyDone("ERR could not end the import: ", c.srv.backend.EndImport(ctx, true))

@@ -25,7 +25,7 @@ const (
 )
 
 func infoCommand(c *conn, args [][]byte) {
-	c.w.Verbatim("txt", c.srv.infoText(c.answersAsSentinel(), stringsOf(args[1:])...))
+	c.w.Verbatim("txt", c.srv.infoText(c.AnswersAsSentinel(), stringsOf(args[1:])...))
 }
 
 // infoText returns the sections that the arguments of INFO select. They are in Redis 7.0's order, followed by Redoubt's
@@ -86,14 +86,14 @@ func (s *Server) clients() info.Clients {
 			return // It is closing, and CLIENT LIST omits it too.
 		}
 		v.Connected++
-		if c.shared.blocked.Load() {
+		if c.Shared.Blocked.Load() {
 			v.Blocked++
 		}
-		if c.shared.timed.Load() {
+		if c.Shared.Timed.Load() {
 			v.Timed++
 		}
-		v.QueryMax = max(v.QueryMax, c.shared.queryBuffer.Load())
-		v.ReplyMax = max(v.ReplyMax, c.shared.writerPeak.Load(), c.out.Bytes.Load()+c.pushes.Bytes.Load())
+		v.QueryMax = max(v.QueryMax, c.Shared.Buffers.QueryCap.Load())
+		v.ReplyMax = max(v.ReplyMax, c.Shared.Buffers.Peak.Load(), c.out.Bytes.Load()+c.pushes.Bytes.Load())
 	})
 	v.Blocked += int(s.pauses.Held())
 	return v

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/migrate"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -62,7 +63,7 @@ func (c *conn) migrate(m *migrate.Request) (errText string) {
 		if more := round - migrateUnpausedRounds; more >= 0 {
 			c.srv.pauses.Begin(min(migratePause<<more, migratePauseMax), false)
 		}
-		watches := c.srv.backend.Watch(c.db, m.Keys) // before the values are read
+		watches := c.srv.backend.Watch(c.DB, m.Keys) // before the values are read
 		sent, watches, failure := c.dumpAll(m.Keys, watches)
 		switch {
 		case round > 0 && c.srv.isRoutingError(failure):
@@ -97,8 +98,8 @@ func (c *conn) dumpAll(keys [][]byte, watches []command.Watch) (sent []migrate.K
 		var payload, ttl *wire.Capture
 		err := c.confirmAndView(func(o command.ReadOptions) bool {
 			payload, ttl = wire.NewCapture(), wire.NewCapture()
-			return c.srv.backend.View([]command.Call{{Spec: dump, Args: [][]byte{[]byte("DUMP"), key}, DB: c.db}}, o, payload) &&
-				c.srv.backend.View([]command.Call{{Spec: pttl, Args: [][]byte{[]byte("PTTL"), key}, DB: c.db}}, o, ttl)
+			return c.srv.backend.View([]command.Call{{Spec: dump, Args: [][]byte{[]byte("DUMP"), key}, DB: c.DB}}, o, payload) &&
+				c.srv.backend.View([]command.Call{{Spec: pttl, Args: [][]byte{[]byte("PTTL"), key}, DB: c.DB}}, o, ttl)
 		})
 		if err != nil {
 			return nil, nil, readErrorText(err)
@@ -126,19 +127,19 @@ func (c *conn) removeSent(sent []migrate.Key, watches []command.Watch) (changed 
 		}
 		reply := wire.NewCapture()
 		p := command.NewProposal(reply)
-		del := command.Call{Spec: c.srv.table.Get("del"), Args: [][]byte{[]byte("DEL"), d.Name}, DB: c.db}
+		del := command.Call{Spec: c.srv.table.Get("del"), Args: [][]byte{[]byte("DEL"), d.Name}, DB: c.DB}
 		p.AddTxn(watches[i:i+1], []command.Call{del})
 		c.srv.propose(p)
 		<-p.Done
 		switch {
 		case p.Outcome != command.Applied:
-			return nil, outcomeText(p.Outcome, p.Err)
+			return nil, writes.OutcomeText(p.Outcome, p.Err)
 		case c.srv.isRoutingError(reply.Err):
 			return nil, errMigrateCut + reply.Err
 		case reply.Nil: // The WATCH check failed.
 			changed = append(changed, d.Name)
 		}
-		c.lastIndex, c.sawLeader = p.Index, true
+		c.LastIndex, c.SawLeader = p.Index, true
 	}
 	return changed, ""
 }

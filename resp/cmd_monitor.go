@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -24,10 +25,10 @@ type monitors struct {
 // monitor does not reply to a client that is already monitoring, as in Redis.
 func monitor(c *conn, _ [][]byte) {
 	switch {
-	case c.executing:
+	case c.Executing:
 		c.w.Error("ERR MONITOR isn't allowed for DENY BLOCKING client")
-	case !c.shared.monitoring.Load():
-		c.shared.monitoring.Store(true)
+	case !c.Shared.Monitoring.Load():
+		c.Shared.Monitoring.Store(true)
 		c.srv.monitors.change(func(conns map[*conn]struct{}) { conns[c] = struct{}{} })
 		c.srv.events.subscribe()
 		c.w.Simple("OK")
@@ -48,11 +49,11 @@ func (m *monitors) change(f func(conns map[*conn]struct{})) {
 
 // leaveMonitor ends MONITOR. Nothing more is queued for it once it returns.
 func (c *conn) leaveMonitor() {
-	if !c.shared.monitoring.Load() {
+	if !c.Shared.Monitoring.Load() {
 		return
 	}
 	c.srv.monitors.change(func(conns map[*conn]struct{}) { delete(conns, c) })
-	c.shared.monitoring.Store(false)
+	c.Shared.Monitoring.Store(false)
 	c.srv.events.subscribe()
 }
 
@@ -61,7 +62,7 @@ func (m *monitors) feed(cfg *config.Config, db int, client string, args [][]byte
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	limit := cfg.OutputLimit(config.PubSubClient)
-	if limit.HardBytes > 0 && callBytes(args) > int(limit.HardBytes) {
+	if limit.HardBytes > 0 && writes.CallBytes(args) > int(limit.HardBytes) {
 		for to := range m.conns {
 			to.closeOnOverflow()
 		}
@@ -90,6 +91,6 @@ func (c *conn) monitorTxn(t *txn) {
 		return
 	}
 	for i, q := range t.queue {
-		c.feedMonitors(q.spec, q.args, t.dbs[i])
+		c.feedMonitors(q.Spec, q.Args, t.dbs[i])
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
-	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // PUBLISH and SPUBLISH belong to the state machine. Shard channels are a separate namespace, and are routed like keys.
@@ -70,43 +69,31 @@ func ssubscribe(c *conn, args [][]byte) {
 
 func (c *conn) subscribeTo(kind string, k pubsub.Kind, names [][]byte) {
 	for _, name := range names {
-		if !c.subs.Add(k, string(name)) {
+		if !c.Subs.Add(k, string(name)) {
 			c.w.Error("ERR this connection's subscriptions would exceed their size limit")
 			return
 		}
-		c.confirmSubscription(c.w, kind, name, k)
+		c.ConfirmSubscription(c.w, kind, name, k)
 	}
 }
 
 // unsubscribeFrom ends the named subscriptions, or all. No message of a subscription follows its confirmation.
 func (c *conn) unsubscribeFrom(kind string, k pubsub.Kind, names [][]byte) {
 	if len(names) == 0 {
-		for _, name := range c.subs.Names(k) {
+		for _, name := range c.Subs.Names(k) {
 			names = append(names, []byte(name))
 		}
 	}
 	for _, name := range names {
-		c.subs.Remove(k, string(name))
-		if !c.executing {
+		c.Subs.Remove(k, string(name))
+		if !c.Executing {
 			c.takePushes(noLimit)
 		}
-		c.confirmSubscription(c.w, kind, name, k)
+		c.ConfirmSubscription(c.w, kind, name, k)
 	}
 	if len(names) == 0 {
-		c.confirmSubscription(c.w, kind, nil, k)
+		c.ConfirmSubscription(c.w, kind, nil, k)
 	}
-}
-
-// confirmSubscription writes the push that confirms a change of subscriptions. name is nil if there was nothing to end.
-func (c *conn) confirmSubscription(w *wire.Writer, kind string, name []byte, k pubsub.Kind) {
-	w.Push(3)
-	w.BulkString(kind)
-	if name == nil {
-		w.Null()
-	} else {
-		w.Bulk(name)
-	}
-	w.Int(int64(c.subs.Listed(k)))
 }
 
 func pubsubChannels(k pubsub.Kind) handler {

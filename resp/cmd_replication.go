@@ -33,12 +33,12 @@ var replicationCommands = []entry{
 }
 
 func role(c *conn, _ [][]byte) {
-	if c.sentinel {
+	if c.Sentinel {
 		sentinelRole(c)
 		return
 	}
 	v := c.srv.role()
-	c.sawLeader = c.sawLeader || v.Master
+	c.SawLeader = c.SawLeader || v.Master
 	v.WriteReply(c.w)
 }
 
@@ -63,7 +63,7 @@ func replicaOf(c *conn, args [][]byte) {
 		if c.endImport() {
 			return
 		}
-		c.replyDone("ERR leadership could not be moved to this node: ", s.acquireLeadership(c.ctx))
+		c.replyDone("ERR leadership could not be moved to this node: ", s.acquireLeadership(c.Ctx))
 		return
 	}
 	port, ok := c.parseMasterPort(args[2])
@@ -71,7 +71,7 @@ func replicaOf(c *conn, args [][]byte) {
 		return
 	}
 	// Joining dials the other node and waits for the cluster, under the backend's own limit.
-	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
 	addr, member := s.nodeAddr(ctx, string(args[1]), port)
 	switch n := s.backend.NodeInfo(); {
@@ -86,7 +86,7 @@ func replicaOf(c *conn, args [][]byte) {
 	case !member:
 		c.startImport(ctx, ImportSource{Host: string(args[1]), Port: port, TLS: s.cfg.Bool("import-tls")}, false)
 	default:
-		c.replyDone("ERR leadership could not be moved to "+addr+": ", s.makeMaster(c.ctx, n, addr))
+		c.replyDone("ERR leadership could not be moved to "+addr+": ", s.makeMaster(c.Ctx, n, addr))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 func TestRole(t *testing.T) {
@@ -192,8 +193,8 @@ func TestWaitEnds(t *testing.T) {
 			s.Demoted()
 		}, "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"},
 		"the server closes": {func(s *roleServer, _ *fakeRoles) { s.Close(testTimeout) }, "0"},
-		"client unblock":    {func(s *roleServer, _ *fakeRoles) { only(s).shared.unblock.Store(unblockTimeout) }, "0"},
-		"client unblock error": {func(s *roleServer, _ *fakeRoles) { only(s).shared.unblock.Store(unblockError) },
+		"client unblock":    {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockTimeout) }, "0"},
+		"client unblock error": {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockError) },
 			"-UNBLOCKED client unblocked via CLIENT UNBLOCK"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -233,7 +234,7 @@ func TestWaitForALimitedTime(t *testing.T) {
 	if text := s.infoText(false, "clients"); !strings.Contains(text, "clients_in_timeout_table:1\r\n") {
 		t.Error(text)
 	}
-	s.forEachConn(func(c *conn) { c.shared.unblock.Store(unblockTimeout) })
+	s.forEachConn(func(c *conn) { c.Shared.Unblock.Store(session.UnblockTimeout) })
 	if got, err := reply(); err != nil || got != "0" {
 		t.Errorf("unblocked: %q, %v", got, err)
 	}

@@ -141,7 +141,7 @@ func sentinelFailover(c *conn, _ *topology.View) {
 		c.w.Error("INPROG Failover already in progress")
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, s.cfg.Duration("handover-timeout-ms"))
+	ctx, cancel := context.WithTimeout(c.Ctx, s.cfg.Duration("handover-timeout-ms"))
 	defer cancel()
 	var err error
 	if s.backend.Leading() {

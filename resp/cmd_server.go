@@ -138,7 +138,7 @@ func save(c *conn, _ [][]byte) {
 	select {
 	case err := <-done:
 		c.replyDone("ERR the snapshot failed: ", err)
-	case <-c.ctx.Done():
+	case <-c.Ctx.Done():
 		c.w.Error("ERR the connection is closing; the snapshot continues")
 	case <-c.srv.ctx.Done():
 		c.w.Error("ERR this node is shutting down")
@@ -195,11 +195,11 @@ func shutdown(c *conn, args [][]byte) {
 		c.w.Error("ERR No shutdown in progress.")
 		return
 	}
-	c.srv.log.Warn("SHUTDOWN", "client", c.nc.RemoteAddr())
-	c.quit = true
+	c.srv.log.Warn("SHUTDOWN", "client", c.Addr)
+	c.Quit = true
 	c.srv.backend.Shutdown()
 	select {
 	case <-c.srv.ctx.Done():
-	case <-c.ctx.Done():
+	case <-c.Ctx.Done():
 	}
 }

@@ -46,14 +46,14 @@ func (c *conn) replySlotUsage() {
 }
 
 func (c *conn) shardsStatus() slots.Status {
-	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, statusTimeout)
 	defer cancel()
 	return c.srv.backend.ShardsStatus(ctx)
 }
 
 // changeShards carries out a request, and returns its error reply or "".
 func (c *conn) changeShards(req slots.Request) (errText string) {
-	ctx, cancel := context.WithTimeout(c.ctx, adminTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
 	switch transient, err := c.srv.backend.ShardsAdmin(ctx, req); {
 	case err == nil:

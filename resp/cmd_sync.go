@@ -42,14 +42,14 @@ func (c *conn) becomeReplica(id string, has int64, legacy bool) {
 		return
 	}
 	c.handoff = func() {
-		ctx, cancel := context.WithCancel(c.ctx)
+		ctx, cancel := context.WithCancel(c.Ctx)
 		defer cancel()
 		defer context.AfterFunc(c.srv.ctx, cancel)()
 		_ = c.nc.SetReadDeadline(time.Time{})
-		c.shared.replica.Store(true)
-		c.srv.backlog.Serve(ctx, &replicaConn{Conn: c.nc, c: c}, c.asReplica, id, has, legacy)
+		c.Shared.Replica.Store(true)
+		c.srv.backlog.Serve(ctx, &replicaConn{Conn: c.nc, c: c}, c.AsReplica, id, has, legacy)
 	}
-	c.quit = true
+	c.Quit = true
 }
 
 // replconf records a replica's options. ACK and GETACK have no reply.
@@ -58,7 +58,7 @@ func replconf(c *conn, args [][]byte) {
 		c.w.Error(command.ErrSyntax)
 		return
 	}
-	o := &c.asReplica
+	o := &c.AsReplica
 	for i := 1; i < len(args); i += 2 {
 		value := args[i+1]
 		switch name := strings.ToLower(string(args[i])); name {
@@ -112,7 +112,7 @@ type replicaConn struct {
 
 func (r *replicaConn) Read(p []byte) (n int, err error) {
 	if n, err = r.Conn.Read(p); n > 0 {
-		r.c.shared.lastUsed.Store(r.c.srv.now().UnixNano())
+		r.c.Shared.LastUsed.Store(r.c.srv.now().UnixNano())
 		r.alive()
 	}
 	return n, err
@@ -129,7 +129,7 @@ func (r *replicaConn) Commands(alive func()) func() ([][]byte, error) {
 }
 
 func (r *replicaConn) Kill() bool {
-	first := !r.c.shared.killed.Swap(true)
+	first := !r.c.Shared.Killed.Swap(true)
 	if first {
 		go r.c.kill() // It may block. Close waits for the connection that this ends.
 	}

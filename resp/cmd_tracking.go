@@ -3,7 +3,6 @@ package resp
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/tracking"
-	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 func (c *conn) parseTracking(args [][]byte) (o tracking.Options, errText string) {
@@ -56,35 +55,35 @@ func clientTracking(c *conn, args [][]byte) {
 		c.w.Simple("OK")
 		return
 	}
-	if errText := o.Check(c.tracking); errText != "" {
+	if errText := o.Check(c.Tracking); errText != "" {
 		c.w.Error(errText)
 		return
 	}
-	if o.Bcast && c.sentinel { // BCAST would reveal key names.
+	if o.Bcast && c.Sentinel { // BCAST would reveal key names.
 		c.w.Error("ERR BCAST is not supported on the Sentinel port")
 		return
 	}
-	first := c.tracking == nil
-	c.tracking = c.srv.tracker.Enable(c, c.w, &o)
+	first := c.Tracking == nil
+	c.Tracking = c.srv.tracker.Enable(c, c.w, &o)
 	c.srv.events.subscribe()
-	if first && c.executing {
+	if first && c.Executing {
 		// The rest of the transaction has already run, and its reads were not tracked.
-		c.srv.tracker.InvalidateAll(c.tracking)
+		c.srv.tracker.InvalidateAll(c.Tracking)
 	}
 	c.w.Simple("OK")
 }
 
 // endTracking is CLIENT TRACKING OFF.
 func (c *conn) endTracking() {
-	c.caching = false
-	if c.tracking != nil && c.srv.tracker.Disable(c.tracking) {
+	c.Caching = false
+	if c.Tracking != nil && c.srv.tracker.Disable(c.Tracking) {
 		c.srv.events.subscribe()
 	}
-	c.tracking = nil
+	c.Tracking = nil
 }
 
 func clientTrackingInfo(c *conn, _ [][]byte) {
-	flags, redirect, prefixes := c.srv.tracker.Info(c.tracking, c.caching)
+	flags, redirect, prefixes := c.srv.tracker.Info(c.Tracking, c.Caching)
 	c.w.Map(3)
 	c.w.BulkString("flags")
 	c.w.BulkSet(flags)
@@ -95,7 +94,7 @@ func clientTrackingInfo(c *conn, _ [][]byte) {
 }
 
 func clientCaching(c *conn, args [][]byte) {
-	client := c.tracking
+	client := c.Tracking
 	yes, no := command.IsWord(args[2], "yes"), command.IsWord(args[2], "no")
 	switch {
 	case client == nil:
@@ -107,34 +106,26 @@ func clientCaching(c *conn, args [][]byte) {
 	case !yes && !no:
 		c.w.Error(command.ErrSyntax)
 	default:
-		c.caching = true
+		c.Caching = true
 		c.w.Simple("OK")
 	}
 }
 
 func clientGetRedir(c *conn, _ [][]byte) {
-	if c.tracking == nil {
+	if c.Tracking == nil {
 		c.w.Int(-1)
 		return
 	}
-	c.w.Int(c.tracking.RedirectID())
+	c.w.Int(c.Tracking.RedirectID())
 }
 
 const tableKeysSetting = "tracking-table-max-keys"
 
 // endCaching resets CLIENT CACHING after the command or transaction that it applied to.
 func (c *conn) endCaching(spec *command.Spec) {
-	if !c.caching || c.inMulti || spec != nil && spec.Parent != nil && spec.Parent.Name == "client" {
+	if !c.Caching || c.Txn.Open || spec != nil && spec.Parent != nil && spec.Parent.Name == "client" {
 		return
 	}
 	c.flush()
-	c.caching = false
-}
-
-// ID implements tracking.Conn.
-func (c *conn) ID() int64 { return c.id }
-
-// AcceptsInvalidation implements tracking.Conn. In RESP2 an invalidation can only be a message to a subscriber.
-func (c *conn) AcceptsInvalidation(redirected bool) bool {
-	return c.shared.proto.Load() == wire.RESP3 || redirected && c.subs.Any()
+	c.Caching = false
 }

@@ -6,12 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-)
-
-// These are the values of shared.unblock, which CLIENT UNBLOCK sets.
-const (
-	unblockTimeout = 1 // end as if timed out
-	unblockError   = 2 // end with an error
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // waitPollPeriod is how often WAIT checks for pushes and for reasons to stop.
@@ -64,7 +59,7 @@ func waitAOF(c *conn, args [][]byte) {
 
 // countReplicas reads the timeout of WAIT or WAITAOF and waits. It returns false if it has replied an error.
 func (c *conn) countReplicas(want int64, timeout []byte) (int64, bool) {
-	if c.executing {
+	if c.Executing {
 		want = 0
 	}
 	got := 0
@@ -90,27 +85,27 @@ func (c *conn) waitReplicas(want int, timeout time.Duration) (got int, errText s
 		if !forever {
 			slice = min(slice, time.Until(over))
 		}
-		ctx, cancel := context.WithTimeout(c.ctx, slice)
-		got = c.srv.backend.WaitReplicas(ctx, c.lastIndex, want)
-		if got < want && c.srv.backend.Leading() && !c.shared.closing.Load() {
+		ctx, cancel := context.WithTimeout(c.Ctx, slice)
+		got = c.srv.backend.WaitReplicas(ctx, c.LastIndex, want)
+		if got < want && c.srv.backend.Leading() && !c.Shared.Closing.Load() {
 			<-ctx.Done() // The backend returns early while it closes; do not spin.
 		}
 		cancel()
-		unblock := c.shared.unblock.Load()
+		unblock := c.Shared.Unblock.Load()
 		switch {
 		case got >= want:
 			return got, ""
 		case !c.srv.backend.Leading():
 			return 0, errUnblockedByRole
-		case unblock == unblockError:
+		case unblock == session.UnblockError:
 			return 0, errUnblockedByClient
-		case unblock == unblockTimeout, c.ctx.Err() != nil, c.shared.closing.Load(), !forever && !time.Now().Before(over):
+		case unblock == session.UnblockTimeout, c.Ctx.Err() != nil, c.Shared.Closing.Load(), !forever && !time.Now().Before(over):
 			return got, ""
-		case c.shared.hungUp.Load():
-			c.quit = true
+		case c.Shared.HungUp.Load():
+			c.Quit = true
 			return got, ""
 		}
-		if c.sendPushesWhileBlocked(); c.quit {
+		if c.sendPushesWhileBlocked(); c.Quit {
 			return got, ""
 		}
 	}

@@ -5,21 +5,18 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
-	"github.com/redoubtdb/redoubt/resp/replication"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -27,7 +24,6 @@ import (
 // guarded by a mutex.
 type conn struct {
 	srv   *Server
-	id    int64
 	nc    net.Conn
 	in    *input
 	rd    *wire.Reader
@@ -35,9 +31,8 @@ type conn struct {
 	ev    loopState
 	out   output.Buffer
 	stall stall
-	// sock is the socket under nc, or nil. secure is set if nc uses TLS.
-	sock   syscall.RawConn
-	secure bool
+	// sock is the socket under nc, or nil.
+	sock syscall.RawConn
 	// halfClosed is set once the sending side has been shut down.
 	halfClosed bool
 	// tlsUncheckedBytes counts the bytes written with TLS since the socket's send queue was last seen empty.
@@ -59,36 +54,31 @@ type conn struct {
 	inflow inflow.Client
 
 	bulkMax, queryMax int64 // the limits that rd has, in bytes
-	sentinel          bool  // the client came to the Sentinel port
-	usage             connUsage
 
-	session
-	subs     pubsub.Subscriptions
-	tracking *tracking.Client // nil while CLIENT TRACKING is off
+	session.Session
+	// relaying is set if the batch holds messages to be relayed to the leader.
+	relaying bool
+	// scripts is the current read, if it runs scripts.
+	scripts *scriptRead
+	// reading is set while the connection's goroutine waits for input.
+	reading atomic.Bool
 	// pushes may be filled by any goroutine.
 	pushes output.PushQueue
 	// outOfBand wakes a blocked command to send pushes or to stop waiting. Its capacity is 1.
 	outOfBand chan struct{}
-	lastIndex uint64 // log index of the connection's last write, for WAIT
-	// sawLeader is set if this node was the leader when the client connected, read, wrote or sent ROLE. Such a client
-	// never gets a stale follower read, not even between the loss of leadership and the close of its connection.
-	sawLeader bool
 	// throttled is set if the command that was checked last must wait for its slot's migration.
 	throttled bool
 	routed    *slots.State // see command.Call.Routed
 	// heldInVain is when a command with more input behind it last gave up waiting for its slot, or zero.
 	heldInVain time.Time
 
-	// asReplica holds the options of REPLCONF. handoff, if set, takes over the socket after the last command.
-	asReplica replication.Options
-	handoff   func()
+	// handoff, if set, takes over the socket after the last command.
+	handoff func()
 
-	shared sharedState
 	// buffers is the size of the owner's buffers when it was last published.
 	buffers output.Meter
 
-	// ctx ends when the connection is closed, so that waiting commands end.
-	ctx    context.Context
+	// cancel ends Ctx.
 	cancel context.CancelFunc
 }
 
@@ -101,45 +91,12 @@ type pendingCall struct {
 	monitored bool // already shown to monitors
 }
 
-// sharedState is the part of a connection that other goroutines use, for example for CLIENT LIST and CLIENT KILL.
-type sharedState struct {
-	mu      sync.Mutex
-	name    string
-	libName string
-	libVer  string
-
-	// enforceACL updates user after an ACL change.
-	user                      atomic.Pointer[acl.User]
-	created                   time.Time
-	db, multi, proto          atomic.Int64
-	watches                   atomic.Pointer[[]command.Watch] // nil if there are none
-	lastUsed                  atomic.Int64                    // unix nanoseconds
-	lastCmd                   atomic.Pointer[command.Spec]
-	queryBytes                atomic.Int64
-	queryBuffer, argBytes     atomic.Int64 // buffer sizes as last published
-	queuedBytes               atomic.Int64
-	writerBytes, writerPeak   atomic.Int64
-	closed                    atomic.Bool // the connection has ended
-	closing                   atomic.Bool // close after replying to what has arrived
-	sawLeader                 atomic.Bool // this node led at some time during the connection
-	readAtFollower            atomic.Bool // the client has made a follower read
-	reading                   atomic.Bool // the goroutine is waiting for input
-	killed                    atomic.Bool // execute nothing more
-	hungUp                    atomic.Bool // the client disconnected while blocked
-	noEvict, noTouch, blocked atomic.Bool
-	timed                     atomic.Bool // blocked with a timeout
-	monitoring, replica       atomic.Bool
-	readOnly, redirects       atomic.Bool // copies of the session's
-	// unblock is 0, unblockTimeout or unblockError.
-	unblock atomic.Uint32
-}
-
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, id: s.nextID.Add(1), nc: nc, in: &input{nc: nc, stats: s.stats}, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
+	c := &conn{srv: s, nc: nc, in: &input{nc: nc, stats: s.stats}, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
 	c.rd = wire.NewReader(c.in, nil)
 	c.rd.SetThrottle(inputThrottle{c})
 	c.copies, c.inflow = s.longReads.NewPass(), s.inflow.NewClient()
-	if _, c.secure = nc.(*tls.Conn); c.secure {
+	if _, c.Secure = nc.(*tls.Conn); c.Secure {
 		c.w.Redirect = s.tlsAddr
 	}
 	c.sock = netpoll.SocketOf(nc)
@@ -149,13 +106,13 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.shouldStop = c.replyBufferFull
 	c.prop = command.NewProposal(c.w)
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.replyQuota, c.noteUnanswered
-	c.sawLeader, c.sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)
-	c.shared.sawLeader.Store(c.sawLeader)
-	c.subs.Hub, c.subs.Client = c.hub(), c
-	c.shared.created = s.now()
-	c.shared.lastUsed.Store(c.shared.created.UnixNano())
-	c.shared.proto.Store(wire.RESP2)
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.SawLeader, c.Sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)
+	c.Shared.SawLeader.Store(c.SawLeader)
+	c.Subs.Hub, c.Subs.Client = c.hub(), c
+	c.Init(s.nextID.Add(1), s.now())
+	c.Addr, c.LAddr, c.OnLogin = nc.RemoteAddr(), nc.LocalAddr(), c.rd.SetAuthenticated
+	_, c.InProcess = nc.(internalConn)
+	c.Ctx, c.cancel = context.WithCancel(context.Background())
 	c.resetSession()
 	return c
 }
@@ -212,37 +169,34 @@ func (c *conn) publishBuffers() {
 
 // publishCall publishes the buffer sizes including the current command, as Redis reports them.
 func (c *conn) publishCall(args [][]byte) {
-	c.publishBufferStats(bufferStats{query: int64(c.rd.Pending()) + wire.RequestBytes(args), args: int64(argBytes(args))})
+	c.publishBufferStats(bufferStats{query: int64(c.rd.Pending()) + wire.RequestBytes(args), args: int64(transaction.ArgBytes(args))})
 }
 
 func (c *conn) publishBufferStats(f bufferStats) {
-	f.queryBuffer, f.reply, f.queued = int64(c.rd.BufferBytes()+cap(c.in.ahead)), int64(c.w.Cap()), c.queueBytes
-	sh := &c.shared
-	sh.queryBytes.Store(f.query)
-	sh.queryBuffer.Store(f.queryBuffer)
-	sh.argBytes.Store(f.args)
-	sh.queuedBytes.Store(f.queued)
-	sh.writerBytes.Store(f.reply)
+	f.queryBuffer, f.reply, f.queued = int64(c.rd.BufferBytes()+cap(c.in.ahead)), int64(c.w.Cap()), c.Txn.Memory
+	sh := &c.Shared
+	sh.Buffers.Query.Store(f.query)
+	sh.Buffers.QueryCap.Store(f.queryBuffer)
+	sh.Buffers.Args.Store(f.args)
+	sh.Buffers.Queued.Store(f.queued)
+	sh.Buffers.Reply.Store(f.reply)
 	if more := f.queryBuffer + f.args + f.queued + f.reply - c.buffers.Load(); more != 0 {
 		c.buffers.Grow(more)
 		c.srv.checkClientMemory()
 	}
-	if f.reply > sh.writerPeak.Load() {
-		sh.writerPeak.Store(f.reply)
+	if f.reply > sh.Buffers.Peak.Load() {
+		sh.Buffers.Peak.Store(f.reply)
 	}
 }
 
 // finished reports whether a connection that is to be closed has no command or push left.
 func (c *conn) finished() bool {
-	return c.shared.closing.Load() && !c.rd.Buffered() && !c.pushes.Waiting.Load()
+	return c.Shared.Closing.Load() && !c.rd.Buffered() && !c.pushes.Waiting.Load()
 }
-
-// Closed reports whether the connection has ended or was killed. Any goroutine may call it.
-func (c *conn) Closed() bool { return c.shared.killed.Load() || c.shared.closed.Load() }
 
 // hidden reports whether CLIENT LIST leaves the connection out: it has ended, and nothing is left to send.
 func (c *conn) hidden() bool {
-	return c.shared.killed.Load() || c.shared.closed.Load() && !c.out.Active.Load()
+	return c.Shared.Killed.Load() || c.Shared.Closed.Load() && !c.out.Active.Load()
 }
 
 // handshake completes TLS under a deadline.
@@ -251,10 +205,10 @@ func (c *conn) handshake() bool {
 	if !ok {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, tlsHandshakeTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, tlsHandshakeTimeout)
 	defer cancel()
 	if err := t.HandshakeContext(ctx); err != nil {
-		c.srv.log.Debug("TLS handshake failed", "client", c.nc.RemoteAddr(), "err", err)
+		c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
 		return false
 	}
 	c.authenticateByCertificate()
@@ -285,7 +239,7 @@ func (c *conn) replyProtocolError(err error) {
 	}
 	if errors.Is(err, wire.ErrQueryBufferLimit) {
 		c.srv.stats.QueryLimit.Add(1)
-		c.srv.log.Warn("closing a client that reached client-query-buffer-limit", "client", c.nc.RemoteAddr())
+		c.srv.log.Warn("closing a client that reached client-query-buffer-limit", "client", c.Addr)
 	}
 }
 
@@ -318,3 +272,15 @@ func (c *conn) setWriteTimeout(d time.Duration) {
 		_ = c.nc.SetWriteDeadline(*closing)
 	}
 }
+
+// resetSession is RESET.
+func (c *conn) resetSession() {
+	c.State = session.State{}
+	c.setDefaultUser()
+	c.w.SetProtocol(wire.RESP2)
+	c.rd.SetQueued(0)
+	c.publishSession()
+}
+
+// publishSession makes the session's state visible to CLIENT LIST.
+func (c *conn) publishSession() { c.Publish(c.w.Protocol()) }

@@ -9,52 +9,19 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 )
-
-// access holds a connection's user and that user's permissions.
-type access struct {
-	authenticated bool
-	accounts      *auth.Accounts // the snapshot that account and rights come from
-	account       *auth.Account
-	rights        *acl.Permissions // nil for an unrestricted user, which skips all checks
-	denial        acl.Denial       // why the current command was denied, for ACL LOG
-}
-
-func (c *conn) setUser(accounts *auth.Accounts, a *auth.Account) {
-	c.useAccount(accounts, a)
-	c.shared.user.Store(a.User)
-}
-
-func (c *conn) useAccount(accounts *auth.Accounts, a *auth.Account) {
-	c.accounts, c.account, c.rights = accounts, a, nil
-	if r := a.Rights(); !r.Unrestricted() {
-		c.rights = r
-	}
-}
 
 // setDefaultUser logs the connection out. It stays authenticated only if the default user needs no password.
 func (c *conn) setDefaultUser() {
 	accounts := c.srv.users.current.Load()
-	c.setUser(accounts, accounts.ByName[acl.DefaultName])
-	c.authenticated = !c.srv.authRequired()
-	c.rd.SetAuthenticated(c.authenticated)
+	c.SetUser(accounts, accounts.ByName[acl.DefaultName], !c.srv.authRequired())
 }
 
 // authRequired reports whether a new connection must authenticate.
 func (s *Server) authRequired() bool {
 	u := s.users.defaultUser()
 	return !u.On || !u.AcceptsAnyPassword(s.cfg.String("requirepass"))
-}
-
-// refreshUser looks the connection's user up again after an ACL change. It returns false if the user was deleted.
-func (c *conn) refreshUser() bool {
-	accounts := c.srv.users.current.Load()
-	a := accounts.ByName[c.account.User.Name]
-	if a == nil || !auth.SameUser(c.account.User, a.User) {
-		return false
-	}
-	c.useAccount(accounts, a)
-	return true
 }
 
 // discoveryCommands are the commands that clients use to find the leader. Every authenticated user may run them: a real
@@ -67,14 +34,14 @@ var discoveryCommands = map[string]bool{
 // isDiscovery reports whether a command is exempt from ACL checks for that reason. So are INFO and ROLE when the node
 // answers as a Sentinel, because they reveal nothing about the data then.
 func (c *conn) isDiscovery(spec *command.Spec) bool {
-	return discoveryCommands[spec.Name] || spec.Name == "info" && c.answersAsSentinel() || spec.Name == "role" && c.sentinel
+	return discoveryCommands[spec.Name] || spec.Name == "info" && c.AnswersAsSentinel() || spec.Name == "role" && c.Sentinel
 }
 
 // logPendingDenial adds the current command to the ACL log if it was denied.
 func (c *conn) logPendingDenial() {
-	if c.denial.Reason != acl.Allowed {
-		c.logDenial(c.denial, c.account.User.Name, c.aclContext())
-		c.denial = acl.Denial{}
+	if c.Denial.Reason != acl.Allowed {
+		c.logDenial(c.Denial, c.Account.User.Name, c.ACLContext())
+		c.Denial = acl.Denial{}
 	}
 }
 
@@ -82,13 +49,6 @@ func (c *conn) logDenial(why acl.Denial, user, context string) {
 	now := c.srv.now()
 	client := strings.TrimSuffix(string(c.appendInfo(nil, now)), "\n")
 	c.srv.users.log.Add(why, user, context, client, now, int(c.srv.cfg.Int("acllog-max-len")))
-}
-
-func (c *conn) aclContext() string {
-	if c.inMulti {
-		return "multi"
-	}
-	return "toplevel"
 }
 
 // revokedReasons are the reasons that EXEC gives for a command whose permission was revoked after it was queued.
@@ -99,22 +59,22 @@ var revokedReasons = [...]string{
 }
 
 // checkQueuedACL checks a queued command again at EXEC. It returns the error that replaces its reply, or "".
-func (c *conn) checkQueuedACL(q *queuedCall) string {
-	if c.rights == nil {
+func (c *conn) checkQueuedACL(q *transaction.Call) string {
+	if c.Rights == nil {
 		return ""
 	}
-	d := c.rights.Check(q.spec, q.args)
+	d := c.Rights.Check(q.Spec, q.Args)
 	if d.Reason == acl.Allowed {
 		return ""
 	}
-	c.logDenial(d, c.account.User.Name, "multi")
+	c.logDenial(d, c.Account.User.Name, "multi")
 	return "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
 		"This command is no longer allowed for the following reason: " + revokedReasons[d.Reason]
 }
 
 // txnForLog applies argsForLog to each call of a transaction.
 func (c *conn) txnForLog(calls []command.Call) []command.Call {
-	if c.rights == nil && c.srv.renames == nil {
+	if c.Rights == nil && c.srv.renames == nil {
 		return calls
 	}
 	out := make([]command.Call, len(calls))
@@ -146,18 +106,12 @@ func (c *conn) credentials(user, pass []byte) (*auth.Accounts, *auth.Account) {
 // login authenticates the connection. A failure is recorded in the ACL log, and its reply is delayed.
 func (c *conn) login(name, user, pass []byte) bool {
 	if accounts, a := c.credentials(user, pass); a != nil {
-		c.authenticateAs(accounts, a)
+		c.SetUser(accounts, a, true)
 		return true
 	}
-	c.logDenial(acl.Denial{Reason: acl.ByPassword, Object: string(name)}, string(user), c.aclContext())
+	c.logDenial(acl.Denial{Reason: acl.ByPassword, Object: string(name)}, string(user), c.ACLContext())
 	c.delayFailure()
 	return false
-}
-
-func (c *conn) authenticateAs(accounts *auth.Accounts, a *auth.Account) {
-	c.setUser(accounts, a)
-	c.authenticated = true
-	c.rd.SetAuthenticated(true)
 }
 
 // authenticateByCertificate implements tls-auth-clients-user. If the certificate names no enabled user, the connection
@@ -173,16 +127,16 @@ func (c *conn) authenticateByCertificate() {
 	}
 	accounts := c.srv.users.current.Load()
 	if a := accounts.ByName[chains[0][0].Subject.CommonName]; a != nil && a.User.On {
-		c.authenticateAs(accounts, a)
+		c.SetUser(accounts, a, true)
 	}
 }
 
 // delayFailure delays the reply to a wrong password. AUTH runs on its own goroutine, so no event loop is held up.
 func (c *conn) delayFailure() {
-	host, _, _ := net.SplitHostPort(c.nc.RemoteAddr().String())
+	host, _, _ := net.SplitHostPort(c.Addr.String())
 	wait, toLog := c.srv.users.throttle.Failed(host, c.srv.now())
 	if toLog > 0 {
 		c.srv.log.Warn("authentication failures", "from", host, "failures", toLog)
 	}
-	tick.Sleep(c.ctx, wait)
+	tick.Sleep(c.Ctx, wait)
 }

@@ -22,19 +22,19 @@ func (c *conn) isNodeCall(spec *command.Spec, args [][]byte) bool {
 	default:
 		return false
 	}
-	if _, console := c.nc.(internalConn); console {
+	if c.InProcess {
 		return false
 	}
-	u, secret := c.account.User.ForNode(c.srv.cfg.String("requirepass")), c.srv.cfg.String("masterauth")
+	u, secret := c.Account.User.ForNode(c.srv.cfg.String("requirepass")), c.srv.cfg.String("masterauth")
 	ofNodes := u.Name == c.srv.cfg.String("masteruser") || secret != "" && slices.Contains(u.Passwords, acl.Hash(secret))
 	psync := c.srv.table.Lookup(psyncCall)
-	return ofNodes && psync != nil && c.rights.Check(psync, psyncCall).Reason == acl.Allowed
+	return ofNodes && psync != nil && c.Rights.Check(psync, psyncCall).Reason == acl.Allowed
 }
 
 // mayRemove reports whether the user may remove a member. A node removes only its former self, when it rejoins with new
 // data, and that no longer answers.
 func (c *conn) mayRemove(ctx context.Context, args [][]byte) bool {
-	if c.rights == nil || c.rights.Check(c.srv.table.Lookup(args), args).Reason == acl.Allowed {
+	if c.Rights == nil || c.Rights.Check(c.srv.table.Lookup(args), args).Reason == acl.Allowed {
 		return true
 	}
 	type member struct{ ID, State string }

@@ -25,8 +25,7 @@ func BenchmarkAccess(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			c := &conn{srv: s}
 			users := s.users.current.Load()
-			c.setUser(users, users.ByName[name])
-			c.authenticated = true
+			c.SetUser(users, users.ByName[name], true)
 			b.ReportAllocs()
 			for b.Loop() {
 				if c.checkAuthenticated(spec) != "" || c.checkACL(spec, args) != "" {

@@ -34,8 +34,8 @@ func (c *conn) release() {
 // unlink removes the connection from everything that could send to it. It may wait for the state machine's lock, and
 // may be called more than once.
 func (c *conn) unlink() {
-	c.shared.closed.Store(true)
-	c.subs.Clear()
+	c.Shared.Closed.Store(true)
+	c.Subs.Clear()
 	c.endTracking()
 	c.leaveMonitor()
 	c.pushes.Close()
@@ -59,7 +59,7 @@ func (l *eventLoop) end(c *conn) {
 		go c.release()
 		return
 	}
-	c.shared.closed.Store(true)
+	c.Shared.Closed.Store(true)
 	c.closeWrite()
 	if l.closing.put(c) {
 		l.closes <- struct{}{}
@@ -89,7 +89,7 @@ func (l *eventLoop) closeLoop() {
 				c.unlink()
 				end := time.Now().Add(lingerTimeout)
 				if c.ev.lingerEnd = end; l.linger(c) {
-					queue = append(queue, lingering{c.id, end})
+					queue = append(queue, lingering{c.ID(), end})
 				}
 			}
 			clear(closing)
@@ -121,7 +121,7 @@ const killTimeout = time.Second
 // closeAfterReply closes a connection from any goroutine. Waits end and no further command runs, but the outcome of a
 // write in flight is still sent, because a client that misses it might repeat the write.
 func (c *conn) closeAfterReply() {
-	c.shared.killed.Store(true)
+	c.Shared.Killed.Store(true)
 	c.srv.hangups.end(c)
 	c.cancel()
 	c.closeWhenAnswered()
@@ -131,7 +131,7 @@ func (c *conn) closeAfterReply() {
 
 func (c *conn) closeAfterReplyIf(self *conn) {
 	if c == self {
-		c.quit = true
+		c.Quit = true
 		return
 	}
 	c.closeAfterReply()
@@ -139,13 +139,13 @@ func (c *conn) closeAfterReplyIf(self *conn) {
 
 // closeWhenAnswered closes the connection after replying to the commands that have arrived. Any goroutine may call it.
 func (c *conn) closeWhenAnswered() {
-	c.shared.closing.Store(true)
+	c.Shared.Closing.Store(true)
 	c.wakeBlocked()
 	if c.ev.loop != nil {
 		c.ev.loop.wakeConn(c)
 		return
 	}
-	if c.shared.reading.Load() {
+	if c.reading.Load() {
 		c.wakeReader()
 	}
 }

@@ -74,23 +74,23 @@ func (h *hangupWatcher) watch(c *conn, prop *command.Proposal) {
 	if prop != nil {
 		b.call = c.pending[0]
 	}
-	h.blocked[c.id] = b
+	h.blocked[c.ID()] = b
 	h.count.Store(int32(len(h.blocked)))
-	_ = h.poller.AddHangup(raw, c.id) // This fails only after kill, which also ends c.ctx.
+	_ = h.poller.AddHangup(raw, c.ID()) // This fails only after kill, which also ends c.Ctx.
 }
 
 func (h *hangupWatcher) unwatch(c *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if d, left := h.leaving[c.id]; left {
+	if d, left := h.leaving[c.ID()]; left {
 		close(d.ended)
-		delete(h.leaving, c.id)
+		delete(h.leaving, c.ID())
 		h.departures.Store(int32(len(h.leaving)))
 	}
-	if _, watched := h.blocked[c.id]; !watched || h.poller == nil {
+	if _, watched := h.blocked[c.ID()]; !watched || h.poller == nil {
 		return
 	}
-	delete(h.blocked, c.id)
+	delete(h.blocked, c.ID())
 	h.count.Store(int32(len(h.blocked)))
 	_ = h.poller.Remove(c.sock)
 }
@@ -104,7 +104,7 @@ func (h *hangupWatcher) poll() {
 	}
 	h.poller.Poll(func(id int64) {
 		if b, watched := h.blocked[id]; watched {
-			b.shared.hungUp.Store(true)
+			b.Shared.HungUp.Store(true)
 			if b.prop != nil {
 				b.srv.backend.Unblock(b.prop, command.UnblockGone)
 				h.noteDeparture(b)
@@ -120,7 +120,7 @@ func (h *hangupWatcher) noteDeparture(b blockedConn) {
 	for _, ref := range refs {
 		d.keys = append(d.keys, b.call.args[ref.Pos])
 	}
-	h.leaving[b.id] = d
+	h.leaving[b.ID()] = d
 	h.departures.Store(int32(len(h.leaving)))
 }
 
@@ -161,7 +161,7 @@ func (s *Server) proposeAfterDepartures(ps []*command.Proposal) {
 func (h *hangupWatcher) end(c *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if b, watched := h.blocked[c.id]; watched && b.prop != nil {
+	if b, watched := h.blocked[c.ID()]; watched && b.prop != nil {
 		c.srv.backend.Unblock(b.prop, command.UnblockGone)
 	}
 }

@@ -43,10 +43,10 @@ func (t inputThrottle) Admit(p wire.Partial) bool {
 	if c.srv.renames != nil {
 		c.srv.renames.Apply(args)
 	}
-	if !writes(c.srv.table.Lookup(args)) && (len(c.queue) == 0 || !writes(c.queue[len(c.queue)-1].spec)) {
+	if !writes(c.srv.table.Lookup(args)) && (len(c.Txn.Calls) == 0 || !writes(c.Txn.Calls[len(c.Txn.Calls)-1].Spec)) {
 		return true
 	}
-	return c.inflow.Receive(p.Occupied, p.Announced, c.inMulti || p.ArgsLeft > optionArgsMax)
+	return c.inflow.Receive(p.Occupied, p.Announced, c.Txn.Open || p.ArgsLeft > optionArgsMax)
 }
 
 func (t inputThrottle) Tight() bool {
@@ -55,7 +55,7 @@ func (t inputThrottle) Tight() bool {
 
 // restInput frees what a client that has been answered no longer needs.
 func (c *conn) restInput() {
-	if c.rd.Idle() && len(c.queue) == 0 {
+	if c.rd.Idle() && len(c.Txn.Calls) == 0 {
 		c.inflow.EndInput()
 	}
 	if cap(c.prop.Body) > idleBodyBytes && len(c.prop.Body) == 0 && (inputThrottle{c}).Tight() {
@@ -65,7 +65,7 @@ func (c *conn) restInput() {
 
 // awaitWindow waits until the connection's proposal may be submitted. Otherwise it refuses the proposal.
 func (c *conn) awaitWindow() bool {
-	if c.inflow.AwaitPropose(len(c.prop.Body), c.ctx.Done()) {
+	if c.inflow.AwaitPropose(len(c.prop.Body), c.Ctx.Done()) {
 		return true
 	}
 	c.prop.Finish(command.Refused, 0, command.ErrNotStarted)
@@ -76,5 +76,5 @@ func (c *conn) awaitWindow() bool {
 // killed first.
 func (c *conn) awaitInputMemory() bool {
 	c.publishBuffers()
-	return c.inflow.AwaitInput(c.ctx.Done())
+	return c.inflow.AwaitInput(c.Ctx.Done())
 }

@@ -29,7 +29,7 @@ func (c *conn) nextCommand() ([][]byte, error) {
 			continue
 		}
 		args, err := c.rd.Next()
-		c.shared.reading.Store(false)
+		c.reading.Store(false)
 		if err == wire.ErrThrottled {
 			if !c.awaitInputMemory() {
 				return nil, errClosing
@@ -42,7 +42,7 @@ func (c *conn) nextCommand() ([][]byte, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return args, err
 		}
-		if c.shared.closing.Load() && !c.pushes.Waiting.Load() {
+		if c.Shared.Closing.Load() && !c.pushes.Waiting.Load() {
 			return nil, errClosing
 		}
 		if !deadline.IsZero() && !time.Now().Before(deadline) && !c.out.Active.Load() {
@@ -58,14 +58,14 @@ func (c *conn) awaitInput() (deadline time.Time, ready bool) {
 	if c.rd.Buffered() {
 		return deadline, true
 	}
-	if t := c.srv.live.timeout.Duration(); t > 0 && !c.receivesPushes() {
+	if t := c.srv.live.timeout.Duration(); t > 0 && !c.ReceivesPushes() {
 		deadline = time.Now().Add(t)
 	}
 	_ = c.nc.SetReadDeadline(deadline)
 	c.updateReaderLimits()
 	c.restInput()
 	c.publishBuffers()
-	c.shared.reading.Store(true)
+	c.reading.Store(true)
 	return deadline, !c.pushesDue()
 }
 

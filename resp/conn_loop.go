@@ -108,7 +108,7 @@ func startLoops(s *Server) (loops []*eventLoop) {
 
 // attach assigns a new connection to this loop. It returns false if the connection needs a goroutine, as TLS does.
 func (l *eventLoop) attach(c *conn) bool {
-	if c.secure || c.sock == nil {
+	if c.Secure || c.sock == nil {
 		return false
 	}
 	c.in.raw = c.sock
@@ -116,14 +116,14 @@ func (l *eventLoop) attach(c *conn) bool {
 	c.ev.ended = func() { l.proposalEnded(c) }
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conns[c.id] = c
+	l.conns[c.ID()] = c
 	return true
 }
 
 func (l *eventLoop) detach(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.conns, c.id)
+	delete(l.conns, c.ID())
 }
 
 func (l *eventLoop) lookup(id int64) *conn {
@@ -135,8 +135,8 @@ func (l *eventLoop) lookup(id int64) *conn {
 // start begins to poll an attached connection.
 func (l *eventLoop) start(c *conn) {
 	c.keepAlive()
-	if err := l.poller.Add(c.sock, c.id); err != nil { // perhaps it is closed already
-		l.srv.log.Debug("cannot poll a connection", "client", c.nc.RemoteAddr(), "err", err)
+	if err := l.poller.Add(c.sock, c.ID()); err != nil { // perhaps it is closed already
+		l.srv.log.Debug("cannot poll a connection", "client", c.Addr, "err", err)
 		c.kill()
 	}
 }
@@ -229,7 +229,7 @@ func (l *eventLoop) disown(c *conn, due bool) {
 // closeIdle closes the connection if it has been idle for longer than limit.
 func (c *conn) closeIdle(limit time.Duration) {
 	c.ev.mu.Lock()
-	idle := !c.ev.busy && time.Since(c.ev.idleSince) > limit && !c.receivesPushes() && !c.out.Active.Load()
+	idle := !c.ev.busy && time.Since(c.ev.idleSince) > limit && !c.ReceivesPushes() && !c.out.Active.Load()
 	c.ev.busy = c.ev.busy || idle
 	c.ev.mu.Unlock()
 	if idle {
@@ -244,7 +244,7 @@ func (l *eventLoop) onReadable(c *conn) {
 		return
 	}
 	closing := c.finished()
-	if c.shared.killed.Load() || closing && c.ev.lastTurn {
+	if c.Shared.Killed.Load() || closing && c.ev.lastTurn {
 		l.end(c)
 		return
 	}
@@ -380,7 +380,7 @@ func (l *eventLoop) deliver(c *conn) {
 // endTurn makes a connection idle, or closes it if that has been requested.
 func (l *eventLoop) endTurn(c *conn) {
 	switch closing := c.finished(); {
-	case c.quit, c.shared.killed.Load(), closing && c.ev.lastTurn:
+	case c.Quit, c.Shared.Killed.Load(), closing && c.ev.lastTurn:
 		l.end(c)
 		return
 	case closing:

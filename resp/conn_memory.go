@@ -99,12 +99,12 @@ func (s *Server) evictClients(limit int64) {
 	var sizes []size
 	total := int64(0)
 	s.forEachConn(func(c *conn) {
-		if c.shared.killed.Load() { // Its memory is about to be released.
+		if c.Shared.Killed.Load() { // Its memory is about to be released.
 			return
 		}
 		n := c.memory()
 		total += n
-		if !c.shared.noEvict.Load() && !c.shared.replica.Load() {
+		if !c.Shared.NoEvict.Load() && !c.Shared.Replica.Load() {
 			sizes = append(sizes, size{c, n})
 		}
 	})

@@ -146,9 +146,9 @@ func (c *conn) writeNow(w *wire.Writer) (n int, err error) {
 	switch head, shared, tail := w.Pieces(); {
 	case c.sock == nil:
 		return 0, nil
-	case !c.secure && shared == nil:
+	case !c.Secure && shared == nil:
 		n, err = sockio.WriteNow(c.sock, head)
-	case !c.secure:
+	case !c.Secure:
 		n, err = sockio.WritevNow(c.sock, head, shared, tail)
 	case c.socketHasRoom(w.Len()):
 		n, err = c.nc.Write(w.Bytes())
@@ -244,7 +244,7 @@ const (
 
 // closeSlowClient ends the connection of a client for which too much is queued.
 func (c *conn) closeSlowClient(why string) {
-	if c.shared.killed.Swap(true) {
+	if c.Shared.Killed.Swap(true) {
 		return
 	}
 	if why == clientsLimitText {
@@ -252,7 +252,7 @@ func (c *conn) closeSlowClient(why string) {
 	} else {
 		c.srv.stats.OutputLimit.Add(1)
 	}
-	c.srv.log.Warn(why, "client", c.nc.RemoteAddr(), "bytes", c.memory())
+	c.srv.log.Warn(why, "client", c.Addr, "bytes", c.memory())
 	c.out.Close()
 	go c.kill() // Closing a TLS connection can block.
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -27,7 +28,7 @@ func (c *conn) Receive(p output.Push, limit config.OutputLimit, now time.Time) {
 // bytesBeforePushes returns the queued bytes that count against the pubsub limit together with the pushes. The replies
 // of a normal client have their own limit.
 func (c *conn) bytesBeforePushes() int64 {
-	if c.receivesPushes() {
+	if c.ReceivesPushes() {
 		return c.out.Bytes.Load()
 	}
 	return 0
@@ -36,11 +37,11 @@ func (c *conn) bytesBeforePushes() int64 {
 // wakeOwner makes the connection's owner check for pushes.
 func (c *conn) wakeOwner() {
 	switch {
-	case c.shared.blocked.Load():
+	case c.Shared.Blocked.Load():
 		c.wakeBlocked()
 	case c.ev.loop != nil:
 		c.ev.loop.wakeConn(c)
-	case c.shared.reading.Load():
+	case c.reading.Load():
 		c.wakeReader()
 	}
 }
@@ -64,12 +65,12 @@ func (c *conn) takePushes(goal int) { c.writePushes(c.w, goal) }
 
 func (c *conn) writePushes(w *wire.Writer, goal int) {
 	for {
-		channel, unsubscribe := c.pushes.Take(w, goal, c.subs.Total() > 0)
+		channel, unsubscribe := c.pushes.Take(w, goal, c.Subs.Total() > 0)
 		if !unsubscribe {
 			return
 		}
-		if c.subs.Remove(pubsub.ShardChannel, channel) {
-			c.confirmSubscription(w, output.UnsubscribeKind, []byte(channel), pubsub.ShardChannel)
+		if c.Subs.Remove(pubsub.ShardChannel, channel) {
+			c.ConfirmSubscription(w, output.UnsubscribeKind, []byte(channel), pubsub.ShardChannel)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func (c *conn) writePushes(w *wire.Writer, goal int) {
 // flushBeforeBlocking sends the earlier replies before a command that may block.
 func (c *conn) flushBeforeBlocking() {
 	if !c.flushAndSend() {
-		c.quit = true
+		c.Quit = true
 	}
 }
 
@@ -85,11 +86,11 @@ func (c *conn) flushBeforeBlocking() {
 // moment. flushBeforeBlocking has emptied c.w, so no reply is overtaken.
 func (c *conn) sendPushesWhileBlocked() {
 	// Served is set before the command's own pushes are queued. Those must follow the reply.
-	for c.pushes.Waiting.Load() && !c.quit && !c.prop.Served.Load() {
+	for c.pushes.Waiting.Load() && !c.Quit && !c.prop.Served.Load() {
 		w := wire.NewWriter()
-		w.SetProtocol(int(c.shared.proto.Load()))
+		w.SetProtocol(int(c.Shared.Proto.Load()))
 		c.writePushes(w, batchBytesTarget)
-		c.quit = !c.sendFrom(w)
+		c.Quit = !c.sendFrom(w)
 	}
 }
 
@@ -104,12 +105,9 @@ func (s *Server) closeSlow() {
 	})
 }
 
-// receivesPushes reports whether the client is a subscriber or a monitor, which are never idle.
-func (c *conn) receivesPushes() bool { return c.subs.Any() || c.shared.monitoring.Load() }
-
 // outputClass is the connection's class in client-output-buffer-limit.
 func (c *conn) outputClass() config.ClientClass {
-	if c.receivesPushes() {
+	if c.ReceivesPushes() {
 		return config.PubSubClient
 	}
 	return config.NormalClient
@@ -119,7 +117,7 @@ func (c *conn) outputClass() config.ClientClass {
 // log, which owns the connection then. As in Redis 7.0, a publisher that is also a subscriber gets the message before
 // the reply, except inside EXEC.
 func (c *conn) receiverCount() (receivers int) {
-	if c.reply == replyOn && !c.executing {
+	if c.Reply == session.ReplyOn && !c.Executing {
 		c.takePushes(batchBytesTarget)
 	}
 	return c.srv.events.receivers

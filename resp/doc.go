@@ -7,7 +7,7 @@
 // confirmed read, so a pipeline pays for one commit.
 //
 // A connection has one owner at a time. While its proposal is in flight the owner is the goroutine that applies the
-// log, which also writes the replies. Other goroutines may use conn.shared and the push queue.
+// log, which also writes the replies. Other goroutines may use conn.Shared and the push queue.
 //
 // The files are grouped by prefix:
 //

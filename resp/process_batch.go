@@ -2,12 +2,12 @@ package resp
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -17,10 +17,10 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 		c.flushReads()
 	}
 	if !pauseExempt[spec.Name] && !c.awaitUnpause(spec, false) {
-		c.quit = true // The client was killed, so nothing more is executed.
+		c.Quit = true // The client was killed, so nothing more is executed.
 		return
 	}
-	size := callBytes(args)
+	size := writes.CallBytes(args)
 	if text := c.srv.checkSize(spec, size); text != "" {
 		c.rejectCommand(spec, text)
 		return
@@ -34,11 +34,11 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 // fitsInBatch reports whether a call of that size still fits into the current batch.
 func (c *conn) fitsInBatch(size int) bool {
 	return c.prop.Units == 0 ||
-		(len(c.prop.Body)+size <= min(batchBytesTarget, c.srv.entryBytesMax) && len(c.pending) < batchCallsMax)
+		(len(c.prop.Body)+size <= min(batchBytesTarget, c.srv.limits.EntryBytesMax) && len(c.pending) < batchCallsMax)
 }
 
 func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
-	c.prop.AddCall(c.db, c.argsForLog(spec, args))
+	c.prop.AddCall(c.DB, c.argsForLog(spec, args))
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, units: 1})
 	if c.asking.next && spec.RunsScript() {
 		c.prop.Asks = true
@@ -48,7 +48,7 @@ func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
 // argsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
 // has to check what they access.
 func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
-	if c.rights == nil && c.srv.renames == nil {
+	if c.Rights == nil && c.srv.renames == nil {
 		return args
 	}
 	scripts := spec.RunsScript()
@@ -63,40 +63,20 @@ func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
 func (c *conn) caller(scripts bool) string {
 	switch r := c.srv.renames; {
 	case scripts && r != nil:
-		return acl.Restrict(c.account.User.Name, r.Rules)
-	case c.rights != nil:
-		return c.account.User.Name
+		return acl.Restrict(c.Account.User.Name, r.Rules)
+	case c.Rights != nil:
+		return c.Account.User.Name
 	}
 	return ""
-}
-
-const unitOverheadBytes = 64 // entry header, unit head and varints of a call with few arguments
-
-// callBytes returns an upper bound of a call's size in a log entry.
-func callBytes(args [][]byte) int {
-	n := unitOverheadBytes
-	for _, a := range args {
-		n += len(a) + 10
-	}
-	return n
 }
 
 // checkSize returns the error for a write that is too large, or "". spec is its command, or the latest of a
 // transaction.
 func (s *Server) checkSize(spec *command.Spec, size int) string {
-	switch {
-	case size <= s.entryBytesMax:
-		return ""
-	case s.writeBytesMax == s.entryBytesMax || spec.Name == "publish" && s.backend.Slots() != nil:
-		return s.exceedsEntry(size) // Other shards get a message in one entry.
-	case size > s.writeBytesMax:
-		return fmt.Sprintf("ERR the command or transaction takes %d bytes, more than the limit of %d", size, s.writeBytesMax)
+	if spec.Name == "publish" && s.backend.Slots() != nil {
+		return s.limits.CheckEntry(size) // Other shards get a message in one entry.
 	}
-	return ""
-}
-
-func (s *Server) exceedsEntry(size int) string {
-	return fmt.Sprintf("ERR the command or transaction takes %d bytes, more than the %d that one log entry may hold (raft-max-entry-bytes)", size, s.entryBytesMax)
+	return s.limits.Check(size)
 }
 
 // batchRead adds a read to the current batch.
@@ -109,7 +89,7 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 		c.flushWrites()
 	}
 	if !c.awaitUnpause(spec, true) {
-		c.quit = true
+		c.Quit = true
 		return
 	}
 	if len(c.reads) >= batchCallsMax {
@@ -123,7 +103,7 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 // at once, so few reads may join until their replies have proved to be small. A long read is postponed with a copy
 // of its keys, so reads that would need a copy of everything do not join.
 func (c *conn) canPipelineRead(spec *command.Spec) bool {
-	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax && c.tracking == nil && !c.relaying &&
+	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax && c.Tracking == nil && !c.relaying &&
 		(spec.Is(command.Fast) || spec.NamesAllKeys()) && !spec.Is(command.Blocking) && !c.srv.pauses.Active()
 }
 
@@ -135,7 +115,7 @@ func (c *conn) addPipelinedRead(spec *command.Spec, args [][]byte) {
 		c.prop.Reads.Options = c.readOptions(false)
 		c.prop.Reads.Options.Clock = 0 // log time
 	}
-	c.prop.AddRead(command.Call{Spec: spec, Args: args, DB: c.db})
+	c.prop.AddRead(command.Call{Spec: spec, Args: args, DB: c.DB})
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, read: true})
 }
 
@@ -151,7 +131,7 @@ func (c *conn) tunePipelinedReads(bytes int) {
 }
 
 func (c *conn) addRead(spec *command.Spec, args [][]byte) {
-	c.reads = append(c.reads, command.Call{Spec: spec, Args: args, DB: c.db})
+	c.reads = append(c.reads, command.Call{Spec: spec, Args: args, DB: c.DB})
 }
 
 // flush executes the current batch and writes its replies.
@@ -189,11 +169,11 @@ func (c *conn) endWrites(start time.Time, mark int) {
 	c.inflow.End(c.prop.Outcome == command.Applied)
 	if c.prop.Outcome == command.Applied {
 		c.runPostponedReads()
-		c.lastIndex, c.sawLeader = c.prop.Index, c.sawLeader || !c.relaying && !c.prop.Forwarded
+		c.LastIndex, c.SawLeader = c.prop.Index, c.SawLeader || !c.relaying && !c.prop.Forwarded
 		c.tunePipelinedReads(c.w.Len() - mark)
 	} else {
 		c.dropReplies(mark)
-		text := outcomeText(c.prop.Outcome, c.prop.Err)
+		text := writes.OutcomeText(c.prop.Outcome, c.prop.Err)
 		for i := range c.pending {
 			if c.pending[i].read {
 				c.w.Error(readErrorText(c.prop.Err))
@@ -218,36 +198,6 @@ func (c *conn) dropReplies(mark int) {
 	c.w.DropScriptCalls()
 }
 
-// outcomeText returns the error reply for a proposal that was not applied. Codes that clients retry automatically are
-// used only if the write has certainly not been applied.
-func outcomeText(o command.Outcome, err error) string {
-	if o == command.Unknown {
-		return fmt.Sprintf("UNKNOWN the write may or may not have been applied: %v", err)
-	}
-	if rejection, ok := errors.AsType[command.Rejection](err); ok {
-		return string(rejection)
-	}
-	switch {
-	case errors.Is(err, command.ErrNotLeader):
-		return command.ErrReadOnly
-	case errors.Is(err, command.ErrLeaderUnknown):
-		// READONLY makes most client libraries find the leader and retry.
-		return fmt.Sprintf("READONLY %v; nothing was done", err)
-	case errors.Is(err, command.ErrNotStarted), errors.Is(err, command.ErrTransferInProgress):
-		// These come from a leader, and READONLY would send its clients to look for another.
-		return fmt.Sprintf("TRYAGAIN %v; nothing was done", err)
-	case errors.Is(err, command.ErrRelayTooLarge):
-		return "ERR the message is " + err.Error()
-	case errors.Is(err, command.ErrTooLarge):
-		return "ERR the command or transaction is too large for one log entry (raft-max-entry-bytes)"
-	case errors.Is(err, command.ErrDiskFull):
-		return err.Error()
-	case errors.Is(err, command.ErrQueueFull):
-		return "TRYAGAIN the write queue is full; nothing was done"
-	}
-	return fmt.Sprintf("CLUSTERDOWN %v; nothing was done", err)
-}
-
 const (
 	batchBytesTarget = 256 << 10 // size at which a batch is proposed, or replies are sent
 	batchCallsMax    = 4096      // most calls in one batch
@@ -270,14 +220,14 @@ func (c *conn) forwardNow(args [][]byte) {
 	w := wire.NewWriter()
 	w.SetProtocol(c.w.Protocol())
 	p := command.NewProposal(w)
-	p.AddCall(c.db, args)
+	p.AddCall(c.DB, args)
 	p.Forward = true
 	c.srv.backend.Propose(p)
 	if <-p.Done; p.Outcome != command.Applied {
-		c.w.Error(outcomeText(p.Outcome, p.Err))
+		c.w.Error(writes.OutcomeText(p.Outcome, p.Err))
 		return
 	}
-	c.lastIndex = p.Index
+	c.LastIndex = p.Index
 	wire.Replay(w.Bytes(), c.w)
 }
 
@@ -296,7 +246,7 @@ func (c *conn) relay() {
 	if c.prop.Outcome != command.Applied {
 		return
 	}
-	if c.reply == replyOn {
+	if c.Reply == session.ReplyOn {
 		c.takePushes(noLimit) // The client's own messages precede the replies.
 	}
 	for i := range c.pending {
@@ -307,7 +257,7 @@ func (c *conn) relay() {
 
 // relayProposal relays a proposal and waits for its outcome.
 func (c *conn) relayProposal(p *command.Proposal) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.srv.cfg.Duration("write-timeout-ms"))
+	ctx, cancel := context.WithTimeout(c.Ctx, c.srv.cfg.Duration("write-timeout-ms"))
 	defer cancel()
 	p.Reply = command.Discard
 	c.srv.backend.Relay(ctx, p)
@@ -318,10 +268,10 @@ func (c *conn) relayProposal(p *command.Proposal) {
 // publishInExec relays a PUBLISH of a transaction that this node has executed as a read.
 func (c *conn) publishInExec(spec *command.Spec, args [][]byte) {
 	p := command.NewProposal(command.Discard)
-	p.AddCall(c.db, args)
+	p.AddCall(c.DB, args)
 	c.relayProposal(p)
 	if p.Outcome != command.Applied {
-		c.w.Error(outcomeText(p.Outcome, p.Err))
+		c.w.Error(writes.OutcomeText(p.Outcome, p.Err))
 		return
 	}
 	c.replyRelayed(spec, args)

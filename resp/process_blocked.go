@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/undo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -32,12 +34,12 @@ type blockedWrite struct {
 // call waits in the replicated state (fsm/engine); the connection only watches for its timeout and for a disconnect.
 func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 	c.flushBeforeBlocking()
-	if c.quit || !c.srv.pauses.WaitWrites(c.ctx) {
-		c.quit = true
+	if c.Quit || !c.srv.pauses.WaitWrites(c.Ctx) {
+		c.Quit = true
 		return
 	}
-	if size := callBytes(args); size > c.srv.entryBytesMax {
-		c.rejectCommand(spec, c.srv.exceedsEntry(size))
+	if text := c.srv.limits.CheckEntry(writes.CallBytes(args)); text != "" {
+		c.rejectCommand(spec, text)
 		return
 	}
 	c.awaitBlockedWrite(c.beginBlockedWrite(spec, args))
@@ -51,12 +53,12 @@ func (l *eventLoop) blockInLoop(c *conn, args [][]byte) bool {
 	if spec == nil || !spec.Is(command.Write) || !c.blocks(spec, args) || len(c.reads)+len(c.pending)+c.w.Len() > 0 {
 		return false
 	}
-	if c.inMulti || c.caching || c.reply != replyOn || c.srv.pauses.Active() || callBytes(args) > c.srv.entryBytesMax ||
+	if c.Txn.Open || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() || writes.CallBytes(args) > c.srv.limits.EntryBytesMax ||
 		c.checkCommand(spec, args) != "" || c.throttled {
 		return false
 	}
-	c.shared.lastUsed.Store(c.srv.now().UnixNano())
-	c.shared.lastCmd.Store(spec)
+	c.Shared.LastUsed.Store(c.srv.now().UnixNano())
+	c.Shared.LastCmd.Store(spec)
 	l.proposeWrites()
 	b := c.beginBlockedWrite(spec, args)
 	l.offload(c, func() bool {
@@ -103,11 +105,11 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 		asked := command.UnblockReason(c.prop.Unblock.Load())
 		c.dropReplies(b.mark)
 		c.prop.Reset()
-		if c.quit = c.quit || refused || asked == command.UnblockGone || !c.mayWaitHere(b); c.quit || asked != 0 {
+		if c.Quit = c.Quit || refused || asked == command.UnblockGone || !c.mayWaitHere(b); c.Quit || asked != 0 {
 			c.endUnserved(b, asked)
 			return
 		}
-		c.prop.AddCall(c.db, c.argsForLog(b.spec, b.args))
+		c.prop.AddCall(c.DB, c.argsForLog(b.spec, b.args))
 		c.proposeBlocked(b)
 	}
 }
@@ -119,13 +121,13 @@ func (c *conn) interrupted(b blockedWrite) bool {
 
 // mayWaitHere reports whether the client can stay with this node for its blocking write.
 func (c *conn) mayWaitHere(b blockedWrite) bool {
-	return !c.disconnected() && !c.shared.closing.Load() && (c.srv.backend.Leading() || c.srv.forwards()) &&
+	return !c.Shared.Disconnected() && !c.Shared.Closing.Load() && (c.srv.backend.Leading() || c.srv.forwards()) &&
 		c.checkCommand(b.spec, b.args) == ""
 }
 
 // endUnserved answers a blocking write that has consumed nothing, and is no longer in the log.
 func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
-	if !c.disconnected() {
+	if !c.Shared.Disconnected() {
 		c.replyUnserved(how)
 	}
 	c.recordCalls(time.Since(b.start))
@@ -148,19 +150,16 @@ func (c *conn) replyUnserved(how command.UnblockReason) {
 func (c *conn) endBlockedWrite(b blockedWrite) {
 	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
 	c.endWrites(b.start, b.mark)
-	if applied && c.shared.hungUp.Load() {
+	if applied && c.Shared.HungUp.Load() {
 		c.rescuePop(b, waited)
 	}
 }
 
-// disconnected reports whether a blocked client has hung up or was killed. It gets no reply then.
-func (c *conn) disconnected() bool { return c.shared.hungUp.Load() || c.shared.killed.Load() }
-
 // detachProposal ends the connection while its proposal is in flight. The backend keeps the proposal and its Writer, so
 // the connection gets new ones.
 func (c *conn) detachProposal(b blockedWrite) {
-	c.quit = true
-	s, db, prop, w := c.srv, c.db, c.prop, c.w
+	c.Quit = true
+	s, db, prop, w := c.srv, c.DB, c.prop, c.w
 	args := slices.Clone(b.args)
 	for i := range args { // They point into the read buffer.
 		args[i] = bytes.Clone(args[i])
@@ -186,22 +185,22 @@ func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
 		// Propose first, so that no write can overtake the call of a client that INFO reports as blocked.
 		c.srv.propose(prop)
 	}
-	c.shared.unblock.Store(0)
-	c.shared.blocked.Store(true)
-	c.shared.timed.Store(millis != 0)
+	c.Shared.Unblock.Store(0)
+	c.Shared.Blocked.Store(true)
+	c.Shared.Timed.Store(millis != 0)
 	c.wakeBlocked()
 }
 
 func (c *conn) endBlocked() {
 	c.srv.hangups.unwatch(c)
-	c.shared.blocked.Store(false)
-	c.shared.timed.Store(false)
+	c.Shared.Blocked.Store(false)
+	c.Shared.Timed.Store(false)
 }
 
 // awaitProposal waits for a blocking command's proposal, and asks the backend to unblock it when there is a reason. It
 // returns false if the connection is closing and the outcome is still unknown after killTimeout.
 func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
-	killed, asked := c.ctx.Done(), command.UnblockReason(0)
+	killed, asked := c.Ctx.Done(), command.UnblockReason(0)
 	var limit <-chan time.Time
 	for {
 		how := asked
@@ -235,12 +234,12 @@ func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
 // unblockReason sends queued pushes and returns the reason to stop waiting, or 0 if there is none.
 func (c *conn) unblockReason() command.UnblockReason {
 	c.sendPushesWhileBlocked()
-	switch unblock := c.shared.unblock.Load(); {
-	case c.quit, c.shared.hungUp.Load(), c.srv.ctx.Err() != nil:
+	switch unblock := c.Shared.Unblock.Load(); {
+	case c.Quit, c.Shared.HungUp.Load(), c.srv.ctx.Err() != nil:
 		return command.UnblockGone
-	case unblock == unblockError:
+	case unblock == session.UnblockError:
 		return command.UnblockError
-	case unblock == unblockTimeout:
+	case unblock == session.UnblockTimeout:
 		return command.UnblockTimeout
 	}
 	return 0
@@ -254,17 +253,17 @@ const (
 // blockRead executes a blocking read. It changes nothing, so it waits on this node only, outside the log.
 func (c *conn) blockRead(spec *command.Spec, args [][]byte) {
 	c.flushBeforeBlocking()
-	if c.quit || !c.srv.pauses.WaitReads(c.ctx) {
-		c.quit = true
+	if c.Quit || !c.srv.pauses.WaitReads(c.Ctx) {
+		c.Quit = true
 		return
 	}
 	start, mark := time.Now(), c.w.Len()
-	call := command.Call{Spec: spec, Args: slices.Clone(args), DB: c.db}
+	call := command.Call{Spec: spec, Args: slices.Clone(args), DB: c.DB}
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
 	c.monitorPending()
 	c.readOrWait(&call)
 	c.recordCalls(time.Since(start))
-	if c.quit && c.disconnected() {
+	if c.Quit && c.Shared.Disconnected() {
 		c.w.Truncate(mark)
 	}
 	c.dropMuted(mark)
@@ -301,7 +300,7 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-c
 			return
 		case <-over:
 			how = command.UnblockTimeout
-		case <-c.ctx.Done():
+		case <-c.Ctx.Done():
 			how = command.UnblockGone
 		case <-c.outOfBand:
 			select {
@@ -309,12 +308,12 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-c
 				return
 			default:
 			}
-			if how = c.unblockReason(); c.shared.closing.Load() { // shutdown, or loss of leadership
+			if how = c.unblockReason(); c.Shared.Closing.Load() { // shutdown, or loss of leadership
 				how = command.UnblockGone
 			}
 		}
 	}
-	c.quit = c.quit || how == command.UnblockGone
+	c.Quit = c.Quit || how == command.UnblockGone
 	if leave() {
 		c.replyUnserved(how)
 	}

@@ -46,7 +46,7 @@ func (c *conn) recordCalls(took time.Duration) {
 		}
 		c.recordStats(p.spec, p.args, each, result)
 		if !p.monitored {
-			c.feedMonitors(p.spec, p.args, c.db)
+			c.feedMonitors(p.spec, p.args, c.DB)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (m *monitors) monitored(spec *command.Spec) bool {
 // feedMonitors shows a command of this connection to all monitors.
 func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
 	if m := &c.srv.monitors; m.monitored(spec) {
-		m.feed(c.srv.cfg, db, c.nc.RemoteAddr().String(), args)
+		m.feed(c.srv.cfg, db, c.Addr.String(), args)
 	}
 }
 
@@ -106,7 +106,7 @@ func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
 func (c *conn) monitorPending() {
 	p := &c.pending[len(c.pending)-1]
 	p.monitored = true
-	c.feedMonitors(p.spec, p.args, c.db)
+	c.feedMonitors(p.spec, p.args, c.DB)
 }
 
 // monitorScripts shows a batch that contains scripts before it runs, so that each script precedes the commands it
@@ -119,14 +119,14 @@ func (c *conn) monitorScripts() {
 	for i := range c.pending {
 		if p := &c.pending[i]; !p.monitored {
 			p.monitored = true
-			c.feedMonitors(p.spec, p.args, c.db)
+			c.feedMonitors(p.spec, p.args, c.DB)
 		}
 	}
 }
 
 // dropMuted discards the replies from mark on if CLIENT REPLY has turned them off.
 func (c *conn) dropMuted(mark int) {
-	if c.reply == replyOff || c.reply == replySkip {
+	if c.Muted() {
 		c.w.Truncate(mark)
 	}
 }
@@ -134,7 +134,7 @@ func (c *conn) dropMuted(mark int) {
 // recordScriptCalls records the commands that scripts have called, and their ACL denials.
 func (c *conn) recordScriptCalls() {
 	for _, d := range c.w.Denials() {
-		c.logDenial(d, c.account.User.Name, "lua")
+		c.logDenial(d, c.Account.User.Name, "lua")
 	}
 	c.w.TakeScriptCalls(func(call *wire.ScriptCall) {
 		if call.Spec != nil {

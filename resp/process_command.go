@@ -1,13 +1,14 @@
 package resp
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -15,19 +16,19 @@ import (
 // processCommand looks a command up, checks it in Redis's order (existence, arity, authentication, MULTI, ACL, role,
 // pause), and then batches, queues or executes it. It returns false if the connection must be closed.
 func (c *conn) processCommand(args [][]byte) bool {
-	if c.shared.killed.Load() {
+	if c.Shared.Killed.Load() {
 		return false // The command was read just as the client was killed.
 	}
 	now := c.srv.now()
-	c.shared.lastUsed.Store(now.UnixNano())
+	c.Shared.LastUsed.Store(now.UnixNano())
 	spec := c.lookupCommand(args)
 	if spec == nil && isHTTP(args[0]) {
-		c.srv.log.Warn("closing a client that sent HTTP to the RESP port", "client", c.nc.RemoteAddr())
+		c.srv.log.Warn("closing a client that sent HTTP to the RESP port", "client", c.Addr)
 		return false
 	}
-	if c.reply == replySkipNext {
+	if c.Reply == session.ReplySkipNext {
 		c.flush()
-		c.reply = replySkip
+		c.Reply = session.ReplySkip
 	}
 	text := c.checkCommand(spec, args)
 	if text != "" || c.throttled {
@@ -40,9 +41,9 @@ func (c *conn) processCommand(args [][]byte) bool {
 		c.rejectCommand(spec, text)
 		return c.afterCommand(spec)
 	}
-	c.shared.lastCmd.Store(spec)
+	c.Shared.LastCmd.Store(spec)
 	switch {
-	case c.inMulti && !runsInMulti[spec.Name]:
+	case c.Queues(spec):
 		c.enqueue(spec, args)
 	case spec.Is(command.Write) && c.blocks(spec, args):
 		c.blockWrite(spec, args)
@@ -69,7 +70,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 			c.flushBeforeBlocking()
 		}
 		if pausable(spec) && !c.awaitUnpause(spec, true) {
-			c.quit = true
+			c.Quit = true
 			break
 		}
 		c.execute(spec, args, now)
@@ -94,7 +95,7 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 		text = c.hold(spec, args)
 	}
 	// A client whose user was deleted is told so before it is closed.
-	return text, text == errNoAuth || !c.quit && !c.shared.killed.Load()
+	return text, text == errNoAuth || !c.Quit && !c.Shared.Killed.Load()
 }
 
 // processCommandInLoop is processCommand's fast path for an event loop, which must not wait. It makes the same checks
@@ -102,18 +103,18 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 // it returns false and has done nothing.
 func (c *conn) processCommandInLoop(args [][]byte) bool {
 	spec := c.lookupCommand(args)
-	if spec == nil || c.caching || c.reply != replyOn || c.srv.pauses.Active() || c.checkCommand(spec, args) != "" {
+	if spec == nil || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() || c.checkCommand(spec, args) != "" {
 		return false
 	}
 	switch {
 	case c.throttled:
 		return false
-	case c.inMulti || !spec.InFSM():
+	case c.Txn.Open || !spec.InFSM():
 		return c.tryLocal(spec, args)
 	case spec.Is(command.Blocking):
 		return false
 	case c.goesToLog(spec, args):
-		if size := callBytes(args); len(c.reads) > 0 || size > c.srv.entryBytesMax || !c.fitsInBatch(size) {
+		if size := writes.CallBytes(args); len(c.reads) > 0 || size > c.srv.limits.EntryBytesMax || !c.fitsInBatch(size) {
 			return false
 		}
 		c.addWrite(spec, args)
@@ -128,10 +129,10 @@ func (c *conn) processCommandInLoop(args [][]byte) bool {
 		return false
 	}
 	if len(c.reads)+len(c.pending) == 1 { // One clock reading is enough for a batch.
-		c.shared.lastUsed.Store(c.srv.now().UnixNano())
+		c.Shared.LastUsed.Store(c.srv.now().UnixNano())
 	}
-	c.shared.lastCmd.Store(spec)
-	c.crossSlotCounted = false
+	c.Shared.LastCmd.Store(spec)
+	c.CrossSlotCounted = false
 	return true
 }
 
@@ -147,14 +148,14 @@ var loopCommands = map[string]bool{"ping": true, "multi": true, "unwatch": true}
 
 // tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch has to be answered first.
 func (c *conn) tryLocal(spec *command.Spec, args [][]byte) bool {
-	queued := c.inMulti && !runsInMulti[spec.Name]
+	queued := c.Queues(spec)
 	if !queued && !loopCommands[spec.Name] || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= sendBytesMax {
 		return false
 	}
 	now := c.srv.now()
-	c.shared.lastUsed.Store(now.UnixNano())
-	c.shared.lastCmd.Store(spec)
-	c.crossSlotCounted = false
+	c.Shared.LastUsed.Store(now.UnixNano())
+	c.Shared.LastCmd.Store(spec)
+	c.CrossSlotCounted = false
 	if queued {
 		c.enqueue(spec, args)
 	} else {
@@ -170,13 +171,13 @@ func (c *conn) lookupCommand(args [][]byte) *command.Spec {
 		return nil
 	}
 	spec := c.srv.table.Lookup(args)
-	if spec != nil && c.usage != usageData {
-		c.usage = c.usage.after(spec)
+	if spec == nil {
+		return nil
 	}
-	if spec == nil || !c.sentinel || sentinelPortCommands[spec.Name] || spec.Parent != nil && sentinelPortCommands[spec.Parent.Name] {
-		return spec
+	if c.Usage.Note(spec); c.Sentinel && !session.OnSentinelPort(spec) {
+		return nil
 	}
-	return nil
+	return spec
 }
 
 // goesToLog reports whether a command is proposed from this node. Writes are, except for a call such as SORT without
@@ -191,14 +192,14 @@ func (c *conn) goesToLog(spec *command.Spec, args [][]byte) bool {
 
 func (c *conn) afterCommand(spec *command.Spec) bool {
 	c.endCaching(spec)
-	c.crossSlotCounted = false
-	if c.reply != replyOn {
+	c.CrossSlotCounted = false
+	if c.Reply != session.ReplyOn {
 		c.flush() // The replies must be dropped before the mode changes.
-		if c.reply == replySkip {
-			c.reply = replyOn
+		if c.Reply == session.ReplySkip {
+			c.Reply = session.ReplyOn
 		}
 	}
-	return !c.quit && !c.shared.killed.Load()
+	return !c.Quit && !c.Shared.Killed.Load()
 }
 
 // isHTTP recognizes what a browser sends: Redis's guard against cross-protocol scripting.
@@ -225,7 +226,7 @@ func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
 	if text := c.checkAuthenticated(spec); text != "" {
 		return text
 	}
-	if c.inMulti && spec.Is(command.NoMulti) {
+	if c.Txn.Open && spec.Is(command.NoMulti) {
 		return "ERR Command not allowed inside a transaction"
 	}
 	if text := c.checkACL(spec, args); text != "" {
@@ -283,27 +284,26 @@ const errNoAuth = "NOAUTH Authentication required."
 // checkAuthenticated refuses clients that have not logged in or whose user was deleted. If the default user's password
 // has been removed meanwhile, the client is logged in implicitly.
 func (c *conn) checkAuthenticated(spec *command.Spec) string {
-	if c.accounts != c.srv.users.current.Load() && !c.refreshUser() {
-		c.quit = true
+	if c.Accounts != c.srv.users.current.Load() && !c.Refresh(c.srv.users.current.Load()) {
+		c.Quit = true
 		return errNoAuth
 	}
-	if c.authenticated || spec.Is(command.NoAuth) {
+	if c.Authenticated || spec.Is(command.NoAuth) {
 		return ""
 	}
 	if c.srv.authRequired() {
 		return errNoAuth
 	}
-	c.authenticated = true
-	c.rd.SetAuthenticated(true)
+	c.SetAuthenticated(true)
 	return ""
 }
 
 func (c *conn) checkACL(spec *command.Spec, args [][]byte) string {
-	if c.rights == nil || c.isDiscovery(spec) || c.isNodeCall(spec, args) {
+	if c.Rights == nil || c.isDiscovery(spec) || c.isNodeCall(spec, args) {
 		return ""
 	}
-	c.denial = c.rights.Check(spec, args)
-	switch c.denial.Reason {
+	c.Denial = c.Rights.Check(spec, args)
+	switch c.Denial.Reason {
 	case acl.ByCommand:
 		return "NOPERM this user has no permissions to run the '" + spec.Name + "' command"
 	case acl.ByKey:
@@ -319,7 +319,7 @@ const errWitness = "CLUSTERDOWN this node is a witness: it votes and serves no c
 // refusedByWitness reports whether a command concerns data or messages, or could make a client take a witness for a
 // replica.
 func (c *conn) refusedByWitness(spec *command.Spec) bool {
-	return spec.InFSM() || (spec.Is(command.PubSub) || spec.Name == "role") && !c.sentinel || spec.Name == "cluster" || spec.Parent != nil && spec.Parent.Name == "cluster"
+	return spec.InFSM() || (spec.Is(command.PubSub) || spec.Name == "role") && !c.Sentinel || spec.Name == "cluster" || spec.Parent != nil && spec.Parent.Name == "cluster"
 }
 
 // checkRouting returns a redirection, or an error for a command that cluster mode forbids.
@@ -345,7 +345,7 @@ var allowedWhileSubscribed = map[string]bool{
 }
 
 // subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
-func (c *conn) subscribedInRESP2() bool { return c.w.Protocol() != wire.RESP3 && c.subs.Total() > 0 }
+func (c *conn) subscribedInRESP2() bool { return c.SubscribedInRESP2(c.w.Protocol()) }
 
 func (c *conn) checkSubscriber(spec *command.Spec) string {
 	if !c.subscribedInRESP2() || allowedWhileSubscribed[spec.Name] {
@@ -356,7 +356,7 @@ func (c *conn) checkSubscriber(spec *command.Spec) string {
 
 // checkMonitor denies monitors access to keys. Redis does so because it treats them as replicas.
 func (c *conn) checkMonitor(spec *command.Spec) string {
-	if c.shared.monitoring.Load() && spec.Is(command.Write|command.ReadOnly|command.MayReplicate) {
+	if c.Shared.Monitoring.Load() && spec.Is(command.Write|command.ReadOnly|command.MayReplicate) {
 		return "ERR Replica can't interact with the keyspace"
 	}
 	return ""
@@ -382,10 +382,10 @@ func (c *conn) needsMemory(spec *command.Spec) bool {
 	switch {
 	case spec.Is(command.DenyOOM):
 		return true
-	case !c.inMulti, spec.Name == "discard", spec.Name == "quit", spec.Name == "reset":
+	case !c.Txn.Open, spec.Name == "discard", spec.Name == "quit", spec.Name == "reset":
 		return false
 	case spec.Name == "exec":
-		return slices.ContainsFunc(c.queue, func(q queuedCall) bool { return q.spec.Is(command.DenyOOM) })
+		return c.Txn.Has(command.DenyOOM)
 	}
 	return true
 }
@@ -470,8 +470,8 @@ func (c *conn) rejectCommand(spec *command.Spec, text string) {
 		if !c.srv.isRoutingError(text) { // Cluster clients act on those by their code.
 			text = errExecRefused + strings.TrimPrefix(text, "ERR ")
 		}
-	} else if c.inMulti {
-		c.dirty = true
+	} else if c.Txn.Open {
+		c.Txn.Dirty = true
 	}
 	c.srv.stats.RecordRejected(spec, wire.ErrorCode(text))
 	mark := c.w.Len()
@@ -497,9 +497,9 @@ func (c *conn) awaitUnpause(spec *command.Spec, read bool) bool {
 	}
 	c.inflow.Received()
 	if read {
-		return !c.quit && p.WaitFor(c.ctx, spec)
+		return !c.Quit && p.WaitFor(c.Ctx, spec)
 	}
-	return !c.quit && p.WaitWrites(c.ctx)
+	return !c.Quit && p.WaitWrites(c.Ctx)
 }
 
 // pausable reports whether a pause applies to a command that does not touch keys. Redis pauses all of them, even CLIENT

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -51,7 +52,7 @@ func (s *Server) holdFailure(slot int) string {
 // throttle delays a write to a slot whose migration has to catch up, and returns the result of checkCommand.
 func (c *conn) throttle(spec *command.Spec, args [][]byte) string {
 	b, slot := c.srv.backend, c.slotOf(spec, args)
-	delay := b.WriteDelay(slot, queuedBytes(spec, args)+int(c.queueEntry))
+	delay := b.WriteDelay(slot, transaction.CallBytes(spec, args)+int(c.Txn.CallsBytes))
 	if delay <= 0 {
 		return ""
 	}
@@ -68,7 +69,7 @@ func (c *conn) awaitShards(limit time.Duration, done func() bool) {
 	defer c.endBlocked()
 	for c.unblockReason() == 0 {
 		changed := c.srv.backend.ShardsChanged()
-		if done() || c.shared.closing.Load() {
+		if done() || c.Shared.Closing.Load() {
 			return
 		}
 		select {
@@ -76,8 +77,8 @@ func (c *conn) awaitShards(limit time.Duration, done func() bool) {
 		case <-c.outOfBand:
 		case <-over:
 			return
-		case <-c.ctx.Done():
-			c.quit = true
+		case <-c.Ctx.Done():
+			c.Quit = true
 		}
 	}
 }

@@ -18,7 +18,7 @@ type popReverser interface {
 // rescuePop handles the reply to a blocking write whose client has closed or half-closed its connection. The elements
 // are put back only if the client cannot have read them, and are sent only if they have certainly not been put back.
 func (c *conn) rescuePop(b blockedWrite, waited bool) {
-	c.quit = c.quit || waited // As in Redis, what was sent behind a wait is not executed.
+	c.Quit = c.Quit || waited // As in Redis, what was sent behind a wait is not executed.
 	reply := bytes.Clone(c.w.Bytes()[b.mark:])
 	call := undo.Command(b.spec.Name, b.args, reply)
 	if call == nil {
@@ -33,9 +33,9 @@ func (c *conn) rescuePop(b blockedWrite, waited bool) {
 			c.w.Raw(reply[1:])
 			return
 		}
-		c.quit = true
+		c.Quit = true
 	}
-	if c.srv.putBack(c.w, c.db, call) != command.Refused && waited {
+	if c.srv.putBack(c.w, c.DB, call) != command.Refused && waited {
 		c.w.Truncate(b.mark)
 	}
 }

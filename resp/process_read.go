@@ -26,10 +26,10 @@ func (c *conn) flushReads() {
 // endReads answers the batched reads, given the result of their confirmation. It sends large replies in between, and
 // then confirms again, because the client may have been slow to read.
 func (c *conn) endReads(start time.Time, leaderClock bool, err error) {
-	for left := c.reads; len(left) > 0 && !c.quit; {
+	for left := c.reads; len(left) > 0 && !c.Quit; {
 		left = left[c.executeReads(left[:runLength(left[:min(readRunMax, len(left))])], leaderClock, err, start):]
 		if len(left) > 0 && c.w.Len() >= batchBytesTarget {
-			c.quit = !c.sendPaced()
+			c.Quit = !c.sendPaced()
 			leaderClock, err = c.confirm()
 		}
 		start = time.Now()
@@ -107,11 +107,11 @@ func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
 func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
-		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.shared.noTouch.Load(), Seed: rand.Uint64(),
+		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(), Seed: rand.Uint64(),
 	}
 	o.User, o.Copies = c.caller(c.scripts != nil), &c.copies
 	if c.TracksReads() {
-		o.OnRead = c.tracking.OnRead
+		o.OnRead = c.Tracking.OnRead
 	}
 	if c.scripts != nil {
 		o.Scripts = &c.scripts.ScriptReads
@@ -144,7 +144,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			continue
 		}
 		if !leaderClock { // The next entry decides whether an element is put back at one of the keys.
-			if waited += time.Millisecond; waited > leaderWaitTimeout || !tick.Sleep(c.ctx, time.Millisecond) {
+			if waited += time.Millisecond; waited > leaderWaitTimeout || !tick.Sleep(c.Ctx, time.Millisecond) {
 				return command.ErrLeaderUnknown
 			}
 			continue
@@ -191,16 +191,16 @@ const (
 func (c *conn) readMode() (m readMode, leaderClock bool) {
 	if !c.srv.backend.Leading() {
 		// A client that took this node for the leader keeps linearizable reads until it reconnects.
-		led := (c.sawLeader || c.shared.sawLeader.Load()) && !c.readOnly
-		if !led && !c.shared.readAtFollower.Load() {
-			c.shared.readAtFollower.Store(true)
+		led := (c.SawLeader || c.Shared.SawLeader.Load()) && !c.ReadOnly
+		if !led && !c.Shared.ReadAtFollower.Load() {
+			c.Shared.ReadAtFollower.Store(true)
 		}
-		if c.consistency == "stale" || !led && c.srv.cfg.String("follower-read-consistency") != "linearizable" {
+		if c.Consistency == "stale" || !led && c.srv.cfg.String("follower-read-consistency") != "linearizable" {
 			return readLocal, false
 		}
 		return readFollower, false
 	}
-	c.sawLeader = true
+	c.SawLeader = true
 	switch c.readConsistency() {
 	case "stale":
 		return readLocal, true
@@ -217,7 +217,7 @@ func (c *conn) confirm() (leaderClock bool, err error) {
 		if err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed) || time.Since(start) > leaderWaitTimeout {
 			return leaderClock, err
 		}
-		if !tick.Sleep(c.ctx, leaderRetry) {
+		if !tick.Sleep(c.Ctx, leaderRetry) {
 			return leaderClock, err
 		}
 	}
@@ -231,31 +231,16 @@ func (c *conn) confirmOnce() (leaderClock bool, err error) {
 	case readRound:
 		err = b.ConfirmRead()
 	case readFollower:
-		ctx, cancel := context.WithTimeout(c.ctx, followerReadTimeout)
+		ctx, cancel := context.WithTimeout(c.Ctx, followerReadTimeout)
 		defer cancel()
 		err = b.ConfirmFollowerRead(ctx)
 	}
 	return leaderClock, err
 }
 
-// TracksReads reports whether the keys that the current command reads are to be tracked.
-func (c *conn) TracksReads() bool {
-	switch client := c.tracking; {
-	case client == nil || client.Bcast:
-		return false
-	case c.cachesAll:
-		return true
-	case client.OptIn:
-		return c.caching
-	case client.OptOut:
-		return !c.caching
-	}
-	return true
-}
-
 func (c *conn) readConsistency() string {
-	if c.consistency != "" {
-		return c.consistency
+	if c.Consistency != "" {
+		return c.Consistency
 	}
 	return c.srv.cfg.String("read-consistency")
 }

@@ -46,7 +46,7 @@ func lendThread(running bool) {
 
 // awaitCopy waits until a long read may run. It needs no new confirmation, because a later state is as good.
 func (c *conn) awaitCopy(read command.LongRead) error {
-	if !c.copies.Wait(read, c.ctx.Done()) {
+	if !c.copies.Wait(read, c.Ctx.Done()) {
 		return errKilled
 	}
 	if c.scripts != nil {

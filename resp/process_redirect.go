@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 )
 
 // A follower redirects clients to the leader in cluster mode, after CLIENT CAPA redirect, or with follower-writes
@@ -26,11 +27,11 @@ const (
 // redirect returns a follower's reply to a command that belongs on the leader, or "" if it can serve the command.
 func (c *conn) redirect(spec *command.Spec, args [][]byte) string {
 	write := spec.Is(command.Write)
-	if !write && (c.readOnly || !c.srv.cluster && !c.redirects) || c.srv.backend.Leading() {
+	if !write && (c.ReadOnly || !c.srv.cluster && !c.Redirects) || c.srv.backend.Leading() {
 		return ""
 	}
 	if write {
-		if c.srv.acceptsWrites() && !c.redirects {
+		if c.srv.acceptsWrites() && !c.Redirects {
 			return ""
 		}
 		return c.redirectWrite(spec, args)
@@ -55,11 +56,11 @@ func (c *conn) redirectWrite(spec *command.Spec, args [][]byte) string {
 		return errLoading
 	case elected: // It is about to serve, or has just begun to, so there is no other node to look for.
 		return noLeaderText
-	case s.clusterMode(), !c.redirects && s.cfg.String(followerWrites) == writesRedirected:
+	case s.clusterMode(), !c.Redirects && s.cfg.String(followerWrites) == writesRedirected:
 		if key, ok := firstKey(spec, args); ok {
 			return s.movedToLeader(slots.Of(key))
 		}
-	case c.redirects:
+	case c.Redirects:
 		return s.redirected()
 	}
 	return s.unlessJoining(command.ErrReadOnly)
@@ -74,10 +75,10 @@ func (c *conn) redirectRefused(text string, spec *command.Spec, args [][]byte) s
 }
 
 // redirectExec redirects a refused transaction by its first write.
-func (c *conn) redirectExec(text string, queue []queuedCall) string {
+func (c *conn) redirectExec(text string, queue []transaction.Call) string {
 	for _, q := range queue {
-		if q.spec.Is(command.Write) || q.spec.MayLog() && c.srv.backend.Sharded() && q.spec.Slot(q.args) >= 0 {
-			return c.redirectRefused(text, q.spec, q.args)
+		if q.Spec.Is(command.Write) || q.Spec.MayLog() && c.srv.backend.Sharded() && q.Spec.Slot(q.Args) >= 0 {
+			return c.redirectRefused(text, q.Spec, q.Args)
 		}
 	}
 	return text
@@ -134,11 +135,11 @@ func (s *Server) redirected() string {
 // awaitLeader waits briefly for an election to end, and returns the result of checkCommand.
 func (c *conn) awaitLeader(spec *command.Spec, args [][]byte) string {
 	c.flush()
-	ctx, cancel := context.WithTimeout(c.ctx, leaderWaitTimeout)
+	ctx, cancel := context.WithTimeout(c.Ctx, leaderWaitTimeout)
 	defer cancel()
 	for tick.Sleep(ctx, leaderRetry) {
-		if c.shared.closing.Load() { // Most libraries resend a command that got no reply.
-			c.quit = true
+		if c.Shared.Closing.Load() { // Most libraries resend a command that got no reply.
+			c.Quit = true
 			break
 		}
 		if text := c.checkCommand(spec, args); text != noLeaderText {

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
 // READONLY sends clients to look for another node, so none of a leader's reasons to refuse a write may have that code.
 func TestLeaderNeverRefusesWithReadOnly(t *testing.T) {
 	for _, err := range []error{command.ErrNotStarted, command.ErrTransferInProgress, command.ErrQueueFull} {
-		if text := outcomeText(command.Refused, err); !strings.HasPrefix(text, "TRYAGAIN ") {
+		if text := writes.OutcomeText(command.Refused, err); !strings.HasPrefix(text, "TRYAGAIN ") {
 			t.Errorf("%v: %s", err, text)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -66,8 +67,8 @@ func (c *conn) slotOf(spec *command.Spec, args [][]byte) int {
 	switch spec.Name {
 	case "exec":
 		slot := command.NoSlot
-		for _, q := range c.queue {
-			slot = command.JoinSlots(slot, c.slotOf(q.spec, q.args))
+		for _, q := range c.Txn.Calls {
+			slot = command.JoinSlots(slot, c.slotOf(q.Spec, q.Args))
 		}
 		return slot
 	case "sunsubscribe": // As in Redis 8, a client may always end its own subscriptions.
@@ -78,11 +79,11 @@ func (c *conn) slotOf(spec *command.Spec, args [][]byte) int {
 
 // writesNow reports whether a command is about to change keys, and is not just being queued.
 func (c *conn) writesNow(spec *command.Spec, args [][]byte) bool {
-	writes := func(q queuedCall) bool { return !q.spec.Is(command.PubSub) && c.goesToLog(q.spec, q.args) }
-	if c.inMulti {
-		return spec.Name == "exec" && slices.ContainsFunc(c.queue, writes)
+	writes := func(q transaction.Call) bool { return !q.Spec.Is(command.PubSub) && c.goesToLog(q.Spec, q.Args) }
+	if c.Txn.Open {
+		return spec.Name == "exec" && slices.ContainsFunc(c.Txn.Calls, writes)
 	}
-	return writes(queuedCall{spec: spec, args: args})
+	return writes(transaction.Call{Spec: spec, Args: args})
 }
 
 func (c *conn) routeAtFollower(spec *command.Spec, slot int) string {
@@ -91,7 +92,7 @@ func (c *conn) routeAtFollower(spec *command.Spec, slot int) string {
 	case s.slotsUnknown():
 	case st.Owns(slot):
 		// EXEC redirects its writes itself, and its reads were routed when they were queued.
-		if !spec.Is(command.Write) && (c.readOnly || spec.Is(command.PubSub) || spec.Name == "exec") {
+		if !spec.Is(command.Write) && (c.ReadOnly || spec.Is(command.PubSub) || spec.Name == "exec") {
 			return ""
 		}
 	case owner != nil && owner.Owned.Has(slot) && !expectsSlot(st, slot):

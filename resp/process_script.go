@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -183,7 +184,7 @@ func (r *scriptRead) mayContinue(spent bool) bool {
 	took := time.Since(r.since)
 	r.register(took)
 	r.Killed = r.Killed || r.killed.Load()
-	return !r.Killed && r.c.ctx.Err() == nil && !(spent && took > r.c.srv.timeouts.scriptRead)
+	return !r.Killed && r.c.Ctx.Err() == nil && !(spent && took > r.c.srv.timeouts.scriptRead)
 }
 
 // register makes the running script known to SCRIPT KILL and FUNCTION STATS.
@@ -200,7 +201,7 @@ func (r *scriptRead) register(took time.Duration) {
 	if !r.slow && took >= r.c.srv.live.busyAfter.Duration() {
 		r.slow = true
 		s.busy.Store(true)
-		r.c.srv.log.Warn("slow script; stop it with SCRIPT KILL or FUNCTION KILL", "ms", took.Milliseconds(), "client", r.c.nc.RemoteAddr())
+		r.c.srv.log.Warn("slow script; stop it with SCRIPT KILL or FUNCTION KILL", "ms", took.Milliseconds(), "client", r.c.Addr)
 	}
 }
 
@@ -218,8 +219,8 @@ func (r *scriptRead) resolveVoid() error {
 		r.c.srv.noteSource(r.Running, r.Source, true)
 		return errScriptWrites
 	}
-	if !r.c.srv.pauses.WaitWrites(r.c.ctx) {
-		r.c.quit = true
+	if !r.c.srv.pauses.WaitWrites(r.c.Ctx) {
+		r.c.Quit = true
 		return errKilled
 	}
 	r.WritesPaused, r.Void, r.since = false, 0, time.Now()
@@ -232,12 +233,12 @@ var errKilled = errors.New("the client was killed")
 func (c *conn) proposeScript(call *command.Call) {
 	tried := c.pending[0] // The script ran alone, and monitors may have seen it.
 	c.clearPending()
-	if text := c.srv.checkSize(call.Spec, callBytes(call.Args)); text != "" {
+	if text := c.srv.checkSize(call.Spec, writes.CallBytes(call.Args)); text != "" {
 		c.rejectCommand(call.Spec, text)
 		return
 	}
-	if !c.srv.pauses.WaitWrites(c.ctx) {
-		c.quit = true
+	if !c.srv.pauses.WaitWrites(c.Ctx) {
+		c.Quit = true
 		return
 	}
 	c.prop.AddCall(call.DB, c.argsForLog(call.Spec, call.Args))
@@ -259,7 +260,7 @@ func (c *conn) loadScripts(sources []string) {
 		if !c.srv.logsAnswers() {
 			args = [][]byte{[]byte("SCRIPT"), []byte("LOAD"), args[1]}
 		}
-		if len(p.Body)+callBytes(args) <= c.srv.entryBytesMax {
+		if len(p.Body)+writes.CallBytes(args) <= c.srv.limits.EntryBytesMax {
 			p.AddCall(0, args)
 		}
 	}

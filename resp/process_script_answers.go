@@ -100,7 +100,7 @@ func (c *conn) rebuildBatch(calls []pendingCall, lacked [][][]byte) (err error) 
 			args, err = sheet.attach(args, retryRequest(k.plan.Expected(call.args), lacked),
 				len(lacked) < scriptRestartsMax, following)
 		}
-		c.prop.AddCall(c.db, args)
+		c.prop.AddCall(c.DB, args)
 		c.pending, lacked = append(c.pending, call), nil
 	}
 	return err
@@ -228,7 +228,7 @@ func (c *conn) deniesScript(question [][]byte) bool {
 
 func (c *conn) askLeader(q nodecall.Request) (*command.Answers, error) {
 	if b, ok := c.srv.backend.(leaderAsker); ok && !c.srv.backend.Leading() {
-		encoded, err := b.AskLeader(c.ctx, q.Encode())
+		encoded, err := b.AskLeader(c.Ctx, q.Encode())
 		if err != nil {
 			return nil, err
 		}
@@ -250,7 +250,8 @@ func (s *Server) AnswerScript(questions []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{srv: s, ctx: s.ctx, sawLeader: true}
+	c := &conn{srv: s}
+	c.Ctx, c.SawLeader = s.ctx, true
 	return q.Answer(s.hub, c.replyForScript).Encode(), nil
 }
 
@@ -273,7 +274,7 @@ func (c *conn) replyForScript(question [][]byte) []byte {
 	if errText != "" {
 		return errorReply(errText)
 	}
-	return c.runForScript(command.Call{Spec: spec, Args: question, DB: c.db})
+	return c.runForScript(command.Call{Spec: spec, Args: question, DB: c.DB})
 }
 
 func errorReply(text string) []byte { return []byte("-" + text + "\r\n") }

@@ -27,7 +27,7 @@ func (c *conn) scriptMayCall(spec *command.Spec, args [][]byte) bool {
 	if renames := c.srv.renames; renames != nil && renames.Hidden[cmp.Or(spec.Parent, spec).Name] {
 		return false
 	}
-	return c.rights == nil || c.rights.Check(spec, args).Reason == acl.Allowed
+	return c.Rights == nil || c.Rights.Check(spec, args).Reason == acl.Allowed
 }
 
 // Call implements command.NodeCommands. The script may hold the state machine's read lock, and a handler that took it
@@ -69,8 +69,9 @@ func (r *scriptRead) resolveCall() {
 // runForScript returns the reply in RESP3, which keeps all types. As in Redis the script has a client of its own, so
 // that READONLY does not change the caller's connection.
 func (c *conn) runForScript(call command.Call) []byte {
-	own := &conn{srv: c.srv, ctx: c.ctx, sawLeader: c.sawLeader, w: wire.NewWriter()}
-	own.access, own.consistency, own.secure, own.db = c.access, c.consistency, c.secure, call.DB
+	own := &conn{srv: c.srv, w: wire.NewWriter()}
+	own.Ctx, own.SawLeader = c.Ctx, c.SawLeader
+	own.Access, own.Consistency, own.Secure, own.DB = c.Access, c.Consistency, c.Secure, call.DB
 	own.copies = c.srv.longReads.NewPass()
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, call.Args)

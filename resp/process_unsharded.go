@@ -4,15 +4,15 @@ import "github.com/redoubtdb/redoubt/fsm/command"
 
 // checkUnsharded records what shards would break about a command, and refuses it if cluster-enforce-slots says so.
 func (c *conn) checkUnsharded(spec *command.Spec, args [][]byte) string {
-	if !c.usedKeys && spec.HasKeys() {
-		c.usedKeys = true
-		c.srv.slotUse.UsesKeys(c.nc.RemoteAddr())
+	if !c.UsedKeys && spec.HasKeys() {
+		c.UsedKeys = true
+		c.srv.slotUse.UsesKeys(c.Addr)
 	}
 	if !c.mayCrossSlots(spec, args) || c.slotOf(spec, args) != command.CrossSlot {
 		return ""
 	}
-	if !c.crossSlotCounted {
-		c.crossSlotCounted = true
+	if !c.CrossSlotCounted {
+		c.CrossSlotCounted = true
 		c.srv.slotUse.CrossSlot(spec.Name)
 	}
 	if c.srv.cfg.Bool("cluster-enforce-slots") {
@@ -25,7 +25,7 @@ func (c *conn) checkUnsharded(spec *command.Spec, args [][]byte) string {
 func (c *conn) mayCrossSlots(spec *command.Spec, args [][]byte) bool {
 	switch {
 	case len(args) <= 2:
-		return len(c.queue) > 1 && spec.Name == "exec"
+		return len(c.Txn.Calls) > 1 && spec.Name == "exec"
 	case spec.RunsScript():
 		return string(args[2]) != "0" && string(args[2]) != "1"
 	}

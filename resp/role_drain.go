@@ -1,10 +1,6 @@
 package resp
 
-import (
-	"time"
-
-	"github.com/redoubtdb/redoubt/resp/wire"
-)
+import "time"
 
 // Clients see no errors during a planned leadership transfer. The old leader forwards their commands to the new one for
 // a moment (Backend.RecentlyTransferred). Then it closes their connections, as Sentinel does on a demoted master, so
@@ -26,7 +22,7 @@ const (
 
 // Demoted must be called when this node has lost leadership, so that no client keeps taking it for the leader.
 func (s *Server) Demoted() {
-	s.forEachConn(func(c *conn) { c.shared.sawLeader.Store(true) })
+	s.forEachConn(func(c *conn) { c.Shared.SawLeader.Store(true) })
 	if !s.backend.RecentlyTransferred() || !s.background(s.drainClients) {
 		s.closeClients((*conn).onDataPort)
 	}
@@ -37,7 +33,7 @@ func (s *Server) Demoted() {
 func (s *Server) Promoted() {
 	s.background(func() {
 		if s.sleep(readerGracePeriod) && s.backend.Leading() && !s.clusterMode() && !s.forwards() {
-			s.closeClients(func(c *conn) bool { return c.shared.readAtFollower.Load() && c.onDataPort() && !c.onlySubscribes() })
+			s.closeClients(func(c *conn) bool { return c.Shared.ReadAtFollower.Load() && c.onDataPort() && !c.OnlySubscribes() })
 		}
 	})
 }
@@ -79,23 +75,20 @@ func (s *Server) quiesceWrites() {
 
 func (s *Server) closeClients(which func(*conn) bool) {
 	s.forEachConn(func(c *conn) {
-		if !c.shared.closing.Load() && which(c) {
+		if !c.Shared.Closing.Load() && which(c) {
 			c.closeWhenAnswered()
 		}
 	})
 }
 
 // onDataPort is false for clients of the Sentinel port, which stay connected to learn of the new leader.
-func (c *conn) onDataPort() bool { return !c.sentinel }
+func (c *conn) onDataPort() bool { return !c.Sentinel }
 
 // followsLeader reports whether a client should reconnect to the new leader. Pure subscribers stay: every node delivers
 // the same messages, and they would miss some while reconnecting.
 func (c *conn) followsLeader() bool {
-	return c.onDataPort() && c.shared.sawLeader.Load() && !c.onlySubscribes()
+	return c.onDataPort() && c.Shared.SawLeader.Load() && !c.OnlySubscribes()
 }
-
-// onlySubscribes reports whether the client is a RESP2 subscriber. Any goroutine may call it.
-func (c *conn) onlySubscribes() bool { return c.shared.proto.Load() == wire.RESP2 && c.subs.Any() }
 
 // AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
 func (s *Server) AwaitDrained() {

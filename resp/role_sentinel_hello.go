@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
@@ -84,22 +85,22 @@ func (s *Server) hasMember(ctx context.Context, m sentinel.Master) bool {
 
 // parseSentinelReconfig recognizes the transaction with which a Redis Sentinel reconfigures an instance: SLAVEOF,
 // CONFIG REWRITE and CLIENT KILL. An operator would send SLAVEOF alone.
-func parseSentinelReconfig(queue []queuedCall) (slaveOf [][]byte, ok bool) {
-	has := func(names ...string) func(q queuedCall) bool {
-		return func(q queuedCall) bool { return slices.Contains(names, q.spec.Name) }
+func parseSentinelReconfig(queue []transaction.Call) (slaveOf [][]byte, ok bool) {
+	has := func(names ...string) func(q transaction.Call) bool {
+		return func(q transaction.Call) bool { return slices.Contains(names, q.Spec.Name) }
 	}
 	i := slices.IndexFunc(queue, has("slaveof", "replicaof"))
 	if i < 0 || !slices.ContainsFunc(queue, has("config|rewrite")) || !slices.ContainsFunc(queue, has("client|kill")) {
 		return nil, false
 	}
-	return queue[i].args, true
+	return queue[i].Args, true
 }
 
 // answerSentinel acknowledges such a transaction without executing it, and returns false for any other. Raft chooses
 // the leader, so a Sentinel must not move leadership, kill clients or start an import. A running import does follow its
 // source to the new address. SLAVEOF NO ONE outside an import is executed, because it results from an operator's
 // SENTINEL FAILOVER.
-func (c *conn) answerSentinel(queue []queuedCall) bool {
+func (c *conn) answerSentinel(queue []transaction.Call) bool {
 	args, ok := parseSentinelReconfig(queue)
 	b := c.srv.backend
 	promotes := ok && command.IsWord(args[1], "no") && command.IsWord(args[2], "one")
@@ -116,7 +117,7 @@ func (c *conn) answerSentinel(queue []queuedCall) bool {
 	}
 	c.w.Array(len(queue))
 	for _, q := range queue {
-		if q.spec.Name == "client|kill" {
+		if q.Spec.Name == "client|kill" {
 			c.w.Int(0)
 		} else {
 			c.w.Simple("OK")

@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
@@ -64,8 +65,7 @@ type Server struct {
 	cfg             *config.Config
 	backend         Backend
 	table           *command.Table
-	entryBytesMax   int
-	writeBytesMax   int
+	limits          writes.Limits
 	requestBytesMax int64 // see requestBytesMax
 	tls             *tls.Config
 	log             *slog.Logger
@@ -147,8 +147,8 @@ type liveSettings struct {
 // NewServer returns a server that does not listen yet.
 func NewServer(o Options) *Server {
 	s := &Server{
-		entryBytesMax: o.EntryBytesMax, writeBytesMax: max(o.EntryBytesMax, o.WriteBytesMax),
-		cfg: o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
+		limits: writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)},
+		cfg:    o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
 		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), runID: replication.NewID(), clientMemoryDefault: defaultClientMemory(),
 	}
 	s.replyQuota, s.requestBytesMax = s.newReplyQuota(o.MemoryLimit), requestBytesMax(o)

@@ -24,8 +24,8 @@ func (s *Server) admit(nc net.Conn) {
 		return
 	}
 	c := newConn(s, nc)
-	inLoop := len(s.loops) > 0 && s.loops[int(c.id)%len(s.loops)].attach(c)
-	s.conns[c.id] = c
+	inLoop := len(s.loops) > 0 && s.loops[int(c.ID())%len(s.loops)].attach(c)
+	s.conns[c.ID()] = c
 	s.wg.Add(1)
 	s.mu.Unlock()
 	s.stats.Connections.Add(1)
@@ -40,7 +40,7 @@ func (s *Server) admit(nc net.Conn) {
 func (s *Server) removeConn(c *conn) {
 	_ = c.nc.Close()
 	s.mu.Lock()
-	delete(s.conns, c.id)
+	delete(s.conns, c.ID())
 	s.mu.Unlock()
 	s.wg.Done()
 }
@@ -101,7 +101,7 @@ func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 		return nil, errors.New(deniedText)
 	}
 	c := newConn(s, nc)
-	s.conns[c.id] = c
+	s.conns[c.ID()] = c
 	s.wg.Add(1)
 	go c.serve()
 	return near, nil

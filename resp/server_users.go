@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -113,9 +114,9 @@ func (s *Server) proposeUsers(ctx context.Context, calls ...[][]byte) (errText s
 	txn, size := make([]command.Call, len(calls)), 0
 	for i, args := range calls {
 		txn[i].Args = args
-		size += callBytes(args)
+		size += writes.CallBytes(args)
 	}
-	if size > s.entryBytesMax {
+	if size > s.limits.EntryBytesMax {
 		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", 0
 	}
 	p.AddTxn(nil, txn)
@@ -128,7 +129,7 @@ func (s *Server) proposeUsers(ctx context.Context, calls ...[][]byte) (errText s
 	}
 	<-p.Done
 	if p.Outcome != command.Applied {
-		return outcomeText(p.Outcome, p.Err), 0
+		return writes.OutcomeText(p.Outcome, p.Err), 0
 	}
 	return v.Err, p.Index
 }
@@ -183,14 +184,14 @@ func (s *Server) enforceACL(self *conn) {
 	now := s.users.current.Load()
 	suspects := map[*conn]*acl.Permissions{}
 	s.forEachConn(func(c *conn) {
-		was := c.shared.user.Load()
+		was := c.Shared.User.Load()
 		a := now.ByName[was.Name]
 		switch {
 		case a == nil || !auth.SameUser(was, a.User):
 			c.closeAfterReplyIf(self)
 		case a.User != was:
-			c.shared.user.CompareAndSwap(was, a.User)
-			if c.subs.Any() && !a.Rights().Unrestricted() {
+			c.Shared.User.CompareAndSwap(was, a.User)
+			if c.Subs.Any() && !a.Rights().Unrestricted() {
 				suspects[c] = a.Rights()
 			}
 		}

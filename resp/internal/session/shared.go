@@ -1,0 +1,63 @@
+package session
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// Shared is the part of a Session that any goroutine may use, for example for CLIENT LIST and CLIENT KILL.
+type Shared struct {
+	Created time.Time // never changes
+
+	// Mu guards the names that the client has given itself.
+	Mu                    sync.Mutex
+	Name, LibName, LibVer string
+
+	// User is replaced after an ACL change.
+	User     atomic.Pointer[acl.User]
+	LastUsed atomic.Int64 // unix nanoseconds
+	LastCmd  atomic.Pointer[command.Spec]
+
+	// Session.Publish sets these. Multi is the length of the transaction's queue, or -1.
+	DB, Multi, Proto    atomic.Int64
+	Watches             atomic.Pointer[[]command.Watch] // nil if there are none
+	ReadOnly, Redirects atomic.Bool
+
+	Buffers Buffers
+
+	Closed         atomic.Bool // the connection has ended
+	Closing        atomic.Bool // close after replying to what has arrived
+	Killed         atomic.Bool // execute nothing more
+	SawLeader      atomic.Bool // this node led at some time during the connection
+	ReadAtFollower atomic.Bool // the client has made a follower read
+
+	Blocked atomic.Bool
+	Timed   atomic.Bool // blocked with a timeout
+	HungUp  atomic.Bool // the client disconnected while blocked
+	// Unblock is 0, UnblockTimeout or UnblockError.
+	Unblock atomic.Uint32
+
+	NoEvict, NoTouch    atomic.Bool
+	Monitoring, Replica atomic.Bool
+}
+
+// The ways in which CLIENT UNBLOCK ends a wait.
+const (
+	UnblockTimeout = 1 + iota
+	UnblockError
+)
+
+// Buffers are the sizes of a client's buffers in bytes, as its owner last published them.
+type Buffers struct {
+	Query, QueryCap atomic.Int64 // input that has not been executed, and the capacity of its buffer
+	Args            atomic.Int64 // the arguments of the current command
+	Queued          atomic.Int64 // the transaction's queue
+	Reply, Peak     atomic.Int64 // the capacity of the Writer, and the most that it has been
+}
+
+// Disconnected reports whether a blocked client has hung up or was killed. It gets no reply then.
+func (sh *Shared) Disconnected() bool { return sh.HungUp.Load() || sh.Killed.Load() }
