@@ -3,6 +3,8 @@ package lua
 import (
 	"math"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 )
 
 func (l *Library) openBase() {
@@ -236,7 +238,7 @@ func baseTonumber(c *Call) {
 
 // parseBase parses like C's strtoul: a minus sign negates modulo 2^64, and overflow saturates.
 func parseBase(s string, base int) (float64, bool) {
-	s = strings.Trim(s, spaces)
+	s = strings.Trim(s, syntax.Spaces)
 	negative := strings.HasPrefix(s, "-")
 	if negative || strings.HasPrefix(s, "+") {
 		s = s[1:]
@@ -269,9 +271,9 @@ func parseBase(s string, base int) (float64, bool) {
 
 func digitOf(c byte) int {
 	switch {
-	case isDigit(c):
+	case syntax.IsDigit(c):
 		return int(c - '0')
-	case c != '_' && isAlpha(c):
+	case c != '_' && syntax.IsAlpha(c):
 		return int(c|0x20-'a') + 10
 	}
 	return math.MaxInt

@@ -1,6 +1,10 @@
 package lua
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+)
 
 // instr is one instruction. An rk operand is a register if it is >= 0, and a constant otherwise.
 type instr struct {
@@ -60,7 +64,7 @@ type Proto struct {
 	code   []instr
 	consts []Value
 	protos []*Proto
-	upvals []upvalDesc
+	upvals []syntax.UpvalDesc
 	lines  []int32
 	names  map[int32]operandNames
 	params int
@@ -95,16 +99,15 @@ const SourceBytesMax = 16 << 20
 func Compile(source, chunk string) (p *Proto, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			e, ok := r.(syntaxError)
+			e, ok := r.(syntax.Error)
 			if !ok {
 				panic(r)
 			}
-			err = &Error{Value: String(e.text)}
+			err = &Error{Value: String(e.Text)}
 		}
 	}()
 	if len(source) > SourceBytesMax {
 		return nil, &Error{Value: String(fmt.Sprintf("%s: source of more than %d bytes", chunk, SourceBytesMax))}
 	}
-	ps := &parser{lexer: lexer{src: source, line: 1, chunk: chunk}}
-	return generate(ps.chunk(), chunk), nil
+	return generate(syntax.Parse(source, chunk), chunk), nil
 }

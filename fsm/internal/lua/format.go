@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 )
 
 // stringFormat implements string.format with the semantics of C's printf.
@@ -49,7 +51,7 @@ func formatSpec(c *Call, f string) (spec string, n int) {
 		n++
 		n += digits(f[n:])
 	}
-	if n < len(f) && isDigit(f[n]) {
+	if n < len(f) && syntax.IsDigit(f[n]) {
 		c.Errorf("invalid format (width or precision too long)")
 	}
 	return f[:n], n
@@ -57,7 +59,7 @@ func formatSpec(c *Call, f string) (spec string, n int) {
 
 func digits(s string) int {
 	n := 0
-	for n < 2 && n < len(s) && isDigit(s[n]) {
+	for n < 2 && n < len(s) && syntax.IsDigit(s[n]) {
 		n++
 	}
 	return n

@@ -1,5 +1,7 @@
 package lua
 
+import "github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+
 // generator emits the code of one function. Registers are allocated like a stack, with locals in order of declaration
 // and temporaries above them.
 type generator struct {
@@ -10,17 +12,17 @@ type generator struct {
 	breaks [][]int // unpatched break jumps of each enclosing loop
 }
 
-func generate(f *funcBody, source string) *Proto {
+func generate(f *syntax.FuncBody, source string) *Proto {
 	g := &generator{
-		p:      &Proto{upvals: f.upvals, params: len(f.params), vararg: f.vararg, source: source, line: f.line},
+		p:      &Proto{upvals: f.Upvals, params: len(f.Params), vararg: f.Vararg, source: source, line: f.Line},
 		consts: map[valueKey]int32{},
-		line:   f.line,
+		line:   f.Line,
 	}
-	for _, v := range f.params {
+	for _, v := range f.Params {
 		g.bind(v)
 	}
-	g.block(f.body)
-	g.line = f.end
+	g.block(f.Body)
+	g.line = f.End
 	g.emit(instr{op: opReturn})
 	return g.p
 }
@@ -31,21 +33,21 @@ func (g *generator) reserve(n int) (first int) {
 	first = g.free
 	g.free += n
 	if g.free > registersMax {
-		panic(syntaxError{g.p.source + ": function or expression too complex"})
+		panic(syntax.Error{Text: g.p.source + ": function or expression too complex"})
 	}
 	g.p.regs = max(g.p.regs, g.free)
 	return first
 }
 
 // bind assigns v the next register, which already holds its value, and boxes it if it is captured.
-func (g *generator) bind(v *localVar) {
-	v.reg = g.reserve(1)
+func (g *generator) bind(v *syntax.LocalVar) {
+	v.Reg = g.reserve(1)
 	g.boxIfCaptured(v)
 }
 
-func (g *generator) boxIfCaptured(v *localVar) {
-	if v.captured {
-		g.emit(instr{op: opNewCell, a: int32(v.reg)})
+func (g *generator) boxIfCaptured(v *syntax.LocalVar) {
+	if v.Captured {
+		g.emit(instr{op: opNewCell, a: int32(v.Reg)})
 	}
 }
 
@@ -111,48 +113,48 @@ func (g *generator) block(body []any) {
 
 func (g *generator) statement(s any) {
 	switch s := s.(type) {
-	case *localStmt:
+	case *syntax.LocalStmt:
 		g.localStatement(s)
-	case *assignStmt:
+	case *syntax.AssignStmt:
 		g.assign(s)
-	case *callStmt:
-		g.multi(s.call, g.free, 0)
-	case *doStmt:
-		g.block(s.body)
-	case *whileStmt:
+	case *syntax.CallStmt:
+		g.multi(s.Call, g.free, 0)
+	case *syntax.DoStmt:
+		g.block(s.Body)
+	case *syntax.WhileStmt:
 		g.whileLoop(s)
-	case *repeatStmt:
+	case *syntax.RepeatStmt:
 		g.repeatLoop(s)
-	case *ifStmt:
+	case *syntax.IfStmt:
 		g.ifStatement(s)
-	case *numForStmt:
+	case *syntax.NumForStmt:
 		g.numericFor(s)
-	case *genForStmt:
+	case *syntax.GenForStmt:
 		g.genericFor(s)
-	case *localFuncStmt:
+	case *syntax.LocalFuncStmt:
 		g.localFunction(s)
-	case *returnStmt:
+	case *syntax.ReturnStmt:
 		g.returnStatement(s)
-	case *breakStmt:
-		g.line = s.line
+	case *syntax.BreakStmt:
+		g.line = s.Line
 		last := len(g.breaks) - 1
 		g.breaks[last] = append(g.breaks[last], g.emit(instr{op: opJump}))
 	}
 }
 
-func (g *generator) localFunction(s *localFuncStmt) {
-	g.line = s.line
+func (g *generator) localFunction(s *syntax.LocalFuncStmt) {
+	g.line = s.Line
 	reg := g.reserve(1)
-	s.v.reg = reg
-	if !s.v.captured {
-		g.closure(s.f, reg)
+	s.V.Reg = reg
+	if !s.V.Captured {
+		g.closure(s.F, reg)
 		return
 	}
 	// The function may refer to itself, so its cell must exist before the closure does.
 	g.loadK(reg, Nil)
-	g.boxIfCaptured(s.v)
+	g.boxIfCaptured(s.V)
 	tmp := g.reserve(1)
-	g.closure(s.f, tmp)
+	g.closure(s.F, tmp)
 	g.emit(instr{op: opSetCell, a: int32(reg), b: int32(tmp)})
 	g.free--
 }
@@ -180,21 +182,21 @@ func (g *generator) values(exprs []any, want int) {
 	}
 }
 
-func (g *generator) localStatement(s *localStmt) {
-	g.line = s.line
+func (g *generator) localStatement(s *syntax.LocalStmt) {
+	g.line = s.Line
 	first := g.free
-	g.values(s.exprs, len(s.vars))
-	for i, v := range s.vars {
-		v.reg = first + i
+	g.values(s.Exprs, len(s.Vars))
+	for i, v := range s.Vars {
+		v.Reg = first + i
 		g.boxIfCaptured(v)
 	}
 }
 
-func (g *generator) whileLoop(s *whileStmt) {
+func (g *generator) whileLoop(s *syntax.WhileStmt) {
 	start := g.pc()
-	g.line = s.line
-	exits := g.cond(s.cond, false)
-	g.loop(s.body)
+	g.line = s.Line
+	exits := g.cond(s.Cond, false)
+	g.loop(s.Body)
 	g.emit(instr{op: opJump, a: int32(start)})
 	g.endLoop(exits)
 }
@@ -212,26 +214,26 @@ func (g *generator) endLoop(exits []int) {
 	g.breaks = g.breaks[:last]
 }
 
-func (g *generator) repeatLoop(s *repeatStmt) {
+func (g *generator) repeatLoop(s *syntax.RepeatStmt) {
 	start, free := g.pc(), g.free
 	g.breaks = append(g.breaks, nil)
-	for _, st := range s.body {
+	for _, st := range s.Body {
 		g.statement(st)
 	}
-	g.patch(g.cond(s.cond, false), start)
+	g.patch(g.cond(s.Cond, false), start)
 	g.free = free
 	g.endLoop(nil)
 }
 
-func (g *generator) ifStatement(s *ifStmt) {
+func (g *generator) ifStatement(s *syntax.IfStmt) {
 	var ends []int
-	for i, body := range s.bodies {
+	for i, body := range s.Bodies {
 		var skip []int
-		if i < len(s.conds) {
-			skip = g.cond(s.conds[i], false)
+		if i < len(s.Conds) {
+			skip = g.cond(s.Conds[i], false)
 		}
 		g.block(body)
-		if i < len(s.bodies)-1 {
+		if i < len(s.Bodies)-1 {
 			ends = append(ends, g.emit(instr{op: opJump}))
 		}
 		g.patch(skip, g.pc())
@@ -239,66 +241,66 @@ func (g *generator) ifStatement(s *ifStmt) {
 	g.patch(ends, g.pc())
 }
 
-func (g *generator) numericFor(s *numForStmt) {
-	g.line = s.line
+func (g *generator) numericFor(s *syntax.NumForStmt) {
+	g.line = s.Line
 	free := g.free
-	base := g.reserve(forHidden)
-	for i, e := range []any{s.init, s.limit, s.step} {
+	base := g.reserve(syntax.ForHidden)
+	for i, e := range []any{s.Init, s.Limit, s.Step} {
 		g.expr(e, base+i)
 	}
-	g.line = s.line
+	g.line = s.Line
 	prep := g.emit(instr{op: opForPrep, a: int32(base)})
-	g.bind(s.v)
-	g.loop(s.body)
-	g.line = s.line
+	g.bind(s.V)
+	g.loop(s.Body)
+	g.line = s.Line
 	g.p.code[prep].b = int32(g.pc())
 	g.emit(instr{op: opForLoop, a: int32(base), b: int32(prep + 1)})
 	g.free = free
 	g.endLoop(nil)
 }
 
-func (g *generator) genericFor(s *genForStmt) {
-	g.line = s.line
+func (g *generator) genericFor(s *syntax.GenForStmt) {
+	g.line = s.Line
 	free := g.free
 	base := g.free
-	g.values(s.exprs, forHidden)
+	g.values(s.Exprs, syntax.ForHidden)
 	entry := g.emit(instr{op: opJump})
-	first := g.reserve(max(len(s.vars), forHidden)) // The iterator call needs three registers.
-	g.free = first + len(s.vars)
+	first := g.reserve(max(len(s.Vars), syntax.ForHidden)) // The iterator call needs three registers.
+	g.free = first + len(s.Vars)
 	body := g.pc()
-	for i, v := range s.vars {
-		v.reg = first + i
+	for i, v := range s.Vars {
+		v.Reg = first + i
 		g.boxIfCaptured(v)
 	}
-	g.loop(s.body)
+	g.loop(s.Body)
 	g.patch([]int{entry}, g.pc())
-	g.line = s.line
-	g.emit(instr{op: opForCall, a: int32(base), c: int32(len(s.vars))})
+	g.line = s.Line
+	g.emit(instr{op: opForCall, a: int32(base), c: int32(len(s.Vars))})
 	g.emit(instr{op: opForTest, a: int32(base), b: int32(body)})
 	g.free = free
 	g.endLoop(nil)
 }
 
-func (g *generator) returnStatement(s *returnStmt) {
-	g.line = s.line
+func (g *generator) returnStatement(s *syntax.ReturnStmt) {
+	g.line = s.Line
 	free := g.free
 	defer func() { g.free = free }()
-	if len(s.exprs) == 1 {
-		switch e := s.exprs[0].(type) {
-		case *callExpr, *methodExpr:
+	if len(s.Exprs) == 1 {
+		switch e := s.Exprs[0].(type) {
+		case *syntax.CallExpr, *syntax.MethodExpr:
 			g.call(e, g.free, -1)
 			g.p.code[g.pc()-1].op = opTailCall
 			g.emit(instr{op: opReturn, a: int32(free), b: -1})
 			return
-		case *localExpr:
-			if !e.v.captured {
-				g.emit(instr{op: opReturn, a: int32(e.v.reg), b: 1})
+		case *syntax.LocalExpr:
+			if !e.V.Captured {
+				g.emit(instr{op: opReturn, a: int32(e.V.Reg), b: 1})
 				return
 			}
 		}
 	}
-	n := len(s.exprs)
-	if g.list(s.exprs) {
+	n := len(s.Exprs)
+	if g.list(s.Exprs) {
 		n = -1
 	}
 	g.emit(instr{op: opReturn, a: int32(free), b: int32(n)})

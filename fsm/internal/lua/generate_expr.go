@@ -1,9 +1,11 @@
 package lua
 
+import "github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+
 // isMultiValued reports whether an expression can have several values.
 func isMultiValued(e any) bool {
 	switch e.(type) {
-	case *callExpr, *methodExpr, *varargExpr:
+	case *syntax.CallExpr, *syntax.MethodExpr, *syntax.VarargExpr:
 		return true
 	}
 	return false
@@ -12,7 +14,7 @@ func isMultiValued(e any) bool {
 // multi evaluates a call or "..." into want registers, or all of its values if want is -1. dst must be the first free
 // register.
 func (g *generator) multi(e any, dst, want int) {
-	if _, ok := e.(*varargExpr); ok {
+	if _, ok := e.(*syntax.VarargExpr); ok {
 		g.emit(instr{op: opVararg, a: int32(dst), b: int32(want)})
 		g.p.regs = max(g.p.regs, dst+max(want, 1))
 		return
@@ -26,38 +28,38 @@ func (g *generator) multi(e any, dst, want int) {
 func (g *generator) expr(e any, dst int) {
 	d := int32(dst)
 	switch e := e.(type) {
-	case *constExpr:
-		g.loadK(dst, e.v)
-	case *varargExpr:
+	case *syntax.ConstExpr:
+		g.loadK(dst, literal(e))
+	case *syntax.VarargExpr:
 		g.emit(instr{op: opVararg, a: d, b: 1})
-	case *localExpr:
+	case *syntax.LocalExpr:
 		op := opMove
-		if e.v.captured {
+		if e.V.Captured {
 			op = opGetCell
 		}
-		if op == opGetCell || dst != e.v.reg {
-			g.emit(instr{op: op, a: d, b: int32(e.v.reg)})
+		if op == opGetCell || dst != e.V.Reg {
+			g.emit(instr{op: op, a: d, b: int32(e.V.Reg)})
 		}
-	case *upvalExpr:
-		g.emit(instr{op: opGetUp, a: d, b: int32(e.index)})
-	case *globalExpr:
-		g.line = e.line
-		g.emit(instr{op: opGetGlobal, a: d, b: g.constant(String(e.name))})
-	case *parenExpr:
-		g.expr(e.e, dst)
-	case *funcExpr:
-		g.closure(e.f, dst)
-	case *callExpr, *methodExpr:
+	case *syntax.UpvalExpr:
+		g.emit(instr{op: opGetUp, a: d, b: int32(e.Index)})
+	case *syntax.GlobalExpr:
+		g.line = e.Line
+		g.emit(instr{op: opGetGlobal, a: d, b: g.constant(String(e.Name))})
+	case *syntax.ParenExpr:
+		g.expr(e.E, dst)
+	case *syntax.FuncExpr:
+		g.closure(e.F, dst)
+	case *syntax.CallExpr, *syntax.MethodExpr:
 		at := g.free
 		g.multi(e, at, 1)
 		if at != dst {
 			g.emit(instr{op: opMove, a: d, b: int32(at)})
 		}
-	case *indexExpr, *binaryExpr, *unaryExpr:
+	case *syntax.IndexExpr, *syntax.BinaryExpr, *syntax.UnaryExpr:
 		g.operation(e, d)
-	case *logicExpr:
+	case *syntax.LogicExpr:
 		g.logic(e, dst)
-	case *tableExpr:
+	case *syntax.TableExpr:
 		g.table(e, dst)
 	}
 }
@@ -67,23 +69,23 @@ func (g *generator) operation(e any, d int32) {
 	free := g.free
 	defer func() { g.free = free }()
 	switch e := e.(type) {
-	case *indexExpr:
-		b, c := g.operand(e.obj), g.operand(e.key)
-		g.line = e.line
-		g.setNames(g.emit(instr{op: opGetTable, a: d, b: b, c: c}), operandNames{b: describe(e.obj)})
-	case *unaryExpr:
-		b := g.operand(e.e)
-		g.line = e.line
-		op := map[string]opcode{"-": opUnm, "not": opNot, "#": opLen}[e.op]
-		g.setNames(g.emit(instr{op: op, a: d, b: b}), operandNames{b: describe(e.e)})
-	case *binaryExpr:
-		if op, ok := arithmetic[e.op]; ok {
-			b, c := g.operand(e.l), g.operand(e.r)
-			g.line = e.line
-			g.setNames(g.emit(instr{op: op, a: d, b: b, c: c}), operandNames{b: describe(e.l), c: describe(e.r)})
+	case *syntax.IndexExpr:
+		b, c := g.operand(e.Obj), g.operand(e.Key)
+		g.line = e.Line
+		g.setNames(g.emit(instr{op: opGetTable, a: d, b: b, c: c}), operandNames{b: describe(e.Obj)})
+	case *syntax.UnaryExpr:
+		b := g.operand(e.E)
+		g.line = e.Line
+		op := map[string]opcode{"-": opUnm, "not": opNot, "#": opLen}[e.Op]
+		g.setNames(g.emit(instr{op: op, a: d, b: b}), operandNames{b: describe(e.E)})
+	case *syntax.BinaryExpr:
+		if op, ok := arithmetic[e.Op]; ok {
+			b, c := g.operand(e.L), g.operand(e.R)
+			g.line = e.Line
+			g.setNames(g.emit(instr{op: op, a: d, b: b, c: c}), operandNames{b: describe(e.L), c: describe(e.R)})
 			return
 		}
-		if e.op == ".." {
+		if e.Op == ".." {
 			g.concat(e, d)
 			return
 		}
@@ -101,15 +103,15 @@ var arithmetic = map[string]opcode{"+": opAdd, "-": opSub, "*": opMul, "/": opDi
 // operand evaluates e to an rk operand: a constant, the register of a local, or a new temporary.
 func (g *generator) operand(e any) int32 {
 	switch e := e.(type) {
-	case *constExpr:
-		return g.constant(e.v)
-	case *localExpr:
-		if !e.v.captured {
-			return int32(e.v.reg)
+	case *syntax.ConstExpr:
+		return g.constant(literal(e))
+	case *syntax.LocalExpr:
+		if !e.V.Captured {
+			return int32(e.V.Reg)
 		}
-	case *parenExpr:
-		if !isMultiValued(e.e) {
-			return g.operand(e.e)
+	case *syntax.ParenExpr:
+		if !isMultiValued(e.E) {
+			return g.operand(e.E)
 		}
 	}
 	reg := g.reserve(1)
@@ -118,35 +120,35 @@ func (g *generator) operand(e any) int32 {
 }
 
 // concat emits one instruction for a whole right-associative chain of "..".
-func (g *generator) concat(e *binaryExpr, d int32) {
+func (g *generator) concat(e *syntax.BinaryExpr, d int32) {
 	first := g.free
 	var list []operand
 	var next any = e
 	for {
-		b, ok := next.(*binaryExpr)
-		if !ok || b.op != ".." {
+		b, ok := next.(*syntax.BinaryExpr)
+		if !ok || b.Op != ".." {
 			break
 		}
-		g.expr(b.l, g.reserve(1))
-		list = append(list, describe(b.l))
-		next = b.r
+		g.expr(b.L, g.reserve(1))
+		list = append(list, describe(b.L))
+		next = b.R
 	}
 	g.expr(next, g.reserve(1))
 	list = append(list, describe(next))
-	g.line = e.line
+	g.line = e.Line
 	g.setNames(g.emit(instr{op: opConcat, a: d, b: int32(first), c: int32(g.free - 1)}), operandNames{list: list})
 }
 
 // logic evaluates "and" or "or" to a value. The right side may read the old value of dst, so dst is written last.
-func (g *generator) logic(e *logicExpr, dst int) {
+func (g *generator) logic(e *syntax.LogicExpr, dst int) {
 	free := g.free
 	at := dst
 	if dst < free-1 || dst >= free {
 		at = g.reserve(1)
 	}
-	g.expr(e.l, at)
-	end := g.emit(instr{op: opTest, flag: !e.and, b: int32(at)})
-	g.expr(e.r, at)
+	g.expr(e.L, at)
+	end := g.emit(instr{op: opTest, flag: !e.And, b: int32(at)})
+	g.expr(e.R, at)
 	g.patch([]int{end}, g.pc())
 	if at != dst {
 		g.emit(instr{op: opMove, a: int32(dst), b: int32(at)})
@@ -157,28 +159,28 @@ func (g *generator) logic(e *logicExpr, dst int) {
 // cond returns the jumps that are taken if the truth of e equals sense. Otherwise control falls through.
 func (g *generator) cond(e any, sense bool) []int {
 	switch e := e.(type) {
-	case *parenExpr:
-		if !isMultiValued(e.e) {
-			return g.cond(e.e, sense)
+	case *syntax.ParenExpr:
+		if !isMultiValued(e.E) {
+			return g.cond(e.E, sense)
 		}
-	case *unaryExpr:
-		if e.op == "not" {
-			return g.cond(e.e, !sense)
+	case *syntax.UnaryExpr:
+		if e.Op == "not" {
+			return g.cond(e.E, !sense)
 		}
-	case *logicExpr:
-		if e.and != sense { // either side decides
-			return append(g.cond(e.l, sense), g.cond(e.r, sense)...)
+	case *syntax.LogicExpr:
+		if e.And != sense { // either side decides
+			return append(g.cond(e.L, sense), g.cond(e.R, sense)...)
 		}
-		skip := g.cond(e.l, !sense)
-		jumps := g.cond(e.r, sense)
+		skip := g.cond(e.L, !sense)
+		jumps := g.cond(e.R, sense)
 		g.patch(skip, g.pc())
 		return jumps
-	case *binaryExpr:
-		if comparisons[e.op] {
+	case *syntax.BinaryExpr:
+		if comparisons[e.Op] {
 			return g.compare(e, sense)
 		}
-	case *constExpr:
-		if e.v.Truth() != sense {
+	case *syntax.ConstExpr:
+		if literal(e).Truth() != sense {
 			return nil
 		}
 		return []int{g.emit(instr{op: opJump})}
@@ -191,13 +193,13 @@ func (g *generator) cond(e any, sense bool) []int {
 
 var comparisons = map[string]bool{"==": true, "~=": true, "<": true, "<=": true, ">": true, ">=": true}
 
-func (g *generator) compare(e *binaryExpr, sense bool) []int {
+func (g *generator) compare(e *syntax.BinaryExpr, sense bool) []int {
 	free := g.free
-	b, c := g.operand(e.l), g.operand(e.r)
+	b, c := g.operand(e.L), g.operand(e.R)
 	g.free = free
-	g.line = e.line
+	g.line = e.Line
 	i := instr{op: opEq, flag: sense, b: b, c: c}
-	switch e.op {
+	switch e.Op {
 	case "~=":
 		i.flag = !sense
 	case "<":
@@ -218,17 +220,17 @@ func (g *generator) call(e any, at, want int) {
 	var line int
 	var what operand
 	switch e := e.(type) {
-	case *callExpr:
-		g.expr(e.fn, g.reserve(1))
-		args, line, what = e.args, e.line, describe(e.fn)
-	case *methodExpr:
-		args, line, what = e.args, e.line, operand{"method", e.name}
+	case *syntax.CallExpr:
+		g.expr(e.Fn, g.reserve(1))
+		args, line, what = e.Args, e.Line, describe(e.Fn)
+	case *syntax.MethodExpr:
+		args, line, what = e.Args, e.Line, operand{"method", e.Name}
 		g.reserve(2)
 		obj := at + 1
-		g.expr(e.obj, obj)
+		g.expr(e.Obj, obj)
 		g.line = line
-		i := g.emit(instr{op: opSelf, a: int32(at), b: int32(obj), c: g.constant(String(e.name))})
-		g.setNames(i, operandNames{b: describe(e.obj)})
+		i := g.emit(instr{op: opSelf, a: int32(at), b: int32(obj), c: g.constant(String(e.Name))})
+		g.setNames(i, operandNames{b: describe(e.Obj)})
 	}
 	n := -1
 	if !g.list(args) {
@@ -239,7 +241,7 @@ func (g *generator) call(e any, at, want int) {
 	g.p.regs = max(g.p.regs, at+max(want, 1))
 }
 
-func (g *generator) closure(f *funcBody, dst int) {
+func (g *generator) closure(f *syntax.FuncBody, dst int) {
 	g.p.protos = append(g.p.protos, generate(f, g.p.source))
 	g.emit(instr{op: opClosure, a: int32(dst), b: int32(len(g.p.protos) - 1)})
 }
@@ -247,39 +249,39 @@ func (g *generator) closure(f *funcBody, dst int) {
 // listBatch is the number of positional items of a table constructor that one opSetList stores.
 const listBatch = 50
 
-func (g *generator) table(e *tableExpr, dst int) {
+func (g *generator) table(e *syntax.TableExpr, dst int) {
 	free, at := g.free, dst
 	if dst != free-1 {
 		at = g.reserve(1)
 	}
 	listed := 0
-	for _, it := range e.items {
-		if it.key == nil {
+	for _, it := range e.Items {
+		if it.Key == nil {
 			listed++
 		}
 	}
-	g.line = e.line
-	g.emit(instr{op: opNewTable, a: int32(at), b: int32(listed), c: int32(len(e.items) - listed)})
+	g.line = e.Line
+	g.emit(instr{op: opNewTable, a: int32(at), b: int32(listed), c: int32(len(e.Items) - listed)})
 	pending, done := 0, 0
 	flush := func(n int) {
 		g.emit(instr{op: opSetList, a: int32(at), b: int32(n), c: int32(done)})
 		done += pending
 		pending, g.free = 0, at+1
 	}
-	for i, it := range e.items {
-		if it.key != nil {
+	for i, it := range e.Items {
+		if it.Key != nil {
 			held := g.free
-			k, v := g.operand(it.key), g.operand(it.val)
+			k, v := g.operand(it.Key), g.operand(it.Val)
 			g.emit(instr{op: opSetTable, a: int32(at), b: k, c: v})
 			g.free = held
 			continue
 		}
-		if i == len(e.items)-1 && isMultiValued(it.val) {
-			g.multi(it.val, g.free, -1)
+		if i == len(e.Items)-1 && isMultiValued(it.Val) {
+			g.multi(it.Val, g.free, -1)
 			flush(-1)
 			break
 		}
-		g.expr(it.val, g.reserve(1))
+		g.expr(it.Val, g.reserve(1))
 		if pending++; pending == listBatch {
 			flush(pending)
 		}
@@ -296,19 +298,32 @@ func (g *generator) table(e *tableExpr, dst int) {
 // describe names an expression for error messages.
 func describe(e any) operand {
 	switch e := e.(type) {
-	case *localExpr:
-		return operand{"local", e.v.name}
-	case *upvalExpr:
-		return operand{"upvalue", e.name}
-	case *globalExpr:
-		return operand{"global", e.name}
-	case *indexExpr:
-		if c, ok := e.key.(*constExpr); ok {
-			if s, ok := c.v.Str(); ok {
+	case *syntax.LocalExpr:
+		return operand{"local", e.V.Name}
+	case *syntax.UpvalExpr:
+		return operand{"upvalue", e.Name}
+	case *syntax.GlobalExpr:
+		return operand{"global", e.Name}
+	case *syntax.IndexExpr:
+		if c, ok := e.Key.(*syntax.ConstExpr); ok {
+			if s, ok := c.V.(string); ok {
 				return operand{"field", s}
 			}
 		}
 		return operand{"field", "?"}
 	}
 	return operand{}
+}
+
+// literal returns the value of a constant.
+func literal(e *syntax.ConstExpr) Value {
+	switch v := e.V.(type) {
+	case bool:
+		return Bool(v)
+	case float64:
+		return Number(v)
+	case string:
+		return String(v)
+	}
+	return Value{}
 }

@@ -1,6 +1,10 @@
 package lua
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+)
 
 // specials are the pattern metacharacters.
 const specials = "^$*+?.([%-"
@@ -139,7 +143,7 @@ func (m *matcher) escape(i, p int) (next, to int, special bool) {
 			return -1, 0, true
 		}
 		return i, end, true
-	case isDigit(c):
+	case syntax.IsDigit(c):
 		sp := m.checkCapture(c)
 		if sp.n == capPosition { // there is no text to compare with
 			return -1, 0, true

@@ -1,5 +1,7 @@
 package lua
 
+import "github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+
 // classEnd returns where the single item at p ends.
 func (m *matcher) classEnd(p int) int {
 	c := m.pat[p]
@@ -80,19 +82,19 @@ func inClass(c, class byte) bool {
 	case 'c':
 		in = c < 0x20 || c == 0x7f
 	case 'd':
-		in = isDigit(c)
+		in = syntax.IsDigit(c)
 	case 'l':
 		in = 'a' <= c && c <= 'z'
 	case 'p':
-		in = 0x21 <= c && c <= 0x7e && !isDigit(c) && (c|0x20 < 'a' || c|0x20 > 'z')
+		in = 0x21 <= c && c <= 0x7e && !syntax.IsDigit(c) && (c|0x20 < 'a' || c|0x20 > 'z')
 	case 's':
 		in = c == ' ' || 9 <= c && c <= 13
 	case 'u':
 		in = 'A' <= c && c <= 'Z'
 	case 'w':
-		in = isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'z'
+		in = syntax.IsDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'z'
 	case 'x':
-		in = isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f'
+		in = syntax.IsDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f'
 	case 'z':
 		in = c == 0
 	default:

@@ -3,6 +3,8 @@ package lua
 import (
 	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 )
 
 func (l *Library) openString() {
@@ -243,7 +245,7 @@ func (m *matcher) expand(b *strings.Builder, repl string, at, end int) {
 			continue
 		case i+1 == len(repl): // Lua 5.1 reads the terminating NUL here.
 			b.WriteByte(0)
-		case !isDigit(repl[i+1]):
+		case !syntax.IsDigit(repl[i+1]):
 			b.WriteByte(repl[i+1])
 		case repl[i+1] == '0':
 			m.write(b, m.s[at:end])

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"unsafe"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 )
 
 // Value is a Lua value. The zero Value is nil.
@@ -155,7 +157,7 @@ func (v Value) ToNumber() (n float64, ok bool) {
 		return v.n, true
 	}
 	if s, ok := v.Str(); ok {
-		return ParseNumber(s)
+		return syntax.ParseNumber(s)
 	}
 	return 0, false
 }

@@ -1,5 +1,7 @@
 package lua
 
+import "github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+
 // execute runs until fewer than depth frames remain or the coroutine yields. For speed it is one long switch with the
 // common cases inline. Any call can move the stack, so r is reloaded after each operation that may make one.
 func (t *Coroutine) execute(depth int) {
@@ -128,7 +130,7 @@ enter:
 			}
 			goto enter
 		case opForPrep:
-			t.forPrep(r[i.a : i.a+forHidden])
+			t.forPrep(r[i.a : i.a+syntax.ForHidden])
 			f.pc = int(i.b)
 		case opForLoop:
 			step := r[i.a+2].n
@@ -254,7 +256,7 @@ func (t *Coroutine) returnOp(f *frame, i *instr) {
 }
 
 func (t *Coroutine) forPrep(r []Value) {
-	for j, what := range [forHidden]string{"initial value", "limit", "step"} {
+	for j, what := range [syntax.ForHidden]string{"initial value", "limit", "step"} {
 		n, ok := t.st.toNumber(r[j])
 		if !ok {
 			t.errorf("'for' %s must be a number", what)
@@ -266,9 +268,9 @@ func (t *Coroutine) forPrep(r []Value) {
 
 // forCall calls the iterator of a generic for loop and reports whether there is a new Lua frame to enter.
 func (t *Coroutine) forCall(f *frame, i *instr) bool {
-	at := f.base + int(i.a) + forHidden
-	t.growStack(at + forHidden)
-	copy(t.stack[at:at+forHidden], t.stack[at-forHidden:at])
+	at := f.base + int(i.a) + syntax.ForHidden
+	t.growStack(at + syntax.ForHidden)
+	copy(t.stack[at:at+syntax.ForHidden], t.stack[at-syntax.ForHidden:at])
 	n := 2
 	fn := t.stack[at].Function()
 	if fn == nil {
@@ -289,10 +291,10 @@ func (t *Coroutine) closure(f *frame, p *Proto) *Function {
 		fn.cells = make([]*cell, len(p.upvals))
 	}
 	for i, u := range p.upvals {
-		if u.local != nil {
-			fn.cells[i] = t.stack[f.base+u.local.reg].o.(*cell)
+		if u.Local != nil {
+			fn.cells[i] = t.stack[f.base+u.Local.Reg].o.(*cell)
 		} else {
-			fn.cells[i] = f.fn.cells[u.index]
+			fn.cells[i] = f.fn.cells[u.Index]
 		}
 	}
 	return fn

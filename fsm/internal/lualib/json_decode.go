@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
 )
 
 // decoder parses one JSON value. kind, begin and val describe the current token.
@@ -107,7 +108,7 @@ func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\
 
 // integer reads a positive integer without a leading zero, which is what most numbers are.
 func (d *decoder) integer() bool {
-	n, digits := lua.LeadingInteger(d.s[d.pos:])
+	n, digits := syntax.LeadingInteger(d.s[d.pos:])
 	if end := d.pos + digits; end < len(d.s) && isNumeral(d.s[end]) {
 		return false
 	}
@@ -145,7 +146,7 @@ func (d *decoder) number() {
 		return
 	}
 	for ; len(text) > 0; text = text[:len(text)-1] {
-		if n, ok := lua.ParseNumber(text); ok {
+		if n, ok := syntax.ParseNumber(text); ok {
 			d.kind, d.val = tokNumber, lua.Number(n)
 			d.pos += len(text)
 			return

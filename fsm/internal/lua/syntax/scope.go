@@ -1,12 +1,12 @@
-package lua
+package syntax
 
 import "slices"
 
 // scope tracks the variables of the function being parsed.
 type scope struct {
 	parent *scope
-	f      *funcBody
-	blocks [][]*localVar // open blocks, the innermost last
+	f      *FuncBody
+	blocks [][]*LocalVar // open blocks, the innermost last
 	active int           // local variables in all of them
 	// loops is the number of enclosing loops.
 	loops int
@@ -25,10 +25,10 @@ func (s *scope) close() {
 	s.blocks = s.blocks[:last]
 }
 
-func (s *scope) local(name string) *localVar {
+func (s *scope) local(name string) *LocalVar {
 	for _, block := range slices.Backward(s.blocks) {
 		for _, v := range slices.Backward(block) {
-			if v.name == name {
+			if v.Name == name {
 				return v
 			}
 		}
@@ -50,23 +50,23 @@ func (p *parser) upvalue(s *scope, name string) int {
 			return -1
 		}
 	}
-	for i, u := range s.f.upvals { // Compare variables, not names, since names can be shadowed.
-		if u.local == v && u.index == index {
+	for i, u := range s.f.Upvals { // Compare variables, not names, since names can be shadowed.
+		if u.Local == v && u.Index == index {
 			return i
 		}
 	}
-	if len(s.f.upvals) == upvalsMax {
+	if len(s.f.Upvals) == upvalsMax {
 		p.limitError(s, "upvalues", upvalsMax)
 	}
 	if v != nil {
-		v.captured = true
+		v.Captured = true
 	}
-	s.f.upvals = append(s.f.upvals, upvalDesc{v, index})
-	return len(s.f.upvals) - 1
+	s.f.Upvals = append(s.f.Upvals, UpvalDesc{v, index})
+	return len(s.f.Upvals) - 1
 }
 
 // declare brings v into scope.
-func (p *parser) declare(v *localVar) {
+func (p *parser) declare(v *LocalVar) {
 	s := p.scope
 	if s.active == localsMax {
 		p.limitError(s, "local variables", localsMax)

@@ -1,4 +1,4 @@
-package lua
+package syntax
 
 import (
 	"fmt"
@@ -42,14 +42,14 @@ type lexer struct {
 	chunk string
 }
 
-// syntaxError is the panic value that aborts compilation. Compile recovers it.
-type syntaxError struct{ text string }
+// Error is the panic value that aborts compilation. The caller of Parse recovers it.
+type Error struct{ Text string }
 
 func (l *lexer) fail(text, near string) {
 	if near != "" {
 		text += " near '" + near + "'"
 	}
-	panic(syntaxError{fmt.Sprintf("%s:%d: %s", l.chunk, l.line, text)})
+	panic(Error{fmt.Sprintf("%s:%d: %s", l.chunk, l.line, text)})
 }
 
 // peek returns the byte off positions ahead, or 0 past the end.
@@ -68,9 +68,9 @@ func (l *lexer) next() token {
 		return token{kind: tokEOF, text: tokEOF, line: l.line}
 	}
 	switch c := l.src[start]; {
-	case isAlpha(c):
+	case IsAlpha(c):
 		return l.name()
-	case isDigit(c), c == '.' && isDigit(l.peek(1)):
+	case IsDigit(c), c == '.' && IsDigit(l.peek(1)):
 		return l.numeral()
 	case c == '"', c == '\'':
 		return l.quoted(c)
@@ -168,7 +168,7 @@ func (l *lexer) long(unfinished string) string {
 }
 
 func (l *lexer) skipAlphanumeric() {
-	for c := l.peek(0); isAlpha(c) || isDigit(c); c = l.peek(0) {
+	for c := l.peek(0); IsAlpha(c) || IsDigit(c); c = l.peek(0) {
 		l.pos++
 	}
 }
@@ -185,7 +185,7 @@ func (l *lexer) name() token {
 
 func (l *lexer) numeral() token {
 	start := l.pos
-	for l.pos < len(l.src) && (isDigit(l.src[l.pos]) || l.src[l.pos] == '.') {
+	for l.pos < len(l.src) && (IsDigit(l.src[l.pos]) || l.src[l.pos] == '.') {
 		l.pos++
 	}
 	if c := l.peek(0) | 0x20; c == 'e' {
@@ -240,9 +240,9 @@ func (l *lexer) escape(b *strings.Builder, quote byte) {
 	case c == '\n' || c == '\r':
 		l.newline()
 		b.WriteByte('\n')
-	case isDigit(c):
+	case IsDigit(c):
 		n := 0
-		for i := 0; i < 3 && isDigit(l.peek(0)); i++ {
+		for i := 0; i < 3 && IsDigit(l.peek(0)); i++ {
 			n = n*10 + int(l.src[l.pos]-'0')
 			l.pos++
 		}
@@ -256,6 +256,8 @@ func (l *lexer) escape(b *strings.Builder, quote byte) {
 	}
 }
 
-func isAlpha(c byte) bool { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
+// IsAlpha reports whether c may begin a name.
+func IsAlpha(c byte) bool { return c == '_' || 'a' <= c|0x20 && c|0x20 <= 'z' }
 
-func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+// IsDigit reports whether c is a decimal digit.
+func IsDigit(c byte) bool { return '0' <= c && c <= '9' }

@@ -1,4 +1,4 @@
-package lua
+package syntax
 
 func (p *parser) exprList() []any {
 	out := []any{p.expr()}
@@ -45,9 +45,9 @@ func (p *parser) subExpr(limit int) any {
 		r := p.subExpr(pr[1])
 		switch op {
 		case "and", "or":
-			e = &logicExpr{op == "and", e, r}
+			e = &LogicExpr{op == "and", e, r}
 		default:
-			e = &binaryExpr{op, e, r, line}
+			e = &BinaryExpr{op, e, r, line}
 		}
 	}
 }
@@ -57,34 +57,36 @@ const chainMax = 1000
 
 // foldUnary folds a negated numeric literal into a constant.
 func foldUnary(op string, e any, line int) any {
-	if c, ok := e.(*constExpr); ok && op == "-" && c.v.IsNumber() {
-		return &constExpr{Number(-c.v.n)}
+	if c, ok := e.(*ConstExpr); ok && op == "-" {
+		if n, ok := c.V.(float64); ok {
+			return &ConstExpr{-n}
+		}
 	}
-	return &unaryExpr{op, e, line}
+	return &UnaryExpr{op, e, line}
 }
 
 func (p *parser) simple() any {
 	var e any
 	switch p.cur.kind {
 	case tokNumber:
-		e = &constExpr{Number(p.cur.num)}
+		e = &ConstExpr{p.cur.num}
 	case tokString:
-		e = &constExpr{String(p.cur.str)}
+		e = &ConstExpr{p.cur.str}
 	case "nil":
-		e = &constExpr{}
+		e = &ConstExpr{}
 	case "true", "false":
-		e = &constExpr{Bool(p.cur.kind == "true")}
+		e = &ConstExpr{p.cur.kind == "true"}
 	case "...":
-		if !p.scope.f.vararg {
+		if !p.scope.f.Vararg {
 			p.error("cannot use '...' outside a vararg function")
 		}
-		e = &varargExpr{}
+		e = &VarargExpr{}
 	case "{":
 		return p.table()
 	case "function":
 		line := p.cur.line
 		p.advance()
-		return &funcExpr{p.funcBody(false, line)}
+		return &FuncExpr{p.funcBody(false, line)}
 	default:
 		return p.primary()
 	}
@@ -103,18 +105,18 @@ func (p *parser) primary() any {
 		switch p.cur.kind {
 		case ".":
 			p.advance()
-			e = &indexExpr{e, &constExpr{String(p.name())}, line}
+			e = &IndexExpr{e, &ConstExpr{p.name()}, line}
 		case "[":
 			p.advance()
 			key := p.expr()
 			p.expect("]")
-			e = &indexExpr{e, key, line}
+			e = &IndexExpr{e, key, line}
 		case ":":
 			p.advance()
 			name := p.name()
-			e = &methodExpr{e, name, p.args(), line}
+			e = &MethodExpr{e, name, p.args(), line}
 		case "(", "{", tokString:
-			e = &callExpr{e, p.args(), line}
+			e = &CallExpr{e, p.args(), line}
 		default:
 			return e
 		}
@@ -129,7 +131,7 @@ func (p *parser) prefix() any {
 		p.advance()
 		e := p.expr()
 		p.match(")", "(", line)
-		return &parenExpr{e}
+		return &ParenExpr{e}
 	}
 	p.error("unexpected symbol")
 	return nil
@@ -137,12 +139,12 @@ func (p *parser) prefix() any {
 
 func (p *parser) resolve(name string) any {
 	if v := p.scope.local(name); v != nil {
-		return &localExpr{v}
+		return &LocalExpr{v}
 	}
 	if i := p.upvalue(p.scope, name); i >= 0 {
-		return &upvalExpr{i, name}
+		return &UpvalExpr{i, name}
 	}
-	return &globalExpr{name, p.lastLine}
+	return &GlobalExpr{name, p.lastLine}
 }
 
 func (p *parser) args() []any {
@@ -150,7 +152,7 @@ func (p *parser) args() []any {
 	case tokString:
 		s := p.cur.str
 		p.advance()
-		return []any{&constExpr{String(s)}}
+		return []any{&ConstExpr{s}}
 	case "{":
 		return []any{p.table()}
 	case "(":
@@ -171,15 +173,15 @@ func (p *parser) args() []any {
 }
 
 func (p *parser) table() any {
-	t := &tableExpr{line: p.cur.line}
+	t := &TableExpr{Line: p.cur.line}
 	p.expect("{")
 	for p.cur.kind != "}" {
-		t.items = append(t.items, p.tableItem())
+		t.Items = append(t.Items, p.tableItem())
 		if !p.accept(",") && !p.accept(";") {
 			break
 		}
 	}
-	p.match("}", "{", t.line)
+	p.match("}", "{", t.Line)
 	return t
 }
 
@@ -188,7 +190,7 @@ func (p *parser) tableItem() tableItem {
 	case p.cur.kind == tokName && p.lookahead() == "=":
 		key := p.name()
 		p.expect("=")
-		return tableItem{&constExpr{String(key)}, p.expr()}
+		return tableItem{&ConstExpr{key}, p.expr()}
 	case p.cur.kind == "[":
 		p.advance()
 		key := p.expr()
@@ -199,21 +201,21 @@ func (p *parser) tableItem() tableItem {
 	return tableItem{nil, p.expr()}
 }
 
-// funcBody reads parameters and body of a function.
-func (p *parser) funcBody(method bool, line int) *funcBody {
-	f := &funcBody{line: line}
+// FuncBody reads parameters and body of a function.
+func (p *parser) funcBody(method bool, line int) *FuncBody {
+	f := &FuncBody{Line: line}
 	p.scope = &scope{parent: p.scope, f: f}
 	p.scope.open()
 	if method {
-		f.params = append(f.params, &localVar{name: "self"})
+		f.Params = append(f.Params, &LocalVar{Name: "self"})
 	}
 	p.expect("(")
 	for p.cur.kind != ")" {
 		if p.accept("...") {
-			f.vararg = true
+			f.Vararg = true
 			break
 		}
-		f.params = append(f.params, &localVar{name: p.name()})
+		f.Params = append(f.Params, &LocalVar{Name: p.name()})
 		if !p.accept(",") {
 			break
 		}
@@ -222,11 +224,11 @@ func (p *parser) funcBody(method bool, line int) *funcBody {
 		}
 	}
 	p.expect(")")
-	for _, v := range f.params {
+	for _, v := range f.Params {
 		p.declare(v)
 	}
-	f.body = p.statements()
-	f.end = p.cur.line
+	f.Body = p.statements()
+	f.End = p.cur.line
 	p.match("end", "function", line)
 	p.scope.close()
 	p.scope = p.scope.parent

@@ -1,9 +1,17 @@
-package lua
+// Package syntax parses Lua 5.1 into a tree whose names are resolved, with the limits and the error messages of Lua's
+// own parser. It keeps no state between calls.
+package syntax
 
 import (
 	"fmt"
 	"slices"
 )
+
+// Parse parses source, which messages refer to as chunk, as the body of a function. It panics with an Error.
+func Parse(source, chunk string) *FuncBody {
+	p := &parser{lexer: lexer{src: source, line: 1, chunk: chunk}}
+	return p.chunk()
+}
 
 // parser is a recursive descent parser whose depth is limited by levelsMax.
 type parser struct {
@@ -63,8 +71,8 @@ func (p *parser) match(kind, opened string, line int) {
 
 func (p *parser) limitError(s *scope, what string, limit int) {
 	where := "main function"
-	if s.f.line > 0 {
-		where = fmt.Sprintf("function at line %d", s.f.line)
+	if s.f.Line > 0 {
+		where = fmt.Sprintf("function at line %d", s.f.Line)
 	}
 	p.lexer.fail(fmt.Sprintf("%s has more than %d %s", where, limit, what), "")
 }
@@ -87,15 +95,15 @@ func (p *parser) name() string {
 }
 
 // chunk reads a whole source as a function.
-func (p *parser) chunk() *funcBody {
-	f := &funcBody{vararg: true}
+func (p *parser) chunk() *FuncBody {
+	f := &FuncBody{Vararg: true}
 	p.scope = &scope{f: f}
 	p.advance()
-	f.body = p.block()
+	f.Body = p.block()
 	if p.cur.kind != tokEOF {
 		p.error("'<eof>' expected")
 	}
-	f.end = p.cur.line
+	f.End = p.cur.line
 	return f
 }
 
@@ -135,12 +143,12 @@ func (p *parser) statement() any {
 		p.expect("do")
 		body := p.loop()
 		p.match("end", "while", line)
-		return &whileStmt{cond, body, line}
+		return &WhileStmt{cond, body, line}
 	case "do":
 		p.advance()
 		body := p.block()
 		p.match("end", "do", line)
-		return &doStmt{body}
+		return &DoStmt{body}
 	case "for":
 		return p.forStatement()
 	case "repeat":
@@ -159,13 +167,13 @@ func (p *parser) statement() any {
 		if !p.blockEnd() && p.cur.kind != ";" {
 			es = p.exprList()
 		}
-		return &returnStmt{es, line}
+		return &ReturnStmt{es, line}
 	case "break":
 		p.advance()
 		if p.scope.loops == 0 {
 			p.error("no loop to break")
 		}
-		return &breakStmt{line}
+		return &BreakStmt{line}
 	}
 	return p.exprStatement()
 }
@@ -178,18 +186,18 @@ func (p *parser) loop() []any {
 }
 
 func (p *parser) ifStatement() any {
-	s := &ifStmt{line: p.cur.line}
+	s := &IfStmt{line: p.cur.line}
 	for {
 		p.advance() // if or elseif
-		s.conds = append(s.conds, p.expr())
+		s.Conds = append(s.Conds, p.expr())
 		p.expect("then")
-		s.bodies = append(s.bodies, p.block())
+		s.Bodies = append(s.Bodies, p.block())
 		if p.cur.kind != "elseif" {
 			break
 		}
 	}
 	if p.accept("else") {
-		s.bodies = append(s.bodies, p.block())
+		s.Bodies = append(s.Bodies, p.block())
 	}
 	p.match("end", "if", s.line)
 	return s
@@ -206,7 +214,7 @@ func (p *parser) repeatStatement() any {
 	p.match("until", "repeat", line)
 	cond := p.expr()
 	p.scope.close()
-	return &repeatStmt{body, cond}
+	return &RepeatStmt{body, cond}
 }
 
 func (p *parser) forStatement() any {
@@ -224,43 +232,43 @@ func (p *parser) forStatement() any {
 }
 
 func (p *parser) numericFor(name string, line int) any {
-	s := &numForStmt{v: &localVar{name: name}, line: line}
+	s := &NumForStmt{V: &LocalVar{Name: name}, Line: line}
 	p.advance()
-	s.init = p.expr()
+	s.Init = p.expr()
 	p.expect(",")
-	s.limit = p.expr()
-	s.step = &constExpr{Number(1)}
+	s.Limit = p.expr()
+	s.Step = &ConstExpr{1.0}
 	if p.accept(",") {
-		s.step = p.expr()
+		s.Step = p.expr()
 	}
-	s.body = p.forBody([]*localVar{s.v}, line)
+	s.Body = p.forBody([]*LocalVar{s.V}, line)
 	return s
 }
 
 func (p *parser) genericFor(name string, line int) any {
-	s := &genForStmt{vars: []*localVar{{name: name}}, line: line}
+	s := &GenForStmt{Vars: []*LocalVar{{Name: name}}, Line: line}
 	for p.accept(",") {
-		s.vars = append(s.vars, &localVar{name: p.name()})
+		s.Vars = append(s.Vars, &LocalVar{Name: p.name()})
 	}
 	p.expect("in")
-	s.exprs = p.exprList()
-	s.body = p.forBody(s.vars, line)
+	s.Exprs = p.exprList()
+	s.Body = p.forBody(s.Vars, line)
 	return s
 }
 
-// forHidden is the number of control registers of a for loop. Lua counts them as local variables.
-const forHidden = 3
+// ForHidden is the number of control registers of a for loop. Lua counts them as local variables.
+const ForHidden = 3
 
-func (p *parser) forBody(vars []*localVar, line int) []any {
+func (p *parser) forBody(vars []*LocalVar, line int) []any {
 	p.expect("do")
-	p.scope.active += forHidden
+	p.scope.active += ForHidden
 	p.scope.open()
 	for _, v := range vars {
 		p.declare(v)
 	}
 	body := p.loop()
 	p.scope.close()
-	p.scope.active -= forHidden
+	p.scope.active -= ForHidden
 	p.match("end", "for", line)
 	return body
 }
@@ -273,27 +281,27 @@ func (p *parser) functionStatement() any {
 	for !method && (p.cur.kind == "." || p.cur.kind == ":") {
 		method = p.cur.kind == ":"
 		p.advance()
-		target = &indexExpr{target, &constExpr{String(p.name())}, line}
+		target = &IndexExpr{target, &ConstExpr{p.name()}, line}
 	}
 	f := p.funcBody(method, line)
-	return &assignStmt{[]any{target}, []any{&funcExpr{f}}, line}
+	return &AssignStmt{[]any{target}, []any{&FuncExpr{f}}, line}
 }
 
 func (p *parser) localFunction(line int) any {
-	v := &localVar{name: p.name()}
+	v := &LocalVar{Name: p.name()}
 	p.declare(v)
-	return &localFuncStmt{v, p.funcBody(false, line), line}
+	return &LocalFuncStmt{v, p.funcBody(false, line), line}
 }
 
 func (p *parser) localStatement(line int) any {
-	s := &localStmt{vars: []*localVar{{name: p.name()}}, line: line}
+	s := &LocalStmt{Vars: []*LocalVar{{Name: p.name()}}, Line: line}
 	for p.accept(",") {
-		s.vars = append(s.vars, &localVar{name: p.name()})
+		s.Vars = append(s.Vars, &LocalVar{Name: p.name()})
 	}
 	if p.accept("=") {
-		s.exprs = p.exprList()
+		s.Exprs = p.exprList()
 	}
-	for _, v := range s.vars {
+	for _, v := range s.Vars {
 		p.declare(v)
 	}
 	return s
@@ -303,8 +311,8 @@ func (p *parser) exprStatement() any {
 	line := p.cur.line
 	e := p.primary()
 	switch e.(type) {
-	case *callExpr, *methodExpr:
-		return &callStmt{e}
+	case *CallExpr, *MethodExpr:
+		return &CallStmt{e}
 	}
 	targets := []any{e}
 	for p.accept(",") {
@@ -316,12 +324,12 @@ func (p *parser) exprStatement() any {
 	}
 	p.checkTarget(targets[len(targets)-1])
 	p.expect("=")
-	return &assignStmt{targets, p.exprList(), line}
+	return &AssignStmt{targets, p.exprList(), line}
 }
 
 func (p *parser) checkTarget(e any) {
 	switch e.(type) {
-	case *localExpr, *upvalExpr, *globalExpr, *indexExpr:
+	case *LocalExpr, *UpvalExpr, *GlobalExpr, *IndexExpr:
 		return
 	}
 	p.error("syntax error")
