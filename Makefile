@@ -74,7 +74,7 @@ lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck
 
 test-full: SHORT :=
-test-full: test-deps lint lint-clienttest cross unit fuzz-short integration conformance-quick ## make test, the long way
+test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick ## make test, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
@@ -104,6 +104,10 @@ vet:
 cross: ## build and vet for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/redoubt
 	GOOS=darwin GOARCH=arm64 $(LAZY_GC) $(GO) vet $(UNIT)
+
+.PHONY: apidiff
+apidiff: ## check that Go programs written for the last release still compile
+	scripts/apidiff.sh
 
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...

@@ -40,7 +40,8 @@ func (v Value) key() valueKey {
 type (
 	numTag  struct{}
 	boolTag struct{}
-	// stringData points to the bytes of a string. A pointer fits into an interface, whereas a string would be allocated.
+	// stringData points to the bytes of a string. A pointer fits into an interface, whereas a string would be
+	// allocated.
 	stringData *byte
 )
 
