@@ -1,0 +1,126 @@
+// Package capacity keeps the data within the memory of the smallest member.
+//
+// Ordinary writes are held to a budget, which the leader derives here and logs (docs/adr/0041). Restores, snapshots,
+// imports and slot moves bring data in bulk, past that check, so each is compared with the capacity before it begins
+// (docs/adr/0042). Limits has no state of its own, and any goroutine may call it.
+package capacity
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+// ErrNoMemory means that data do not fit into the memory limit of a member.
+var ErrNoMemory = errors.New("not enough memory")
+
+// Host is the node whose limits these are.
+type Host interface {
+	// MaxMemory returns the maxmemory setting in bytes, or 0.
+	MaxMemory() int64
+	// Append logs an entry and waits until it is applied.
+	Append(kind fsm.EntryKind, body []byte) error
+}
+
+// Limits compares data with the memory of a cluster's members.
+type Limits struct {
+	host    Host
+	machine *fsm.Machine
+	own     int64
+	log     *slog.Logger
+}
+
+// New returns the limits as seen by a node whose process may use own bytes. Zero means that no limit is known.
+func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits { return &Limits{h, m, own, log} }
+
+// Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
+// down counts with what it announced last. Below fsm.LevelGuards only this node's own limit is known.
+func (l *Limits) Lowest() int64 {
+	least := l.own
+	for _, m := range l.machine.Cluster().Members {
+		if m.MemoryLimit > 0 && (least == 0 || m.MemoryLimit < least) {
+			least = m.MemoryLimit
+		}
+	}
+	return least
+}
+
+// scratchStorage is optionally implemented by a node's storage.
+type scratchStorage interface {
+	// Scratch creates a file that does not survive the process.
+	Scratch() (fsm.ScratchFile, error)
+}
+
+// Resources describes this process and its storage to the state machine.
+func (l *Limits) Resources(storage any) fsm.Resources {
+	r := fsm.Resources{MemoryLimit: l.own, OnOverCapacity: func(memory, read int64) {
+		l.log.Error("the snapshot needs more memory than the limit leaves, and may get this node killed",
+			"limit", MiB(l.own), "loaded", MiB(memory), "of_snapshot_bytes", read)
+	}}
+	if s, ok := storage.(scratchStorage); ok {
+		r.NewScratch = s.Scratch
+	}
+	return r
+}
+
+// MiB formats a size for a message.
+func MiB(bytes int64) string { return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20)) }
+
+// Check returns ErrNoMemory, with the figures, unless every member can hold a dataset of the given size. what
+// names that dataset. The operator may have raised the capacity by a high maxmemory.
+func (l *Limits) Check(what string, memory int64) error {
+	limit := l.Lowest()
+	return checkRoom(what, memory, "the smallest member", limit, max(fsm.Capacity(limit), l.machine.Budget().Data))
+}
+
+// CheckImport is stricter than Check, because the budget must have room for the source's next commands.
+func (l *Limits) CheckImport(what string, memory int64) error {
+	limit := l.Lowest()
+	return checkRoom(what, memory, "the smallest member", limit, cmp.Or(l.machine.Budget().Data, fsm.Capacity(limit)))
+}
+
+// CheckMember refuses to send data of the given size to a member that they would kill. One with as much memory
+// as this node is never refused, since this node does hold them.
+func (l *Limits) CheckMember(m fsm.Member, memory int64) error {
+	if l.own > 0 && m.MemoryLimit >= l.own {
+		return nil
+	}
+	room := max(fsm.Capacity(m.MemoryLimit), budgetFor(m.MemoryLimit, l.host.MaxMemory()).Peak)
+	return checkRoom("the cluster's data", memory, "node "+m.ID, m.MemoryLimit, room)
+}
+
+func checkRoom(what string, memory int64, node string, limit, room int64) error {
+	if limit == 0 || memory <= room {
+		return nil
+	}
+	return fmt.Errorf("%w: %s would take %s, but %s has room for %s of data within its limit of %s",
+		ErrNoMemory, what, MiB(memory), node, MiB(room), MiB(limit))
+}
+
+// CheckRestore returns why a backup that takes the given memory cannot be restored. Beyond the advised use of
+// memory, the pause in which the nodes have dropped the old data may be long, and needs the consent of dropFirst.
+func (l *Limits) CheckRestore(memory int64, dropFirst bool) error {
+	limit, old := l.Lowest(), l.machine.Memory()
+	if err := l.CheckBackup(memory); err != nil || limit == 0 || dropFirst {
+		return err
+	}
+	if room := max(fsm.PeakCapacity(limit), fsm.Capacity(limit)); old+memory > room {
+		return fmt.Errorf("%w: the backup would take %s beside the present %s, "+
+			"but the smallest member has room for %s within its limit of %s; "+
+			"--drop-first frees the present data once the backup is verified, "+
+			"and the cluster answers LOADING until it is loaded",
+			ErrNoMemory, MiB(memory), MiB(old), MiB(room), MiB(limit))
+	}
+	return nil
+}
+
+// CheckBackup accepts any backup that is no larger than the data that the members hold now.
+func (l *Limits) CheckBackup(memory int64) error {
+	if memory <= l.machine.Memory() {
+		return nil
+	}
+	return l.Check("the backup", memory)
+}

@@ -1,0 +1,204 @@
+// Package compaction writes a node's snapshots, and decides when to take one and how much log to keep (docs/adr/0015).
+//
+// hashicorp/raft triggers snapshots and retains trailing logs by number of entries. Batched entries vary a thousandfold
+// in size, so this package adds limits in bytes. As with Redis's auto-aof-rewrite-percentage 100, a large snapshot is not
+// repeated until the log has grown to its size; otherwise a node with much data would do nothing else.
+//
+// Every node calls Compactor.Run once. The other methods are safe for concurrent use, and Track may be called before
+// Raft exists.
+package compaction
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// Raft is the node's Raft instance and its log.
+type Raft interface {
+	// TakeSnapshot makes Raft snapshot the state machine and compact the log, and waits for that.
+	TakeSnapshot() error
+	// AppliedIndex is the last entry that was handed to the state machine.
+	AppliedIndex() uint64
+	// ConfigurationIndex is the index of the newest configuration entry.
+	ConfigurationIndex() uint64
+	// AppendedBytes counts the bytes appended to the log so far. MeanEntryBytes is the size of recent entries.
+	AppendedBytes() uint64
+	MeanEntryBytes() uint64
+	// Retention returns the entries kept after a snapshot, and those that trigger one. SetRetention changes them.
+	Retention() (trailing, threshold uint64)
+	SetRetention(trailing, threshold uint64) error
+}
+
+// Storage is what Raft keeps on disk. It may also implement LogSizer and snapshotPruner.
+type Storage interface {
+	Log() raft.LogStore
+	Stable() raft.StableStore
+}
+
+// Config configures a Compactor. All fields are required.
+type Config struct {
+	Raft    Raft
+	Storage Storage
+	Machine *fsm.Machine
+	Disk    *diskspace.Monitor
+	Pacer   pacer.Host
+	Self    string // the node's ID
+	Clock   api.Clock
+	Group   *lifecycle.Group
+	Log     *slog.Logger
+	// SnapshotThreshold and TrailingLogs are those of cluster.Config.
+	SnapshotThreshold, TrailingLogs uint64
+}
+
+// Compactor takes a node's snapshots.
+type Compactor struct {
+	cfg    Config
+	newest atomic.Uint64 // see Index
+
+	mu    sync.Mutex
+	stats Stats
+}
+
+// Stats describes the snapshots that this process has written.
+type Stats struct {
+	Count       uint64
+	Total, Last time.Duration // how long they took, including pacing
+	LastAt      time.Time     // when the newest was finished, or zero
+}
+
+// New returns a Compactor.
+func New(cfg Config) *Compactor { return &Compactor{cfg: cfg} }
+
+// Index returns the index of the newest snapshot, or 0.
+func (c *Compactor) Index() uint64 { return c.newest.Load() }
+
+// Stats returns the current figures.
+func (c *Compactor) Stats() Stats {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stats
+}
+
+// Capture returns the applied state for raft.FSM's Snapshot. No entry may be applied meanwhile.
+func (c *Compactor) Capture() raft.FSMSnapshot {
+	return &snapshot{c, c.cfg.Machine.Snapshot(), c.cfg.Machine.Memory(), c.cfg.Raft.AppendedBytes()}
+}
+
+// snapshot adapts fsm.Snapshot to raft.FSMSnapshot.
+type snapshot struct {
+	c      *Compactor
+	s      *fsm.Snapshot
+	memory int64  // memory used by the data when it was taken
+	logged uint64 // bytes appended to the log until then
+}
+
+// Persist implements raft.FSMSnapshot.
+func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+	c, began := s.c, time.Now()
+	sizes := &c.cfg.Disk.Snapshots
+	w := sizes.Begin(sink, s.memory, s.logged)
+	defer sizes.End()
+	size, err := s.s.WriteTo(pacer.NewBackgroundWriter(w, c.cfg.Pacer))
+	if err != nil {
+		_ = sink.Cancel()
+		return fmt.Errorf("write snapshot: %w", err)
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	sizes.Record(size, s.memory, s.logged)
+	took := time.Since(began)
+	c.mu.Lock()
+	c.stats = Stats{Count: c.stats.Count + 1, Total: c.stats.Total + took, Last: took, LastAt: c.cfg.Clock.Now()}
+	c.mu.Unlock()
+	c.cfg.Log.Info("snapshot taken", "index", s.s.Index(), "keys", s.s.Keys(), "took", took.Round(time.Millisecond))
+	return nil
+}
+
+// Release implements raft.FSMSnapshot.
+func (s *snapshot) Release() {}
+
+const (
+	snapshotRetryTimeout = 2 * time.Second
+	snapshotRetry        = 20 * time.Millisecond
+)
+
+// Snapshot takes a snapshot and compacts the log. It succeeds if there is nothing new. Raft refuses to snapshot while a
+// configuration change is committed but not applied, so that case is retried.
+func (c *Compactor) Snapshot() error {
+	end := c.cfg.Clock.Now().Add(snapshotRetryTimeout)
+	for {
+		applied := c.cfg.Machine.Index()
+		err := c.cfg.Raft.TakeSnapshot()
+		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			return nil
+		}
+		if applied >= c.cfg.Raft.ConfigurationIndex() || c.cfg.Clock.Now().After(end) {
+			return err
+		}
+		if !c.cfg.Group.Sleep(context.Background(), snapshotRetry) {
+			return command.ErrClosed
+		}
+	}
+}
+
+// Track returns the store to give to Raft, so that Index knows its snapshots.
+func (c *Compactor) Track(s raft.SnapshotStore) raft.SnapshotStore {
+	return trackedSnapshots{s, &c.newest}
+}
+
+// trackedSnapshots records the index of the newest snapshot, which Raft only exposes through its slow Stats method.
+type trackedSnapshots struct {
+	raft.SnapshotStore
+	newest *atomic.Uint64
+}
+
+// Create implements raft.SnapshotStore.
+func (s trackedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration,
+	membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(version, index, term, members, membersIndex, t)
+	if err != nil {
+		return nil, err
+	}
+	return trackedSink{sink, index, s.newest}, nil
+}
+
+// Open implements raft.SnapshotStore. Raft opens the newest snapshot at startup and to send it.
+func (s trackedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, r, err := s.SnapshotStore.Open(id)
+	if err == nil && meta.Index > s.newest.Load() {
+		s.newest.Store(meta.Index)
+	}
+	return meta, r, err
+}
+
+type trackedSink struct {
+	raft.SnapshotSink
+	index  uint64
+	newest *atomic.Uint64
+}
+
+// Close implements raft.SnapshotSink.
+func (s trackedSink) Close() error {
+	err := s.SnapshotSink.Close()
+	if err == nil {
+		s.newest.Store(s.index)
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package compaction
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	// logBytesGoal is the size of the log on disk that triggers a snapshot; see also Stagger.
+	logBytesGoal = 512 << 20
+	// thresholdGrowthMax limits the factor by which a large snapshot raises SnapshotThreshold, because a restart
+	// replays those entries.
+	thresholdGrowthMax = 16
+	// trailingBytesGoal is how much log is kept after a snapshot, for followers that were briefly away.
+	trailingBytesGoal = 128 << 20
+	// trailingMin is the least number of entries kept.
+	trailingMin   = 256
+	logSizePeriod = time.Second // between checks; tick.Busy applies on a small disk
+	// On a small disk a snapshot must free at least 1/snapshotGainShare of its own size, and at least the lesser of
+	// snapshotGainMin bytes and 1/snapshotGainDiskShare of the disk.
+	snapshotGainShare     = 16
+	snapshotGainMin       = 1 << 20
+	snapshotGainDiskShare = 256
+	// On a small disk, 1/trailingShare of the log's space is kept after a snapshot.
+	trailingShare = 8
+	// Failed snapshots are retried with exponential backoff.
+	snapshotBackoffMin = time.Second
+	snapshotBackoffMax = time.Minute
+)
+
+// LogSizer is optionally implemented by a Storage.
+type LogSizer interface {
+	// LogBytes is the size of the log on disk.
+	LogBytes() int64
+}
+
+// snapshotPruner is optionally implemented by a Storage.
+type snapshotPruner interface {
+	// DropOldSnapshots removes all snapshots but the newest good one.
+	DropOldSnapshots()
+}
+
+// Run runs the snapshot trigger, if the storage reports the size of its log.
+func (c *Compactor) Run() {
+	s, ok := c.cfg.Storage.(LogSizer)
+	if !ok {
+		return
+	}
+	t := trigger{Compactor: c}
+	period := tick.Busy // The first check finds out whether the disk is small.
+	c.cfg.Group.Every(func() time.Duration { return period }, func() {
+		t.check(s.LogBytes())
+		if period = logSizePeriod; c.cfg.Disk.Tight() {
+			period = tick.Busy
+		}
+	})
+}
+
+// trigger decides when to snapshot and how much log to keep, from the sizes of the log, the data and the disk.
+type trigger struct {
+	*Compactor
+	bulk         bulkLoad
+	backlogBytes int64         // the log's size when space became tight; 0 after the next snapshot
+	dropped      uint64        // index of the newest snapshot when the older ones were dropped
+	backoff      time.Duration // the delay after the last failed snapshot
+	failedAt     time.Time
+	applied      uint64 // the index that saveApplied last persisted
+	savedAt      time.Time
+}
+
+// thresholdFor returns the snapshot threshold when the newest snapshot is as large as the given number of entries.
+func thresholdFor(setting, entries uint64) uint64 {
+	return max(setting, min(entries, thresholdGrowthMax*setting))
+}
+
+func (t *trigger) check(bytes int64) {
+	first, err1 := t.cfg.Storage.Log().FirstIndex()
+	last, err2 := t.cfg.Storage.Log().LastIndex()
+	if err1 != nil || err2 != nil || last <= first {
+		return
+	}
+	size, logged := t.cfg.Disk.Snapshots.Newest()
+	since, spare := int64(t.cfg.Raft.AppendedBytes()-logged), t.cfg.Disk.Spare()
+	mean := max(1, uint64(bytes)/(last-first+1))
+
+	// On a small disk the log may use half of its space before a snapshot starts, and the rest while it is written.
+	budget := since/2 + spare/2
+	tight := budget < max(logBytesGoal, size)
+	if was := t.cfg.Disk.SetTight(tight); tight && !was {
+		t.backlogBytes = bytes
+	}
+	trailing := max(trailingBytesGoal/mean, trailingMin)
+	if tight {
+		trailing = uint64(2*budget/trailingShare) / max(mean, t.cfg.Raft.MeanEntryBytes())
+		t.pruneSnapshots()
+		t.saveApplied()
+	}
+	trailing = min(trailing, t.cfg.TrailingLogs)
+	t.reload(trailing, Stagger(thresholdFor(t.cfg.SnapshotThreshold, uint64(size)/mean), t.cfg.Self))
+	goal := int64(Stagger(uint64(max(logBytesGoal, size)), t.cfg.Self))
+	loading := t.bulk.observe(t.cfg.Clock.Now(), int64(t.cfg.Raft.AppendedBytes()), t.cfg.Machine.Memory())
+	if loading && budget > bulkGrowthMax*goal {
+		goal *= bulkGrowthMax
+	}
+	if t.cfg.Clock.Now().Sub(t.failedAt) < t.backoff {
+		return
+	}
+	if tight && t.dueOnSmallDisk(size, max(since, t.backlogBytes), spare) ||
+		!tight && bytes >= goal && t.cfg.Raft.AppliedIndex() > t.Index()+trailing {
+		t.snapshot()
+	}
+}
+
+// dueOnSmallDisk reports whether to snapshot now, given the sizes of the snapshot and the log that it would replace.
+func (t *trigger) dueOnSmallDisk(size, log, spare int64) bool {
+	s := t.cfg.Disk
+	if t.cfg.Raft.AppliedIndex() <= t.Index() && t.Stats().Count == 0 {
+		return false // Raft takes no snapshot until something has been applied
+	}
+	next := s.NextSnapshotSize()
+	free, total := s.Space()
+	least := min(snapshotGainMin, int64(total/snapshotGainDiskShare))
+	if log+size-next < max(next/snapshotGainShare, least) || free < uint64(next) {
+		return false
+	}
+	return log >= spare || s.TakeCompactionRequest()
+}
+
+func (t *trigger) snapshot() {
+	s := t.cfg.Disk
+	s.SetCompacting(true)
+	defer s.SetCompacting(false)
+	switch err := t.Snapshot(); {
+	case err == nil:
+		t.backlogBytes, t.backoff = 0, 0
+	case !errors.Is(err, raft.ErrRaftShutdown):
+		t.failedAt, t.backoff = t.cfg.Clock.Now(), min(max(2*t.backoff, snapshotBackoffMin), snapshotBackoffMax)
+		t.cfg.Log.Warn("a snapshot for log compaction failed", "err", err)
+	}
+	if s.Tight() {
+		t.pruneSnapshots()
+	}
+}
+
+// pruneSnapshots frees the space of all but the newest snapshot, which is the only one that a restart needs.
+func (t *trigger) pruneSnapshots() {
+	index := t.Index()
+	if s, ok := t.cfg.Storage.(snapshotPruner); ok && t.dropped != index {
+		t.dropped = index
+		s.DropOldSnapshots()
+	}
+}
+
+func (t *trigger) reload(trailing, threshold uint64) {
+	if oldTrailing, old := t.cfg.Raft.Retention(); !differsMuch(oldTrailing, trailing) && !differsMuch(old, threshold) {
+		return
+	}
+	err := t.cfg.Raft.SetRetention(trailing, threshold)
+	if err != nil {
+		t.cfg.Log.Warn("failed to update the log retention", "err", err)
+	}
+}
+
+// differsMuch reports whether two values differ by more than a quarter, which justifies a reload.
+func differsMuch(a, b uint64) bool { return a > b+b/4 || b > a+a/4 }
+
+// Stagger lowers a snapshot threshold by up to a half, depending on the node ID. All logs grow alike, so the nodes
+// would otherwise always snapshot at the same moment. Fibonacci hashing spreads out IDs that differ only in their last
+// character, as is typical within a cluster.
+func Stagger(threshold uint64, nodeID string) uint64 {
+	const steps = 1 << 16
+	h := uint64(0)
+	for _, c := range []byte(nodeID) {
+		h = h*31 + uint64(c)
+	}
+	share := h * 0x9E3779B97F4A7C15 >> 48 // in [0, steps)
+	half := threshold / 2
+	return threshold - half/steps*share - half%steps*share/steps
+}

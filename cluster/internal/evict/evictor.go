@@ -1,0 +1,135 @@
+// Package evict enforces maxmemory on the leader by logging the keys to evict (docs/adr/0020).
+//
+// One entry usually suffices, and writes wait for it. If it does not, as when the limit was lowered, they go on under a
+// ceiling that begins at the size of the data and only falls. Every node calls Evictor.Run once, which does all the
+// evicting. The other methods are safe for concurrent use.
+package evict
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// Host is the node that evicts.
+type Host interface {
+	// Leading reports whether the node serves as the leader.
+	Leading() bool
+	// LogTime returns the timestamp for an entry, in Unix milliseconds.
+	LogTime() int64
+	// AppendAt logs an entry and waits until it is applied.
+	AppendAt(kind fsm.EntryKind, body []byte, stamp int64) error
+	// MadeRoom is called after each entry, so that the writes that wait can go on.
+	MadeRoom()
+}
+
+// Config configures an Evictor. All fields are required.
+type Config struct {
+	Host    Host
+	Machine *fsm.Machine
+	Group   *lifecycle.Group
+	Log     *slog.Logger
+	Entropy func() uint64
+}
+
+// Evictor enforces maxmemory.
+type Evictor struct {
+	cfg      Config
+	limit    atomic.Int64       // in bytes, or 0
+	wake     chan struct{}      // signals that the limit may be exceeded
+	requests chan chan struct{} // requests a pass; the inner channel is closed after it
+	ceiling  atomic.Int64       // in bytes; 0 until a pass has applied its first entry
+}
+
+// New returns an Evictor that starts with the limit and policy e.
+func New(cfg Config, e fsm.Eviction) *Evictor {
+	ev := &Evictor{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan chan struct{})}
+	cfg.Machine.SetEviction(e)
+	ev.limit.Store(e.Limit)
+	return ev
+}
+
+// Limit returns the memory limit in bytes, or 0 if there is none.
+func (ev *Evictor) Limit() int64 { return ev.limit.Load() }
+
+// Signal reports that the limit may be exceeded. It never blocks.
+func (ev *Evictor) Signal() { lifecycle.TrySignal(ev.wake) }
+
+// Admits reports whether an entry may be proposed while the data exceed the limit. One at a time may, so that the data
+// exceed the ceiling by no more than that.
+func (ev *Evictor) Admits(inflight int) bool {
+	return inflight == 0 && ev.cfg.Machine.Memory() < ev.ceiling.Load()
+}
+
+// Run evicts on demand, and periodically to cover elections and failed entries.
+func (ev *Evictor) Run() {
+	for {
+		var done chan struct{}
+		var retry <-chan time.Time
+		if ev.Limit() > 0 { // Set sends a request when the limit changes.
+			retry = tick.After(tick.Busy)
+		}
+		select {
+		case done = <-ev.requests:
+		case <-ev.wake:
+		case <-retry:
+		case <-ev.cfg.Group.Closing():
+			return
+		}
+		ev.evict()
+		if done != nil {
+			close(done)
+		}
+	}
+}
+
+// ceilingDivisor sets the share of the room below the ceiling that each entry takes away. Writes may fill the rest.
+const ceilingDivisor = 4
+
+// evict runs one pass, which lasts until the data fit.
+func (ev *Evictor) evict() {
+	defer ev.ceiling.Store(0)
+	ceiling := ev.cfg.Machine.Memory()
+	for ev.cfg.Host.Leading() {
+		stamp := ev.cfg.Host.LogTime()
+		victims := ev.cfg.Machine.EvictionCandidates(stamp, ev.cfg.Entropy())
+		if len(victims) == 0 {
+			break
+		}
+		if err := ev.cfg.Host.AppendAt(fsm.EntryEvict, victims, stamp); err != nil {
+			ev.cfg.Log.Debug("keys could not be evicted yet", "err", err)
+			return
+		}
+		ceiling -= max(ceiling-ev.cfg.Machine.Memory(), 0) / ceilingDivisor
+		ev.ceiling.Store(ceiling)
+		ev.cfg.Host.MadeRoom()
+	}
+}
+
+// setTimeout is how long Set waits for a new limit to be met.
+const setTimeout = time.Second
+
+// Set changes the memory limit and policy. It returns once the data fit, or after setTimeout.
+func (ev *Evictor) Set(e fsm.Eviction) {
+	ev.cfg.Machine.SetEviction(e)
+	ev.limit.Store(e.Limit)
+	timeout := time.NewTimer(setTimeout)
+	defer timeout.Stop()
+	done := make(chan struct{})
+	select {
+	case ev.requests <- done:
+	case <-timeout.C:
+		return
+	case <-ev.cfg.Group.Closing():
+		return
+	}
+	select {
+	case <-done:
+	case <-timeout.C:
+	case <-ev.cfg.Group.Closing():
+	}
+}

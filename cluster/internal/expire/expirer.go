@@ -1,0 +1,117 @@
+// Package expire removes expired keys through the log, and moves log time for the reads that must not see them
+// (docs/adr/0007). Only the leader does either. An Expirer is safe for concurrent use.
+package expire
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// batchKeys limits the keys that one entry expires, and thus how long it holds the machine's lock.
+const batchKeys = 2000
+
+var entryBody = []byte{batchKeys & 0xff, batchKeys >> 8, 0, 0}
+
+// Host is the node that expires keys.
+type Host interface {
+	// Leading reports whether the node serves as the leader.
+	Leading() bool
+	// LogTime returns the timestamp for an entry, in Unix milliseconds.
+	LogTime() int64
+	// AppendAt logs an entry and waits until it is applied. Its error is one for api.OutcomeOf.
+	AppendAt(kind fsm.EntryKind, body []byte, stamp int64) error
+}
+
+// Expirer logs the passing of time.
+type Expirer struct {
+	host    Host
+	machine *fsm.Machine
+	group   *lifecycle.Group
+
+	off       atomic.Bool               // see SetActive
+	heldUntil atomic.Pointer[time.Time] // see Hold
+
+	mu      sync.Mutex
+	advance *timeAdvance // the entry that callers of AdvanceTime may still share, or nil
+}
+
+// New returns an active Expirer.
+func New(h Host, m *fsm.Machine, g *lifecycle.Group) *Expirer {
+	return &Expirer{host: h, machine: m, group: g}
+}
+
+// DueSoon reports whether Cycle will have keys to remove before an idle node would call it.
+func (e *Expirer) DueSoon() bool {
+	return e.host.Leading() && e.machine.CountDue(e.host.LogTime()+tick.Idle.Milliseconds(), 1) > 0
+}
+
+// Cycle logs the removal of keys that have expired by the leader's clock.
+func (e *Expirer) Cycle() {
+	if e.off.Load() {
+		return
+	}
+	if held := e.heldUntil.Load(); held != nil && time.Now().Before(*held) {
+		if e.machine.CountDue(e.host.LogTime(), 1) > 0 {
+			_ = e.AdvanceTime() // hides the keys on followers too; the next cycle retries a failure
+		}
+		return
+	}
+	for e.host.Leading() {
+		stamp := e.host.LogTime()
+		due := e.machine.CountDue(stamp, batchKeys)
+		if due == 0 || e.host.AppendAt(fsm.EntryExpire, entryBody, stamp) != nil || due < batchKeys {
+			return
+		}
+	}
+}
+
+// SetActive turns the leader's removal of expired keys on or off (DEBUG SET-ACTIVE-EXPIRE). Reads and writes
+// treat expired keys as absent either way.
+func (e *Expirer) SetActive(on bool) { e.off.Store(!on) }
+
+// Hold suspends the removal of expired keys until the given time. Commands still treat them as absent.
+func (e *Expirer) Hold(until time.Time) { e.heldUntil.Store(&until) }
+
+type timeAdvance struct {
+	done chan struct{}
+	err  error
+}
+
+// AdvanceTime moves log time to the present. Concurrent callers share one entry.
+func (e *Expirer) AdvanceTime() error {
+	if !e.host.Leading() { // timestamps are only valid once the term has begun
+		return command.ErrNotLeader
+	}
+	e.mu.Lock()
+	a, first := e.advance, false
+	if a == nil {
+		a, first = &timeAdvance{done: make(chan struct{})}, true
+		e.advance = a
+	}
+	e.mu.Unlock()
+	if first {
+		e.group.Go(func() { e.runAdvance(a) })
+	}
+	select {
+	case <-a.done:
+	case <-e.group.Closing():
+		return command.ErrClosed
+	}
+	_, err := api.OutcomeOf(a.err)
+	return err
+}
+
+func (e *Expirer) runAdvance(a *timeAdvance) {
+	e.mu.Lock()
+	e.advance = nil // later callers need a later timestamp
+	e.mu.Unlock()
+	a.err = e.host.AppendAt(fsm.EntryTick, nil, e.host.LogTime())
+	close(a.done)
+}

@@ -1,0 +1,342 @@
+// Package liveimport makes the leader a replica of an external Redis, whose data and commands it logs.
+//
+// The position in the source's stream is kept in the log (fsm.Import), so the next leader resumes with a partial
+// resynchronization, or starts over if the full sync was incomplete. Every node calls Importer.Run once, which owns the
+// connection to the source. The other methods are safe for concurrent use.
+package liveimport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	retryDelay = 500 * time.Millisecond // before reconnecting to the source
+	// blockedRetryDelay applies instead when a retry will probably fail too, since each one may make the source dump
+	// all its data.
+	blockedRetryDelay = 10 * time.Second
+	pollPeriod        = tick.Idle // how often a node checks for an import to resume
+	// drainTime is how long the stream is still read after a request to end the import, to receive data in
+	// transit.
+	drainTime = 20 * time.Millisecond
+)
+
+// Errors of Start and End.
+var (
+	ErrImporting      = errors.New("an import is under way already")
+	ErrNoImport       = errors.New("no import is under way")
+	ErrHoldsData      = errors.New("the cluster holds data, which the import would replace")
+	ErrImportUnsynced = errors.New("the first copy of the source's data is not complete")
+	ErrImportSharded  = errors.New("a shard cannot replicate a source by itself; " +
+		"use redoubt import, which sends each key to its shard")
+	ErrOldNodes = errors.New("unsupported data cannot be skipped until all nodes are upgraded")
+)
+
+// errMoved means that the log contains import steps from another session.
+var errMoved = errors.New("another node has taken over the import")
+
+// Link is the state of the leader's connection to the source.
+type Link struct {
+	Up          bool
+	LastContact time.Time // the last contact with the source, or zero
+	Problem     string    // why the last connection ended
+	// Blocked is set if the import cannot continue until an operator fixes the problem.
+	Blocked bool
+	// Bytes and Keys are the progress of the full sync. Total is its size, or 0 if unknown.
+	Bytes, Total int64
+	Keys         uint64
+	Received     int64 // the replication offset received so far
+}
+
+// Host is the node that imports. Any goroutine may call it.
+type Host interface {
+	// Term returns the period in which the node serves as the leader.
+	Term() api.Term
+	// Append logs an entry and waits until it is applied. Its error is one for api.OutcomeOf.
+	Append(kind fsm.EntryKind, body []byte) error
+	// AwaitDisk waits until the given bytes may be logged, or returns why they may not.
+	AwaitDisk(bytes int) error
+	// RespAddr returns the node's address for clients.
+	RespAddr() string
+	// NodeIDAt finds the member that has an address for clients.
+	NodeIDAt(respAddr string) (id string, ok bool)
+}
+
+// Config configures an Importer. All fields but the last two are required.
+type Config struct {
+	Host          Host
+	Machine       *fsm.Machine
+	Capacity      *capacity.Limits
+	Group         *lifecycle.Group
+	Log           *slog.Logger
+	Entropy       func() uint64
+	EntryBytesMax int
+	// SourceAuth and SourceTLS are those of cluster.Config.
+	SourceAuth func() (user, password string)
+	SourceTLS  func(addr string) (*tls.Config, error)
+}
+
+// Importer runs the live import while its node leads.
+type Importer struct {
+	cfg  Config
+	wake chan struct{} // signals a request to end the import
+	// received counts the bytes read from sources.
+	received atomic.Int64
+	// promoted is the source that a Sentinel named last, or nil.
+	promoted atomic.Pointer[fsm.ImportSource]
+
+	mu   sync.Mutex
+	link Link
+	conn net.Conn // the current session's connection
+	// offered is the link that Start opened for the import identified by offeredBy.
+	offered   *psync.Link
+	offeredBy uint64
+	// ending is the pending request of End.
+	ending *ending
+}
+
+type ending struct {
+	abandon bool
+	done    chan error // buffered
+}
+
+// New returns an Importer, which does nothing until Run is called.
+func New(cfg Config) *Importer { return &Importer{cfg: cfg, wake: make(chan struct{}, 1)} }
+
+func (im *Importer) leading() bool { return im.cfg.Host.Term().Serving() }
+
+// State returns the current import, or nil. The link is only meaningful on the leader.
+func (im *Importer) State() (*fsm.Import, Link) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	return im.cfg.Machine.Import(), im.link
+}
+
+// ReceivedBytes returns the bytes read from sources since the process started.
+func (im *Importer) ReceivedBytes() int64 { return im.received.Load() }
+
+// Start starts an import if the source is suitable and accepts a replica. It returns once the start is committed;
+// the data arrive later.
+func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bool) error {
+	if !im.leading() {
+		return command.ErrNotLeader
+	}
+	if im.cfg.Machine.Slots() != nil {
+		return ErrImportSharded
+	}
+	if im.cfg.Machine.Import() != nil {
+		return ErrImporting
+	}
+	if !replace && len(im.cfg.Machine.Keyspaces()) > 0 {
+		return ErrHoldsData // fail before the source starts a dump
+	}
+	if from.SkipUnsupported && im.cfg.Machine.Level() < fsm.LevelSkips {
+		return ErrOldNodes
+	}
+	l, err := im.openSource(ctx, from)
+	if err != nil {
+		return fmt.Errorf("%s: %w", sourceAddr(from), err)
+	}
+	by := im.cfg.Entropy()
+	im.promoted.Store(nil)
+	im.updateLink(func(l *Link) { *l = Link{} })
+	im.offer(l, by)
+	if err := im.applyStep(&fsm.ImportStep{Begin: &from, Replace: replace, By: by}, nil); err != nil {
+		im.offer(nil, 0)
+		_, err = api.OutcomeOf(err)
+		return err
+	}
+	if state := im.cfg.Machine.Import(); state == nil || state.ImportSource != from {
+		im.offer(nil, 0)
+		if state != nil {
+			return ErrImporting
+		}
+		return ErrHoldsData
+	}
+	im.cfg.Log.Info("import started", "source", sourceAddr(from))
+	return nil
+}
+
+func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, strconv.Itoa(s.Port)) }
+
+// End applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
+// it deletes the imported data instead.
+func (im *Importer) End(ctx context.Context, abandon bool) error {
+	if !im.leading() {
+		return command.ErrNotLeader
+	}
+	state := im.cfg.Machine.Import()
+	switch {
+	case state == nil:
+		return ErrNoImport
+	case !state.Synced && !abandon:
+		return ErrImportUnsynced
+	}
+	end := &ending{abandon: abandon, done: make(chan error, 1)}
+	if !im.requestEnd(end) {
+		return ErrImporting // another call is ending it
+	}
+	select {
+	case err := <-end.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-im.cfg.Group.Closing():
+		return command.ErrClosed
+	}
+}
+
+// requestEnd asks the importer to finish. It returns false if a request is already pending.
+func (im *Importer) requestEnd(end *ending) bool {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	if im.ending != nil {
+		return false
+	}
+	im.ending = end
+	im.interruptLocked()
+	im.wake <- struct{}{} // cannot block: completeEnd drains the channel
+	return true
+}
+
+// interruptLocked makes reads from the source fail soon if the import is to end.
+func (im *Importer) interruptLocked() {
+	if im.conn == nil || im.ending == nil {
+		return
+	}
+	if im.ending.abandon {
+		_ = im.conn.Close()
+		return
+	}
+	_ = im.conn.SetReadDeadline(time.Now().Add(drainTime))
+}
+
+func (im *Importer) endRequest() *ending {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	return im.ending
+}
+
+// Run starts sessions and serves end requests until the node closes.
+func (im *Importer) Run() {
+	var after time.Time // the earliest time to reconnect
+	for {
+		select {
+		case <-tick.After(pollPeriod):
+		case <-im.wake:
+		case <-im.cfg.Group.Closing():
+			im.completeEnd(command.ErrClosed)
+			im.offer(nil, 0)
+			return
+		}
+		term := im.cfg.Host.Term()
+		state := im.cfg.Machine.Import()
+		if !term.Serving() {
+			im.offer(nil, 0) // the new leader opens its own link
+		}
+		switch end := im.endRequest(); {
+		case !term.Serving() || state == nil:
+			im.completeEnd(command.ErrNotLeader)
+			im.promoted.Store(nil)
+			after = time.Time{}
+		case end != nil:
+			im.completeEnd(im.end(end))
+		case time.Now().After(after):
+			err := im.runSession(term)
+			after = time.Now().Add(retryDelay)
+			if isBlocked(err) {
+				after = time.Now().Add(blockedRetryDelay)
+			}
+			if im.cfg.Host.Term() != term {
+				err = nil // the next leader resumes
+			}
+			im.sessionEnded(err)
+		}
+	}
+}
+
+// end logs the end of the import. No session may be running.
+func (im *Importer) end(end *ending) error {
+	s := newSession(im)
+	if s == nil {
+		return ErrNoImport
+	}
+	err := s.apply(s.state.ImportPosition, end.abandon, true)
+	if err == nil {
+		im.cfg.Log.Info("import ended", "source", sourceAddr(s.state.ImportSource),
+			"abandoned", end.abandon, "offset", s.state.Offset)
+	}
+	return err
+}
+
+// completeEnd responds to the pending end request, if any.
+func (im *Importer) completeEnd(err error) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	if im.ending != nil {
+		im.ending.done <- err
+		im.ending = nil
+		select {
+		case <-im.wake:
+		default:
+		}
+	}
+}
+
+func (im *Importer) sessionEnded(err error) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	im.conn, im.link.Up = nil, false
+	if im.ending != nil || err == nil {
+		return
+	}
+	im.link.Blocked = isBlocked(err)
+	if text := err.Error(); im.link.Problem != text {
+		im.link.Problem = text
+		if im.link.Blocked {
+			im.cfg.Log.Error("the import is blocked", "err", err)
+			return
+		}
+		im.cfg.Log.Warn("lost the connection to the import source; reconnecting", "err", err)
+	}
+}
+
+// errBlocked means that the source has sent something that this cluster cannot import.
+var errBlocked = errors.New("the import cannot continue")
+
+func isBlocked(err error) bool {
+	return errors.Is(err, errBlocked) || redisimport.IsPermanent(err)
+}
+
+// updateLink changes the link's state under the lock.
+func (im *Importer) updateLink(change func(l *Link)) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	change(&im.link)
+}
+
+// applyStep logs a step with its commands and waits until it is applied.
+func (im *Importer) applyStep(s *fsm.ImportStep, units []byte) error {
+	body, err := fsm.AppendImport(make([]byte, 0, len(units)+headBytes), s)
+	if err != nil {
+		return err
+	}
+	return im.cfg.Host.Append(fsm.EntryImport, append(body, units...))
+}
