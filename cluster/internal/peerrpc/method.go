@@ -13,6 +13,7 @@ const (
 	MethodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	MethodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
 	MethodDigest    = 14 // the consistency check: JSON digest -> nothing
+	MethodAudience  = 22 // whether a member listens to messages: nothing -> its term u64, or 0 if it does
 	MethodAsk       = 21 // a script's questions for the leader: see cluster.Config.AnswerScript
 	MethodPutBack   = 24 // for the leader: JSON fsm.PutBack -> JSON command.Outcome
 	MethodPopUnseen = 25 // from the leader: JSON putback.Question -> JSON true or false
