@@ -20,6 +20,9 @@ const appendKeepalive = 40 * time.Millisecond
 // good.
 const appendUnconsumedMax = 128
 
+// latencySamples is roughly how many requests the average latency covers.
+const latencySamples = 16
+
 var (
 	errAppendRejected = fmt.Errorf("transport: raft stopped reading responses after a follower rejected entries: %w", raft.ErrPipelineShutdown)
 	errUnconsumed     = fmt.Errorf("transport: raft is not reading responses: %w", raft.ErrPipelineShutdown)
@@ -47,6 +50,7 @@ type appendPipeline struct {
 	changed  sync.Cond       // signaled when inflight shrinks or err is set
 	inflight []*appendFuture // oldest first
 	since    time.Time       // when inflight[0] became the oldest
+	latency  time.Duration   // moving average of how long a request with entries is in flight
 	err      error           // why the pipeline was closed
 }
 
@@ -150,6 +154,17 @@ func (p *appendPipeline) LastResponse() time.Time {
 	return t
 }
 
+// Latency returns how long the follower usually takes to accept entries, or more if a request is overdue.
+// It is 0 before the first entries are accepted.
+func (p *appendPipeline) Latency() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.latency == 0 || len(p.inflight) == 0 {
+		return p.latency
+	}
+	return max(p.latency, time.Since(p.since)/2) // Half, because single requests often take twice the average.
+}
+
 // Consumer implements raft.AppendPipeline.
 func (p *appendPipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
@@ -216,8 +231,10 @@ func (p *appendPipeline) popOldest() *appendFuture {
 	}
 	f := p.inflight[0]
 	p.inflight = slices.Delete(p.inflight, 0, 1)
-	if len(p.inflight) > 0 {
-		p.since = time.Now()
+	p.since = time.Now()
+	if len(f.req.Entries) > 0 {
+		took := p.since.Sub(f.start)
+		p.latency = cmp.Or(p.latency, took) + (took-cmp.Or(p.latency, took))/latencySamples
 	}
 	p.changed.Signal()
 	return f
