@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -130,14 +131,4 @@ type Operations interface {
 }
 
 // Replica is another member of the cluster.
-type Replica struct {
-	ID, RespAddr, RaftAddr string
-	Voter                  bool
-	// A witness votes but serves no clients.
-	Witness bool
-	Online  bool
-	Applied uint64
-	Lag     time.Duration
-	// TLSPort is 0 unless the member has a TLS port beside that of RespAddr.
-	TLSPort int
-}
+type Replica = role.Replica

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 
 // Users belong to the whole cluster, so ACL subcommands that change them go through the log.
@@ -51,7 +52,7 @@ func aclCat(c *conn, args [][]byte) {
 			c.w.Error("ERR Unknown category '" + clipText(args[2]) + "'")
 			return
 		}
-		names = c.srv.users.commands.In(cat)
+		names = c.srv.users.Commands.In(cat)
 	}
 	c.w.BulkStrings(names)
 }
@@ -60,7 +61,7 @@ func aclWhoAmI(c *conn, _ [][]byte) { c.w.BulkString(c.Account.User.Name) }
 
 func aclUsers(c *conn, _ [][]byte) {
 	var names []string
-	for _, u := range c.srv.users.current.Load().Users.All() {
+	for _, u := range c.srv.users.Accounts().Users.All() {
 		names = append(names, u.Name)
 	}
 	c.w.BulkStrings(names)
@@ -68,17 +69,8 @@ func aclUsers(c *conn, _ [][]byte) {
 
 func aclList(c *conn, _ [][]byte) { c.w.BulkStrings(c.srv.UserLines()) }
 
-// UserLines returns all users in the format of an ACL file.
-func (s *Server) UserLines() (lines []string) {
-	accounts := s.users.current.Load()
-	for _, u := range accounts.Users.All() {
-		lines = append(lines, "user "+accounts.ByName[u.Name].Rights().Line(u.ForNode(s.cfg.String("requirepass"))))
-	}
-	return lines
-}
-
 func aclGetUser(c *conn, args [][]byte) {
-	a := c.srv.users.current.Load().ByName[string(args[2])]
+	a := c.srv.users.Accounts().ByName[string(args[2])]
 	if a == nil {
 		c.w.Null()
 		return
@@ -133,7 +125,7 @@ func aclGenPass(c *conn, args [][]byte) {
 }
 
 func aclDryRun(c *conn, args [][]byte) {
-	a := c.srv.users.current.Load().ByName[string(args[2])]
+	a := c.srv.users.Accounts().ByName[string(args[2])]
 	if a == nil {
 		c.w.Error("ERR User '" + clipText(args[2]) + "' not found")
 		return
@@ -167,7 +159,7 @@ func aclLogCommand(c *conn, args [][]byte) {
 		c.w.Error(errUnknownArgs("ACL", []byte("log")))
 		return
 	case len(args) == 3 && command.IsWord(args[2], "reset"):
-		c.srv.users.log.Reset()
+		c.srv.users.Log.Reset()
 		c.w.Simple("OK")
 		return
 	case len(args) == 3:
@@ -176,7 +168,7 @@ func aclLogCommand(c *conn, args [][]byte) {
 			return
 		}
 	}
-	entries, now := c.srv.users.log.Get(int(max(n, 0))), c.srv.now()
+	entries, now := c.srv.users.Log.Get(int(max(n, 0))), c.srv.now()
 	c.w.Array(len(entries))
 	for i := range entries {
 		e := &entries[i]
@@ -199,9 +191,9 @@ func aclSetUser(c *conn, args [][]byte) {
 		c.w.Error("ERR Usernames can't contain spaces or null characters")
 		return
 	}
-	c.srv.seedUsers()
+	c.srv.users.Seed(c.srv.ctx)
 	rules, err := acl.Merge(stringsOf(args[3:]))
-	d, u := c.srv.userDefaults(), (*acl.User)(nil)
+	d, u := c.srv.users.Defaults(), (*acl.User)(nil)
 	if err == nil {
 		u, rules, err = c.srv.applyRules(name, rules, d)
 	}
@@ -209,12 +201,12 @@ func aclSetUser(c *conn, args [][]byte) {
 	case err != nil:
 		c.w.Error("ERR " + err.Error())
 		return
-	case !c.srv.IsAdministrator(u) && c.srv.removesLastAdmin(name):
-		c.w.Error(errLastAdmin)
+	case !c.srv.IsAdministrator(u) && c.srv.users.RemovesLastAdmin(name):
+		c.w.Error(users.ErrLastAdmin)
 		return
 	}
-	errText, index := c.srv.proposeUsers(c.Ctx, acl.SetCall(name, d, rules))
-	if errText == "" && c.srv.users.current.Load().Users.Changed < index {
+	errText, index := c.srv.users.Propose(c.Ctx, acl.SetCall(name, d, rules))
+	if errText == "" && c.srv.users.Accounts().Users.Changed < index {
 		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
 	c.replyACLChange(errText, func() { c.w.Simple("OK") })
@@ -224,7 +216,7 @@ func aclSetUser(c *conn, args [][]byte) {
 // still uses requirepass, a password rule refers to that password, so its hash is proposed first.
 func (s *Server) applyRules(name string, rules []string, d acl.Defaults) (*acl.User, []string, error) {
 	u, pass := acl.New(name, d), s.cfg.String("requirepass")
-	if a := s.users.current.Load().ByName[name]; a != nil {
+	if a := s.users.Accounts().ByName[name]; a != nil {
 		u = a.User
 	}
 	if u.NodePass && pass != "" && slices.ContainsFunc(rules, acl.IsPasswordRule) {
@@ -246,8 +238,8 @@ func (c *conn) replyACLChange(errText string, reply func()) {
 }
 
 func aclDelUser(c *conn, args [][]byte) {
-	c.srv.seedUsers()
-	accounts, names := c.srv.users.current.Load(), []string{}
+	c.srv.users.Seed(c.srv.ctx)
+	accounts, names := c.srv.users.Accounts(), []string{}
 	for _, a := range args[2:] {
 		name := string(a)
 		if name == acl.DefaultName {
@@ -260,10 +252,10 @@ func aclDelUser(c *conn, args [][]byte) {
 	}
 	errText := ""
 	switch {
-	case c.srv.removesLastAdmin(names...):
-		errText = errLastAdmin
+	case c.srv.users.RemovesLastAdmin(names...):
+		errText = users.ErrLastAdmin
 	case len(names) > 0:
-		errText, _ = c.srv.proposeUsers(c.Ctx, acl.DeleteCall(names...))
+		errText, _ = c.srv.users.Propose(c.Ctx, acl.DeleteCall(names...))
 	}
 	c.replyACLChange(errText, func() { c.w.Int(int64(len(names))) })
 }
@@ -277,7 +269,7 @@ func aclLoad(c *conn, _ [][]byte) {
 		c.w.Error(errNoACLFile)
 		return
 	}
-	users, err := auth.ReadUsers(file, c.srv.userDefaults())
+	users, err := auth.ReadUsers(file, c.srv.users.Defaults())
 	if err != nil {
 		c.w.Error("ERR " + err.Error())
 		return
@@ -285,10 +277,10 @@ func aclLoad(c *conn, _ [][]byte) {
 	if !slices.ContainsFunc(users.All(), c.srv.IsAdministrator) {
 		c.srv.log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
-	c.srv.seedUsers()
-	errText, _ := c.srv.proposeUsers(c.Ctx, users.Calls(c.srv.users.current.Load().Users)...)
+	c.srv.users.Seed(c.srv.ctx)
+	errText, _ := c.srv.users.Propose(c.Ctx, users.Calls(c.srv.users.Accounts().Users)...)
 	if errText == "" {
-		c.srv.users.onFile(users)
+		c.srv.users.OnFile(users)
 	}
 	c.replyACLChange(errText, func() { c.w.Simple("OK") })
 }
@@ -304,8 +296,8 @@ func aclSave(c *conn, _ [][]byte) {
 		c.w.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return
 	}
-	if saved, err := auth.ReadUsers(file, c.srv.userDefaults()); err == nil {
-		c.srv.users.onFile(saved)
+	if saved, err := auth.ReadUsers(file, c.srv.users.Defaults()); err == nil {
+		c.srv.users.OnFile(saved)
 	}
 	c.w.Simple("OK")
 }

@@ -2,9 +2,12 @@ package resp
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -47,7 +50,7 @@ func digest(c *conn, _ [][]byte) {
 // consistency overrides the setting read-consistency for one connection; RESET and "default" end that.
 func consistency(c *conn, args [][]byte) {
 	if len(args) == 2 {
-		c.w.BulkString(c.readConsistency())
+		c.w.BulkString(c.srv.reads.Consistency(&c.Session))
 		return
 	}
 	mode := strings.ToLower(string(args[2]))
@@ -90,4 +93,16 @@ func clusterStatus(c *conn, args [][]byte) {
 	ctx, cancel := context.WithTimeout(c.Ctx, statusTimeout)
 	defer cancel()
 	c.replyBulk(c.srv.backend.ClusterStatus(ctx, detail))
+}
+
+// mayRemove reports whether the user may remove a member. A node removes only its former self, when it rejoins with new
+// data, and that no longer answers.
+func (c *conn) mayRemove(ctx context.Context, args [][]byte) bool {
+	if c.Rights == nil || c.Rights.Check(c.srv.table.Lookup(args), args).Reason == acl.Allowed {
+		return true
+	}
+	type member struct{ ID, State string }
+	var st struct{ Members []member }
+	text, err := c.srv.backend.ClusterStatus(ctx, false)
+	return err == nil && json.Unmarshal(text, &st) == nil && slices.Contains(st.Members, member{string(args[3]), "unreachable"})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
@@ -105,7 +106,7 @@ func restoreBackup(c *conn, args [][]byte) {
 	step, b := strings.ToLower(string(args[2])), c.srv.backend
 	switch {
 	case b.Leading() && b.Loading() && !b.Importing(): // The last step is being applied.
-		c.w.Error(errLoading)
+		c.w.Error(role.ErrLoading)
 		return
 	case step == "status" && len(args) == 3:
 		restoreStatus(c)

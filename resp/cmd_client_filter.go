@@ -89,7 +89,7 @@ func (c *conn) parseClientTest(option string, arg []byte) (test clientTest, errT
 		t, errText := parseClientType(arg)
 		return func(o *conn) bool { return o.clientType() == t }, errText
 	case "user":
-		if c.srv.users.current.Load().ByName[value] == nil {
+		if c.srv.users.Accounts().ByName[value] == nil {
 			return nil, "ERR No such user '" + clipText(arg) + "'"
 		}
 		fallthrough
@@ -143,7 +143,7 @@ func (c *conn) attribute(name string) string {
 		host, _ := topology.SplitAddr(c.Addr.String())
 		return host
 	case "flags":
-		tracked, _ := c.srv.tracker.Describe(c.w)
+		tracked, _ := c.srv.events.Tracker.Describe(c.w)
 		return c.flagLetters(tracked)
 	case "capa":
 		if sh.Redirects.Load() {

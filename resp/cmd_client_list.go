@@ -114,7 +114,7 @@ func (c *conn) appendInfo(b []byte, now time.Time) []byte {
 	text("name", name)
 	number("age", wholeSeconds(now.Sub(sh.Created)))
 	number("idle", c.idleSeconds(now))
-	tracked, redirect := c.srv.tracker.Describe(c.w)
+	tracked, redirect := c.srv.events.Tracker.Describe(c.w)
 	text("flags", c.flagLetters(tracked))
 	number("db", sh.DB.Load())
 	number("sub", c.Subs.Count(pubsub.Channel))

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
@@ -125,7 +126,7 @@ const errNoCluster = "ERR This instance has cluster support disabled"
 
 func inCluster(run handler) handler {
 	return func(c *conn, args [][]byte) {
-		if !c.srv.servesClusterClients() {
+		if !c.srv.roles.ServesClusterClients() {
 			c.w.Error(errNoCluster)
 			return
 		}
@@ -136,7 +137,7 @@ func inCluster(run handler) handler {
 // readOnly is READONLY and READWRITE. As in Valkey 8 they are also for clients that understand REDIRECT.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte) {
-		if !c.srv.servesClusterClients() && !c.Redirects {
+		if !c.srv.roles.ServesClusterClients() && !c.Redirects {
 			c.w.Error(errNoCluster)
 			return
 		}
@@ -148,8 +149,8 @@ func readOnly(on bool) handler {
 // whenLoaded refuses a command while the node does not know its slots. Clients then ask another node.
 func whenLoaded(run handler) handler {
 	return func(c *conn, args [][]byte) {
-		if c.srv.slotsUnknown() {
-			c.w.Error(errLoading)
+		if c.srv.roles.SlotsUnknown() {
+			c.w.Error(role.ErrLoading)
 			return
 		}
 		run(c, args)
@@ -164,7 +165,7 @@ func withTopology(run func(c *conn, args [][]byte, t topology.Cluster)) handler 
 		if s.backend.Sharded() {
 			routes = s.backend.RoutingTable()
 		}
-		run(c, args, topology.NewCluster(slots.ShardID(s.backend.NodeInfo().ClusterID), s.topology(), routes))
+		run(c, args, topology.NewCluster(slots.ShardID(s.backend.NodeInfo().ClusterID), s.roles.Topology(), routes))
 	})
 }
 
@@ -248,6 +249,6 @@ func clusterFailover(c *conn, args [][]byte) {
 // noteSlotsRequest records that a client has asked for the slots. A script's own client has no address.
 func (c *conn) noteSlotsRequest() {
 	if c.nc != nil {
-		c.srv.slotUse.AsksForSlots(c.Addr)
+		c.srv.router.SlotUse.AsksForSlots(c.Addr)
 	}
 }

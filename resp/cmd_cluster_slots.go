@@ -2,11 +2,11 @@ package resp
 
 import (
 	"math"
-	"slices"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/slotstats"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -84,7 +84,7 @@ func clusterCountKeys(c *conn, args [][]byte) {
 	}
 	_, n, err := c.keysInSlot(slot, 0)
 	if err != nil {
-		c.w.Error(readErrorText(err))
+		c.w.Error(reads.ErrorText(err))
 		return
 	}
 	c.w.Int(int64(n))
@@ -107,36 +107,23 @@ func clusterGetKeys(c *conn, args [][]byte) {
 	}
 	keys, _, err := c.keysInSlot(slot, int(limit))
 	if err != nil {
-		c.w.Error(readErrorText(err))
+		c.w.Error(reads.ErrorText(err))
 		return
 	}
 	c.w.BulkStrings(keys)
 }
 
-const slotStatsSetting = "cluster-slot-stats-enabled"
-
-// resetSlotStats starts counting from zero, or stops counting, as the setting says.
-func (s *Server) resetSlotStats() {
-	words := s.cfg.Words(slotStatsSetting)
-	on := func(metric string) bool { return slices.Contains(words, "yes") || slices.Contains(words, metric) }
-	var t *slotstats.Counters
-	if (on("cpu") || on("net")) && s.clusterMode() {
-		t = &slotstats.Counters{CPU: on("cpu"), Net: on("net")}
-	}
-	s.slotStats.Store(t)
-}
-
 func clusterSlotStats(c *conn, args [][]byte) {
-	q, errText := c.srv.slotStats.Load().Query(args[2:], errUnknownArgs("CLUSTER", args[1]))
+	q, errText := c.srv.calls.SlotStats.Load().Query(args[2:], errUnknownArgs("CLUSTER", args[1]))
 	if errText != "" {
 		c.w.Error(errText)
 		return
 	}
 	if err := c.countKeys(&q); err != nil {
-		c.w.Error(readErrorText(err))
+		c.w.Error(reads.ErrorText(err))
 		return
 	}
-	q.Write(c.w, c.srv.ownedSlots())
+	q.Write(c.w, c.srv.roles.OwnedSlots())
 }
 
 // countKeys counts the keys of all slots, on a shard in all databases.
@@ -147,7 +134,7 @@ func (c *conn) countKeys(q *slotstats.Query) error {
 	if _, err := c.confirm(); err != nil {
 		return err
 	}
-	for _, u := range c.srv.backend.SlotUsage(c.srv.ownedSlots()) {
+	for _, u := range c.srv.backend.SlotUsage(c.srv.roles.OwnedSlots()) {
 		q.AddKeys(u.Slot, u.Keys)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/topology"
 )
 
@@ -14,7 +15,7 @@ import (
 func newClusterServer(t *testing.T, f *fakeRoles) *roleServer {
 	t.Helper()
 	s := newRoleServer(t, f)
-	s.cluster = true // the setting is read at the start
+	s.roles.Cluster = true // the setting is read at the start
 	return s
 }
 
@@ -108,18 +109,18 @@ func TestNoLeaderYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fakeFollower()
 		c := unservedConn(t, f)
-		c.srv.cluster = true
+		c.srv.roles.Cluster = true
 		for _, step := range []struct {
 			leader    string
 			meanwhile func(f *fakeRoles)
 			want      string
 		}{
-			{"", func(*fakeRoles) {}, "-" + noLeaderText},
+			{"", func(*fakeRoles) {}, "-" + role.ErrNoLeader},
 			{"", func(f *fakeRoles) { f.leader = "127.0.0.1:3" }, "-MOVED 12182 127.0.0.1:3"},
 			{"127.0.0.1:2", func(f *fakeRoles) { f.leading = true }, "+OK"}, // elected, but not serving yet
 		} {
 			f.set(func(f *fakeRoles) { f.leader = step.leader })
-			time.AfterFunc(leaderRetry*5/2, func() { f.set(step.meanwhile) })
+			time.AfterFunc(role.LeaderRetry*5/2, func() { f.set(step.meanwhile) })
 			if got := process(c, "SET foo 1"); got != step.want {
 				t.Errorf("%q, want %q", got, step.want)
 			}
@@ -129,7 +130,7 @@ func TestNoLeaderYet(t *testing.T) {
 
 func TestRedirects(t *testing.T) {
 	refusing := newRoleServer(t, fakeFollower()).dial()
-	redirecting := newRoleServer(t, fakeFollower(), [2]string{followerWrites, writesRedirected}).dial()
+	redirecting := newRoleServer(t, fakeFollower(), [2]string{"follower-writes", "redirect"}).dial()
 	for _, c := range []struct {
 		got, want string
 	}{
@@ -161,7 +162,7 @@ func TestNoRedirectToSelf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for after := range 10 {
 			c := unservedConn(t, &newlyElected{fakeLeader(), after})
-			c.srv.cluster = true
+			c.srv.roles.Cluster = true
 			if got := process(c, "SET foo 1"); got != "+OK" {
 				t.Errorf("leading after %d checks: %q", after, got)
 			}

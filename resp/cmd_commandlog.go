@@ -2,6 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
@@ -35,27 +36,6 @@ var commandlogCommands = []entry{{
 	},
 }}
 
-// The command logs. The slow one is also SLOWLOG's. A write's time includes its commit, for which its client waited.
-const (
-	slowLog = iota
-	largeRequestLog
-	largeReplyLog
-)
-
-var commandLogTypes = [...]struct{ name, maxLenSetting string }{
-	slowLog:         {"slow", "slowlog-max-len"},
-	largeRequestLog: {"large-request", "commandlog-large-request-max-len"},
-	largeReplyLog:   {"large-reply", "commandlog-large-reply-max-len"},
-}
-
-// logCommand enters a call that has passed the threshold of a command log.
-func (c *conn) logCommand(log int, spec *command.Spec, args [][]byte, value int64) {
-	if !spec.Is(command.SkipSlowlog) {
-		e := stats.LogEntry{At: c.srv.now(), Value: value, Client: c.attribute("addr"), Name: c.attribute("name")}
-		c.srv.commandLogs[log].Add(e, args, int(c.srv.cfg.Int(commandLogTypes[log].maxLenSetting)))
-	}
-}
-
 func (c *conn) replyLogEntries(log *stats.CommandLog, count []byte) {
 	n, ok := command.ParseInt(count)
 	if !ok || n < -1 {
@@ -76,7 +56,7 @@ func (c *conn) replyLogEntries(log *stats.CommandLog, count []byte) {
 }
 
 func slowlogGet(c *conn, args [][]byte) {
-	switch log := &c.srv.commandLogs[slowLog]; len(args) {
+	switch log := &c.srv.calls.Logs[callstats.SlowLog]; len(args) {
 	case 2:
 		c.replyLogEntries(log, []byte("10"))
 	case 3:
@@ -86,19 +66,17 @@ func slowlogGet(c *conn, args [][]byte) {
 	}
 }
 
-func slowlogLen(c *conn, _ [][]byte) { c.w.Int(int64(c.srv.commandLogs[slowLog].Len())) }
+func slowlogLen(c *conn, _ [][]byte) { c.w.Int(int64(c.srv.calls.Logs[callstats.SlowLog].Len())) }
 
 func slowlogReset(c *conn, _ [][]byte) {
-	c.srv.commandLogs[slowLog].Reset()
+	c.srv.calls.Logs[callstats.SlowLog].Reset()
 	c.w.Simple("OK")
 }
 
 // commandLogOf returns the log of a type, or replies an error and returns nil.
 func (c *conn) commandLogOf(name []byte) *stats.CommandLog {
-	for i, t := range commandLogTypes {
-		if command.IsWord(name, t.name) {
-			return &c.srv.commandLogs[i]
-		}
+	if log := c.srv.calls.Log(name); log != nil {
+		return log
 	}
 	c.w.Error("ERR type should be one of the following: slow, large-request, large-reply")
 	return nil

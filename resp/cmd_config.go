@@ -2,7 +2,6 @@ package resp
 
 import (
 	"errors"
-	"net"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -47,7 +46,7 @@ func configSet(c *conn, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
-	err := c.srv.cfg.Set(pairs, c.isLocal())
+	err := c.srv.cfg.Set(pairs, c.Local())
 	var se *config.SetError
 	switch {
 	case errors.As(err, &se):
@@ -65,21 +64,10 @@ func configSet(c *conn, args [][]byte) {
 	}
 }
 
-// isLocal reports whether the client is on this machine.
-func (c *conn) isLocal() bool {
-	switch a := c.Addr.(type) {
-	case *net.TCPAddr:
-		return a.IP.IsLoopback()
-	case *net.UnixAddr:
-		return true
-	}
-	return false
-}
-
 func configResetStat(c *conn, _ [][]byte) {
 	c.srv.stats.Reset()
 	c.srv.resetSlotStats()
-	c.srv.slotUse.Reset()
+	c.srv.router.SlotUse.Reset()
 	c.srv.stats.ImportedBase.Store(c.srv.backend.ImportedBytes())
 	c.w.Simple("OK")
 }

@@ -57,7 +57,7 @@ func (c *conn) parseDB(arg []byte) (n int, errText string) {
 		return 0, fmt.Sprintf("ERR value is out of range, value must between %d and %d", math.MinInt32, math.MaxInt32)
 	case v < 0 || v >= int64(c.srv.backend.Databases()):
 		return 0, command.ErrDBIndex
-	case v != 0 && c.srv.cluster && !c.srv.backend.Sharded(): // Shards keep their databases, as in Valkey 9.
+	case v != 0 && c.srv.roles.Cluster && !c.srv.backend.Sharded(): // Shards keep their databases, as in Valkey 9.
 		return 0, "ERR SELECT is not allowed in cluster mode"
 	}
 	return int(v), ""
@@ -74,7 +74,7 @@ func selectDB(c *conn, args [][]byte) {
 }
 
 func quit(c *conn, _ [][]byte) {
-	c.leaveMonitor()
+	c.srv.events.EndMonitor(&c.Session)
 	c.Quit = true
 	c.Shared.Closed.Store(true) // Once the client has the reply, CLIENT LIST must not show it.
 	c.w.Simple("OK")
@@ -84,7 +84,7 @@ func reset(c *conn, _ [][]byte) {
 	skipped := c.Reply == session.ReplySkip
 	c.Subs.Clear()
 	c.endTracking()
-	c.leaveMonitor()
+	c.srv.events.EndMonitor(&c.Session)
 	c.takePushes(noLimit)
 	c.resetSession()
 	if skipped {
@@ -109,7 +109,7 @@ func authCommand(c *conn, args [][]byte) {
 	pass := args[1]
 	if len(args) == 3 {
 		user, pass = args[1], args[2]
-	} else if c.srv.users.defaultUser().AcceptsAnyPassword(c.srv.cfg.String("requirepass")) {
+	} else if c.srv.users.Open() {
 		c.w.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 		return
 	}
@@ -164,7 +164,7 @@ func (c *conn) helloProtocol(args [][]byte) int {
 		return 0
 	}
 	if o.auth {
-		if _, a := c.credentials(o.user, o.pass); a == nil {
+		if _, a := c.srv.users.Credentials(o.user, o.pass); a == nil {
 			return 0
 		}
 	}
@@ -181,7 +181,7 @@ func hello(c *conn, args [][]byte) {
 		c.w.Error(errWrongPass)
 		return
 	}
-	if !c.Authenticated && c.srv.authRequired() {
+	if !c.Authenticated && c.srv.users.AuthRequired() {
 		c.w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
 	}

@@ -23,19 +23,6 @@ var debugCommands = []entry{{
 	}, run: debugCommand,
 }}
 
-const errDebugOff = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it " +
-	"from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."
-
-func (c *conn) debugAllowed() bool {
-	switch c.srv.cfg.String("enable-debug-command") {
-	case "yes":
-		return true
-	case "local":
-		return c.isLocal()
-	}
-	return false
-}
-
 // debugSubs are the subcommands of DEBUG. run gets only the arguments after the subcommand's name.
 var debugSubs = map[string]struct {
 	args int // -1: any number

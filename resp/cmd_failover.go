@@ -90,7 +90,7 @@ func (s *Server) failoverTo(o failoverOptions) (errText string) {
 	if s.failoverPhase() != noFailover {
 		return "ERR FAILOVER already in progress."
 	}
-	v := s.role()
+	v := s.roles.Role()
 	if !v.Master {
 		return "ERR FAILOVER is not valid when server is a replica."
 	}
@@ -249,7 +249,7 @@ func (s *Server) awaitSync(ctx context.Context, target string) error {
 		if !s.backend.Leading() {
 			return errNoLongerLeads
 		}
-		for _, r := range s.replicas() {
+		for _, r := range s.roles.Replicas() {
 			if r.Online && r.Voter && r.Applied >= index && (target == "" || r.RespAddr == target) {
 				return nil
 			}

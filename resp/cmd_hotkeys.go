@@ -2,7 +2,6 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 )
 
@@ -25,17 +24,12 @@ var hotkeysCommands = []entry{{
 
 const hotkeysFlags = command.Admin | command.NoScript
 
-func (s *Server) hotKeysClock() hotkeys.Times {
-	u := sysinfo.ResourceUsage()
-	return hotkeys.Times{Wall: s.now(), User: u.User, Sys: u.Sys}
-}
-
 func hotkeysStart(c *conn, args [][]byte) {
-	o, errText := hotkeys.ParseOptions(args[2:], c.srv.clusterMode())
+	o, errText := hotkeys.ParseOptions(args[2:], c.srv.roles.ClusterMode())
 	switch {
 	case errText != "":
 		c.w.Error(errText)
-	case !c.srv.hotKeys.Start(o):
+	case !c.srv.calls.HotKeys.Start(o):
 		c.w.Error("ERR hotkey tracking session already in progress")
 	default:
 		c.w.Simple("OK")
@@ -43,7 +37,7 @@ func hotkeysStart(c *conn, args [][]byte) {
 }
 
 func hotkeysStop(c *conn, _ [][]byte) {
-	if !c.srv.hotKeys.Stop() {
+	if !c.srv.calls.HotKeys.Stop() {
 		c.w.Null()
 		return
 	}
@@ -51,7 +45,7 @@ func hotkeysStop(c *conn, _ [][]byte) {
 }
 
 func hotkeysReset(c *conn, _ [][]byte) {
-	if !c.srv.hotKeys.Reset() {
+	if !c.srv.calls.HotKeys.Reset() {
 		c.w.Error("ERR hotkey tracking session in progress, stop tracking first")
 		return
 	}
@@ -59,7 +53,7 @@ func hotkeysReset(c *conn, _ [][]byte) {
 }
 
 func hotkeysGet(c *conn, _ [][]byte) {
-	r := c.srv.hotKeys.Report()
+	r := c.srv.calls.HotKeys.Report()
 	if r == nil {
 		c.w.Null()
 		return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 )
 
 var infoCommands = []entry{
@@ -51,9 +52,9 @@ func (s *Server) infoText(asSentinel bool, words ...string) string {
 	section("Clients", byDefault|toSentinel, func() { t.Clients(s.clients()) })
 	section("Memory", byDefault, func() { t.Memory(s.memory(), s.clientBytes(), b.ScriptStats(), s.cfg) })
 	section("Persistence", byDefault, func() { t.Persistence(b.NodeInfo(), s.saveInfo(), b.Loading()) })
-	section("Stats", byDefault|toSentinel, func() { t.Stats(s.stats, s.samples.Rates(), s.importedBytes(), s.hub, s.tracker) })
+	section("Stats", byDefault|toSentinel, func() { t.Stats(s.stats, s.samples.Rates(), s.importedBytes(), s.hub, s.events.Tracker) })
 	section("Replication", byDefault, func() {
-		t.Replication(s.role(), s.failoverPhase().String(), s.cfg)
+		t.Replication(s.roles.Role(), s.failoverPhase().String(), s.cfg)
 		s.backlog.Info(t.Field)
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
@@ -63,10 +64,10 @@ func (s *Server) infoText(asSentinel bool, words ...string) string {
 	section("Latencystats", onRequest, func() { t.LatencyStats(s.stats, s.cfg) })
 	section("Cluster", byDefault, func() {
 		st := b.Slots()
-		if s.slotsUnknown() {
+		if s.roles.SlotsUnknown() {
 			st = nil
 		}
-		t.Cluster(s.clusterMode(), st)
+		t.Cluster(s.roles.ClusterMode(), st)
 	})
 	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
 	section("Raft", byDefault, func() { t.Raft(b.NodeInfo(), b.LeaderAddr()) })
@@ -75,12 +76,12 @@ func (s *Server) infoText(asSentinel bool, words ...string) string {
 			section("TLS", byDefault, func() { t.TLS(certificates) })
 		}
 	}
-	section("Sentinel", toSentinel, func() { t.Sentinel(s.masterName(), s.topology()) })
+	section("Sentinel", toSentinel, func() { t.Sentinel(s.masterName(), s.roles.Topology()) })
 	return t.String()
 }
 
 func (s *Server) clients() info.Clients {
-	v := info.Clients{Tracking: s.tracker.Stats().Clients, Max: int(s.live.maxclients.Int())}
+	v := info.Clients{Tracking: s.events.Tracker.Stats().Clients, Max: int(s.live.maxclients.Int())}
 	s.forEachConn(func(c *conn) {
 		if c.hidden() {
 			return // It is closing, and CLIENT LIST omits it too.
@@ -108,7 +109,7 @@ func (s *Server) clientBytes() int64 {
 
 // mode returns the server mode that INFO and HELLO report.
 func (s *Server) mode() string {
-	if s.clusterMode() {
+	if s.roles.ClusterMode() {
 		return "cluster"
 	}
 	return "standalone"
@@ -123,7 +124,7 @@ func (s *Server) Stats() info.Stats {
 		QueryLimitClosed: st.QueryLimit.Load(), OutputLimitClosed: st.OutputLimit.Load(),
 		BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(),
 		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), RSS: sysinfo.ProcessRSS(), ClientBytes: s.clientBytes(),
-		SlowLogLength: s.commandLogs[slowLog].Len(), Commands: info.Commands(st),
+		SlowLogLength: s.calls.Logs[callstats.SlowLog].Len(), Commands: info.Commands(st),
 	}
 }
 
@@ -139,7 +140,7 @@ func (s *Server) Dashboard() info.Dashboard {
 	p := info.Dashboard{
 		OpsPerSecond: rates.Ops, InPerSecond: rates.In, OutPerSecond: rates.Out, Clients: clients.Connected, Blocked: clients.Blocked,
 		Memory: s.backend.MemoryInfo().Used, MaxMemory: s.cfg.Bytes("maxmemory"), Resident: sysinfo.ProcessRSS(), RecentSeconds: int(info.HistoryPeriod / time.Second),
-		Recent: samples, Slow: info.SlowCalls(&s.commandLogs[slowLog]), MasterName: s.cfg.String("sentinel-master-name"), TLS: s.cfg.Int("port") == 0,
+		Recent: samples, Slow: info.SlowCalls(&s.calls.Logs[callstats.SlowLog]), MasterName: s.cfg.String("sentinel-master-name"), TLS: s.cfg.Int("port") == 0,
 		ElapsedMillis: s.recent.ElapsedMillis(),
 	}
 	for _, k := range s.backend.KeyspaceInfo() {

@@ -21,19 +21,19 @@ var latencyCommands = []entry{{
 }}
 
 func latencyReset(c *conn, args [][]byte) {
-	c.w.Int(int64(c.srv.latency.Reset(stringsOf(args[2:])...)))
+	c.w.Int(int64(c.srv.calls.Latency.Reset(stringsOf(args[2:])...)))
 }
 
-func latencyHistory(c *conn, args [][]byte) { c.srv.latency.WriteHistory(c.w, string(args[2])) }
+func latencyHistory(c *conn, args [][]byte) { c.srv.calls.Latency.WriteHistory(c.w, string(args[2])) }
 
-func latencyLatest(c *conn, _ [][]byte) { c.srv.latency.WriteLatest(c.w) }
+func latencyLatest(c *conn, _ [][]byte) { c.srv.calls.Latency.WriteLatest(c.w) }
 
 func latencyGraph(c *conn, args [][]byte) {
-	c.srv.latency.WriteGraph(c.w, clipText(args[2]), c.srv.now())
+	c.srv.calls.Latency.WriteGraph(c.w, clipText(args[2]), c.srv.now())
 }
 
 func latencyDoctor(c *conn, _ [][]byte) {
-	c.srv.latency.WriteDoctor(c.w, c.srv.live.latencyMin.Int(), c.srv.now())
+	c.srv.calls.Latency.WriteDoctor(c.w, c.srv.cfg.Int("latency-monitor-threshold"), c.srv.now())
 }
 
 func latencyHistogram(c *conn, args [][]byte) { c.srv.stats.WriteHistograms(c.w, args[2:]) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/migrate"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -66,7 +67,7 @@ func (c *conn) migrate(m *migrate.Request) (errText string) {
 		watches := c.srv.backend.Watch(c.DB, m.Keys) // before the values are read
 		sent, watches, failure := c.dumpAll(m.Keys, watches)
 		switch {
-		case round > 0 && c.srv.isRoutingError(failure):
+		case round > 0 && c.srv.router.IsRoutingError(failure):
 			return errMigrateCut + failure
 		case failure != "":
 			return failure
@@ -102,9 +103,9 @@ func (c *conn) dumpAll(keys [][]byte, watches []command.Watch) (sent []migrate.K
 				c.srv.backend.View([]command.Call{{Spec: pttl, Args: [][]byte{[]byte("PTTL"), key}, DB: c.DB}}, o, ttl)
 		})
 		if err != nil {
-			return nil, nil, readErrorText(err)
+			return nil, nil, reads.ErrorText(err)
 		}
-		if text := cmp.Or(payload.Err, ttl.Err); c.srv.isRoutingError(text) {
+		if text := cmp.Or(payload.Err, ttl.Err); c.srv.router.IsRoutingError(text) {
 			return nil, nil, text
 		}
 		if payload.Strings == nil || ttl.Integer == -2 {
@@ -134,7 +135,7 @@ func (c *conn) removeSent(sent []migrate.Key, watches []command.Watch) (changed 
 		switch {
 		case p.Outcome != command.Applied:
 			return nil, writes.OutcomeText(p.Outcome, p.Err)
-		case c.srv.isRoutingError(reply.Err):
+		case c.srv.router.IsRoutingError(reply.Err):
 			return nil, errMigrateCut + reply.Err
 		case reply.Nil: // The WATCH check failed.
 			changed = append(changed, d.Name)

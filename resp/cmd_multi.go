@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
@@ -97,8 +99,8 @@ func exec(c *conn, _ [][]byte) {
 		return
 	}
 	t := c.plan(queue)
-	if t.writes && !c.srv.acceptsWrites() {
-		c.w.Error(c.redirectExec(command.ErrReadOnly, queue))
+	if t.writes && !c.srv.roles.AcceptsWrites() {
+		c.w.Error(c.srv.router.RedirectExec(&c.Session, command.ErrReadOnly, queue))
 		return
 	}
 	wait := c.srv.pauses.WaitReads
@@ -180,9 +182,9 @@ func (t *txn) switchTo(proto int) {
 
 func (c *conn) execWrites(t txn, watches []command.Watch) {
 	start, mark := time.Now(), c.w.Len()
-	calls, err := c.answerTxn(&t, c.txnForLog(t.calls))
+	calls, err := c.txnForLog(&t)
 	if err != nil {
-		c.w.Error(c.redirectExec(writes.OutcomeText(command.Refused, err), t.fsm))
+		c.w.Error(c.srv.router.RedirectExec(&c.Session, writes.OutcomeText(command.Refused, err), t.fsm))
 		return
 	}
 	c.prop.AddTxn(watches, calls)
@@ -200,7 +202,7 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 		c.finishTxn(t, mark, time.Since(start))
 	} else {
 		c.dropReplies(mark)
-		c.w.Error(c.redirectExec(writes.OutcomeText(c.prop.Outcome, c.prop.Err), t.fsm))
+		c.w.Error(c.srv.router.RedirectExec(&c.Session, writes.OutcomeText(c.prop.Outcome, c.prop.Err), t.fsm))
 	}
 	c.prop.Reset()
 }
@@ -216,12 +218,12 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 		return c.confirmAndView(view)
 	})
 	c.w.SwitchAtMarks(nil)
-	if err == errScriptWrites {
+	if err == scripts.ErrWrites {
 		c.execWrites(t, watches)
 		return
 	}
 	if err != nil {
-		c.w.Error(readErrorText(err))
+		c.w.Error(reads.ErrorText(err))
 		return
 	}
 	c.finishTxn(t, mark, time.Since(start))
@@ -231,7 +233,7 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 // finishTxn records statistics and runs the local commands, whose replies fill the placeholders. There are no
 // placeholders if WATCH aborted the transaction. mark is the offset of its reply.
 func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
-	if text := c.w.ErrorAt(mark); c.srv.isRoutingError(text) { // Nothing has run, and the error counts as that of EXEC.
+	if text := c.w.ErrorAt(mark); c.srv.router.IsRoutingError(text) { // Nothing has run, and the error counts as that of EXEC.
 		c.dropReplies(mark)
 		c.w.Error(text)
 		return
@@ -242,7 +244,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	executed = executed && len(results) == len(t.fsm)
 	if executed {
 		for i, q := range t.fsm {
-			c.recordStats(q.Spec, q.Args, took/time.Duration(len(t.fsm)), results[i])
+			c.srv.calls.Record(&c.Session, q.Spec, q.Args, took/time.Duration(len(t.fsm)), results[i])
 		}
 	}
 	times := make([]time.Duration, len(t.locals))
@@ -262,9 +264,19 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	})
 	c.Executing = false
 	for i, result := range c.w.TakeCalls(nil) {
-		c.recordStats(t.locals[i].Spec, t.locals[i].Args, times[i], result)
+		c.srv.calls.Record(&c.Session, t.locals[i].Spec, t.locals[i].Args, times[i], result)
 	}
 	if executed {
 		c.monitorTxn(&t)
+	}
+}
+
+// monitorTxn shows the commands of an executed transaction. EXEC itself is shown after them.
+func (c *conn) monitorTxn(t *txn) {
+	if !c.srv.events.Monitors.Active() {
+		return
+	}
+	for i, q := range t.queue {
+		c.feedMonitors(q.Spec, q.Args, t.dbs[i])
 	}
 }

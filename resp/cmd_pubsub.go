@@ -63,7 +63,7 @@ func sunsubscribe(c *conn, args [][]byte) {
 func ssubscribe(c *conn, args [][]byte) {
 	c.subscribeTo("ssubscribe", pubsub.ShardChannel, args[1:])
 	if !c.srv.backend.Slots().Owns(slots.Of(args[1])) { // The slot has left since the command was routed.
-		c.srv.endShardSubscriptions()
+		c.srv.events.EndShardSubscriptions()
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // Redis's replication commands map onto Raft: the leader is the master, and a promotion is a leadership transfer.
 var replicationCommands = []entry{
-	serverEntry("role", 1, unscripted|command.Fast, "2.8.12", role,
+	serverEntry("role", 1, unscripted|command.Fast, "2.8.12", roleCommand,
 		"Returns the replication role.").withCategories("admin", "dangerous"),
 	serverEntry("replicaof args(host-port(host port) | no-one(NO ONE))",
 		3, command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", replicaOf,
@@ -32,12 +32,12 @@ var replicationCommands = []entry{
 		withTips("request_policy:all_shards", "response_policy:agg_min"),
 }
 
-func role(c *conn, _ [][]byte) {
+func roleCommand(c *conn, _ [][]byte) {
 	if c.Sentinel {
 		sentinelRole(c)
 		return
 	}
-	v := c.srv.role()
+	v := c.srv.roles.Role()
 	c.SawLeader = c.SawLeader || v.Master
 	v.WriteReply(c.w)
 }
@@ -73,7 +73,7 @@ func replicaOf(c *conn, args [][]byte) {
 	// Joining dials the other node and waits for the cluster, under the backend's own limit.
 	ctx, cancel := context.WithTimeout(c.Ctx, adminTimeout)
 	defer cancel()
-	addr, member := s.nodeAddr(ctx, string(args[1]), port)
+	addr, member := s.roles.NodeAddr(ctx, string(args[1]), port)
 	switch n := s.backend.NodeInfo(); {
 	case n.State == info.StateJoining:
 		c.replyDone("ERR could not join the cluster of "+addr+": ", s.joinAt(ctx, n, addr))
@@ -138,7 +138,7 @@ func (s *Server) makeMaster(ctx context.Context, n info.Node, addr string) error
 	if s.backend.Leading() {
 		return s.backend.TransferLeadershipTo(ctx, addr)
 	}
-	id, err := s.memberID(addr)
+	id, err := s.roles.MemberID(addr)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ const errNoSuchMaster = "ERR No such master with that name"
 // withMaster wraps a subcommand whose argument is the master's name.
 func withMaster(run func(c *conn, t *topology.View)) handler {
 	return func(c *conn, args [][]byte) {
-		t := c.srv.topology()
+		t := c.srv.roles.Topology()
 		if string(args[2]) != c.srv.masterName() || t.Master == nil {
 			c.w.Error(errNoSuchMaster)
 			return
@@ -86,7 +86,7 @@ func withMaster(run func(c *conn, t *topology.View)) handler {
 }
 
 func sentinelAddr(c *conn, args [][]byte) {
-	t := c.srv.topology()
+	t := c.srv.roles.Topology()
 	if string(args[2]) != c.srv.masterName() || t.Master == nil {
 		c.w.NullArray()
 		return
@@ -101,7 +101,7 @@ func sentinelMaster(c *conn, t *topology.View) {
 }
 
 func sentinelMasters(c *conn, _ [][]byte) {
-	t := c.srv.topology()
+	t := c.srv.roles.Topology()
 	if t.Master == nil {
 		c.w.Array(0)
 		return
@@ -153,7 +153,7 @@ func sentinelFailover(c *conn, _ *topology.View) {
 }
 
 func sentinelReset(c *conn, args [][]byte) {
-	if c.srv.topology().Master != nil && glob.Match(string(args[2]), c.srv.masterName(), false) {
+	if c.srv.roles.Topology().Master != nil && glob.Match(string(args[2]), c.srv.masterName(), false) {
 		c.w.Int(1)
 		return
 	}
@@ -167,7 +167,7 @@ func sentinelIsDown(c *conn, args [][]byte) {
 		c.w.Error(command.ErrNotInteger)
 		return
 	}
-	t, down := c.srv.topology(), int64(0)
+	t, down := c.srv.roles.Topology(), int64(0)
 	if m := t.Master; m != nil && m.Host == string(args[2]) && int64(m.Port) == port && t.SubjectivelyDown() {
 		down = 1
 	}
@@ -179,7 +179,7 @@ func sentinelIsDown(c *conn, args [][]byte) {
 
 // sentinelInfoCache replies with this node's INFO, and with null for the others, whose INFO it never fetches.
 func sentinelInfoCache(c *conn, args [][]byte) {
-	t := c.srv.topology()
+	t := c.srv.roles.Topology()
 	if !slices.Contains(stringsOf(args[2:]), c.srv.masterName()) || t.Master == nil {
 		c.w.Array(0)
 		return
@@ -208,7 +208,7 @@ func sentinelConfig(c *conn, args [][]byte) {
 		c.w.Error("ERR Only SENTINEL CONFIG GET <option> / SET <option> <value> are supported.")
 		return
 	}
-	host, port := topology.SplitAddr(c.srv.ownAddr())
+	host, port := topology.SplitAddr(c.srv.roles.OwnAddr())
 	var found sentinel.Instance
 	for _, kv := range [][2]string{
 		{"resolve-hostnames", "yes"}, {"announce-hostnames", "yes"}, {"announce-ip", host}, {"announce-port", fmt.Sprint(port)},

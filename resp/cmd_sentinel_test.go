@@ -153,9 +153,9 @@ func TestRoleOnSentinelPort(t *testing.T) {
 	if _, err := s.cfg.ParseReader("test", strings.NewReader(sentinelPortSetting+" "+port+"\n")); err != nil {
 		t.Fatal(err)
 	}
-	users, err := acl.NewUsers().WithDefinition("app", strings.Fields("on nopass +@all -@dangerous"), s.userDefaults())
+	users, err := acl.NewUsers().WithDefinition("app", strings.Fields("on nopass +@all -@dangerous"), s.users.Defaults())
 	testenv.Must(t, err)
-	s.users.update(users)
+	s.users.Update(users)
 	c := s.dial()
 	for _, x := range []struct{ cmd, want string }{
 		{"AUTH app x", "OK"}, {"ROLE", "[sentinel [mymaster]]"}, {"INFO replication", ""},

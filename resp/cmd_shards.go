@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 )
 
 // shardsCommand is REDOUBT SHARDS STATUS, USAGE, CLIENTS and ADMIN. Package slots defines their JSON.
@@ -16,7 +17,7 @@ func shardsCommand(c *conn, args [][]byte) {
 	case len(args) == 3 && command.IsWord(args[2], "usage"):
 		c.replySlotUsage()
 	case len(args) == 3 && command.IsWord(args[2], "clients"):
-		c.replyBulk(json.Marshal(c.srv.slotUse.Report()))
+		c.replyBulk(json.Marshal(c.srv.router.SlotUse.Report()))
 	case len(args) == 4 && command.IsWord(args[2], "admin"):
 		var req slots.Request
 		if err := json.Unmarshal(args[3], &req); err != nil {
@@ -30,19 +31,19 @@ func shardsCommand(c *conn, args [][]byte) {
 }
 
 func (c *conn) replyShardsStatus() {
-	if st := c.shardsStatus(); st.Cluster == "" && c.srv.slotsUnknown() {
-		c.w.Error(errLoading)
+	if st := c.shardsStatus(); st.Cluster == "" && c.srv.roles.SlotsUnknown() {
+		c.w.Error(role.ErrLoading)
 	} else {
 		c.replyBulk(json.Marshal(st))
 	}
 }
 
 func (c *conn) replySlotUsage() {
-	if text := c.checkLoading(); text != "" {
+	if text := c.srv.roles.CheckLoading(); text != "" {
 		c.w.Error(text)
 		return
 	}
-	c.replyBulk(json.Marshal(append([]slots.Usage{}, c.srv.backend.SlotUsage(c.srv.ownedSlots())...)))
+	c.replyBulk(json.Marshal(append([]slots.Usage{}, c.srv.backend.SlotUsage(c.srv.roles.OwnedSlots())...)))
 }
 
 func (c *conn) shardsStatus() slots.Status {

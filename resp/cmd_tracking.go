@@ -64,26 +64,20 @@ func clientTracking(c *conn, args [][]byte) {
 		return
 	}
 	first := c.Tracking == nil
-	c.Tracking = c.srv.tracker.Enable(c, c.w, &o)
-	c.srv.events.subscribe()
+	c.Tracking = c.srv.events.Tracker.Enable(c, c.w, &o)
+	c.srv.events.Subscribe()
 	if first && c.Executing {
 		// The rest of the transaction has already run, and its reads were not tracked.
-		c.srv.tracker.InvalidateAll(c.Tracking)
+		c.srv.events.Tracker.InvalidateAll(c.Tracking)
 	}
 	c.w.Simple("OK")
 }
 
 // endTracking is CLIENT TRACKING OFF.
-func (c *conn) endTracking() {
-	c.Caching = false
-	if c.Tracking != nil && c.srv.tracker.Disable(c.Tracking) {
-		c.srv.events.subscribe()
-	}
-	c.Tracking = nil
-}
+func (c *conn) endTracking() { c.srv.events.EndTracking(&c.Session) }
 
 func clientTrackingInfo(c *conn, _ [][]byte) {
-	flags, redirect, prefixes := c.srv.tracker.Info(c.Tracking, c.Caching)
+	flags, redirect, prefixes := c.srv.events.Tracker.Info(c.Tracking, c.Caching)
 	c.w.Map(3)
 	c.w.BulkString("flags")
 	c.w.BulkSet(flags)
@@ -118,8 +112,6 @@ func clientGetRedir(c *conn, _ [][]byte) {
 	}
 	c.w.Int(c.Tracking.RedirectID())
 }
-
-const tableKeysSetting = "tracking-table-max-keys"
 
 // endCaching resets CLIENT CACHING after the command or transaction that it applied to.
 func (c *conn) endCaching(spec *command.Spec) {

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
@@ -59,7 +60,7 @@ type conn struct {
 	// relaying is set if the batch holds messages to be relayed to the leader.
 	relaying bool
 	// scripts is the current read, if it runs scripts.
-	scripts *scriptRead
+	scripts *scripts.Read
 	// reading is set while the connection's goroutine waits for input.
 	reading atomic.Bool
 	// pushes may be filled by any goroutine.
@@ -97,7 +98,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.rd.SetThrottle(inputThrottle{c})
 	c.copies, c.inflow = s.longReads.NewPass(), s.inflow.NewClient()
 	if _, c.Secure = nc.(*tls.Conn); c.Secure {
-		c.w.Redirect = s.tlsAddr
+		c.w.Redirect = s.roles.TLSAddr
 	}
 	c.sock = netpoll.SocketOf(nc)
 	c.out.Init(&s.clientBuffers)
@@ -106,7 +107,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.shouldStop = c.replyBufferFull
 	c.prop = command.NewProposal(c.w)
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.replyQuota, c.noteUnanswered
-	c.SawLeader, c.Sentinel = s.appearsAsLeader(), s.onSentinelPort(nc)
+	c.SawLeader, c.Sentinel = s.roles.AppearsAsLeader(), s.onSentinelPort(nc)
 	c.Shared.SawLeader.Store(c.SawLeader)
 	c.Subs.Hub, c.Subs.Client = c.hub(), c
 	c.Init(s.nextID.Add(1), s.now())
@@ -211,7 +212,7 @@ func (c *conn) handshake() bool {
 		c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
 		return false
 	}
-	c.authenticateByCertificate()
+	c.srv.users.LoginByCertificate(&c.Session, t.ConnectionState())
 	return true
 }
 
@@ -276,7 +277,7 @@ func (c *conn) setWriteTimeout(d time.Duration) {
 // resetSession is RESET.
 func (c *conn) resetSession() {
 	c.State = session.State{}
-	c.setDefaultUser()
+	c.srv.users.Logout(&c.Session)
 	c.w.SetProtocol(wire.RESP2)
 	c.rd.SetQueued(0)
 	c.publishSession()

@@ -37,7 +37,7 @@ func (c *conn) unlink() {
 	c.Shared.Closed.Store(true)
 	c.Subs.Clear()
 	c.endTracking()
-	c.leaveMonitor()
+	c.srv.events.EndMonitor(&c.Session)
 	c.pushes.Close()
 	c.inflow.EndInput()
 	c.cancel()

@@ -4,19 +4,21 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 )
 
 // dispatchReads executes reads that need no confirmation, and queues the others for one.
 func (l *eventLoop) dispatchReads(c *conn) {
-	mode, leaderClock := c.readMode()
+	mode, leaderClock := c.srv.reads.Mode(&c.Session)
 	switch {
 	case len(c.reads) > readRunMax:
 		l.offload(c, c.flushAndSend)
-	case mode == readRound:
+	case mode == reads.Round:
 		l.rounds.collected = append(l.rounds.collected, c)
-	case mode == readLease && !l.srv.backend.LeaseHolds():
+	case mode == reads.Lease && !l.srv.backend.LeaseHolds():
 		l.leases.collected = append(l.leases.collected, c)
-	case mode == readFollower || !c.tryReads(leaderClock, false):
+	case mode == reads.Follower || !c.tryReads(leaderClock, false):
 		l.offload(c, c.flushAndSend)
 	default:
 		l.deliver(c)

@@ -54,8 +54,8 @@ func (c *conn) wakeBlocked() {
 	}
 }
 
-// closeOnOverflow closes a client because a single push exceeds its limit.
-func (c *conn) closeOnOverflow() {
+// CloseOnOverflow closes a client because a single push exceeds its limit.
+func (c *conn) CloseOnOverflow() {
 	c.pushes.Close()
 	go c.closeSlowClient(outputLimitText) // The caller may hold locks. Close waits for the connection instead.
 }
@@ -120,7 +120,7 @@ func (c *conn) receiverCount() (receivers int) {
 	if c.Reply == session.ReplyOn && !c.Executing {
 		c.takePushes(batchBytesTarget)
 	}
-	return c.srv.events.receivers
+	return c.srv.events.Receivers
 }
 
 // changesSubscriptions reports whether a command changes subscriptions. Its replies are pushes, which CLIENT REPLY does

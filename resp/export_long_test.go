@@ -4,4 +4,4 @@ package resp
 func (s *Server) Throttled() int { return s.inflow.Waiting() }
 
 // ScriptRunning reports whether a script has been running as a read for some milliseconds.
-func (s *Server) ScriptRunning() bool { return s.scripts.active.Load() }
+func (s *Server) ScriptRunning() bool { return s.scripts.Running() }

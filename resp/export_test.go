@@ -10,7 +10,8 @@ import (
 func (s *Server) SetTimeouts(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.timeouts = timeouts{d, d, d, d, d}
+	s.timeouts = timeouts{d, d, d, d}
+	s.scripts.ReadTimeMax = d
 }
 
 // OpenConns counts connections, including the closing ones that CLIENT LIST hides.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -43,31 +43,6 @@ func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
 	if c.asking.next && spec.RunsScript() {
 		c.prop.Asks = true
 	}
-}
-
-// argsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
-// has to check what they access.
-func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
-	if c.Rights == nil && c.srv.renames == nil {
-		return args
-	}
-	scripts := spec.RunsScript()
-	if user := c.caller(scripts); user != "" && (scripts || spec.Name == "sort") {
-		return acl.As(user, args)
-	}
-	return args
-}
-
-// caller returns the identity that the state machine checks a call against: the user, minus renamed commands for
-// scripts. It returns "" if nothing is restricted.
-func (c *conn) caller(scripts bool) string {
-	switch r := c.srv.renames; {
-	case scripts && r != nil:
-		return acl.Restrict(c.Account.User.Name, r.Rules)
-	case c.Rights != nil:
-		return c.Account.User.Name
-	}
-	return ""
 }
 
 // checkSize returns the error for a write that is too large, or "". spec is its command, or the latest of a
@@ -176,10 +151,10 @@ func (c *conn) endWrites(start time.Time, mark int) {
 		text := writes.OutcomeText(c.prop.Outcome, c.prop.Err)
 		for i := range c.pending {
 			if c.pending[i].read {
-				c.w.Error(readErrorText(c.prop.Err))
+				c.w.Error(reads.ErrorText(c.prop.Err))
 			}
 			if c.pending[i].units > 0 {
-				c.w.Error(c.redirectRefused(text, c.pending[i].spec, c.pending[i].args))
+				c.w.Error(c.srv.router.RedirectRefused(&c.Session, text, c.pending[i].spec, c.pending[i].args))
 			}
 			c.w.EndCall()
 		}
@@ -289,7 +264,7 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 // propose submits writes. If leadership has just been transferred, they follow it.
 func (s *Server) propose(ps ...*command.Proposal) {
 	s.pollHangups()
-	forward := s.forwards()
+	forward := s.roles.Forwards()
 	for _, p := range ps {
 		p.Forward, p.ForwardAfterTransfer = forward, true
 	}
@@ -305,4 +280,9 @@ func (s *Server) pollHangups() {
 	if s.hangups.count.Load() > 0 {
 		s.hangups.poll()
 	}
+}
+
+// argsForLog returns the arguments that the log gets for a call of this client.
+func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
+	return c.srv.users.ArgsForLog(&c.Session, spec, args)
 }

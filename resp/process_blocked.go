@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/undo"
@@ -121,7 +122,7 @@ func (c *conn) interrupted(b blockedWrite) bool {
 
 // mayWaitHere reports whether the client can stay with this node for its blocking write.
 func (c *conn) mayWaitHere(b blockedWrite) bool {
-	return !c.Shared.Disconnected() && !c.Shared.Closing.Load() && (c.srv.backend.Leading() || c.srv.forwards()) &&
+	return !c.Shared.Disconnected() && !c.Shared.Closing.Load() && (c.srv.backend.Leading() || c.srv.roles.Forwards()) &&
 		c.checkCommand(b.spec, b.args) == ""
 }
 
@@ -281,7 +282,7 @@ func (c *conn) readOrWait(call *command.Call) {
 	})
 	switch {
 	case err != nil:
-		c.w.Error(readErrorText(err))
+		c.w.Error(reads.ErrorText(err))
 		c.w.EndCall()
 	case answered != nil:
 		// The client counts as blocked only now that a write would reach it.

@@ -5,9 +5,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/resp/hotkeys"
-	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -44,61 +41,17 @@ func (c *conn) recordCalls(took time.Duration) {
 			c.srv.stats.RecordRejected(p.spec, result.Code)
 			continue
 		}
-		c.recordStats(p.spec, p.args, each, result)
+		c.srv.calls.Record(&c.Session, p.spec, p.args, each, result)
 		if !p.monitored {
 			c.feedMonitors(p.spec, p.args, c.DB)
 		}
 	}
 }
 
-// recordStats enters one call into all statistics. Each of them that is switched off costs one comparison.
-func (c *conn) recordStats(spec *command.Spec, args [][]byte, took time.Duration, result wire.CallResult) {
-	s := c.srv
-	s.stats.RecordCall(spec, took, result.Code)
-	if limit := s.live.slowerThan.Int(); limit >= 0 && took.Microseconds() >= limit {
-		c.logCommand(slowLog, spec, args, took.Microseconds())
-	}
-	if limit := s.live.largeRequest.Int(); limit >= 0 && wire.RequestBytes(args) >= limit {
-		c.logCommand(largeRequestLog, spec, args, wire.RequestBytes(args))
-	}
-	if limit := s.live.largeReply.Int(); limit >= 0 && int64(result.Bytes) >= limit {
-		c.logCommand(largeReplyLog, spec, args, int64(result.Bytes))
-	}
-	if limit := s.live.latencyMin.Int(); limit > 0 && took.Milliseconds() >= limit {
-		s.latency.Add(stats.LatencyEvent(spec), took, s.now())
-	}
-	if s.hotKeys.Active() || s.slotStats.Load() != nil {
-		s.recordKeys(spec, args, took, result.Bytes)
-	}
-}
-
-// recordKeys charges a call to its keys for HOTKEYS, and to the slot of the first one for CLUSTER SLOT-STATS.
-func (s *Server) recordKeys(spec *command.Spec, args [][]byte, took time.Duration, replyBytes int) {
-	refs, err := spec.FindKeys(args)
-	if err != nil || len(refs) == 0 {
-		return
-	}
-	if spec.Is(command.Blocking) {
-		took = 0 // Time spent blocked is not load.
-	}
-	slot, in, out := slots.Of(args[refs[0].Pos]), wire.RequestBytes(args), int64(replyBytes)
-	if t := s.slotStats.Load(); t != nil {
-		t.Add(slot, took, in, out)
-	}
-	if s.hotKeys.Active() {
-		s.hotKeys.Record(args, refs, slot, hotkeys.Cost{Time: took, Bytes: in + out})
-	}
-}
-
-// monitored reports whether a command is to be shown. Administrative commands never are.
-func (m *monitors) monitored(spec *command.Spec) bool {
-	return m.active.Load() && !spec.Is(command.Admin)
-}
-
 // feedMonitors shows a command of this connection to all monitors.
 func (c *conn) feedMonitors(spec *command.Spec, args [][]byte, db int) {
-	if m := &c.srv.monitors; m.monitored(spec) {
-		m.feed(c.srv.cfg, db, c.Addr.String(), args)
+	if m := &c.srv.events.Monitors; m.Active() {
+		m.Show(&c.Session, db, spec, args)
 	}
 }
 
@@ -113,7 +66,7 @@ func (c *conn) monitorPending() {
 // calls.
 func (c *conn) monitorScripts() {
 	isScript := func(p pendingCall) bool { return p.spec.Is(command.SkipMonitor) }
-	if !c.srv.monitors.active.Load() || !slices.ContainsFunc(c.pending, isScript) {
+	if !c.srv.events.Monitors.Active() || !slices.ContainsFunc(c.pending, isScript) {
 		return
 	}
 	for i := range c.pending {

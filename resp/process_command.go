@@ -2,12 +2,12 @@ package resp
 
 import (
 	"strings"
-	"time"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -88,14 +88,14 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 	if text == "" && c.throttled {
 		text = c.throttle(spec, args)
 	}
-	if text == noLeaderText {
+	if text == role.ErrNoLeader {
 		text = c.awaitLeader(spec, args)
 	}
-	if text == errSlotInDoubt {
+	if text == routing.ErrSlotInDoubt {
 		text = c.hold(spec, args)
 	}
 	// A client whose user was deleted is told so before it is closed.
-	return text, text == errNoAuth || !c.Quit && !c.Shared.Killed.Load()
+	return text, text == users.ErrNoAuth || !c.Quit && !c.Shared.Killed.Load()
 }
 
 // processCommandInLoop is processCommand's fast path for an event loop, which must not wait. It makes the same checks
@@ -185,9 +185,9 @@ func (c *conn) lookupCommand(args [][]byte) *command.Spec {
 // are tried as a read first. Otherwise they run as reads, and their executor refuses to write.
 func (c *conn) goesToLog(spec *command.Spec, args [][]byte) bool {
 	if spec.Is(command.Write) && spec.InFSM() {
-		return spec.Writes(args) || c.srv.pauses.Active() || c.checkStale() != ""
+		return spec.Writes(args) || c.srv.pauses.Active() || c.srv.roles.CheckStale() != ""
 	}
-	return spec.MayLog() && c.srv.acceptsWrites() && !c.tryAsRead(spec, args)
+	return spec.MayLog() && c.srv.roles.AcceptsWrites() && !c.tryAsRead(spec, args)
 }
 
 func (c *conn) afterCommand(spec *command.Spec) bool {
@@ -207,256 +207,15 @@ func isHTTP(name []byte) bool {
 	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
 }
 
-// checkCommand returns the error text of the first check that fails, "" if all pass.
+// checkCommand returns the error text of the first check that fails, "" if all pass. It sets routed and throttled.
 func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
-	switch {
-	case spec == nil:
-		return command.ErrUnknownCommand(args)
-	case len(spec.Subcommands) > 0 && len(args) >= 2:
-		return command.ErrUnknownSubcommand(spec, args[1])
-	case !spec.ArityOK(len(args)):
-		return command.ErrWrongArgs(spec)
-	case len(spec.Subcommands) > 0 && handlers[spec] == nil:
-		return command.ErrWrongArgs(spec)
-	case spec.Level > 0 && spec.Level > c.srv.backend.Level():
-		return errLevel(spec)
-	case spec.Is(command.Admin) && spec.Name == "debug" && !c.debugAllowed():
-		return errDebugOff
-	}
-	if text := c.checkAuthenticated(spec); text != "" {
-		return text
-	}
-	if c.Txn.Open && spec.Is(command.NoMulti) {
-		return "ERR Command not allowed inside a transaction"
-	}
-	if text := c.checkACL(spec, args); text != "" {
-		return text
-	}
-	if c.srv.witness && c.refusedByWitness(spec) {
-		return errWitness
-	}
-	if text := c.checkRouting(spec, args); text != "" {
-		return text
-	}
-	if c.srv.holdWrites.Load() && c.mayWrite(spec) && !c.srv.backend.Leading() {
-		return noLeaderText
-	}
-	if c.needsMemory(spec) && c.srv.backend.OutOfMemory() {
-		return command.ErrOOM
-	}
-	if spec.Is(command.Write) {
-		if text := c.checkWrite(); text != "" {
-			return text
-		}
-	}
-	if text := c.checkSubscriber(spec); text != "" {
-		return text
-	}
-	if text := c.checkRead(spec); text != "" {
-		return text
-	}
-	if text := c.checkMonitor(spec); text != "" {
-		return text
-	}
-	return c.checkBusy(spec, args)
-}
-
-// checkRead returns the reason why this node's data cannot be read now, or "".
-func (c *conn) checkRead(spec *command.Spec) string {
-	switch {
-	case !spec.InFSM() || spec.Is(command.Write):
-		return ""
-	case !spec.Is(command.Stale):
-		return c.checkStale()
-	case !spec.Is(command.Loading) && !c.srv.backend.Leading():
-		return c.checkLoading()
-	}
-	return ""
-}
-
-// errLevel refuses a command during a rolling upgrade, while some nodes cannot execute it yet.
-func errLevel(spec *command.Spec) string {
-	return "ERR " + strings.ToUpper(spec.Name) + " works once every node of the cluster is upgraded"
-}
-
-const errNoAuth = "NOAUTH Authentication required."
-
-// checkAuthenticated refuses clients that have not logged in or whose user was deleted. If the default user's password
-// has been removed meanwhile, the client is logged in implicitly.
-func (c *conn) checkAuthenticated(spec *command.Spec) string {
-	if c.Accounts != c.srv.users.current.Load() && !c.Refresh(c.srv.users.current.Load()) {
-		c.Quit = true
-		return errNoAuth
-	}
-	if c.Authenticated || spec.Is(command.NoAuth) {
-		return ""
-	}
-	if c.srv.authRequired() {
-		return errNoAuth
-	}
-	c.SetAuthenticated(true)
-	return ""
-}
-
-func (c *conn) checkACL(spec *command.Spec, args [][]byte) string {
-	if c.Rights == nil || c.isDiscovery(spec) || c.isNodeCall(spec, args) {
-		return ""
-	}
-	c.Denial = c.Rights.Check(spec, args)
-	switch c.Denial.Reason {
-	case acl.ByCommand:
-		return "NOPERM this user has no permissions to run the '" + spec.Name + "' command"
-	case acl.ByKey:
-		return "NOPERM this user has no permissions to access one of the keys used as arguments"
-	case acl.ByChannel:
-		return "NOPERM this user has no permissions to access one of the channels used as arguments"
-	}
-	return ""
-}
-
-const errWitness = "CLUSTERDOWN this node is a witness: it votes and serves no clients"
-
-// refusedByWitness reports whether a command concerns data or messages, or could make a client take a witness for a
-// replica.
-func (c *conn) refusedByWitness(spec *command.Spec) bool {
-	return spec.InFSM() || (spec.Is(command.PubSub) || spec.Name == "role") && !c.Sentinel || spec.Name == "cluster" || spec.Parent != nil && spec.Parent.Name == "cluster"
-}
-
-// checkRouting returns a redirection, or an error for a command that cluster mode forbids.
-func (c *conn) checkRouting(spec *command.Spec, args [][]byte) string {
-	if c.srv.backend.Sharded() {
-		return c.route(spec, args)
-	}
-	// A node that has begun to lead in the meantime must not redirect the client to itself.
-	if text := c.redirect(spec, args); text != "" && !c.srv.backend.Leading() {
-		return text
-	}
-	if text := c.checkUnsharded(spec, args); text != "" || !c.srv.cluster {
-		return text
-	}
-	return checkClusterDB(spec, args)
-}
-
-// allowedWhileSubscribed are the commands that a subscriber may send in RESP2, where replies and pushes cannot be told
-// apart.
-var allowedWhileSubscribed = map[string]bool{
-	"subscribe": true, "unsubscribe": true, "psubscribe": true, "punsubscribe": true, "ssubscribe": true, "sunsubscribe": true,
-	"ping": true, "quit": true, "reset": true,
+	route, text := c.srv.checks.Check(&c.Session, c.w.Protocol(), spec, args)
+	c.routed, c.throttled = route.Slots, route.Throttled && c.writesNow(spec, args)
+	return text
 }
 
 // subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
 func (c *conn) subscribedInRESP2() bool { return c.SubscribedInRESP2(c.w.Protocol()) }
-
-func (c *conn) checkSubscriber(spec *command.Spec) string {
-	if !c.subscribedInRESP2() || allowedWhileSubscribed[spec.Name] {
-		return ""
-	}
-	return "ERR Can't execute '" + spec.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-}
-
-// checkMonitor denies monitors access to keys. Redis does so because it treats them as replicas.
-func (c *conn) checkMonitor(spec *command.Spec) string {
-	if c.Shared.Monitoring.Load() && spec.Is(command.Write|command.ReadOnly|command.MayReplicate) {
-		return "ERR Replica can't interact with the keyspace"
-	}
-	return ""
-}
-
-// checkBusy returns the BUSY error while a script has exceeded busy-reply-threshold.
-func (c *conn) checkBusy(spec *command.Spec, args [][]byte) string {
-	s := &c.srv.scripts
-	if !s.busy.Load() || spec.Is(command.AllowBusy) && !(spec.Name == "shutdown" && !command.HasWord(args[1:], "nosave")) {
-		return ""
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := s.slowest(); r != nil {
-		return r.busyText()
-	}
-	return ""
-}
-
-// needsMemory reports whether a command is refused above maxmemory. That applies to commands that may grow the dataset,
-// to an EXEC that contains one, and to everything that MULTI would queue.
-func (c *conn) needsMemory(spec *command.Spec) bool {
-	switch {
-	case spec.Is(command.DenyOOM):
-		return true
-	case !c.Txn.Open, spec.Name == "discard", spec.Name == "quit", spec.Name == "reset":
-		return false
-	case spec.Name == "exec":
-		return c.Txn.Has(command.DenyOOM)
-	}
-	return true
-}
-
-// mayWrite reports whether a command may end in a proposal.
-func (c *conn) mayWrite(spec *command.Spec) bool {
-	return spec.Is(command.Write) || spec.MayLog() || spec.Name == "exec"
-}
-
-// checkWrite returns the reason why this node cannot propose a write now, or "".
-func (c *conn) checkWrite() string {
-	switch b := c.srv.backend; {
-	case b.Importing():
-		return command.ErrReadOnly
-	case !c.srv.acceptsWrites() && c.srv.elected():
-		return noLeaderText // This is transient; see awaitLeader.
-	case !c.srv.acceptsWrites():
-		return command.ErrReadOnly
-	}
-	if !c.srv.backend.Leading() {
-		return "" // Only the leader can count replicas.
-	}
-	if c.srv.backend.Loading() { // A restore is replacing the data, and the write could only time out behind it.
-		return errLoading
-	}
-	if want := c.srv.live.minReplicas.Int(); want > 0 && c.goodReplicas() < want {
-		return "NOREPLICAS Not enough good replicas to write."
-	}
-	return ""
-}
-
-func (c *conn) goodReplicas() int64 {
-	good, lagMax := int64(0), time.Duration(c.srv.live.minReplicasLag.Int())*time.Second
-	for _, r := range c.srv.replicas() {
-		if r.Online && r.Lag.Truncate(time.Second) <= lagMax { // Redis compares whole seconds too.
-			good++
-		}
-	}
-	return good
-}
-
-// checkStale implements replica-serve-stale-data. A node that is still loading refuses reads regardless.
-func (c *conn) checkStale() string {
-	if c.srv.live.serveStale.Bool() || c.srv.backend.Leading() {
-		return c.checkLoading()
-	}
-	if up, _ := c.srv.backend.LinkUp(); !up {
-		return "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
-	}
-	return c.checkLoading()
-}
-
-const errLoading = "LOADING Redis is loading the dataset in memory"
-
-func (c *conn) checkLoading() string {
-	switch b := c.srv.backend; {
-	case b.Removed():
-		return "CLUSTERDOWN this node was removed from its cluster"
-	case b.Loading():
-		return c.srv.unlessJoining(errLoading)
-	}
-	return ""
-}
-
-// unlessJoining returns text, except on a node without a cluster, where it keeps the code and gives that as the reason.
-func (s *Server) unlessJoining(text string) string {
-	if s.backend.NodeInfo().State != info.StateJoining {
-		return text
-	}
-	return wire.ErrorCode(text) + " this node is not in a cluster yet: its log says why"
-}
 
 // errExecRefused prefixes the reason why EXEC itself was rejected, which discards the transaction.
 const errExecRefused = "EXECABORT Transaction discarded because of: "
@@ -467,7 +226,7 @@ func (c *conn) rejectCommand(spec *command.Spec, text string) {
 	c.logPendingDenial()
 	if spec != nil && spec.Name == "exec" {
 		c.endMulti()
-		if !c.srv.isRoutingError(text) { // Cluster clients act on those by their code.
+		if !c.srv.router.IsRoutingError(text) { // Cluster clients act on those by their code.
 			text = errExecRefused + strings.TrimPrefix(text, "ERR ")
 		}
 	} else if c.Txn.Open {

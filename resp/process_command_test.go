@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
 )
 
 // unservedConn is a connection over a backend that no goroutine serves.
@@ -110,8 +111,8 @@ func TestLeaderClientsKeepLinearizableReads(t *testing.T) {
 			process(c, ask)
 		}
 		f.set(func(f *fakeRoles) { f.leading = false })
-		mode, _ := c.readMode()
-		if want := ask != ""; (mode == readFollower) != want {
+		mode, _ := c.srv.reads.Mode(&c.Session)
+		if want := ask != ""; (mode == reads.Follower) != want {
 			t.Errorf("after %s: %v", name, mode)
 		}
 	}
@@ -122,23 +123,27 @@ func TestWitnessIsNoReplica(t *testing.T) {
 	f := fakeLeader()
 	f.replicas = append(f.replicas, Replica{ID: "w1", RespAddr: "127.0.0.1:4", Voter: true, Witness: true, Online: true, Applied: 100})
 	c := unservedConn(t, f)
-	top := c.srv.topology()
+	top := c.srv.roles.Topology()
 	if all, up := top.Voters(); len(top.Nodes) != 4 || all != 3 || up != 3 {
 		t.Errorf("%d nodes, %d of %d voters", len(top.Nodes), up, all)
 	}
-	if len(top.Replicas()) != 2 || len(top.Serving()) != 3 || len(c.srv.role().Replicas) != 2 {
-		t.Errorf("%d replicas, %d nodes with clients, %d in ROLE", len(top.Replicas()), len(top.Serving()), len(c.srv.role().Replicas))
+	if len(top.Replicas()) != 2 || len(top.Serving()) != 3 || len(c.srv.roles.Role().Replicas) != 2 {
+		t.Errorf("%d replicas, %d nodes with clients, %d in ROLE", len(top.Replicas()), len(top.Serving()), len(c.srv.roles.Role().Replicas))
 	}
 	if got := process(c, "SENTINEL INFO-CACHE mymaster"); !strings.HasPrefix(got, "*2\r\n$8\r\nmymaster\r\n*3\r\n") {
 		t.Errorf("INFO-CACHE must announce the three nodes that it lists: %.40q", got)
 	}
-	c.srv.witness = true
+	c.srv.roles.Witness = true
+	refused := func(spec *command.Spec) bool {
+		args := make([][]byte, max(spec.Arity, -spec.Arity))
+		return strings.HasPrefix(c.checkCommand(spec, args), "CLUSTERDOWN this node is a witness")
+	}
 	for name, served := range map[string]bool{"get": false, "subscribe": false, "cluster|slots": false, "role": false, "info": true, "ping": true, "redoubt|status": true} {
-		if spec := roleTable.Get(name); spec != nil && c.refusedByWitness(spec) == served {
+		if spec := roleTable.Get(name); spec != nil && refused(spec) == served {
 			t.Errorf("%s: served %v", name, !served)
 		}
 	}
-	if !c.refusedByWitness(&command.Spec{Name: "get", Impl: true}) {
+	if !refused(&command.Spec{Name: "get", Arity: 2, Impl: true}) {
 		t.Error("a witness serves data")
 	}
 }

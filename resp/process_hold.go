@@ -1,9 +1,14 @@
 package resp
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
@@ -14,17 +19,17 @@ const slotHoldTimeout = 2500 * time.Millisecond
 
 // hold waits while the owner of a command's slot is in doubt, and returns the result of checkCommand.
 func (c *conn) hold(spec *command.Spec, args [][]byte) string {
-	text, limit := errSlotInDoubt, c.srv.timeouts.slotHold
+	text, limit := routing.ErrSlotInDoubt, c.srv.timeouts.slotHold
 	if time.Since(c.heldInVain) > limit {
 		c.awaitShards(limit, func() bool {
 			text = c.checkCommand(spec, args)
-			return text != errSlotInDoubt
+			return text != routing.ErrSlotInDoubt
 		})
 	}
-	if text == noLeaderText {
+	if text == role.ErrNoLeader {
 		text = c.awaitLeader(spec, args)
 	}
-	if text != errSlotInDoubt {
+	if text != routing.ErrSlotInDoubt {
 		return text
 	}
 	// The rest of a pipeline has waited just as long, but a client that tries again gets the full time.
@@ -32,26 +37,12 @@ func (c *conn) hold(spec *command.Spec, args [][]byte) string {
 	if c.rd.Pending() > 0 || netpoll.Unread(c.sock) > 0 {
 		c.heldInVain = time.Now()
 	}
-	return c.srv.holdFailure(c.slotOf(spec, args))
-}
-
-// holdFailure returns the reply to a command that cannot be held any longer.
-func (s *Server) holdFailure(slot int) string {
-	st, routes := s.backend.Slots(), s.backend.RoutingTable()
-	switch owner := s.otherOwner(slot); {
-	case owner != nil:
-		return movedTo(slot, owner)
-	case st != nil && st.Fenced:
-		return errFenced
-	case routes == nil || routes.Owner(slot) == nil:
-		return errSlotUnowned
-	}
-	return errSlotInDoubt
+	return c.srv.router.HoldFailure(routing.SlotOf(&c.Session, spec, args))
 }
 
 // throttle delays a write to a slot whose migration has to catch up, and returns the result of checkCommand.
 func (c *conn) throttle(spec *command.Spec, args [][]byte) string {
-	b, slot := c.srv.backend, c.slotOf(spec, args)
+	b, slot := c.srv.backend, routing.SlotOf(&c.Session, spec, args)
 	delay := b.WriteDelay(slot, transaction.CallBytes(spec, args)+int(c.Txn.CallsBytes))
 	if delay <= 0 {
 		return ""
@@ -81,4 +72,30 @@ func (c *conn) awaitShards(limit time.Duration, done func() bool) {
 			c.Quit = true
 		}
 	}
+}
+
+// writesNow reports whether a command is about to change keys, and is not just being queued.
+func (c *conn) writesNow(spec *command.Spec, args [][]byte) bool {
+	writes := func(q transaction.Call) bool { return !q.Spec.Is(command.PubSub) && c.goesToLog(q.Spec, q.Args) }
+	if c.Txn.Open {
+		return spec.Name == "exec" && slices.ContainsFunc(c.Txn.Calls, writes)
+	}
+	return writes(transaction.Call{Spec: spec, Args: args})
+}
+
+// awaitLeader waits briefly for an election to end, and returns the result of checkCommand.
+func (c *conn) awaitLeader(spec *command.Spec, args [][]byte) string {
+	c.flush()
+	ctx, cancel := context.WithTimeout(c.Ctx, role.LeaderWaitTimeout)
+	defer cancel()
+	for tick.Sleep(ctx, role.LeaderRetry) {
+		if c.Shared.Closing.Load() { // Most libraries resend a command that got no reply.
+			c.Quit = true
+			break
+		}
+		if text := c.checkCommand(spec, args); text != role.ErrNoLeader {
+			return text
+		}
+	}
+	return role.ErrNoLeader
 }

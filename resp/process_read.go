@@ -1,15 +1,15 @@
 package resp
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
@@ -61,13 +61,13 @@ func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, s
 			return c.viewWithRetry(leaderClock, func(o command.ReadOptions) bool { return c.viewUntilFull(calls, o) })
 		})
 	}
-	if err == errScriptWrites {
+	if err == scripts.ErrWrites {
 		c.proposeScript(&calls[0])
 		return 1
 	}
 	if err != nil {
 		for range calls {
-			c.w.Error(readErrorText(err))
+			c.w.Error(reads.ErrorText(err))
 			c.w.EndCall()
 		}
 		c.readsDone = len(calls)
@@ -109,7 +109,7 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	o := command.ReadOptions{
 		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(), Seed: rand.Uint64(),
 	}
-	o.User, o.Copies = c.caller(c.scripts != nil), &c.copies
+	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {
 		o.OnRead = c.Tracking.OnRead
 	}
@@ -138,13 +138,13 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 		}
 		if s := c.scripts; s != nil && s.Void != 0 {
 			c.copies.Leave()
-			if err := s.resolveVoid(); err != nil {
+			if err := s.ResolveVoid(); err != nil {
 				return err
 			}
 			continue
 		}
 		if !leaderClock { // The next entry decides whether an element is put back at one of the keys.
-			if waited += time.Millisecond; waited > leaderWaitTimeout || !tick.Sleep(c.Ctx, time.Millisecond) {
+			if waited += time.Millisecond; waited > role.LeaderWaitTimeout || !tick.Sleep(c.Ctx, time.Millisecond) {
 				return command.ErrLeaderUnknown
 			}
 			continue
@@ -174,78 +174,5 @@ func (c *conn) tryView(leaderClock, noWait bool, calls []command.Call) bool {
 	return false
 }
 
-const followerReadTimeout = 5 * time.Second // allows for catching up, or for an election
-
-// readMode is what a read has to wait for.
-type readMode uint8
-
-const (
-	readLocal    readMode = iota // nothing: the applied state will do
-	readLease                    // the leader's lease, or a round
-	readRound                    // a read-index round of the leader
-	readFollower                 // a read index from the leader
-)
-
-// readMode returns the confirmation that this connection's reads need now. leaderClock is set on the leader, whose
-// clock decides expiry.
-func (c *conn) readMode() (m readMode, leaderClock bool) {
-	if !c.srv.backend.Leading() {
-		// A client that took this node for the leader keeps linearizable reads until it reconnects.
-		led := (c.SawLeader || c.Shared.SawLeader.Load()) && !c.ReadOnly
-		if !led && !c.Shared.ReadAtFollower.Load() {
-			c.Shared.ReadAtFollower.Store(true)
-		}
-		if c.Consistency == "stale" || !led && c.srv.cfg.String("follower-read-consistency") != "linearizable" {
-			return readLocal, false
-		}
-		return readFollower, false
-	}
-	c.SawLeader = true
-	switch c.readConsistency() {
-	case "stale":
-		return readLocal, true
-	case "lease":
-		return readLease, true
-	}
-	return readRound, true
-}
-
-// confirm waits until reads may be served. It retries for leaderWaitTimeout, to ride out a change of leader.
-func (c *conn) confirm() (leaderClock bool, err error) {
-	for start := time.Now(); ; {
-		leaderClock, err = c.confirmOnce()
-		if err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed) || time.Since(start) > leaderWaitTimeout {
-			return leaderClock, err
-		}
-		if !tick.Sleep(c.Ctx, leaderRetry) {
-			return leaderClock, err
-		}
-	}
-}
-
-func (c *conn) confirmOnce() (leaderClock bool, err error) {
-	mode, leaderClock := c.readMode()
-	switch b := c.srv.backend; mode {
-	case readLease:
-		err = b.ConfirmLease()
-	case readRound:
-		err = b.ConfirmRead()
-	case readFollower:
-		ctx, cancel := context.WithTimeout(c.Ctx, followerReadTimeout)
-		defer cancel()
-		err = b.ConfirmFollowerRead(ctx)
-	}
-	return leaderClock, err
-}
-
-func (c *conn) readConsistency() string {
-	if c.Consistency != "" {
-		return c.Consistency
-	}
-	return c.srv.cfg.String("read-consistency")
-}
-
-// readErrorText returns an error that clients may safely retry on any node.
-func readErrorText(err error) string {
-	return fmt.Sprintf("CLUSTERDOWN the read was not served: %v", err)
-}
+// confirm waits until the client's reads may be served.
+func (c *conn) confirm() (leaderClock bool, err error) { return c.srv.reads.Confirm(&c.Session) }

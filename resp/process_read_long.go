@@ -3,11 +3,12 @@ package resp
 import (
 	"cmp"
 	"runtime"
-	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // Long reads run on copies of the state: docs/adr/0044-long-reads-on-copies.md.
@@ -47,10 +48,10 @@ func lendThread(running bool) {
 // awaitCopy waits until a long read may run. It needs no new confirmation, because a later state is as good.
 func (c *conn) awaitCopy(read command.LongRead) error {
 	if !c.copies.Wait(read, c.Ctx.Done()) {
-		return errKilled
+		return session.ErrKilled
 	}
 	if c.scripts != nil {
-		c.scripts.since = time.Now()
+		c.scripts.RestartClock()
 	}
 	return nil
 }
@@ -64,7 +65,7 @@ func (c *conn) runPostponedReads() {
 	c.w.FillDeferred(func(i int) {
 		defer c.copies.Leave()
 		if err := c.awaitCopy(postponed[i].LongRead); err != nil {
-			c.w.Error(readErrorText(err))
+			c.w.Error(reads.ErrorText(err))
 		} else {
 			postponed[i].Run(c.w)
 		}

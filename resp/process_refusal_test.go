@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
@@ -23,7 +24,7 @@ func TestElectedNodeIsNotReadOnly(t *testing.T) {
 	f.node.State, f.node.LeaderID = "candidate", f.node.ID
 	c := &conn{srv: newRoleServer(t, f).Server}
 	args := [][]byte{[]byte("SET"), []byte("k"), []byte("v")}
-	if text := c.redirectRefused(command.ErrReadOnly, c.srv.table.Lookup(args), args); text != noLeaderText {
+	if text := c.srv.router.RedirectRefused(&c.Session, command.ErrReadOnly, c.srv.table.Lookup(args), args); text != role.ErrNoLeader {
 		t.Error(text)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/topology"
@@ -37,11 +38,6 @@ const (
 	leaderPollPeriod = 20 * time.Millisecond
 	// topologyPollPeriod is how often the whole topology is compared, and how often a follower polls the other members.
 	topologyPollPeriod = 500 * time.Millisecond
-	// settleTime delays the announcement of a new leader. Some clients react by dropping their connections to the old
-	// one, and would resend commands that it is still forwarding.
-	settleTime = 200 * time.Millisecond
-	// startGracePeriod is how long after startup a member counts as up although it has not answered yet.
-	startGracePeriod = 2 * time.Second
 )
 
 // watchCluster publishes Sentinel events until the server closes.
@@ -49,22 +45,22 @@ func (s *Server) watchCluster() {
 	var seen *topology.View
 	leader, last, looked := "", "", time.Time{} // last keeps its value while there is no leader.
 	for {
-		if is := s.leaderAddr(); is != "" && is != last {
-			if last != "" && !s.sleep(settleTime) {
+		if is := s.roles.LeaderAddr(); is != "" && is != last {
+			if last != "" && !s.sleep(role.SettleTime) {
 				return
 			}
 			last = is
 		}
-		if now := time.Now(); now.Sub(looked) >= topologyPollPeriod || s.leaderAddr() != leader {
+		if now := time.Now(); now.Sub(looked) >= topologyPollPeriod || s.roles.LeaderAddr() != leader {
 			if !s.backend.Leading() {
 				s.backend.ProbeReplicas()
 			}
-			if is := s.leaderAddr(); is != leader {
+			if is := s.roles.LeaderAddr(); is != leader {
 				s.log.Info("the leader has changed", "leader", is, "previous", leader)
 				leader = is
 			}
 			looked = now
-			t := s.topology()
+			t := s.roles.Topology()
 			for _, e := range sentinel.Events(s.masterName(), seen, t) {
 				s.publishEvent(e[0], e[1])
 			}
@@ -82,7 +78,7 @@ func hasSubscribers(h *pubsub.Hub) bool { return h.Len(pubsub.Channel)+h.Len(pub
 // for application messages and are skipped. The exception is +switch-master, because lettuce listens to Sentinels only
 // with PSUBSCRIBE *.
 func (s *Server) publishEvent(channel, text string) {
-	d := s.delivery()
+	d := s.events.Delivery()
 	batch := s.sentinelHub.Begin(&d)
 	batch.Publish(channel, text, nil)
 	batch.End()

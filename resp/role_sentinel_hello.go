@@ -30,7 +30,7 @@ func (s *Server) announceLoop() {
 		if !s.backend.Leading() || s.backend.Importing() {
 			continue
 		}
-		host, port := topology.SplitAddr(s.ownAddr())
+		host, port := topology.SplitAddr(s.roles.OwnAddr())
 		for name, m := range s.sentinelPeers.Outdated(host, strconv.Itoa(port)) {
 			s.announceLeader(name, m, host, port)
 		}
@@ -78,7 +78,7 @@ func (s *Server) hasMember(ctx context.Context, m sentinel.Master) bool {
 	if s.backend.Member(net.JoinHostPort(m.Host, m.Port)) {
 		return true
 	}
-	return slices.ContainsFunc(s.topology().Nodes, func(n topology.Node) bool {
+	return slices.ContainsFunc(s.roles.Topology().Nodes, func(n topology.Node) bool {
 		return strconv.Itoa(n.Port) == m.Port && numericHost(ctx, n.Host) == m.Host
 	})
 }

@@ -44,7 +44,7 @@ func TestLeaderAnnouncesToSentinels(t *testing.T) {
 	f := fakeLeader()
 	s := newRoleServer(t, f)
 	say := func(text string) {
-		s.events.route(1, []command.Event{{Class: command.EventMessage, Key: sentinel.HelloChannel, Message: text}})
+		s.events.Route(1, []command.Event{{Class: command.EventMessage, Key: sentinel.HelloChannel, Message: text}})
 	}
 	say("10.0.0.5,26379,aa,4,redis,10.0.0.9,6379,3")
 	say("10.0.0.5,26379,aa,4,ours,127.0.0.1,1,4")

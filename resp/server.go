@@ -16,11 +16,17 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
-	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/callstats"
+	"github.com/redoubtdb/redoubt/resp/internal/checks"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
-	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/routing"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
@@ -28,9 +34,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/rename"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
-	"github.com/redoubtdb/redoubt/resp/slotstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
-	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -71,17 +75,13 @@ type Server struct {
 	log             *slog.Logger
 	now             func() time.Time
 	noLoops         bool
-	witness         bool // this node votes and serves no data (ADR 29)
 	live            liveSettings
 	timeouts        timeouts
 
-	stats       *stats.Counters
-	commandLogs [len(commandLogTypes)]stats.CommandLog
-	hotKeys     hotkeys.Tracker
-	slotStats   atomic.Pointer[slotstats.Counters] // nil while cluster-slot-stats-enabled is off
-	pauses      pause.State
-	started     time.Time
-	runID       string
+	stats   *stats.Counters
+	pauses  pause.State
+	started time.Time
+	runID   string
 
 	mu        sync.Mutex
 	listeners []net.Listener
@@ -108,40 +108,30 @@ type Server struct {
 	// samples are INFO's rates and peaks.
 	samples       info.Sampler
 	recent        info.History
-	slotUse       slotuse.Recorder
-	latency       stats.LatencyMonitor
 	hub           *pubsub.Hub
-	events        eventRouter
-	tracker       *tracking.Table
-	monitors      monitors
+	events        *events.Router
+	roles         *role.View
+	router        *routing.Router
+	reads         *reads.Confirmer
+	calls         *callstats.Recorder
+	checks        checks.Checker
 	sentinelPeers *sentinel.Peers
 	hangups       hangupWatcher
 	backlog       *replication.Backlog
-	scripts       scriptState
-	users         aclState
+	scripts       *scripts.Node
+	users         *users.Registry
 	renames       *rename.Map // nil without rename-command
-	// cluster is the setting cluster-enabled. See also clusterMode.
-	cluster bool
-	// lastLeader is the last known leader, and announced caches ownAddr.
-	lastLeader atomic.Pointer[leadership]
-	announced  atomic.Pointer[string]
 	// sentinelHub has the subscriptions of the Sentinel port.
 	sentinelHub *pubsub.Hub
-	// holdWrites holds new writes back while clients are drained after a leadership transfer.
-	holdWrites atomic.Bool
-	saves      saveState
+	saves       saveState
 }
 
 // timeouts are constant in production. Tests change them, so that a stalled machine cannot decide their outcome.
-type timeouts struct{ closeGrace, reject, abortFailover, scriptRead, slotHold time.Duration }
+type timeouts struct{ closeGrace, reject, abortFailover, slotHold time.Duration }
 
 // liveSettings are handles for the settings on the hot path.
 type liveSettings struct {
-	timeout, maxclients, bulkMax, queryMax  config.Live
-	minReplicas, minReplicasLag, slowerThan config.Live
-	serveStale, latencyMin                  config.Live
-	busyAfter, clientsMax, maxmemory        config.Live
-	largeRequest, largeReply                config.Live
+	timeout, maxclients, bulkMax, queryMax, clientsMax, maxmemory config.Live
 }
 
 // NewServer returns a server that does not listen yet.
@@ -161,27 +151,32 @@ func NewServer(o Options) *Server {
 		s.now = time.Now
 	}
 	s.started = s.now()
-	s.timeouts = timeouts{closeGracePeriod, rejectTimeout, abortTimeout, scriptReadMax, slotHoldTimeout}
-	s.cluster = s.cfg.Bool("cluster-enabled")
-	s.witness = s.cfg.Bool("witness")
-	s.hub, s.sentinelHub = new(pubsub.Hub), new(pubsub.Hub)
-	s.events.srv = s
-	s.inflow, s.longReads = s.newInflow(), newLongReads(o)
-	s.tracker = tracking.NewTable(s.cfg.Live(tableKeysSetting), s.delivery)
-	s.sentinelPeers = sentinel.NewPeers()
-	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
-	s.hotKeys.Clock = s.hotKeysClock
-	s.users.init(s.table, o.Users, o.OnUsersFile)
-	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
+	s.timeouts = timeouts{closeGracePeriod, rejectTimeout, abortTimeout, slotHoldTimeout}
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),
-		minReplicas: s.cfg.Live("min-replicas-to-write"), minReplicasLag: s.cfg.Live("min-replicas-max-lag"),
-		slowerThan: s.cfg.Live("slowlog-log-slower-than"), serveStale: s.cfg.Live("replica-serve-stale-data"),
-		latencyMin: s.cfg.Live("latency-monitor-threshold"),
-		busyAfter:  s.cfg.Live("busy-reply-threshold"), clientsMax: s.cfg.Live("maxmemory-clients"), maxmemory: s.cfg.Live("maxmemory"),
-		largeRequest: s.cfg.Live("commandlog-request-larger-than"),
-		largeReply:   s.cfg.Live("commandlog-reply-larger-than"),
+		clientsMax: s.cfg.Live("maxmemory-clients"), maxmemory: s.cfg.Live("maxmemory"),
+	}
+	s.inflow, s.longReads = s.newInflow(), newLongReads(o)
+	s.sentinelPeers = sentinel.NewPeers()
+	s.events = events.NewRouter(s.backend, s.cfg, s.sentinelPeers.HandleHello)
+	s.hub, s.sentinelHub = s.events.Hub, s.events.SentinelHub
+	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
+	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
+	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
+	s.users = users.New(users.Config{
+		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,
+		Logger: s.log, Now: s.now, Seed: o.Users, OnFile: o.OnUsersFile,
+	})
+	s.roles, s.reads = role.NewView(s.backend, s.cfg, s.now), reads.NewConfirmer(s.backend, s.cfg)
+	s.router = routing.New(s.backend, s.roles, s.cfg)
+	s.scripts = scripts.NewNode(scripts.Config{
+		Backend: s.backend, Commands: nodeCommands{s}, Table: s.table, Roles: s.roles, Users: s.users,
+		Pauses: &s.pauses, Hub: s.hub, BusyAfter: s.cfg.Live("busy-reply-threshold"), Logger: s.log,
+	})
+	s.checks = checks.Checker{
+		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
+		Handles: handles,
 	}
 	return s
 }
@@ -201,25 +196,21 @@ func (s *Server) Serve() {
 	if !s.noLoops {
 		s.loops = startLoops(s)
 	}
-	s.backend.OnUsers(s.users.update)
+	s.backend.OnUsers(s.users.Update)
 	s.cfg.OnChange("requirepass", func(_, _ string) error {
-		if !s.users.defaultUser().NodePass {
+		if !s.users.Default().NodePass {
 			return errors.New("the default user has its own cluster-wide passwords: change them with ACL SETUSER")
 		}
 		return nil
 	})
-	s.events.subscribe()
+	s.events.Start()
 	s.resetSlotStats()
-	for setting, apply := range map[string]func(){
-		eventsSetting: s.events.subscribe, tableKeysSetting: s.tracker.Shrink, slotStatsSetting: s.resetSlotStats,
-	} {
-		s.cfg.OnChange(setting, func(_, _ string) error { apply(); return nil })
-	}
+	s.cfg.OnChange(callstats.SlotStatsSetting, func(_, _ string) error { s.resetSlotStats(); return nil })
 	s.hangups.start(s)
 	for _, l := range s.listeners {
 		s.wg.Go(func() { listen.Accept(l, s.log, s.admit) })
 	}
-	s.wg.Go(s.watchUsers)
+	s.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
 	s.wg.Go(s.watchSlots)
 	s.wg.Go(s.cron)
 	s.wg.Go(s.watchCluster)

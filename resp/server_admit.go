@@ -52,7 +52,7 @@ const deniedText = "DENIED Redoubt is running in protected mode because no passw
 // deniedByProtectedMode reports whether protected mode rejects a connection. Without a password only loopback clients
 // are served. As in Redis 7.0, only the peer's address matters.
 func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
-	if !s.cfg.Bool("protected-mode") || !s.users.defaultUser().AcceptsAnyPassword(s.cfg.String("requirepass")) {
+	if !s.cfg.Bool("protected-mode") || !s.users.Open() {
 		return false
 	}
 	a, ok := nc.RemoteAddr().(*net.TCPAddr)

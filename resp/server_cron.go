@@ -16,7 +16,7 @@ func (s *Server) cron() {
 		now := time.Since(s.started).Nanoseconds() + 1
 		s.samples.SampleRates(s.stats, s.importedBytes(), now)
 		s.checkClientMemory()
-		s.hotKeys.Expire()
+		s.calls.HotKeys.Expire()
 		if step%peakEverySteps == 0 {
 			s.memory()
 			s.closeIdle()

@@ -39,41 +39,10 @@ type Shards interface {
 	KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool)
 }
 
-// clusterMode reports whether the node speaks the Redis Cluster protocol. A shard always does.
-func (s *Server) clusterMode() bool { return s.cluster || s.backend.Sharded() }
-
 // FormerShard is an optional part of a Backend.
 type FormerShard interface {
 	// FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil.
 	FormerSlots() *slots.State
-}
-
-// servesClusterClients reports whether the node answers CLUSTER. A cluster that has had other shards goes on doing so,
-// because its applications have cluster clients.
-func (s *Server) servesClusterClients() bool {
-	if s.clusterMode() {
-		return true
-	}
-	b, ok := s.backend.(FormerShard)
-	if !ok {
-		return false
-	}
-	former := b.FormerSlots()
-	return former != nil && len(former.Peers) > 0
-}
-
-// ownedSlots returns the slots that this node's shard serves.
-func (s *Server) ownedSlots() slots.Set {
-	if st := s.backend.Slots(); st != nil {
-		return st.Owned
-	}
-	return slots.All()
-}
-
-// slotsUnknown reports that this node of a shard has not caught up since its start. Its slot state is then that of an
-// old snapshot, which may still have all slots.
-func (s *Server) slotsUnknown() bool {
-	return s.backend.Sharded() && s.backend.Loading() && !s.backend.Importing()
 }
 
 // watchSlots reacts to changes of the slot state until the server closes.
@@ -83,10 +52,10 @@ func (s *Server) watchSlots() {
 		changed := s.backend.ShardsChanged()
 		if st := s.backend.Slots(); st != nil && st.Revision != seen {
 			seen = st.Revision
-			if s.slotStats.Load() == nil {
+			if s.calls.SlotStats.Load() == nil {
 				s.resetSlotStats() // Cluster mode may just have begun.
 			}
-			s.endShardSubscriptions()
+			s.events.EndShardSubscriptions()
 			if st.Removed {
 				s.closeSubscribers()
 			}
@@ -99,17 +68,6 @@ func (s *Server) watchSlots() {
 	}
 }
 
-// endShardSubscriptions sends sunsubscribe for the channels of slots that have left, so that clients subscribe again at
-// the new owner.
-func (s *Server) endShardSubscriptions() {
-	d := s.delivery()
-	s.hub.Each(func(c output.Receiver, k pubsub.Kind, name string) {
-		if k == pubsub.ShardChannel && !s.backend.Slots().Owns(slots.Of([]byte(name))) {
-			d.Send(c, output.Push{Kind: output.UnsubscribeKind, Channel: name})
-		}
-	})
-}
-
 // closeSubscribers makes the subscribers of a removed shard connect to another.
 func (s *Server) closeSubscribers() {
 	subscribers := map[*conn]bool{}
@@ -118,3 +76,5 @@ func (s *Server) closeSubscribers() {
 		c.closeAfterReplyIf(nil)
 	}
 }
+
+func (s *Server) resetSlotStats() { s.calls.ResetSlotStats(s.roles.ClusterMode()) }

@@ -7,6 +7,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"net"
 	"time"
 
@@ -88,6 +89,17 @@ func (s *Session) AcceptsInvalidation(redirected bool) bool {
 	return s.Shared.Proto.Load() == wire.RESP3 || redirected && s.Subs.Any()
 }
 
+// Local reports whether the client is on this machine. Any goroutine may call it.
+func (s *Session) Local() bool {
+	switch a := s.Addr.(type) {
+	case *net.TCPAddr:
+		return a.IP.IsLoopback()
+	case *net.UnixAddr:
+		return true
+	}
+	return false
+}
+
 // ReplyMode is CLIENT REPLY.
 type ReplyMode uint8
 
@@ -165,3 +177,6 @@ func (s *Session) ConfirmSubscription(w *wire.Writer, kind string, name []byte, 
 func (s *State) Queues(spec *command.Spec) bool {
 	return s.Txn.Open && !transaction.ActsAtOnce(spec)
 }
+
+// ErrKilled ends a wait whose Ctx has ended.
+var ErrKilled = errors.New("the client was killed")

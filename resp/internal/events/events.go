@@ -1,0 +1,172 @@
+// Package events passes what happens in the state machine to the clients of one node: messages and keyspace events to
+// subscribers, invalidations to clients that track keys, and commands to monitors. Each node sees every message as it
+// applies the log.
+//
+// Any goroutine may use a Router, except where noted. Delivery never waits for a client.
+package events
+
+import (
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/output"
+	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/sentinel"
+	"github.com/redoubtdb/redoubt/resp/tracking"
+)
+
+// Backend is the state machine. resp.Backend describes the methods.
+type Backend interface {
+	OnEvents(classes command.EventClass, listen func(index uint64, happened []command.Event))
+	Loading() bool
+	Slots() *slots.State
+}
+
+// Router holds a node's listeners, and subscribes to the events that they need.
+type Router struct {
+	// SentinelHub has the subscriptions of the Sentinel port, and Hub all others.
+	Hub, SentinelHub *pubsub.Hub
+	Tracker          *tracking.Table
+	Monitors         Monitors
+	// Receivers is how many clients the last message went to. It belongs to the goroutine that applies the log.
+	Receivers int
+
+	backend Backend
+	cfg     *config.Config
+	onHello func(message string)
+
+	mu      sync.Mutex         // orders the calls of OnEvents, and guards classes
+	classes command.EventClass // the classes currently subscribed to
+	// keyspace and keyevent are K and E of notify-keyspace-events.
+	keyspace, keyevent atomic.Bool
+}
+
+const trackedKeysSetting = "tracking-table-max-keys"
+
+// NewRouter returns a Router that gets no events before Start. onHello gets the hello messages of Sentinels.
+func NewRouter(b Backend, cfg *config.Config, onHello func(message string)) *Router {
+	r := &Router{Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub), backend: b, cfg: cfg, onHello: onHello}
+	r.Tracker, r.Monitors.cfg = tracking.NewTable(cfg.Live(trackedKeysSetting), r.Delivery), cfg
+	return r
+}
+
+// Start subscribes to the backend, and follows the settings from then on.
+func (r *Router) Start() {
+	r.Subscribe()
+	r.cfg.OnChange("notify-keyspace-events", func(_, _ string) error { r.Subscribe(); return nil })
+	r.cfg.OnChange(trackedKeysSetting, func(_, _ string) error { r.Tracker.Shrink(); return nil })
+}
+
+// Delivery begins a batch of pushes.
+func (r *Router) Delivery() output.Delivery {
+	return output.Delivery{Limit: r.cfg.OutputLimit(config.PubSubClient)}
+}
+
+// eventLetters are the classes of keyspace events as notify-keyspace-events names them.
+var eventLetters = map[rune]command.EventClass{
+	'g': command.EventGeneric, '$': command.EventString, 'l': command.EventList, 's': command.EventSet,
+	'h': command.EventHash, 'z': command.EventZset, 'x': command.EventExpired, 'e': command.EventEvicted,
+	't': command.EventStream, 'm': command.EventMiss, 'n': command.EventNew,
+	'A': command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
+		command.EventZset | command.EventExpired | command.EventEvicted | command.EventStream,
+}
+
+// Subscribe subscribes to the events that are needed now: messages, the classes in notify-keyspace-events, key changes
+// while a client is tracking, and script calls while there is a monitor.
+func (r *Router) Subscribe() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	setting := r.cfg.EventLetters()
+	var classes command.EventClass
+	for _, letter := range setting {
+		classes |= eventLetters[letter]
+	}
+	r.keyspace.Store(strings.ContainsRune(setting, 'K'))
+	r.keyevent.Store(strings.ContainsRune(setting, 'E'))
+	if !strings.ContainsAny(setting, "KE") {
+		classes = 0
+	}
+	classes |= command.EventMessages
+	if r.Tracker.Active() {
+		classes |= command.EventTracking
+	}
+	if r.Monitors.active.Load() {
+		classes |= command.EventCall
+	}
+	if classes != r.classes {
+		r.classes = classes
+		r.backend.OnEvents(classes, r.Route)
+	}
+}
+
+// Route is the listener for fsm.Machine.OnEvents. A node that is still catching up drops messages and keyspace events,
+// because they predate its clients.
+func (r *Router) Route(_ uint64, happened []command.Event) {
+	loading := r.backend.Loading()
+	d := r.Delivery()
+	tracked := false
+	batch := r.Hub.Begin(&d)
+	defer batch.End()
+	for i := range happened {
+		switch e := &happened[i]; {
+		case e.Class&command.EventTracking != 0:
+			tracked = true
+			r.Tracker.HandleEvent(&d, e)
+		case e.Class == command.EventCall:
+			r.Monitors.feed(e.Call.DB, "lua", e.Call.Args)
+		case loading:
+			if e.Class&command.EventMessages != 0 {
+				r.Receivers = 0
+			}
+		case e.Class == command.EventMessage:
+			if e.Key == sentinel.HelloChannel {
+				r.onHello(e.Message)
+			}
+			r.Receivers = batch.Publish(e.Key, e.Message, nil)
+		case e.Class == command.EventShardMessage:
+			r.Receivers = batch.PublishShard(e.Key, e.Message)
+		case batch.HasSubscribers():
+			r.notifyKeyspaceEvent(batch, e)
+		}
+	}
+	if tracked {
+		r.Tracker.Broadcast(&d)
+	}
+}
+
+// notifyKeyspaceEvent publishes an event on its keyspace and keyevent channels.
+func (r *Router) notifyKeyspaceEvent(batch pubsub.Batch, e *command.Event) {
+	db := "@" + strconv.Itoa(e.DB) + "__:"
+	if r.keyspace.Load() {
+		batch.Publish("__keyspace"+db+e.Key, e.Name, nil)
+	}
+	if r.keyevent.Load() {
+		batch.Publish("__keyevent"+db+e.Name, e.Key, nil)
+	}
+}
+
+// EndShardSubscriptions sends sunsubscribe for the channels of slots that have left, so that clients subscribe again at
+// the new owner.
+func (r *Router) EndShardSubscriptions() {
+	d := r.Delivery()
+	r.Hub.Each(func(c output.Receiver, k pubsub.Kind, name string) {
+		if k == pubsub.ShardChannel && !r.backend.Slots().Owns(slots.Of([]byte(name))) {
+			d.Send(c, output.Push{Kind: output.UnsubscribeKind, Channel: name})
+		}
+	})
+}
+
+// EndTracking is CLIENT TRACKING OFF, for the owner of s.
+func (r *Router) EndTracking(s *session.Session) {
+	s.Caching = false
+	if s.Tracking != nil && r.Tracker.Disable(s.Tracking) {
+		r.Subscribe()
+	}
+	s.Tracking = nil
+}

@@ -1,0 +1,109 @@
+// Package reads decides what a client's read has to wait for at its level of consistency, and waits for it. Any
+// goroutine may use a Confirmer, for a session that it owns.
+package reads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+// Backend is the Raft node. resp.Backend describes the methods.
+type Backend interface {
+	Leading() bool
+	ConfirmRead() error
+	ConfirmLease() error
+	ConfirmFollowerRead(ctx context.Context) error
+}
+
+// Confirmer confirms the reads of a node.
+type Confirmer struct {
+	backend Backend
+	cfg     *config.Config
+}
+
+// NewConfirmer returns the Confirmer of a node.
+func NewConfirmer(b Backend, cfg *config.Config) *Confirmer { return &Confirmer{backend: b, cfg: cfg} }
+
+const followerReadTimeout = 5 * time.Second // allows for catching up, or for an election
+
+// Mode is what a read has to wait for.
+type Mode uint8
+
+// The modes of a read.
+const (
+	Local    Mode = iota // nothing: the applied state will do
+	Lease                // the leader's lease, or a round
+	Round                // a read-index round of the leader
+	Follower             // a read index from the leader
+)
+
+// Mode returns the confirmation that this connection's reads need now. leaderClock is set on the leader, whose
+// clock decides expiry.
+func (c *Confirmer) Mode(s *session.Session) (m Mode, leaderClock bool) {
+	if !c.backend.Leading() {
+		// A client that took this node for the leader keeps linearizable reads until it reconnects.
+		led := (s.SawLeader || s.Shared.SawLeader.Load()) && !s.ReadOnly
+		if !led && !s.Shared.ReadAtFollower.Load() {
+			s.Shared.ReadAtFollower.Store(true)
+		}
+		if s.Consistency == "stale" || !led && c.cfg.String("follower-read-consistency") != "linearizable" {
+			return Local, false
+		}
+		return Follower, false
+	}
+	s.SawLeader = true
+	switch c.Consistency(s) {
+	case "stale":
+		return Local, true
+	case "lease":
+		return Lease, true
+	}
+	return Round, true
+}
+
+// Confirm waits until reads may be served. It retries for role.LeaderWaitTimeout, to ride out a change of leader.
+func (c *Confirmer) Confirm(s *session.Session) (leaderClock bool, err error) {
+	for start := time.Now(); ; {
+		leaderClock, err = c.confirmOnce(s)
+		final := err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed)
+		if final || time.Since(start) > role.LeaderWaitTimeout || !tick.Sleep(s.Ctx, role.LeaderRetry) {
+			return leaderClock, err
+		}
+	}
+}
+
+func (c *Confirmer) confirmOnce(s *session.Session) (leaderClock bool, err error) {
+	mode, leaderClock := c.Mode(s)
+	switch b := c.backend; mode {
+	case Lease:
+		err = b.ConfirmLease()
+	case Round:
+		err = b.ConfirmRead()
+	case Follower:
+		ctx, cancel := context.WithTimeout(s.Ctx, followerReadTimeout)
+		defer cancel()
+		err = b.ConfirmFollowerRead(ctx)
+	}
+	return leaderClock, err
+}
+
+// Consistency returns the level of consistency at which the leader serves a client.
+func (c *Confirmer) Consistency(s *session.Session) string {
+	if s.Consistency != "" {
+		return s.Consistency
+	}
+	return c.cfg.String("read-consistency")
+}
+
+// ErrorText returns an error that clients may safely retry on any node.
+func ErrorText(err error) string {
+	return fmt.Sprintf("CLUSTERDOWN the read was not served: %v", err)
+}

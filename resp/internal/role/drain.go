@@ -1,0 +1,102 @@
+package role
+
+import (
+	"context"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+// Clients see no errors during a planned leadership transfer. The old leader forwards their commands to the new one for
+// a moment (Backend.RecentlyTransferred). Then it closes their connections, as Sentinel does on a demoted master, so
+// that they look for the new leader.
+//
+// It closes them all at once, when no write is in flight. A library that finds one connection closed may drop its
+// others (go-redis does) and resend their commands, which would apply a write in flight twice.
+
+const (
+	drainPollPeriod  = time.Millisecond
+	leaderSpreadTime = 20 * time.Millisecond // time for all nodes to learn of a new leader
+	// quiesceTimeout is how long to wait for a moment without writes. After it, new writes are held back.
+	quiesceTimeout = 50 * time.Millisecond
+	// holdTimeout limits the further wait for the writes in flight.
+	holdTimeout = 100 * time.Millisecond
+	// readerGracePeriod is how long clients that read from a follower may stay after it has become the leader.
+	readerGracePeriod = time.Second
+	// SettleTime delays the announcement of a new leader. Some clients react by dropping their connections to the old
+	// one, and would resend commands that it is still forwarding.
+	SettleTime = 200 * time.Millisecond
+)
+
+// CloseClients closes the clients that which selects, once their commands are answered.
+type CloseClients func(which func(*session.Session) bool)
+
+// HoldsWrites reports whether new writes must wait, because Drain is about to close their clients.
+func (v *View) HoldsWrites() bool { return v.holdWrites.Load() }
+
+// Drain closes the clients of a former leader once all nodes name the new one. Writes of clients that connect after
+// that are held until they are closed, too.
+func (v *View) Drain(ctx context.Context, closeClients CloseClients) {
+	if v.ClusterMode() || v.Forwards() { // Clients get MOVED, or can stay.
+		return
+	}
+	defer v.holdWrites.Store(false)
+	for known := time.Duration(0); known < leaderSpreadTime && v.stillForwards(ctx, drainPollPeriod); {
+		if leader := v.backend.LeaderAddr(); leader != "" && leader != v.OwnAddr() {
+			known += drainPollPeriod
+		}
+	}
+	for v.quiesceWrites(ctx); !v.backend.Leading(); {
+		closeClients(followsLeader)
+		if !v.stillForwards(ctx, SettleTime) {
+			return
+		}
+	}
+}
+
+// stillForwards waits for d if leadership has just been transferred. It returns false if not, or if ctx ends.
+func (v *View) stillForwards(ctx context.Context, d time.Duration) bool {
+	return v.backend.RecentlyTransferred() && tick.Sleep(ctx, d)
+}
+
+// quiesceWrites waits until no write is in flight, and holds new ones back.
+func (v *View) quiesceWrites(ctx context.Context) {
+	for start := time.Now(); ; {
+		v.holdWrites.Store(true)
+		waited := time.Since(start)
+		quiet := !v.backend.WritesInFlight() && tick.Sleep(ctx, drainPollPeriod) && !v.backend.WritesInFlight()
+		if quiet || waited > quiesceTimeout+holdTimeout {
+			return
+		}
+		v.holdWrites.Store(waited > quiesceTimeout)
+		if !tick.Sleep(ctx, drainPollPeriod) {
+			return
+		}
+	}
+}
+
+// AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
+func (v *View) AwaitDrained(ctx context.Context) {
+	for v.stillForwards(ctx, drainPollPeriod) {
+	}
+}
+
+// DismissReaders closes the clients that read from this node while it was a follower, if it still leads after a grace
+// period. Many check the role only when they connect.
+func (v *View) DismissReaders(ctx context.Context, closeClients CloseClients) {
+	if tick.Sleep(ctx, readerGracePeriod) && v.backend.Leading() && !v.ClusterMode() && !v.Forwards() {
+		closeClients(func(s *session.Session) bool {
+			return s.Shared.ReadAtFollower.Load() && OnDataPort(s) && !s.OnlySubscribes()
+		})
+	}
+}
+
+// OnDataPort is false for clients of the Sentinel port, which stay connected to learn of the new leader.
+func OnDataPort(s *session.Session) bool { return !s.Sentinel }
+
+// followsLeader reports whether a client should reconnect to the new leader. Pure subscribers stay: every node delivers
+// the same messages, and they would miss some while reconnecting.
+func followsLeader(s *session.Session) bool {
+	return OnDataPort(s) && s.Shared.SawLeader.Load() && !s.OnlySubscribes()
+}

@@ -1,0 +1,304 @@
+// Package role presents Raft's roles in Redis's terms: who the master is, which replicas it has, whether this node
+// takes writes and serves reads, and when its clients have to leave it.
+//
+// Any goroutine may use a View. It asks the backend each time, so two answers may differ.
+package role
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/topology"
+)
+
+// Backend is the Raft node. resp.Backend describes the methods.
+type Backend interface {
+	Leadership
+	Members
+	Data
+}
+
+// Leadership tells who leads.
+type Leadership interface {
+	Leading() bool
+	LeaderAddr() string
+	LinkUp() (up bool, ago time.Duration)
+	RecentlyTransferred() bool
+	WritesInFlight() bool
+}
+
+// Members describes the nodes of the cluster.
+type Members interface {
+	NodeInfo() info.Node
+	Replicas() []Replica
+	Member(respAddr string) bool
+	Removed() bool
+}
+
+// Data describes what this node holds.
+type Data interface {
+	Loading() bool
+	Importing() bool
+	ImportInfo() (info.Import, bool)
+	Sharded() bool
+	Slots() *slots.State
+	RoutingTable() *slots.RoutingTable
+}
+
+// Replica is another member of the cluster.
+type Replica struct {
+	ID, RespAddr, RaftAddr string
+	Voter                  bool
+	// A witness votes but serves no clients.
+	Witness bool
+	Online  bool
+	Applied uint64
+	Lag     time.Duration
+	// TLSPort is 0 unless the member has a TLS port beside that of RespAddr.
+	TLSPort int
+}
+
+// View is a node's role as its clients see it.
+type View struct {
+	// Cluster is the setting cluster-enabled; see also ClusterMode. Witness is set on a node that votes and serves no
+	// data (ADR 29). Neither changes once clients are served.
+	Cluster, Witness bool
+
+	backend                                 Backend
+	cfg                                     *config.Config
+	now                                     func() time.Time
+	started                                 time.Time
+	minReplicas, minReplicasLag, serveStale config.Live
+	// lastLeader is the last known leader, and announced caches OwnAddr.
+	lastLeader atomic.Pointer[leadership]
+	announced  atomic.Pointer[string]
+	// holdWrites holds new writes back while clients are drained after a leadership transfer.
+	holdWrites atomic.Bool
+}
+
+// NewView returns the view of a node that starts now.
+func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
+	return &View{
+		Cluster: cfg.Bool("cluster-enabled"), Witness: cfg.Bool("witness"),
+		backend: b, cfg: cfg, now: now, started: now(),
+		minReplicas: cfg.Live("min-replicas-to-write"), minReplicasLag: cfg.Live("min-replicas-max-lag"),
+		serveStale: cfg.Live("replica-serve-stale-data"),
+	}
+}
+
+// Role returns what INFO and ROLE say about the node.
+func (v *View) Role() info.Role {
+	b := v.backend
+	// Read the replicas first, so that their offsets never appear to be ahead of the leader's.
+	master, replicas := b.Leading(), v.Replicas()
+	out := info.Role{Node: b.NodeInfo(), Master: master, Witness: v.Witness, Writable: v.Forwards()}
+	if master {
+		for _, r := range replicas {
+			if rv, ok := viewReplica(r, out.Node.FirstIndex); ok {
+				out.Replicas = append(out.Replicas, rv)
+			}
+		}
+		if im, ok := b.ImportInfo(); ok {
+			out.Master, out.Imports = false, &im // It presents itself as a replica of the source.
+			out.Host, out.Port = im.Host, im.Port
+			out.LinkUp, out.LastContact, out.Syncing = im.LinkUp, im.LastContact, !im.Synced
+		}
+		return out
+	}
+	out.LinkUp, out.LastContact = b.LinkUp()
+	addr := b.LeaderAddr()
+	if addr == "" || out.Node.LeaderID == out.Node.ID { // There is no leader, or this node does not serve yet.
+		addr, out.LinkUp = "", false
+	}
+	if out.Node.State == info.StateJoining {
+		out.LinkUp = false
+		if join := v.cfg.JoinAddrs(); len(join) > 0 {
+			addr = join[0]
+		}
+	}
+	out.Host, out.Port = topology.SplitAddr(addr)
+	out.Syncing = out.LinkUp && out.Node.AppliedIndex == 0
+	return out
+}
+
+// viewReplica returns false for a member that is unreachable or has not announced its RESP address.
+func viewReplica(r Replica, firstIndex uint64) (info.Replica, bool) {
+	if !r.Online || r.RespAddr == "" {
+		return info.Replica{}, false
+	}
+	v := info.Replica{Online: r.Applied+1 >= firstIndex, Offset: r.Applied, Lag: r.Lag, Voter: r.Voter}
+	v.Host, v.Port = topology.SplitAddr(r.RespAddr)
+	return v, true
+}
+
+// NodeAddr maps an address from an operator to the RESP address of a member, resolving the host name if needed. If no
+// member matches, it returns the address as given.
+func (v *View) NodeAddr(ctx context.Context, host string, port int) (addr string, member bool) {
+	p := strconv.Itoa(port)
+	addr = net.JoinHostPort(host, p)
+	if v.backend.Member(addr) {
+		return addr, true
+	}
+	ips, err := net.DefaultResolver.LookupHost(ctx, host)
+	if err != nil {
+		return addr, false
+	}
+	for _, ip := range ips {
+		if a := net.JoinHostPort(ip, p); v.backend.Member(a) {
+			return a, true
+		}
+	}
+	return addr, false
+}
+
+// MemberID finds the other member at a RESP address.
+func (v *View) MemberID(addr string) (string, error) {
+	for _, r := range v.Replicas() {
+		if r.RespAddr == addr {
+			return r.ID, nil
+		}
+	}
+	return "", fmt.Errorf("no other member is at %s", addr)
+}
+
+// Replicas are the other members that serve clients.
+func (v *View) Replicas() []Replica {
+	return slices.DeleteFunc(v.backend.Replicas(), func(r Replica) bool { return r.Witness })
+}
+
+// Topology returns this shard as Sentinel and cluster clients see it, with the addresses that the nodes announce.
+func (v *View) Topology() *topology.View {
+	last, led := v.leader()
+	leader, others, node := last.id, v.backend.Replicas(), v.backend.NodeInfo()
+	t := &topology.View{HasLeader: led, LeaderTerm: last.term, Term: node.Term}
+	t.Nodes = make([]topology.Node, 1, len(others)+1)
+	_, t.LastContact = v.backend.LinkUp()
+	young := v.now().Sub(v.started) < startGracePeriod
+	self := &t.Nodes[0]
+	*self = topology.Node{
+		ID: topology.NodeID(node.ID), Name: node.ID, Myself: true, Master: leader == node.ID, Voter: true,
+		Witness: v.Witness, Up: true, Offset: node.AppliedIndex, TLSPort: node.TLSPort,
+	}
+	self.SetAddrs(node.RespAddr, node.RaftAddr)
+	for _, r := range others {
+		if r.RespAddr == "" {
+			continue // It has not announced its address yet.
+		}
+		n := topology.Node{
+			ID: topology.NodeID(r.ID), Name: r.ID, Master: leader == r.ID, Voter: r.Voter, Witness: r.Witness,
+			Up: r.Online, Offset: r.Applied, Lag: r.Lag, TLSPort: r.TLSPort,
+		}
+		switch {
+		case n.Master: // The leader's heartbeats show whether it is up.
+			n.Up, n.Lag = led, t.LastContact
+		case !n.Up && n.Lag == 0:
+			n.Up = young // It has not had time to answer.
+		}
+		n.SetAddrs(r.RespAddr, r.RaftAddr)
+		t.Nodes = append(t.Nodes, n)
+	}
+	for i := range t.Nodes {
+		if t.Nodes[i].Master {
+			t.Master = &t.Nodes[i]
+		}
+	}
+	return t
+}
+
+// leadership is a leader and its term.
+type leadership struct {
+	id   string
+	term uint64
+}
+
+// leader returns the current leader. If there is none, it returns the last known one and false.
+func (v *View) leader() (l leadership, led bool) {
+	id := ""
+	b := v.backend
+	leading, node := b.Leading(), b.NodeInfo()
+	up, _ := b.LinkUp()
+	switch {
+	case leading:
+		id = node.ID
+	case up && node.LeaderID != node.ID: // a node that is elected does not serve at once
+		id = node.LeaderID
+	}
+	if id != "" {
+		l = leadership{id, node.Term}
+		v.lastLeader.Store(&l)
+		return l, true
+	}
+	if last := v.lastLeader.Load(); last != nil {
+		l = *last
+	}
+	return l, false
+}
+
+// OwnAddr returns this node's announced RESP address.
+func (v *View) OwnAddr() string {
+	if a := v.announced.Load(); a != nil {
+		return *a
+	}
+	addr := v.backend.NodeInfo().RespAddr // NodeInfo is too slow to call for every command.
+	v.announced.CompareAndSwap(nil, &addr)
+	return addr
+}
+
+// SetOwnAddr changes the announced RESP address.
+func (v *View) SetOwnAddr(addr string) { v.announced.Store(&addr) }
+
+// startGracePeriod is how long after startup a member counts as up although it has not answered yet.
+const startGracePeriod = 2 * time.Second
+
+// LeaderAddr returns the leader's RESP address in the format of Redis's redirections, or "" if there is no leader.
+func (v *View) LeaderAddr() string {
+	addr := v.backend.LeaderAddr()
+	if addr == "" || addr == v.OwnAddr() && !v.backend.Leading() { // elected, but it does not serve yet
+		return ""
+	}
+	return RedisAddr(addr)
+}
+
+// RedisAddr formats an address for a redirection. It returns "" if the address is malformed.
+func RedisAddr(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return ""
+	}
+	return host + ":" + port // Redis writes IPv6 addresses without brackets.
+}
+
+// TLSAddr returns the address at which the node with a client address serves TLS, if that is another one. In a shard it
+// takes no lock, since the state machine calls it when it redirects a command.
+func (v *View) TLSAddr(addr string) string {
+	port := 0
+	match := func(respAddr string, tlsPort int) {
+		if tlsPort != 0 && RedisAddr(respAddr) == addr {
+			port = tlsPort
+		}
+	}
+	if !v.backend.Sharded() {
+		for _, r := range v.backend.Replicas() {
+			match(r.RespAddr, r.TLSPort)
+		}
+	} else if routes := v.backend.RoutingTable(); routes != nil {
+		for _, shard := range routes.Shards {
+			for i := range shard.Nodes {
+				match(shard.Nodes[i].RespAddr, shard.Nodes[i].TLSPort)
+			}
+		}
+	}
+	if port == 0 {
+		return addr
+	}
+	return addr[:strings.LastIndexByte(addr, ':')+1] + strconv.Itoa(port)
+}

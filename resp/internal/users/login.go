@@ -1,0 +1,85 @@
+package users
+
+import (
+	"crypto/tls"
+	"net"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+// Open reports whether the default user accepts any password.
+func (r *Registry) Open() bool { return r.Default().AcceptsAnyPassword(r.cfg.String("requirepass")) }
+
+// AuthRequired reports whether a new client must authenticate.
+func (r *Registry) AuthRequired() bool {
+	u := r.Default()
+	return !u.On || !u.AcceptsAnyPassword(r.cfg.String("requirepass"))
+}
+
+// Logout gives a session the default user. It stays authenticated only if that user needs no password.
+func (r *Registry) Logout(s *session.Session) {
+	accounts := r.current.Load()
+	s.SetUser(accounts, accounts.ByName[acl.DefaultName], !r.AuthRequired())
+}
+
+// dummyUser stands in for an unknown user, so that a wrong name takes as long as a wrong password.
+var dummyUser = acl.New("", acl.Defaults{})
+
+// Credentials returns the account for a name and password, or nil. Its running time does not depend on the password.
+func (r *Registry) Credentials(user, pass []byte) (*auth.Accounts, *auth.Account) {
+	accounts := r.current.Load()
+	a, u := accounts.ByName[string(user)], dummyUser
+	if a != nil {
+		u = a.User
+	}
+	if !u.Authenticate(pass, r.cfg.String("requirepass")) {
+		return nil, nil
+	}
+	return accounts, a
+}
+
+// LoginByCertificate implements tls-auth-clients-user. If the certificate names no enabled user, the session keeps the
+// default user.
+func (r *Registry) LoginByCertificate(s *session.Session, state tls.ConnectionState) {
+	if r.cfg.String("tls-auth-clients-user") == "off" || len(state.VerifiedChains) == 0 {
+		return
+	}
+	accounts := r.current.Load()
+	if a := accounts.ByName[state.VerifiedChains[0][0].Subject.CommonName]; a != nil && a.User.On {
+		s.SetUser(accounts, a, true)
+	}
+}
+
+// DelayFailure delays the reply to a wrong password. AUTH runs on its own goroutine, so no event loop is held up.
+func (r *Registry) DelayFailure(s *session.Session) {
+	host, _, _ := net.SplitHostPort(s.Addr.String())
+	wait, toLog := r.throttle.Failed(host, r.now())
+	if toLog > 0 {
+		r.logger.Warn("authentication failures", "from", host, "failures", toLog)
+	}
+	tick.Sleep(s.Ctx, wait)
+}
+
+// ErrNoAuth refuses a client that has not logged in.
+const ErrNoAuth = "NOAUTH Authentication required."
+
+// CheckAuthenticated refuses clients that have not logged in or whose user was deleted. If the default user's password
+// has been removed meanwhile, the client is logged in implicitly.
+func (r *Registry) CheckAuthenticated(s *session.Session, spec *command.Spec) string {
+	if s.Accounts != r.current.Load() && !s.Refresh(r.current.Load()) {
+		s.Quit = true
+		return ErrNoAuth
+	}
+	if s.Authenticated || spec.Is(command.NoAuth) {
+		return ""
+	}
+	if r.AuthRequired() {
+		return ErrNoAuth
+	}
+	s.SetAuthenticated(true)
+	return ""
+}

@@ -1,0 +1,248 @@
+// Package users is a node's view of the cluster's users (ADR 26). It follows the replicated users, proposes changes to
+// them, logs clients in, and checks their permissions.
+//
+// Any goroutine may use a Registry, for a session that it owns.
+package users
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/output"
+	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/rename"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Backend is the replicated log. resp.Backend describes the methods.
+type Backend interface {
+	Leading() bool
+	Propose(p ...*command.Proposal)
+	Relay(ctx context.Context, p *command.Proposal)
+}
+
+// Config configures a Registry. Seed, OnFile and Renames may be nil.
+type Config struct {
+	Backend       Backend
+	Settings      *config.Config
+	Table         *command.Table
+	Renames       *rename.Map
+	EntryBytesMax int
+	Logger        *slog.Logger
+	Now           func() time.Time
+	// Seed holds the users from this node's configuration. They apply until the log has users.
+	Seed *acl.Users
+	// OnFile gets the users of the ACL file after ACL LOAD and ACL SAVE.
+	OnFile func(*acl.Users)
+}
+
+// Registry holds the users that are in effect on a node.
+type Registry struct {
+	Commands *acl.Commands
+	Log      auth.Log // ACL LOG
+	// OnFile is Config.OnFile, and never nil.
+	OnFile func(*acl.Users)
+
+	backend       Backend
+	cfg           *config.Config
+	table         *command.Table
+	renames       *rename.Map
+	entryBytesMax int
+	logger        *slog.Logger
+	now           func() time.Time
+	seed          *acl.Users
+
+	current atomic.Pointer[auth.Accounts] // checked for every command
+	// changed signals Watch that current has changed. Its capacity is 1.
+	changed   chan struct{}
+	seeding   sync.Mutex // serializes Seed
+	enforcing sync.Mutex // serializes Enforce
+	throttle  auth.Throttle
+}
+
+// New returns a Registry with the seed, or else with the default user alone.
+func New(c Config) *Registry {
+	r := &Registry{
+		Commands: acl.NewCommands(c.Table), OnFile: c.OnFile, backend: c.Backend, cfg: c.Settings, table: c.Table,
+		renames: c.Renames, entryBytesMax: c.EntryBytesMax, logger: c.Logger, now: c.Now, seed: c.Seed,
+		changed: make(chan struct{}, 1),
+	}
+	if r.OnFile == nil {
+		r.OnFile = func(*acl.Users) {}
+	}
+	r.Update(acl.NewUsers())
+	return r
+}
+
+// Accounts returns the current users. The result never changes.
+func (r *Registry) Accounts() *auth.Accounts { return r.current.Load() }
+
+// Update installs the replicated users. It runs on the goroutine that applies the log.
+func (r *Registry) Update(users *acl.Users) {
+	if users.Untouched() && r.seed != nil {
+		users = r.seed
+	}
+	r.current.Store(auth.NewAccounts(users, r.Commands, r.current.Load()))
+	select {
+	case r.changed <- struct{}{}:
+	default:
+	}
+}
+
+// Default returns the default user.
+func (r *Registry) Default() *acl.User { return r.current.Load().ByName[acl.DefaultName].User }
+
+// Defaults returns the settings of this node that ACL rules depend on.
+func (r *Registry) Defaults() acl.Defaults {
+	return acl.Defaults{Channels: r.cfg.String("acl-pubsub-default") == "allchannels", Known: r.Commands.Known}
+}
+
+const seedPeriod = 20 * time.Millisecond
+
+// Watch calls enforce after changes of the users, and seeds them once this node leads. It runs until ctx ends.
+func (r *Registry) Watch(ctx context.Context, enforce func()) {
+	look := time.NewTicker(seedPeriod)
+	defer look.Stop()
+	if r.seed == nil {
+		look.Stop()
+	}
+	for {
+		select {
+		case <-r.changed:
+			enforce()
+		case <-look.C:
+			if r.Seed(ctx) {
+				look.Stop()
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Seed proposes the configured users if this node leads a cluster that has none. It returns false if it has to be
+// called again.
+func (r *Registry) Seed(ctx context.Context) bool {
+	r.seeding.Lock()
+	defer r.seeding.Unlock()
+	switch users := r.current.Load().Users; {
+	case r.seed == nil || users != r.seed:
+		return true
+	case !r.backend.Leading():
+		return false
+	}
+	errText, _ := r.Propose(ctx, r.seed.Calls(acl.NewUsers())...)
+	if errText != "" {
+		r.logger.Warn("could not replicate the configured users yet", "err", errText)
+	}
+	return errText == ""
+}
+
+// usersTimeout bounds the wait for the leader to change users.
+const usersTimeout = 5 * time.Second
+
+// Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
+// says why the change failed or has an unknown outcome.
+func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, index uint64) {
+	v := wire.NewCapture()
+	p := command.NewProposal(v)
+	txn, size := make([]command.Call, len(calls)), 0
+	for i, args := range calls {
+		txn[i].Args = args
+		size += writes.CallBytes(args)
+	}
+	if size > r.entryBytesMax {
+		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", 0
+	}
+	p.AddTxn(nil, txn)
+	if r.backend.Leading() {
+		r.backend.Propose(p)
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, usersTimeout)
+		defer cancel()
+		r.backend.Relay(ctx, p)
+	}
+	<-p.Done
+	if p.Outcome != command.Applied {
+		return writes.OutcomeText(p.Outcome, p.Err), 0
+	}
+	return v.Err, p.Index
+}
+
+// ErrLastAdmin refuses a change that Redis allows. Redis recovers by reading its ACL file at the next start, but here
+// the change would be permanent.
+const ErrLastAdmin = "ERR this would remove the last administrator: first create another user with all permissions, " +
+	"for example with ACL SETUSER admin on >PASSWORD ~* &* +@all"
+
+// IsAdministrator reports whether the user can log in and run ACL SETUSER.
+func (r *Registry) IsAdministrator(u *acl.User) bool {
+	entered := u.NoPass || u.NodePass || len(u.Passwords) > 0 || r.cfg.String("tls-auth-clients-user") != "off"
+	call := [][]byte{[]byte("acl"), []byte("setuser"), []byte(u.Name)}
+	return u.On && entered && r.Commands.Compile(u).Check(r.table.Lookup(call), call).Reason == acl.Allowed
+}
+
+// RemovesLastAdmin reports whether removing the named users would remove the last administrator.
+func (r *Registry) RemovesLastAdmin(without ...string) bool {
+	users := r.current.Load().Users
+	one := func(name string) bool { u := users.Get(name); return u != nil && r.IsAdministrator(u) }
+	return slices.ContainsFunc(without, one) && !slices.ContainsFunc(users.All(), func(u *acl.User) bool {
+		return !slices.Contains(without, u.Name) && r.IsAdministrator(u)
+	})
+}
+
+// Enforce ends the sessions of deleted users, and of subscribers that have lost access to one of their channels at a
+// hub. It names each to end by its Subs.Client.
+func (r *Registry) Enforce(sessions iter.Seq[*session.Session], end func(output.Receiver), hubs ...*pubsub.Hub) {
+	r.enforcing.Lock()
+	defer r.enforcing.Unlock()
+	now := r.current.Load()
+	suspects := map[output.Receiver]*acl.Permissions{}
+	for s := range sessions {
+		was := s.Shared.User.Load()
+		a := now.ByName[was.Name]
+		switch {
+		case a == nil || !auth.SameUser(was, a.User):
+			end(s.Subs.Client)
+		case a.User != was:
+			s.Shared.User.CompareAndSwap(was, a.User)
+			if s.Subs.Any() && !a.Rights().Unrestricted() {
+				suspects[s.Subs.Client] = a.Rights()
+			}
+		}
+	}
+	if len(suspects) == 0 {
+		return
+	}
+	var unauthorized []output.Receiver
+	for _, hub := range hubs {
+		hub.Each(func(c output.Receiver, k pubsub.Kind, name string) {
+			if rights := suspects[c]; rights != nil && !rights.AllowsChannel(name, k == pubsub.Pattern) {
+				unauthorized = append(unauthorized, c)
+				delete(suspects, c)
+			}
+		})
+	}
+	for _, c := range unauthorized {
+		end(c)
+	}
+}
+
+// Lines returns all users in the format of an ACL file.
+func (r *Registry) Lines() (lines []string) {
+	accounts := r.Accounts()
+	for _, u := range accounts.Users.All() {
+		lines = append(lines, "user "+accounts.ByName[u.Name].Rights().Line(u.ForNode(r.cfg.String("requirepass"))))
+	}
+	return lines
+}

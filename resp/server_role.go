@@ -1,0 +1,32 @@
+package resp
+
+import (
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+// Demoted must be called when this node has lost leadership, so that no client keeps taking it for the leader.
+func (s *Server) Demoted() {
+	s.forEachConn(func(c *conn) { c.Shared.SawLeader.Store(true) })
+	if !s.backend.RecentlyTransferred() || !s.background(func() { s.roles.Drain(s.ctx, s.closeClients) }) {
+		s.closeClients(role.OnDataPort)
+	}
+}
+
+// Promoted must be called when this node has become the leader. It disconnects clients that read from followers,
+// because many check the role only when they connect.
+func (s *Server) Promoted() { s.background(func() { s.roles.DismissReaders(s.ctx, s.closeClients) }) }
+
+// AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
+func (s *Server) AwaitDrained() { s.roles.AwaitDrained(s.ctx) }
+
+// SetAnnouncedAddr tells the server that the RespAddr of its backend's NodeInfo has changed.
+func (s *Server) SetAnnouncedAddr(addr string) { s.roles.SetOwnAddr(addr) }
+
+func (s *Server) closeClients(which func(*session.Session) bool) {
+	s.forEachConn(func(c *conn) {
+		if !c.Shared.Closing.Load() && which(&c.Session) {
+			c.closeWhenAnswered()
+		}
+	})
+}
