@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatypes"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -33,7 +35,7 @@ func TestCommandLevelsAreFresh(t *testing.T) {
 	for spec := range testTable().Each {
 		level := Level(spec.Level)
 		if !slices.Contains(recorded, spec.Name) {
-			level = levelNext
+			level = levelOfNew(spec, recorded)
 		}
 		levels[level] = append(levels[level], spec.Name)
 	}
@@ -46,6 +48,17 @@ func TestCommandLevelsAreFresh(t *testing.T) {
 	if string(got) != string(want) {
 		t.Error("command_levels.go is out of date: run make rewrite")
 	}
+}
+
+// levelOfNew returns the level of a command that has none yet. Those of a new type share the level of its values.
+func levelOfNew(spec *command.Spec, recorded []string) Level {
+	for _, t := range datatypes.All {
+		own := t.Values != nil && spec.Module != "" && spec.Module == t.Module.Name
+		if own && !slices.Contains(recorded, t.Commands[0].Name) {
+			return Level(t.Values.Level)
+		}
+	}
+	return levelNext
 }
 
 func formatCommandLevels(levels [][]string) ([]byte, error) {

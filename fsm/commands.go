@@ -6,20 +6,18 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/generic"
-	"github.com/redoubtdb/redoubt/fsm/commands/hashes"
-	"github.com/redoubtdb/redoubt/fsm/commands/lists"
-	"github.com/redoubtdb/redoubt/fsm/commands/sets"
-	"github.com/redoubtdb/redoubt/fsm/commands/streams"
-	"github.com/redoubtdb/redoubt/fsm/commands/strs"
-	"github.com/redoubtdb/redoubt/fsm/commands/zsets"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatypes"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
 func init() {
-	engine.AddCommands(strs.Commands, hashes.Commands, lists.Commands, sets.Commands, zsets.Commands, streams.Commands,
-		generic.Commands, script.Commands)
-	engine.AddContainers(slices.Concat(generic.Containers, streams.Containers, script.Containers))
+	for _, t := range datatypes.All {
+		addType(t)
+	}
+	engine.AddCommands(generic.Commands, script.Commands)
+	engine.AddContainers(slices.Concat(generic.Containers, script.Containers))
 	for level, names := range commandLevels {
 		for name := range strings.FieldsSeq(names) {
 			if spec := engine.Table.Get(name); spec != nil {
@@ -27,6 +25,31 @@ func init() {
 			}
 		}
 	}
+}
+
+func addType(t *datatype.Type) {
+	first := len(engine.Table.All())
+	engine.AddCommands(t.Commands)
+	engine.AddContainers(t.Containers)
+	if t.Module.Name == "" {
+		return
+	}
+	engine.Table.AddModule(t.Module)
+	for _, s := range engine.Table.All()[first:] {
+		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
+			s.Module, s.Flags = t.Module.Name, s.Flags|command.Module
+		}
+	}
+}
+
+// ValueTypes returns the types that a key can have.
+func ValueTypes() (all []command.ValueType) {
+	for _, t := range datatypes.All {
+		if t.Values != nil {
+			all = append(all, command.ValueType{Name: t.Values.Name, View: t.View})
+		}
+	}
+	return all
 }
 
 // Commands adds the state machine's commands to t. The caller may supply more subcommands for its containers, such as
@@ -37,6 +60,9 @@ func Commands(t *command.Table, more ...*command.Spec) {
 			s = withSubcommands(s, more)
 		}
 		t.Add(s)
+	}
+	for _, m := range engine.Table.Modules() {
+		t.AddModule(m)
 	}
 }
 

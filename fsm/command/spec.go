@@ -129,6 +129,8 @@ type Spec struct {
 	Complexity             string
 	// Subcommands makes the command a container.
 	Subcommands []*Spec
+	// Module is the ModuleInfo.Name of the module that has the command in Redis, if any. Package fsm sets it.
+	Module string
 	// Parent is the container of a subcommand. Table.Add sets it.
 	Parent *Spec
 	// Level is the lowest cluster level (fsm.Level) at which the command exists. An older build would stop if it found
@@ -177,8 +179,9 @@ func (s *Spec) ArityOK(argc int) bool {
 
 // Table holds every command by name. It is filled before it is shared and read-only from then on.
 type Table struct {
-	byName map[string]*Spec
-	list   []*Spec
+	byName  map[string]*Spec
+	list    []*Spec
+	modules []ModuleInfo
 }
 
 // NewTable returns an empty table.

@@ -106,7 +106,7 @@ func IsEmptyCollection(payload []byte) bool {
 		return false
 	}
 	kind := Type(payload[0]).Kind()
-	if kind == 0 || kind == KindString || kind == KindStream {
+	if kind == 0 || kind == KindString || kind == KindStream || kind == KindModule {
 		return false
 	}
 	r, ok := OpenPayload(payload)
@@ -131,5 +131,5 @@ func IsEmptyCollection(payload []byte) bool {
 	return r.err == nil || errors.Is(r.err, errEmpty)
 }
 
-// IsUnsupported reports whether payload has an unsupported type, such as a module's.
+// IsUnsupported reports whether payload has an array or a module's value. PayloadModule tells the latter's type.
 func IsUnsupported(payload []byte) bool { return len(payload) > 0 && Type(payload[0]).unsupported() }

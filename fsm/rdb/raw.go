@@ -24,7 +24,10 @@ func (in *input) record() {
 // If the value exceeds limit bytes, or unpackedFactor times that when decompressed, it returns nil and consumes
 // nothing, so that the caller can iterate instead.
 func (r *Reader) RawPayload(limit int) []byte {
-	r.payload = append(r.payload[:0], byte(r.typ))
+	if r.payload = append(r.payload[:0], byte(r.typ)); r.typ == Module {
+		r.payload = appendLength(r.payload, uint64(r.module))
+	}
+	head := len(r.payload)
 	r.recording = recording{bytes: r.payload, from: r.at}
 	r.rec = &r.recording
 	s := skipper{r, limit}
@@ -35,7 +38,7 @@ func (r *Reader) RawPayload(limit int) []byte {
 		return nil
 	}
 	if len(rec.bytes) > limit || rec.unpacked/unpackedFactor > limit {
-		r.rewind(rec.bytes[1:])
+		r.rewind(rec.bytes[head:])
 		r.payload = nil
 		return nil
 	}

@@ -18,7 +18,11 @@ type Reader struct {
 	// OnUnsupported, if set, is called for each value of an unsupported type, which is then skipped. Otherwise such a
 	// value fails with ErrForeign. rec is valid only during the call.
 	OnUnsupported func(rec *Record, what string)
+	// KnowsModule, if set, reports whether the caller reads a module's type. Any other is unsupported. OpenPayload resets
+	// it.
+	KnowsModule func(ModuleID) bool
 
+	module     ModuleID // of the current value
 	version    int
 	valkey     bool // a Valkey file, whose types differ from Redis's from 22 up
 	typ        Type
@@ -193,7 +197,10 @@ func (r *Reader) key(rec *Record) (skipped bool) {
 	}
 	what := "an array"
 	if r.typ != array {
-		what = "a value of the module type " + moduleName(r.number())
+		if r.openModule() {
+			return false
+		}
+		what = "a value of the module type " + r.module.Name()
 	}
 	if r.OnUnsupported == nil || r.typ == moduleOld { // The old module format cannot be skipped.
 		r.fail(ErrUnsupported, "%s", what)
@@ -211,7 +218,7 @@ func (r *Reader) key(rec *Record) (skipped bool) {
 	return r.err == nil
 }
 
-func (t Type) unsupported() bool { return t == module || t == moduleOld || t == array }
+func (t Type) unsupported() bool { return t == Module || t == moduleOld || t == array }
 
 // skipKeyMeta skips the module metadata of the next key.
 func (r *Reader) skipKeyMeta() {
@@ -222,16 +229,6 @@ func (r *Reader) skipKeyMeta() {
 		r.fixed(4)
 		skipper{r, 0}.moduleData()
 	}
-}
-
-// moduleName decodes a module type ID, which has nine 6-bit characters and a 10-bit version.
-func moduleName(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	var b strings.Builder
-	for shift := 58; shift >= 10; shift -= 6 {
-		b.WriteByte(letters[id>>shift&0x3f])
-	}
-	return b.String()
 }
 
 func (r *Reader) verifyChecksum() bool {

@@ -43,6 +43,8 @@ func (s skipper) value() {
 		s.text()
 	case StreamOld, Stream, StreamActive, StreamProducers, StreamReleased:
 		s.stream()
+	case Module:
+		s.moduleData()
 	default:
 		s.text()
 	}
@@ -162,21 +164,19 @@ func (s skipper) module() {
 	s.moduleData()
 }
 
-// moduleData skips the data of a module:
-//
-//	{ 1 length | 2 length | 3 f32 | 4 f64 | 5 text }*  0
+// moduleData skips the fields of a module.
 func (s skipper) moduleData() {
 	for s.more() {
 		switch op := s.number(); op {
-		case 0:
+		case moduleEnd:
 			return
-		case 1, 2:
+		case moduleSigned, moduleUnsigned:
 			s.number()
-		case 3:
+		case moduleFloat:
 			s.fixed(4)
-		case 4:
+		case moduleDouble:
 			s.fixed(8)
-		case 5:
+		case moduleText:
 			s.text()
 		default:
 			s.corrupt("module data of kind %d", op)

@@ -48,7 +48,7 @@ const (
 	Hash              Type = 4
 	Zset              Type = 5
 	moduleOld         Type = 6
-	module            Type = 7
+	Module            Type = 7 // see Reader.KnowsModule
 	HashZipmap        Type = 9
 	ListZiplist       Type = 10
 	SetInts           Type = 11
@@ -87,6 +87,7 @@ const (
 	KindZset
 	KindHash
 	KindStream
+	KindModule
 )
 
 var kinds = [...]Kind{
@@ -95,6 +96,7 @@ var kinds = [...]Kind{
 	StreamOld: KindStream, HashListpack: KindHash, ZsetListpack: KindZset, ListListpacks: KindList, Stream: KindStream,
 	SetListpack: KindSet, StreamActive: KindStream, HashFieldsOld: KindHash, HashFieldsPackOld: KindHash, HashFields: KindHash,
 	HashFieldsPack: KindHash, StreamProducers: KindStream, StreamReleased: KindStream, HashFieldsValkey: KindHash,
+	Module: KindModule,
 }
 
 // Kind returns the data type, or 0 if t is unsupported or unknown.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -34,6 +35,7 @@ func OpenFile(src io.Reader, o Options, take Sink) (*File, error) {
 		return nil, err
 	}
 	f := &File{r: r, src: src, o: o, take: take}
+	r.KnowsModule = o.knowsModule
 	if o.OnUnsupported != nil {
 		r.OnUnsupported = func(rec *rdb.Record, what string) { o.OnUnsupported(f.db, rec.Name, what) }
 	}
@@ -81,25 +83,7 @@ func (f *File) withKey(key []byte, err error) error {
 }
 
 func (f *File) call(words ...any) error {
-	return f.take(&Call{DB: f.db, Key: f.name, Args: argsOf(words)})
-}
-
-// argsOf converts strings, byte slices and 64-bit integers to command arguments.
-func argsOf(words []any) [][]byte {
-	args := make([][]byte, len(words))
-	for i, w := range words {
-		switch w := w.(type) {
-		case string:
-			args[i] = []byte(w)
-		case []byte:
-			args[i] = w
-		case int64:
-			args[i] = strconv.AppendInt(nil, w, 10)
-		case uint64:
-			args[i] = strconv.AppendUint(nil, w, 10)
-		}
-	}
-	return args
+	return f.take(&Call{DB: f.db, Key: f.name, Args: datatype.Args(words...)})
 }
 
 func (f *File) function(source []byte) error {
@@ -107,7 +91,7 @@ func (f *File) function(source []byte) error {
 	if f.o.Replace {
 		words = append(words, "REPLACE")
 	}
-	return f.take(&Call{DB: f.db, Args: argsOf(append(words, source)), Global: true})
+	return f.take(&Call{DB: f.db, Args: datatype.Args(append(words, source)...), Global: true})
 }
 
 func (f *File) key(rec *rdb.Record) error {
@@ -169,6 +153,7 @@ func Restore(db int, name []byte, deadline int64, payload []byte, o Options, tak
 	if f.r, ok = rdb.OpenPayload(payload); !ok {
 		return f.withKey(name, fmt.Errorf("%w: the version or checksum of a payload", rdb.ErrUnknown))
 	}
+	f.r.KnowsModule = o.knowsModule
 	_, err := f.r.Value()
 	if err == nil {
 		err = f.sendInParts(name, deadline)

@@ -5,10 +5,13 @@
 package redisimport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // Call is a command to execute. It and its Args are valid only until the callback returns.
@@ -47,6 +50,18 @@ type Options struct {
 	// OnUnsupported, if set, is called for each key of an unsupported type, which is then skipped. Otherwise such a key
 	// fails with rdb.ErrForeign.
 	OnUnsupported func(db int, key []byte, what string)
+	// Level, unless it is 0, is the cluster's. The types of higher levels are unsupported.
+	Level uint32
+}
+
+func (o Options) knowsModule(id rdb.ModuleID) bool {
+	return store.KnowsModuleAt(cmp.Or(o.Level, math.MaxUint32))(id)
+}
+
+// IsUnsupportedPayload reports whether a DUMP payload has a value for which this build has no type.
+func IsUnsupportedPayload(payload []byte) bool {
+	id, ok := rdb.PayloadModule(payload)
+	return rdb.IsUnsupported(payload) && !(ok && store.KnowsModule(id))
 }
 
 // Defaults for Options.RestoreBytesMax and Options.Temp.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/datatypes"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -63,9 +64,9 @@ func (c *CommandReader) translateAdd(args [][]byte) [][]byte {
 	return args
 }
 
-// IsUnsupported reports whether a command writes an unsupported type: a module value, a vector set or an array.
+// IsUnsupported reports whether a command writes a type that this build lacks: a module's, a vector set or an array.
 func IsUnsupported(args [][]byte) bool {
-	if len(args) < 2 {
+	if len(args) < 2 || datatypes.HasModuleCommand(args[0]) {
 		return false
 	}
 	return bytes.IndexByte(args[0], '.') > 0 || unsupportedWrites[string(bytes.ToLower(args[0][:min(len(args[0]), 16)]))]

@@ -79,7 +79,7 @@ func (a *applier) addPart() {
 	}
 	s, ks, hash := a.tx.State, a.tx.Keyspace, a.tx.HashOf(key)
 	v := store.ReadPart(&a.Decoder, ks.Get(hash, key), s.Gen)
-	if a.Bad {
+	if a.Bad = a.Bad || !a.tx.HasLevel(v.Kind().Type().Level); a.Bad {
 		ks.Remove(hash, store.UnsafeString(key), s.Gen)
 		return
 	}

@@ -2,8 +2,8 @@ package store
 
 import "github.com/redoubtdb/redoubt/fsm/rdb"
 
-// Collection is a list, hash, set, sorted set or stream. An executor looks one up, makes it writable, modifies it and
-// stores it:
+// Collection is a value of any Type but strings. An executor looks one up, makes it writable, modifies it and stores
+// it:
 //
 //	it, h, ok := engine.Find[*store.Hash](tx, key, r)
 //	if !ok {
@@ -14,7 +14,7 @@ import "github.com/redoubtdb/redoubt/fsm/rdb"
 //	tx.Store(key, it, h)
 type Collection interface {
 	Object
-	// Size is the number of elements.
+	// Size is the number of elements. A key whose collection has none is removed, but see KeepEmpty.
 	Size() int
 	// Encoding returns the reply of OBJECT ENCODING.
 	Encoding() string
@@ -22,13 +22,15 @@ type Collection interface {
 	Generation() uint32
 	// Clone returns an independent copy for generation gen. It is cheap, because the elements are copied on write.
 	Clone(gen uint32) Collection
-	// memUsage estimates the size in bytes from the contents alone, so equal collections have equal sizes. It is called
+	// MemUsage estimates the size in bytes from the contents alone, so equal collections have equal sizes. It is called
 	// after every change and must take constant time.
-	memUsage() int
-	// RDBType and WriteRDB give the collection's encoding in Redis 7.0's RDB format. The bytes must be equal on all
-	// nodes.
+	MemUsage() int
+	// RDBType and WriteRDB give the collection's encoding in Redis 7.0's RDB format, for snapshots, DUMP and exports.
+	// The bytes must be equal on all nodes, because digests are made of them.
 	RDBType() rdb.Type
 	WriteRDB(w *rdb.Writer)
+	// WriteParts encodes the collection for a move between shards. It calls w.Begin, and then w.Element for each element.
+	WriteParts(w *PartWriter)
 }
 
 // KeepEmpty is a collection whose key stays when it has no elements.

@@ -1,5 +1,5 @@
 // Package store implements databases and value types, with their memory accounting and RDB encoding. Commands modify
-// them through engine.Tx.
+// them through engine.Tx. A value is a string or a Collection, and has a Type.
 //
 // Nothing here locks, reads a clock or draws random numbers. A writer needs exclusive access, which the machine's lock
 // provides. Snapshots share memory with the live data and are read on other goroutines, so an Item or Collection of an

@@ -168,7 +168,7 @@ func units(field, val string) uint32 { return textUnits(len(field)) + textUnits(
 
 func textUnits(n int) uint32 { return uint32((n + textUnit - 1) / textUnit) }
 
-func (h *Hash) memUsage() int {
+func (h *Hash) MemUsage() int {
 	n := hashBytes + withSlack(h.Fields.ListpackBytes())
 	if h.Fields.Big() {
 		n = hashBytes + int(h.texts)*textUnit + fieldBytes*h.Size()

@@ -11,7 +11,7 @@ import (
 // single pointer-free allocation: the fields below, directly followed by:
 //
 //	key  keyBytes
-//	value  valueBytes     a string's bytes, 8 bytes of an integer (EncodingInt), or a listpack (item_packed.go)
+//	value  valueBytes     a string's bytes, 8 bytes of an integer (EncodingInt), or a collection (item_packed.go)
 //	deadline  8 bytes     only with formDeadline
 //
 // The garbage collector does not scan these allocations. An item that needs pointers (for an object, a long string or a
@@ -39,8 +39,8 @@ type form uint8
 const (
 	formBig      form = 1 << iota // the item is the head of a bigItem
 	formDeadline                  // the inline data end with a deadline, which may be 0
-	formHash                      // the value is the listpack of a hash
-	formZSet                      // the value is the listpack of a sorted set
+
+	formKindShift = 4 // the upper bits have the Kind of an inline item
 )
 
 const (
@@ -80,9 +80,9 @@ func NewItem(key string, v Value, deadline int64, gen uint32) *Item {
 	if v.Inline(len(key)) {
 		return newSmallItem(key, v, deadline, gen)
 	}
-	if piece, f := v.packed(len(key)); f != 0 {
+	if piece := v.packed(len(key)); piece != nil {
 		it := newSmallItem(key, RawValue(UnsafeString(piece)), deadline, gen)
-		it.form |= f
+		it.form |= form(v.Kind()) << formKindShift
 		return it
 	}
 	return NewBigItem(key, v, deadline, gen)
@@ -151,11 +151,8 @@ func (it *Item) Value() Value {
 		}
 		return Value{Obj: b.Obj, Enc: it.Enc}
 	}
-	switch {
-	case it.form&formHash != 0:
-		return Value{Obj: new(hashView(it))}
-	case it.form&formZSet != 0:
-		return Value{Obj: new(zsetView(it))}
+	if it.Packed() {
+		return Value{Obj: it.unpack(nil)}
 	}
 	p := it.valueText()
 	if it.Enc == EncodingInt {
@@ -167,15 +164,10 @@ func (it *Item) Value() Value {
 func (it *Item) valueText() []byte { return it.Bytes(int(it.keyBytes), int(it.valueBytes)) }
 
 func (it *Item) Kind() Kind {
-	switch {
-	case it.form&formBig != 0:
+	if it.form&formBig != 0 {
 		return it.Big().Obj.Kind()
-	case it.form&formHash != 0:
-		return kindHash
-	case it.form&formZSet != 0:
-		return KindZSet
 	}
-	return KindString
+	return it.packedKind()
 }
 
 // ExpireAt returns the key's deadline in Unix milliseconds, or 0 if it has none.
@@ -238,7 +230,7 @@ func (it *Item) IndexedFieldDeadline() int64 {
 }
 
 // Packed reports whether the item holds a collection inline.
-func (it *Item) Packed() bool { return it.form&(formHash|formZSet) != 0 }
+func (it *Item) Packed() bool { return it.packedKind() != KindString }
 
 // SetDeadline modifies an item of the current generation in place. It returns false if the item has no space for a
 // deadline.

@@ -1,56 +1,58 @@
 package store
 
-import (
-	"github.com/redoubtdb/redoubt/fsm/internal/dict"
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
-)
+// A small collection is packed: its bytes are stored inline in the item, like a string. That saves three of four
+// allocations and all pointers. Executors get a collection that aliases those bytes. Modifying it leaves them intact,
+// and storing it creates a new item. Whether a value is packed may differ between nodes.
 
-// A small hash or sorted set is packed: its listpack is stored inline in the item, like a string. That saves three of
-// four allocations and all pointers. Executors get a Hash or ZSet that aliases those bytes. Modifying it leaves them
-// intact, and storing it creates a new item. Whether a value is packed may differ between nodes.
+// Packer is a collection that can be packed. Type.Unpack reverses that.
+type Packer interface {
+	Collection
+	// Packed returns the whole collection in one buffer, or nil if it is not held in one.
+	Packed() []byte
+}
 
 // packedBytesMax is the longest listpack that is packed. Beyond it the saving is small, and each change copies more.
 const packedBytesMax = 512
 
-// packed returns the listpack of a value that fits inline with a key of keyBytes. Otherwise f is 0.
-func (v Value) packed(keyBytes int) (piece []byte, f form) {
-	switch o := v.Obj.(type) {
-	case *Hash:
-		if o.Deadlines == nil {
-			piece, f = o.Fields.Buffer(), formHash
+func shortListpack(b []byte) []byte {
+	if len(b) > packedBytesMax {
+		return nil
+	}
+	return b
+}
+
+// packed returns the bytes of a collection that fits inline with a key of keyBytes, or nil.
+func (v Value) packed(keyBytes int) []byte {
+	if p, ok := v.Obj.(Packer); ok {
+		if piece := p.Packed(); len(piece) > 0 && keyBytes+len(piece) <= InlineBytesMax {
+			return piece
 		}
-	case *ZSet:
-		piece, f = o.Members.Buffer(), formZSet
 	}
-	if len(piece) == 0 || len(piece) > packedBytesMax || keyBytes+len(piece) > InlineBytesMax {
-		return nil, 0
-	}
-	return piece, f
+	return nil
 }
 
 // Packs reports whether NewItem packs the value, and so keeps no pointer to it.
-func (v Value) Packs(keyBytes int) bool {
-	_, f := v.packed(keyBytes)
-	return f != 0
-}
+func (v Value) Packs(keyBytes int) bool { return v.packed(keyBytes) != nil }
 
-func hashView(it *Item) Hash {
-	return Hash{generation: generation{it.Gen}, Fields: dict.FromBuffer[string](it.valueText())}
+// packedKind returns the kind of an inline item.
+func (it *Item) packedKind() Kind { return Kind(it.form >> formKindShift) }
+
+// unpack returns the collection of a packed item. old is nil, or an earlier result of the same kind.
+func (it *Item) unpack(old Collection) Collection {
+	return types[it.packedKind()].Unpack(old, it.valueText(), it.Gen)
 }
-func zsetView(it *Item) ZSet { return ZSet{generation{it.Gen}, zset.FromBuffer(it.valueText())} }
 
 // PackedHeader is reusable storage for the header of a packed collection, so that a lookup does not allocate.
-type PackedHeader struct{ hash, zset Collection }
+type PackedHeader struct{ byKind *[kindsMax]Collection }
 
-// reuse overwrites the header in a slot of a PackedHeader, and allocates it on first use.
-func reuse[T any, P interface {
+// Reuse overwrites old with header, or allocates a collection if old is nil.
+func Reuse[T any, P interface {
 	*T
 	Collection
-}](slot *Collection, header T) P {
-	p, ok := (*slot).(P)
+}](old Collection, header T) P {
+	p, ok := old.(P)
 	if !ok {
 		p = new(T)
-		*slot = p
 	}
 	*p = header
 	return p
@@ -61,13 +63,15 @@ func (v *PackedHeader) Of(it *Item) Object {
 	switch {
 	case it.form&formBig != 0:
 		return it.Big().Obj
-	case it.form&formHash != 0:
-		return reuse(&v.hash, hashView(it))
-	case it.form&formZSet != 0:
-		return reuse(&v.zset, zsetView(it))
+	case !it.Packed():
+		return nil
+	case v.byKind == nil:
+		v.byKind = new([kindsMax]Collection)
 	}
-	return nil
+	slot := &v.byKind[it.packedKind()]
+	*slot = it.unpack(*slot)
+	return *slot
 }
 
 // Holds reports whether c points into the header, in which case it must not be retained.
-func (v *PackedHeader) Holds(c Collection) bool { return c == v.hash || c == v.zset }
+func (v *PackedHeader) Holds(c Collection) bool { return v.byKind != nil && v.byKind[c.Kind()] == c }

@@ -9,7 +9,7 @@ func NextGeneration(gen uint32) uint32 {
 }
 
 // Bytes estimates the size of a collection in constant time.
-func Bytes(c Collection) int { return c.memUsage() }
+func Bytes(c Collection) int { return c.MemUsage() }
 
 // Copy returns a copy that any read command can run on. It has no slot index. The caller must also increment the
 // generation.

@@ -37,7 +37,7 @@ func (l *List) Clone(gen uint32) Collection { return &List{generation{gen}, l.El
 
 const listBytes = 240 // size of an empty list
 
-func (l *List) memUsage() int { return listBytes + withSlack(l.Elems.Bytes()) }
+func (l *List) MemUsage() int { return listBytes + withSlack(l.Elems.Bytes()) }
 
 // Index resolves an index that counts from the end if negative. ok is false if it is out of range.
 func (l *List) Index(i int64) (at int, ok bool) {

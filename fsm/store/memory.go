@@ -47,10 +47,7 @@ func (it *Item) Size() int64 {
 		n += deadlineBytes
 	}
 	if it.Packed() { // count it as unpacked, which it may be on another node
-		empty := hashBytes
-		if it.form&formZSet != 0 {
-			empty = zsetBytes
-		}
+		empty := types[it.packedKind()].HeaderBytes
 		return int64(n + bigItemBytes + allocSize(int(it.keyBytes)) + empty + withSlack(int(it.valueBytes)))
 	}
 	b := it.Big()
@@ -63,7 +60,7 @@ func (it *Item) Size() int64 {
 	}
 	n += bigItemBytes + allocSize(len(b.name))
 	if c, ok := v.Obj.(Collection); ok {
-		return int64(n + c.memUsage())
+		return int64(n + c.MemUsage())
 	}
 	return int64(n + allocSize(v.Len()))
 }

@@ -180,7 +180,7 @@ const (
 	setMemberBytes = 50 // overhead per member of a big set
 )
 
-func (s *Set) memUsage() int {
+func (s *Set) MemUsage() int {
 	if s.Members.Big() {
 		return setBytes + setMemberBytes*s.Members.Len() + s.memberBytes
 	}

@@ -202,7 +202,7 @@ const (
 	messageBytes    = 112 // overhead per tracked message
 )
 
-func (s *Stream) memUsage() int {
+func (s *Stream) MemUsage() int {
 	n := streamBytes + streamNodeBytes*s.Log.NodeCount() + s.Log.Bytes() + s.settled
 	if p := s.Producers; p != nil {
 		n += producersBytes + messageBytes*p.Len() + p.Bytes()

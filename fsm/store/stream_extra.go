@@ -117,3 +117,34 @@ func readProducers(b []byte) *stream.Producers {
 	p.Added, p.Duplicates = int64(in.Added), int64(in.Duplicates)
 	return p
 }
+
+// writeExtra writes { listpack bytes uvarint }* for the nodes with deleted entries, and then Extra.
+func (s *Stream) writeExtra(write func([]byte)) {
+	for n := range s.Log.Nodes() {
+		if n.Used != n.Count {
+			write(binary.AppendUvarint(nil, uint64(n.Bytes)))
+		}
+	}
+	for piece := range slices.Chunk(s.Extra(), ChunkBytes) {
+		write(piece)
+	}
+}
+
+func (s *Stream) readExtra(d *Decoder) (newer bool) {
+	s.Log.Resize(func(n *stream.Node) {
+		if n.Used != n.Count {
+			n.Bytes = d.Small()
+		}
+	})
+	s.LoadExtra(d)
+	return !d.Bad && len(s.Extra()) > 0
+}
+
+func (s *Stream) dump(w *rdb.Writer, _ LogRules) bool {
+	if s.Producers != nil {
+		w.Type(s.RDBType())
+		s.WriteRDB(w)
+		w.Producers(s.ProducersRDB())
+	}
+	return s.Producers != nil
+}

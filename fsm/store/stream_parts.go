@@ -2,15 +2,15 @@ package store
 
 import "github.com/redoubtdb/redoubt/fsm/internal/stream"
 
-func writeStreamParts(w *PartWriter, s *Stream) {
+func (s *Stream) WriteParts(w *PartWriter) {
 	var p stream.Producers // A window of zero stands for a stream without producers.
 	if s.Producers != nil {
 		p = *s.Producers
 	}
-	w.begin(layoutStream, s.Last.Ms, s.Last.Seq, s.MaxDeleted.Ms, s.MaxDeleted.Seq, uint64(s.Added),
+	w.Begin(KindStream, s.Last.Ms, s.Last.Seq, s.MaxDeleted.Ms, s.MaxDeleted.Seq, uint64(s.Added),
 		uint64(p.Seconds), uint64(p.Messages), uint64(p.Added), uint64(p.Duplicates))
 	for n := range s.Log.Nodes() {
-		if !w.element(elementPlain) {
+		if !w.Element() {
 			return
 		}
 		w.Buf = AppendNumbers(w.Buf, n.Base.Ms, n.Base.Seq, n.Last.Ms, n.Last.Seq, uint64(n.Count), uint64(n.Used), uint64(n.Bytes))
@@ -62,14 +62,14 @@ func (w *PartWriter) writePending(kind byte, p stream.Pending) bool {
 	return more
 }
 
-func (r partReader) id() stream.ID { return stream.ID{Ms: r.Uvarint(), Seq: r.Uvarint()} }
-func (r partReader) int64() int64  { return int64(r.Uvarint()) }
+func (r PartReader) id() stream.ID { return stream.ID{Ms: r.Uvarint(), Seq: r.Uvarint()} }
+func (r PartReader) int64() int64  { return int64(r.Uvarint()) }
 
-func (r partReader) readStream() *Stream {
-	s := resume(r, NewStream)
+func readStreamPart(r PartReader) Value {
+	s := ResumeParts(r, NewStream)
 	s.Last, s.MaxDeleted, s.Added = r.id(), r.id(), r.int64()
 	window, added, duplicates := stream.Window{Seconds: r.int64(), Messages: r.int64()}, r.int64(), r.int64()
-	if s.Producers == nil && window != (stream.Window{}) && r.require(validWindow(window)) {
+	if s.Producers == nil && window != (stream.Window{}) && r.Require(validWindow(window)) {
 		s.Producers = stream.NewProducers(window)
 	}
 	r.readStreamElements(s)
@@ -77,11 +77,11 @@ func (r partReader) readStream() *Stream {
 		s.Producers.Added, s.Producers.Duplicates = added, duplicates
 	}
 	last, _ := s.Log.Last()
-	r.require(last.ID.Compare(s.Last) <= 0)
-	return s
+	r.Require(last.ID.Compare(s.Last) <= 0)
+	return Value{Obj: s}
 }
 
-func (r partReader) readStreamElements(s *Stream) {
+func (r PartReader) readStreamElements(s *Stream) {
 	var g *Group
 	var consumer []byte
 	for !r.Bad {
@@ -93,7 +93,7 @@ func (r partReader) readStreamElements(s *Stream) {
 				Base: r.id(), Last: r.id(), Count: r.Small(), Used: r.Small(), Bytes: r.Small(),
 				Names: r.Bytes(), Packed: r.Bytes(),
 			}
-			r.require(s.Log.Load(n.Repack()))
+			r.Require(s.Log.Load(n.Repack()))
 		case kind == elementMessage && s.Producers != nil:
 			s.Producers.Add(stream.Message{Producer: string(r.Bytes()), IID: string(r.Bytes()), ID: r.id()})
 		case kind == elementGroup:
@@ -112,7 +112,7 @@ func (r partReader) readStreamElements(s *Stream) {
 	}
 }
 
-func (r partReader) readGroup(s *Stream) *Group {
+func (r PartReader) readGroup(s *Stream) *Group {
 	name, last, read := r.Bytes(), r.id(), r.int64()
 	if s.Group(name) == nil {
 		s.AddGroup(name, last, read)
@@ -120,6 +120,6 @@ func (r partReader) readGroup(s *Stream) *Group {
 	return s.WritableGroup(s.Group(name))
 }
 
-func (r partReader) readPending(consumer []byte) stream.Pending {
+func (r PartReader) readPending(consumer []byte) stream.Pending {
 	return stream.Pending{ID: r.id(), Consumer: UnsafeString(consumer), Delivered: r.int64(), Deliveries: r.int64()}
 }

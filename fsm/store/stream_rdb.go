@@ -8,6 +8,11 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
+// StreamType is the type of streams.
+var StreamType = &Type{
+	Kind: KindStream, Name: "stream", ReadRDB: readStream, ReadPart: readStreamPart,
+}
+
 func (s *Stream) RDBType() rdb.Type { return rdb.Stream }
 
 func (s *Stream) WriteRDB(w *rdb.Writer) {
@@ -101,13 +106,13 @@ func pendingOf(all iter.Seq[stream.Pending]) iter.Seq[rdb.Pending] {
 	}
 }
 
-func readStream(r *rdb.Reader, gen uint32) *Stream {
+func readStream(r *rdb.Reader, gen uint32, _ SizeRule) Value {
 	s := NewStream(gen)
 	in := r.Stream()
 	for n := range in.Nodes {
 		if !s.loadNode(r, n) {
 			r.Reject("a node of a stream is malformed or out of order")
-			return s
+			return Value{Obj: s}
 		}
 		checkSize(r, s)
 	}
@@ -128,7 +133,7 @@ func readStream(r *rdb.Reader, gen uint32) *Stream {
 		}
 		checkSize(r, s)
 	}
-	return s
+	return Value{Obj: s}
 }
 
 // loadNode appends a node. Redis's node size is configurable, so an oversized node is split.

@@ -27,7 +27,7 @@ type Object interface {
 // Kind is the Redis type of a value.
 type Kind uint8
 
-// These numbers are stored in snapshots and must never change.
+// The kinds of Redis's own types. The numbers are stored in logs and must never change.
 const (
 	KindString Kind = iota
 	KindList
@@ -36,15 +36,6 @@ const (
 	kindHash
 	KindStream
 )
-
-var kindNames = [...]string{"string", "list", "set", "zset", "hash", "stream"}
-
-func (k Kind) String() string {
-	if int(k) < len(kindNames) {
-		return kindNames[k]
-	}
-	return "unknown"
-}
 
 // Encoding is the encoding that Redis would use for a string.
 type Encoding uint8

@@ -31,7 +31,7 @@ func TestReadRDBStopsAtTheLimit(t *testing.T) {
 		w := rdb.NewPayload()
 		w.Type(c.RDBType())
 		c.WriteRDB(w)
-		payloads[c.memUsage()] = w.Payload()
+		payloads[c.MemUsage()] = w.Payload()
 	}
 	for size, payload := range payloads {
 		for limit, want := range map[int]error{0: nil, size: nil, size * 3 / 4: rdb.ErrValueTooLarge} {

@@ -1,13 +1,6 @@
 package store
 
-import (
-	"iter"
-	"slices"
-
-	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
-	"github.com/redoubtdb/redoubt/fsm/internal/zset"
-	"github.com/redoubtdb/redoubt/fsm/rdb"
-)
+import "github.com/redoubtdb/redoubt/fsm/rdb"
 
 // SizeRule selects the encoding of a loaded collection.
 type SizeRule uint8
@@ -21,220 +14,126 @@ const (
 
 func (as SizeRule) byRules() bool { return as >= ByRedisRules }
 
-// ReadRDB reads the next value for an item of generation gen. The caller must check r.Err.
-func ReadRDB(r *rdb.Reader, gen uint32, as SizeRule) Value {
-	switch r.Type().Kind() {
-	case rdb.KindString:
-		return readString(r)
-	case rdb.KindList:
-		return Value{Obj: readList(r, gen)}
-	case rdb.KindSet:
-		return Value{Obj: readSet(r, gen, as)}
-	case rdb.KindZset:
-		return Value{Obj: readZset(r, gen, as)}
-	case rdb.KindHash:
-		return Value{Obj: readHash(r, gen, as)}
-	default:
-		return Value{Obj: readStream(r, gen)}
-	}
-}
-
 // checkSize fails a reader with a limit once the collection that is being read has outgrown it.
 func checkSize(r *rdb.Reader, c Collection) {
 	if r.LimitsValues() {
-		r.CheckValueBytes(c.memUsage())
+		r.CheckValueBytes(c.MemUsage())
 	}
 }
 
-// flatBytesMax is the longest string that is loaded into one piece, for which it is in memory twice for a moment.
-const flatBytesMax = 32 << 20
-
-// readString returns a value that may alias the reader's buffer until the next read.
-func readString(r *rdb.Reader) Value {
-	whole, size, pieces := r.String()
-	if pieces == nil {
-		return StringValue(whole)
+// ReadRDB reads the next value for an item of generation gen. The caller must check r.Err.
+func ReadRDB(r *rdb.Reader, gen uint32, as SizeRule) Value {
+	t := TypeOf(r)
+	if t == nil {
+		r.Reject("a value of an unknown type")
+		return Value{}
 	}
-	return readPieces(r, size, pieces)
+	return t.ReadRDB(r, gen, as)
 }
 
-// readPieces is separate from readString because its loops make variables escape to the heap.
-func readPieces(r *rdb.Reader, size int, pieces iter.Seq[[]byte]) Value {
-	if size <= BlobBytesMin {
-		whole := make([]byte, 0, size)
-		for piece := range pieces {
-			whole = append(whole, piece...)
-		}
-		return StringValue(whole)
+// TypeOf returns the type of the next value, or nil.
+func TypeOf(r *rdb.Reader) *Type {
+	if k := r.Type().Kind(); k != rdb.KindModule {
+		return Kind(k - rdb.KindString).Type() // Both packages number Redis's own types in the same order.
 	}
-	b := &Blob{Gen: genFrozen}
-	b.Grow(size)
-	at := 0
-	for piece := range pieces {
-		b.fill(at, piece)
-		at += len(piece)
-	}
-	v := Value{Obj: b, Enc: EncodingRaw}
-	if r.Err() == nil && size <= flatBytesMax && !v.hasHole() {
-		return Value{Obj: Text(v.Text()), Enc: EncodingRaw}
-	}
-	return v
+	return ModuleType(r.Module())
 }
 
-// fill writes p into a zero region of an unshared blob, without allocating chunks that stay zero.
-func (b *Blob) fill(off int, p []byte) {
-	for len(p) > 0 {
-		n := min(len(p), ChunkBytes-off%ChunkBytes)
-		if b.Chunks[off/ChunkBytes].Data != nil || UnsafeString(p[:n]) != zeroText[:n] {
-			b.WriteAt(off, UnsafeString(p[:n]), b.Gen)
-		}
-		p, off = p[n:], off+n
+// Redis's own types have state for which the format of Redis 7.0 has no place, and implement these interfaces for it. A
+// module type has its own format, and needs none of them.
+type (
+	// hinted is a collection whose encoding does not follow from its RDB form. A hint of 0 is none.
+	hinted interface {
+		hint() byte
+		takeHint(hint byte) (valid bool)
 	}
+	// extended is a collection with data that snapshots keep beside it.
+	extended interface {
+		writeExtra(write func(piece []byte))
+		readExtra(d *Decoder) (newer bool)
+	}
+	// dumper and exporter return false, and write nothing, if the form of Redis 7.0 will do.
+	dumper interface {
+		dump(w *rdb.Writer, l LogRules) bool
+	}
+	exporter interface {
+		export(w *rdb.Writer, key string, deadline int64) bool
+	}
+)
+
+// Hint returns what a snapshot must record of the value's encoding, or 0.
+func (v Value) Hint() byte {
+	if v.Kind() == KindString {
+		return v.stringHint()
+	}
+	if c, ok := v.Obj.(hinted); ok {
+		return c.hint()
+	}
+	return 0
 }
 
-func (l *List) RDBType() rdb.Type { return rdb.ListListpacks }
-
-func (l *List) WriteRDB(w *rdb.Writer) {
-	w.List(func(yield func([]byte) bool) {
-		for _, elem := range l.Elems.From(0) {
-			if !yield(elem) {
-				return
-			}
-		}
-	})
+// HintedRule returns the rule by which a value of a snapshot must be read to get its encoding back.
+func HintedRule(t rdb.Type, hint byte) SizeRule {
+	if t == rdb.Hash || t == rdb.Zset || t == rdb.Set && hint == hintBig {
+		return KeepBig
+	}
+	return KeepSmall
 }
 
-func readList(r *rdb.Reader, gen uint32) *List {
-	l := NewList(gen)
-	for elem := range r.Elements() {
-		l.Elems.Push(quicklist.Back, elem)
-		checkSize(r, l)
+// WithHint applies a hint other than 0 to a loaded value. It reports false if the hint is invalid for the value.
+func (v Value) WithHint(hint byte) (Value, bool) {
+	if v.Kind() == KindString {
+		return v.withStringHint(hint)
 	}
-	if l.Size() == 0 {
-		r.Reject("a list without elements")
-	}
-	return l
+	c, ok := v.Obj.(hinted)
+	return v, ok && c.takeHint(hint)
 }
 
-func (s *Set) RDBType() rdb.Type {
-	if s.Hashed {
-		return rdb.Set
-	}
-	return rdb.SetInts
-}
-
-func (s *Set) WriteRDB(w *rdb.Writer) {
-	if s.Hashed {
-		w.Set(s.Size(), s.Elements())
-	} else {
-		w.SetInts(s.Ints)
+// WriteExtra passes on what a snapshot keeps beside the value, if anything. write must not retain a piece.
+func (v Value) WriteExtra(write func(piece []byte)) {
+	if c, ok := v.Obj.(extended); ok {
+		c.writeExtra(write)
 	}
 }
 
-func readSet(r *rdb.Reader, gen uint32, as SizeRule) *Set {
-	s := NewSet(gen)
-	add := s.Add
-	if !as.byRules() && r.Type() != rdb.SetInts {
-		s.Hashed = true
-		add = s.load
-	}
-	if as == KeepBig {
-		s.Members.Grow()
-	}
-	for member := range r.Elements() {
-		if !add(UnsafeString(member)) {
-			r.Reject("a member of a set is there twice")
-		}
-		checkSize(r, s)
-	}
-	if s.Size() == 0 {
-		r.Reject("a set without members")
-	}
-	return s
+// ReadExtra applies the output of WriteExtra to a loaded value. newer reports state that needs fsm.LevelCommands.
+func (v Value) ReadExtra(d *Decoder) (newer bool) {
+	c, ok := v.Obj.(extended)
+	return ok && c.readExtra(d)
 }
 
-func (z *ZSet) RDBType() rdb.Type {
-	if z.Members.Big() {
-		return rdb.Zset
-	}
-	return rdb.ZsetListpack
-}
-
-// WriteRDB writes a big set in descending order, as Redis does.
-func (z *ZSet) WriteRDB(w *rdb.Writer) {
-	if !z.Members.Big() {
-		w.ZsetPack(membersOf(z.Members.Ascend(0)))
+// Dump writes the type and the value of a DUMP payload. It leaves out what has expired.
+func (v Value) Dump(w *rdb.Writer, l LogRules) {
+	if c, ok := v.Obj.(dumper); ok && c.dump(w, l) {
 		return
 	}
-	w.Zset(z.Size(), membersOf(z.Members.Descend(z.Size()-1)))
+	if c, ok := v.Obj.(Collection); ok {
+		w.Type(c.RDBType())
+		c.WriteRDB(w)
+		return
+	}
+	w.Type(rdb.String)
+	w.String(v.Text())
 }
 
-func membersOf(entries iter.Seq[zset.Entry]) iter.Seq2[string, float64] {
-	return func(yield func(string, float64) bool) {
-		entries(func(e zset.Entry) bool { return yield(e.Member, e.Score) })
-	}
-}
-
-func readZset(r *rdb.Reader, gen uint32, as SizeRule) *ZSet {
-	z := NewZSet(gen)
-	if as == KeepBig {
-		z.Members.Grow()
-	}
-	loose := as.byRules() && !r.Type().Packed()
-	for member, score := range r.Scores() {
-		if loose && len(member) > ZSetSmallBytesMax || as.byRules() && z.Size() >= ZSetSmallMembersMax {
-			z.Members.Grow()
-		}
-		if !z.Members.Add(zset.Entry{Member: UnsafeString(member), Score: score}) {
-			r.Reject("a member of a sorted set is there twice")
-		}
-		checkSize(r, z)
-	}
-	return z
-}
-
-func (h *Hash) RDBType() rdb.Type {
-	if h.Fields.Big() {
-		return rdb.Hash
-	}
-	return rdb.HashListpack
-}
-
-// WriteRDB omits field deadlines, which Redis 7.0 does not have.
-func (h *Hash) WriteRDB(w *rdb.Writer) {
-	if h.Fields.Big() {
-		w.Hash(h.Size(), h.Fields.All())
-	} else {
-		w.HashPack(h.Fields.All())
+// Restored completes a value that was read from a DUMP payload; rest is what follows it there.
+func (v Value) Restored(rest []byte) {
+	if c, ok := v.Obj.(interface{ Restored(rest []byte) }); ok {
+		c.Restored(rest)
 	}
 }
 
-func readHash(r *rdb.Reader, gen uint32, as SizeRule) *Hash {
-	h := NewHash(gen)
-	if as == KeepBig {
-		h.Grow()
+// Export writes the key and its value into an RDB file for other servers.
+func (it *Item) Export(w *rdb.Writer) {
+	v := it.Value()
+	if c, ok := v.Obj.(exporter); ok && c.export(w, it.Key(), it.ExpireAt()) {
+		return
 	}
-	most := HashSmallFieldsMax
-	if as == ByFirstReleaseRules {
-		most = HashSmallFieldsMaxFirst
+	if c, ok := v.Obj.(Collection); ok {
+		w.Key(it.Key(), c.RDBType(), it.ExpireAt())
+		c.WriteRDB(w)
+		return
 	}
-	loose := as.byRules() && !slices.Contains([]rdb.Type{rdb.HashListpack, rdb.HashZiplist, rdb.HashFieldsPack}, r.Type())
-	for f := range r.Fields() {
-		if loose {
-			h.GrowFor(f.Name, f.Value)
-		}
-		if !h.load(UnsafeString(f.Name), UnsafeString(f.Value)) {
-			r.Reject("a field of a hash is there twice")
-		}
-		if as.byRules() && h.Size() > most {
-			h.Grow()
-		}
-		if f.Deadline > FieldDeadlineMax {
-			r.Reject("a deadline of a field is too late")
-		} else if f.Deadline != 0 {
-			h.SetDeadline(UnsafeString(f.Name), f.Deadline)
-		}
-		checkSize(r, h)
-	}
-	return h
+	w.Key(it.Key(), rdb.String, it.ExpireAt())
+	w.String(v.Text())
 }

@@ -95,7 +95,7 @@ const (
 	scoreBytes = 100 // overhead per member of a big set
 )
 
-func (z *ZSet) memUsage() int {
+func (z *ZSet) MemUsage() int {
 	if z.Members.Big() {
 		return zsetBytes + scoreBytes*z.Size() + z.Members.Bytes()
 	}

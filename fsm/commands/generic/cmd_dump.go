@@ -51,32 +51,8 @@ func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	w := rdb.NewPayload()
-	switch v := it.Value(); o := v.Obj.(type) {
-	case *store.Hash:
-		dumpHash(tx, w, o)
-	case store.Collection:
-		w.Type(o.RDBType())
-		o.WriteRDB(w)
-		if s, ok := o.(*store.Stream); ok && s.Producers != nil {
-			w.Producers(s.ProducersRDB())
-		}
-	default:
-		w.Type(rdb.String)
-		w.String(v.Text())
-	}
+	it.Value().Dump(w, tx)
 	r.Bulk(w.Payload())
-}
-
-// dumpHash writes a hash without its expired fields. A hash with field TTLs uses the Redis 7.4 encoding, so that an
-// older server rejects it instead of keeping the fields forever.
-func dumpHash(tx *engine.Tx, w *rdb.Writer, h *store.Hash) {
-	if first := h.FirstDeadline(); first != 0 {
-		w.Type(rdb.HashFields)
-		w.HashFields(h.Length(tx), first, h.Present(tx), h.Deadline)
-		return
-	}
-	w.Type(h.RDBType())
-	h.WriteRDB(w)
 }
 
 type restoreOptions struct {
@@ -127,6 +103,9 @@ func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Valu
 		return v, false
 	}
 	tx.LimitPayload(in)
+	if rdb.Type(payload[0]) == rdb.Module {
+		in.KnowsModule = store.KnowsModuleAt(tx.State.Level)
+	}
 	if _, err := in.Value(); err == nil {
 		v = store.ReadRDB(in, tx.State.Gen, tx.State.Sizes)
 	}
@@ -138,8 +117,8 @@ func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Valu
 		r.Error(errDumpFormat)
 		return v, false
 	}
-	if s, ok := v.Obj.(*store.Stream); ok && tx.HasLevel(engine.LevelCommands) {
-		s.Restored(in.Buffered())
+	if tx.HasLevel(engine.LevelCommands) {
+		v.Restored(in.Buffered())
 	}
 	return v, true
 }

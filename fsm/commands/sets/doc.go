@@ -10,5 +10,5 @@ import (
 
 const group cmdutil.Group = "set"
 
-// Commands is the table that package fsm registers.
+// Commands is the command table of Type.
 var Commands = slices.Concat(setCommands, setAlgebraCommands, setRandomCommands)

@@ -12,7 +12,7 @@ import (
 
 const group cmdutil.Group = "stream"
 
-// Commands is the table that package fsm registers.
+// Commands is the command table of Type.
 var Commands = slices.Concat(
 	streamCommands, streamReadCommands, streamPendingCommands, streamClaimCommands, streamDeleteCommands,
 	streamNackCommands, streamProducerCommands,

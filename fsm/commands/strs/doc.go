@@ -14,5 +14,5 @@ const (
 	hllGroup    cmdutil.Group = "hyperloglog"
 )
 
-// Commands is the table that package fsm registers.
+// Commands is the command table of Type.
 var Commands = slices.Concat(stringCommands, stringIfCommands, stringRangeCommands, counterCommands, bitmapCommands, hllCommands)

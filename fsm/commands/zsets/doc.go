@@ -13,5 +13,5 @@ const (
 	geoGroup cmdutil.Group = "geo"
 )
 
-// Commands is the table that package fsm registers.
+// Commands is the command table of Type.
 var Commands = slices.Concat(zsetCommands, zsetRangeCommands, zsetAlgebraCommands, zsetBlockCommands, geoCommands)

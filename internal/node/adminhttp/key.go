@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
@@ -32,19 +34,21 @@ type keyView struct {
 
 // fetch returns the rows at a cursor and the next cursor; "0" is both the start and the end. It requests one element at
 // a time, because an element can be many megabytes and no command returns only part of one.
-type fetch func(conn *respclient.Conn, key, cursor string) (rows [][]string, next string, err error)
+type fetch func(conn *respclient.Conn, t command.View, key, cursor string) (rows [][]string, next string, err error)
 
-var keyTypes = map[string]struct {
-	length  string // the command that returns the length
-	columns []string
-	fetch   fetch // nil for strings
-}{
-	"string": {"STRLEN", []string{"Value"}, nil},
-	"list":   {"LLEN", []string{"Index", "Element"}, fetchByRank("LRANGE")},
-	"zset":   {"ZCARD", []string{"Rank", "Member", "Score"}, fetchByRank("ZRANGE", "WITHSCORES")},
-	"set":    {"SCARD", []string{"Member"}, fetchByScan("SSCAN", 1)},
-	"hash":   {"HLEN", []string{"Field", "Value"}, fetchByScan("HSCAN", 2)},
-	"stream": {"XLEN", []string{"ID", "Field", "Value"}, fetchEntry},
+// viewOf returns how a type of values is shown.
+func viewOf(typeName string) (_ command.View, known bool) {
+	for _, t := range fsm.ValueTypes() {
+		if t.Name == typeName {
+			return t.View, true
+		}
+	}
+	return command.View{}, false
+}
+
+// withKey returns the words of a command of a command.View. The key follows a subcommand, as in "JSON.DEBUG|MEMORY".
+func withKey(words []string, key string, args ...string) []string {
+	return slices.Concat(strings.Split(words[0], "|"), []string{key}, args, words[1:])
 }
 
 // key serves the key viewer. It runs ordinary commands on the user's connection, so the user's ACL applies.
@@ -84,8 +88,8 @@ func viewKey(conn *respclient.Conn, db int, key string) (view keyView, err error
 			v, err = do(conn, "TYPE", key)
 		}
 	}
-	t, known := keyTypes[v.Str]
-	view = keyView{Type: v.Str, Columns: t.columns}
+	t, known := viewOf(v.Str)
+	view = keyView{Type: v.Str, Columns: t.Columns}
 	if err != nil || !known {
 		return view, err
 	}
@@ -93,24 +97,38 @@ func viewKey(conn *respclient.Conn, db int, key string) (view keyView, err error
 		return view, err
 	}
 	view.TTLMillis = v.Int
-	if v, err = do(conn, t.length, key); err != nil {
+	if v, err = do(conn, withKey(t.Length, key)...); err != nil {
 		return view, err
 	}
 	view.Length = v.Int
-	if t.fetch != nil {
-		view.Rows, view.Partial, err = firstRows(conn, key, t.fetch)
-		return view, err
+	switch t.Paging {
+	case command.ByBytes: // It asks for one byte more than is shown.
+		err = view.showText(conn, withKey(t.Fetch, key, "0", strconv.Itoa(stringBytesMax)))
+	case command.AsText:
+		if view.Partial = view.Length > fetchBytesMax; !view.Partial {
+			err = view.showText(conn, withKey(t.Fetch, key))
+		}
+	default:
+		view.Rows, view.Partial, err = firstRows(conn, key, t)
 	}
-	v, err = do(conn, "GETRANGE", key, "0", strconv.Itoa(stringBytesMax)) // one byte more than is shown
-	view.Rows, view.Partial = [][]string{{clip(v.Str, stringBytesMax)}}, len(v.Str) > stringBytesMax
 	return view, err
 }
 
-func firstRows(conn *respclient.Conn, key string, f fetch) (rows [][]string, partial bool, err error) {
+func (view *keyView) showText(conn *respclient.Conn, words []string) error {
+	v, err := do(conn, words...)
+	view.Rows, view.Partial = [][]string{{clip(v.Str, stringBytesMax)}}, len(v.Str) > stringBytesMax
+	return err
+}
+
+var fetches = map[command.Paging]fetch{
+	command.ByRank: fetchByRank, command.ByCursor: fetchByCursor, command.ByID: fetchByID, command.AsRows: fetchAll,
+}
+
+func firstRows(conn *respclient.Conn, key string, t command.View) (rows [][]string, partial bool, err error) {
 	cursor, fetched := "0", 0
 	for n := 0; n < fetchesMax && fetched < fetchBytesMax; n++ {
 		var more [][]string
-		if more, cursor, err = f(conn, key, cursor); err != nil {
+		if more, cursor, err = fetches[t.Paging](conn, t, key, cursor); err != nil {
 			return nil, false, err
 		}
 		for _, row := range more {
@@ -130,29 +148,36 @@ func firstRows(conn *respclient.Conn, key string, f fetch) (rows [][]string, par
 	return rows, true, nil
 }
 
-func fetchByRank(command string, options ...string) fetch {
-	return func(conn *respclient.Conn, key, cursor string) ([][]string, string, error) {
-		v, err := do(conn, append([]string{command, key, cursor, cursor}, options...)...)
-		if err != nil || len(v.Elems) == 0 {
-			return nil, "0", err
-		}
-		rank, err := strconv.Atoi(cursor)
-		return [][]string{append([]string{cursor}, v.Strings()...)}, strconv.Itoa(rank + 1), err
+func fetchByRank(conn *respclient.Conn, t command.View, key, cursor string) ([][]string, string, error) {
+	v, err := do(conn, withKey(t.Fetch, key, cursor, cursor)...)
+	if err != nil || len(v.Elems) == 0 {
+		return nil, "0", err
 	}
+	rank, err := strconv.Atoi(cursor)
+	return [][]string{append([]string{cursor}, v.Strings()...)}, strconv.Itoa(rank + 1), err
 }
 
-func fetchByScan(command string, columns int) fetch {
-	return func(conn *respclient.Conn, key, cursor string) ([][]string, string, error) {
-		v, err := do(conn, command, key, cursor, "COUNT", "1")
-		if err != nil || len(v.Elems) != 2 {
-			return nil, "0", err
-		}
-		return slices.Collect(slices.Chunk(v.Elems[1].Strings(), columns)), v.Elems[0].Str, nil
+func fetchByCursor(conn *respclient.Conn, t command.View, key, cursor string) ([][]string, string, error) {
+	v, err := do(conn, withKey(t.Fetch, key, cursor, "COUNT", "1")...)
+	if err != nil || len(v.Elems) != 2 {
+		return nil, "0", err
 	}
+	return slices.Collect(slices.Chunk(v.Elems[1].Strings(), len(t.Columns))), v.Elems[0].Str, nil
 }
 
-func fetchEntry(conn *respclient.Conn, key, cursor string) (rows [][]string, next string, err error) {
-	v, err := do(conn, "XRANGE", key, cursor, "+", "COUNT", "1")
+func fetchAll(conn *respclient.Conn, t command.View, key, _ string) ([][]string, string, error) {
+	v, err := do(conn, withKey(t.Fetch, key)...)
+	cells := v.Strings()
+	for i, e := range v.Elems {
+		if e.Kind == respclient.Integer {
+			cells[i] = strconv.FormatInt(e.Int, 10)
+		}
+	}
+	return slices.Collect(slices.Chunk(cells, len(t.Columns))), "0", err
+}
+
+func fetchByID(conn *respclient.Conn, t command.View, key, cursor string) (rows [][]string, next string, err error) {
+	v, err := do(conn, withKey(t.Fetch, key, cursor, "+", "COUNT", "1")...)
 	if err != nil || len(v.Elems) == 0 {
 		return nil, "0", err
 	}

@@ -136,7 +136,7 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 // store sends a key to the cluster. The payload is empty if the key no longer exists.
 func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
 	im, name := c.im, []byte(k.key)
-	if len(payload) > 0 && rdb.IsUnsupported(payload) {
+	if redisimport.IsUnsupportedPayload(payload) {
 		if im.unsupported.add(k.db, name, "a value of a module, or an array"); !im.opts.SkipUnsupported {
 			return im.checkUnsupported()
 		}

@@ -1,0 +1,67 @@
+package streams
+
+import (
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// Type describes streams to the state machine.
+var Type = &datatype.Type{
+	Values: store.StreamType, Commands: Commands, Containers: Containers, Import: importStream,
+	View: command.View{
+		Length: []string{"XLEN"}, Fetch: []string{"XRANGE"}, Paging: command.ByID,
+		Columns: []string{"ID", "Field", "Value"},
+	},
+}
+
+func importedID(id rdb.ID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
+
+// importStream recreates a stream, except for pending entries that have been deleted, which no command can recreate.
+func importStream(in *rdb.Reader, key string, to datatype.Sink) error {
+	s := in.Stream()
+	for node := range s.Nodes {
+		for e := range node.Entries {
+			if e.Deleted {
+				continue
+			}
+			if err := to.Send(append(datatype.Args("XADD", key, importedID(e.ID)), e.Fields...)); err != nil {
+				return err
+			}
+		}
+	}
+	tail := s.Tail()
+	for g := range s.Groups {
+		if err := importGroup(g, key, to); err != nil {
+			return err
+		}
+	}
+	if tail.Old {
+		return to.Send(datatype.Args("XSETID", key, importedID(tail.Last)))
+	}
+	return to.Send(datatype.Args("XSETID", key, importedID(tail.Last), "ENTRIESADDED", tail.Added,
+		"MAXDELETEDID", importedID(tail.MaxDeleted)))
+}
+
+func importGroup(g *rdb.Group, key string, to datatype.Sink) error {
+	create := datatype.Args("XGROUP", "CREATE", key, g.Name, importedID(g.Last), "MKSTREAM", "ENTRIESREAD", g.Read)
+	if err := to.Send(create); err != nil {
+		return err
+	}
+	for c := range g.Consumers {
+		name := c.Name
+		if err := to.Send(datatype.Args("XGROUP", "CREATECONSUMER", key, g.Name, name)); err != nil {
+			return err
+		}
+		for p := range c.Pending {
+			if err := to.Send(datatype.Args("XCLAIM", key, g.Name, name, "0", importedID(p.ID),
+				"TIME", p.Delivered, "RETRYCOUNT", p.Deliveries, "JUSTID", "FORCE")); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package strs
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// Type describes strings to the state machine.
+var Type = &datatype.Type{
+	Values: store.StringType, Commands: Commands, Import: importString,
+	View: command.View{
+		Length: []string{"STRLEN"}, Fetch: []string{"GETRANGE"}, Paging: command.ByBytes,
+		Columns: []string{"Value"},
+	},
+}
+
+func importString(in *rdb.Reader, key string, to datatype.Sink) error {
+	whole, _, pieces := in.String()
+	if pieces == nil {
+		return to.Send(datatype.Args("SET", key, whole))
+	}
+	at := int64(0)
+	var buf []byte
+	for piece := range pieces {
+		if buf = append(buf, piece...); len(buf) < datatype.PartBytesGoal {
+			continue
+		}
+		if err := to.Send(datatype.Args("SETRANGE", key, at, buf)); err != nil {
+			return err
+		}
+		at += int64(len(buf))
+		buf = buf[:0]
+	}
+	return to.Send(datatype.Args("SETRANGE", key, at, buf))
+}
