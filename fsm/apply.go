@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
@@ -57,9 +56,7 @@ func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Ta
 	if err := b.m.apply(index, h, body, targets); err != nil {
 		return b.m.fail(index, err)
 	}
-	if len(b.m.exports) > 0 {
-		b.m.exportChanges()
-	}
+	b.m.exports.TakeChanges()
 	return nil
 }
 
@@ -75,7 +72,7 @@ func (m *Machine) void(h EntryHeader, body []byte) bool {
 
 func (m *Machine) fail(index uint64, err error) error {
 	m.failed = true
-	m.failExports(err)
+	m.exports.Fail(err)
 	return fmt.Errorf("apply index %d: %w", index, err)
 }
 
@@ -83,7 +80,7 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 	m.core.Index = index
 	m.core.Now = max(m.core.Now, h.Time)
 	m.expirePops(h.Kind)
-	m.staging.dropIdle(m.core.Now)
+	m.staging.DropIdle(m.core.Now)
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
 	switch h.Kind {
@@ -140,7 +137,7 @@ func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) e
 }
 
 func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error {
-	m.reader.reset(&m.core, body)
+	m.reader.Reset(&m.core, body)
 	tx := &m.writeTx
 	tx.Begin(&m.core, h.Seed)
 	tx.OOM = h.Kind == EntryCallsOOM
@@ -149,10 +146,10 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	}
 	var to Target
 	left, read := 0, 0
-	defer m.stagedUnits.reset()
-	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
-		if len(m.staging) > 0 || m.stagedUnits.id != "" {
-			u = m.stagedUnits.resolve(u, &m.staging)
+	defer m.stagedUnits.Reset()
+	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
+		if len(m.staging) > 0 || m.stagedUnits.Active() {
+			u = m.stagedUnits.Resolve(u, &m.staging)
 		}
 		for left == 0 && len(targets) > 0 {
 			to, left, read = targets[0], targets[0].Units, 0
@@ -187,7 +184,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 		}
 	}
 	m.counters.Add(tx)
-	return m.reader.err()
+	return corruptEntry(m.reader.Err())
 }
 
 // serveReadyKeys retries the blocked calls and blocked reads whose keys the last unit has changed.
@@ -246,11 +243,11 @@ func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	tx.Caller = nil
 	tx.Answers, c.Args = command.CutAnswers(c.Args)
 	if user, args, named := acl.CutUser(c.Args); named {
-		tx.Caller, c.Args = m.users.permissionsOf(string(user)), args
+		tx.Caller, c.Args = m.users.PermissionsOf(string(user)), args
 	}
 	admitted := c.Spec != nil // by admitTxn
 	if !admitted {
-		c.Spec = m.reader.lookup(c.Args)
+		c.Spec = m.reader.Lookup(c.Args, lookupLogged)
 	}
 	if !engine.Executable(c) {
 		return ErrEntryVersion
@@ -280,56 +277,4 @@ func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	}
 	engine.Run(tx, c, r)
 	return nil
-}
-
-// unitReader decodes the units of an entry, and prefetches the keys of those that come next.
-type unitReader struct {
-	units, ahead command.UnitReader
-	prefetches   bool
-	lead         int           // the number of units that ahead has read and units has not
-	last         *command.Spec // the result of the last lookup, if the name alone decided it
-	lastName     []byte        // that name, as the client wrote it
-}
-
-func (r *unitReader) reset(s *engine.State, body []byte) {
-	r.units.Reset(body)
-	r.ahead.Reset(body)
-	r.prefetches, r.lead = worthPrefetching(s), 0
-}
-
-func worthPrefetching(s *engine.State) bool { return s.DBs[0].Total.Keys >= prefetchKeysMin }
-
-func (r *unitReader) next(s *engine.State) *command.Unit {
-	if r.prefetches && r.lead == 0 {
-		r.prefetch(s)
-	}
-	r.lead--
-	return r.units.Next()
-}
-
-func (r *unitReader) err() error { return corruptEntry(r.units.Err()) }
-
-// lookup finds the command of a call. A run of the same command costs one table lookup.
-func (r *unitReader) lookup(args [][]byte) *command.Spec {
-	if r.last != nil && len(args) > 0 && bytes.Equal(args[0], r.lastName) {
-		return r.last
-	}
-	s := lookupLogged(args)
-	if s != nil && s.Parent == nil && len(s.Subcommands) == 0 {
-		r.last, r.lastName = s, append(r.lastName[:0], args[0]...)
-	}
-	return s
-}
-
-// prefetch reads ahead until it has a group of keys.
-func (r *unitReader) prefetch(s *engine.State) {
-	var g keyGroup
-	for ; g.n < len(g.hashes); r.lead++ {
-		u := r.ahead.Next()
-		if u == nil {
-			break
-		}
-		g.add(s, u.Calls)
-	}
-	g.prefetch(s)
 }

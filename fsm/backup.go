@@ -25,7 +25,7 @@ func (s *Snapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
 	if s.slots != nil {
 		by.Cluster, by.Slots = s.slots.Cluster, &s.slots.Owned
 	}
-	w, err := s.beginBackup(s.keys.guard(dst), by)
+	w, err := s.beginBackup(s.keys.Guard(dst), by)
 	if err != nil {
 		return err
 	}

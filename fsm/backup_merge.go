@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -33,13 +34,13 @@ func MergeBackups(dst io.Writer, parts []*BackupReader) (BackupMeta, error) {
 	if err != nil {
 		return meta, err
 	}
-	var k rawKey
+	var k snapfile.RawKey
 	for queue, version := slices.Clone(parts), uint64(0); len(queue) > 0 && w.Err() == nil; queue = queue[1:] {
 		p := queue[0]
 		for end := p.l.in.Offset() + mergeTurnBytes; p.l.in.Offset() < end && p.next(&k); {
 			version++ // Each shard has counted versions by itself.
-			k.version = version
-			w.add(&k)
+			k.Version = version
+			w.Add(&k)
 		}
 		switch {
 		case p.more():
@@ -100,9 +101,9 @@ func (r *BackupReader) Split(shares []BackupShare) error {
 			owners[slot] = writers[i]
 		}
 	}
-	for k := new(rawKey); r.next(k); {
-		if w := owners[slots.Of(k.name)]; w != nil {
-			w.add(k)
+	for k := new(snapfile.RawKey); r.next(k); {
+		if w := owners[slots.Of(k.Name)]; w != nil {
+			w.Add(k)
 		}
 	}
 	if r.err != nil {
@@ -112,7 +113,7 @@ func (r *BackupReader) Split(shares []BackupShare) error {
 		if err := w.close(); err != nil {
 			return err
 		}
-		shares[i].Keys = w.keys
+		shares[i].Keys = w.Keys
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -78,7 +79,7 @@ func (m *Machine) CheckRestore() error {
 }
 
 func (m *Machine) dropRestore() {
-	m.backups.reset()
+	m.backups.Reset()
 	m.restoring.current, m.restoring.parts = nil, spool.Spool{}
 }
 
@@ -91,7 +92,7 @@ func (m *Machine) applyRestore(index uint64, body []byte) error {
 	r := &m.restoring
 	if s.Op == RestoreBegin {
 		if m.cluster.currentImport() == nil && m.CheckRestore() == nil && (r.current == nil || r.current.ID != s.ID) {
-			m.backups.reset()
+			m.backups.Reset()
 			r.current, r.parts = &Restoring{ID: s.ID, Bytes: s.Bytes, LastStepAt: m.core.Now}, spool.Spool{}
 		}
 		return nil
@@ -133,7 +134,7 @@ func (m *Machine) replaceData(index, id uint64) error {
 	if err != nil {
 		return fmt.Errorf("%w: the backup of a restore: %w", ErrEntryVersion, err)
 	}
-	m.failExports(errExportReplaced)
+	m.exports.Fail(slotmove.ErrReplaced)
 	m.core.UnblockAll()
 	for len(s.DBs) < len(m.core.DBs) {
 		s.DBs = append(s.DBs, store.NewKeyspace(s.DBs[0].Total))

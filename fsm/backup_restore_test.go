@@ -5,7 +5,6 @@ import (
 	"errors"
 	"reflect"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
@@ -182,7 +181,7 @@ func TestCorruptBackupIsNotReportedAsNewer(t *testing.T) {
 		for _, part := range [][]byte{file[:at], file[at:max(at, cut)], file[max(at, cut):]} {
 			parts.Append(part, nil)
 		}
-		_, err := loadParts(parts, new(loader), new(atomic.Bool))
+		_, err := loadParts(parts, parts.Reader(), new(loader))
 		if !errors.Is(err, ErrSnapshotCorrupt) {
 			t.Errorf("with byte %d flipped: %v", at, err)
 		}

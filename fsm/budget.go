@@ -62,7 +62,7 @@ func (m *Machine) memoryLimit() int64 {
 		return 0
 	}
 	// Code never takes more than half, or a cluster with a large script cache could not run the scripts.
-	return max(peak-min(MemoryBase+int64(m.scripts.Bytes+m.functions.Bytes), peak/2)-m.staging.bytes(), 1)
+	return max(peak-min(MemoryBase+int64(m.scripts.Bytes+m.functions.Bytes), peak/2)-m.staging.Bytes(), 1)
 }
 
 // unitFits reports whether the budget has room for the arguments of a unit. Commands that can store more than that ask

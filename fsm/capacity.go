@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -64,9 +65,9 @@ func (m *Machine) holdsMuch() bool {
 // calls it, so it must drop nothing that a restore keeps.
 func (m *Machine) beginLoading() {
 	if m.holdsMuch() {
-		m.snapshots.release()
+		m.snapshots.Release()
 	}
-	m.failExports(errExportReplaced)
+	m.exports.Fail(slotmove.ErrReplaced)
 	m.failed = true
 	m.loading.Store(true)
 	m.core.DBs, m.writeTx = engine.NewDatabases(len(m.core.DBs)), engine.Tx{}
@@ -98,6 +99,7 @@ func MeasureRDB(src io.Reader, now, valueBytesMax int64) (int64, error) {
 		return 0, err
 	}
 	in.OnUnsupported = func(*rdb.Record, string) {}
+	in.KnowsModule = store.KnowsModule
 	in.LimitValues(clampToInt(valueBytesMax))
 	for memory := int64(MemoryBase); ; {
 		rec, err := in.Next()

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"weak"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -78,7 +79,7 @@ func watchKeys(m *Machine) (freed func() bool) {
 				held++
 			}
 		}
-		return held <= keysPerField
+		return held <= snapfile.KeysPerField
 	}
 }
 

@@ -5,10 +5,15 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
+
+// ErrSnapshotReleased means that a snapshot had to give up its keys before it was written.
+var ErrSnapshotReleased = snapfile.ErrReleased
 
 // ErrFenced means that a shard cannot tell which of its keys are current.
 var ErrFenced = errors.New("the shard does not know which slots it owns until the other shards have answered")
@@ -19,12 +24,12 @@ func (s *Snapshot) Visible() (*Snapshot, error) {
 	if s.slots != nil && s.slots.Fenced {
 		return nil, ErrFenced
 	}
-	if s.keys.released.Load() {
+	if s.keys.Released() {
 		return nil, ErrSnapshotReleased
 	}
 	v := *s
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
-	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, stagedRecords{}
+	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, slotmove.Pieces{}
 	v.meta.ScriptTime, v.evictable = 0, nil
 	v.meta.FormerSlots = nil
 	return &v, nil
@@ -44,46 +49,18 @@ func (m *Machine) WriteRDB(dst io.Writer) error {
 	if err != nil {
 		return err
 	}
-	w := rdb.NewWriter(s.keys.guard(dst))
+	w := rdb.NewWriter(s.keys.Guard(dst))
 	for _, l := range s.libs {
 		w.Function(l.Code)
 	}
 	for db, ks := range s.dbs {
 		if ks.VisibleKeys() > 0 {
 			w.Database(db, ks.VisibleKeys(), 0)
-			for group := range s.keys.groups(ks, true) {
-				writeItems(w, group)
-			}
+			s.keys.Export(w, ks)
 		}
 	}
 	if _, err := w.Close(); err != nil {
 		return fmt.Errorf("write RDB: %w", err)
 	}
 	return nil
-}
-
-func writeItems(w *rdb.Writer, items []*store.Item) {
-	for _, it := range items {
-		if w.Err() != nil {
-			return
-		}
-		v := it.Value()
-		if o, ok := v.Obj.(store.Collection); ok {
-			writeCollection(w, it, o)
-			continue
-		}
-		w.Key(it.Key(), rdb.String, it.ExpireAt())
-		w.String(v.Text())
-	}
-}
-
-// writeCollection writes one collection. A hash with field deadlines uses the format of Redis 7.4.
-func writeCollection(w *rdb.Writer, it *store.Item, o store.Collection) {
-	if h, ok := o.(*store.Hash); ok && h.FirstDeadline() != 0 {
-		w.Key(it.Key(), rdb.HashFields, it.ExpireAt())
-		w.HashFields(h.Size(), h.FirstDeadline(), h.Fields.All(), h.Deadline)
-		return
-	}
-	w.Key(it.Key(), o.RDBType(), it.ExpireAt())
-	o.WriteRDB(w)
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/evict"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
@@ -264,7 +265,7 @@ func (fl *fleet) evict() {
 	var body []byte
 	for db, ks := range fl.leader.core.DBs {
 		if it := ks.RandomKey(uint64(len(fl.log))*0x9e3779b97f4a7c15, func(*store.Item) bool { return true }); it != nil {
-			body = appendVictim(body, db, it.Version-uint64(len(fl.log)%2), it.Key())
+			body = evict.Append(body, db, it.Version-uint64(len(fl.log)%2), it.Key())
 		}
 	}
 	fl.apply(EntryEvict, body)

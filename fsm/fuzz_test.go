@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/evict"
 )
 
 // inputTimeout is far longer than any input needs, so exceeding it means a hang.
@@ -32,7 +33,7 @@ func FuzzApply(f *testing.F) {
 	set := entryOf(testTime, 0, []string{"SET", "k", "v"})
 	set[1] = byte(EntryCallsOOM)
 	f.Add(set)
-	f.Add(rawEntry(EntryEvict, 0, appendVictim(nil, 1, 1, "k")))
+	f.Add(rawEntry(EntryEvict, 0, evict.Append(nil, 1, 1, "k")))
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer watchdog()()

@@ -143,7 +143,7 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	if flush {
 		// An import may fill the node again at once, which a snapshot of the old keys would leave no room for.
 		if m.holdsMuch() {
-			m.snapshots.release()
+			m.snapshots.Release()
 		}
 		for db := range m.core.DBs {
 			tx.Flush(db)
@@ -152,8 +152,8 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 		m.functions, m.scripts = script.Functions{}, script.Cache{}
 		tx.Propagate([]byte("FUNCTION"), []byte("FLUSH"))
 	}
-	m.reader.reset(&m.core, units)
-	for u := m.reader.next(&m.core); u != nil; u = m.reader.next(&m.core) {
+	m.reader.Reset(&m.core, units)
+	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
 		r := &importReply{Reply: command.Discard, im: im, call: &u.Calls[0], level: m.cluster.Level}
 		if err := m.runUnit(tx, u, r); err != nil {
 			return err
@@ -162,7 +162,7 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 		tx.EndUnit()
 	}
 	m.counters.Add(tx)
-	return m.reader.err()
+	return corruptEntry(m.reader.Err())
 }
 
 // importReply records commands that succeeded on the source but fail here.

@@ -6,6 +6,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/restore"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/staging"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -30,18 +36,18 @@ type Machine struct {
 	// failed rejects all reads. It is set for good when an entry could not be applied completely, and while loading is.
 	failed bool
 	// reader decodes units. It keeps its buffers between entries.
-	reader      unitReader
-	stagedUnits stagedUnits
+	reader      units.Reader
+	stagedUnits staging.Units
 	// writeTx is reused by every entry, and pipelinedTx by its reads, to avoid allocations.
 	writeTx, pipelinedTx engine.Tx
 	maxLevel             Level // the highest level that this build supports
 	// listenUsers is set by OnUsers.
 	listenUsers func(*acl.Users)
 	resources   Resources // immutable
-	snapshots   liveSnapshots
-	backups     backupCache
+	snapshots   snapfile.Live
+	backups     restore.Cache[state]
 	slotState   slotState
-	exports     []*SlotExport // those that have not been closed
+	exports     slotmove.Exports
 
 	// copyMu is taken after mu. It orders the reads that copy the state, because a copy raises the generations.
 	copyMu sync.Mutex
@@ -77,10 +83,10 @@ type catalog struct {
 	cluster   clusterState
 	scripts   script.Cache
 	functions script.Functions
-	users     users
+	users     aclstate.Users
 	restoring restoreState
-	staged    stagedRecords
-	staging   staging
+	staged    slotmove.Pieces
+	staging   staging.Writes
 	indexing  *indexCursor // immutable; nil unless a new shard is still indexing its keys
 	// formerSlots is nil unless the cluster has been a shard and is a plain one again.
 	formerSlots *slots.State
@@ -91,12 +97,13 @@ func New() *Machine {
 	m := &Machine{maxLevel: LevelNewest}
 	s := newState()
 	m.core.Data, m.catalog, m.core.Clients, m.core.Owner = s.Data, s.catalog, engine.NoClients{}, m
+	m.exports = slotmove.NewExports(&m.core, &m.mu)
 	m.SetEviction(engine.Eviction{})
 	return m
 }
 
 func newState() state {
-	s := state{Data: engine.NewData(DatabasesDefault), catalog: catalog{users: newUsers()}}
+	s := state{Data: engine.NewData(DatabasesDefault), catalog: catalog{users: aclstate.New()}}
 	s.Sizes = Level(0).sizeRule()
 	s.cluster = clusterState{Databases: DatabasesDefault, members: map[string]Member{}}
 	return s

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -56,7 +57,7 @@ func TestMemoryAccountingMatchesHeap(t *testing.T) {
 			for i := range c.keys / testenv.Size(8, 1) {
 				mustApply(t, m, uint64(i+1), entryOf(testTime, 0, c.call(fmt.Sprintf("key:%08d", i), i)))
 			}
-			m.reader, m.writeTx = unitReader{}, engine.Tx{} // both keep the last entry alive
+			m.reader, m.writeTx = units.Reader{}, engine.Tx{} // both keep the last entry alive
 			took, held := heapBytes()-before, m.core.DBs[0].Total.Bytes
 			ratio := float64(held) / float64(took)
 			t.Logf("%d bytes are counted, the heap has %d: %.2f", held, took, ratio)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/evict"
 )
 
 // effectsOf returns a machine and a string that receives the commands propagated by its last entry, joined by " | ".
@@ -180,7 +181,7 @@ func TestPropagateEviction(t *testing.T) {
 		applyNext(t, m, entryOf(testTime, 0, strings.Fields(line)))
 	}
 	x := itemOf(m, "x")
-	body := appendVictim(nil, 0, x.Version, "x")
+	body := evict.Append(nil, 0, x.Version, "x")
 	applyNext(t, m, rawEntry(EntryEvict, testTime, body))
 	if *emitted != "DEL x" || m.BlockedCount() != 0 {
 		t.Errorf("%q, %d wait", *emitted, m.BlockedCount())

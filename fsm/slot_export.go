@@ -2,17 +2,9 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"iter"
-	"slices"
-	"sync"
-	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/slotdata"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // SlotBacklogBytesMax is the backlog at which an export fails, unless the node's memory limit asks for less.
@@ -30,47 +22,9 @@ func (m *Machine) SlotBacklogLimit() int {
 	return SlotBacklogBytesMax
 }
 
-// exportsMax limits the open exports, each of which holds a snapshot and a backlog.
-const exportsMax = 8
-
-// backlogWorkMax limits the share of slotdata.Changes.Work in Backlog, since work takes no memory.
-const backlogWorkMax = 1 << 20
-
-var (
-	errExportEnded    = errors.New("the export has ended")
-	errExportReplaced = errors.New("the data of the source were replaced")
-	errExportLevel    = errors.New("the level of the source has changed")
-	errExportReturned = errors.New("the release of the slots is no longer in effect")
-)
-
-// SlotExport produces the batches of a move at its source: a copy of the slots, and then their changes up to the
-// release. It is local to one node. Next must be called by one goroutine at a time; the other methods by any.
-type SlotExport struct {
-	m             *Machine
-	move          slots.Move
-	level         uint32
-	journal       slotdata.Journal // guarded by the machine's lock
-	backlog, work atomic.Int64     // of the changes that Next has not returned
-
-	// mu guards what the machine passes to Next. ending, proof and err change only under the machine's lock too. No
-	// other lock is taken while it is held.
-	mu      sync.Mutex
-	changes []slotdata.Changes
-	ending  *slotdata.Ending // set with proof by the release
-	proof   slots.ReleasePoint
-	err     error
-
-	// encoding guards the rest. Next holds it throughout, and the machine never waits for it.
-	encoding sync.Mutex
-	keys     *slotdata.Copy
-	writer   store.PartWriter
-	pull     func() ([]byte, bool) // resumes produce
-	stop     func()
-	unsent   []byte      // the rest of the records that were pulled last
-	owed     int         // how many bytes of unsent still count as backlog
-	pulled   slots.Batch // Synced and Release as they will be once unsent is empty
-	sent     slots.Batch // the batch that Next returned last
-}
+// SlotExport produces the batches of a move at its source. Next returns a copy of the slots, and then their changes up
+// to the release. Backlog returns the size of the changes that wait, and Close ends the export.
+type SlotExport = slotmove.SlotExport
 
 // ExportSlots starts the export of a move whose slots this shard could release now. The caller must close it.
 func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
@@ -80,176 +34,5 @@ func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 	if err = cmp.Or(err, m.core.Slots.CheckRelease(&move)); err != nil { // The step alone accepts a repeated release.
 		return nil, err
 	}
-	if len(m.exports) >= exportsMax {
-		return nil, fmt.Errorf("the source already takes part in %d moves", exportsMax)
-	}
-	e := &SlotExport{
-		m: m, move: move, level: m.core.Level, keys: slotdata.NewCopy(&m.core, move.Slots),
-		journal: slotdata.Journal{Slots: move.Slots, BytesMax: m.SlotBacklogLimit()},
-	}
-	e.pull, e.stop = iter.Pull(e.produce)
-	m.exports, m.core.Journals = append(m.exports, e), append(m.core.Journals, &e.journal)
-	return e, nil
-}
-
-// Next returns the next batch, with about goalBytes of data and never more than twice that and a header. It does not
-// wait for changes, so the data may be empty. The batch that has a Release is the last. After an error the move must be
-// abandoned.
-func (e *SlotExport) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
-	e.encoding.Lock()
-	defer e.encoding.Unlock()
-	more := true
-	if e.writer.Goal = max(goalBytes, 1); len(e.unsent) == 0 {
-		e.unsent, more = e.pull()
-	}
-	if err := e.failure(); err != nil || !more {
-		return b, nil, cmp.Or(err, errExportEnded)
-	}
-	data = e.nextPiece()
-	e.sent.Seq++
-	e.sent.Progress = slots.Progress{Keys: e.keys.Written, TotalKeys: e.keys.Keys, Bytes: e.sent.Bytes + int64(len(data))}
-	if len(e.unsent) == 0 {
-		e.sent.Synced, e.sent.Release = e.pulled.Synced, e.pulled.Release
-	}
-	return e.sent, data, nil
-}
-
-// nextPiece takes the data of one batch from unsent.
-func (e *SlotExport) nextPiece() []byte {
-	piece := e.unsent
-	if len(piece) == 0 {
-		return nil
-	}
-	if len(piece)-e.writer.Goal > e.writer.Goal {
-		piece = piece[:e.writer.Goal]
-	}
-	e.unsent = e.unsent[len(piece):]
-	paid := max(0, e.owed-len(e.unsent))
-	e.owed -= paid
-	e.backlog.Add(-int64(paid))
-	return append(slotdata.Header{Level: e.level, Incomplete: len(e.unsent) > 0}.Append(nil), piece...)
-}
-
-// produce yields all records of the move, in portions that the target can apply on their own.
-func (e *SlotExport) produce(yield func([]byte) bool) {
-	w := &e.writer
-	w.Emit = yield
-	e.keys.Write(w)
-	e.pulled.Synced = true
-	for {
-		c, ending := e.takeChanges()
-		if ending != nil {
-			ending.Write(w)
-			e.pulled.Release = e.proof
-			w.Flush()
-			return
-		}
-		w.Buf, w.Work = append(w.Buf, c.Records...), w.Work+c.Work
-		e.owed += len(c.Records)
-		if (c.Records == nil || w.Full()) && !w.Flush() {
-			return
-		}
-	}
-}
-
-// takeChanges returns the changes of the oldest entry. If there is none and the slots are released, it returns the
-// ending.
-func (e *SlotExport) takeChanges() (c slotdata.Changes, ending *slotdata.Ending) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(e.changes) == 0 {
-		return c, e.ending
-	}
-	c, e.changes[0] = e.changes[0], slotdata.Changes{}
-	e.changes = e.changes[1:]
-	e.work.Add(-int64(c.Work))
-	return c, nil
-}
-
-func (e *SlotExport) failure() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.err
-}
-
-// Backlog returns the bytes of the changes that Next has not returned yet. Slow commands count for more, so that the
-// slots are not released while the target has much to do. It takes no lock.
-func (e *SlotExport) Backlog() int { return int(e.backlog.Load() + min(e.work.Load(), backlogWorkMax)) }
-
-// Close ends the export. It may be called more than once.
-func (e *SlotExport) Close() {
-	e.m.mu.Lock()
-	e.fail(errExportEnded)
-	e.m.exports = slices.DeleteFunc(e.m.exports, func(o *SlotExport) bool { return o == e })
-	e.m.mu.Unlock()
-
-	e.encoding.Lock()
-	defer e.encoding.Unlock()
-	e.stop()
-	e.keys, e.writer, e.unsent = nil, store.PartWriter{}, nil
-	e.backlog.Store(0)
-	e.work.Store(0)
-}
-
-// The functions below need the machine's lock.
-
-func (e *SlotExport) stopRecording() {
-	e.m.core.Journals = slices.DeleteFunc(e.m.core.Journals, func(j engine.Journal) bool { return j == &e.journal })
-}
-
-func (e *SlotExport) fail(err error) {
-	e.stopRecording()
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.err, e.changes, e.ending = cmp.Or(e.err, err), nil, nil
-}
-
-func (m *Machine) failExports(err error) {
-	for _, e := range m.exports {
-		e.fail(err)
-	}
-}
-
-// exportChanges adds the changes of the current entry to the backlogs.
-func (m *Machine) exportChanges() {
-	for _, e := range m.exports {
-		switch c, err := e.journal.Take(); {
-		case err != nil:
-			e.fail(err)
-		case e.level != m.core.Level:
-			e.fail(errExportLevel)
-		case len(c.Records) == 0:
-		case e.backlog.Add(int64(len(c.Records))) >= int64(e.journal.BytesMax):
-			e.fail(slotdata.ErrBacklog)
-		default:
-			e.mu.Lock()
-			e.changes = append(e.changes, c)
-			e.work.Add(int64(c.Work))
-			e.mu.Unlock()
-		}
-	}
-}
-
-// updateExports lets the exports react to a new slot state.
-func (m *Machine) updateExports() {
-	m.exportChanges() // No change may be queued after the release.
-	for _, e := range m.exports {
-		switch proof, released := m.core.Slots.Released(&e.move); {
-		case e.err != nil:
-		case e.ending != nil:
-			if proof != e.proof {
-				e.fail(errExportReturned)
-			}
-		case released:
-			e.stopRecording()
-			ending := slotdata.NewEnding(&m.core, &e.move.Slots)
-			e.mu.Lock()
-			e.ending, e.proof = ending, proof
-			e.mu.Unlock()
-		default:
-			if err := m.core.Slots.CheckRelease(&e.move); err != nil {
-				e.fail(err)
-			}
-		}
-	}
+	return m.exports.Open(move, m.SlotBacklogLimit())
 }

@@ -192,9 +192,17 @@ func exactValues(m *Machine, set slots.Set) map[engine.DBKey]string {
 			if set.Has(slots.Of(store.UnsafeBytes(it.Key()))) {
 				var b bytes.Buffer
 				w := rdb.NewWriter(&b)
-				writeKey(w, it)
+				v := it.Value()
+				v.WriteExtra(func(piece []byte) { b.Write(piece) })
+				if v.Kind() == store.KindString { // Unlike an export, this keeps the holes of a sparse string small.
+					w.Key(it.Key(), rdb.String, it.ExpireAt())
+					v.WriteString(w)
+				} else {
+					it.Export(w)
+				}
 				w.Flush()
-				values[engine.DBKey{DB: db, Key: it.Key()}] = fmt.Sprintf("%d %d %s", it.CountedSize(), encodingHint(it.Value()), b.Bytes())
+				text := fmt.Sprintf("%d %d %s", it.CountedSize(), v.Hint(), b.Bytes())
+				values[engine.DBKey{DB: db, Key: it.Key()}] = text
 			}
 		}
 	}

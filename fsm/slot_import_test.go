@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slotdata"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -59,7 +61,7 @@ func TestMoveValuesInParts(t *testing.T) {
 		x.open()
 		for !x.last.Synced {
 			x.send(5 * n)
-			if n == 600 && x.target.staged.bytes > 0 {
+			if n == 600 && x.target.staged.Bytes() > 0 {
 				t.Fatal("small elements were staged instead of being applied in parts")
 			}
 		}
@@ -141,7 +143,8 @@ func TestMoveFollowsRemovals(t *testing.T) {
 	for _, entry := range [][]byte{
 		entryOf(testTime+2, 0, []string{"GET", "lazy"}),
 		rawEntry(EntryExpire, testTime+2, expireEverything),
-		rawEntry(EntryEvict, testTime+2, appendVictim(nil, 0, x.source.core.VersionOf(itemOf(x.source, "evicted")), "evicted")),
+		rawEntry(EntryEvict, testTime+2,
+			evict.Append(nil, 0, x.source.core.VersionOf(itemOf(x.source, "evicted")), "evicted")),
 		entryOf(testTime+2, 0, []string{"FLUSHALL"}),
 	} {
 		if applyNext(t, x.source, entry); x.export.Backlog() == 0 {
@@ -189,8 +192,8 @@ func TestSlotExportFails(t *testing.T) {
 		}},
 		{"was recovered", func(x *transfer) { x.atSource(slots.Step{Op: slots.OpFence}) }},
 		{"was flushed", func(x *transfer) { x.repeat(10_001, "SET k# v"); x.do("FLUSHALL") }},
-		{"change faster", func(x *transfer) { x.export.journal.BytesMax = 100; x.repeat(10, "INCR a") }},
-		{"change faster", func(x *transfer) { x.export.journal.BytesMax = 40; x.do("INCR a", "INCR a", "INCR a") }},
+		{"change faster", func(x *transfer) { x.limitBacklog(100); x.repeat(10, "INCR a") }},
+		{"change faster", func(x *transfer) { x.limitBacklog(40); x.do("INCR a", "INCR a", "INCR a") }},
 		{"level of the source", func(x *transfer) {
 			x.source.SetMaxLevel(LevelNewest + 1)
 			applyNext(x.t, x.source, rawEntry(EntryLevel, testTime, AppendLevel(nil, LevelNewest+1)))
@@ -224,7 +227,7 @@ func TestSlotExportIsRefused(t *testing.T) {
 	if _, err := New().ExportSlots(x.move); err == nil {
 		t.Error("a cluster without other shards exports slots")
 	}
-	for range exportsMax {
+	for range slotmove.ExportsMax {
 		x.open()
 	}
 	if _, err := x.source.ExportSlots(x.move); err == nil {
@@ -298,7 +301,7 @@ func TestImportBatchFormat(t *testing.T) {
 	} {
 		x := newTransfer(t)
 		x.offer("\x01\x07\x01")
-		if got := x.offer(data); !strings.Contains(got, want) || x.target.core.DBs[0].Keys > 0 || x.target.staged.pieces != nil {
+		if got := x.offer(data); !strings.Contains(got, want) || x.target.core.DBs[0].Keys > 0 || x.target.staged.Bytes() > 0 {
 			t.Errorf("%q: got %q, want %q and nothing left", data, got, want)
 		}
 	}
@@ -356,4 +359,8 @@ func BenchmarkMove(b *testing.B) {
 			}
 		})
 	}
+}
+
+func (x *transfer) limitBacklog(bytes int) {
+	x.source.core.Journals[0].(*slotdata.Journal).BytesMax = bytes
 }

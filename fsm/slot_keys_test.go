@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/evict"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -88,7 +89,7 @@ func TestHiddenKeysAreNotEvicted(t *testing.T) {
 		m := r.m[0]
 		r.setMany(0, "{a}", 200, "PX 10000")
 		r.setMany(0, "k", 5, "PX 20000")
-		late := appendVictim(nil, 0, itemOf(m, "{a}1").Version, "{a}1")
+		late := evict.Append(nil, 0, itemOf(m, "{a}1").Version, "{a}1")
 		p.release(slotsOfKeys("a"))
 		m.SetEviction(Eviction{Limit: 1, Policy: policy, Samples: 5})
 		r.apply(EntryEvict, append(late, m.EvictionCandidates(r.now, 1)...))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -125,7 +126,7 @@ func (m *Machine) unshard(last *slots.State) {
 	for _, ks := range m.core.DBs {
 		ks.DropSlotIndex()
 	}
-	m.failExports(errExportReplaced)
+	m.exports.Fail(slotmove.ErrReplaced)
 	m.indexing, m.formerSlots = nil, last
 	m.setSlots(nil)
 }
@@ -173,6 +174,6 @@ func (m *Machine) setSlots(next *slots.State) {
 	if m.slotState.listen != nil {
 		m.slotState.listen()
 	}
-	m.updateExports()
+	m.exports.Update()
 	m.dropStaleRecords()
 }

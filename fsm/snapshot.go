@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"crypto/sha1" //nolint:gosec // a fingerprint for comparing replicas, no secret
-	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -11,7 +10,11 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/fsm/internal/staging"
 	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/script"
@@ -34,14 +37,14 @@ import (
 //	                   libraries
 //	redoubt-users      { name  born uvarint  changed uvarint  rules }*, where rules is a uvarint count and strings;
 //	                   omitted if the users were never changed
-//	redoubt-keys       see snapshot_keys.go
-//	redoubt-value      see snapshot_keys.go
+//	redoubt-keys       see internal/snapfile/keys.go
+//	redoubt-value      see internal/snapfile/keys.go
 //	redoubt-restoring  one part of a staged backup; see backup_restore.go
-//	redoubt-moving     one staged piece of a move's records; see slot_import.go
-//	redoubt-staging    one part of a large write; see staging.go
+//	redoubt-moving     one staged piece of a move's records; see internal/slotmove
+//	redoubt-staging    one part of a large write; see internal/staging
 //
-// A string is a uvarint length followed by the bytes. A field that exceeds fieldBytesGoal continues in another field of
-// the same name.
+// A string is a uvarint length followed by the bytes. A field that exceeds snapfile.FieldBytesGoal continues in
+// another field of the same name.
 //
 // The bytes are a function of the state: replicas at one index write the same snapshot. docs/FORMATS.md repeats this.
 const (
@@ -53,14 +56,9 @@ const (
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
 	fieldDeparted  = "redoubt-departed"
-	fieldBlocked   = "redoubt-waiting"
 	fieldScripts   = "redoubt-scripts"
 	fieldEvaluated = "redoubt-evaluated"
 	fieldFunctions = "redoubt-functions"
-	fieldUsers     = "redoubt-users"
-
-	// fieldBytesGoal is a soft limit: a field ends after the element that reaches it.
-	fieldBytesGoal = 64 << 10
 )
 
 // snapshotMeta is the content of the redoubt-state field.
@@ -98,7 +96,7 @@ type snapshotMeta struct {
 type Snapshot struct {
 	meta          snapshotMeta
 	dbs           []*store.Keyspace // their items must be read through keys
-	keys          *snapshotKeys
+	keys          *snapfile.Keys
 	created       *engine.CreationTable
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
@@ -108,8 +106,8 @@ type Snapshot struct {
 	users              *acl.Users
 	expires            []int // per database, the number of keys with a deadline
 	parts              spool.Spool
-	staged             stagedRecords
-	staging            staging
+	staged             slotmove.Pieces
+	staging            staging.Writes
 	// slots is nil in a cluster without other shards. visibleOnly is set by Visible.
 	slots       *slots.State
 	departures  *engine.CreationTable
@@ -138,7 +136,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
 		lastBlockedID: m.core.Blocked.Last, blocked: m.core.Blocked.Waiters.Copy(),
-		scripts: m.scripts.Order, libs: m.functions.Libs, users: m.users.all, expires: make([]int, len(m.core.DBs)),
+		scripts: m.scripts.Order, libs: m.functions.Libs, users: m.users.All, expires: make([]int, len(m.core.DBs)),
 		slots: m.core.Slots, departures: m.core.Departures, staged: m.staged, staging: slices.Clone(m.staging),
 	}
 	for i, ks := range m.core.DBs {
@@ -205,18 +203,18 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
 	}
-	w := rdb.NewWriter(s.keys.guard(dst))
+	w := rdb.NewWriter(s.keys.Guard(dst))
 	w.Aux(fieldState, store.UnsafeString(meta))
-	writeTable(w, fieldCreated, s.created)
-	writeTable(w, fieldDeparted, s.departures)
-	s.writeBlocked(w)
+	snapfile.WriteTable(w, fieldCreated, s.created)
+	snapfile.WriteTable(w, fieldDeparted, s.departures)
+	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
 	s.writeCode(w)
-	s.writeUsers(w)
+	aclstate.Write(w, s.users)
 	if err := s.writeRestoring(w); err != nil {
 		return 0, err
 	}
-	s.staged.write(w)
-	s.staging.write(w)
+	s.staged.Write(w)
+	s.staging.Write(w)
 	s.writeKeys(w)
 	return w.Close()
 }
@@ -225,89 +223,40 @@ func (s *Snapshot) writeKeys(w *rdb.Writer) {
 	for i, ks := range s.dbs {
 		if hidden, volatile := s.omitted(ks); ks.Keys > hidden {
 			w.Database(i, ks.Keys-hidden, s.expires[i]-volatile)
-			s.writeDatabase(w, ks)
+			s.keys.Write(w, ks, s.visibleOnly)
 		}
 	}
-}
-
-// auxWriter buffers the value of a binary AUX field.
-type auxWriter struct {
-	w    *rdb.Writer
-	name string
-	buf  []byte // starts with the 0 byte
-}
-
-func newAux(w *rdb.Writer, name string) auxWriter { return auxWriter{w, name, []byte{0}} }
-
-// flushIfFull starts a new field if the current one has reached fieldBytesGoal.
-func (a *auxWriter) flushIfFull() {
-	if len(a.buf) >= fieldBytesGoal {
-		a.flush()
-	}
-}
-
-func (a *auxWriter) flush() {
-	if len(a.buf) > 1 {
-		a.w.Aux(a.name, store.UnsafeString(a.buf))
-	}
-	a.buf = a.buf[:1]
-}
-
-func writeTable(w *rdb.Writer, field string, t *engine.CreationTable) {
-	a := newAux(w, field)
-	for i, seq := range t.All() {
-		a.buf = binary.AppendUvarint(binary.AppendUvarint(a.buf, uint64(i)), seq)
-		a.flushIfFull()
-	}
-	a.flush()
-}
-
-func (s *Snapshot) writeBlocked(w *rdb.Writer) {
-	if s.lastBlockedID == 0 {
-		return
-	}
-	a := newAux(w, fieldBlocked)
-	a.buf = binary.AppendUvarint(a.buf, s.lastBlockedID)
-	for _, e := range s.blocked.Scan {
-		if len(a.buf) >= fieldBytesGoal {
-			a.flush()
-			a.buf = binary.AppendUvarint(a.buf, s.lastBlockedID)
-		}
-		a.buf = appendBlockedCall(e, a.buf)
-	}
-	a.flush()
-}
-
-func appendBlockedCall(e *engine.BlockedCall, dst []byte) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, e.ID), uint64(e.DB))
-	dst = binary.AppendUvarint(dst, uint64(len(e.Keys)))
-	for _, key := range e.Keys {
-		dst = store.AppendString(dst, key)
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(e.Args)))
-	for _, arg := range e.Args {
-		dst = store.AppendString(dst, store.UnsafeString(arg))
-	}
-	return dst
 }
 
 func writeScripts(w *rdb.Writer, field string, scripts []*script.CachedScript) {
-	a := newAux(w, field)
+	a := snapfile.NewField(w, field)
 	for _, cached := range scripts {
-		a.buf = store.AppendString(a.buf, cached.Source)
-		a.flushIfFull()
+		a.Buf = store.AppendString(a.Buf, cached.Source)
+		a.FlushIfFull()
 	}
-	a.flush()
+	a.Flush()
 }
 
 // writeCode writes scripts and libraries. It includes each library's registered functions, so that loading runs no Lua.
 func (s *Snapshot) writeCode(w *rdb.Writer) {
 	writeScripts(w, fieldScripts, s.scripts)
 	writeScripts(w, fieldEvaluated, s.evictable)
-	a := newAux(w, fieldFunctions)
+	a := snapfile.NewField(w, fieldFunctions)
 	for _, l := range s.libs {
 		w.Function(l.Code)
-		a.buf = l.AppendTo(a.buf)
+		a.Buf = l.AppendTo(a.Buf)
 	}
-	a.flush()
+	a.Flush()
+}
+
+// shareKeys registers the databases of a new snapshot. One that is taken while the machine is loading has no valid
+// keys.
+func (m *Machine) shareKeys(dbs []*store.Keyspace) *snapfile.Keys {
+	k := snapfile.Share(dbs)
+	if m.Loading() {
+		k.Release()
+	} else if m.resources.MemoryLimit > 0 {
+		m.snapshots.Add(k)
+	}
+	return k
 }

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/staging"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -18,7 +21,7 @@ import (
 
 // Sentinel errors of Restore.
 var (
-	ErrSnapshotCorrupt = errors.New("snapshot is damaged")
+	ErrSnapshotCorrupt = snapfile.ErrCorrupt
 	ErrSnapshotVersion = errors.New("this build does not support the snapshot's version; upgrade this node")
 )
 
@@ -31,7 +34,8 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.failExports(errExportReplaced) // This comes first, or an export could see its release without the changes before it.
+	// This comes first, or an export could see its release without the changes before it.
+	m.exports.Fail(slotmove.ErrReplaced)
 	m.core.Data, m.catalog = s.Data, s.catalog
 	m.setLevel(s.cluster.Level)
 	m.setBudget(s.cluster.budget)
@@ -52,8 +56,8 @@ func (m *Machine) acceptSnapshot(s *state) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.backups.reset(); m.holdsMuch() {
-		m.staged = stagedRecords{}
+	if m.backups.Reset(); m.holdsMuch() {
+		m.staged = slotmove.Pieces{}
 		m.beginLoading()
 	}
 	return nil
@@ -62,7 +66,7 @@ func (m *Machine) acceptSnapshot(s *state) error {
 // afterReplace resets derived state and notifies listeners after the dataset has been replaced.
 func (m *Machine) afterReplace() {
 	m.endLoading()
-	m.backups.reset()
+	m.backups.Reset()
 	m.scriptStats.version.Add(1)
 	m.countScripts()
 	// Loaded items have generation 0. No snapshot shares them yet, so they may be modified in place.
@@ -78,11 +82,13 @@ func (m *Machine) afterReplace() {
 func (l *loader) run(r io.Reader) (_ state, err error) {
 	if l.in, err = rdb.NewReader(bufio.NewReader(r)); err == nil {
 		l.in.LimitValues(clampToInt(l.valueBytesMax))
+		l.in.KnowsModule = store.KnowsModule
 		err = l.load()
 	}
 	if err != nil {
 		return state{}, snapshotError(err)
 	}
+	l.s.needsLevel = max(l.s.needsLevel, Level(l.keys.Level))
 	return l.s, nil
 }
 
@@ -110,13 +116,8 @@ type loader struct {
 	s  state
 	ks *store.Keyspace // the selected database
 
-	keyMeta []byte   // unread rest of the redoubt-keys field
-	extra   []byte   // redoubt-value of the next key
+	keys    snapfile.KeyReader
 	sources []string // library sources that redoubt-functions has not consumed yet
-}
-
-func (l *loader) corrupt(format string, a ...any) error {
-	return fmt.Errorf("%w: %s", ErrSnapshotCorrupt, fmt.Sprintf(format, a...))
 }
 
 func (l *loader) load() error {
@@ -125,7 +126,7 @@ func (l *loader) load() error {
 		return err
 	}
 	if rec.Op != rdb.Aux || string(rec.Name) != fieldState {
-		return l.corrupt("an RDB file of another server")
+		return snapfile.Corrupt("an RDB file of another server")
 	}
 	if err = l.loadMeta(rec.Value); err == nil && l.accept != nil {
 		err = l.accept(&l.s)
@@ -146,14 +147,14 @@ func (l *loader) load() error {
 			l.sources = append(l.sources, string(rec.Value))
 		case rdb.Database:
 			if rec.DB >= uint64(len(l.s.DBs)) {
-				return l.corrupt("database %d", rec.DB)
+				return snapfile.Corrupt("database %d", rec.DB)
 			}
 			l.ks = l.s.DBs[rec.DB]
 		case rdb.Key:
 			err = l.loadKey(&rec)
 		case rdb.End:
 			if !rec.HasChecksum || !l.in.AtEnd() {
-				return l.corrupt("there is no checksum, or there are bytes behind it")
+				return snapfile.Corrupt("there is no checksum, or there are bytes behind it")
 			}
 			return nil
 		}
@@ -166,42 +167,39 @@ func (l *loader) load() error {
 // loadField loads one binary AUX field.
 func (l *loader) loadField(name string, val []byte) error {
 	if len(val) < 1 || val[0] != 0 {
-		return l.corrupt("field %q", name)
+		return snapfile.Corrupt("field %q", name)
 	}
 	switch val = val[1:]; name {
-	case fieldKeys:
-		if len(l.keyMeta) > 0 {
-			return l.corrupt("fewer keys than were announced")
-		}
-		l.keyMeta = append(l.keyMeta[:0], val...)
-	case fieldValue:
-		l.extra = append(l.extra, val...)
+	case snapfile.FieldKeys:
+		return l.keys.Announce(val)
+	case snapfile.FieldValue:
+		l.keys.AddExtra(val)
 	case fieldCreated:
-		return l.loadTable(name, l.s.Created, val)
+		return snapfile.LoadTable(name, l.s.Created, val)
 	case fieldDeparted:
 		l.s.Departures = cmp.Or(l.s.Departures, new(engine.CreationTable))
-		return l.loadTable(name, l.s.Departures, val)
-	case fieldBlocked:
-		return l.loadBlocked(val)
+		return snapfile.LoadTable(name, l.s.Departures, val)
+	case snapfile.FieldBlocked:
+		return snapfile.LoadBlocked(&l.s.Data, val)
 	case fieldScripts:
 		if !l.s.scripts.Load(val) {
-			return l.corrupt("scripts malformed")
+			return snapfile.Corrupt("scripts malformed")
 		}
 	case fieldEvaluated:
 		if l.s.needsLevel = LevelGuards; !l.s.scripts.LoadEvictable(val) {
-			return l.corrupt("scripts malformed")
+			return snapfile.Corrupt("scripts malformed")
 		}
 	case fieldFunctions:
 		if !l.s.functions.Load(val, l.nextSource) {
-			return l.corrupt("functions malformed")
+			return snapfile.Corrupt("functions malformed")
 		}
-	case fieldUsers:
-		return l.loadUsers(val)
-	case fieldStaged:
-		l.s.staged.add(val)
-	case fieldStaging:
-		if !l.s.staging.load(val) {
-			return l.corrupt("a staged write is malformed")
+	case aclstate.Field:
+		return l.s.users.Load(val)
+	case slotmove.Field:
+		l.s.staged.Add(val)
+	case staging.Field:
+		if !l.s.staging.Load(val) {
+			return snapfile.Corrupt("a staged write is malformed")
 		}
 	case fieldRestoring:
 		l.s.restoring.parts.Append(val, l.resources.NewScratch)
@@ -223,30 +221,11 @@ func (l *loader) nextSource(d *store.Decoder) string {
 }
 
 func (l *loader) loadKey(rec *rdb.Record) error {
-	d := store.Decoder{Rest: l.keyMeta}
-	mark, hint := d.Uvarint(), byte(0)
-	if mark&1 != 0 {
-		hint = d.Byte()
+	if l.ks == nil {
+		return snapfile.Corrupt("a key that was not announced")
 	}
-	l.keyMeta = d.Rest
-	if d.Bad || l.ks == nil {
-		return l.corrupt("a key that was not announced")
-	}
-	as := store.KeepSmall
-	if t := rec.Type; t == rdb.Hash || t == rdb.Zset || t == rdb.Set && hint == hintBig {
-		as = store.KeepBig
-	}
-	v := store.ReadRDB(l.in, 0, as)
-	if err := l.in.Err(); err != nil {
-		return err
-	}
-	if hint != 0 {
-		ok := false
-		if v, ok = withEncodingHint(v, hint); !ok {
-			return l.corrupt("hint %d of type %d", hint, rec.Type)
-		}
-	}
-	if err := l.readExtra(v); err != nil {
+	v, version, err := l.keys.Value(l.in)
+	if err != nil {
 		return err
 	}
 	if l.into != nil {
@@ -260,7 +239,7 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 		l.ks.Total.Bytes += it.Size()
 		return nil
 	}
-	it.Version = mark >> 1
+	it.Version = version
 	engine.SetAccess(it, engine.LFUInitial, 0, l.s.Now/1000) // snapshots carry no access times
 	l.ks.Put(l.s.Hash.Sum(store.UnsafeBytes(it.Key())), it)
 	if r := &l.resources; r.OnOverCapacity != nil && r.MemoryLimit > 0 && l.ks.Total.Bytes > Capacity(r.MemoryLimit) {
@@ -270,35 +249,13 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 	return nil
 }
 
-// readExtra applies the preceding redoubt-value fields to a value.
-func (l *loader) readExtra(v store.Value) error {
-	if len(l.extra) == 0 {
-		return nil
-	}
-	d := store.Decoder{Rest: l.extra}
-	switch c := v.Obj.(type) {
-	case *store.Hash:
-		readDeadlines(c, &d)
-	case *store.Stream:
-		readStreamExtra(c, &d)
-		if !d.Bad && len(c.Extra()) > 0 {
-			l.s.needsLevel = max(l.s.needsLevel, LevelCommands)
-		}
-	}
-	if d.Bad || len(d.Rest) > 0 {
-		return l.corrupt("what belongs to a value is malformed")
-	}
-	l.extra = l.extra[:0]
-	return nil
-}
-
 func (l *loader) loadMeta(payload []byte) error {
 	var meta snapshotMeta
 	if err := json.Unmarshal(payload, &meta); err != nil {
-		return l.corrupt("meta: %v", err)
+		return snapfile.Corrupt("meta: %v", err)
 	}
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
-		return l.corrupt("meta: %d databases", meta.Databases)
+		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
 	if meta.Version > snapshotVersionGuards {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
@@ -320,7 +277,7 @@ func (l *loader) loadMeta(payload []byte) error {
 // loadSlots prepares the empty databases of a shard, so that keys are indexed by slot as they are loaded.
 func (l *loader) loadSlots(meta *snapshotMeta) error {
 	if at := meta.Indexing; at != nil && (meta.Slots == nil || at.DB < 0) {
-		return l.corrupt("meta: the cursor of the slot index")
+		return snapfile.Corrupt("meta: the cursor of the slot index")
 	}
 	if l.s.Slots, l.s.indexing = meta.Slots, meta.Indexing; meta.Slots != nil {
 		l.s.needsLevel = LevelShards
@@ -328,50 +285,4 @@ func (l *loader) loadSlots(meta *snapshotMeta) error {
 	l.s.formerSlots = meta.FormerSlots
 	setOwned(l.s.DBs, cmp.Or(l.into, meta.Slots))
 	return nil
-}
-
-func (l *loader) loadTable(field string, t *engine.CreationTable, payload []byte) error {
-	d := store.Decoder{Rest: payload}
-	for len(d.Rest) > 0 && !d.Bad {
-		bucket, seq := d.Uvarint(), d.Uvarint()
-		if bucket >= engine.CreationBuckets {
-			return l.corrupt("%s bucket %d", field, bucket)
-		}
-		t.Set(int(bucket), seq)
-	}
-	if d.Bad {
-		return l.corrupt("%s malformed", field)
-	}
-	return nil
-}
-
-func (l *loader) loadBlocked(payload []byte) error {
-	d := store.Decoder{Rest: payload}
-	l.s.Blocked.Last = d.Uvarint()
-	for before := uint64(0); len(d.Rest) > 0 && !d.Bad; {
-		e := readBlockedCall(&d)
-		d.Bad = d.Bad || e.ID <= before || e.ID > l.s.Blocked.Last || e.DB >= len(l.s.DBs) || engine.Table.Lookup(e.Args) == nil
-		if !d.Bad {
-			l.s.Blocked.Add(e)
-			before = e.ID
-		}
-	}
-	if d.Bad {
-		return l.corrupt("waiting malformed")
-	}
-	return nil
-}
-
-func readBlockedCall(d *store.Decoder) *engine.BlockedCall {
-	e := &engine.BlockedCall{ID: d.Uvarint()}
-	db := d.Uvarint()
-	d.Bad = d.Bad || db > DatabasesMax
-	e.DB = int(db)
-	for range d.Count() {
-		e.Keys = append(e.Keys, string(d.Bytes()))
-	}
-	for range d.Count() {
-		e.Args = append(e.Args, slices.Clone(d.Bytes()))
-	}
-	return e
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -222,7 +223,7 @@ func TestLongAuxFieldsRoundTrip(t *testing.T) {
 		apply([]string{"BLPOP", "nobody", strings.Repeat("k", 5000+i), "0"})
 	}
 	data := snapshotOf(t, m)
-	for _, name := range []string{fieldValue, fieldCreated, fieldScripts, fieldBlocked} {
+	for _, name := range []string{snapfile.FieldValue, fieldCreated, fieldScripts, snapfile.FieldBlocked} {
 		if n := bytes.Count(data, []byte(name)); n < 2 {
 			t.Errorf("%s is there %d times: this test shows nothing", name, n)
 		}

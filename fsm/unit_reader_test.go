@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
 
 // Reading ahead sees calls before they are checked. It must tolerate them all, and change nothing.
 func TestPrefetchChangesNothing(t *testing.T) {
 	fill := []string{"MSET"}
-	for i := range prefetchKeysMin {
+	for i := range units.PrefetchKeysMin {
 		fill = append(fill, strconv.Itoa(i), "1")
 	}
 	var body []byte
@@ -31,7 +32,7 @@ func TestPrefetchChangesNothing(t *testing.T) {
 	applyNext(t, prefetching, rawEntry(EntryInit, testTime, genesis(t, 2)))
 	applyNext(t, prefetching, rawEntry(EntryCalls, testTime, filling))
 	applyNext(t, prefetching, rawEntry(EntryCalls, testTime, body))
-	if plain.reader.prefetches || !prefetching.reader.prefetches {
+	if plain.reader.Prefetches() || !prefetching.reader.Prefetches() {
 		t.Fatal("only the second machine should prefetch")
 	}
 	if plain.Digest() != prefetching.Digest() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
@@ -62,7 +63,7 @@ func TestReadsOfAUser(t *testing.T) {
 func TestUsersInSnapshots(t *testing.T) {
 	m := New()
 	plain := snapshotOf(t, m)
-	if bytes.Contains(plain, []byte(fieldUsers)) {
+	if bytes.Contains(plain, []byte(aclstate.Field)) {
 		t.Error("there are no users to write, and an older version does not know the field")
 	}
 	var emitted *acl.Users
@@ -76,8 +77,10 @@ func TestUsersInSnapshots(t *testing.T) {
 	if again.Digest() != m.Digest() {
 		t.Error("the digests differ")
 	}
-	back := again.users.all
-	if back.Changed != 7 || len(back.All()) != 2 || back.Get("alice").CreatedIndex != 7 || !back.Get("alice").Authenticate([]byte("x"), "") || again.users.permissions["default"] == nil {
+	back := again.users.All
+	if back.Changed != 7 || len(back.All()) != 2 || back.Get("alice").CreatedIndex != 7 ||
+		!back.Get("alice").Authenticate([]byte("x"), "") ||
+		again.users.PermissionsOf("default") == nil {
 		t.Errorf("%+v", back.Get("alice"))
 	}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -17,10 +18,8 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 	}
 	rd, failed := m.beginRead(o), m.failed
 	defer rd.end()
-	if len(calls) > 2 && !failed && worthPrefetching(&m.core) {
-		var g keyGroup
-		g.add(&m.core, calls)
-		g.prefetch(&m.core)
+	if len(calls) > 2 && !failed {
+		units.Prefetch(&m.core, calls)
 	}
 	for i := range calls {
 		if rd.tx.Abandoned() {
@@ -52,8 +51,8 @@ func (m *Machine) endRead(tx *engine.Tx) bool {
 // runPipelinedReads executes the pipelined reads that follow the given number of units, starting at index next, and
 // returns the index of the first remaining read. The entry was stamped after the reads arrived, so they never need a
 // tick.
-func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, units int, r command.Reply) int {
-	for ; next < len(reads.Calls) && reads.Calls[next].Units <= units; next++ {
+func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, done int, r command.Reply) int {
+	for ; next < len(reads.Calls) && reads.Calls[next].Units <= done; next++ {
 		m.runPipelinedRead(reads, &reads.Calls[next].Call, r)
 	}
 	return next
@@ -120,7 +119,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 	}
 	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
 	if o.User != "" {
-		tx.Caller = m.users.permissionsOf(o.User)
+		tx.Caller = m.users.PermissionsOf(o.User)
 	}
 	return tx
 }

@@ -2,13 +2,12 @@ package fsm
 
 import (
 	"math"
-	"slices"
 	"sync"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/readcopy"
 	"github.com/redoubtdb/redoubt/fsm/script"
-	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // A read begins under the machine's read lock. Once it turns out to be long, it copies the state, releases the lock and
@@ -24,8 +23,6 @@ const (
 	briefStepsMax = 100 * lockedStepsMax
 	// argSteps is the work for each argument of a call, which may be a key or a field to look up.
 	argSteps = 20
-	// borrowedKeysMax is the most keys that are copied one by one. For more, copying everything is quicker.
-	borrowedKeysMax = 1024
 )
 
 // reading is a read in progress, from beginRead to end.
@@ -93,10 +90,10 @@ func (m *Machine) leaveCopy(tx *engine.Tx) {
 // that seemed brief becomes large.
 func (rd *reading) OverLimit() {
 	meter := &rd.tx.Meter
-	var plan copyPlan
+	var plan readcopy.Plan
 	if !rd.copied {
-		plan = rd.m.planCopy(rd.left)
-		rd.pinned = plan.bytes
+		plan = readcopy.NewPlan(&rd.m.core, rd.left)
+		rd.pinned = plan.Bytes
 	}
 	large := meter.Steps > briefStepsMax
 	if rd.tx.Abandoned() || !rd.copies.AllowCopy(command.LongRead{Large: large, Bytes: rd.pinned}) {
@@ -130,65 +127,13 @@ func (rd *reading) trackLeft() {
 	rd.tx.OnRead = nil
 }
 
-// copyPlan says what some calls need of the state. A copy of just their keys keeps less garbage alive than one of
-// everything, and spares later writes from cloning the pages of the key table.
-type copyPlan struct {
-	everything bool
-	keys       []plannedKey
-	bytes      int64
-}
-
-type plannedKey struct {
-	db   int
-	hash uint64
-}
-
-func (m *Machine) planCopy(calls []command.Call) (plan copyPlan) {
-	everything := copyPlan{everything: true, bytes: m.core.DBs[0].Total.Bytes}
-	for i := range calls {
-		c := &calls[i]
-		if len(c.Args) == 0 || c.DB >= len(m.core.DBs) {
-			continue
-		}
-		if !c.Spec.NamesAllKeys() {
-			return everything
-		}
-		refs, err := c.Spec.FindKeys(c.Args)
-		if err != nil || len(refs) == 0 || len(plan.keys)+len(refs) > borrowedKeysMax {
-			return everything
-		}
-		for _, ref := range refs {
-			hash := m.core.Hash.Sum(c.Args[ref.Pos])
-			if it := m.core.DBs[c.DB].Get(hash, c.Args[ref.Pos]); it != nil {
-				plan.keys = append(plan.keys, plannedKey{c.DB, hash})
-				plan.bytes += it.CountedSize()
-			}
-		}
-	}
-	plan.bytes = min(plan.bytes, everything.bytes) // A key may have been named many times.
-	return plan
-}
-
 // copyState carries out a plan. The caller holds the lock, at least for reading.
-func (m *Machine) copyState(plan copyPlan) *engine.State {
+func (m *Machine) copyState(plan readcopy.Plan) *engine.State {
 	m.copyMu.Lock()
 	defer m.copyMu.Unlock()
-	empty := store.NewKeyspace(new(*m.core.DBs[0].Total))
-	dbs := slices.Repeat([]*store.Keyspace{empty}, len(m.core.DBs))
-	for _, k := range plan.keys {
-		if dbs[k.db] == empty {
-			dbs[k.db] = store.NewKeyspace(empty.Total)
-		}
-		dbs[k.db].Borrow(m.core.DBs[k.db], k.hash)
-	}
-	state := m.core.CopyForRead(dbs)
-	if !plan.everything {
+	state := plan.Copy(&m.core)
+	if !plan.Everything {
 		return state
-	}
-	for i, ks := range m.core.DBs {
-		if ks.Keys > 0 {
-			dbs[i] = ks.Copy()
-		}
 	}
 	state.Owner = scriptsCopy{Cache: m.scripts.Copy(), Functions: new(m.functions), Compiler: &m.compiler}
 	return state
@@ -228,10 +173,10 @@ func (m *Machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Cal
 }
 
 func (m *Machine) postpone(c command.Call, o command.ReadOptions, steps int) command.PostponedRead {
-	plan, tx := m.planCopy([]command.Call{c}), m.readTx(o)
+	plan, tx := readcopy.NewPlan(&m.core, []command.Call{c}), m.readTx(o)
 	tx.State = m.copyState(plan)
 	return command.PostponedRead{
-		LongRead: command.LongRead{Large: steps > briefStepsMax, Bytes: plan.bytes},
+		LongRead: command.LongRead{Large: steps > briefStepsMax, Bytes: plan.Bytes},
 		Run: func(r command.Reply) {
 			m.readCall(&tx, &c, r)
 			m.mu.RLock()

@@ -18,8 +18,8 @@ type Reader struct {
 	// OnUnsupported, if set, is called for each value of an unsupported type, which is then skipped. Otherwise such a
 	// value fails with ErrForeign. rec is valid only during the call.
 	OnUnsupported func(rec *Record, what string)
-	// KnowsModule, if set, reports whether the caller reads a module's type. Any other is unsupported. OpenPayload resets
-	// it.
+	// KnowsModule, if set, reports whether the caller reads a module's type. Any other is unsupported. OpenPayload
+	// resets it.
 	KnowsModule func(ModuleID) bool
 
 	module     ModuleID // of the current value

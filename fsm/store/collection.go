@@ -29,7 +29,8 @@ type Collection interface {
 	// The bytes must be equal on all nodes, because digests are made of them.
 	RDBType() rdb.Type
 	WriteRDB(w *rdb.Writer)
-	// WriteParts encodes the collection for a move between shards. It calls w.Begin, and then w.Element for each element.
+	// WriteParts encodes the collection for a move between shards. It calls w.Begin, and then w.Element for each
+	// element.
 	WriteParts(w *PartWriter)
 }
 

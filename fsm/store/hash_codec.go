@@ -39,7 +39,8 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) Value {
 	if as == ByFirstReleaseRules {
 		most = HashSmallFieldsMaxFirst
 	}
-	loose := as.byRules() && !slices.Contains([]rdb.Type{rdb.HashListpack, rdb.HashZiplist, rdb.HashFieldsPack}, r.Type())
+	compact := slices.Contains([]rdb.Type{rdb.HashListpack, rdb.HashZiplist, rdb.HashFieldsPack}, r.Type())
+	loose := as.byRules() && !compact
 	for f := range r.Fields() {
 		if loose {
 			h.GrowFor(f.Name, f.Value)

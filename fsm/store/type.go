@@ -17,8 +17,8 @@ type Type struct {
 	Level uint32
 	// Modules lists the encodings that ReadRDB accepts, if Redis has the type in a module.
 	Modules []rdb.ModuleID
-	// ReadRDB reads the next value of r, for an item of generation gen. It fails r if the value is malformed, or once it
-	// has outgrown the reader's limit. The result must not alias the reader's buffer, unless it is a string.
+	// ReadRDB reads the next value of r, for an item of generation gen. It fails r if the value is malformed, or once
+	// it has outgrown the reader's limit. The result must not alias the reader's buffer, unless it is a string.
 	ReadRDB func(r *rdb.Reader, gen uint32, as SizeRule) Value
 	// ReadPart adds a part that Collection.WriteParts has written to the earlier ones; see ResumeParts. It returns a
 	// collection even if the part is malformed.

@@ -167,13 +167,7 @@ func fetchByCursor(conn *respclient.Conn, t command.View, key, cursor string) ([
 
 func fetchAll(conn *respclient.Conn, t command.View, key, _ string) ([][]string, string, error) {
 	v, err := do(conn, withKey(t.Fetch, key)...)
-	cells := v.Strings()
-	for i, e := range v.Elems {
-		if e.Kind == respclient.Integer {
-			cells[i] = strconv.FormatInt(e.Int, 10)
-		}
-	}
-	return slices.Collect(slices.Chunk(cells, len(t.Columns))), "0", err
+	return slices.Collect(slices.Chunk(v.Strings(), len(t.Columns))), "0", err
 }
 
 func fetchByID(conn *respclient.Conn, t command.View, key, cursor string) (rows [][]string, next string, err error) {

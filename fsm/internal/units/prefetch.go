@@ -1,4 +1,4 @@
-package fsm
+package units
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// prefetchKeysMin is the smallest dataset whose keys are prefetched. A smaller one mostly stays in the cache.
-	prefetchKeysMin = 1 << 15
+	// PrefetchKeysMin is the smallest dataset whose keys are prefetched. A smaller one mostly stays in the cache.
+	PrefetchKeysMin = 1 << 15
 	// prefetchKeyBytesMax avoids hashing a long argument, which is unlikely to be a key.
 	prefetchKeyBytesMax = 128
 )
@@ -37,5 +37,14 @@ func (g *keyGroup) add(s *engine.State, calls []command.Call) {
 func (g *keyGroup) prefetch(s *engine.State) {
 	if g.n > 1 && g.db >= 0 && g.db < len(s.DBs) {
 		s.Prefetch(g.db, g.hashes[:g.n])
+	}
+}
+
+// Prefetch loads the keys of the first calls of a pipeline of reads.
+func Prefetch(s *engine.State, calls []command.Call) {
+	if worthPrefetching(s) {
+		var g keyGroup
+		g.add(s, calls)
+		g.prefetch(s)
 	}
 }

@@ -1,0 +1,134 @@
+package snapfile
+
+import (
+	"encoding/binary"
+
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// Two AUX fields carry the key metadata that RDB has no place for:
+//
+//	redoubt-keys   precedes a group of about KeysPerField keys:
+//	               { version<<1 | has hint, as uvarint  [hint u8] }*, in the order of the keys
+//	redoubt-value  directly precedes one key, and may span several fields; see store.Value.WriteExtra
+//
+// An encoding hint records what the RDB type and value do not imply; see store.Value.Hint.
+const (
+	FieldKeys    = "redoubt-keys"
+	FieldValue   = "redoubt-value"
+	KeysPerField = 1024
+)
+
+func appendMark(dst []byte, version uint64, hint byte) []byte {
+	if hint == 0 {
+		return binary.AppendUvarint(dst, version<<1)
+	}
+	return append(binary.AppendUvarint(dst, version<<1|1), hint)
+}
+
+// Write writes the keys of one of the databases in groups, each preceded by its redoubt-keys field.
+func (k *Keys) Write(w *rdb.Writer, ks *store.Keyspace, visibleOnly bool) {
+	marks, extra := NewField(w, FieldKeys), NewField(w, FieldValue)
+	writeExtra := func(piece []byte) {
+		extra.Buf = append(extra.Buf, piece...)
+		extra.FlushIfFull()
+	}
+	for group := range k.Groups(ks, visibleOnly) {
+		for _, it := range group {
+			marks.Buf = appendMark(marks.Buf, it.Version, it.Value().Hint())
+		}
+		marks.Flush()
+		for _, it := range group {
+			v := it.Value()
+			if c, ok := v.Obj.(store.Collection); ok {
+				v.WriteExtra(writeExtra)
+				extra.Flush()
+				w.Key(it.Key(), c.RDBType(), it.ExpireAt())
+				c.WriteRDB(w)
+			} else {
+				w.Key(it.Key(), rdb.String, it.ExpireAt())
+				v.WriteString(w)
+			}
+			if w.Err() != nil {
+				return
+			}
+		}
+	}
+}
+
+// Export writes the visible keys of one of the databases for other servers.
+func (k *Keys) Export(w *rdb.Writer, ks *store.Keyspace) {
+	for group := range k.Groups(ks, true) {
+		for _, it := range group {
+			if it.Export(w); w.Err() != nil {
+				return
+			}
+		}
+	}
+}
+
+// KeyReader reads keys with the fields that precede them. The zero value is ready.
+type KeyReader struct {
+	// Level is the lowest cluster level that supports all values so far.
+	Level uint32
+
+	marks []byte // unread rest of the redoubt-keys field
+	extra []byte // redoubt-value of the next key
+}
+
+// Announce takes a redoubt-keys field.
+func (r *KeyReader) Announce(field []byte) error {
+	if len(r.marks) > 0 {
+		return Corrupt("fewer keys than were announced")
+	}
+	r.marks = append(r.marks[:0], field...)
+	return nil
+}
+
+// AddExtra takes a redoubt-value field.
+func (r *KeyReader) AddExtra(field []byte) { r.extra = append(r.extra, field...) }
+
+func (r *KeyReader) nextMark() (version uint64, hint byte, ok bool) {
+	d := store.Decoder{Rest: r.marks}
+	mark := d.Uvarint()
+	if mark&1 != 0 {
+		hint = d.Byte()
+	}
+	r.marks = d.Rest
+	return mark >> 1, hint, !d.Bad
+}
+
+// Value reads the value of the key that in has just returned, for an item of generation 0.
+func (r *KeyReader) Value(in *rdb.Reader) (v store.Value, version uint64, err error) {
+	version, hint, ok := r.nextMark()
+	if !ok {
+		return v, 0, Corrupt("a key that was not announced")
+	}
+	if v = store.ReadRDB(in, 0, store.HintedRule(in.Type(), hint)); in.Err() != nil {
+		return v, 0, in.Err()
+	}
+	if hint != 0 {
+		if v, ok = v.WithHint(hint); !ok {
+			return v, 0, Corrupt("hint %d of type %d", hint, in.Type())
+		}
+	}
+	r.Level = max(r.Level, v.Kind().Type().Level)
+	if len(r.extra) > 0 {
+		err = r.readExtra(v)
+	}
+	return v, version, err
+}
+
+func (r *KeyReader) readExtra(v store.Value) error {
+	d := store.Decoder{Rest: r.extra}
+	if v.ReadExtra(&d) {
+		r.Level = max(r.Level, engine.LevelCommands)
+	}
+	if d.Bad || len(d.Rest) > 0 {
+		return Corrupt("what belongs to a value is malformed")
+	}
+	r.extra = r.extra[:0]
+	return nil
+}
