@@ -2,11 +2,14 @@ package resp
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/backupcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -132,3 +135,37 @@ type Operations interface {
 
 // Replica is another member of the cluster.
 type Replica = role.Replica
+
+// Imports copies the data of an external Redis. During an import the leader presents itself as that server's replica.
+type Imports interface {
+	// Importing reports whether an import is in progress, so that clients must not write. It must be cheap.
+	Importing() bool
+	// ImportInfo describes the current import, if there is one. Only the leader knows the state of the link.
+	ImportInfo() (info.Import, bool)
+	// ImportedBytes counts the bytes received from sources since the process started.
+	ImportedBytes() int64
+	// StartImport starts an import on the leader. It fails if the source is unsuitable, or if the cluster has data and
+	// replace is not set.
+	StartImport(ctx context.Context, from ImportSource, replace bool) error
+	// EndImport ends the import. The data received so far are kept unless abandon is set.
+	EndImport(ctx context.Context, abandon bool) error
+	// SourcePromoted reports that a Redis Sentinel has failed the source over to this address.
+	SourcePromoted(host string, port int)
+}
+
+// ImportSource is where the data come from.
+type ImportSource = imports.Source
+
+// Backups exports and restores the dataset.
+type Backups interface {
+	// WriteBackup writes the data of this node, whatever its role, as a backup.
+	WriteBackup(w io.Writer) error
+	// Restore runs one step of a restore on the leader: begin, part, end or drop. n is the file's length or the part's
+	// offset. Steps are idempotent.
+	Restore(step string, id uint64, n int64, part []byte) (command.Outcome, error)
+	// Restoring returns the progress of the current restore.
+	Restoring() RestoreInfo
+}
+
+// RestoreInfo is the JSON reply of REDOUBT RESTORE STATUS.
+type RestoreInfo = backupcmd.RestoreInfo

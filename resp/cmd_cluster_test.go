@@ -33,7 +33,8 @@ func TestClusterCommands(t *testing.T) {
 		{"CLUSTER REPLICAS " + n2, "-ERR The specified node is not a master"},
 		{"CLUSTER LINKS", "[]"},
 		{"CLUSTER RESET", "-ERR CLUSTER RESET is not supported: add and remove members with 'redoubt cluster' (REDOUBT ADMIN)"},
-		{"CLUSTER ADDSLOTS 1", "-ERR CLUSTER ADDSLOTS is not supported: " + slotsMigrate},
+		{"CLUSTER ADDSLOTS 1", "-ERR CLUSTER ADDSLOTS is not supported: move slots with 'redoubt cluster rebalance', " +
+			"CLUSTER MIGRATESLOTS or CLUSTER MIGRATION IMPORT"},
 		{"CLUSTER FAILOVER", "-ERR You should send CLUSTER FAILOVER to a replica"},
 		{"CLUSTER FAILOVER x", "-ERR syntax error"},
 		{"CLUSTER COUNTKEYSINSLOT x", "-ERR value is not an integer or out of range"},
@@ -49,7 +50,7 @@ func TestClusterCommands(t *testing.T) {
 		}
 	}
 	for _, cmd := range []string{"CLUSTER INFO", "CLUSTER MYID", "READONLY", "READWRITE", "ASKING"} {
-		if got := do(t, plain, strings.Fields(cmd)...); got != "-"+errNoCluster {
+		if got := do(t, plain, strings.Fields(cmd)...); got != "-ERR This instance has cluster support disabled" {
 			t.Errorf("without cluster-enabled %s = %q", cmd, got)
 		}
 	}

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,11 +9,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
 )
 
 // phase returns master_failover_state from INFO.
 func phase(s *roleServer) string {
-	return field(s.infoText(false, "replication"), "master_failover_state")
+	return field(s.reporter.Text(false, "replication"), "master_failover_state")
 }
 
 // expectPhase waits for a phase, because FAILOVER runs in the background.
@@ -148,22 +148,11 @@ func TestFailoverEnds(t *testing.T) {
 			if len(f.asked) != 0 {
 				t.Errorf("asked %q", f.asked)
 			}
-			if s.startFailover("", 0) && name == "close" {
+			if s.failover.Start("", 0) && name == "close" {
 				t.Error("a closed server began a failover")
 			}
-			_, _ = s.abortFailover(context.Background())
+			_, _ = s.failover.Abort(context.Background())
 		})
-	}
-}
-
-func TestFailoverTimeout(t *testing.T) {
-	f := lagging()
-	s := newRoleServer(t, f)
-	if err := s.runFailover(context.Background(), "", 30*time.Millisecond); !errors.Is(err, errNotSynced) {
-		t.Error(err)
-	}
-	if len(f.asked) != 0 {
-		t.Errorf("asked %q", f.asked)
 	}
 }
 
@@ -173,7 +162,7 @@ func TestFailoverAbortTooLate(t *testing.T) {
 		f := fakeLeader()
 		f.handover = func(ctx context.Context, _ string) error {
 			<-ctx.Done()
-			time.Sleep(abortTimeout * 3 / 2)
+			time.Sleep(replcmd.AbortTimeout * 3 / 2)
 			f.set(func(f *fakeRoles) { f.leading = false })
 			return nil
 		}

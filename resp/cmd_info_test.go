@@ -106,7 +106,7 @@ repl_backlog_histlen:0
 `},
 	} {
 		s := newRoleServer(t, c.f, [2]string{"min-replicas-to-write", "1"}, [2]string{"min-replicas-max-lag", "1"})
-		if got := lines(s.infoText(false, "replication")); got != c.want {
+		if got := lines(s.reporter.Text(false, "replication")); got != c.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, c.want)
 		}
 	}
@@ -148,10 +148,10 @@ raft_differs_from:n1,n3
 	f.node.DiskSlow, f.node.DiskStallMillis = true, 300
 	f.node.EntriesInFlight, f.node.ComparedIndex, f.node.Diverged = 3, 90, []string{"n1", "n3"}
 	s := newRoleServer(t, f)
-	if got := lines(s.infoText(false, "raft")); got != want {
+	if got := lines(s.reporter.Text(false, "raft")); got != want {
 		t.Error(got)
 	}
-	if got := lines(s.infoText(false, "persistence")); !strings.Contains(got, "aof_last_write_status:err\n") ||
+	if got := lines(s.reporter.Text(false, "persistence")); !strings.Contains(got, "aof_last_write_status:err\n") ||
 		!strings.Contains(got, "aof_enabled:1\n") || !strings.Contains(got, "aof_current_size:") {
 		t.Error(got)
 	}
@@ -236,7 +236,7 @@ func TestInfoCounters(t *testing.T) {
 	}
 	s.stats.Reset()
 	f.set(func(f *fakeRoles) { f.keys.Hits = 6 })
-	text = s.infoText(false, "all")
+	text = s.reporter.Text(false, "all")
 	for name, want := range map[string]string{
 		"total_connections_received": "0", "total_commands_processed": "0", "keyspace_hits": "1", "keyspace_misses": "0",
 		"expired_keys": "0", "evicted_keys": "0", "errorstat_ERR": "no errorstat_ERR", "cmdstat_set": "no cmdstat_set",
@@ -250,7 +250,7 @@ func TestInfoCounters(t *testing.T) {
 func TestLatencyTrackingOff(t *testing.T) {
 	s := newRoleServer(t, fakeLeader(), [2]string{"latency-tracking", "no"})
 	do(t, s.dial(), "SET", "a", "b")
-	if text := s.infoText(false, "commandstats", "latencystats"); !strings.Contains(text, "cmdstat_set") || strings.Contains(text, "latency_percentiles") {
+	if text := s.reporter.Text(false, "commandstats", "latencystats"); !strings.Contains(text, "cmdstat_set") || strings.Contains(text, "latency_percentiles") {
 		t.Error(text)
 	}
 }

@@ -5,43 +5,44 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-var transactionCommands = []entry{
-	newEntry("transactions", "multi", 1, sessionFlags, "1.2.0", multi, "Starts a transaction."),
-	newEntry("transactions", "exec", 1, unscripted|command.SkipSlowlog, "1.2.0", exec,
-		"Executes all commands of a transaction.").withComplexity("Depends on commands in the transaction"),
-	newEntry("transactions", "discard", 1, sessionFlags, "2.0.0", discard, "Discards a transaction.").
-		withComplexity("O(N), when N is the number of queued commands"),
-	{Spec: command.Spec{
-		Syntax: "watch key...", Arity: -2, Flags: sessionFlags,
-		Group: "transactions", Since: "2.2.0", Summary: "Watches keys, so that EXEC fails if one of them changes.", Complexity: "O(1) for every key.",
-		Keys: []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
-	}, run: watch},
-	newEntry("transactions", "unwatch", 1, sessionFlags, "2.2.0", unwatch, "Stops watching all keys."),
+var transactionCommands = []commands.Entry[*conn]{
+	commands.New("transactions", "multi", 1, commands.SessionFlags, "1.2.0", multi, "Starts a transaction."),
+	commands.New("transactions", "exec", 1, commands.Unscripted|command.SkipSlowlog, "1.2.0", exec,
+		"Executes all commands of a transaction.").WithComplexity("Depends on commands in the transaction"),
+	commands.New("transactions", "discard", 1, commands.SessionFlags, "2.0.0", discard, "Discards a transaction.").
+		WithComplexity("O(N), when N is the number of queued commands"),
+	commands.New("transactions", "watch key...", -2, commands.SessionFlags, "2.2.0", watch,
+		"Watches keys, so that EXEC fails if one of them changes.").WithComplexity("O(1) for every key.").
+		WithKeys(command.KeySpec{Flags: command.RO, Index: 1, Last: -1, Step: 1}),
+	commands.New("transactions", "unwatch", 1, commands.SessionFlags, "2.2.0", unwatch, "Stops watching all keys."),
 }
 
-func multi(c *conn, _ [][]byte) {
+func multi(c *conn, w *wire.Writer, _ [][]byte) {
 	if c.Txn.Open {
-		c.w.Error("ERR MULTI calls can not be nested")
+		w.Error("ERR MULTI calls can not be nested")
 		return
 	}
 	c.Txn.Open = true
-	c.w.Simple("OK")
+	w.Simple("OK")
 }
 
-func discard(c *conn, _ [][]byte) {
+func discard(c *conn, w *wire.Writer, _ [][]byte) {
 	if !c.Txn.Open {
-		c.w.Error("ERR DISCARD without MULTI")
+		w.Error("ERR DISCARD without MULTI")
 		return
 	}
 	c.endMulti()
-	c.w.Simple("OK")
+	w.Simple("OK")
 }
 
 // endMulti drops the queue and the watched keys.
@@ -50,23 +51,23 @@ func (c *conn) endMulti() {
 	c.rd.SetQueued(0)
 }
 
-func watch(c *conn, args [][]byte) {
+func watch(c *conn, w *wire.Writer, args [][]byte) {
 	if c.Txn.Open {
-		c.w.Error("ERR WATCH inside MULTI is not allowed")
+		w.Error("ERR WATCH inside MULTI is not allowed")
 		return
 	}
-	c.replyOK(c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:]))
+	commands.ReplyOK(w, c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:]))
 }
 
-func unwatch(c *conn, _ [][]byte) {
+func unwatch(c *conn, w *wire.Writer, _ [][]byte) {
 	c.Txn.Unwatch()
-	c.w.Simple("OK")
+	w.Simple("OK")
 }
 
 // enqueue queues a command for EXEC. If the transaction has already failed, it only replies.
 func (c *conn) enqueue(spec *command.Spec, args [][]byte) {
 	if spec.Name == "migrate" {
-		c.rejectCommand(spec, errMigrateInMulti)
+		c.rejectCommand(spec, migratecmd.ErrInMulti)
 		return
 	}
 	c.flush()
@@ -84,23 +85,23 @@ func (c *conn) enqueue(spec *command.Spec, args [][]byte) {
 	c.publishSession()
 }
 
-func exec(c *conn, _ [][]byte) {
+func exec(c *conn, w *wire.Writer, _ [][]byte) {
 	if !c.Txn.Open {
-		c.w.Error("ERR EXEC without MULTI")
+		w.Error("ERR EXEC without MULTI")
 		return
 	}
 	queue, watches, dirty := c.Txn.Calls, c.Txn.Watches, c.Txn.Dirty
 	c.endMulti()
 	if dirty {
-		c.w.Error("EXECABORT Transaction discarded because of previous errors.")
+		w.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
-	if c.answerSentinel(queue) {
+	if sentinelEnv(c).AnswerReconfig(w, queue) {
 		return
 	}
 	t := c.plan(queue)
 	if t.writes && !c.srv.roles.AcceptsWrites() {
-		c.w.Error(c.srv.router.RedirectExec(&c.Session, command.ErrReadOnly, queue))
+		w.Error(c.srv.router.RedirectExec(&c.Session, command.ErrReadOnly, queue))
 		return
 	}
 	wait := c.srv.pauses.WaitReads
@@ -113,7 +114,7 @@ func exec(c *conn, _ [][]byte) {
 	case !wait(c.Ctx):
 		c.Quit = true // The client was killed while paused.
 	case t.writes && len(watches) > 0 && c.srv.backend.Leading() && transaction.Broken(c.srv.backend, watches):
-		c.w.NullArray() // The log would decide the same, so a contended key need not pay for a commit.
+		w.NullArray() // The log would decide the same, so a contended key need not pay for a commit.
 	case t.writes:
 		c.execWrites(t, watches)
 	default:
@@ -153,11 +154,11 @@ func (c *conn) plan(queue []transaction.Call) txn {
 			t.locals = append(t.locals, q)
 			switch q.Spec.Name {
 			case "select":
-				if n, err := c.parseDB(q.Args[1]); err == "" {
+				if n, err := connEnv(c).ParseDB(q.Args[1]); err == "" {
 					db = n
 				}
 			case "hello":
-				t.switchTo(c.helloProtocol(q.Args))
+				t.switchTo(connEnv(c).HelloProtocol(q.Args))
 			case "client|caching", "client|tracking":
 				t.tracks = true
 			}
@@ -233,7 +234,8 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 // finishTxn records statistics and runs the local commands, whose replies fill the placeholders. There are no
 // placeholders if WATCH aborted the transaction. mark is the offset of its reply.
 func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
-	if text := c.w.ErrorAt(mark); c.srv.router.IsRoutingError(text) { // Nothing has run, and the error counts as that of EXEC.
+	// Nothing has run, and the error counts as that of EXEC.
+	if text := c.w.ErrorAt(mark); c.srv.router.IsRoutingError(text) {
 		c.dropReplies(mark)
 		c.w.Error(text)
 		return
@@ -257,7 +259,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 		} else if relayed(q.Spec) {
 			c.publishInExec(q.Spec, q.Args)
 		} else {
-			handlers[q.Spec](c, q.Args)
+			handlers[q.Spec](c, c.w, q.Args)
 		}
 		c.w.EndCall()
 		times[i] = time.Since(start)

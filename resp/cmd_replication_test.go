@@ -201,7 +201,7 @@ func TestWaitEnds(t *testing.T) {
 			f := fakeLeader()
 			s := newRoleServer(t, f)
 			reply, _ := blockedWait(t, s, f, "0")
-			if text := s.infoText(false, "clients"); !strings.Contains(text, "blocked_clients:1\r\n") || !strings.Contains(text, "clients_in_timeout_table:0\r\n") {
+			if text := s.reporter.Text(false, "clients"); !strings.Contains(text, "blocked_clients:1\r\n") || !strings.Contains(text, "clients_in_timeout_table:0\r\n") {
 				t.Error(text)
 			}
 			c.end(s, f)
@@ -231,7 +231,7 @@ func TestWaitForALimitedTime(t *testing.T) {
 	f := fakeLeader()
 	s := newRoleServer(t, f)
 	reply, _ := blockedWait(t, s, f, "60000")
-	if text := s.infoText(false, "clients"); !strings.Contains(text, "clients_in_timeout_table:1\r\n") {
+	if text := s.reporter.Text(false, "clients"); !strings.Contains(text, "clients_in_timeout_table:1\r\n") {
 		t.Error(text)
 	}
 	s.forEachConn(func(c *conn) { c.Shared.Unblock.Store(session.UnblockTimeout) })

@@ -25,7 +25,7 @@ func TestSentinelCommands(t *testing.T) {
 		{"PENDING-SCRIPTS", "[]"},
 		{"FLUSHCONFIG", "OK"},
 		{"RESET my*", "1"}, {"RESET x*", "0"},
-		{"MONITOR a 127.0.0.1 1 1", "-ERR SENTINEL MONITOR is not supported: " + oneMaster},
+		{"MONITOR a 127.0.0.1 1 1", "-ERR SENTINEL MONITOR is not supported: a node monitors only its own cluster"},
 		{"SET mymaster quorum 2", "-ERR SENTINEL SET is not supported: use the node's own settings"},
 		{"CONFIG GET announce-ip", "[announce-ip 127.0.0.1]"},
 		{"CONFIG GET", "-ERR Only SENTINEL CONFIG GET <option> / SET <option> <value> are supported."},

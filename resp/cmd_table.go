@@ -1,62 +1,72 @@
 package resp
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/cmdinfo"
+	"github.com/redoubtdb/redoubt/resp/internal/callstats"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/aclcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/admincmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/backupcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/clustercmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/commandcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/conncmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/debugcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/sentinelcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/servercmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/statscmd"
+	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/replication"
+	"github.com/redoubtdb/redoubt/resp/sentinel"
 )
 
-// handler executes a connection or server command and writes one reply to c.w. It runs after all earlier commands of
-// the connection, never on an event loop, and may block.
-type handler func(c *conn, args [][]byte)
-
-// entry is a command that this package executes.
-type entry struct {
-	command.Spec
-	run handler
-	// subs are a container's subcommands.
-	subs []entry
-	// shared is set if the container itself belongs to the state machine.
-	shared bool
+// families binds each family's table to the function that fills its Env from a connection. A new family is added here,
+// and nowhere else in this package. The order is that of COMMAND's reply.
+func families() [][]commands.Entry[*conn] {
+	return [][]commands.Entry[*conn]{
+		commands.Bind(conncmd.Commands, connEnv),
+		slices.Clone(transactionCommands),
+		commands.Bind(admincmd.Commands, adminEnv),
+		commands.Bind(backupcmd.Commands, backupEnv),
+		commands.Bind(replcmd.Commands, replEnv),
+		commands.Bind(replcmd.Sync, replEnv),
+		commands.Bind(migratecmd.Commands, migrateEnv),
+		commands.Bind(infocmd.Commands, infoEnv),
+		commands.Bind(clientcmd.Commands, clientEnv),
+		commands.Bind(commandcmd.Commands, commandEnv),
+		commands.Bind(configcmd.Commands, configEnv),
+		commands.Bind(servercmd.Commands, serverEnv),
+		commands.Bind(infocmd.Memory, infoEnv),
+		commands.Bind(statscmd.SlowLog, statsEnv),
+		commands.Bind(statscmd.Latency, statsEnv),
+		commands.Bind(debugcmd.Commands, debugEnv),
+		commands.Bind(servercmd.Lolwut, serverEnv),
+		commands.Bind(pubsubcmd.Commands, pubsubEnv),
+		commands.Bind(aclcmd.Commands, aclEnv),
+		commands.Bind(clustercmd.Commands, clusterEnv),
+		commands.Bind(sentinelcmd.Commands, sentinelEnv),
+		commands.Bind(statscmd.CommandLog, statsEnv),
+		commands.Bind(statscmd.HotKeys, statsEnv),
+	}
 }
 
-var handlers = map[*command.Spec]handler{}
-
-// groups returns the command tables, each of which is declared beside its handlers.
-func groups() [][]entry {
-	return [][]entry{connectionCommands, transactionCommands, adminCommands, replicationCommands, syncCommands, migrateCommands, infoCommands,
-		clientCommands, commandCommands, configCommands, serverCommands, memoryCommands, slowlogCommands, latencyCommands,
-		debugCommands, lolwutCommands, pubsubCommands, aclCommands, clusterCommands, sentinelCommands,
-		commandlogCommands, hotkeysCommands}
-}
+// handlers has the commands that this package executes. It does not change once a server has started.
+var handlers = map[*command.Spec]commands.Handler[*conn]{}
 
 // BuildTable builds the table of all commands. fsmCommands adds those of the state machine, and is given the server's
 // subcommands of shared containers such as MEMORY. BuildTable must be called once, before any server starts.
 func BuildTable(fsmCommands func(t *command.Table, more ...*command.Spec)) *command.Table {
-	var own, more []*command.Spec
-	for _, g := range groups() {
-		for i := range g {
-			e := &g[i]
-			subs := make([]*command.Spec, len(e.subs))
-			for j := range e.subs {
-				subs[j] = &e.subs[j].Spec
-				handlers[subs[j]] = e.subs[j].run
-			}
-			if e.shared {
-				more = append(more, subs...)
-				continue
-			}
-			e.Subcommands = subs
-			own = append(own, &e.Spec)
-			if e.run != nil {
-				handlers[&e.Spec] = e.run
-			}
-		}
-	}
-	t := command.NewTable()
-	fsmCommands(t, more...)
-	for _, s := range own {
-		t.Add(s)
-	}
+	t, own := commands.Build(fsmCommands, families()...)
+	maps.Copy(handlers, own)
 	for name, run := range scriptHandlers {
 		if spec := t.Get(name); spec != nil {
 			handlers[spec] = run
@@ -65,54 +75,128 @@ func BuildTable(fsmCommands func(t *command.Table, more ...*command.Spec)) *comm
 	return t
 }
 
-// newEntry returns the table entry of a command whose complexity is O(1). The with methods add the rarer fields.
-func newEntry(group, syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return entry{run: run, Spec: command.Spec{
-		Syntax: syntax, Arity: arity, Flags: f, Group: group, Since: since, Summary: summary, Complexity: "O(1)",
-	}}
+// familyState is what families keep between commands.
+type familyState struct {
+	failover  *failover.Coordinator
+	saves     *servercmd.Saves
+	reporter  infocmd.Reporter
+	sentinels *sentinelcmd.Watcher
 }
 
-func serverEntry(syntax string, arity int, f command.Flags, since string, run handler, summary string) entry {
-	return newEntry("server", syntax, arity, f, since, run, summary)
+// init needs the server's other components.
+func (f *familyState) init(s *Server, peers *sentinel.Peers) {
+	*f = familyState{
+		failover: &failover.Coordinator{
+			Backend: s.backend, Config: s.cfg, Log: s.log, Serving: s.ctx, Go: s.background,
+		},
+		saves: servercmd.NewSaves(s.backend, s.log, s.started),
+		sentinels: &sentinelcmd.Watcher{
+			Node: s.backend, Roles: s.roles, Events: s.events, Peers: peers, Config: s.cfg, Log: s.log,
+		},
+	}
+	f.reporter = infocmd.Reporter{
+		Backend: s.backend, Roles: s.roles, Clients: serverView{s}, Saves: f.saves, Failover: f.failover,
+		Config: s.cfg, Counters: s.stats, SlowLog: &s.calls.Logs[callstats.SlowLog], Events: s.events,
+		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now,
+	}
 }
 
-// containerSpec describes a command that only has subcommands.
-func containerSpec(group, name, since, summary string) command.Spec {
-	return newEntry(group, name, -2, 0, since, nil, summary).withComplexity("Depends on the subcommand.").Spec
+func aclEnv(c *conn) aclcmd.Env {
+	s := c.srv
+	return aclcmd.Env{
+		Session: &c.Session, Client: connView{c}, Users: s.users, Config: s.cfg, Table: s.table, Log: s.log,
+		Now: s.now, Serving: s.ctx,
+	}
 }
 
-func (e entry) withCategories(categories ...string) entry {
-	e.Categories = categories
-	return e
+func adminEnv(c *conn) admincmd.Env {
+	s := c.srv
+	return admincmd.Env{
+		Session: &c.Session, Backend: s.backend, Roles: s.roles, Reads: s.reads, SlotUse: &s.router.SlotUse,
+		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Table: s.table,
+	}
 }
 
-// Flags that many of the connection's and the server's commands share.
-const (
-	anyTime      = command.Loading | command.Stale
-	unscripted   = command.NoScript | anyTime
-	adminAnyTime = command.Admin | unscripted
-	// sessionFlags are the flags of commands that only change the connection's own state.
-	sessionFlags = unscripted | command.Fast | command.AllowBusy
-)
-
-var tipsNondeterministic = []string{"nondeterministic_output"}
-
-func (e entry) withTips(tips ...string) entry {
-	e.Tips = tips
-	return e
+func backupEnv(c *conn) backupcmd.Env {
+	return backupcmd.Env{Session: &c.Session, Client: connView{c}, Backend: c.srv.backend}
 }
 
-func (e entry) withComplexity(complexity string) entry {
-	e.Complexity = complexity
-	return e
+func clientEnv(c *conn) clientcmd.Env {
+	s := c.srv
+	return clientcmd.Env{
+		Client: clientOf(c), Owner: connView{c}, Clients: serverView{s}, Backend: s.backend, Users: s.users,
+		Events: s.events, Pauses: &s.pauses, Now: s.now,
+	}
 }
 
-// help returns the handler of a container's HELP subcommand.
-func help(container string) handler {
-	return func(c *conn, _ [][]byte) { cmdinfo.WriteHelp(c.w, c.srv.table.Get(container)) }
+func clusterEnv(c *conn) clustercmd.Env {
+	s := c.srv
+	return clustercmd.Env{
+		Session: &c.Session, Client: connView{c}, Reads: s.reads, Backend: s.backend, Roles: s.roles,
+		Failover: s.failover, Table: s.table, SlotStats: s.calls.SlotStats.Load(), SlotUse: &s.router.SlotUse,
+		Now: s.now,
+	}
 }
 
-func (e entry) replaced(since, by string) entry {
-	e.Deprecated, e.ReplacedBy = since, by
-	return e
+func commandEnv(c *conn) commandcmd.Env { return commandcmd.Env{Table: c.srv.table} }
+
+func configEnv(c *conn) configcmd.Env {
+	s := c.srv
+	return configcmd.Env{Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s}}
+}
+
+func connEnv(c *conn) conncmd.Env {
+	s := c.srv
+	return conncmd.Env{
+		Session: &c.Session, Client: connView{c}, Users: s.users, Events: s.events, Backend: s.backend, Roles: s.roles,
+	}
+}
+
+func debugEnv(c *conn) debugcmd.Env {
+	s := c.srv
+	return debugcmd.Env{Session: &c.Session, Backend: s.backend, Table: s.table, Log: s.log, Now: s.now, Serving: s.ctx}
+}
+
+func infoEnv(c *conn) infocmd.Env { return infocmd.Env{Session: &c.Session, Reporter: &c.srv.reporter} }
+
+func migrateEnv(c *conn) migratecmd.Env {
+	s := c.srv
+	return migratecmd.Env{
+		Session: &c.Session, Client: connView{c}, Backend: s.backend, Router: s.router, Table: s.table,
+		Pauses: &s.pauses,
+	}
+}
+
+func pubsubEnv(c *conn) pubsubcmd.Env {
+	return pubsubcmd.Env{Session: &c.Session, Client: connView{c}, Events: c.srv.events, Backend: c.srv.backend}
+}
+
+func replEnv(c *conn) replcmd.Env {
+	s := c.srv
+	return replcmd.Env{
+		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: s.roles, Failover: s.failover,
+		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Config: s.cfg,
+		AbortTimeout: s.timeouts.abortFailover,
+	}
+}
+
+func sentinelEnv(c *conn) sentinelcmd.Env {
+	s := c.srv
+	return sentinelcmd.Env{
+		Backend: s.backend, Roles: s.roles, Failover: s.failover, Info: &s.reporter, Peers: s.sentinels.Peers,
+		Session: &c.Session, Config: s.cfg, Log: s.log,
+	}
+}
+
+func serverEnv(c *conn) servercmd.Env {
+	s := c.srv
+	return servercmd.Env{
+		Session: &c.Session, Client: c, Events: s.events, Backend: s.backend, Saves: s.saves, Log: s.log,
+		Serving: s.ctx,
+	}
+}
+
+func statsEnv(c *conn) statscmd.Env {
+	s := c.srv
+	return statscmd.Env{Calls: s.calls, Counters: s.stats, Config: s.cfg, Roles: s.roles, Now: s.now}
 }

@@ -109,7 +109,9 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.replyQuota, c.noteUnanswered
 	c.SawLeader, c.Sentinel = s.roles.AppearsAsLeader(), s.onSentinelPort(nc)
 	c.Shared.SawLeader.Store(c.SawLeader)
-	c.Subs.Hub, c.Subs.Client = c.hub(), c
+	if c.Subs.Hub, c.Subs.Client = s.events.Hub, c; c.Sentinel {
+		c.Subs.Hub = s.events.SentinelHub
+	}
 	c.Init(s.nextID.Add(1), s.now())
 	c.Addr, c.LAddr, c.OnLogin = nc.RemoteAddr(), nc.LocalAddr(), c.rd.SetAuthenticated
 	_, c.InProcess = nc.(internalConn)
@@ -285,3 +287,12 @@ func (c *conn) resetSession() {
 
 // publishSession makes the session's state visible to CLIENT LIST.
 func (c *conn) publishSession() { c.Publish(c.w.Protocol()) }
+
+const sentinelPortSetting = "sentinel-port"
+
+// onSentinelPort reports whether a client has come to the port on which only Sentinel's commands work.
+func (s *Server) onSentinelPort(nc net.Conn) bool {
+	port := s.cfg.Int(sentinelPortSetting)
+	a, ok := nc.LocalAddr().(*net.TCPAddr)
+	return ok && port != 0 && int64(a.Port) == port
+}

@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"strings"
-
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
@@ -18,7 +16,7 @@ func (c *conn) logPendingDenial() {
 
 func (c *conn) logDenial(why acl.Denial, user, context string) {
 	now := c.srv.now()
-	client := strings.TrimSuffix(string(c.appendInfo(nil, now)), "\n")
+	client := clientEnv(c).Line(now)
 	c.srv.users.Log.Add(why, user, context, client, now, int(c.srv.cfg.Int("acllog-max-len")))
 }
 

@@ -36,7 +36,7 @@ func (c *conn) release() {
 func (c *conn) unlink() {
 	c.Shared.Closed.Store(true)
 	c.Subs.Clear()
-	c.endTracking()
+	c.srv.events.EndTracking(&c.Session)
 	c.srv.events.EndMonitor(&c.Session)
 	c.pushes.Close()
 	c.inflow.EndInput()

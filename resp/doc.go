@@ -15,8 +15,8 @@
 //	server_*   start and stop, admission, periodic work, state shared by all clients
 //	conn_*     one connection: event loop, input, output, closing
 //	process_*  the path of a command: checks, routing, batching, reads, blocking, scripts
-//	cmd_*      connection and server commands, each with its table entry
-//	role_*     Raft's roles in Redis's terms: topology, draining, Sentinel
+//	cmd_*      transactions, and the list that binds the families of commands to a connection
 //
-// Code that needs no connection is in the subpackages, which docs/ARCHITECTURE.md lists.
+// The commands that the server answers itself are in resp/internal/commands, which says how to add a family. Other code
+// that needs no connection is in the subpackages that docs/ARCHITECTURE.md lists.
 package resp

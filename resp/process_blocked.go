@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
@@ -117,7 +118,8 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 
 // interrupted reports whether the log has ended the wait without an element, a timeout or CLIENT UNBLOCK.
 func (c *conn) interrupted(b blockedWrite) bool {
-	return c.prop.Outcome == command.Applied && (c.w.Len() == b.mark || c.w.ErrorAt(b.mark) == errUnblockedByRole)
+	return c.prop.Outcome == command.Applied &&
+		(c.w.Len() == b.mark || c.w.ErrorAt(b.mark) == commands.ErrUnblockedByRole)
 }
 
 // mayWaitHere reports whether the client can stay with this node for its blocking write.
@@ -140,7 +142,7 @@ func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
 // connection is closed, because libraries take both calmly.
 func (c *conn) replyUnserved(how command.UnblockReason) {
 	if how == command.UnblockError {
-		c.w.Error(errUnblockedByClient)
+		c.w.Error(commands.ErrUnblockedByClient)
 	} else {
 		c.w.NullArray()
 	}
@@ -245,11 +247,6 @@ func (c *conn) unblockReason() command.UnblockReason {
 	}
 	return 0
 }
-
-const (
-	errUnblockedByRole   = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
-	errUnblockedByClient = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
-)
 
 // blockRead executes a blocking read. It changes nothing, so it waits on this node only, outside the log.
 func (c *conn) blockRead(spec *command.Spec, args [][]byte) {

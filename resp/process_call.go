@@ -12,7 +12,7 @@ import (
 func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 	mark := c.w.Len()
 	c.w.BeginCall()
-	handlers[spec](c, args)
+	handlers[spec](c, c.w, args)
 	c.w.EndCall()
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
 	c.recordCalls(c.srv.now().Sub(start))

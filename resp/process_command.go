@@ -266,3 +266,12 @@ func (c *conn) awaitUnpause(spec *command.Spec, read bool) bool {
 func pausable(spec *command.Spec) bool {
 	return (spec.Group == "connection" || spec.Group == "pubsub") && !spec.Is(command.Admin) && !spec.Is(command.NoAuth)
 }
+
+// endCaching resets CLIENT CACHING after the command or transaction that it applied to.
+func (c *conn) endCaching(spec *command.Spec) {
+	if !c.Caching || c.Txn.Open || spec != nil && spec.Parent != nil && spec.Parent.Name == "client" {
+		return
+	}
+	c.flush()
+	c.Caching = false
+}

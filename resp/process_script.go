@@ -2,6 +2,7 @@ package resp
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -67,12 +68,12 @@ func (c *conn) loadScripts(sources []string) {
 
 // scriptHandlers are handlers for commands of the state machine that must work while a script holds its lock, or that a
 // follower forwards.
-var scriptHandlers = map[string]handler{
-	"script|load":    (*conn).forwardNow,
-	"script|flush":   (*conn).forwardNow,
-	"script|kill":    func(c *conn, _ [][]byte) { c.replyOK(c.srv.scripts.Kill(false)) },
-	"function|kill":  func(c *conn, _ [][]byte) { c.replyOK(c.srv.scripts.Kill(true)) },
-	"function|stats": func(c *conn, _ [][]byte) { c.srv.scripts.WriteStats(c.w) },
+var scriptHandlers = map[string]commands.Handler[*conn]{
+	"script|load":    func(c *conn, _ *wire.Writer, args [][]byte) { c.forwardNow(args) },
+	"script|flush":   func(c *conn, _ *wire.Writer, args [][]byte) { c.forwardNow(args) },
+	"script|kill":    func(c *conn, w *wire.Writer, _ [][]byte) { commands.ReplyOK(w, c.srv.scripts.Kill(false)) },
+	"function|kill":  func(c *conn, w *wire.Writer, _ [][]byte) { commands.ReplyOK(w, c.srv.scripts.Kill(true)) },
+	"function|stats": func(c *conn, w *wire.Writer, _ [][]byte) { c.srv.scripts.WriteStats(w) },
 }
 
 // bypassesFSM reports whether a command has to use its handler in scriptHandlers now.
@@ -95,6 +96,6 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	own.Access, own.Consistency, own.DB = client.Access, client.Consistency, call.DB
 	own.copies = n.srv.longReads.NewPass()
 	own.w.SetProtocol(wire.RESP3)
-	handlers[call.Spec](own, call.Args)
+	handlers[call.Spec](own, own.w, call.Args)
 	return own.w.Bytes()
 }

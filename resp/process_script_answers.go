@@ -102,7 +102,7 @@ func (c *conn) txnForLog(t *txn) ([]command.Call, error) {
 
 // AnswerScript answers the questions of a script that a follower forwards. The follower checks the permissions.
 func (s *Server) AnswerScript(questions []byte) ([]byte, error) {
-	if len(s.recent.Samples()) == 0 { // Other nodes may ask while the backend is still opening.
+	if len(s.reporter.Recent.Samples()) == 0 { // Other nodes may ask while the backend is still opening.
 		return nil, command.ErrNotStarted
 	}
 	return s.scripts.Answer(s.ctx, questions)

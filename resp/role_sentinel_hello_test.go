@@ -56,7 +56,7 @@ func TestLeaderAnnouncesToSentinels(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	say(strings.TrimPrefix(want, "PUBLISH __sentinel__:hello ")) // The log delivers it to this node too.
-	testenv.Eventually(t, "all masters are settled", func() bool { return len(s.sentinelPeers.Outdated("127.0.0.1", "1")) == 0 })
+	testenv.Eventually(t, "all masters are settled", func() bool { return len(s.sentinels.Peers.Outdated("127.0.0.1", "1")) == 0 })
 	say("10.0.0.5,26379,aa,9,redis,127.0.0.1,2,9")
 	f.await(t, "a Sentinel is told that has come to watch the cluster", func(f *fakeRoles) bool {
 		return strings.HasSuffix(f.asked[len(f.asked)-1], ",10,redis,127.0.0.1,1,10")

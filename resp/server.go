@@ -15,10 +15,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
-	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/checks"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
@@ -81,7 +80,6 @@ type Server struct {
 	stats   *stats.Counters
 	pauses  pause.State
 	started time.Time
-	runID   string
 
 	mu        sync.Mutex
 	listeners []net.Listener
@@ -96,7 +94,6 @@ type Server struct {
 	cancel        context.CancelFunc
 	closeDeadline atomic.Pointer[time.Time]
 	nextID        atomic.Int64
-	failover      failoverState
 	// clientBuffers is the size of all clients' buffers. clientMemoryDefault is its limit if maxmemory-clients is 0.
 	clientBuffers       atomic.Int64
 	clientMemoryDefault int64
@@ -105,25 +102,21 @@ type Server struct {
 	// inflow and longReads make large writes and long reads take turns.
 	inflow    *inflow.Control
 	longReads *longread.Limiter
-	// samples are INFO's rates and peaks.
-	samples       info.Sampler
-	recent        info.History
-	hub           *pubsub.Hub
-	events        *events.Router
-	roles         *role.View
-	router        *routing.Router
-	reads         *reads.Confirmer
-	calls         *callstats.Recorder
-	checks        checks.Checker
-	sentinelPeers *sentinel.Peers
-	hangups       hangupWatcher
-	backlog       *replication.Backlog
-	scripts       *scripts.Node
-	users         *users.Registry
-	renames       *rename.Map // nil without rename-command
+	hub       *pubsub.Hub
+	events    *events.Router
+	roles     *role.View
+	router    *routing.Router
+	reads     *reads.Confirmer
+	calls     *callstats.Recorder
+	checks    checks.Checker
+	hangups   hangupWatcher
+	backlog   *replication.Backlog
+	scripts   *scripts.Node
+	users     *users.Registry
+	renames   *rename.Map // nil without rename-command
 	// sentinelHub has the subscriptions of the Sentinel port.
 	sentinelHub *pubsub.Hub
-	saves       saveState
+	familyState
 }
 
 // timeouts are constant in production. Tests change them, so that a stalled machine cannot decide their outcome.
@@ -139,7 +132,8 @@ func NewServer(o Options) *Server {
 	s := &Server{
 		limits: writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)},
 		cfg:    o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
-		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), runID: replication.NewID(), clientMemoryDefault: defaultClientMemory(),
+		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
+		clientMemoryDefault: defaultClientMemory(),
 	}
 	s.replyQuota, s.requestBytesMax = s.newReplyQuota(o.MemoryLimit), requestBytesMax(o)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -151,15 +145,15 @@ func NewServer(o Options) *Server {
 		s.now = time.Now
 	}
 	s.started = s.now()
-	s.timeouts = timeouts{closeGracePeriod, rejectTimeout, abortTimeout, slotHoldTimeout}
+	s.timeouts = timeouts{closeGracePeriod, rejectTimeout, replcmd.AbortTimeout, slotHoldTimeout}
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),
 		clientsMax: s.cfg.Live("maxmemory-clients"), maxmemory: s.cfg.Live("maxmemory"),
 	}
 	s.inflow, s.longReads = s.newInflow(), newLongReads(o)
-	s.sentinelPeers = sentinel.NewPeers()
-	s.events = events.NewRouter(s.backend, s.cfg, s.sentinelPeers.HandleHello)
+	peers := sentinel.NewPeers()
+	s.events = events.NewRouter(s.backend, s.cfg, peers.HandleHello)
 	s.hub, s.sentinelHub = s.events.Hub, s.events.SentinelHub
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
@@ -178,6 +172,7 @@ func NewServer(o Options) *Server {
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
 		Handles: handles,
 	}
+	s.familyState.init(s, peers)
 	return s
 }
 
@@ -213,8 +208,8 @@ func (s *Server) Serve() {
 	s.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
 	s.wg.Go(s.watchSlots)
 	s.wg.Go(s.cron)
-	s.wg.Go(s.watchCluster)
-	s.wg.Go(s.announceLoop)
+	s.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })
+	s.wg.Go(func() { s.sentinels.Announce(s.ctx) })
 }
 
 // forEachConn runs f on every connection.
@@ -297,6 +292,3 @@ func (s *Server) background(f func()) bool {
 	}
 	return !s.closed
 }
-
-// sleep waits for a time. It returns false if the server closes first.
-func (s *Server) sleep(d time.Duration) bool { return tick.Sleep(s.ctx, d) }

@@ -11,20 +11,20 @@ const peakEverySteps = 10 // once a second
 
 // cron does the periodic work, as Redis's serverCron does, until the server closes.
 func (s *Server) cron() {
-	defer s.recent.Sample(s.stats) // The console's history gets the last seconds too.
+	defer s.reporter.Recent.Sample(s.stats) // The console's history gets the last seconds too.
 	for step := 0; ; step++ {
 		now := time.Since(s.started).Nanoseconds() + 1
-		s.samples.SampleRates(s.stats, s.importedBytes(), now)
+		s.reporter.Samples.SampleRates(s.stats, s.reporter.ImportedBytes(), now)
 		s.checkClientMemory()
 		s.calls.HotKeys.Expire()
 		if step%peakEverySteps == 0 {
-			s.memory()
+			s.reporter.Memory()
 			s.closeIdle()
 			s.closeSlow()
 			s.backlog.Cron()
 		}
-		s.recent.Tick(s.stats, time.Now())
-		busy := step%2 != 0 || s.samples.Rates() != info.Rates{}
+		s.reporter.Recent.Tick(s.stats, time.Now())
+		busy := step%2 != 0 || s.reporter.Samples.Rates() != info.Rates{}
 		if !busy {
 			step++ // An idle period is two steps long.
 		}
@@ -34,7 +34,9 @@ func (s *Server) cron() {
 	}
 }
 
-// importedBytes returns the bytes received from import sources since CONFIG RESETSTAT.
-func (s *Server) importedBytes() int64 {
-	return s.backend.ImportedBytes() - s.stats.ImportedBase.Load()
-}
+// Stats returns the current metrics. It delays commands no more than INFO does.
+func (s *Server) Stats() info.Stats { return s.reporter.Stats() }
+
+// Dashboard returns the current workload. It is empty before Serve, because other nodes may ask while the backend is
+// still opening.
+func (s *Server) Dashboard() info.Dashboard { return s.reporter.Dashboard() }

@@ -41,6 +41,9 @@ var walls = []struct {
 	{"integration", "fsm", nil, []string{"fsm/command", "fsm/slots"}},
 }
 
+// serverCommands has a package for each family of the server's commands. They import it, and not each other.
+const serverCommands = "resp/internal/commands"
+
 func within(dir, group string) bool { return dir == group || strings.HasPrefix(dir, group+"/") }
 
 func withinAny(dir string, groups []string) bool {
@@ -65,6 +68,9 @@ func mayImport(from, to string) bool {
 	}
 	if within(from, testkit) {
 		return true
+	}
+	if within(from, serverCommands) && strings.HasPrefix(to, serverCommands+"/") {
+		return false
 	}
 	for _, w := range walls {
 		if within(from, w.from) && within(to, w.to) && !withinAny(from, w.exceptFrom) && !withinAny(to, w.exceptTo) {
@@ -120,6 +126,8 @@ func TestMayImport(t *testing.T) {
 		{"cluster", "resp", false},
 		{"resp", "fsm", false},
 		{"resp", "fsm/command", true},
+		{"resp/internal/commands/aclcmd", "resp/internal/commands", true},
+		{"resp/internal/commands/aclcmd", "resp/internal/commands/infocmd", false},
 		{"transport", "fsm", false},
 		{"internal/node/server", "resp", true},
 		{"internal/tools/importer", "internal/node/server", false},

@@ -6,7 +6,6 @@ package role
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -158,16 +157,6 @@ func (v *View) NodeAddr(ctx context.Context, host string, port int) (addr string
 		}
 	}
 	return addr, false
-}
-
-// MemberID finds the other member at a RESP address.
-func (v *View) MemberID(addr string) (string, error) {
-	for _, r := range v.Replicas() {
-		if r.RespAddr == addr {
-			return r.ID, nil
-		}
-	}
-	return "", fmt.Errorf("no other member is at %s", addr)
 }
 
 // Replicas are the other members that serve clients.

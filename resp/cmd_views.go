@@ -1,0 +1,111 @@
+package resp
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+)
+
+// connView implements the interfaces through which families see a connection. The contracts are with those interfaces.
+type connView struct{ *conn }
+
+func (v connView) Login(command, user, pass []byte) bool { return v.login(command, user, pass) }
+func (v connView) EnforceACL()                           { v.srv.enforceACL(v.conn) }
+func (v connView) TakePushes()                           { v.takePushes(noLimit) }
+func (v connView) Reset()                                { v.takePushes(noLimit); v.resetSession() }
+func (v connView) PublishCall(args [][]byte)             { v.publishCall(args) }
+func (v connView) CloseAfterReply()                      { v.closeAfterReply() }
+func (v connView) SendAll() bool                         { return v.sendAll() }
+func (v connView) SetWriteTimeout(d time.Duration)       { v.setWriteTimeout(d) }
+func (v connView) BeginBlocked(millis int64)             { v.beginBlocked(millis, nil) }
+func (v connView) EndBlocked()                           { v.endBlocked() }
+func (v connView) WakeBlocked()                          { v.wakeBlocked() }
+func (v connView) SendPushes()                           { v.sendPushesWhileBlocked() }
+func (v connView) Propose(p *command.Proposal)           { v.srv.propose(p) }
+
+func (v connView) ViewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
+	return v.viewWithRetry(leaderClock, view)
+}
+
+func (v connView) ConfirmAndView(view func(command.ReadOptions) bool) error {
+	return v.confirmAndView(view)
+}
+
+func (v connView) Socket() clientcmd.Socket {
+	sending, chunks, queued := v.out.Stats()
+	pushes, pushBytes := v.pushes.Stats()
+	return clientcmd.Socket{
+		Descriptor: netpoll.Descriptor(v.sock), Writing: v.out.Active.Load(), SendingBytes: sending,
+		Queued: int64(chunks + pushes), QueuedBytes: queued + pushBytes, Memory: connBaseBytes + v.memory(),
+	}
+}
+
+func (v connView) BecomeReplica(id string, has int64, legacy bool) {
+	v.handoff = func() { serveReplica(v.conn, id, has, legacy) }
+}
+
+func clientOf(c *conn) clientcmd.Client {
+	return clientcmd.Client{Session: &c.Session, Conn: connView{c}, Writer: c.w}
+}
+
+// serverView implements the interfaces through which families see all clients. Those that are closing are left out.
+type serverView struct{ srv *Server }
+
+func (v serverView) Find(id int64) (clientcmd.Client, bool) {
+	v.srv.mu.Lock()
+	defer v.srv.mu.Unlock()
+	if c := v.srv.conns[id]; c != nil && !c.hidden() {
+		return clientOf(c), true
+	}
+	return clientcmd.Client{}, false
+}
+
+func (v serverView) All() (all []clientcmd.Client) {
+	v.srv.forEachConn(func(c *conn) {
+		if !c.hidden() {
+			all = append(all, clientOf(c))
+		}
+	})
+	slices.SortFunc(all, func(a, b clientcmd.Client) int { return cmp.Compare(a.Session.ID(), b.Session.ID()) })
+	return all
+}
+
+func (v serverView) Summary() info.Clients {
+	s := v.srv
+	sum := info.Clients{Tracking: s.events.Tracker.Stats().Clients, Max: int(s.live.maxclients.Int())}
+	s.forEachConn(func(c *conn) {
+		if c.hidden() {
+			return
+		}
+		sum.Connected++
+		if c.Shared.Blocked.Load() {
+			sum.Blocked++
+		}
+		if c.Shared.Timed.Load() {
+			sum.Timed++
+		}
+		sum.QueryMax = max(sum.QueryMax, c.Shared.Buffers.QueryCap.Load())
+		sum.ReplyMax = max(sum.ReplyMax, c.Shared.Buffers.Peak.Load(), c.out.Bytes.Load()+c.pushes.Bytes.Load())
+	})
+	sum.Blocked += int(s.pauses.Held())
+	return sum
+}
+
+func (v serverView) Bytes() int64 {
+	v.srv.mu.Lock()
+	defer v.srv.mu.Unlock()
+	return int64(len(v.srv.conns))*connBaseBytes + v.srv.clientBuffers.Load()
+}
+
+func (v serverView) ResetStats() {
+	s := v.srv
+	s.stats.Reset()
+	s.resetSlotStats()
+	s.router.SlotUse.Reset()
+	s.stats.ImportedBase.Store(s.backend.ImportedBytes())
+}

@@ -1,0 +1,36 @@
+package aclcmd
+
+import (
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
+)
+
+// newEnv has only the default user. It has no backend, so a proposal panics.
+func newEnv(t *testing.T) Env {
+	cfg, table := config.New(), cmdtest.Table(Commands)
+	e := Env{Session: cmdtest.Session(t, 1), Config: cfg, Table: table, Now: cmdtest.Now}
+	e.Users = users.New(users.Config{Settings: cfg, Table: table})
+	e.Users.Logout(e.Session)
+	return e
+}
+
+func TestQueries(t *testing.T) {
+	cmdtest.Run(t, Commands, newEnv(t), `
+		ACL WHOAMI => $7 default
+		ACL USERS => *1 $7 default
+		ACL GETUSER nobody => $-1
+		ACL DRYRUN default acl list => +OK
+		ACL DRYRUN default acl nothing => -ERR Command 'acl' not found
+		ACL GENPASS 9 => $3 ...`)
+}
+
+func TestRefusedChangesNeverReachTheLog(t *testing.T) {
+	cmdtest.Run(t, Commands, newEnv(t), `
+		ACL SETUSER default off => -ERR this would remove the last administrator...
+		ACL SETUSER app nonsense => -ERR Error in ACL SETUSER modifier 'nonsense'...
+		ACL DELUSER default => -ERR The 'default' user cannot be removed
+		ACL LOAD => -ERR This Redis instance is not configured to use an ACL file...`)
+}

@@ -1,0 +1,140 @@
+// Package admincmd is REDOUBT. All cluster operations are its subcommands, so that any Redis client can run them. Other
+// families add theirs with commands.Entry.Extends.
+package admincmd
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/slotuse"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Env is what the handlers may use.
+type Env struct {
+	Session *session.Session
+	Backend Backend
+	Roles   Roles
+	Imports imports.Control
+	SlotUse *slotuse.Recorder
+	Reads   *reads.Confirmer
+	Table   *command.Table
+}
+
+// Backend is the family's part of resp.Backend.
+type Backend interface {
+	commands.Shards
+	Admin(ctx context.Context, op string, args []string) error
+	ClusterStatus(ctx context.Context, detail bool) ([]byte, error)
+	Digest() (index uint64, sum string)
+	SlotUsage(set slots.Set) []slots.Usage
+}
+
+// Roles is what the family asks of role.View.
+type Roles interface {
+	OwnedSlots() slots.Set
+	SlotsUnknown() bool
+	CheckLoading() (errText string)
+}
+
+// Commands is the family's table.
+var Commands = []commands.Entry[Env]{{
+	Spec: commands.Container("cluster", "redoubt", "0.1.0", "Operates the cluster."),
+	Subs: []commands.Entry[Env]{
+		sub("admin operation [arg...]", -3, commands.AdminAnyTime|command.NoMulti, Env.admin,
+			"Changes the membership or the leader. Any node forwards it to the leader.").
+			WithComplexity("O(N) for N nodes"),
+		sub("status [DETAIL]", -2, commands.AdminAnyTime|command.SkipSlowlog, Env.status,
+			"Returns the state of all nodes as JSON; DETAIL adds their workload.").WithComplexity("O(N) for N nodes"),
+		sub("shards (STATUS | USAGE | CLIENTS | ADMIN request)", -3,
+			commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.shards,
+			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, or changes the shards.").
+			WithComplexity("O(N) for N shards or slots"),
+		sub("digest", 2, command.Admin|command.NoScript, Env.digest,
+			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys"),
+		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] "+
+			"[SKIP-UNSUPPORTED] | ABORT)", -3, commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.importFrom,
+			"Starts or aborts an import from a Redis server.").WithComplexity("O(N) for N keys, in the background"),
+		sub("consistency mode[LINEARIZABLE | LEASE | STALE | DEFAULT]", -2, commands.Unscripted|command.Fast,
+			Env.consistency, "Reads or sets the read consistency of this connection: linearizable, lease, stale or "+
+				"default."),
+	},
+}}
+
+func sub(syntax string, arity int, f command.Flags, run commands.Handler[Env], summary string) commands.Entry[Env] {
+	return commands.New("cluster", "redoubt|"+syntax, arity, f, "0.1.0", run, summary)
+}
+
+// digest replies with the applied index and a fingerprint, which is equal on all nodes at that index.
+func (e Env) digest(w *wire.Writer, _ [][]byte) {
+	index, sum := e.Backend.Digest()
+	w.Array(2)
+	w.Int(int64(index))
+	w.BulkString(sum)
+}
+
+// consistency overrides the setting read-consistency for one connection; RESET and "default" end that.
+func (e Env) consistency(w *wire.Writer, args [][]byte) {
+	if len(args) == 2 {
+		w.BulkString(e.Reads.Consistency(e.Session))
+		return
+	}
+	mode := strings.ToLower(string(args[2]))
+	switch {
+	case len(args) > 3:
+		w.Error(command.ErrSyntax)
+		return
+	case mode == "default":
+		mode = ""
+	case mode != "linearizable" && mode != "lease" && mode != "stale":
+		w.Error("ERR read consistency must be linearizable, lease, stale or default")
+		return
+	}
+	e.Session.Consistency = mode
+	w.Simple("OK")
+}
+
+func (e Env) admin(w *wire.Writer, args [][]byte) {
+	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
+	defer cancel()
+	if len(args) == 4 && string(args[2]) == "remove" && !e.mayRemove(ctx, args) {
+		w.Error("NOPERM without +redoubt|admin this user can remove only a member that does not answer")
+		return
+	}
+	commands.ReplyDone(w, "ERR ", e.Backend.Admin(ctx, string(args[2]), commands.Strings(args[3:])))
+}
+
+// status is REDOUBT STATUS [DETAIL].
+func (e Env) status(w *wire.Writer, args [][]byte) {
+	detail := len(args) == 3 && command.IsWord(args[2], "detail")
+	if len(args) > 2 && !detail {
+		w.Error(command.ErrSyntax)
+		return
+	}
+	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.StatusTimeout)
+	defer cancel()
+	text, err := e.Backend.ClusterStatus(ctx, detail)
+	commands.ReplyBulk(w, text, err)
+}
+
+// mayRemove reports whether the user may remove a member. A node removes only its former self, when it rejoins with new
+// data, and that no longer answers.
+func (e Env) mayRemove(ctx context.Context, args [][]byte) bool {
+	if e.Session.Rights == nil || e.Session.Rights.Check(e.Table.Lookup(args), args).Reason == acl.Allowed {
+		return true
+	}
+	type member struct{ ID, State string }
+	var st struct{ Members []member }
+	text, err := e.Backend.ClusterStatus(ctx, false)
+	return err == nil && json.Unmarshal(text, &st) == nil &&
+		slices.Contains(st.Members, member{string(args[3]), "unreachable"})
+}

@@ -1,0 +1,99 @@
+// Package infocmd is INFO, and the subcommands of MEMORY that describe the process. Its Reporter also supplies the same
+// figures to the metrics and the console. It only reads, and describes this node only.
+package infocmd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Env is what the handlers may use.
+type Env struct {
+	Session *session.Session
+	*Reporter
+}
+
+// Commands is the table of INFO.
+var Commands = []commands.Entry[Env]{
+	commands.Server("info [section...]", -1, commands.AnyTime, "1.0.0", Env.info, "Describes the server, by sections.").
+		WithCategories("dangerous").WithTips(commands.Nondeterministic, "request_policy:all_shards",
+		"response_policy:special"),
+}
+
+// sectionUse says when a section of INFO is shown.
+type sectionUse uint8
+
+const (
+	byDefault  sectionUse = 1 << iota // to a data client
+	onRequest                         // to a data client that names it, or asks for all
+	toSentinel                        // to a client that takes this node for a Sentinel
+)
+
+func (e Env) info(w *wire.Writer, args [][]byte) {
+	w.Verbatim("txt", e.Text(e.Session.AnswersAsSentinel(), commands.Strings(args[1:])...))
+}
+
+// Text returns the sections that the arguments of INFO select. They are in Redis 7.0's order, followed by Redoubt's
+// own.
+func (r *Reporter) Text(asSentinel bool, words ...string) string {
+	t, b, shown := new(info.Text), r.Backend, byDefault|onRequest
+	if asSentinel {
+		shown = toSentinel
+	}
+	has := func(word string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, word) })
+	}
+	all, defaults := has("all") || has("everything"), len(words) == 0 || has("default")
+	section := func(title string, use sectionUse, write func()) {
+		if use&shown != 0 && (all || has(title) || defaults && use != onRequest) {
+			t.Section(title)
+			write()
+		}
+	}
+	section("Server", byDefault|toSentinel, func() {
+		t.Server(info.Process{
+			Version: b.NodeInfo().Version, Mode: commands.Mode(asSentinel, r.Roles.ClusterMode()),
+			RunID: r.RunID, Started: r.Started, Now: r.Now(),
+		}, r.Config)
+	})
+	section("Clients", byDefault|toSentinel, func() { t.Clients(r.Clients.Summary()) })
+	section("Memory", byDefault, func() {
+		t.Memory(r.Memory(), r.Clients.Bytes(), b.ScriptStats(), r.Config)
+	})
+	section("Persistence", byDefault, func() { t.Persistence(b.NodeInfo(), r.Saves.Info(), b.Loading()) })
+	section("Stats", byDefault|toSentinel, func() {
+		t.Stats(r.Counters, r.Samples.Rates(), r.ImportedBytes(), r.Events.Hub, r.Events.Tracker)
+	})
+	section("Replication", byDefault, func() {
+		t.Replication(r.Roles.Role(), r.Failover.Phase().String(), r.Config)
+		r.Backlog.Info(t.Field)
+	})
+	section("CPU", byDefault|toSentinel, t.CPU)
+	section("Modules", byDefault, func() {})
+	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
+	section("Errorstats", byDefault, func() { t.ErrorStats(r.Counters) })
+	section("Latencystats", onRequest, func() { t.LatencyStats(r.Counters, r.Config) })
+	section("Cluster", byDefault, func() {
+		st := b.Slots()
+		if r.Roles.SlotsUnknown() {
+			st = nil
+		}
+		t.Cluster(r.Roles.ClusterMode(), st)
+	})
+	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
+	section("Raft", byDefault, func() { t.Raft(b.NodeInfo(), b.LeaderAddr()) })
+	if all || defaults || has("tls") {
+		if certificates := b.NodeInfo().Certificates; len(certificates) > 0 {
+			section("TLS", byDefault, func() { t.TLS(certificates) })
+		}
+	}
+	section("Sentinel", toSentinel, func() {
+		t.Sentinel(r.Config.String("sentinel-master-name"), r.Roles.Topology())
+	})
+	return t.String()
+}

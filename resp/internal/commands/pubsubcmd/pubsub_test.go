@@ -1,0 +1,31 @@
+package pubsubcmd
+
+import (
+	"testing"
+
+	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/output"
+	"github.com/redoubtdb/redoubt/resp/pubsub"
+)
+
+type client struct {
+	output.Receiver
+}
+
+func (*client) TakePushes() {}
+
+func TestSubscriptions(t *testing.T) {
+	c := &client{}
+	e := Env{Session: cmdtest.Session(t, 1), Events: &events.Router{Hub: new(pubsub.Hub)}, Client: c}
+	e.Session.Subs.Hub, e.Session.Subs.Client = e.Events.Hub, c
+	cmdtest.Run(t, Commands, e, `
+		UNSUBSCRIBE => *3 $11 unsubscribe $-1 :0
+		SUBSCRIBE a b => *3 $9 subscribe $1 a :1 *3 $9 subscribe $1 b :2
+		PSUBSCRIBE c* => *3 $10 psubscribe $2 c* :3
+		PUBSUB NUMSUB a x => *4 $1 a :1 $1 x :0
+		PUBSUB CHANNELS b* => *1 $1 b
+		UNSUBSCRIBE => *3 $11 unsubscribe $1 a :2 *3 $11 unsubscribe $1 b :1
+		PUBSUB CHANNELS => *0
+		PUBSUB NUMPAT => :1`)
+}

@@ -1,0 +1,138 @@
+package replcmd
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// failoverOptions are FAILOVER's arguments.
+type failoverOptions struct {
+	abort, force bool
+	target       string // host:port, "" for any
+	timeout      time.Duration
+}
+
+// parseFailover reads the arguments by Redis 7.0's rules: each option once, ABORT alone.
+func parseFailover(args [][]byte) (o failoverOptions, errText string) {
+	if len(args) == 2 && command.IsWord(args[1], "abort") {
+		return failoverOptions{abort: true}, ""
+	}
+	for i := 1; i < len(args); i++ {
+		left := len(args) - 1 - i
+		switch {
+		case command.IsWord(args[i], "timeout") && left >= 1 && o.timeout == 0:
+			ms, ok := command.ParseInt(args[i+1])
+			if !ok {
+				return o, command.ErrNotInteger
+			}
+			if ms <= 0 {
+				return o, "ERR FAILOVER timeout must be greater than 0"
+			}
+			o.timeout = wire.Millis(ms)
+			i++
+		case command.IsWord(args[i], "to") && left >= 2 && o.target == "":
+			port, ok := command.ParseInt(args[i+2])
+			if !ok {
+				return o, command.ErrNotInteger
+			}
+			o.target = net.JoinHostPort(string(args[i+1]), strconv.FormatInt(port, 10))
+			i += 2
+		case command.IsWord(args[i], "force") && !o.force:
+			o.force = true
+		default:
+			return o, command.ErrSyntax
+		}
+	}
+	return o, ""
+}
+
+func (e Env) failover(w *wire.Writer, args [][]byte) {
+	o, errText := parseFailover(args)
+	switch {
+	case errText != "":
+	case o.abort:
+		errText = e.abortFailover()
+	default:
+		errText = e.failoverTo(o)
+	}
+	commands.ReplyOK(w, errText)
+}
+
+// AbortTimeout is how long FAILOVER ABORT waits for a leadership transfer that cannot be stopped at once.
+const AbortTimeout = time.Second
+
+func (e Env) abortFailover() (errText string) {
+	ctx, cancel := context.WithTimeout(e.Session.Ctx, e.AbortTimeout)
+	defer cancel()
+	wasLeading := e.Backend.Leading()
+	found, err := e.Failover.Abort(ctx)
+	switch {
+	case !found:
+		return "ERR No failover in progress."
+	case err != nil:
+		return "ERR the failover has gone too far to be stopped at once; see master_failover_state"
+	case wasLeading && !e.Backend.Leading():
+		return "ERR the failover could not be stopped: leadership has moved"
+	}
+	return ""
+}
+
+// failoverTo validates the options in Redis's order and starts the failover.
+func (e Env) failoverTo(o failoverOptions) (errText string) {
+	if e.Failover.Phase() != failover.None {
+		return "ERR FAILOVER already in progress."
+	}
+	v := e.Roles.Role()
+	if !v.Master {
+		return "ERR FAILOVER is not valid when server is a replica."
+	}
+	if len(v.Replicas) == 0 {
+		return "ERR FAILOVER requires connected replicas."
+	}
+	if o.force && (o.timeout == 0 || o.target == "") {
+		return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
+	}
+	if errText := e.checkTarget(v.Replicas, o.target); errText != "" {
+		return errText
+	}
+	if o.force {
+		return "ERR FAILOVER with the FORCE option is not supported: it could lose acknowledged writes"
+	}
+	if !e.Failover.Start(o.target, o.timeout) {
+		return "ERR FAILOVER already in progress."
+	}
+	return ""
+}
+
+// checkTarget verifies that the target can lead or, if none is given, that some replica can.
+func (e Env) checkTarget(replicas []info.Replica, target string) (errText string) {
+	for _, r := range replicas {
+		switch here := net.JoinHostPort(r.Host, strconv.Itoa(r.Port)) == target; {
+		case target == "" && r.Voter:
+			return ""
+		case !here:
+		case !r.Online:
+			return "ERR FAILOVER target replica is not online."
+		case !r.Voter:
+			return "ERR FAILOVER target replica has no vote, so it cannot lead: it is still catching up, or was " +
+				"demoted."
+		default:
+			return ""
+		}
+	}
+	if target == "" {
+		return "ERR FAILOVER requires connected replicas."
+	}
+	if e.Backend.Member(target) && target != e.Backend.NodeInfo().RespAddr {
+		return "ERR FAILOVER target replica is not online."
+	}
+	return "ERR FAILOVER target HOST and PORT is not a replica."
+}

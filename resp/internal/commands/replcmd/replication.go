@@ -1,0 +1,161 @@
+// Package replcmd is Redis's replication commands in Raft's terms: the leader is the master, and a promotion is a
+// leadership transfer. It has ROLE, REPLICAOF, FAILOVER, WAIT and WAITAOF, and the commands of external replicas.
+package replcmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Env is what the handlers may use.
+type Env struct {
+	Session      *session.Session
+	Client       Client
+	Backend      Backend
+	Roles        Roles
+	Failover     *failover.Coordinator
+	Imports      imports.Control
+	Config       *config.Config
+	AbortTimeout time.Duration // see the constant of that name
+}
+
+// Client is the caller's connection.
+type Client interface {
+	// BeginBlocked and EndBlocked enclose a wait, in which the client counts as blocked and is watched for a hang-up.
+	// millis is the timeout, or 0. SendPushes may be called in between.
+	BeginBlocked(millis int64)
+	EndBlocked()
+	SendPushes()
+	// BecomeReplica hands the socket over to replication.Backlog.Serve once the earlier replies have been sent.
+	BecomeReplica(id string, has int64, legacy bool)
+}
+
+// Backend is the family's part of resp.Backend.
+type Backend interface {
+	NodeInfo() info.Node
+	Leading() bool
+	LeaderAddr() string
+	Loading() bool
+	Removed() bool
+	Importing() bool
+	Sharded() bool
+	Member(respAddr string) bool
+	JoinCluster(ctx context.Context, respAddr string) error
+	WaitReplicas(ctx context.Context, index uint64, want int) int
+}
+
+// Roles is what the family asks of role.View.
+type Roles interface {
+	Role() info.Role
+	NodeAddr(ctx context.Context, host string, port int) (addr string, member bool)
+}
+
+// Commands is the table of the commands that concern members.
+var Commands = []commands.Entry[Env]{
+	commands.Server("role", 1, commands.Unscripted|command.Fast, "2.8.12", Env.showRole, "Returns the replication role.").
+		WithCategories("admin", "dangerous"),
+	commands.Server("replicaof args(host-port(host port) | no-one(NO ONE))", 3,
+		command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", Env.replicaOf,
+		"Joins a cluster, transfers leadership, or imports from a Redis server."),
+	commands.Server("slaveof args(host-port(host port) | no-one(NO ONE))", 3,
+		command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "1.0.0", Env.replicaOf,
+		"Joins a cluster, transfers leadership, or imports from a Redis server.").Replaced("5.0.0", "`REPLICAOF`"),
+	commands.Server("failover [TO target(host port [FORCE])] [ABORT] [TIMEOUT milliseconds]", -1,
+		command.Admin|command.NoScript|command.Stale, "6.2.0", Env.failover, "Transfers leadership to another node."),
+	commands.New("generic", "wait numreplicas timeout:integer", 3, command.NoScript, "3.0.0", Env.wait,
+		"Waits until followers have the connection's writes, and counts them.").WithCategories("connection").
+		WithTips("request_policy:all_shards", "response_policy:agg_min"),
+	commands.New("generic", "waitaof numlocal:integer numreplicas timeout:integer", 4, command.NoScript, "7.2.0",
+		Env.waitAOF, "Waits until the connection's writes are on disks, and counts them.").WithCategories("connection").
+		WithTips("request_policy:all_shards", "response_policy:agg_min"),
+}
+
+func (e Env) showRole(w *wire.Writer, _ [][]byte) {
+	if e.Session.Sentinel {
+		w.Array(2)
+		w.BulkString("sentinel")
+		w.BulkStrings([]string{e.Config.String("sentinel-master-name")})
+		return
+	}
+	v := e.Roles.Role()
+	e.Session.SawLeader = e.Session.SawLeader || v.Master
+	v.WriteReply(w)
+}
+
+// replicaOf handles REPLICAOF and SLAVEOF. NO ONE makes this node the leader, and a member's address makes that member
+// the leader. A node without a cluster joins the one at the address. On the leader, the address of an external Redis
+// starts an import, which NO ONE ends.
+func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
+	if e.Failover.Phase() != failover.None {
+		w.Error("ERR REPLICAOF not allowed while failing over.")
+		return
+	}
+	if command.IsWord(args[1], "no") && command.IsWord(args[2], "one") {
+		e.promote(w)
+		return
+	}
+	port, ok := imports.ParsePort(w, args[2])
+	if !ok {
+		return
+	}
+	// Joining dials the other node and waits for the cluster, under the backend's own limit.
+	ctx, cancel := context.WithTimeout(e.Session.Ctx, commands.AdminTimeout)
+	defer cancel()
+	addr, member := e.Roles.NodeAddr(ctx, string(args[1]), port)
+	switch n := e.Backend.NodeInfo(); {
+	case n.State == info.StateJoining:
+		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, addr))
+	case n.State == info.StateRemoved:
+		w.Error("ERR this node was removed from its cluster; empty its data directory and start it again before it " +
+			"joins one")
+	case !e.Backend.Leading() && member && addr == e.Backend.LeaderAddr():
+		w.Simple("OK Already connected to specified master")
+	case !member && e.Backend.Sharded():
+		w.Error("ERR " + addr + " is not a member of this shard; use 'redoubt import' to import from a Redis server " +
+			"into all shards")
+	case !member:
+		from := imports.Source{Host: string(args[1]), Port: port, TLS: e.Config.Bool("import-tls")}
+		e.Imports.Start(ctx, w, from, false)
+	default:
+		commands.ReplyDone(w, "ERR leadership could not be moved to "+addr+": ", e.makeMaster(n, addr))
+	}
+}
+
+var errJoinSelf = errors.New("that is this node itself; name a member of the cluster")
+
+func (e Env) joinAt(ctx context.Context, n info.Node, addr string) error {
+	if addr == n.RespAddr {
+		return errJoinSelf
+	}
+	return e.Backend.JoinCluster(ctx, addr)
+}
+
+// promote is REPLICAOF NO ONE.
+func (e Env) promote(w *wire.Writer) {
+	switch b := e.Backend; {
+	case !b.Importing():
+		commands.ReplyDone(w, "ERR leadership could not be moved to this node: ", e.Failover.Acquire(e.Session.Ctx))
+	case !b.Leading():
+		w.Error("ERR the cluster is importing from a Redis server; send this to the leader at " + b.LeaderAddr())
+	default:
+		e.Imports.End(e.Session.Ctx, w, false)
+	}
+}
+
+// makeMaster transfers leadership to the member at a RESP address.
+func (e Env) makeMaster(n info.Node, addr string) error {
+	if addr == n.RespAddr {
+		return e.Failover.Acquire(e.Session.Ctx)
+	}
+	return e.Failover.Transfer(e.Session.Ctx, addr)
+}

@@ -1,0 +1,117 @@
+package replcmd
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// waitPollPeriod is how often WAIT checks for pushes and for reasons to stop.
+const waitPollPeriod = 100 * time.Millisecond
+
+func (e Env) wait(w *wire.Writer, args [][]byte) {
+	if !e.Backend.Leading() {
+		w.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica " +
+			"is configured to be writable (which is not the default) writes to replicas are just local and are not " +
+			"propagated.")
+		return
+	}
+	n, ok := commands.ParseInt(w, args[1])
+	if !ok {
+		return
+	}
+	if got, ok := e.countReplicas(w, n, args[2]); ok {
+		w.Int(got)
+	}
+}
+
+// waitAOF counts as WAIT does, because a node syncs a write to its log before it applies it. A node that is set up to
+// sync later answers as a Redis without an append-only file does.
+func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
+	local, localOK := command.ParseInt(args[1])
+	n, ok := command.ParseInt(args[2])
+	synced := !e.Config.Bool("lose-acknowledged-writes") || e.Config.String("appendfsync") == "always"
+	switch {
+	case !localOK:
+		w.Error(command.ErrNotInteger)
+	case local < 0 || local > 1:
+		w.Error("ERR value is out of range, value must between 0 and 1")
+	case !ok || n < 0:
+		w.Error("ERR value is out of range, must be positive")
+	case !e.Backend.Leading():
+		w.Error("ERR WAITAOF cannot be used with replica instances. " +
+			"Please also note that writes to replicas are just local and are not propagated.")
+	case !synced && (local > 0 || n > 0):
+		w.Error("ERR WAITAOF cannot be used when lose-acknowledged-writes is set and appendfsync is not always.")
+	default:
+		if n, ok = e.countReplicas(w, n, args[3]); !ok {
+			return
+		}
+		if local = 1; !synced {
+			local, n = 0, 0
+		}
+		w.Array(2)
+		w.Int(local)
+		w.Int(n)
+	}
+}
+
+// countReplicas reads the timeout of WAIT or WAITAOF and waits. It returns false if it has replied an error.
+func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte) (int64, bool) {
+	if e.Session.Executing {
+		want = 0
+	}
+	got := 0
+	limit, errText := commands.ParseTimeout(timeout)
+	if errText == "" {
+		got, errText = e.waitReplicas(int(min(want, math.MaxInt32)), limit)
+	}
+	if errText != "" {
+		w.Error(errText)
+	}
+	return int64(got), errText == ""
+}
+
+// waitReplicas waits until want followers have the connection's last write, and returns how many do. It returns fewer
+// after the timeout (0 means none), a disconnect or a shutdown. Losing leadership is an error, as it is for a Redis
+// master that becomes a replica.
+func (e Env) waitReplicas(want int, timeout time.Duration) (got int, errText string) {
+	e.Client.BeginBlocked(timeout.Milliseconds())
+	defer e.Client.EndBlocked()
+	forever, over := timeout == 0, time.Now().Add(timeout)
+	for {
+		slice := waitPollPeriod
+		if !forever {
+			slice = min(slice, time.Until(over))
+		}
+		ctx, cancel := context.WithTimeout(e.Session.Ctx, slice)
+		got = e.Backend.WaitReplicas(ctx, e.Session.LastIndex, want)
+		if got < want && e.Backend.Leading() && !e.Session.Shared.Closing.Load() {
+			<-ctx.Done() // The backend returns early while it closes; do not spin.
+		}
+		cancel()
+		unblock := e.Session.Shared.Unblock.Load()
+		switch {
+		case got >= want:
+			return got, ""
+		case !e.Backend.Leading():
+			return 0, commands.ErrUnblockedByRole
+		case unblock == session.UnblockError:
+			return 0, commands.ErrUnblockedByClient
+		case unblock == session.UnblockTimeout, e.Session.Ctx.Err() != nil, e.Session.Shared.Closing.Load(),
+			!forever && !time.Now().Before(over):
+			return got, ""
+		case e.Session.Shared.HungUp.Load():
+			e.Session.Quit = true
+			return got, ""
+		}
+		if e.Client.SendPushes(); e.Session.Quit {
+			return got, ""
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package sentinelcmd
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/sentinel"
+	"github.com/redoubtdb/redoubt/resp/topology"
+)
+
+// Node is the Watcher's part of resp.Backend.
+type Node interface {
+	NodeInfo() info.Node
+	Leading() bool
+	Importing() bool
+	Member(respAddr string) bool
+	ProbeReplicas()
+	Relay(ctx context.Context, p *command.Proposal)
+}
+
+// Watcher follows the cluster's leader and members, and tells clients and other Sentinels of changes. Its owner runs
+// PublishEvents and Announce, each on one goroutine.
+type Watcher struct {
+	Node   Node
+	Roles  Roles
+	Events *events.Router
+	Peers  *sentinel.Peers
+	Config *config.Config
+	Log    *slog.Logger
+}
+
+const (
+	// leaderPollPeriod is how often the leader checks whether external Sentinels need to be updated.
+	leaderPollPeriod = 20 * time.Millisecond
+	// topologyPollPeriod is how often the whole topology is compared, and how often a follower polls the other members.
+	topologyPollPeriod = 500 * time.Millisecond
+)
+
+// PublishEvents publishes Sentinel events until ctx ends.
+func (w *Watcher) PublishEvents(ctx context.Context) {
+	var seen *topology.View
+	leader, last, looked := "", "", time.Time{} // last keeps its value while there is no leader.
+	for {
+		if is := w.Roles.LeaderAddr(); is != "" && is != last {
+			if last != "" && !tick.Sleep(ctx, role.SettleTime) {
+				return
+			}
+			last = is
+		}
+		if now := time.Now(); now.Sub(looked) >= topologyPollPeriod || w.Roles.LeaderAddr() != leader {
+			if !w.Node.Leading() {
+				w.Node.ProbeReplicas()
+			}
+			if is := w.Roles.LeaderAddr(); is != leader {
+				w.Log.Info("the leader has changed", "leader", is, "previous", leader)
+				leader = is
+			}
+			looked = now
+			t := w.Roles.Topology()
+			for _, e := range sentinel.Events(w.Config.String(masterNameSetting), seen, t) {
+				w.publishEvent(e[0], e[1])
+			}
+			seen = t
+		}
+		busy := hasSubscribers(w.Events.Hub) || hasSubscribers(w.Events.SentinelHub)
+		if !tick.Wait(ctx, tick.Period(busy)) {
+			return
+		}
+	}
+}
+
+func hasSubscribers(h *pubsub.Hub) bool { return h.Len(pubsub.Channel)+h.Len(pubsub.Pattern) > 0 }
+
+// publishEvent sends a Sentinel event to this node's subscribers. On a data port, patterns that start with * are meant
+// for application messages and are skipped. The exception is +switch-master, because lettuce listens to Sentinels only
+// with PSUBSCRIBE *.
+func (w *Watcher) publishEvent(channel, text string) {
+	d := w.Events.Delivery()
+	batch := w.Events.SentinelHub.Begin(&d)
+	batch.Publish(channel, text, nil)
+	batch.End()
+	batch = w.Events.Hub.Begin(&d)
+	defer batch.End()
+	batch.Publish(channel, text, func(pattern string) bool {
+		return channel != sentinel.SwitchMaster && strings.HasPrefix(pattern, "*")
+	})
+}

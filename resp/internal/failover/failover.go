@@ -1,0 +1,215 @@
+// Package failover moves leadership on behalf of Redis's commands: FAILOVER, REPLICAOF, CLUSTER FAILOVER and SENTINEL
+// FAILOVER. Any goroutine may call a Coordinator's methods.
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+)
+
+// Backend is the part of resp.Backend that moves leadership.
+type Backend interface {
+	Leading() bool
+	NodeInfo() info.Node
+	Replicas() []role.Replica
+	WaitReplicas(ctx context.Context, index uint64, want int) int
+	AcquireLeadership(ctx context.Context) error
+	TransferLeadershipTo(ctx context.Context, respAddr string) error
+	TransferInProgress() bool
+	Admin(ctx context.Context, op string, args []string) error
+}
+
+// Coordinator moves leadership. It runs at most one FAILOVER at a time. Set its exported fields before the first use.
+type Coordinator struct {
+	Backend Backend
+	Config  *config.Config
+	Log     *slog.Logger
+	// Serving ends when the server closes. Go runs f on a goroutine that the server then waits for, or returns false if
+	// it is closed.
+	Serving context.Context
+	Go      func(f func()) bool
+
+	mu     sync.Mutex
+	phase  Phase
+	cancel context.CancelFunc // ends the run
+	done   chan struct{}      // closed when it has ended
+}
+
+// Phase is INFO's master_failover_state.
+type Phase uint8
+
+// The phases of a failover.
+const (
+	None Phase = iota
+	WaitingForSync
+	InProgress
+)
+
+func (p Phase) String() string {
+	return [...]string{"no-failover", "waiting-for-sync", "failover-in-progress"}[p]
+}
+
+// Phase also reports leadership transfers that other commands have started.
+func (c *Coordinator) Phase() Phase {
+	c.mu.Lock()
+	p := c.phase
+	c.mu.Unlock()
+	if p == None && c.Backend.TransferInProgress() {
+		return InProgress
+	}
+	return p
+}
+
+func (c *Coordinator) setPhase(p Phase) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.phase = p
+}
+
+// Start starts a leadership transfer to the member at target, or to any member if that is empty. timeout limits the
+// wait for the target to catch up; 0 means no limit. It returns false if a failover is running or the server is closed.
+func (c *Coordinator) Start(target string, timeout time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.phase != None {
+		return false
+	}
+	ctx, cancel := context.WithCancel(c.Serving)
+	done := make(chan struct{})
+	started := c.Go(func() {
+		defer close(done)
+		defer cancel()
+		err := c.run(ctx, target, timeout)
+		c.setPhase(None)
+		if err != nil {
+			c.Log.Warn("FAILOVER did not move leadership", "to", target, "err", err)
+		}
+	})
+	if !started {
+		cancel()
+		return false
+	}
+	c.phase, c.cancel, c.done = WaitingForSync, cancel, done
+	return true
+}
+
+// Abort cancels the running failover, if there is one, and waits for it to end.
+func (c *Coordinator) Abort(ctx context.Context) (found bool, err error) {
+	c.mu.Lock()
+	if c.phase == None {
+		c.mu.Unlock()
+		return false, nil
+	}
+	c.cancel()
+	done := c.done
+	c.mu.Unlock()
+	select {
+	case <-done:
+		return true, nil
+	case <-ctx.Done():
+		return true, ctx.Err()
+	}
+}
+
+var (
+	errNotSynced     = errors.New("the replica did not catch up in time")
+	errNoLongerLeads = errors.New("this node is no longer the leader")
+)
+
+func (c *Coordinator) run(ctx context.Context, target string, timeout time.Duration) error {
+	catchUp, cancel := ctx, context.CancelFunc(func() {})
+	if timeout > 0 {
+		catchUp, cancel = context.WithTimeoutCause(ctx, timeout, errNotSynced)
+	}
+	defer cancel()
+	if err := c.awaitSync(catchUp, target); err != nil {
+		return err
+	}
+	c.setPhase(InProgress)
+	move, cancel := c.withHandoverTimeout(ctx)
+	defer cancel()
+	return c.Backend.TransferLeadershipTo(move, target)
+}
+
+const syncPeriod = 10 * time.Millisecond // how often FAILOVER checks its target's progress
+
+// awaitSync waits until a voter, the one at target if given, has reached this node's current index. That keeps the
+// transfer short, which matters because it holds writes back while it replicates the rest.
+func (c *Coordinator) awaitSync(ctx context.Context, target string) error {
+	index := c.Backend.NodeInfo().AppliedIndex
+	all := len(c.Backend.Replicas()) + 1 // unreachable, so each wait below lasts its full period
+	for {
+		if !c.Backend.Leading() {
+			return errNoLongerLeads
+		}
+		for _, r := range c.Backend.Replicas() {
+			if !r.Witness && r.Online && r.Voter && r.Applied >= index && (target == "" || r.RespAddr == target) {
+				return nil
+			}
+		}
+		step, cancel := context.WithTimeout(ctx, syncPeriod)
+		c.Backend.WaitReplicas(step, index, all) // This polls the replicas' offsets.
+		<-step.Done()
+		cancel()
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (c *Coordinator) withHandoverTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, c.Config.Duration("handover-timeout-ms"))
+}
+
+// acquireRetry is the pause between attempts to become leader, for example during an election.
+const acquireRetry = 250 * time.Millisecond
+
+// Acquire makes this node the leader. It retries for handover-timeout-ms, because the old leader may just
+// have died and a transfer needs a new one.
+func (c *Coordinator) Acquire(ctx context.Context) error {
+	ctx, cancel := c.withHandoverTimeout(ctx)
+	defer cancel()
+	var last error
+	for {
+		err := c.Backend.AcquireLeadership(ctx)
+		switch {
+		case err == nil:
+			return nil
+		case last == nil || ctx.Err() == nil:
+			last = err // An attempt that timed out says less than the one before.
+		}
+		if !tick.Sleep(ctx, acquireRetry) {
+			return last
+		}
+	}
+}
+
+// opTransfer is the operation of Backend.Admin that transfers leadership.
+const opTransfer = "transfer-leader"
+
+// Transfer makes the other member at a RESP address the leader, or any other than the leader if addr is empty.
+func (c *Coordinator) Transfer(ctx context.Context, addr string) error {
+	ctx, cancel := c.withHandoverTimeout(ctx)
+	defer cancel()
+	if c.Backend.Leading() {
+		return c.Backend.TransferLeadershipTo(ctx, addr)
+	}
+	if addr == "" {
+		return c.Backend.Admin(ctx, opTransfer, []string{""})
+	}
+	for _, r := range c.Backend.Replicas() {
+		if r.RespAddr == addr && !r.Witness {
+			return c.Backend.Admin(ctx, opTransfer, []string{r.ID})
+		}
+	}
+	return fmt.Errorf("no other member is at %s", addr)
+}
