@@ -26,4 +26,8 @@ func (m *Machine) OnPropagate(listen func(index uint64, stream []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Propagation = engine.Propagation{Listen: listen, DB: engine.DBUnknown}
+	m.propagates.Store(listen != nil)
 }
+
+// Propagates reports whether OnPropagate has set a listener. It takes no lock.
+func (m *Machine) Propagates() bool { return m.propagates.Load() }

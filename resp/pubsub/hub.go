@@ -37,6 +37,15 @@ func (h *Hub) Begin(d *output.Delivery) Batch {
 	return Batch{h, d}
 }
 
+// Idle reports, without waiting, that Publish could reach no client. It is false while subscriptions change.
+func (h *Hub) Idle() bool {
+	if !h.mu.TryRLock() {
+		return false
+	}
+	defer h.mu.RUnlock()
+	return !Batch{hub: h}.HasSubscribers()
+}
+
 // End lets subscriptions change again.
 func (b Batch) End() { b.hub.mu.RUnlock() }
 
