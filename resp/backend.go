@@ -46,7 +46,9 @@ type Backend interface {
 	ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool
 	// ViewBlocking executes a blocking read. If it has to wait, answered is closed once the reply has been written.
 	// leave cancels the wait, and returns false if the reply was written first.
-	ViewBlocking(c *command.Call, o command.ReadOptions, r command.Reply) (answered <-chan struct{}, leave func() bool, ok bool)
+	ViewBlocking(
+		c *command.Call, o command.ReadOptions, r command.Reply,
+	) (answered <-chan struct{}, leave func() bool, ok bool)
 	// Watch returns the current versions of keys, and Holds reports whether they are unchanged.
 	Watch(db int, keys [][]byte) []command.Watch
 	WatchesHold(watches []command.Watch) bool

@@ -270,7 +270,7 @@ func TestReplicationSpecs(t *testing.T) {
 func TestCloseEndsTheSampler(t *testing.T) {
 	s := newRoleServer(t, fakeLeader())
 	s.Close(testTimeout)
-	s.wg.Wait()
+	s.life.wg.Wait()
 	if s.ctx.Err() != context.Canceled {
 		t.Error(s.ctx.Err())
 	}

@@ -37,10 +37,10 @@ func (v connView) ConfirmAndView(view func(command.ReadOptions) bool) error {
 }
 
 func (v connView) Socket() clientcmd.Socket {
-	sending, chunks, queued := v.out.Stats()
+	sending, chunks, queued := v.sock.Out.Stats()
 	pushes, pushBytes := v.pushes.Stats()
 	return clientcmd.Socket{
-		Descriptor: netpoll.Descriptor(v.sock), Writing: v.out.Active.Load(), SendingBytes: sending,
+		Descriptor: netpoll.Descriptor(v.sock.Raw), Writing: v.sock.Out.Active.Load(), SendingBytes: sending,
 		Queued: int64(chunks + pushes), QueuedBytes: queued + pushBytes, Memory: connBaseBytes + v.memory(),
 	}
 }
@@ -57,9 +57,9 @@ func clientOf(c *conn) clientcmd.Client {
 type serverView struct{ srv *Server }
 
 func (v serverView) Find(id int64) (clientcmd.Client, bool) {
-	v.srv.mu.Lock()
-	defer v.srv.mu.Unlock()
-	if c := v.srv.conns[id]; c != nil && !c.hidden() {
+	v.srv.life.mu.Lock()
+	defer v.srv.life.mu.Unlock()
+	if c := v.srv.life.conns[id]; c != nil && !c.hidden() {
 		return clientOf(c), true
 	}
 	return clientcmd.Client{}, false
@@ -90,16 +90,16 @@ func (v serverView) Summary() info.Clients {
 			sum.Timed++
 		}
 		sum.QueryMax = max(sum.QueryMax, c.Shared.Buffers.QueryCap.Load())
-		sum.ReplyMax = max(sum.ReplyMax, c.Shared.Buffers.Peak.Load(), c.out.Bytes.Load()+c.pushes.Bytes.Load())
+		sum.ReplyMax = max(sum.ReplyMax, c.Shared.Buffers.Peak.Load(), c.sock.Out.Bytes.Load()+c.pushes.Bytes.Load())
 	})
 	sum.Blocked += int(s.pauses.Held())
 	return sum
 }
 
 func (v serverView) Bytes() int64 {
-	v.srv.mu.Lock()
-	defer v.srv.mu.Unlock()
-	return int64(len(v.srv.conns))*connBaseBytes + v.srv.clientBuffers.Load()
+	v.srv.life.mu.Lock()
+	defer v.srv.life.mu.Unlock()
+	return int64(len(v.srv.life.conns))*connBaseBytes + v.srv.memory.Used.Load()
 }
 
 func (v serverView) ResetStats() {

@@ -1,33 +1,20 @@
 package resp
 
 import (
-	"io"
 	"time"
 
-	"github.com/redoubtdb/redoubt/resp/netpoll"
-)
-
-// Closing a socket that has unread input resets the connection. A reset can destroy replies that are still in transit,
-// which would turn the known outcome of a write into an unknown one. So the server shuts down its sending side first,
-// and then lingers: it discards input until the client closes too, or until one of these limits is reached.
-const (
-	lingerTimeout  = 500 * time.Millisecond
-	lingerBytesMax = 1 << 20
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
 )
 
 // release closes a connection from a goroutine that may block.
 func (c *conn) release() {
 	if c.handoff != nil {
-		c.out.Wait()
+		c.sock.Out.Wait()
 		c.handoff()
 	}
-	c.closeWrite()
+	c.sock.CloseWrite()
 	c.unlink()
-	c.out.Wait()
-	if c.closeWrite(); c.halfClosed {
-		_ = c.nc.SetReadDeadline(time.Now().Add(lingerTimeout))
-		_, _ = io.CopyN(io.Discard, c.nc, lingerBytesMax)
-	}
+	c.sock.Linger()
 	c.srv.removeConn(c)
 }
 
@@ -44,23 +31,16 @@ func (c *conn) unlink() {
 	c.buffers.Grow(-c.buffers.Load())
 }
 
-// closeWrite shuts down the sending side, unless replies are still queued.
-func (c *conn) closeWrite() {
-	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && !c.halfClosed && !c.out.Active.Load() {
-		c.halfClosed = half.CloseWrite() == nil
-	}
-}
-
 // end closes a connection that the caller owns. It needs a goroutine of its own only if it becomes a replica's, or if
 // it has to wait for the client to read queued replies.
 func (l *eventLoop) end(c *conn) {
-	if c.handoff != nil || c.out.Active.Load() {
+	if c.handoff != nil || c.sock.Out.Active.Load() {
 		l.detach(c)
 		go c.release()
 		return
 	}
 	c.Shared.Closed.Store(true)
-	c.closeWrite()
+	c.sock.CloseWrite()
 	if l.closing.put(c) {
 		l.closes <- struct{}{}
 	}
@@ -87,7 +67,7 @@ func (l *eventLoop) closeLoop() {
 			closing = l.closing.takeAll(closing)
 			for _, c := range closing {
 				c.unlink()
-				end := time.Now().Add(lingerTimeout)
+				end := time.Now().Add(socket.LingerTimeout)
 				if c.ev.lingerEnd = end; l.linger(c) {
 					queue = append(queue, lingering{c.ID(), end})
 				}
@@ -106,7 +86,7 @@ func (l *eventLoop) closeLoop() {
 // linger discards the input of an unlinked connection that the caller owns. It reports whether the connection stays
 // open for now.
 func (l *eventLoop) linger(c *conn) bool {
-	if c.halfClosed && netpoll.Discard(c.sock, lingerBytesMax) && time.Now().Before(c.ev.lingerEnd) {
+	if c.sock.Discard() && time.Now().Before(c.ev.lingerEnd) {
 		l.disown(c, false)
 		return true
 	}
@@ -122,11 +102,11 @@ const killTimeout = time.Second
 // write in flight is still sent, because a client that misses it might repeat the write.
 func (c *conn) closeAfterReply() {
 	c.Shared.Killed.Store(true)
-	c.srv.hangups.end(c)
+	c.srv.hangups.Dismiss(c.ID())
 	c.cancel()
 	c.closeWhenAnswered()
 	// A client must not be able to keep its connection by not reading.
-	_ = c.nc.SetWriteDeadline(time.Now().Add(killTimeout))
+	_ = c.sock.Conn.SetWriteDeadline(time.Now().Add(killTimeout))
 }
 
 func (c *conn) closeAfterReplyIf(self *conn) {
@@ -146,14 +126,14 @@ func (c *conn) closeWhenAnswered() {
 		return
 	}
 	if c.reading.Load() {
-		c.wakeReader()
+		c.sock.WakeReader()
 	}
 }
 
 // kill closes the socket immediately. Any goroutine may call it.
 func (c *conn) kill() {
 	c.cancel()
-	_ = c.nc.Close()
+	_ = c.sock.Conn.Close()
 	if c.ev.loop != nil {
 		c.ev.loop.wakeConn(c)
 	}

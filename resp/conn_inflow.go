@@ -1,36 +1,18 @@
 package resp
 
 import (
-	"time"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Clients that write faster than the cluster commits are slowed down: docs/adr/0001-group-commit.md.
 
 const (
-	// inputDivisor divides the limit of all clients' buffers to get the part for large writes. That leaves room for the
-	// copies that a write needs on its way into the log, and keeps waiting writers from being evicted.
-	inputDivisor  = 4
-	inputBytesMax = 64 << 20
-	// windowDivisor divides proposal-queue-bytes to get the largest window, because followers fill the leader's queue
-	// too.
-	windowDivisor = 8
 	// optionArgsMax is how many arguments may follow a large one in a command that is not expected to grow further.
 	optionArgsMax = 8
 	// idleBodyBytes is the largest proposal buffer that an idle client keeps while memory is tight.
 	idleBodyBytes = 4 << 10
 )
-
-func (s *Server) newInflow() *inflow.Control {
-	return inflow.New(inflow.Config{
-		InputBytes:     func() int64 { return min(s.clientMemoryLimit()/inputDivisor, inputBytesMax) },
-		WindowBytesMax: s.cfg.Bytes("proposal-queue-bytes") / windowDivisor,
-		WriteTimeout:   func() time.Duration { return s.cfg.Duration("write-timeout-ms") },
-	})
-}
 
 // inputThrottle is the wire.Throttle of a connection.
 type inputThrottle struct{ c *conn }
@@ -49,16 +31,14 @@ func (t inputThrottle) Admit(p wire.Partial) bool {
 	return c.inflow.Receive(p.Occupied, p.Announced, c.Txn.Open || p.ArgsLeft > optionArgsMax)
 }
 
-func (t inputThrottle) Tight() bool {
-	return t.c.srv.clientBuffers.Load() > t.c.srv.clientMemoryLimit()/inputDivisor
-}
+func (t inputThrottle) Tight() bool { return t.c.srv.memory.Tight() }
 
 // restInput frees what a client that has been answered no longer needs.
 func (c *conn) restInput() {
 	if c.rd.Idle() && len(c.Txn.Calls) == 0 {
 		c.inflow.EndInput()
 	}
-	if cap(c.prop.Body) > idleBodyBytes && len(c.prop.Body) == 0 && (inputThrottle{c}).Tight() {
+	if cap(c.prop.Body) > idleBodyBytes && len(c.prop.Body) == 0 && c.srv.memory.Tight() {
 		c.prop.Body = nil
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -16,9 +18,9 @@ import (
 // and the third closes connections. A goroutine per connection would wake twice per command, which costs more than the
 // command itself (ADR 12).
 //
-// The loop handles only writes, fast reads and the commands that tryLocal accepts. For anything else it offloads the
-// connection to a goroutine, which runs the same code as a connection without a loop and returns it when its input is
-// answered.
+// The loop handles only writes, fast reads and the commands that never wait, such as PING. For anything else it
+// offloads the connection to a goroutine, which runs the same code as a connection without a loop and returns it when
+// its input is answered.
 //
 // A connection is either idle or has exactly one owner: the reader during its turn, the backend while its proposal is
 // in flight, or the goroutine that it was passed to. The last owner calls setIdle or end.
@@ -27,8 +29,8 @@ type eventLoop struct {
 	poller *netpoll.Poller
 	// The reader collects these during one round of events.
 	proposals []*command.Proposal
-	rounds    readQueue // reads that wait for a read-index round
-	leases    readQueue // reads that wait for the lease, or for committed entries to be applied
+	rounds    reads.Queue[*conn] // reads that wait for a read-index round
+	leases    reads.Queue[*conn] // reads that wait for the lease, or for committed entries to be applied
 
 	mu     sync.Mutex
 	conns  map[int64]*conn
@@ -108,10 +110,9 @@ func startLoops(s *Server) (loops []*eventLoop) {
 
 // attach assigns a new connection to this loop. It returns false if the connection needs a goroutine, as TLS does.
 func (l *eventLoop) attach(c *conn) bool {
-	if c.Secure || c.sock == nil {
+	if !c.sock.Poll() {
 		return false
 	}
-	c.in.raw = c.sock
 	c.ev.loop, c.ev.idleSince = l, time.Now()
 	c.ev.ended = func() { l.proposalEnded(c) }
 	l.mu.Lock()
@@ -134,8 +135,8 @@ func (l *eventLoop) lookup(id int64) *conn {
 
 // start begins to poll an attached connection.
 func (l *eventLoop) start(c *conn) {
-	c.keepAlive()
-	if err := l.poller.Add(c.sock, c.ID()); err != nil { // perhaps it is closed already
+	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
+	if err := l.poller.Add(c.sock.Raw, c.ID()); err != nil { // perhaps it is closed already
 		l.srv.log.Debug("cannot poll a connection", "client", c.Addr, "err", err)
 		c.kill()
 	}
@@ -157,7 +158,7 @@ func (l *eventLoop) close() {
 func (l *eventLoop) readLoop() {
 	var ready []*conn
 	for {
-		err := l.poller.Wait(!l.rounds.gathering && !l.leases.gathering, func(id int64, hungUp bool) {
+		err := l.poller.Wait(!l.rounds.Gathering() && !l.leases.Gathering(), func(id int64, hungUp bool) {
 			if c := l.lookup(id); c != nil && c.ev.acquire(hungUp) {
 				l.onReadable(c)
 			}
@@ -212,7 +213,7 @@ func (l *eventLoop) schedule(c *conn) {
 func (l *eventLoop) setIdle(c *conn) {
 	c.restInput()
 	c.publishBuffers()
-	l.disown(c, !c.in.drained || c.rd.Buffered() || c.pushesDue())
+	l.disown(c, !c.sock.Drained() || c.rd.Buffered() || c.pushesDue())
 }
 
 // disown ends the caller's ownership. The connection gets another turn if due is set or an event came meanwhile.
@@ -229,7 +230,7 @@ func (l *eventLoop) disown(c *conn, due bool) {
 // closeIdle closes the connection if it has been idle for longer than limit.
 func (c *conn) closeIdle(limit time.Duration) {
 	c.ev.mu.Lock()
-	idle := !c.ev.busy && time.Since(c.ev.idleSince) > limit && !c.ReceivesPushes() && !c.out.Active.Load()
+	idle := !c.ev.busy && time.Since(c.ev.idleSince) > limit && !c.ReceivesPushes() && !c.sock.Out.Active.Load()
 	c.ev.busy = c.ev.busy || idle
 	c.ev.mu.Unlock()
 	if idle {
@@ -250,16 +251,15 @@ func (l *eventLoop) onReadable(c *conn) {
 	}
 	c.ev.lastTurn = closing // Input that has already arrived is still served.
 	c.ev.mu.Lock()
-	c.in.toEnd = c.ev.hungUp
+	c.sock.BeginTurn(c.ev.hungUp)
 	c.ev.mu.Unlock()
-	c.in.drained = false
 	if !c.sendDuePushes() {
 		l.end(c)
 		return
 	}
-	if c.backpressured() {
+	if c.sock.Backpressured() {
 		l.offload(c, func() bool {
-			c.awaitClient()
+			c.sock.AwaitClient()
 			return true
 		})
 		return
@@ -291,10 +291,13 @@ func (l *eventLoop) onReadable(c *conn) {
 		case c.pushes.Waiting.Load(): // These pushes predate the command.
 			l.offload(c, func() bool { return c.sendPushes() && c.processPipeline(args) })
 			return
-		case !c.processCommandInLoop(args):
-			if !l.blockInLoop(c, args) {
-				l.offload(c, func() bool { return c.processPipeline(args) })
-			}
+		}
+		switch done, blocking := c.processCommandInLoop(args); {
+		case blocking != nil:
+			l.blockInLoop(c, blocking, args)
+			return
+		case !done:
+			l.offload(c, func() bool { return c.processPipeline(args) })
 			return
 		case !c.rd.Buffered(), len(c.reads)+len(c.pending) >= batchCallsMax, len(c.prop.Body) >= batchBytesTarget:
 			// The batch points into the read buffer, so nothing more can be read until it has been answered.
@@ -368,7 +371,7 @@ func (l *eventLoop) answerWrites(c *conn) {
 // deliver sends the replies and pushes of a connection that the caller owns, and ends its turn.
 func (l *eventLoop) deliver(c *conn) {
 	if c.pushesDue() {
-		c.takePushes(sendBytesMax)
+		c.takePushes(socket.SendBytesMax)
 	}
 	if !c.send() {
 		l.end(c)

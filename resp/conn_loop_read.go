@@ -2,7 +2,6 @@ package resp
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
@@ -15,9 +14,9 @@ func (l *eventLoop) dispatchReads(c *conn) {
 	case len(c.reads) > readRunMax:
 		l.offload(c, c.flushAndSend)
 	case mode == reads.Round:
-		l.rounds.collected = append(l.rounds.collected, c)
+		l.rounds.Collect(c)
 	case mode == reads.Lease && !l.srv.backend.LeaseHolds():
-		l.leases.collected = append(l.leases.collected, c)
+		l.leases.Collect(c)
 	case mode == reads.Follower || !c.tryReads(leaderClock, false):
 		l.offload(c, c.flushAndSend)
 	default:
@@ -41,60 +40,13 @@ func (c *conn) tryReads(leaderClock, noWait bool) bool {
 	return len(c.reads) == 0
 }
 
-// readQueue holds the connections whose reads await confirmation. Reads that arrive during one confirmation share the
-// next, which keeps read-index rounds few and large.
-type readQueue struct {
-	// These fields belong to the reader.
-	collected []*conn
-	oldest    time.Time // when the first of the waiting reads arrived
-	shared    bool      // the last confirmation served several connections
-	gathering bool      // the reader must poll again without blocking
-
-	mu      sync.Mutex
-	waiting []*conn
-	running int       // confirmations whose reads have not been answered
-	began   time.Time // start of the newest confirmation
-	slow    bool      // the last confirmation took longer than confirmOverlapAfter
-}
-
-const (
-	// confirmOverlapAfter is how long new reads wait for a running confirmation before another is started beside it.
-	confirmOverlapAfter = time.Millisecond
-	// gatherMax is how long a confirmation is put off while every poll brings more reads. The reader never waits for
-	// them.
-	gatherMax = 300 * time.Microsecond
-	// callbackConnsMax is how many connections are answered on the backend's goroutine. More get one of their own.
-	callbackConnsMax = 8
-)
-
-// nextBatch queues the collected connections, and returns those for which a confirmation should begin now.
-func (q *readQueue) nextBatch() (batch []*conn) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if len(q.waiting)+len(q.collected) == 0 {
-		return nil
-	}
-	now, grew := time.Now(), len(q.collected) > 0
-	if len(q.waiting) == 0 {
-		q.oldest = now
-	}
-	q.waiting = append(q.waiting, q.collected...)
-	clear(q.collected)
-	q.collected = q.collected[:0]
-	due := q.running == 0 || q.slow || now.Sub(q.began) > confirmOverlapAfter
-	q.gathering = due && grew && q.shared && now.Sub(q.oldest) < gatherMax
-	if !due || q.gathering {
-		return nil
-	}
-	q.running++
-	batch, q.waiting, q.began, q.shared = q.waiting, nil, now, len(q.waiting) > 1
-	return batch
-}
+// callbackConnsMax is how many connections are answered on the backend's goroutine. More get one of their own.
+const callbackConnsMax = 8
 
 // confirm starts a confirmation if one is due. Its callback owns the connections of the batch until it has answered
 // them. Close waits for all connections, and so for the callback.
-func (l *eventLoop) confirm(q *readQueue, start func(Backend, func(error))) {
-	batch := q.nextBatch()
+func (l *eventLoop) confirm(q *reads.Queue[*conn], start func(Backend, func(error))) {
+	batch := q.NextBatch()
 	if batch == nil {
 		return
 	}
@@ -112,15 +64,9 @@ func confirmLeaseAsync(b Backend, done func(error)) { go func() { done(b.Confirm
 
 // confirmed answers a batch. It leaves the next confirmation to the reader, which first adds the reads that have
 // arrived meanwhile.
-func (l *eventLoop) confirmed(q *readQueue, batch []*conn, took time.Duration, err error) {
+func (l *eventLoop) confirmed(q *reads.Queue[*conn], batch []*conn, took time.Duration, err error) {
 	l.answerReads(batch, err)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.running--
-	q.slow = took > confirmOverlapAfter
-	if len(q.waiting) > 0 { // The loop cannot close while connections wait.
-		l.poller.Wake()
-	}
+	q.Finish(took, l.poller.Wake) // The loop cannot close while connections wait.
 }
 
 // answerReads answers the reads that shared a confirmation. The backend's goroutine must not wait for the state

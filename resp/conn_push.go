@@ -22,14 +22,14 @@ func (c *conn) Receive(p output.Push, limit config.OutputLimit, now time.Time) {
 	} else if first {
 		c.wakeOwner()
 	}
-	c.srv.checkClientMemory()
+	c.srv.memory.Check()
 }
 
 // bytesBeforePushes returns the queued bytes that count against the pubsub limit together with the pushes. The replies
 // of a normal client have their own limit.
 func (c *conn) bytesBeforePushes() int64 {
 	if c.ReceivesPushes() {
-		return c.out.Bytes.Load()
+		return c.sock.Out.Bytes.Load()
 	}
 	return 0
 }
@@ -42,7 +42,7 @@ func (c *conn) wakeOwner() {
 	case c.ev.loop != nil:
 		c.ev.loop.wakeConn(c)
 	case c.reading.Load():
-		c.wakeReader()
+		c.sock.WakeReader()
 	}
 }
 
@@ -99,7 +99,9 @@ func (s *Server) closeSlow() {
 	now := time.Now()
 	pushes := s.cfg.OutputLimit(config.PubSubClient)
 	s.forEachConn(func(c *conn) {
-		if c.out.Active.Load() && c.out.OverLimit(s.cfg.OutputLimit(c.outputClass()), 0, now) || c.pushes.Expired(c.bytesBeforePushes(), pushes, now) {
+		out := &c.sock.Out
+		if out.Active.Load() && out.OverLimit(s.cfg.OutputLimit(c.outputClass()), 0, now) ||
+			c.pushes.Expired(c.bytesBeforePushes(), pushes, now) {
 			c.closeSlowClient(outputLimitText)
 		}
 	})

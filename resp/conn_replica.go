@@ -13,9 +13,9 @@ func serveReplica(c *conn, id string, has int64, legacy bool) {
 	ctx, cancel := context.WithCancel(c.Ctx)
 	defer cancel()
 	defer context.AfterFunc(c.srv.ctx, cancel)()
-	_ = c.nc.SetReadDeadline(time.Time{})
+	_ = c.sock.Conn.SetReadDeadline(time.Time{})
 	c.Shared.Replica.Store(true)
-	c.srv.backlog.Serve(ctx, &replicaConn{Conn: c.nc, c: c}, c.AsReplica, id, has, legacy)
+	c.srv.backlog.Serve(ctx, &replicaConn{Conn: c.sock.Conn, c: c}, c.AsReplica, id, has, legacy)
 }
 
 // replicaConn implements replication.Conn.
@@ -39,7 +39,8 @@ func (r *replicaConn) Write(p []byte) (int, error) {
 }
 
 func (r *replicaConn) Commands(alive func()) func() ([][]byte, error) {
-	r.alive, r.c.in.raw, r.c.in.nc = alive, nil, r // reads block from now on
+	r.alive = alive
+	r.c.sock.ReadThrough(r)
 	return r.c.rd.Next
 }
 

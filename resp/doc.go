@@ -3,8 +3,8 @@
 // changes. Any goroutine may call a Server's methods.
 //
 // Event loops serve plain connections. TLS connections, and commands that block or take long, get a goroutine. Every
-// command passes the checks in process_command.go. Consecutive writes become one proposal and consecutive reads one
-// confirmed read, so a pipeline pays for one commit.
+// command passes resp/internal/checks, and classify decides what becomes of it. Consecutive writes become one proposal
+// and consecutive reads one confirmed read, so a pipeline pays for one commit.
 //
 // A connection has one owner at a time. While its proposal is in flight the owner is the goroutine that applies the
 // log, which also writes the replies. Other goroutines may use conn.Shared and the push queue.
@@ -12,9 +12,9 @@
 // The files are grouped by prefix:
 //
 //	backend    the interface to the Raft node
-//	server_*   start and stop, admission, periodic work, state shared by all clients
+//	server_*   start and stop, admission, periodic work, and what concerns all connections
 //	conn_*     one connection: event loop, input, output, closing
-//	process_*  the path of a command: checks, routing, batching, reads, blocking, scripts
+//	process_*  the path of a command: classification, batching, reads, blocking, scripts
 //	cmd_*      transactions, and the list that binds the families of commands to a connection
 //
 // The commands that the server answers itself are in resp/internal/commands, which says how to add a family. Other code

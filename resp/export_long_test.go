@@ -1,7 +1,7 @@
 package resp
 
 // Throttled counts the clients whose writes are held back.
-func (s *Server) Throttled() int { return s.inflow.Waiting() }
+func (s *Server) Throttled() int { return s.memory.Inflow.Waiting() }
 
 // ScriptRunning reports whether a script has been running as a read for some milliseconds.
 func (s *Server) ScriptRunning() bool { return s.scripts.Running() }

@@ -8,8 +8,8 @@ import (
 
 // SetTimeouts replaces the server's fixed timeouts. It must be called before clients connect.
 func (s *Server) SetTimeouts(d time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
 	s.timeouts = timeouts{d, d, d, d}
 	s.scripts.ReadTimeMax = d
 }
@@ -24,7 +24,7 @@ func (s *Server) OpenConns() (n int) {
 func (s *Server) Admit(nc net.Conn) { s.admit(nc) }
 
 // StartCron starts the periodic work without Serve, whose pollers would stop the clock of package synctest.
-func (s *Server) StartCron() { s.wg.Go(s.cron) }
+func (s *Server) StartCron() { s.life.wg.Go(s.cron) }
 
 // SocketPair returns both ends of a new connection to l.
 func SocketPair(t *testing.T, l net.Listener) (client, server net.Conn) {

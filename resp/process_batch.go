@@ -78,8 +78,9 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 // at once, so few reads may join until their replies have proved to be small. A long read is postponed with a copy
 // of its keys, so reads that would need a copy of everything do not join.
 func (c *conn) canPipelineRead(spec *command.Spec) bool {
-	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax && c.Tracking == nil && !c.relaying &&
-		(spec.Is(command.Fast) || spec.NamesAllKeys()) && !spec.Is(command.Blocking) && !c.srv.pauses.Active()
+	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax &&
+		c.Tracking == nil && !c.relaying && (spec.Is(command.Fast) || spec.NamesAllKeys()) &&
+		!spec.Is(command.Blocking) && !c.srv.pauses.Active()
 }
 
 // pipelinedReadsLimit is roughly how many pipelined commands Redis executes before it sends replies.
@@ -258,28 +259,16 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 		c.w.Error("UNKNOWN the message may or may not have been published: its slot has just left this shard")
 		return
 	}
-	c.w.Int(int64(c.srv.hub.Count(spec, string(args[1]))))
+	c.w.Int(int64(c.srv.events.Hub.Count(spec, string(args[1]))))
 }
 
 // propose submits writes. If leadership has just been transferred, they follow it.
 func (s *Server) propose(ps ...*command.Proposal) {
-	s.pollHangups()
 	forward := s.roles.Forwards()
 	for _, p := range ps {
 		p.Forward, p.ForwardAfterTransfer = forward, true
 	}
-	if s.hangups.departures.Load() > 0 {
-		s.proposeAfterDepartures(ps)
-		return
-	}
-	s.backend.Propose(ps...)
-}
-
-// pollHangups unblocks the clients that have left, so that later writes do not serve them.
-func (s *Server) pollHangups() {
-	if s.hangups.count.Load() > 0 {
-		s.hangups.poll()
-	}
+	s.hangups.Propose(ps...)
 }
 
 // argsForLog returns the arguments that the log gets for a call of this client.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/hangup"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
@@ -14,9 +15,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// blocks reports whether a call outside a transaction may have to wait for another client's write.
-func (c *conn) blocks(spec *command.Spec, args [][]byte) bool {
-	if !spec.Is(command.Blocking) || spec.Timeout == nil {
+// blocks reports whether a call of a blocking command may have to wait for another client's write.
+func blocks(spec *command.Spec, args [][]byte) bool {
+	if spec.Timeout == nil {
 		return false
 	}
 	_, ok := spec.Timeout(args)
@@ -48,17 +49,8 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 }
 
 // blockInLoop proposes a blocking write from the event loop, so that the writes and waits of its clients keep the order
-// in which they were read. Only the wait is offloaded. If anything would have to come first, it returns false and has
-// done nothing.
-func (l *eventLoop) blockInLoop(c *conn, args [][]byte) bool {
-	spec := c.lookupCommand(args)
-	if spec == nil || !spec.Is(command.Write) || !c.blocks(spec, args) || len(c.reads)+len(c.pending)+c.w.Len() > 0 {
-		return false
-	}
-	if c.Txn.Open || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() || writes.CallBytes(args) > c.srv.limits.EntryBytesMax ||
-		c.checkCommand(spec, args) != "" || c.throttled {
-		return false
-	}
+// in which they were read. Only the wait is offloaded.
+func (l *eventLoop) blockInLoop(c *conn, spec *command.Spec, args [][]byte) {
 	c.Shared.LastUsed.Store(c.srv.now().UnixNano())
 	c.Shared.LastCmd.Store(spec)
 	l.proposeWrites()
@@ -67,7 +59,6 @@ func (l *eventLoop) blockInLoop(c *conn, args [][]byte) bool {
 		c.awaitBlockedWrite(b)
 		return c.processBuffered(c.afterCommand(spec))
 	})
-	return true
 }
 
 // beginBlockedWrite proposes a blocking write, without waiting. The connection must have no batch.
@@ -92,7 +83,7 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 	over := blockTimer(b.millis)
 	for repeated := false; ; repeated = true {
 		ended := c.awaitProposal(over)
-		c.srv.pollHangups()
+		c.srv.hangups.Poll()
 		c.endBlocked()
 		if !ended {
 			c.detachProposal(b)
@@ -124,8 +115,8 @@ func (c *conn) interrupted(b blockedWrite) bool {
 
 // mayWaitHere reports whether the client can stay with this node for its blocking write.
 func (c *conn) mayWaitHere(b blockedWrite) bool {
-	return !c.Shared.Disconnected() && !c.Shared.Closing.Load() && (c.srv.backend.Leading() || c.srv.roles.Forwards()) &&
-		c.checkCommand(b.spec, b.args) == ""
+	return !c.Shared.Disconnected() && !c.Shared.Closing.Load() &&
+		(c.srv.backend.Leading() || c.srv.roles.Forwards()) && c.checkCommand(b.spec, b.args) == ""
 }
 
 // endUnserved answers a blocking write that has consumed nothing, and is no longer in the log.
@@ -183,7 +174,11 @@ func (c *conn) detachProposal(b blockedWrite) {
 // beginBlocked marks the client as blocked. It wakes the client once, because pushes or a reason to unblock may have
 // arrived before the mark was visible.
 func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
-	c.srv.hangups.watch(c, prop)
+	client := hangup.Client{ID: c.ID(), Socket: c.sock.Raw, HungUp: &c.Shared.HungUp, Wake: c.wakeBlocked, Write: prop}
+	if prop != nil {
+		client.Spec, client.Args = c.pending[0].spec, c.pending[0].args
+	}
+	c.srv.hangups.Watch(client)
 	if prop != nil {
 		// Propose first, so that no write can overtake the call of a client that INFO reports as blocked.
 		c.srv.propose(prop)
@@ -195,7 +190,7 @@ func (c *conn) beginBlocked(millis int64, prop *command.Proposal) {
 }
 
 func (c *conn) endBlocked() {
-	c.srv.hangups.unwatch(c)
+	c.srv.hangups.Unwatch(c.ID())
 	c.Shared.Blocked.Store(false)
 	c.Shared.Timed.Store(false)
 }

@@ -7,14 +7,50 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// processCommand looks a command up, checks it in Redis's order (existence, arity, authentication, MULTI, ACL, role,
-// pause), and then batches, queues or executes it. It returns false if the connection must be closed.
+// action is what becomes of a command that has passed the checks.
+type action uint8
+
+const (
+	actQueue      action = iota // it waits for EXEC
+	actWrite                    // it is proposed with the batch
+	actRelay                    // the batch takes it to the leader
+	actRead                     // it runs on the applied state with the batch
+	actBlockWrite               // it is proposed alone, and may wait in the log
+	actBlockRead                // it may wait on this node
+	actLocal                    // its handler runs
+)
+
+// classify decides what becomes of a command. processCommand and processCommandInLoop both act on its answer.
+func (c *conn) classify(spec *command.Spec, args [][]byte) action {
+	switch {
+	case c.Queues(spec):
+		return actQueue
+	case !spec.InFSM(), spec.Is(command.AllowBusy) && c.srv.scriptHoldsLock():
+		return actLocal
+	case spec.Is(command.Blocking) && blocks(spec, args):
+		if spec.Is(command.Write) {
+			return actBlockWrite
+		}
+		return actBlockRead
+	case c.goesToLog(spec, args):
+		return actWrite
+	case relayed(spec):
+		return actRelay
+	case changesScriptCache(spec):
+		return actLocal
+	}
+	return actRead
+}
+
+// processCommand looks a command up, checks it, and then batches, queues or executes it. It returns false if the
+// connection must be closed.
 func (c *conn) processCommand(args [][]byte) bool {
 	if c.Shared.Killed.Load() {
 		return false // The command was read just as the client was killed.
@@ -31,7 +67,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 		c.Reply = session.ReplySkip
 	}
 	text := c.checkCommand(spec, args)
-	if text != "" || c.throttled {
+	if text != "" || c.route.Throttled {
 		var open bool
 		if text, open = c.awaitChecks(spec, args, text); !open {
 			return false
@@ -42,29 +78,23 @@ func (c *conn) processCommand(args [][]byte) bool {
 		return c.afterCommand(spec)
 	}
 	c.Shared.LastCmd.Store(spec)
-	switch {
-	case c.Queues(spec):
+	switch c.classify(spec, args) {
+	case actQueue:
 		c.enqueue(spec, args)
-	case spec.Is(command.Write) && c.blocks(spec, args):
-		c.blockWrite(spec, args)
-	case c.srv.bypassesFSM(spec):
-		c.flush()
-		c.execute(spec, args, now)
-	case c.goesToLog(spec, args):
+	case actWrite:
 		if c.relaying {
 			c.flush()
 		}
 		c.batchWrite(spec, args)
-	case changesScriptCache(spec):
-		c.flush()
-		c.execute(spec, args, now)
-	case relayed(spec):
+	case actRelay:
 		c.batchRelayed(spec, args)
-	case spec.InFSM() && c.blocks(spec, args):
-		c.blockRead(spec, args)
-	case spec.InFSM():
+	case actRead:
 		c.batchRead(spec, args)
-	default:
+	case actBlockWrite:
+		c.blockWrite(spec, args)
+	case actBlockRead:
+		c.blockRead(spec, args)
+	case actLocal:
 		c.flush()
 		if spec.Name == "wait" || spec.Name == "waitaof" || spec.Name == "exec" && c.srv.pauses.Active() {
 			c.flushBeforeBlocking()
@@ -85,7 +115,7 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 		c.flush() // The batched writes may free memory.
 		text = c.checkCommand(spec, args)
 	}
-	if text == "" && c.throttled {
+	if text == "" && c.route.Throttled {
 		text = c.throttle(spec, args)
 	}
 	if text == role.ErrNoLeader {
@@ -98,42 +128,46 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 	return text, text == users.ErrNoAuth || !c.Quit && !c.Shared.Killed.Load()
 }
 
-// processCommandInLoop is processCommand's fast path for an event loop, which must not wait. It makes the same checks
-// and adds a plain read or write to the connection's batch, or answers a simple connection command. For anything else
-// it returns false and has done nothing.
-func (c *conn) processCommandInLoop(args [][]byte) bool {
+// processCommandInLoop is processCommand for an event loop, which must not wait. It adds a plain read or write to the
+// connection's batch, or answers a simple connection command. Unless done is set it has done nothing: then blocking is
+// the command if the loop may propose it as a blocking write, and otherwise the command needs a goroutine.
+func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command.Spec) {
 	spec := c.lookupCommand(args)
-	if spec == nil || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() || c.checkCommand(spec, args) != "" {
-		return false
+	if spec == nil || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() ||
+		c.checkCommand(spec, args) != "" || c.route.Throttled {
+		return false, nil
 	}
-	switch {
-	case c.throttled:
-		return false
-	case c.Txn.Open || !spec.InFSM():
-		return c.tryLocal(spec, args)
+	switch act := c.classify(spec, args); {
+	case act == actQueue, act == actLocal && loopCommands[spec.Name]:
+		return c.tryLocal(act, spec, args), nil
 	case spec.Is(command.Blocking):
-		return false
-	case c.goesToLog(spec, args):
-		if size := writes.CallBytes(args); len(c.reads) > 0 || size > c.srv.limits.EntryBytesMax || !c.fitsInBatch(size) {
-			return false
+		alone := len(c.reads)+len(c.pending)+c.w.Len() == 0
+		if act == actBlockWrite && alone && writes.CallBytes(args) <= c.srv.limits.EntryBytesMax {
+			return false, spec
+		}
+		return false, nil
+	case act == actWrite:
+		size := writes.CallBytes(args)
+		if len(c.reads) > 0 || size > c.srv.limits.EntryBytesMax || !c.fitsInBatch(size) {
+			return false, nil
 		}
 		c.addWrite(spec, args)
-	case !readsInLoop(spec) || relayed(spec):
-		return false
+	case act != actRead, !readsInLoop(spec):
+		return false, nil
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
-		c.reads[len(c.reads)-1].Routed = c.routed
+		c.reads[len(c.reads)-1].Routed = c.route.Slots
 	case c.canPipelineRead(spec):
 		c.addPipelinedRead(spec, args)
 	default:
-		return false
+		return false, nil
 	}
 	if len(c.reads)+len(c.pending) == 1 { // One clock reading is enough for a batch.
 		c.Shared.LastUsed.Store(c.srv.now().UnixNano())
 	}
 	c.Shared.LastCmd.Store(spec)
 	c.CrossSlotCounted = false
-	return true
+	return true, nil
 }
 
 // readsInLoop reports whether an event loop tries a read itself. One that turns out to be long is void there, and runs
@@ -147,16 +181,15 @@ func readsInLoop(spec *command.Spec) bool {
 var loopCommands = map[string]bool{"ping": true, "multi": true, "unwatch": true}
 
 // tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch has to be answered first.
-func (c *conn) tryLocal(spec *command.Spec, args [][]byte) bool {
-	queued := c.Queues(spec)
-	if !queued && !loopCommands[spec.Name] || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= sendBytesMax {
+func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
+	if len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
 		return false
 	}
 	now := c.srv.now()
 	c.Shared.LastUsed.Store(now.UnixNano())
 	c.Shared.LastCmd.Store(spec)
 	c.CrossSlotCounted = false
-	if queued {
+	if act == actQueue {
 		c.enqueue(spec, args)
 	} else {
 		c.execute(spec, args, now)
@@ -207,10 +240,11 @@ func isHTTP(name []byte) bool {
 	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
 }
 
-// checkCommand returns the error text of the first check that fails, "" if all pass. It sets routed and throttled.
+// checkCommand returns the error text of the first check that fails, "" if all pass. It sets c.route.
 func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
 	route, text := c.srv.checks.Check(&c.Session, c.w.Protocol(), spec, args)
-	c.routed, c.throttled = route.Slots, route.Throttled && c.writesNow(spec, args)
+	route.Throttled = route.Throttled && c.writesNow(spec, args)
+	c.route = route
 	return text
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // unservedConn is a connection over a backend that no goroutine serves.
-func unservedConn(t *testing.T, b Backend) *conn {
+func unservedConn(t testing.TB, b Backend) *conn {
 	t.Helper()
 	here, there := net.Pipe()
 	t.Cleanup(func() { _ = errors.Join(here.Close(), there.Close()) })

@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
-	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
 // slotHoldTimeout is how long a command waits for its slot to get an owner. Many client libraries pass TRYAGAIN on to
@@ -34,7 +33,7 @@ func (c *conn) hold(spec *command.Spec, args [][]byte) string {
 	}
 	// The rest of a pipeline has waited just as long, but a client that tries again gets the full time.
 	c.heldInVain = time.Time{}
-	if c.rd.Pending() > 0 || netpoll.Unread(c.sock) > 0 {
+	if c.sock.HasInput() {
 		c.heldInVain = time.Now()
 	}
 	return c.srv.router.HoldFailure(routing.SlotOf(&c.Session, spec, args))

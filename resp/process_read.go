@@ -107,7 +107,8 @@ func (c *conn) confirmAndView(view func(command.ReadOptions) bool) error {
 func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
-		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(), Seed: rand.Uint64(),
+		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
+		Seed: rand.Uint64(),
 	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {

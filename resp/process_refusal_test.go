@@ -1,22 +1,11 @@
 package resp
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
-	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
-
-// READONLY sends clients to look for another node, so none of a leader's reasons to refuse a write may have that code.
-func TestLeaderNeverRefusesWithReadOnly(t *testing.T) {
-	for _, err := range []error{command.ErrNotStarted, command.ErrTransferInProgress, command.ErrQueueFull} {
-		if text := writes.OutcomeText(command.Refused, err); !strings.HasPrefix(text, "TRYAGAIN ") {
-			t.Errorf("%v: %s", err, text)
-		}
-	}
-}
 
 // A node that is elected but does not serve yet makes writes wait, even if it has not applied its own address.
 func TestElectedNodeIsNotReadOnly(t *testing.T) {

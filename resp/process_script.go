@@ -76,10 +76,8 @@ var scriptHandlers = map[string]commands.Handler[*conn]{
 	"function|stats": func(c *conn, w *wire.Writer, _ [][]byte) { c.srv.scripts.WriteStats(w) },
 }
 
-// bypassesFSM reports whether a command has to use its handler in scriptHandlers now.
-func (s *Server) bypassesFSM(spec *command.Spec) bool {
-	return spec.Is(command.AllowBusy) && spec.InFSM() && (s.scripts.Running() || s.backend.ScriptStats().Logged)
-}
+// scriptHoldsLock reports whether the commands that are allowed during a script must use their scriptHandlers now.
+func (s *Server) scriptHoldsLock() bool { return s.scripts.Running() || s.backend.ScriptStats().Logged }
 
 // nodeCommands implements scripts.Commands.
 type nodeCommands struct{ srv *Server }
@@ -94,7 +92,7 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	own := &conn{srv: n.srv, w: wire.NewWriter()}
 	own.Ctx, own.SawLeader, own.Secure = client.Ctx, client.SawLeader, client.Secure
 	own.Access, own.Consistency, own.DB = client.Access, client.Consistency, call.DB
-	own.copies = n.srv.longReads.NewPass()
+	own.copies = n.srv.memory.LongReads.NewPass()
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, own.w, call.Args)
 	return own.w.Bytes()

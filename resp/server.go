@@ -17,10 +17,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/checks"
+	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
-	"github.com/redoubtdb/redoubt/resp/internal/inflow"
-	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/hangup"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
@@ -29,12 +29,10 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
 	"github.com/redoubtdb/redoubt/resp/pause"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/rename"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/stats"
-	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Options configures a Server. Config, Backend, Table and EntryBytesMax are required.
@@ -43,8 +41,8 @@ type Options struct {
 	Backend Backend
 	// Table must come from BuildTable.
 	Table *command.Table
-	// EntryBytesMax is the most bytes that one log entry may take. WriteBytesMax, if higher, is the limit of a command or
-	// transaction, which the backend then spreads over several entries.
+	// EntryBytesMax is the most bytes that one log entry may take. WriteBytesMax, if higher, is the limit of a command
+	// or transaction, which the backend then spreads over several entries.
 	EntryBytesMax, WriteBytesMax int
 	// MemoryLimit is the memory that the process may use, in bytes. It bounds replies. Default the machine's memory.
 	MemoryLimit int64
@@ -65,58 +63,53 @@ type Options struct {
 
 // Server serves RESP clients. Its methods may be called from any goroutine.
 type Server struct {
-	cfg             *config.Config
-	backend         Backend
-	table           *command.Table
-	limits          writes.Limits
-	requestBytesMax int64 // see requestBytesMax
-	tls             *tls.Config
-	log             *slog.Logger
-	now             func() time.Time
-	noLoops         bool
-	live            liveSettings
-	timeouts        timeouts
+	cfg      *config.Config
+	backend  Backend
+	table    *command.Table
+	renames  *rename.Map // nil without rename-command
+	limits   writes.Limits
+	log      *slog.Logger
+	now      func() time.Time
+	started  time.Time
+	live     liveSettings
+	timeouts timeouts
 
-	stats   *stats.Counters
+	life lifeCycle
+	// ctx ends when Close begins, which stops background work.
+	ctx context.Context
+
+	checks  checks.Checker
+	users   *users.Registry
+	roles   *role.View
+	router  *routing.Router
+	reads   *reads.Confirmer
+	scripts *scripts.Node
 	pauses  pause.State
-	started time.Time
+	hangups *hangup.Watcher
+	events  *events.Router
+	backlog *replication.Backlog
+	memory  *clientmem.Budget
+	stats   *stats.Counters
+	calls   *callstats.Recorder
+	familyState
+}
+
+// lifeCycle is what Listen and Serve start, and Close ends.
+type lifeCycle struct {
+	tls       *tls.Config
+	noLoops   bool
+	nextID    atomic.Int64
+	rejecting chan struct{}      // semaphore of rejectConn
+	cancel    context.CancelFunc // ends Server.ctx
+	// closeDeadline is the deadline for all writes to clients once Close has begun.
+	closeDeadline atomic.Pointer[time.Time]
 
 	mu        sync.Mutex
 	listeners []net.Listener
-	rejecting chan struct{} // semaphore of rejectConn
 	conns     map[int64]*conn
 	loops     []*eventLoop
 	closed    bool
 	wg        sync.WaitGroup // counts connections and background goroutines
-	// ctx ends when Close begins, which stops background work. closeDeadline is then the deadline for all writes to
-	// clients.
-	ctx           context.Context
-	cancel        context.CancelFunc
-	closeDeadline atomic.Pointer[time.Time]
-	nextID        atomic.Int64
-	// clientBuffers is the size of all clients' buffers. clientMemoryDefault is its limit if maxmemory-clients is 0.
-	clientBuffers       atomic.Int64
-	clientMemoryDefault int64
-	evicting            atomic.Bool
-	replyQuota          *wire.Quota // nil if the memory of the node is unknown
-	// inflow and longReads make large writes and long reads take turns.
-	inflow    *inflow.Control
-	longReads *longread.Limiter
-	hub       *pubsub.Hub
-	events    *events.Router
-	roles     *role.View
-	router    *routing.Router
-	reads     *reads.Confirmer
-	calls     *callstats.Recorder
-	checks    checks.Checker
-	hangups   hangupWatcher
-	backlog   *replication.Backlog
-	scripts   *scripts.Node
-	users     *users.Registry
-	renames   *rename.Map // nil without rename-command
-	// sentinelHub has the subscriptions of the Sentinel port.
-	sentinelHub *pubsub.Hub
-	familyState
 }
 
 // timeouts are constant in production. Tests change them, so that a stalled machine cannot decide their outcome.
@@ -124,19 +117,17 @@ type timeouts struct{ closeGrace, reject, abortFailover, slotHold time.Duration 
 
 // liveSettings are handles for the settings on the hot path.
 type liveSettings struct {
-	timeout, maxclients, bulkMax, queryMax, clientsMax, maxmemory config.Live
+	timeout, maxclients, bulkMax, queryMax config.Live
 }
 
 // NewServer returns a server that does not listen yet.
 func NewServer(o Options) *Server {
-	s := &Server{
-		limits: writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)},
-		cfg:    o.Config, backend: o.Backend, table: o.Table, tls: o.TLS, log: o.Logger, now: o.Now, noLoops: o.NoEventLoops,
-		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
-		clientMemoryDefault: defaultClientMemory(),
+	s := &Server{cfg: o.Config, backend: o.Backend, table: o.Table, log: o.Logger, now: o.Now}
+	s.limits = writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)}
+	s.life = lifeCycle{
+		tls: o.TLS, noLoops: o.NoEventLoops, conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
 	}
-	s.replyQuota, s.requestBytesMax = s.newReplyQuota(o.MemoryLimit), requestBytesMax(o)
-	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.ctx, s.life.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
@@ -149,12 +140,14 @@ func NewServer(o Options) *Server {
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),
-		clientsMax: s.cfg.Live("maxmemory-clients"), maxmemory: s.cfg.Live("maxmemory"),
 	}
-	s.inflow, s.longReads = s.newInflow(), newLongReads(o)
+	s.memory = clientmem.New(clientmem.Config{
+		Settings: s.cfg, MemoryLimit: o.MemoryLimit, EntryBytesMax: o.EntryBytesMax, OnLargeRead: o.OnLargeRead,
+		DatasetBytes: func() int64 { return s.backend.MemoryInfo().Used }, Clients: s.evictable,
+	})
+	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.cfg, peers.HandleHello)
-	s.hub, s.sentinelHub = s.events.Hub, s.events.SentinelHub
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
@@ -166,7 +159,7 @@ func NewServer(o Options) *Server {
 	s.router = routing.New(s.backend, s.roles, s.cfg)
 	s.scripts = scripts.NewNode(scripts.Config{
 		Backend: s.backend, Commands: nodeCommands{s}, Table: s.table, Roles: s.roles, Users: s.users,
-		Pauses: &s.pauses, Hub: s.hub, BusyAfter: s.cfg.Live("busy-reply-threshold"), Logger: s.log,
+		Pauses: &s.pauses, Hub: s.events.Hub, BusyAfter: s.cfg.Live("busy-reply-threshold"), Logger: s.log,
 	})
 	s.checks = checks.Checker{
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
@@ -178,18 +171,18 @@ func NewServer(o Options) *Server {
 
 // Listen opens the RESP ports that the settings name. An address that is taken is an error.
 func (s *Server) Listen() (err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.listeners, err = listen.Open(s.cfg, s.tls, s.log)
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
+	s.life.listeners, err = listen.Open(s.cfg, s.life.tls, s.log)
 	return err
 }
 
 // Serve accepts connections on what Listen opened. It returns at once.
 func (s *Server) Serve() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.noLoops {
-		s.loops = startLoops(s)
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
+	if !s.life.noLoops {
+		s.life.loops = startLoops(s)
 	}
 	s.backend.OnUsers(s.users.Update)
 	s.cfg.OnChange("requirepass", func(_, _ string) error {
@@ -201,22 +194,24 @@ func (s *Server) Serve() {
 	s.events.Start()
 	s.resetSlotStats()
 	s.cfg.OnChange(callstats.SlotStatsSetting, func(_, _ string) error { s.resetSlotStats(); return nil })
-	s.hangups.start(s)
-	for _, l := range s.listeners {
-		s.wg.Go(func() { listen.Accept(l, s.log, s.admit) })
+	if err := s.hangups.Start(); err != nil {
+		s.log.Warn("cannot detect disconnects of blocked clients", "err", err)
 	}
-	s.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
-	s.wg.Go(s.watchSlots)
-	s.wg.Go(s.cron)
-	s.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })
-	s.wg.Go(func() { s.sentinels.Announce(s.ctx) })
+	for _, l := range s.life.listeners {
+		s.life.wg.Go(func() { listen.Accept(l, s.log, s.admit) })
+	}
+	s.life.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
+	s.life.wg.Go(s.watchSlots)
+	s.life.wg.Go(s.cron)
+	s.life.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })
+	s.life.wg.Go(func() { s.sentinels.Announce(s.ctx) })
 }
 
 // forEachConn runs f on every connection.
 func (s *Server) forEachConn(f func(*conn)) {
-	s.mu.Lock()
-	all := slices.AppendSeq(make([]*conn, 0, len(s.conns)), maps.Values(s.conns))
-	s.mu.Unlock()
+	s.life.mu.Lock()
+	all := slices.AppendSeq(make([]*conn, 0, len(s.life.conns)), maps.Values(s.life.conns))
+	s.life.mu.Unlock()
 	for _, c := range all {
 		f(c)
 	}
@@ -241,13 +236,13 @@ const closeGracePeriod = time.Second
 // Close stops accepting, lets every connection answer what it has read, and waits for them to close. After timeout it
 // kills the remaining ones. It may be called more than once.
 func (s *Server) Close(timeout time.Duration) {
-	s.mu.Lock()
-	s.closed = true
-	listeners := s.listeners
-	s.mu.Unlock()
+	s.life.mu.Lock()
+	s.life.closed = true
+	listeners := s.life.listeners
+	s.life.mu.Unlock()
 	end := time.Now().Add(min(timeout, s.timeouts.closeGrace))
-	s.closeDeadline.CompareAndSwap(nil, &end)
-	s.cancel()
+	s.life.closeDeadline.CompareAndSwap(nil, &end)
+	s.life.cancel()
 	listen.Close(listeners)
 	s.pauses.Close()
 	s.forEachConn(func(c *conn) {
@@ -255,7 +250,7 @@ func (s *Server) Close(timeout time.Duration) {
 		c.closeWhenAnswered()
 	})
 	done := make(chan struct{})
-	go func() { s.wg.Wait(); close(done) }()
+	go func() { s.life.wg.Wait(); close(done) }()
 	graceOver, deadline := time.After(s.timeouts.closeGrace), time.After(timeout)
 	for open := true; open; {
 		select {
@@ -263,8 +258,8 @@ func (s *Server) Close(timeout time.Duration) {
 			open = false
 		case <-graceOver:
 			s.forEachConn(func(c *conn) {
-				if c.cancel(); c.out.Active.Load() { // The client is not reading.
-					c.out.Close()
+				if c.cancel(); c.sock.Out.Active.Load() { // The client is not reading.
+					c.sock.Out.Close()
 					c.kill()
 				}
 			})
@@ -272,23 +267,23 @@ func (s *Server) Close(timeout time.Duration) {
 			s.forEachConn(func(c *conn) { c.kill() })
 		}
 	}
-	s.mu.Lock()
-	loops := s.loops
-	s.loops = nil
-	s.mu.Unlock()
+	s.life.mu.Lock()
+	loops := s.life.loops
+	s.life.loops = nil
+	s.life.mu.Unlock()
 	for _, l := range loops {
 		l.close()
 	}
-	s.hangups.close()
+	s.hangups.Close()
 }
 
 // background runs f on a goroutine that Close waits for, so f must return soon after s.ctx ends. It returns false,
 // without running f, if the server is closed.
 func (s *Server) background(f func()) bool {
-	s.mu.Lock() // orders wg with Close
-	defer s.mu.Unlock()
-	if !s.closed {
-		s.wg.Go(f)
+	s.life.mu.Lock() // orders wg with Close
+	defer s.life.mu.Unlock()
+	if !s.life.closed {
+		s.life.wg.Go(f)
 	}
-	return !s.closed
+	return !s.life.closed
 }

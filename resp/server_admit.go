@@ -8,26 +8,26 @@ import (
 
 // admit starts to serve a connection, or rejects it with Redis's error.
 func (s *Server) admit(nc net.Conn) {
-	s.mu.Lock()
+	s.life.mu.Lock()
 	switch {
-	case s.closed:
-		s.mu.Unlock()
+	case s.life.closed:
+		s.life.mu.Unlock()
 		_ = nc.Close()
 		return
-	case int64(len(s.conns)) >= s.live.maxclients.Int():
-		s.mu.Unlock()
+	case int64(len(s.life.conns)) >= s.live.maxclients.Int():
+		s.life.mu.Unlock()
 		s.rejectConn(nc, "ERR max number of clients reached")
 		return
 	case s.deniedByProtectedMode(nc):
-		s.mu.Unlock()
+		s.life.mu.Unlock()
 		s.rejectConn(nc, deniedText)
 		return
 	}
 	c := newConn(s, nc)
-	inLoop := len(s.loops) > 0 && s.loops[int(c.ID())%len(s.loops)].attach(c)
-	s.conns[c.ID()] = c
-	s.wg.Add(1)
-	s.mu.Unlock()
+	inLoop := len(s.life.loops) > 0 && s.life.loops[int(c.ID())%len(s.life.loops)].attach(c)
+	s.life.conns[c.ID()] = c
+	s.life.wg.Add(1)
+	s.life.mu.Unlock()
 	s.stats.Connections.Add(1)
 	if inLoop {
 		c.ev.loop.start(c)
@@ -38,16 +38,17 @@ func (s *Server) admit(nc net.Conn) {
 
 // removeConn closes the socket and frees the connection's slot. It must be called exactly once.
 func (s *Server) removeConn(c *conn) {
-	_ = c.nc.Close()
-	s.mu.Lock()
-	delete(s.conns, c.ID())
-	s.mu.Unlock()
-	s.wg.Done()
+	_ = c.sock.Conn.Close()
+	s.life.mu.Lock()
+	delete(s.life.conns, c.ID())
+	s.life.mu.Unlock()
+	s.life.wg.Done()
 }
 
-const deniedText = "DENIED Redoubt is running in protected mode because no password is set for the default user (requirepass). " +
-	"In this mode connections are accepted from this machine only. To serve other machines set a password, bind to an " +
-	"address that only they can reach, or, where the network is trusted, run with 'protected-mode no'."
+const deniedText = "DENIED Redoubt is running in protected mode because no password is set for the default user " +
+	"(requirepass). In this mode connections are accepted from this machine only. To serve other machines set a " +
+	"password, bind to an address that only they can reach, or, where the network is trusted, run with " +
+	"'protected-mode no'."
 
 // deniedByProtectedMode reports whether protected mode rejects a connection. Without a password only loopback clients
 // are served. As in Redis 7.0, only the peer's address matters.
@@ -69,7 +70,7 @@ const (
 func (s *Server) rejectConn(nc net.Conn, text string) {
 	s.stats.Rejected.Add(1)
 	select {
-	case s.rejecting <- struct{}{}:
+	case s.life.rejecting <- struct{}{}:
 	default:
 		_ = nc.Close()
 		return
@@ -78,7 +79,7 @@ func (s *Server) rejectConn(nc net.Conn, text string) {
 	go func() {
 		_, _ = nc.Write([]byte("-" + text + "\r\n"))
 		_ = nc.Close()
-		<-s.rejecting
+		<-s.life.rejecting
 	}()
 }
 
@@ -91,9 +92,9 @@ var ErrClosed = errors.New("resp: the server is closed")
 func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 	near, far := net.Pipe()
 	nc := internalConn{far, peer}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
+	s.life.mu.Lock()
+	defer s.life.mu.Unlock()
+	if s.life.closed {
 		return nil, ErrClosed
 	}
 	if s.deniedByProtectedMode(nc) {
@@ -101,8 +102,8 @@ func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 		return nil, errors.New(deniedText)
 	}
 	c := newConn(s, nc)
-	s.conns[c.ID()] = c
-	s.wg.Add(1)
+	s.life.conns[c.ID()] = c
+	s.life.wg.Add(1)
 	go c.serve()
 	return near, nil
 }

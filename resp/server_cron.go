@@ -15,7 +15,7 @@ func (s *Server) cron() {
 	for step := 0; ; step++ {
 		now := time.Since(s.started).Nanoseconds() + 1
 		s.reporter.Samples.SampleRates(s.stats, s.reporter.ImportedBytes(), now)
-		s.checkClientMemory()
+		s.memory.Check()
 		s.calls.HotKeys.Expire()
 		if step%peakEverySteps == 0 {
 			s.reporter.Memory()

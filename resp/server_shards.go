@@ -71,7 +71,7 @@ func (s *Server) watchSlots() {
 // closeSubscribers makes the subscribers of a removed shard connect to another.
 func (s *Server) closeSubscribers() {
 	subscribers := map[*conn]bool{}
-	s.hub.Each(func(c output.Receiver, _ pubsub.Kind, _ string) { subscribers[c.(*conn)] = true })
+	s.events.Hub.Each(func(c output.Receiver, _ pubsub.Kind, _ string) { subscribers[c.(*conn)] = true })
 	for c := range subscribers {
 		c.closeAfterReplyIf(nil)
 	}

@@ -40,7 +40,8 @@ func (s *Server) enforceACL(self *conn) {
 		more := true
 		s.forEachConn(func(c *conn) { more = more && yield(&c.Session) })
 	}
-	s.users.Enforce(sessions, func(c output.Receiver) { c.(*conn).closeAfterReplyIf(self) }, s.hub, s.sentinelHub)
+	end := func(c output.Receiver) { c.(*conn).closeAfterReplyIf(self) }
+	s.users.Enforce(sessions, end, s.events.Hub, s.events.SentinelHub)
 }
 
 // UserLines returns all users in the format of an ACL file.

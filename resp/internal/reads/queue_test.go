@@ -1,4 +1,4 @@
-package resp
+package reads
 
 import (
 	"testing"
@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-func TestReadQueueBatches(t *testing.T) {
+func TestQueueBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q readQueue
+		var q Queue[int]
 		for _, step := range []struct {
 			name                     string
 			after                    time.Duration
@@ -26,8 +26,8 @@ func TestReadQueueBatches(t *testing.T) {
 		} {
 			time.Sleep(step.after)
 			q.running -= step.finished
-			q.collected = make([]*conn, step.arrived)
-			if batch := q.nextBatch(); len(batch) != step.batch || q.gathering != step.gathering {
+			q.collected = make([]int, step.arrived)
+			if batch := q.NextBatch(); len(batch) != step.batch || q.gathering != step.gathering {
 				t.Fatalf("%s: got a batch of %d, and gathering is %v", step.name, len(batch), q.gathering)
 			}
 		}

@@ -1,0 +1,75 @@
+package checks
+
+import (
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/info"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/routing"
+	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
+	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+type node struct {
+	role.Backend
+	leading, full, loading bool
+}
+
+func (n *node) Leading() bool           { return n.leading }
+func (n *node) OutOfMemory() bool       { return n.full }
+func (n *node) Loading() bool           { return n.loading }
+func (*node) Level() uint32             { return 0 }
+func (*node) Sharded() bool             { return false }
+func (*node) Throttled(int) bool        { return false }
+func (*node) Importing() bool           { return false }
+func (*node) RecentlyTransferred() bool { return false }
+func (*node) NodeInfo() info.Node       { return info.Node{ID: "2", LeaderID: "1"} }
+
+// A command that fails every check meets them one by one, as each obstacle is removed.
+func TestOrderOfChecks(t *testing.T) {
+	flags := command.Write | command.DenyOOM | command.NoMulti
+	spec, table := &command.Spec{Name: "put", Arity: 2, Flags: flags, Level: 1, Impl: true}, command.NewTable()
+	table.Add(spec)
+	cfg, n := config.New(), &node{full: true, loading: true}
+	testenv.Must(t, cfg.Set([][2]string{{"requirepass", "secret"}}, true))
+	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node), Roles: role.NewView(n, cfg, time.Now)}
+	k.Users, k.Router = users.New(users.Config{Settings: cfg, Table: table}), routing.New(n, k.Roles, cfg)
+
+	s, args := new(session.Session), [][]byte{[]byte("put")}
+	k.Users.Logout(s)
+	s.Rights = k.Users.Commands.Compile(acl.New("nobody", acl.Defaults{}))
+	s.Txn.Open, k.Roles.Witness, s.Subs.Hub = true, true, new(pubsub.Hub)
+	s.Subs.Add(pubsub.Channel, "news")
+	s.Shared.Monitoring.Store(true)
+	for _, step := range []struct {
+		want   string
+		remove func()
+	}{
+		{"wrong number of arguments", func() { args = append(args, []byte("x")) }},
+		{"upgraded", func() { spec.Level = 0 }},
+		{"NOAUTH", func() { s.SetAuthenticated(true) }},
+		{"inside a transaction", func() { s.Txn.Open = false }},
+		{"NOPERM", func() { s.Rights = nil }},
+		{"witness", func() { k.Roles.Witness = false }},
+		{"READONLY", func() { n.leading = true }},
+		{"OOM", func() { n.full = false }},
+		{"LOADING", func() { n.loading = false }},
+		{"SUBSCRIBE", s.Subs.Clear},
+		{"keyspace", func() { s.Shared.Monitoring.Store(false) }},
+	} {
+		_, text := k.Check(s, wire.RESP2, spec, args)
+		testenv.Contains(t, text, step.want)
+		step.remove()
+	}
+	if _, text := k.Check(s, wire.RESP2, spec, args); text != "" {
+		t.Error(text)
+	}
+}

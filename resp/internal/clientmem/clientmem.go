@@ -1,0 +1,205 @@
+// Package clientmem divides a node's memory among its clients. It bounds all their buffers together and evicts the
+// largest clients beyond that, and derives the shares of replies, of large writes and of long reads.
+//
+// Any goroutine may use a Budget.
+package clientmem
+
+import (
+	"cmp"
+	"runtime"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
+	"github.com/redoubtdb/redoubt/resp/internal/inflow"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+const (
+	// clientMemoryDivisor divides the machine's memory to get the default for maxmemory-clients. The garbage collector
+	// may need as much again, and the dataset has to fit too.
+	clientMemoryDivisor = 8
+	// clientMemoryFallback is the default if the machine's memory is unknown.
+	clientMemoryFallback = 1 << 30
+	// clientMemoryMin is Redis's minimum. With less, no client could talk to the server.
+	clientMemoryMin = 128 << 10
+)
+
+// Config configures a Budget.
+type Config struct {
+	Settings *config.Config
+	// MemoryLimit is the memory that the process may use, in bytes, or 0 for all of the machine's.
+	MemoryLimit   int64
+	EntryBytesMax int
+	// DatasetBytes returns the size of the data. It must not take the state machine's lock.
+	DatasetBytes func() int64
+	// Clients lists the clients that have not been killed yet.
+	Clients func() []Client
+	// OnLargeRead, if not nil, is called when a read that may need large buffers begins, and when it ends.
+	OnLargeRead func(running bool)
+}
+
+// Client is a candidate for eviction.
+type Client struct {
+	Bytes int64
+	// Evict closes the client. It is nil for one that is exempt.
+	Evict func()
+}
+
+// Budget is the memory of a node's clients.
+type Budget struct {
+	// Used is the size of all clients' buffers. Whoever adds to it calls Check.
+	Used atomic.Int64
+	// RequestBytesMax is the size of the largest command or transaction that the node can read within its memory limit,
+	// or 0 if it has none. A client that retried a larger one would kill one node after the other.
+	RequestBytesMax int64
+	Replies         *wire.Quota // nil if the memory of the node is unknown
+	// Inflow and LongReads make large writes and long reads take turns.
+	Inflow    *inflow.Control
+	LongReads *longread.Limiter
+
+	clients               func() []Client
+	clientsMax, maxmemory config.Live
+	defaultLimit          int64 // if maxmemory-clients is 0
+	evicting              atomic.Bool
+}
+
+// New returns a Budget of which nothing is used.
+func New(c Config) *Budget {
+	b := &Budget{
+		clients: c.Clients, clientsMax: c.Settings.Live("maxmemory-clients"), maxmemory: c.Settings.Live("maxmemory"),
+		defaultLimit: clientMemoryFallback,
+	}
+	available := sysinfo.AvailableMemory()
+	if available > 0 {
+		b.defaultLimit = max(available/clientMemoryDivisor, clientMemoryMin)
+	}
+	if c.MemoryLimit != 0 {
+		b.RequestBytesMax = max(c.MemoryLimit/clientMemoryDivisor, int64(c.EntryBytesMax))
+	}
+	memory := cmp.Or(c.MemoryLimit, available)
+	if memory != 0 {
+		b.Replies = b.newReplyQuota(memory, c.DatasetBytes)
+	}
+	b.Inflow, b.LongReads = b.newInflow(c.Settings), newLongReads(cmp.Or(memory, copyMemoryFallback), c.OnLargeRead)
+	return b
+}
+
+// limit returns the limit for the buffers of all clients together.
+func (b *Budget) limit() int64 {
+	limit := b.clientsMax.Int()
+	if limit < 0 { // percent of maxmemory
+		limit = -limit * b.maxmemory.Int() / 100
+	}
+	if limit == 0 {
+		return b.defaultLimit
+	}
+	return max(limit, clientMemoryMin)
+}
+
+// Check starts to evict the largest clients if all clients together are over the limit.
+func (b *Budget) Check() {
+	if b.Used.Load() > b.limit() && !b.evicting.Swap(true) {
+		go func() { // The caller may hold locks. This only ends connections, and the server waits for those.
+			defer b.evicting.Store(false)
+			evict(b.clients(), b.limit())
+		}()
+	}
+}
+
+func evict(clients []Client, limit int64) {
+	total := int64(0)
+	for _, c := range clients {
+		total += c.Bytes
+	}
+	slices.SortFunc(clients, func(a, b Client) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	for _, c := range clients {
+		if total > limit && c.Evict != nil {
+			c.Evict()
+			total -= c.Bytes
+		}
+	}
+}
+
+// These are the shares of a node's memory, in percent, that bound replies while they are written (docs/adr/0041).
+const (
+	// repliesPercent bounds the buffers of all clients, and repliesAndDataPercent those together with the dataset.
+	repliesPercent        = 33
+	repliesAndDataPercent = 70
+	// repliesPercentMin is available however large the dataset is.
+	repliesPercentMin = 6
+	// Buffers up to modestReplyBytes get modestRepliesPercent more, so that a greedy client cannot cost the others
+	// their replies.
+	modestRepliesPercent = 8
+	modestReplyBytes     = 2 << 20
+)
+
+func (b *Budget) newReplyQuota(memory int64, datasetBytes func() int64) *wire.Quota {
+	percent := memory / 100
+	return &wire.Quota{Limit: func(bytes int) int64 {
+		limit := min(repliesPercent*percent, repliesAndDataPercent*percent-datasetBytes())
+		limit = max(limit, repliesPercentMin*percent)
+		if b.clientsMax.Int() != 0 { // The operator may allow more.
+			limit = max(limit, b.limit())
+		}
+		if bytes <= modestReplyBytes {
+			limit += modestRepliesPercent * percent
+		}
+		return limit - b.Used.Load()
+	}}
+}
+
+const (
+	// inputDivisor divides the limit of all clients' buffers to get the part for large writes. That leaves room for the
+	// copies that a write needs on its way into the log, and keeps waiting writers from being evicted.
+	inputDivisor  = 4
+	inputBytesMax = 64 << 20
+	// windowDivisor divides proposal-queue-bytes to get the largest window, because followers fill the leader's queue
+	// too.
+	windowDivisor = 8
+)
+
+func (b *Budget) newInflow(cfg *config.Config) *inflow.Control {
+	return inflow.New(inflow.Config{
+		InputBytes:     func() int64 { return min(b.limit()/inputDivisor, inputBytesMax) },
+		WindowBytesMax: cfg.Bytes("proposal-queue-bytes") / windowDivisor,
+		WriteTimeout:   func() time.Duration { return cfg.Duration("write-timeout-ms") },
+	})
+}
+
+// Tight reports whether idle clients should give their buffers back.
+func (b *Budget) Tight() bool { return b.Used.Load() > b.limit()/inputDivisor }
+
+const (
+	// copyMemoryDivisor divides the machine's memory to get what the copies of one lane may keep alive together.
+	copyMemoryDivisor = 8
+	// copyMemoryFallback stands for the machine's memory if that is unknown.
+	copyMemoryFallback = 8 << 30
+)
+
+func newLongReads(memory int64, onLarge func(running bool)) *longread.Limiter {
+	cores := runtime.GOMAXPROCS(0)
+	limiter := longread.NewLimiter(cores, memory/copyMemoryDivisor)
+	limiter.OnLarge = func(running bool) {
+		if cores == 1 {
+			lendThread(running)
+		}
+		if onLarge != nil {
+			onLarge(running)
+		}
+	}
+	return limiter
+}
+
+// lendThread gives a large read a thread of its own on a node that has only one. While all threads are busy, Go polls
+// the network only every 10 ms, and a write would wait that long at each of its steps.
+func lendThread(running bool) {
+	if running {
+		runtime.GOMAXPROCS(2)
+	} else {
+		runtime.GOMAXPROCS(1)
+	}
+}

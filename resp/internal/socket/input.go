@@ -1,0 +1,97 @@
+package socket
+
+import (
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Poll makes reads non-blocking, for an event loop. It returns false if the connection cannot be polled, as with TLS.
+func (s *Socket) Poll() bool {
+	s.polled = !s.secure && s.Raw != nil
+	return s.polled
+}
+
+// ReadThrough makes reads blocking, and passes them through a wrapper of Conn.
+func (s *Socket) ReadThrough(wrapper net.Conn) { s.polled, s.source = false, wrapper }
+
+// BeginTurn must be called when a polled socket may have new input. hungUp is set if the client has closed its side.
+func (s *Socket) BeginTurn(hungUp bool) { s.drained, s.toEnd = false, hungUp }
+
+// Drained reports whether a polled socket has been read empty in this turn.
+func (s *Socket) Drained() bool { return s.drained }
+
+// HasInput reports whether input has arrived that the Reader has not returned yet.
+func (s *Socket) HasInput() bool { return s.Reader.Pending() > 0 || netpoll.Unread(s.Raw) > 0 }
+
+// AheadBytes returns the memory of the input that was read ahead.
+func (s *Socket) AheadBytes() int { return cap(s.ahead) }
+
+// SetLimits gives the Reader its limits. It is cheap if they are unchanged.
+func (s *Socket) SetLimits(bulkBytesMax, queryBytesMax, memoryMax int64) {
+	if l := &s.limits; l.BulkBytesMax != bulkBytesMax || l.QueryBufferMax != queryBytesMax {
+		*l = wire.Limits{BulkBytesMax: bulkBytesMax, QueryBufferMax: queryBytesMax, MemoryMax: memoryMax}
+		s.Reader.SetLimits(l)
+	}
+}
+
+// WakeReader interrupts a blocking read. If that has just returned, the next read may wake spuriously. Any goroutine
+// may call it.
+func (s *Socket) WakeReader() { _ = s.Conn.SetReadDeadline(time.Unix(1, 0)) }
+
+// Read is the source of the Reader. It counts reads and bytes for INFO.
+func (s *Socket) Read(p []byte) (n int, err error) {
+	switch {
+	case len(s.ahead) > 0:
+		n = copy(p, s.ahead)
+		if s.ahead = s.ahead[n:]; len(s.ahead) == 0 {
+			s.ahead = nil
+		}
+		return n, nil
+	case !s.polled:
+		n, err = s.source.Read(p)
+	case s.drained:
+		return 0, sockio.ErrWouldBlock
+	default:
+		if n, err = sockio.ReadNow(s.Raw, p); err == nil && n == 0 {
+			err = io.EOF
+		}
+		s.drained = err == sockio.ErrWouldBlock || (n < len(p) && !s.toEnd)
+	}
+	s.stats.Reads.Add(1)
+	s.stats.BytesIn.Add(int64(n))
+	return n, err
+}
+
+// aheadBytesMax limits Socket.ahead.
+const aheadBytesMax = 1 << 20
+
+// readAhead buffers the input that has arrived. It returns false if there is too much, or if the amount is unknown.
+func (s *Socket) readAhead() (all bool) {
+	for len(s.ahead) < aheadBytesMax {
+		arrived := netpoll.Unread(s.Raw)
+		if arrived <= 0 {
+			return arrived == 0
+		}
+		s.ahead = slices.Grow(s.ahead, min(arrived, aheadBytesMax))
+		n, err, room := 0, error(nil), s.ahead[len(s.ahead):cap(s.ahead)]
+		if s.polled {
+			n, err = sockio.ReadNow(s.Raw, room)
+		} else {
+			_ = s.source.SetReadDeadline(time.Now().Add(stallTime)) // The TLS record may be incomplete.
+			n, err = s.source.Read(room)
+		}
+		s.ahead = s.ahead[:len(s.ahead)+n]
+		s.stats.Reads.Add(1)
+		s.stats.BytesIn.Add(int64(n))
+		if err != nil {
+			return true // If the connection is broken, the sender will notice.
+		}
+	}
+	return false
+}

@@ -1,0 +1,109 @@
+// Package socket is a client's connection with its buffers. It reads with or without blocking, writes what the kernel
+// accepts at once and queues the rest, applies backpressure to a client that does not read, and closes without
+// destroying replies in transit. It parses commands only to decide on backpressure.
+//
+// A Socket belongs to the current owner of the connection, except where noted.
+package socket
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+	"github.com/redoubtdb/redoubt/resp/output"
+	"github.com/redoubtdb/redoubt/resp/stats"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Socket is one connection. It must not be copied after Init.
+type Socket struct {
+	// Any goroutine may use Conn, Raw and Out. Raw is the descriptor under Conn, or nil.
+	Conn   net.Conn
+	Raw    syscall.RawConn
+	Out    output.Buffer
+	Reader *wire.Reader
+
+	stats  *stats.Counters
+	table  *command.Table
+	secure bool
+
+	// source is where blocking reads go. polled is set in an event loop, and makes reads non-blocking.
+	source net.Conn
+	polled bool
+	// drained is set once a polled socket is empty, which a short read normally proves. toEnd is set after a hang-up,
+	// when reading must go on until EOF.
+	drained, toEnd bool
+	// ahead holds input that was read while the client was backpressured.
+	ahead  []byte
+	limits wire.Limits // of Reader
+
+	stall stall
+	// tlsUncheckedBytes counts the bytes written with TLS since the socket's send queue was last seen empty.
+	tlsUncheckedBytes int
+	// halfClosed is set once the sending side has been shut down.
+	halfClosed bool
+}
+
+// Init takes over nc. It counts traffic in counters, and queued output in queuedBytes, which all clients share.
+func (s *Socket) Init(nc net.Conn, table *command.Table, counters *stats.Counters, queuedBytes *atomic.Int64) {
+	s.Conn, s.source, s.Raw, s.table, s.stats = nc, nc, netpoll.SocketOf(nc), table, counters
+	_, s.secure = nc.(*tls.Conn)
+	s.Reader = wire.NewReader(s, nil)
+	s.Out.Init(queuedBytes)
+}
+
+const tlsHandshakeTimeout = 10 * time.Second
+
+// Handshake completes TLS under a deadline. The connection must use TLS.
+func (s *Socket) Handshake(ctx context.Context) (tls.ConnectionState, error) {
+	ctx, cancel := context.WithTimeout(ctx, tlsHandshakeTimeout)
+	defer cancel()
+	t := s.Conn.(*tls.Conn)
+	err := t.HandshakeContext(ctx)
+	return t.ConnectionState(), err
+}
+
+// KeepAlive applies tcp-keepalive. Go's listeners enable probes by default, so 0 has to disable them.
+func (s *Socket) KeepAlive(every time.Duration) {
+	nc := s.Conn
+	if secured, ok := nc.(*tls.Conn); ok {
+		nc = secured.NetConn()
+	}
+	if t, ok := nc.(*net.TCPConn); ok {
+		probes := net.KeepAliveConfig{Enable: every > 0, Idle: every, Interval: max(every/3, time.Second), Count: 3}
+		_ = t.SetKeepAliveConfig(probes)
+	}
+}
+
+// Closing a socket that has unread input resets the connection. A reset can destroy replies that are still in transit,
+// which would turn the known outcome of a write into an unknown one. So the server shuts down its sending side first,
+// and then lingers: it discards input until the client closes too, or until one of these limits is reached.
+const (
+	LingerTimeout  = 500 * time.Millisecond
+	lingerBytesMax = 1 << 20
+)
+
+// CloseWrite shuts down the sending side, unless replies are still queued.
+func (s *Socket) CloseWrite() {
+	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok && !s.halfClosed && !s.Out.Active.Load() {
+		s.halfClosed = half.CloseWrite() == nil
+	}
+}
+
+// Linger waits for the queued replies to be sent, shuts down the sending side, and lingers.
+func (s *Socket) Linger() {
+	s.Out.Wait()
+	if s.CloseWrite(); s.halfClosed {
+		_ = s.Conn.SetReadDeadline(time.Now().Add(LingerTimeout))
+		_, _ = io.CopyN(io.Discard, s.Conn, lingerBytesMax)
+	}
+}
+
+// Discard is one step of lingering after CloseWrite, without blocking. It reports whether another step is needed.
+func (s *Socket) Discard() bool { return s.halfClosed && netpoll.Discard(s.Raw, lingerBytesMax) }
