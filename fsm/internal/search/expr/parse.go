@@ -1,0 +1,285 @@
+package expr
+
+import (
+	"math"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+)
+
+const (
+	// SourceBytesMax and DepthMax bound an expression.
+	SourceBytesMax = 16 << 10
+	DepthMax       = 64
+	// StringBytesMax bounds what format makes, and the parts of split times their overhead.
+	StringBytesMax = 1 << 20
+)
+
+// Expr computes a value from a row. It panics with a words.Error if an operand has the wrong type.
+type Expr func(row []Value) Value
+
+// Scope says what an expression may use.
+type Scope struct {
+	// Column returns the place of a property in a row. It may panic with a words.Error.
+	Column func(name string) int
+	// Exact refuses the functions whose results depend on the processor.
+	Exact bool
+	// Spend, if not nil, is told the size of the strings that an operation is about to read.
+	Spend func(bytes int)
+}
+
+// Parse compiles an expression. It panics with a words.Error.
+func Parse(source string, scope Scope) Expr {
+	if len(source) > SourceBytesMax {
+		panic(words.Errorf("ERR the expression is longer than %d bytes", SourceBytesMax))
+	}
+	p := parser{Scope: scope, source: source}
+	e := p.binary(0)
+	if p.skipBlanks(); p.at < len(source) {
+		p.fail()
+	}
+	return e
+}
+
+type parser struct {
+	Scope
+	source    string
+	at, depth int
+}
+
+func (p *parser) fail() {
+	panic(words.Errorf("Syntax error at offset %d near '%.20s'", p.at, p.source[p.at:]))
+}
+
+func (p *parser) skipBlanks() {
+	for p.at < len(p.source) && p.source[p.at] <= ' ' {
+		p.at++
+	}
+}
+
+func (p *parser) take(token string) bool {
+	if p.skipBlanks(); !strings.HasPrefix(p.source[p.at:], token) {
+		return false
+	}
+	p.at += len(token)
+	return true
+}
+
+func (p *parser) expect(token string) {
+	if !p.take(token) {
+		p.fail()
+	}
+}
+
+// operators are listed by rising precedence. Within a level, a token comes before its prefixes.
+var operators = [][]string{{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}}
+
+func (p *parser) binary(level int) Expr {
+	if level == len(operators) {
+		return p.unary()
+	}
+	left := p.binary(level + 1)
+	for i := 0; i < len(operators[level]); i++ {
+		if op := operators[level][i]; p.take(op) {
+			left, i = combine(op, left, p.binary(level+1)), -1
+		}
+	}
+	return left
+}
+
+func (p *parser) unary() Expr {
+	if p.depth++; p.depth > DepthMax {
+		panic(words.Errorf("ERR the expression is nested more than %d deep", DepthMax))
+	}
+	defer func() { p.depth-- }()
+	switch {
+	case p.take("!"):
+		e := p.unary()
+		return func(row []Value) Value { return boolean(!e(row).True()) }
+	case p.take("-"):
+		return combine("-", constant(Num(0)), p.unary())
+	case p.take("+"):
+		return p.unary()
+	}
+	base := p.operand()
+	if !p.take("^") {
+		return base
+	}
+	p.needInexact("^")
+	return combine("^", base, p.unary())
+}
+
+func (p *parser) needInexact(name string) {
+	if p.Exact {
+		panic(words.Unsupported(name + " in the FILTER of an index"))
+	}
+}
+
+func constant(v Value) Expr { return func([]Value) Value { return v } }
+
+func (p *parser) operand() Expr {
+	switch {
+	case p.take("("):
+		e := p.binary(0)
+		p.expect(")")
+		return e
+	case p.take("@"):
+		return p.property(text.Unescape(p.word()))
+	case p.take(`"`), p.take("'"):
+		return constant(Str(p.quoted(p.source[p.at-1])))
+	case p.at < len(p.source) && strings.IndexByte("0123456789.", p.source[p.at]) >= 0:
+		return constant(Num(p.number()))
+	}
+	switch name := strings.ToLower(p.word()); {
+	case p.take("("):
+		return p.call(name)
+	case name == "null":
+		return constant(Value{Kind: Null})
+	case name == "inf":
+		return constant(Num(math.Inf(1)))
+	default:
+		panic(words.Errorf("Syntax error: Unknown symbol '%.100s'", name))
+	}
+}
+
+func (p *parser) property(name string) Expr {
+	column, spend := p.Column(name), p.Spend
+	if spend == nil {
+		return func(row []Value) Value { return row[column] }
+	}
+	return func(row []Value) Value {
+		spend(row[column].Bytes())
+		return row[column]
+	}
+}
+
+func (p *parser) word() string {
+	from := p.at
+	if p.at = text.WordEnd(p.source, from); p.at == from {
+		p.fail()
+	}
+	return p.source[from:p.at]
+}
+
+func (p *parser) quoted(quote byte) string {
+	for from := p.at; p.at < len(p.source); p.at++ {
+		switch c := p.source[p.at]; {
+		case c == quote:
+			p.at++
+			return text.Unescape(p.source[from : p.at-1])
+		case c == '\\' && p.at+1 < len(p.source):
+			p.at++
+		}
+	}
+	p.fail()
+	return ""
+}
+
+func (p *parser) number() float64 {
+	from := p.at
+	for ; p.at < len(p.source); p.at++ {
+		c := p.source[p.at]
+		signOfExponent := (c == '+' || c == '-') && p.source[p.at-1]|0x20 == 'e'
+		if !signOfExponent && strings.IndexByte("0123456789.eE", c) < 0 {
+			break
+		}
+	}
+	f, ok := words.ParseFloat(p.source[from:p.at])
+	if !ok {
+		p.at = from
+		p.fail()
+	}
+	return f
+}
+
+func (p *parser) call(name string) Expr {
+	var args []Expr
+	for !p.take(")") {
+		if len(args) > 0 {
+			p.expect(",")
+		}
+		args = append(args, p.binary(0))
+	}
+	f, known := functions[name]
+	switch {
+	case name == "matched_terms":
+		panic(words.Unsupported(name))
+	case !known:
+		panic(words.Errorf("Unknown function name '%.100s'", name))
+	case len(args) < f.least || len(args) > f.most:
+		panic(words.Errorf("Function '%s' expects between %d and %d arguments, but got %d",
+			name, f.least, f.most, len(args)))
+	case f.inexact:
+		p.needInexact(name)
+	case name == "case":
+		return func(row []Value) Value {
+			if args[0](row).True() {
+				return args[1](row)
+			}
+			return args[2](row)
+		}
+	}
+	spend := p.Spend
+	return func(row []Value) Value {
+		values := make([]Value, len(args))
+		for i, arg := range args {
+			values[i] = arg(row)
+		}
+		v := f.run(values)
+		if spend != nil {
+			spend(v.Bytes())
+		}
+		return v
+	}
+}
+
+func combine(op string, left, right Expr) Expr {
+	switch op {
+	case "||":
+		return func(row []Value) Value { return boolean(left(row).True() || right(row).True()) }
+	case "&&":
+		return func(row []Value) Value { return boolean(left(row).True() && right(row).True()) }
+	}
+	if holds := comparisons[op]; holds != nil {
+		return func(row []Value) Value {
+			order, comparable := relate(left(row), right(row))
+			return boolean(comparable && holds(order) || !comparable && op == "!=")
+		}
+	}
+	calculate := arithmetic[op]
+	return func(row []Value) Value {
+		a, b := left(row), right(row)
+		if a.Absent() || b.Absent() {
+			return Value{Kind: Null}
+		}
+		x, isX := a.Float()
+		y, isY := b.Float()
+		if !isX || !isY {
+			panic(words.Errorf("Could not convert value to a number for operator '%s'", op))
+		}
+		return Num(calculate(x, y))
+	}
+}
+
+var comparisons = map[string]func(order int) bool{
+	"==": func(o int) bool { return o == 0 }, "!=": func(o int) bool { return o != 0 },
+	"<": func(o int) bool { return o < 0 }, "<=": func(o int) bool { return o <= 0 },
+	">": func(o int) bool { return o > 0 }, ">=": func(o int) bool { return o >= 0 },
+}
+
+var arithmetic = map[string]func(x, y float64) float64{
+	"+": func(x, y float64) float64 { return x + y }, "-": func(x, y float64) float64 { return x - y },
+	"*": func(x, y float64) float64 { return x * y }, "/": func(x, y float64) float64 { return x / y },
+	"%": math.Mod, "^": math.Pow,
+}
+
+// relate compares operands. Beside a number, a string counts as the number that it spells.
+func relate(a, b Value) (order int, comparable bool) {
+	if a.Kind == Number || b.Kind == Number {
+		x, isX := a.Float()
+		y, isY := b.Float()
+		return Compare(Num(x), Num(y)), isX && isY && !math.IsNaN(x) && !math.IsNaN(y)
+	}
+	return Compare(a, b), max(a.Kind, Null) == max(b.Kind, Null)
+}
