@@ -1,18 +1,24 @@
 package cluster
 
 import (
-	"slices"
-	"sync/atomic"
-
+	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// Memory and disk space decide whether a client's write is refused, held in the queue or proposed. The evictor
-// (evict.go) and the disk monitor (disk_monitor.go) make room, and wake the proposer when they have.
+// Memory and disk space decide whether a client's write is refused, held in the queue or proposed. Packages evict and
+// diskspace make room, and wake the proposer when they have.
+
+var (
+	// ErrNoMemory means that data do not fit into the memory limit of a member.
+	ErrNoMemory = capacity.ErrNoMemory
+	// ErrDiskFull is returned for writes that are refused because the disk is nearly full.
+	ErrDiskFull = command.ErrDiskFull
+)
 
 // MaxMemory returns the memory limit in bytes, or 0 if there is none.
-func (n *Node) MaxMemory() int64 { return n.maxMemory.Load() }
+func (n *Node) MaxMemory() int64 { return n.evictor.Limit() }
 
 // OutOfMemory reports whether writes that need memory must be refused, because the limit is exceeded and nothing can be
 // evicted. It is always false on a follower, which just applies the log.
@@ -21,64 +27,53 @@ func (n *Node) OutOfMemory() bool {
 	return over && !evictable && n.Leading()
 }
 
-// refusal is the reason for refusing client writes. Unless all is set, writes that need no memory are exempt.
-type refusal struct {
-	err error
-	all bool
+// SetEviction changes the memory limit and policy. It returns once the data fit, or after a second.
+func (n *Node) SetEviction(e fsm.Eviction) {
+	n.evictor.Set(e)
+	n.proposer.Wake() // release the writes that were held back
 }
 
-// errFor returns the error for a proposal's body, or nil if it is accepted. r may be nil.
-func (r *refusal) errFor(body []byte) error {
-	if r == nil || !r.all && !fsm.NeedsMemory(body) {
-		return nil
-	}
-	return r.err
+// MemoryLimit returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit.
+func (n *Node) MemoryLimit() int64 { return n.capacity.Lowest() }
+
+// CheckCapacity returns ErrNoMemory, with the figures, unless every member can hold a dataset of the given size. what
+// names that dataset.
+func (n *Node) CheckCapacity(what string, memory int64) error { return n.capacity.Check(what, memory) }
+
+// CheckRestoreMemory returns why a backup that takes the given memory cannot be restored. One that does not fit beside
+// the present data needs the consent of dropFirst.
+func (n *Node) CheckRestoreMemory(memory int64, dropFirst bool) error {
+	return n.capacity.CheckRestore(memory, dropFirst)
+}
+
+// DiskReserve returns the effective reserve for a disk of total bytes.
+func DiskReserve(setting, total uint64) uint64 { return diskspace.Reserve(setting, total) }
+
+// DiskFloor returns the free space below which a node accepts nothing from a leader and writes no snapshot.
+func DiskFloor(reserve uint64) uint64 { return diskspace.Floor(reserve) }
+
+// DiskSpace returns the free bytes on this node's disk and whether space is low, or zero values if it is not monitored.
+func (n *Node) DiskSpace() (free uint64, short bool) {
+	free, _ = n.disk.Space()
+	return free, n.disk.Low()
 }
 
 // WriteError returns the reason why client writes are currently refused for lack of space, or nil. It is cheap.
-func (n *Node) WriteError() error {
-	if r := n.disk.refusal.Load(); r != nil {
-		return r.err
-	}
-	return nil
-}
+func (n *Node) WriteError() error { return n.proposer.WriteError() }
 
-// setRefusal applies the disk monitor's verdict to queued and future proposals. Nil accepts them again.
-func (pr *proposer) setRefusal(why *refusal) {
+// WriteError implements diskspace.Writes.
+func (pr *proposer) WriteError() error { return pr.refusal.Load().Err() }
+
+// SetRefusal implements diskspace.Writes.
+func (pr *proposer) SetRefusal(why *diskspace.Refusal) {
 	pr.mu.Lock()
-	pr.n.disk.refusal.Store(why)
+	pr.refusal.Store(why)
 	var refused []*command.Proposal
 	if why != nil && pr.leading {
-		refused = pr.filterQueueLocked(func(p *command.Proposal) bool { return why.errFor(p.Body) == nil })
+		refused = pr.filterQueueLocked(func(p *command.Proposal) bool { return why.ErrFor(p.Body) == nil })
 	}
 	pr.mu.Unlock()
 	if why != nil {
-		refuseAll(refused, why.err)
+		refuseAll(refused, why.Err())
 	}
-}
-
-// admit reports whether client writes of the given size may be logged now. If not, the next check wakes the proposer.
-func (d *diskMonitor) admit(bytes int, needMemory func() bool) bool {
-	if d.fs == nil || takeCredit(&d.credit, bytes) || !needMemory() && takeCredit(&d.deleteCredit, bytes) {
-		d.starvedSince.Store(0)
-		return true
-	}
-	d.starvedSince.CompareAndSwap(0, d.n.cfg.Clock.Now().UnixNano())
-	return false
-}
-
-func takeCredit(credit *atomic.Int64, bytes int) bool {
-	for {
-		c := credit.Load()
-		if c < int64(bytes) {
-			return false
-		}
-		if credit.CompareAndSwap(c, c-int64(bytes)) {
-			return true
-		}
-	}
-}
-
-func needMemory(ps []*command.Proposal) bool {
-	return slices.ContainsFunc(ps, func(p *command.Proposal) bool { return fsm.NeedsMemory(p.Body) })
 }

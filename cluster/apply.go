@@ -115,10 +115,10 @@ func (a *applier) applyAll(logs []*raft.Log) {
 		a.advance(last)
 	}
 	if over, evictable := a.m.OverMaxmemory(); over && evictable {
-		a.n.evictor.signal() // Evicting now saves the next write from waiting for it.
+		a.n.evictor.Signal() // Evicting now saves the next write from waiting for it.
 	}
 	if s := a.m.TakeCheckpoint(); s != nil {
-		a.n.checker.submit(s)
+		a.n.checker.Submit(s)
 	}
 	if err != nil {
 		a.fail(err)
@@ -135,11 +135,11 @@ func (a *applier) applyAll(logs []*raft.Log) {
 		a.n.proposer.termBegan(a.m.Cluster().LeadTerm)
 	}
 	if len(a.claimed) == 0 && a.n.Leading() {
-		a.n.proposer.signal() // the proposer sends the new commit index to the followers
+		a.n.proposer.Wake() // the proposer sends the new commit index to the followers
 	}
 	clear(a.claimed)
 	a.claimed = a.claimed[:0]
-	a.n.blocked.finish(last)
+	a.n.blocked.Finish(last)
 }
 
 // awaitDurable returns how many of the committed entries are on the local disk and may therefore be applied. It waits
@@ -240,7 +240,7 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if err := a.err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
-	return &snapshot{a.m.Snapshot(), a.n, a.m.Memory(), a.n.logs.AppendedBytes()}, nil
+	return a.n.compactor.Capture(), nil
 }
 
 // Restore implements raft.FSM.
@@ -261,10 +261,10 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if err := a.guard.Restored(a.m.Index()); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	a.n.disk.snapshot.record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
+	a.n.disk.Snapshots.Record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
 	a.n.proposer.stateReplaced(errStateReplaced)
-	a.n.blocked.failAll(errStateReplaced, func(waiter uint64, _ *command.Proposal) bool { return a.m.IsBlocked(waiter) })
+	a.n.blocked.StateReplaced(errStateReplaced)
 	a.advance(a.m.Index())
 	return nil
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -17,7 +18,7 @@ func (n *Node) AskLeader(ctx context.Context, questions []byte) ([]byte, error) 
 				return answers, nil
 			}
 		}
-		if !n.cfg.Clock.Now().Before(deadline) || !n.sleep(ctx, forwardRetry) {
+		if !n.cfg.Clock.Now().Before(deadline) || !n.sleep(ctx, forward.Retry) {
 			return nil, command.ErrLeaderUnknown
 		}
 	}

@@ -41,7 +41,7 @@ func (pr *proposer) batchBytesMaxLocked() int {
 	}
 	// A value can take more memory than log, so the margin is twice what can be in flight.
 	margin, limit := 2*int64(n.cfg.BatchInflight)*int64(largeEntryBytes), n.MaxMemory()
-	if limit > 0 && n.machine.Memory()+margin > limit || n.disk.tight.Load() || n.disk.credit.Load() < margin {
+	if limit > 0 && n.machine.Memory()+margin > limit || !n.disk.Roomy(margin) {
 		return n.cfg.BatchBytesGoal
 	}
 	return max(n.cfg.BatchBytesGoal, min(largeEntryBytes, n.cfg.EntryBytesMax))
@@ -123,7 +123,7 @@ func (pr *proposer) shouldFlushLocked() bool {
 	}
 	now := pr.n.cfg.Clock.Now()
 	var left time.Duration
-	switch rtt := pr.n.networkDelay(); {
+	switch rtt := pr.n.probes.NetworkDelay(); {
 	case len(pr.inflight) > 0 && rtt > 0:
 		left = pr.nextEntryAt.Sub(now) - timerResolution
 	case len(pr.inflight) > 0:
@@ -138,9 +138,6 @@ func (pr *proposer) shouldFlushLocked() bool {
 	return false
 }
 
-// networkDelay is the round trip to the nearest majority, or 0 if that is less than networkDelayMin.
-func (n *Node) networkDelay() time.Duration { return time.Duration(n.quorumRTT.Load()) }
-
 // timerResolution is how late a timer may fire. An entry may be sent that much before it is due, because waiting for
 // less would take as long.
 const timerResolution = time.Millisecond
@@ -148,7 +145,7 @@ const timerResolution = time.Millisecond
 // scheduleNextLocked schedules the entry that follows the one sent now. Between distant nodes entries overlap on the
 // network but not on the disks, so they are spaced by the disk's share of a commit, and spread evenly over a commit.
 func (pr *proposer) scheduleNextLocked(now time.Time) {
-	gap := max((pr.commitTime-pr.n.networkDelay())/2, pr.commitTime/time.Duration(cap(pr.tokens)))
+	gap := max((pr.commitTime-pr.n.probes.NetworkDelay())/2, pr.commitTime/time.Duration(cap(pr.tokens)))
 	early := min(max(pr.nextEntryAt.Sub(now), 0), timerResolution) // The average rate stays at one entry per gap.
 	pr.nextEntryAt = now.Add(early + min(gap, pr.n.cfg.BatchDelayMax))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/transport"
@@ -110,13 +111,13 @@ type Config struct {
 	WriteTimeout func() time.Duration
 	// StallLimit is how long one disk write may take before the node gives up. Default 10 s.
 	StallLimit time.Duration
-	// SnapshotThreshold is the number of entries that triggers a snapshot (see stagger), checked every
+	// SnapshotThreshold is the number of entries that triggers a snapshot (staggered by node), checked every
 	// SnapshotInterval. TrailingLogs entries are kept after a snapshot for slow followers.
 	SnapshotThreshold, TrailingLogs uint64
 	SnapshotInterval                time.Duration
 
-	// DiskReserve is the free space, in bytes, below which the node refuses writes and transfers leadership; see
-	// disk_monitor.go. A negative value disables the monitor.
+	// DiskReserve is the free space, in bytes, below which the node refuses writes and transfers leadership
+	// (docs/adr/0010). A negative value disables the monitor.
 	DiskReserve int64
 
 	// Eviction keeps the data within a limit; see Node.SetEviction. Default no limit.
@@ -245,7 +246,7 @@ func (c *Config) raftConfig() *raft.Config {
 	rc.CommitTimeout = c.Profile.Commit
 	// A follower stores each message in one append, and heartbeats queue behind it (docs/adr/0003).
 	rc.MaxAppendEntries = 32
-	rc.SnapshotThreshold = stagger(c.SnapshotThreshold, c.NodeID)
+	rc.SnapshotThreshold = compaction.Stagger(c.SnapshotThreshold, c.NodeID)
 	rc.SnapshotInterval = c.SnapshotInterval
 	rc.TrailingLogs = c.TrailingLogs
 	rc.ShutdownOnRemove = false // a removed node stays up to report its state

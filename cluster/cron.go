@@ -20,24 +20,19 @@ func (n *Node) cron() {
 	n.checkTransferStuck()
 	n.saveClusterID()
 	n.saveLevel()
-	n.advanceRestore()
+	n.restorer.Advance()
 	if n.Leading() {
-		n.activeExpireCycle()
-		n.checker.checkpoint()
+		n.expirer.Cycle()
+		n.checker.Checkpoint()
 	}
 }
 
-// keysExpireSoon reports whether cron will have keys to remove before an idle node would call it.
-func (n *Node) keysExpireSoon() bool {
-	return n.Leading() && n.machine.CountDue(n.LogTime()+tick.Idle.Milliseconds(), 1) > 0
-}
-
-func (n *Node) writesInflight() bool { return n.proposer.inflightBytes() > 0 }
+func (n *Node) writesInflight() bool { return n.proposer.InflightBytes() > 0 }
 
 // watchdog detects hangs, so it must never wait for Raft or the disk.
 func (n *Node) watchdog() {
 	n.checkStall()
-	n.checkDiskLatency()
+	n.slowDisk.Check()
 	n.checkLogEnd()
 	n.proposer.expireLate()
 	// Raft reports the end of a leadership only after it has saved the next term, which a slow disk delays.
@@ -98,6 +93,17 @@ func (n *Node) saveClusterID() {
 	}
 	if err := n.cfg.Storage.SetClusterID(id); err != nil {
 		n.fatal(fmt.Errorf("%w: record the cluster id: %w", command.ErrFailed, err))
+	}
+}
+
+// saveLevel stores the cluster's level in the data directory, so that an older build refuses to start on it.
+func (n *Node) saveLevel() {
+	at := n.machine.Level()
+	if n.cfg.Storage.Level() >= uint32(at) {
+		return
+	}
+	if err := n.cfg.Storage.SetLevel(uint32(at)); err != nil {
+		n.fatal(fmt.Errorf("%w: record the cluster's level: %w", command.ErrFailed, err))
 	}
 }
 

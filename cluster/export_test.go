@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
@@ -17,20 +19,20 @@ func (n *Node) Raft() *raft.Raft { return n.raft }
 
 // PretendLease makes the node believe that it leads term and holds a lease for d.
 func (n *Node) PretendLease(term uint64, d time.Duration) {
-	n.serving.Store(&leaderTerm{term: term, done: make(chan struct{})})
-	n.readIndex.leaseMu.Lock()
-	defer n.readIndex.leaseMu.Unlock()
-	n.readIndex.lease, n.readIndex.leaseConfig = n.cfg.Clock.Elapsed()+d, n.logs.ConfigurationChanges()
+	l := &leaderTerm{term: term, done: make(chan struct{})}
+	n.serving.Store(l)
+	n.readIndex.SuspendLease(false)
+	n.readIndex.ExtendLease(l.id(), n.logs.ConfigurationChanges(), n.cfg.Clock.Elapsed()+d)
 }
 
 // LeaseValid reports whether the lease is valid, even while an entry is being applied.
-func (n *Node) LeaseValid() bool { return n.leaseHolds(n.serving.Load()) }
+func (n *Node) LeaseValid() bool { return n.readIndex.LeaseHolds(n.serving.Load().id()) }
 
 // RelayAsFirstRelease sends a proposal to the leader the way followers of the first version do.
 func (n *Node) RelayAsFirstRelease(p *command.Proposal) (command.Outcome, uint64) {
 	leader, _ := n.leaderTarget()
-	r := forwardResultOf(n.call(context.Background(), leader, methodPropose, p.Body))
-	return r.outcome, r.index
+	r := forward.ResultOf(n.call(context.Background(), leader, methodPropose, p.Body))
+	return r.Outcome, r.Index
 }
 
 // BeginTerm logs that another node leads term, and then starts that term on this node.
@@ -47,8 +49,8 @@ func (n *Node) ContactAge(asker string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	p, err := decodeProbe(b)
-	return p.contactAge, err
+	p, err := probe.Decode(b)
+	return p.ContactAge, err
 }
 
 // ConfigurationIndex returns the index of the newest configuration entry.
@@ -73,10 +75,5 @@ func (n *Node) HandleJoining(m fsm.Member) error {
 
 // IsBlocked reports whether a proposal's call waits in the applied state of n, which may be nil.
 func IsBlocked(n *Node, p *command.Proposal) bool {
-	if n == nil {
-		return false
-	}
-	n.blocked.mu.Lock()
-	defer n.blocked.mu.Unlock()
-	return n.blocked.byWaiter[p.Waiter] == p
+	return n != nil && n.blocked.Holds(p)
 }

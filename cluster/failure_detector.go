@@ -184,7 +184,7 @@ func (n *Node) isVoter() bool {
 func (d *failureDetector) maybeCampaign(from time.Time) time.Duration {
 	limit := d.n.cfg.Profile.Suspicion
 	for _, wait := range []time.Duration{
-		time.Until(from.Add(time.Duration(d.rank())*limit/rankDivisor + d.n.campaignDelay())),
+		time.Until(from.Add(time.Duration(d.rank())*limit/rankDivisor + d.n.slowDisk.CampaignDelay())),
 		d.n.promise.remaining(),
 		time.Duration(d.yieldUntil.Load()) - time.Since(d.start),
 	} {

@@ -2,13 +2,14 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
@@ -18,13 +19,8 @@ import (
 // the follower's process. It replies when it applies that entry itself, so clients read their own writes. docs/adr/0032
 // explains why a lost batch can safely be resent.
 
-const (
-	// forwardRetry is the delay before a batch that was certainly not logged is sent again.
-	forwardRetry = 20 * time.Millisecond
-	// forwardBytesGoal caps BatchBytesGoal on a follower, so that small writes never add up to more than one RPC can
-	// carry.
-	forwardBytesGoal = 1 << 20
-)
+// forwardBytesGoal caps BatchBytesGoal on a follower, so that small writes never add up to more than one RPC can carry.
+const forwardBytesGoal = 1 << 20
 
 // Relay proposes p through the leader, whether or not p.Forward is set, and returns when p has completed. Nothing is
 // written to p.Reply. While there is no leader, it retries for as long as another attempt fits before the deadline of
@@ -53,16 +49,14 @@ func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 		}
 		retry := sent.Outcome == command.Refused && !errors.Is(err, transport.ErrTooLarge) &&
 			(errors.Is(err, command.ErrLeaderUnknown) || transport.NeverSent(err))
-		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.sleep(ctx, forwardRetry) {
+		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.sleep(ctx, forward.Retry) {
 			p.Finish(sent.Outcome, sent.Index, err)
 			return
 		}
 	}
 }
 
-// forwardTimeout is how long a batch waits for a leader to accept it. It is shorter than WriteTimeout, so that the
-// batch is refused before it would become unknown.
-func (n *Node) forwardTimeout() time.Duration { return n.cfg.WriteTimeout() / 4 * 3 }
+func (n *Node) forwardTimeout() time.Duration { return forward.Timeout(n.cfg.WriteTimeout()) }
 
 // forwardState tracks an entry that is sent to the leader. term and attempt are guarded by proposer.mu.
 type forwardState struct {
@@ -80,15 +74,15 @@ func newForwardState() *forwardState {
 func (n *Node) forward(entry *inflightEntry, units []byte) {
 	pr, deadline := n.proposer, entry.proposedAt.Add(n.forwardTimeout())
 	// The first retries are quick, because a leadership transfer takes only milliseconds.
-	for wait := time.Millisecond; ; wait = min(wait+time.Millisecond, forwardRetry) {
+	for wait := time.Millisecond; ; wait = min(wait+time.Millisecond, forward.Retry) {
 		if n.Leading() {
 			pr.proposeLocally(entry)
 			return
 		}
 		result := n.forwardOnce(entry, units)
-		if result.outcome == command.Refused {
-			if !result.retryable || !n.cfg.Clock.Now().Before(deadline) {
-				pr.abort(entry.serial, command.Refused, result.err)
+		if result.Outcome == command.Refused {
+			if !result.Retryable || !n.cfg.Clock.Now().Before(deadline) {
+				pr.abort(entry.serial, command.Refused, result.Err)
 				return
 			}
 			if !sleep(wait, entry.forward.claimed, nil) {
@@ -96,7 +90,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 			}
 			continue
 		}
-		if result.outcome == command.Applied {
+		if result.Outcome == command.Applied {
 			pr.markCommitted(entry)
 		}
 		select { // the entry will either be applied here or be voided by a later term
@@ -107,83 +101,72 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 	}
 }
 
-func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forwardResult {
+func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
 	leader, known := n.leaderTarget()
 	term := n.raft.CurrentTerm()
 	if !known && n.raft.State() == raft.Leader { // This node is elected, but does not serve yet.
-		return forwardResult{outcome: command.Refused, err: command.ErrNotStarted, retryable: true}
+		return forward.Refuse(command.ErrNotStarted, true)
 	}
 	if !known {
-		return forwardResult{outcome: command.Refused, err: command.ErrLeaderUnknown, retryable: true}
+		return forward.Refuse(command.ErrLeaderUnknown, true)
 	}
 	if n.machine.Level() < fsm.LevelFirst { // the leader's build may not support forwarding
 		// Retry if this node just has not applied anything yet.
-		return forwardResult{outcome: command.Refused, err: command.ErrNotLeader, retryable: n.machine.Cluster().ID == ""}
+		return forward.Refuse(command.ErrNotLeader, n.machine.Cluster().ID == "")
 	}
 	attempt, oldest := n.proposer.beginAttempt(entry, term)
-	body := make([]byte, 0, forwardHeaderBytes+len(units))
-	for _, v := range []uint64{n.origin, entry.serial, term, attempt, oldest} {
-		body = binary.LittleEndian.AppendUint64(body, v)
+	req := forward.Request{
+		Sender:  command.Sender{Origin: n.origin, Serial: entry.serial, Term: term},
+		Attempt: attempt, Oldest: oldest, Units: units,
 	}
-	return forwardResultOf(n.call(context.Background(), leader, methodForward, append(body, units...)))
+	return forward.ResultOf(n.rpc.Call(context.Background(), leader, peerrpc.MethodForward, req.Encode()))
 }
-
-const forwardHeaderBytes = 5 * 8 // see methodForward
 
 // handleForward logs a follower's batch. The batch must name the current term, because the sender resends it once that
 // term is over.
 func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, error) {
-	if len(body) < forwardHeaderBytes {
-		return nil, errMalformed
+	req, err := forward.DecodeRequest(body)
+	if err != nil {
+		return nil, err
 	}
 	p := command.NewProposal(command.Discard)
-	p.Sender = command.Sender{
-		Origin: binary.LittleEndian.Uint64(body), Serial: binary.LittleEndian.Uint64(body[8:]), Term: binary.LittleEndian.Uint64(body[16:]),
-	}
-	refused := func(err error, retryable bool) ([]byte, error) {
-		return forwardResult{outcome: command.Refused, err: err, retryable: retryable}.encode(), nil
-	}
-	var err error
-	if p.Body = body[forwardHeaderBytes:]; p.Sender.Serial == 0 {
-		return nil, errMalformed
-	}
+	p.Sender, p.Body = req.Sender, req.Units
 	if p.Units, err = fsm.CountUnits(p.Body); err != nil {
-		return refused(err, false)
+		return forward.Refuse(err, false).Encode(), nil
 	}
-	if !n.dedup.firstDelivery(from.NodeID, p.Sender.Origin, binary.LittleEndian.Uint64(body[24:]), binary.LittleEndian.Uint64(body[32:])) {
-		// The sender learns the outcome from the log.
-		return forwardResult{outcome: command.Unknown, err: errDuplicate}.encode(), nil
+	if !n.proposer.dedup.FirstDelivery(from.NodeID, req.Origin, req.Attempt, req.Oldest) {
+		return forward.Result{Outcome: command.Unknown, Err: forward.ErrDuplicate}.Encode(), nil
 	}
-	if l := n.serving.Load(); l == nil || l.term != p.Sender.Term {
-		return refused(command.ErrNotLeader, true)
+	if l := n.serving.Load(); l == nil || l.term != req.Term {
+		return forward.Refuse(command.ErrNotLeader, true).Encode(), nil
 	}
 	if n.machine.Level() < fsm.LevelFirst {
-		return refused(fsm.ErrLevel, false)
+		return forward.Refuse(fsm.ErrLevel, false).Encode(), nil
 	}
 	result := n.proposeAndWait(p)
 	n.notifyCommit(from.NodeID) // its clients wait until it has applied the entry
-	return result.encode(), nil
+	return result.Encode(), nil
 }
 
 // handleLegacyPropose serves followers of the first version, which send PUBLISH and ACL changes by methodPropose.
 func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, error) {
 	units, err := fsm.CountUnits(body)
 	if err != nil {
-		return forwardResult{outcome: command.Refused, err: err}.encode(), nil
+		return forward.Refuse(err, false).Encode(), nil
 	}
 	p := command.NewProposal(command.Discard)
 	p.Body, p.Units = body, units
-	return n.proposeAndWait(p).encode(), nil
+	return n.proposeAndWait(p).Encode(), nil
 }
 
 // proposeAndWait logs a follower's proposal. The caller must have validated it with fsm.CountUnits, because an entry
 // that cannot be applied would stop every node.
-func (n *Node) proposeAndWait(p *command.Proposal) forwardResult {
+func (n *Node) proposeAndWait(p *command.Proposal) forward.Result {
 	n.Propose(p)
 	<-p.Done
 	passing := errors.Is(p.Err, command.ErrNotLeader) || errors.Is(p.Err, command.ErrTransferInProgress) ||
 		errors.Is(p.Err, command.ErrQueueFull)
-	return forwardResult{p.Outcome, p.Index, p.Err, passing}
+	return forward.Result{Outcome: p.Outcome, Index: p.Index, Err: p.Err, Retryable: passing}
 }
 
 // beginAttempt records that an entry is being sent to the leader of term. It returns the numbers of this attempt and of

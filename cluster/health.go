@@ -140,7 +140,7 @@ func (n *Node) problemsOf(m *MemberStatus, clocks map[string]int64) (out []strin
 	default:
 		report("a power cut loses writes that it has acknowledged: lose-acknowledged-writes is set, with appendfsync %s", m.LogSync)
 	}
-	if off := n.timeAhead(time.UnixMilli(clocks[m.ID])); clocks[m.ID] != 0 && off.Abs() > logclock.Tolerance {
+	if off := n.clock.Ahead(time.UnixMilli(clocks[m.ID])); clocks[m.ID] != 0 && off.Abs() > logclock.Tolerance {
 		report("its clock is %s that of a majority", formatOffset(off))
 	}
 	out = append(out, certificateProblems(m.Certificates)...)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -18,6 +19,14 @@ type leaderTerm struct {
 	// timeoutNowSent is set once a leadership transfer has reached Raft. A delayed TimeoutNow overrides vote promises,
 	// so it rules out leases for the rest of the term.
 	timeoutNowSent atomic.Bool
+}
+
+// id returns what the parts know a term by. l may be nil.
+func (l *leaderTerm) id() api.Term {
+	if l == nil {
+		return api.Term{}
+	}
+	return api.Term{Number: l.term, Ended: l.done}
 }
 
 // watchLeadership follows Raft's leadership notifications. Raft blocks until each one is received.
@@ -56,7 +65,7 @@ func (n *Node) newLeaderTerm() *leaderTerm {
 // leadership without serving and never be replaced.
 func (n *Node) startLeading(l *leaderTerm) {
 	// The probes also let INFO and FAILOVER see the reachable peers right after an election.
-	n.syncClock(l)
+	n.clock.Sync(n.cfg.Profile.Suspicion, l.done)
 	var stuck time.Time // see transferStuck
 	for {
 		err := n.commitTermStart(l)
@@ -79,10 +88,10 @@ func (n *Node) startLeading(l *leaderTerm) {
 	if isClosed(l.done) || n.failed.Load() != nil { // a failed node may not have applied all committed entries
 		return
 	}
-	n.readIndex.suspendLease(false)
+	n.readIndex.SuspendLease(false)
 	n.proposer.start() // first, so that no write is refused by a node that says that it leads
 	n.serving.Store(l)
-	n.counters.leaderships.Add(1)
+	n.leaderships.Add(1)
 	n.log.Info("serving as the leader", "term", l.term, "log_index", n.machine.Index())
 	n.cfg.OnLeadership(true)
 	trySignal(n.elected)
@@ -96,20 +105,21 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 	// An earlier attempt may have succeeded after all. The node ID matters too: if this node was deposed before it read
 	// the term, l.term belongs to its successor.
 	if c := n.machine.Cluster(); c.LeadTerm != l.term || c.LeadID != n.cfg.NodeID {
-		if err := n.applyEntry(fsm.EntryTermStart, fsm.TermStart{Term: l.term, NodeID: n.cfg.NodeID}, n.termStartStamp()); err != nil {
+		start := fsm.TermStart{Term: l.term, NodeID: n.cfg.NodeID}
+		if err := n.applyEntry(fsm.EntryTermStart, start, n.clock.TermStartStamp()); err != nil {
 			return err
 		}
 	}
 	if isClosed(l.done) {
 		return command.ErrNotLeader // a later term may already be using the log clock
 	}
-	n.clock.BeginTerm(time.UnixMilli(n.machine.Now()), n.cfg.Clock.Elapsed())
+	n.clock.BeginTerm()
 	if n.machine.Cluster().ID == "" {
 		if err := n.applyJSON(fsm.EntryInit, n.genesis()); err != nil {
 			return err
 		}
 	}
-	return n.syncBudget() // The first client may already be greedy.
+	return n.capacity.SyncBudget() // The first client may already be greedy.
 }
 
 // stepDown ends a term, if there is one and it has not ended yet.
@@ -130,9 +140,9 @@ func (n *Node) stepDown(l *leaderTerm) {
 	close(l.done) // after the swap, so that Leading is false for the goroutines that this wakes
 	if wasServing {
 		n.log.Info("no longer the leader", "term", l.term)
-		n.readIndex.suspendLease(true)
+		n.readIndex.SuspendLease(true)
 		n.proposer.stop(command.ErrNotLeader)
-		n.blocked.steppedDown()
+		n.blocked.SteppedDown()
 		n.cfg.OnLeadership(false)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/admission"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
@@ -68,7 +69,7 @@ func (n *Node) adminAsLeader(ctx context.Context, req AdminRequest) error {
 		return err
 	}
 	defer n.unlockMembership()
-	n.probeAll(ctx)
+	n.probes.All(ctx, n.cfg.Profile.Suspicion)
 	switch req.Op {
 	case OpJoin:
 		return n.addNonvoter(ctx, req.Member)
@@ -130,17 +131,17 @@ func (n *Node) addNonvoter(ctx context.Context, m fsm.Member) error {
 	if m.ID == "" || m.RaftAddr == "" || m.RespAddr == "" || m.Instance == "" {
 		return fmt.Errorf("%w: a joining node must send its id, addresses and instance", ErrRefusedOp)
 	}
-	if err := n.checkLevel(m); err != nil {
+	if err := n.levels.CheckMember(m); err != nil {
 		return err
 	}
 	old, known := n.machine.Member(m.ID)
-	if err := n.checkNames(m, old); err != nil {
+	if err := admission.CheckNames(m, old, n.cfg.NodeID); err != nil {
 		return err
 	}
 	if known && old.Instance != m.Instance {
 		return fmt.Errorf("%w: node %s is a member with other data; remove it first (redoubt cluster remove %s), then join again", ErrRefusedOp, m.ID, m.ID)
 	}
-	if err := n.checkMemberCapacity(m, n.machine.Memory()); err != nil && !known {
+	if err := n.capacity.CheckMember(m, n.machine.Memory()); err != nil && !known {
 		return fmt.Errorf("%w: %w", ErrRefusedOp, err)
 	}
 	if err := n.takeAddress(ctx, m); err != nil {
@@ -260,7 +261,7 @@ func (n *Node) remove(ctx context.Context, id string) error {
 		return err
 	}
 	n.book.Delete(id)
-	n.peers.drop(id)
+	n.probes.Drop(id)
 	// If the node is unreachable now, it finds out when it next announces itself.
 	if _, err := n.call(ctx, gone, methodRemoved, nil); err != nil {
 		n.log.Info("failed to notify a removed node", "removed", id, "err", err)
@@ -292,15 +293,15 @@ func (n *Node) transferThen(ctx context.Context, req AdminRequest) error {
 // that has just died would still look alive.
 func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
 	asked := n.cfg.Clock.Now()
-	n.probeAllWithin(ctx, aliveWithin)
+	n.probes.All(ctx, aliveWithin)
 	voters, alive := 0, 0
 	for _, s := range n.configuration().Servers {
 		if s.Suffrage != raft.Voter || string(s.ID) == id {
 			continue
 		}
 		voters++
-		seen, ok := n.peers.get(string(s.ID))
-		if string(s.ID) == n.cfg.NodeID || ok && !seen.at.Before(asked) {
+		seen, ok := n.probes.Get(string(s.ID))
+		if string(s.ID) == n.cfg.NodeID || ok && !seen.At.Before(asked) {
 			alive++
 		}
 	}
@@ -319,17 +320,17 @@ func (n *Node) checkQuorumWithout(ctx context.Context, id string) error {
 const aliveWithin = 2 * time.Second
 
 func (n *Node) alive(id string) bool {
-	s, ok := n.peers.get(id)
-	return ok && n.cfg.Clock.Now().Sub(s.at) < max(aliveWithin, 2*n.cfg.Profile.Heartbeat)
+	s, ok := n.probes.Get(id)
+	return ok && n.cfg.Clock.Now().Sub(s.At) < max(aliveWithin, 2*n.cfg.Profile.Heartbeat)
 }
 
 // caughtUpEntries is how far behind a node may be and still count as caught up.
 const caughtUpEntries = 64
 
 func (n *Node) caughtUp(id string) bool {
-	s, ok := n.peers.get(id)
+	s, ok := n.probes.Get(id)
 	m, _ := n.machine.Member(id)
-	return ok && s.instance == m.Instance && n.alive(id) && s.applied+caughtUpEntries >= s.commitAtSend && s.term == n.raft.CurrentTerm()
+	return ok && s.Instance == m.Instance && n.alive(id) && s.Applied+caughtUpEntries >= s.CommitAtSend && s.Term == n.raft.CurrentTerm()
 }
 
 func (n *Node) drain(ctx context.Context, id string, on bool) error {

@@ -10,7 +10,7 @@ func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
 	if err := fsm.EachMessage(body, func(_, _ []byte) {}); err != nil { // never log an entry that cannot be applied
 		return command.Refused, err
 	}
-	if err := n.disk.awaitCredit(len(body)); err != nil {
+	if err := n.disk.AwaitCredit(len(body)); err != nil {
 		return command.Refused, err
 	}
 	if !n.Leading() {

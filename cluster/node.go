@@ -13,11 +13,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/blocked"
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
-	"github.com/redoubtdb/redoubt/cluster/internal/putback"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -41,23 +45,17 @@ type Node struct {
 	// transferTerm is the term in which this node may campaign as the target of a leadership transfer.
 	transferTerm atomic.Uint64
 
-	clock     *logclock.Clock
+	clock     *logclock.Keeper
 	proposer  *proposer
-	blocked   *blockedCalls
-	putBacks  *putback.Coordinator
-	readIndex *readIndexer
+	blocked   *blocked.Calls
+	readIndex *readindex.Indexer
 	book      *AddressBook
 	pipelines *pipelines
-	peers     *peerStatus
-	quorumRTT atomic.Int64 // see networkDelay
+	probes    *probe.Table
 	clones    cloneDetector
-	disk      *diskMonitor
-	evictor   *evictor
-	importer  *importer
-	restores  restoreLoader
-	backups   atomic.Int32 // backups being written
-	checker   *consistencyChecker
-	hints     chan string // addresses from AnnounceTo, for the reconciler
+	disk      *diskspace.Monitor
+	services
+	hints chan string // addresses from AnnounceTo, for the reconciler
 
 	// origin identifies this process in its entries, so that the applier can find their proposals.
 	origin uint64
@@ -65,17 +63,8 @@ type Node struct {
 	notify chan bool
 	// serving is set while this node serves as the leader. servingMu orders its changes with OnLeadership.
 	serving   atomic.Pointer[leaderTerm]
-	dedup     dedup
 	servingMu sync.Mutex
 	elected   chan struct{} // see Elected
-	// shardingTerm is the term in which an entry that makes the cluster a shard may still be on its way.
-	shardingTerm atomic.Pointer[leaderTerm]
-	maxMemory    atomic.Int64
-
-	activeExpire    atomic.Bool
-	expiryHeldUntil atomic.Pointer[time.Time] // see HoldExpiry
-	advanceMu       sync.Mutex
-	advance         *timeAdvance
 
 	transferring       atomic.Bool
 	transferFailed     atomic.Bool               // a transfer has failed; see checkTransferStuck
@@ -94,10 +83,7 @@ type Node struct {
 	discovered    atomic.Pointer[[]string]   // see SetDiscovered
 	changedAddr   atomic.Pointer[clientAddr] // see SetClientAddr
 
-	lastSnapshot  atomic.Pointer[time.Time]
-	snapshotAt    atomic.Uint64 // see snapshotIndex
-	counters      counters
-	lastWaitProbe atomic.Int64 // when WAIT last probed the followers, in Unix nanoseconds
+	leaderships atomic.Uint64 // see Stats
 
 	failing          chan struct{} // closed by fatal
 	logBroken        chan struct{} // closed by the first failed log write, before Raft sees the error
@@ -132,34 +118,23 @@ func Open(cfg Config) (*Node, error) {
 	if cfg.NotSuccessor != "" {
 		n.notSuccessor.Store(&cfg.NotSuccessor)
 	}
-	n.clock = logclock.New(n.ownClock().Earliest)
 	n.promise.start = time.Now()
 	n.detector = newFailureDetector(n)
 	n.machine.SetMaxLevel(cfg.Level)
-	n.machine.SetResources(cfg.resources())
 	n.applier = newApplier(n, n.machine)
 	n.proposer = newProposer(n)
-	n.blocked = newBlockedCalls(n)
-	n.machine.SetBlockedClients(n.blocked)
-	n.readIndex = &readIndexer{n: n}
+	n.newPathParts()
+	n.newServices()
 	n.book = cfg.Book
-	n.peers = newPeerStatus()
 	n.clones.byNode = make(map[string]*nodeProcesses)
-	n.disk = newDiskMonitor(n)
-	n.machine.SetEviction(cfg.Eviction)
-	n.maxMemory.Store(cfg.Eviction.Limit)
-	n.evictor = newEvictor(n)
-	n.importer = &importer{n: n, wake: make(chan struct{}, 1)}
-	n.checker = newConsistencyChecker(n)
 	n.hints = make(chan string, hintsMax)
-	n.activeExpire.Store(true)
 
 	if err := n.startRaft(); err != nil {
 		return nil, err
 	}
 	n.rollback.Load().start()
 	n.registerHandlers()
-	n.startPutBacks()
+	n.startServices()
 	n.rpcFilter.start()
 	if t, ok := cfg.Transport.(interface{ OnDisconnect(func(nodeID string)) }); ok {
 		t.OnDisconnect(n.detector.disconnected)
@@ -167,20 +142,11 @@ func Open(cfg Config) (*Node, error) {
 	n.spawn(n.detector.run)
 	n.spawn(n.logs.Run)
 	n.spawn(n.proposer.run)
-	n.spawn(n.blocked.run)
 	n.spawn(n.watchLeadership)
 	n.spawn(func() { n.everyTick(n.writesInflight, n.watchdog) })
-	n.spawn(func() { n.everyTick(n.keysExpireSoon, n.cron) })
-	clocks := &clockMonitor{n: n, warnedAt: make(map[string]time.Time)}
-	n.spawn(func() { n.every(func() time.Duration { return logclock.Period }, clocks.check) })
+	n.spawn(func() { n.everyTick(n.expirer.DueSoon, n.cron) })
 	n.spawn(func() { n.everyTick(n.applier.guard.Busy, n.applier.guard.Watch) })
 	n.spawn(n.reconcileLoop)
-	n.spawn(n.watchLogSize)
-	n.spawn(n.importer.run)
-	n.spawn(n.disk.run)
-	n.spawn(n.probeDisk)
-	n.spawn(n.evictor.run)
-	n.spawn(n.checker.run)
 	if n.cfg.SaveBook != nil {
 		n.spawn(n.saveBookLoop)
 	}
@@ -215,7 +181,7 @@ func (n *Node) startRaft() (err error) {
 		r := started.Load()
 		return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 	}
-	n.logs = logtail.New(n.disk.latency.Measure(s.Log()), logtail.Hooks{
+	n.logs = logtail.New(n.slowDisk.Measure(s.Log()), logtail.Hooks{
 		IsLeader: func() bool { r := started.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: n.pipelines.wake, OnError: n.stopRPCs, OnAsyncError: n.logFailed,
 	})
@@ -226,13 +192,13 @@ func (n *Node) startRaft() (err error) {
 	n.machine.SetBeforeShow(n.applier.guard.Show)
 	guarded := guardedTransport{logs: n.logs, pipelines: n.pipelines, peerTransport: n.cfg.Transport.(peerTransport), n: n}
 	n.rpcFilter = n.newRPCFilter(guarded.peerTransport.Consumer())
-	stable, snapshots := bootstrapStable{s.Stable(), &n.bootstrapping}, trackedSnapshots{s.Snapshots(), &n.snapshotAt}
+	stable, snapshots := bootstrapStable{s.Stable(), &n.bootstrapping}, n.compactor.Track(s.Snapshots())
 	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), stable, snapshots, guarded)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	started.Store(n.raft)
-	if l, ok := s.(logSizer); ok {
+	if l, ok := s.(compaction.LogSizer); ok {
 		n.logs.AddAppendedBytes(uint64(l.LogBytes()))
 	}
 	n.rollback.Store(newRollbackMonitor(n)) // before anything is applied, which may ask for the status
@@ -259,9 +225,6 @@ func (n *Node) registerHandlers() {
 	p.Handle(methodRemoved, n.handleRemoved)
 	p.Handle(methodPropose, n.handleLegacyPropose)
 	p.Handle(methodForward, n.handleForward)
-	p.Handle(methodUnblock, n.handleUnblock)
-	p.Handle(methodPresence, n.handlePresence)
-	p.Handle(methodDigest, n.handleDigest)
 	p.Handle(methodParked, n.handleParked)
 }
 
@@ -270,13 +233,13 @@ func (n *Node) registerHandlers() {
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		n.proposer.close(command.ErrClosed)
-		n.readIndex.close()
+		n.readIndex.Close()
 		err := n.shutdownRaft() // otherwise Raft would wait for RPCs to unreachable nodes to time out
 		n.closeErr = errors.Join(err, n.stopRaft().Error())
 		n.logs.Stop()
 		n.life.Close()
 		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), command.ErrClosed)
-		n.blocked.failAll(command.ErrClosed, keepNone)
+		n.blocked.FailAll(command.ErrClosed)
 	})
 	n.life.Wait()
 	return n.closeErr
@@ -336,7 +299,7 @@ func (n *Node) fatal(err error) {
 		n.logs.Fail(err)
 		n.proposer.close(command.ErrFailed)
 		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), err)
-		n.blocked.failAll(err, keepNone)
+		n.blocked.FailAll(err)
 		close(n.failing)
 		n.cfg.OnFatal(err)
 	})

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -40,6 +43,9 @@ type proposer struct {
 	// leading is set while proposals go to the local log. paused holds them in the queue during a leadership transfer.
 	leading, paused bool
 	closed          error // set once the node closes or fails
+
+	refusal atomic.Pointer[diskspace.Refusal] // nil while the disk has room; written under mu
+	dedup   forward.Dedup                     // the requests of followers
 
 	wake    chan struct{}
 	tokens  chan struct{}    // a semaphore with one element per entry in flight
@@ -84,7 +90,7 @@ func newProposer(n *Node) *proposer {
 		stagers:  make(chan struct{}, stagersMax),
 		futures:  make(chan entryFuture, futuresMax),
 	}
-	pr.flushTimer = time.AfterFunc(time.Hour, pr.signal) // It only signals, so it may fire after Close.
+	pr.flushTimer = time.AfterFunc(time.Hour, pr.Wake) // It only signals, so it may fire after Close.
 	pr.flushTimer.Stop()
 	return pr
 }
@@ -111,7 +117,7 @@ func (n *Node) Propose(ps ...*command.Proposal) {
 		p.Finish(command.Refused, 0, why[i])
 	}
 	if len(refused) < len(ps) {
-		pr.signal()
+		pr.Wake()
 	}
 }
 
@@ -119,7 +125,7 @@ func (n *Node) Propose(ps ...*command.Proposal) {
 func (pr *proposer) enqueueLocked(p *command.Proposal, now time.Time) error {
 	var diskErr error
 	if pr.leading { // a follower leaves this decision to the leader
-		diskErr = pr.n.disk.refusal.Load().errFor(p.Body)
+		diskErr = pr.refusal.Load().ErrFor(p.Body)
 	}
 	switch {
 	case fsm.EntryHeaderBytes+len(p.Body) > pr.n.cfg.EntryBytesMax:
@@ -146,7 +152,8 @@ func (pr *proposer) mayForward(p *command.Proposal) bool {
 	return p.Forward || p.ForwardAfterTransfer && pr.n.RecentlyTransferred()
 }
 
-func (pr *proposer) signal() { trySignal(pr.wake) }
+// Wake makes the proposer look at its queue.
+func (pr *proposer) Wake() { trySignal(pr.wake) }
 
 func (pr *proposer) run() {
 	// One goroutine per token keeps a refusal from waiting behind a slow entry until it times out as unknown. Close
@@ -180,10 +187,10 @@ func (pr *proposer) step() bool {
 		}
 		return false
 	}
-	pr.n.blocked.flush() // clients that left before these writes arrived must not be served by them
+	pr.n.blocked.Flush() // clients that left before these writes arrived must not be served by them
 	if entry.forward != nil {
 		pr.n.spawn(func() {
-			pr.n.blocked.awaitFlush()
+			pr.n.blocked.AwaitFlush()
 			pr.n.forward(entry, data)
 		})
 		return true
@@ -223,16 +230,16 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		return nil, nil
 	}
 	over, evictable := pr.n.machine.OverMaxmemory()
-	if pr.leading && over && evictable && !pr.n.evictor.admits(len(pr.inflight)) {
-		pr.n.evictor.signal() // the evictor wakes the proposer when it has made room
+	if pr.leading && over && evictable && !pr.n.evictor.Admits(len(pr.inflight)) {
+		pr.n.evictor.Signal() // the evictor wakes the proposer when it has made room
 		return nil, nil
 	}
 	count, size := pr.batchSizeLocked()
-	if pr.leading && !pr.n.disk.admit(size, func() bool { return needMemory(pr.queue[:count]) }) {
+	if pr.leading && !pr.n.disk.Admit(size, pr.queue[:count]) {
 		return nil, nil // the disk monitor wakes the proposer
 	}
 	// A full disk still admits scripts, so flag the entry to stop them at their first write that needs memory.
-	denyOOM := over && !evictable || pr.n.WriteError() != nil
+	denyOOM := over && !evictable || pr.WriteError() != nil
 	pr.serial++
 	entry := &inflightEntry{
 		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: size,
@@ -256,8 +263,8 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		}
 		if p.MayBlock {
 			entry.targets[i].OnBlocked = func(waiter uint64) {
-				entry.proposals[i] = nil // blockedCalls completes it from now on
-				pr.n.blocked.add(waiter, p)
+				entry.proposals[i] = nil // Package blocked completes it from now on
+				pr.n.blocked.Add(waiter, p)
 			}
 		}
 		parts[1+i] = p.Body
@@ -286,7 +293,8 @@ func (pr *proposer) appendHeaderLocked(data []byte, entry *inflightEntry, denyOO
 	return fsm.AppendEntryHeader(data, h)
 }
 
-func (pr *proposer) inflightBytes() int64 {
+// InflightBytes implements diskspace.Writes.
+func (pr *proposer) InflightBytes() int64 {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	return int64(pr.bytesInflight)
@@ -321,7 +329,7 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 		}
 	}
 	<-pr.tokens
-	pr.signal() // flush what has queued up meanwhile
+	pr.Wake() // flush what has queued up meanwhile
 }
 
 // abort completes an entry with an error, unless it was already claimed.
@@ -378,7 +386,7 @@ func (pr *proposer) start() {
 	pr.mu.Lock()
 	pr.leading, pr.paused = pr.closed == nil, false
 	pr.mu.Unlock()
-	pr.signal() // flush proposals that were waiting to be forwarded
+	pr.Wake() // flush proposals that were waiting to be forwarded
 }
 
 // close refuses all queued and future proposals.
@@ -399,11 +407,11 @@ func (pr *proposer) stop(err error) {
 	refused := pr.filterQueueLocked(func(p *command.Proposal) bool { return forwarding && pr.mayForward(p) })
 	pr.mu.Unlock()
 	refuseAll(refused, err)
-	pr.signal()
+	pr.Wake()
 }
 
-// refuseQueued refuses the queued proposals for which keep returns false.
-func (pr *proposer) refuseQueued(err error, keep func(*command.Proposal) bool) {
+// RefuseQueued refuses the queued proposals for which keep returns false.
+func (pr *proposer) RefuseQueued(err error, keep func(*command.Proposal) bool) {
 	pr.mu.Lock()
 	refused := pr.filterQueueLocked(keep)
 	pr.mu.Unlock()
@@ -438,6 +446,6 @@ func (pr *proposer) setPaused(on bool) {
 	pr.paused = on
 	pr.mu.Unlock()
 	if !on {
-		pr.signal()
+		pr.Wake()
 	}
 }

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"testing"
-	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -15,8 +13,6 @@ import (
 func idleProposer() (*Node, *proposer) {
 	serial := uint64(0)
 	n := &Node{
-		disk:    &diskMonitor{},
-		clock:   logclock.New(time.Now()),
 		machine: fsm.New(),
 		cfg:     Config{Clock: new(SystemClock), BatchBytesGoal: 1000, EntryBytesMax: 2000, BatchInflight: 4, QueueBytesMax: 3000},
 		closing: make(chan struct{}),
@@ -24,6 +20,7 @@ func idleProposer() (*Node, *proposer) {
 	n.cfg.Entropy = func() uint64 { serial++; return serial }
 	n.origin = 7
 	n.proposer = newProposer(n)
+	n.newPathParts()
 	return n, n.proposer
 }
 
@@ -178,19 +175,5 @@ func TestProposerTimeout(t *testing.T) {
 	pr.expireBefore(entry.proposedAt.Add(1), command.ErrWriteTimeout)
 	if !hasEnded(p) || p.Outcome != command.Unknown || !errors.Is(p.Err, command.ErrWriteTimeout) {
 		t.Errorf("outcome %d, %v", p.Outcome, p.Err)
-	}
-}
-
-// A round that finishes late must not extend the lease of a later term.
-func TestLeaseOfAnEarlierTerm(t *testing.T) {
-	n, _ := idleProposer()
-	n.readIndex = &readIndexer{n: n}
-	before, now := &leaderTerm{term: 1}, &leaderTerm{term: 2}
-	n.serving.Store(now)
-	for _, l := range []*leaderTerm{before, now} {
-		n.readIndex.extendLease(&readRound{n: n, l: l, need: 1, promises: []time.Duration{n.cfg.Clock.Elapsed() + time.Hour}})
-		if got := n.readIndex.lease != 0; got != (l == now) {
-			t.Errorf("extended by a round of term %d: %v", l.term, got)
-		}
 	}
 }

@@ -51,7 +51,7 @@ func (n *Node) handleReadIndex(peer transport.Identity, _ []byte) ([]byte, error
 	}
 	index := n.commitIndex()
 	n.notifyCommit(peer.NodeID)
-	if err := n.confirmLeadership(l); err != nil {
+	if err := n.readIndex.Confirm(l.id()); err != nil {
 		return nil, err
 	}
 	return binary.LittleEndian.AppendUint64(nil, index), nil

@@ -82,7 +82,7 @@ func (r *reconciler) step() {
 	}
 	if n.Leading() {
 		n.measureNetwork(servers)
-		n.refreshProbes(servers)
+		n.probes.Refresh(servers)
 		r.leaderStep()
 		r.hadLeader, r.leaderlessSince = true, time.Time{}
 		return
@@ -178,10 +178,10 @@ func (r *reconciler) repair(servers []raft.Server) error {
 	if err := n.forgetRemoved(); err != nil {
 		return err
 	}
-	if err := n.raiseLevel(servers); err != nil {
+	if err := n.levels.Raise(servers); err != nil {
 		return err
 	}
-	if err := n.syncBudget(); err != nil {
+	if err := n.capacity.SyncBudget(); err != nil {
 		return err
 	}
 	for _, s := range servers {
@@ -279,7 +279,8 @@ func (n *Node) becomeRemoved() {
 	n.log.Warn("this node was removed from the cluster; empty its data directory before it joins one again")
 	n.spawn(func() {
 		_ = n.stopRaft().Error()
-		n.blocked.failAll(errRemoved, keepNone) // no further entry will arrive to unblock them
+		// No further entry will arrive to unblock them.
+		n.blocked.FailAll(errors.New("this node was removed from its cluster"))
 	})
 }
 

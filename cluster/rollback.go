@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/transport"
@@ -227,7 +228,7 @@ func (r *rollbackMonitor) recoverLoop() {
 func (r *rollbackMonitor) confirmLeader(ctx context.Context) (end rollback.Position, ok bool) {
 	n := r.n
 	if l := n.serving.Load(); l != nil {
-		return rollback.Position{Term: l.term, Index: n.raft.LastIndex()}, n.confirmLeadership(l) == nil
+		return rollback.Position{Term: l.term, Index: n.raft.LastIndex()}, n.readIndex.Confirm(l.id()) == nil
 	}
 	leader, known := n.leaderTarget()
 	if !known {
@@ -236,12 +237,12 @@ func (r *rollbackMonitor) confirmLeader(ctx context.Context) (end rollback.Posit
 	if _, err := n.call(ctx, leader, methodReadIndex, nil); err != nil {
 		return end, false
 	}
-	resp, err := n.call(ctx, leader, methodProbe, probeRequest(0))
+	resp, err := n.call(ctx, leader, methodProbe, probe.Request(0))
 	if err != nil {
 		return end, false
 	}
-	p, err := decodeProbe(resp)
-	return rollback.Position{Term: p.term, Index: p.lastIndex}, err == nil && p.term != 0
+	p, err := probe.Decode(resp)
+	return rollback.Position{Term: p.Term, Index: p.LastIndex}, err == nil && p.Term != 0
 }
 
 func (r *rollbackMonitor) saveLoop() {

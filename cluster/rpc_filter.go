@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -94,9 +95,12 @@ func (f *rpcFilter) handle(rpc raft.RPC) {
 		f.skipInstall(rpc, req)
 		return
 	}
-	if why := f.n.disk.checkRPC(rpc); why != nil {
+	if why := f.n.disk.CheckRPC(rpc); why != nil {
 		if req, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-			f.replayApplied(req)
+			replay := compaction.ReplayRequest(f.n.cfg.Storage, req, f.n.raft.CurrentTerm(), f.n.raft.CommitIndex())
+			if replay != nil {
+				f.deliver(raft.RPC{Command: replay, RespChan: make(chan raft.RPCResponse, 1)}) // nobody reads it
+			}
 		}
 		rpc.Respond(nil, why)
 		return

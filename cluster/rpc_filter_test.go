@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
@@ -15,7 +16,7 @@ import (
 func nodeWithFilter() *Node {
 	n := &Node{logBroken: make(chan struct{}), life: lifecycle.New(), book: NewAddressBook()}
 	n.closing = n.life.Closing()
-	n.disk, n.rpcFilter, n.detector = newDiskMonitor(n), n.newRPCFilter(nil), newFailureDetector(n)
+	n.disk, n.rpcFilter, n.detector = diskspace.New(diskspace.Config{}), n.newRPCFilter(nil), newFailureDetector(n)
 	n.logs = logtail.New(nil, logtail.Hooks{})
 	alone := rollback.Log{Members: []string{""}}
 	n.rollback.Store(&rollbackMonitor{n: n, guard: rollback.New(rollback.Config{Log: alone})})

@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/levels"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -37,16 +36,6 @@ func (n *Node) ShardID() string {
 	return slots.ShardID(n.machine.Cluster().ID)
 }
 
-// UpcomingLogTime returns LogTime, or the time of the voters' clocks if they were set ahead and the log has yet to
-// follow them.
-func (n *Node) UpcomingLogTime() int64 {
-	now := n.LogTime()
-	if clocks, ok := n.clock.Majority(); ok {
-		return max(now, clocks.Earliest.Add(n.cfg.Clock.Elapsed()).UnixMilli())
-	}
-	return now
-}
-
 // MustSync selects the entries that must be synced even if writes are not. Other shards act on the steps of the slot
 // protocol, so a power cut that took one back could leave a slot with two owners. Batches are included, which keeps
 // the sync of the last one short. Nodes also record the verdict on a void entry outside the log.
@@ -66,7 +55,7 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	}
 	// Other steps are small and may use the disk's reserve, so that a full disk cannot leave slots without an owner.
 	if len(data) > 0 {
-		if err := n.disk.awaitCredit(len(data)); err != nil {
+		if err := n.disk.AwaitCredit(len(data)); err != nil {
 			return err
 		}
 	}
@@ -92,43 +81,11 @@ func (n *Node) becomeShard(body []byte) error {
 		return err
 	}
 	defer n.unlockMembership()
-	if err := n.checkMemberLevels(); err != nil {
-		return err
-	}
-	n.shardingTerm.Store(n.serving.Load())
-	_, err := outcomeOf(n.applyRaw(fsm.EntrySlots, body, n.LogTime()))
-	if err == nil {
-		n.shardingTerm.Store(nil)
-	}
-	return err
+	return n.levels.BecomeShard(body)
 }
 
 // ErrStillJoining means that a member's version is not known yet.
-var ErrStillJoining = errors.New("has not finished joining")
+var ErrStillJoining = levels.ErrStillJoining
 
 // CheckShardLevel returns the reason why this cluster's level cannot rise to that of shards.
-func (n *Node) CheckShardLevel() error {
-	if n.machine.Level() >= fsm.LevelShards {
-		return nil
-	}
-	if !n.cfg.AutoFinalize() {
-		return errors.New("auto-finalize-upgrade is off, and shards would rule out a rollback; turn it on first")
-	}
-	return n.checkMemberLevels()
-}
-
-func (n *Node) checkMemberLevels() error {
-	for _, s := range n.configuration().Servers {
-		m, recorded := n.machine.Member(string(s.ID))
-		if string(s.ID) == n.cfg.NodeID {
-			m, recorded = n.Self(), true
-		}
-		switch {
-		case !recorded:
-			return fmt.Errorf("node %s %w", s.ID, ErrStillJoining)
-		case m.Level < fsm.LevelShards:
-			return fmt.Errorf("node %s runs a version without shards; upgrade all nodes first", s.ID)
-		}
-	}
-	return nil
-}
+func (n *Node) CheckShardLevel() error { return n.levels.CheckShards() }

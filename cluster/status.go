@@ -30,9 +30,9 @@ func (n *Node) Status() NodeStatus {
 	guard := n.rollback.Load().guard
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked = n.applier.guard.Parked()
-	latency := n.disk.latency.Report()
+	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
-	st.TakesEntries = !n.disk.critical.Load()
+	st.TakesEntries = !n.disk.Critical()
 	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
 		st.LogSync = s.LogSync()
 	}
@@ -56,7 +56,7 @@ func (n *Node) Status() NodeStatus {
 }
 
 // snapshotIndex returns the index of the newest snapshot, or 0.
-func (n *Node) snapshotIndex() uint64 { return n.snapshotAt.Load() }
+func (n *Node) snapshotIndex() uint64 { return n.compactor.Index() }
 
 // State returns this node's role in one word. It never blocks, so health checks work while a long command is applied.
 func (n *Node) State() string {
@@ -130,7 +130,7 @@ func (n *Node) collectStatus(ctx context.Context, detail bool) ClusterStatus {
 			var st NodeStatus
 			if err := n.callJSON(ctx, n.target(s), methodStatus, want, &st); err == nil {
 				answers[i] = &st
-				n.peers.recordStatus(st, n.cfg.Clock.Now())
+				n.probes.RecordApplied(st.ID, st.AppliedIndex)
 			}
 		})
 	}
@@ -187,7 +187,7 @@ func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
 		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
-	} else if applied, at, ok := n.peers.lastKnown(id); ok {
+	} else if applied, at, ok := n.probes.LastKnown(id); ok {
 		m.AppliedIndex = applied
 		m.StaleMillis = max(1, n.cfg.Clock.Now().Sub(at).Milliseconds())
 	}
@@ -240,14 +240,6 @@ func (n *Node) Suffrage() (voters, nonVoters int) {
 
 // TransferInProgress reports whether this node is transferring leadership.
 func (n *Node) TransferInProgress() bool { return n.transferring.Load() }
-
-// LastSnapshot is when the newest snapshot of this process was finished, or zero.
-func (n *Node) LastSnapshot() time.Time {
-	if p := n.lastSnapshot.Load(); p != nil {
-		return *p
-	}
-	return time.Time{}
-}
 
 // Voters maps each member of the latest configuration to whether it votes.
 func (n *Node) Voters() map[string]bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -32,7 +33,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 	defer n.transferring.Store(false)
 	n.pipelines.keepAwake(true)
 	defer n.pipelines.keepAwake(false)
-	n.probeAll(ctx)
+	n.probes.All(ctx, n.cfg.Profile.Suspicion)
 	if n.isWitness(id) {
 		return fmt.Errorf("%w: node %s is a witness: it serves no clients", ErrRefusedOp, id)
 	}
@@ -41,7 +42,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		return nil
 	}
 	n.proposer.setPaused(true)
-	n.readIndex.suspendLease(true)
+	n.readIndex.SuspendLease(true)
 	defer func() {
 		n.proposer.setPaused(false) // also on success, so that a later term does not start paused
 		if n.serving.Load() != l {
@@ -50,7 +51,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		// The transfer has failed, so this node keeps leading.
 		n.transferFailed.Store(true)
 		if !l.timeoutNowSent.Load() {
-			n.readIndex.suspendLease(false)
+			n.readIndex.SuspendLease(false)
 		}
 	}()
 	var last error
@@ -124,11 +125,11 @@ func (n *Node) awaitTarget(ctx context.Context, target raft.Server) error {
 	want, applied, term := n.raft.LastIndex(), n.applier.index(), n.raft.CurrentTerm()
 	n.notifyCommit(string(target.ID))
 	for wait := time.Millisecond; ; wait = min(2*wait, n.cfg.Profile.Commit) {
-		resp, err := n.call(ctx, transport.Target{NodeID: string(target.ID), Addr: string(target.Address)}, methodProbe, probeRequest(0))
+		resp, err := n.call(ctx, transport.Target{NodeID: string(target.ID), Addr: string(target.Address)}, methodProbe, probe.Request(0))
 		if err == nil {
-			var p probeResponse
-			p, err = decodeProbe(resp)
-			if err == nil && p.term == term && p.lastIndex >= want && p.applied >= applied {
+			var p probe.Response
+			p, err = probe.Decode(resp)
+			if err == nil && p.Term == term && p.LastIndex >= want && p.Applied >= applied {
 				return nil
 			}
 		}
@@ -152,10 +153,10 @@ func (n *Node) chooseTarget(id string, except map[string]bool) (raft.Server, boo
 		if m, ok := n.machine.Member(sid); ok && (m.Drained || m.Witness) {
 			continue
 		}
-		handicap := n.disk.handicap(sid)
-		seen, ok := n.peers.get(sid)
-		if ok && (!found || handicap < least || handicap == least && seen.lastIndex > bestIndex) {
-			best, bestIndex, found, least = s, seen.lastIndex, true, handicap
+		handicap := n.peerDisks.Handicap(sid)
+		seen, ok := n.probes.Get(sid)
+		if ok && (!found || handicap < least || handicap == least && seen.LastIndex > bestIndex) {
+			best, bestIndex, found, least = s, seen.LastIndex, true, handicap
 		}
 	}
 	best.Address = raft.ServerAddress(n.book.Resolve(best))

@@ -36,11 +36,10 @@ type guardedTransport struct {
 // InstallSnapshot implements raft.Transport.
 func (t guardedTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	member, _ := t.n.machine.Member(string(id))
-	if err := t.n.checkMemberCapacity(member, t.n.disk.snapshot.newestMemory()); err != nil {
+	if err := t.n.capacity.CheckMember(member, t.n.disk.Snapshots.NewestMemory()); err != nil {
 		return err // Raft logs it, and tries again.
 	}
-	t.n.disk.sending.Add(1)
-	defer t.n.disk.sending.Add(-1)
+	defer t.n.disk.Sending()()
 	return t.peerTransport.InstallSnapshot(id, target, args, resp, data)
 }
 

@@ -1,5 +1,6 @@
 // Package disklatency notices a disk that works but is slow, and compares it with those of other nodes (docs/adr/0045).
-// It measures the log's writes, which are the same on all nodes, and probes a disk that has none.
+// A Meter measures the log's writes, which are the same on all nodes, and probes a disk that has none. A Watcher keeps
+// a node with a slow disk from leading.
 package disklatency
 
 import (

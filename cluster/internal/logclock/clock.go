@@ -1,5 +1,5 @@
-// Package logclock computes the timestamps that a leader puts into the log (docs/adr/0007). It reads no clock itself:
-// the node passes in elapsed time, and samples of the voters' wall clocks once per Period.
+// Package logclock computes the timestamps that a leader puts into the log (docs/adr/0007). A Clock reads no clock
+// itself: a Keeper passes in elapsed time, and samples of the voters' wall clocks once per Period.
 //
 // A wall clock is represented by its zero, the time that it would have shown at elapsed time zero. The zero is constant
 // until the clock is set, and can be compared between nodes. Log time follows a majority of the voters once they have

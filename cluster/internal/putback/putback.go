@@ -21,8 +21,8 @@ type Leader interface {
 	// HoldWrites waits for the writes in flight and holds later ones back. It returns the last index of the log. release
 	// must be called even if ok is false.
 	HoldWrites(ctx context.Context) (last uint64, release func(), ok bool)
-	// Append submits an entry without waiting for it. wait returns its index once it is applied.
-	Append(kind fsm.EntryKind, body []byte) (wait func() (uint64, error))
+	// Submit hands an entry to Raft without waiting for it. wait returns its index once it is applied.
+	Submit(kind fsm.EntryKind, body []byte) (wait func() (uint64, error))
 }
 
 // Question has the arguments of fsm.Machine.PopUnseen.
@@ -98,8 +98,8 @@ func (c *Coordinator) attempt(p fsm.PutBack) (after uint64, wait func() (uint64,
 		return 0, nil
 	}
 	if !c.leader.Unseen(ctx, Question{Key: p.Key, Index: p.Index, After: after}) {
-		c.leader.Append(fsm.EntryTick, nil) // The members that agreed are waiting for the next entry.
+		c.leader.Submit(fsm.EntryTick, nil) // The members that agreed are waiting for the next entry.
 		return 0, nil
 	}
-	return after, c.leader.Append(fsm.EntryPutBack, fsm.AppendPutBack(nil, after, p.Units))
+	return after, c.leader.Submit(fsm.EntryPutBack, fsm.AppendPutBack(nil, after, p.Units))
 }

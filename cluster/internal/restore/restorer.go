@@ -143,9 +143,10 @@ func (rs *Restorer) admit(s fsm.RestoreStep, partBytes int) error {
 	}
 	switch s.Op {
 	case fsm.RestoreBegin:
-		if free, _ := rs.cfg.Host.DiskSpace(); free > 0 && int64(free) < diskCopies*s.Bytes {
+		space, _ := rs.cfg.Host.DiskSpace()
+		if free := int64(space); free > 0 && free < diskCopies*s.Bytes {
 			return fmt.Errorf("a backup of %s needs %s on each node's disk, and the leader has %s free",
-				capacity.MiB(s.Bytes), capacity.MiB(diskCopies*s.Bytes), capacity.MiB(int64(free)))
+				capacity.MiB(s.Bytes), capacity.MiB(diskCopies*s.Bytes), capacity.MiB(free))
 		}
 		return rs.cfg.Capacity.CheckBackup(s.Bytes) // The keys take about as much as the file, or more.
 	case fsm.RestoreEnd:

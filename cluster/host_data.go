@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+)
+
+// dataHost adapts a Node to the interfaces of the parts in services.go, which document its methods. It is a type of its
+// own so that Node does not export them.
+type dataHost struct{ *Node }
+
+func (h dataHost) Term() api.Term         { return h.serving.Load().id() }
+func (h dataHost) Elected() bool          { return h.raft.State() == raft.Leader }
+func (h dataHost) Servers() []raft.Server { return h.configuration().Servers }
+func (h dataHost) CurrentTerm() uint64    { return h.raft.CurrentTerm() }
+func (h dataHost) LastIndex() uint64      { return h.raft.LastIndex() }
+func (h dataHost) CommitIndex() uint64    { return h.raft.CommitIndex() }
+func (h dataHost) AppliedIndex() uint64   { return h.raft.AppliedIndex() }
+func (h dataHost) TakeSnapshot() error    { return h.raft.Snapshot().Error() }
+
+func (h dataHost) ConfigurationIndex() uint64   { return h.logs.ConfigurationIndex() }
+func (h dataHost) ConfigurationChanges() uint64 { return h.logs.ConfigurationChanges() }
+func (h dataHost) AppendedBytes() uint64        { return h.logs.AppendedBytes() }
+func (h dataHost) MeanEntryBytes() uint64       { return h.logs.MeanEntryBytes() }
+func (h dataHost) DataSize() (int64, uint64)    { return h.machine.Memory(), h.logs.AppendedBytes() }
+
+func (h dataHost) RespAddr() string             { return h.clientAddr().respAddr }
+func (h dataHost) AwaitDisk(bytes int) error    { return h.disk.AwaitCredit(bytes) }
+func (h dataHost) NodeOf(origin uint64) string  { return h.proposer.dedup.NodeOf(origin) }
+func (h dataHost) IsBlocked(waiter uint64) bool { return h.machine.IsBlocked(waiter) }
+func (h dataHost) NotifyCommit()                { h.notifyCommit("") }
+
+func (h dataHost) Append(kind fsm.EntryKind, body []byte) error {
+	return h.applyRaw(kind, body, h.LogTime())
+}
+
+func (h dataHost) AppendAt(kind fsm.EntryKind, body []byte, stamp int64) error {
+	return h.applyRaw(kind, body, stamp)
+}
+
+func (h dataHost) AppendTrial(timeout time.Duration) uint64 {
+	index := h.raft.LastIndex() + 1
+	h.raft.Apply(h.encodeEntry(fsm.EntryTick, nil, h.LogTime()), timeout)
+	return index
+}
+
+func (h dataHost) Submit(kind fsm.EntryKind, body []byte) func() (uint64, error) {
+	f := h.raft.Apply(h.encodeEntry(kind, body, h.LogTime()), h.opTimeout())
+	return func() (uint64, error) {
+		if err := h.wait(f); err != nil {
+			return 0, err
+		}
+		return f.Index(), nil
+	}
+}
+
+// HoldWrites takes the tokens that the proposer needs for its entries, and then the lock for unblock entries.
+func (h dataHost) HoldWrites(ctx context.Context) (last uint64, release func(), ok bool) {
+	taken := 0
+	releaseTokens := func() {
+		for range taken {
+			<-h.proposer.tokens
+		}
+	}
+	for ; taken < cap(h.proposer.tokens); taken++ {
+		select {
+		case h.proposer.tokens <- struct{}{}:
+		case <-ctx.Done():
+			return 0, releaseTokens, false
+		}
+	}
+	releaseFlushes, ok := h.blocked.HoldFlushes(ctx)
+	if !ok {
+		return 0, releaseTokens, false
+	}
+	return h.raft.LastIndex(), func() { releaseTokens(); releaseFlushes() }, true
+}
+
+func (h dataHost) MadeRoom() {
+	h.proposer.restartTimeouts(h.cfg.Clock.Now()) // The cluster commits, so writes have only waited for room.
+	h.proposer.Wake()
+}
+
+func (h dataHost) ChooseSuccessor(ctx context.Context) (string, bool) {
+	h.probes.All(ctx, h.cfg.Profile.Suspicion)
+	target, ok := h.chooseTarget("", nil)
+	return string(target.ID), ok
+}
+
+func (h dataHost) Retention() (trailing, threshold uint64) {
+	rc := h.raft.ReloadableConfig()
+	return rc.TrailingLogs, rc.SnapshotThreshold
+}
+
+func (h dataHost) SetRetention(trailing, threshold uint64) error {
+	return h.reloadRaft(func(rc *raft.ReloadableConfig) { rc.TrailingLogs, rc.SnapshotThreshold = trailing, threshold })
+}
+
+func (h dataHost) CatchUp() error {
+	if l := h.serving.Load(); l != nil {
+		_ = h.awaitApplied(l, h.commitIndex()) // after losing leadership, export as a follower
+	}
+	if err := h.applier.err(); err != nil {
+		return fmt.Errorf("%w: %w", command.ErrFailed, err)
+	}
+	return nil
+}
+
+func (h dataHost) TermOf(index uint64) uint64 {
+	var l raft.Log
+	if h.logs.GetLog(index, &l) == nil {
+		return l.Term
+	}
+	kept, err := h.cfg.Storage.Snapshots().List() // the state may come from an installed snapshot
+	if err != nil {
+		return 0
+	}
+	for _, s := range kept {
+		if s.Index == index {
+			return s.Term
+		}
+	}
+	return 0
+}
+
+// pacerHost adapts a Node to pacer.Host.
+type pacerHost struct{ n *Node }
+
+func (h pacerHost) Now() time.Time { return time.Now() } // not Config.Clock, which tests make jump
+
+func (h pacerHost) Sleep(d time.Duration) { lifecycle.Sleep(d, h.n.stopping, nil) }
+
+// Activity counts applied entries and key lookups.
+func (h pacerHost) Activity() uint64 {
+	c := h.n.machine.Counters()
+	return h.n.applier.index() + c.Hits + c.Misses
+}
+
+func (h pacerHost) Stopped() bool { return h.n.isStopping() }
+
+// Urgent includes tight memory, because a snapshot keeps alive whatever is overwritten while it is written.
+func (h pacerHost) Urgent() bool { return h.n.disk.Tight() || heaproom.Tight() }
+
+func (h pacerHost) LogBytes() int64 {
+	if s, ok := h.n.cfg.Storage.(compaction.LogSizer); ok {
+		return s.LogBytes()
+	}
+	return 0
+}

@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"github.com/redoubtdb/redoubt/cluster/internal/blocked"
+	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/consistency"
+	"github.com/redoubtdb/redoubt/cluster/internal/disklatency"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskpeers"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/evict"
+	"github.com/redoubtdb/redoubt/cluster/internal/expire"
+	"github.com/redoubtdb/redoubt/cluster/internal/export"
+	"github.com/redoubtdb/redoubt/cluster/internal/levels"
+	"github.com/redoubtdb/redoubt/cluster/internal/liveimport"
+	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/putback"
+	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
+	"github.com/redoubtdb/redoubt/cluster/internal/replicas"
+	"github.com/redoubtdb/redoubt/cluster/internal/restore"
+)
+
+// services are the parts that work on the data beside the paths of writes and reads. Each is a package under
+// cluster/internal that reaches the node only through the few methods of dataHost that it names.
+type services struct {
+	capacity  *capacity.Limits
+	levels    *levels.Gate
+	evictor   *evict.Evictor
+	expirer   *expire.Expirer
+	peerDisks *diskpeers.Table
+	slowDisk  *disklatency.Watcher
+	compactor *compaction.Compactor
+	checker   *consistency.Checker
+	importer  *liveimport.Importer
+	exporter  *export.Exporter
+	restorer  *restore.Restorer
+	replicas  *replicas.Set
+	putBacks  *putback.Service // set by startServices
+}
+
+// newPathParts creates the parts that writes and reads pass through, and newServices the others. Both must run before
+// Raft starts, which restores a snapshot and applies entries at once. No constructor calls its host.
+func (n *Node) newPathParts() {
+	c, h := &n.cfg, dataHost{n}
+	n.probes = probe.NewTable(h, n.rpc, c.Clock, c.Profile)
+	n.clock = logclock.NewKeeper(logclock.Config{
+		Host: h, Peers: n.probes, Self: c.NodeID, Clock: c.Clock, Logged: n.machine.Now, Group: n.life, Log: n.log,
+	})
+	n.readIndex = readindex.New(readindex.Config{
+		Host: h, Probes: n.probes, RPC: n.rpc, Clock: c.Clock, Profile: c.Profile,
+	})
+	n.blocked = blocked.New(blocked.Config{
+		Host: h, RPC: n.rpc, Origin: n.origin, Suspicion: c.Profile.Suspicion, WriteTimeout: c.WriteTimeout,
+		Clock: c.Clock, Group: n.life, Log: n.log,
+	})
+	n.machine.SetBlockedClients(n.blocked)
+	n.peerDisks = diskpeers.New(n.rpc, n.life)
+	disk := diskspace.Config{
+		Host: h, Writes: n.proposer, Peers: n.peerDisks, Self: c.NodeID, Clock: c.Clock, Group: n.life, Log: n.log,
+	}
+	if fs, ok := c.Storage.(diskspace.FileSystem); ok && c.DiskReserve > 0 {
+		disk.FS, disk.Reserve = fs, uint64(c.DiskReserve)
+	}
+	n.disk = diskspace.New(disk)
+	n.evictor = evict.New(evict.Config{
+		Host: h, Machine: n.machine, Group: n.life, Log: n.log, Entropy: c.Entropy,
+	}, c.Eviction)
+}
+
+func (n *Node) newServices() {
+	c, h, m, pace := &n.cfg, dataHost{n}, n.machine, pacerHost{n}
+	n.capacity = capacity.New(h, m, c.MemoryLimit, n.log)
+	m.SetResources(n.capacity.Resources(c.Storage))
+	n.levels = levels.New(levels.Config{
+		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: c.AutoFinalize,
+	})
+	n.expirer = expire.New(h, m, n.life)
+	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
+		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
+		Group: n.life, Log: n.log,
+	})
+	n.compactor = compaction.New(compaction.Config{
+		Raft: h, Storage: c.Storage, Machine: m, Disk: n.disk, Pacer: pace, Self: c.NodeID, Clock: c.Clock,
+		Group: n.life, Log: n.log, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
+	})
+	n.checker = consistency.New(consistency.Config{
+		Host: h, Machine: m, Pacer: pace, RPC: n.rpc, Clock: c.Clock, Group: n.life, Log: n.log,
+		Version: c.Version, Interval: c.CompareInterval,
+	})
+	n.importer = liveimport.New(liveimport.Config{
+		Host: h, Machine: m, Capacity: n.capacity, Group: n.life, Log: n.log, Entropy: c.Entropy,
+		EntryBytesMax: c.EntryBytesMax, SourceAuth: c.SourceAuth, SourceTLS: c.SourceTLS,
+	})
+	n.exporter = export.New(export.Config{
+		Host: h, Machine: m, Pacer: pace, Clock: c.Clock, Self: c.NodeID, Version: c.Version,
+	})
+	n.restorer = restore.New(restore.Config{Host: h, Machine: m, Capacity: n.capacity, Group: n.life, Log: n.log})
+	n.replicas = replicas.New(replicas.Config{
+		Raft: h, Probes: n.probes, Member: m.Member, Self: c.NodeID, Clock: c.Clock, Group: n.life,
+		Commit: c.Profile.Commit,
+	})
+}
+
+// startServices registers the handlers of the parts above and starts their goroutines. It must run after Raft has
+// started and before it receives entries; see putback.Config.Inherited.
+func (n *Node) startServices() {
+	n.putBacks = putback.NewService(putback.Config{
+		Host: dataHost{n}, Machine: n.machine, RPC: n.rpc, Group: n.life, Suspicion: n.cfg.Profile.Suspicion,
+		EntryBytesMax: n.cfg.EntryBytesMax, Inherited: n.raft.LastIndex(),
+	})
+	p := n.cfg.Peers
+	p.Handle(peerrpc.MethodPutBack, n.putBacks.HandlePutBack)
+	p.Handle(peerrpc.MethodPopUnseen, n.putBacks.HandlePopUnseen)
+	p.Handle(peerrpc.MethodUnblock, n.blocked.HandleUnblock)
+	p.Handle(peerrpc.MethodPresence, n.blocked.HandlePresence)
+	p.Handle(peerrpc.MethodDigest, n.checker.HandleDigest)
+	for _, run := range []func(){
+		n.blocked.Run, n.clock.Run, n.disk.Run, n.evictor.Run, n.compactor.Run, n.checker.Run, n.importer.Run,
+	} {
+		n.life.Go(run)
+	}
+	if s, ok := n.cfg.Storage.(interface{ Probe() }); ok {
+		n.life.Go(func() { n.slowDisk.RunProbes(s.Probe) })
+	}
+}
