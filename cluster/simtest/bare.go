@@ -87,7 +87,7 @@ func (b *Bare) start(first bool) {
 	}
 	b.ep = b.s.Net.listenBare(b.s.T, b.ID, b.disk, b.s.opts.RaftTimeout)
 	b.fsm, b.stop = &stringsFSM{}, make(chan struct{})
-	b.disk.open()
+	b.disk.Open()
 	log, stable, snaps := b.disk.Log(), b.Stable(), b.disk.Snapshots()
 	trans := raftTransport{e: b.ep, fast: b.s.opts.FastHeartbeats}
 	if first {
@@ -125,7 +125,7 @@ func (b *Bare) Crash() {
 		return
 	}
 	b.ep.stop()
-	b.disk = b.disk.fork()
+	b.disk = b.disk.Fork()
 	_ = b.Raft.Shutdown().Error()
 	close(b.stop)
 	b.Raft = nil

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 )
 
 // checker verifies Raft's safety properties. The network, the disks and the monitor report leaders, entries and digests
@@ -92,13 +94,13 @@ func (ck *checker) recordLeaderLocked(node string, term uint64) {
 	}
 }
 
-// recordStored checks entries that are about to be appended to log (Log Matching).
-func (ck *checker) recordStored(node string, log extent, entries []*raft.Log) {
+// Stored checks entries that are about to be appended to log (Log Matching).
+func (ck *checker) Stored(node string, log simdisk.Extent, entries []*raft.Log) {
 	ck.mu.Lock()
 	defer ck.mu.Unlock()
 	var before uint64
 	if len(entries) > 0 {
-		if e := log.get(entries[0].Index - 1); e != nil {
+		if e := log.Get(entries[0].Index - 1); e != nil {
 			before = e.Term
 		}
 	}
@@ -192,14 +194,14 @@ func (ck *checker) hasDigest(index uint64) bool {
 	return known
 }
 
-// votersAt returns the voters of a configuration entry.
-func (ck *checker) votersAt(e *raft.Log) []string {
+// VotersAt returns the voters of a configuration entry.
+func (ck *checker) VotersAt(e *raft.Log) []string {
 	ck.mu.Lock()
 	defer ck.mu.Unlock()
 	at := entryID{e.Index, e.Term}
 	v, known := ck.voters[at]
 	if !known {
-		v = voters(raft.DecodeConfiguration(e.Data))
+		v = simdisk.Voters(raft.DecodeConfiguration(e.Data))
 		ck.voters[at] = v
 	}
 	return v
@@ -227,8 +229,8 @@ func (s *Sim) monitor(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if time.Since(bubbleStart) > virtualLimit {
-			now := time.Since(bubbleStart)
+		if time.Since(vtime.Start) > virtualLimit {
+			now := time.Since(vtime.Start)
 			// Panic rather than fail, to get the goroutine dump.
 			panic("a simulated run has no end\n" + s.describe() + s.trace.window(now, now))
 		}
@@ -255,12 +257,12 @@ func (s *Sim) checkProcesses(before map[*process]checkProgress) map[*process]che
 		if index == 0 || p.killed() || p.node.Failed() != nil {
 			continue
 		}
-		if index != last.digested && (at[index] > 1 || p.disk.checker.hasDigest(index)) {
+		if index != last.digested && (at[index] > 1 || checkerOf(p.disk).hasDigest(index)) {
 			var sum string
 			if index, sum = p.node.Machine().DigestAt(); sum == "" || p.killed() || p.node.Failed() != nil {
 				continue
 			}
-			p.disk.checker.recordDigest(p.m.ID, index, sum)
+			checkerOf(p.disk).recordDigest(p.m.ID, index, sum)
 			last.digested = index
 		}
 		s.checkEntries(p, last.applied, index)
@@ -280,7 +282,7 @@ func (s *Sim) checkEntries(p *process, after, index uint64) {
 	first, _ := log.FirstIndex()
 	for i := max(after+1, first); i <= index; i++ {
 		if log.GetLog(i, &l) == nil {
-			p.disk.checker.recordApplied(p.m.ID, i, l.Term)
+			checkerOf(p.disk).recordApplied(p.m.ID, i, l.Term)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 //     it is enough to check before each disk write and at each acknowledgement.
 //   - A follower acknowledges an entry only after syncing it.
 
-func (ck *checker) recordSynced(instance string, entries []*raft.Log) {
+func (ck *checker) Synced(instance string, entries []*raft.Log) {
 	ck.mu.Lock()
 	defer ck.mu.Unlock()
 	for _, e := range entries {
@@ -59,31 +59,9 @@ func (e *endpoint) checkResponse(cmd, response any) {
 		return
 	}
 	e.checker.count(func(c *Counts) { c.Answers++ })
-	if !e.checker.wasSynced(e.disk.instance, at) && !e.disk.covers(at.index) {
+	if !e.checker.wasSynced(e.disk.Instance(), at) && !e.disk.Covers(at.index) {
 		e.checker.violation("%s says that it has the entry at index %d of term %d, which its disk has not synced", e.id, at.index, at.term)
 	}
-}
-
-// covers reports whether the disk's newest snapshot includes index. A lazy disk is exempt and always reports true.
-func (d *Disk) covers(index uint64) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.coversLocked(index)
-}
-
-func (d *Disk) coversLocked(index uint64) bool {
-	n := len(d.snapshots)
-	return d.lazy || n > 0 && d.snapshots[n-1].meta.Index >= index
-}
-
-// isDurable reports whether an entry would survive a crash. Term 0 matches any term.
-func (d *Disk) isDurable(at entryID) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if e := d.log.synced.get(at.index); e != nil && (at.term == 0 || e.Term == at.term) {
-		return true
-	}
-	return d.coversLocked(at.index)
 }
 
 // checkAck checks that a write is durable at the moment it is acknowledged to the client.
@@ -105,7 +83,7 @@ func (s *Sim) checkApplied() {
 // checkDurable reports a violation unless a majority has synced the entry that p applied at index. Durability is
 // permanent and covers all earlier entries, so each index is checked at most once.
 func (s *Sim) checkDurable(p *process, index uint64) {
-	l := p.disk.checker
+	l := checkerOf(p.disk)
 	known := index <= load(&l.mu, &l.durableTo)
 	if known || l != s.checker || p.killed() { // a killed process has no visible effects
 		return
@@ -140,7 +118,7 @@ func (s *Sim) minorityHolders(p *process, index uint64) []string {
 	all := append(slices.Clone(s.members), s.retired...)
 	s.mu.Unlock()
 	for _, m := range all {
-		if m.Disk().isDurable(at) {
+		if m.Disk().IsDurable(at.index, at.term) {
 			have = append(have, m.ID)
 		}
 	}
@@ -160,53 +138,16 @@ func (s *Sim) minorityHolders(p *process, index uint64) []string {
 
 // configurations returns the voters of the last two configurations in p's log, and of newer ones on other disks.
 func (s *Sim) configurations(p *process) [][]string {
-	own := p.disk.configurations()
+	own := p.disk.Configurations()
 	var out [][]string
 	for _, c := range own {
-		out = append(out, c.voters)
+		out = append(out, c.Voters)
 	}
 	for _, m := range s.Members() {
-		for _, c := range m.Disk().configurations() {
-			if len(own) > 0 && c.index > own[0].index {
-				out = append(out, c.voters)
+		for _, c := range m.Disk().Configurations() {
+			if len(own) > 0 && c.Index > own[0].Index {
+				out = append(out, c.Voters)
 			}
-		}
-	}
-	return out
-}
-
-// conf is a configuration and its log index.
-type conf struct {
-	index  uint64
-	voters []string
-}
-
-// configurations returns the last two configurations on the disk, newest first.
-func (d *Disk) configurations() []conf {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var out []conf
-	for _, e := range slices.Backward(d.log.entries) {
-		if e.Type == raft.LogConfiguration {
-			out = append(out, conf{e.Index, d.checker.votersAt(e)})
-		}
-		if len(out) == 2 {
-			return out
-		}
-	}
-	for _, sn := range slices.Backward(d.snapshots) {
-		if c := (conf{sn.meta.ConfigurationIndex, voters(sn.meta.Configuration)}); len(out) == 0 || c.index < out[len(out)-1].index {
-			out = append(out, c)
-		}
-	}
-	return out[:min(2, len(out))]
-}
-
-func voters(c raft.Configuration) []string {
-	var out []string
-	for _, sv := range c.Servers {
-		if sv.Suffrage == raft.Voter {
-			out = append(out, string(sv.ID))
 		}
 	}
 	return out

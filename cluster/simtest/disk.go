@@ -1,242 +1,36 @@
 package simtest
 
 import (
-	"errors"
-	"fmt"
-	"maps"
-	"math/rand/v2"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 )
-
-// ErrDisk is an injected disk failure. As in package storage, every later write fails too.
-var ErrDisk = errors.New("simulated disk: input/output error")
 
 // Disk is the data directory of one node. It implements cluster.Storage. Safe for concurrent use.
 //
 // A crash preserves all synced writes and a random prefix of the later ones, including those in progress. The last of
-// them may be torn. StoreLogs syncs before it returns, unless the disk is Lazy.
-type Disk struct {
-	owner    string
-	checker  *checker
-	starting atomic.Bool // the node is still opening and cannot be notified of a failure
+// them may be torn.
+type Disk = simdisk.Disk
 
-	applyMark applyMark
+// ErrDisk is an injected disk failure. As in package storage, every later write fails too.
+var ErrDisk = simdisk.ErrDisk
 
-	mu              sync.Mutex
-	rng             *rand.Rand
-	log             logFile
-	stable          map[string][]byte
-	pendingVoteTerm []byte           // the term of a vote that waits for its candidate
-	snapshots       []*savedSnapshot // oldest first
-	snapSerial      int
-	instance        string
-	clusterID       string
-	level           uint32
-	routingTable    []byte
-	progress        []byte // JSON
-	committed       uint64
+// checkerOf returns the checker of the cluster that a disk belongs to.
+func checkerOf(d *Disk) *checker { return d.Observer.(*checker) }
 
-	size       int           // in bytes; 0 means unlimited
-	occupied   int           // bytes used by other programs
-	unfinished int           // bytes of the snapshots that are being written
-	free       uint64        // if not 0, overrides the reported free bytes
-	delayMax   time.Duration // longest delay of a write, at least delayFloor
-	delayFloor time.Duration
-	latency    time.Duration // added to every write
-	rate       int           // bytes of log entries per second; 0 means unlimited
-	lazy       bool
-	hang       chan struct{} // writes wait until it is closed
-	failNext   bool
-	failed     bool
-	orphan     bool // its process was killed, so writes no longer matter
-	onFailure  func(error)
-	inflight   []*diskWrite // oldest first
+// BeforeWrite implements simdisk.Observer.
+func (ck *checker) BeforeWrite() { ck.beforeWrite() }
+
+// throttledDiskFault slows the leader's disk for long enough that it hands over.
+func throttledDiskFault(s *Sim) {
+	m := s.leaderOrAny()
+	m.Disk().SetLatency(s.Between(200*time.Millisecond, 2*time.Second))
+	time.Sleep(s.Between(3*time.Second, 8*time.Second))
+	m.Disk().SetLatency(0)
 }
 
-// diskWrite is one write. apply performs it, and applyTorn performs the part that survives a crash. Both run with the
-// lock held.
-type diskWrite struct {
-	op        string
-	since     time.Time
-	bytes     int // of log entries
-	apply     func(d *Disk) error
-	applyTorn func(d *Disk)
+func savedProgress(d *Disk) (s rollback.State) {
+	_ = d.LoadProgress(&s) // SaveProgress has encoded it.
+	return s
 }
-
-func newDisk(owner, instance string, rng *rand.Rand, l *checker) *Disk {
-	return &Disk{owner: owner, checker: l, rng: rng, stable: make(map[string][]byte), instance: instance}
-}
-
-// fork returns the disk as a crash leaves it. d stays with the dead process, whose writes now finish immediately and
-// have no effect.
-func (d *Disk) fork() *Disk {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	f := d.crashImageLocked()
-	d.orphan = true
-	if d.hang != nil {
-		close(d.hang)
-		d.hang = nil
-	}
-	return f
-}
-
-// copy returns a crash-consistent copy of a disk that stays in use.
-func (d *Disk) copy() *Disk {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	f := d.crashImageLocked()
-	f.rng = rand.New(rand.NewPCG(d.rng.Uint64(), 3))
-	return f
-}
-
-// crashImageLocked returns a new disk with the data that would survive a crash.
-func (d *Disk) crashImageLocked() *Disk {
-	f := newDisk(d.owner, d.instance, d.rng, d.checker)
-	var complete bool
-	f.log, complete = d.log.afterCrash(d.rng)
-	maps.Copy(f.stable, d.stable)
-	f.routingTable, f.progress, f.committed = d.routingTable, d.progress, d.committed
-	f.snapshots, f.snapSerial, f.clusterID, f.level = slices.Clone(d.snapshots), d.snapSerial, d.clusterID, d.level
-	f.size, f.occupied, f.free, f.delayMax, f.delayFloor, f.rate, f.lazy = d.size, d.occupied, d.free, d.delayMax, d.delayFloor, d.rate, d.lazy
-	if complete { // otherwise all later writes are lost too
-		for _, c := range d.inflight[:d.rng.IntN(len(d.inflight)+1)] {
-			c.applyTorn(f)
-		}
-	}
-	return f
-}
-
-// SetDelay delays each write randomly by up to limit or Options.DiskDelay, whichever is longer.
-func (d *Disk) SetDelay(limit time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.delayMax = max(limit, d.delayFloor)
-}
-
-// SetRate limits the bytes of log entries written per second. Zero removes the limit.
-func (d *Disk) SetRate(bytes int) { store(&d.mu, &d.rate, bytes) }
-
-// Lazy makes the disk lie about fsync: from now on, log writes return without being synced.
-func (d *Disk) Lazy() { store(&d.mu, &d.lazy, true) }
-
-// Hang makes writes wait until Unhang, or until the process is killed.
-func (d *Disk) Hang() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.hang == nil && !d.orphan {
-		d.hang = make(chan struct{})
-	}
-}
-
-// Unhang resumes writes.
-func (d *Disk) Unhang() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.hang != nil {
-		close(d.hang)
-		d.hang = nil
-	}
-}
-
-// FailNextWrite makes the next write and all later ones fail. Their data may still appear after a crash.
-func (d *Disk) FailNextWrite() { store(&d.mu, &d.failNext, true) }
-
-// write runs do as an atomic write.
-func (d *Disk) write(op string, do func(d *Disk) error) error {
-	return d.run(&diskWrite{op: op, apply: do, applyTorn: func(d *Disk) { _ = do(d) }})
-}
-
-// run performs a write after its simulated delay.
-func (d *Disk) run(c *diskWrite) error {
-	c.since = time.Now()
-	d.mu.Lock()
-	d.inflight = append(d.inflight, c)
-	hang, delay := d.hang, time.Duration(0)
-	if d.delayMax > 0 && !d.orphan {
-		delay = time.Duration(d.rng.Int64N(int64(d.delayMax)))
-	}
-	if !d.orphan {
-		delay += d.latency + timeOf(c.bytes, d.rate)
-	}
-	d.mu.Unlock()
-	if hang != nil {
-		<-hang
-	}
-	if delay > 0 {
-		time.Sleep(delay)
-	}
-	d.checker.beforeWrite()
-	fail, err := d.commit(c)
-	if fail != nil {
-		fail(err)
-	}
-	return err
-}
-
-// commit applies or fails a write. On the first failure it also returns the callback, to be run without the lock.
-func (d *Disk) commit(c *diskWrite) (fail func(error), err error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.failed && !d.orphan {
-		return nil, ErrDisk // the write stays in flight, so it may survive a crash
-	}
-	if d.failNext && !d.orphan {
-		d.failed = true
-		return d.onFailure, fmt.Errorf("%s: %w", c.op, ErrDisk)
-	}
-	if !d.fitsLocked(c.bytes) {
-		d.failed = true
-		return d.onFailure, fmt.Errorf("%s: %w: %w", c.op, ErrDisk, errNoSpace)
-	}
-	d.inflight = slices.DeleteFunc(d.inflight, func(o *diskWrite) bool { return o == c })
-	return nil, c.apply(d)
-}
-
-// blank reports whether raft has never written to the disk.
-func (d *Disk) blank() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.log.entries) == 0 && len(d.stable) == 0 && len(d.snapshots) == 0
-}
-
-func (d *Disk) hasFailed() bool { return load(&d.mu, &d.failed) }
-
-// Stalled implements cluster.Storage.
-func (d *Disk) Stalled() (op string, waiting time.Duration, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.inflight) == 0 || d.failed {
-		return "", 0, false
-	}
-	return d.inflight[0].op, time.Since(d.inflight[0].since), true
-}
-
-// Instance implements cluster.Storage.
-func (d *Disk) Instance() string { return d.instance }
-
-// ClusterID implements cluster.Storage.
-func (d *Disk) ClusterID() string { return load(&d.mu, &d.clusterID) }
-
-// SetClusterID implements cluster.Storage.
-func (d *Disk) SetClusterID(id string) error {
-	return d.write("the identity", func(d *Disk) error { d.clusterID = id; return nil })
-}
-
-// Level implements cluster.Storage.
-func (d *Disk) Level() uint32 { return load(&d.mu, &d.level) }
-
-// SetLevel implements cluster.Storage.
-func (d *Disk) SetLevel(level uint32) error {
-	return d.write("the identity", func(d *Disk) error { d.level = level; return nil })
-}
-
-// Log, Stable and Snapshots implement cluster.Storage.
-func (d *Disk) Log() raft.LogStore            { return diskLog{d} }
-func (d *Disk) Stable() raft.StableStore      { return diskStable{d} }
-func (d *Disk) Snapshots() raft.SnapshotStore { return diskSnapshots{d} }

@@ -50,7 +50,7 @@ func (s *Sim) WaitLogTime() {
 
 // checkClock records when the only voter has a fast clock, since that clock is then a majority by itself.
 func (s *Sim) checkClock(p *process) {
-	if voters, _ := p.node.Suffrage(); voters == 1 && p.m.Clock.offset.Load() > 0 {
+	if voters, _ := p.node.Suffrage(); voters == 1 && p.m.Clock.Offset() > 0 {
 		store(&s.mu, &s.soleVoterAheadAt, time.Now())
 	}
 }

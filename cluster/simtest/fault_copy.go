@@ -1,12 +1,10 @@
 package simtest
 
 import (
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 )
 
 // Copy is a snapshot of a member's volume.
@@ -16,7 +14,7 @@ type Copy struct {
 }
 
 // CopyDisk takes a snapshot of the member's volume, whether its process runs or not.
-func (m *Member) CopyDisk() Copy { return Copy{m.Disk().copy(), load(&m.mu, &m.book)} }
+func (m *Member) CopyDisk() Copy { return Copy{m.Disk().Copy(), load(&m.mu, &m.book)} }
 
 // PutBack kills the process and replaces the volume with a copy. The checker still counts the entries that the replaced
 // volume had synced.
@@ -28,55 +26,27 @@ func (m *Member) PutBack(c Copy) {
 	s.mu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.disk, m.book = c.disk.copy(), c.book
+	m.disk, m.book = c.disk.Copy(), c.book
 	s.trace.add("the disk of %s is put back from a copy", m.ID)
-}
-
-// LoadProgress, SaveProgress, Committed and SaveCommitted keep hints as package storage does. They are never slow.
-func (d *Disk) LoadProgress(v any) error {
-	if saved := load(&d.mu, &d.progress); saved != nil {
-		return json.Unmarshal(saved, v)
-	}
-	return nil
-}
-
-func (d *Disk) SaveProgress(v any) error {
-	encoded, err := json.Marshal(v)
-	if err == nil {
-		store(&d.mu, &d.progress, encoded)
-	}
-	return err
-}
-
-func (d *Disk) Committed() uint64 { return load(&d.mu, &d.committed) }
-
-func (d *Disk) SaveCommitted(index uint64) error {
-	store(&d.mu, &d.committed, index)
-	return nil
-}
-
-func (d *Disk) savedProgress() (s rollback.State) {
-	_ = d.LoadProgress(&s) // SaveProgress has encoded it.
-	return s
 }
 
 // ForgetProgress erases what the member remembers of the others, as if it had not heard from them. It must be down.
 func (m *Member) ForgetProgress() {
 	d := m.Disk()
-	s := d.savedProgress()
+	s := savedProgress(d)
 	s.Progress = nil
 	_ = d.SaveProgress(s)
 }
 
 // AllExpose reports whether every other member has saved a memory of m that shows c to be an old copy.
 func (m *Member) AllExpose(c Copy) bool {
-	epoch := c.disk.savedProgress().Epoch
+	epoch := savedProgress(c.disk).Epoch
 	last, _ := c.disk.Log().LastIndex()
 	if snapshots, _ := c.disk.Snapshots().List(); len(snapshots) > 0 {
 		last = max(last, snapshots[0].Index)
 	}
 	return !slices.ContainsFunc(m.sim.Members(), func(o *Member) bool {
-		p := o.Disk().savedProgress().Progress[m.ID]
+		p := savedProgress(o.Disk()).Progress[m.ID]
 		return o != m && (p.Instance != c.disk.Instance() || p.Epoch < epoch || p.Epoch == epoch && p.Index <= last)
 	})
 }
@@ -116,7 +86,7 @@ func oldCopyFault(s *Sim) {
 	}
 	// Until the node has caught up, the cluster has one copy less than it seems.
 	for end := time.Now().Add(oldCopyPatience); time.Now().Before(end); time.Sleep(monitorInterval) {
-		if now := m.Disk().savedProgress(); now.Behind == "" && now.Epoch > c.disk.savedProgress().Epoch {
+		if now := savedProgress(m.Disk()); now.Behind == "" && now.Epoch > savedProgress(c.disk).Epoch {
 			s.withLifecycleLock(m, func() { m.OldCopy = false })
 			return
 		}
@@ -126,5 +96,5 @@ func oldCopyFault(s *Sim) {
 
 // hasOldCopy reports whether a member has not yet recovered from an old copy.
 func (s *Sim) hasOldCopy() bool {
-	return slices.ContainsFunc(s.Members(), func(m *Member) bool { return m.Disk().savedProgress().Behind != "" })
+	return slices.ContainsFunc(s.Members(), func(m *Member) bool { return savedProgress(m.Disk()).Behind != "" })
 }

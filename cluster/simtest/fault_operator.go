@@ -144,7 +144,7 @@ func (s *Sim) allKnowAddress(m *Member) bool {
 }
 
 func (m *Member) clone() *Member {
-	disk := m.Disk().copy()
+	disk := m.Disk().Copy()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return &Member{

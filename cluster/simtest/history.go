@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 )
 
 // History records what clients did to registers (SET and GET of keys), for a linearizability check. Safe for concurrent
@@ -44,7 +46,7 @@ func (s *Sim) NewHistory() *History {
 }
 
 // Begin marks the invocation of an operation.
-func (h *History) Begin() OpStart { return OpStart{h.tick.Add(1), time.Since(bubbleStart)} }
+func (h *History) Begin() OpStart { return OpStart{h.tick.Add(1), time.Since(vtime.Start)} }
 
 // Wrote records a completed write. If unknown is set, the write may take effect at any later time or never.
 func (h *History) Wrote(client int, key, value string, call OpStart, unknown bool) {
@@ -63,7 +65,7 @@ func (h *History) Read(client int, key, value string, call OpStart) {
 }
 
 func (h *History) add(key string, call OpStart, op porcupine.Operation) {
-	op.Call, op.Metadata = call.tick, span{call.at, time.Since(bubbleStart)}
+	op.Call, op.Metadata = call.tick, span{call.at, time.Since(vtime.Start)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ops[key] = append(h.ops[key], op)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -103,8 +104,8 @@ func (m *Member) Clone() *Member {
 	c.Move("of-the-clone")
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c.disk, m.disk = m.disk.fork(), m.disk.fork()
-	c.disk.rng = rand.New(rand.NewPCG(m.sim.entropy(), 3))
+	c.disk, m.disk = m.disk.Fork(), m.disk.Fork()
+	c.disk.Reseed(rand.New(rand.NewPCG(m.sim.entropy(), 3)))
 	c.book = m.book
 	return c
 }
@@ -135,11 +136,11 @@ func (m *Member) TryStart() error {
 	if err := p.listen(); err != nil {
 		return err
 	}
-	p.disk.starting.Store(true)
+	p.disk.Starting.Store(true)
 	// Open takes virtual time, so m.mu must not be held: time stops while a goroutine waits for a mutex.
 	node, err := cluster.Open(p.config())
-	p.disk.starting.Store(false)
-	if err == nil && p.disk.hasFailed() {
+	p.disk.Starting.Store(false)
+	if err == nil && p.disk.HasFailed() {
 		_ = node.Close()
 		err = ErrDisk
 	}
@@ -147,7 +148,7 @@ func (m *Member) TryStart() error {
 		p.ep.stop()
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.disk = m.disk.fork() // the process has ended
+		m.disk = m.disk.Fork() // the process has ended
 		return err
 	}
 	p.node = node
@@ -168,19 +169,19 @@ func (p *process) listen() error {
 	m.fatal = nil
 	disk := m.disk
 	p.disk = disk
-	disk.open()
-	disk.applyMark.check.Store(new(p.checkPoison))
-	if m.Bootstrap && disk.blank() && !m.sim.claimBootstrap(m) {
-		disk.checker = newChecker(m.sim.trace.violation) // a separate cluster has its own terms and entries
+	disk.Open()
+	disk.OnApplyMark(p.checkPoison)
+	if m.Bootstrap && disk.Blank() && !m.sim.claimBootstrap(m) {
+		disk.Observer = newChecker(m.sim.trace.violation) // a separate cluster has its own terms and entries
 	}
 	name := fmt.Sprintf("%016x", m.sim.entropy())
 	p.ep = &endpoint{
-		checker: disk.checker, disk: disk, id: m.ID, addr: m.raftAddr, timeout: m.sim.opts.RaftTimeout, book: p.book, verify: p.verify, clock: m.Clock,
+		checker: checkerOf(disk), disk: disk, id: m.ID, addr: m.raftAddr, timeout: m.sim.opts.RaftTimeout, book: p.book, verify: p.verify, clock: m.Clock,
 		identity: func() transport.Identity {
 			return transport.Identity{NodeID: m.ID, ClusterID: disk.ClusterID(), Instance: disk.Instance(), Process: name}
 		},
 	}
-	store(&disk.mu, &disk.onFailure, p.storageFailed)
+	disk.OnFailure(p.storageFailed)
 	if err := m.sim.Net.listen(p.ep); err != nil || m.sim.shard == nil {
 		return err
 	}
@@ -202,7 +203,7 @@ func (p *process) config() cluster.Config {
 		WriteTimeout: func() time.Duration { return 10 * time.Second },
 	}
 	if s.opts.DiskBytes > 0 {
-		c.Storage = sizedDisk{p.disk}
+		c.Storage = simdisk.Sized{Disk: p.disk}
 	}
 	if s.opts.PersistAddressBooks {
 		m.persistBook(p, &c)
@@ -237,7 +238,7 @@ func (p *process) verify(peer transport.Identity) error {
 }
 
 func (p *process) storageFailed(err error) {
-	if !p.disk.starting.Load() {
+	if !p.disk.Starting.Load() {
 		<-p.ready
 		p.node.StorageFailed(err)
 	}
@@ -287,7 +288,7 @@ func (m *Member) crashLocked() {
 	m.sim.checker.count(func(c *Counts) { c.Crashes++ })
 	close(p.dead) // before the fork, so that every acknowledged write is in the crash image
 	p.ep.stop()
-	m.disk = m.disk.fork()
+	m.disk = m.disk.Fork()
 	m.sim.Net.spawn(func() {
 		// Let raft finish first. At shutdown it may drop just-committed entries without completing their futures.
 		time.Sleep(time.Millisecond)

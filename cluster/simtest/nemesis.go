@@ -122,7 +122,7 @@ func (s *Sim) ensureStarted(m *Member) {
 		switch {
 		case err == nil:
 			return
-		case !failing.hasFailed() || try == startTries:
+		case !failing.HasFailed() || try == startTries:
 			s.Violation("%s does not start: %v", m.ID, err)
 			return
 		}

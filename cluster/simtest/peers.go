@@ -70,7 +70,7 @@ func (p peers) Go(target transport.Target, method byte, req []byte, deadline tim
 	}
 	req = bytes.Clone(req)
 	p.e.net.spawn(func() {
-		timeout := p.e.clock.until(deadline)
+		timeout := p.e.clock.Until(deadline)
 		if deadline.IsZero() {
 			timeout = callTimeout
 		}

@@ -3,11 +3,9 @@ package simtest
 import (
 	"bytes"
 	"errors"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 )
 
@@ -16,25 +14,6 @@ var ErrPoisoned = errors.New("simulated process: killed while applying an entry"
 
 // DieOn makes the member's processes die while they apply an entry that contains text. An empty text ends that.
 func (m *Member) DieOn(text string) { store(&m.mu, &m.diesOn, text) }
-
-// applyMark implements cluster.ApplyProgress. The word survives a death by DieOn. Every other crash is a power cut.
-type applyMark struct {
-	left  uint64
-	check atomic.Pointer[func(word uint64)]
-}
-
-// ApplyProgress offers the disk's word to its node.
-func (d *Disk) ApplyProgress() cluster.ApplyProgress { return &d.applyMark }
-
-func (p *applyMark) Load() uint64 { return p.left }
-func (p *applyMark) Reset() error { p.left = 0; return nil }
-
-func (p *applyMark) Store(word uint64) error {
-	if check := p.check.Load(); check != nil {
-		(*check)(word)
-	}
-	return nil
-}
 
 // checkPoison kills the process if it begins to apply an entry that its member dies on. The state machine is locked.
 func (p *process) checkPoison(word uint64) {
@@ -53,9 +32,9 @@ func (p *process) checkPoison(word uint64) {
 	if m.proc == p {
 		m.fatal = ErrPoisoned
 		m.crashLocked()
-		m.disk.applyMark.left = word
+		m.disk.LeaveApplyMark(word)
 	}
 }
 
 // CutPower loses what only the kernel's cache had of the member's disk. The member must be down.
-func (m *Member) CutPower() { m.Disk().applyMark.left = 0 }
+func (m *Member) CutPower() { m.Disk().LeaveApplyMark(0) }

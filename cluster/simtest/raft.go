@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -133,14 +134,8 @@ func copyAppend(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	c := *a
 	c.Entries = make([]*raft.Log, len(a.Entries))
 	for i, l := range a.Entries {
-		c.Entries[i] = copyLog(l)
+		c.Entries[i] = simdisk.CopyLog(l)
 	}
-	return &c
-}
-
-func copyLog(l *raft.Log) *raft.Log {
-	c := *l
-	c.Data, c.Extensions = bytes.Clone(l.Data), bytes.Clone(l.Extensions)
 	return &c
 }
 

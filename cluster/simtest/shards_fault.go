@@ -67,7 +67,7 @@ func (s *Shard) CopyDisks() Image {
 	s.trace.add("the disks are copied")
 	image := Image{}
 	for _, m := range s.Members() {
-		image[m] = m.Disk().copy()
+		image[m] = m.Disk().Copy()
 	}
 	return image
 }
@@ -84,11 +84,8 @@ func (s *Shard) PutBack(image Image) {
 func (s *Shard) Recover(image Image, survivor *Member) {
 	s.T.Helper()
 	d, termKey := image[survivor], []byte("CurrentTerm")
-	d.open()
-	last := d.log.last()
-	for _, snapshot := range d.snapshots {
-		last = max(last, snapshot.meta.Index)
-	}
+	d.Open()
+	last := d.LastIndex()
 	s.rewind(Image{survivor: d}, last+1)
 	term, termErr := d.Stable().GetUint64(termKey)
 	id := cluster.NextGeneration(d.ClusterID(), time.Now(), 0, s.entropy())
@@ -122,7 +119,7 @@ func (ck *checker) rewind(image Image) {
 	defer ck.mu.Unlock()
 	kept := map[entryID]entryRecord{}
 	for _, d := range image {
-		for _, e := range d.log.entries {
+		for _, e := range d.Entries() {
 			at := entryID{e.Index, e.Term}
 			kept[at] = ck.entries[at]
 		}

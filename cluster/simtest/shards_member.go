@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"bytes"
 	"cmp"
 	"log/slog"
 
@@ -39,7 +38,7 @@ func (p *process) startManager() {
 	log, _ := loggers(p.m.Host())
 	cfg := shard.Config{
 		Node: p.node, Peers: peers{p.ep}, Logger: cmp.Or(log, slog.New(slog.DiscardHandler)).With("node", p.m.Host()),
-		Saved: load(&p.disk.mu, &p.disk.routingTable), Save: p.disk.saveRoutingTable,
+		Saved: p.disk.RoutingTable(), Save: p.disk.SaveRoutingTable,
 	}
 	if s.opts.TuneShard != nil {
 		s.opts.TuneShard(&cfg)
@@ -60,9 +59,4 @@ func (p *process) followSteps() {
 			return
 		}
 	}
-}
-
-func (d *Disk) saveRoutingTable(table []byte) error {
-	table = bytes.Clone(table)
-	return d.write("the routing table", func(d *Disk) error { d.routingTable = table; return nil })
 }

@@ -19,6 +19,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -127,12 +129,12 @@ func runBubble(t *testing.T, seed uint64, opts Options, pkg string, f func(t *te
 	}()
 	var bubble string
 	defer func() {
-		if p := recover(); p != nil && !(strings.Contains(fmt.Sprint(p), leakMessage) && onlyRaftLeaks(bubble, opts.AllowStuckTransfers)) {
+		if p := recover(); p != nil && !(strings.Contains(fmt.Sprint(p), vtime.LeakMessage) && vtime.OnlyRaftLeaks(bubble, opts.AllowStuckTransfers)) {
 			panic(p)
 		}
 	}()
 	synctest.Test(t, func(t *testing.T) {
-		bubble = bubbleName()
+		bubble = vtime.BubbleName()
 		f(t)
 	})
 }
@@ -262,9 +264,8 @@ func (s *Sim) newDisk(owner string) *Disk {
 }
 
 func (s *Sim) newDiskLocked(owner string) *Disk {
-	d := newDisk(owner, fmt.Sprintf("%016x", s.rng.Uint64()), rand.New(rand.NewPCG(s.rng.Uint64(), 3)), s.checker)
-	d.size, d.delayFloor, d.delayMax = s.opts.DiskBytes, s.opts.DiskDelay, s.opts.DiskDelay
-	return d
+	instance, rng := fmt.Sprintf("%016x", s.rng.Uint64()), rand.New(rand.NewPCG(s.rng.Uint64(), 3))
+	return simdisk.New(owner, instance, s.opts.DiskBytes, s.opts.DiskDelay, rng, s.checker)
 }
 
 // Start creates a cluster of n voters named n1, n2 and so on.

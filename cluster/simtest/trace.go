@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 )
 
 // trace records the events of a run: faults, process starts and exits, leader changes and violations. The relevant part
@@ -42,7 +44,7 @@ func (t *trace) add(format string, args ...any) {
 	if len(t.events) == eventsMax {
 		t.events = append(t.events[:0], t.events[eventsMax/2:]...)
 	}
-	t.events = append(t.events, event{time.Since(bubbleStart), t.prefix + fmt.Sprintf(format, args...)})
+	t.events = append(t.events, event{time.Since(vtime.Start), t.prefix + fmt.Sprintf(format, args...)})
 }
 
 func (t *trace) violation(format string, args ...any) {
@@ -107,7 +109,7 @@ func (t *trace) report(test testing.TB) {
 	if why := t.failure(); why != "" {
 		test.Errorf("invariants were violated:\n%s", why)
 	} else if test.Failed() {
-		now := time.Since(bubbleStart)
+		now := time.Since(vtime.Start)
 		test.Logf("the last events:\n%s", t.window(now, now))
 	}
 }

@@ -1,4 +1,4 @@
-package simtest
+package vtime
 
 import (
 	"testing"
@@ -23,7 +23,7 @@ func TestClock(t *testing.T) {
 			t.Errorf("its Unix time is off by %d", d)
 		}
 		for _, deadline := range []time.Time{c.Now().Add(time.Second), time.Now().Add(time.Second)} {
-			if d := c.until(deadline); d != time.Second {
+			if d := c.Until(deadline); d != time.Second {
 				t.Errorf("%s to a deadline in a second", d)
 			}
 		}

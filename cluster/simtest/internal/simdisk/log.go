@@ -1,6 +1,7 @@
-package simtest
+package simdisk
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,15 +15,15 @@ var errGap = errors.New("simulated disk: log entries with a gap")
 
 // logFile holds the log as the process sees it, its synced state, and the writes between the two in order.
 type logFile struct {
-	extent
-	synced   extent
+	Extent
+	synced   Extent
 	unsynced []logWrite
 }
 
-// extent is a run of entries without a gap.
-type extent struct {
-	first   uint64 // index of entries[0]
-	entries []*raft.Log
+// Extent is a run of entries without a gap.
+type Extent struct {
+	First   uint64 // index of Entries[0]
+	Entries []*raft.Log
 }
 
 // logWrite appends entries or, if it has none, deletes the range from lo to hi.
@@ -31,49 +32,50 @@ type logWrite struct {
 	lo, hi  uint64
 }
 
-func (x *extent) last() uint64 {
-	if len(x.entries) == 0 {
+func (x *Extent) last() uint64 {
+	if len(x.Entries) == 0 {
 		return 0
 	}
-	return x.first + uint64(len(x.entries)) - 1
+	return x.First + uint64(len(x.Entries)) - 1
 }
 
-func (x *extent) get(index uint64) *raft.Log {
-	if len(x.entries) == 0 || index < x.first || index > x.last() {
+// Get returns an entry, or nil.
+func (x *Extent) Get(index uint64) *raft.Log {
+	if len(x.Entries) == 0 || index < x.First || index > x.last() {
 		return nil
 	}
-	return x.entries[index-x.first]
+	return x.Entries[index-x.First]
 }
 
-func (x *extent) apply(w logWrite) error {
+func (x *Extent) apply(w logWrite) error {
 	if len(w.entries) == 0 {
 		return x.truncate(w.lo, w.hi)
 	}
 	for _, e := range w.entries {
 		switch {
-		case len(x.entries) == 0:
-			x.first = e.Index
+		case len(x.Entries) == 0:
+			x.First = e.Index
 		case e.Index != x.last()+1:
 			return fmt.Errorf("%w: %d after %d", errGap, e.Index, x.last())
 		}
-		x.entries = append(x.entries, e)
+		x.Entries = append(x.Entries, e)
 	}
 	return nil
 }
 
-func (x *extent) truncate(lo, hi uint64) error {
+func (x *Extent) truncate(lo, hi uint64) error {
 	last := x.last()
 	switch {
-	case len(x.entries) == 0 || hi < x.first || lo > last:
-	case lo <= x.first && hi >= last:
-		x.entries = nil
-	case lo <= x.first:
-		x.entries = slices.Clone(x.entries[hi+1-x.first:])
-		x.first = hi + 1
+	case len(x.Entries) == 0 || hi < x.First || lo > last:
+	case lo <= x.First && hi >= last:
+		x.Entries = nil
+	case lo <= x.First:
+		x.Entries = slices.Clone(x.Entries[hi+1-x.First:])
+		x.First = hi + 1
 	case hi >= last:
-		x.entries = slices.Clone(x.entries[:lo-x.first])
+		x.Entries = slices.Clone(x.Entries[:lo-x.First])
 	default:
-		return fmt.Errorf("simulated disk: truncation %d to %d in the middle of %d to %d", lo, hi, x.first, last)
+		return fmt.Errorf("simulated disk: truncation %d to %d in the middle of %d to %d", lo, hi, x.First, last)
 	}
 	return nil
 }
@@ -90,7 +92,7 @@ func (f *logFile) write(w logWrite) error {
 // afterCrash returns the synced log plus a random prefix of the later writes, the last one torn. complete reports
 // whether every write survived.
 func (f *logFile) afterCrash(rng *rand.Rand) (left logFile, complete bool) {
-	x := extent{f.synced.first, slices.Clone(f.synced.entries)}
+	x := Extent{f.synced.First, slices.Clone(f.synced.Entries)}
 	kept := rng.IntN(len(f.unsynced) + 1)
 	for _, w := range f.unsynced[:kept] {
 		_ = x.apply(w)
@@ -98,7 +100,7 @@ func (f *logFile) afterCrash(rng *rand.Rand) (left logFile, complete bool) {
 	if kept < len(f.unsynced) {
 		_ = x.apply(f.unsynced[kept].torn(rng))
 	}
-	left = logFile{extent: x, synced: extent{x.first, slices.Clone(x.entries)}}
+	left = logFile{Extent: x, synced: Extent{x.First, slices.Clone(x.Entries)}}
 	return left, kept == len(f.unsynced)
 }
 
@@ -114,15 +116,15 @@ func (w logWrite) torn(rng *rand.Rand) logWrite {
 	return logWrite{entries: part}
 }
 
-// open mirrors storage.Open, which empties a log that ends before the newest snapshot or conflicts with it.
-func (d *Disk) open() {
+// Open mirrors storage.Open, which empties a log that ends before the newest snapshot or conflicts with it.
+func (d *Disk) Open() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.snapshots) == 0 || len(d.log.entries) == 0 {
+	if len(d.snapshots) == 0 || len(d.log.Entries) == 0 {
 		return
 	}
 	meta := d.snapshots[len(d.snapshots)-1].meta
-	e := d.log.get(meta.Index)
+	e := d.log.Get(meta.Index)
 	if d.log.last() < meta.Index || e != nil && e.Term != meta.Term {
 		d.log = logFile{}
 	}
@@ -138,10 +140,10 @@ func (l diskLog) IsMonotonic() bool { return true }
 func (l diskLog) FirstIndex() (uint64, error) {
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
-	if len(l.d.log.entries) == 0 {
+	if len(l.d.log.Entries) == 0 {
 		return 0, nil
 	}
-	return l.d.log.first, nil
+	return l.d.log.First, nil
 }
 
 func (l diskLog) LastIndex() (uint64, error) {
@@ -153,7 +155,7 @@ func (l diskLog) LastIndex() (uint64, error) {
 func (l diskLog) GetLog(index uint64, out *raft.Log) error {
 	l.d.mu.Lock()
 	defer l.d.mu.Unlock()
-	e := l.d.log.get(index)
+	e := l.d.log.Get(index)
 	if e == nil {
 		return raft.ErrLogNotFound
 	}
@@ -167,17 +169,17 @@ func (l diskLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}
 func (l diskLog) StoreLogs(logs []*raft.Log) error {
 	w, bytes := logWrite{entries: make([]*raft.Log, len(logs))}, 0
 	for i, e := range logs {
-		w.entries[i] = copyLog(e)
+		w.entries[i] = CopyLog(e)
 		bytes += len(e.Data)
 	}
 	return l.d.run(&diskWrite{op: "a log write", bytes: bytes, apply: func(d *Disk) error {
 		if !d.orphan {
-			d.checker.recordStored(d.owner, d.log.extent, w.entries)
+			d.Observer.Stored(d.owner, d.log.Extent, w.entries)
 		}
 		return d.writeLogLocked(w)
 	}, applyTorn: func(d *Disk) {
 		left := w.torn(d.rng)
-		d.checker.recordStored(d.owner, d.log.extent, left.entries)
+		d.Observer.Stored(d.owner, d.log.Extent, left.entries)
 		_ = d.log.write(left)
 		d.syncLogLocked()
 	}})
@@ -198,9 +200,16 @@ func (d *Disk) writeLogLocked(w logWrite) error {
 func (d *Disk) syncLogLocked() {
 	for _, w := range d.log.unsynced {
 		if !d.orphan {
-			d.checker.recordSynced(d.instance, w.entries)
+			d.Observer.Synced(d.instance, w.entries)
 		}
 		_ = d.log.synced.apply(w) // the write was already accepted once
 	}
 	d.log.unsynced = nil
+}
+
+// CopyLog returns an entry that shares no memory with l.
+func CopyLog(l *raft.Log) *raft.Log {
+	c := *l
+	c.Data, c.Extensions = bytes.Clone(l.Data), bytes.Clone(l.Extensions)
+	return &c
 }

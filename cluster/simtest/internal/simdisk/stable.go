@@ -1,4 +1,4 @@
-package simtest
+package simdisk
 
 import (
 	"bytes"
@@ -55,7 +55,7 @@ func (d *Disk) stageStable(key string, val []byte) map[string][]byte {
 
 func (d *Disk) setStable(changes map[string][]byte) error {
 	err := d.write("a vote", func(d *Disk) error { maps.Copy(d.stable, changes); return nil })
-	if err != nil && d.starting.Load() {
+	if err != nil && d.Starting.Load() {
 		return err
 	}
 	for err != nil && !d.isOrphan() {

@@ -1,4 +1,4 @@
-package simtest
+package vtime
 
 import (
 	"regexp"
@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// leakMessage is part of synctest's panic when goroutines outlive a bubble.
-const leakMessage = "blocked goroutines remain"
+// LeakMessage is part of synctest's panic when goroutines outlive a bubble.
+const LeakMessage = "blocked goroutines remain"
 
 var bubbleMark = regexp.MustCompile(`synctest bubble \d+\]`)
 
-// bubbleName returns the name of the caller's bubble in stack traces.
-func bubbleName() string {
+// BubbleName returns the name of the caller's bubble in stack traces.
+func BubbleName() string {
 	buf := make([]byte, 1<<10)
 	return bubbleMark.FindString(string(buf[:runtime.Stack(buf, false)]))
 }
@@ -21,10 +21,10 @@ func bubbleName() string {
 // stacksMax bounds the memory of a dump of all goroutines.
 const stacksMax = 64 << 20
 
-// onlyRaftLeaks reports whether all goroutines left in a bubble are known leaks of hashicorp/raft. Those wait for a
+// OnlyRaftLeaks reports whether all goroutines left in a bubble are known leaks of hashicorp/raft. Those wait for a
 // committed entry that raft dropped at shutdown (fsm.go, runFSM) or, if stuck is set, for a hung leadership transfer
 // (hashicorp/raft #696).
-func onlyRaftLeaks(bubble string, stuck bool) bool {
+func OnlyRaftLeaks(bubble string, stuck bool) bool {
 	known := []string{"raft.(*deferError).Error("}
 	if stuck {
 		known = append(known, "raft.(*Raft).leadershipTransfer(", "raft.(*Raft).leaderLoop.func2(")

@@ -10,11 +10,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func testDisk(seed uint64) *Disk {
-	return newDisk("n", "i", rand.New(rand.NewPCG(seed, 0)), newChecker(func(string, ...any) {}))
+	return simdisk.New("n", "i", 0, 0, rand.New(rand.NewPCG(seed, 0)), newChecker(func(string, ...any) {}))
 }
 
 func entryRange(from, to, term uint64) []*raft.Log {
@@ -27,119 +28,9 @@ func entryRange(from, to, term uint64) []*raft.Log {
 
 // storeUnsynced appends entries that a crash may lose until the next synced write.
 func storeUnsynced(d *Disk, logs []*raft.Log) error {
-	d.lazy = true
-	defer func() { d.lazy = false }()
+	d.SetLazy(true)
+	defer d.SetLazy(false)
 	return d.Log().StoreLogs(logs)
-}
-
-func lastOf(t *testing.T, d *Disk) uint64 {
-	t.Helper()
-	last, err := d.Log().LastIndex()
-	testenv.Must(t, err)
-	return last
-}
-
-// A crash keeps all synced writes and any prefix of the later ones.
-func TestCrashKeepsWhatIsSynced(t *testing.T) {
-	seen := map[uint64]bool{}
-	for seed := range uint64(300) {
-		d := testDisk(seed)
-		err := errors.Join(d.Log().StoreLogs(entryRange(1, 3, 1)), storeUnsynced(d, entryRange(4, 5, 1)), storeUnsynced(d, entryRange(6, 8, 1)))
-		testenv.Must(t, err)
-		if last := lastOf(t, d); last != 8 {
-			t.Fatalf("the process reads up to %d", last)
-		}
-		seen[lastOf(t, d.fork())] = true
-	}
-	for last := uint64(0); last <= 9; last++ {
-		if want := last >= 3 && last <= 8; seen[last] != want {
-			t.Errorf("a crash leaves the log up to %d: %v", last, seen[last])
-		}
-	}
-}
-
-// A sync covers all earlier writes, including truncations.
-func TestSyncKeepsWhatWasWrittenBefore(t *testing.T) {
-	for seed := range uint64(100) {
-		d := testDisk(seed)
-		err := errors.Join(storeUnsynced(d, entryRange(1, 6, 1)), d.Log().DeleteRange(5, 6), d.Log().StoreLogs(entryRange(5, 5, 2)))
-		testenv.Must(t, err)
-		f := d.fork()
-		var l raft.Log
-		if err := f.Log().GetLog(5, &l); err != nil || l.Term != 2 || lastOf(t, f) != 5 {
-			t.Fatalf("seed %d: the log ends at %d, entry 5 is of term %d, %v", seed, lastOf(t, f), l.Term, err)
-		}
-	}
-}
-
-// A lazy disk can lose entries after StoreLogs has returned.
-func TestLazyDisk(t *testing.T) {
-	lost := false
-	for seed := range uint64(20) {
-		d := testDisk(seed)
-		d.Lazy()
-		testenv.Must(t, d.Log().StoreLogs(entryRange(1, 3, 1)))
-		lost = lost || lastOf(t, d.fork()) < 3
-	}
-	if !lost {
-		t.Error("no crash lost anything")
-	}
-}
-
-// A write in progress may survive a crash fully, partly or not at all.
-func TestCrashDuringWrite(t *testing.T) {
-	seen := map[uint64]bool{}
-	for seed := range uint64(100) {
-		synctest.Test(t, func(t *testing.T) {
-			d := testDisk(seed)
-			testenv.Must(t, d.Log().StoreLogs(entryRange(1, 1, 1)))
-			d.Hang()
-			go func() { _ = d.Log().StoreLogs(entryRange(2, 3, 1)) }()
-			synctest.Wait()
-			seen[lastOf(t, d.fork())] = true
-			synctest.Wait()
-		})
-	}
-	if !seen[1] || !seen[2] || !seen[3] || len(seen) != 3 {
-		t.Errorf("the log ended at %v", seen)
-	}
-}
-
-// After a failure all writes fail, but their data may still appear after a crash.
-func TestFailedWrite(t *testing.T) {
-	seen := map[uint64]bool{}
-	for seed := range uint64(50) {
-		d := testDisk(seed)
-		calls := 0
-		d.onFailure = func(error) { calls++ }
-		d.FailNextWrite()
-		for range 2 {
-			if err := d.Log().StoreLogs(entryRange(1, 1, 1)); !errors.Is(err, ErrDisk) {
-				t.Fatal(err)
-			}
-		}
-		if calls != 1 || lastOf(t, d) != 0 {
-			t.Fatalf("told %d times; the log ends at %d", calls, lastOf(t, d))
-		}
-		seen[lastOf(t, d.fork())] = true
-	}
-	if !seen[0] || !seen[1] {
-		t.Errorf("the log ended at %v", seen)
-	}
-}
-
-// A crash never separates a vote's term from its candidate.
-func TestVoteIsAtomic(t *testing.T) {
-	d := testDisk(1)
-	st := d.Stable()
-	term, candidate := []byte(voteTerm), []byte(voteCandidate)
-	testenv.Must(t, errors.Join(st.SetUint64(term, 2), st.Set(candidate, []byte("a")), st.SetUint64(term, 3)))
-	if got, err := st.GetUint64(term); err != nil || got != 3 {
-		t.Errorf("the process reads term %d, %v", got, err)
-	}
-	if got, err := d.fork().Stable().GetUint64(term); err != nil || got != 2 {
-		t.Errorf("after a crash the vote is of term %d, %v", got, err)
-	}
 }
 
 // The checker accepts histories that keep each invariant and flags those that break it.
@@ -159,45 +50,45 @@ func TestChecker(t *testing.T) {
 		{"two leaders", true, func(l *checker) { l.recordSent("a", sent(1)); l.recordSent("b", sent(1)) }},
 		{"sent before it is stored", false, func(l *checker) {
 			l.recordSent("a", sent(1, entry(1, 1, "x")))
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "x")})
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
 		}},
 		{"stored before it is sent", false, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
 			l.recordSent("a", sent(1, entry(1, 1, "x")))
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
 		}},
 		{"a follower's own entry", true, func(l *checker) {
 			l.recordSent("a", sent(1, entry(1, 1, "x")))
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 1, "y")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 1, "y")})
 		}},
 		{"an entry of a term that another leads", true, func(l *checker) {
 			l.recordSent("a", sent(1))
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
 		}},
 		{"a leader of a term that another made entries of", true, func(l *checker) {
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
 			l.recordSent("a", sent(1))
 		}},
 		{"sent after another entry", true, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 2, "y")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 2, "y")})
 			l.recordSent("a", &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1, PrevLogTerm: 2, Entries: []*raft.Log{entry(2, 2, "y")}})
 		}},
 		{"equal logs", false, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 1, "y")})
-			l.recordStored("b", extent{}, []*raft.Log{entry(2, 1, "y")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 1, "y")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(2, 1, "y")})
 		}},
 		{"two entries at one place", true, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x")})
-			l.recordStored("b", extent{}, []*raft.Log{entry(1, 1, "y")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "y")})
 		}},
 		{"another entry before", true, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 2, "y")})
-			l.recordStored("a", extent{first: 1, entries: entryRange(1, 1, 2)}, []*raft.Log{entry(2, 2, "y")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x"), entry(2, 2, "y")})
+			l.Stored("a", simdisk.Extent{First: 1, Entries: entryRange(1, 1, 2)}, []*raft.Log{entry(2, 2, "y")})
 		}},
 		{"two authors of a term", true, func(l *checker) {
-			l.recordStored("a", extent{}, []*raft.Log{entry(1, 1, "x")})
-			l.recordStored("b", extent{}, []*raft.Log{entry(2, 1, "y")})
+			l.Stored("a", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})
+			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(2, 1, "y")})
 		}},
 		{"applied alike", false, func(l *checker) { l.recordApplied("a", 1, 1); l.recordApplied("b", 1, 1) }},
 		{"applied apart", true, func(l *checker) { l.recordApplied("a", 1, 1); l.recordApplied("b", 1, 2) }},
@@ -242,9 +133,9 @@ func TestAcknowledgedEntriesMustBeSynced(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, broken := testDisk(1), false
-			d.checker.violation = func(string, ...any) { broken = true }
+			checkerOf(d).violation = func(string, ...any) { broken = true }
 			testenv.Must(t, tt.store(d))
-			e := &endpoint{disk: d, checker: d.checker}
+			e := &endpoint{disk: d, checker: checkerOf(d)}
 			e.checkResponse(&raft.AppendEntriesRequest{Entries: entryRange(2, 2, 1)}, &raft.AppendEntriesResponse{})
 			if broken {
 				t.Error("a refusal is no answer for an entry")

@@ -1,11 +1,11 @@
-package simtest
+package simdisk
 
 import (
 	"errors"
 	"math"
 )
 
-// errNoSpace means that a write exceeds Options.DiskBytes. In the log it fails the disk, but a snapshot is only
+// errNoSpace means that a write exceeds the size of the disk. In the log it fails the disk, but a snapshot is only
 // aborted.
 var errNoSpace = errors.New("simulated disk: no space left on device")
 
@@ -44,25 +44,25 @@ func (d *Disk) fitsLocked(bytes int) bool {
 	return d.size == 0 || bytes == 0 || d.orphan || d.usedLocked()+bytes <= d.size
 }
 
-func (x *extent) bytes() (n int) {
-	for _, e := range x.entries {
+func (x *Extent) bytes() (n int) {
+	for _, e := range x.Entries {
 		n += len(e.Data) + entryOverhead
 	}
 	return n
 }
 
-// sizedDisk is a Disk that reports the size of its log, so that the node limits the log by bytes as well as by entries.
-type sizedDisk struct{ *Disk }
+// Sized is a Disk that reports the size of its log, so that the node limits the log by bytes as well as by entries.
+type Sized struct{ *Disk }
 
 // LogBytes returns the size of the log.
-func (d sizedDisk) LogBytes() int64 {
+func (d Sized) LogBytes() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return int64(d.log.bytes())
 }
 
 // DropOldSnapshots removes all snapshots but the newest one.
-func (d sizedDisk) DropOldSnapshots() {
+func (d Sized) DropOldSnapshots() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.snapshots = d.snapshots[max(0, len(d.snapshots)-1):]

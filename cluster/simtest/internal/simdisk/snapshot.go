@@ -1,4 +1,4 @@
-package simtest
+package simdisk
 
 import (
 	"bytes"
@@ -20,7 +20,9 @@ type savedSnapshot struct {
 // diskSnapshots implements raft.SnapshotStore.
 type diskSnapshots struct{ d *Disk }
 
-func (s diskSnapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s diskSnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, _ raft.Transport,
+) (raft.SnapshotSink, error) {
 	s.d.mu.Lock()
 	defer s.d.mu.Unlock()
 	s.d.snapSerial++
