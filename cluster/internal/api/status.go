@@ -2,16 +2,12 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
-
-	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 )
 
 // StateUnreachable is the State of a member that has not responded.
 const StateUnreachable = "unreachable"
-
-// ParkedEntry describes an entry that a node does not apply, because it has died in it more than once.
-type ParkedEntry = poison.Entry
 
 // NodeStatus is a node's report about itself.
 type NodeStatus struct {
@@ -41,8 +37,8 @@ type NodeStatus struct {
 	// DiskFreeBytes is the free space on the node's disk. DiskLow is set while it refuses writes for lack of space.
 	DiskFreeBytes uint64 `json:"disk_free_bytes"`
 	DiskLow       bool   `json:"disk_short"`
-	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did, or 0.
-	// Older nodes omit both.
+	// DiskSlow is set while the disk's writes keep taking long. DiskStallMillis is the longest recent one that did, or
+	// 0. Older nodes omit both.
 	DiskSlow        bool  `json:"disk_slow,omitempty"`
 	DiskStallMillis int64 `json:"disk_stall_ms,omitempty"`
 	// TakesEntries is set while the node has enough space to accept a leader's entries. Older nodes omit it.
@@ -161,4 +157,21 @@ type Certificate struct {
 	DaysLeft int `json:"days_left"`
 	// Soon is set if the certificate should be replaced now.
 	Soon bool `json:"expires_soon,omitempty"`
+}
+
+// ParkedEntry describes an entry that a node does not apply, because it has died in it more than once.
+type ParkedEntry struct {
+	Index uint64    `json:"index"`
+	Time  time.Time `json:"time"`
+	// What names the entry's commands with their first arguments, or its kind if it has no commands.
+	What string `json:"what"`
+	// Deaths is how often the node has died while applying it.
+	Deaths int `json:"deaths"`
+	// Voidable is unset for an entry that the cluster cannot do without, or that carries writes acknowledged elsewhere.
+	Voidable bool `json:"voidable"`
+}
+
+// String names the entry for an operator.
+func (e ParkedEntry) String() string {
+	return fmt.Sprintf("entry %d of %s (%s)", e.Index, e.Time.Format(time.RFC3339), e.What)
 }

@@ -14,7 +14,9 @@ import (
 // echo answers MethodStatus with the request, from a buffer that it reuses, and other methods never.
 type echo struct{}
 
-func (echo) Go(to transport.Target, method byte, req []byte, _ time.Time, done func([]byte, transport.Identity, error)) {
+func (echo) Go(
+	to transport.Target, method byte, req []byte, _ time.Time, done func([]byte, transport.Identity, error),
+) {
 	if method == MethodStatus {
 		done(req, transport.Identity{NodeID: to.NodeID}, nil)
 		clear(req)

@@ -9,27 +9,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // Entry describes the entry that a node is parked at.
-type Entry struct {
-	Index uint64    `json:"index"`
-	Time  time.Time `json:"time"`
-	// What names the entry's commands with their first arguments, or its kind if it has no commands.
-	What string `json:"what"`
-	// Deaths is how often the node has died while applying it.
-	Deaths int `json:"deaths"`
-	// Voidable is unset for an entry that the cluster cannot do without, or that carries writes acknowledged elsewhere.
-	Voidable bool `json:"voidable"`
-}
-
-// String names the entry for an operator.
-func (e Entry) String() string {
-	return fmt.Sprintf("entry %d of %s (%s)", e.Index, e.Time.Format(time.RFC3339), e.What)
-}
+type Entry = api.ParkedEntry
 
 func describe(l *raft.Log) Entry {
 	h, body, err := fsm.DecodeEntry(l.Data)

@@ -5,6 +5,6 @@
 // memory with the local log and decides whether the node may vote and acknowledge. A History recognizes a fork: two
 // nodes that have committed different entries at one index, because a rollback went unnoticed.
 //
-// The package does no I/O and starts no goroutine. Its owner carries the reports and saves the State. All methods are
-// safe for concurrent use.
+// Guard and History do no I/O and start no goroutine. A Monitor carries their reports and saves their state. All
+// methods are safe for concurrent use.
 package rollback

@@ -1,0 +1,51 @@
+package clones
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// originalAt answers every probe as the process at a node's address.
+type originalAt struct {
+	process string
+	err     error
+}
+
+func (o originalAt) Go(
+	to transport.Target, _ byte, _ []byte, _ time.Time, done func([]byte, transport.Identity, error),
+) {
+	done(nil, transport.Identity{NodeID: to.NodeID, Process: o.process, DialedAt: to.Addr}, o.err)
+}
+
+// The first process to connect only gets a vote if it is the one at the node's address, or none responds there.
+// Otherwise a copy could lead alongside the original.
+func TestCopyThatCallsFirst(t *testing.T) {
+	for name, c := range map[string]struct {
+		at   originalAt
+		vote bool
+	}{
+		"the original": {originalAt{process: "caller"}, true},
+		"a copy":       {originalAt{process: "original"}, false},
+		"nobody else":  {originalAt{err: errors.New("connection refused")}, true},
+	} {
+		d := New(Config{
+			Addr: func(id string) string { return id + ":raft" }, Drop: func(string) {},
+			RPC: new(parttest.Raft).Client("n1", c.at), Life: parttest.Life(t), Clock: parttest.Clock{},
+			Logger: parttest.Logger,
+		})
+		caller := transport.Identity{NodeID: "n3", Process: "caller"}
+		if err := d.Check(caller); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if original := d.IsOriginal(caller); original != c.vote {
+			t.Errorf("%s: it may change its address: %t", name, original)
+		}
+		if vote := d.AwaitVerified("n3"); vote != c.vote {
+			t.Errorf("%s: the vote is given: %t", name, vote)
+		}
+	}
+}

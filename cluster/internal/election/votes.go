@@ -1,0 +1,153 @@
+package election
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// promise is the basis of lease reads: at its leader's request, a voter helps elect no other node for a while. It
+// is enforced outside Raft, by delaying outgoing vote requests and granted votes. Raft raises its term before sending
+// either, so a promise made in the old term is always seen in time, and none is made in the new term.
+type promise struct {
+	start time.Time
+	until atomic.Int64 // relative to start
+}
+
+func (p *promise) give(d time.Duration) {
+	until := int64(time.Since(p.start) + d)
+	for {
+		old := p.until.Load()
+		if until <= old || p.until.CompareAndSwap(old, until) {
+			return
+		}
+	}
+}
+
+// remaining returns how long the promise still lasts. It is not positive once the promise has expired.
+func (p *promise) remaining() time.Duration {
+	return time.Duration(p.until.Load()) - time.Since(p.start)
+}
+
+// awaitPromise waits until this node may elect another leader. It returns false if the node closes first.
+func (v *Voter) awaitPromise() bool {
+	for left := v.promise.remaining(); left > 0; left = v.promise.remaining() {
+		if !lifecycle.Sleep(left, v.cfg.Life.Closing(), nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// GivePromise makes the promise that the leader's probe requests, and returns by how much it falls short. It is capped
+// at Profile.VotePromise, which is as long as the node waits after a restart.
+func (v *Voter) GivePromise(req []byte) (short time.Duration) {
+	most := v.cfg.Profile.VotePromise
+	asked := most
+	if len(req) == 4 {
+		asked = time.Duration(binary.LittleEndian.Uint32(req)) * time.Millisecond
+	}
+	v.promise.give(min(asked, most))
+	return max(asked-most, 0)
+}
+
+var errNotFromLeader = errors.New("the leadership transfer was not requested by this node's leader")
+
+// CheckTransfer only accepts a TimeoutNow from the current leader. Raft checks neither sender nor term, so a delayed
+// one from a deposed leader could break the current leader's lease.
+func (v *Voter) CheckTransfer(req *raft.TimeoutNowRequest) error {
+	l := v.cfg.Raft.Leadership()
+	if l.ID == "" || !bytes.Equal(req.ID, []byte(l.ID)) {
+		return errNotFromLeader
+	}
+	v.transferTerm.Store(l.Term + 1)
+	return nil
+}
+
+// InterceptVote adapts an inbound vote request. Raft rejects it while it knows a leader, so the request is marked as a
+// transfer if that leader is dead. A granted vote is withheld until the promise has expired and the candidate's process
+// is verified.
+func (v *Voter) InterceptVote(rpc raft.RPC, req *raft.RequestVoteRequest) raft.RPC {
+	if req.LeadershipTransfer {
+		return rpc // the leader has given up its lease
+	}
+	adapted := *req
+	adapted.LeadershipTransfer = v.detector.leaderGone()
+	if v.missedPromotion(req.ID, req.LastLogIndex, req.LastLogTerm) {
+		adapted.ID = nil // Raft then skips its check of the configuration, and still records the vote by name.
+	}
+	rpc.Command = &adapted
+	given, to := make(chan raft.RPCResponse, 1), rpc.RespChan
+	rpc.RespChan = given
+	v.cfg.Life.Go(func() {
+		select {
+		case a := <-given:
+			if vote, ok := a.Response.(*raft.RequestVoteResponse); !ok || !vote.Granted ||
+				v.awaitPromise() && v.host.AwaitVerified(string(req.ID)) {
+				to <- a
+			}
+		case <-v.cfg.Life.Closing():
+		}
+	})
+	return rpc
+}
+
+// missedPromotion reports whether a candidate is no voter in this node's configuration but has a newer log, which may
+// have made it one. hashicorp/raft refuses such a candidate, so the two could never elect a leader even as a majority.
+// Votes do not depend on the voter's configuration for safety (Raft thesis, section 4.1).
+func (v *Voter) missedPromotion(id []byte, lastIndex, lastTerm uint64) bool {
+	if s, ok := v.cfg.Raft.Server(string(id)); ok && s.Suffrage == raft.Voter {
+		return false
+	}
+	return v.compareLog(lastIndex, lastTerm) > 0
+}
+
+// compareLog is positive if a log with the given last entry is more up to date than this node's, and zero if both are
+// equally so (Raft thesis, section 3.6.1).
+func (v *Voter) compareLog(lastIndex, lastTerm uint64) int {
+	index, term := v.cfg.Raft.LastEntry()
+	return cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index))
+}
+
+// AnswerPreVote responds in Raft's place if the leader is known to be dead, or if there is none and Raft would not
+// accept the candidate. Otherwise it returns false.
+func (v *Voter) AnswerPreVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) bool {
+	promoted := v.missedPromotion(req.ID, req.LastLogIndex, req.LastLogTerm) && req.Term >= v.cfg.Raft.CurrentTerm()
+	granted := promoted || v.wouldElect(req)
+	if granted && string(req.ID) < v.cfg.ID {
+		v.detector.yield()
+	}
+	if !v.detector.leaderGone() && !(promoted && v.cfg.Raft.Leadership().ID == "") {
+		return false
+	}
+	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: v.cfg.Header(), Term: req.Term, Granted: granted &&
+		v.promise.remaining() <= 0}, nil)
+	return true
+}
+
+// wouldElect applies Raft's rules for pre-votes, except the one about having a leader.
+func (v *Voter) wouldElect(req *raft.RequestPreVoteRequest) bool {
+	candidate, ok := v.cfg.Raft.Server(string(req.ID))
+	return ok && candidate.Suffrage == raft.Voter && req.Term >= v.cfg.Raft.CurrentTerm() &&
+		v.compareLog(req.LastLogIndex, req.LastLogTerm) >= 0
+}
+
+// PrepareRequest returns the vote request to send in place of Raft's, once this node's promise has expired. After a
+// TimeoutNow, Raft sets LeadershipTransfer, which makes voters disregard their leader. The flag is cleared if the
+// TimeoutNow came from the local failure detector, so that voters decide for themselves.
+func (v *Voter) PrepareRequest(args *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error) {
+	req := *args
+	req.LeadershipTransfer = args.LeadershipTransfer && v.transferTerm.Load() == args.Term
+	if !req.LeadershipTransfer && !v.awaitPromise() {
+		return nil, command.ErrClosed
+	}
+	return &req, nil
+}

@@ -1,0 +1,145 @@
+package generation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Host is the node that a Tracker watches for.
+type Host interface {
+	// ConfirmQuorum has a quorum confirm the leader of the node's own cluster.
+	ConfirmQuorum(ctx context.Context) error
+	// Fail stops the node.
+	Fail(err error)
+}
+
+// Config configures a Tracker.
+type Config struct {
+	Profile api.Profile
+	// NotSuccessor and the optional SaveNotSuccessor are those of cluster.Config.
+	NotSuccessor     string
+	SaveNotSuccessor func(id string) error
+
+	Life   *lifecycle.Group
+	Clock  api.Clock
+	Logger *slog.Logger
+}
+
+// Tracker follows the generations that a node meets in handshakes. Its methods are safe for concurrent use, and do not
+// block.
+type Tracker struct {
+	cfg  Config
+	host Host
+
+	successorSeenAt   atomic.Int64           // the last contact with a later generation, by Clock.Elapsed
+	notSuccessor      atomic.Pointer[string] // see Config.NotSuccessor
+	newestClusterSeen atomic.Pointer[string] // see Observe
+}
+
+// NewTracker returns a tracker that has met no peer yet.
+func NewTracker(cfg Config, host Host) *Tracker {
+	t := &Tracker{cfg: cfg, host: host}
+	if cfg.NotSuccessor != "" {
+		t.notSuccessor.Store(&cfg.NotSuccessor)
+	}
+	return t
+}
+
+// SupersededError stops a node whose cluster was recovered without it.
+type SupersededError struct {
+	By string // the ID of the recovered cluster
+}
+
+// Error explains how to rejoin.
+func (e *SupersededError) Error() string {
+	return "this node's data is outdated, because its cluster was recovered without it, as " + e.By +
+		": start it with --rejoin, which sets the data aside and copies the cluster's; docs/DISASTER.md explains how " +
+		"to inspect it first"
+}
+
+// Observe records the newest generation among the peers of a node that does not know its own cluster yet.
+func (t *Tracker) Observe(id string) {
+	if old := t.newestClusterSeen.Load(); id != "" && (old == nil || Supersedes(id, *old)) {
+		t.newestClusterSeen.Store(&id)
+	}
+}
+
+// Superseded reports whether a cluster ID from the log is known to be replaced later. A new node may replay a recovered
+// cluster's log from the beginning.
+func (t *Tracker) Superseded(id string) bool {
+	seen := t.newestClusterSeen.Load()
+	return seen != nil && Supersedes(*seen, id)
+}
+
+// Reject returns the error for a peer of another cluster or generation.
+func (t *Tracker) Reject(peer transport.Identity, own string) error {
+	switch {
+	case Supersedes(own, peer.ClusterID):
+		return fmt.Errorf("the data of node %s predate the recovery of this cluster: start it with --rejoin",
+			peer.NodeID)
+	case Supersedes(peer.ClusterID, own):
+		t.handleSuccessor(peer)
+		return fmt.Errorf("node %s belongs to a later generation of this cluster", peer.NodeID)
+	}
+	return fmt.Errorf("node %s belongs to cluster %s, this is cluster %s", peer.NodeID, peer.ClusterID, own)
+}
+
+// handleSuccessor is called on each contact with a later generation. It runs during a handshake, so it must not block.
+func (t *Tracker) handleSuccessor(peer transport.Identity) {
+	now, last := int64(t.cfg.Clock.Elapsed()), t.successorSeenAt.Load()
+	if last != 0 && now-last < int64(successorCheckPeriod) || !t.successorSeenAt.CompareAndSwap(last, now) {
+		return
+	}
+	t.cfg.Life.Go(func() { t.stopIfSuperseded(peer) })
+}
+
+// stopIfSuperseded stops this node if its cluster was recovered without it. Clocks and logs cannot decide that, since a
+// lost member may have been ahead of the survivor. But if this cluster has a quorum now, the recovery was a mistake and
+// must not stop it. That verdict is persisted, because at the next contact all of its nodes may have just restarted.
+func (t *Tracker) stopIfSuperseded(peer transport.Identity) {
+	if old := t.notSuccessor.Load(); (old == nil || *old != peer.ClusterID) && !t.awaitQuorum() {
+		if !lifecycle.IsClosed(t.cfg.Life.Closing()) {
+			t.host.Fail(&SupersededError{By: peer.ClusterID})
+		}
+		return
+	}
+	if old := t.notSuccessor.Swap(&peer.ClusterID); (old == nil || *old != peer.ClusterID) &&
+		t.cfg.SaveNotSuccessor != nil {
+		if err := t.cfg.SaveNotSuccessor(peer.ClusterID); err != nil {
+			t.cfg.Logger.Warn("failed to record that the recovered cluster does not supersede this one", "err", err)
+		}
+	}
+	t.cfg.Logger.Error("TWO CLUSTERS: a node was recovered into a cluster of its own while this one went on; stop "+
+		"that node, and see docs/DISASTER.md",
+		"recovered", peer.NodeID, "cluster", peer.ClusterID)
+}
+
+// successorTimeout is the minimum time that a cluster gets to elect a leader before it counts as lost.
+const successorTimeout = 5 * time.Second
+
+const (
+	// successorCheckPeriod limits how often a later generation is acted on, because it keeps dialing.
+	successorCheckPeriod = 30 * time.Second
+	quorumRetry          = 200 * time.Millisecond
+)
+
+// awaitQuorum reports whether a quorum confirms a leader of this cluster in time.
+func (t *Tracker) awaitQuorum() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), max(successorTimeout, 5*t.cfg.Profile.Election))
+	defer cancel()
+	for {
+		if t.host.ConfirmQuorum(ctx) == nil {
+			return true
+		}
+		if !t.cfg.Life.Sleep(ctx, quorumRetry) {
+			return false
+		}
+	}
+}

@@ -1,0 +1,171 @@
+// Package health collects the status of all members, and tells an operator what is wrong with them and with the
+// cluster. It only observes. All methods of Collector are safe for concurrent use.
+package health
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Host is the node that is asked.
+type Host interface {
+	// LocalStatus returns the node's own status, with its dashboard data if detail is set.
+	LocalStatus(detail bool) api.NodeStatus
+	// Sharded reports whether the cluster is a shard of a larger one.
+	Sharded() bool
+	// LogTimeAhead is how far log time is ahead of the clocks of a majority, and TimeAhead how far t is.
+	LogTimeAhead() time.Duration
+	TimeAhead(t time.Time) time.Duration
+	// ClockSpread is how far apart the closest majority of clocks is, or zero if that is unknown.
+	ClockSpread() time.Duration
+}
+
+// State is the applied log. *fsm.Machine implements it.
+type State interface {
+	Member(id string) (fsm.Member, bool)
+	Level() fsm.Level
+}
+
+// Probes remembers how far the members had come when they last responded. *probe.Table implements it.
+type Probes interface {
+	RecordApplied(id string, applied uint64)
+	LastKnown(id string) (applied uint64, at time.Time, ok bool)
+}
+
+// Config configures a Collector. All fields are required.
+type Config struct {
+	ID      string
+	Level   fsm.Level // the highest that this build supports
+	Profile api.Profile
+
+	Raft   *raftview.View
+	State  State
+	Probes Probes
+	RPC    *peerrpc.Client
+	Life   *lifecycle.Group
+	Clock  api.Clock
+}
+
+// Collector builds the status of the cluster.
+type Collector struct {
+	cfg        Config
+	host       Host
+	discovered atomic.Pointer[[]string]
+}
+
+// New returns a collector. Its owner registers HandleStatus with the transport.
+func New(cfg Config, host Host) *Collector { return &Collector{cfg: cfg, host: host} }
+
+// SetDiscovered sets the other waiting nodes that the status lists while this node has no cluster.
+func (c *Collector) SetDiscovered(ids []string) { c.discovered.Store(&ids) }
+
+// HandleStatus serves peerrpc.MethodStatus.
+func (c *Collector) HandleStatus(_ transport.Identity, req []byte) ([]byte, error) {
+	return json.Marshal(c.host.LocalStatus(string(req) == "true"))
+}
+
+// Collect asks every member for its status, and for its dashboard data if detail is set. Those that do not respond in
+// time are shown as unreachable, with their last known progress.
+func (c *Collector) Collect(ctx context.Context, detail bool) api.ClusterStatus {
+	ctx, cancel := context.WithTimeout(ctx, api.StatusTimeout(c.cfg.Profile))
+	defer cancel()
+	own := c.host.LocalStatus(detail)
+	var want any
+	if detail {
+		want = true
+	}
+	servers := c.cfg.Raft.Servers()
+	answers := make([]*api.NodeStatus, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		if string(s.ID) == c.cfg.ID {
+			answers[i] = &own
+			continue
+		}
+		wg.Add(1)
+		c.cfg.Life.Go(func() {
+			defer wg.Done()
+			var st api.NodeStatus
+			if err := c.cfg.RPC.CallJSON(ctx, c.cfg.RPC.Target(s), peerrpc.MethodStatus, want, &st); err == nil {
+				answers[i] = &st
+				c.cfg.Probes.RecordApplied(st.ID, st.AppliedIndex)
+			}
+		})
+	}
+	wg.Wait()
+	return c.buildClusterStatus(own, servers, answers)
+}
+
+func (c *Collector) buildClusterStatus(
+	own api.NodeStatus, servers []raft.Server, answers []*api.NodeStatus,
+) api.ClusterStatus {
+	out := api.ClusterStatus{NodeID: own.ID, ClusterID: own.ClusterID, LeaderID: own.LeaderID, Term: own.Term}
+	out.Sharded = c.host.Sharded()
+	newest := uint64(0)
+	for _, a := range answers {
+		if a != nil {
+			newest = max(newest, a.AppliedIndex)
+		}
+	}
+	for i, s := range servers {
+		m := c.memberStatus(s, answers[i])
+		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
+		if m.State == api.StateUnreachable && m.StaleMillis == 0 {
+			m.Lag = 0
+		}
+		if m.ID == out.LeaderID {
+			m.Role = "leader"
+		}
+		out.Members = append(out.Members, m)
+	}
+	out.Quorum = api.CountVoters(servers)/2 + 1
+	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
+	c.evaluateHealth(&out, answers)
+	if g := c.discovered.Load(); g != nil && len(servers) == 0 {
+		out.Discovered = *g
+	}
+	return out
+}
+
+// memberStatus builds a member's row from its response or, if a is nil, from the log and earlier responses.
+func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberStatus {
+	id := string(s.ID)
+	m := api.MemberStatus{
+		ID: id, RaftAddr: c.cfg.RPC.Resolve(s), Role: "follower", Voter: s.Suffrage == raft.Voter,
+		State:             api.StateUnreachable,
+		LastContactMillis: -1,
+	}
+	if mem, ok := c.cfg.State.Member(id); ok {
+		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version
+		m.Witness, m.Level = mem.Witness, uint32(mem.Level)
+	}
+	if a != nil {
+		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,
+			a.Version
+		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
+		m.Parked = a.Parked
+		m.Level = a.Level // an older leader may have left it out of the log
+		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
+		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
+		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
+		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
+	} else if applied, at, ok := c.cfg.Probes.LastKnown(id); ok {
+		m.AppliedIndex = applied
+		m.StaleMillis = max(1, c.cfg.Clock.Now().Sub(at).Milliseconds())
+	}
+	return m
+}

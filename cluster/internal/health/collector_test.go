@@ -1,0 +1,73 @@
+package health
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// cluster is the status that each node would report, by its ID. n1 collects it.
+type cluster map[string]api.NodeStatus
+
+func (c cluster) LocalStatus(bool) api.NodeStatus { return c["n1"] }
+func (cluster) Sharded() bool                     { return false }
+func (cluster) LogTimeAhead() time.Duration       { return 0 }
+func (cluster) TimeAhead(time.Time) time.Duration { return 0 }
+func (cluster) ClockSpread() time.Duration        { return 0 }
+func (cluster) RecordApplied(string, uint64)      {}
+
+func (cluster) LastKnown(string) (uint64, time.Time, bool) { return 0, time.Time{}, false }
+
+func (c cluster) answer(to transport.Target, _ byte, _ []byte) ([]byte, error) {
+	if st, up := c[to.NodeID]; up {
+		return json.Marshal(st)
+	}
+	return nil, errors.New("connection refused")
+}
+
+func TestProblems(t *testing.T) {
+	for name, c := range map[string]struct {
+		n3               func(st *api.NodeStatus) // nil if n3 is down
+		canLose          int
+		ofN3, ofTheWhole string
+	}{
+		"healthy": {func(*api.NodeStatus) {}, 1, "", ""},
+		"down":    {nil, 0, "it does not answer", "one more failure would stop writes"},
+		"behind":  {func(st *api.NodeStatus) { st.AppliedIndex = 0 }, 1, "it is 5000 entries behind", ""},
+		"an old copy": {func(st *api.NodeStatus) { st.OldCopy = "why" }, 0, "it runs on an old copy",
+			"one more failure"},
+	} {
+		nodes := cluster{}
+		for id, state := range map[string]string{"n1": "leader", "n2": "follower", "n3": "follower"} {
+			nodes[id] = api.NodeStatus{ID: id, State: state, LeaderID: "n1", AppliedIndex: 5000}
+		}
+		if n3 := nodes["n3"]; c.n3 != nil {
+			c.n3(&n3)
+			nodes["n3"] = n3
+		} else {
+			delete(nodes, "n3")
+		}
+		r := &parttest.Raft{Servers: parttest.Voters("n3", "n2", "n1")}
+		st := New(Config{
+			ID: "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
+			RPC: r.Client("n1", parttest.Network(nodes.answer)), Life: parttest.Life(t), Clock: parttest.Clock{},
+		}, nodes).Collect(t.Context(), false)
+		if st.CanLose != c.canLose || !only(st.Members[2].Problems, c.ofN3) || !only(st.Problems, c.ofTheWhole) {
+			t.Errorf("%s: can lose %d; %q; %q", name, st.CanLose, st.Members[2].Problems, st.Problems)
+		}
+	}
+}
+
+// only reports whether there is one problem that begins with prefix, or none if that is empty.
+func only(problems []string, prefix string) bool {
+	if prefix == "" {
+		return len(problems) == 0
+	}
+	return len(problems) == 1 && strings.HasPrefix(problems[0], prefix)
+}

@@ -1,0 +1,73 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Raft's configuration cannot hold an address twice. When a node takes over another member's address, because it
+// replaces that member or the two have swapped, the other member gets a placeholder until it announces a new address.
+
+// takeAddress frees rec's address if another member holds it in the configuration.
+func (m *Manager) takeAddress(ctx context.Context, rec fsm.Member) error {
+	for _, s := range m.cfg.Raft.Servers() {
+		if string(s.ID) != rec.ID && string(s.Address) == rec.RaftAddr {
+			return m.takeAddressFrom(ctx, s, rec)
+		}
+	}
+	return nil
+}
+
+func (m *Manager) takeAddressFrom(ctx context.Context, owner raft.Server, rec fsm.Member) error {
+	id := string(owner.ID)
+	ask := func(id string) error {
+		_, err := m.cfg.RPC.Call(ctx, transport.Target{NodeID: id, Addr: rec.RaftAddr}, peerrpc.MethodProbe, nil)
+		return err
+	}
+	if rec.ID != m.cfg.Self.ID {
+		if ask(id) == nil {
+			return fmt.Errorf("%w: node %s answers at %s, the address that node %s advertises", api.ErrRefusedOp, id,
+				rec.RaftAddr, rec.ID)
+		}
+		if err := ask(rec.ID); err != nil {
+			return fmt.Errorf("%w: the address %s belongs to node %s, and node %s does not answer there: %w",
+				api.ErrRefusedOp, rec.RaftAddr, id, rec.ID, err)
+		}
+	}
+	m.cfg.Logger.Warn("a node has taken over another member's address", "member", rec.ID, "raft_addr", rec.RaftAddr,
+		"previous_owner", id)
+	if old, recorded := m.cfg.State.Member(id); recorded {
+		old.RaftAddr = addrbook.Placeholder(id)
+		if old.RespAddr == rec.RespAddr {
+			old.RespAddr = ""
+		}
+		if err := m.logMember(old); err != nil {
+			return err
+		}
+	}
+	return m.SetServer(owner, true, fsm.Member{ID: id, RaftAddr: addrbook.Placeholder(id)})
+}
+
+// demoteReplaced demotes unreachable voters whose address another node has taken, so that promoting the replacement
+// does not enlarge the quorum. A demoted member that returns is promoted like any other.
+func (m *Manager) demoteReplaced() error {
+	for _, s := range m.cfg.Raft.Servers() {
+		if id := string(s.ID); s.Suffrage == raft.Voter && string(s.Address) == addrbook.Placeholder(id) &&
+			!m.cfg.Probes.Alive(id) {
+			if err := m.wait(m.cfg.Changes.DemoteVoter(s.ID, 0, m.cfg.OpTimeout())); err != nil {
+				return err
+			}
+			m.cfg.Logger.Warn("another node has the address of an unreachable voter, which will vote again once it "+
+				"is back", "member", id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,218 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/clones"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// announcement is the request of peerrpc.MethodAnnounce, by which a node publishes its addresses.
+type announcement struct {
+	Member fsm.Member `json:"member"`
+	Stamp  int64      `json:"stamp"` // see addrbook.Entry.Stamp
+	// Joining is set if the sender has no evidence that its membership was ever committed.
+	Joining bool `json:"joining,omitempty"`
+}
+
+type announceResponse struct {
+	Book addrbook.State `json:"book"`
+	// NotMember is set if the responder is certain that the sender was removed.
+	NotMember bool `json:"not_member"`
+}
+
+// announceResult is the response to an announcement, or its error.
+type announceResult struct {
+	addr string
+	peer transport.Identity
+	resp announceResponse
+	err  error
+}
+
+const (
+	// announcementsMax limits the announcements in flight.
+	announcementsMax = 64
+	hintsMax         = 16
+	// refusalLogPeriod limits how often a refusal by another node is logged.
+	refusalLogPeriod = 30 * time.Second
+)
+
+// AnnounceTo announces this node at a Raft address where the operator expects a member. It helps a node that cannot
+// find its leader. The address is recorded if a member responds there.
+func (m *Manager) AnnounceTo(raftAddr string) {
+	select {
+	case m.hints <- raftAddr:
+	default: // the queue is full
+	}
+}
+
+// announceToAll tries every known address of every member: the address book finds those that have moved, and the log
+// finds those that have moved back. It returns false if an address was skipped because an earlier announcement to it is
+// still in flight.
+func (r *reconciler) announceToAll(servers []raft.Server) (all bool) {
+	all = true
+	tried := map[string]bool{r.cfg.Self.RaftAddr: true, "": true}
+	for _, s := range servers { // Another member may have taken over this node's former address.
+		rec, _ := r.cfg.State.Member(string(s.ID))
+		tried[addrbook.Placeholder(string(s.ID))] = true
+		for _, addr := range []string{r.cfg.Book.Resolve(s), rec.RaftAddr, string(s.Address)} {
+			if !tried[addr] {
+				tried[addr] = true
+				all = r.announce(addr) && all
+			}
+		}
+	}
+	return all
+}
+
+// announce sends this node's addresses to addr without waiting for the response. It returns false if nothing was sent,
+// usually because an announcement to addr is already in flight.
+func (r *reconciler) announce(addr string) bool {
+	if r.inflight[addr] || len(r.inflight) == cap(r.results) {
+		return false
+	}
+	body, err := json.Marshal(announcement{r.Self(), r.stamp, !r.wasMember()})
+	if err != nil {
+		r.cfg.Logger.Error("failed to announce this node's address", "err", err)
+		return false
+	}
+	r.inflight[addr] = true
+	deadline := r.cfg.Clock.Now().Add(peerrpc.Timeout)
+	r.cfg.RPC.Go(transport.Target{Addr: addr}, peerrpc.MethodAnnounce, body, deadline,
+		func(resp []byte, peer transport.Identity, err error) {
+			a := announceResult{addr: addr, peer: peer, err: err}
+			if err == nil {
+				a.err = json.Unmarshal(resp, &a.resp)
+			}
+			r.results <- a // cannot block: the channel holds one result per announcement in flight
+		})
+	return true
+}
+
+// handleReply merges another node's response into the address book.
+func (r *reconciler) handleReply(a announceResult) {
+	if a.err != nil {
+		r.handleError(a)
+		return
+	}
+	if _, in := r.cfg.Raft.Server(a.peer.NodeID); in {
+		r.cfg.Book.Set(a.peer.NodeID, a.addr) // it has authenticated at that address
+	}
+	delete(a.resp.Book.Nodes, a.peer.NodeID) // first-hand knowledge beats gossip
+	r.cfg.Book.Merge(r.cfg.Self.ID, a.resp.Book)
+	if a.resp.NotMember && !r.removed.Load() {
+		r.handleNotMember()
+	}
+}
+
+// handleError warns if a member refuses this node, because only an operator can fix that.
+func (r *reconciler) handleError(a announceResult) {
+	if errors.Is(a.err, transport.ErrCopy) {
+		r.host.Fail(&clones.CopyError{Why: a.err.Error()})
+		return
+	}
+	now := r.cfg.Clock.Now()
+	if !errors.Is(a.err, transport.ErrRefused) || errors.Is(a.err, transport.ErrStarting) ||
+		!r.refusalLoggedAt.IsZero() && now.Sub(r.refusalLoggedAt) < refusalLogPeriod {
+		r.cfg.Logger.Debug("failed to announce this node's address", "to", a.addr, "err", a.err)
+		return
+	}
+	r.refusalLoggedAt = now
+	r.cfg.Logger.Warn("another node refuses this one", "at", a.addr, "err", a.err)
+}
+
+// checkPeerPort refuses a joining node whose secret or certificate differs from the cluster's, since it would never
+// receive the log. A node that is merely unreachable passes, because it may be up in a moment.
+func (m *Manager) checkPeerPort(ctx context.Context, rec fsm.Member) error {
+	ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
+	defer cancel()
+	_, err := m.cfg.RPC.Call(ctx, transport.Target{NodeID: rec.ID, Addr: rec.RaftAddr}, peerrpc.MethodProbe, nil)
+	if errors.Is(err, transport.ErrAuth) {
+		return fmt.Errorf("%w: the cluster can't reach the peer port of %s: %w", api.ErrRefusedOp, rec.ID, err)
+	}
+	return nil
+}
+
+// handleNotMember acts on a confirmed leader's statement that this node is not a member. That proves a removal only if
+// the membership was once committed. Otherwise the leader that began the join may have failed before committing it, and
+// leaders of older builds do not complete such a join, so the node gives the operator time to retry.
+func (r *reconciler) handleNotMember() {
+	now := r.cfg.Clock.Now()
+	if r.notMemberSince.IsZero() {
+		r.notMemberSince = now
+	}
+	_, in := r.cfg.Raft.Server(r.cfg.Self.ID)
+	if r.wasMember() || !in || now.Sub(r.notMemberSince) > joinTimeout {
+		r.becomeRemoved()
+	}
+}
+
+// wasMember reports whether this process or an earlier one has seen this node's member record in the log.
+func (m *Manager) wasMember() bool {
+	_, recorded := m.cfg.State.Member(m.cfg.Self.ID)
+	return recorded || m.cfg.Book.WasMember()
+}
+
+// joinLost reports whether the sender's join was begun by a leader that was deposed before committing it.
+func (m *Manager) joinLost(a announcement) bool {
+	_, recorded := m.cfg.State.Member(a.Member.ID)
+	return a.Joining && !recorded && !m.cfg.State.Retired(a.Member.Instance) &&
+		!m.cfg.State.Retired(unknownInstance(a.Member.ID))
+}
+
+// unknownInstance stands for the data directory of a node that was removed before its member record was logged.
+func unknownInstance(id string) string { return "unknown:" + id }
+
+// HandleAnnounce serves peerrpc.MethodAnnounce.
+func (m *Manager) HandleAnnounce(peer transport.Identity, body []byte) ([]byte, error) {
+	var a announcement
+	if err := json.Unmarshal(body, &a); err != nil {
+		return nil, err
+	}
+	if a.Member.ID != peer.NodeID {
+		return nil, fmt.Errorf("%w: node %s announced itself as %s", api.ErrRefusedOp, peer.NodeID, a.Member.ID)
+	}
+	// The process at a node's address counts as the original, so a copy must not get to change that address.
+	if known := m.cfg.Book.Addr(peer.NodeID); known != "" && known != a.Member.RaftAddr &&
+		!m.cfg.Admission.IsOriginal(peer) {
+		return nil, clones.ErrOtherProcess
+	}
+	_, in := m.cfg.Raft.Server(a.Member.ID)
+	if in {
+		m.cfg.Book.SetAnnounced(a.Member.ID, a.Member.RaftAddr, a.Stamp)
+	}
+	if m.host.Leading() && (in || m.joinLost(a)) {
+		if err := m.admitAnnounced(a); err != nil {
+			return nil, err
+		}
+	}
+	// Only a leader confirmed by a quorum can be sure that a node is not a member, and only after the member record is
+	// gone: an uncommitted removal may still be rolled back.
+	_, recorded := m.cfg.State.Member(a.Member.ID)
+	gone := !in && !recorded && m.host.Leading() && m.host.ConfirmRead() == nil
+	return json.Marshal(announceResponse{Book: m.cfg.Book.State(), NotMember: gone})
+}
+
+func (m *Manager) admitAnnounced(a announcement) error {
+	ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)
+	defer cancel()
+	if err := m.Lock(ctx); err != nil {
+		return err
+	}
+	defer m.Unlock()
+	if _, in := m.cfg.Raft.Server(a.Member.ID); !in && !m.joinLost(a) {
+		return nil // removed while waiting for the lock
+	}
+	return m.addNonvoter(ctx, a.Member)
+}

@@ -1,0 +1,180 @@
+// Package membership changes who is in the cluster, and keeps Raft's configuration, the member records in the log and
+// the address book in agreement.
+//
+// Operators' requests (admin.go) and the nodes' announcements of their addresses (announce.go) run on the leader, one
+// at a time, under the membership lock. Every node also runs a reconciler (reconcile.go). On the leader it promotes
+// nodes that have caught up, removes dead ones and completes what a leader change has interrupted. On a follower it
+// announces the node until its record is right, and finds out whether the node was removed.
+//
+// All methods of Manager are safe for concurrent use.
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Host is the node whose membership is managed.
+type Host interface {
+	// Leading reports whether the node serves as the leader. ConfirmRead has a quorum confirm that.
+	Leading() bool
+	ConfirmRead() error
+	// Log commits an entry, and waits until it is applied here.
+	Log(kind fsm.EntryKind, body []byte) error
+	// Maintain does the leader's other work that depends on the members. It runs under the membership lock.
+	Maintain(servers []raft.Server) error
+	// TuneReplication adapts the leader to the round trips that the probes have measured.
+	TuneReplication(servers []raft.Server)
+	// OnRemoved is called once, when the node learns of its removal. It must not block.
+	OnRemoved()
+	// Fail stops the node.
+	Fail(err error)
+}
+
+// Admission decides who may join.
+type Admission interface {
+	// CheckMember refuses a record for its level or its names. old is the logged one, if any.
+	CheckMember(m, old fsm.Member) error
+	// CheckCapacity refuses a node that could not hold the data.
+	CheckCapacity(m fsm.Member) error
+	// IsOriginal reports whether a peer is the accepted process of its node. It may block.
+	IsOriginal(peer transport.Identity) bool
+}
+
+// State is the applied log. *fsm.Machine implements it.
+type State interface {
+	Cluster() fsm.Cluster
+	Member(id string) (fsm.Member, bool)
+	Retired(instance string) bool
+	Level() fsm.Level
+	Index() uint64
+}
+
+// Changes alters Raft's configuration. *raft.Raft implements it.
+type Changes interface {
+	AddVoter(id raft.ServerID, addr raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture
+	AddNonvoter(id raft.ServerID, addr raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture
+	DemoteVoter(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture
+	RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture
+}
+
+// Probes knows how far the other members have come. *probe.Table implements it.
+type Probes interface {
+	Get(id string) (probe.Record, bool)
+	Alive(id string) bool
+	Drop(id string)
+	All(ctx context.Context, limit time.Duration)
+	Refresh(servers []raft.Server)
+}
+
+// Transfers moves leadership. *transfer.Coordinator implements it.
+type Transfers interface {
+	Transfer(ctx context.Context, id string) error
+	InProgress() bool
+	BestTarget() (raft.Server, bool)
+}
+
+// Config configures a Manager. All fields are required.
+type Config struct {
+	// Self is this node's record at its start, without the flags that operators set.
+	Self    fsm.Member
+	Profile api.Profile
+	// PromoteAfter, DeadAfter and VotersMin are those of cluster.Config.
+	PromoteAfter, DeadAfter time.Duration
+	VotersMin               int
+	// OpTimeout returns how long a change of the configuration may take.
+	OpTimeout func() time.Duration
+
+	Raft      *raftview.View
+	Changes   Changes
+	State     State
+	Probes    Probes
+	Transfers Transfers
+	Admission Admission
+	Book      *addrbook.Book
+	RPC       *peerrpc.Client
+	Life      *lifecycle.Group
+	Clock     api.Clock
+	Logger    *slog.Logger
+}
+
+// Manager is one node's share of the membership.
+type Manager struct {
+	cfg  Config
+	host Host
+
+	self  atomic.Pointer[fsm.Member] // see Self
+	lock  chan struct{}              // see Lock
+	hints chan string                // addresses from AnnounceTo, for the reconciler
+	// removed is set once this node knows that it was removed. removalHint is set by an unverified report of that.
+	removed, removalHint atomic.Bool
+}
+
+// New returns a manager. Its owner registers the Handle methods with the transport, and calls Run.
+func New(cfg Config, host Host) *Manager {
+	m := &Manager{cfg: cfg, host: host, lock: make(chan struct{}, 1), hints: make(chan string, hintsMax)}
+	m.self.Store(&cfg.Self)
+	return m
+}
+
+// Self returns this node's member record, without the flags that operators set.
+func (m *Manager) Self() fsm.Member { return *m.self.Load() }
+
+// SetClientAddr changes where clients reach this node. The reconciler announces it soon after.
+func (m *Manager) SetClientAddr(respAddr string, tlsPort int) {
+	self := m.cfg.Self
+	self.RespAddr, self.TLSPort = respAddr, tlsPort
+	m.self.Store(&self)
+}
+
+// Removed reports whether this node knows that it was removed from its cluster.
+func (m *Manager) Removed() bool { return m.removed.Load() }
+
+// Lock serializes membership operations. It honors ctx because the holder may be waiting for a commit.
+func (m *Manager) Lock(ctx context.Context) error {
+	select {
+	case m.lock <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("another membership operation is in progress: %w", ctx.Err())
+	case <-m.cfg.Life.Closing():
+		return command.ErrClosed
+	}
+}
+
+func (m *Manager) tryLock() bool { return lifecycle.TrySignal(m.lock) }
+
+// Unlock releases the lock that Lock took.
+func (m *Manager) Unlock() { <-m.lock }
+
+// IsWitness reports whether a member serves no clients.
+func (m *Manager) IsWitness(id string) bool {
+	rec, ok := m.cfg.State.Member(id)
+	return ok && rec.Witness || id == m.cfg.Self.ID && m.cfg.Self.Witness
+}
+
+func (m *Manager) wait(f raft.Future) error { return m.cfg.Life.Await(f, m.cfg.OpTimeout()) }
+
+func (m *Manager) logMember(rec fsm.Member) error {
+	body, err := json.Marshal(rec)
+	if err != nil {
+		return err
+	}
+	return m.host.Log(fsm.EntryMember, body)
+}

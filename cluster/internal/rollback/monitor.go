@@ -1,0 +1,302 @@
+package rollback
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Host is the node that a Monitor guards.
+type Host interface {
+	// Applied returns the last applied index. WaitFor returns a channel that is closed once index is applied, and a
+	// function that cancels the wait. WaitApplied blocks until then.
+	Applied() uint64
+	WaitFor(index uint64) (<-chan struct{}, func())
+	WaitApplied(ctx context.Context, index uint64) error
+	// SnapshotIndex returns the index of the newest snapshot.
+	SnapshotIndex() uint64
+	// ConfirmOwnLeadership has a quorum confirm this node if it leads. It returns the term and the end of the log.
+	ConfirmOwnLeadership() (term, last uint64, leads bool, err error)
+	// Abort keeps all further messages from Raft, and stops the node. Failed returns the node's fatal error, or nil.
+	Abort(err error)
+	Failed() error
+}
+
+// MonitorConfig configures a Monitor. All fields but Store are required.
+type MonitorConfig struct {
+	ID, Instance string
+	OldCopy      bool // see cluster.Config
+	Profile      api.Profile
+	Store        Store
+	// SyncsLog reports whether entries are synced before they are acknowledged. If not, a power cut may shorten the
+	// log.
+	SyncsLog func() bool
+	// Stopping is closed when Raft's shutdown begins.
+	Stopping <-chan struct{}
+
+	Raft   *raftview.View
+	Log    raft.LogStore
+	RPC    *peerrpc.Client
+	Life   *lifecycle.Group
+	Logger *slog.Logger
+}
+
+// Monitor connects a Guard and a History to a node: it carries the reports, saves the state, and names the messages
+// that must be kept from Raft (screen.go, fork.go).
+type Monitor struct {
+	cfg     MonitorConfig
+	host    Host
+	guard   *Guard
+	history History
+	// committedAtStart is the index that the previous process knew to be committed. A restarted node applies nothing
+	// until it has a leader.
+	committedAtStart uint64
+
+	mu   sync.Mutex
+	told map[string]told // by node ID
+}
+
+// NewMonitor must be called after Raft has loaded its state, and before it handles its first message.
+func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
+	r := &Monitor{cfg: cfg, host: host, told: make(map[string]told)}
+	var saved savedProgress
+	if cfg.Store != nil {
+		if err := cfg.Store.LoadProgress(&saved); err != nil {
+			cfg.Logger.Warn("ignoring the saved progress of the members: this node may be taken for an old copy", "err",
+				err)
+			saved = savedProgress{}
+		}
+		r.loadHistory(saved.Terms)
+	}
+	r.guard = New(Config{
+		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
+		OldCopy: cfg.OldCopy, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
+	})
+	return r
+}
+
+// Start starts the monitor's goroutines, which end when Raft stops.
+func (r *Monitor) Start() {
+	r.cfg.Life.Go(r.reportLoop)
+	r.cfg.Life.Go(r.recoverLoop)
+	if r.cfg.Store != nil {
+		r.cfg.Life.Go(r.saveLoop)
+		r.cfg.Life.Go(r.saveCommittedLoop)
+	}
+}
+
+// Guard returns the guard, for questions about this node's standing.
+func (r *Monitor) Guard() *Guard { return r.guard }
+
+// told is the last report that was sent to a member.
+type told struct {
+	own     Progress
+	at      time.Time
+	pending bool
+}
+
+// Store is the part of a cluster.Storage that lets its node notice rollbacks. Without it, none is noticed.
+type Store interface {
+	LoadProgress(v any) error
+	SaveProgress(v any) error
+	Committed() uint64
+	SaveCommitted(index uint64) error
+}
+
+// savedProgress is the content of the progress file.
+type savedProgress struct {
+	State
+	Terms []Position `json:"terms,omitempty"`
+}
+
+const (
+	// reportPeriod is the longest time between two reports to a member. It also informs a restarted node that cannot
+	// dial this one.
+	reportPeriod = 2 * time.Second
+	// uncheckedRetry is how often an untrusted node asks.
+	uncheckedRetry = 50 * time.Millisecond
+	// progressSavePeriod bounds the age of the other members' progress on disk.
+	progressSavePeriod = time.Second
+)
+
+func (r *Monitor) log() Log {
+	l := Log{Synced: r.host.Applied()}
+	if !r.cfg.SyncsLog() {
+		l.Synced = 0
+	}
+	l.Last.Index, l.Last.Term = r.cfg.Raft.LastEntry()
+	l.Term = r.cfg.Raft.CurrentTerm()
+	for _, s := range r.cfg.Raft.Servers() {
+		if l.Members = append(l.Members, string(s.ID)); s.Suffrage == raft.Voter {
+			l.Voters = append(l.Voters, string(s.ID))
+		}
+	}
+	return l
+}
+
+func (r *Monitor) report() Report {
+	report := r.guard.Report(r.log())
+	report.Committed = r.lastCommitted()
+	return report
+}
+
+// HandleReport serves peerrpc.MethodProgress.
+func (r *Monitor) HandleReport(peer transport.Identity, req []byte) ([]byte, error) {
+	var theirs Report
+	if err := json.Unmarshal(req, &theirs); err != nil {
+		return nil, err
+	}
+	forked := r.contradicts(theirs.Committed)
+	if forked {
+		r.setForked(peer.NodeID, true)
+	}
+	r.guard.Observe(peer.NodeID, theirs, r.log())
+	own := r.report()
+	own.Forked = forked
+	return json.Marshal(own)
+}
+
+// exchange sends a report to a member and takes in the response. It returns false if there is none.
+func (r *Monitor) exchange(id string, own Report) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), api.StatusTimeout(r.cfg.Profile))
+	defer cancel()
+	s, _ := r.cfg.Raft.Server(id)
+	s.ID = raft.ServerID(id) // The address book may know a member that an outdated configuration lacks.
+	var theirs Report
+	err := r.cfg.RPC.CallJSON(ctx, r.cfg.RPC.Target(s), peerrpc.MethodProgress, own, &theirs)
+	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
+		r.guard.Unsupported(id)
+	} else if err != nil {
+		r.guard.Failed(id, errors.Is(err, transport.ErrStarting))
+	} else {
+		r.setForked(id, theirs.Forked || r.contradicts(theirs.Committed))
+		r.guard.Observe(id, theirs, r.log())
+	}
+	return err == nil
+}
+
+// tell starts an exchange with a member, unless one is under way or would bring nothing new.
+func (r *Monitor) tell(id string, own Report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, now := r.told[id], told{own.Progress[r.cfg.ID], time.Now(), true}
+	current := r.guard.Trusted() && last.own == now.own && now.at.Sub(last.at) < reportPeriod
+	if id == r.cfg.ID || last.pending || current {
+		return
+	}
+	r.told[id] = now
+	r.cfg.Life.Go(func() {
+		r.exchange(id, own)
+		r.mu.Lock()
+		now.pending = false
+		r.told[id] = now
+		r.mu.Unlock()
+	})
+}
+
+func (r *Monitor) reportLoop() {
+	for {
+		changed, own := r.guard.Changed(), r.report()
+		for _, id := range own.Members {
+			r.tell(id, own)
+		}
+		r.forgetOthers(own.Members)
+		period := tick.Idle
+		if !r.guard.Trusted() {
+			period = uncheckedRetry
+		}
+		if lifecycle.Sleep(tick.Until(period), changed, r.cfg.Stopping); lifecycle.IsClosed(r.cfg.Stopping) {
+			return
+		}
+	}
+}
+
+func (r *Monitor) forgetOthers(members []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, last := range r.told {
+		if !last.pending && !slices.Contains(members, id) {
+			delete(r.told, id)
+		}
+	}
+}
+
+// recoverLoop lets an untrusted node catch up with a confirmed leader.
+func (r *Monitor) recoverLoop() {
+	for {
+		if changed := r.guard.Changed(); r.guard.Trusted() {
+			select {
+			case <-changed:
+				continue
+			case <-r.cfg.Stopping:
+				return
+			}
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), peerrpc.Timeout)
+		r.guard.Recover(
+			func() (Position, bool) { return r.confirmLeader(ctx) },
+			func(index uint64) bool { return r.host.WaitApplied(ctx, index) == nil })
+		cancel()
+		if !lifecycle.Sleep(uncheckedRetry, r.cfg.Stopping, nil) {
+			return
+		}
+	}
+}
+
+// confirmLeader has a quorum confirm the leader, and returns its term and the end of its log.
+func (r *Monitor) confirmLeader(ctx context.Context) (end Position, ok bool) {
+	if term, last, leads, err := r.host.ConfirmOwnLeadership(); leads {
+		return Position{Term: term, Index: last}, err == nil
+	}
+	leader, known := r.cfg.RPC.Leader()
+	if !known {
+		return end, false
+	}
+	if _, err := r.cfg.RPC.Call(ctx, leader, peerrpc.MethodReadIndex, nil); err != nil {
+		return end, false
+	}
+	resp, err := r.cfg.RPC.Call(ctx, leader, peerrpc.MethodProbe, probe.Request(0))
+	if err != nil {
+		return end, false
+	}
+	p, err := probe.Decode(resp)
+	return Position{Term: p.Term, Index: p.LastIndex}, err == nil && p.Term != 0
+}
+
+func (r *Monitor) saveLoop() {
+	var savedAt time.Time
+	var savedTerms []Position
+	for failing, running := false, true; running; {
+		changed := r.guard.Changed()
+		running = !lifecycle.IsClosed(r.cfg.Stopping) // The last round saves what is left.
+		state, differs, urgent := r.guard.State()
+		terms := r.history.Terms()
+		due := urgent && !failing || !running || time.Since(savedAt) >= progressSavePeriod
+		if due && (differs || !slices.Equal(terms, savedTerms)) && r.host.Failed() == nil {
+			err := r.cfg.Store.SaveProgress(savedProgress{state, terms})
+			if err == nil {
+				r.guard.Saved(state)
+				savedTerms = terms
+			} else if !failing {
+				r.cfg.Logger.Warn("failed to save the progress of the members: an old copy may go unnoticed", "err",
+					err)
+			}
+			savedAt, failing = time.Now(), err != nil
+		}
+		lifecycle.Sleep(tick.Until(tick.Idle), changed, r.cfg.Stopping)
+	}
+}

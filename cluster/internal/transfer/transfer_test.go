@@ -1,0 +1,119 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// leader is n1, which leads n2 and n3. A transfer to a node in fails does not succeed.
+type leader struct {
+	*Coordinator
+	members           parttest.State
+	probes            parttest.Probes
+	handicaps         map[string]int
+	fails             []raft.ServerID
+	tried             []raft.ServerID
+	term              api.Term
+	paused, suspended bool
+	failed            error
+}
+
+func (l *leader) Term() api.Term            { return l.term }
+func (l *leader) PauseWrites(on bool)       { l.paused = on }
+func (*leader) DrainWrites(context.Context) {}
+func (l *leader) SuspendLease(on bool)      { l.suspended = on }
+func (*leader) Applied() uint64             { return 0 }
+func (l *leader) IsWitness(id string) bool  { return l.members[id].Witness }
+func (l *leader) Handicap(id string) int    { return l.handicaps[id] }
+func (l *leader) Fail(err error)            { l.failed = err }
+func (*leader) KeepAwake(bool)              {}
+func (*leader) NotifyCommit(string)         {}
+
+func newLeader(t *testing.T) *leader {
+	ended := make(chan struct{})
+	l := &leader{members: parttest.State{}, handicaps: map[string]int{}, term: api.Term{Number: 1, Ended: ended}}
+	l.probes = parttest.Probes{"n2": {Response: probe.Response{LastIndex: 8}},
+		"n3": {Response: probe.Response{LastIndex: 9}}}
+	r := &parttest.Raft{Term: 1, Last: 9, Servers: parttest.Voters("n1", "n2", "n3")}
+	caughtUp := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) {
+		return probe.Response{Term: 1, LastIndex: 9}.Append(nil), nil
+	})
+	transferTo := func(s raft.Server) error {
+		if l.tried = append(l.tried, s.ID); slices.Contains(l.fails, s.ID) {
+			return errors.New("no answer")
+		}
+		l.term = api.Term{}
+		close(ended)
+		return nil
+	}
+	l.Coordinator = New(Config{
+		ID: "n1", Profile: parttest.Profile, Member: l.members.Member, TransferTo: transferTo, Raft: r.View(),
+		Replication: l, Probes: l.probes, RPC: r.Client("n1", caughtUp), Life: parttest.Life(t),
+		Clock: parttest.Clock{}, Logger: parttest.Logger,
+	}, l)
+	return l
+}
+
+func TestChoiceOfTarget(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(l *leader)
+		want   []raft.ServerID
+	}{
+		"the longest log": {func(*leader) {}, []raft.ServerID{"n3"}},
+		"unreachable":     {func(l *leader) { l.probes.Drop("n3") }, []raft.ServerID{"n2"}},
+		"drained":         {func(l *leader) { l.members["n3"] = fsm.Member{Drained: true} }, []raft.ServerID{"n2"}},
+		"a witness":       {func(l *leader) { l.members["n3"] = fsm.Member{Witness: true} }, []raft.ServerID{"n2"}},
+		"a poor disk":     {func(l *leader) { l.handicaps["n3"] = 1 }, []raft.ServerID{"n2"}},
+		"the first fails": {func(l *leader) { l.fails = []raft.ServerID{"n3"} }, []raft.ServerID{"n3", "n2"}},
+	} {
+		l := newLeader(t)
+		c.change(l)
+		if err := l.Transfer(t.Context(), ""); err != nil || !slices.Equal(l.tried, c.want) || l.paused {
+			t.Errorf("%s: tried %v, paused %t, %v", name, l.tried, l.paused, err)
+		}
+	}
+}
+
+// A TimeoutNow that is still on its way would override the voters' promises.
+func TestNoLeaseAfterATransferHasReachedRaft(t *testing.T) {
+	l := newLeader(t)
+	l.fails = []raft.ServerID{"n2"}
+	for _, step := range []struct {
+		target    string
+		suspended bool
+	}{{"nobody", false}, {"n2", true}, {"nobody", true}} {
+		if err := l.Transfer(t.Context(), step.target); err == nil || l.suspended != step.suspended || l.paused {
+			t.Errorf("to %s: suspended %t, paused %t, %v", step.target, l.suspended, l.paused, err)
+		}
+	}
+	l.term.Number++
+	if _ = l.Transfer(t.Context(), "nobody"); l.suspended {
+		t.Error("the lease stays suspended in a later term")
+	}
+}
+
+func TestStuckTransferStopsTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t)
+		_ = l.Transfer(t.Context(), "nobody")
+		for round := range 4 {
+			l.CheckStuck(func() error { return raft.ErrLeadershipTransferInProgress })
+			if stopped := l.failed != nil; stopped != (round == 3) {
+				t.Errorf("after %d election timeouts: %v", round, l.failed)
+			}
+			time.Sleep(parttest.Profile.Election)
+		}
+	})
+}
