@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/replication"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -23,7 +24,6 @@ type applier struct {
 	// turn is held by Raft's calls and by resume. It is a channel because its holder may wait for the disk.
 	turn     chan struct{}
 	setAside uint64 // the last entry that was committed while the node was parked; guarded by turn
-	ballots  uint64 // counts the attempts to make an entry void; guarded by Node.membershipLock
 
 	mu      sync.Mutex
 	applied atomic.Uint64 // the last applied index; written under mu
@@ -75,7 +75,7 @@ func (a *applier) applyCommitted(logs []*raft.Log) []any {
 		} else {
 			a.park(next)
 			for i := range next {
-				out[done+i] = errParked
+				out[done+i] = poison.ErrParked
 			}
 		}
 		done += len(next)
@@ -89,7 +89,7 @@ func (a *applier) nextEntries(logs []*raft.Log) ([]*raft.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if logs, err = a.n.logs.Fill(logs[:n], messageBytesMax); err != nil {
+	if logs, err = a.n.logs.Fill(logs[:n], replication.MessageBytesMax); err != nil {
 		a.fail(err)
 		a.n.logFailed(err)
 	}
@@ -235,7 +235,7 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
 	if a.guard.Parked() != nil {
-		return nil, errParked
+		return nil, poison.ErrParked
 	}
 	if err := a.err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)

@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -16,7 +19,7 @@ func (a *applier) park(logs []*raft.Log) {
 	a.setAside = max(a.setAside, logs[len(logs)-1].Index)
 	if a.guard.Park(logs) {
 		e := a.guard.Parked()
-		a.n.spawn(func() { a.n.whileParked(e) })
+		a.n.life.Go(func() { a.n.parking.WhileParked(e) })
 	}
 }
 
@@ -49,4 +52,40 @@ func (a *applier) reached(index uint64) uint64 {
 		return min(index, e.Index-1)
 	}
 	return index
+}
+
+// ParkedEntry describes an entry that a node does not apply, because it has died in it more than once.
+type ParkedEntry = poison.Entry
+
+// ApplyProgress is a word of memory that outlives the process. A Storage that has one offers it by the method
+// ApplyProgress() ApplyProgress; without it a node never parks.
+type ApplyProgress = poison.Progress
+
+// The operations on a parked entry, under the names that operators use.
+const (
+	OpVoidEntry  = poison.OpVoidEntry
+	OpRetryEntry = poison.OpRetryEntry
+)
+
+// ErrVoidTryAgain ends an error of VoidEntry that will pass, such as an election or a node that is not parked yet.
+var ErrVoidTryAgain = poison.ErrTryAgain
+
+// RetryEntry makes every parked member that it reaches try its entry again.
+func (n *Node) RetryEntry(ctx context.Context) error { return n.parking.RetryEntry(ctx) }
+
+// VoidEntry makes the entry that all members are parked at void, from any node. Members in retire are removed from the
+// cluster if they cannot prove that no client saw the entry. It may be repeated after any error.
+func (n *Node) VoidEntry(ctx context.Context, index uint64, retire []string) error {
+	return n.parking.VoidEntry(ctx, index, retire)
+}
+
+func (n *Node) openGuard() (*poison.Guard, error) {
+	s := n.cfg.Storage
+	cfg := poison.Config{
+		Stable: s.Stable(), Log: n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed,
+	}
+	if p, ok := s.(interface{ ApplyProgress() ApplyProgress }); ok {
+		cfg.Progress = p.ApplyProgress()
+	}
+	return poison.Open(cfg)
 }

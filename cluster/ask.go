@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -13,12 +14,12 @@ import (
 func (n *Node) AskLeader(ctx context.Context, questions []byte) ([]byte, error) {
 	deadline := n.cfg.Clock.Now().Add(n.forwardTimeout())
 	for !n.Leading() {
-		if leader, known := n.leaderTarget(); known {
-			if answers, _, err := n.callUntil(ctx, deadline, leader, methodAsk, questions); err == nil {
+		if leader, known := n.rpc.Leader(); known {
+			if answers, _, err := n.rpc.CallUntil(ctx, deadline, leader, peerrpc.MethodAsk, questions); err == nil {
 				return answers, nil
 			}
 		}
-		if !n.cfg.Clock.Now().Before(deadline) || !n.sleep(ctx, forward.Retry) {
+		if !n.cfg.Clock.Now().Before(deadline) || !n.life.Sleep(ctx, forward.Retry) {
 			return nil, command.ErrLeaderUnknown
 		}
 	}

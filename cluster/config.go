@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/replication"
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/transport"
@@ -20,8 +23,9 @@ import (
 // ProfileLAN is for nodes within a data centre; ProfileWAN for nodes with tens of milliseconds between them.
 var (
 	ProfileLAN = Profile{
-		Heartbeat: 2 * time.Second, Election: 2 * time.Second, LeaderLease: 2 * time.Second, Suspicion: 250 * time.Millisecond,
-		VotePromise: 200 * time.Millisecond, Commit: 10 * time.Millisecond, RPC: 3 * time.Second,
+		Heartbeat: 2 * time.Second, Election: 2 * time.Second, LeaderLease: 2 * time.Second,
+		Suspicion: 250 * time.Millisecond, VotePromise: 200 * time.Millisecond, Commit: 10 * time.Millisecond,
+		RPC: 3 * time.Second,
 	}
 	ProfileWAN = Profile{
 		Heartbeat: 3 * time.Second, Election: 3 * time.Second, LeaderLease: 3 * time.Second, Suspicion: time.Second,
@@ -33,7 +37,8 @@ var (
 type Peers interface {
 	// Go sends a request and returns at once; done runs exactly once, on the transport's goroutine, and must not block.
 	// Only the node that the target names gets the request.
-	Go(to transport.Target, method byte, req []byte, deadline time.Time, done func(resp []byte, peer transport.Identity, err error))
+	Go(to transport.Target, method byte, req []byte, deadline time.Time,
+		done func(resp []byte, peer transport.Identity, err error))
 	// Handle registers a handler that may block.
 	Handle(method byte, h func(peer transport.Identity, req []byte) ([]byte, error))
 	// HandleFast registers a handler that never blocks and appends its answer to dst.
@@ -175,6 +180,8 @@ const entryBytesLimit = 32 << 20
 var errConfig = errors.New("cluster configuration")
 
 func (c *Config) validate() error {
+	_, complete := c.Transport.(replication.Base)
+	_, keepsProgress := c.Storage.(rollback.Store)
 	switch {
 	case c.NodeID == "":
 		return fmt.Errorf("%w: node id is empty", errConfig)
@@ -182,11 +189,12 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: node %s has no addresses", errConfig, c.NodeID)
 	case c.Transport == nil || c.Peers == nil || c.Storage == nil:
 		return fmt.Errorf("%w: transport, peers and storage are required", errConfig)
-	case !isPeerTransport(c.Transport):
+	case !complete:
 		return fmt.Errorf("%w: the transport must support pre-votes and Close", errConfig)
 	case c.EntryBytesMax > entryBytesLimit || c.EntryBytesMax < 0:
-		return fmt.Errorf("%w: an entry size of %d bytes exceeds the maximum of %d", errConfig, c.EntryBytesMax, entryBytesLimit)
-	case c.OldCopy && !keepsProgress(c.Storage):
+		return fmt.Errorf("%w: an entry size of %d bytes exceeds the maximum of %d", errConfig, c.EntryBytesMax,
+			entryBytesLimit)
+	case c.OldCopy && !keepsProgress:
 		return fmt.Errorf("%w: this storage cannot record that it is an old copy", errConfig)
 	case c.Witness && c.Bootstrap:
 		return fmt.Errorf("%w: a witness serves no clients, so it cannot create a cluster", errConfig)
@@ -253,4 +261,18 @@ func (c *Config) raftConfig() *raft.Config {
 	rc.Logger = c.RaftLogger
 	rc.NoLegacyTelemetry = true // per-peer metrics use a label instead of a name suffix
 	return rc
+}
+
+// member returns the record with which the node starts.
+func (c *Config) member() fsm.Member {
+	return fsm.Member{
+		ID: c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
+		Version: c.Version, Level: c.Level, Witness: c.Witness, MemoryLimit: c.MemoryLimit,
+	}
+}
+
+// syncsLog reports whether entries are synced before they are acknowledged.
+func (c *Config) syncsLog() bool {
+	s, ok := c.Storage.(interface{ LogSync() string })
+	return !ok || !slices.Contains([]string{"everysec", "no"}, s.LogSync())
 }

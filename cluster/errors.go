@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/clones"
+	"github.com/redoubtdb/redoubt/cluster/internal/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -17,4 +20,12 @@ var (
 	ErrLogGap = fmt.Errorf("%w: the log and the snapshot do not match", command.ErrFailed)
 )
 
-func outcomeOf(err error) (command.Outcome, error) { return api.OutcomeOf(err) }
+type (
+	// CopyError stops a node whose data directory is a copy of a running node's.
+	CopyError = clones.CopyError
+	// SupersededError stops a node whose cluster was recovered without it.
+	SupersededError = generation.SupersededError
+	// ForkError stops a node whose committed entries the leader does not have. Following that leader would erase what
+	// may be the last copy of acknowledged writes.
+	ForkError = rollback.ForkError
+)

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -30,8 +31,8 @@ func (n *Node) LeaseValid() bool { return n.readIndex.LeaseHolds(n.serving.Load(
 
 // RelayAsFirstRelease sends a proposal to the leader the way followers of the first version do.
 func (n *Node) RelayAsFirstRelease(p *command.Proposal) (command.Outcome, uint64) {
-	leader, _ := n.leaderTarget()
-	r := forward.ResultOf(n.call(context.Background(), leader, methodPropose, p.Body))
+	leader, _ := n.rpc.Leader()
+	r := forward.ResultOf(n.rpc.Call(context.Background(), leader, peerrpc.MethodPropose, p.Body))
 	return r.Outcome, r.Index
 }
 
@@ -57,19 +58,15 @@ func (n *Node) ContactAge(asker string) (time.Duration, error) {
 func ConfigurationIndex(n *Node) uint64 { return n.logs.ConfigurationIndex() }
 
 // BelieveLeaderGone makes the failure detector consider the leader dead.
-func (n *Node) BelieveLeaderGone() {
-	l := n.leadership()
-	n.detector.gone.Store(&l)
-	n.detector.wake <- struct{}{}
-}
+func (n *Node) BelieveLeaderGone() { n.voter.AssumeLeaderGone() }
 
 // BeginJoin adds a node to Raft's configuration and stops there, as a leader that fails during a join does.
-func (n *Node) BeginJoin(m fsm.Member) error { return n.setServer(raft.Server{}, false, m) }
+func (n *Node) BeginJoin(m fsm.Member) error { return n.members.SetServer(raft.Server{}, false, m) }
 
 // HandleJoining delivers the announcement of a node that has not seen its member record.
 func (n *Node) HandleJoining(m fsm.Member) error {
-	body, _ := json.Marshal(announcement{Member: m, Joining: true})
-	_, err := n.handleAnnounce(transport.Identity{NodeID: m.ID}, body)
+	body, _ := json.Marshal(map[string]any{"member": m, "joining": true})
+	_, err := n.members.HandleAnnounce(transport.Identity{NodeID: m.ID}, body)
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -49,7 +50,7 @@ func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 		}
 		retry := sent.Outcome == command.Refused && !errors.Is(err, transport.ErrTooLarge) &&
 			(errors.Is(err, command.ErrLeaderUnknown) || transport.NeverSent(err))
-		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.sleep(ctx, forward.Retry) {
+		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.life.Sleep(ctx, forward.Retry) {
 			p.Finish(sent.Outcome, sent.Index, err)
 			return
 		}
@@ -85,7 +86,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 				pr.abort(entry.serial, command.Refused, result.Err)
 				return
 			}
-			if !sleep(wait, entry.forward.claimed, nil) {
+			if !lifecycle.Sleep(wait, entry.forward.claimed, nil) {
 				return
 			}
 			continue
@@ -102,7 +103,7 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 }
 
 func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
-	leader, known := n.leaderTarget()
+	leader, known := n.rpc.Leader()
 	term := n.raft.CurrentTerm()
 	if !known && n.raft.State() == raft.Leader { // This node is elected, but does not serve yet.
 		return forward.Refuse(command.ErrNotStarted, true)
@@ -148,7 +149,8 @@ func (n *Node) handleForward(from transport.Identity, body []byte) ([]byte, erro
 	return result.Encode(), nil
 }
 
-// handleLegacyPropose serves followers of the first version, which send PUBLISH and ACL changes by methodPropose.
+// handleLegacyPropose serves followers of the first version, which send PUBLISH and ACL changes by
+// peerrpc.MethodPropose.
 func (n *Node) handleLegacyPropose(_ transport.Identity, body []byte) ([]byte, error) {
 	units, err := fsm.CountUnits(body)
 	if err != nil {

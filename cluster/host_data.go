@@ -21,7 +21,7 @@ type dataHost struct{ *Node }
 
 func (h dataHost) Term() api.Term         { return h.serving.Load().id() }
 func (h dataHost) Elected() bool          { return h.raft.State() == raft.Leader }
-func (h dataHost) Servers() []raft.Server { return h.configuration().Servers }
+func (h dataHost) Servers() []raft.Server { return h.view.Servers() }
 func (h dataHost) CurrentTerm() uint64    { return h.raft.CurrentTerm() }
 func (h dataHost) LastIndex() uint64      { return h.raft.LastIndex() }
 func (h dataHost) CommitIndex() uint64    { return h.raft.CommitIndex() }
@@ -34,7 +34,7 @@ func (h dataHost) AppendedBytes() uint64        { return h.logs.AppendedBytes() 
 func (h dataHost) MeanEntryBytes() uint64       { return h.logs.MeanEntryBytes() }
 func (h dataHost) DataSize() (int64, uint64)    { return h.machine.Memory(), h.logs.AppendedBytes() }
 
-func (h dataHost) RespAddr() string             { return h.clientAddr().respAddr }
+func (h dataHost) RespAddr() string             { return h.Self().RespAddr }
 func (h dataHost) AwaitDisk(bytes int) error    { return h.disk.AwaitCredit(bytes) }
 func (h dataHost) NodeOf(origin uint64) string  { return h.proposer.dedup.NodeOf(origin) }
 func (h dataHost) IsBlocked(waiter uint64) bool { return h.machine.IsBlocked(waiter) }
@@ -93,7 +93,7 @@ func (h dataHost) MadeRoom() {
 
 func (h dataHost) ChooseSuccessor(ctx context.Context) (string, bool) {
 	h.probes.All(ctx, h.cfg.Profile.Suspicion)
-	target, ok := h.chooseTarget("", nil)
+	target, ok := h.transfers.BestTarget()
 	return string(target.ID), ok
 }
 

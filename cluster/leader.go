@@ -3,22 +3,36 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
+
+// leadership is whether, and in which term, the node serves as the leader.
+type leadership struct {
+	notify chan bool // receives Raft's gains and losses of leadership
+	// serving is set while this node serves as the leader. servingMu orders its changes with OnLeadership.
+	serving     atomic.Pointer[leaderTerm]
+	servingMu   sync.Mutex
+	elected     chan struct{} // see Elected
+	leaderships atomic.Uint64 // see Stats
+}
+
+// Leading reports whether this node serves as the leader. That does not make a read linearizable; ConfirmRead does.
+func (n *Node) Leading() bool { return n.serving.Load() != nil }
 
 // leaderTerm is one period of leadership. Node.serving points to it from when the term's first entry is applied until
 // leadership is lost, so an operation that sees the same pointer before and after ran within the term.
 type leaderTerm struct {
 	term uint64
 	done chan struct{} // closed when the period ends
-	// timeoutNowSent is set once a leadership transfer has reached Raft. A delayed TimeoutNow overrides vote promises,
-	// so it rules out leases for the rest of the term.
-	timeoutNowSent atomic.Bool
 }
 
 // id returns what the parts know a term by. l may be nil.
@@ -46,7 +60,7 @@ func (n *Node) watchLeadership() {
 				n.log.Error("failed to shut down Raft after a fatal error", "err", err)
 			}
 			return
-		case <-n.closing:
+		case <-n.life.Closing():
 			n.stepDown(current)
 			return
 		}
@@ -57,7 +71,7 @@ func (n *Node) watchLeadership() {
 // wait runs in the background so that a loss of leadership is still noticed.
 func (n *Node) newLeaderTerm() *leaderTerm {
 	l := &leaderTerm{term: n.raft.CurrentTerm(), done: make(chan struct{})}
-	n.spawn(func() { n.startLeading(l) })
+	n.life.Go(func() { n.startLeading(l) })
 	return l
 }
 
@@ -66,18 +80,18 @@ func (n *Node) newLeaderTerm() *leaderTerm {
 func (n *Node) startLeading(l *leaderTerm) {
 	// The probes also let INFO and FAILOVER see the reachable peers right after an election.
 	n.clock.Sync(n.cfg.Profile.Suspicion, l.done)
-	var stuck time.Time // see transferStuck
+	var stuck time.Time // see transfer.Coordinator.Stuck
 	for {
 		err := n.commitTermStart(l)
 		if err == nil {
 			break
 		}
 		n.log.Warn("failed to start the leader's term; retrying", "term", l.term, "err", err)
-		if n.transferStuck(err, &stuck) {
+		if n.transfers.Stuck(err, &stuck) {
 			return
 		}
 		for again := true; again; again = n.applier.guard.Parked() != nil { // retries would only fill the log
-			if !sleep(n.cfg.Profile.Suspicion/4, l.done, n.closing) {
+			if !lifecycle.Sleep(n.cfg.Profile.Suspicion/4, l.done, n.life.Closing()) {
 				return
 			}
 		}
@@ -85,7 +99,7 @@ func (n *Node) startLeading(l *leaderTerm) {
 	n.saveClusterID() // A joining node that saved the cluster ID first would conclude that this one has lost its data.
 	n.servingMu.Lock()
 	defer n.servingMu.Unlock()
-	if isClosed(l.done) || n.failed.Load() != nil { // a failed node may not have applied all committed entries
+	if lifecycle.IsClosed(l.done) || n.Failed() != nil { // a failed node may not have applied all committed entries
 		return
 	}
 	n.readIndex.SuspendLease(false)
@@ -94,9 +108,9 @@ func (n *Node) startLeading(l *leaderTerm) {
 	n.leaderships.Add(1)
 	n.log.Info("serving as the leader", "term", l.term, "log_index", n.machine.Index())
 	n.cfg.OnLeadership(true)
-	trySignal(n.elected)
+	lifecycle.TrySignal(n.elected)
 	if n.cfg.Witness {
-		n.spawn(func() { n.resignAsWitness(l) })
+		n.life.Go(func() { n.transfers.ResignAsWitness(l.id()) })
 	}
 }
 
@@ -110,7 +124,7 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 			return err
 		}
 	}
-	if isClosed(l.done) {
+	if lifecycle.IsClosed(l.done) {
 		return command.ErrNotLeader // a later term may already be using the log clock
 	}
 	n.clock.BeginTerm()
@@ -129,13 +143,10 @@ func (n *Node) stepDown(l *leaderTerm) {
 	}
 	n.servingMu.Lock()
 	defer n.servingMu.Unlock()
-	if isClosed(l.done) {
+	if lifecycle.IsClosed(l.done) {
 		return
 	}
-	if n.transferring.Load() {
-		now := n.cfg.Clock.Now()
-		n.transferredAt.Store(&now)
-	}
+	n.transfers.SteppingDown()
 	wasServing := n.serving.CompareAndSwap(l, nil)
 	close(l.done) // after the swap, so that Leading is false for the goroutines that this wakes
 	if wasServing {
@@ -154,7 +165,8 @@ func (n *Node) genesis() fsm.Genesis {
 	if id == "" {
 		id = fmt.Sprintf("%016x%016x", n.cfg.Entropy(), n.cfg.Entropy())
 	}
-	return fsm.Genesis{ClusterID: id, HashKey0: n.cfg.Entropy(), HashKey1: n.cfg.Entropy(), Databases: n.cfg.Databases, Level: n.cfg.Level.Unsharded()}
+	return fsm.Genesis{ClusterID: id, HashKey0: n.cfg.Entropy(), HashKey1: n.cfg.Entropy(), Databases: n.cfg.Databases,
+		Level: n.cfg.Level.Unsharded()}
 }
 
 // applyJSON logs an internal entry with the current log time, and waits until it is applied here.
@@ -183,4 +195,20 @@ func (n *Node) encodeEntry(kind fsm.EntryKind, body []byte, stamp int64) []byte 
 		Kind: kind, Time: stamp, Seed: n.cfg.Entropy(), Origin: n.origin,
 	})
 	return append(data, body...)
+}
+
+// opTimeoutMin is the minimum timeout of internal operations. No client library would retry them, and a slow disk may
+// need the time.
+const opTimeoutMin = 5 * time.Second
+
+func (n *Node) opTimeout() time.Duration { return max(n.cfg.WriteTimeout(), opTimeoutMin) }
+
+// wait waits for a Raft future, for opTimeout at most.
+func (n *Node) wait(f raft.Future) error { return n.life.Await(f, n.opTimeout()) }
+
+// notifyCommit sends the commit index to one follower, or to all if id is empty.
+func (n *Node) notifyCommit(id string) {
+	// Read the index before the term, so that a later leader's commit index is never paired with this term.
+	index := n.commitIndex()
+	n.replication.NotifyCommit(id, n.raft.CurrentTerm(), index)
 }

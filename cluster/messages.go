@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -17,7 +18,7 @@ func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
 		return command.Refused, command.ErrNotLeader
 	}
 	if err := n.applyRaw(fsm.EntryMessages, body, n.LogTime()); err != nil {
-		return outcomeOf(err)
+		return api.OutcomeOf(err)
 	}
 	return command.Applied, nil
 }

@@ -9,8 +9,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -107,7 +109,7 @@ func (n *Node) Propose(ps ...*command.Proposal) {
 	var why []error
 	for _, p := range ps {
 		if pr.needsStagingLocked(p) {
-			n.spawn(func() { pr.stage(p) })
+			n.life.Go(func() { pr.stage(p) })
 		} else if err := pr.enqueueLocked(p, now); err != nil {
 			refused, why = append(refused, p), append(why, err)
 		}
@@ -153,7 +155,7 @@ func (pr *proposer) mayForward(p *command.Proposal) bool {
 }
 
 // Wake makes the proposer look at its queue.
-func (pr *proposer) Wake() { trySignal(pr.wake) }
+func (pr *proposer) Wake() { lifecycle.TrySignal(pr.wake) }
 
 func (pr *proposer) run() {
 	// One goroutine per token keeps a refusal from waiting behind a slow entry until it times out as unknown. Close
@@ -164,7 +166,7 @@ func (pr *proposer) run() {
 	for {
 		select {
 		case <-pr.wake:
-		case <-pr.n.closing:
+		case <-pr.n.life.Closing():
 			return
 		}
 		for pr.step() {
@@ -176,7 +178,7 @@ func (pr *proposer) run() {
 func (pr *proposer) step() bool {
 	select {
 	case pr.tokens <- struct{}{}:
-	case <-pr.n.closing:
+	case <-pr.n.life.Closing():
 		return false
 	}
 	entry, data := pr.nextEntry()
@@ -189,7 +191,7 @@ func (pr *proposer) step() bool {
 	}
 	pr.n.blocked.Flush() // clients that left before these writes arrived must not be served by them
 	if entry.forward != nil {
-		pr.n.spawn(func() {
+		pr.n.life.Go(func() {
 			pr.n.blocked.AwaitFlush()
 			pr.n.forward(entry, data)
 		})
@@ -198,7 +200,7 @@ func (pr *proposer) step() bool {
 	select {
 	case pr.futures <- entryFuture{pr.n.raft.Apply(data, pr.n.cfg.WriteTimeout()), entry.serial, entry.fromFollower}:
 		return true
-	case <-pr.n.closing:
+	case <-pr.n.life.Closing():
 		return false
 	}
 }
@@ -215,7 +217,7 @@ func (pr *proposer) awaitFutures() {
 					pr.finish(entry, command.Applied, f.Index(), nil)
 				}
 			}
-		case <-pr.n.closing:
+		case <-pr.n.life.Closing():
 			return
 		}
 	}
@@ -344,7 +346,7 @@ const requeueDelay = 5 * time.Millisecond
 
 // handleRaftError completes an entry whose future has failed.
 func (pr *proposer) handleRaftError(f entryFuture, err error) {
-	switch outcome, why := outcomeOf(err); {
+	switch outcome, why := api.OutcomeOf(err); {
 	case why == command.ErrNotLeader || why == command.ErrTransferInProgress:
 		pr.refuse(f.serial, why)
 	case why == command.ErrLeadershipLost && !f.fromFollower: // a follower asks its own log

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -35,7 +36,7 @@ func (pr *proposer) termBegan(term uint64) {
 	for serial, entry := range pr.inflight {
 		switch {
 		case entry.forward != nil && entry.forward.term < term:
-			trySignal(entry.forward.void)
+			lifecycle.TrySignal(entry.forward.void)
 		case entry.lostTerm != 0 && entry.lostTerm < term:
 			void = append(void, serial)
 		}
@@ -116,7 +117,8 @@ func (pr *proposer) expireBefore(t time.Time, err error) {
 	var late []uint64
 	for serial, entry := range pr.inflight {
 		extra := time.Duration(entry.bytes/commitRateMin) * time.Second
-		if entry.committed { // It may take as long as this node's disk may, but it never arrives if the node is cut off.
+		if entry.committed {
+			// It may take as long as this node's disk may, but it never arrives if the node is cut off.
 			extra += pr.n.cfg.StallLimit
 		}
 		if entry.proposedAt.Add(extra).Before(t) {
@@ -128,7 +130,7 @@ func (pr *proposer) expireBefore(t time.Time, err error) {
 		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
 	}
 	why := command.ErrNotStarted
-	if len(waiting) > 0 && !pr.leading && pr.n.leadership().id == "" {
+	if len(waiting) > 0 && !pr.leading && pr.n.view.Leadership().ID == "" {
 		why = errNotStartedWithoutLeader
 	}
 	pr.mu.Unlock()

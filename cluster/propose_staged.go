@@ -46,7 +46,7 @@ func (pr *proposer) stage(p *command.Proposal) {
 	}
 	p.Ended = func() {
 		if p.Outcome != command.Applied {
-			n.spawn(func() { pr.unstage(id) })
+			n.life.Go(func() { pr.unstage(id) })
 		}
 		p.Body, p.Ended = body, ended
 		p.Finish(p.Outcome, p.Index, p.Err)
@@ -59,7 +59,7 @@ func (pr *proposer) stageParts(p *command.Proposal, id string) error {
 	select {
 	case pr.stagers <- struct{}{}:
 		defer func() { <-pr.stagers }()
-	case <-pr.n.closing:
+	case <-pr.n.life.Closing():
 		return command.ErrClosed
 	}
 	// The leader cannot check what it gets in parts, and an entry that cannot be applied would stop every node.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -15,7 +16,7 @@ func idleProposer() (*Node, *proposer) {
 	n := &Node{
 		machine: fsm.New(),
 		cfg:     Config{Clock: new(SystemClock), BatchBytesGoal: 1000, EntryBytesMax: 2000, BatchInflight: 4, QueueBytesMax: 3000},
-		closing: make(chan struct{}),
+		life:    lifecycle.New(),
 	}
 	n.cfg.Entropy = func() uint64 { serial++; return serial }
 	n.origin = 7

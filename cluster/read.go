@@ -32,7 +32,7 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 	n.readIndex.Join(l.id(), func(err error) {
 		// Later entries matter too, because a read has to wait while they are applied.
 		if err == nil && n.applier.index() < max(index, n.raft.LastIndex()) {
-			n.spawn(func() { done(n.awaitApplied(l, index)) })
+			n.life.Go(func() { done(n.awaitApplied(l, index)) })
 			return
 		}
 		done(err)
@@ -40,7 +40,7 @@ func (n *Node) ConfirmReadAsync(done func(error)) {
 }
 
 // commitIndex returns the highest index that any node can know to be committed. That is Raft's commit index capped at
-// what is durable here, since followers are never sent more (see limitAppend).
+// what is durable here, since followers are never sent more (see package replication).
 func (n *Node) commitIndex() uint64 { return n.logs.Durable(n.raft.CommitIndex()) }
 
 // awaitApplied waits until the leader has applied a committed, durable index. That involves neither disk nor network.
@@ -57,7 +57,7 @@ func (n *Node) awaitApplied(l *leaderTerm, index uint64) error {
 		return command.ErrNotLeader
 	case <-n.failing:
 		return command.ErrFailed
-	case <-n.closing:
+	case <-n.life.Closing():
 		return command.ErrClosed
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -23,16 +24,16 @@ func (n *Node) ConfirmFollowerRead(ctx context.Context) error {
 
 // requestReadIndex asks the leader for a commit index confirmed by a quorum.
 func (n *Node) requestReadIndex(ctx context.Context) (uint64, error) {
-	leader, known := n.leaderTarget()
+	leader, known := n.rpc.Leader()
 	if !known {
 		return 0, command.ErrLeaderUnknown
 	}
-	resp, err := n.call(ctx, leader, methodReadIndex, nil)
+	resp, err := n.rpc.Call(ctx, leader, peerrpc.MethodReadIndex, nil)
 	if err != nil {
 		return 0, err
 	}
 	if len(resp) != 8 {
-		return 0, errMalformed
+		return 0, peerrpc.ErrMalformed
 	}
 	return binary.LittleEndian.Uint64(resp), nil
 }
@@ -66,7 +67,7 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 		return nil
 	case <-ctx.Done():
 		return command.ErrReadTimeout
-	case <-n.closing:
+	case <-n.life.Closing():
 		return command.ErrClosed
 	}
 }

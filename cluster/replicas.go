@@ -10,7 +10,7 @@ import (
 type Replica = replicas.Replica
 
 // ProbeReplicas probes the other members in the background, so that Replicas is current on a follower.
-func (n *Node) ProbeReplicas() { n.probes.Refresh(n.configuration().Servers) }
+func (n *Node) ProbeReplicas() { n.probes.Refresh(n.view.Servers()) }
 
 // Replicas lists every member but this node. Offsets and lags are known on the leader, and elsewhere after
 // ProbeReplicas.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/levels"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -26,7 +27,7 @@ func (n *Node) LeaderTerm() (term uint64, ended <-chan struct{}, leading bool) {
 func (n *Node) Elected() <-chan struct{} { return n.elected }
 
 // LeaderTarget returns the peer port of the leader, if that is known and is another node.
-func (n *Node) LeaderTarget() (to transport.Target, known bool) { return n.leaderTarget() }
+func (n *Node) LeaderTarget() (to transport.Target, known bool) { return n.rpc.Leader() }
 
 // ShardID returns the id that this node's cluster has as a shard, or "" if the node has not joined one.
 func (n *Node) ShardID() string {
@@ -69,7 +70,7 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	if n.machine.Level() < fsm.LevelShards {
 		return n.becomeShard(body)
 	}
-	_, err = outcomeOf(n.applyRaw(fsm.EntrySlots, append(body, data...), n.LogTime()))
+	_, err = api.OutcomeOf(n.applyRaw(fsm.EntrySlots, append(body, data...), n.LogTime()))
 	return err
 }
 
@@ -77,10 +78,10 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 func (n *Node) becomeShard(body []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), n.opTimeout())
 	defer cancel()
-	if err := n.lockMembership(ctx); err != nil {
+	if err := n.members.Lock(ctx); err != nil {
 		return err
 	}
-	defer n.unlockMembership()
+	defer n.members.Unlock()
 	return n.levels.BecomeShard(body)
 }
 

@@ -12,7 +12,7 @@ import (
 // Stopping the node interrupts a sleep, and a tight disk makes snapshots urgent.
 func TestPacerHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{stopping: make(chan struct{}), disk: diskspace.New(diskspace.Config{})}
+		n := &Node{shutdown: shutdown{stopping: make(chan struct{})}, disk: diskspace.New(diskspace.Config{})}
 		h, began := pacerHost{n}, time.Now()
 		if h.Sleep(time.Second); time.Since(began) != time.Second || h.Stopped() {
 			t.Errorf("a rest of %s, stopped: %v", time.Since(began), h.Stopped())

@@ -1,16 +1,20 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/redoubtdb/redoubt/transport"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/health"
+)
+
+const (
+	// SingleNodeWarning is the warning for a cluster of one node.
+	SingleNodeWarning = health.SingleNodeWarning
+	// TwoVotersWarning is the warning for a cluster of two voters.
+	TwoVotersWarning = health.TwoVotersWarning
 )
 
 // Status returns this node's status.
@@ -18,7 +22,7 @@ func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()
 	_, leaderID := n.raft.LeaderWithID()
 	st := NodeStatus{
-		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.clientAddr().respAddr,
+		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.Self().RespAddr,
 		Version: n.cfg.Version, Level: uint32(n.cfg.Level),
 		State: n.State(), Term: n.raft.CurrentTerm(), LeaderID: string(leaderID),
 		CommitIndex: n.commitIndex(), AppliedIndex: n.machine.Index(), LastIndex: n.raft.LastIndex(),
@@ -27,7 +31,7 @@ func (n *Node) Status() NodeStatus {
 		StartedMillis: n.started.UnixMilli(),
 	}
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
-	guard := n.rollback.Load().guard
+	guard := n.rollback.Load().Guard()
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked = n.applier.guard.Parked()
 	latency := n.slowDisk.Report()
@@ -61,11 +65,11 @@ func (n *Node) snapshotIndex() uint64 { return n.compactor.Index() }
 // State returns this node's role in one word. It never blocks, so health checks work while a long command is applied.
 func (n *Node) State() string {
 	switch {
-	case n.removed.Load():
+	case n.Removed():
 		return "removed"
 	case n.failed.Load() != nil:
 		return "failed"
-	case len(n.configuration().Servers) == 0:
+	case len(n.view.Servers()) == 0:
 		return "joining"
 	}
 	switch n.raft.State() {
@@ -82,117 +86,12 @@ func (n *Node) State() string {
 	return "follower"
 }
 
-func (n *Node) handleStatus(_ transport.Identity, req []byte) ([]byte, error) {
-	return json.Marshal(n.localStatus(string(req) == "true"))
-}
-
-// localStatus returns Status, and adds the dashboard data if detail is set.
-func (n *Node) localStatus(detail bool) NodeStatus {
-	st := n.Status()
-	if detail && n.cfg.Dashboard != nil {
-		var err error
-		if st.Dashboard, err = n.cfg.Dashboard(); err != nil {
-			n.log.Warn("failed to collect dashboard data", "err", err)
-		}
-	}
-	return st
-}
-
-// statusTimeout is how long a member may take to report its status, unless Profile.Suspicion is longer.
-const statusTimeout = 300 * time.Millisecond
-
 // ClusterStatus collects the status of every member. Those that do not respond in time are shown as unreachable, with
 // their last known progress.
-func (n *Node) ClusterStatus(ctx context.Context) ClusterStatus { return n.collectStatus(ctx, false) }
+func (n *Node) ClusterStatus(ctx context.Context) ClusterStatus { return n.health.Collect(ctx, false) }
 
 // ClusterDetail collects the status and the dashboard data of every member.
-func (n *Node) ClusterDetail(ctx context.Context) ClusterStatus { return n.collectStatus(ctx, true) }
-
-func (n *Node) collectStatus(ctx context.Context, detail bool) ClusterStatus {
-	ctx, cancel := context.WithTimeout(ctx, max(statusTimeout, n.cfg.Profile.Suspicion))
-	defer cancel()
-	own := n.localStatus(detail)
-	var want any
-	if detail {
-		want = true
-	}
-	servers := n.configuration().Servers
-	answers := make([]*NodeStatus, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		if string(s.ID) == n.cfg.NodeID {
-			answers[i] = &own
-			continue
-		}
-		wg.Add(1)
-		n.spawn(func() {
-			defer wg.Done()
-			var st NodeStatus
-			if err := n.callJSON(ctx, n.target(s), methodStatus, want, &st); err == nil {
-				answers[i] = &st
-				n.probes.RecordApplied(st.ID, st.AppliedIndex)
-			}
-		})
-	}
-	wg.Wait()
-	return n.buildClusterStatus(own, servers, answers)
-}
-
-func (n *Node) buildClusterStatus(own NodeStatus, servers []raft.Server, answers []*NodeStatus) ClusterStatus {
-	out := ClusterStatus{NodeID: own.ID, ClusterID: own.ClusterID, LeaderID: own.LeaderID, Term: own.Term}
-	out.Sharded = n.machine.Slots() != nil
-	newest := uint64(0)
-	for _, a := range answers {
-		if a != nil {
-			newest = max(newest, a.AppliedIndex)
-		}
-	}
-	for i, s := range servers {
-		m := n.memberStatus(s, answers[i])
-		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
-		if m.State == stateUnreachable && m.StaleMillis == 0 {
-			m.Lag = 0
-		}
-		if m.ID == out.LeaderID {
-			m.Role = "leader"
-		}
-		out.Members = append(out.Members, m)
-	}
-	out.Quorum = countVoters(servers)/2 + 1
-	slices.SortFunc(out.Members, func(a, b MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
-	n.evaluateHealth(&out, answers)
-	if g := n.discovered.Load(); g != nil && len(servers) == 0 {
-		out.Discovered = *g
-	}
-	return out
-}
-
-// memberStatus builds a member's row from its response or, if a is nil, from the log and earlier responses.
-func (n *Node) memberStatus(s raft.Server, a *NodeStatus) MemberStatus {
-	id := string(s.ID)
-	m := MemberStatus{
-		ID: id, RaftAddr: n.book.Resolve(s), Role: "follower", Voter: s.Suffrage == raft.Voter, State: stateUnreachable,
-		LastContactMillis: -1,
-	}
-	if mem, ok := n.machine.Member(id); ok {
-		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version
-		m.Witness, m.Level = mem.Witness, uint32(mem.Level)
-	}
-	if a != nil {
-		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex, a.Version
-		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
-		m.Parked = a.Parked
-		m.Level = a.Level // an older leader may have left it out of the log
-		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
-		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
-		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
-		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
-	} else if applied, at, ok := n.probes.LastKnown(id); ok {
-		m.AppliedIndex = applied
-		m.StaleMillis = max(1, n.cfg.Clock.Now().Sub(at).Milliseconds())
-	}
-	return m
-}
+func (n *Node) ClusterDetail(ctx context.Context) ClusterStatus { return n.health.Collect(ctx, true) }
 
 // Leader returns the leader's ID and client address. They are empty if unknown.
 func (n *Node) Leader() (id, respAddr string) {
@@ -228,23 +127,20 @@ func (n *Node) LinkUp() (up bool, ago time.Duration) {
 	}
 	ago = time.Since(last)
 	_, id := n.raft.LeaderWithID()
-	return id != "" && !n.removed.Load(), ago
+	return id != "" && !n.Removed(), ago
 }
 
 // Suffrage counts the members that vote and those that do not.
 func (n *Node) Suffrage() (voters, nonVoters int) {
-	servers := n.configuration().Servers
-	voters = countVoters(servers)
+	servers := n.view.Servers()
+	voters = api.CountVoters(servers)
 	return voters, len(servers) - voters
 }
-
-// TransferInProgress reports whether this node is transferring leadership.
-func (n *Node) TransferInProgress() bool { return n.transferring.Load() }
 
 // Voters maps each member of the latest configuration to whether it votes.
 func (n *Node) Voters() map[string]bool {
 	out := make(map[string]bool)
-	for _, s := range n.configuration().Servers {
+	for _, s := range n.view.Servers() {
 		out[string(s.ID)] = s.Suffrage == raft.Voter
 	}
 	return out

@@ -1,10 +1,6 @@
 package cluster
 
-import (
-	"github.com/hashicorp/raft"
-
-	"github.com/redoubtdb/redoubt/cluster/internal/api"
-)
+import "github.com/redoubtdb/redoubt/cluster/internal/api"
 
 type (
 	// Profile is a set of timeouts. All nodes of a cluster should use the same one.
@@ -20,7 +16,3 @@ type (
 	// Certificate describes a TLS certificate that a node uses.
 	Certificate = api.Certificate
 )
-
-const stateUnreachable = api.StateUnreachable
-
-func countVoters(servers []raft.Server) int { return api.CountVoters(servers) }

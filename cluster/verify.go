@@ -10,14 +10,14 @@ import (
 func (n *Node) VerifyPeer(peer transport.Identity) error {
 	self := transport.Identity{NodeID: n.cfg.NodeID, ClusterID: n.cfg.Storage.ClusterID()}
 	if self.ClusterID == "" {
-		n.observeCluster(peer.ClusterID)
+		n.generations.Observe(peer.ClusterID)
 	} else if peer.ClusterID != "" && peer.ClusterID != self.ClusterID {
-		return n.rejectForeignPeer(peer, self.ClusterID)
+		return n.generations.Reject(peer, self.ClusterID)
 	}
 	if err := admission.CheckPeer(dataHost{n}, n.machine, self, peer); err != nil {
 		return err
 	}
-	return n.checkProcess(peer)
+	return n.clones.Check(peer)
 }
 
 // CheckID validates the ID of a new node. Existing members keep their IDs even if they would fail.

@@ -11,7 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// As cluster/transport_guard.go requires, the sender must not hang after raft has stopped consuming responses.
+// As replication.Base requires, the sender must not hang after raft has stopped consuming responses.
 func TestPipelineWithoutReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(1, newChecker(func(string, ...any) {}))

@@ -206,8 +206,9 @@ func (d *failureDetector) rank() (count int) {
 // preVote asks the other voters whether they would elect this node.
 func (d *failureDetector) preVote() bool {
 	index, term := d.cfg.Raft.LastEntry()
-	req := &raft.RequestPreVoteRequest{RPCHeader: d.cfg.Header(), Term: d.watched.Term + 1, LastLogIndex: index,
-		LastLogTerm: term}
+	req := &raft.RequestPreVoteRequest{
+		RPCHeader: d.cfg.Header(), Term: d.watched.Term + 1, LastLogIndex: index, LastLogTerm: term,
+	}
 	servers := d.cfg.Raft.Servers()
 	granted, asked := 1, 0
 	answers := make(chan bool, len(servers))

@@ -12,13 +12,12 @@ import (
 )
 
 // SingleNodeWarning is the warning for a cluster of one node.
-const SingleNodeWarning = "one node has the only copy of the data: add two more (redoubt server --join) to survive a " +
-	"failure"
+const SingleNodeWarning = "one node has the only copy of the data: add two more (redoubt server --join) " +
+	"to survive a failure"
 
 // TwoVotersWarning is the warning for a cluster of two voters.
-const TwoVotersWarning = "two voting nodes keep two copies of the data, but while either is down the other refuses " +
-	"writes: " +
-	"add a third node, or a witness on any small machine (--witness)"
+const TwoVotersWarning = "two voting nodes keep two copies of the data, but while either is down the other " +
+	"refuses writes: add a third node, or a witness on any small machine (--witness)"
 
 // healthyLagMax is how many entries a healthy node may trail the most advanced one. Some slack is needed because nodes
 // respond at different moments.
@@ -48,9 +47,8 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 		m := &out.Members[i]
 		m.Problems = c.problemsOf(m, clocks)
 		if m.Level < newest && m.RespAddr != "" {
-			m.Problems = append(m.Problems,
-				fmt.Sprintf("it runs an older build (%s): new features stay off until every node is upgraded",
-					m.Version))
+			m.Problems = append(m.Problems, fmt.Sprintf(
+				"it runs an older build (%s): new features stay off until every node is upgraded", m.Version))
 		}
 		if !m.Voter {
 			continue
@@ -66,14 +64,14 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	out.Level = uint32(c.cfg.State.Level())
 	out.CanLose = max(0, up-out.Quorum)
 	report := func(format string, a ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, a...)) }
+	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
 	switch {
 	case voters == 0:
 		return // not in a cluster
 	case up < out.Quorum:
 		report("%d of %d voters answer, and writes need %d: start the others, or see docs/DISASTER.md", up, voters,
 			out.Quorum)
-	case slices.ContainsFunc(out.Members,
-		func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }):
+	case slices.ContainsFunc(out.Members, parkedLeader):
 		report("the leader is parked, so nothing is served: run redoubt cluster %s or %s", poison.OpRetryEntry,
 			poison.OpVoidEntry)
 	case out.LeaderID == "":
@@ -127,14 +125,13 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		report("it has died %d times while applying %s, and applies no more: see docs/DISASTER.md", e.Deaths, e)
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
-	if limit := max(probe.AliveWithin, 2*c.cfg.Profile.Heartbeat); m.State == "follower" &&
-		(silence < 0 || silence > limit) {
+	limit := max(probe.AliveWithin, 2*c.cfg.Profile.Heartbeat)
+	if m.State == "follower" && (silence < 0 || silence > limit) {
 		report("it has lost contact with the leader")
 	}
 	if m.OldCopy != "" {
 		report("it runs on an old copy of its data (%s): it has no vote until it has caught up, which takes a "+
-			"majority "+
-			"without it, or all voters", m.OldCopy)
+			"majority without it, or all voters", m.OldCopy)
 	}
 	if m.Lag > healthyLagMax {
 		report("it is %d entries behind", m.Lag)
@@ -154,8 +151,8 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	case "memory":
 		report("its data directory is in memory: a power cut loses writes that it has acknowledged")
 	default:
-		report("a power cut loses writes that it has acknowledged: lose-acknowledged-writes is set, with appendfsync "+
-			"%s", m.LogSync)
+		report("a power cut loses writes that it has acknowledged: lose-acknowledged-writes is set, "+
+			"with appendfsync %s", m.LogSync)
 	}
 	if off := c.host.TimeAhead(time.UnixMilli(clocks[m.ID])); clocks[m.ID] != 0 && off.Abs() > logclock.Tolerance {
 		report("its clock is %s that of a majority", formatOffset(off))

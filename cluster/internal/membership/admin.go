@@ -129,9 +129,9 @@ func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
 func (m *Manager) SetServer(old raft.Server, in bool, rec fsm.Member) error {
 	id, addr := raft.ServerID(rec.ID), raft.ServerAddress(rec.RaftAddr)
 	if in && old.Suffrage == raft.Voter {
-		return m.wait(m.cfg.Changes.AddVoter(id, addr, 0, m.cfg.OpTimeout()))
+		return m.wait(m.cfg.Changes().AddVoter(id, addr, 0, m.cfg.OpTimeout()))
 	}
-	return m.wait(m.cfg.Changes.AddNonvoter(id, addr, 0, m.cfg.OpTimeout()))
+	return m.wait(m.cfg.Changes().AddNonvoter(id, addr, 0, m.cfg.OpTimeout()))
 }
 
 // recordMember logs a member's record, preserving the flags that operators have set.
@@ -169,7 +169,7 @@ func (m *Manager) promote(id string) error {
 		return fmt.Errorf("%w: node %s has not caught up; it will be promoted automatically once it has",
 			api.ErrRefusedOp, id)
 	}
-	return m.wait(m.cfg.Changes.AddVoter(s.ID, s.Address, 0, m.cfg.OpTimeout()))
+	return m.wait(m.cfg.Changes().AddVoter(s.ID, s.Address, 0, m.cfg.OpTimeout()))
 }
 
 func (m *Manager) demote(ctx context.Context, id string) error {
@@ -189,7 +189,7 @@ func (m *Manager) demote(ctx context.Context, id string) error {
 	if err := m.updateMember(id, func(rec *fsm.Member) { rec.Standby = true }); err != nil {
 		return err
 	}
-	return m.wait(m.cfg.Changes.DemoteVoter(s.ID, 0, m.cfg.OpTimeout()))
+	return m.wait(m.cfg.Changes().DemoteVoter(s.ID, 0, m.cfg.OpTimeout()))
 }
 
 func (m *Manager) remove(ctx context.Context, id string) error {
@@ -209,7 +209,7 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 		return m.transferThen(ctx, Request{Op: OpRemove, Node: id})
 	}
 	gone := m.cfg.RPC.Target(s)
-	if err := m.wait(m.cfg.Changes.RemoveServer(s.ID, 0, m.cfg.OpTimeout())); err != nil {
+	if err := m.wait(m.cfg.Changes().RemoveServer(s.ID, 0, m.cfg.OpTimeout())); err != nil {
 		return err
 	}
 	// Forgetting a record retires its instance. Without one, the node's next announcement would pass for a lost join

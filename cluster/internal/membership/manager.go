@@ -100,9 +100,10 @@ type Config struct {
 	VotersMin               int
 	// OpTimeout returns how long a change of the configuration may take.
 	OpTimeout func() time.Duration
+	// Changes returns Raft, which starts after the manager is made.
+	Changes func() Changes
 
 	Raft      *raftview.View
-	Changes   Changes
 	State     State
 	Probes    Probes
 	Transfers Transfers

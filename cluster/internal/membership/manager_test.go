@@ -90,7 +90,8 @@ func newLeader(t *testing.T, voters ...string) *leader {
 	network := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) { return nil, nil })
 	l.Manager = New(Config{
 		Self: record("n1"), Profile: parttest.Profile, PromoteAfter: time.Second, DeadAfter: time.Minute, VotersMin: 3,
-		OpTimeout: func() time.Duration { return time.Second }, Raft: l.raft.View(), Changes: l, State: l.members,
+		OpTimeout: func() time.Duration { return time.Second }, Raft: l.raft.View(),
+		Changes: func() Changes { return l }, State: l.members,
 		Probes: l.probes, Transfers: l, Admission: l, Book: addrbook.New(), RPC: l.raft.Client("n1", network),
 		Life: parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
 	}, l)

@@ -21,8 +21,8 @@ type ForkError struct {
 // Error explains where the entries are.
 func (e *ForkError) Error() string {
 	return "this node has ACKNOWLEDGED WRITES THAT THE CLUSTER HAS LOST, because other nodes were started from old " +
-		"copies: " +
-		e.Why + "; they are kept in its data directory, where redoubt inspect log shows them; see docs/DISASTER.md"
+		"copies: " + e.Why + "; they are kept in its data directory, where redoubt inspect log shows them; " +
+		"see docs/DISASTER.md"
 }
 
 // loadHistory restores what the previous process knew to be committed. Without syncs, a power cut may have undone that
@@ -101,9 +101,8 @@ func (r *Monitor) contradicts(m Mark) bool {
 func (r *Monitor) setForked(id string, forked bool) {
 	if r.history.SetForked(id, forked) && forked {
 		r.cfg.Logger.Error("TWO HISTORIES: this node and another have committed different entries, because nodes "+
-			"were started "+
-			"from old copies; the one that is not in the majority stops and keeps its data; see docs/DISASTER.md",
-			"member", id)
+			"were started from old copies; the one that is not in the majority stops and keeps its data; "+
+			"see docs/DISASTER.md", "member", id)
 	}
 }
 

@@ -204,12 +204,13 @@ func (f *Filter) answerHeartbeat(rpc raft.RPC, req *raft.AppendEntriesRequest) b
 		return false
 	}
 	r := f.cfg.Raft
-	if l := f.cfg.Raft.Leadership(); r.State() != raft.Follower || l.ID == "" || string(l.ID) != string(req.ID) ||
-		l.Term != req.Term {
+	l := r.Leadership()
+	if r.State() != raft.Follower || l.ID == "" || string(l.ID) != string(req.ID) || l.Term != req.Term {
 		return false
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: f.cfg.Header(), Term: req.Term, LastLog: r.LastIndex(),
-		Success: true}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{
+		RPCHeader: f.cfg.Header(), Term: req.Term, LastLog: r.LastIndex(), Success: true,
+	}, nil)
 	rpc.RespChan = make(chan raft.RPCResponse, 1) // Raft's own response is discarded
 	select {
 	case f.heartbeats <- rpc:

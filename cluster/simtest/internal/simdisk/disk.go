@@ -45,21 +45,26 @@ type Disk struct {
 	progress        []byte // JSON
 	committed       uint64
 
-	size       int           // in bytes; 0 means unlimited
-	occupied   int           // bytes used by other programs
+	device
 	unfinished int           // bytes of the snapshots that are being written
-	free       uint64        // if not 0, overrides the reported free bytes
-	delayMax   time.Duration // longest delay of a write, at least delayFloor
-	delayFloor time.Duration
 	latency    time.Duration // added to every write
-	rate       int           // bytes of log entries per second; 0 means unlimited
-	lazy       bool
 	hang       chan struct{} // writes wait until it is closed
 	failNext   bool
 	failed     bool
 	orphan     bool // its process was killed, so writes no longer matter
 	onFailure  func(error)
 	inflight   []*diskWrite // oldest first
+}
+
+// device is the properties of a disk that outlast a crash.
+type device struct {
+	size       int           // in bytes; 0 means unlimited
+	occupied   int           // bytes used by other programs
+	free       uint64        // if not 0, overrides the reported free bytes
+	delayMax   time.Duration // longest delay of a write, at least delayFloor
+	delayFloor time.Duration
+	rate       int // bytes of log entries per second; 0 means unlimited
+	lazy       bool
 }
 
 // diskWrite is one write. apply performs it, and applyTorn performs the part that survives a crash. Both run with the
@@ -126,8 +131,7 @@ func (d *Disk) crashImageLocked() *Disk {
 	maps.Copy(f.stable, d.stable)
 	f.routingTable, f.progress, f.committed = d.routingTable, d.progress, d.committed
 	f.snapshots, f.snapSerial, f.clusterID, f.level = slices.Clone(d.snapshots), d.snapSerial, d.clusterID, d.level
-	f.size, f.occupied, f.free, f.delayMax, f.delayFloor, f.rate, f.lazy = d.size, d.occupied, d.free, d.delayMax,
-		d.delayFloor, d.rate, d.lazy
+	f.device = d.device
 	if complete { // otherwise all later writes are lost too
 		for _, c := range d.inflight[:d.rng.IntN(len(d.inflight)+1)] {
 			c.applyTorn(f)

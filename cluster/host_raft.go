@@ -1,0 +1,229 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/admission"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/membership"
+	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/replication"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// raftHost adapts a Node to the interfaces of the parts in raft_parts.go, which document its methods. It is a type of
+// its own so that Node does not export them.
+type raftHost struct{ *Node }
+
+// For several parts.
+
+func (h raftHost) Applied() uint64          { return h.applier.index() }
+func (h raftHost) SnapshotIndex() uint64    { return h.snapshotIndex() }
+func (h raftHost) IsWitness(id string) bool { return h.members.IsWitness(id) }
+func (h raftHost) Fail(err error)           { h.fatal(err) }
+
+// For package election.
+
+func (h raftHost) Active() bool                 { return !h.Removed() && h.Failed() == nil }
+func (h raftHost) CampaignDelay() time.Duration { return h.slowDisk.CampaignDelay() }
+func (h raftHost) Campaign(wanted func() bool)  { h.filter.Campaign(wanted) }
+func (h raftHost) AwaitVerified(id string) bool { return h.clones.AwaitVerified(id) }
+
+func (h raftHost) CheckListening(addr string, timeout time.Duration) error {
+	return h.cfg.Peers.CheckListening(addr, timeout)
+}
+
+func (h raftHost) RequestPreVote(
+	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	return h.replication.RequestPreVote(id, to, req, resp)
+}
+
+// For package rpcfilter.
+
+func (h raftHost) Screen(message any) error      { return h.rollback.Load().Screen(message) }
+func (h raftHost) Forked(id string) bool         { return h.rollback.Load().Forked(id) }
+func (h raftHost) Flush() error                  { return h.logs.Flush() }
+func (h raftHost) CheckSpace(rpc raft.RPC) error { return h.disk.CheckRPC(rpc) }
+func (h raftHost) StateIndex() (uint64, bool)    { return h.machine.Index(), h.applier.err() == nil }
+
+func (h raftHost) Replay(req *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest {
+	return compaction.ReplayRequest(h.cfg.Storage, req, h.raft.CurrentTerm(), h.raft.CommitIndex())
+}
+
+// For package replication.
+
+func (h raftHost) Consumer() <-chan raft.RPC { return h.filter.Consumer() }
+func (h raftHost) IdleSleep() time.Duration {
+	return replication.IdleSleep(h.cfg.Profile, h.machine.Level())
+}
+
+func (h raftHost) Leads(term uint64) bool {
+	r := h.running.Load()
+	return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
+}
+
+func (h raftHost) CheckPreVote(voter raft.ServerID, req *raft.RequestPreVoteRequest) error {
+	return h.rollback.Load().CheckCampaign(voter, req)
+}
+
+func (h raftHost) PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error) {
+	if err := h.rollback.Load().CheckCampaign(voter, req); err != nil {
+		return nil, err
+	}
+	return h.voter.PrepareRequest(req)
+}
+
+func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {
+	member, _ := h.machine.Member(string(to))
+	if err := h.capacity.CheckMember(member, h.disk.Snapshots.NewestMemory()); err != nil {
+		return err
+	}
+	defer h.disk.Sending()()
+	return send()
+}
+
+// For packages clones and generation.
+
+func (h raftHost) dropProcess(process string) {
+	if t, ok := h.cfg.Peers.(interface {
+		Drop(match func(peer transport.Identity) bool) int
+	}); ok {
+		t.Drop(func(peer transport.Identity) bool { return peer.Process == process })
+	}
+}
+
+func (h raftHost) ConfirmQuorum(ctx context.Context) error {
+	if h.Leading() {
+		return h.ConfirmRead()
+	}
+	_, err := h.requestReadIndex(ctx)
+	return err
+}
+
+// For package rollback.
+
+func (h raftHost) WaitFor(index uint64) (<-chan struct{}, func()) { return h.applier.waitFor(index) }
+
+func (h raftHost) ConfirmOwnLeadership() (term, last uint64, leads bool, err error) {
+	l := h.serving.Load()
+	if l == nil {
+		return 0, 0, false, nil
+	}
+	return l.term, h.raft.LastIndex(), true, h.readIndex.Confirm(l.id())
+}
+
+func (h raftHost) Abort(err error) {
+	h.filter.Break()
+	h.fatal(err)
+}
+
+// For package poison.
+
+func (h raftHost) Resume()                                    { h.applier.resume() }
+func (h raftHost) OldCopy() bool                              { return h.rollback.Load().Guard().Behind() != "" }
+func (h raftHost) Members(ctx context.Context) []MemberStatus { return h.ClusterStatus(ctx).Members }
+func (h raftHost) HandOver(id string)                         { h.transfers.HandOver(id) }
+
+func (h raftHost) RemoveServer(id string) error {
+	return h.wait(h.raft.RemoveServer(raft.ServerID(id), 0, h.opTimeout()))
+}
+
+func (h raftHost) LogVerdict(v poison.Verdict) error {
+	return h.applyEntry(fsm.EntryVoid, v, h.machine.Now())
+}
+
+// For package watchdog.
+
+func (h raftHost) Stalled() (string, time.Duration, bool) { return h.cfg.Storage.Stalled() }
+func (h raftHost) LogEnd() (uint64, error)                { return h.logs.LastIndex() }
+func (h raftHost) RaftEnd() uint64                        { return h.raft.LastIndex() }
+
+// For package transfer.
+
+func (h raftHost) Term() api.Term                  { return h.serving.Load().id() }
+func (h raftHost) PauseWrites(on bool)             { h.proposer.setPaused(on) }
+func (h raftHost) DrainWrites(ctx context.Context) { h.drainInflight(ctx) }
+func (h raftHost) SuspendLease(on bool)            { h.readIndex.SuspendLease(on) }
+func (h raftHost) Handicap(id string) int          { return h.peerDisks.Handicap(id) }
+func (h raftHost) KeepAwake(on bool)               { h.replication.KeepAwake(on) }
+func (h raftHost) NotifyCommit(id string)          { h.notifyCommit(id) }
+
+func (h raftHost) transferTo(s raft.Server) error {
+	return h.wait(h.raft.LeadershipTransferToServer(s.ID, s.Address))
+}
+
+// For package membership.
+
+func (h raftHost) changes() membership.Changes { return h.raft }
+func (h raftHost) Log(kind fsm.EntryKind, body []byte) error {
+	return h.applyRaw(kind, body, h.LogTime())
+}
+func (h raftHost) CheckCapacity(m fsm.Member) error {
+	return h.capacity.CheckMember(m, h.machine.Memory())
+}
+func (h raftHost) IsOriginal(peer transport.Identity) bool { return h.clones.IsOriginal(peer) }
+
+func (h raftHost) CheckMember(m, old fsm.Member) error {
+	if err := h.levels.CheckMember(m); err != nil {
+		return err
+	}
+	return admission.CheckNames(m, old, h.cfg.NodeID)
+}
+
+func (h raftHost) Maintain(servers []raft.Server) error {
+	if err := h.levels.Raise(servers); err != nil {
+		return err
+	}
+	return h.capacity.SyncBudget()
+}
+
+// TuneReplication updates the network delay and sets the pipeline depth to match. Nearby followers get a shallow
+// pipeline, so that one that falls behind syncs several entries at once.
+func (h raftHost) TuneReplication(servers []raft.Server) {
+	depth := raft.DefaultMaxRPCsInFlight
+	if h.probes.MeasureNetwork(servers) > 0 {
+		depth = 2 * h.cfg.BatchInflight // each entry may be followed by a commit notification
+	}
+	if t, ok := h.cfg.Transport.(interface{ SetPipelineDepth(int) }); ok {
+		t.SetPipelineDepth(depth)
+	}
+}
+
+var errRemoved = errors.New("this node was removed from its cluster")
+
+func (h raftHost) OnRemoved() {
+	h.life.Go(func() {
+		_ = h.stopRaft().Error()
+		h.blocked.FailAll(errRemoved) // no further entry will arrive to unblock them
+	})
+}
+
+// For package health.
+
+func (h raftHost) Sharded() bool                       { return h.machine.Slots() != nil }
+func (h raftHost) TimeAhead(t time.Time) time.Duration { return h.clock.Ahead(t) }
+
+func (h raftHost) ClockSpread() time.Duration {
+	if agreed, ok := h.clock.Majority(); ok {
+		return agreed.Spread()
+	}
+	return 0
+}
+
+func (h raftHost) LocalStatus(detail bool) NodeStatus {
+	st := h.Status()
+	if detail && h.cfg.Dashboard != nil {
+		var err error
+		if st.Dashboard, err = h.cfg.Dashboard(); err != nil {
+			h.log.Warn("failed to collect dashboard data", "err", err)
+		}
+	}
+	return st
+}
