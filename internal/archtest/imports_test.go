@@ -21,7 +21,9 @@ var floors = [][]string{
 // testkit stands beside the floors: it may import them all, and only tests and their helpers import it.
 const testkit = "internal/testkit"
 
-var testHelpers = []string{testkit, "integration", "cluster/simtest", "resp/resptest", "fsm/rdb/rdbtest"}
+var testHelpers = []string{
+	testkit, "integration", "cluster/simtest", "cluster/internal/parttest", "resp/resptest", "fsm/rdb/rdbtest",
+}
 
 // walls forbid imports that the floors would allow. Each name stands for a directory and everything below it.
 var walls = []struct {
