@@ -7,6 +7,7 @@
 // An entry may become void only if no client can have seen it. Each node keeps the evidence for that in its stable
 // store (record), and a Guard keeps it true. Void is the leader's side: it collects every member's promise not to try
 // again, and logs a verdict. Parked nodes watch the committed entries that they do not apply for that verdict.
+// Parking connects all this to Raft and to the other nodes.
 //
 // Admit, Park, Resume, Begin, Show, Finish and Restored belong to whoever applies the log, one call at a time. All
 // other methods are safe for concurrent use.
