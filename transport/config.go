@@ -76,6 +76,9 @@ type Config struct {
 	Advertise string
 	// Secret is masterauth. If it is empty, peers need no secret.
 	Secret []byte
+	// CurrentSecret, if set, returns the secret for each new connection in place of Secret, which must still be the
+	// first one. Open connections are not affected by a change. It must be safe for concurrent use.
+	CurrentSecret func() []byte
 	// TLS is nil for plain TCP.
 	TLS *TLSConfig
 	// AllowInsecure permits a non-loopback Listen with neither Secret nor TLS.
@@ -142,6 +145,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, handshakeTimeoutDefault)
 	c.CallTimeout = cmp.Or(c.CallTimeout, callTimeoutDefault)
 	c.Secret = slices.Clone(c.Secret)
+	if secret := c.Secret; c.CurrentSecret == nil {
+		c.CurrentSecret = func() []byte { return secret }
+	}
 	if c.Verify == nil {
 		c.Verify = func(Identity) error { return nil }
 	}

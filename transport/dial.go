@@ -66,7 +66,8 @@ func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target) (
 		return nil, err
 	}
 	s.Conn = conn
-	hs := handshake{rw: conn, secret: t.cfg.Secret, binding: binding, self: t.self(), verify: func(peer Identity) error {
+	secret := t.cfg.CurrentSecret()
+	hs := handshake{rw: conn, secret: secret, binding: binding, self: t.self(), verify: func(peer Identity) error {
 		peer.DialedAt = to.Addr
 		if err := s.verify(peer); err != nil {
 			return err

@@ -26,6 +26,7 @@ type Config struct {
 	hooks      [][]Hook   // indexed like the table
 	file       string     // absolute path of the loaded file, if any
 	directives []Directive
+	dirFiles   map[string]string // the files of config-dir as they were last read
 	renames    []Directive
 }
 

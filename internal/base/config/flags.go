@@ -27,7 +27,7 @@ func BindFlags(fs *pflag.FlagSet) {
 }
 
 // ApplyFlags overrides the file with the flags, and with secrets from the environment. Explicit flags take precedence
-// over a shorthand. On error nothing changes.
+// over a shorthand, and the files of config-dir over everything. On error nothing changes.
 func (c *Config) ApplyFlags(fs *pflag.FlagSet) ([]Warning, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -42,7 +42,12 @@ func (c *Config) ApplyFlags(fs *pflag.FlagSet) ([]Warning, error) {
 			}
 		}
 	}
+	files, err := l.applyDir()
+	if err != nil {
+		return nil, err
+	}
 	c.commit(l.vals)
+	c.dirFiles = files
 	return l.warnings, nil
 }
 

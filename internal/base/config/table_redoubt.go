@@ -29,6 +29,8 @@ var redoubtSettings = []*Setting{
 	special("join", "", "addresses host:port", "client addresses of members of the cluster to join; a node with state uses them only to find a leader",
 		parseJoin).accumulating().needsRestart(),
 	integer("bootstrap-expect", 0, 0, 64, "nodes", "create a cluster once this many new nodes, which must be all the join addresses, have found each other; 0 disables it").needsRestart(),
+	integer("cluster-size", 0, 0, 64, "nodes", "the leader removes the members beyond this number, by the order of "+
+		"their ids, when they stop; a removed node that keeps running joins again; 0 disables both").clusterWide(),
 	boolean("witness", false, "vote and store all data, but serve no clients and give up leadership immediately").optionalValue().needsRestart(),
 	integer("stabilization-ms", defaults.PromoteAfter.Milliseconds(), 1, maxI32, "ms", "how long a new node must stay caught up before it becomes a voter").needsRestart().clusterWide(),
 	integer("dead-node-timeout", 0, 0, maxI32, "s", "remove a node that has been unreachable for this long, provided min-quorum voters remain; 0 for never").needsRestart().clusterWide(),

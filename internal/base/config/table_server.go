@@ -3,6 +3,8 @@ package config
 // serverSettings cover the process, logging, monitoring and replication.
 var serverSettings = []*Setting{
 	text("dir", "./data", "data directory").alias("data-dir").needsRestart().protected(),
+	text("config-dir", "", "directory with one file for each setting, named after it, that overrides other sources; "+
+		"changes apply within a second, also to masterauth; a secret includes any final newline").needsRestart(),
 	enum("loglevel", "notice", "minimum level of logged messages", "debug", "verbose", "notice", "warning").
 		synonym("nothing", "warning").hooked(),
 	enum("log-format", "text", "format of log lines", "text", "json").
@@ -28,6 +30,8 @@ var serverSettings = []*Setting{
 		"keyspace events to publish; empty for none", parseEvents),
 	integer("busy-reply-threshold", 5000, 0, maxI64, "ms", "run time after which a script is reported as busy").alias("lua-time-limit"),
 	integer("shutdown-timeout", 10, 0, maxI32, "s", "maximum wait for in-flight commands at shutdown"),
+	integer("shutdown-quorum-timeout", 0, 0, maxI32, "s",
+		"maximum wait at shutdown until the other nodes have a majority without this one; 0 for none"),
 	enum("enable-debug-command", "no", "who may use DEBUG", "no", "yes", "local").immutable(),
 	enum("enable-protected-configs", "no", "who may set protected settings at run time", "no", "yes", "local").immutable(),
 	enum("appendfsync", "always", "accepted for Redis compatibility; every write is synced to disk before its reply "+

@@ -107,7 +107,9 @@ func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 		case a.err != nil:
 			g.unreachable = append(g.unreachable, a.addr)
 		case len(a.st.Members) > 0:
-			g.cluster = a.addr
+			if _, led := a.st.Leader(); led || g.cluster == "" { // A removed node cannot pass a join on.
+				g.cluster = a.addr
+			}
 		case a.st.NodeID != m.cfg.NodeID:
 			g.found[a.st.NodeID] = a.st.Discovered
 		}

@@ -12,6 +12,7 @@
 //	the peer port is open          Member.Check
 //	the Raft node is open          Member.Attach
 //	clients are served             Member.Start, whose goroutine Member.Close stops and waits for
+//	the node has stopped           Joiner.SetAside, if Member.AwaitComeback has returned true
 //
 // Any goroutine may call the other methods of Member.
 package join

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -90,6 +91,12 @@ func (m *Member) Join(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
+	st, statusErr := m.askStatus(ctx, addr)
+	listed := statusErr == nil && m.noteFormerSelf(st)
 	_, err = m.ask(ctx, addr, "REDOUBT", "ADMIN", cluster.OpJoin, string(self))
+	if err != nil && listed && st.LeaderID == "" {
+		return fmt.Errorf("%w; this node has lost its data, and its cluster has no leader: "+
+			"if that has lost its majority, start the other nodes or see docs/DISASTER.md", err)
+	}
 	return err
 }

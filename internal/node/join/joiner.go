@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
@@ -27,6 +28,8 @@ type Config struct {
 	Expect    int      // create a cluster once this many nodes have found each other; 0 disables it
 	Witness   bool
 	Rejoin    bool // the operator allows unusable data to be replaced
+	// Size returns cluster-size, or 0 if it is not set. Any goroutine may call it.
+	Size func() int
 
 	// Ask sends one command to a client port, and returns soon after ctx ends. serverName, if not empty, is the name to
 	// verify with TLS. An error reply is returned both as the value and as an error. Calls may overlap.
@@ -58,6 +61,8 @@ type Member struct {
 	// These hold the first peer of each kind that NotePeer has seen.
 	callers    chan transport.Identity // a cluster member, while this node is not in a cluster
 	successors chan transport.Identity // a member of a later generation of this node's cluster
+
+	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 
 	stop    context.CancelFunc
 	running sync.WaitGroup

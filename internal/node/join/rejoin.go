@@ -52,7 +52,7 @@ func (j *Joiner) Rejoin(cause error) error {
 }
 
 // checkRejoinSpace requires space for a second copy of the data, because the old files stay until the node catches up.
-func (j *Joiner) checkRejoinSpace(dir string) error {
+func (f *finder) checkRejoinSpace(dir string) error {
 	size, err := storage.DiskUsage(dir)
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (j *Joiner) checkRejoinSpace(dir string) error {
 	if err != nil {
 		return nil // A lack of space will show during the copy.
 	}
-	if want := uint64(size) + j.cfg.FreeBytesMin; free < want {
+	if want := uint64(size) + f.cfg.FreeBytesMin; free < want {
 		err = fmt.Errorf("the old files are kept until the new ones are complete, which takes %d MiB on the disk of %s, and %d are free", want>>20, dir, free>>20)
 	}
 	return err
@@ -71,7 +71,7 @@ func (j *Joiner) checkRejoinSpace(dir string) error {
 func (j *Joiner) leaveCluster(ctx context.Context, id string, addrs []string) error {
 	own, last := j.ownCluster(), error(nil)
 	for ctx.Err() == nil {
-		for _, addr := range addrs {
+		for _, addr := range j.resolve(ctx, addrs) {
 			st, err := j.askStatus(ctx, addr)
 			if err != nil {
 				last = err

@@ -22,7 +22,8 @@ func newJoiner(cfg *config.Config, log *slog.Logger) *join.Joiner {
 	return join.New(join.Config{
 		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
 		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
-		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Ask: (&memberClient{cfg: cfg, log: log}).ask, Logger: log,
+		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg),
+		Ask: (&memberClient{cfg: cfg, log: log}).ask, Logger: log,
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
+	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
 )
@@ -81,6 +82,9 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 		logs.slog.Info("stopping", "by", "SHUTDOWN")
 	case err := <-s.fatal:
 		s.abort()
+		if errors.Is(err, join.ErrComeback) {
+			return comeBack(cfg, logs.slog)
+		}
 		if storage.IsDiskFull(err) {
 			return awaitDiskSpace(cfg, logs, signals, err)
 		}

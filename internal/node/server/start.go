@@ -170,8 +170,9 @@ func (s *server) startNode(l *logs) error {
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
-		Self:   s.identity,
-		Verify: s.verify, Logger: s.log,
+		CurrentSecret: func() []byte { return []byte(s.cfg.String("masterauth")) },
+		Self:          s.identity,
+		Verify:        s.verify, Logger: s.log,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
@@ -204,6 +205,8 @@ func (s *server) startNode(l *logs) error {
 	s.beginLoading()
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
+	s.spawn(s.watchConfigDir)
+	s.spawn(s.watchRemoval)
 	s.spawn(s.measureDisk)
 	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
 	if err := s.startHTTP(s.keys); err != nil {

@@ -1,0 +1,59 @@
+package integration
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// TestRemovedNodeComesBack restarts a removed node on its old directory, as a StatefulSet does that is scaled up again.
+func TestRemovedNodeComesBack(t *testing.T) {
+	t.Parallel()
+	c := newExpectCluster(t, "3")
+	c.LaunchAll()
+	c.AwaitVoters(3)
+	n, lead := c.Followers()[0], c.Leader()
+	n.Term()
+	mustCLI(t, lead, "remove", n.ID)
+	c.Do("SET", "k", "v")
+	if _, errs, code := cli(t, lead, "check", "--voters", "3"); code != 1 || !strings.Contains(errs, "2 nodes vote") {
+		t.Errorf("check: exit status %d, %s", code, errs)
+	}
+	n.Launch()
+	c.Await("the node has copied the data", func() bool { return strings.Contains(n.Log(), "removed its old data") })
+	mustCLI(t, n, "check", "--voters", "3", "--patience", "1m")
+	if v := n.Do("GET", "k"); v.Str != "v" {
+		t.Errorf("GET k: %+v", v)
+	}
+}
+
+// TestRemovedNodeIsNotNeeded restarts a removed node whose place another has taken.
+func TestRemovedNodeIsNotNeeded(t *testing.T) {
+	testenv.FullOnly(t, "TestRemovedWhileDown")
+	t.Parallel()
+	c := newExpectCluster(t, "3")
+	c.LaunchAll()
+	c.AwaitVoters(3)
+	n := c.Followers()[0]
+	n.Term()
+	mustCLI(t, c.Leader(), "remove", n.ID)
+	c.Join(c.Leader())
+	c.AwaitVoters(3)
+	n.Launch()
+	c.Await("the node stays out", func() bool { return strings.Contains(n.Log(), "the 3 members of bootstrap-expect") })
+}
+
+// TestNodeSecretFromDirectory changes masterauth on running nodes. One that starts with the new secret can then join.
+func TestNodeSecretFromDirectory(t *testing.T) {
+	t.Parallel()
+	file := testenv.WriteFile(t, filepath.Join(t.TempDir(), "masterauth"), "one")
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--config-dir", filepath.Dir(file)}})
+	first := c.Leader()
+	testenv.WriteFile(t, file, "two")
+	c.Await("the node has the new secret", func() bool { return first.Do("CONFIG", "GET", "masterauth").Strings()[1] == "two" })
+	c.Join(first)
+	c.AwaitVoters(2)
+}

@@ -1,0 +1,105 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// The directory that config-dir names has one file for each setting, with the setting's name and its value as content.
+// Kubernetes, Docker and systemd hand out secrets in that form.
+
+// readDir returns the values in a directory by file name. Kubernetes keeps its own files there under hidden names.
+func readDir(dir string) (map[string]string, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("config-dir: %w", err)
+	}
+	files := make(map[string]string)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), ".") {
+			continue
+		}
+		data, err := readFile(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return nil, fmt.Errorf("config-dir: %w", err)
+		}
+		files[e.Name()] = string(data)
+	}
+	return files, nil
+}
+
+// assignFile sets the setting of one file. A secret is taken byte for byte, since clients read it from the same source.
+func (l *loader) assignFile(name, content string) (ref, error) {
+	r, ok := find(name)
+	if !ok {
+		return r, fmt.Errorf("config-dir: %w: no setting has the name of the file %q", ErrUnknown, name)
+	}
+	s := table[r.index]
+	if !s.Sensitive {
+		content = strings.TrimSpace(content)
+	}
+	if err := l.assign(r, []string{content}); err != nil {
+		return r, fmt.Errorf("config-dir: %w: %s", ErrInvalidValue, s.explain(s.Name, []string{content}, err))
+	}
+	return r, nil
+}
+
+// applyDir loads all files of config-dir, and returns their contents.
+func (l *loader) applyDir() (map[string]string, error) {
+	files, err := readDir(l.vals[byName["config-dir"].index].text)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if _, err := l.assignFile(name, files[name]); err != nil {
+			return nil, err
+		}
+	}
+	return files, err
+}
+
+// ReloadDir applies the files of config-dir that have changed since they were last read, and returns the names of their
+// settings. A change that cannot be applied is reported once. A file that is deleted leaves its setting as it is.
+func (c *Config) ReloadDir() (applied []string, err error) {
+	files, err := readDir(c.String("config-dir"))
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if old, known := c.dirFiles[name]; known && old == files[name] {
+			continue
+		}
+		if err := c.reloadFile(name, files[name]); err != nil {
+			errs = append(errs, err)
+		} else {
+			applied = append(applied, name)
+		}
+	}
+	c.dirFiles = files
+	return applied, errors.Join(errs...)
+}
+
+func (c *Config) reloadFile(name, content string) error {
+	before, l := c.values(), newLoader(c.values())
+	r, err := l.assignFile(name, content)
+	if err != nil {
+		return err
+	}
+	switch s := table[r.index]; {
+	case s.Sensitive && content == "": // A file is empty for a moment while it is overwritten.
+		return fmt.Errorf("config-dir: %w: %s is empty, and only a restart turns a secret off", ErrInvalidValue, name)
+	case s.Name == "masterauth": // CONFIG SET refuses it only because that would change one node alone.
+	case !c.isMutable(r.index):
+		return fmt.Errorf("config-dir: %w: %s changes at the next start", ErrImmutable, name)
+	}
+	c.commit(l.vals)
+	return c.runHooks([]ref{r}, before, l.vals)
+}

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/node/join"
+)
+
+func clusterSize(cfg *config.Config) func() int {
+	return func() int { return int(cfg.Int("cluster-size")) }
+}
+
+// watchRemoval ends a node that was removed and is to come back.
+func (s *server) watchRemoval(ctx context.Context) {
+	if s.member.AwaitComeback(ctx, s.loading.Load) && !s.stopping.Load() {
+		s.fail(join.ErrComeback)
+	}
+}
+
+// comeBack starts the program over on an empty data directory. It returns only on failure.
+func comeBack(cfg *config.Config, log *slog.Logger) error {
+	log.Warn(join.ErrComeback.Error())
+	if err := newJoiner(cfg, log).SetAside(); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w, but it could not start again: %w", join.ErrComeback, reexec())
+}
+
+// watchConfigDir applies changes to the files in config-dir.
+func (s *server) watchConfigDir(ctx context.Context) {
+	var logged string
+	for s.cfg.String("config-dir") != "" && tick.Wait(ctx, time.Second) {
+		applied, err := s.cfg.ReloadDir()
+		for _, name := range applied {
+			s.log.Info("a file in config-dir has changed", "setting", name, "value", s.cfg.LogText(name))
+		}
+		if err != nil && err.Error() != logged {
+			s.log.Warn("a change in config-dir is not in effect", "err", err)
+		}
+		logged = fmt.Sprint(err)
+	}
+}
