@@ -29,7 +29,8 @@ and retries if not.
 In a cluster of several shards, commands that name a node apply to the shard of the node at --addr.
 
 The password is a client password: requirepass, or that of the ACL user given by --user. To keep it out of the
-process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` instead.`,
+process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` instead, or name a file in ` +
+			passwordFileEnv + `.`,
 		Example: `  redoubt cluster status
   redoubt cluster status --addr 10.0.0.1,10.0.0.2 --output json
   redoubt cluster transfer-leader --to n2
@@ -42,7 +43,7 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 	connectionFlags(a, cmd.PersistentFlags())
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
-	cmd.AddCommand(retryEntryCommand(a), voidEntryCommand(a))
+	cmd.AddCommand(checkCommand(a), retryEntryCommand(a), voidEntryCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }
@@ -80,7 +81,10 @@ func removeCommand(a *clusterclient.Admin) *cobra.Command {
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node from the cluster, whether or not it is running. A leader transfers leadership
 first. The node's data is not touched; empty its data directory before it joins again. The command is refused
-if the remaining reachable voters would not form a majority.`,
+if the remaining reachable voters would not form a majority.
+
+A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
+bootstrap-expect while the cluster has fewer members than that.`,
 		Example: "  redoubt cluster remove n3 --addr 127.0.0.1:6379",
 		Args:    cobra.ExactArgs(1),
 		RunE:    changeMember(a, cluster.OpRemove, "%s is no longer in the cluster"),

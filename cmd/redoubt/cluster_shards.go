@@ -23,7 +23,7 @@ func shardCommands(a *clusterclient.Admin) []*cobra.Command {
 	o := &shardadmin.Operation{Admin: a, Plan: shardadmin.Plan{Shards: []string{}, Moves: []shardadmin.Move{}}}
 	return []*cobra.Command{
 		listShardsCommand(a), addShardCommand(o), rebalanceCommand(o), moveCommand(o), removeShardCommand(o), cancelCommand(o),
-		copyCommand(o), fenceCommand(o), unfenceCommand(o), unshardCommand(o),
+		copyCommand(o), fenceCommand(o), unfenceCommand(o), unshardCommand(o), retireCommand(o),
 	}
 }
 
@@ -217,4 +217,16 @@ Prefer to bring the other shards back, or to remove those that are lost for good
 	}
 	accepted := cmd.Flags().Bool("risk-two-owners", false, "accept that two shards may serve the same slots, which loses acknowledged writes")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Unfence(ctx, args[0], *accepted) })
+}
+
+func retireCommand(o *shardadmin.Operation) *cobra.Command {
+	return moveSlots(o, &cobra.Command{
+		Use:   "retire-shards DOMAIN...",
+		Short: "Empty and remove the shards in some DNS domains",
+		Long: `Run remove-shard for each shard whose nodes have host names in a DOMAIN, and unshard if one shard is left.
+DOMAIN resolves to the nodes of one shard, as a headless Service does. This is for deployments that delete a
+shard's volumes next: the command can be repeated, and succeeds only if those nodes hold no keys.` + migrationHelp,
+		Example: "  redoubt cluster retire-shards db-shard3-nodes.default.svc.cluster.local --yes",
+		Args:    cobra.MinimumNArgs(1),
+	}, o.Retire)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
@@ -16,6 +17,9 @@ import (
 
 // redisPasswordEnv is where redis-cli looks for a password.
 const redisPasswordEnv = "REDISCLI_AUTH"
+
+// passwordFileEnv names a file with the password, such as the one in a node's config-dir.
+const passwordFileEnv = clusterclient.PasswordEnv + "_FILE"
 
 // connectionFlags registers the address, credential and TLS flags.
 func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
@@ -37,6 +41,13 @@ func checkConnection(a *clusterclient.Admin) error {
 		return errors.New("--cacert, --cert and --key need --tls")
 	}
 	a.Options.Password = cmp.Or(a.Options.Password, os.Getenv(clusterclient.PasswordEnv), os.Getenv(redisPasswordEnv))
+	if file := os.Getenv(passwordFileEnv); file != "" && a.Options.Password == "" {
+		password, err := os.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf("%s: %w", passwordFileEnv, err)
+		}
+		a.Options.Password = string(password)
+	}
 	if a.Options.User != "" && a.Options.Password == "" {
 		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)
 	}

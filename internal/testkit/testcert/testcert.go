@@ -33,8 +33,19 @@ func SelfSigned(t testing.TB, name string, life time.Duration) *Cert {
 // Issue signs a certificate for a server or client with the given host name and addresses.
 func (c *Cert) Issue(name string, ips ...net.IP) *Cert {
 	c.t.Helper()
+	return c.issue([]string{name}, ips)
+}
+
+// IssueFor is Issue for several host names.
+func (c *Cert) IssueFor(names ...string) *Cert {
+	c.t.Helper()
+	return c.issue(names, nil)
+}
+
+func (c *Cert) issue(names []string, ips []net.IP) *Cert {
+	c.t.Helper()
 	return create(c.t, c, &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotAfter: c.Leaf.NotAfter, DNSNames: []string{name}, IPAddresses: ips,
+		Subject: pkix.Name{CommonName: names[0]}, NotAfter: c.Leaf.NotAfter, DNSNames: names, IPAddresses: ips,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
