@@ -1,8 +1,8 @@
 // Package compaction writes a node's snapshots, and decides when to take one and how much log to keep (docs/adr/0015).
 //
 // hashicorp/raft triggers snapshots and retains trailing logs by number of entries. Batched entries vary a thousandfold
-// in size, so this package adds limits in bytes. As with Redis's auto-aof-rewrite-percentage 100, a large snapshot is not
-// repeated until the log has grown to its size; otherwise a node with much data would do nothing else.
+// in size, so this package adds limits in bytes. As with Redis's auto-aof-rewrite-percentage 100, a large snapshot is
+// not repeated until the log has grown to its size; otherwise a node with much data would do nothing else.
 //
 // Every node calls Compactor.Run once. The other methods are safe for concurrent use, and Track may be called before
 // Raft exists.

@@ -5,7 +5,9 @@ import "testing"
 // Thresholds lie between half and all of the setting, and are well apart for similar node IDs.
 func TestStagger(t *testing.T) {
 	const whole = 1 << 20
-	for _, ids := range [][]string{{"n1", "n2", "n3"}, {"a", "b", "c", "d", "e"}, {"redoubt-0", "redoubt-1", "redoubt-2"}} {
+	for _, ids := range [][]string{
+		{"n1", "n2", "n3"}, {"a", "b", "c", "d", "e"}, {"redoubt-0", "redoubt-1", "redoubt-2"},
+	} {
 		var seen []uint64
 		for _, id := range ids {
 			got := Stagger(whole, id)

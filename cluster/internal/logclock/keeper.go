@@ -149,7 +149,8 @@ func (k *Keeper) readClocks(servers []raft.Server) (clocks map[string]Range, sta
 }
 
 // Sync probes the other nodes and, since this process may have started with a wrong clock, waits until a majority
-// has agreed on the time at least once. It gives up after timeout or if cancel is closed; later samples correct the time.
+// has agreed on the time at least once. It gives up after timeout or if cancel is closed; later samples correct the
+// time.
 func (k *Keeper) Sync(timeout time.Duration, cancel <-chan struct{}) {
 	servers := k.cfg.Host.Servers()
 	answered := make(chan struct{}, len(servers))

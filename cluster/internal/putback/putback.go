@@ -18,8 +18,8 @@ import (
 type Leader interface {
 	// Unseen reports whether every member has answered fsm.Machine.PopUnseen with true.
 	Unseen(ctx context.Context, q Question) bool
-	// HoldWrites waits for the writes in flight and holds later ones back. It returns the last index of the log. release
-	// must be called even if ok is false.
+	// HoldWrites waits for the writes in flight and holds later ones back. It returns the last index of the log.
+	// release must be called even if ok is false.
 	HoldWrites(ctx context.Context) (last uint64, release func(), ok bool)
 	// Submit hands an entry to Raft without waiting for it. wait returns its index once it is applied.
 	Submit(kind fsm.EntryKind, body []byte) (wait func() (uint64, error))

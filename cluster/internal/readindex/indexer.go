@@ -1,6 +1,6 @@
-// Package readindex implements the read-index protocol (Raft thesis, section 6.4). A linearizable read needs proof that this
-// leader had not been replaced when the read arrived, and the commit index of that moment must be applied. The leader's
-// applied index is not enough, because a follower may have applied and acknowledged more (docs/adr/0004).
+// Package readindex implements the read-index protocol (Raft thesis, section 6.4). A linearizable read needs proof that
+// this leader had not been replaced when the read arrived, and the commit index of that moment must be applied. The
+// leader's applied index is not enough, because a follower may have applied and acknowledged more (docs/adr/0004).
 //
 // Raft's VerifyLeader is no such proof, since it credits responses to old messages and counts non-voters. Instead, a
 // round asks the voters for their current term. If a quorum, including this node, responds with this leader's term, no

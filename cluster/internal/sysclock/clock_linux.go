@@ -22,8 +22,8 @@ func (r *bootReading) valid(monotonic time.Duration, wall time.Time) bool {
 	return monotonic < time.Second && drift.Abs() < time.Millisecond
 }
 
-// Elapsed implements api.Clock with CLOCK_BOOTTIME, because Go's monotonic clock stops while the machine is suspended. A
-// system call per read would be too slow, so it extrapolates from the last reading.
+// Elapsed implements api.Clock with CLOCK_BOOTTIME, because Go's monotonic clock stops while the machine is suspended.
+// A system call per read would be too slow, so it extrapolates from the last reading.
 func (*Clock) Elapsed() time.Duration {
 	for {
 		last, now := lastBootReading.Load(), time.Now()

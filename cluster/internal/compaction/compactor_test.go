@@ -1,0 +1,84 @@
+package compaction
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// host is Raft and its storage. The log has a thousand entries.
+type host struct {
+	*parttest.Node
+	store               *raft.InmemStore
+	logBytes, snapshots atomic.Int64
+	trailing            atomic.Uint64
+	failure             error
+}
+
+func (h *host) TakeSnapshot() error                   { h.snapshots.Add(1); return h.failure }
+func (*host) AppliedIndex() uint64                    { return 1000 }
+func (*host) ConfigurationIndex() uint64              { return 0 }
+func (*host) AppendedBytes() uint64                   { return 0 }
+func (*host) MeanEntryBytes() uint64                  { return 0 }
+func (h *host) Retention() (uint64, uint64)           { return h.trailing.Load(), 0 }
+func (h *host) SetRetention(trailing, _ uint64) error { h.trailing.Store(trailing); return nil }
+func (h *host) Log() raft.LogStore                    { return h.store }
+func (h *host) Stable() raft.StableStore              { return h.store }
+func (h *host) LogBytes() int64                       { return h.logBytes.Load() }
+
+func newCompactor(t *testing.T) (*Compactor, *host) {
+	h := &host{Node: parttest.New(t, fsm.LevelGuards), store: raft.NewInmemStore()}
+	testenv.Must(t, h.store.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 1000, Term: 2}}))
+	return New(Config{
+		Raft: h, Storage: h, Machine: h.Machine, Disk: diskspace.New(diskspace.Config{}), Pacer: parttest.Unpaced{},
+		Self: "n1", Clock: h.Clock, Group: h.Group, Log: h.Node.Log, SnapshotThreshold: 8192, TrailingLogs: 10240,
+	}), h
+}
+
+func TestLargeLogTriggersSnapshotsWithBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, h := newCompactor(t)
+		h.failure = errors.New("no snapshot")
+		h.logBytes.Store(logBytesGoal/2 - 1)
+		h.Group.Go(c.Run)
+		if time.Sleep(time.Minute); h.snapshots.Load() != 0 {
+			t.Error("a snapshot of a small log")
+		}
+		h.logBytes.Store(4 * logBytesGoal)
+		time.Sleep(time.Minute)
+		if got := h.snapshots.Load(); got < 2 || got > 7 || h.trailing.Load() != trailingMin {
+			t.Errorf("%d attempts in a minute; %d entries are kept", got, h.trailing.Load())
+		}
+	})
+}
+
+func TestSnapshotIsRecorded(t *testing.T) {
+	c, h := newCompactor(t)
+	sink, err := c.Track(raft.NewInmemSnapshotStore()).Create(1, h.LastIndex(), 1, raft.Configuration{}, 0, nil)
+	testenv.Must(t, err)
+	testenv.Must(t, c.Capture().Persist(sink))
+	if size, _ := c.cfg.Disk.Snapshots.Newest(); size == 0 || c.Index() != h.LastIndex() || c.Stats().Count != 1 {
+		t.Errorf("%d bytes at index %d: %+v", size, c.Index(), c.Stats())
+	}
+}
+
+func TestSavedIndexIsReplayed(t *testing.T) {
+	c, h := newCompactor(t)
+	(&trigger{Compactor: c}).saveApplied()
+	req := &raft.InstallSnapshotRequest{Term: 3}
+	if got := ReplayRequest(h, req, 3, 0); got == nil || got.LeaderCommitIndex != 1000 || got.PrevLogTerm != 2 {
+		t.Errorf("%+v", got)
+	}
+	if ReplayRequest(h, req, 4, 0) != nil || ReplayRequest(h, req, 3, 1000) != nil {
+		t.Error("a replay for a deposed leader, or of what is committed")
+	}
+}

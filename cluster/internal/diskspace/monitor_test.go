@@ -1,0 +1,109 @@
+package diskspace
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/diskpeers"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const mebibyte, reserve = 1 << 20, 64 << 20
+
+// host is the node, its file system and its queue of writes.
+type host struct {
+	*parttest.Node
+	free      atomic.Uint64
+	refusal   atomic.Pointer[Refusal]
+	transfers atomic.Int32
+}
+
+func (h *host) DiskSpace() (uint64, uint64, error)               { return h.free.Load(), 1 << 30, nil }
+func (*host) DataSize() (int64, uint64)                          { return fsm.MemoryBase, 0 }
+func (*host) ChooseSuccessor(context.Context) (string, bool)     { return "n2", true }
+func (h *host) TransferLeadership(context.Context, string) error { h.transfers.Add(1); return nil }
+func (*host) InflightBytes() int64                               { return 0 }
+func (h *host) SetRefusal(r *Refusal)                            { h.refusal.Store(r) }
+func (h *host) WriteError() error                                { return h.refusal.Load().Err() }
+func (*host) RefuseQueued(error, func(*command.Proposal) bool)   {}
+func (*host) Wake()                                              {}
+
+func start(t *testing.T, peersLow bool) (*Monitor, *host) {
+	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	h.free.Store(512 * mebibyte)
+	h.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {
+		return json.Marshal(api.NodeStatus{ID: to, DiskLow: peersLow, TakesEntries: true})
+	})
+	d := New(Config{
+		FS: h, Reserve: reserve, Host: h, Writes: h, Peers: diskpeers.New(h.RPC, h.Group), Self: "n1",
+		Clock: h.Clock, Group: h.Group, Log: h.Log,
+	})
+	h.Group.Go(d.Run)
+	return d, h
+}
+
+// refuses reports whether a command on one key is refused.
+func (h *host) refuses(name string) bool {
+	body := command.AppendCall(nil, 0, [][]byte{[]byte(name), []byte("k")})
+	return errors.Is(h.refusal.Load().ErrFor(body), command.ErrDiskFull)
+}
+
+func TestStagesOfAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, h := start(t, false)
+		entries := raft.RPC{Command: &raft.AppendEntriesRequest{Entries: []*raft.Log{{}}}}
+		for _, c := range []struct {
+			free          uint64
+			low, critical bool
+		}{
+			{reserve, false, false},
+			{reserve - 1, true, false},
+			{reserve/2 - 1, true, true},
+			{reserve, true, false}, // within the margin
+			{reserve + reserve/4, false, false},
+		} {
+			h.free.Store(c.free)
+			time.Sleep(2 * time.Second)
+			if d.Low() != c.low || h.refuses("INCR") != c.low {
+				t.Errorf("%+v: low %v, INCR refused %v", c, d.Low(), h.refuses("INCR"))
+			}
+			if err := d.CheckRPC(entries); h.refuses("DEL") != c.critical || (err != nil) != c.critical {
+				t.Errorf("%+v: DEL refused %v, entries: %v", c, h.refuses("DEL"), err)
+			}
+		}
+		if h.transfers.Load() == 0 {
+			t.Error("it never gave up leadership")
+		}
+	})
+}
+
+func TestWritesNeedAQuorumWithSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, h := start(t, true)
+		if time.Sleep(time.Second); d.Low() || !h.refuses("INCR") || h.refuses("DEL") {
+			t.Errorf("low %v, INCR refused %v, DEL refused %v", d.Low(), h.refuses("INCR"), h.refuses("DEL"))
+		}
+	})
+}
+
+func TestCreditIsTheSpareSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, _ := start(t, false)
+		synctest.Wait()
+		testenv.Must(t, d.AwaitCredit(512*mebibyte-reserve))
+		if err := d.AwaitCredit(512*mebibyte - reserve + 1); !errors.Is(err, command.ErrDiskFull) {
+			t.Errorf("a byte too many: %v", err)
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package evict
+
+import (
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+type host struct {
+	*parttest.Node
+	woken atomic.Int32
+}
+
+func (h *host) MadeRoom() { h.woken.Add(1) }
+
+// start returns a running Evictor without a limit, and a limit that half of its data exceed.
+func start(t *testing.T) (*Evictor, *host, fsm.Eviction) {
+	h := &host{Node: parttest.New(t, fsm.LevelGuards)}
+	for i := range 100 {
+		h.Write("SET", strconv.Itoa(i), strings.Repeat("x", 1000))
+	}
+	cfg := Config{Host: h, Machine: h.Machine, Group: h.Group, Log: h.Log, Entropy: func() uint64 { return 1 }}
+	ev := New(cfg, fsm.Eviction{})
+	h.Group.Go(ev.Run)
+	policy, _ := fsm.PolicyByName("allkeys-random")
+	return ev, h, fsm.Eviction{Limit: h.Machine.Memory() - 50_000, Policy: policy, Samples: 5}
+}
+
+func TestSetReturnsOnceTheDataFit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ev, h, e := start(t)
+		ev.Set(e)
+		if h.Machine.Memory() > e.Limit || h.Keys() < 25 || h.woken.Load() == 0 {
+			t.Errorf("%d keys take %d of %d bytes; %d wake-ups", h.Keys(), h.Machine.Memory(), e.Limit, h.woken.Load())
+		}
+	})
+}
+
+func TestFailedEntryIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ev, h, e := start(t)
+		h.FailAppends(command.ErrQueueFull)
+		if ev.Set(e); h.Keys() != 100 || ev.Admits(0) {
+			t.Errorf("%d keys, and writes are admitted: %v", h.Keys(), ev.Admits(0))
+		}
+		h.FailAppends(nil)
+		if time.Sleep(time.Second); h.Machine.Memory() > e.Limit {
+			t.Error("the data still exceed the limit")
+		}
+	})
+}
+
+func TestFollowerEvictsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ev, h, e := start(t)
+		h.StepDown()
+		if ev.Set(e); h.Keys() != 100 || ev.Limit() != e.Limit {
+			t.Errorf("%d keys, limit %d", h.Keys(), ev.Limit())
+		}
+	})
+}

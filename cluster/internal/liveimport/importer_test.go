@@ -1,0 +1,95 @@
+package liveimport
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
+	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+type host struct{ *parttest.Node }
+
+func (host) MaxMemory() int64                    { return 0 }
+func (host) AwaitDisk(int) error                 { return nil }
+func (host) RespAddr() string                    { return "127.0.0.1:1" }
+func (host) NodeIDAt(addr string) (string, bool) { return "n1", addr == "127.0.0.1:1" }
+
+// dump is an RDB file without a checksum that holds the key a.
+const dump = "REDIS0009\xfe\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+
+// source starts a Redis that adds info to its INFO, and sends a replica dump and then stream.
+func source(t *testing.T, info, stream string) fsm.ImportSource {
+	info = "redis_version:7.0.0\r\nredis_mode:standalone\r\nrole:master\r\nloading:0\r\n" + info
+	addr := testenv.Serve(t, func(c net.Conn) {
+		for lines := bufio.NewScanner(c); lines.Scan(); {
+			switch lines.Text() {
+			case "PING":
+				fmt.Fprint(c, "+PONG\r\n")
+			case "REPLCONF":
+				fmt.Fprint(c, "+OK\r\n")
+			case "INFO":
+				fmt.Fprintf(c, "$%d\r\n%s\r\n", len(info), info)
+			case "PSYNC":
+				fmt.Fprintf(c, "+FULLRESYNC %040d 100\r\n$%d\r\n%s%s", 1, len(dump), dump, stream)
+				_, _ = io.Copy(io.Discard, c)
+			}
+		}
+	})
+	at := netip.MustParseAddrPort(addr)
+	return fsm.ImportSource{Host: at.Addr().String(), Port: int(at.Port())}
+}
+
+func start(t *testing.T) (*Importer, host) {
+	h := host{parttest.New(t, fsm.LevelGuards)}
+	var serial atomic.Uint64
+	im := New(Config{
+		Host: h, Machine: h.Machine, Capacity: capacity.New(h, h.Machine, 0, h.Log), Group: h.Group, Log: h.Log,
+		Entropy: func() uint64 { return serial.Add(1) }, EntryBytesMax: 1 << 20,
+	})
+	h.Group.Go(im.Run)
+	return im, h
+}
+
+func TestDumpAndStreamAreLogged(t *testing.T) {
+	const set = "*3\r\n$3\r\nSET\r\n$1\r\nb\r\n$1\r\n2\r\n"
+	from := source(t, "", set)
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	testenv.Eventually(t, "the stream's offset", func() bool { return h.Machine.Import().Offset == 100+int64(len(set)) })
+	if err := im.Start(t.Context(), from, true); !errors.Is(err, ErrImporting) {
+		t.Errorf("a second import: %v", err)
+	}
+	testenv.Must(t, im.End(t.Context(), false))
+	if h.Machine.Import() != nil || h.Keys() != 2 {
+		t.Errorf("%d keys after the end, and the import is %+v", h.Keys(), h.Machine.Import())
+	}
+	if err := im.Start(t.Context(), from, false); !errors.Is(err, ErrHoldsData) {
+		t.Errorf("an import over data: %v", err)
+	}
+}
+
+func TestUnknownCommandBlocksTheImport(t *testing.T) {
+	from := source(t, "", "*1\r\n$4\r\nWHAT\r\n")
+	im, h := start(t)
+	testenv.Must(t, im.Start(t.Context(), from, false))
+	testenv.Eventually(t, "a blocked link", func() bool { _, link := im.State(); return link.Blocked })
+	testenv.Must(t, im.End(t.Context(), true))
+	if h.Keys() != 0 {
+		t.Errorf("%d keys after it was abandoned", h.Keys())
+	}
+}
+
+func TestOwnReplicaIsNoSource(t *testing.T) {
+	from := source(t, "master_host:127.0.0.1\r\nmaster_port:1\r\n", "")
+	im, _ := start(t)
+	testenv.Contains(t, fmt.Sprint(im.Start(t.Context(), from, false)), "replica of this cluster")
+}
