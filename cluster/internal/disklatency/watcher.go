@@ -22,8 +22,6 @@ const (
 	handOverBackoff = 5 * time.Second
 	// trialTimeout is how long the followers have to store the entry that tries their disks.
 	trialTimeout = time.Second
-	// transferTimeout limits a transfer of leadership.
-	transferTimeout = 10 * time.Second
 	// slowCampaignFactor delays the campaign of a node with a slow disk, in multiples of Profile.Suspicion. That is
 	// longer than all others need for their turns.
 	slowCampaignFactor = 4
@@ -102,7 +100,7 @@ func (w *Watcher) seekFasterLeader(term api.Term) time.Duration {
 		id = w.findSuccessor(trial)
 	}
 	w.cfg.Log.Warn("this node's disk is slow: transferring leadership to a node with a faster one", "to", id)
-	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)
 	defer cancel()
 	if err := w.cfg.Host.TransferLeadership(ctx, id); err != nil {
 		w.cfg.Log.Warn("leadership transfer failed", "err", err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -48,7 +49,7 @@ func (d *Monitor) peerCritical(id string) bool { r, _ := d.cfg.Peers.Get(id); re
 // reads.
 func (d *Monitor) transferLeadership() {
 	defer d.transferring.Store(false)
-	ctx, cancel := context.WithTimeout(context.Background(), transferTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)
 	defer cancel()
 	d.cfg.Peers.Poll(d.cfg.Host.Servers())()
 	id, ok := d.cfg.Host.ChooseSuccessor(ctx)

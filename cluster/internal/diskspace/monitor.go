@@ -1,7 +1,7 @@
 // Package diskspace keeps a full disk from stopping a node the way a broken one does (docs/adr/0010).
 //
-// Only a snapshot frees space, and it needs
-// space itself, so a node keeps a reserve plus enough for one snapshot of the current data.
+// Only a snapshot frees space, and it needs space itself, so a node keeps a reserve plus enough for one snapshot of the
+// current data.
 //
 //   - The log may use the remaining (spare) space. A snapshot starts when half of it is used; see package compaction.
 //   - While the snapshot is written, client writes are admitted in step with its progress, so they slow down
@@ -39,14 +39,13 @@ const (
 	// The reserve is at most 1/reserveShare of the disk.
 	reserveShare = 8
 
-	transferDelay   = 300 * time.Millisecond // lets peers notice first if all disks fill up together
-	transferTimeout = 10 * time.Second       // for an attempt to transfer leadership
-	transferPeriod  = 2 * time.Second        // between those attempts
-	warnPeriod      = 10 * time.Second       // between warnings about rejected entries
-	lowChecksMin    = 3                      // consecutive checks without space or a running snapshot
-	writeWaitMax    = 3 * time.Second        // how long client writes wait for a snapshot to free space
-	appendWaitMax   = 2 * time.Second        // the same for a leader's entries; below Profile.RPC
-	deleteShare     = 4                      // deletions may use 1/n of the space above the floor per check
+	transferDelay  = 300 * time.Millisecond // lets peers notice first if all disks fill up together
+	transferPeriod = 2 * time.Second        // between attempts to transfer leadership
+	warnPeriod     = 10 * time.Second       // between warnings about rejected entries
+	lowChecksMin   = 3                      // consecutive checks without space or a running snapshot
+	writeWaitMax   = 3 * time.Second        // how long client writes wait for a snapshot to free space
+	appendWaitMax  = 2 * time.Second        // the same for a leader's entries; below Profile.RPC
+	deleteShare    = 4                      // deletions may use 1/n of the space above the floor per check
 
 	// While a snapshot is written or sent to a follower, the log may use 1/n of the spare space per check.
 	shareWriting = 20

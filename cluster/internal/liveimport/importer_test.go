@@ -64,7 +64,8 @@ func TestDumpAndStreamAreLogged(t *testing.T) {
 	from := source(t, "", set)
 	im, h := start(t)
 	testenv.Must(t, im.Start(t.Context(), from, false))
-	testenv.Eventually(t, "the stream's offset", func() bool { return h.Machine.Import().Offset == 100+int64(len(set)) })
+	end := 100 + int64(len(set))
+	testenv.Eventually(t, "the stream's offset", func() bool { return h.Machine.Import().Offset == end })
 	if err := im.Start(t.Context(), from, true); !errors.Is(err, ErrImporting) {
 		t.Errorf("a second import: %v", err)
 	}

@@ -2,14 +2,14 @@ package peerrpc
 
 // Methods of node-to-node calls. The numbers are part of the protocol between nodes and never change.
 const (
-	MethodProbe     = 1  // read index and lease: probeRequest -> probeResponse, fixed binary
+	MethodProbe     = 1  // read index and lease: probe.Request -> probe.Response, fixed binary
 	MethodAnnounce  = 2  // a node publishes its addresses: JSON announcement -> JSON announceResponse
 	MethodAdmin     = 3  // an operation for the leader: JSON AdminRequest -> nothing
 	MethodStatus    = 4  // nothing, or JSON true to include the dashboard -> JSON NodeStatus
 	MethodReadIndex = 5  // a follower's linearizable read: nothing -> confirmed index u64
 	MethodRemoved   = 6  // the leader notifies a removed node: nothing -> nothing
-	MethodPropose   = 7  // sent only by the first version: units -> forwardResult
-	MethodForward   = 8  // origin, serial, term, attempt, oldest attempt (u64 each), units -> forwardResult
+	MethodPropose   = 7  // sent only by the first version: units -> forward.Result
+	MethodForward   = 8  // forward.Request -> forward.Result
 	MethodUnblock   = 9  // the body of an EntryUnblock -> nothing, once it is applied
 	MethodPresence  = 10 // the leader's long poll: origin u64 -> the responder's origin u64
 	MethodDigest    = 14 // the consistency check: JSON digest -> nothing
