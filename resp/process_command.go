@@ -39,6 +39,8 @@ func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 			return actBlockWrite
 		}
 		return actBlockRead
+	case spec.Flags&(command.ReadOnly|command.Write) == command.ReadOnly: // This spares most reads the other cases.
+		return actRead
 	case c.goesToLog(spec, args):
 		return actWrite
 	case relayed(spec):

@@ -54,14 +54,18 @@ func (k *Checker) Check(
 	case spec.Is(command.Admin) && spec.Name == "debug" && !k.debugAllowed(s):
 		return route, errDebugOff
 	}
-	if text := k.Users.CheckAuthenticated(s, spec); text != "" {
-		return route, text
+	if !k.Users.LoggedIn(s) {
+		if text := k.Users.CheckAuthenticated(s, spec); text != "" {
+			return route, text
+		}
 	}
 	if s.Txn.Open && spec.Is(command.NoMulti) {
 		return route, "ERR Command not allowed inside a transaction"
 	}
-	if text := k.Users.Check(s, spec, args); text != "" {
-		return route, text
+	if s.Rights != nil {
+		if text := k.Users.Check(s, spec, args); text != "" {
+			return route, text
+		}
 	}
 	if k.Roles.Witness && refusedByWitness(s, spec) {
 		return route, errWitness
@@ -72,7 +76,7 @@ func (k *Checker) Check(
 	if k.Roles.HoldsWrites() && mayWrite(spec) && !k.Backend.Leading() {
 		return route, role.ErrNoLeader
 	}
-	if needsMemory(s, spec) && k.Backend.OutOfMemory() {
+	if (spec.Is(command.DenyOOM) || s.Txn.Open && queuesMemory(s, spec)) && k.Backend.OutOfMemory() {
 		return route, command.ErrOOM
 	}
 	if spec.Is(command.Write) {
@@ -84,8 +88,10 @@ func (k *Checker) Check(
 		return route, "ERR Can't execute '" + spec.Name +
 			"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
-	if text := k.checkRead(spec); text != "" {
-		return route, text
+	if spec.InFSM() && !spec.Is(command.Write) {
+		if text := k.checkRead(spec); text != "" {
+			return route, text
+		}
 	}
 	if s.Shared.Monitoring.Load() && spec.Is(command.Write|command.ReadOnly|command.MayReplicate) {
 		return route, "ERR Replica can't interact with the keyspace" // Redis treats monitors as replicas.
@@ -112,8 +118,6 @@ func (k *Checker) debugAllowed(s *session.Session) bool {
 // checkRead returns the reason why this node's data cannot be read now, or "".
 func (k *Checker) checkRead(spec *command.Spec) string {
 	switch {
-	case !spec.InFSM() || spec.Is(command.Write):
-		return ""
 	case !spec.Is(command.Stale):
 		return k.Roles.CheckStale()
 	case !spec.Is(command.Loading) && !k.Backend.Leading():
@@ -143,15 +147,13 @@ var allowedWhileSubscribed = map[string]bool{
 	"sunsubscribe": true, "ping": true, "quit": true, "reset": true,
 }
 
-// needsMemory reports whether a command is refused above maxmemory. That applies to commands that may grow the dataset,
-// to an EXEC that contains one, and to everything that MULTI would queue.
-func needsMemory(s *session.Session, spec *command.Spec) bool {
-	switch {
-	case spec.Is(command.DenyOOM):
-		return true
-	case !s.Txn.Open, spec.Name == "discard", spec.Name == "quit", spec.Name == "reset":
+// queuesMemory reports whether a command inside MULTI is refused above maxmemory. That applies to everything that would
+// be queued, and to an EXEC of a command that may grow the dataset.
+func queuesMemory(s *session.Session, spec *command.Spec) bool {
+	switch spec.Name {
+	case "discard", "quit", "reset":
 		return false
-	case spec.Name == "exec":
+	case "exec":
 		return s.Txn.Has(command.DenyOOM)
 	}
 	return true

@@ -67,6 +67,11 @@ func (r *Registry) DelayFailure(s *session.Session) {
 // ErrNoAuth refuses a client that has not logged in.
 const ErrNoAuth = "NOAUTH Authentication required."
 
+// LoggedIn reports that CheckAuthenticated has nothing to do. It is small enough to be inlined.
+func (r *Registry) LoggedIn(s *session.Session) bool {
+	return s.Authenticated && s.Accounts == r.current.Load()
+}
+
 // CheckAuthenticated refuses clients that have not logged in or whose user was deleted. If the default user's password
 // has been removed meanwhile, the client is logged in implicitly.
 func (r *Registry) CheckAuthenticated(s *session.Session, spec *command.Spec) string {
