@@ -250,9 +250,6 @@ func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
 	return text
 }
 
-// subscribedInRESP2 reports whether the client is restricted to pub/sub commands. Only the owner may call it.
-func (c *conn) subscribedInRESP2() bool { return c.SubscribedInRESP2(c.w.Protocol()) }
-
 // errExecRefused prefixes the reason why EXEC itself was rejected, which discards the transaction.
 const errExecRefused = "EXECABORT Transaction discarded because of: "
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 )
@@ -44,6 +45,8 @@ type FormerShard interface {
 	// FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil.
 	FormerSlots() *slots.State
 }
+
+var _ role.FormerShard = FormerShard(nil)
 
 // watchSlots reacts to changes of the slot state until the server closes.
 func (s *Server) watchSlots() {

@@ -18,13 +18,16 @@ const ErrLoading = "LOADING Redis is loading the dataset in memory"
 // ClusterMode reports whether the node speaks the Redis Cluster protocol. A shard always does.
 func (v *View) ClusterMode() bool { return v.Cluster || v.backend.Sharded() }
 
+// FormerShard is an optional part of a Backend.
+type FormerShard interface{ FormerSlots() *slots.State }
+
 // ServesClusterClients reports whether the node answers CLUSTER. A cluster that has had other shards goes on doing so,
 // because its applications have cluster clients.
 func (v *View) ServesClusterClients() bool {
 	if v.ClusterMode() {
 		return true
 	}
-	b, ok := v.backend.(interface{ FormerSlots() *slots.State })
+	b, ok := v.backend.(FormerShard)
 	if !ok {
 		return false
 	}
