@@ -2,12 +2,20 @@ package socket
 
 import (
 	"crypto/tls"
+	"errors"
+	"io"
 	"net"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+	"github.com/redoubtdb/redoubt/resp/stats"
 )
 
 // tcp-keepalive 0 disables probes, and the setting also applies to TLS connections.
@@ -38,4 +46,68 @@ func socketOption(t *testing.T, nc net.Conn, level, option int) (value int) {
 		t.Fatal(cerr, err)
 	}
 	return value
+}
+
+// pair returns both ends of a new connection.
+func pair(t *testing.T) (client, server net.Conn) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	testenv.Must(t, err)
+	defer l.Close()
+	client, err = net.Dial("tcp", l.Addr().String())
+	testenv.Must(t, err)
+	server, err = l.Accept()
+	testenv.Must(t, err)
+	t.Cleanup(func() { _ = errors.Join(client.Close(), server.Close()) })
+	return client, server
+}
+
+func open(t *testing.T) (net.Conn, *Socket) {
+	client, server := pair(t)
+	table, s := command.NewTable(), new(Socket)
+	table.Add(&command.Spec{Name: "set", Flags: command.Write})
+	counters := stats.NewCounters(func() stats.KeyCounters { return stats.KeyCounters{} },
+		config.New().Live("latency-tracking"))
+	s.Init(server, table, counters, new(atomic.Int64))
+	return client, s
+}
+
+func send(t *testing.T, client net.Conn, s *Socket, text string) {
+	t.Helper()
+	_, err := client.Write([]byte(text))
+	testenv.Must(t, err)
+	testenv.Eventually(t, "the input has arrived", func() bool { return netpoll.Unread(s.Raw) == len(text) })
+}
+
+// A client that reads nothing is held back until it sends something that others can see.
+func TestBackpressureEndsForWrites(t *testing.T) {
+	client, s := open(t)
+	s.Out.Put(make([]byte, 2*backpressureBytes), true) // No sender runs, so there is no progress.
+	testenv.Eventually(t, "the client has stalled", func() bool { return s.Out.Stalled() >= stallTime })
+	if send(t, client, s, "get k\r\n"); !s.Backpressured() {
+		t.Error("a read is executed")
+	}
+	if send(t, client, s, "set k v\r\n"); s.Backpressured() {
+		t.Error("a write is held back")
+	}
+	for _, want := range []string{"get", "set"} {
+		if args, err := s.Reader.Next(); err != nil || string(args[0]) != want {
+			t.Fatalf("the input that was read ahead: %q, %v", args, err)
+		}
+	}
+}
+
+func TestLingerDeliversQueuedRepliesDespiteUnreadInput(t *testing.T) {
+	client, s := open(t)
+	send(t, client, s, "ping\r\n")
+	const bytes = 8 << 20
+	s.Out.Put(make([]byte, bytes), true)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.SendQueued(func() { t.Error("a write has failed") }) })
+	wg.Go(func() { s.Linger(); _ = s.Conn.Close() })
+	if n, err := io.Copy(io.Discard, client); n != bytes || err != nil {
+		t.Errorf("%d bytes, %v", n, err)
+	}
+	_ = client.Close()
 }
