@@ -139,9 +139,10 @@ func Build[C any](fsmCommands func(t *command.Table, more ...*command.Spec),
 			for j := range e.Subs {
 				e.Subcommands = append(e.Subcommands, register(&e.Subs[j]))
 			}
+			extended := func(s *command.Spec) bool { return s.Syntax == e.Extends }
 			if e.Extends == "" {
 				own = append(own, register(e))
-			} else if at := slices.IndexFunc(own, func(s *command.Spec) bool { return s.Syntax == e.Extends }); at >= 0 {
+			} else if at := slices.IndexFunc(own, extended); at >= 0 {
 				own[at].Subcommands = append(own[at].Subcommands, e.Subcommands...)
 			} else {
 				more = append(more, e.Subcommands...)

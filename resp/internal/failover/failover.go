@@ -173,8 +173,8 @@ func (c *Coordinator) withHandoverTimeout(ctx context.Context) (context.Context,
 // acquireRetry is the pause between attempts to become leader, for example during an election.
 const acquireRetry = 250 * time.Millisecond
 
-// Acquire makes this node the leader. It retries for handover-timeout-ms, because the old leader may just
-// have died and a transfer needs a new one.
+// Acquire makes this node the leader. It retries for handover-timeout-ms, because the old leader may just have died and
+// a transfer needs a new one.
 func (c *Coordinator) Acquire(ctx context.Context) error {
 	ctx, cancel := c.withHandoverTimeout(ctx)
 	defer cancel()

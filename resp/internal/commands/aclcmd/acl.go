@@ -144,8 +144,8 @@ func (e Env) genPass(w *wire.Writer, args [][]byte) {
 		}
 	}
 	if bits <= 0 || bits > genPassBitsMax {
-		w.Error("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up " +
-			"to 4096")
+		w.Error("ERR ACL GENPASS argument must be the number of bits for the output password, " +
+			"a positive number up to 4096")
 		return
 	}
 	chars := (bits + 3) / 4

@@ -87,8 +87,8 @@ func (e Env) delUser(w *wire.Writer, args [][]byte) {
 	e.replyChange(w, errText, func() { w.Int(int64(len(names))) })
 }
 
-const errNoACLFile = "ERR This Redis instance is not configured to use an ACL file. It needs none: the cluster " +
-	"keeps its users."
+const errNoACLFile = "ERR This Redis instance is not configured to use an ACL file. " +
+	"It needs none: the cluster keeps its users."
 
 // load replaces the users of the whole cluster. As in Redis 7.0, only the default user's connections stay open.
 func (e Env) load(w *wire.Writer, _ [][]byte) {

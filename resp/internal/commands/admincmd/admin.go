@@ -57,16 +57,17 @@ var Commands = []commands.Entry[Env]{{
 			"Returns the state of all nodes as JSON; DETAIL adds their workload.").WithComplexity("O(N) for N nodes"),
 		sub("shards (STATUS | USAGE | CLIENTS | ADMIN request)", -3,
 			commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.shards,
-			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, or changes the shards.").
+			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, "+
+				"or changes the shards.").
 			WithComplexity("O(N) for N shards or slots"),
 		sub("digest", 2, command.Admin|command.NoScript, Env.digest,
 			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys"),
-		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] "+
-			"[SKIP-UNSUPPORTED] | ABORT)", -3, commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.importFrom,
+		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] [SKIP-UNSUPPORTED] | ABORT)",
+			-3, commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.importFrom,
 			"Starts or aborts an import from a Redis server.").WithComplexity("O(N) for N keys, in the background"),
 		sub("consistency mode[LINEARIZABLE | LEASE | STALE | DEFAULT]", -2, commands.Unscripted|command.Fast,
-			Env.consistency, "Reads or sets the read consistency of this connection: linearizable, lease, stale or "+
-				"default."),
+			Env.consistency,
+			"Reads or sets the read consistency of this connection: linearizable, lease, stale or default."),
 	},
 }}
 

@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// importFrom is REDOUBT IMPORT host port [AUTH password] [AUTH2 user password] [TLS] [REPLACE] [SKIP-UNSUPPORTED],
-// and REDOUBT IMPORT ABORT.
+// importFrom is REDOUBT IMPORT host port [AUTH password] [AUTH2 user password] [TLS] [REPLACE] [SKIP-UNSUPPORTED], and
+// REDOUBT IMPORT ABORT.
 func (e Env) importFrom(w *wire.Writer, args [][]byte) {
 	if len(args) == 3 && command.IsWord(args[2], "abort") {
 		e.Imports.End(e.Session.Ctx, w, true)

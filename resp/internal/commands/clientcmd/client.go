@@ -121,8 +121,8 @@ var Commands = []commands.Entry[Env]{{
 		sub("setinfo attribute(LIB-NAME name | LIB-VER version:string)", 4, commands.Unscripted, "7.2.0", Env.setInfo,
 			"Sets the client library's name or version."),
 		sub("setname connection-name", 3, commands.Unscripted, "2.6.9", Env.setName, "Gives the connection a name."),
-		sub("tracking status(ON | OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] "+
-			"[NOLOOP]", -3, commands.Unscripted, "6.0.0", Env.tracking, "Turns key tracking on or off."),
+		sub("tracking status(ON | OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+			-3, commands.Unscripted, "6.0.0", Env.tracking, "Turns key tracking on or off."),
 		sub("trackinginfo", 2, commands.Unscripted, "6.2.0", Env.trackingInfo, "Returns the tracking options."),
 		sub("unblock client-id [TIMEOUT | ERROR]", -3, commands.AdminAnyTime, "5.0.0", Env.unblock,
 			"Ends another connection's blocking command.").

@@ -12,8 +12,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// filter selects connections for CLIENT LIST and CLIENT KILL. The options are those of Valkey 9. Where its
-// errors differ from those of Redis 7.0, the latter are used.
+// filter selects connections for CLIENT LIST and CLIENT KILL. The options are those of Valkey 9. Where its errors
+// differ from those of Redis 7.0, the latter are used.
 type filter struct {
 	tests map[string]clientTest // by option, so that a repeated option replaces the earlier one
 	ids   []int64               // the arguments of ID
@@ -168,8 +168,8 @@ func (o Client) idleSeconds(now time.Time) int64 {
 	return wholeSeconds(now.Sub(time.Unix(0, o.Session.Shared.LastUsed.Load())))
 }
 
-// kill handles both forms of CLIENT KILL. The old one takes an address and replies OK; the new one takes filters
-// and replies with a count.
+// kill handles both forms of CLIENT KILL. The old one takes an address and replies OK; the new one takes filters and
+// replies with a count.
 func (e Env) kill(w *wire.Writer, args [][]byte) {
 	old := len(args) == 3
 	options := args[2:]

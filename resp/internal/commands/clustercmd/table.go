@@ -60,8 +60,9 @@ var Commands = []commands.Entry[Env]{
 				WithTips(commands.Nondeterministic).Replaced("5.0.0", "`CLUSTER REPLICAS`"),
 			sub("slot-stats filter(SLOTSRANGE range(start-slot end-slot) | "+
 				"ORDERBY orderby(metric [LIMIT limit] order[ASC | DESC]))", -4, command.Loading, "8.2.0",
-				whenLoaded(Env.slotStats), "Returns the usage of slots.").WithTips(commands.Nondeterministic,
-				"request_policy:all_shards").WithComplexity("O(N) for N keys in the database"),
+				whenLoaded(Env.slotStats), "Returns the usage of slots.").
+				WithTips(commands.Nondeterministic, "request_policy:all_shards").
+				WithComplexity("O(N) for N keys in the database"),
 			sub("slots", 2, 0, "3.0.0", withClientPorts(Env.slotMap), "Maps slots to nodes.").
 				WithTips(commands.Nondeterministic).WithComplexity(commands.LinearInNodes).
 				Replaced("7.0.0", "`CLUSTER SHARDS`"),
@@ -102,7 +103,7 @@ func sub(syntax string, arity int, f command.Flags, since string, run commands.H
 func unsupported(syntax string, arity int, since, why string) commands.Entry[Env] {
 	name, _, _ := strings.Cut(syntax, " ")
 	f := command.Admin | command.NoAsyncLoading
-	return sub(syntax, arity, f, since, func(e Env, w *wire.Writer, _ [][]byte) {
+	return sub(syntax, arity, f, since, func(_ Env, w *wire.Writer, _ [][]byte) {
 		w.Error("ERR CLUSTER " + strings.ToUpper(name) + " is not supported: " + why)
 	}, "Not supported: "+why+".")
 }

@@ -144,8 +144,8 @@ func (e Env) auth(w *wire.Writer, args [][]byte) {
 	if len(args) == 3 {
 		user, pass = args[1], args[2]
 	} else if e.Users.Open() {
-		w.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your " +
-			"configuration is correct?")
+		w.Error("ERR AUTH <password> called without any password configured for the default user. " +
+			"Are you sure your configuration is correct?")
 		return
 	}
 	if !e.Client.Login(args[0], user, pass) {
@@ -218,8 +218,8 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	}
 	if !e.Session.Authenticated && e.Users.AuthRequired() {
 		w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> " +
-			"<pass> option can be used to authenticate the client and select the RESP protocol version at the same " +
-			"time")
+			"<pass> option can be used to authenticate the client and select the RESP protocol version " +
+			"at the same time")
 		return
 	}
 	if o.named && !commands.SetName(w, e.Session, o.name) {

@@ -116,8 +116,8 @@ func refused(why string) commands.Handler[Env] {
 	return func(_ Env, w *wire.Writer, _ [][]byte) { w.Error("ERR not supported: " + why) }
 }
 
-// reload handles DEBUG RELOAD and LOADAOF. Only the log may change the data, so unlike Redis it compares the
-// reloaded snapshot with the state and does not install it.
+// reload handles DEBUG RELOAD and LOADAOF. Only the log may change the data, so unlike Redis it compares the reloaded
+// snapshot with the state and does not install it.
 func (e Env) reload(w *wire.Writer, _ [][]byte) { commands.ReplyDone(w, "ERR ", e.Backend.Reload()) }
 
 const sleepMax = time.Hour

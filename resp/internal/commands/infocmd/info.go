@@ -21,8 +21,8 @@ type Env struct {
 // Commands is the table of INFO.
 var Commands = []commands.Entry[Env]{
 	commands.Server("info [section...]", -1, commands.AnyTime, "1.0.0", Env.info, "Describes the server, by sections.").
-		WithCategories("dangerous").WithTips(commands.Nondeterministic, "request_policy:all_shards",
-		"response_policy:special"),
+		WithCategories("dangerous").
+		WithTips(commands.Nondeterministic, "request_policy:all_shards", "response_policy:special"),
 }
 
 // sectionUse says when a section of INFO is shown.

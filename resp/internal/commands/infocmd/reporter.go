@@ -74,8 +74,8 @@ func (r *Reporter) ImportedBytes() int64 {
 func (r *Reporter) Stats() info.Stats {
 	st := r.Counters
 	return info.Stats{
-		Clients: r.Clients.Summary(), Errors: st.ErrorCounts(), Keys: st.KeyCounters(),
-		Keyspace:    r.Backend.KeyspaceInfo(),
+		Clients: r.Clients.Summary(), Errors: st.ErrorCounts(),
+		Keys: st.KeyCounters(), Keyspace: r.Backend.KeyspaceInfo(),
 		Connections: st.Connections.Load(), Rejected: st.Rejected.Load(), ProtocolErrors: st.ProtocolErrors.Load(),
 		QueryLimitClosed: st.QueryLimit.Load(), OutputLimitClosed: st.OutputLimit.Load(),
 		BytesIn: st.BytesIn.Load(), BytesOut: st.BytesOut.Load(),
@@ -97,8 +97,7 @@ func (r *Reporter) Dashboard() info.Dashboard {
 		OpsPerSecond: rates.Ops, InPerSecond: rates.In, OutPerSecond: rates.Out,
 		Clients: clients.Connected, Blocked: clients.Blocked,
 		Memory: r.Backend.MemoryInfo().Used, MaxMemory: r.Config.Bytes("maxmemory"), Resident: sysinfo.ProcessRSS(),
-		RecentSeconds: int(info.HistoryPeriod / time.Second),
-		Recent:        samples, Slow: info.SlowCalls(r.SlowLog),
+		RecentSeconds: int(info.HistoryPeriod / time.Second), Recent: samples, Slow: info.SlowCalls(r.SlowLog),
 		MasterName: r.Config.String("sentinel-master-name"), TLS: r.Config.Int("port") == 0,
 		ElapsedMillis: r.Recent.ElapsedMillis(),
 	}

@@ -59,8 +59,8 @@ var Commands = []commands.Entry[Env]{{Spec: command.Spec{
 const (
 	// roundsMax limits how often a key that keeps changing is sent again.
 	roundsMax = 10
-	// unpausedRounds rounds run without pausing clients. Later rounds pause writes for longer each time. The
-	// pauses are left to expire, because unpausing could end an operator's CLIENT PAUSE.
+	// unpausedRounds rounds run without pausing clients. Later rounds pause writes for longer each time. The pauses are
+	// left to expire, because unpausing could end an operator's CLIENT PAUSE.
 	unpausedRounds = 3
 	firstPause     = 20 * time.Millisecond
 	pauseMax       = time.Second
@@ -78,8 +78,8 @@ func (e Env) run(w *wire.Writer, args [][]byte) {
 	commands.ReplyOK(w, errText)
 }
 
-// ErrInMulti aborts the transaction. A transaction is one log entry, so the target would have to accept the
-// values before it is proposed, and that could not be undone if a watched key had changed.
+// ErrInMulti aborts the transaction. A transaction is one log entry, so the target would have to accept the values
+// before it is proposed, and that could not be undone if a watched key had changed.
 const ErrInMulti = "ERR MIGRATE is not supported inside a transaction"
 
 // errCut wraps a redirection once keys have been sent, because a bare one would claim that nothing was done.

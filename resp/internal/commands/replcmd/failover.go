@@ -122,8 +122,8 @@ func (e Env) checkTarget(replicas []info.Replica, target string) (errText string
 		case !r.Online:
 			return "ERR FAILOVER target replica is not online."
 		case !r.Voter:
-			return "ERR FAILOVER target replica has no vote, so it cannot lead: it is still catching up, or was " +
-				"demoted."
+			return "ERR FAILOVER target replica has no vote, so it cannot lead: " +
+				"it is still catching up, or was demoted."
 		default:
 			return ""
 		}

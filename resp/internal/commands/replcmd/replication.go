@@ -62,8 +62,8 @@ type Roles interface {
 
 // Commands is the table of the commands that concern members.
 var Commands = []commands.Entry[Env]{
-	commands.Server("role", 1, commands.Unscripted|command.Fast, "2.8.12", Env.showRole, "Returns the replication role.").
-		WithCategories("admin", "dangerous"),
+	commands.Server("role", 1, commands.Unscripted|command.Fast, "2.8.12", Env.showRole,
+		"Returns the replication role.").WithCategories("admin", "dangerous"),
 	commands.Server("replicaof args(host-port(host port) | no-one(NO ONE))", 3,
 		command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", Env.replicaOf,
 		"Joins a cluster, transfers leadership, or imports from a Redis server."),
@@ -116,13 +116,13 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 	case n.State == info.StateJoining:
 		commands.ReplyDone(w, "ERR could not join the cluster of "+addr+": ", e.joinAt(ctx, n, addr))
 	case n.State == info.StateRemoved:
-		w.Error("ERR this node was removed from its cluster; empty its data directory and start it again before it " +
-			"joins one")
+		w.Error("ERR this node was removed from its cluster; " +
+			"empty its data directory and start it again before it joins one")
 	case !e.Backend.Leading() && member && addr == e.Backend.LeaderAddr():
 		w.Simple("OK Already connected to specified master")
 	case !member && e.Backend.Sharded():
-		w.Error("ERR " + addr + " is not a member of this shard; use 'redoubt import' to import from a Redis server " +
-			"into all shards")
+		w.Error("ERR " + addr + " is not a member of this shard; " +
+			"use 'redoubt import' to import from a Redis server into all shards")
 	case !member:
 		from := imports.Source{Host: string(args[1]), Port: port, TLS: e.Config.Bool("import-tls")}
 		e.Imports.Start(ctx, w, from, false)

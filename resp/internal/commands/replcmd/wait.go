@@ -17,8 +17,8 @@ const waitPollPeriod = 100 * time.Millisecond
 func (e Env) wait(w *wire.Writer, args [][]byte) {
 	if !e.Backend.Leading() {
 		w.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica " +
-			"is configured to be writable (which is not the default) writes to replicas are just local and are not " +
-			"propagated.")
+			"is configured to be writable (which is not the default) writes to replicas are just local " +
+			"and are not propagated.")
 		return
 	}
 	n, ok := commands.ParseInt(w, args[1])

@@ -9,8 +9,8 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// parseReconfig recognizes the transaction with which a Redis Sentinel reconfigures an instance: SLAVEOF,
-// CONFIG REWRITE and CLIENT KILL. An operator would send SLAVEOF alone.
+// parseReconfig recognizes the transaction with which a Redis Sentinel reconfigures an instance: SLAVEOF, CONFIG
+// REWRITE and CLIENT KILL. An operator would send SLAVEOF alone.
 func parseReconfig(queue []transaction.Call) (slaveOf [][]byte, ok bool) {
 	has := func(names ...string) func(q transaction.Call) bool {
 		return func(q transaction.Call) bool { return slices.Contains(names, q.Spec.Name) }

@@ -165,8 +165,8 @@ func (e Env) ckQuorum(w *wire.Writer, t *topology.View) {
 	if _, up := t.Voters(); up >= t.Quorum() {
 		w.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", up))
 	} else {
-		w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the specified "+
-			"quorum for this master. "+
+		w.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. "+
+			"Not enough available Sentinels to reach the specified quorum for this master. "+
 			"Not enough available Sentinels to reach the majority and authorize a failover", up))
 	}
 }
