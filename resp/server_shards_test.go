@@ -223,9 +223,7 @@ func TestRemovedShardSendsSubscribersAway(t *testing.T) {
 	must(subscriber.Do("SUBSCRIBE", "news"))
 	s.complete(s.release(slots.Range(0, 8191)))
 	s.here(slots.Step{Op: slots.OpLeave})
-	if !ended(subscriber) {
-		t.Error("the subscriber stays")
-	}
+	expectClosed(t, subscriber)
 	const removed = "-CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 	expect(t, c, removed, "PUBLISH", "news", "x")
 	expect(t, c, removed, "SUBSCRIBE", "news")
