@@ -87,7 +87,8 @@ const withinArguments = `
 	xinfo|consumers xinfo|help del unlink move expire pexpire expireat pexpireat persist flushdb flushall swapdb exists
 	touch type ttl pttl expiretime pexpiretime keys scan randomkey dbsize object|encoding object|freq object|idletime
 	object|refcount object|help memory|usage publish spublish script|debug script|exists script|flush script|help
-	script|kill script|show function|delete function|flush function|help function|kill function|list function|stats`
+	script|kill script|show function|delete function|flush function|help function|kill function|list function|stats
+	json.debug|help`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.
 type greedyCase struct {
@@ -138,6 +139,7 @@ func greedyCases() []greedyCase {
 			"XREADGROUP GROUP busy c STREAMS x >"), lines(
 			"XREADGROUP GROUP g c STREAMS x >", "XREADGROUP GROUP busy c STREAMS x 0", "XAUTOCLAIM x busy d 0 0 COUNT 100000",
 			"XCLAIM x g c 0"+numbered(n/4, "#-0")+" FORCE", "XNACK x g FAIL IDS 5000"+numbered(n/4, "#-0")+" FORCE")},
+		{[]string{"JSON.SET j $ [" + strings.Repeat("[1],", n) + "[1]]"}, lines(jsonCallsOnAll...)},
 		{nil, [][]string{
 			{"EVAL", loop, "0"}, {"EVAL_RO", loop, "0"},
 			{"EVALSHA", script.SHA(loop), "0"}, {"EVALSHA_RO", script.SHA(loop), "0"},

@@ -46,6 +46,11 @@ var commandLevels = [...]string{
 		zrevrank zscan zscore zunion zunionstore`,
 	6: `blmovem delifeq increx lmovem script|show sdiffcard
 		sunioncard xcfgset xidmprecord xnack`,
+	11: `json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim
+		json.clear json.debug json.debug|help json.debug|memory json.del json.forget
+		json.get json.merge json.mget json.mset json.numincrby json.nummultby
+		json.numpowby json.objkeys json.objlen json.resp json.set json.strappend
+		json.strlen json.toggle json.type`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

@@ -37,9 +37,11 @@ const (
 	LevelCompat Level = engine.LevelCompat
 	// LevelGuards keeps one entry from taking all nodes down, and later writes from undoing acknowledged ones.
 	LevelGuards Level = engine.LevelGuards
+	// LevelDocuments has JSON, search and Bloom filters.
+	LevelDocuments Level = engine.LevelDocuments
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(LevelGuards, levelNewestCommand)
+	LevelNewest = max(LevelDocuments, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

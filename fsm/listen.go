@@ -25,9 +25,18 @@ func (m *Machine) OnEvents(classes command.EventClass, listen func(index uint64,
 func (m *Machine) OnPropagate(listen func(index uint64, stream []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.core.Propagation = engine.Propagation{Listen: listen, DB: engine.DBUnknown}
+	p := &m.core.Propagation
+	*p = engine.Propagation{Listen: listen, DB: engine.DBUnknown, BytesMax: p.BytesMax, TakesModules: p.TakesModules}
 	m.propagates.Store(listen != nil)
 }
 
 // Propagates reports whether OnPropagate has set a listener. It takes no lock.
 func (m *Machine) Propagates() bool { return m.propagates.Load() }
+
+// SetReplicaModules sets a function that reports whether the listener of OnPropagate may get the values of modules'
+// types, such as JSON documents. By default it gets a nil stream instead. takes is called under the machine's lock.
+func (m *Machine) SetReplicaModules(takes func() bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.core.Propagation.TakesModules = takes
+}

@@ -17,11 +17,11 @@ import (
 )
 
 // A machine that executes only the replication stream must hold the same data after every entry. The stream may use
-// only Redis 7.0 commands; package integration also feeds it to a real Redis.
+// only the commands of Redis 7.0 and of modules; package integration also feeds it to a real Redis.
 func TestPropagateRandomPrograms(t *testing.T) {
 	all := newVocabulary(t)
 	programs := append(scriptPrograms(all), randomProgram(1000))
-	for _, group := range []string{"string", "generic", "list", "hash", "set", "sorted-set", "stream", "scripting", "geo"} {
+	for group := range strings.FieldsSeq("string generic list hash set sorted-set stream scripting geo json") {
 		programs = append(programs, groupProgram(all, group, 0))
 	}
 	for _, p := range programs {
@@ -29,6 +29,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 		m := newMirror(t)
 		source := New()
 		source.OnPropagate(m.execute)
+		source.SetReplicaModules(func() bool { return true })
 		for i, data := range fl.log {
 			m.now = fl.timeOf(i)
 			m.acked = m.acked || bytes.Contains(data, []byte("ACKED")) && (bytes.Contains(data, []byte("MAXLEN")) || bytes.Contains(data, []byte("MINID")))
@@ -62,7 +63,9 @@ type mirror struct {
 
 func newMirror(t testing.TB) *mirror {
 	m := &mirror{t: t, m: New(), now: testTime}
-	m.apply(EntryInit, []byte(`{"cluster_id":"mirror","hash_key_0":5,"hash_key_1":6,"databases":`+strconv.Itoa(max(fuzzDBs, 16))+`}`))
+	m.apply(EntryInit, toJSON(t, Genesis{
+		ClusterID: "mirror", HashKey0: 5, HashKey1: 6, Databases: max(fuzzDBs, 16), Level: LevelDocuments,
+	}))
 	m.step(&ImportStep{Begin: &ImportSource{Host: "source", Port: 1}}, nil)
 	return m
 }
@@ -99,7 +102,7 @@ func (m *mirror) execute(_ uint64, stream []byte) {
 			txn, open = nil, false
 		default:
 			spec := engine.Table.Lookup(args)
-			if spec == nil || spec.Since > "7.0.9" {
+			if spec == nil || spec.Since > "7.0.9" && spec.Module == "" {
 				m.t.Errorf("Redis 7.0 does not know %q", args)
 				return
 			}
@@ -208,6 +211,8 @@ func renderValue(v store.Value) string {
 		for elem := range o.Elements() {
 			parts = append(parts, strconv.Quote(elem))
 		}
+	case store.Collection:
+		return string(encodeRDB(o))
 	default:
 		return v.Text()
 	}

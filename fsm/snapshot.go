@@ -52,6 +52,7 @@ const (
 	snapshotVersionRestore = 6 // adds restore state, which older builds would silently drop
 	snapshotVersionShards  = 7 // adds the slot state
 	snapshotVersionGuards  = 8 // adds the state of LevelGuards
+	snapshotVersionModules = 9 // adds the values of modules' types
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -163,6 +164,12 @@ func (s *Snapshot) Keys() int {
 	return n
 }
 
+// HasModuleValues reports whether a key has a type that Redis has in a module, so that Redis 7.0 cannot load the
+// snapshot.
+func (s *Snapshot) HasModuleValues() bool {
+	return slices.ContainsFunc(s.dbs, func(ks *store.Keyspace) bool { return ks.ModuleKeys > 0 })
+}
+
 // Digest returns a hash of the replicated state. It is equal on replicas that have applied the same log.
 func (m *Machine) Digest() string {
 	_, sum := m.DigestAt()
@@ -198,6 +205,9 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	}
 	if head.FormerSlots != nil || head.Slots != nil && head.Slots.Tentative {
 		head.Version = snapshotVersionGuards
+	}
+	if s.HasModuleValues() {
+		head.Version = snapshotVersionModules
 	}
 	meta, err := json.Marshal(head)
 	if err != nil {

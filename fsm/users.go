@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -26,6 +28,10 @@ func execSetUser(tx *engine.Tx, c *command.Call, r command.Reply) {
 	u := all.Get(name)
 	if !acl.ValidName(name) {
 		r.Error(command.ErrSyntax) // package resp rejects this before it is proposed
+		return
+	}
+	if !tx.HasLevel(engine.LevelDocuments) && slices.ContainsFunc(rules, acl.NamesModuleCategory) {
+		r.Error("ERR the categories of JSON, search and Bloom filters exist once all nodes are upgraded")
 		return
 	}
 	if u == nil {

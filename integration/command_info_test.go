@@ -24,6 +24,9 @@ func TestCommandTable(t *testing.T) {
 	for _, s := range tab.All() {
 		for _, spec := range append([]*command.Spec{s}, s.Subcommands...) {
 			t.Run(spec.Name, func(t *testing.T) {
+				if spec.Module != "" {
+					t.Skipf("of the module %s", spec.Module)
+				}
 				if replytest.Newer(spec.Since, version) {
 					t.Skipf("of Redis %s, the server is %s", spec.Since, version)
 				}

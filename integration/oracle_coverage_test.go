@@ -38,7 +38,7 @@ func TestEveryCommandRunsOnARealServer(t *testing.T) {
 		if isValkeys(s) {
 			return !replytest.Newer(s.Since, valkey)
 		}
-		return !replytest.Newer(s.Since, redis)
+		return !isModules(s) && !replytest.Newer(s.Since, redis)
 	}) {
 		for _, name := range s.ForOracle().Commands() {
 			called[name] = true
@@ -52,7 +52,7 @@ func TestEveryCommandRunsOnARealServer(t *testing.T) {
 		}
 	}
 	for spec := range allCommands().Each {
-		if !called[spec.Name] && !excused[spec.Name] && !strings.HasPrefix(spec.Name, "redoubt") {
+		if !called[spec.Name] && !excused[spec.Name] && spec.Module == "" && !strings.HasPrefix(spec.Name, "redoubt") {
 			t.Errorf("no script in %s sends %s to a real server", scriptDir, spec.Name)
 		}
 	}

@@ -120,6 +120,9 @@ func TestScriptsOnRedis(t *testing.T) {
 // isValkeys reports whether Valkey, and not Redis, is the reference for a script.
 func isValkeys(s *replytest.Script) bool { return strings.HasPrefix(s.Name, "valkey_") }
 
+// isModules reports whether a script needs a module, which none of the servers that the tests can install has.
+func isModules(s *replytest.Script) bool { return strings.HasPrefix(s.Name, "module_") }
+
 // TestScriptsOnNewerServer checks the scripts that Redis 7.0 cannot run. REDOUBT_ORACLE has the paths of a newer
 // redis-server, a valkey-server or both, separated by a colon.
 func TestScriptsOnNewerServer(t *testing.T) {
@@ -135,7 +138,8 @@ func TestScriptsOnNewerServer(t *testing.T) {
 		valkey := serverField(t, addr, "valkey_version")
 		version := cmp.Or(valkey, versionOf(t, addr))
 		runScripts(t, loadScripts(t, func(s *replytest.Script) bool {
-			return s.Since != "" && isValkeys(s) == (valkey != "") && !replytest.Newer(s.Since, version)
+			return s.Since != "" && !isModules(s) && isValkeys(s) == (valkey != "") &&
+				!replytest.Newer(s.Since, version)
 		}), start, checkOracle)
 	}
 }

@@ -230,3 +230,29 @@ func TestReplconf(t *testing.T) {
 		t.Errorf("SYNC in MULTI: %q", got)
 	}
 }
+
+// A replica that skipped the commands of a module would go on with other data than its master's.
+func TestReplicaIsToldOfModuleValues(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *resptest.Server) {
+		c, r := s.Dial(t), newExternalReplica(t, s)
+		r.sync()
+		expect(t, c, "OK", "JSON.SET", "doc", "$", "[1]")
+		for v, err := r.Receive(); err == nil; v, err = r.Receive() {
+			if v.Strings()[0] != "PING" {
+				t.Fatalf("the stream goes on with %q", v.Strings())
+			}
+		}
+		again := newExternalReplica(t, s)
+		if got := text(t, again.Conn, "PSYNC", r.id, "1"); !strings.Contains(got, "set repl-module-types to yes") {
+			t.Errorf("PSYNC: %s", got)
+		}
+		export := newExternalReplica(t, s)
+		expect(t, export.Conn, "OK", "REPLCONF", "rdb-only", "1")
+		exported := export.sync()
+		expect(t, c, "OK", "CONFIG", "SET", "repl-module-types", "yes")
+		file := newExternalReplica(t, s).sync()
+		if !strings.Contains(file, "[1]") || !strings.Contains(exported, "[1]") {
+			t.Errorf("a replica with modules gets %q, and an export %q", file, exported)
+		}
+	})
+}

@@ -97,7 +97,7 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 	f.reporter = infocmd.Reporter{
 		Backend: s.backend, Roles: s.roles, Clients: serverView{s}, Saves: f.saves, Failover: f.failover,
 		Config: s.cfg, Counters: s.stats, SlowLog: &s.calls.Logs[callstats.SlowLog], Events: s.events,
-		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now,
+		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now, Modules: s.table.Modules(),
 	}
 }
 
@@ -192,7 +192,7 @@ func serverEnv(c *conn) servercmd.Env {
 	s := c.srv
 	return servercmd.Env{
 		Session: &c.Session, Client: c, Events: s.events, Backend: s.backend, Saves: s.saves, Log: s.log,
-		Serving: s.ctx,
+		Serving: s.ctx, Modules: s.table.Modules(),
 	}
 }
 

@@ -204,3 +204,15 @@ func parseSelector(rule string, channels bool, known func(string) error) (s Sele
 	}
 	return s, nil
 }
+
+// NamesModuleCategory reports whether a rule, which may be a selector, names a category that Redis 7.0 lacks.
+func NamesModuleCategory(rule string) bool {
+	if inner, ok := strings.CutPrefix(rule, "("); ok {
+		return slices.ContainsFunc(strings.Fields(strings.TrimSuffix(inner, ")")), NamesModuleCategory)
+	}
+	if !strings.HasPrefix(rule, "+@") && !strings.HasPrefix(rule, "-@") {
+		return false
+	}
+	cat, _ := command.CategoryByName(rule[len("+@"):])
+	return cat > command.CatScripting
+}

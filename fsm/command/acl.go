@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Categories are the ACL categories of Redis 7.0 that a command belongs to.
+// Categories are the ACL categories that a command belongs to: those of Redis 7.0, and then those of modules.
 type Categories uint32
 
 // The categories in the order in which ACL CAT and COMMAND INFO list them.
@@ -31,11 +31,15 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatJSON
+	CatSearch
+	CatBloom
 )
 
 var categoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo", "stream",
 	"pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+	"json", "search", "bloom",
 }
 
 // Names lists the categories without the "@".
@@ -59,6 +63,7 @@ var groupCategories = map[string]Categories{
 	"generic": CatKeyspace, "string": CatString, "list": CatList, "set": CatSet, "sorted-set": CatSortedSet, "hash": CatHash,
 	"bitmap": CatBitmap, "hyperloglog": CatHyperLogLog, "geo": CatGeo, "stream": CatStream, "connection": CatConnection,
 	"transactions": CatTransaction, "scripting": CatScripting,
+	"json": CatJSON, "search": CatSearch, "bloom": CatBloom,
 }
 
 // flagCategories maps a command flag to its implied categories.

@@ -28,6 +28,8 @@ const (
 	// EventCall means that a script has called a command; Call.DB is the database selected after the call. Only the
 	// replying node emits it.
 	EventCall
+	// EventModule (d) is the keyspace event of a type that Redis has in a module.
+	EventModule
 )
 
 // EventMessages, EventTracking and EventCall are the classes that are not keyspace events.

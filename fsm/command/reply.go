@@ -54,6 +54,14 @@ type Reply interface {
 	Retract()
 }
 
+// IsRESP3 reports whether a reply is known to be in RESP3, for the few commands whose replies differ in more than their
+// encoding. Other nodes do not know, so it must not decide what a command changes, or what it asks of the budget. A
+// Reply tells by a method Protocol that returns 2 or 3.
+func IsRESP3(r Reply) bool {
+	p, ok := r.(interface{ Protocol() int })
+	return ok && p.Protocol() == 3
+}
+
 // Sharer is optionally implemented by a Reply that can send a string without copying it.
 type Sharer interface {
 	// BulkShared is like BulkString, but may keep s, whose bytes must never change.

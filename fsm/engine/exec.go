@@ -136,7 +136,7 @@ func replyTooLarge(tx *Tx, spec *command.Spec) string {
 
 // Execute runs the executor of a call and passes its effects on to journals and replicas.
 func (tx *Tx) Execute(c *command.Call, r command.Reply) {
-	tx.budget.refused = false
+	tx.budget.refused, tx.budget.spent = false, 0
 	undone := tx.Limited() && c.Spec.Is(command.Write) && tx.State.Undo.On
 	if undone {
 		tx.State.Undo.beginCall(tx, c)
@@ -161,6 +161,12 @@ func (tx *Tx) CostBefore(c *command.Call) int {
 	}
 	return 0
 }
+
+// Spend counts steps of the current call, for a command whose CostAfter is Spent.
+func (tx *Tx) Spend(steps int) { tx.budget.spent += steps }
+
+// Spent is the CostAfter of a command that counts its own steps, and limits them.
+func Spent(tx *Tx, _ *command.Call) int { return tx.budget.spent }
 
 // CostAfter returns the steps to charge once a call has run.
 func (tx *Tx) CostAfter(c *command.Call) int {

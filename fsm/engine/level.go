@@ -6,6 +6,7 @@ const (
 	LevelCommands       = 6
 	LevelCompat         = 8
 	LevelGuards         = 9
+	LevelDocuments      = 11
 )
 
 // HasLevel reports whether the cluster has reached a level. Until it has, a new option of an old command must fail

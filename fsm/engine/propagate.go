@@ -25,6 +25,9 @@ type Propagation struct {
 	// entry exceed BytesMax. That takes less memory, since a snapshot is sent as it is written.
 	Failed   bool
 	BytesMax int // 0 means no limit
+	// TakesModules, if set, reports whether the replicas have the types of modules. If not, such a value sets Failed,
+	// since they would skip its commands and go on.
+	TakesModules func() bool
 	// inUnit is set between Begin and End. multiAt is the offset of the unit's MULTI, and commands counts what follows
 	// it.
 	inUnit            bool
@@ -138,6 +141,14 @@ func (e *Propagation) fits(bytes int) bool {
 	return !e.Failed
 }
 
+// admitsModules reports whether the stream may have a module's value. If not, the replicas are resynchronized instead.
+func (e *Propagation) admitsModules() bool {
+	if e.TakesModules == nil || !e.TakesModules() {
+		e.Failed, e.DB = true, DBUnknown
+	}
+	return !e.Failed
+}
+
 func (e *Propagation) appendLength(mark byte, n int) {
 	e.stream = append(strconv.AppendInt(append(e.stream, mark), int64(n), 10), "\r\n"...)
 }
@@ -168,7 +179,9 @@ func (tx *Tx) PropagateCall(c *command.Call) {
 	}
 	defer tx.State.guardPropagation()
 	if rule := CommandOf(c.Spec).Propagate; rule != nil {
-		rule(tx, c)
+		if c.Spec.Module == "" || e.admitsModules() {
+			rule(tx, c)
+		}
 		e.clearModified()
 		return
 	}
@@ -218,7 +231,7 @@ func (m *State) propagateValue(p DBKey) {
 		m.Propagation.PropagateWords(p.DB, "DEL", p.Key)
 		return
 	}
-	if !m.Propagation.fits(int(it.CountedSize())) {
+	if !m.Propagation.fits(int(it.CountedSize())) || it.Kind().InModule() && !m.Propagation.admitsModules() {
 		return
 	}
 	at := strconv.FormatInt(it.ExpireAt(), 10)

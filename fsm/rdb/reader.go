@@ -101,6 +101,9 @@ func (r *Reader) Err() error { return r.err }
 // Reject fails the reader with ErrCorrupt, for a value that the caller finds invalid.
 func (r *Reader) Reject(why string) { r.corrupt("%s", why) }
 
+// Unsupported fails the reader with ErrUnsupported, for a valid value that is beyond the caller's limits.
+func (r *Reader) Unsupported(why string) { r.fail(ErrUnsupported, "%s", why) }
+
 // Type returns the type of the current value.
 func (r *Reader) Type() Type { return r.typ }
 

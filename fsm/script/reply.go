@@ -45,6 +45,9 @@ const (
 	textBytes    = 32
 )
 
+// Protocol is for command.IsRESP3.
+func (r *luaReply) Protocol() int { return 2 + int(engine.BoolInt(r.resp3)) }
+
 func (r *luaReply) charge(bytes int) {
 	r.full = !r.st.ChargeDeferred(bytes, elementSteps) || r.full
 }

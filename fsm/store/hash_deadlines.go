@@ -192,10 +192,11 @@ func (it *Item) FieldsDue(clock int64) int {
 
 // SetValue changes an item's value in place and reports whether that was possible.
 func (ks *Keyspace) SetValue(hash uint64, it *Item, v Value) bool {
-	was, held := it.IndexedFieldDeadline(), it.counted()
+	was, held, modules := it.IndexedFieldDeadline(), it.counted(), it.moduleKeys()
 	if !it.SetValue(v) {
 		return false
 	}
+	ks.ModuleKeys += it.moduleKeys() - modules
 	ks.recount(hash, it, held)
 	ks.indexFields(hash, it, was)
 	return true

@@ -20,6 +20,7 @@ type Keyspace struct {
 	// Deadlines indexes the keys that expire, and Fields the hashes by their earliest field deadline.
 	Deadlines, Fields *ExpiryIndex
 	Keys              int // number of keys, chained ones included
+	ModuleKeys        int // number of those whose type Redis has in a module
 	Bytes             int64
 	Total             *Usage // totals shared by all databases
 	FlushedAt         uint64 // the modification counter at the last flush, for the undo log
@@ -38,7 +39,9 @@ func NewKeyspace(all *Usage) *Keyspace {
 
 // Snapshot returns a read-only copy without the indexes. The caller must also increment the generation.
 func (ks *Keyspace) Snapshot() *Keyspace {
-	return &Keyspace{Items: ks.Items.Copy(), Keys: ks.Keys, Hidden: ks.Hidden, owned: ks.owned}
+	return &Keyspace{
+		Items: ks.Items.Copy(), Keys: ks.Keys, ModuleKeys: ks.ModuleKeys, Hidden: ks.Hidden, owned: ks.owned,
+	}
 }
 
 // HashKey is the secret of the key hash. It is chosen at random when the cluster is created, and is replicated.
@@ -69,7 +72,9 @@ func (ks *Keyspace) Put(hash uint64, it *Item) (entered, old *Item) {
 	was, fieldsWas, held := int64(0), int64(0), Counts{}
 	if old != nil {
 		was, fieldsWas, held = old.ExpireAt(), old.IndexedFieldDeadline(), old.counted()
+		ks.ModuleKeys -= old.moduleKeys()
 	}
+	ks.ModuleKeys += it.moduleKeys()
 	ks.recount(hash, it, held)
 	ks.Deadlines.update(hash, it.Key(), was, it.ExpireAt())
 	ks.indexFields(hash, it, fieldsWas)
@@ -112,6 +117,7 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 	if old == nil {
 		return
 	}
+	ks.ModuleKeys -= old.moduleKeys()
 	ks.account(hash, old, Counts{}.minus(old.counted()))
 	ks.Deadlines.update(hash, key, old.ExpireAt(), 0)
 	ks.Fields.update(hash, key, old.IndexedFieldDeadline(), 0)

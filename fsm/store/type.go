@@ -65,6 +65,11 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
+// InModule reports whether Redis has the kind in a module, as it has all but its own six.
+func (k Kind) InModule() bool { return k > KindStream }
+
+func (it *Item) moduleKeys() int { return int(boolNumber(it.Kind().InModule())) }
+
 // ModuleType returns the type that reads a module's encoding, or nil.
 func ModuleType(id rdb.ModuleID) *Type {
 	for _, t := range types {

@@ -24,8 +24,13 @@ func documentOne(w *wire.Writer, s *command.Spec) {
 	d := wire.Fields{W: w}
 	d.Text("summary", s.Summary)
 	d.Text("since", s.Since)
-	d.Text("group", s.Group)
+	if s.Module == "" {
+		d.Text("group", s.Group)
+	} else {
+		d.Text("group", "module") // redis-cli knows only the groups of Redis.
+	}
 	d.Text("complexity", s.Complexity)
+	d.Text("module", s.Module)
 	d.Flags("doc_flags", docFlags(s))
 	d.Text("deprecated_since", s.Deprecated)
 	d.Text("replaced_by", s.ReplacedBy)

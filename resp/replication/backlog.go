@@ -105,10 +105,10 @@ func (b *Backlog) feed(index uint64, stream []byte) {
 	defer b.mu.Unlock()
 	switch {
 	case b.id == "":
-	case stream == nil: // The state was replaced, so every replica needs a full sync.
+	case stream == nil: // The stream has a gap, so every replica needs a full sync.
 		b.id, b.blocks = NewID(), nil
 		for _, r := range b.replicas {
-			r.disconnect("the data of this node were replaced by a snapshot")
+			r.disconnect("the data of this node were replaced, or have changed in a way that the stream cannot carry")
 		}
 	default:
 		b.append(stream)

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -27,6 +28,16 @@ type Export interface {
 	Index() uint64
 	io.WriterTo
 }
+
+// moduleExport is an Export that can tell whether Redis 7.0 could load it.
+type moduleExport interface{ HasModuleValues() bool }
+
+// ModulesSetting says whether the replicas have the types of modules. Their handshake does not tell, and one that lacks
+// them would skip their commands and go on.
+const ModulesSetting = "repl-module-types"
+
+var errModules = errors.New("the data include JSON documents or other values of modules, which Redis 7 cannot hold " +
+	"by itself; if this replica can, set " + ModulesSetting + " to yes on its master")
 
 // Conn is the connection of a client that has become a replica. Its Write gives up after repl-timeout.
 type Conn interface {
@@ -202,6 +213,9 @@ func (r *replica) fullSync(ctx context.Context) error {
 	e, id, err := r.backlog.beginFullSync(r)
 	if err != nil {
 		return r.refuse(err)
+	}
+	if m, ok := e.(moduleExport); ok && m.HasModuleValues() && !r.RDBOnly && !r.backlog.cfg.Bool(ModulesSetting) {
+		return r.refuse(errModules)
 	}
 	r.backlog.log.Info("starting full sync of an external replica", "replica", r.addr(), "index", e.Index())
 	if !r.legacy {

@@ -69,6 +69,9 @@ func (x *Exporter) Export() (*Export, error) {
 // Index returns the index of the last entry that the data reflect.
 func (e *Export) Index() uint64 { return e.s.Index() }
 
+// HasModuleValues reports whether a key has a type that Redis has in a module, such as JSON.
+func (e *Export) HasModuleValues() bool { return e.s.HasModuleValues() }
+
 // Term returns the term of the entry at Index, or 0 if a concurrent compaction removed it.
 func (e *Export) Term() uint64 { return e.term }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -172,6 +173,7 @@ func (s *session) fullSync(answer psync.PsyncReply) (rest io.Reader, err error) 
 	s.im.attach(s.link)
 	s.im.updateLink(func(l *Link) { l.Up, l.LastContact, l.Total, l.Bytes, l.Keys = true, time.Now(), size, 0, 0 })
 	o := redisimport.Options{RestoreBytesMax: min(valueBytesMax, s.units.BytesMax/2), Temp: tempKey, Replace: true}
+	o.Level = uint32(max(s.im.cfg.Machine.Level(), fsm.LevelFirst))
 	if s.state.SkipUnsupported {
 		o.OnUnsupported = s.skipped.Skip
 	}
@@ -276,7 +278,8 @@ func (s *session) addCommand(args [][]byte, c *redisimport.CommandReader) error 
 		return s.units.Add(args)
 	}
 	hint := "Abort this import (redoubt import --stop), stop using the command on the source, and start again"
-	if redisimport.IsUnsupported(args) {
+	// The command of a module may be one that this build has, and the cluster's level does not.
+	if redisimport.IsUnsupported(args) || len(args) > 1 && slices.Contains(args[0], '.') {
 		if s.state.SkipUnsupported {
 			s.skipped.Skip(s.units.DB, args[1], fmt.Sprintf("the command %.32q", args[0]))
 			return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/strs"
 	"github.com/redoubtdb/redoubt/fsm/commands/zsets"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -25,6 +26,7 @@ var All = []*datatype.Type{
 	sets.Type,
 	zsets.Type,
 	streams.Type,
+	jsondoc.Type,
 }
 
 func init() {

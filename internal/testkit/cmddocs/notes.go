@@ -98,7 +98,7 @@ var differences = map[string]string{
 	"memory|purge":        "collects garbage",
 	"memory|stats":        "reports the dataset size, with Go runtime statistics in the allocator fields; fields that do not apply are 0",
 	"memory|usage":        "Redoubt's own estimate, the same on every node",
-	"module|list":         "always empty",
+	"module|list":         "names the modules whose commands are built in",
 	"client|pause":        "even with ALL, administrative commands such as AUTH, INFO, CONFIG and CLIENT UNPAUSE still run",
 	"monitor":             "shows this node's clients; in a transaction, calls from scripts appear before the transaction's commands",
 	"object|freq":         "counts accesses on this node only; always an error in a script that goes through the log",

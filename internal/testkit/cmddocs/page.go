@@ -13,7 +13,8 @@ import (
 const intro = `# Commands
 
 Replies, errors and the order of checks match Redis 7.0.15 in RESP2 and RESP3, except as listed on this page. Newer commands
-and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with COMMAND INFO and COMMAND DOCS.
+and options follow Redis 8.8 or Valkey 9.1. Clients can list the commands with COMMAND INFO and COMMAND DOCS. The
+commands of modules have [a page of their own](JSON_AND_SEARCH.md).
 
 ## What differs in general
 
@@ -59,7 +60,20 @@ func Page(t *command.Table) string {
 	for _, g := range groups {
 		writeGroup(&b, t, g.name)
 	}
+	for _, group := range moduleGroups(t) {
+		writeGroup(&b, t, group)
+	}
 	return b.String()
+}
+
+// moduleGroups returns the groups of the commands that Redis has in modules.
+func moduleGroups(t *command.Table) (groups []string) {
+	for _, s := range t.All() {
+		if s.Module != "" && !slices.Contains(groups, s.Group) {
+			groups = append(groups, s.Group)
+		}
+	}
+	return groups
 }
 
 func writeDifferences(b *strings.Builder, t *command.Table) {
@@ -112,7 +126,7 @@ func newerThanOracle(since string) bool {
 func writeOwn(b *strings.Builder, t *command.Table, known map[string]bool) {
 	b.WriteString("\n## Redoubt's own, and Sentinel's\n\n| command | since | what it does |\n| --- | --- | --- |\n")
 	for _, s := range t.All() {
-		if known[s.Name] || newerThanOracle(s.Since) {
+		if known[s.Name] || s.Module != "" || newerThanOracle(s.Since) {
 			continue
 		}
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
@@ -136,7 +150,9 @@ func writeRefusals(b *strings.Builder) {
 func display(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "|", " ")) }
 
 // titles holds the group titles that are not simply the capitalized name.
-var titles = map[string]string{"sorted-set": "Sorted sets", "hyperloglog": "HyperLogLog", "pubsub": "Pub/sub"}
+var titles = map[string]string{
+	"sorted-set": "Sorted sets", "hyperloglog": "HyperLogLog", "pubsub": "Pub/sub", "json": "JSON",
+}
 
 func title(name string) string {
 	if t, ok := titles[name]; ok {

@@ -29,6 +29,9 @@ type frame struct {
 
 var _ command.Reply = (*Recorder)(nil)
 
+// Protocol is for command.IsRESP3.
+func (r *Recorder) Protocol() int { return r.Proto }
+
 // Take removes and returns the complete replies. ok is false if an aggregate is still missing elements.
 func (r *Recorder) Take() (values []respclient.Value, ok bool) {
 	values, ok = r.values, len(r.open) == 0

@@ -128,7 +128,8 @@ func (im *importer) findProblems(ctx context.Context, c *sourceConn, leader stri
 		im.ui.Printf("the source does not allow replication (PSYNC): its keys would be copied by SCAN and DUMP")
 	}
 	if v, err := c.ask("MODULE", "LIST"); err == nil && len(v.Elems) > 0 {
-		im.ui.Printf("it has %d modules: values of their types are refused, or skipped with --skip-unsupported", len(v.Elems))
+		im.ui.Printf("it has %d modules: values of types that are unknown here are refused, or skipped with "+
+			"--skip-unsupported", len(v.Elems))
 	}
 	return append(problems, im.unknownCommands(c)...)
 }

@@ -72,9 +72,9 @@ func (r *Router) Delivery() output.Delivery {
 var eventLetters = map[rune]command.EventClass{
 	'g': command.EventGeneric, '$': command.EventString, 'l': command.EventList, 's': command.EventSet,
 	'h': command.EventHash, 'z': command.EventZset, 'x': command.EventExpired, 'e': command.EventEvicted,
-	't': command.EventStream, 'm': command.EventMiss, 'n': command.EventNew,
+	't': command.EventStream, 'm': command.EventMiss, 'n': command.EventNew, 'd': command.EventModule,
 	'A': command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
-		command.EventZset | command.EventExpired | command.EventEvicted | command.EventStream,
+		command.EventZset | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule,
 }
 
 // Subscribe subscribes to the events that are needed now: messages, the classes in notify-keyspace-events, key changes

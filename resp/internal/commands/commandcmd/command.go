@@ -87,7 +87,7 @@ func parseFilter(args [][]byte) (keep func(*command.Spec) bool, errText string) 
 	value := string(args[2])
 	switch {
 	case command.IsWord(args[1], "module"):
-		return func(*command.Spec) bool { return false }, "" // there are no modules
+		return func(s *command.Spec) bool { return s.Module != "" && s.Module == value }, ""
 	case command.IsWord(args[1], "aclcat"):
 		cat, ok := command.CategoryByName(value)
 		return func(s *command.Spec) bool { return ok && s.ACL()&cat != 0 }, ""

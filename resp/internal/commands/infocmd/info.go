@@ -74,7 +74,7 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 		r.Backlog.Info(t.Field)
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
-	section("Modules", byDefault, func() {})
+	section("Modules", byDefault, func() { t.Modules(r.Modules) })
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
 	section("Errorstats", byDefault, func() { t.ErrorStats(r.Counters) })
 	section("Latencystats", onRequest, func() { t.LatencyStats(r.Counters, r.Config) })

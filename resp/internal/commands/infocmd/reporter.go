@@ -3,6 +3,7 @@ package infocmd
 import (
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
@@ -26,6 +27,7 @@ type Reporter struct {
 	SlowLog  *stats.CommandLog
 	Events   *events.Router
 	Backlog  *replication.Backlog
+	Modules  []command.ModuleInfo
 	RunID    string
 	Started  time.Time
 	Now      func() time.Time

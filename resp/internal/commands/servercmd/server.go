@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -24,6 +25,7 @@ type Env struct {
 	Events  *events.Router
 	Backend Backend
 	Saves   *Saves
+	Modules []command.ModuleInfo
 	Log     *slog.Logger
 	Serving context.Context // ends when the server closes
 }
@@ -55,14 +57,16 @@ var Commands = []commands.Entry[Env]{
 		commands.AdminAnyTime|command.NoMulti|command.AllowBusy, "1.0.0", Env.shutdown,
 		"Transfers leadership and stops this node."),
 	{
-		Spec: commands.Container("server", "module", "4.0.0", "Lists modules. Redoubt loads none."),
+		Spec: commands.Container("server", "module", "4.0.0", "Lists the modules whose commands are built in."),
 		Subs: []commands.Entry[Env]{
-			commands.Server("module|list", 2, command.Admin|command.NoScript, "4.0.0", commands.Empty[Env],
-				"Returns an empty list, since modules are not supported.").WithTips(commands.Unordered),
+			commands.Server("module|list", 2, command.Admin|command.NoScript, "4.0.0", Env.moduleList,
+				"Lists the modules of Redis whose commands are built in.").WithTips(commands.Unordered),
 			commands.Help[Env]("server", "module", "5.0.0"),
 		},
 	},
 }
+
+func (e Env) moduleList(w *wire.Writer, _ [][]byte) { cmdinfo.WriteModules(w, e.Modules) }
 
 func (e Env) timeNow(w *wire.Writer, _ [][]byte) {
 	now := e.Backend.Time()
