@@ -14,6 +14,7 @@ var floors = [][]string{
 	{"internal/node", "internal/tools"},
 	{"internal/clusterclient"},
 	{"cluster", "resp"},
+	{"internal/archive"},
 	{"fsm", "transport"},
 	{"internal/base"},
 }

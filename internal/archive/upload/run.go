@@ -1,0 +1,300 @@
+package upload
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/archive"
+)
+
+const (
+	// The log is read this often under load, while its entries are still in memory.
+	pollPeriod = 50 * time.Millisecond
+	// Entries that change no data wait for a write, but no longer than until there are quietEntriesMax. The next leader
+	// has to find them in its log.
+	quietEntriesMax = 4096
+	// flushTimeout bounds the last upload of a run, and so delays a node's shutdown.
+	flushTimeout = 2 * time.Second
+)
+
+// run uploads one archive.Run. It belongs to the goroutine of Lead, to which its two jobs, a base and a round of
+// tidying, hand their results.
+type run struct {
+	*Uploader
+	term   uint64
+	writer archive.Writer
+
+	batch    *archive.Batch // nil until a base says where the run starts
+	stored   archive.Point  // the point before the batch
+	oldest   int64          // the time of the batch's first write, or 0
+	newest   int64          // that of its last one
+	behind   bool           // the last read has filled the batch
+	putAt    time.Time      // when the next segment may go
+	retry    backoff
+	putError error
+
+	reach   reach
+	bases   bases
+	tidying tidying
+	jobs    sync.WaitGroup
+	results chan func() // has room for both jobs
+}
+
+func newRun(u *Uploader, term uint64, head *archive.Run, s *archive.Shard, from *archive.Timeline) *run {
+	r := &run{
+		Uploader: u, term: term, writer: archive.Writer{Store: u.store, Run: head, To: u.cfg.To},
+		stored: head.Join, results: make(chan func(), 2),
+	}
+	r.tidying = tidying{shard: s, rival: s.Rival() != nil, at: time.Now()}
+	r.reach.bytes, r.reach.lastWrite, r.reach.brokenAt = s.Bytes, head.Join.Time, head.Began
+	if from != nil {
+		if head.Join.Mark != 0 {
+			r.batch = r.writer.NewBatch(head.Join)
+		}
+		if from.Head.Timeline != head.Timeline { // The archive must show that its newest writes have been taken back.
+			r.oldest = head.Began
+		}
+		r.reach.adopt(from, head.Join)
+		r.bases.adopt(from, head, u.node.ApplyTime())
+	}
+	return r
+}
+
+// ship uploads until ctx ends or another run has to begin. It then returns the archived entry that was made void, or 0.
+func (r *run) ship(ctx context.Context) (void uint64) {
+	jobs, cancel := context.WithCancel(ctx)
+	defer r.jobs.Wait()
+	defer cancel()
+	for ctx.Err() == nil {
+		if _, first := r.node.IDs(); cmp.Or(first, r.writer.Run.Shard) != r.writer.Run.Cluster {
+			return 0
+		}
+		err := r.step(jobs)
+		if v, ok := errors.AsType[voidError](err); ok {
+			return uint64(v)
+		}
+		if ctx.Err() == nil {
+			r.report(err)
+			r.wait(ctx, err != nil)
+		}
+	}
+	cancel()
+	r.flush(ctx)
+	return 0
+}
+
+// step does what is due. It returns the errors of the node; those of the store are kept until a request succeeds.
+func (r *run) step(ctx context.Context) error {
+	for len(r.results) > 0 {
+		(<-r.results)()
+	}
+	err := r.read(r.node.Applied())
+	if errors.Is(err, ErrCompacted) {
+		return r.restart(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	var base *Snapshot
+	if r.behind = r.batch.Full(); !r.behind && r.putError == nil && r.baseDue() {
+		// The segments go first. Otherwise the next leader might continue from the base, and leave a gap before it.
+		s, err := r.node.Snapshot()
+		if err == nil {
+			err = r.read(s.Index)
+		}
+		if err != nil {
+			return err
+		}
+		base = &s
+	}
+	due := r.oldest != 0 || r.batch.Len() >= quietEntriesMax || r.putError != nil
+	if r.batch.Len() > 0 && (base != nil || r.putError == nil && r.batch.Full() || due && !time.Now().Before(r.putAt)) {
+		r.put(ctx)
+	}
+	if base != nil && base.Index == r.stored.Index {
+		r.startBase(ctx, *base, r.stored.Mark)
+	}
+	r.tidyIfDue(ctx)
+	return nil
+}
+
+// voidError is the index of an entry that an earlier run may have archived, and that the cluster has made void.
+type voidError uint64
+
+func (v voidError) Error() string { return fmt.Sprintf("entry %d was made void", uint64(v)) }
+
+// errDeposed keeps a run to its own term. Readers rely on that to tell a deposed leader from a second cluster.
+var errDeposed = errors.New("this node no longer leads")
+
+// read adds the entries up to an index to the batch, as far as they fit.
+func (r *run) read(upTo uint64) error {
+	if r.batch == nil {
+		return ErrCompacted
+	}
+	defer r.passDigest(r.batch)
+	// Raft's own entries have nothing random, so a segment does not end with one if that can be helped.
+	for mayEnd := true; r.batch.Next() <= upTo && !(mayEnd && r.batch.Full()); {
+		e, err := r.node.Entry(r.batch.Next())
+		if err != nil {
+			return err
+		}
+		if e.Term > r.term {
+			return errDeposed
+		}
+		if void := r.node.Voids(e); void != 0 && void <= r.writer.Run.Join.Index {
+			return voidError(void)
+		}
+		if err := r.batch.Add(e); err != nil {
+			return err
+		}
+		if mayEnd = e.Type == archive.TypeCommand; isWrite(e) {
+			if r.newest = e.Time(); r.oldest == 0 {
+				r.oldest = r.newest
+			}
+		}
+	}
+	return nil
+}
+
+// isWrite reports whether an entry may change what a restore brings back. Expiry does not, for the deadlines are there.
+func isWrite(e archive.Entry) bool {
+	h, _, ok := e.Header()
+	if !ok {
+		return false
+	}
+	switch h.Kind {
+	case fsm.EntryTick, fsm.EntryExpire, fsm.EntryCompare, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget,
+		fsm.EntryLevel, fsm.EntryBudget, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid:
+		return false
+	case fsm.EntryImport:
+		return len(e.Units()) > 0
+	case fsm.EntryCalls, fsm.EntryCallsOOM, fsm.EntryForwarded:
+		return !onlyMessages(e.Units())
+	}
+	return true
+}
+
+// onlyMessages reports whether all units publish, as those of Redis's Sentinels do every two seconds.
+func onlyMessages(units []byte) bool {
+	var r command.UnitReader
+	r.Reset(units)
+	for u := r.Next(); u != nil; u = r.Next() {
+		if u.Txn || len(u.Calls[0].Args) == 0 {
+			return false
+		}
+		name := u.Calls[0].Args[0]
+		if !bytes.EqualFold(name, []byte("publish")) && !bytes.EqualFold(name, []byte("spublish")) {
+			return false
+		}
+	}
+	return true
+}
+
+// put uploads the batch.
+func (r *run) put(ctx context.Context) {
+	r.report(nil) // The lag grows while the request hangs.
+	began := time.Now()
+	s, err := r.batch.Put(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			r.putError, r.putAt = fmt.Errorf("upload a segment: %w", err), time.Now().Add(r.retry.next())
+		}
+		return
+	}
+	r.stored, r.reach.bytes, r.reach.lastWrite = s.Last, r.reach.bytes+s.Bytes, max(r.reach.lastWrite, r.newest)
+	r.oldest, r.putError, r.retry, r.putAt = 0, nil, backoff{}, began.Add(r.cfg.Interval())
+	r.bases.since += s.Bytes
+	r.bases.offered, r.tidying.offered = true, true
+}
+
+// restart continues from a new base, because the log does not have the next entry, or the run has none yet.
+func (r *run) restart(ctx context.Context) error {
+	if r.batch != nil && r.batch.Len() > 0 {
+		if !time.Now().Before(r.putAt) {
+			r.put(ctx)
+		}
+		if r.batch.Len() > 0 {
+			return nil
+		}
+	}
+	s, err := r.node.Snapshot()
+	if err != nil {
+		return err
+	}
+	at := archive.Point{Index: s.Index, Time: s.Time}
+	switch e, err := r.node.Entry(s.Index); {
+	case err == nil && e.Term > r.term:
+		return errDeposed
+	case err == nil:
+		at.Mark = e.Mark()
+	case !errors.Is(err, ErrCompacted):
+		return err
+	}
+	if r.reach.whole && at.Index > r.stored.Index {
+		r.log.Error("the archive has a gap, because the log was compacted before its upload; a new base follows",
+			"from", r.stored.String(), "to", at.String())
+	}
+	r.reach.interrupt(r.stored, at.Index)
+	r.batch, r.stored, r.reach.lastWrite = r.writer.NewBatch(at), at, at.Time
+	if !r.bases.running {
+		r.startBase(ctx, s, at.Mark)
+	}
+	return nil
+}
+
+// wait returns when there may be something to do.
+func (r *run) wait(ctx context.Context, failed bool) {
+	if failed || r.batch == nil {
+		sleep(ctx, backoffMin)
+		return
+	}
+	if r.behind && r.putError == nil {
+		return
+	}
+	pause := pollPeriod
+	if r.oldest != 0 && r.putError == nil {
+		pause = min(pause, time.Until(r.putAt))
+	}
+	if sleep(ctx, pause); r.oldest != 0 || r.putError != nil || r.batch.Len() >= quietEntriesMax {
+		return
+	}
+	applied, stop := r.node.Await(r.batch.Next())
+	defer stop()
+	idle := r.tidyPeriod()
+	if !r.bases.running && r.baseNeeded() {
+		idle = time.Until(r.bases.retryAt)
+	}
+	timer := time.NewTimer(idle)
+	defer timer.Stop()
+	select {
+	case <-applied:
+	case apply := <-r.results:
+		apply()
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// flush uploads the last writes of a run whose context has ended, unless the store is failing.
+func (r *run) flush(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
+	defer cancel()
+	for r.batch != nil && r.putError == nil && ctx.Err() == nil {
+		if _, void := errors.AsType[voidError](r.read(r.node.Applied())); void || r.oldest == 0 || r.batch.Len() == 0 {
+			return
+		}
+		r.put(ctx)
+	}
+}
+
+// spawn runs a job, and later the function that it returns on the run's own goroutine.
+func (r *run) spawn(job func() (result func())) {
+	r.jobs.Go(func() { r.results <- job() })
+}

@@ -1,0 +1,214 @@
+package upload
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/archive"
+)
+
+// State sums up a Status.
+type State string
+
+// The states.
+const (
+	Starting State = "starting" // The archive is being listed, or waits for a base.
+	OK       State = "ok"
+	Failing  State = "failing" // See Status.Error.
+)
+
+// Status is what the leader knows of the archive. Times are log time in Unix milliseconds.
+type Status struct {
+	URL      string `json:"url"`
+	State    State  `json:"state"`
+	Timeline string `json:"timeline,omitempty"`
+	// From and To are the oldest and the newest moment that can be restored. They are zero if there is none.
+	From archive.Point `json:"from,omitzero"`
+	To   archive.Point `json:"to,omitzero"`
+	// Gaps has the newest of the GapCount stretches between them that cannot.
+	Gaps     []archive.Range `json:"gaps,omitempty"`
+	GapCount int             `json:"gap_count"`
+	// LastWrite is the time of the newest archived write. PendingSince is that of the oldest one that could not be
+	// restored yet, or 0.
+	LastWrite    int64 `json:"last_write_ms"`
+	PendingSince int64 `json:"pending_since_ms"`
+	// Stored is the index of the last entry that was uploaded.
+	Stored uint64 `json:"stored_index"`
+	Bytes  int64  `json:"bytes"`
+	// Error is why new writes do not get there, and Warning what else is wrong.
+	Error   string `json:"error,omitempty"`
+	Warning string `json:"warning,omitempty"`
+
+	// Lag is how long ago PendingSince is, and LastWriteAge how long ago LastWrite is. Late is set if the lag is far
+	// above the interval. Uploader.Status fills in all three.
+	Lag          time.Duration `json:"lag_ns"`
+	LastWriteAge time.Duration `json:"last_write_age_ns"`
+	Late         bool          `json:"late,omitempty"`
+}
+
+const (
+	gapsMax = 8
+	// The archive is late once the lag exceeds the interval by lateAfterError while requests fail, or else by
+	// lateAfter.
+	lateAfterError = 5 * time.Second
+	lateAfter      = time.Minute
+)
+
+// Problem returns a sentence for the operator, or "" if all is well.
+func (s Status) Problem() string {
+	reach := "no moment can be restored"
+	if s.To.Index != 0 {
+		reach = "it reaches up to " + s.To.String()
+	}
+	switch {
+	case s.Late:
+		why := "uploads are slow"
+		if s.State == Starting {
+			why = "it waits for a listing or a base"
+		}
+		return fmt.Sprintf("the archive lacks the writes of the last %v, and %s: %s",
+			s.Lag.Round(time.Second), reach, cmp.Or(s.Error, why))
+	case s.Warning != "":
+		return "the archive needs attention: " + s.Warning
+	}
+	return ""
+}
+
+// Status returns this node's view. On a follower that is the last that the leader has told it.
+func (u *Uploader) Status() Status {
+	u.mu.Lock()
+	s := u.status
+	u.mu.Unlock()
+	age := func(of int64) time.Duration {
+		if of == 0 {
+			return 0
+		}
+		return time.Duration(max(u.node.LogTime()-of, 0)) * time.Millisecond
+	}
+	s.Lag, s.LastWriteAge = age(s.PendingSince), age(s.LastWrite)
+	over := s.Lag - u.cfg.Interval()
+	s.Late = over > lateAfter || over > lateAfterError && s.Error != ""
+	return s
+}
+
+// Heard takes the leader's status.
+func (u *Uploader) Heard(leader Status) {
+	u.update(func(s *Status) {
+		if u.leading == 0 {
+			*s = leader
+		}
+	})
+}
+
+// Counters are this process's requests to the store.
+type Counters struct{ Requests, Failures, UploadedBytes uint64 }
+
+// Counters returns them. A listing counts once, however many pages it has.
+func (u *Uploader) Counters() Counters {
+	return Counters{u.store.requests.Load(), u.store.failures.Load(), u.store.stored.Load()}
+}
+
+const (
+	// heldBytesMax limits the log that is kept for the archive. It is the size at which a log is compacted anyway.
+	heldBytesMax = 512 << 20
+	// heldEntriesMin covers what is appended between two calls of Trailing.
+	heldEntriesMin = 2 * quietEntriesMax
+)
+
+// Trailing returns how many entries a log should keep at its next compaction if the disk has room, given its last index
+// and the mean size of an entry.
+func (u *Uploader) Trailing(last, meanBytes uint64) uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	lacks := last - min(u.status.Stored, last)
+	return min(2*lacks+heldEntriesMin, heldBytesMax/max(meanBytes, 1))
+}
+
+func (u *Uploader) update(change func(*Status)) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	was := u.status
+	change(&u.status)
+	if now := u.status; u.leading > 0 && was.State != Failing && now.State == Failing {
+		u.log.Error("the archive is failing; writes go on, and it is tried again", "url", now.URL, "err", now.Error)
+	} else if u.leading > 0 && was.State != OK && now.State == OK {
+		u.log.Info("the archive is working", "url", now.URL, "timeline", now.Timeline, "from", now.From.String())
+	}
+}
+
+func (u *Uploader) failed(err error) {
+	u.update(func(s *Status) { s.State, s.Error = Failing, err.Error() })
+}
+
+// report publishes the run's status. err is an error of the node.
+func (r *run) report(err error) {
+	s := Status{
+		URL: r.cfg.URL, State: OK, Timeline: r.writer.Run.Timeline, LastWrite: r.reach.lastWrite,
+		PendingSince: r.oldest, Stored: r.stored.Index, Bytes: r.reach.bytes, Warning: r.tidying.warning(),
+	}
+	r.reach.describe(&s, r.stored)
+	if r.behind && s.PendingSince == 0 {
+		s.PendingSince = r.stored.Time
+	}
+	if r.reach.whole && r.bases.err != nil {
+		s.Warning = cmp.Or(s.Warning, r.bases.err.Error())
+	} else if err == nil {
+		err = r.bases.err
+	}
+	if err = cmp.Or(r.putError, err); err != nil && err != errDeposed {
+		s.State, s.Error = Failing, err.Error()
+	}
+	r.update(func(old *Status) { *old = s })
+}
+
+// reach follows which moments can be restored, between two listings.
+type reach struct {
+	ranges []archive.Range
+	// whole is set while the last range extends to the last entry that was stored. Otherwise it has not since the time
+	// brokenAt, and will again with a base at the index unbroken or later.
+	whole     bool
+	brokenAt  int64
+	unbroken  uint64
+	changes   int // counts the changes that outdate a listing
+	bytes     int64
+	lastWrite int64
+}
+
+// adopt takes the ranges of a timeline up to a point.
+func (c *reach) adopt(t *archive.Timeline, end archive.Point) {
+	c.ranges = slices.DeleteFunc(slices.Clone(t.Ranges), func(r archive.Range) bool { return r.From.Index > end.Index })
+	c.whole = len(c.ranges) > 0 && c.ranges[len(c.ranges)-1].To.Index >= end.Index
+}
+
+// interrupt records that the entries after a point are missing, up to an index.
+func (c *reach) interrupt(after archive.Point, until uint64) {
+	if c.whole {
+		c.ranges[len(c.ranges)-1].To, c.brokenAt = after, after.Time
+	}
+	c.whole, c.unbroken = false, until
+	c.changes++
+}
+
+func (c *reach) addBase(at archive.Point, bytes int64) {
+	if !c.whole && at.Index >= c.unbroken {
+		c.ranges, c.whole = append(c.ranges, archive.Range{From: at, To: at}), true
+	}
+	c.bytes += bytes
+	c.changes++
+}
+
+func (c *reach) describe(s *Status, stored archive.Point) {
+	if n := len(c.ranges); n > 0 {
+		s.From, s.To, s.GapCount = c.ranges[0].From, c.ranges[n-1].To, n-1
+	}
+	for i := max(1, len(c.ranges)-gapsMax); i < len(c.ranges); i++ {
+		s.Gaps = append(s.Gaps, archive.Range{From: c.ranges[i-1].To, To: c.ranges[i].From})
+	}
+	if c.whole {
+		s.To = stored
+	} else {
+		s.State, s.PendingSince, s.LastWrite = Starting, c.brokenAt, s.To.Time
+	}
+}
