@@ -90,3 +90,38 @@ func TestStaleNodeFollowsRejoinedLeader(t *testing.T) {
 		s.WaitConverged()
 	})
 }
+
+// A node that keeps asking replaces its former self, and a write that only it and the leader had survives the leader.
+func TestLostDataIsReplaced(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		s.WaitConverged()
+		l, lost := s.WaitLeader(), follower(s)
+		behind := restOf(s, l, lost)[0]
+		behind.Crash()
+		s.MustWrite("SET", "k", "acknowledged")
+		lost.Crash()
+		lost.Wipe()
+		lost.Start()
+		joins := func() bool {
+			for range 60 {
+				time.Sleep(time.Second)
+				if s.TryAdmin(cluster.AdminRequest{Op: cluster.OpJoin, Member: lost.Self()}, time.Second) == nil {
+					return true
+				}
+			}
+			return false
+		}
+		if joins() {
+			t.Fatal("it has replaced a member of a cluster without a majority")
+		}
+		behind.Start()
+		if !joins() {
+			t.Fatal("it has not joined")
+		}
+		s.WaitVoters(3)
+		l.Crash()
+		if got, err := s.WaitLeader().Read(simtest.Strong, "GET", "k"); err != nil || got[0] != "$acknowledged" {
+			t.Errorf("an acknowledged write is %v, %v", got, err)
+		}
+	})
+}

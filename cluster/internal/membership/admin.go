@@ -71,7 +71,7 @@ func (m *Manager) adminAsLeader(ctx context.Context, req Request) error {
 	m.cfg.Probes.All(ctx, m.cfg.Profile.Suspicion)
 	switch req.Op {
 	case OpJoin:
-		return m.addNonvoter(ctx, req.Member)
+		return m.join(ctx, req.Member)
 	case OpRemove:
 		return m.remove(ctx, req.Node)
 	case OpPromote:
@@ -91,16 +91,14 @@ func (m *Manager) adminAsLeader(ctx context.Context, req Request) error {
 // addNonvoter adds a node, which the reconciler promotes once it has caught up. For an existing member it only updates
 // the addresses.
 func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
-	if rec.ID == "" || rec.RaftAddr == "" || rec.RespAddr == "" || rec.Instance == "" {
-		return fmt.Errorf("%w: a joining node must send its id, addresses and instance", api.ErrRefusedOp)
-	}
 	old, known := m.cfg.State.Member(rec.ID)
-	if err := m.cfg.Admission.CheckMember(rec, old); err != nil {
+	if err := m.checkRecord(rec, old); err != nil {
 		return err
 	}
 	if known && old.Instance != rec.Instance {
 		return fmt.Errorf("%w: node %s is a member with other data; remove it first (redoubt cluster remove %s), "+
-			"then join again", api.ErrRefusedOp, rec.ID, rec.ID)
+			"or keep asking: it is replaced once it has been silent for %s",
+			api.ErrRefusedOp, rec.ID, rec.ID, replaceAfter)
 	}
 	if err := m.cfg.Admission.CheckCapacity(rec); err != nil && !known {
 		return fmt.Errorf("%w: %w", api.ErrRefusedOp, err)

@@ -120,9 +120,10 @@ type Manager struct {
 	cfg  Config
 	host Host
 
-	self  atomic.Pointer[fsm.Member] // see Self
-	lock  chan struct{}              // see Lock
-	hints chan string                // addresses from AnnounceTo, for the reconciler
+	self   atomic.Pointer[fsm.Member] // see Self
+	lock   chan struct{}              // see Lock
+	claims map[string]claim           // by the ID of a member; guarded by lock
+	hints  chan string                // addresses from AnnounceTo, for the reconciler
 	// removed is set once this node knows that it was removed. removalHint is set by an unverified report of that.
 	removed, removalHint atomic.Bool
 }
@@ -130,6 +131,7 @@ type Manager struct {
 // New returns a manager. Its owner registers the Handle methods with the transport, and calls Run.
 func New(cfg Config, host Host) *Manager {
 	m := &Manager{cfg: cfg, host: host, lock: make(chan struct{}, 1), hints: make(chan string, hintsMax)}
+	m.claims = make(map[string]claim)
 	m.self.Store(&cfg.Self)
 	return m
 }

@@ -1,0 +1,74 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+// A node that has lost its data asks to join under its old ID, with a new instance. It must not inherit the member's
+// vote, so the leader removes that member and adds the node like any other (ADR 55). The removal commits only on a
+// majority of the other voters, which then has every acknowledged write.
+
+// replaceAfter is how long a node must have asked for a member's place while the member was silent. Two machines may
+// have one ID by mistake, and a restart of the right one should not cost it its data.
+const replaceAfter = 10 * time.Second
+
+// claim is the first request of an instance for a member's place.
+type claim struct {
+	instance string
+	term     uint64
+	at       time.Time
+}
+
+// join serves OpJoin. The caller holds the membership lock.
+func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
+	old, known := m.cfg.State.Member(rec.ID)
+	if !known || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec) {
+		return m.addNonvoter(ctx, rec)
+	}
+	if err := m.checkSuccessor(ctx, rec, old); err != nil {
+		return err
+	}
+	if err := m.remove(ctx, rec.ID); err != nil {
+		return err
+	}
+	delete(m.claims, rec.ID)
+	m.cfg.Logger.Warn("a node has lost its data, and joins as a new member", "member", rec.ID)
+	if err := m.addNonvoter(ctx, rec); err != nil || !old.Standby && !old.Drained {
+		return err
+	}
+	return m.updateMember(rec.ID, func(rec *fsm.Member) { rec.Standby, rec.Drained = old.Standby, old.Drained })
+}
+
+// mayReplace records a request for a member's place, and reports whether it has stood for long enough.
+func (m *Manager) mayReplace(rec fsm.Member) bool {
+	c, now := m.claims[rec.ID], claim{rec.Instance, m.cfg.Raft.CurrentTerm(), m.cfg.Clock.Now()}
+	seen, answered := m.cfg.Probes.Get(rec.ID)
+	if c.instance != now.instance || c.term != now.term || answered && !seen.At.Before(c.at) {
+		m.claims[rec.ID] = now
+		return false
+	}
+	return now.at.Sub(c.at) >= replaceAfter
+}
+
+// checkSuccessor keeps a member from being removed for a node that could not join.
+func (m *Manager) checkSuccessor(ctx context.Context, rec, old fsm.Member) error {
+	if err := m.checkRecord(rec, old); err != nil {
+		return err
+	}
+	if err := m.cfg.Admission.CheckCapacity(rec); err != nil {
+		return fmt.Errorf("%w: %w", api.ErrRefusedOp, err)
+	}
+	return m.checkPeerPort(ctx, rec)
+}
+
+func (m *Manager) checkRecord(rec, old fsm.Member) error {
+	if rec.ID == "" || rec.RaftAddr == "" || rec.RespAddr == "" || rec.Instance == "" {
+		return fmt.Errorf("%w: a joining node must send its id, addresses and instance", api.ErrRefusedOp)
+	}
+	return m.cfg.Admission.CheckMember(rec, old)
+}
