@@ -33,7 +33,7 @@ func (n *Node) Status() NodeStatus {
 	st.DiskFreeBytes, st.DiskLow = n.DiskSpace()
 	guard := n.rollback.Load().Guard()
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
-	st.Parked = n.applier.guard.Parked()
+	st.Parked, st.Stopping = n.applier.guard.Parked(), n.health.Stopping()
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.Critical()
@@ -58,6 +58,9 @@ func (n *Node) Status() NodeStatus {
 	}
 	return st
 }
+
+// SetStopping publishes in the status how far the node is from stopping. It changes nothing else.
+func (n *Node) SetStopping(stage StopStage) { n.health.SetStopping(stage) }
 
 // snapshotIndex returns the index of the newest snapshot, or 0.
 func (n *Node) snapshotIndex() uint64 { return n.compactor.Index() }

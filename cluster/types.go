@@ -15,4 +15,12 @@ type (
 	MemberStatus = api.MemberStatus
 	// Certificate describes a TLS certificate that a node uses.
 	Certificate = api.Certificate
+	// StopStage says how far a node is that was told to stop and first looks after the majority.
+	StopStage = api.StopStage
+)
+
+// The stages of a stop.
+const (
+	StopWaiting = api.StopWaiting // the node keeps running, because the cluster needs it
+	StopLeaving = api.StopLeaving // it may be gone at any moment
 )

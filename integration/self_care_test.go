@@ -1,8 +1,10 @@
 package integration
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -56,4 +58,39 @@ func TestNodeSecretFromDirectory(t *testing.T) {
 	c.Await("the node has the new secret", func() bool { return first.Do("CONFIG", "GET", "masterauth").Strings()[1] == "two" })
 	c.Join(first)
 	c.AwaitVoters(2)
+}
+
+// TestLostNodeReplacesItself also removes the node afterwards, as a script does that means its former self.
+func TestLostNodeReplacesItself(t *testing.T) {
+	testenv.FullOnly(t, "TestLostDataIsReplaced") // The leader waits ten seconds.
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	c.Do("SET", "k", "v")
+	lead, lost := c.Leader(), c.Followers()[0]
+	lost.Term()
+	testenv.Must(t, os.RemoveAll(lost.Dir))
+	lost.Restart("--join", lead.RespAddr)
+	mustCLI(t, lost, "check", "--voters", "3", "--patience", "1m")
+	mustCLI(t, lead, "remove", lost.ID)
+	c.Await("the node is back", func() bool { return strings.Contains(lost.Log(), "removed its old data") })
+	if v := lost.Do("GET", "k"); v.Str != "v" {
+		t.Errorf("GET k: %+v", v)
+	}
+}
+
+// TestStopWaitsForMajority stops a node while another is down.
+func TestStopWaitsForMajority(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	first, second, third := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	third.Kill9()
+	second.Do("CONFIG", "SET", "shutdown-quorum-timeout", "600")
+	testenv.Must(t, syscall.Kill(second.Pid(), syscall.SIGTERM))
+	c.Await("the node waits", func() bool { return strings.Contains(second.Log(), "not available: "+third.ID) })
+	c.Do("SET", "k", "v")
+	testenv.Contains(t, mustCLI(t, first, "status"), "waits until the others have a majority")
+	third.Restart()
+	if exit := second.Wait(); exit.Code != 0 {
+		t.Errorf("exit status %d", exit.Code)
+	}
 }

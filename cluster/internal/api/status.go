@@ -9,6 +9,15 @@ import (
 // StateUnreachable is the State of a member that has not responded.
 const StateUnreachable = "unreachable"
 
+// StopStage says how far a node is that was told to stop and first looks after the majority. It is "" otherwise.
+type StopStage string
+
+// The stages of a stop.
+const (
+	StopWaiting StopStage = "waiting" // it keeps running, because the cluster needs it
+	StopLeaving StopStage = "leaving" // it may be gone at any moment
+)
+
 // NodeStatus is a node's report about itself.
 type NodeStatus struct {
 	ID            string `json:"id"`
@@ -58,6 +67,8 @@ type NodeStatus struct {
 	IgnoredSettings []string `json:"ignored_settings,omitempty"`
 	// Parked is the entry that the node does not apply because it has died in it, or nil.
 	Parked *ParkedEntry `json:"parked,omitempty"`
+	// Stopping is omitted by older nodes.
+	Stopping StopStage `json:"stopping,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -105,8 +116,9 @@ type MemberStatus struct {
 	// Certificates and IgnoredSettings are those of NodeStatus.
 	Certificates    []Certificate `json:"certificates,omitempty"`
 	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
-	// Parked is NodeStatus.Parked.
-	Parked *ParkedEntry `json:"parked,omitempty"`
+	// Parked and Stopping are those of NodeStatus.
+	Parked   *ParkedEntry `json:"parked,omitempty"`
+	Stopping StopStage    `json:"stopping,omitempty"`
 	// Dashboard is the node's dashboard data. Only ClusterDetail sets it.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }

@@ -65,6 +65,7 @@ type Collector struct {
 	cfg        Config
 	host       Host
 	discovered atomic.Pointer[[]string]
+	stopping   atomic.Value // an api.StopStage
 }
 
 // New returns a collector. Its owner registers HandleStatus with the transport.
@@ -72,6 +73,15 @@ func New(cfg Config, host Host) *Collector { return &Collector{cfg: cfg, host: h
 
 // SetDiscovered sets the other waiting nodes that the status lists while this node has no cluster.
 func (c *Collector) SetDiscovered(ids []string) { c.discovered.Store(&ids) }
+
+// SetStopping sets the stage that Stopping returns.
+func (c *Collector) SetStopping(stage api.StopStage) { c.stopping.Store(stage) }
+
+// Stopping returns how far this node's stop is.
+func (c *Collector) Stopping() api.StopStage {
+	stage, _ := c.stopping.Load().(api.StopStage)
+	return stage
+}
 
 // HandleStatus serves peerrpc.MethodStatus.
 func (c *Collector) HandleStatus(_ transport.Identity, req []byte) ([]byte, error) {
@@ -157,7 +167,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,
 			a.Version
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
-		m.Parked = a.Parked
+		m.Parked, m.Stopping = a.Parked, a.Stopping
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync

@@ -129,6 +129,9 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	if m.State == "follower" && (silence < 0 || silence > limit) {
 		report("it has lost contact with the leader")
 	}
+	if m.Stopping != "" {
+		report("it was told to stop, and waits until the others have a majority without it")
+	}
 	if m.OldCopy != "" {
 		report("it runs on an old copy of its data (%s): it has no vote until it has caught up, which takes a "+
 			"majority without it, or all voters", m.OldCopy)

@@ -149,6 +149,7 @@ func limitThreads(n int) {
 // shutdown transfers leadership, answers in-flight requests and stops the node.
 func (s *server) shutdown() error {
 	s.stopping.Store(true)
+	s.awaitQuorum()
 	ctx, cancel := context.WithTimeout(context.Background(), s.cfg.Duration("handover-timeout-ms"))
 	defer cancel()
 	if s.node.Leading() {

@@ -207,6 +207,7 @@ func (s *server) startNode(l *logs) error {
 	s.spawn(s.watchCertificates)
 	s.spawn(s.watchConfigDir)
 	s.spawn(s.watchRemoval)
+	s.spawn(s.pilot().Resize)
 	s.spawn(s.measureDisk)
 	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
 	if err := s.startHTTP(s.keys); err != nil {
