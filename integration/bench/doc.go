@@ -22,6 +22,9 @@
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's
 // root after "make bench-deps", and takes about three minutes with -quick.
 //
+// The mode "modules" compares the commands that Redis has in modules, and the memory of their values, with a server
+// that loads those modules (modules.go): -valkey names the server, and -module each shared library.
+//
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.
 //

@@ -44,7 +44,7 @@ const (
 	anyNumber
 )
 
-var numberKinds = map[string]numberKind{"": noNumber, "n}": plainNumber, "id}": fixedNumber, "any}": anyNumber}
+var numberKinds = map[string]numberKind{"n}": plainNumber, "id}": fixedNumber, "any}": anyNumber}
 
 // idBase gives ids 12 digits, so that key:{id} is as long as redis-benchmark's keys.
 const idBase = 100_000_000_000
@@ -55,8 +55,11 @@ func parse(commands string, at shape) (out []template) {
 	for command := range strings.SplitSeq(commands, ";") {
 		var t template
 		for text := range strings.FieldsSeq(command) {
-			text, kind, _ := strings.Cut(text, "{")
-			t = append(t, word{text, numberKinds[kind]})
+			w := word{text: text}
+			if at := strings.LastIndexByte(text, '{'); at >= 0 && numberKinds[text[at+1:]] != noNumber {
+				w = word{text[:at], numberKinds[text[at+1:]]}
+			}
+			t = append(t, w)
 		}
 		out = append(out, t)
 	}

@@ -52,6 +52,7 @@ type options struct {
 	serverArgs                    []string
 	dir, out                      string
 	shards                        int
+	modules                       []string
 	baseline                      string
 	move                          moveOptions
 }
@@ -77,6 +78,7 @@ var modes = map[string]mode{
 	"big":         {(*bench).big, []int{10}, []int{1}, []int{100}, []int{10_000_000}, time.Second},
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
+	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},
 }
 
@@ -101,6 +103,10 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
 	fs.StringVar(&o.baseline, "baseline", "", "shards: another redoubt program to compare with")
+	fs.Func("module", "modules: a module that the server of -valkey loads; may be repeated", func(path string) error {
+		o.modules = append(o.modules, path)
+		return nil
+	})
 	o.move.register(fs)
 	if err := fs.Parse(args); err != nil {
 		return o, err

@@ -169,8 +169,8 @@ func (b *bench) idle() {
 
 // memory measures the leader's resident memory right after a fill, and again after Go had time to release memory.
 func (b *bench) memory() {
-	b.table = table{ratios: 1, columns: []string{"MiB", "bytes a key", "MiB after a rest", "MiB at most"}}
-	at, hash, zset := b.first(), "HSET key:{id}", "ZADD key:{id}"
+	b.table = table{ratios: 1, columns: memoryColumns}
+	hash, zset := "HSET key:{id}", "ZADD key:{id}"
 	for i := range 5 {
 		hash += fmt.Sprintf(" field%d xxxxxxxxxx", i)
 	}
@@ -180,16 +180,21 @@ func (b *bench) memory() {
 	for _, data := range []struct{ name, command string }{
 		{"strings", fillKeys}, {"hashes of 5 fields of 10 bytes", hash}, {"sorted sets of 10 members", zset},
 	} {
-		b.inTurn(b.nodes, func(s *system) {
-			empty := s.usage(s.members())[0]
-			s.fill(data.command, at)
-			filled := s.usage(s.members())[0]
-			s.pause(b.rest)
-			rested := s.usage(s.members())[0]
-			perKey := (filled.resident - empty.resident) * (1 << 20) / float64(at.keys)
-			b.table.add(fmt.Sprintf("%d %s", at.keys, data.name), s.name, filled.resident, perKey, rested.resident, rested.peak)
-		})
+		b.inTurn(b.nodes, func(s *system) { s.measureMemory(data.name, data.command) })
 	}
+}
+
+var memoryColumns = []string{"MiB", "bytes a key", "MiB after a rest", "MiB at most"}
+
+// measureMemory fills an empty system with the keys that a command makes.
+func (s *system) measureMemory(name, command string) {
+	at, empty := s.first(), s.usage(s.members())[0]
+	s.fill(command, at)
+	filled := s.usage(s.members())[0]
+	s.pause(s.rest)
+	rested := s.usage(s.members())[0]
+	perKey := (filled.resident - empty.resident) * (1 << 20) / float64(at.keys)
+	s.table.add(fmt.Sprintf("%d %s", at.keys, name), s.name, filled.resident, perKey, rested.resident, rested.peak)
 }
 
 // restart measures the start of one server from its fastest format: a snapshot for Redoubt, and a freshly rewritten

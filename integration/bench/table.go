@@ -22,6 +22,7 @@ type table struct {
 	columns []string
 	ratios  int // number of leading columns that are also shown as a ratio
 	rows    []*row
+	before  *table // is printed first, unless it is nil
 }
 
 type row struct {
@@ -52,6 +53,9 @@ func (t *table) row(what, system string) *row {
 // String renders the table in Markdown, with the rows of each measurement grouped together.
 func (t *table) String() string {
 	var b strings.Builder
+	if t.before != nil && len(t.before.rows) > 0 {
+		b.WriteString(t.before.String() + "\n")
+	}
 	b.WriteString("| what | system |")
 	for _, name := range t.columns[:t.ratios] {
 		fmt.Fprintf(&b, " ratio, %s |", name)
