@@ -47,6 +47,8 @@ func withoutVersions(t *testing.T, file []byte) string {
 func TestSplitAndMergeBackups(t *testing.T) {
 	source := otherCluster(t)
 	mustApply(t, source, 2000, entryOf(testTime, 0, []string{"SET", "large", strings.Repeat("x", 2*mergeTurnBytes)}))
+	source.setLevel(LevelNewest)
+	mustApply(t, source, 2001, entryOf(testTime, 0, []string{"JSON.SET", "doc", "$", largeDocument(100)}))
 	whole := backupOf(t, source)
 	var low, high, merged bytes.Buffer
 	shares := []BackupShare{{Slots: slots.Range(0, 7999), To: &low}, {Slots: slots.Range(8000, slots.Count-1), To: &high}}

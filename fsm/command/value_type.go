@@ -27,7 +27,7 @@ const (
 	ByRank                 // start and stop, like LRANGE
 	ByCursor               // a cursor and COUNT, like SSCAN
 	ByID                   // a range and COUNT, like XRANGE
-	AsText                 // one string, which is fetched only if Length is small
+	AsText                 // one string, which is fetched only if Length, in bytes, is small
 	AsRows                 // one short array with a cell for each column of each row
 )
 

@@ -80,7 +80,7 @@ func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return false
 		}
 		seen, last = seen+1, at
-		if (o.Kind == "" || it.Kind().String() == o.Kind) && o.Matches(it.Key()) && listed(tx, it) {
+		if (o.Kind == "" || isKind(it, o.Kind)) && o.Matches(it.Key()) && listed(tx, it) {
 			found = append(found, it.Key())
 		}
 		return true
@@ -160,4 +160,9 @@ func hiddenSlotsCost(tx *engine.Tx, _ *command.Call) int {
 		return slots.Count
 	}
 	return 0
+}
+
+// isKind compares with a name in lower case, which those of modules' types are not.
+func isKind(it *store.Item, lower string) bool {
+	return engine.IsOption(store.UnsafeBytes(it.Kind().String()), lower)
 }

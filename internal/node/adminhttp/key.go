@@ -26,7 +26,8 @@ const (
 type keyView struct {
 	Type      string     `json:"type"` // "none" if the key does not exist
 	TTLMillis int64      `json:"ttl_ms"`
-	Length    int64      `json:"length"` // bytes of a string, otherwise elements
+	Length    int64      `json:"length"`
+	InBytes   bool       `json:"in_bytes"` // Length counts bytes, not elements
 	Columns   []string   `json:"columns"`
 	Rows      [][]string `json:"rows"`
 	Partial   bool       `json:"partial"` // there is more than Rows
@@ -89,7 +90,7 @@ func viewKey(conn *respclient.Conn, db int, key string) (view keyView, err error
 		}
 	}
 	t, known := viewOf(v.Str)
-	view = keyView{Type: v.Str, Columns: t.Columns}
+	view = keyView{Type: v.Str, Columns: t.Columns, InBytes: t.Paging == command.ByBytes || t.Paging == command.AsText}
 	if err != nil || !known {
 		return view, err
 	}

@@ -38,6 +38,8 @@ func TestKeyViewer(t *testing.T) {
 		run("HSET", "huge hash", fmt.Sprint(i), huge)
 		run("SADD", "huge set", fmt.Sprint(i, huge))
 	}
+	run("JSON.SET", "doc", "$", "[1,2.0]")
+	run("JSON.SET", "huge doc", "$", `"`+huge+huge+`"`)
 	run("SELECT", "3")
 	run("SET", "text", "three")
 	token := p.login("")
@@ -59,6 +61,8 @@ func TestKeyViewer(t *testing.T) {
 	look(0, "bidi", 200, 1, `a\\xe2\\x80\\xaeb`)
 	look(0, `"open`, 400, 0, "redis-cli")
 	look(0, "huge", 200, 1, `€…"]],"partial":true`)
+	look(0, "doc", 200, 1, `[["[1,2.0]"]],"partial":false`)
+	look(0, "huge doc", 200, 0, `"partial":true`)
 	look(0, "list", 200, 2, `[["0","a"],["1","b"]],"partial":false`)
 	look(0, "zset", 200, 1, `[["0","m","1.5"]]`)
 	look(0, "set", 200, 1, `[["m"]]`)

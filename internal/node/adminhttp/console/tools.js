@@ -41,9 +41,9 @@ function showConnect(members, user) {
 function keyView(v) {
   if (v.type === "none") return [make("p", "", "There is no such key.")];
   if (!v.columns) return [make("p", "", v.type)];
-  const facts = [v.type, v.type === "string" ? bytes(v.length) : `${count(v.length)} element${v.length === 1 ? "" : "s"}`,
+  const facts = [v.type, v.in_bytes ? bytes(v.length) : `${count(v.length)} element${v.length === 1 ? "" : "s"}`,
     v.ttl_ms < 0 ? "no TTL" : `TTL ${count(v.ttl_ms / 1000)} s`];
-  if (v.partial) facts.push("only the beginning is shown");
+  if (v.partial) facts.push(v.rows ? "only the beginning is shown" : "too large to show");
   return [make("p", "", facts.join(", ")), make("div", "scroll", make("table", "",
     make("tr", "", ...v.columns.map((c) => make("th", "", c))),
     ...(v.rows || []).map((row) => make("tr", "", ...row.map((cell) => make("td", "", make("code", "", cell)))))))];
