@@ -28,7 +28,8 @@ func TestRecordChanges(t *testing.T) {
 		"CLUSTER SETSLOT 1 NODE id":         "map[]",
 		"CLUSTER FLUSHSLOT 1":               "resync",
 		"flushall":                          "resync",
-		"JSON.SET a $ 1":                    "stop",
+		"TS.ADD a 1 1":                      "stop",
+		"JSON.SET a $ 1":                    "map[0:[a]]",
 		"EVAL script 1 a":                   "stop",
 		"RENAMED a":                         "stop",
 	} {

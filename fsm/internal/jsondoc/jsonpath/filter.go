@@ -136,7 +136,7 @@ func (s *Search) compare(op string, a, b jsonval.Value) bool {
 	case kind != b.Kind():
 		return false
 	case a.IsContainer():
-		return (op == "==" || op == "!=") && s.spend(EqualSteps(a, b)) && jsonval.Equal(a, b)
+		return (op == "==" || op == "!=") && s.spend(equalSteps(a, b)) && jsonval.Equal(a, b)
 	case kind == jsonval.String:
 		s.spend(min(a.Size(), b.Size()) / stepBytes)
 		order = strings.Compare(a.Str(), b.Str())
@@ -151,8 +151,8 @@ func (s *Search) compare(op string, a, b jsonval.Value) bool {
 	return op[0] == '<' && order < 0 || op[0] == '>' && order > 0
 }
 
-// EqualSteps is the most work that jsonval.Equal does.
-func EqualSteps(a, b jsonval.Value) int {
+// equalSteps is the most work that jsonval.Equal does.
+func equalSteps(a, b jsonval.Value) int {
 	switch {
 	case a.Size() != b.Size():
 		return 1
