@@ -1,4 +1,4 @@
-package logclock
+package logclock_test
 
 import (
 	"log/slog"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -23,9 +24,9 @@ type voters struct {
 
 func (*voters) Elected() bool { return true }
 
-func (v *voters) Sample(string) (Range, time.Time, bool) {
+func (v *voters) Sample(string) (logclock.Range, time.Time, bool) {
 	zero := time.Now().Add(v.ahead - v.Clock.Elapsed())
-	return Range{zero, zero}, v.sampledAt, !v.sampledAt.IsZero()
+	return logclock.Range{zero, zero}, v.sampledAt, !v.sampledAt.IsZero()
 }
 
 func (v *voters) ProbeEach(_ []raft.Server, done func()) {
@@ -37,7 +38,7 @@ func TestOwnClockAloneNeverEntersTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, logged := &voters{Node: parttest.New(t, fsm.LevelGuards), ahead: -time.Hour}, int64(1000)
 		var out testenv.Output
-		k := NewKeeper(Config{
+		k := logclock.NewKeeper(logclock.Config{
 			Host: v, Peers: v, Self: "n1", Clock: v.Clock, Logged: func() int64 { return logged }, Group: v.Group,
 			Log: slog.New(slog.NewTextHandler(&out, nil)),
 		})
@@ -49,7 +50,7 @@ func TestOwnClockAloneNeverEntersTheLog(t *testing.T) {
 			t.Errorf("a stamp of %d, want %d; skew %s", got, want, k.Skew())
 		}
 		v.Group.Go(k.Run)
-		time.Sleep(warnPeriod / 2)
+		time.Sleep(time.Minute / 2)
 		if got := strings.Count(out.String(), "member=n1"); got != 1 {
 			t.Errorf("%d warnings: %s", got, out.String())
 		}

@@ -1,5 +1,3 @@
-// Package parttest is a stand-in for a node, with which the parts under cluster/internal are tested without a cluster.
-// It has a real state machine, applies each entry at once, and answers calls to its peers by a function.
 package parttest
 
 import (
@@ -20,7 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// Node is the leader n1 of the voters n1, n2 and n3. Its methods are those that many parts ask of their host. They are
+// Node stands in for the leader n1 of the voters n1, n2 and n3. It has a real state machine, applies each entry at
+// once, and answers calls to its peers by a function. Its methods are those that many parts ask of their host, and are
 // safe for concurrent use.
 type Node struct {
 	Machine *fsm.Machine
@@ -44,8 +43,7 @@ type Peers func(to string, method byte, req []byte) ([]byte, error)
 // New returns a node of a new cluster at the given level. It closes with the test.
 func New(t testing.TB, level fsm.Level) *Node {
 	n := &Node{
-		Machine: fsm.New(), Group: lifecycle.New(), Clock: Clock{time.Now()}, Log: slog.New(slog.DiscardHandler),
-		t: t, ended: make(chan struct{}),
+		Machine: fsm.New(), Group: Life(t), Log: Logger, t: t, ended: make(chan struct{}),
 	}
 	n.term = api.Term{Number: 1, Ended: n.ended}
 	n.RPC = &peerrpc.Client{
@@ -53,22 +51,12 @@ func New(t testing.TB, level fsm.Level) *Node {
 		Resolve:      func(s raft.Server) string { return string(s.ID) },
 		LeaderWithID: func() (raft.ServerAddress, raft.ServerID) { return "n2", "n2" }, // for use after StepDown
 	}
-	t.Cleanup(n.Group.Wait)
 	n.Put(fsm.EntryInit, fsm.Genesis{ClusterID: "c", Databases: fsm.DatabasesDefault, Level: level})
 	return n
 }
 
-// Clock is an api.Clock that follows virtual time.
-type Clock struct{ start time.Time }
-
-// Now implements api.Clock.
-func (Clock) Now() time.Time { return time.Now() }
-
-// Elapsed implements api.Clock.
-func (c Clock) Elapsed() time.Duration { return time.Since(c.start) }
-
 // Servers returns the three voters.
-func (*Node) Servers() []raft.Server { return []raft.Server{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}} }
+func (*Node) Servers() []raft.Server { return Voters("n1", "n2", "n3") }
 
 // Term returns term 1 until StepDown.
 func (n *Node) Term() api.Term {

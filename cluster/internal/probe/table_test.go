@@ -1,4 +1,4 @@
-package probe
+package probe_test
 
 import (
 	"bytes"
@@ -8,19 +8,20 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
 func TestResponseEncoding(t *testing.T) {
-	r := Response{Term: 1, LastIndex: 2, Applied: 3, ContactAge: 4 * time.Millisecond, WallMillis: 5}
+	r := probe.Response{Term: 1, LastIndex: 2, Applied: 3, ContactAge: 4 * time.Millisecond, WallMillis: 5}
 	var want []byte
 	for v := range byte(5) {
 		want = append(want, v+1, 0, 0, 0, 0, 0, 0, 0)
 	}
-	if got, err := Decode(want); err != nil || got != r || !bytes.Equal(r.Append(nil), want) {
+	if got, err := probe.Decode(want); err != nil || got != r || !bytes.Equal(r.Append(nil), want) {
 		t.Errorf("decoded %+v, %v; encoded %x", got, err, r.Append(nil))
 	}
-	if _, err := Decode(want[1:]); err == nil {
+	if _, err := probe.Decode(want[1:]); err == nil {
 		t.Error("a short response was decoded")
 	}
 }
@@ -28,11 +29,11 @@ func TestResponseEncoding(t *testing.T) {
 func TestDelayIsThatOfTheNearestMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := parttest.New(t, fsm.LevelGuards)
-		table := NewTable(n, n.RPC, n.Clock, api.Profile{})
+		table := probe.NewTable(n, n.RPC, n.Clock, api.Profile{})
 		delays := map[string]time.Duration{"n2": 30 * time.Millisecond, "n3": 10 * time.Millisecond}
 		n.SetPeers(func(to string, _ byte, _ []byte) ([]byte, error) {
 			time.Sleep(delays[to])
-			return Response{Applied: 5}.Append(nil), nil
+			return probe.Response{Applied: 5}.Append(nil), nil
 		})
 		table.All(t.Context(), 20*time.Millisecond)
 		if table.Alive("n2") || !table.Alive("n3") {
@@ -42,7 +43,7 @@ func TestDelayIsThatOfTheNearestMajority(t *testing.T) {
 		if table.MeasureNetwork(n.Servers()); table.NetworkDelay() != delays["n3"] {
 			t.Errorf("a delay of %s", table.NetworkDelay())
 		}
-		time.Sleep(AliveWithin)
+		time.Sleep(probe.AliveWithin)
 		if table.Alive("n2") || table.MeasureNetwork(n.Servers()) != 0 {
 			t.Error("old responses still count")
 		}

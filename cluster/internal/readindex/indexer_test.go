@@ -90,7 +90,7 @@ func TestLeaseEnds(t *testing.T) {
 func TestLeaseOfAnEarlierTerm(t *testing.T) {
 	rd, h := newIndexer(t)
 	for _, term := range []api.Term{{Ended: make(chan struct{})}, h.Term()} {
-		rd.ExtendLease(term, 0, time.Hour)
+		rd.ExtendLease(term, 0, h.Clock.Elapsed()+time.Hour)
 		if got := rd.LeaseHolds(h.Term()); got != (term == h.Term()) {
 			t.Errorf("extended by a round of term %d: %v", term.Number, got)
 		}
