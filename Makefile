@@ -23,6 +23,8 @@ UNIT         = $(shell $(GO) list ./... | grep -v '/integration')
 
 # The references for commands newer than Redis 7.0.
 NEWER_SERVERS = REDOUBT_ORACLE="$$(scripts/newer-servers.sh)"
+# A real S3 server for the client of the archive.
+S3_SERVER = REDOUBT_MINIO="$$(scripts/s3-server.sh)"
 
 .DEFAULT_GOAL := build
 .PHONY: help go-version build install run test test-full test-quick test-deps lint lint-clienttest fmt-check vet staticcheck unit fuzz fuzz-short sim flips integration chaos bench bench-quick bench-go clean
@@ -130,7 +132,7 @@ GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 # These also run with the poller of the platforms other than Linux.
 PORTABLE := TestBlockedClient|TestCloseWithBlocked|TestWaitClientGone|TestPutBackOfServed|TestPushWaits|TestWaitOutlasts
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
-	$(GO_TEST) $(PLAIN)
+	$(if $(SHORT),,$(S3_SERVER)) $(GO_TEST) $(PLAIN)
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run '$(PORTABLE)' ./resp
 	$(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster

@@ -394,6 +394,28 @@ func TestBucketIsEmptied(t *testing.T) {
 	})
 }
 
+func TestNodesHaveFoldersOfTheirOwn(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		l := w.lead(n)
+		write(n, 3*time.Second)
+		l.stop()
+		w.store = &s3test.Memory{}
+		next := w.uploader(n)
+		next.Heard(l.Status())
+		l = w.leadWith(next, n.Elect())
+		testenv.Contains(w, l.Status().Problem(), "all nodes must see the same folder")
+	})
+}
+
+func TestLeaderHasNoArchive(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		follower := w.uploader(n)
+		follower.Heard(w.healthy(w.lead(n)))
+		time.Sleep(time.Minute)
+		testenv.Contains(w, follower.Status().Problem(), "the last 1m0s", "no leader reports that it archives")
+	})
+}
+
 func TestDamagedBaseIsReplacedByAnEarlierOne(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		w.leadAs(slowNode{n}, n.Elect())

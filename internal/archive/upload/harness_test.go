@@ -49,8 +49,9 @@ func (w *world) uploader(n upload.Node) *upload.Uploader {
 // lead elects the node, and returns once its uploader waits for something.
 func (w *world) lead(n *archivetest.Node) leader { return w.leadAs(n, n.Elect()) }
 
-func (w *world) leadAs(n upload.Node, term uint64) leader {
-	u := w.uploader(n)
+func (w *world) leadAs(n upload.Node, term uint64) leader { return w.leadWith(w.uploader(n), term) }
+
+func (w *world) leadWith(u *upload.Uploader, term uint64) leader {
 	ctx, cancel := context.WithCancel(w.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); u.Lead(ctx, term) }()

@@ -39,6 +39,9 @@ type run struct {
 	putAt    time.Time      // when the next segment may go
 	retry    backoff
 	putError error
+	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts until the next round
+	// of tidying.
+	shortfall string
 
 	reach   reach
 	bases   bases
@@ -51,6 +54,11 @@ func newRun(u *Uploader, term uint64, head *archive.Run, s *archive.Shard, from 
 	r := &run{
 		Uploader: u, term: term, writer: archive.Writer{Store: u.store, Run: head, To: u.cfg.To},
 		stored: head.Join, results: make(chan func(), 2),
+	}
+	if told := u.Status().To; told.Index != 0 && (len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
+		r.shortfall = fmt.Sprintf("it had reached %s, but this node finds less: all nodes must see the same folder or "+
+			"bucket", told)
+		u.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
 	}
 	r.tidying = tidying{shard: s, rival: s.Rival() != nil, at: time.Now()}
 	r.reach.bytes, r.reach.lastWrite, r.reach.brokenAt = s.Bytes, head.Join.Time, head.Began

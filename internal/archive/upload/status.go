@@ -46,15 +46,42 @@ type Status struct {
 	Lag          time.Duration `json:"lag_ns"`
 	LastWriteAge time.Duration `json:"last_write_age_ns"`
 	Late         bool          `json:"late,omitempty"`
+
+	// These count this process's own requests. A listing counts once, however many pages it has.
+	Requests      uint64 `json:"requests"`
+	Failures      uint64 `json:"failed_requests"`
+	UploadedBytes uint64 `json:"uploaded_bytes"`
 }
 
 const (
 	gapsMax = 8
+	// ReportPeriod is the longest time between two calls of Heard while a leader archives.
+	ReportPeriod = 10 * time.Second
 	// The archive is late once the lag exceeds the interval by lateAfterError while requests fail, or else by
 	// lateAfter.
 	lateAfterError = 5 * time.Second
 	lateAfter      = time.Minute
 )
+
+// Summary says in one line which moments can be restored, and how fresh they are.
+func (s Status) Summary() string {
+	if s.To.Index == 0 {
+		return "no moment can be restored yet"
+	}
+	text := fmt.Sprintf("from %s to %s", archive.FormatTime(s.From.Time), archive.FormatTime(s.To.Time))
+	if s.Lag == 0 {
+		text += ", which includes every write"
+	} else {
+		text += fmt.Sprintf(", %v behind", s.Lag.Round(100*time.Millisecond))
+	}
+	for _, g := range s.Gaps {
+		text += fmt.Sprintf("; a gap from %s to %s", archive.FormatTime(g.From.Time), archive.FormatTime(g.To.Time))
+	}
+	if more := s.GapCount - len(s.Gaps); more > 0 {
+		text += fmt.Sprintf("; %d earlier gaps", more)
+	}
+	return text
+}
 
 // Problem returns a sentence for the operator, or "" if all is well.
 func (s Status) Problem() string {
@@ -79,8 +106,14 @@ func (s Status) Problem() string {
 // Status returns this node's view. On a follower that is the last that the leader has told it.
 func (u *Uploader) Status() Status {
 	u.mu.Lock()
-	s := u.status
+	s, silent := u.status, u.leading == 0 && time.Since(u.heardAt) > 3*ReportPeriod
+	if silent { // The leader may have no archive-url.
+		s.State, s.Error = Failing, "no leader reports that it archives"
+		s.PendingSince = cmp.Or(s.PendingSince, u.node.LogTime()-time.Since(u.heardAt).Milliseconds())
+	}
 	u.mu.Unlock()
+	s.URL = u.cfg.URL
+	s.Requests, s.Failures, s.UploadedBytes = u.store.requests.Load(), u.store.failures.Load(), u.store.stored.Load()
 	age := func(of int64) time.Duration {
 		if of == 0 {
 			return 0
@@ -96,34 +129,23 @@ func (u *Uploader) Status() Status {
 // Heard takes the leader's status.
 func (u *Uploader) Heard(leader Status) {
 	u.update(func(s *Status) {
-		if u.leading == 0 {
-			*s = leader
+		if u.leading == 0 && leader.URL == u.cfg.URL {
+			*s, u.heardAt = leader, time.Now()
 		}
 	})
 }
 
-// Counters are this process's requests to the store.
-type Counters struct{ Requests, Failures, UploadedBytes uint64 }
-
-// Counters returns them. A listing counts once, however many pages it has.
-func (u *Uploader) Counters() Counters {
-	return Counters{u.store.requests.Load(), u.store.failures.Load(), u.store.stored.Load()}
-}
-
-const (
-	// heldBytesMax limits the log that is kept for the archive. It is the size at which a log is compacted anyway.
-	heldBytesMax = 512 << 20
-	// heldEntriesMin covers what is appended between two calls of Trailing.
-	heldEntriesMin = 2 * quietEntriesMax
-)
+// heldBytesMax limits the log that is kept for the archive. It is the size at which a log is compacted anyway.
+const heldBytesMax = 512 << 20
 
 // Trailing returns how many entries a log should keep at its next compaction if the disk has room, given its last index
-// and the mean size of an entry.
+// and the mean size of an entry. It is called periodically, and allows for what is appended until the next call.
 func (u *Uploader) Trailing(last, meanBytes uint64) uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	lacks := last - min(u.status.Stored, last)
-	return min(2*lacks+heldEntriesMin, heldBytesMax/max(meanBytes, 1))
+	lacks, grown := last-min(u.status.Stored, last), last-min(u.logEnd, last)
+	u.logEnd = last
+	return min(2*(lacks+grown+1), heldBytesMax/max(meanBytes, 1))
 }
 
 func (u *Uploader) update(change func(*Status)) {
@@ -146,7 +168,8 @@ func (u *Uploader) failed(err error) {
 func (r *run) report(err error) {
 	s := Status{
 		URL: r.cfg.URL, State: OK, Timeline: r.writer.Run.Timeline, LastWrite: r.reach.lastWrite,
-		PendingSince: r.oldest, Stored: r.stored.Index, Bytes: r.reach.bytes, Warning: r.tidying.warning(),
+		PendingSince: r.oldest, Stored: r.stored.Index, Bytes: r.reach.bytes,
+		Warning: cmp.Or(r.tidying.warning(), r.shortfall),
 	}
 	r.reach.describe(&s, r.stored)
 	if r.behind && s.PendingSince == 0 {

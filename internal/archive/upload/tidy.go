@@ -72,7 +72,7 @@ func (r *run) tidyIfDue(ctx context.Context) {
 			if err != nil && t.err == nil {
 				r.log.Warn("the archive cannot be tidied, so it grows", "err", err)
 			}
-			t.running, t.at, t.err = false, time.Now(), err
+			t.running, t.at, t.err, r.shortfall = false, time.Now(), err, ""
 			if s != nil {
 				t.shard, t.rival, r.reach.bytes = s, s.Rival() != nil, s.Bytes
 			}

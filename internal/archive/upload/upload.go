@@ -69,8 +69,10 @@ type Uploader struct {
 	store *meteredStore
 
 	mu      sync.Mutex
-	leading int    // counts the calls of Lead in progress
-	status  Status // this node's own while it leads, and otherwise the last that it had or heard
+	leading int       // counts the calls of Lead in progress
+	status  Status    // this node's own while it leads, and otherwise the last that it had or heard
+	heardAt time.Time // when status was last known to be current
+	logEnd  uint64    // at the last call of Trailing
 	digest  archive.Digest
 }
 
@@ -78,7 +80,7 @@ type Uploader struct {
 func New(cfg Config, node Node, log *slog.Logger) *Uploader {
 	return &Uploader{
 		cfg: cfg, node: node, log: log, store: &meteredStore{store: cfg.Store},
-		status: Status{URL: cfg.URL, State: Starting},
+		status: Status{URL: cfg.URL, State: Starting}, heardAt: time.Now(),
 	}
 }
 
@@ -87,12 +89,12 @@ func New(cfg Config, node Node, log *slog.Logger) *Uploader {
 func (u *Uploader) Lead(ctx context.Context, term uint64) {
 	u.update(func(s *Status) {
 		u.leading++
-		s.URL, s.State = u.cfg.URL, Starting
+		s.State = Starting
 		if s.PendingSince == 0 { // What the archive lacks is unknown until it is listed.
 			s.PendingSince = u.node.LogTime()
 		}
 	})
-	defer u.update(func(*Status) { u.leading-- })
+	defer u.update(func(*Status) { u.leading, u.heardAt = u.leading-1, time.Now() })
 	var retry backoff
 	for void := uint64(0); ctx.Err() == nil; {
 		r, err := u.resume(ctx, term, void)

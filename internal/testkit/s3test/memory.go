@@ -63,6 +63,13 @@ func (m *Memory) Names(suffix string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, suffix) })
 }
 
+// Clone returns a store with the present objects, and no fault.
+func (m *Memory) Clone() *Memory {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return &Memory{objects: maps.Clone(m.objects)}
+}
+
 // Edit replaces an object with what change makes of a copy of it, or removes it if that is nil. It is no request.
 func (m *Memory) Edit(name string, change func([]byte) []byte) {
 	m.mu.Lock()

@@ -167,7 +167,7 @@ func (b *bucket) explain(action string, err error) error {
 	}
 	advice := ""
 	switch {
-	case r.Code == "NoSuchKey":
+	case r.Code == "NoSuchKey" && action != "PutObject": // The client gives that code to any bare 404.
 		return objstore.ErrNotFound
 	case r.Code == "NoSuchBucket":
 		advice = "create the bucket, or correct the URL"
