@@ -102,6 +102,7 @@ func (a *applier) applyAll(logs []*raft.Log) {
 	defer a.applying.Store(false)
 	last := logs[len(logs)-1].Index
 	batch := a.m.Begin()
+	began := a.n.archiver.Applying()
 	var err error
 	for i := 0; i < len(logs) && err == nil; i++ {
 		var l *raft.Log
@@ -110,6 +111,7 @@ func (a *applier) applyAll(logs []*raft.Log) {
 			a.guard.Finish(l.Index)
 		}
 	}
+	a.n.archiver.Applied(began)
 	batch.End()
 	if err == nil {
 		a.advance(last)
@@ -265,6 +267,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
 	a.n.proposer.stateReplaced(errStateReplaced)
 	a.n.blocked.StateReplaced(errStateReplaced)
+	a.n.archiver.Restored(a.m.Index())
 	a.advance(a.m.Index())
 	return nil
 }

@@ -111,6 +111,8 @@ func (n *Node) startLeading(l *leaderTerm) {
 	lifecycle.TrySignal(n.elected)
 	if n.cfg.Witness {
 		n.life.Go(func() { n.transfers.ResignAsWitness(l.id()) })
+	} else {
+		n.archiver.Lead(l.id())
 	}
 }
 

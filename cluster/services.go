@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/redoubtdb/redoubt/cluster/internal/archiver"
 	"github.com/redoubtdb/redoubt/cluster/internal/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
@@ -37,7 +38,8 @@ type services struct {
 	exporter  *export.Exporter
 	restorer  *restore.Restorer
 	replicas  *replicas.Set
-	putBacks  *putback.Service // set by startServices
+	archiver  *archiver.Archiver // nil without an archive
+	putBacks  *putback.Service   // set by startServices
 }
 
 // newPathParts creates the parts that writes and reads pass through, and newServices the others. Both must run before
@@ -81,13 +83,15 @@ func (n *Node) newServices() {
 		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
 		Group: n.life, Log: n.log,
 	})
+	n.archiver = n.newArchiver()
 	n.compactor = compaction.New(compaction.Config{
 		Raft: h, Storage: c.Storage, Machine: m, Disk: n.disk, Pacer: pace, Self: c.NodeID, Clock: c.Clock,
 		Group: n.life, Log: n.log, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
+		Held: n.archiver.Trailing,
 	})
 	n.checker = consistency.New(consistency.Config{
 		Host: h, Machine: m, Pacer: pace, RPC: n.rpc, Clock: c.Clock, Group: n.life, Log: n.log,
-		Version: c.Version, Interval: c.CompareInterval,
+		Version: c.Version, Interval: c.CompareInterval, OnDigest: n.archiveDigests(),
 	})
 	n.importer = liveimport.New(liveimport.Config{
 		Host: h, Machine: m, Capacity: n.capacity, Group: n.life, Log: n.log, Entropy: c.Entropy,
@@ -120,6 +124,10 @@ func (n *Node) startServices() {
 		n.blocked.Run, n.clock.Run, n.disk.Run, n.evictor.Run, n.compactor.Run, n.checker.Run, n.importer.Run,
 	} {
 		n.life.Go(run)
+	}
+	if n.archiver != nil {
+		p.Handle(peerrpc.MethodArchive, n.archiver.HandleStatus)
+		n.life.Go(n.archiver.Run)
 	}
 	if s, ok := n.cfg.Storage.(interface{ Probe() }); ok {
 		n.life.Go(func() { n.slowDisk.RunProbes(s.Probe) })

@@ -34,6 +34,7 @@ func (n *Node) Status() NodeStatus {
 	guard := n.rollback.Load().Guard()
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked, st.Stopping = n.applier.guard.Parked(), n.health.Stopping()
+	st.Archive = n.ArchiveStatus()
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.Critical()

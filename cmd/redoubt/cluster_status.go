@@ -99,7 +99,14 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return printProblems(w, st)
+	return cmp.Or(printArchiveLine(w, st.Archive), printProblems(w, st))
+}
+
+func printArchiveLine(w io.Writer, a *cluster.ArchiveStatus) error {
+	if a == nil {
+		return nil
+	}
+	return terminal.PrintText(w, "\narchive %s: %s\n", a.URL, a.Summary())
 }
 
 func printCertificates(t io.Writer, members []cluster.MemberStatus) {

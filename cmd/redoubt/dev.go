@@ -20,7 +20,8 @@ and some things to try, including a failover. If a default port is in use, the n
 
 Each node's data directory and log (n1.log, n2.log, ...) are kept in --dir. The next run continues with that
 data, with the same ports if they are free, and with n1 as the leader. A node whose directory was deleted is
-removed and joins as a new node. Delete --dir to start over.
+removed and joins as a new node. Delete --dir to start over. The folder "archive" in it has every write of
+the last seven days, so that a mistake can be undone.
 
 With --shards, several such clusters share the slots evenly, and clients use the Redis Cluster protocol. The
 nodes of the second shard are s2n1, s2n2, and so on. A later run can add shards, but cannot go back to fewer.
@@ -43,6 +44,7 @@ Ctrl-C or SIGTERM stops all nodes gracefully, and a second signal kills them.`,
 	f.IntVar(&o.Port, "port", 6379, "client port of the first node; the others use the following ports")
 	f.IntVar(&o.RaftPort, "raft-port", 7379, "peer port of the first node; the others use the following ports")
 	f.IntVar(&o.HTTPPort, "http-port", 8379, "HTTP port (metrics and console) of the first node; the others use the following ports; 0 disables HTTP")
+	f.BoolVar(&o.NoArchive, "no-archive", false, "keep no archive")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes in each shard, 1 to "+strconv.Itoa(devcluster.NodesMax))
 	f.IntVar(&o.Shards, "shards", 1, "number of shards, 1 to "+strconv.Itoa(devcluster.ShardsMax))
 	return cmd

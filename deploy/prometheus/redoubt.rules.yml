@@ -125,6 +125,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the configured users or password of {{ $labels.instance }} are not in effect"
+      - alert: RedoubtArchiveLate
+        expr: redoubt_archive_lag_seconds and redoubt_archive_late == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the archive of {{ $labels.instance }} lacks the writes of the last {{ $value | humanizeDuration }}"
+      - alert: RedoubtArchiveGap
+        expr: redoubt_archive_last_gap_timestamp_seconds > 0 and time() - redoubt_archive_last_gap_timestamp_seconds < 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive of {{ $labels.instance }} has a gap that ends at {{ $value | humanizeTimestamp }}"
+      - alert: RedoubtArchiveNeedsAttention
+        expr: redoubt_archive_warning == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive of {{ $labels.instance }} is damaged, cannot be tidied, or has a second writer"
   # These alerts go by what leaders report, because a follower that is cut off keeps reporting the past.
   - name: redoubt-shards
     rules:

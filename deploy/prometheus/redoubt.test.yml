@@ -206,6 +206,33 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, use: server}
             exp_annotations: {summary: "the server certificate of n1 has 7.0 days left"}
+  - name: an archive is late and damaged, and has a gap
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_archive_lag_seconds{instance="n1"}', values: "120x400"}
+      - {series: 'redoubt_archive_late{instance="n1"}', values: "1x400"}
+      - {series: 'redoubt_archive_warning{instance="n1"}', values: "1x400"}
+      - {series: 'redoubt_archive_last_gap_timestamp_seconds{instance="n1"}', values: "60x400"}
+      - {series: 'redoubt_archive_lag_seconds{instance="n2"}', values: "1x400"}
+      - {series: 'redoubt_archive_late{instance="n2"}', values: "0x400"}
+      - {series: 'redoubt_archive_last_gap_timestamp_seconds{instance="n2"}', values: "0x400"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RedoubtArchiveLate
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "the archive of n1 lacks the writes of the last 2m 0s"}
+      - eval_time: 5m
+        alertname: RedoubtArchiveGap
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "the archive of n1 has a gap that ends at 1970-01-01 00:01:00 +0000 UTC"}
+      - {eval_time: 70m, alertname: RedoubtArchiveGap}
+      - eval_time: 5m
+        alertname: RedoubtArchiveNeedsAttention
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "the archive of n1 is damaged, cannot be tidied, or has a second writer"}
   - name: a disk is slow
     interval: 15s
     input_series:

@@ -37,6 +37,8 @@ type Node struct {
 	TLSPort int
 	// Certificates are for INFO tls, the earliest to expire first.
 	Certificates []Certificate
+	// Archive is nil if the node has none.
+	Archive *Archive
 	// The rest is for INFO raft. Diverged lists the nodes that diverged in the consistency check at ComparedIndex.
 	QueuedWrites, EntriesInFlight int
 	Leaderships                   uint64

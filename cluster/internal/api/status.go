@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
 )
 
 // StateUnreachable is the State of a member that has not responded.
@@ -69,6 +71,8 @@ type NodeStatus struct {
 	Parked *ParkedEntry `json:"parked,omitempty"`
 	// Stopping is omitted by older nodes.
 	Stopping StopStage `json:"stopping,omitempty"`
+	// Archive is nil if the node has none.
+	Archive *upload.Status `json:"archive,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -137,6 +141,8 @@ type ClusterStatus struct {
 	CanLose int `json:"can_lose"`
 	// Problems lists those of the cluster as a whole.
 	Problems []string `json:"problems,omitempty"`
+	// Archive is the status of the archive, or nil if no member has one.
+	Archive *upload.Status `json:"archive,omitempty"`
 	// Sharded is set if this cluster is a shard of a larger one.
 	Sharded bool `json:"sharded,omitempty"`
 	// Discovered is only set on a node without a cluster; see Node.SetDiscovered.

@@ -50,7 +50,7 @@ type Storage interface {
 	Stable() raft.StableStore
 }
 
-// Config configures a Compactor. All fields are required.
+// Config configures a Compactor. All fields but Held are required.
 type Config struct {
 	Raft    Raft
 	Storage Storage
@@ -63,6 +63,8 @@ type Config struct {
 	Log     *slog.Logger
 	// SnapshotThreshold and TrailingLogs are those of cluster.Config.
 	SnapshotThreshold, TrailingLogs uint64
+	// Held returns how many entries the archive wants kept, given the last index and the mean size of an entry.
+	Held func(last, meanBytes uint64) uint64
 }
 
 // Compactor takes a node's snapshots.

@@ -100,6 +100,9 @@ func (t *trigger) check(bytes int64) {
 		t.saveApplied()
 	}
 	trailing = min(trailing, t.cfg.TrailingLogs)
+	if t.cfg.Held != nil && !tight {
+		trailing = max(trailing, t.cfg.Held(last, mean))
+	}
 	t.reload(trailing, Stagger(thresholdFor(t.cfg.SnapshotThreshold, uint64(size)/mean), t.cfg.Self))
 	goal := int64(Stagger(uint64(max(logBytesGoal, size)), t.cfg.Self))
 	loading := t.bulk.observe(t.cfg.Clock.Now(), int64(t.cfg.Raft.AppendedBytes()), t.cfg.Machine.Memory())

@@ -32,7 +32,7 @@ type Host interface {
 	Append(kind fsm.EntryKind, body []byte) error
 }
 
-// Config configures a Checker. All fields but Interval are required.
+// Config configures a Checker. All fields but Interval and OnDigest are required.
 type Config struct {
 	Host    Host
 	Machine *fsm.Machine
@@ -44,6 +44,8 @@ type Config struct {
 	Version string // of this build
 	// Interval returns the current time between checkpoints. Nil or zero means none.
 	Interval func() time.Duration
+	// OnDigest receives this node's digests, for which even a single node makes checkpoints.
+	OnDigest func(index uint64, sum string)
 }
 
 // Checker compares one node's data with those of the others.
@@ -96,11 +98,12 @@ func (c *Checker) Checkpoint() {
 	}
 }
 
-// applicable reports whether there are other members and all run this version. An unknown kind of entry would stop an
-// older node.
+// applicable reports whether a digest is of use and all members run this version. An unknown kind of entry would stop
+// an older node.
 func (c *Checker) applicable() bool {
 	all := c.cfg.Machine.Cluster().Members
-	return len(all) > 1 && !slices.ContainsFunc(all, func(m fsm.Member) bool { return m.Version != c.cfg.Version })
+	return (len(all) > 1 || c.cfg.OnDigest != nil) &&
+		!slices.ContainsFunc(all, func(m fsm.Member) bool { return m.Version != c.cfg.Version })
 }
 
 // Submit queues the snapshot of the newest checkpoint. It replaces one that is not hashed yet, because a node
@@ -140,6 +143,9 @@ func (c *Checker) broadcast(d digest) {
 	c.own = d
 	c.compareLocked()
 	c.mu.Unlock()
+	if c.cfg.OnDigest != nil {
+		c.cfg.OnDigest(d.Index, d.Sum)
+	}
 	body, err := json.Marshal(d)
 	if err != nil {
 		return

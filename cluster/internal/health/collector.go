@@ -145,6 +145,7 @@ func (c *Collector) buildClusterStatus(
 	out.Quorum = api.CountVoters(servers)/2 + 1
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
 	c.evaluateHealth(&out, answers)
+	evaluateArchive(&out, answers)
 	if g := c.discovered.Load(); g != nil && len(servers) == 0 {
 		out.Discovered = *g
 	}

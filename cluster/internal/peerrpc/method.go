@@ -19,4 +19,5 @@ const (
 	MethodPopUnseen = 25 // from the leader: JSON putback.Question -> JSON true or false
 	MethodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
 	MethodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
+	MethodArchive   = 50 // from the leader: JSON upload.Status -> nothing
 )

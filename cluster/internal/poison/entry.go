@@ -109,6 +109,14 @@ func decodeVerdict(l *raft.Log) (v Verdict, ok bool) {
 	return v, ok
 }
 
+// Voids returns the index of the entry that a verdict makes void, or 0 if l is no such verdict.
+func Voids(l *raft.Log) uint64 {
+	if v, ok := verdictOf(l); ok && v.Void {
+		return v.Index
+	}
+	return 0
+}
+
 // IsStandIn reports whether an entry has taken the place of a void one.
 func IsStandIn(l *raft.Log) bool { return len(l.Data) == fsm.EntryHeaderBytes && isVoidKind(l) }
 

@@ -142,13 +142,18 @@ func (g *Guard) stopsAtLocked(index uint64) bool {
 var ErrDiverged = errors.New("this node has applied an entry that the cluster has made void; " +
 	"remove it from the cluster, empty its data directory and let it join again")
 
+// AsApplied returns the entry itself, or its stand-in if it is void.
+func (g *Guard) AsApplied(l *raft.Log) *raft.Log {
+	if h := g.hidden.Load(); h != nil && slices.Contains(h.void, l.Index) {
+		return standIn(l)
+	}
+	return l
+}
+
 // Begin announces that an entry is about to be applied, and returns what is to be applied in its place: the entry
 // itself, unless it is void.
 func (g *Guard) Begin(l *raft.Log) (*raft.Log, error) {
-	if h := g.hidden.Load(); h != nil && slices.Contains(h.void, l.Index) {
-		l = standIn(l)
-	}
-	if IsStandIn(l) {
+	if l = g.AsApplied(l); IsStandIn(l) {
 		g.skipped = append(g.skipped, l.Index)
 	} else if v, ok := verdictOf(l); ok && v.Void && v.Index > g.base && !slices.Contains(g.skipped, v.Index) {
 		return nil, fmt.Errorf("entry %d: %w", v.Index, ErrDiverged)

@@ -157,7 +157,7 @@ type Live struct {
 
 // Live returns a handle to a setting of any kind except Text, Words and Special.
 func (c *Config) Live(name string) Live {
-	s, cell := c.mustLookup(name, Bool, Int, Memory, Percent, Octal, Enum, EnumSet)
+	s, cell := c.mustLookup(name, Bool, Int, Memory, Percent, Octal, Enum, EnumSet, Special)
 	return Live{num: &cell.num, period: s.period()}
 }
 

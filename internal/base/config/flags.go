@@ -98,7 +98,7 @@ func (f *flagValue) Set(raw string) error {
 			raw = "no"
 		}
 	}
-	if err := f.check(raw); err != nil {
+	if err := f.check(raw); err != nil && !f.s.unquotable { // pflag would quote it. Loading reports it instead.
 		return errors.New("it takes " + f.s.Expects())
 	}
 	if !f.s.accumulate && !f.s.merge {
@@ -124,7 +124,7 @@ func (f *flagValue) String() string {
 		return ""
 	case len(f.raw) == 0:
 		return f.s.Default
-	case f.s.Sensitive:
+	case f.s.Sensitive || f.s.unquotable:
 		return masked
 	}
 	return strings.Join(f.raw, " ")

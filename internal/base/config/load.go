@@ -302,7 +302,7 @@ func (s *Setting) explain(name string, args []string, err error) string {
 		return fmt.Sprintf("'%s' takes one value, got %d", name, len(args))
 	}
 	got := fmt.Sprintf("%q", shorten(strings.Join(args, " ")))
-	if s.Sensitive {
+	if s.Sensitive || s.unquotable {
 		got = masked
 	}
 	return fmt.Sprintf("'%s' takes %s, got %s", name, s.Expects(), got)

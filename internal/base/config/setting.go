@@ -66,6 +66,7 @@ type Setting struct {
 
 	expects    string                                          // valid values, if not implied by the kind
 	synonyms   map[string]string                               // Enum values of other versions
+	unquotable bool                                            // a rejected value may hold a secret
 	bare       bool                                            // the flag alone means yes
 	accumulate bool                                            // repeated lines add up
 	merge      bool                                            // a new value updates parts of the old
@@ -117,6 +118,7 @@ func (s *Setting) immutable() *Setting            { s.Change = Never; return s }
 func (s *Setting) needsRestart() *Setting         { s.Change = OnRestart; return s }
 func (s *Setting) hooked() *Setting               { s.Change = WhenHooked; return s }
 func (s *Setting) secret() *Setting               { s.Sensitive = true; return s }
+func (s *Setting) unquoted() *Setting             { s.unquotable = true; return s }
 func (s *Setting) protected() *Setting            { s.Protected = true; return s }
 func (s *Setting) hidden() *Setting               { s.Hidden = true; return s }
 func (s *Setting) clusterWide() *Setting          { s.ClusterWide = true; return s }
@@ -207,7 +209,8 @@ type ref struct {
 }
 
 var (
-	table  = slices.Concat(networkSettings, tlsSettings, serverSettings, dataSettings, redoubtSettings, httpSettings, compatSettings)
+	table = slices.Concat(networkSettings, tlsSettings, serverSettings, dataSettings, redoubtSettings, httpSettings,
+		archiveSettings, compatSettings)
 	byName = indexTable()
 	// names has every name and alias in alphabetical order: the order of CONFIG GET *.
 	names = slices.SortedFunc(maps.Values(byName), func(a, b ref) int { return strings.Compare(a.name, b.name) })
@@ -233,6 +236,7 @@ var Sections = []struct {
 }{
 	{"The cluster", redoubtSettings}, {"Clients and the network", networkSettings}, {"The server", serverSettings},
 	{"Data", dataSettings}, {"TLS", tlsSettings}, {"The HTTP port", httpSettings},
+	{"The archive", archiveSettings},
 }
 
 // Lookup finds a setting by name or alias, in any case.

@@ -47,17 +47,20 @@ func (s *Sources) read() *snapshot {
 	return &snapshot{s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable()}
 }
 
-var allFamilies = slices.Concat(families, shardFamilies)
+var (
+	nodeFamilies = slices.Concat(families, archiveFamilies)
+	allFamilies  = slices.Concat(nodeFamilies, shardFamilies)
+)
 
 // exported returns the metrics that apply to the node, and the labels that all of them get. Node ids repeat between
 // shards, so queries need the shard to group by. Its id is abbreviated as on the command line.
 func (p *snapshot) exported() ([]family, prometheus.Labels) {
 	if p.shard == nil || p.table == nil {
-		return families, nil
+		return nodeFamilies, nil
 	}
 	labels := prometheus.Labels{"shard": fmt.Sprintf("%.8s", p.shard.Shard)}
 	if p.shard.Removed { // What it knows about the slots is no longer kept up to date.
-		return families, labels
+		return nodeFamilies, labels
 	}
 	return allFamilies, labels
 }

@@ -240,6 +240,9 @@ func (s *server) openNode(l *logs) error {
 	}
 	cfg := s.nodeConfig(l, book)
 	cfg.Bootstrap = bootstrap
+	if cfg.Storage, err = s.withArchive(); err != nil {
+		return err
+	}
 	ended := make(chan error, 1)
 	go func() {
 		n, err := cluster.Open(cfg)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -30,8 +31,9 @@ const (
 type Options struct {
 	Dir                   string
 	Port, RaftPort, Nodes int
-	Shards                int    // each has the given number of nodes
-	HTTPPort              int    // 0 disables HTTP
+	Shards                int // each has the given number of nodes
+	HTTPPort              int // 0 disables HTTP
+	NoArchive             bool
 	moved                 string // notice to print if the usual ports were taken
 }
 
@@ -94,11 +96,15 @@ func newDev(out io.Writer, o Options) (*dev, error) {
 	if err != nil {
 		return nil, err
 	}
+	archive, err := o.archiveURL()
+	if err != nil {
+		return nil, err
+	}
 	d := &dev{o: o, out: out, exe: exe, exits: make(chan nodeExit, o.processes())}
 	for i := range o.processes() {
 		id := nodeID(i/o.Nodes, i%o.Nodes)
 		d.nodes = append(d.nodes, &devNode{
-			id: id, dir: filepath.Join(o.Dir, id), logPath: filepath.Join(o.Dir, id+".log"),
+			id: id, dir: filepath.Join(o.Dir, id), logPath: filepath.Join(o.Dir, id+".log"), archiveURL: archive,
 			respAddr: devAddr(o.Port + i), raftAddr: devAddr(o.RaftPort + i), ioThreads: max(1, runtime.NumCPU()/2),
 		})
 		if o.HTTPPort != 0 {
@@ -115,6 +121,15 @@ func newDev(out io.Writer, o Options) (*dev, error) {
 		return nil, err
 	}
 	return d, os.MkdirAll(o.Dir, 0o750)
+}
+
+// archiveURL returns the folder of the archive, which all shards share, or "" if there is to be none.
+func (o *Options) archiveURL() (string, error) {
+	dir, err := filepath.Abs(filepath.Join(o.Dir, "archive"))
+	if o.NoArchive || err != nil {
+		return "", err
+	}
+	return objstore.FolderURL(dir), nil
 }
 
 func (d *dev) printf(format string, args ...any) { fmt.Fprintf(d.out, format+"\n", args...) }

@@ -16,6 +16,7 @@ import (
 // devNode is one child process.
 type devNode struct {
 	id, dir, logPath   string
+	archiveURL         string // empty for none
 	respAddr, raftAddr string
 	ioThreads          int
 	httpPort           int  // 0 disables HTTP
@@ -57,6 +58,9 @@ func (d *dev) start() error {
 func (n *devNode) serverArgs() []string {
 	args := []string{"server", "--node-id", n.id, "--data-dir", n.dir, "--resp-addr", n.respAddr, "--raft-addr", n.raftAddr,
 		"--io-threads", strconv.Itoa(n.ioThreads)}
+	if n.archiveURL != "" {
+		args = append(args, "--archive-url", n.archiveURL)
+	}
 	if n.httpPort != 0 {
 		args = append(args, "--http-port", strconv.Itoa(n.httpPort))
 	}

@@ -144,10 +144,29 @@ function show(st) {
   const nodes = members.map((m) => showNode(m, m.id === st.node_id)), there = $("nodes").children;
   if (nodes.length !== there.length || nodes.some((n, i) => n !== there[i])) $("nodes").replaceChildren(...nodes);
   if (at) showWork(pictures, at);
+  showArchive(st.archive);
   showSlow(members);
   const user = sessionStorage.getItem("user"); // empty where no password was needed
   showConnect(members, user);
   $("logout").hidden = !user;
+}
+
+function duration(seconds) {
+  const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= size) || [1, "s"];
+  return `${+(seconds / size).toFixed(1)} ${unit}`;
+}
+
+// showArchive goes by the cluster's clock, because the browser's may be wrong.
+function showArchive(a) {
+  $("archive").hidden = !a;
+  if (!a) return;
+  const now = a.last_write_ms + a.last_write_age_ns / 1e6, gap = a.gaps?.at(-1), notes = [];
+  $("archive-reach").textContent = a.from ? duration((now - a.from.time_ms) / 1000) : "–";
+  if (a.from) notes.push(`to ${when(a.from.time_ms / 1000)}`);
+  notes.push(a.lag_ns ? `${duration(a.lag_ns / 1e9)} behind` : "has every write");
+  if (gap) notes.push(`gap from ${when(gap.from.time_ms / 1000)} to ${when(gap.to.time_ms / 1000)}`);
+  if (a.gap_count > 1) notes.push(`${a.gap_count} gaps in all`);
+  $("archive-fresh").textContent = notes.join(", ");
 }
 
 function showWork(pictures, at) {

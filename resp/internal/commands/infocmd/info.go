@@ -87,6 +87,11 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 	})
 	section("Keyspace", byDefault, func() { t.Keyspace(b.KeyspaceInfo()) })
 	section("Raft", byDefault, func() { t.Raft(b.NodeInfo(), b.LeaderAddr()) })
+	if all || defaults || has("archive") {
+		if a := b.NodeInfo().Archive; a != nil || has("archive") {
+			section("Archive", byDefault, func() { t.Archive(a) })
+		}
+	}
 	if all || defaults || has("tls") {
 		if certificates := b.NodeInfo().Certificates; len(certificates) > 0 {
 			section("TLS", byDefault, func() { t.TLS(certificates) })

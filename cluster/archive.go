@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/archiver"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
+)
+
+type (
+	// ArchiveConfig says where and how a cluster is archived.
+	ArchiveConfig = upload.Config
+	// ArchiveStatus is what the leader knows of the archive.
+	ArchiveStatus = upload.Status
+)
+
+// newArchiver returns nil if the node has no archive.
+func (n *Node) newArchiver() *archiver.Archiver {
+	s, ok := n.cfg.Storage.(interface{ Archive() *ArchiveConfig })
+	if !ok || s.Archive() == nil {
+		return nil
+	}
+	m, ok := n.cfg.Storage.Log().(raft.MonotonicLogStore)
+	return archiver.New(archiver.Config{
+		Archive: *s.Archive(), Host: archiveHost{dataHost{n}}, Machine: n.machine, Pacer: pacerHost{n}, RPC: n.rpc,
+		Group: n.life, Log: n.log, LogHasGaps: !ok || !m.IsMonotonic(),
+	})
+}
+
+// archiveDigests returns the function that passes the digests of the consistency check to the archive, or nil.
+func (n *Node) archiveDigests() func(index uint64, sum string) {
+	if n.archiver == nil {
+		return nil
+	}
+	return func(index uint64, sum string) {
+		n.archiver.AddDigest(archive.Digest{Index: index, Sum: sum, Version: n.cfg.Version})
+	}
+}
+
+// ArchiveStatus returns nil if the node has no archive. A follower has the leader's figures of a second ago.
+func (n *Node) ArchiveStatus() *ArchiveStatus {
+	if n.archiver == nil {
+		return nil
+	}
+	return new(n.archiver.Status())
+}
+
+// archiveHost implements archiver.Host.
+type archiveHost struct{ dataHost }
+
+func (h archiveHost) Applied() uint64 { return h.applier.index() }
+
+func (h archiveHost) AwaitApplied(index uint64) (<-chan struct{}, func()) {
+	return h.applier.waitFor(index)
+}
+
+func (h archiveHost) AppliedEntry(index uint64) (*raft.Log, error) {
+	l := new(raft.Log)
+	if err := h.logs.GetLog(index, l); err != nil {
+		return nil, err
+	}
+	return h.applier.guard.AsApplied(l), nil
+}
+
+// Capture takes the applier's turn, because the machine gives up its lock inside the entry that loads a backup.
+func (h archiveHost) Capture() (*fsm.Snapshot, int64, error) {
+	select {
+	case h.applier.turn <- struct{}{}:
+		defer func() { <-h.applier.turn }()
+	case <-h.stopping:
+		return nil, 0, command.ErrClosed
+	}
+	if err := h.applier.err(); err != nil {
+		return nil, 0, fmt.Errorf("%w: %w", command.ErrFailed, err)
+	}
+	return h.machine.Snapshot(), h.machine.Now(), nil
+}
