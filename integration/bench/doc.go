@@ -16,6 +16,9 @@
 // The mode "distance" measures latency with nodes that are 0, 1 and 5 ms apart. Run it for every change to batching,
 // reads or heartbeats.
 //
+// The mode "archive" compares SET with and without an archive, whose S3 server runs in this program, and measures the
+// rate of a replay, the requests of an idle cluster, and what the archive lacks after all nodes are destroyed.
+//
 // The mode "long-read" measures the latency of SET while another client repeats KEYS * over five million keys.
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,

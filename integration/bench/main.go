@@ -79,6 +79,7 @@ var modes = map[string]mode{
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
+	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},
 }
 
@@ -95,7 +96,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.IntVar(&o.rounds, "rounds", 3, "how often each thing is measured; the median counts")
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
 	fs.DurationVar(&o.cell, "cell", 0, "how long one measurement takes (default: the mode's)")
-	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards: how long the nodes are idle; memory: the pause between the fill and the second sample")
+	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; memory: the pause between the fill and the second sample")
 	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems")
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")

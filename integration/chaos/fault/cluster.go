@@ -183,7 +183,7 @@ func (n *Node) args() []string {
 	if n.oldCopy {
 		args = append(args, "--old-copy")
 	}
-	return slices.Concat(args, snapshotFlags, n.c.o.Flags, n.flags)
+	return slices.Concat(args, snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags)
 }
 
 func (n *Node) logPath() string { return filepath.Join(n.c.o.Dir, n.ID+".log") }

@@ -104,7 +104,8 @@ func (s *Shards) Check(ctx context.Context) error {
 			return s.checkCargo(ctx)
 		}))
 	}
-	return errors.Join(append(errs, s.each(ctx, (*Cluster).CheckDigests))...)
+	errs = append(errs, s.each(ctx, (*Cluster).CheckDigests))
+	return errors.Join(append(errs, s.each(ctx, (*Cluster).checkArchive))...)
 }
 
 // owner returns the cluster that has a key's slot in the final status, or nil.
