@@ -22,10 +22,6 @@ func (m *Machine) SlotBacklogLimit() int {
 	return SlotBacklogBytesMax
 }
 
-// SlotExport produces the batches of a move at its source. Next returns a copy of the slots, and then their changes up
-// to the release. Backlog returns the size of the changes that wait, and Close ends the export.
-type SlotExport = slotmove.SlotExport
-
 // ExportSlots starts the export of a move whose slots this shard could release now. The caller must close it.
 func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 	m.mu.Lock()
@@ -34,5 +30,25 @@ func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 	if err = cmp.Or(err, m.core.Slots.CheckRelease(&move)); err != nil { // The step alone accepts a repeated release.
 		return nil, err
 	}
-	return m.exports.Open(move, m.SlotBacklogLimit())
+	e, err := m.exports.Open(move, m.SlotBacklogLimit())
+	if err != nil {
+		return nil, err
+	}
+	return &SlotExport{e}, nil
 }
+
+// SlotExport produces the batches of a move at its source: a copy of the slots, and then their changes up to the
+// release. Next must be called by one goroutine at a time; the other methods by any.
+type SlotExport struct{ export *slotmove.Export }
+
+// Next returns the next batch, with about goalBytes of data. It does not wait for changes, so the data may be empty.
+// The batch that has a Release is the last. After an error the move must be abandoned.
+func (e *SlotExport) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
+	return e.export.Next(goalBytes)
+}
+
+// Backlog returns the size of the changes that Next has not returned yet. It takes no lock.
+func (e *SlotExport) Backlog() int { return e.export.Backlog() }
+
+// Close ends the export. It may be called more than once.
+func (e *SlotExport) Close() { e.export.Close() }

@@ -32,9 +32,9 @@ var (
 	errExportReturned = errors.New("the release of the slots is no longer in effect")
 )
 
-// SlotExport produces the batches of a move at its source: a copy of the slots, and then their changes up to the
+// Export produces the batches of a move at its source: a copy of the slots, and then their changes up to the
 // release. It is local to one node. Next must be called by one goroutine at a time; the other methods by any.
-type SlotExport struct {
+type Export struct {
 	all           *Exports
 	move          slots.Move
 	level         uint32
@@ -65,7 +65,7 @@ type SlotExport struct {
 type Exports struct {
 	state *engine.State
 	lock  sync.Locker
-	open  []*SlotExport
+	open  []*Export
 }
 
 // NewExports returns the exports of a state that lock guards.
@@ -74,11 +74,11 @@ func NewExports(state *engine.State, lock sync.Locker) Exports {
 }
 
 // Open starts the export of a move, which fails once its backlog reaches backlogMax.
-func (x *Exports) Open(move slots.Move, backlogMax int) (*SlotExport, error) {
+func (x *Exports) Open(move slots.Move, backlogMax int) (*Export, error) {
 	if len(x.open) >= ExportsMax {
 		return nil, fmt.Errorf("the source already takes part in %d moves", ExportsMax)
 	}
-	e := &SlotExport{
+	e := &Export{
 		all: x, move: move, level: x.state.Level, keys: slotdata.NewCopy(x.state, move.Slots),
 		journal: slotdata.Journal{Slots: move.Slots, BytesMax: backlogMax},
 	}
@@ -90,7 +90,7 @@ func (x *Exports) Open(move slots.Move, backlogMax int) (*SlotExport, error) {
 // Next returns the next batch, with about goalBytes of data and never more than twice that and a header. It does not
 // wait for changes, so the data may be empty. The batch that has a Release is the last. After an error the move must be
 // abandoned.
-func (e *SlotExport) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
+func (e *Export) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
 	e.encoding.Lock()
 	defer e.encoding.Unlock()
 	more := true
@@ -113,7 +113,7 @@ func (e *SlotExport) Next(goalBytes int) (b slots.Batch, data []byte, err error)
 }
 
 // nextPiece takes the data of one batch from unsent.
-func (e *SlotExport) nextPiece() []byte {
+func (e *Export) nextPiece() []byte {
 	piece := e.unsent
 	if len(piece) == 0 {
 		return nil
@@ -129,7 +129,7 @@ func (e *SlotExport) nextPiece() []byte {
 }
 
 // produce yields all records of the move, in portions that the target can apply on their own.
-func (e *SlotExport) produce(yield func([]byte) bool) {
+func (e *Export) produce(yield func([]byte) bool) {
 	w := &e.writer
 	w.Emit = yield
 	e.keys.Write(w)
@@ -152,7 +152,7 @@ func (e *SlotExport) produce(yield func([]byte) bool) {
 
 // takeChanges returns the changes of the oldest entry. If there is none and the slots are released, it returns the
 // ending.
-func (e *SlotExport) takeChanges() (c slotdata.Changes, ending *slotdata.Ending) {
+func (e *Export) takeChanges() (c slotdata.Changes, ending *slotdata.Ending) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(e.changes) == 0 {
@@ -164,7 +164,7 @@ func (e *SlotExport) takeChanges() (c slotdata.Changes, ending *slotdata.Ending)
 	return c, nil
 }
 
-func (e *SlotExport) failure() error {
+func (e *Export) failure() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.err
@@ -172,13 +172,13 @@ func (e *SlotExport) failure() error {
 
 // Backlog returns the bytes of the changes that Next has not returned yet. Slow commands count for more, so that the
 // slots are not released while the target has much to do. It takes no lock.
-func (e *SlotExport) Backlog() int { return int(e.backlog.Load() + min(e.work.Load(), backlogWorkMax)) }
+func (e *Export) Backlog() int { return int(e.backlog.Load() + min(e.work.Load(), backlogWorkMax)) }
 
 // Close ends the export. It may be called more than once.
-func (e *SlotExport) Close() {
+func (e *Export) Close() {
 	e.all.lock.Lock()
 	e.fail(errExportEnded)
-	e.all.open = slices.DeleteFunc(e.all.open, func(o *SlotExport) bool { return o == e })
+	e.all.open = slices.DeleteFunc(e.all.open, func(o *Export) bool { return o == e })
 	e.all.lock.Unlock()
 
 	e.encoding.Lock()
@@ -191,12 +191,12 @@ func (e *SlotExport) Close() {
 
 // The functions below need the machine's lock.
 
-func (e *SlotExport) stopRecording() {
+func (e *Export) stopRecording() {
 	s := e.all.state
 	s.Journals = slices.DeleteFunc(s.Journals, func(j engine.Journal) bool { return j == &e.journal })
 }
 
-func (e *SlotExport) fail(err error) {
+func (e *Export) fail(err error) {
 	e.stopRecording()
 	e.mu.Lock()
 	defer e.mu.Unlock()
