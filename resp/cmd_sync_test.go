@@ -250,7 +250,10 @@ func TestReplicaIsToldOfModuleValues(t *testing.T) {
 		expect(t, export.Conn, "OK", "REPLCONF", "rdb-only", "1")
 		exported := export.sync()
 		expect(t, c, "OK", "CONFIG", "SET", "repl-module-types", "yes")
-		file := newExternalReplica(t, s).sync()
+		able := newExternalReplica(t, s)
+		file := able.sync()
+		expect(t, c, "OK", "JSON.SET", "doc", "$[0]", "2")
+		able.expect("SELECT 0", "JSON.SET doc $[0] 2")
 		if !strings.Contains(file, "[1]") || !strings.Contains(exported, "[1]") {
 			t.Errorf("a replica with modules gets %q, and an export %q", file, exported)
 		}

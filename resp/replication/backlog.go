@@ -69,6 +69,9 @@ func NewID() string {
 	return hex.EncodeToString(id[:])
 }
 
+// moduleSource is a Source that can keep the values of modules out of its stream; see fsm.Machine.SetReplicaModules.
+type moduleSource interface{ SetReplicaModules(takes func() bool) }
+
 // start starts the stream unless it is running.
 func (b *Backlog) start() {
 	b.starting.Lock()
@@ -79,9 +82,13 @@ func (b *Backlog) start() {
 		b.id, b.last = NewID(), time.Now()
 	}
 	b.mu.Unlock()
-	if !started {
-		b.source.OnPropagate(b.feed)
+	if started {
+		return
 	}
+	if s, ok := b.source.(moduleSource); ok {
+		s.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
+	}
+	b.source.OnPropagate(b.feed)
 }
 
 // stop ends the stream if it has no reader.

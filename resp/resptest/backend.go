@@ -314,6 +314,8 @@ func (b *Backend) Restoring() resp.RestoreInfo { return resp.RestoreInfo{} }
 
 func (b *Backend) Export() (replication.Export, error) { return b.machine.Snapshot(), nil }
 
+func (b *Backend) SetReplicaModules(takes func() bool) { b.machine.SetReplicaModules(takes) }
+
 func (b *Backend) OnPropagate(listen func(index uint64, stream []byte)) {
 	b.machine.OnPropagate(listen)
 }
