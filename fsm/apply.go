@@ -81,6 +81,7 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 	m.core.Now = max(m.core.Now, h.Time)
 	m.expirePops(h.Kind)
 	m.staging.DropIdle(m.core.Now)
+	m.core.BeginEntry()
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
 	switch h.Kind {

@@ -57,6 +57,7 @@ func (s *Snapshot) beginBackup(dst io.Writer, by BackupMeta) (backupWriter, erro
 	w.Aux(fieldState, store.UnsafeString(state))
 	w.Aux(backup.FieldMeta, store.UnsafeString(meta))
 	s.writeCode(w)
+	writeIndexes(w, s.indexes.ForBackup())
 	return backupWriter{w, sums}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
+	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -52,8 +53,8 @@ func MergeBackups(dst io.Writer, parts []*BackupReader) (BackupMeta, error) {
 	return meta, w.close()
 }
 
-// mergeHeads returns a snapshot without keys that has the scripts and libraries of all parts. Of conflicting libraries
-// it takes the first, and saves the others in meta.
+// mergeHeads returns a snapshot without keys that has the scripts, libraries and indexes of all parts. Where they
+// conflict it takes the first, and saves the other libraries in meta.
 func mergeHeads(parts []*BackupReader, meta *BackupMeta) *Snapshot {
 	first := &parts[0].l.s
 	head := snapshotMeta{
@@ -61,10 +62,12 @@ func mergeHeads(parts []*BackupReader, meta *BackupMeta) *Snapshot {
 	}
 	var scripts script.Cache
 	var functions script.Functions
+	var defined *indexes.Catalog
 	seen := map[string]bool{}
 	for _, p := range parts {
 		s := &p.l.s
 		head.Time, head.Databases = max(head.Time, s.Now), max(head.Databases, len(s.DBs))
+		defined = defined.Merge(s.Indexes)
 		for _, cached := range s.scripts.Order {
 			scripts.Load(store.AppendString(nil, cached.Source)) // Clients load a script again if the cache was full.
 		}
@@ -75,7 +78,7 @@ func mergeHeads(parts []*BackupReader, meta *BackupMeta) *Snapshot {
 			seen[lib.Code] = true
 		}
 	}
-	return &Snapshot{meta: head, scripts: scripts.Order, libs: functions.Libs}
+	return &Snapshot{meta: head, scripts: scripts.Order, libs: functions.Libs, indexes: defined}
 }
 
 // BackupShare receives the keys of some slots, with all scripts and libraries, as a backup of its own.

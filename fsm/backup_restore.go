@@ -142,7 +142,7 @@ func (m *Machine) replaceData(index, id uint64) error {
 	m.restoring = restoreState{last: &Restored{ID: id, Index: index}}
 	m.core.VersionBase += m.core.Seq + 1
 	m.core.DBs, m.core.Seq, m.core.Created, m.core.Hash = s.DBs[:len(m.core.DBs)], s.Seq, s.Created, s.Hash
-	m.scripts, m.functions, m.indexing = s.scripts, s.functions, nil
+	m.scripts, m.functions, m.core.Indexes, m.indexing = s.scripts, s.functions, s.Indexes, nil
 	setOwned(m.core.DBs, m.core.Slots)
 	m.afterReplace()
 	return nil

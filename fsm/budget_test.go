@@ -71,7 +71,7 @@ func isOOM(v respclient.Value) bool { return v.IsError() && strings.HasPrefix(v.
 
 // withinArguments lists the commands that do not ask the budget. What they store is no more than their arguments and a
 // constant. Their working memory is a small fraction of the data that they visit, and their replies are bounded as they
-// are written.
+// are written. A search asks the budget only as a read, because what it needs differs between nodes.
 const withinArguments = `
 	set setnx setex psetex getset mset msetnx msetex append incr decr incrby decrby incrbyfloat increx getdel getex
 	delex delifeq get mget digest strlen getrange substr getbit bitcount bitpos bitfield_ro pfadd pfmerge pfdebug
@@ -88,6 +88,9 @@ const withinArguments = `
 	touch type ttl pttl expiretime pexpiretime keys scan randomkey dbsize object|encoding object|freq object|idletime
 	object|refcount object|help memory|usage publish spublish script|debug script|exists script|flush script|help
 	script|kill script|show function|delete function|flush function|help function|kill function|list function|stats
+	ft.create ft.alter ft.dropindex ft.aliasadd ft.aliasupdate ft.aliasdel ft._createifnx ft._alterifnx
+	ft._dropindexifx ft._aliasaddifnx ft._aliasdelifx ft._list ft.aliaslist ft._dump ft.info ft.search ft.aggregate
+	ft.cursor|read ft.cursor|del
 	json.debug|help`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.

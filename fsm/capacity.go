@@ -31,7 +31,10 @@ type Resources struct {
 type ScratchFile = spool.File
 
 // SetResources must be called before the first entry or snapshot.
-func (m *Machine) SetResources(r Resources) { m.resources = r }
+func (m *Machine) SetResources(r Resources) {
+	m.resources = r
+	m.search.limit(r.MemoryLimit)
+}
 
 const (
 	// Data may take capacityPercent of a memory limit, less overheadBytes for the log's tail, the messages in flight

@@ -51,6 +51,10 @@ var commandLevels = [...]string{
 		json.get json.merge json.mget json.mset json.numincrby json.nummultby
 		json.numpowby json.objkeys json.objlen json.resp json.set json.strappend
 		json.strlen json.toggle json.type`,
+	12: `ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropindexifx ft._dump
+		ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate
+		ft.alter ft.create ft.cursor ft.cursor|del ft.cursor|read ft.dropindex
+		ft.info ft.search`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

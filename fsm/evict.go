@@ -28,7 +28,11 @@ func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e := m.eviction()
-	excess := MemoryBase + m.core.DBs[0].Total.Bytes - e.Limit
+	data, indexes := m.core.DBs[0].Total.Bytes, m.search.Bytes()
+	excess := MemoryBase + data + indexes - e.Limit
+	if excess > 0 && indexes > 0 { // Each key takes its part of the indexes with it.
+		excess = 1 + int64(float64(excess)*float64(data)/float64(data+indexes))
+	}
 	if e.Limit == 0 || excess <= 0 || e.Policy == 0 || m.cluster.currentImport() != nil {
 		return nil
 	}

@@ -131,7 +131,9 @@ func (m *Machine) applyImport(index uint64, body []byte, seed uint64) error {
 	return err
 }
 
-func (m *Machine) hasData() bool { return m.core.DBs[0].Total.Keys > 0 || len(m.functions.Libs) > 0 }
+func (m *Machine) hasData() bool {
+	return m.core.DBs[0].Total.Keys > 0 || len(m.functions.Libs) > 0 || m.core.Indexes != nil
+}
 
 func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush bool) error {
 	tx := &m.writeTx

@@ -47,6 +47,7 @@ type Machine struct {
 	snapshots   snapfile.Live
 	backups     restore.Cache[state]
 	slotState   slotState
+	search      searchState
 	exports     slotmove.Exports
 
 	// copyMu is taken after mu. It orders the reads that copy the state, because a copy raises the generations.
@@ -100,6 +101,8 @@ func New() *Machine {
 	m.core.Data, m.catalog, m.core.Clients, m.core.Owner = s.Data, s.catalog, engine.NoClients{}, m
 	m.exports = slotmove.NewExports(&m.core, &m.mu)
 	m.SetEviction(engine.Eviction{})
+	m.core.Search = &m.search.Set
+	m.search.limit(0)
 	return m
 }
 
@@ -134,13 +137,14 @@ func (m *Machine) Databases() int {
 // publish updates what readers see without the lock. The caller holds it for writing.
 func (m *Machine) publish() {
 	all := m.core.DBs[0].Total
-	m.usage.bytes.Store(all.Bytes)
+	m.usage.bytes.Store(all.Bytes + m.search.publish(&m.core))
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
 	m.importing.Store(m.cluster.currentImport())
 }
 
-// Memory returns the estimated size of the dataset, which is what maxmemory limits. It takes no lock.
+// Memory returns the estimated size of the dataset with its search indexes, which is what maxmemory limits. It takes no
+// lock.
 func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
 
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no

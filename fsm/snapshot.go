@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
@@ -35,6 +36,7 @@ import (
 //	redoubt-evaluated  { source }*, the scripts that may be evicted, the least recently used first
 //	redoubt-functions  { name  functions u16  { name  flags u8  described u8  description }* }*, for the preceding
 //	                   libraries
+//	redoubt-indexes    see internal/search/catalog
 //	redoubt-users      { name  born uvarint  changed uvarint  rules }*, where rules is a uvarint count and strings;
 //	                   omitted if the users were never changed
 //	redoubt-keys       see internal/snapfile/keys.go
@@ -52,7 +54,7 @@ const (
 	snapshotVersionRestore = 6 // adds restore state, which older builds would silently drop
 	snapshotVersionShards  = 7 // adds the slot state
 	snapshotVersionGuards  = 8 // adds the state of LevelGuards
-	snapshotVersionModules = 9 // adds the values of modules' types
+	snapshotVersionModules = 9 // adds the values of modules' types, and the definitions of search indexes
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -104,6 +106,7 @@ type Snapshot struct {
 	// scripts is the script cache in load order, without the evictable scripts, which backups leave out.
 	scripts, evictable []*script.CachedScript
 	libs               []*script.Library
+	indexes            *indexes.Catalog
 	users              *acl.Users
 	expires            []int // per database, the number of keys with a deadline
 	parts              spool.Spool
@@ -146,7 +149,8 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	if s.evictable = m.scripts.Evictable(); m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime
 	}
-	s.keys = m.shareKeys(s.dbs)
+	s.keys, s.indexes = m.shareKeys(s.dbs), m.core.Indexes
+	m.core.RepeatIndexes()
 	m.restoring.snapshot(s)
 	return s
 }
@@ -164,10 +168,10 @@ func (s *Snapshot) Keys() int {
 	return n
 }
 
-// HasModuleValues reports whether a key has a type that Redis has in a module, so that Redis 7.0 cannot load the
-// snapshot.
+// HasModuleValues reports whether there is a search index, or a key of a type that Redis has in a module, so that Redis
+// 7.0 cannot hold all of the snapshot.
 func (s *Snapshot) HasModuleValues() bool {
-	return slices.ContainsFunc(s.dbs, func(ks *store.Keyspace) bool { return ks.ModuleKeys > 0 })
+	return s.indexes != nil || slices.ContainsFunc(s.dbs, func(ks *store.Keyspace) bool { return ks.ModuleKeys > 0 })
 }
 
 // Digest returns a hash of the replicated state. It is equal on replicas that have applied the same log.
@@ -219,6 +223,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	snapfile.WriteTable(w, fieldDeparted, s.departures)
 	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
 	s.writeCode(w)
+	writeIndexes(w, s.indexes)
 	aclstate.Write(w, s.users)
 	if err := s.writeRestoring(w); err != nil {
 		return 0, err

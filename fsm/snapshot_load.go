@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/staging"
@@ -193,6 +194,8 @@ func (l *loader) loadField(name string, val []byte) error {
 		if !l.s.functions.Load(val, l.nextSource) {
 			return snapfile.Corrupt("functions malformed")
 		}
+	case indexes.Field:
+		return l.loadIndexes(val)
 	case aclstate.Field:
 		return l.s.users.Load(val)
 	case slotmove.Field:

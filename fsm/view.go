@@ -40,6 +40,9 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
 func (m *Machine) endRead(tx *engine.Tx) bool {
+	if s := tx.Searches; s != nil && s.Undo != nil {
+		endSearches(s, tx.Abandoned())
+	}
 	if tx.Abandoned() {
 		return false
 	}
@@ -115,7 +118,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 	tx := engine.Tx{
 		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
-		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts,
+		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
 	}
 	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
 	if o.User != "" {

@@ -135,6 +135,7 @@ func (m *Machine) copyState(plan readcopy.Plan) *engine.State {
 	if !plan.Everything {
 		return state
 	}
+	state.Search = m.search.Copy()
 	state.Owner = scriptsCopy{Cache: m.scripts.Copy(), Functions: new(m.functions), Compiler: &m.compiler}
 	return state
 }

@@ -47,6 +47,8 @@ func largeMachine(t *testing.T) *Machine {
 	each(2000, "XGROUP CREATE stream g# 0")
 	each(2000, "XREADGROUP GROUP g0 c# COUNT 1 STREAMS stream >")
 	each(1, "JSON.SET j $ ["+strings.Repeat("[1],", 10_000)+"[1]]")
+	each(1, "FT.CREATE index PREFIX 1 doc SCHEMA t TEXT")
+	each(2000, "HSET doc# t w#")
 	each(1, "SADD few m1 m2")
 	each(1, "PFADD hll a")
 	each(1, "SETRANGE blob 2000000 x")
@@ -57,6 +59,8 @@ func largeMachine(t *testing.T) *Machine {
 			"#!lua name=l\nredis.register_function{function_name='f', flags={'no-writes'}, " +
 				"callback=function() " + keysScript + " end}"})
 	applyNext(t, m, entryOf(testTime, 0, calls...))
+	for m.BuildIndexes() {
+	}
 	return m
 }
 
@@ -68,13 +72,14 @@ func changeEverything(round int) []byte {
 	for line := range strings.SplitSeq("SET new# v;DEL k#;HSET hash f0 # n# v;SADD set n#;SREM set m#;ZADD zset -# m#;"+
 		"LPUSH list 7;LSET list 50 #;GEOADD geo 1 2 n#;XADD stream 2-# f v;XGROUP CREATE stream n# 0;"+
 		"XREADGROUP GROUP g0 n# COUNT 1 STREAMS stream >;PFADD hll #;SETRANGE blob # y;APPEND text y;HSET wide n# v;"+
-		"JSON.ARRAPPEND j $[0] #;JSON.DEL j $[#];SCRIPT LOAD return(#)", ";") {
+		"JSON.ARRAPPEND j $[0] #;JSON.DEL j $[#];HSET doc# t new;SCRIPT LOAD return(#)", ";") {
 		calls = append(calls, strings.Fields(strings.ReplaceAll(line, "#", strconv.Itoa(round+10))))
 	}
 	return entryOf(testTime, 0, calls...)
 }
 
 var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j INDENT ................;"+
+	"FT.SEARCH index w* LIMIT 0 2000;FT.AGGREGATE index w* LOAD *;"+
 	"KEYS *;SCAN 0 COUNT 100000;SORT list LIMIT 0 9 BY nosort;SORT_RO set ALPHA GET k*;"+
 	"DUMP zset;GET blob;MGET blob text;DIGEST blob;GETRANGE blob 0 -1;SUBSTR blob 0 -1;BITCOUNT blob;BITPOS blob 1;"+
 	"LCS text text;PFCOUNT"+strings.Repeat(" hll", 11)+";HGETALL hash;HKEYS hash;HVALS hash;HGET wide f;HMGET wide f;"+
@@ -171,6 +176,7 @@ func TestLongReadsHoldUpNoWriteAndSeeNone(t *testing.T) {
 
 func TestEveryReadIsBoundedOrMetered(t *testing.T) {
 	known := append(strings.Fields(boundedReads), "dbsize", "randomkey") // These two have a test of their own.
+	known = append(known, "ft._list", "ft.aliaslist", "ft._dump", "ft.info", "ft.cursor|read", "ft.cursor|del")
 	for _, c := range callsOf(longReads...) {
 		known = append(known, c.Spec.Name)
 	}

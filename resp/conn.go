@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/searches"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -64,8 +65,9 @@ type conn struct {
 	// pipelinedReadsMax is how many reads may join the next batch of writes.
 	pipelinedReadsMax int
 	// copies and inflow are the connection's turns among long reads and among large writes.
-	copies longread.Pass
-	inflow inflow.Client
+	copies   longread.Pass
+	inflow   inflow.Client
+	searches searches.Reads
 }
 
 // pendingCall remembers a batched call, for statistics and for an error reply if the batch fails.
@@ -81,6 +83,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
 	c.Init(s.life.nextID.Add(1), s.now())
 	c.Ctx, c.cancel = context.WithCancel(context.Background())
+	c.searches.Init(c.Ctx)
 	c.Addr, c.LAddr = nc.RemoteAddr(), nc.LocalAddr()
 	_, c.Secure = nc.(*tls.Conn)
 	_, c.InProcess = nc.(internalConn)

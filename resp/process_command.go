@@ -24,6 +24,7 @@ const (
 	actRead                     // it runs on the applied state with the batch
 	actBlockWrite               // it is proposed alone, and may wait in the log
 	actBlockRead                // it may wait on this node
+	actAllShards                // every shard carries it out
 	actLocal                    // its handler runs
 )
 
@@ -39,6 +40,8 @@ func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 			return actBlockWrite
 		}
 		return actBlockRead
+	case spec.AllShards && c.srv.backend.Sharded():
+		return actAllShards
 	case spec.Flags&(command.ReadOnly|command.Write) == command.ReadOnly: // This spares most reads the other cases.
 		return actRead
 	case c.goesToLog(spec, args):
@@ -96,6 +99,8 @@ func (c *conn) processCommand(args [][]byte) bool {
 		c.blockWrite(spec, args)
 	case actBlockRead:
 		c.blockRead(spec, args)
+	case actAllShards:
+		c.askAllShards(spec, args)
 	case actLocal:
 		c.flush()
 		if spec.Name == "wait" || spec.Name == "waitaof" || spec.Name == "exec" && c.srv.pauses.Active() {
@@ -173,9 +178,10 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 }
 
 // readsInLoop reports whether an event loop tries a read itself. One that turns out to be long is void there, and runs
-// again on a goroutine (ADR 44). Scripts, and commands that may touch any key, begin on one.
+// again on a goroutine (ADR 44). Scripts, and commands that may walk over all keys, begin on one.
 func readsInLoop(spec *command.Spec) bool {
-	return spec.Is(command.Fast) || spec.Is(command.ReadOnly) && spec.NamesAllKeys()
+	return spec.Is(command.Fast) ||
+		spec.Is(command.ReadOnly) && (spec.NamesAllKeys() || spec.Module == command.SearchModule)
 }
 
 // loopCommands are frequent connection commands that never wait. WATCH is left out because it takes the state machine's

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/searches"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
@@ -108,7 +109,7 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
 		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
-		Seed: rand.Uint64(),
+		Seed: rand.Uint64(), Searches: c.searches.Begin(),
 	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {
@@ -125,6 +126,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 	mark := c.w.Len()
 	o := c.readOptions(leaderClock)
 	defer c.copies.Leave()
+	var building searches.Wait
 	for waited := time.Duration(0); ; {
 		if view(o) {
 			return nil
@@ -135,6 +137,16 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 				return err
 			}
 			o = c.readOptions(leaderClock)
+			continue
+		}
+		if c.searches.Building {
+			c.copies.Leave()
+			patient := building.Sleep(c.Ctx)
+			if c.scripts != nil {
+				c.scripts.RestartClock()
+			}
+			o = c.readOptions(leaderClock)
+			o.Searches.Patient = patient
 			continue
 		}
 		if s := c.scripts; s != nil && s.Void != 0 {

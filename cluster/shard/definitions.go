@@ -25,5 +25,5 @@ func (m *Manager) definitions() definitions.Set {
 	if m.cfg.Users != nil {
 		users = m.cfg.Users()
 	}
-	return definitions.New(definitions.ParseUsers(users), m.machine.Libraries())
+	return definitions.New(definitions.ParseUsers(users), m.machine.Libraries()).WithSearch(m.machine.IndexCommands())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -27,6 +28,9 @@ type Config struct {
 	BatchBytes int
 	// Users returns the lines of ACL LIST. If it is nil, a migration does not compare users.
 	Users func() []string
+	// Search runs this shard's part of a search, after a read has been confirmed. refusal is an error reply, and after
+	// err the call may be repeated. If it is nil, searches of all shards fail.
+	Search func(ctx context.Context, args [][]byte) (share command.SearchShare, refusal string, err error)
 }
 
 // Manager runs a node's part in a cluster of shards.

@@ -25,6 +25,8 @@ const (
 	methodReach    = transport.ShardMethodMin + 9  // the sender's peerNodes -> the receiver's
 	methodDial     = transport.ShardMethodMin + 10 // peerNodes -> nothing
 	methodDefined  = transport.ShardMethodMin + 11 // nothing -> definitions.Set
+	methodSearch   = transport.ShardMethodMin + 12 // allshards.Call -> allshards.Answer
+	methodIndexes  = transport.ShardMethodMin + 13 // the same; a call without arguments does nothing
 )
 
 func (m *Manager) registerHandlers() {
@@ -39,6 +41,8 @@ func (m *Manager) registerHandlers() {
 		methodReach:    serve(m, m.onConfirmedLeader, m.handleReach),
 		methodDial:     serve(m, onAnyNode, m.handleDial),
 		methodDefined:  serve(m, m.onConfirmedLeader, m.handleDefined),
+		methodSearch:   serve(m, m.onConfirmedLeader, m.handleSearch),
+		methodIndexes:  serve(m, m.onConfirmedLeader, m.handleIndexes),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -47,7 +51,9 @@ func (m *Manager) registerHandlers() {
 
 func timeoutOf(method byte) time.Duration {
 	switch method {
-	case methodAdmin:
+	case methodSearch:
+		return searchTimeout
+	case methodAdmin, methodIndexes:
 		return 3 * callTimeout
 	case methodExchange, methodJoin, methodWrite, methodReach, methodDial:
 		return callTimeout

@@ -28,6 +28,8 @@ type ReadOptions struct {
 	// Copies, if not nil, lets a long read release the machine's lock and continue on a copy of the state
 	// (docs/adr/0044). For PipelinedReads it lets long ones be postponed.
 	Copies CopyLimiter
+	// Searches controls the searches in the read. If it is nil, they run unsupervised and do not wait for an index.
+	Searches *SearchReads
 }
 
 // CopyLimiter bounds the copies that long reads keep alive.

@@ -140,6 +140,9 @@ type Spec struct {
 	// package cannot import.
 	Impl any
 
+	// AllShards is set if the node that gets the command has it carried out on every shard.
+	AllShards bool
+
 	singleKey bool // caches hasSingleKey for Slot
 }
 

@@ -62,7 +62,7 @@ func (m *State) CopyForRead(dbs []*store.Keyspace) *State {
 	m.Gen = store.NextGeneration(m.Gen)
 	c := &State{Level: m.Level}
 	c.Index, c.Now, c.DBs, c.Hash, c.Sizes, c.Slots = m.Index, m.Now, dbs, m.Hash, m.Sizes, m.Slots
-	c.ScriptTime, c.Events.Wanted = m.ScriptTime, m.Events.Wanted
+	c.ScriptTime, c.Events.Wanted, c.Indexes = m.ScriptTime, m.Events.Wanted, m.Indexes
 	m.Pops.copyTo(&c.Pops)
 	return c
 }

@@ -32,6 +32,7 @@ type Propagation struct {
 	// it.
 	inUnit            bool
 	multiAt, commands int
+	repeatsIndexes    bool // see RepeatIndexes
 }
 
 const (

@@ -3,6 +3,7 @@ package engine
 import (
 	"sync/atomic"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -30,6 +31,8 @@ type Data struct {
 	// Departures counts, by slot, how often the shard has given it up. WATCH cannot see what another shard did
 	// meanwhile. The table may be nil, and is replaced on every change.
 	Departures *CreationTable
+	// Indexes are the definitions of the search indexes.
+	Indexes *catalog.Catalog
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock
@@ -57,6 +60,8 @@ type State struct {
 	LastPanic atomic.Pointer[string]
 	// Owner is the fsm.Machine, for the executors of ACL and scripting commands.
 	Owner any
+	// Search has this node's indexes, of a package that imports this one.
+	Search any
 }
 
 // NewDatabases returns n empty databases that share one store.Usage.

@@ -47,6 +47,7 @@ type Tx struct {
 	ReplyTo    command.Reply
 	OnRead     func(c *command.Call)
 	Scripts    *command.ScriptReads // like OnRead, copied from command.ReadOptions
+	Searches   *command.SearchReads // the same
 	Caller     *acl.Permissions     // the user's permissions; nil means unrestricted
 	readEvents []command.Event      // events queued by a read
 	// Deterministic is set while a logged script runs. It could store any reply, so replies must not reveal node-local
@@ -309,8 +310,12 @@ func (tx *Tx) DeleteAndNotify(key []byte, it *store.Item) {
 	tx.Event(command.EventGeneric, "del", key)
 }
 
-// Flush removes the visible keys of a database, which invalidates the watches on them.
+// Flush removes the visible keys of a database, which invalidates the watches on them. As in Redis, the search indexes
+// go with database 0.
 func (tx *Tx) Flush(db int) {
+	if db == 0 {
+		tx.dropIndexes()
+	}
 	n := tx.State.DBs[db].VisibleKeys()
 	if n == 0 {
 		return

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -23,8 +24,9 @@ type undoLog struct {
 	owned  map[store.Object]struct{}
 	latest store.Object
 	// dbs holds the databases from before the script's first flush or swap, or is nil.
-	dbs []*store.Keyspace
-	all store.Usage
+	dbs     []*store.Keyspace
+	all     store.Usage
+	indexes *catalog.Catalog
 	// touched is the size of the recorded items, and released the most that calls can have removed or overwritten. See
 	// retained. expected is the size of the data if the current call only adds its arguments.
 	touched, released, expected int64
@@ -50,6 +52,7 @@ func (u *undoLog) Begin(tx *Tx) {
 	m := tx.State
 	e := &m.Propagation
 	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.txCounters
+	u.indexes = m.Indexes
 	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
 	u.effectsDB, u.multiAt, u.commands, u.effectsFailed = e.DB, e.multiAt, e.commands, e.Failed
 	for _, j := range tx.State.Journals {
@@ -59,7 +62,7 @@ func (u *undoLog) Begin(tx *Tx) {
 
 // End stops recording and discards the records.
 func (u *undoLog) End() {
-	u.On, u.dbs, u.latest, u.touched, u.released = false, nil, nil, 0, 0
+	u.On, u.dbs, u.indexes, u.latest, u.touched, u.released = false, nil, nil, nil, 0, 0
 	clear(u.steps)
 	if u.steps = u.steps[:0]; cap(u.steps) > undoRetainMax {
 		u.steps = nil
@@ -103,7 +106,7 @@ func (u *undoLog) Rollback(tx *Tx) {
 	if u.dbs != nil {
 		m.DBs = u.dbs
 	}
-	*m.DBs[0].Total = u.all
+	*m.DBs[0].Total, m.Indexes = u.all, u.indexes
 	clear(m.Events.pending[u.events:])
 	m.Events.pending = m.Events.pending[:u.events]
 	m.Blocked.ready = m.Blocked.ready[:u.ready]

@@ -24,6 +24,9 @@ type Keyspace struct {
 	Bytes             int64
 	Total             *Usage // totals shared by all databases
 	FlushedAt         uint64 // the modification counter at the last flush, for the undo log
+	// Watcher, if not nil, is told of every key that is added, changed or removed. It is local to the node, and must
+	// not keep the item.
+	Watcher func(hash uint64, it *Item)
 	// The other fields are zero in a cluster without other shards. Hidden is included in Keys and Bytes.
 	Hidden Counts
 	owned  *slots.Set
@@ -118,6 +121,9 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 		return
 	}
 	ks.ModuleKeys -= old.moduleKeys()
+	if ks.Watcher != nil {
+		ks.Watcher(hash, old)
+	}
 	ks.account(hash, old, Counts{}.minus(old.counted()))
 	ks.Deadlines.update(hash, key, old.ExpireAt(), 0)
 	ks.Fields.update(hash, key, old.IndexedFieldDeadline(), 0)

@@ -36,8 +36,8 @@ type moduleExport interface{ HasModuleValues() bool }
 // them would skip their commands and go on.
 const ModulesSetting = "repl-module-types"
 
-var errModules = errors.New("the data include JSON documents or other values of modules, which Redis 7 cannot hold " +
-	"by itself; if this replica can, set " + ModulesSetting + " to yes on its master")
+var errModules = errors.New("the data include JSON documents, search indexes or other values of modules, " +
+	"which Redis 7 cannot hold by itself; if this replica can, set " + ModulesSetting + " to yes on its master")
 
 // Conn is the connection of a client that has become a replica. Its Write gives up after repl-timeout.
 type Conn interface {

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/zsets"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -27,6 +28,7 @@ var All = []*datatype.Type{
 	zsets.Type,
 	streams.Type,
 	jsondoc.Type,
+	ft.Type,
 }
 
 func init() {

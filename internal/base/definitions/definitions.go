@@ -1,5 +1,5 @@
-// Package definitions compares the users and function libraries of shards. Each shard keeps its own, although
-// applications expect the same on all. The commands that plan moves and the shard that takes slots share this one rule.
+// Package definitions compares the users, function libraries and search indexes of shards. Each shard keeps its own,
+// although applications expect the same on all. The commands that plan moves and the shard that takes slots share this one rule.
 package definitions
 
 import (
@@ -38,15 +38,40 @@ func ParseUser(rules string) User {
 	return User{strings.Join(passwords, " "), strings.Join(permissions, " ")}
 }
 
-// Set has a digest of each user and library of a shard, by quoted name. Shards exchange it as JSON.
+// Set has a digest of each user, library, index and alias of a shard, by quoted name. Shards exchange it as JSON.
 type Set struct {
 	Users     map[string]string `json:"users"`
 	Libraries map[string]string `json:"libraries"`
+	Indexes   map[string]string `json:"indexes,omitempty"`
+	Aliases   map[string]string `json:"aliases,omitempty"`
 }
 
 // New returns the set of some users, and of libraries with their code.
 func New(users map[string]User, libraries map[string]string) Set {
-	return Set{digests(users), digests(libraries)}
+	return Set{Users: digests(users), Libraries: digests(libraries)}
+}
+
+// WithSearch returns the set with the indexes and aliases that the commands of FT._DUMP define.
+func (s Set) WithSearch(commands [][]string) Set {
+	indexes, aliases := ParseSearch(commands)
+	s.Indexes, s.Aliases = digests(indexes), digests(aliases)
+	return s
+}
+
+// CreateIndex is the name of the command that defines an index in the reply of FT._DUMP. The others define aliases.
+const CreateIndex = "FT._CREATEIFNX"
+
+// ParseSearch returns comparable forms of the indexes and aliases that the commands of FT._DUMP define, by name.
+func ParseSearch(commands [][]string) (indexes, aliases map[string]string) {
+	indexes, aliases = map[string]string{}, map[string]string{}
+	for _, words := range commands {
+		if len(words) > 2 && words[0] == CreateIndex {
+			indexes[words[1]] = fmt.Sprintf("%q", words[2:])
+		} else if len(words) > 2 {
+			aliases[words[1]] = words[2]
+		}
+	}
+	return indexes, aliases
 }
 
 // digests quotes the names, because JSON would change those that are not UTF-8.
@@ -58,13 +83,19 @@ func digests[V any](all map[string]V) map[string]string {
 	return out
 }
 
-// Lacks names the users and libraries of want that s does not have in the same form.
+// Lacks names what want has and s does not have in the same form.
 func (s Set) Lacks(want Set) (all []string) {
 	for _, name := range Differing(s.Users, want.Users) {
 		all = append(all, "user "+name)
 	}
 	for _, name := range Differing(s.Libraries, want.Libraries) {
 		all = append(all, "function library "+name)
+	}
+	for _, name := range Differing(s.Indexes, want.Indexes) {
+		all = append(all, "search index "+name)
+	}
+	for _, name := range Differing(s.Aliases, want.Aliases) {
+		all = append(all, "search alias "+name)
 	}
 	return all
 }
@@ -74,7 +105,7 @@ func Differing[V comparable](have, want map[string]V) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return have[name] == want[name] })
 }
 
-// CheckMove refuses to send clients to a shard that lacks users or functions that they have now. Nothing is copied
+// CheckMove refuses to send clients to a shard that lacks users, functions or indexes that they have now. Nothing is copied
 // unasked, because the target may be the one that is up to date, as after a DELUSER that missed the source.
 func CheckMove(sourceID, targetID string, source, target Set) error {
 	missing := target.Lacks(source)

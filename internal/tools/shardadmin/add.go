@@ -124,7 +124,13 @@ func (o *Operation) describe(c *candidate, want *profile) {
 	if libraries := definitions.Differing(c.profile.libraries, want.libraries); len(libraries) > 0 {
 		o.printf("  Function libraries to copy: %s", strings.Join(libraries, ", "))
 	}
-	after := profile{users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: c.profile.settings}
+	if indexes, _ := definitions.ParseSearch(want.search); len(indexes) > 0 {
+		o.printf("  Search indexes to define: %s", strings.Join(slices.Sorted(maps.Keys(indexes)), ", "))
+	}
+	after := profile{
+		users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: c.profile.settings,
+		search: slices.Concat(c.profile.search, want.search),
+	}
 	maps.Copy(after.users, want.users)
 	maps.Copy(after.libraries, want.libraries)
 	for _, difference := range after.differences(want) {

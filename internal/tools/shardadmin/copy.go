@@ -107,7 +107,7 @@ func (o *Operation) CopyUsersAndFunctions(ctx context.Context, from string) (str
 func (p *profile) copyTo(ctx context.Context, a *clusterclient.Admin, want *profile) error {
 	for _, words := range p.copyCommands(want, cmp.Or(a.Options.User, acl.DefaultName)) {
 		if _, err := a.Do(ctx, a.Addr, words...); err != nil {
-			return fmt.Errorf("%s: %w", strings.Join(words[:3], " "), err)
+			return fmt.Errorf("%s: %w", strings.Join(words[:min(3, len(words))], " "), err)
 		}
 	}
 	return nil

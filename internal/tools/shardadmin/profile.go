@@ -16,6 +16,7 @@ import (
 type profile struct {
 	users     map[string]definitions.User
 	libraries map[string]string // the code of each function library
+	search    [][]string        // the reply of FT._DUMP
 	settings  map[string]string
 	// requirepass is that setting in the form of User.Passwords, or "" if it cannot be read.
 	requirepass string
@@ -42,6 +43,12 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 		f := library.Fields()
 		p.libraries[f["library_name"]] = f["library_code"]
 	}
+	if v, err = a.Do(ctx, a.Addr, "FT._DUMP"); transient(err) { // An older build has no indexes.
+		return nil, fmt.Errorf("read the search indexes: %w", err)
+	}
+	for _, words := range v.Elems {
+		p.search = append(p.search, words.Strings())
+	}
 	v, err = a.Do(ctx, a.Addr, append([]string{"CONFIG", "GET", "requirepass", "bootstrap-expect"}, comparedSettings...)...)
 	if transient(err) { // CONFIG is often renamed or forbidden, and the settings are then not compared.
 		return nil, fmt.Errorf("read the settings: %w", err)
@@ -55,11 +62,17 @@ func readProfile(ctx context.Context, a *clusterclient.Admin) (*profile, error) 
 	return p, nil
 }
 
-func (p *profile) definitions() definitions.Set { return definitions.New(p.users, p.libraries) }
+func (p *profile) definitions() definitions.Set {
+	return definitions.New(p.users, p.libraries).WithSearch(p.search)
+}
 
 // differences describes how p differs from another profile. It reveals no passwords.
 func (p *profile) differences(other *profile) []string {
 	all := append(describeDiffering("user", p.users, other.users), describeDiffering("function library", p.libraries, other.libraries)...)
+	indexes, aliases := definitions.ParseSearch(p.search)
+	otherIndexes, otherAliases := definitions.ParseSearch(other.search)
+	all = append(all, describeDiffering("search index", indexes, otherIndexes)...)
+	all = append(all, describeDiffering("search alias", aliases, otherAliases)...)
 	for _, name := range comparedSettings {
 		if len(p.settings) > 0 && len(other.settings) > 0 && p.settings[name] != other.settings[name] {
 			all = append(all, fmt.Sprintf("%s is %q instead of %q", name, p.settings[name], other.settings[name]))
@@ -97,12 +110,13 @@ func (p *profile) checkFits(want *profile) error {
 	return nil
 }
 
-// copyCommands returns the commands that give a shard with profile p the users and functions of want. Additional ones
-// stay. The user who sends the commands changes last, when every other administrator exists.
+// copyCommands returns the commands that give a shard with profile p the users, functions and search indexes of want.
+// Additional ones stay. The user who sends the commands changes last, when every other administrator exists.
 func (p *profile) copyCommands(want *profile, sender string) (commands [][]string) {
 	for _, name := range definitions.Differing(p.libraries, want.libraries) {
 		commands = append(commands, []string{"FUNCTION", "LOAD", "REPLACE", want.libraries[name]})
 	}
+	commands = append(commands, p.searchCommands(want)...)
 	users := definitions.Differing(p.users, want.users)
 	if i := slices.Index(users, sender); i >= 0 {
 		users = append(slices.Delete(users, i, i+1), sender)
@@ -116,4 +130,20 @@ func (p *profile) copyCommands(want *profile, sender string) (commands [][]strin
 		commands = append(commands, append([]string{"ACL", "SETUSER", name}, strings.Split(rules, " ")...))
 	}
 	return commands
+}
+
+// searchCommands returns the commands that give a shard with profile p the indexes and aliases of want.
+func (p *profile) searchCommands(want *profile) (commands [][]string) {
+	indexes, aliases := definitions.ParseSearch(p.search)
+	wantIndexes, wantAliases := definitions.ParseSearch(want.search)
+	for _, name := range definitions.Differing(indexes, wantIndexes) {
+		commands = append(commands, []string{"FT._DROPINDEXIFX", name})
+	}
+	for _, name := range definitions.Differing(aliases, wantAliases) {
+		commands = append(commands, []string{"FT._ALIASDELIFX", name})
+	}
+	if len(commands) == 0 {
+		return nil
+	}
+	return append(commands, want.search...) // They leave alone what is there.
 }

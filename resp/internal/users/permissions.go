@@ -75,14 +75,15 @@ func RevokedText(d acl.Denial) string {
 		"This command is no longer allowed for the following reason: " + revokedReasons[d.Reason]
 }
 
-// ArgsForLog returns the arguments to write to the log. Scripts and SORT carry their user, because the state machine
-// has to check what they access.
+// ArgsForLog returns the arguments to write to the log. Scripts, SORT and search carry their user, because the state
+// machine has to check what they access.
 func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]byte) [][]byte {
 	if s.Rights == nil && r.renames == nil {
 		return args
 	}
 	scripts := spec.RunsScript()
-	if user := r.Caller(s, scripts); user != "" && (scripts || spec.Name == "sort") {
+	checked := scripts || spec.Name == "sort" || spec.Module == command.SearchModule
+	if user := r.Caller(s, scripts); user != "" && checked {
 		return acl.As(user, args)
 	}
 	return args

@@ -1,0 +1,82 @@
+// Package indexer runs the jobs that build a node's search indexes, because the state machine starts no goroutine
+// (docs/adr/0053). Every node builds its own, whatever its role.
+package indexer
+
+import (
+	"context"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// Machine is the state machine. fsm.Machine describes the methods.
+type Machine interface {
+	OnIndexWork(wake func())
+	BuildIndexes() bool
+	Index() uint64
+	IndexStats(clock int64) command.IndexStats
+}
+
+// Indexer builds indexes on one goroutine.
+type Indexer struct {
+	machine Machine
+	group   *lifecycle.Group
+	wake    chan struct{}
+}
+
+// New must be called before the machine applies entries, which leave all indexing to Run until that has begun.
+func New(m Machine, g *lifecycle.Group) *Indexer {
+	x := &Indexer{machine: m, group: g, wake: make(chan struct{}, 1)}
+	m.OnIndexWork(func() {
+		select {
+		case x.wake <- struct{}{}:
+		default:
+		}
+	})
+	return x
+}
+
+// Run builds indexes until the group closes. inherited is the last index of the log that the node has started with.
+func (x *Indexer) Run(inherited uint64) {
+	x.awaitReplay(inherited)
+	sweep := time.NewTicker(cursorSweep)
+	defer sweep.Stop()
+	for {
+		for x.machine.BuildIndexes() {
+			select {
+			case <-x.group.Closing():
+				return
+			default:
+			}
+		}
+		select {
+		case <-x.group.Closing():
+			return
+		case now := <-sweep.C:
+			x.machine.IndexStats(now.UnixMilli()) // It frees the cursors that clients have left open.
+		case <-x.wake:
+		}
+	}
+}
+
+const (
+	cursorSweep = time.Minute
+	replayPoll  = 20 * time.Millisecond
+	// replayStallMax ends the wait if nothing is applied, because the end of the log may never be committed.
+	replayStallMax = 2 * time.Second
+)
+
+// awaitReplay lets the node replay its log first, so that it serves keys as soon as it would without indexes.
+func (x *Indexer) awaitReplay(inherited uint64) {
+	for applied, stalled := x.machine.Index(), time.Duration(0); applied < inherited && stalled < replayStallMax; {
+		if !x.group.Sleep(context.Background(), replayPoll) {
+			return
+		}
+		if now := x.machine.Index(); now != applied {
+			applied, stalled = now, 0
+		} else {
+			stalled += replayPoll
+		}
+	}
+}

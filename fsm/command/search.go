@@ -1,0 +1,65 @@
+package command
+
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+// SearchModule is the Spec.Module of the commands of search.
+const SearchModule = "search"
+
+// Errors of the commands that change indexes. Clients match their texts.
+const (
+	ErrIndexExists  = "Index already exists"
+	ErrUnknownIndex = "Unknown index name"
+	ErrAliasExists  = "Alias already exists"
+	ErrUnknownAlias = "Alias does not exist"
+)
+
+// IndexChangeIsDone reports whether an error is what a command that changes an index gets when it is repeated.
+func IndexChangeIsDone(name []byte, errText string) bool {
+	for _, change := range [...]struct{ verb, text string }{
+		{"create", ErrIndexExists}, {"alter", "Duplicate field in schema"}, {"dropindex", ErrUnknownIndex},
+		{"aliasadd", ErrAliasExists}, {"aliasdel", ErrUnknownAlias},
+	} {
+		if strings.Contains(strings.ToLower(string(name)), change.verb) {
+			return strings.HasPrefix(errText, change.text)
+		}
+	}
+	return false
+}
+
+// SearchReads controls the searches within a read (docs/adr/0053).
+type SearchReads struct {
+	// Patient makes the read void if an index is still being built, and Building then says so. Otherwise the search
+	// gets a LOADING error.
+	Patient, Building bool
+	// Watch, if not nil, is called when a search turns out to be long, with its TIMEOUT or 0. The search polls stopped
+	// from then on. Neither may block or call the machine.
+	Watch func(timeoutMillis int) (stopped func() bool)
+	// Share, if not nil, receives this shard's part of a command that has Spec.AllShards. The reply is then just OK.
+	Share *SearchShare
+	// Shares, if not nil, are the parts of all shards, from which the reply is made.
+	Shares []SearchShare
+	// Undo belongs to the machine. It takes back what a void read has done to cursors.
+	Undo []func()
+}
+
+// SearchShare is one shard's part of the reply to a search. Shards exchange it as JSON.
+type SearchShare struct {
+	Data []byte `json:"data"`
+	// Slots are those that the shard owned when it searched. The keys of exactly these have been considered.
+	Slots slots.Set `json:"slots"`
+}
+
+// SearchShareBytesMax bounds SearchShare.Data, so that a share fits into a frame between shards.
+const SearchShareBytesMax = 24 << 20
+
+// IndexStats describes the search indexes of a node.
+type IndexStats struct {
+	// Building counts the indexes that are not complete yet, and Refused those that the node has given up.
+	Indexes, Building, Refused int64
+	Docs, Failures, Bytes      int64
+	Cursors, CursorBytes       int64
+}

@@ -1,0 +1,99 @@
+package ft
+
+import (
+	"math"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+)
+
+// A cursor has all rows of its aggregation, as they were at its start. It lives on one node.
+
+func cursorsOf(tx *engine.Tx) *live.Cursors {
+	if tx.Logged() {
+		panic(words.Error("ERR a cursor cannot be used in a transaction or a script that writes"))
+	}
+	return live.Of(tx.State).Cursors
+}
+
+// ifVoid takes a change of the cursors back if the read has to run again.
+func ifVoid(tx *engine.Tx, undo func()) {
+	if tx.Searches != nil {
+		tx.Searches.Undo = append(tx.Searches.Undo, undo)
+	}
+}
+
+func (rd *reading) openCursor(res *plan.Result, o plan.CursorOptions, r command.Reply) {
+	tx, id := rd.tx, int64(0)
+	if cursors := cursorsOf(tx); res.Len() > o.Count {
+		c := live.Cursor{
+			Prefixes: rd.status.Schema.Prefixes, CursorOptions: o, Rows: res,
+			Read: o.Count, Bytes: res.Bytes(), ExpireAt: tx.Clock + int64(o.IdleMillis),
+		}
+		rd.Spend(c.Bytes / 16)
+		res.Detach()
+		// The id is random, so that no other node takes it for one of its own. JavaScript holds 53 bits.
+		if id = cursors.Open(int64(tx.Rand()>>12)+1, c, tx.Clock); id == 0 {
+			panic(words.Error("Too many cursors allocated for index, or their rows take too much memory"))
+		}
+		ifVoid(tx, func() { cursors.Take(id, 0) })
+	}
+	writeBatch(r, res.Slice(0, o.Count), id)
+}
+
+func writeBatch(r command.Reply, rows *plan.Result, next int64) {
+	r.Array(2)
+	rows.Write(r, command.IsRESP3(r))
+	r.Int(next)
+}
+
+// takeCursor removes the cursor that a command names from the table.
+func takeCursor(tx *engine.Tx, c *command.Call, unknown string) (id int64, cursor live.Cursor) {
+	cursors := cursorsOf(tx)
+	id, ok := command.ParseInt(c.Args[3])
+	if !ok {
+		panic(words.Error("Bad cursor ID"))
+	}
+	cursor, found := cursors.Take(id, tx.Clock)
+	if !found {
+		panic(words.Errorf(unknown, id))
+	}
+	if err := try(func() { authorize(tx, cursor.Prefixes, command.Access) }); err != nil {
+		cursors.Put(id, cursor)
+		panic(err)
+	}
+	taken := cursor
+	ifVoid(tx, func() { cursors.Put(id, taken) })
+	return id, cursor
+}
+
+func readCursor(tx *engine.Tx, c *command.Call, r command.Reply) {
+	count := 0
+	if args := words.Reader(copyArgs(c.Args[4:])); args.Take("COUNT") && len(args) == 1 {
+		count = args.Int("COUNT", 1, math.MaxInt)
+	} else if len(c.Args) > 4 {
+		panic(words.Error(command.ErrSyntax))
+	}
+	id, cursor := takeCursor(tx, c, "Cursor not found, id: %d")
+	if count > 0 {
+		cursor.Count = count
+	}
+	rows := cursor.Rows.Slice(cursor.Read, cursor.Count)
+	cursor.Read, cursor.ExpireAt = cursor.Read+rows.Len(), tx.Clock+int64(cursor.IdleMillis)
+	if cursor.Read < cursor.Rows.Len() {
+		cursorsOf(tx).Put(id, cursor)
+	} else {
+		id = 0
+	}
+	if tx.Afford(rows.Len()*engine.ElementSteps) && tx.AffordBytes(rows.Bytes()) {
+		writeBatch(r, rows, id)
+	}
+}
+
+func deleteCursor(tx *engine.Tx, c *command.Call, r command.Reply) {
+	takeCursor(tx, c, "Cursor does not exist, id: %d")
+	r.Simple("OK")
+}

@@ -1,0 +1,269 @@
+package ft
+
+import (
+	"bytes"
+	"encoding/gob"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// The limits of a search.
+const (
+	// A search in a transaction that writes holds up all later entries, for about 50 ms at most. It may take
+	// as much memory as all cursors, up to loggedBytesMax.
+	loggedStepsMax = 5_000_000
+	loggedBytesMax = 64 << 20
+	// heldBytesMax applies where the cluster knows no memory limit.
+	heldBytesMax = 4 << 30
+)
+
+// These end a search by a panic, and are never replies.
+const (
+	errMoved = words.Error("the read has moved to a copy")
+	errVoid  = words.Error("the read is void")
+)
+
+// reading is one attempt at a command that reads an index. It is the search's meter.
+type reading struct {
+	tx   *engine.Tx
+	call *command.Call
+	// state is what the attempt has begun on. If tx has left it, its indexes must not be touched again.
+	state  *engine.State
+	status *live.Status
+	reader live.Reader
+
+	steps, unpaid int
+	bytes, owed   int64
+	timeoutMillis int
+	stopped       func() bool
+}
+
+// withIndexes runs a command that reads an index. If that moves to a copy of the state, it begins again there.
+func withIndexes(tx *engine.Tx, c *command.Call, f func(*reading)) {
+	switch {
+	case tx.Logged() && tx.Scripted:
+		panic(words.Errorf("ERR %s cannot be called by a script that runs on every node, such as one that writes",
+			strings.ToUpper(c.Spec.Name)))
+	case !tx.Logged():
+	case !tx.HasClient:
+		panic(errVoid) // Nobody gets the reply.
+	default:
+		live.Of(tx.State).Sync(tx.State)
+	}
+	for {
+		rd := &reading{tx: tx, call: c, state: tx.State}
+		rd.reader.Now, rd.reader.Meter = tx.Now, rd
+		if err := try(func() { f(rd) }); err == nil {
+			return
+		} else if err != errMoved {
+			panic(err)
+		}
+	}
+}
+
+// Spend implements index.Meter.
+func (rd *reading) Spend(steps int) {
+	const portion = 1000
+	if rd.unpaid += steps; rd.unpaid >= portion {
+		rd.pay()
+	}
+}
+
+func (rd *reading) pay() {
+	tx, steps := rd.tx, rd.unpaid
+	rd.steps, rd.unpaid = rd.steps+steps, 0
+	switch {
+	case !tx.Afford(steps), tx.Abandoned():
+		panic(errVoid)
+	case tx.State != rd.state:
+		panic(errMoved)
+	case tx.Logged() && rd.steps > loggedStepsMax:
+		panic(words.Error("ERR the search takes too long for a transaction that writes; send it alone"))
+	case tx.Searches == nil || tx.Searches.Watch == nil:
+	case rd.stopped == nil:
+		const watchedSteps = 20_000 // Shorter searches are not worth reading a clock.
+		if rd.steps > watchedSteps {
+			rd.stopped = tx.Searches.Watch(rd.timeoutMillis)
+		}
+	case rd.stopped():
+		panic(words.Error("Timeout limit was reached"))
+	}
+}
+
+// Hold implements index.Meter. The budget of an entry decides outcomes on all nodes, so only a read draws on it.
+func (rd *reading) Hold(n int) {
+	const portion = 32 << 10
+	if rd.owed += int64(n); rd.owed < portion {
+		return
+	}
+	tx, owed := rd.tx, rd.owed
+	rd.bytes, rd.owed = rd.bytes+owed, 0
+	switch {
+	case tx.Logged() && rd.bytes > min(loggedBytesMax, live.Of(rd.state).Cursors.BytesMax), !tx.Limited() && rd.bytes > heldBytesMax,
+		!tx.Logged() && !tx.Borrow(int(min(owed, math.MaxInt)), command.Discard):
+		panic(words.Error("OOM the search needs more memory than this node has for it"))
+	}
+}
+
+// Document implements plan.Documents.
+func (rd *reading) Document(key string) schema.Document {
+	name := store.UnsafeBytes(key)
+	it := rd.state.DBs[0].Get(rd.state.Hash.Sum(name), name)
+	if h := store.UnpackedHash(it); h != nil && h.Deadlines != nil {
+		rd.Spend(h.Expired(rd.tx)) // It also notices a field that has expired by the leader's clock.
+	}
+	return rd.reader.Open(rd.status.Def, rd.status.Schema, it)
+}
+
+// open finds the index that the command names.
+func (rd *reading) open(unknown func(name string) words.Error) {
+	name := store.UnsafeString(rd.call.Args[1])
+	d := rd.state.Indexes.Find(name)
+	if d == nil {
+		panic(unknown(name))
+	}
+	rd.status = live.Of(rd.state).Status(d)
+	if !rd.sharing() && !coversAllSlots(rd.tx) {
+		panic(errOneShard(rd.call))
+	}
+	authorize(rd.tx, rd.status.Schema.Prefixes, command.Access)
+}
+
+// complete returns the index once it has every document.
+func (rd *reading) complete() *index.Index {
+	switch st, searches := rd.status, rd.tx.Searches; {
+	case st.Refusal != "":
+		panic(words.Error(st.Refusal))
+	case st.Index == nil && searches != nil && searches.Patient:
+		searches.Building, rd.tx.Meter.Void = true, true
+		panic(errVoid)
+	case st.Index == nil:
+		panic(words.Errorf("LOADING the index is being built (%.0f %% done)", 100*st.Progress))
+	}
+	if rd.tx.IsExpired(rd.status.FieldDeadline); rd.tx.Abandoned() {
+		panic(errVoid)
+	}
+	return rd.status.Index
+}
+
+func (rd *reading) env() index.Env {
+	env := index.Env{Meter: rd, Clock: rd.tx}
+	if st := rd.state.Slots; st != nil {
+		env.Owned = &st.Owned
+	}
+	return env
+}
+
+// share is what a shard sends for a command that covers all. It is encoded with package gob.
+type share struct {
+	// Name and Args define the index, so that the shards can be compared, and the node that asks needs no index.
+	Name string
+	Args []string
+	Part plan.Part
+	Info *counts
+}
+
+// sharing reports whether the reply is a share, and merging whether it is made from shares.
+func (rd *reading) sharing() bool { return rd.tx.Searches != nil && rd.tx.Searches.Share != nil }
+func (rd *reading) merging() bool { return rd.tx.Searches != nil && rd.tx.Searches.Shares != nil }
+
+func (rd *reading) send(s share, r command.Reply) {
+	s.Name, s.Args = rd.status.Def.Name, rd.status.Def.Args
+	size := 0
+	for i := range s.Part.Rows {
+		size += s.Part.Rows[i].Bytes()
+	}
+	rd.Spend(size / 4)
+	rd.Hold(2 * size)
+	var out bytes.Buffer
+	if err := gob.NewEncoder(&out).Encode(&s); err != nil {
+		panic(words.Errorf("ERR encode the results of a shard: %v", err))
+	}
+	if out.Len() > command.SearchShareBytesMax {
+		panic(words.Errorf("ERR the results of one shard exceed %d bytes", command.SearchShareBytesMax))
+	}
+	covered := slots.All()
+	if rd.state.Slots != nil {
+		covered = rd.state.Slots.Owned
+	}
+	*rd.tx.Searches.Share = command.SearchShare{Data: out.Bytes(), Slots: covered}
+	r.Simple("OK")
+}
+
+// receive decodes the shares, and takes the index from them.
+func (rd *reading) receive() []share {
+	all := make([]share, len(rd.tx.Searches.Shares))
+	for i, s := range rd.tx.Searches.Shares {
+		rd.Spend(5000 + len(s.Data))
+		rd.Hold(4 * len(s.Data))
+		if err := gob.NewDecoder(bytes.NewReader(s.Data)).Decode(&all[i]); err != nil {
+			panic(words.Errorf("ERR decode the results of a shard: %v", err))
+		}
+		if all[i].Name != all[0].Name || !slices.Equal(all[i].Args, all[0].Args) {
+			panic(words.Errorf("ERR the shards define '%.100s' differently; repeat the last change of it", rd.call.Args[1]))
+		}
+	}
+	if d := rd.state.Indexes.Named(all[0].Name); d != nil && slices.Equal(d.Args, all[0].Args) {
+		rd.status = live.Of(rd.state).Status(d)
+	} else {
+		d = &catalog.Definition{Name: all[0].Name, Args: all[0].Args}
+		rd.status = &live.Status{Def: d, Schema: parse(rd.tx, d.Args)}
+	}
+	authorize(rd.tx, rd.status.Schema.Prefixes, command.Access)
+	return all
+}
+
+func search(tx *engine.Tx, c *command.Call, r command.Reply) {
+	withIndexes(tx, c, func(rd *reading) { rd.query(plan.ParseSearch, r) })
+}
+
+func aggregate(tx *engine.Tx, c *command.Call, r command.Reply) {
+	withIndexes(tx, c, func(rd *reading) { rd.query(plan.ParseAggregate, r) })
+}
+
+func noSuchIndex(name string) words.Error { return words.Errorf("%.100s: no such index", name) }
+
+func (rd *reading) query(parse func(*schema.Definition, words.Reader, index.Meter) *plan.Request, r command.Reply) {
+	var parts []plan.Part
+	if rd.merging() {
+		for _, s := range rd.receive() {
+			parts = append(parts, s.Part)
+		}
+	} else {
+		rd.open(noSuchIndex)
+	}
+	args := make(words.Reader, len(rd.call.Args)-2)
+	for i, arg := range rd.call.Args[2:] {
+		args[i] = store.UnsafeString(arg)
+		rd.Spend(len(arg) / 8)
+	}
+	rd.Spend(2 * len(args[0]))
+	q := parse(rd.status.Schema, args, rd)
+	rd.timeoutMillis, rd.stopped = q.TimeoutMillis, nil
+	alone := !rd.sharing() && !rd.merging()
+	if !rd.merging() {
+		parts = []plan.Part{q.Collect(rd.complete(), rd.env(), rd, alone)}
+	}
+	if rd.sharing() {
+		rd.send(share{Part: parts[0]}, r)
+		return
+	}
+	res := q.Merge(parts, alone)
+	if rd.pay(); q.Cursor != nil {
+		rd.openCursor(res, *q.Cursor, r)
+	} else {
+		res.Write(r, command.IsRESP3(r))
+	}
+}

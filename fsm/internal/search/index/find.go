@@ -1,0 +1,177 @@
+package index
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/query"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+)
+
+// Meter limits a search. Its methods may panic to end it, and nothing is left half done.
+type Meter interface {
+	// Spend is told of work, in units of about 10 ns.
+	Spend(steps int)
+	// Hold is told of memory that the search keeps until its end.
+	Hold(bytes int)
+}
+
+// Env is the situation in which a search runs.
+type Env struct {
+	Meter Meter
+	// Clock reports whether a deadline has passed.
+	Clock interface{ IsExpired(at int64) bool }
+	// Owned, if not nil, has the slots whose keys may be hits.
+	Owned *slots.Set
+	// Keys, if not nil, has the keys that may be hits.
+	Keys map[string]bool
+}
+
+// Matches are the documents that match a query. They are computed when they are asked for.
+type Matches struct {
+	Env
+	ix   *Index
+	root matcher
+	// steps have not been passed on to the Meter yet.
+	steps int
+	// scored are the words that add to the score.
+	scored []*wordMatcher
+	// distances has the hits of each vector of the query, in ascending order of documents.
+	distances map[*query.Vector][]vector.Hit
+	terms     int // counts expansions
+}
+
+// matcher is a condition. An intersection walks over its smallest part and asks the others about each document.
+type matcher interface {
+	// size is at least the number of matches. Where that takes time, it may stop counting at limit.
+	size(limit int) int
+	// each yields each match once, in no order.
+	each(yield func(doc uint32))
+	has(doc uint32) bool
+}
+
+// Find prepares the search for a query. It panics with a words.Error.
+func (ix *Index) Find(q *query.Query, env Env) *Matches {
+	m := &Matches{Env: env, ix: ix}
+	if len(q.Vectors) > 0 {
+		m.distances = map[*query.Vector][]vector.Hit{}
+	}
+	m.root = m.compile(q.Root, 1)
+	if v := q.KNN; v != nil {
+		s := m.vectorSearch(v)
+		if filter := m.root; q.Root.Op != query.All {
+			s.Accept = func(doc uint32) bool { return filter.has(doc) && m.visible(doc) }
+			s.CandidatesMax = filter.size(ix.all.Len())
+			s.Candidates = func(yield func(uint32) bool) {
+				filter.each(func(doc uint32) { _ = m.visible(doc) && yield(doc) })
+			}
+		}
+		m.root = m.remember(v, ix.fields[v.Field.Place].vectors.Nearest(s, v.K))
+	}
+	return m
+}
+
+// Each yields the matches in no order.
+func (m *Matches) Each(yield func(doc uint32)) {
+	m.root.each(func(doc uint32) {
+		if m.visible(doc) {
+			yield(doc)
+		}
+	})
+}
+
+// Distance returns the distance of a match from a vector of the query, unless it is no hit of that.
+func (m *Matches) Distance(v *query.Vector, doc uint32) (distance float32, has bool) {
+	return hitList(m.distances[v]).find(doc)
+}
+
+// Spend counts work, and tells the Meter now and then.
+func (m *Matches) Spend(steps int) {
+	const batch = 2000
+	if m.steps += steps; m.steps >= batch {
+		steps, m.steps = m.steps, 0
+		m.Meter.Spend(steps)
+	}
+}
+
+func (m *Matches) visible(doc uint32) bool {
+	m.Spend(3)
+	d := m.ix.docs.At(doc)
+	return (m.Owned == nil || m.Owned.Has(int(d.Slot))) && (m.Keys == nil || m.Keys[d.Key]) &&
+		(d.ExpireAt == 0 || !m.Clock.IsExpired(d.ExpireAt))
+}
+
+// compile takes the product of the weights above n, which is 0 below a negation.
+func (m *Matches) compile(n *query.Node, weight float64) matcher {
+	m.Spend(20)
+	const weightMax = 1e30
+	switch weight = min(weight*n.Weight, weightMax); n.Op {
+	case query.All:
+		return setMatcher{m, &m.ix.all}
+	case query.And:
+		return m.intersect(n, weight)
+	case query.Or:
+		u := &union{m: m}
+		for _, child := range n.Children {
+			u.parts = append(u.parts, m.compile(child, weight))
+		}
+		return u
+	case query.Not:
+		return negation{m, m.compile(n.Children[0], 0)}
+	case query.Optional:
+		m.compile(n.Children[0], weight)
+		return setMatcher{m, &m.ix.all}
+	case query.Word:
+		return m.word(n, weight)
+	case query.Tags:
+		return m.tags(n)
+	case query.Range:
+		return &rangeMatcher{m: m, field: m.ix.fields[n.Field.Place].numbers, spans: []span{{n.Min, n.Max}}}
+	case query.Radius:
+		return m.radius(n)
+	case query.Missing:
+		return setMatcher{m, &m.ix.fields[n.Field.Place].missing}
+	case query.Similar:
+		return m.remember(n.Vector, m.ix.fields[n.Field.Place].vectors.Within(m.vectorSearch(n.Vector), n.Vector.Radius))
+	}
+	return hitList(nil)
+}
+
+func (m *Matches) vectorSearch(v *query.Vector) *vector.Search {
+	return &vector.Search{
+		Vector: v.Point, Accept: m.visible, EF: v.EF, Epsilon: v.Epsilon, Exact: v.Exact, Spend: m.Spend,
+		Before: func(a, b uint32) int { return Compare(m.ix.docs.At(a), m.ix.docs.At(b)) },
+	}
+}
+
+func (m *Matches) remember(v *query.Vector, hits []vector.Hit) matcher {
+	m.Meter.Hold(8 * cap(hits))
+	m.Spend(10 * len(hits))
+	slices.SortFunc(hits, func(a, b vector.Hit) int { return int(int64(a.Doc) - int64(b.Doc)) })
+	m.distances[v] = hits
+	return hitList(hits)
+}
+
+// distinct yields the documents that produce yields, each once. count is about how many those are.
+func (m *Matches) distinct(count int, produce func(add func(doc uint32)), yield func(doc uint32)) {
+	span := int(m.ix.numbers.span)
+	if count > span/512 {
+		m.Spend(span / 1024)
+		m.Meter.Hold(span / 8)
+		seen := make([]uint64, span/64+1)
+		produce(func(doc uint32) {
+			if word, bit := &seen[doc/64], uint64(1)<<(doc%64); *word&bit == 0 {
+				*word |= bit
+				yield(doc)
+			}
+		})
+		return
+	}
+	docs := make([]uint32, 0, count)
+	produce(func(doc uint32) { docs = append(docs, doc) })
+	m.Spend(5 * len(docs))
+	slices.Sort(docs)
+	for _, doc := range slices.Compact(docs) {
+		yield(doc)
+	}
+}

@@ -1,0 +1,248 @@
+// Package index holds what one search index knows of its documents, and finds those that match a query.
+//
+// An Index has one writer. Copy returns a frozen one that any number of goroutines may search meanwhile. Document
+// numbers are local to a node and are reused, so no result depends on them.
+package index
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+)
+
+// Doc is what the index knows of a key besides its fields.
+type Doc struct {
+	Key string
+	// Version orders documents by their last change, which is how Redis orders equal hits.
+	Version  uint64
+	ExpireAt int64
+	Score    float32
+	Slot     uint16
+}
+
+// Compare is the order of documents that nothing else tells apart.
+func Compare(a, b *Doc) int {
+	if a.Version != b.Version {
+		return cmp.Compare(a.Version, b.Version)
+	}
+	return strings.Compare(a.Key, b.Key)
+}
+
+// Index is the inverted index of some documents.
+type Index struct {
+	Def    *schema.Definition
+	docs   cow.Array[Doc]
+	all    cow.Set
+	fields []field // by schema.Field.Place
+	text   textIndex
+
+	// The rest is the writer's.
+	gen      cow.Gen
+	ids      map[string]uint32
+	numbers  numbering
+	docBytes int64
+}
+
+// field has the part that suits its type. The words of all TEXT fields are in one textIndex.
+type field struct {
+	missing cow.Set
+	tags    *tagField
+	numbers *numberField
+	vectors *vector.Field
+}
+
+// numbering hands out small numbers.
+type numbering struct {
+	span uint32
+	free []uint32
+}
+
+func (n *numbering) take() (id uint32) {
+	if last := len(n.free) - 1; last >= 0 {
+		id, n.free = n.free[last], n.free[:last]
+		return id
+	}
+	n.span++
+	return n.span - 1
+}
+
+func (n *numbering) release(id uint32) { n.free = append(n.free, id) }
+
+// New returns an empty index.
+func New(def *schema.Definition) *Index {
+	ix := &Index{Def: def, gen: 1, ids: map[string]uint32{}, fields: make([]field, len(def.Fields))}
+	ix.text = newTextIndex()
+	for i, f := range def.Fields {
+		switch {
+		case f.NoIndex:
+		case f.Type == schema.Tag:
+			ix.fields[i].tags = &tagField{dictionary: newDictionary()}
+		case f.Type == schema.Numeric, f.Type == schema.Geo:
+			ix.fields[i].numbers = newNumberField()
+		case f.Type == schema.Vector:
+			ix.fields[i].vectors = vector.NewField(&f.Vector)
+		}
+	}
+	return ix
+}
+
+// Copy returns the index as it is, in time that depends only on the number of fields. It may run beside searches, but
+// not beside another Copy.
+func (ix *Index) Copy() *Index {
+	c := &Index{
+		Def: ix.Def, docs: ix.docs, all: ix.all, fields: slices.Clone(ix.fields), text: ix.text.copy(),
+		numbers: numbering{span: ix.numbers.span}, docBytes: ix.docBytes,
+	}
+	ix.gen++
+	for i := range c.fields {
+		switch f := &c.fields[i]; {
+		case f.tags != nil:
+			f.tags = &tagField{f.tags.dictionary.copy(), f.tags.byDoc}
+		case f.numbers != nil:
+			f.numbers = f.numbers.copy()
+		case f.vectors != nil:
+			f.vectors = new(*f.vectors)
+		}
+	}
+	return c
+}
+
+// Has reports whether a key is in the index. It is for the writer.
+func (ix *Index) Has(key string) bool {
+	_, has := ix.ids[key]
+	return has
+}
+
+// Doc returns a document for reading.
+func (ix *Index) Doc(id uint32) *Doc { return ix.docs.At(id) }
+
+// Put adds or replaces a document. Fields that have not changed cost only their comparison.
+func (ix *Index) Put(doc Doc, r *schema.Record) {
+	id, known := ix.ids[doc.Key]
+	if known {
+		doc.Key = ix.docs.At(id).Key
+	} else {
+		id, doc.Key = ix.numbers.take(), strings.Clone(doc.Key)
+		ix.ids[doc.Key] = id
+		ix.all.Add(ix.gen, id)
+		ix.docBytes += ix.overhead(doc.Key)
+	}
+	*ix.docs.Edit(ix.gen, id) = doc
+	for i, f := range ix.Def.Fields {
+		ix.setField(id, f, &r.Fields[i])
+	}
+	if len(ix.Def.TextFields) > 0 {
+		ix.text.set(ix.gen, id, ix.Def, r)
+	}
+}
+
+// Remove removes a document if it is in the index.
+func (ix *Index) Remove(key string) {
+	id, known := ix.ids[key]
+	if !known {
+		return
+	}
+	for _, f := range ix.Def.Fields {
+		ix.setField(id, f, &schema.Content{Present: true})
+	}
+	ix.text.remove(ix.gen, id)
+	*ix.docs.Edit(ix.gen, id) = Doc{}
+	ix.all.Remove(ix.gen, id)
+	delete(ix.ids, key)
+	ix.numbers.release(id)
+	ix.docBytes -= ix.overhead(key)
+}
+
+func (ix *Index) setField(id uint32, def *schema.Field, c *schema.Content) {
+	f := &ix.fields[def.Place]
+	if def.IndexMissing && !c.Present {
+		f.missing.Add(ix.gen, id)
+	} else {
+		f.missing.Remove(ix.gen, id)
+	}
+	switch {
+	case f.tags != nil:
+		f.tags.set(ix.gen, id, c.Strings)
+	case f.numbers != nil:
+		f.numbers.set(ix.gen, id, c.Numbers)
+	case f.vectors != nil:
+		var vectors []*vector.Vector
+		for elements := range slices.Chunk(c.Elements, def.Vector.Dim) {
+			vectors = append(vectors, def.Vector.New(elements))
+		}
+		f.vectors.Set(ix.gen, id, vectors)
+	}
+}
+
+// overhead is the memory of a document in the tables that have a place for each.
+func (ix *Index) overhead(key string) int64 {
+	const docBytes, textBytes = 100, 48
+	n := docBytes + len(key)
+	if len(ix.Def.TextFields) > 0 {
+		n += textBytes
+	}
+	for _, f := range ix.fields {
+		if f.numbers != nil {
+			n += 8
+		} else if f.tags != nil || f.vectors != nil {
+			n += 28
+		}
+	}
+	return int64(n)
+}
+
+// Stats are the sizes of an index. The amounts of memory are estimates.
+type Stats struct {
+	Docs, Terms, Records, Unlinked       int64
+	DocBytes, InvertedBytes, VectorBytes int64
+}
+
+// Bytes is the sum of the amounts of memory.
+func (s Stats) Bytes() int64 { return s.DocBytes + s.InvertedBytes + s.VectorBytes }
+
+// Stats takes time for each field.
+func (ix *Index) Stats() Stats {
+	s := Stats{
+		Docs: int64(ix.all.Len()), Terms: int64(ix.text.byText.Len()), Records: ix.text.records,
+		DocBytes: ix.docBytes, InvertedBytes: ix.text.bytes,
+	}
+	for _, f := range ix.fields {
+		switch {
+		case f.tags != nil:
+			s.Records, s.InvertedBytes = s.Records+f.tags.records, s.InvertedBytes+f.tags.bytes
+		case f.numbers != nil:
+			n := int64(f.numbers.order.Len())
+			s.Records, s.InvertedBytes = s.Records+n, s.InvertedBytes+n*numberBytes
+		case f.vectors != nil:
+			s.Unlinked, s.VectorBytes = s.Unlinked+int64(f.vectors.Unlinked()), s.VectorBytes+f.vectors.Bytes()
+		}
+	}
+	return s
+}
+
+// HasJob reports whether NextJob would return one.
+func (ix *Index) HasJob() bool {
+	return slices.ContainsFunc(ix.fields, func(f field) bool { return f.vectors != nil && f.vectors.HasWork() })
+}
+
+// NextJob returns work on a graph of vectors, or nil. The caller runs it without a lock and passes it to Finish before
+// it asks again. Both calls are writes.
+func (ix *Index) NextJob() *vector.Job {
+	var neediest *vector.Field
+	for _, f := range ix.fields {
+		if v := f.vectors; v != nil && v.HasWork() && (neediest == nil || v.Unlinked() > neediest.Unlinked()) {
+			neediest = v
+		}
+	}
+	if neediest == nil {
+		return nil
+	}
+	return neediest.NextJob(ix.gen)
+}
+
+// Finish ends a job that has run.
+func (ix *Index) Finish(j *vector.Job) { j.Finish(ix.gen) }

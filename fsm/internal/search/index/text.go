@@ -1,0 +1,158 @@
+package index
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
+	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+)
+
+// textIndex holds the words of all TEXT fields. Documents have words as they were written, and a query finds the other
+// forms of a word in stems. So each word is stemmed once, and not each time that it occurs.
+type textIndex struct {
+	dictionary
+	// stems has the words that differ from their stem, by that stem.
+	stems *tree.Tree[termRef]
+	byDoc cow.Array[docText]
+	// length is the sum of those of the documents.
+	length int64
+}
+
+// docText is immutable.
+type docText struct {
+	// digest is that of the texts, which spares a write to another field from splitting them again.
+	digest xxh3.Uint128
+	// data has the ascending numbers of the document's terms, then where the places of each end, then those places.
+	data  []uint32
+	terms uint32
+	// commonest is how often the most frequent word occurs.
+	commonest uint32
+}
+
+// A place is the field of a word, and its position among the words of that field.
+const (
+	positionBits = 25 // enough for schema.DocumentTextBytesMax, and the gaps of schema.DocumentValuesMax
+	// valueGap keeps the strings of an array apart, so that a phrase does not reach from one into the next.
+	valueGap = 100
+)
+
+func fieldOf(place uint32) int { return int(place >> positionBits) }
+
+func (t *docText) ids() []uint32 { return t.data[:t.terms] }
+
+func (t *docText) length() int { return len(t.data) - 2*int(t.terms) }
+
+// places returns the ascending places of the document's i-th term.
+func (t *docText) places(i int) []uint32 {
+	from := 2 * t.terms
+	if i > 0 {
+		from = t.data[int(t.terms)+i-1]
+	}
+	return t.data[from:t.data[int(t.terms)+i]]
+}
+
+func newTextIndex() textIndex {
+	less := func(a, b termRef) bool { return a.text < b.text || a.text == b.text && a.id < b.id }
+	return textIndex{dictionary: newDictionary(), stems: newTermTree(less)}
+}
+
+func (x *textIndex) copy() textIndex {
+	return textIndex{x.dictionary.copy(), x.stems.Copy(), x.byDoc, x.length}
+}
+
+func digestOf(def *schema.Definition, r *schema.Record) (sum xxh3.Uint128) {
+	var link [40]byte
+	for _, f := range def.TextFields {
+		for _, s := range r.Fields[f.Place].Strings {
+			before, h := sum.Bytes(), xxh3.HashString128(s).Bytes()
+			copy(link[:], before[:])
+			copy(link[16:], h[:])
+			binary.LittleEndian.PutUint64(link[32:], uint64(f.Place))
+			sum = xxh3.Hash128(link[:])
+		}
+	}
+	return sum
+}
+
+func (x *textIndex) set(gen cow.Gen, doc uint32, def *schema.Definition, r *schema.Record) {
+	digest := digestOf(def, r)
+	if digest == x.byDoc.Get(doc).digest {
+		return
+	}
+	occurrences := make([]uint64, 0, 64) // each is a term and a place
+	for _, f := range def.TextFields {
+		place := uint64(f.TextPlace) << positionBits
+		for _, s := range r.Fields[f.Place].Strings {
+			if s == "" && f.IndexEmpty {
+				occurrences = append(occurrences, uint64(x.internWord(gen, s))<<32|place)
+			}
+			for word := range text.Words(s) {
+				if !def.IsStopWord(word) {
+					occurrences = append(occurrences, uint64(x.internWord(gen, word))<<32|place)
+					place++
+				}
+			}
+			place += valueGap
+		}
+	}
+	t := pack(occurrences)
+	t.digest = digest
+	x.replace(gen, doc, t)
+}
+
+func pack(occurrences []uint64) (t docText) {
+	slices.Sort(occurrences)
+	endsTerm := func(i int) bool { return i+1 == len(occurrences) || occurrences[i]>>32 != occurrences[i+1]>>32 }
+	for i := range occurrences {
+		if endsTerm(i) {
+			t.terms++
+		}
+	}
+	t.data = make([]uint32, 2*t.terms, 2*int(t.terms)+len(occurrences))
+	term := 0
+	for i, o := range occurrences {
+		if t.data = append(t.data, uint32(o)); endsTerm(i) {
+			t.data[term], t.data[int(t.terms)+term] = uint32(o>>32), uint32(len(t.data))
+			t.commonest = max(t.commonest, uint32(len(t.places(term))))
+			term++
+		}
+	}
+	return t
+}
+
+const stemBytes = 48
+
+func (x *textIndex) internWord(gen cow.Gen, word string) uint32 {
+	id, isNew := x.intern(gen, word)
+	if isNew {
+		word = x.terms.At(id).text // The stem may share its memory.
+		if stem := text.Stem(word); stem != word {
+			x.stems.Set(termRef{stem, id})
+			x.bytes += stemBytes
+		}
+	}
+	return id
+}
+
+func (x *textIndex) remove(gen cow.Gen, doc uint32) {
+	if x.byDoc.At(doc) != nil {
+		x.replace(gen, doc, docText{})
+	}
+}
+
+func (x *textIndex) replace(gen cow.Gen, doc uint32, t docText) {
+	old := x.byDoc.Edit(gen, doc)
+	x.move(gen, doc, old.ids(), t.ids(), func(word termRef) {
+		if _, had := x.stems.Delete(termRef{text.Stem(word.text), word.id}); had {
+			x.bytes -= stemBytes
+		}
+	})
+	x.length += int64(t.length() - old.length())
+	x.bytes += 4 * int64(len(t.data)-int(t.terms)-len(old.data)+int(old.terms))
+	*old = t
+}

@@ -1,0 +1,209 @@
+package live
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonpath"
+	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// ParseSchema parses the arguments of a definition.
+func ParseSchema(args []string) (*schema.Definition, error) {
+	return schema.Parse(args, func(path string) (any, error) { return jsonpath.Parse(path) })
+}
+
+// Reader presents items as documents. Each is valid until the next.
+type Reader struct {
+	// Now is the log time, by which fields of hashes expire.
+	Now int64
+	// Meter, if not nil, is told of the work on JSON documents and large hashes.
+	Meter interface {
+		Spend(steps int)
+		Hold(bytes int)
+	}
+
+	packed store.PackedHeader
+	hash   hashDocument
+	json   jsonDocument
+}
+
+// Open returns an item as a document, or nil if an index does not cover it, whatever its values.
+func (r *Reader) Open(d *catalog.Definition, s *schema.Definition, it *store.Item) schema.Document {
+	if it == nil || d.Since != 0 && it.Version <= d.Since || !s.HasPrefixOf(it.Key()) {
+		return nil
+	}
+	if s.JSON {
+		root, ok := jsondoc.RootOf(it)
+		if r.json.root, r.json.reader = root, r; !ok {
+			return nil
+		}
+		return &r.json
+	}
+	if it.Kind() != store.HashType.Kind {
+		return nil
+	}
+	r.hash = hashDocument{r.packed.Of(it).(*store.Hash), r}
+	return &r.hash
+}
+
+func (r *Reader) spend(steps int) {
+	if r.Meter != nil {
+		r.Meter.Spend(steps)
+	}
+}
+
+// IsExpired implements store.LogRules.
+func (r *Reader) IsExpired(at int64) bool { return at != 0 && at <= r.Now }
+
+// HashSmallFieldsMax implements store.LogRules. Only writes use it.
+func (r *Reader) HashSmallFieldsMax() int { return store.HashSmallFieldsMax }
+
+type hashDocument struct {
+	hash   *store.Hash
+	reader *Reader
+}
+
+func (h *hashDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value, error) {
+	if text, exists := h.hash.Get(h.reader, store.UnsafeBytes(p.Text)); exists {
+		dst = append(dst, schema.Value{Text: text})
+	}
+	return dst, nil
+}
+
+func (h *hashDocument) Load(p schema.Path, _ bool) expr.Value {
+	if text, exists := h.hash.Get(h.reader, store.UnsafeBytes(p.Text)); exists {
+		return expr.Str(text)
+	}
+	return expr.Value{}
+}
+
+func (h *hashDocument) Content(dst []string, _ bool) []string {
+	if h.reader.spend(4 * h.hash.Size()); dst == nil {
+		dst = make([]string, 0, 2*h.hash.Size())
+	}
+	for name, text := range h.hash.Present(h.reader) {
+		dst = append(dst, name, text)
+	}
+	return dst
+}
+
+// nextDeadline returns when the next of the fields that an index reads will expire, or 0.
+func (h *hashDocument) nextDeadline(s *schema.Definition) (next int64) {
+	if h.hash.Deadlines == nil {
+		return 0
+	}
+	for path := range s.Paths {
+		if at := h.hash.Deadline(path.Text); at > h.reader.Now && (next == 0 || at < next) {
+			next = at
+		}
+	}
+	return next
+}
+
+type jsonDocument struct {
+	root   jsonval.Value
+	reader *Reader
+	search jsonpath.Search
+}
+
+func (j *jsonDocument) each(p schema.Path, found func(jsonval.Value) bool) error {
+	if j.reader.Meter != nil && j.search.OnWork == nil {
+		j.search.OnWork = func(steps int) error { j.reader.spend(steps); return nil }
+	}
+	return j.search.Run(p.Compiled.(*jsonpath.Path), j.root, found)
+}
+
+// valuesMax allows the longest vectors in more than the most tags.
+const valuesMax = 1 << 20
+
+func (j *jsonDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value, error) {
+	tooMany := false
+	err := j.each(p, func(v jsonval.Value) bool {
+		if v.Kind() != jsonval.Array {
+			dst = append(dst, scalar(v))
+			return true
+		}
+		if tooMany = len(dst)+v.Len() > valuesMax; tooMany {
+			return false
+		}
+		dst = append(dst, schema.Value{Kind: schema.Array})
+		for _, element := range v.All() {
+			dst = append(dst, scalar(element))
+		}
+		return true
+	})
+	if tooMany {
+		err = words.Errorf("there are more than %d values", valuesMax)
+	}
+	return dst, err
+}
+
+func scalar(v jsonval.Value) schema.Value {
+	switch v.Kind() {
+	case jsonval.String:
+		return schema.Value{Text: v.Str()}
+	case jsonval.Int, jsonval.Float:
+		return schema.Value{Kind: schema.Number, Num: v.Float()}
+	case jsonval.Bool:
+		return schema.Value{Kind: schema.Bool, Text: v.String()}
+	case jsonval.Null:
+		return schema.Value{Kind: schema.Null}
+	}
+	return schema.Value{Kind: schema.Other}
+}
+
+// afford announces the printing of a value. Only a large one counts as memory before it is printed.
+func (j *jsonDocument) afford(v jsonval.Value, printed int) {
+	const largeBytes = 1 << 20
+	if j.reader.spend(v.Size() / 2); j.reader.Meter != nil && printed+v.Size() > largeBytes {
+		j.reader.Meter.Hold(2 * v.Size())
+	}
+}
+
+func (j *jsonDocument) Load(p schema.Path, all bool) (loaded expr.Value) {
+	var list []byte
+	err := j.each(p, func(v jsonval.Value) bool {
+		if j.afford(v, len(list)); all {
+			list = v.AppendText(append(list, ','))
+			return true
+		}
+		loaded = valueOf(v)
+		return false
+	})
+	if err != nil && j.reader.Meter != nil {
+		panic(words.Error(err.Error()))
+	}
+	if list != nil {
+		list[0] = '['
+		return expr.Str(store.UnsafeString(append(list, ']')))
+	}
+	return loaded
+}
+
+func valueOf(v jsonval.Value) expr.Value {
+	switch v.Kind() {
+	case jsonval.String:
+		return expr.Str(v.Str())
+	case jsonval.Int, jsonval.Float:
+		return expr.Value{Kind: expr.Number, Num: v.Float(), Str: v.String()}
+	case jsonval.Null:
+		return expr.Value{Kind: expr.Null}
+	case jsonval.Bool: // as in Redis
+		if v.Bool() {
+			return expr.Num(1)
+		}
+		return expr.Num(0)
+	}
+	return expr.Str(v.String())
+}
+
+func (j *jsonDocument) Content(dst []string, all bool) []string {
+	if j.afford(j.root, 0); all {
+		return append(dst, "$", "["+j.root.String()+"]")
+	}
+	return append(dst, "$", j.root.String())
+}

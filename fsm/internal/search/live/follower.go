@@ -1,0 +1,103 @@
+package live
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/tree"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// Failures describes the writes whose document could not be indexed, since the index was built on this node.
+type Failures struct {
+	Count              int64
+	LastError, LastKey string
+}
+
+// follower brings an index up to date, one key at a time.
+type follower struct {
+	def      *catalog.Definition
+	index    *index.Index
+	failures Failures
+	// A hash must be read again when one of its fields expires, which can be long before an entry removes the field.
+	deadlines  *tree.Tree[deadline]
+	deadlineOf map[string]int64
+
+	reader Reader
+	record schema.Record
+}
+
+type deadline struct {
+	at  int64
+	key string
+}
+
+//go:noinline
+func newFollower(d *catalog.Definition, s *schema.Definition) *follower {
+	less := func(a, b deadline) bool { return a.at < b.at || a.at == b.at && a.key < b.key }
+	return &follower{def: d, index: index.New(s), deadlines: tree.New(less), deadlineOf: map[string]int64{}}
+}
+
+// update indexes a key, whose item is nil if it is gone.
+func (f *follower) update(key string, it *store.Item, now int64) {
+	f.reader.Now = now
+	s := f.index.Def
+	doc := f.reader.Open(f.def, s, it)
+	next := int64(0)
+	if h, isHash := doc.(*hashDocument); isHash {
+		next = h.nextDeadline(s)
+	}
+	if f.setDeadline(key, next); doc == nil {
+		f.index.Remove(key)
+		return
+	}
+	if err := s.Extract(&f.record, key, doc); err != nil {
+		if f.index.Remove(key); !errors.Is(err, schema.ErrFiltered) {
+			f.failures = Failures{f.failures.Count + 1, err.Error(), strings.Clone(key[:min(len(key), 256)])}
+		}
+		return
+	}
+	f.index.Put(index.Doc{
+		Key: key, Version: it.Version, ExpireAt: it.EffectiveExpireAt(), Score: float32(f.record.Score),
+		Slot: uint16(slots.Of(store.UnsafeBytes(key))),
+	}, &f.record)
+}
+
+// rest lets go of the last document.
+func (f *follower) rest() {
+	f.record.Forget()
+	f.reader.hash, f.reader.json = hashDocument{}, jsonDocument{}
+}
+
+func (f *follower) setDeadline(key string, at int64) {
+	was := f.deadlineOf[key]
+	if was == at {
+		return
+	}
+	if was != 0 {
+		f.deadlines.Delete(deadline{was, key})
+		delete(f.deadlineOf, key)
+	}
+	if at != 0 {
+		key = strings.Clone(key)
+		f.deadlines.Set(deadline{at, key})
+		f.deadlineOf[key] = at
+	}
+}
+
+// nextDeadline returns the zero deadline if there is none.
+func (f *follower) nextDeadline() deadline {
+	next, _ := f.deadlines.Min()
+	return next
+}
+
+func (f *follower) stats() index.Stats {
+	const deadlineBytes = 128
+	s := f.index.Stats()
+	s.DocBytes += deadlineBytes * int64(len(f.deadlineOf))
+	return s
+}

@@ -1,0 +1,352 @@
+// Package schema parses the definition of an index, and extracts from a document what that definition indexes.
+//
+// Definitions are stored as the arguments of FT.CREATE, and FT.DROPINDEX DD deletes what Extract accepts. Both are
+// therefore functions of the log: to accept more or less, wait for a new cluster level.
+package schema
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+)
+
+// The limits of a definition.
+const (
+	DefinitionBytesMax = 256 << 10
+	FieldsMax          = 1024
+	TextFieldsMax      = 128
+	PrefixesMax        = 1024
+	StopWordsMax       = 1024
+	DimMax             = 32768
+	MMax               = 256
+	EFConstructionMax  = 4096
+	EFRuntimeMax       = 1_000_000
+)
+
+// Type is the type of a field.
+type Type uint8
+
+// The types, in the order of TypeNames.
+const (
+	Text Type = iota
+	Tag
+	Numeric
+	Geo
+	Vector
+)
+
+// TypeNames are the names in FT.CREATE.
+var TypeNames = []string{"TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"}
+
+// Path names a field of a hash, or values in a JSON document.
+type Path struct {
+	Text string
+	// Compiled is what the Compiler made of a JSON path.
+	Compiled any
+}
+
+// Compiler parses a JSON path.
+type Compiler func(path string) (compiled any, err error)
+
+// Field is one attribute of an index.
+type Field struct {
+	Name string
+	Path Path
+	Type Type
+	// Place is the field's position among all fields, and TextPlace that among the TEXT fields.
+	Place, TextPlace int
+
+	Sortable, Unnormalized, NoIndex, IndexMissing, IndexEmpty bool
+	NoStem, CaseSensitive, SuffixTrie                         bool
+
+	Weight    float64
+	Separator string // one byte, or none
+	Vector    vector.Params
+}
+
+// FoldsForSorting reports whether the field is sorted and grouped in lower case.
+func (f *Field) FoldsForSorting() bool { return f.Sortable && !f.Unnormalized && f.Type <= Tag }
+
+// Definition is an immutable description of an index.
+type Definition struct {
+	JSON     bool
+	Prefixes []string // at least one
+	Filter   string
+	// Score is the score of documents that have none at ScoreField.
+	Score      float64
+	ScoreField *Path
+	// Hints are options with which Redis saves memory by giving up features. Here they only show in FT.INFO.
+	Hints           []string
+	StopWords       []string // nil for the default ones
+	SkipInitialScan bool
+	Fields          []*Field
+	TextFields      []*Field
+
+	byName       map[string]*Field
+	stopWords    map[string]bool
+	compile      Compiler
+	filter       expr.Expr
+	filterFields []*Field // nil stands for the key
+}
+
+// Field returns the field with a name, or nil.
+func (d *Definition) Field(name string) *Field { return d.byName[name] }
+
+// IsStopWord takes a word in lower case.
+func (d *Definition) IsStopWord(word string) bool { return d.stopWords[word] }
+
+// HasPrefixOf reports whether a key begins with one of the prefixes.
+func (d *Definition) HasPrefixOf(key string) bool {
+	return slices.ContainsFunc(d.Prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// Resolve returns the field with a name, or else an unindexed one that has the name as its path. It returns nil if a
+// JSON document cannot have that. It panics with a words.Error at a malformed path.
+func (d *Definition) Resolve(name string) *Field {
+	if f := d.byName[name]; f != nil || d.JSON && !strings.HasPrefix(name, "$") {
+		return f
+	}
+	return &Field{Name: name, Path: d.path(name), NoIndex: true}
+}
+
+func (d *Definition) path(s string) Path {
+	if !d.JSON {
+		return Path{Text: s}
+	}
+	compiled, err := d.compile(s)
+	if err != nil {
+		panic(words.Errorf("Invalid JSONPath '%.100s': %v", s, err))
+	}
+	return Path{s, compiled}
+}
+
+// Parse parses the arguments of FT.CREATE that follow the name of the index.
+func Parse(args []string, compile Compiler) (d *Definition, err error) {
+	defer words.Catch(&err)
+	size := 0
+	for _, arg := range args {
+		size += len(arg) + 1
+	}
+	if size > DefinitionBytesMax {
+		return nil, words.Errorf("ERR the definition of an index is limited to %d bytes", DefinitionBytesMax)
+	}
+	d = &Definition{Score: 1, compile: compile, byName: map[string]*Field{}, stopWords: map[string]bool{}}
+	r := words.Reader(args)
+	d.parseOptions(&r)
+	if !r.More() {
+		return nil, words.Error("Fields arguments are missing")
+	}
+	for r.More() {
+		d.add(d.parseField(&r))
+	}
+	if d.Filter != "" {
+		d.filter = expr.Parse(d.Filter, expr.Scope{Column: d.filterColumn, Exact: true})
+	}
+	return d, nil
+}
+
+func (d *Definition) parseOptions(r *words.Reader) {
+	stopWords := text.DefaultStopWords
+	for !r.Take("SCHEMA") {
+		if !r.More() {
+			panic(words.Error("No schema found"))
+		}
+		switch word := r.Next(""); strings.ToUpper(word) {
+		case "ON":
+			d.JSON = oneOf(r, "ON", []string{"HASH", "JSON"}) == 1
+		case "PREFIX":
+			d.Prefixes = r.List("PREFIX", PrefixesMax)
+		case "FILTER":
+			d.Filter = r.Next("FILTER")
+		case "LANGUAGE":
+			CheckLanguage(r.Next("LANGUAGE"))
+		case "SCORE":
+			d.Score = r.Float("SCORE", 0, 1)
+		case "SCORE_FIELD":
+			d.ScoreField = &Path{Text: r.Next("SCORE_FIELD")}
+		case "STOPWORDS":
+			d.StopWords = append([]string{}, r.List("STOPWORDS", StopWordsMax)...)
+			stopWords = d.StopWords
+		case "SKIPINITIALSCAN":
+			d.SkipInitialScan = true
+		case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
+			d.Hints = append(d.Hints, strings.ToUpper(word))
+		case "TEMPORARY", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "INDEXALL", "ASYNC":
+			panic(words.Unsupported(strings.ToUpper(word)))
+		default:
+			panic(words.Errorf("Unknown argument `%.100s`", word))
+		}
+	}
+	for _, word := range stopWords {
+		d.stopWords[text.Fold(word)] = true
+	}
+	if len(d.Prefixes) == 0 {
+		d.Prefixes = []string{""}
+	}
+	if d.ScoreField != nil {
+		*d.ScoreField = d.path(d.ScoreField.Text)
+	}
+}
+
+// CheckLanguage panics with a words.Error unless there is a stemmer for a language.
+func CheckLanguage(name string) {
+	if !strings.EqualFold(name, "english") {
+		panic(words.Unsupported("LANGUAGE " + name))
+	}
+}
+
+func oneOf(r *words.Reader, option string, names []string) int {
+	i := slices.Index(names, r.Keyword(option))
+	if i < 0 {
+		panic(words.Bad(option, "expected one of "+strings.Join(names, ", ")))
+	}
+	return i
+}
+
+func (d *Definition) add(f *Field) {
+	switch {
+	case d.byName[f.Name] != nil:
+		panic(words.Errorf("Duplicate field in schema - %.100s", f.Name))
+	case len(d.Fields) == FieldsMax:
+		panic(words.Errorf("Schema is limited to %d fields", FieldsMax))
+	case f.Type == Text && len(d.TextFields) == TextFieldsMax:
+		panic(words.Errorf("Schema is limited to %d TEXT fields", TextFieldsMax))
+	case f.Type == Text:
+		f.TextPlace, d.TextFields = len(d.TextFields), append(d.TextFields, f)
+	}
+	f.Place, d.Fields, d.byName[f.Name] = len(d.Fields), append(d.Fields, f), f
+}
+
+func (d *Definition) parseField(r *words.Reader) *Field {
+	f := &Field{Name: r.Next(""), Weight: 1}
+	if f.Path = d.path(f.Name); r.Take("AS") {
+		f.Name = r.Next("AS")
+	}
+	if !r.More() {
+		panic(words.Errorf("Field `%.100s` does not have a type", f.Name))
+	}
+	switch name := r.Keyword(""); {
+	case name == "GEOSHAPE":
+		panic(words.Unsupported(name))
+	case !slices.Contains(TypeNames, name):
+		panic(words.Errorf("Invalid field type for field `%.100s`", f.Name))
+	default:
+		f.Type = Type(slices.Index(TypeNames, name))
+	}
+	if f.Type == Vector {
+		f.Vector = parseVector(r)
+	} else if f.Type == Tag && !d.JSON {
+		f.Separator = ","
+	}
+	for f.takeOption(r) {
+	}
+	f.Unnormalized = f.Sortable && (f.Unnormalized || f.Type == Numeric || f.CaseSensitive)
+	if f.NoIndex && f.IndexMissing {
+		panic(words.Errorf("Field `%.100s` cannot be defined with both `NOINDEX` and `INDEXMISSING`", f.Name))
+	}
+	return f
+}
+
+// weightMax keeps scores finite.
+const weightMax = 1e9
+
+func (f *Field) takeOption(r *words.Reader) bool {
+	switch {
+	case r.Take("INDEXMISSING"):
+		f.IndexMissing = true
+	case f.Type == Vector:
+		return false
+	case r.Take("SORTABLE"):
+		f.Sortable = true
+	case f.Sortable && r.Take("UNF"):
+		f.Unnormalized = true
+	case r.Take("NOINDEX"):
+		f.NoIndex = true
+	case f.Type <= Tag && r.Take("INDEXEMPTY"):
+		f.IndexEmpty = true
+	case f.Type <= Tag && r.Take("WITHSUFFIXTRIE"):
+		f.SuffixTrie = true
+	case f.Type == Text && r.Take("NOSTEM"):
+		f.NoStem = true
+	case f.Type == Text && r.Take("WEIGHT"):
+		f.Weight = r.Float("WEIGHT", 0, weightMax)
+	case f.Type == Text && r.Take("PHONETIC"):
+		panic(words.Unsupported("PHONETIC"))
+	case f.Type == Tag && r.Take("CASESENSITIVE"):
+		f.CaseSensitive = true
+	case f.Type == Tag && r.Take("SEPARATOR"):
+		if f.Separator = r.Next("SEPARATOR"); len(f.Separator) != 1 {
+			panic(words.Errorf("Tag separator must be a single character. Got `%.100s`", f.Separator))
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func parseVector(r *words.Reader) vector.Params {
+	if r.Take("SVS-VAMANA") {
+		panic(words.Unsupported("SVS-VAMANA"))
+	}
+	p := vector.Params{M: 16, EFConstruction: 200, EFRuntime: 10, Epsilon: 0.01}
+	p.HNSW = oneOf(r, "vector similarity algorithm", []string{"FLAT", "HNSW"}) == 1
+	missing := []string{"TYPE", "DIM", "DISTANCE_METRIC"}
+	for list := r.List("vector similarity number of parameters", 64); list.More(); {
+		name := list.Keyword("")
+		missing = slices.DeleteFunc(missing, func(s string) bool { return s == name })
+		switch of := "vector similarity " + name; {
+		case name == "TYPE":
+			p.Type = vector.Type(oneOf(&list, of, vector.TypeNames))
+		case name == "DIM":
+			p.Dim = list.Int(of, 1, DimMax)
+		case name == "DISTANCE_METRIC":
+			p.Metric = vector.Metric(oneOf(&list, of, vector.MetricNames))
+		case name == "INITIAL_CAP", name == "BLOCK_SIZE": // Memory is allocated as it is needed.
+			list.Int(of, 0, math.MaxInt)
+		case p.HNSW && name == "M":
+			p.M = list.Int(of, 2, MMax)
+		case p.HNSW && name == "EF_CONSTRUCTION":
+			p.EFConstruction = list.Int(of, 1, EFConstructionMax)
+		case p.HNSW && name == "EF_RUNTIME":
+			p.EFRuntime = list.Int(of, 1, EFRuntimeMax)
+		case p.HNSW && name == "EPSILON":
+			p.Epsilon = list.Float(of, 0, math.MaxFloat32)
+		default:
+			panic(words.Bad(of, "Unknown argument"))
+		}
+	}
+	if len(missing) > 0 {
+		panic(words.Errorf("Missing mandatory parameter: cannot create a vector index without specifying %s", missing[0]))
+	}
+	return p
+}
+
+func (d *Definition) filterColumn(name string) int {
+	var f *Field
+	if name != "__key" {
+		if f = d.Resolve(name); f == nil {
+			panic(words.Errorf("Property `%.100s` not loaded nor in schema", name))
+		}
+	}
+	d.filterFields = append(d.filterFields, f)
+	return len(d.filterFields) - 1
+}
+
+// Paths yields everything that Extract reads of a document.
+func (d *Definition) Paths(yield func(Path) bool) {
+	for _, fields := range [][]*Field{d.Fields, d.filterFields} {
+		for _, f := range fields {
+			if f != nil && !yield(f.Path) {
+				return
+			}
+		}
+	}
+	if d.ScoreField != nil {
+		yield(*d.ScoreField)
+	}
+}

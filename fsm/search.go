@@ -1,0 +1,126 @@
+package fsm
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+)
+
+// searchState holds this node's search indexes, which are derived from the data (docs/adr/0053).
+type searchState struct {
+	live.Set
+	// summary is published at the end of each batch, for readers without the lock. It is nil without indexes.
+	summary atomic.Pointer[live.Summary]
+}
+
+// cursorShare is the fraction of a memory limit that the rows of open cursors may take.
+const cursorShare = 16
+
+func (s *searchState) limit(memory int64) {
+	if s.Cursors = (&live.Cursors{BytesMax: live.CursorBytesDefault}); memory > 0 {
+		s.Capacity, s.Cursors.BytesMax = Capacity(memory), memory/cursorShare
+	}
+}
+
+// publish brings the indexes up to date and returns their memory. The caller holds the lock for writing.
+func (s *searchState) publish(state *engine.State) int64 {
+	s.Sync(state)
+	if old := s.summary.Load(); state.Indexes == nil && old != nil {
+		s.summary.Store(nil)
+	} else if state.Indexes != nil {
+		if sum := s.Summary(); old == nil || sum != *old {
+			s.summary.Store(new(sum))
+		}
+	}
+	return s.Bytes()
+}
+
+// OnIndexWork registers the function that is told when BuildIndexes has something to do. It is called under the lock
+// and must not block. Until the first BuildIndexes, entries leave all indexing to that, so that a node which replays its
+// log is not slowed down.
+func (m *Machine) OnIndexWork(wake func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.search.OnWork, m.search.Paused = wake, true
+}
+
+// BuildIndexes does some tens of milliseconds of the work that indexes need beside writes, nearly all of it without the
+// lock. It returns false if there was none. It may be called from one goroutine at a time.
+func (m *Machine) BuildIndexes() bool {
+	m.mu.Lock()
+	m.search.Paused = false
+	job := m.search.NextJob(&m.core)
+	m.mu.Unlock()
+	if job == nil {
+		return false
+	}
+	job.Run()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.search.Finish(job, &m.core)
+	m.publish()
+	return true
+}
+
+// IndexStats describes this node's indexes, and closes the cursors that have expired by clock, in Unix milliseconds. It
+// does not take the machine's lock.
+func (m *Machine) IndexStats(clock int64) (s command.IndexStats) {
+	if sum := m.search.summary.Load(); sum != nil {
+		s = command.IndexStats{
+			Indexes: sum.Indexes, Building: sum.Building, Refused: sum.Refused,
+			Docs: sum.Docs, Failures: sum.Failures, Bytes: sum.Bytes,
+		}
+	}
+	open, bytes := m.search.Cursors.Expire(clock)
+	s.Cursors, s.CursorBytes = int64(open), bytes
+	return s
+}
+
+// IndexCommands returns the commands that define the search indexes and their aliases.
+func (m *Machine) IndexCommands() [][]string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.core.Indexes.Commands()
+}
+
+// HasIndex reports whether an index is defined by exactly these arguments of FT.CREATE, the first being its name.
+func (m *Machine) HasIndex(args [][]byte) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	d := m.core.Indexes.Named(string(args[0]))
+	return d != nil && slices.EqualFunc(d.Args, args[1:], func(a string, b []byte) bool { return a == string(b) })
+}
+
+func writeIndexes(w *rdb.Writer, c *indexes.Catalog) {
+	a := snapfile.NewField(w, indexes.Field)
+	for _, d := range c.Definitions() {
+		a.Buf = c.AppendRecord(a.Buf, d)
+		a.FlushIfFull()
+	}
+	a.Flush()
+}
+
+func (l *loader) loadIndexes(records []byte) error {
+	var ok bool
+	if l.s.Indexes, ok = l.s.Indexes.Load(records); !ok {
+		return snapfile.Corrupt("indexes malformed")
+	}
+	l.s.needsLevel = max(l.s.needsLevel, LevelDocuments)
+	return nil
+}
+
+// endSearches takes back what the searches of a void read have done.
+func endSearches(s *command.SearchReads, void bool) {
+	for _, undo := range slices.Backward(s.Undo) {
+		if void {
+			undo()
+		}
+	}
+	s.Undo = nil
+}

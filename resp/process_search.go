@@ -1,0 +1,64 @@
+package resp
+
+import (
+	"context"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/searches"
+)
+
+// AllShards is an optional part of a Backend. It carries out the commands that have command.Spec.AllShards. A refusal
+// is the text of an error reply.
+type AllShards interface {
+	// SearchShards returns shares that have each slot exactly once.
+	SearchShards(ctx context.Context, args [][]byte) (shares []command.SearchShare, refusal string)
+	// ChangeIndexes proposes a call on every shard. Its arguments are those for the log.
+	ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string)
+}
+
+// askAllShards answers a command that covers all shards.
+func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
+	c.flushBeforeBlocking()
+	reads, start := spec.Is(command.ReadOnly), time.Now()
+	if !c.awaitUnpause(spec, reads) {
+		c.Quit = true
+		return
+	}
+	shards, ok := c.srv.backend.(AllShards)
+	refusal := "ERR this node cannot reach the other shards"
+	switch {
+	case !ok:
+	case reads:
+		c.searches.Shares, refusal = shards.SearchShards(c.Ctx, args)
+	default:
+		refusal = shards.ChangeIndexes(c.Ctx, c.DB, c.argsForLog(spec, args))
+	}
+	if reads && refusal == "" { // The shares are confirmed, so any state of this node can merge them.
+		c.addRead(spec, args)
+		c.endReads(start, false, nil)
+		c.searches.Shares = nil
+		return
+	}
+	mark := c.w.Len()
+	if c.w.BeginCall(); refusal == "" {
+		c.w.Simple("OK")
+	} else {
+		c.w.Error(refusal)
+	}
+	c.w.EndCall()
+	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
+	c.recordCalls(time.Since(start))
+	c.clearPending()
+	c.dropMuted(mark)
+}
+
+// ShareSearch runs this shard's part of another node's SearchShards. This node must lead, and have confirmed a read.
+// After an error the call may be repeated.
+func (s *Server) ShareSearch(ctx context.Context, args [][]byte) (_ command.SearchShare, refusal string, _ error) {
+	spec := s.table.Lookup(args)
+	if spec == nil || !spec.AllShards || !spec.Is(command.ReadOnly) || !spec.ArityOK(len(args)) {
+		return command.SearchShare{}, "ERR the command is no search", nil
+	}
+	return searches.Share(ctx, s.backend, s.memory.LongReads, command.Call{Spec: spec, Args: args})
+}
