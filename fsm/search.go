@@ -42,8 +42,8 @@ func (s *searchState) publish(state *engine.State) int64 {
 }
 
 // OnIndexWork registers the function that is told when BuildIndexes has something to do. It is called under the lock
-// and must not block. Until the first BuildIndexes, entries leave all indexing to that, so that a node which replays its
-// log is not slowed down.
+// and must not block. Until the first BuildIndexes, entries leave all indexing to that, so that a node which replays
+// its log is not slowed down.
 func (m *Machine) OnIndexWork(wake func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

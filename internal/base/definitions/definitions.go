@@ -1,5 +1,6 @@
 // Package definitions compares the users, function libraries and search indexes of shards. Each shard keeps its own,
-// although applications expect the same on all. The commands that plan moves and the shard that takes slots share this one rule.
+// although applications expect the same on all. The commands that plan moves and the shard that takes slots share this
+// one rule.
 package definitions
 
 import (
@@ -105,8 +106,8 @@ func Differing[V comparable](have, want map[string]V) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return have[name] == want[name] })
 }
 
-// CheckMove refuses to send clients to a shard that lacks users, functions or indexes that they have now. Nothing is copied
-// unasked, because the target may be the one that is up to date, as after a DELUSER that missed the source.
+// CheckMove refuses to send clients to a shard that lacks users, functions or indexes that they have now. Nothing is
+// copied unasked, because the target may be the one that is up to date, as after a DELUSER that missed the source.
 func CheckMove(sourceID, targetID string, source, target Set) error {
 	missing := target.Lacks(source)
 	if len(missing) == 0 {
