@@ -25,6 +25,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -187,10 +188,15 @@ func (s source) Snapshot() (upload.Snapshot, error) {
 	if err != nil {
 		return upload.Snapshot{}, err
 	}
-	return upload.Snapshot{Index: state.Index(), Time: now, Write: func(w io.Writer) error {
-		_, err := state.WriteTo(pacer.NewBackgroundWriter(w, s.cfg.Pacer))
-		return err
-	}}, nil
+	index := state.Index()
+	return upload.Snapshot{
+		Index: index, Time: now,
+		Write: func(w io.Writer) error {
+			_, err := state.WriteTo(pacer.NewBackgroundWriter(w, s.cfg.Pacer))
+			return err
+		},
+		Burdens: func() bool { return s.Applied() > index && heaproom.Tight() },
+	}, nil
 }
 
 func (s source) IDs() (raft, shards string) {

@@ -123,6 +123,33 @@ func TestSlowBucket(t *testing.T) {
 	})
 }
 
+// tightNode is short of memory.
+type tightNode struct{ *archivetest.Node }
+
+func (n tightNode) Snapshot() (upload.Snapshot, error) {
+	s, err := n.Node.Snapshot()
+	s.Burdens = func() bool { return true }
+	return s, err
+}
+
+func TestBaseThatHangsGivesUpItsMemory(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		w.store.SetFault(func(ctx context.Context, _ s3test.Op, name string) error {
+			if strings.HasSuffix(name, ".base") {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		l := w.leadAs(tightNode{n}, n.Elect())
+		write(n, 7*time.Second)
+		testenv.Contains(w, l.Status().Problem(), "no memory to keep the snapshot")
+		w.fail(nil)
+		time.Sleep(15 * time.Second)
+		w.healthy(l)
+		w.complete(n)
+	})
+}
+
 func TestBucketRefusesToDelete(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		w.retention = 8 * time.Second

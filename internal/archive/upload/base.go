@@ -67,7 +67,7 @@ func (r *run) startBase(ctx context.Context, s Snapshot, mark uint64) {
 	b, at := &r.bases, archive.Point{Index: s.Index, Time: s.Time, Mark: mark}
 	began, since, applyTime := time.Now(), b.since, r.node.ApplyTime()
 	w := r.writer
-	w.Store, b.running = patientStore{w.Store}, true
+	w.Store, b.running = partStore{w.Store, s}, true
 	r.spawn(func() func() {
 		bytes, err := w.PutBase(ctx, at, s.Write)
 		took := time.Since(began)

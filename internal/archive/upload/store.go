@@ -3,6 +3,7 @@ package upload
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -57,18 +58,41 @@ func (m *meteredStore) Delete(ctx context.Context, name string) error {
 	return m.do(ctx, requestTimeout, func(ctx context.Context) error { return m.store.Delete(ctx, name) })
 }
 
-// partAttemptsMax is how often a part of a base is tried. Giving up early frees the snapshot's memory, but a base of a
-// thousand parts must get past a few errors.
-const partAttemptsMax = 5
+const (
+	// partAttemptsMax is how often a part of a base is tried. Giving up early frees the snapshot's memory, but a base
+	// of a thousand parts must get past a few errors.
+	partAttemptsMax = 5
+	// A part that takes longer than burdenPatience is given up if the node needs that memory.
+	burdenPatience = 5 * time.Second
+)
 
-// patientStore repeats a failed Put.
-type patientStore struct{ objstore.Store }
+var errBurden = errors.New("the store is slow, and the node has no memory to keep the snapshot any longer")
 
-func (p patientStore) Put(ctx context.Context, name string, data []byte) error {
+// partStore stores the parts of a snapshot.
+type partStore struct {
+	objstore.Store
+	of Snapshot
+}
+
+func (p partStore) Put(ctx context.Context, name string, data []byte) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watcher.Go(func() {
+		for sleep(ctx, burdenPatience); ctx.Err() == nil; sleep(ctx, backoffMin) {
+			if p.of.Burdens != nil && p.of.Burdens() {
+				cancel(errBurden)
+			}
+		}
+	})
 	var retry backoff
 	for attempt := 1; ; attempt++ {
 		err := p.Store.Put(ctx, name, data)
-		if err == nil || attempt == partAttemptsMax || ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err == nil || attempt == partAttemptsMax {
 			return err
 		}
 		sleep(ctx, retry.next())

@@ -59,6 +59,8 @@ type Snapshot struct {
 	Time  int64
 	// Write writes it at a pace that leaves the node to its clients.
 	Write func(io.Writer) error
+	// Burdens, if not nil, reports whether the node is short of the memory that the snapshot keeps alive.
+	Burdens func() bool
 }
 
 // Uploader is one node's part in archiving.
