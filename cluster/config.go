@@ -158,6 +158,9 @@ type Config struct {
 
 	// AnswerScript answers, on the leader, the questions that a follower has passed to AskLeader. Optional.
 	AnswerScript func(questions []byte) ([]byte, error)
+	// HasSubscribers reports, without blocking, whether this node's clients may be subscribed to a channel or pattern.
+	// If it is nil they may, and every message is logged.
+	HasSubscribers func() bool
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
 	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -194,6 +195,18 @@ func (h raftHost) TuneReplication(servers []raft.Server) {
 	if t, ok := h.cfg.Transport.(interface{ SetPipelineDepth(int) }); ok {
 		t.SetPipelineDepth(depth)
 	}
+	var voters, witnesses []string
+	for s := range api.Others(servers, h.cfg.NodeID) {
+		switch id := string(s.ID); {
+		case s.Suffrage != raft.Voter:
+		case h.IsWitness(id):
+			witnesses = append(witnesses, id)
+		default:
+			voters = append(voters, id)
+		}
+	}
+	slices.Sort(voters)
+	h.replication.SetVoters(append(voters, witnesses...), api.CountVoters(servers)/2)
 }
 
 var errRemoved = errors.New("this node was removed from its cluster")

@@ -2,8 +2,11 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/audience"
+	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // ApplyMessages logs, on the leader, the body of an EntryMessages that another shard has sent.
@@ -21,4 +24,51 @@ func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
 		return api.OutcomeOf(err)
 	}
 	return command.Applied, nil
+}
+
+// unloggedBytesMax is the most that bypasses the log at once. Larger messages need the memory budget of an entry.
+const unloggedBytesMax = 256 << 10
+
+// publishUnlogged completes an entry without the log if it holds only messages for which no other node has a listener
+// (docs/adr/0018). It reports whether it did.
+func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
+	for _, p := range entry.proposals {
+		if !fsm.OnlyPublishes(p) {
+			return false
+		}
+	}
+	n, l := pr.n, pr.n.serving.Load()
+	if l == nil || entry.fromFollower || entry.bytes > unloggedBytesMax || n.cfg.HasSubscribers == nil ||
+		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() {
+		return false
+	}
+	committed := n.commitIndex()
+	var members []transport.Target
+	for s := range api.Others(n.view.Servers(), n.cfg.NodeID) {
+		members = append(members, n.rpc.Target(s))
+	}
+	// A subscriber must be able to read what the publisher wrote before, perhaps through another node.
+	if !pr.audience.Empty(n.cfg.Peers, members, l.term, n.cfg.Clock.Now().Add(peerrpc.Timeout)) ||
+		n.raft.CurrentTerm() != l.term || n.applier.index() < committed {
+		return false
+	}
+	var claimed *inflightEntry
+	index, ok := n.machine.Publish(func() []*command.Proposal {
+		if claimed = pr.claim(entry.serial); claimed == nil { // It has timed out.
+			return nil
+		}
+		return claimed.proposals
+	})
+	if claimed != nil {
+		pr.finish(claimed, command.Applied, index, nil)
+	}
+	return ok
+}
+
+// handleAudience runs on the transport's goroutine.
+func (n *Node) handleAudience(peer transport.Identity, _, dst []byte) ([]byte, error) {
+	term := n.raft.CurrentTerm()
+	listens := n.cfg.HasSubscribers == nil || n.cfg.HasSubscribers() || n.machine.Propagates()
+	// An old copy has forgotten later terms, so it confirms no leader.
+	return audience.AppendAnswer(dst, term, listens || !n.rollback.Load().Guard().MayFollow(peer.NodeID, term)), nil
 }

@@ -162,6 +162,7 @@ func startPanic(p any) error {
 func (n *Node) registerHandlers() {
 	p := n.cfg.Peers
 	p.HandleFast(peerrpc.MethodProbe, n.handleProbe)
+	p.HandleFast(peerrpc.MethodAudience, n.handleAudience)
 	p.Handle(peerrpc.MethodReadIndex, n.handleReadIndex)
 	p.Handle(peerrpc.MethodAsk, n.handleAsk)
 	p.Handle(peerrpc.MethodPropose, n.handleLegacyPropose)

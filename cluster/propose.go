@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/audience"
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
@@ -48,6 +49,8 @@ type proposer struct {
 
 	refusal atomic.Pointer[diskspace.Refusal] // nil while the disk has room; written under mu
 	dedup   forward.Dedup                     // the requests of followers
+
+	audience audience.Poll // belongs to run
 
 	wake    chan struct{}
 	tokens  chan struct{}    // a semaphore with one element per entry in flight
@@ -195,6 +198,9 @@ func (pr *proposer) step() bool {
 			pr.n.blocked.AwaitFlush()
 			pr.n.forward(entry, data)
 		})
+		return true
+	}
+	if pr.publishUnlogged(entry) {
 		return true
 	}
 	select {

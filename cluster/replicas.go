@@ -22,5 +22,8 @@ func (n *Node) CountReplicas(index uint64) int { return n.replicas.Count(index) 
 // WaitReplicas waits until want followers have the entry at index, or until ctx ends, and returns how many have it. For
 // index 0 it counts the followers that respond.
 func (n *Node) WaitReplicas(ctx context.Context, index uint64, want int) int {
+	if n.replicas.Count(index) < want {
+		n.replication.Hurry()
+	}
 	return n.replicas.Wait(ctx, index, want)
 }

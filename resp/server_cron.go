@@ -40,3 +40,6 @@ func (s *Server) Stats() info.Stats { return s.reporter.Stats() }
 // Dashboard returns the current workload. It is empty before Serve, because other nodes may ask while the backend is
 // still opening.
 func (s *Server) Dashboard() info.Dashboard { return s.reporter.Dashboard() }
+
+// HasSubscribers reports whether a client may be subscribed to a channel or a pattern. It does not block.
+func (s *Server) HasSubscribers() bool { return !s.events.Hub.Idle() }

@@ -23,6 +23,7 @@ type pipeline struct {
 	once   sync.Once
 
 	lastResponse atomic.Value // a time.Time
+	latency      atomic.Int64 // of the last request with entries
 }
 
 // appendFuture is one request of a pipeline; it implements raft.AppendFuture.
@@ -79,6 +80,9 @@ func (p *pipeline) LastResponse() time.Time {
 	return t
 }
 
+// Latency returns how long the follower took to accept the last entries.
+func (p *pipeline) Latency() time.Duration { return time.Duration(p.latency.Load()) }
+
 func (p *pipeline) send() {
 	var broken error
 	for {
@@ -118,6 +122,9 @@ func (p *pipeline) receive() {
 			f.err = broken
 			if f.resp.Success {
 				p.lastResponse.Store(time.Now())
+			}
+			if f.resp.Success && len(f.req.Entries) > 0 {
+				p.latency.Store(int64(time.Since(f.start)))
 			}
 			f.limit.Stop()
 			close(f.ended)

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
+	"github.com/redoubtdb/redoubt/cluster/internal/thrifty"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -65,7 +66,8 @@ type pipelines struct {
 	stopping  <-chan struct{}
 	guard     *poison.Guard // replaces void entries
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
-	awake atomic.Bool
+	awake  atomic.Bool
+	thrift thrifty.Group
 
 	mu   sync.Mutex
 	byID map[raft.ServerID]*pipeline
@@ -77,6 +79,9 @@ type commitPoint struct{ term, index uint64 }
 func (ps *pipelines) open(id raft.ServerID, inner raft.AppendPipeline, logs *logtail.Log) *pipeline {
 	p := &pipeline{AppendPipeline: inner, id: id, all: ps, logs: logs, sendLock: make(chan struct{}, 1)}
 	p.appended = make(chan struct{}, 1)
+	if link, ok := inner.(thrifty.Link); ok {
+		p.follower = ps.thrift.Add(string(id), link)
+	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.byID == nil {
@@ -104,6 +109,9 @@ func (ps *pipelines) wake() {
 
 // notifyCommit sends c to one follower, or to all if id is empty. It does not block.
 func (ps *pipelines) notifyCommit(id string, c commitPoint) {
+	if id != "" { // Its clients are waiting.
+		ps.thrift.Hurry(id)
+	}
 	var idle []*pipeline
 	ps.mu.Lock()
 	for to, p := range ps.byID {
@@ -128,7 +136,8 @@ type pipeline struct {
 	id            raft.ServerID
 	all           *pipelines
 	logs          *logtail.Log
-	pendingCommit commitPoint // set while a goroutine is about to send it; guarded by all.mu
+	follower      *thrifty.Follower // nil if the transport does not measure its latency
+	pendingCommit commitPoint       // set while a goroutine is about to send it; guarded by all.mu
 
 	appended    chan struct{} // signals that the log has grown
 	idle        atomic.Bool   // the follower has been sent the whole log, and that it is committed
@@ -152,8 +161,26 @@ func (p *pipeline) AppendEntries(
 	p.idle.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
 	if p.idle.Load() {
 		p.keepaliveWhileIdle(req.Term, req.PrevLogEntry)
+	} else if err == nil && p.mayRest(req.Entries) {
+		p.follower.Rest(p.all.stopping)
 	}
 	return f, err
+}
+
+// restBytesMax is the size of a message beyond which its bytes cost more than its sync, so that batching gains little.
+const restBytesMax = 256 << 10
+
+// mayRest reports whether entries that were just sent are few and the last in the log.
+func (p *pipeline) mayRest(sent []*raft.Log) bool {
+	if len(sent) == 0 || p.follower == nil || p.all.awake.Load() {
+		return false
+	}
+	bytes := 0
+	for _, e := range sent {
+		bytes += len(e.Data)
+	}
+	last, err := p.logs.LastIndex()
+	return err == nil && last == sent[len(sent)-1].Index && bytes <= restBytesMax
 }
 
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
@@ -198,5 +225,8 @@ func (p *pipeline) Close() error {
 		delete(p.all.byID, p.id)
 	}
 	p.all.mu.Unlock()
+	if p.follower != nil {
+		p.follower.Remove()
+	}
 	return p.AppendPipeline.Close()
 }

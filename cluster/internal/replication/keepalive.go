@@ -101,6 +101,7 @@ func (p *pipeline) sleep(index uint64) bool {
 
 func (ps *pipelines) keepAwake(on bool) {
 	ps.awake.Store(on)
+	ps.thrift.Hurry("")
 	ps.wake()
 }
 

@@ -76,6 +76,13 @@ func (t *Transport) LogGrew() { t.pipelines.wake() }
 // KeepAwake keeps idle pipelines from sleeping, for the time of a leadership transfer.
 func (t *Transport) KeepAwake(on bool) { t.pipelines.keepAwake(on) }
 
+// SetVoters names the other voters in the order in which they campaign, and says how many of them a commit needs. The
+// rest get their entries in batches; see package thrifty.
+func (t *Transport) SetVoters(ids []string, need int) { t.pipelines.thrift.SetVoters(ids, need) }
+
+// Hurry sends each entry to all followers at once for a while, because a client waits for them.
+func (t *Transport) Hurry() { t.pipelines.thrift.Hurry("") }
+
 // NotifyCommit sends the commit index of a term's leader to one follower, or to all if id is empty. It does not block.
 func (t *Transport) NotifyCommit(id string, term, index uint64) {
 	t.pipelines.notifyCommit(id, commitPoint{term, index})

@@ -305,9 +305,10 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 		},
 		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
-		AutoFinalize: s.cfg.Live("auto-finalize-upgrade").Bool,
-		AnswerScript: func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
-		Dashboard:    func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
+		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,
+		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
+		HasSubscribers: func() bool { return s.resp.HasSubscribers() },
+		Dashboard:      func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
 	}
 }
 
