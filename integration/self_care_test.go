@@ -94,3 +94,15 @@ func TestStopWaitsForMajority(t *testing.T) {
 		t.Errorf("exit status %d", exit.Code)
 	}
 }
+
+// TestRejoinWithDamagedIdentity checks that rejoin also repairs the file that a start reads first.
+func TestRejoinWithDamagedIdentity(t *testing.T) {
+	testenv.FullOnly(t, "TestRejoin")
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	n := c.Followers()[0]
+	n.Term()
+	testenv.FlipBit(t, filepath.Join(n.Dir, "identity"), n.ID)
+	n.Restart("--rejoin", "--join", c.Leader().RespAddr)
+	c.AwaitVoters(3)
+}

@@ -83,7 +83,7 @@ func DiskUsage(path string) (n int64, err error) {
 		switch {
 		case err != nil || !e.IsDir():
 			return err
-		case e.Name() == quarantineName:
+		case e.Name() == quarantineName, e.Name() == "lost+found": // Only root may read the second.
 			return fs.SkipDir
 		}
 		own, err := diskBytes(p)

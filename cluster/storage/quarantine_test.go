@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -19,7 +20,10 @@ func TestQuarantine(t *testing.T) {
 		t.Errorf("set aside under a running node: %v", err)
 	}
 	mustClose(t, d)
-	if size, err := DiskUsage(o.Path); err != nil || size < 64<<10 {
+	testenv.WriteFile(t, filepath.Join(o.Path, "lost+found", "#12"), make([]byte, 1<<20))
+	before, _ := DiskUsage(o.Path)
+	testenv.Must(t, os.Remove(filepath.Join(o.Path, "lost+found", "#12")))
+	if size, err := DiskUsage(o.Path); err != nil || size < 64<<10 || size != before {
 		t.Errorf("%d bytes, %v", size, err)
 	}
 	instances := map[string]bool{first: true}

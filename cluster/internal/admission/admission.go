@@ -50,7 +50,7 @@ func CheckPeer(h Host, members Members, self, peer transport.Identity) error {
 		return nil
 	case known, own != "" && peer.ClusterID == "" && h.Voters()[peer.NodeID]:
 		return fmt.Errorf("node %s is known with other data: its data directory was lost or replaced; "+
-			"remove it from the cluster and join it again", peer.NodeID)
+			"it has to join as a new member", peer.NodeID)
 	}
 	return nil
 }

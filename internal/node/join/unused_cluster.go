@@ -19,7 +19,7 @@ func (j *Joiner) LeaveUnusedCluster() error {
 	}
 	id, err := StoredIdentity(dir)
 	if err != nil || id.ClusterID == "" || !isUnusedCluster(dir) {
-		return err
+		return nil // Opening the directory reports any damage, at a point where rejoin can repair it.
 	}
 	addr, other := j.otherCluster(context.Background(), j.cfg.Addrs, id.ClusterID)
 	if addr == "" {
