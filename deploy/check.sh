@@ -19,7 +19,23 @@ if have systemd-analyze; then
 	rm -r "$(dirname "$unit")"
 fi
 
-(cd deploy/check && $GO run . -dir .. "$@")
+# make test-kubernetes runs the chart, and leaves Helm in .cache.
+PATH=$PATH:$PWD/.cache/kubernetes/bin
+manifest() {
+	echo '# Three nodes in the namespace "default", made from deploy/helm/redoubt by "make deploy-check WRITE=1". First of all:'
+	echo '#   kubectl create secret generic redoubt-secrets --from-literal=password=SECRET --from-literal=node-secret=ANOTHER'
+	helm template redoubt deploy/helm/redoubt --namespace default --no-hooks --set existingSecret=redoubt-secrets |
+		sed -e '/^# Source:/d' -e '/^$/d'
+}
+if [ "${1:-}" = -write ]; then
+	text=$(manifest)
+	echo "$text" >deploy/kubernetes/redoubt.yaml
+elif have helm; then
+	helm lint --strict --quiet deploy/helm/redoubt
+	manifest | diff deploy/kubernetes/redoubt.yaml - || { echo "make deploy-check WRITE=1 renders the manifest anew"; exit 1; }
+fi
+
+(cd deploy/check && $GO run . -dir ..)
 
 shopt -s nullglob
 for deb in dist/*.deb; do

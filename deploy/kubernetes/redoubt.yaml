@@ -1,29 +1,6 @@
 # Three nodes in the namespace "default", made from deploy/helm/redoubt by "make deploy-check WRITE=1". First of all:
 #   kubectl create secret generic redoubt-secrets --from-literal=password=SECRET --from-literal=node-secret=ANOTHER
 ---
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: redoubt
-  labels:
-    app.kubernetes.io/name: redoubt
-    app.kubernetes.io/instance: redoubt
-    app.kubernetes.io/version: "0.1.0-dev"
-    app.kubernetes.io/managed-by: Helm
-data:
-  redoubt.conf: |
-    dir /data
-    bind *
-    port 6379
-    sentinel-port 26379
-    raft-addr 0.0.0.0:7379
-    http-port 8080
-    http-bind *
-    # All pods have the same settings and form the cluster once they find each other through the headless service.
-    bootstrap-expect 3
-    join redoubt-nodes.default.svc.cluster.local:6379
-    maxmemory 512mb
----
 # Evict one pod at a time, so that a majority stays up.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -36,12 +13,44 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
+  # A pod that is not ready must not block a drain. If its vote is needed, it delays its own stop.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: redoubt
       app.kubernetes.io/instance: redoubt
 ---
-# Routes clients to any ready node. Writes must go to the leader, which every node reports as a Sentinel on 26379.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: redoubt
+  labels:
+    app.kubernetes.io/name: redoubt
+    app.kubernetes.io/instance: redoubt
+    app.kubernetes.io/version: "0.1.0-dev"
+    app.kubernetes.io/managed-by: Helm
+data:
+  # Running pods follow this number. The leader removes the members beyond it when their pods stop.
+  cluster-size: "3"
+  redoubt.conf: |
+    # All pods have the same settings and form the cluster once they find each other through the headless service.
+    bootstrap-expect 3
+    dir /data
+    bind *
+    port 6379
+    sentinel-port 26379
+    raft-addr 0.0.0.0:7379
+    http-port 8080
+    http-bind *
+    # Whichever pod a client reaches behaves like the leader.
+    follower-writes forward
+    follower-read-consistency linearizable
+    # A pod with a damaged volume copies the cluster's data, provided a majority is there without it.
+    rejoin yes
+    join redoubt-nodes.default.svc.cluster.local:6379
+    maxmemory 512mb
+---
+# Routes clients to any ready node, which forwards their writes. Every node also reports the leader as a Sentinel.
 apiVersion: v1
 kind: Service
 metadata:
@@ -89,10 +98,13 @@ metadata:
     app.kubernetes.io/instance: redoubt
     app.kubernetes.io/version: "0.1.0-dev"
     app.kubernetes.io/managed-by: Helm
+  annotations:
+    checksum/pod: 51bdda2820ab2be0dc5a3259c3c002da5e18e113ced8d0b2862e1770eb1f6e8d
 spec:
   serviceName: redoubt-nodes
   replicas: 3
-  # Start all pods at once, since none becomes ready without a majority. Updates still roll one pod at a time.
+  # Start all pods at once, since none becomes ready without a majority. With this policy the controller deletes pods
+  # without looking at the others or at the disruption budget, so each node delays its stop while it is needed.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -106,12 +118,12 @@ spec:
         app.kubernetes.io/version: "0.1.0-dev"
         app.kubernetes.io/managed-by: Helm
       annotations:
-        checksum/config: fe220decb644349f8bf36051d374670cef88b2d12fbb1bee633e0d0ee08fdfc6
+        checksum/config: f02cdfb707c13e23fb04623e901e4eb186411f11b83209b43621c676fa72c5d0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Covers 5 s of preStop, 5 s for the leadership transfer and 10 s for in-flight commands, plus a margin.
-      terminationGracePeriodSeconds: 40
+      # Adds 5 s of preStop, 5 s for the leadership transfer and 10 s for in-flight commands, plus a margin.
+      terminationGracePeriodSeconds: 1840
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -119,8 +131,17 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: redoubt
+              app.kubernetes.io/instance: redoubt
       affinity:
         podAntiAffinity:
+          # The scheduler weighs a preferred spread against the hosts' free capacity. These terms tip the balance.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -129,26 +150,34 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: redoubt
                     app.kubernetes.io/instance: redoubt
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: redoubt
+                    app.kubernetes.io/instance: redoubt
       containers:
         - name: redoubt
           image: "redoubt:0.1.0-dev"
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - server
             - --config=/conf/redoubt.conf
+            - --shutdown-quorum-timeout=1800
+            - --config-dir=/settings
             - --node-id=$(POD_NAME)
             - --resp-advertise=$(POD_NAME).redoubt-nodes.default.svc.cluster.local:6379
             - --raft-advertise=$(POD_NAME).redoubt-nodes.default.svc.cluster.local:7379
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: REDOUBT_REQUIREPASS
-              valueFrom: {secretKeyRef: {name: redoubt-secrets, key: password}}
             # The CLI reads this variable: kubectl exec POD -- /redoubt cluster status
-            - name: REDOUBT_PASSWORD
-              valueFrom: {secretKeyRef: {name: redoubt-secrets, key: password}}
-            - name: REDOUBT_MASTERAUTH
-              valueFrom: {secretKeyRef: {name: redoubt-secrets, key: node-secret}}
+            - {name: REDOUBT_PASSWORD_FILE, value: /settings/requirepass}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: nodes, containerPort: 7379}
@@ -164,30 +193,39 @@ spec:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 1800
+            terminationGracePeriodSeconds: 40
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 40
           lifecycle:
-            # Give the services time to stop routing clients here. On the SIGTERM that follows, the node transfers
-            # leadership, answers in-flight commands and exits.
+            # Give the services time to stop routing clients here. On the SIGTERM that follows, the node waits until the
+            # others have a majority without it, transfers leadership, answers in-flight commands and exits.
             preStop:
               sleep: {seconds: 5}
           resources:
             requests:
               cpu: 500m
               memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: conf, mountPath: /conf, readOnly: true}
+            - {name: settings, mountPath: /settings, readOnly: true}
       volumes:
         - name: conf
           configMap: {name: redoubt}
+        # The node applies changes to these files without a restart.
+        - name: settings
+          projected:
+            sources:
+              - secret:
+                  name: redoubt-secrets
+                  items: [{key: password, path: requirepass}, {key: node-secret, path: masterauth}]
+              - configMap:
+                  name: redoubt
+                  items: [{key: cluster-size, path: cluster-size}]
   volumeClaimTemplates:
     - metadata:
         name: data

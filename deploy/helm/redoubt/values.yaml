@@ -1,9 +1,8 @@
-# Nodes per shard: 3 tolerate one failure, 5 tolerate two. Before scaling down, remove the surplus nodes:
-#   kubectl exec redoubt-0 -- /redoubt cluster remove redoubt-4
+# Nodes per shard: 3 tolerate one failure, 5 tolerate two. Raise or lower it at any time; no other pod restarts.
 nodes: 3
 
 # Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need a Redis Cluster client
-# (docs/SHARDS.md). Before lowering it, remove the surplus shards as docs/DEPLOYMENT.md describes.
+# (docs/SHARDS.md). Lowering it moves the keys of the surplus shards away, and then deletes them with their volumes.
 shards: 1
 # What a job evens out between the shards whenever their number or the image changes: slots, memory or none.
 rebalance: slots
@@ -15,11 +14,8 @@ image:
   pullPolicy: IfNotPresent
 
 # A Secret with the keys "password" (for clients) and "node-secret" (for peers). If empty, the chart creates one from
-# the values below. Pods read it at startup. Nodes with different node-secrets reject each other, so restart all pods at
-# once after changing it:
-#   kubectl delete pod -l app.kubernetes.io/instance=NAME
-# After changing the password in your own Secret:
-#   kubectl rollout restart statefulset -l app.kubernetes.io/instance=NAME
+# the values below, and generates those that are empty once. That needs access to the cluster, so name a Secret if you
+# deploy with "helm template" or Argo CD. Running pods apply a change of either key within about a minute.
 existingSecret: ""
 password: ""
 nodeSecret: ""
@@ -49,11 +45,48 @@ resources:
     cpu: 500m
     memory: 1Gi
 
-# Pod anti-affinity: "required" leaves a pod pending rather than put two on one machine.
+# Spread over hosts: "required" leaves a pod pending rather than put two on one machine.
 spread: preferred
+
+zones:
+  # "required" leaves a pod pending unless the pods can be spread evenly over at least three zones.
+  spread: preferred
+  # The label that names a host's zone.
+  key: topology.kubernetes.io/zone
+
+# How many seconds a pod that is being deleted keeps running while the others have no majority without it.
+stopTimeout: 1800
+
+# Skips the checks before an upgrade. Use it if the upgrade is the cure for a pod that is not ready, and then delete that
+# pod: it comes back with the new settings.
+force: false
 
 # Restricts the peer port to the nodes of this release.
 networkPolicy: false
+
+# Copies every write to a bucket or a shared volume (docs/ARCHIVE.md).
+archive:
+  # s3://bucket/prefix?region=NAME, or file:///archive/FOLDER with a claim. Empty for no archive.
+  url: ""
+  # Empty for the server's defaults: 1s, 7d and no encryption.
+  interval: ""
+  retention: ""
+  recipient: ""
+  # The next three also serve a restore. A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID:
+  secret: ""
+  # An existing ServiceAccount with a role for the bucket:
+  serviceAccount: ""
+  # An existing ReadWriteMany claim, which is mounted at /archive:
+  claim: ""
+
+# Fills a new release from an archive. An upgrade ignores it.
+restore:
+  url: ""
+  # The moment, such as 2026-12-17T16:57:00Z. Empty for the newest.
+  toTime: ""
+  # Further flags of "redoubt restore", and a Secret to mount at /restore for a private key that they name.
+  args: []
+  secret: ""
 
 # With a cron schedule, a job saves all shards to a new file in an existing PersistentVolumeClaim. It deletes no files.
 backup:

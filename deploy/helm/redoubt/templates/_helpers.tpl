@@ -1,4 +1,8 @@
 {{- /*
+"helm upgrade --reuse-values" omits the defaults of values that a release predates, so the templates repeat them.
+*/ -}}
+
+{{- /*
 Renders a template for each shard. From the second shard on, the context has the shard's number as .Shard. The first
 shard's objects do not depend on the number of shards, so adding one restarts no pod.
 */ -}}
@@ -35,13 +39,36 @@ app.kubernetes.io/name: redoubt
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
-{{- /* A rollback or a sync skips the check in shards.yaml, and must not delete a shard that may own slots either. */ -}}
-{{- define "redoubt.keep" -}}
+{{- /* Only the hooks in retire.yaml delete a shard, after they have emptied it. A rollback or a sync must not. */ -}}
+{{- define "redoubt.keepAnnotations" -}}
 {{- if hasKey . "Shard" }}
-  annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
 {{- end }}
+{{- end }}
+
+{{- define "redoubt.keep" -}}
+{{- with include "redoubt.keepAnnotations" . }}
+  annotations:{{ . }}
+{{- end }}
+{{- end }}
+
+{{- define "redoubt.shards" -}}
+{{ .Values.shards | default 1 | int }}
+{{- end }}
+
+{{- define "redoubt.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- /* Is not empty while the release is installed from an archive. */ -}}
+{{- define "redoubt.restoring" -}}
+{{ if and .Release.IsInstall (.Values.restore).url }}yes{{ end }}
 {{- end }}
 
 {{- define "redoubt.labels" -}}

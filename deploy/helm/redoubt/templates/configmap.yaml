@@ -1,3 +1,34 @@
+{{- /*
+Pods of the previous image read this file too when they restart during an upgrade, so new settings belong into the pod's
+arguments.
+*/ -}}
+{{- define "redoubt.conf" -}}
+dir /data
+bind *
+{{- if .Values.tls.secret }}
+port 0
+tls-port 6379
+tls-cert-file /tls/tls.crt
+tls-key-file /tls/tls.key
+tls-ca-cert-file /tls/ca.crt
+tls-auth-clients {{ .Values.tls.authClients }}
+node-tls yes
+{{- else }}
+port 6379
+{{- end }}
+sentinel-port 26379
+raft-addr 0.0.0.0:7379
+http-port 8080
+http-bind *
+# Whichever pod a client reaches behaves like the leader.
+follower-writes forward
+follower-read-consistency linearizable
+# A pod with a damaged volume copies the cluster's data, provided a majority is there without it.
+rejoin yes
+join {{ include "redoubt.nodes" . }}:6379
+{{ .Values.config | default "" | trim }}
+{{- end }}
+
 {{- define "redoubt.configmap" -}}
 apiVersion: v1
 kind: ConfigMap
@@ -6,27 +37,11 @@ metadata:
   labels: {{- include "redoubt.labels" . | nindent 4 }}
   {{- include "redoubt.keep" . }}
 data:
+  # Running pods follow this number. The leader removes the members beyond it when their pods stop.
+  cluster-size: "{{ .Values.nodes }}"
   redoubt.conf: |
-    dir /data
-    bind *
-    {{- if .Values.tls.secret }}
-    port 0
-    tls-port 6379
-    tls-cert-file /tls/tls.crt
-    tls-key-file /tls/tls.key
-    tls-ca-cert-file /tls/ca.crt
-    tls-auth-clients {{ .Values.tls.authClients }}
-    node-tls yes
-    {{- else }}
-    port 6379
-    {{- end }}
-    sentinel-port 26379
-    raft-addr 0.0.0.0:7379
-    http-port 8080
-    http-bind *
     # All pods have the same settings and form the cluster once they find each other through the headless service.
     bootstrap-expect {{ .Values.nodes }}
-    join {{ include "redoubt.nodes" . }}:6379
-    {{- .Values.config | trim | nindent 4 }}
+    {{- include "redoubt.conf" . | nindent 4 }}
 {{- end }}
 {{- include "redoubt.eachShard" (list . "redoubt.configmap") }}

@@ -8,6 +8,8 @@ metadata:
   {{- include "redoubt.keep" . }}
 spec:
   maxUnavailable: 1
+  # A pod that is not ready must not block a drain. If its vote is needed, it delays its own stop.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "redoubt.selector" . | nindent 6 }}
 {{- end }}

@@ -1,112 +1,58 @@
+{{- /*
+Refuses an upgrade that would take the majority away. The pods would delay their stop as well, but only for stopTimeout,
+and without a word to the person who runs Helm.
+*/ -}}
+{{- define "redoubt.checkPods" -}}
+{{- $name := include "redoubt.name" . }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $replicas := dig "spec" "replicas" 0 $live | int }}
+{{- $nodes := int .Values.nodes }}{{ $shrinks := and (lt 0 $nodes) (lt $nodes $replicas) }}
+{{- /* The controller replaces the highest pod first and waits for it, so only a gap below a ready pod matters. */}}
+{{- $ready := 0 }}{{ $readyKept := 0 }}{{ $down := list }}{{ $gaps := list }}
+{{- range until $replicas }}
+  {{- $podName := printf "%s-%d" $name . }}
+  {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
+  {{- $up := false }}
+  {{- range dig "status" "conditions" list $pod }}
+    {{- $up = or $up (and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp)) }}
+  {{- end }}
+  {{- if $up }}{{ $ready = add1 $ready }}{{ $gaps = $down }}{{ else }}{{ $down = append $down $podName }}{{ end }}
+  {{- if lt . $nodes }}{{ $readyKept = $ready }}{{ end }}
+  {{- if and $pod $shrinks }}
+    {{- if not (has "--config-dir=/settings" (first $pod.spec.containers).args) }}
+      {{- fail (printf "%s is from a chart that cannot scale down safely. Upgrade with nodes=%d first, and lower it once all pods are replaced" $podName $replicas) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- if and $shrinks (le $readyKept (div $nodes 2)) }}
+  {{- fail (printf "with nodes=%d, %s would have no majority because these pods are not ready: %s" $nodes $name (join ", " $down)) }}
+{{- end }}
+{{- $restarts := ne (dig "metadata" "annotations" "checksum/pod" "" $live) (include "redoubt.pod" . | sha256sum) }}
+{{- $quorum := div $replicas 2 | add1 }}
+{{- if and $restarts $gaps (ge $ready $quorum) (le (sub $replicas (len $gaps)) $quorum) }}
+  {{- fail (printf "this upgrade restarts the pods of %s, and would take the majority away because these are not ready: %s. Wait for them, or see force in values.yaml" $name (join ", " $gaps)) }}
+{{- end }}
+{{- end }}
+
 {{- define "redoubt.statefulset" -}}
+{{- if not .Values.force }}{{ include "redoubt.checkPods" . }}{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "redoubt.name" . }}
   labels: {{- include "redoubt.labels" . | nindent 4 }}
-  {{- include "redoubt.keep" . }}
+  annotations:
+    checksum/pod: {{ include "redoubt.pod" . | sha256sum }}
+  {{- include "redoubt.keepAnnotations" . }}
 spec:
   serviceName: {{ include "redoubt.name" . }}-nodes
   replicas: {{ .Values.nodes }}
-  # Start all pods at once, since none becomes ready without a majority. Updates still roll one pod at a time.
+  # Start all pods at once, since none becomes ready without a majority. With this policy the controller deletes pods
+  # without looking at the others or at the disruption budget, so each node delays its stop while it is needed.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{- include "redoubt.selector" . | nindent 6 }}
-  template:
-    metadata:
-      labels: {{- include "redoubt.labels" . | nindent 8 }}
-      annotations:
-        checksum/config: {{ list .Values.config .Values.tls .Values.password .Values.nodeSecret | toJson | sha256sum }}
-    spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      # Covers 5 s of preStop, 5 s for the leadership transfer and 10 s for in-flight commands, plus a margin.
-      terminationGracePeriodSeconds: 40
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.spread "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "redoubt.selector" . | nindent 18 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "redoubt.selector" . | nindent 20 }}
-          {{- end }}
-      containers:
-        - name: redoubt
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            - server
-            - --config=/conf/redoubt.conf
-            - --node-id=$(POD_NAME)
-            - --resp-advertise=$(POD_NAME).{{ include "redoubt.nodes" . }}:6379
-            - --raft-advertise=$(POD_NAME).{{ include "redoubt.nodes" . }}:7379
-          env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: REDOUBT_REQUIREPASS
-              valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . }}, key: password}}
-            # The CLI reads this variable: kubectl exec POD -- /redoubt cluster status
-            - name: REDOUBT_PASSWORD
-              valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . }}, key: password}}
-            - name: REDOUBT_MASTERAUTH
-              valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . }}, key: node-secret}}
-          ports:
-            - {name: redis, containerPort: 6379}
-            - {name: nodes, containerPort: 7379}
-            - {name: sentinel, containerPort: 26379}
-            - {name: http, containerPort: 8080}
-          # The leader is ready, and so is a follower that has caught up and is in contact with it.
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
-            failureThreshold: 2
-          # Only a node that needs a restart fails this check. Startup allows time to load a large snapshot.
-          startupProbe:
-            httpGet: {path: /healthz, port: http}
-            periodSeconds: 2
-            failureThreshold: 1800
-          livenessProbe:
-            httpGet: {path: /healthz, port: http}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          lifecycle:
-            # Give the services time to stop routing clients here. On the SIGTERM that follows, the node transfers
-            # leadership, answers in-flight commands and exits.
-            preStop:
-              sleep: {seconds: 5}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: conf, mountPath: /conf, readOnly: true}
-            {{- if .Values.tls.secret }}
-            - {name: tls, mountPath: /tls, readOnly: true}
-            {{- end }}
-      volumes:
-        - name: conf
-          configMap: {name: {{ include "redoubt.name" . }}}
-        {{- if .Values.tls.secret }}
-        - name: tls
-          secret: {secretName: {{ .Values.tls.secret }}}
-        {{- end }}
+  template: {{- include "redoubt.pod" . | nindent 4 }}
   volumeClaimTemplates:
     - metadata:
         name: data
