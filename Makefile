@@ -19,6 +19,7 @@ TEST_LIMIT  ?= 30m
 
 # Tests of whole processes beside a real redis-server, and all other packages.
 INTEGRATION := ./integration/...
+KUBERNETES  := ./integration/kubernetes
 UNIT         = $(shell $(GO) list ./... | grep -v '/integration')
 
 # The references for commands newer than Redis 7.0.
@@ -76,7 +77,7 @@ lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck
 
 test-full: SHORT :=
-test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick ## make test, the long way
+test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick test-kubernetes ## make test, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
@@ -116,6 +117,7 @@ staticcheck:
 
 lint-clienttest:
 	$(GO) vet -tags man ./cmd/redoubt
+	$(GO) vet -tags kubernetes $(KUBERNETES) && $(GO) run $(STATICCHECK) -tags kubernetes $(KUBERNETES)
 	cd $(CLIENTTEST) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
 
 # The race detector makes tests six times as slow, so make test uses it where goroutines meet. The state machine has none, and the
@@ -172,6 +174,14 @@ integration: test-deps ## whole clusters of real processes, and the comparison w
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
 	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel 6 $(INTEGRATION)
+
+# For instance: make test-kubernetes RUN=TestScale
+RUN ?= .
+.PHONY: test-kubernetes
+test-kubernetes: ## the Helm chart on a real control plane from conda-forge; needs root
+	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
+	tools=$$(scripts/kubernetes-tools.sh) && REDOUBT_KUBERNETES="$$tools" REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
+	$(GO) test -tags kubernetes -vet=off -count=1 -v -parallel 4 -timeout $(TEST_LIMIT) -run '$(RUN)' $(KUBERNETES)
 
 # For instance: make conformance CONFORMANCE_FLAGS="-quick -floor 90 -o report.md", or CONFORMANCE_FLAGS="unit/type/string".
 CONFORMANCE_FLAGS ?=

@@ -1,0 +1,204 @@
+//go:build kubernetes && linux
+
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// refreshPeriod is how often ConfigMaps and Secrets reach a running pod. A kubelet takes about a minute. This is still
+// longer than the pods' preStop hook, so a pod that is scaled away is told to stop before the leader knows why.
+const refreshPeriod = 15 * time.Second
+
+// binaryOf plays the registry. Every tag but one stands for the build under test.
+func binaryOf(image string) string {
+	if strings.HasSuffix(image, ":released") {
+		return filepath.Join(tools, "released", "redoubt")
+	}
+	return os.Getenv("REDOUBT_BIN")
+}
+
+// runContainer runs a container to its end: a process of the pod's user, in the pod's network, under a root directory
+// that has only the program, /etc/hosts, /proc and the volumes. It reports whether the process was started.
+func (w *worker) runContainer(c container) (ran bool, err error) {
+	root := inWork("pods", w.Metadata.UID, c.Name)
+	unmount, err := w.mount(root, c)
+	defer unmount()
+	env, envErr := w.environment(c)
+	out, logErr := openLog(w.Metadata.Namespace + "." + w.Metadata.Name)
+	defer out.Close()
+	if err := errors.Join(err, envErr, logErr); err != nil {
+		return false, err
+	}
+	user := w.Spec.SecurityContext
+	cmd := exec.Command("nsenter", fmt.Sprint("--net=/run/netns/p", w.number), "--root="+root, "--wd="+root,
+		fmt.Sprint("--setuid=", user.RunAsUser), fmt.Sprint("--setgid=", user.RunAsGroup), "/redoubt")
+	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, []string{}
+	var references []string
+	for name, value := range env {
+		cmd.Env, references = append(cmd.Env, name+"="+value), append(references, "$("+name+")", value)
+	}
+	for _, arg := range c.Args {
+		cmd.Args = append(cmd.Args, strings.NewReplacer(references...).Replace(arg))
+	}
+	if err := errors.Join(ip("link set p%d up", w.number), cmd.Start()); err != nil {
+		return false, err
+	}
+	hosts.setRunning(w, true)
+	w.report("Running", false)
+	alive, ended := context.WithCancel(context.Background())
+	var helpers sync.WaitGroup
+	helpers.Go(func() { w.watchPower(alive, cmd.Process) })
+	helpers.Go(func() { w.terminate(alive, c, cmd.Process) })
+	helpers.Go(func() { w.runProbes(alive, c, cmd.Process) })
+	helpers.Go(func() { w.refreshVolumes(alive) })
+	err = cmd.Wait()
+	hosts.setRunning(w, false)
+	ended()
+	helpers.Wait()
+	return true, err
+}
+
+func (w *worker) mount(root string, c container) (unmount func(), err error) {
+	var mounted []string
+	bind := func(from, to string) error {
+		mounted = append(mounted, root+to)
+		return syscall.Mount(from, root+to, "", syscall.MS_BIND, "")
+	}
+	dirs := map[string]string{"/etc": inWork("etc"), "/proc": "/proc"}
+	for _, m := range c.VolumeMounts {
+		v := w.Spec.Volumes[slices.IndexFunc(w.Spec.Volumes, func(v volume) bool { return v.Name == m.Name })]
+		if dirs[m.MountPath], err = w.prepare(v); err != nil {
+			return func() {}, err
+		}
+	}
+	err = errors.Join(writeFile(root+"/redoubt", ""), bind(binaryOf(c.Image), "/redoubt"))
+	for to, from := range dirs {
+		err = errors.Join(err, os.MkdirAll(root+to, 0o755), bind(from, to))
+	}
+	return func() {
+		for _, path := range mounted {
+			_ = syscall.Unmount(path, syscall.MNT_DETACH) // Its mount may have failed.
+		}
+	}, err
+}
+
+func (w *worker) environment(c container) (map[string]string, error) {
+	env := map[string]string{}
+	for _, from := range c.EnvFrom {
+		data, err := readSecret(w.Metadata.Namespace, from.SecretRef.Name)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(env, data)
+	}
+	for _, e := range c.Env {
+		env[e.Name] = e.Value
+		if ref := e.ValueFrom.FieldRef; ref != nil {
+			env[e.Name] = w.field(*ref)
+		}
+		if ref := e.ValueFrom.SecretKeyRef; ref != nil {
+			data, err := readSecret(w.Metadata.Namespace, ref.Name)
+			if err != nil {
+				return nil, err
+			}
+			env[e.Name] = data[ref.Key]
+		}
+	}
+	return env, nil
+}
+
+// watchPower cuts the link before it kills the process, so that peers get no reset.
+func (w *worker) watchPower(alive context.Context, p *os.Process) {
+	for tick.Sleep(alive, 200*time.Millisecond) {
+		if hosts.isOff(w.Spec.NodeName) {
+			w.logf("no power: %v", errors.Join(ip("link set p%d down", w.number), p.Kill()))
+			return
+		}
+	}
+}
+
+// terminate runs the preStop hook when the pod is deleted, and then sends the signals.
+func (w *worker) terminate(alive context.Context, c container, p *os.Process) {
+	select {
+	case <-alive.Done():
+		return
+	case <-w.deleted.Done():
+	}
+	grace := hosts.graceOf(w)
+	preStop := min(grace, seconds(c.Lifecycle.PreStop.Sleep.Seconds))
+	tick.Sleep(alive, preStop)
+	w.logf("SIGTERM: %v", p.Signal(syscall.SIGTERM))
+	if tick.Sleep(alive, max(grace-preStop, 2*time.Second)) {
+		w.logf("SIGKILL: %v", p.Kill())
+	}
+}
+
+// refreshVolumes stops once the pod is deleted, as a kubelet does.
+func (w *worker) refreshVolumes(alive context.Context) {
+	for tick.Sleep(alive, refreshPeriod) && w.deleted.Err() == nil {
+		for _, v := range w.Spec.Volumes {
+			if _, err := w.prepare(v); err != nil {
+				w.logf("refresh %s: %v", v.Name, err)
+			}
+		}
+	}
+}
+
+func (w *worker) runProbes(alive context.Context, c container, p *os.Process) {
+	if c.ReadinessProbe == nil {
+		return
+	}
+	unhealthy := func(ok bool) {
+		if !ok && w.deleted.Err() == nil {
+			w.logf("unhealthy, so killed: %v", p.Kill())
+		}
+	}
+	starting, started := context.WithCancel(alive)
+	defer started()
+	w.probe(starting, c, c.StartupProbe, func(ok bool) { unhealthy(ok); started() })
+	var liveness sync.WaitGroup
+	defer liveness.Wait()
+	liveness.Go(func() { w.probe(alive, c, c.LivenessProbe, unhealthy) })
+	ready := false
+	w.probe(alive, c, c.ReadinessProbe, func(ok bool) {
+		if ok != ready {
+			ready = ok
+			w.report("Running", ready)
+		}
+	})
+}
+
+// probe calls verdict after each success, and after too many failures in a row, until ctx ends.
+func (w *worker) probe(ctx context.Context, c container, p *probe, verdict func(ok bool)) {
+	url := ""
+	for _, port := range c.Ports {
+		if port.Name == p.HTTPGet.Port {
+			url = fmt.Sprintf("http://%s:%d%s", w.ip(), port.ContainerPort, p.HTTPGet.Path)
+		}
+	}
+	client := http.Client{Timeout: seconds(p.TimeoutSeconds), Transport: &http.Transport{DisableKeepAlives: true}}
+	for failures := 0; ctx.Err() == nil; tick.Sleep(ctx, seconds(p.PeriodSeconds)) {
+		resp, err := client.Get(url)
+		if failures++; err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
+			failures = 0
+		}
+		if ctx.Err() == nil && (failures == 0 || failures >= p.FailureThreshold) {
+			verdict(failures == 0)
+		}
+	}
+}
