@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/election"
 	"github.com/redoubtdb/redoubt/cluster/internal/generation"
 	"github.com/redoubtdb/redoubt/cluster/internal/health"
-	"github.com/redoubtdb/redoubt/cluster/internal/indexer"
 	"github.com/redoubtdb/redoubt/cluster/internal/membership"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
@@ -23,7 +22,6 @@ import (
 // raftParts are the parts that guard Raft and manage the members. Each is a package under cluster/internal that reaches
 // the node only through the few methods of raftHost that it names.
 type raftParts struct {
-	indexer     *indexer.Indexer
 	filter      *rpcfilter.Filter
 	replication *replication.Transport
 	voter       *election.Voter
@@ -40,7 +38,6 @@ type raftParts struct {
 // newRaftParts must run before Raft starts, whose goroutines use the parts at once. No constructor calls its host or
 // reads the view.
 func (n *Node) newRaftParts() {
-	n.indexer = indexer.New(n.machine, n.life)
 	c, h := &n.cfg, raftHost{n}
 	n.voter = election.New(election.Config{
 		ID: c.NodeID, Witness: c.Witness, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
@@ -93,8 +90,6 @@ func (n *Node) newRollbackMonitor() *rollback.Monitor {
 
 // startRaftParts registers the handlers of the parts and starts their goroutines. From then on Raft receives messages.
 func (n *Node) startRaftParts() {
-	inherited := n.raft.LastIndex()
-	n.life.Go(func() { n.indexer.Run(inherited) })
 	c, monitor := &n.cfg, n.rollback.Load()
 	c.Peers.Handle(peerrpc.MethodProgress, monitor.HandleReport)
 	c.Peers.Handle(peerrpc.MethodStatus, n.health.HandleStatus)

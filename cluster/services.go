@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/evict"
 	"github.com/redoubtdb/redoubt/cluster/internal/expire"
 	"github.com/redoubtdb/redoubt/cluster/internal/export"
+	"github.com/redoubtdb/redoubt/cluster/internal/indexer"
 	"github.com/redoubtdb/redoubt/cluster/internal/levels"
 	"github.com/redoubtdb/redoubt/cluster/internal/liveimport"
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
@@ -38,6 +39,7 @@ type services struct {
 	exporter  *export.Exporter
 	restorer  *restore.Restorer
 	replicas  *replicas.Set
+	indexer   *indexer.Indexer
 	archiver  *archiver.Archiver // nil without an archive
 	putBacks  *putback.Service   // set by startServices
 }
@@ -79,6 +81,7 @@ func (n *Node) newServices() {
 		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: c.AutoFinalize,
 	})
 	n.expirer = expire.New(h, m, n.life)
+	n.indexer = indexer.New(m, n.life)
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
 		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
 		Group: n.life, Log: n.log,
@@ -129,6 +132,8 @@ func (n *Node) startServices() {
 		p.Handle(peerrpc.MethodArchive, n.archiver.HandleStatus)
 		n.life.Go(n.archiver.Run)
 	}
+	inherited := n.raft.LastIndex()
+	n.life.Go(func() { n.indexer.Run(inherited) })
 	if s, ok := n.cfg.Storage.(interface{ Probe() }); ok {
 		n.life.Go(func() { n.slowDisk.RunProbes(s.Probe) })
 	}

@@ -222,7 +222,7 @@ func TestWalksOverExpiredKeysAreLong(t *testing.T) {
 
 func TestCopyIsDescribedToTheLimiter(t *testing.T) {
 	m := largeMachine(t)
-	set, all := itemOf(m, "set").CountedSize(), m.Memory()-MemoryBase
+	set, all := itemOf(m, "set").CountedSize(), m.core.DBs[0].Total.Bytes
 	for _, tt := range []struct {
 		calls []command.Call
 		want  []command.LongRead

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -75,6 +76,9 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
 	section("Modules", byDefault, func() { t.Modules(r.Modules) })
+	if indexes, ok := b.(indexer); ok {
+		section("Search", byDefault, func() { t.Search(indexes.IndexStats(r.Now().UnixMilli())) })
+	}
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
 	section("Errorstats", byDefault, func() { t.ErrorStats(r.Counters) })
 	section("Latencystats", onRequest, func() { t.LatencyStats(r.Counters, r.Config) })
@@ -101,4 +105,9 @@ func (r *Reporter) Text(asSentinel bool, words ...string) string {
 		t.Sentinel(r.Config.String("sentinel-master-name"), r.Roles.Topology())
 	})
 	return t.String()
+}
+
+// indexer is an optional part of a Backend; see fsm.Machine.IndexStats.
+type indexer interface {
+	IndexStats(clock int64) command.IndexStats
 }

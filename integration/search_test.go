@@ -1,0 +1,108 @@
+package integration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const (
+	createBooks = "FT.CREATE books PREFIX 1 book: SCHEMA shelf TAG n NUMERIC"
+	// fillBooks writes the keys book:{TAG}1 to book:{TAG}N.
+	fillBooks = "for i = 1, ARGV[1] do redis.call('HSET', KEYS[1] .. i, 'shelf', 's' .. i % 3, 'n', i) end"
+)
+
+// checkSearch compares a search on a node with a scan of the leaders' keys.
+func checkSearch(t *testing.T, n *testcluster.Node, leaders ...*testcluster.Node) {
+	t.Helper()
+	const scan = "local found = {} for _, key in ipairs(redis.call('KEYS', 'book:*')) do " +
+		"local f = redis.call('HMGET', key, 'shelf', 'n') " +
+		"if f[1] == 's1' and tonumber(f[2]) >= 10 then found[#found + 1] = key end end return found"
+	var want []string
+	for _, leader := range leaders {
+		want = append(want, leader.Do("EVAL_RO", scan, "0").Strings()...)
+	}
+	v := n.Do("FT.SEARCH", "books", "@shelf:{s1} @n:[10 +inf]", "NOCONTENT", "LIMIT", "0", "100000")
+	got := slices.Sorted(slices.Values(v.Strings()[1:]))
+	if slices.Sort(want); !slices.Equal(got, want) || int(v.Elems[0].Int) != len(want) || len(want) == 0 {
+		t.Fatalf("%s finds %d of %d keys, but a scan finds %d", n.RespAddr, len(got), v.Elems[0].Int, len(want))
+	}
+}
+
+func TestSearchThroughFailoverAndRestart(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	c.Do("EVAL", fillBooks, "1", "book:", "20000")
+	c.Do(strings.Fields(createBooks)...)
+	c.Do("HSET", "book:new", "shelf", "s1", "n", "11")
+	first := c.Leader()
+	checkSearch(t, first, first) // It waits for the index.
+	first.Do("SAVE")
+	c.Do("DEL", "book:13")
+	first.Kill9()
+	c.Do("HSET", "book:16", "shelf", "s2")
+	checkSearch(t, c.Leader(), c.Leader())
+	first.Restart()
+	first.AwaitCaughtUp()
+	checkSearch(t, first, c.Leader())
+	c.CheckDigests()
+}
+
+func TestSearchCoversAllShardsDuringMoves(t *testing.T) {
+	t.Parallel()
+	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
+	first, second := s.All[0].Leader(), s.All[1].Leader()
+	const tags, each = 20, 50
+	for i := range tags {
+		prefix := fmt.Sprintf("book:{%d}", i)
+		s.Owner(prefix).Do("EVAL", fillBooks, "1", prefix, fmt.Sprint(each))
+	}
+	// Only one shard has the index, as after a failure halfway. That stops moves, and repeating the command mends it.
+	first.Do(strings.Fields(strings.Replace(createBooks, "FT.CREATE", "FT._CREATEIFNX", 1))...)
+	awaitReplyText(t, first, "FT.SEARCH books *", "no such index")
+	awaitReplyText(t, second, "CLUSTER MIGRATION IMPORT 0 0", `search index "books"`)
+	second.Do(strings.Fields(createBooks)...)
+	awaitReplyText(t, first, createBooks, "Index already exists")
+
+	moved := make(chan struct{})
+	var searches sync.WaitGroup
+	for _, n := range []*testcluster.Node{first, second} {
+		searches.Go(func() {
+			for over := false; !over; {
+				select {
+				case <-moved:
+					over = true
+				default:
+				}
+				v, err := n.Try(strings.Fields("FT.AGGREGATE books * GROUPBY 0 REDUCE SUM 1 @n AS sum")...)
+				if want := fmt.Sprint(tags * each * (each + 1) / 2); err != nil || v.Elems[1].Fields()["sum"] != want {
+					t.Errorf("during a move: %v, %v; want %s", v.Elems, err, want)
+					return
+				}
+			}
+		})
+	}
+	for range testenv.Size(1, 5) {
+		s.Move(s.All[0], s.All[1], slots.Range(0, 6000))
+		s.Move(s.All[1], s.All[0], slots.Range(0, 6000))
+	}
+	close(moved)
+	searches.Wait()
+	if got := first.Do("FT.INFO", "books").Fields()["num_docs"]; got != fmt.Sprint(tags*each) {
+		t.Errorf("FT.INFO counts %s documents", got)
+	}
+	if v := second.Do("FT.SEARCH", "books", "@n:[7 7]", "LIMIT", "0", "100", "NOCONTENT"); len(v.Elems) != 1+tags {
+		t.Errorf("got %v", v.Strings())
+	}
+	s.AwaitIdle()
+	first.Do("FT.DROPINDEX", "books", "DD")
+	if left := first.Do("DBSIZE").Int + second.Do("DBSIZE").Int; left != 0 {
+		t.Errorf("%d keys are left", left)
+	}
+}
