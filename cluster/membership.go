@@ -47,6 +47,12 @@ func (n *Node) SetClientAddr(respAddr string, tlsPort int) error {
 	return nil
 }
 
+// Placement says where a node is, and where it wants the leader to be.
+type Placement = membership.Placement
+
+// SetPlacement replaces Config.Placement. The node announces it to the other members soon after.
+func (n *Node) SetPlacement(p Placement) { n.members.SetPlacement(p) }
+
 // AddressBook maps node IDs to Raft addresses. The caller shares one between a node and its transport.
 type AddressBook = addrbook.Book
 

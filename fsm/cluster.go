@@ -77,6 +77,12 @@ type Member struct {
 	Level Level `json:"level,omitempty"`
 	// MemoryLimit is the memory that the node's process may use, in bytes, or 0 if it knows no limit.
 	MemoryLimit int64 `json:"memory_limit,omitempty"`
+	// Zone names the nodes that may fail together.
+	Zone string `json:"zone,omitempty"`
+	// LeaderZones lists where this node wants the leader to be, the best zone first, separated by commas.
+	LeaderZones string `json:"leader_zones,omitempty"`
+	// AvoidsLead is set if the node is the last choice for a leader.
+	AvoidsLead bool `json:"avoids_lead,omitempty"`
 }
 
 // At returns the record as a cluster at level l stores it: without the fields that an older build would drop.
@@ -84,6 +90,9 @@ func (mem Member) At(l Level) Member {
 	if l < LevelGuards {
 		mem.TLSPort = 0
 		mem.MemoryLimit = 0
+	}
+	if l < LevelArchive {
+		mem.Zone, mem.LeaderZones, mem.AvoidsLead = "", "", false
 	}
 	return mem
 }

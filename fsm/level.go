@@ -37,6 +37,8 @@ const (
 	LevelCompat Level = engine.LevelCompat
 	// LevelGuards keeps one entry from taking all nodes down, and later writes from undoing acknowledged ones.
 	LevelGuards Level = engine.LevelGuards
+	// LevelArchive has the zones of members.
+	LevelArchive Level = 10
 	// LevelDocuments has JSON, search and Bloom filters.
 	LevelDocuments Level = engine.LevelDocuments
 

@@ -149,6 +149,7 @@ func connEnv(c *conn) conncmd.Env {
 	s := c.srv
 	return conncmd.Env{
 		Session: &c.Session, Client: connView{c}, Users: s.users, Events: s.events, Backend: s.backend, Roles: s.roles,
+		Config: s.cfg,
 	}
 }
 

@@ -94,6 +94,7 @@ func (t *Text) Server(p Process, cfg *config.Config) {
 	t.Field("executable", executable)
 	t.Field("config_file", cfg.File())
 	t.zeros("io_threads_active")
+	t.Field("availability_zone", cfg.String("zone"))
 }
 
 // Clients summarizes the open connections.

@@ -86,6 +86,8 @@ type MemberStatus struct {
 	Voter    bool   `json:"voter"`
 	Drained  bool   `json:"drained"`
 	Standby  bool   `json:"standby"`
+	// Zone is the node's zone, once the cluster's level has zones.
+	Zone string `json:"zone,omitempty"`
 	// Witness is set if the node votes but serves no clients.
 	Witness bool `json:"witness"`
 	// DiskLow is set if the node is low on disk space. It then refuses writes and avoids leading.

@@ -162,7 +162,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 	}
 	if mem, ok := c.cfg.State.Member(id); ok {
 		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version
-		m.Witness, m.Level = mem.Witness, uint32(mem.Level)
+		m.Witness, m.Level, m.Zone = mem.Witness, uint32(mem.Level), mem.Zone
 	}
 	if a != nil {
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,

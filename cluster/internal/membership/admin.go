@@ -134,8 +134,9 @@ func (m *Manager) SetServer(old raft.Server, in bool, rec fsm.Member) error {
 
 // recordMember logs a member's record, preserving the flags that operators have set.
 func (m *Manager) recordMember(rec fsm.Member) error {
-	old, _ := m.cfg.State.Member(rec.ID)
-	rec.Drained, rec.Standby = old.Drained, old.Standby
+	old, known := m.cfg.State.Member(rec.ID)
+	s, _ := m.cfg.Raft.Server(rec.ID)
+	rec.Drained, rec.Standby = old.Drained, old.Standby || !known && s.Suffrage != raft.Voter && m.joinsAsStandby(rec)
 	if rec = rec.At(m.cfg.State.Level()); rec == old {
 		return nil
 	}

@@ -136,14 +136,24 @@ func New(cfg Config, host Host) *Manager {
 	return m
 }
 
-// Self returns this node's member record, without the flags that operators set.
+// Self returns this node's member record, without the flags that operators set. Standby is its wish for a join.
 func (m *Manager) Self() fsm.Member { return *m.self.Load() }
 
 // SetClientAddr changes where clients reach this node. The reconciler announces it soon after.
 func (m *Manager) SetClientAddr(respAddr string, tlsPort int) {
-	self := m.cfg.Self
-	self.RespAddr, self.TLSPort = respAddr, tlsPort
-	m.self.Store(&self)
+	m.editSelf(func(self fsm.Member) fsm.Member {
+		self.RespAddr, self.TLSPort = respAddr, tlsPort
+		return self
+	})
+}
+
+func (m *Manager) editSelf(edit func(fsm.Member) fsm.Member) {
+	for {
+		old := m.self.Load()
+		if self := edit(*old); m.self.CompareAndSwap(old, &self) {
+			return
+		}
+	}
 }
 
 // Removed reports whether this node knows that it was removed from its cluster.

@@ -118,8 +118,9 @@ func (r *reconciler) step() {
 // selfRecorded reports whether this node's member record in the log is up to date.
 func (r *reconciler) selfRecorded() bool {
 	own, ok := r.cfg.State.Member(r.cfg.Self.ID)
-	own.Drained, own.Standby = false, false
-	return ok && own == r.Self().At(r.cfg.State.Level())
+	self := r.Self().At(r.cfg.State.Level())
+	self.Drained, self.Standby = own.Drained, own.Standby
+	return ok && own == self
 }
 
 // syncBook updates the address book from the member records, falling back to Raft's configuration.
@@ -233,7 +234,8 @@ const outageLogDelay = 10 * time.Second
 
 // removeDeadServers logs unreachable members and removes one that has been unreachable for DeadAfter, so that a
 // replaced node does not count towards the quorum forever. It always leaves VotersMin voters and a reachable quorum,
-// and skips drained nodes, which are under maintenance. The caller holds the membership lock.
+// and skips drained nodes, which are under maintenance. It also skips a zone of standbys: they count towards no quorum,
+// and a far site must catch up by itself however long its link was down. The caller holds the membership lock.
 func (r *reconciler) removeDeadServers(servers []raft.Server) {
 	now, voters := r.cfg.Clock.Now(), api.CountVoters(servers)
 	for _, s := range servers {
@@ -256,7 +258,8 @@ func (r *reconciler) removeDeadServers(servers []raft.Server) {
 			r.cfg.Logger.Warn("a node is unreachable", "member", id, "raft_addr", s.Address)
 		}
 		r.outages[id] = down
-		if r.cfg.DeadAfter == 0 || silent < r.cfg.DeadAfter || s.Suffrage == raft.Voter && voters <= r.cfg.VotersMin {
+		if r.cfg.DeadAfter == 0 || silent < r.cfg.DeadAfter || s.Suffrage == raft.Voter && voters <= r.cfg.VotersMin ||
+			r.isStandbyZone(rec.Zone) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)

@@ -38,8 +38,12 @@ func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	}
 	delete(m.claims, rec.ID)
 	m.cfg.Logger.Warn("a node has lost its data, and joins as a new member", "member", rec.ID)
-	if err := m.addNonvoter(ctx, rec); err != nil || !old.Standby && !old.Drained {
+	rec.Standby = old.Standby // in its first record, so that the next leader cannot promote it
+	if err := m.addNonvoter(ctx, rec); err != nil {
 		return err
+	}
+	if now, _ := m.cfg.State.Member(rec.ID); now.Standby == old.Standby && !old.Drained {
+		return nil
 	}
 	return m.updateMember(rec.ID, func(rec *fsm.Member) { rec.Standby, rec.Drained = old.Standby, old.Drained })
 }

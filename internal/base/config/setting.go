@@ -210,7 +210,7 @@ type ref struct {
 
 var (
 	table = slices.Concat(networkSettings, tlsSettings, serverSettings, dataSettings, redoubtSettings, httpSettings,
-		archiveSettings, compatSettings)
+		archiveSettings, siteSettings, compatSettings)
 	byName = indexTable()
 	// names has every name and alias in alphabetical order: the order of CONFIG GET *.
 	names = slices.SortedFunc(maps.Values(byName), func(a, b ref) int { return strings.Compare(a.name, b.name) })
@@ -236,7 +236,7 @@ var Sections = []struct {
 }{
 	{"The cluster", redoubtSettings}, {"Clients and the network", networkSettings}, {"The server", serverSettings},
 	{"Data", dataSettings}, {"TLS", tlsSettings}, {"The HTTP port", httpSettings},
-	{"The archive", archiveSettings},
+	{"The archive", archiveSettings}, {"Sites", siteSettings},
 }
 
 // Lookup finds a setting by name or alias, in any case.

@@ -40,7 +40,7 @@ var serverSettings = []*Setting{
 		alias("min-slaves-to-write"),
 	integer("min-replicas-max-lag", 10, 0, maxI32, "s", "time without contact after which a follower does not count for min-replicas-to-write").alias("min-slaves-max-lag"),
 	boolean("replica-serve-stale-data", true, "let a follower serve reads while it has no leader").alias("slave-serve-stale-data"),
-	integer("replica-priority", 100, 0, maxI32, "", "priority reported in INFO and Sentinel replies; it does not affect Raft elections").
+	integer("replica-priority", 100, 0, maxI32, "", "0 makes this node the last choice for a leader; other values are only reported").
 		alias("slave-priority"),
 	memory("repl-backlog-size", 1<<20, 1, maxI64, "size of the backlog for Redis replicas of this node"),
 	integer("repl-backlog-ttl", 3600, 0, maxI64, "s", "how long the backlog is kept after the last Redis replica disconnects"),

@@ -14,7 +14,7 @@ var ignoredDirectives = reasons(map[string]string{
 		"vm-page-size vm-pages vm-swap-file really-use-vm hash-seed key-memory-histograms",
 	whyAOF:  "aof-load-corrupt-tail-max-size",
 	whyRaft: "dual-channel-replication-enabled replica-full-sync-buffer-limit repl-mptcp",
-	whyNoBus: "availability-zone cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port " +
+	whyNoBus: "cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port " +
 		"cluster-announce-client-tls-port cluster-announce-human-nodename cluster-blacklist-ttl cluster-compatibility-sample-ratio " +
 		"cluster-config-save-behavior cluster-databases cluster-manual-failover-timeout cluster-ping-interval " +
 		"cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len cluster-slot-migration-write-pause-timeout " +

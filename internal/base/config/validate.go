@@ -58,6 +58,8 @@ func (c *Config) checkStart() string {
 		return "bootstrap-expect needs join: the client addresses of all nodes of the new cluster, or a host name that resolves to them"
 	case c.Bool("witness") && c.Bool("bootstrap"):
 		return "a witness serves no clients, so it cannot create a cluster: bootstrap another node"
+	case c.Bool("standby") && (c.Bool("bootstrap") || c.Int("bootstrap-expect") > 0):
+		return "a standby has no vote, so it cannot help to create a cluster: give it join without bootstrap or bootstrap-expect"
 	}
 	if c.Bool("bootstrap") && len(c.Words("replicaof")) == 2 {
 		return "bootstrap starts a new cluster and replicaof joins an existing one: set only one of them"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
@@ -24,6 +25,7 @@ type Env struct {
 	Events  *events.Router
 	Backend Backend
 	Roles   Roles
+	Config  *config.Config
 }
 
 // Client is the caller's connection.
@@ -236,6 +238,10 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	if e.Session.Sentinel {
 		n-- // without the role
 	}
+	zone := e.Config.String("zone")
+	if zone != "" {
+		n++
+	}
 	w.Map(n)
 	w.StringField("server", "redis")
 	w.StringField("version", info.RedisVersion)
@@ -248,4 +254,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	}
 	w.BulkString("modules")
 	w.Array(0)
+	if zone != "" {
+		w.StringField("availability_zone", zone)
+	}
 }

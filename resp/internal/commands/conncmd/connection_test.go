@@ -3,6 +3,7 @@ package conncmd
 import (
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 )
 
@@ -19,7 +20,7 @@ func (n *node) Login(_, _, pass []byte) bool { return string(pass) == "secret" }
 
 func TestSession(t *testing.T) {
 	n := &node{}
-	e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n, Roles: n}
+	e := Env{Session: cmdtest.Session(t, 1), Client: n, Backend: n, Roles: n, Config: config.New()}
 	cmdtest.Run(t, Commands, e, `
 		PING => +PONG
 		AUTH app guess => -WRONGPASS...

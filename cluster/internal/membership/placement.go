@@ -1,0 +1,49 @@
+package membership
+
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+// Placement says where a node is, and where it wants the leader to be (docs/adr/0056).
+type Placement struct {
+	// Zone names the nodes that may fail together.
+	Zone string
+	// LeaderZones are the zones in which the leader should be, the best first. Their names hold no comma. All nodes
+	// should agree on them.
+	LeaderZones []string
+	// AvoidsLead makes the node the last choice for a leader.
+	AvoidsLead bool
+	// Standby makes the node join as a non-voter that only an operator promotes. It means nothing to a member.
+	Standby bool
+}
+
+// Onto returns a record with this placement.
+func (p Placement) Onto(rec fsm.Member) fsm.Member {
+	rec.Zone, rec.LeaderZones = p.Zone, strings.Join(p.LeaderZones, ",")
+	rec.AvoidsLead, rec.Standby = p.AvoidsLead, p.Standby
+	return rec
+}
+
+// SetPlacement changes this node's placement. The reconciler announces it soon after.
+func (m *Manager) SetPlacement(p Placement) { m.editSelf(p.Onto) }
+
+// joinsAsStandby reports whether a new member stays a non-voter. It does if it asks to, or if all others in its zone
+// are standbys: a node that is added to a far site must not make writes wait for that site.
+func (m *Manager) joinsAsStandby(rec fsm.Member) bool {
+	return rec.Standby || m.isStandbyZone(rec.Zone)
+}
+
+// isStandbyZone reports whether a zone has members, and only standbys.
+func (m *Manager) isStandbyZone(zone string) (found bool) {
+	for _, rec := range m.cfg.State.Cluster().Members {
+		if zone != "" && rec.Zone == zone {
+			if !rec.Standby {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
+}
