@@ -21,13 +21,15 @@ type (
 
 // newArchiver returns nil if the node has no archive.
 func (n *Node) newArchiver() *archiver.Archiver {
-	s, ok := n.cfg.Storage.(interface{ Archive() *ArchiveConfig })
-	if !ok || s.Archive() == nil {
+	if s, ok := n.cfg.Storage.(interface{ Archive() *ArchiveConfig }); ok {
+		n.cfg.Archive = s.Archive()
+	}
+	if n.cfg.Archive == nil {
 		return nil
 	}
 	m, ok := n.cfg.Storage.Log().(raft.MonotonicLogStore)
 	return archiver.New(archiver.Config{
-		Archive: *s.Archive(), Host: archiveHost{dataHost{n}}, Machine: n.machine, Pacer: pacerHost{n}, RPC: n.rpc,
+		Archive: *n.cfg.Archive, Host: archiveHost{dataHost{n}}, Machine: n.machine, Pacer: pacerHost{n}, RPC: n.rpc,
 		Group: n.life, Log: n.log, LogHasGaps: !ok || !m.IsMonotonic(),
 	})
 }

@@ -12,10 +12,11 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 )
 
 // TestChaos runs concurrent clients against three or five nodes under up to four simultaneous kinds of fault, and
-// checks the clients' history and the nodes' invariants. `make sim` runs it for longer.
+// checks the clients' history, the nodes' invariants and the archive. `make sim` runs it for longer.
 func TestChaos(t *testing.T) {
 	t.Cleanup(func() { fmt.Println(&chaosTotal) })
 	for _, seed := range chaosSeeds() {
@@ -85,6 +86,9 @@ func (c chaos) run(t *testing.T) {
 			cfg.SnapshotThreshold, cfg.TrailingLogs = threshold, trailing
 		}
 	}
+	b := &bucket{retention: chaosTime() / 2}
+	opts.Tune = b.tune(opts.Tune)
+	var archived archivetest.Findings
 	var w *workload
 	var q *queues
 	simtest.RunSeed(t, c.seed, opts, func(s *simtest.Sim) {
@@ -98,6 +102,7 @@ func (c chaos) run(t *testing.T) {
 		if c.clocks {
 			w.wg.Go(w.checkExpiry)
 		}
+		b.misbehave(s)
 		s.InjectFaults(chaosTime(), c.lists...)
 		s.AdmitAll()
 		time.Sleep(2 * time.Second) // some work on the healed cluster
@@ -109,6 +114,7 @@ func (c chaos) run(t *testing.T) {
 		w.end()
 		w.check()
 		q.check()
+		archived = b.audit(s)
 		s.WaitLogTime()
 		s.WaitConverged()
 	})
@@ -117,7 +123,8 @@ func (c chaos) run(t *testing.T) {
 		r.violations++
 		t.Error(why)
 	}
-	t.Logf("%d nodes, steady %v, small disks %v: %s\n%s\n%s\n%s", c.nodes, c.steady, c.small, w, q, r.counts, &r.faults)
+	t.Logf("%d nodes, steady %v, small disks %v: %s\n%s\n%s\n%s\n%s", c.nodes, c.steady, c.small, w, q, r.counts,
+		archived, &r.faults)
 }
 
 // chaosDiskBytes is more than twice the data of a run, and much less than its log.

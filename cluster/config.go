@@ -156,6 +156,9 @@ type Config struct {
 	// CompareInterval returns the current period of the consistency check. Nil or zero disables the check.
 	CompareInterval func() time.Duration
 
+	// Archive is where the log is archived while this node leads, or nil (docs/adr/0052).
+	Archive *ArchiveConfig
+
 	// AnswerScript answers, on the leader, the questions that a follower has passed to AskLeader. Optional.
 	AnswerScript func(questions []byte) ([]byte, error)
 	// HasSubscribers reports, without blocking, whether this node's clients may be subscribed to a channel or pattern.
