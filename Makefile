@@ -134,9 +134,9 @@ GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 # These also run with the poller of the platforms other than Linux.
 PORTABLE := TestBlockedClient|TestCloseWithBlocked|TestWaitClientGone|TestPutBackOfServed|TestPushWaits|TestWaitOutlasts
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
-	$(if $(SHORT),,$(S3_SERVER)) $(GO_TEST) $(PLAIN)
+	$(GO_TEST) $(PLAIN)
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run '$(PORTABLE)' ./resp
-	$(GO_RACE) $(RACED_PACKAGES)
+	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
 	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard)
