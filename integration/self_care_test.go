@@ -55,7 +55,9 @@ func TestNodeSecretFromDirectory(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--config-dir", filepath.Dir(file)}})
 	first := c.Leader()
 	testenv.WriteFile(t, file, "two")
-	c.Await("the node has the new secret", func() bool { return first.Do("CONFIG", "GET", "masterauth").Strings()[1] == "two" })
+	c.Await("the node has the new secret", func() bool {
+		return first.Do("CONFIG", "GET", "masterauth").Strings()[1] == "two"
+	})
 	c.Join(first)
 	c.AwaitVoters(2)
 }

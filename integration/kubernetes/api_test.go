@@ -41,7 +41,8 @@ type pod struct {
 }
 
 func (p *pod) ready() bool {
-	return p.Metadata.DeletionTimestamp == "" && len(p.Status.ContainerStatuses) > 0 && p.Status.ContainerStatuses[0].Ready
+	containers := p.Status.ContainerStatuses
+	return p.Metadata.DeletionTimestamp == "" && len(containers) > 0 && containers[0].Ready
 }
 
 type container struct {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,10 +25,7 @@ func TestInstall(t *testing.T) {
 	r.checkZones(1)
 	l := r.startLoad(false)
 	for name := range r.pods() {
-		r.await("a plain client writes at "+name, func() error {
-			_, err := r.command(r.podAddr(name), "SET", "k", name)
-			return err
-		})
+		r.awaitOK(name, "SET", "k", name)
 	}
 
 	generated, err := readSecret(r.namespace, "db")
@@ -77,7 +75,7 @@ func TestScale(t *testing.T) {
 	}
 	kept()
 	// The controller deletes four of five pods at once, the leader among them.
-	r.await("db-4 leads", func() error { _, err := r.command(r.podAddr("db-4"), "REPLICAOF", "NO", "ONE"); return err })
+	r.awaitOK("db-4", "REPLICAOF", "NO", "ONE")
 	for _, n := range []int{1, 3} {
 		r.upgrade(fmt.Sprint("nodes=", n))
 		r.awaitHealthy(n)
@@ -110,7 +108,36 @@ func TestShards(t *testing.T) {
 	l.finish()
 }
 
-// checkObjects checks that each shard has keys and a budget for its own pods alone, and that no other has left anything.
+// A shard that has never joined is deleted only when nothing can put keys into it, and nobody has.
+func TestShardThatNeverJoined(t *testing.T) {
+	r := newRelease(t)
+	r.install()
+	r.awaitHealthy(3)
+	l := r.startLoad(false)
+	for _, host := range r.hosts {
+		r.cordon(host, true)
+	}
+	r.helm(upgradeLine + " --no-hooks --set shards=2")
+	r.refused("may still move slots", "shards=1")
+	jobs := "/apis/batch/v1/namespaces/" + r.namespace + "/jobs"
+	r.must(api.do(http.MethodDelete, jobs+"?propagationPolicy=Background", nil))
+	r.await("the Job's pod is gone", func() error {
+		all, err := get[list[pod]](core(r.namespace, "pods?labelSelector=job-name"))
+		return errors.Join(err, expect(len(all.Items) == 0, "it is not"))
+	})
+	for _, host := range r.hosts {
+		r.cordon(host, false)
+	}
+	r.awaitHealthy(3, "db-shard2")
+	r.awaitOK("db-shard2-0", "SET", "stray", "v")
+	r.refused("but has 1 key", "shards=1")
+	r.awaitOK("db-shard2-0", "DEL", "stray")
+	r.upgrade("shards=1")
+	r.awaitHealthy(3)
+	l.finish()
+}
+
+// checkObjects checks that each shard has keys and a budget for its own pods alone, and that no other has left objects.
 func (r *release) checkObjects(shards []string) {
 	r.Helper()
 	for _, shard := range shards {
@@ -118,7 +145,8 @@ func (r *release) checkObjects(shards []string) {
 			path := "/apis/policy/v1/namespaces/" + r.namespace + "/poddisruptionbudgets/" + shard
 			budget, err := get[struct{ Status struct{ ExpectedPods int } }](path)
 			keys, keysErr := r.command(r.podAddr(shard+"-0"), "DBSIZE")
-			return errors.Join(err, keysErr, expect(budget.Status.ExpectedPods == 3 && keys.Int > 0, "%+v, %+v", budget, keys))
+			right := budget.Status.ExpectedPods == 3 && keys.Int > 0
+			return errors.Join(err, keysErr, expect(right, "%+v, %+v", budget, keys))
 		})
 	}
 	for path, each := range map[string]int{
@@ -147,9 +175,10 @@ func TestUpgrade(t *testing.T) {
 	r.refused("would take the majority away because these are not ready: db-0", "image.tag=3")
 	r.refused("would have no majority because these pods are not ready: db-0", "nodes=1")
 
-	// A rollback has no such check, and neither have kubectl and Argo CD. The controller deletes db-2.
-	r.helm("rollback db 1")
+	// Without that check, as in a rollback, the controller deletes db-2.
+	r.upgrade("image.tag=3", "force=true")
 	r.awaitLog("db-2", "not available: db-0")
+	r.helm("rollback db 1")
 	l.awaitWrites(300)
 	r.setPower(true, host)
 	r.awaitHealthy(3)
@@ -202,7 +231,8 @@ func (r *release) awaitPassword(old, current string) {
 				return err
 			}
 			_, err = r.dialWith(r.Context(), r.podAddr(name), old)
-			return errors.Join(nc.Close(), expect(err != nil && strings.Contains(err.Error(), "WRONGPASS"), "old one: %v", err))
+			denied := err != nil && strings.Contains(err.Error(), "WRONGPASS")
+			return errors.Join(nc.Close(), expect(denied, "the old one: %v", err))
 		})
 	}
 }
@@ -225,7 +255,8 @@ func TestCertificate(t *testing.T) {
 		cert, key := leaf.Write(filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
 		authority, _ := ca.Write(filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key"))
 		r.putSecret("certs", map[string]string{
-			"tls.crt": testenv.ReadText(t, cert), "tls.key": testenv.ReadText(t, key), "ca.crt": testenv.ReadText(t, authority),
+			"tls.crt": testenv.ReadText(t, cert), "tls.key": testenv.ReadText(t, key),
+			"ca.crt": testenv.ReadText(t, authority),
 		})
 		return leaf
 	}

@@ -78,7 +78,7 @@ func TestLostZone(t *testing.T) {
 		zone = "b"
 	}
 	lost, machines := byZone[zone], []string{r.namespace + "-" + zone + "1", r.namespace + "-" + zone + "2"}
-	r.await(lost[0]+" leads", func() error { _, err := r.command(r.podAddr(lost[0]), "REPLICAOF", "NO", "ONE"); return err })
+	r.awaitOK(lost[0], "REPLICAOF", "NO", "ONE")
 	r.setPower(false, machines...)
 	l.awaitWrites(100)
 	r.setPower(true, machines...)

@@ -201,7 +201,8 @@ func (l *load) finish() {
 	l.must(l.txns.Final(ctx))
 	report := l.txns.Check()
 	if len(report.Violations) > 0 || report.Undecided > 0 || report.Acked == 0 {
-		l.Errorf("%d transactions, %d histories undecided, violations: %v", report.Acked, report.Undecided, report.Violations)
+		l.Errorf("%d transactions, %d histories undecided, violations: %v",
+			report.Acked, report.Undecided, report.Violations)
 	}
 	l.Logf("ledger: %d writes acknowledged, %d failed, longest pause %s; %d transactions", len(l.acked), l.failed,
 		l.longest.Round(100*time.Millisecond), report.Acked)

@@ -183,7 +183,8 @@ func startAPIServer() error {
 		}
 		trust := &tls.Config{RootCAs: x509.NewCertPool()}
 		trust.RootCAs.AppendCertsFromPEM(authority)
-		api = &apiClient{&http.Client{Transport: &http.Transport{TLSClientConfig: trust, ForceAttemptHTTP2: true}}, token}
+		transport := &http.Transport{TLSClientConfig: trust, ForceAttemptHTTP2: true}
+		api = &apiClient{&http.Client{Transport: transport}, token}
 		return api.do(http.MethodGet, "/readyz", nil)
 	})
 }

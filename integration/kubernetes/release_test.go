@@ -225,6 +225,15 @@ func (r *release) status(podName string) (st clusterStatus, err error) {
 	return st, err
 }
 
+// awaitOK repeats a command at a pod until it succeeds.
+func (r *release) awaitOK(podName string, words ...string) {
+	r.Helper()
+	r.await(fmt.Sprint(podName, " answers ", words), func() error {
+		_, err := r.command(r.podAddr(podName), words...)
+		return err
+	})
+}
+
 func (r *release) leader() (name string) {
 	r.Helper()
 	r.await("there is a leader", func() error {
@@ -252,7 +261,8 @@ func (r *release) awaitHealthy(n int, moreShards ...string) {
 
 func (r *release) checkShard(shard string, n int, pods map[string]*pod) error {
 	s := r.statefulSet(shard)
-	if s.Status.ObservedGeneration != s.Metadata.Generation || s.Status.ReadyReplicas != n || s.Status.UpdatedReplicas != n {
+	if s.Status.ObservedGeneration != s.Metadata.Generation ||
+		s.Status.ReadyReplicas != n || s.Status.UpdatedReplicas != n {
 		return fmt.Errorf("%s: %+v", shard, s.Status)
 	}
 	st, err := r.status(shard + "-0")

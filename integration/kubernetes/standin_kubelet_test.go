@@ -63,7 +63,8 @@ func zoneOf(host string) string { return host[len(host)-2 : len(host)-1] }
 func (k *kubelet) addHost(name, test string) error {
 	room := object{"cpu": "16", "memory": "64Gi", "pods": "110"}
 	labels := object{"kubernetes.io/hostname": name, zoneLabel: zoneOf(name), "test": test}
-	return api.do(http.MethodPost, "/api/v1/nodes", object{"metadata": object{"name": name, "labels": labels}, "status": object{
+	m := object{"name": name, "labels": labels}
+	return api.do(http.MethodPost, "/api/v1/nodes", object{"metadata": m, "status": object{
 		"capacity": room, "allocatable": room, "conditions": []object{{"type": "Ready", "status": "True"}},
 		"addresses":       []object{{"type": "InternalIP", "address": gateway}},
 		"daemonEndpoints": object{"kubeletEndpoint": object{"Port": kubeletPort}},
@@ -204,8 +205,8 @@ func (w *worker) report(phase string, ready bool) {
 	if phase != "Running" {
 		state = object{"terminated": object{"exitCode": strings.Count(phase, "Failed")}}
 	}
-	c := w.Spec.Containers[0]
-	err := api.do(http.MethodPatch, w.path()+"/status", object{"metadata": object{"uid": w.Metadata.UID}, "status": object{
+	c, same := w.Spec.Containers[0], object{"uid": w.Metadata.UID}
+	err := api.do(http.MethodPatch, w.path()+"/status", object{"metadata": same, "status": object{
 		"phase": phase, "podIP": w.ip(), "podIPs": []object{{"ip": w.ip()}},
 		"conditions":        []object{{"type": "Ready", "status": truth[ready], "lastTransitionTime": now}},
 		"containerStatuses": []object{{"name": c.Name, "image": c.Image, "ready": ready, "state": state}},

@@ -27,8 +27,9 @@ func startProvisioner() error {
 			}
 		}
 	})
+	isDefault := object{"storageclass.kubernetes.io/is-default-class": "true"}
 	return api.do(http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", object{
-		"metadata":    object{"name": "zonal", "annotations": object{"storageclass.kubernetes.io/is-default-class": "true"}},
+		"metadata":    object{"name": "zonal", "annotations": isDefault},
 		"provisioner": "test/zonal", "volumeBindingMode": "WaitForFirstConsumer",
 	})
 }
@@ -39,12 +40,13 @@ func provision(c claim, host string) error {
 	if c.Spec.AccessModes[0] == "ReadWriteMany" { // A shared file system serves all zones.
 		inZone = object{"key": zoneLabel, "operator": "Exists"}
 	}
+	terms := []object{{"matchExpressions": []object{inZone}}}
 	return errors.Join(os.MkdirAll(inWork("volumes", name, "lost+found"), 0o700),
 		api.do(http.MethodPost, "/api/v1/persistentvolumes", object{"metadata": object{"name": name}, "spec": object{
 			"storageClassName": "zonal", "capacity": c.Spec.Resources.Requests, "accessModes": c.Spec.AccessModes,
 			"claimRef":     object{"namespace": m.Namespace, "name": m.Name, "uid": m.UID},
 			"hostPath":     object{"path": inWork("volumes", name)},
-			"nodeAffinity": object{"required": object{"nodeSelectorTerms": []object{{"matchExpressions": []object{inZone}}}}},
+			"nodeAffinity": object{"required": object{"nodeSelectorTerms": terms}},
 		}}))
 }
 

@@ -45,7 +45,8 @@ func (c *fakeCluster) edit(id string, f func(*cluster.MemberStatus)) {
 }
 
 func hasMajority(members []cluster.MemberStatus) bool {
-	down := slices.DeleteFunc(slices.Clone(members), func(m cluster.MemberStatus) bool { return m.State != "unreachable" })
+	answers := func(m cluster.MemberStatus) bool { return m.State != "unreachable" }
+	down := slices.DeleteFunc(slices.Clone(members), answers)
 	return 2*len(down) < len(members)
 }
 
@@ -146,7 +147,7 @@ func TestStopWaitsForMissingVoter(t *testing.T) {
 			if len(stopped) > 0 || !c.pilot("n1").Node.Leading() {
 				t.Fatalf("n2 is %s, and n0 has stopped or still leads: %+v", name, c.members)
 			}
-			c.edit("n2", func(m *cluster.MemberStatus) { *m = cluster.MemberStatus{ID: "n2", Voter: true, State: "follower"} })
+			c.edit("n2", func(m *cluster.MemberStatus) { *m = newCluster(3).members[2] })
 			<-stopped
 		})
 	}

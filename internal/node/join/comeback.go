@@ -74,7 +74,7 @@ func checkObsolete(own cluster.NodeStatus, st *cluster.ClusterStatus) error {
 	leader, _ := st.Leader()
 	switch m, in := st.Member(own.ID); {
 	case own.ClusterID != "" && own.ClusterID != st.ClusterID:
-		return fmt.Errorf("join names cluster %s, but the node's data belong to cluster %s", st.ClusterID, own.ClusterID)
+		return fmt.Errorf("join names cluster %s, but the data belong to cluster %s", st.ClusterID, own.ClusterID)
 	case in && m.State != "unreachable":
 		return fmt.Errorf("node %s runs elsewhere, at %s", own.ID, m.RespAddr)
 	case leader.AppliedIndex < own.CommitIndex:
@@ -83,12 +83,13 @@ func checkObsolete(own cluster.NodeStatus, st *cluster.ClusterStatus) error {
 	return nil
 }
 
-// SetAside quarantines the data of a node that has ended with ErrComeback.
+// SetAside quarantines the data of a node that is no member any more, such as one that has ended with ErrComeback.
 func (j *Joiner) SetAside() error {
 	if err := storage.Quarantine(j.cfg.Dir, j.cfg.IgnoredFiles...); err != nil {
 		return fmt.Errorf("rejoin: %w", err)
 	}
-	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", storage.QuarantinePath(j.cfg.Dir))
+	j.log.Warn("this node's data is set aside until it has copied the cluster's",
+		"in", storage.QuarantinePath(j.cfg.Dir))
 	return nil
 }
 

@@ -20,7 +20,8 @@ func TestCheckObsolete(t *testing.T) {
 		leader := cluster.MemberStatus{ID: "n1", State: "leader", AppliedIndex: 100}
 		st := &cluster.ClusterStatus{ClusterID: "ours", LeaderID: "n1", Members: []cluster.MemberStatus{leader}}
 		edit(st)
-		if err := checkObsolete(own, st); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		err := checkObsolete(own, st)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", want, err)
 		}
 	}

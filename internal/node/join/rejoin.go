@@ -44,11 +44,7 @@ func (j *Joiner) Rejoin(cause error) error {
 	if err := j.leaveCluster(ctx, id, addrs); err != nil {
 		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
 	}
-	if err := storage.Quarantine(dir, j.cfg.IgnoredFiles...); err != nil {
-		return fmt.Errorf("rejoin: %w", err)
-	}
-	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", storage.QuarantinePath(dir))
-	return nil
+	return j.SetAside()
 }
 
 // checkRejoinSpace requires space for a second copy of the data, because the old files stay until the node catches up.
