@@ -99,7 +99,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0-dev"
     app.kubernetes.io/managed-by: Helm
   annotations:
-    checksum/pod: 51bdda2820ab2be0dc5a3259c3c002da5e18e113ced8d0b2862e1770eb1f6e8d
+    checksum/pod: 43a166bcae6ad48110b8c5832b8878a5403085c77ff484b80521a3bfe272cae9
 spec:
   serviceName: redoubt-nodes
   replicas: 3
@@ -171,11 +171,15 @@ spec:
             - --shutdown-quorum-timeout=1800
             - --config-dir=/settings
             - --node-id=$(POD_NAME)
+            - --zone=$(ZONE)
             - --resp-advertise=$(POD_NAME).redoubt-nodes.default.svc.cluster.local:6379
             - --raft-advertise=$(POD_NAME).redoubt-nodes.default.svc.cluster.local:7379
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # It is empty unless Kubernetes copies this label from the host to the pod.
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             # The CLI reads this variable: kubectl exec POD -- /redoubt cluster status
             - {name: REDOUBT_PASSWORD_FILE, value: /settings/requirepass}
           ports:

@@ -51,12 +51,16 @@ func TestInstall(t *testing.T) {
 	l.checkLedger()
 }
 
-// checkZones checks that no zone has more than most pods.
+// checkZones checks that the nodes know their zones, and that none has more than most of them.
 func (r *release) checkZones(most int) {
 	r.Helper()
-	inZone := map[string]int{}
-	for _, p := range r.pods() {
-		inZone[zoneOf(p.Spec.NodeName)]++
+	st, err := r.status("db-0")
+	r.must(err)
+	inZone, pods := map[string]int{}, r.pods()
+	for _, m := range st.Members {
+		if inZone[m.Zone]++; m.Zone != zoneOf(pods[m.ID].Spec.NodeName) {
+			r.Errorf("%s runs on %s, and reports the zone %q", m.ID, pods[m.ID].Spec.NodeName, m.Zone)
+		}
 	}
 	if slices.Max(slices.Collect(maps.Values(inZone))) > most {
 		r.Errorf("pods by zone: %v", inZone)

@@ -53,6 +53,8 @@ zones:
   spread: preferred
   # The label that names a host's zone.
   key: topology.kubernetes.io/zone
+  # The zones in which the leader should be, the best first. Nodes must know their zone; see docs/DEPLOYMENT.md.
+  leaders: []
 
 # How many seconds a pod that is being deleted keeps running while the others have no majority without it.
 stopTimeout: 1800

@@ -7,6 +7,9 @@
 - server
 - --config=/conf/redoubt.conf
 - --shutdown-quorum-timeout={{ include "redoubt.stopTimeout" . }}
+{{- with (.Values.zones).leaders }}
+- --leader-zones={{ join "," . }}
+{{- end }}
 {{- if (.Values.archive).url }}
 {{- range $name, $value := pick .Values.archive "url" "interval" "retention" "recipient" }}
 {{- if ne (toString $value) "" }}
@@ -95,11 +98,15 @@ spec:
         {{- include "redoubt.serverArgs" . | nindent 8 }}
         - --config-dir=/settings
         - --node-id=$(POD_NAME)
+        - --zone=$(ZONE)
         - --resp-advertise=$(POD_NAME).{{ include "redoubt.nodes" . }}:6379
         - --raft-advertise=$(POD_NAME).{{ include "redoubt.nodes" . }}:7379
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        # It is empty unless Kubernetes copies this label from the host to the pod.
+        - name: ZONE
+          valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ $zoneKey }}']"}}
         # The CLI reads this variable: kubectl exec POD -- /redoubt cluster status
         - {name: REDOUBT_PASSWORD_FILE, value: /settings/requirepass}
       ports:
