@@ -18,10 +18,12 @@ import (
 type View struct {
 	path string
 	lock *os.File // nil for a copy without a lock file
+	live bool     // see OpenLiveView
 }
 
-// OpenView returns ErrLocked if a node is running on path, and ErrForeign if path is not a data directory.
-func OpenView(path string) (*View, error) {
+// OpenLiveView returns a View that takes no lock, so a node may run on path. That node may remove a file at any time,
+// so a read that fails is worth repeating. Only the entries up to Committed are sure to stay.
+func OpenLiveView(path string) (*View, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, err
@@ -29,7 +31,16 @@ func OpenView(path string) (*View, error) {
 	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == identityName || e.Name() == stableName }) {
 		return nil, fmt.Errorf("%w: %s holds neither %s nor %s", ErrForeign, path, identityName, stableName)
 	}
-	v := &View{path: path}
+	return &View{path: path, live: true}, nil
+}
+
+// OpenView returns ErrLocked if a node is running on path, and ErrForeign if path is not a data directory.
+func OpenView(path string) (*View, error) {
+	v, err := OpenLiveView(path)
+	if err != nil {
+		return nil, err
+	}
+	v.live = false
 	v.lock, err = os.Open(filepath.Join(path, lockName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return v, nil
@@ -80,6 +91,9 @@ func (v *View) Book(book any) error {
 
 // HasShards reports whether the node has saved a book of shards.
 func (v *View) HasShards() bool { return exists(v.file(shardsName)) }
+
+// Shards decodes the book of shards into book. It leaves book unchanged if none was saved.
+func (v *View) Shards(book any) error { return readHint(v.path, shardsName, book) }
 
 // Vote is the content of the stable store.
 type Vote struct {

@@ -29,7 +29,9 @@ func (v *View) Log(from uint64, each func(LogEntry) bool) error {
 		return err
 	}
 	w := &logScanner{from: from, each: each}
-	if bolt := v.file(logName, logBoltName); exists(bolt) {
+	if bolt := v.file(logName, logBoltName); exists(bolt) && v.live {
+		err = w.scanBoltCopy(bolt)
+	} else if exists(bolt) {
 		err = w.scanBolt(bolt)
 	} else {
 		err = w.scanWAL(v.file(logName))
@@ -70,6 +72,26 @@ func (w *logScanner) emit(index uint64, l *raft.Log) (bool, error) {
 		w.stopped = true
 	}
 	return !w.stopped, nil
+}
+
+// scanBoltCopy reads a copy, because a running node keeps the file locked. If the node writes meanwhile, the copy may
+// be damaged, which the checks of its pages and entries show.
+func (w *logScanner) scanBoltCopy(path string) error {
+	src, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := os.CreateTemp("", "redoubt-log-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(dst.Name())
+	_, err = io.Copy(dst, src)
+	if err = errors.Join(err, dst.Close()); err != nil {
+		return err
+	}
+	return w.scanBolt(dst.Name())
 }
 
 func (w *logScanner) scanBolt(path string) error {

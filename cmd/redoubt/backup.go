@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
 func backupCommand() *cobra.Command {
@@ -61,12 +63,16 @@ its offset, and the exit status is then 1. Use - to read standard input.`,
 }
 
 func restoreCommand() *cobra.Command {
-	a, o := new(clusterclient.Admin), backup.Options{}
+	a, o, r := new(clusterclient.Admin), backup.Options{}, pitr.Request{}
 	cmd := &cobra.Command{
-		Use:   "restore FILE",
-		Short: "Replace a running cluster's data with a backup",
-		Long: `Replace a running cluster's data with a backup. For a new cluster, start one node with --bootstrap; the
-others may join before or after the restore.
+		Use:   "restore FILE | --archive URL",
+		Short: "Restore a backup or an earlier moment into a running cluster",
+		Long: `Replace a running cluster's data with a backup, or with a moment from --archive. For a new cluster, start
+one node with --bootstrap; the others may join before or after the restore.
+
+The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
+newest. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
+Keys whose deadline has passed since expire at once, unless --shift-deadlines is given.
 
 The file is verified first. If the cluster holds data, the command asks for confirmation unless --yes is
 given. Clients keep using the old data during the upload, and then all nodes switch atomically. A failure
@@ -81,12 +87,29 @@ their part before the first one switches. The parts need as much space in TMPDIR
 
 Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import".`,
 		Example: `  redoubt restore /var/backups/redoubt-2026-12-17.rdb --addr 10.0.0.1:6379
-  redoubt restore redoubt.rdb.gz --yes`,
-		Args: cobra.ExactArgs(1),
+  redoubt restore redoubt.rdb.gz --yes
+  redoubt restore --archive s3://my-bucket/redoubt --to-time "10m ago"
+  redoubt restore --archive data/archive --before 1234.2 --keys 'user:*' --only-missing`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if r.URL == "" {
+				return cmp.Or(needsArchive(cmd), cobra.ExactArgs(1)(cmd, args))
+			} else if len(args) > 0 {
+				return errors.New("give either a file or --archive")
+			}
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
+			if r.URL == "" {
+				return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
+			}
+			result, err := pitr.Restore(cmd.Context(), a, newUI(cmd), r, o)
+			return showResult(cmd, result, err)
 		},
 	}
+	archiveFlags(cmd, &r, func(f *pflag.FlagSet) {
+		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
+		f.Var(new(outputFormat("table")), "output", "output `format`: table or json")
+	})
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
 	cmd.Flags().BoolVar(&o.DropFirst, "drop-first", false,
 		"if memory is short, free the old data before loading the new, and serve nothing meanwhile")
@@ -95,32 +118,59 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 }
 
 func exportCommand() *cobra.Command {
-	a, o, path := new(clusterclient.Admin), backup.Options{}, ""
+	a, o, path, r := new(clusterclient.Admin), backup.Options{}, "", pitr.Request{}
 	cmd := &cobra.Command{
 		Use:   "export -o FILE",
-		Short: "Export a running node's data as an RDB file",
+		Short: "Export a running node's data or an earlier moment as an RDB file",
 		Long: `Export a running node's data as an RDB file for Redis 7.0 or later, or for "redoubt import". The file
 is a point-in-time copy at the printed log index. Any node can export, and keeps serving meanwhile. Hash
 fields are exported without their expiry times, which Redis 7.0 does not support.
 
 If the cluster has several shards, the file holds all of them, taken from their leaders.
 
+With --archive no cluster is needed. The file then has the moment of --to-time or --before, or else the
+newest, and "redoubt restore" takes it too.
+
 The file appears under its name only once it is complete, verified and on disk.`,
 		Example: `  redoubt export --addr 10.0.0.2:6379 -o dump.rdb
-  redoubt export --addr 10.0.0.2:6379 -o - | gzip > dump.rdb.gz`,
+  redoubt export --addr 10.0.0.2:6379 -o - | gzip > dump.rdb.gz
+  redoubt export --archive s3://my-bucket/redoubt --to-time "yesterday 18:00" -o dump.rdb`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			// --output is also the old name of --out.
+			if f := cmd.Flag("output"); f.Changed && r.URL == "" {
+				path = cmp.Or(path, f.Value.String())
+				_ = f.Value.Set("table") // A string takes any value.
+			} else if err := new(outputFormat).Set(f.Value.String()); err != nil {
+				return err
+			}
+			if path == "" && !r.DryRun {
+				return errors.New(`required flag(s) "out" not set`)
+			}
+			if r.URL != "" {
+				return exportMoment(cmd, r, path, o.ThisShard)
+			}
+			if err := cmp.Or(needsArchive(cmd), checkConnection(a)); err != nil {
+				return err
+			}
 			return backup.Export(cmd.Context(), a, newUI(cmd), path, o)
 		},
 	}
+	archiveFlags(cmd, &r, func(*pflag.FlagSet) {})
+	cmd.Flags().String("output", "table", "with --archive, the output `format`: table or json")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "export only the shard of the node at --addr")
 	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write; - for standard output")
-	_ = cmd.MarkFlagRequired("out") // This fails only for an undefined flag.
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "output" { // This is the flag's old name. In other commands --output selects a format.
-			name = "out"
-		}
-		return pflag.NormalizedName(name)
-	})
-	return connect(cmd, a)
+	connectionFlags(a, cmd.Flags())
+	return cmd
+}
+
+func exportMoment(cmd *cobra.Command, r pitr.Request, path string, thisShard bool) error {
+	ui := newUI(cmd)
+	if path == "-" && wantsJSON(cmd) {
+		return errors.New("-o - and --output json both need the standard output")
+	} else if path == "-" {
+		ui.Out = cmd.ErrOrStderr()
+	}
+	result, err := pitr.Export(cmd.Context(), ui, r, path, cmd.OutOrStdout(), thisShard)
+	return showResult(cmd, result, err)
 }

@@ -79,7 +79,7 @@ func outputFlag(cmd *cobra.Command) {
 }
 
 func wantsJSON(cmd *cobra.Command) bool {
-	f := cmd.InheritedFlags().Lookup("output")
+	f := cmd.Flag("output")
 	return f != nil && f.Value.String() == "json"
 }
 

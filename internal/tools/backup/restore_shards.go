@@ -177,7 +177,7 @@ func (j *restoreJob) split(ctx context.Context, shards clusterclient.SlotMap) (p
 	}
 	shares, files := make([]fsm.BackupShare, len(shards)), make([]*os.File, len(shards))
 	for i, s := range shards {
-		if files[i], err = tempFile(); err != nil {
+		if files[i], err = TempFile(); err != nil {
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { _ = files[i].Close() })

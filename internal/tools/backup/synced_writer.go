@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
@@ -28,6 +29,20 @@ func (f *syncedWriter) Write(p []byte) (int, error) {
 		err = f.file.Sync()
 	}
 	return n, err
+}
+
+// WriteFile copies src to a file that appears under its name only once it is complete and on disk.
+func WriteFile(ctx context.Context, path string, src io.Reader) error {
+	return writeAtomically(ctx, path, func(ctx context.Context, w *syncedWriter) error {
+		for ctx.Err() == nil {
+			if _, err := io.CopyN(w, src, syncIntervalBytes); err == io.EOF {
+				return nil
+			} else if err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	})
 }
 
 // writeAtomically has write fill a temporary file next to path, and renames that file once it is complete and synced. A

@@ -63,7 +63,7 @@ func spool(r io.Reader) (*os.File, int64, error) {
 			return nil, 0, err
 		}
 	}
-	f, err := tempFile()
+	f, err := TempFile()
 	if err != nil {
 		return nil, 0, err
 	}
@@ -74,8 +74,8 @@ func spool(r io.Reader) (*os.File, int64, error) {
 	return f, size, nil
 }
 
-// tempFile returns a file that disappears when it is closed.
-func tempFile() (*os.File, error) {
+// TempFile returns a file that disappears when it is closed.
+func TempFile() (*os.File, error) {
 	f, err := os.CreateTemp("", "redoubt-backup-")
 	if err != nil {
 		return nil, err

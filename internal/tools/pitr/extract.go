@@ -1,0 +1,333 @@
+package pitr
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/tools/backup"
+)
+
+// Selection says what to take from a source.
+type Selection struct {
+	Moment
+	// Keys has patterns, and Databases numbers. If either is set, only keys are taken, and only those that match.
+	Keys      []string
+	Databases []int
+	// ShiftDeadlines gives each key and field the time to live that it had at the moment.
+	ShiftDeadlines bool
+	// Version is this build's, for the metadata of the backup.
+	Version string
+}
+
+func (s *Selection) onlyKeys() bool { return len(s.Keys)+len(s.Databases) > 0 }
+
+func (s *Selection) matches(db int, key string) bool {
+	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) && matchesAny(s.Keys, key)
+}
+
+// matchesAny is true without patterns.
+func matchesAny(patterns []string, key string) bool {
+	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(p string) bool { return glob.Match(p, key, false) })
+}
+
+// Extract is a moment as a backup in a temporary file. The caller must close it.
+type Extract struct {
+	*os.File
+	Plan *Plan
+}
+
+// reader returns the backup from its beginning.
+func (e *Extract) reader() io.Reader { return io.NewSectionReader(e.File, 0, math.MaxInt64) }
+
+// cut is one shard at one point of its log.
+type cut struct {
+	shard    *archive.Shard
+	timeline *archive.Timeline
+	to       archive.Target
+	// reached is unset if the archive ends before the moment, so that the shard was either idle or not archived.
+	reached bool
+	at      archive.Point
+	state   *slots.State
+	// gives has the slots that are taken from this cut, and holds those whose keys file has.
+	gives, holds slots.Set
+	file         *os.File
+	counts       fsm.Extracted
+}
+
+// extraction is the state of Source.Extract.
+type extraction struct {
+	*Source
+	sel     Selection
+	cluster *archive.Cluster
+	now     time.Time
+	moment  int64
+	cuts    []*cut
+	// absent has the reasons why shards have no cut.
+	absent map[string]error
+	plan   Plan
+}
+
+// Extract replays the source to a moment. With several shards the result has each slot exactly once.
+func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
+	x := &extraction{Source: s, sel: sel, now: time.Now(), absent: map[string]error{}}
+	if x.cluster, err = s.cluster(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		for _, c := range x.cuts {
+			c.closeFile()
+		}
+	}()
+	if err := x.findCuts(ctx); err != nil {
+		return nil, err
+	}
+	if err := x.writeCuts(ctx); err != nil {
+		return nil, err
+	}
+	x.describe()
+	f, err := x.merge()
+	if err != nil {
+		return nil, err
+	}
+	return &Extract{f, &x.plan}, nil
+}
+
+// findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.
+func (x *extraction) findCuts(ctx context.Context) error {
+	to, prefix, err := x.sel.parse(x.now)
+	if err != nil {
+		return err
+	}
+	var named *archive.Shard
+	if x.moment = to.Time; to.Before.Index != 0 {
+		if named, err = findShard(x.cluster.Shards, prefix); err != nil {
+			return err
+		}
+		if err := x.addPosition(ctx, named, to); err != nil {
+			return inShard(x.cluster, named.ID, err)
+		}
+		to = archive.Target{Time: x.moment - 1} // The same mistake may have reached them in the same millisecond.
+	}
+	var first error
+	for _, shard := range x.cluster.Shards {
+		if shard != named {
+			if err := inShard(x.cluster, shard.ID, x.addCut(shard, to)); err != nil {
+				x.absent[shard.ID], first = err, cmp.Or(first, err)
+			}
+		}
+	}
+	if len(x.cuts) == 0 {
+		return first
+	}
+	return x.checkEnd(to)
+}
+
+// addPosition adds the cut before a command, whose time is the moment.
+func (x *extraction) addPosition(ctx context.Context, shard *archive.Shard, to archive.Target) error {
+	t, err := x.timeline(shard, to)
+	if err != nil {
+		return err
+	}
+	if _, err := t.Resolve(to); err != nil {
+		return err
+	}
+	x.cuts = append(x.cuts, &cut{shard: shard, timeline: t, to: to, reached: true})
+	for e, err := range x.reader.Entries(ctx, t, archive.Point{Index: to.Before.Index - 1}) {
+		if x.moment = e.Time(); err != nil || x.moment != 0 { // Raft's own entries have no time.
+			break
+		}
+	}
+	if x.moment == 0 { // The entry is not in the archive, or it is damaged. What precedes it may be intact.
+		_, err = x.replay(ctx, x.cuts[0])
+		x.moment = x.cuts[0].at.Time + 1
+	}
+	return err
+}
+
+func (x *extraction) addCut(shard *archive.Shard, to archive.Target) error {
+	t, err := x.timeline(shard, to)
+	if err != nil {
+		return err
+	}
+	c := &cut{shard: shard, timeline: t, to: to, reached: to.Time != 0}
+	_, err = t.Resolve(to)
+	if e, ok := errors.AsType[*archive.UnreachableError](err); ok && e.PastEnd() {
+		c.to, c.reached, err = archive.Target{}, false, nil
+	}
+	if err == nil {
+		x.cuts = append(x.cuts, c)
+	}
+	return err
+}
+
+// checkEnd deals with a moment after the last entry of all shards. An idle cluster uploads nothing, so a time that has
+// passed stands for the newest moment.
+func (x *extraction) checkEnd(to archive.Target) error {
+	var end archive.Point
+	for _, c := range x.cuts {
+		if c.timeline.End.Time >= end.Time {
+			end = c.timeline.End
+		}
+	}
+	switch {
+	case to.Time == 0:
+		x.moment = end.Time
+	case to.Time <= end.Time:
+	case to.Time > x.now.UnixMilli():
+		return &archive.UnreachableError{Target: to, Earlier: end}
+	default:
+		x.notef("the archive ends earlier, at %s. That is the same state unless the cluster took writes which "+
+			"did not reach the archive", archive.FormatTime(end.Time))
+	}
+	return nil
+}
+
+// writeCuts replays each shard, and writes the slots that it turns out to give.
+func (x *extraction) writeCuts(ctx context.Context) error {
+	var claims []claim
+	for _, c := range x.cuts {
+		m, err := x.replay(ctx, c)
+		if err != nil {
+			return err
+		}
+		own := claimsOf(c, m)
+		if len(x.cluster.Shards) == 1 && c.state == nil {
+			own[0].slots = slots.All()
+		}
+		if claims = append(claims, own...); !own[0].slots.Empty() {
+			if err := x.write(c, m, own[0].slots); err != nil {
+				return err
+			}
+		}
+	}
+	if err := x.checkCovered(ctx, assign(claims)); err != nil {
+		return err
+	}
+	x.cuts = slices.DeleteFunc(x.cuts, func(c *cut) bool {
+		if c.gives != c.holds {
+			c.closeFile()
+		}
+		return c.gives.Empty()
+	})
+	for _, c := range x.cuts {
+		if c.file != nil {
+			continue
+		}
+		m, err := x.replay(ctx, c) // Slots were moving. That is too rare to keep all machines in memory for it.
+		if err == nil {
+			err = x.write(c, m, c.gives)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCovered makes sure that no shard and no slot is left out. A source with only one shard gives what that has.
+func (x *extraction) checkCovered(ctx context.Context, missing slots.Set) (err error) {
+	var unborn error
+	for _, shard := range x.cluster.Shards {
+		err := x.absent[shard.ID]
+		e, _ := errors.AsType[*archive.UnreachableError](err)
+		switch {
+		case err == nil || x.isRemoved(shard.ID):
+		case len(shard.Timelines) == 0 || e != nil && e.Cause == nil && e.Earlier.Index == 0:
+			unborn = err // It may not have existed yet.
+		default:
+			return err
+		}
+	}
+	if missing.Empty() || len(x.cluster.Shards) == 1 && missing != slots.All() {
+		return nil
+	}
+	if missing, err = x.recoverHandovers(ctx, missing); err != nil || missing.Empty() {
+		return err
+	}
+	return cmp.Or(unborn, fmt.Errorf("no shard in %s has slots %s at %s: the history of a shard is missing",
+		x.URL, missing, archive.FormatTime(x.moment)))
+}
+
+func (x *extraction) isRemoved(shard string) bool {
+	return slices.ContainsFunc(x.cuts, func(c *cut) bool { return c.state != nil && c.state.Peers[shard].Removed })
+}
+
+// replay returns the state at a cut, and records where that is.
+func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err error) {
+	if len(x.cuts) > 1 {
+		debug.FreeOSMemory() // Otherwise the collector lets the heap grow by the size of the previous shard.
+	}
+	r, end := x.beginProgress("replayed", replayBytes(c.timeline, c.to, c.to))
+	defer end()
+	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, archive.Options{Setup: pauseIndexes}); err != nil {
+		return nil, inShard(x.cluster, c.shard.ID, err)
+	}
+	c.state = m.Slots()
+	return m, nil
+}
+
+// pauseIndexes spares a replay the work for search indexes, of which only the definitions are state.
+func pauseIndexes(m *fsm.Machine) { m.OnIndexWork(func() {}) }
+
+// write writes the chosen keys of some slots to the cut's file.
+func (x *extraction) write(c *cut, m *fsm.Machine, set slots.Set) (err error) {
+	if c.file, err = backup.TempFile(); err != nil {
+		return err
+	}
+	now := x.now.UnixMilli()
+	e := fsm.Extract{Moment: min(x.moment, now), Now: now, Shift: x.sel.ShiftDeadlines}
+	if c.holds = set; c.state != nil || len(x.cluster.Shards) > 1 {
+		e.Slots, e.Cluster = &set, x.cluster.ID
+	}
+	if x.sel.onlyKeys() {
+		e.Match = x.sel.matches
+	}
+	by := fsm.BackupMeta{NodeID: "archive", TimeMilli: x.moment, Version: x.sel.Version}
+	c.counts, err = m.WriteExtract(c.file, e, by)
+	return err
+}
+
+func (c *cut) closeFile() {
+	if c.file != nil {
+		_ = c.file.Close() // It has no name, and is not read again.
+		c.file = nil
+	}
+}
+
+// merge returns one backup of all cuts.
+func (x *extraction) merge() (f *os.File, err error) {
+	if len(x.cuts) == 1 {
+		f, x.cuts[0].file = x.cuts[0].file, nil
+		return f, nil
+	}
+	parts := make([]*fsm.BackupReader, len(x.cuts))
+	for i, c := range x.cuts {
+		if parts[i], err = fsm.OpenBackup(bufio.NewReader(io.NewSectionReader(c.file, 0, math.MaxInt64))); err != nil {
+			return nil, err
+		}
+	}
+	if f, err = backup.TempFile(); err != nil {
+		return nil, err
+	}
+	meta, err := fsm.MergeBackups(f, parts)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	if n := len(meta.Conflicts); n > 0 {
+		x.notef("%d function libraries conflict with those of another shard, and are not loaded", n)
+	}
+	return f, nil
+}

@@ -1,0 +1,206 @@
+package pitr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/backup"
+	"github.com/redoubtdb/redoubt/internal/tools/importer"
+)
+
+// Request corresponds to the flags of "redoubt restore --archive" and "redoubt export --archive".
+type Request struct {
+	Location
+	Selection
+	// OnlyMissing keeps the keys that exist in the cluster.
+	OnlyMissing bool
+	DryRun      bool
+}
+
+// Result is what a restore or an export has done.
+type Result struct {
+	*Plan
+	DryRun bool `json:"dry_run"`
+	// Written counts the keys that were restored or exported, and Kept those that OnlyMissing has left alone.
+	Written int `json:"keys_written"`
+	Kept    int `json:"keys_kept"`
+}
+
+// extract opens the source only for the replay, so that Ctrl-C works as usual at a question.
+func (r *Request) extract(ctx context.Context, ui *terminal.UI) (e *Extract, err error) {
+	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
+		e, err = s.Extract(ctx, r.Selection)
+		return err
+	})
+	return e, err
+}
+
+// Restore replaces the cluster's data with a moment, or brings back some of its keys and keeps all others.
+func Restore(
+	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, r Request, o backup.Options,
+) (*Result, error) {
+	if r.OnlyMissing && !r.onlyKeys() {
+		r.Keys = []string{"*"}
+	}
+	e, err := r.prepare(ctx, a, ui, o)
+	if err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	defer e.Close()
+	result := &Result{Plan: e.Plan, DryRun: r.DryRun}
+	switch {
+	case r.DryRun:
+		ui.Printf("This was a dry run; nothing was changed")
+	case r.onlyKeys():
+		err = r.restoreKeys(ctx, a, ui, e, result)
+	default:
+		o.Yes = true
+		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, "the moment", o)
+	}
+	return result, err
+}
+
+// prepare replays the moment, shows the plan and asks for confirmation.
+func (r *Request) prepare(
+	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o backup.Options,
+) (*Extract, error) {
+	if r.onlyKeys() && (o.DropFirst || o.ThisShard) {
+		return nil, errors.New("--drop-first and --this-shard are for a whole restore, not for chosen keys")
+	}
+	// A replay may take long, so a wrong address or a missing --yes is noticed first.
+	asks := !o.Yes && !r.DryRun && !r.OnlyMissing
+	if held, err := keyspace(ctx, a, o.ThisShard); err != nil && !r.DryRun {
+		return nil, err
+	} else if held != "" && asks && !ui.Interactive() {
+		return nil, errHoldsData
+	}
+	e, err := r.extract(ctx, ui)
+	if err != nil {
+		return nil, err
+	}
+	e.Plan.print(ui)
+	held, err := keyspace(ctx, a, o.ThisShard)
+	switch {
+	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard:
+		err = errOneShard
+	case r.onlyKeys() && e.Plan.Keys == 0:
+		err = errors.New("no key matches at that moment")
+	case err != nil && r.DryRun:
+		ui.Warnf("the cluster was not asked: %s", err.Error())
+		return e, nil
+	case err == nil && held != "":
+		err = r.confirm(ui, a.Addr, held, asks)
+	}
+	if err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
+	return e, nil
+}
+
+var (
+	errHoldsData = errors.New("the cluster holds data, which the restore would replace: use --yes to allow that")
+	errOneShard  = errors.New("the other shards are missing: name a data directory of each, separated by commas, " +
+		"or use --this-shard")
+)
+
+func keyspace(ctx context.Context, a *clusterclient.Admin, thisShard bool) (string, error) {
+	all, err := clusterclient.FetchSlotMap(ctx, a)
+	if err != nil {
+		return "", err
+	}
+	var chosen clusterclient.SlotMap
+	for _, s := range all {
+		if s.Asked || !thisShard {
+			chosen = append(chosen, s)
+		}
+	}
+	return chosen.Keyspace(ctx)
+}
+
+func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
+	what := "All of that will be replaced, including every write since the moment."
+	if r.OnlyMissing {
+		what = "All of that stays, and the keys that are missing will be added."
+	} else if r.onlyKeys() {
+		what = "The chosen keys will get the values that they had. All other keys stay."
+	}
+	fmt.Fprintf(ui.Out, "The cluster of %s holds\n%s%s", addr, held, what)
+	if !asks || !ui.Interactive() {
+		if fmt.Fprintln(ui.Out); asks {
+			return errHoldsData
+		}
+		return nil
+	}
+	if fmt.Fprint(ui.Out, " "); !ui.Confirm("yes") {
+		return errors.New("not confirmed")
+	}
+	return nil
+}
+
+// restoreKeys sends the keys one by one. They pass through a machine, because a backup keeps the deadlines of hash
+// fields apart from their values.
+func (r *Request) restoreKeys(
+	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, result *Result,
+) error {
+	m, start := fsm.New(), time.Now()
+	if err := m.Restore(e.reader()); err != nil {
+		return err
+	}
+	in, out := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = out.CloseWithError(m.WriteRDB(out)) // always nil
+	}()
+	n, err := importer.Load(ctx, a, ui, in, !r.OnlyMissing)
+	_ = in.Close() // always nil
+	if <-done; err != nil {
+		return fmt.Errorf("%w; some keys may have been restored, and the command can be repeated", err)
+	}
+	result.Written, result.Kept = n.Written, n.Kept
+	text := []string{fmt.Sprintf("%s restored in %s", terminal.Count(n.Written, "key"),
+		time.Since(start).Round(10*time.Millisecond))}
+	if n.Kept > 0 {
+		text = append(text, fmt.Sprintf("%d in the cluster already and kept", n.Kept))
+	}
+	if n.Expired > 0 {
+		text = append(text, fmt.Sprintf("%d expired", n.Expired))
+	}
+	ui.Printf("%s", strings.Join(text, ", "))
+	return nil
+}
+
+// Export writes a moment as a backup, which is an RDB file too. It writes to stdout if the path is "-".
+func Export(
+	ctx context.Context, ui *terminal.UI, r Request, path string, stdout io.Writer, thisShard bool,
+) (*Result, error) {
+	e, err := r.extract(ctx, ui)
+	if err != nil {
+		return nil, err
+	}
+	defer e.Close()
+	e.Plan.print(ui)
+	switch {
+	case !e.Plan.Missing.Empty() && !thisShard && r.Shard == "":
+		return nil, errOneShard
+	case r.DryRun:
+		ui.Printf("This was a dry run; nothing was written")
+		return &Result{Plan: e.Plan, DryRun: true}, nil
+	case path == "-":
+		_, err = io.Copy(stdout, e.reader())
+	default:
+		err = backup.WriteFile(ctx, path, e.reader())
+	}
+	if err != nil {
+		return nil, err
+	}
+	ui.Printf("%s exported", terminal.Count(e.Plan.Keys, "key"))
+	return &Result{Plan: e.Plan, Written: e.Plan.Keys}, nil
+}

@@ -1,0 +1,202 @@
+package pitr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/objstore/connect"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+)
+
+// Location says where the history is.
+type Location struct {
+	// URL is an archive's URL or folder, or the data directories of one node of each shard, separated by commas.
+	URL        string
+	Identities []string // files with private keys
+	// Cluster, Shard and Timelines are the beginnings of ids. They are needed only where there is a choice.
+	Cluster, Shard string
+	Timelines      []string
+}
+
+// Source is the history of one cluster.
+type Source struct {
+	Location
+	ui      *terminal.UI
+	reader  archive.Reader
+	catalog *archive.Catalog
+	temp    string // the folder that data directories were copied to, or ""
+}
+
+// With opens a location for the time of a call. Ctrl-C ends the context, so that temporary files are removed.
+func With(ctx context.Context, ui *terminal.UI, l Location, use func(context.Context, *Source) error) error {
+	ctx, stop := terminal.Interruptible(ctx)
+	defer stop()
+	s := &Source{Location: l, ui: ui}
+	defer s.close()
+	err := s.open(ctx)
+	if err == nil {
+		err = use(ctx, s)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, archive.ErrKey):
+		return fmt.Errorf("%w; name the file of the private key with --identity", err)
+	case errors.Is(err, archive.ErrSeveralClusters):
+		return fmt.Errorf("%w; choose one with --cluster", err)
+	case errors.Is(err, archive.ErrRivals):
+		return fmt.Errorf("%w; choose one with --timeline", err)
+	}
+	return err
+}
+
+func (s *Source) open(ctx context.Context) (err error) {
+	if s.reader.Keys, err = archive.ReadIdentities(s.Identities...); err != nil {
+		return err
+	}
+	if s.reader.Store, err = s.openStore(ctx); err != nil {
+		return err
+	}
+	if s.catalog, err = archive.Load(ctx, s.reader.Store); err == nil && len(s.catalog.Clusters) == 0 {
+		err = fmt.Errorf("%s: %w", s.URL, archive.ErrEmpty)
+	}
+	return err
+}
+
+func (s *Source) openStore(ctx context.Context) (objstore.Store, error) {
+	path := s.URL
+	if strings.Contains(s.URL, "://") {
+		l, err := objstore.ParseURL(s.URL)
+		if path = l.Dir; err != nil || path == "" {
+			return connect.Open(s.URL)
+		}
+	}
+	dirs := []string{path}
+	if _, err := os.Stat(path); err != nil {
+		dirs = strings.Split(path, ",")
+	} else if !isDataDir(path) {
+		path, err = filepath.Abs(path)
+		return objstore.NewFolder(path), err
+	}
+	var err error
+	if s.temp, err = os.MkdirTemp("", "redoubt-history-"); err != nil {
+		return nil, err
+	}
+	for _, dir := range dirs {
+		if err := copyDataDir(ctx, s.ui, dir, s.temp); err != nil {
+			return nil, err
+		}
+	}
+	return objstore.NewFolder(s.temp), nil
+}
+
+func (s *Source) close() {
+	s.ui.Progress.End()
+	if c, ok := s.reader.Store.(io.Closer); ok {
+		_ = c.Close() // Nothing was written.
+	}
+	if s.temp != "" {
+		_ = os.RemoveAll(s.temp)
+	}
+}
+
+// clusters returns the clusters that the location allows. The catalog lists a shard that has become a plain cluster
+// again by itself, but its past belongs to the shards that it had.
+func (s *Source) clusters() ([]*archive.Cluster, error) {
+	var all []*archive.Cluster
+	for _, c := range s.catalog.Clusters {
+		c = &archive.Cluster{ID: c.ID, Shards: slices.Clone(c.Shards)}
+		all = append(slices.DeleteFunc(all, func(o *archive.Cluster) bool {
+			if wasPartOf(o, c) {
+				c.ID = o.ID
+			} else if !wasPartOf(c, o) {
+				return false
+			}
+			c.Shards = append(c.Shards, o.Shards...)
+			return true
+		}), c)
+	}
+	if s.Cluster != "" {
+		c, err := (&archive.Catalog{Clusters: all}).Cluster(s.Cluster)
+		if err != nil {
+			return nil, err
+		}
+		all = []*archive.Cluster{c}
+	}
+	if s.Shard == "" {
+		return all, nil
+	}
+	for _, c := range all {
+		if shard, err := findShard(c.Shards, s.Shard); err == nil {
+			return []*archive.Cluster{{ID: c.ID, Shards: []*archive.Shard{shard}}}, nil
+		}
+	}
+	return nil, fmt.Errorf(`%q does not name one shard of the archive; "redoubt archive status" lists them`, s.Shard)
+}
+
+func wasPartOf(c, other *archive.Cluster) bool {
+	return slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool {
+		return slices.ContainsFunc(s.Runs, func(r *archive.Run) bool { return r.Cluster == other.ID })
+	})
+}
+
+// cluster returns the only cluster that the location allows.
+func (s *Source) cluster() (*archive.Cluster, error) {
+	all, err := s.clusters()
+	if err != nil {
+		return nil, err
+	}
+	c, err := (&archive.Catalog{Clusters: all}).Cluster("")
+	if err != nil {
+		return nil, err
+	}
+	for _, prefix := range s.Timelines {
+		if !slices.ContainsFunc(c.Shards, func(shard *archive.Shard) bool { return hasTimeline(shard, prefix) }) {
+			return nil, fmt.Errorf(`the cluster has no timeline %q; "redoubt archive status" lists them`, prefix)
+		}
+	}
+	return c, nil
+}
+
+func findShard(shards []*archive.Shard, prefix string) (*archive.Shard, error) {
+	found := slices.DeleteFunc(slices.Clone(shards), func(s *archive.Shard) bool {
+		return !strings.HasPrefix(s.ID, prefix)
+	})
+	if len(found) != 1 {
+		return nil, fmt.Errorf(`with %s, a position begins with the id of one, as "redoubt archive search" prints it`,
+			terminal.Count(len(shards), "shard"))
+	}
+	return found[0], nil
+}
+
+func hasTimeline(s *archive.Shard, prefix string) bool {
+	return slices.ContainsFunc(s.Timelines, func(t *archive.Timeline) bool { return strings.HasPrefix(t.ID, prefix) })
+}
+
+// timeline returns the shard's timeline that the location names, or else the one that was live at the target.
+func (s *Source) timeline(shard *archive.Shard, at archive.Target) (*archive.Timeline, error) {
+	for _, prefix := range s.Timelines {
+		if hasTimeline(shard, prefix) {
+			return shard.Timeline(prefix, at)
+		}
+	}
+	return shard.Timeline("", at)
+}
+
+// inShard names the shard in an error, if there are several.
+func inShard(c *archive.Cluster, id string, err error) error {
+	if err == nil || len(c.Shards) == 1 {
+		return err
+	}
+	return fmt.Errorf("shard %s: %w", id, err)
+}
