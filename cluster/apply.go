@@ -242,7 +242,7 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if err := a.err(); err != nil {
 		return nil, fmt.Errorf("%w: %w", command.ErrFailed, err)
 	}
-	return a.n.compactor.Capture(), nil
+	return a.n.rollback.Load().KeepHistory(a.n.compactor.Capture()), nil
 }
 
 // Restore implements raft.FSM.

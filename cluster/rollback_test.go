@@ -185,11 +185,12 @@ func TestCommittedEntriesAreNeverReplaced(t *testing.T) {
 		snapshots bool // both sides compact their logs
 		laterTerm bool // the old side has seen an election that the new side has not
 	}{
-		"a shorter log":   {writes: 1},
-		"a longer log":    {writes: 50},
-		"a snapshot":      {writes: 300, snapshots: true},
-		"a term reused":   {writes: 1, laterTerm: true},
-		"reused and long": {writes: 50, laterTerm: true},
+		"a shorter log":        {writes: 1},
+		"a longer log":         {writes: 50},
+		"a snapshot":           {writes: 300, snapshots: true},
+		"a term reused":        {writes: 1, laterTerm: true},
+		"reused and long":      {writes: 50, laterTerm: true},
+		"reused and compacted": {writes: 300, laterTerm: true, snapshots: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts := simtest.Options{ExpectViolations: true}
@@ -217,7 +218,8 @@ func TestCommittedEntriesAreNeverReplaced(t *testing.T) {
 				behind.Start()
 				fill(s, "other", c.writes)
 				if c.snapshots {
-					_ = s.WaitLeader().Node().Snapshot()
+					time.Sleep(time.Second)
+					_, _ = old.Node().Snapshot(), behind.Node().Snapshot() // Now no log shows the fork.
 				}
 
 				leader.Start()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // ForkError stops a node whose committed entries the leader does not have. Following that leader would erase what may
@@ -27,18 +28,14 @@ func (e *ForkError) Error() string {
 
 // loadHistory restores what the previous process knew to be committed. Without syncs, a power cut may have undone that
 // on all nodes, which the operator has accepted.
-func (r *Monitor) loadHistory(terms []Position) {
+func (r *Monitor) loadHistory(marks []Mark) {
 	if !r.cfg.SyncsLog() {
 		return
 	}
 	// The files of a directory that was copied while in use are not of one moment.
 	last := r.cfg.Raft.LastIndex()
 	r.committedAtStart = min(r.cfg.Store.Committed(), last)
-	for _, p := range terms {
-		if p.Index <= last {
-			r.history.Note(p)
-		}
-	}
+	r.history.Note(last, marks...)
 }
 
 // committed returns the highest index that this node knows to be committed.
@@ -79,23 +76,59 @@ func (r *Monitor) markAt(index uint64) Mark {
 // of a void entry differs.
 func markOf(l *raft.Log) Mark {
 	const afterKind = 2
-	sum := crc32.ChecksumIEEE(l.Data[min(len(l.Data), afterKind):min(len(l.Data), fsm.EntryHeaderBytes)])
-	return Mark{Position: Position{Term: l.Term, Index: l.Index}, Sum: sum}
-}
-
-// lastCommitted returns the last entry that this node knows to be committed.
-func (r *Monitor) lastCommitted() Mark {
-	m := r.markAt(r.committed())
-	if m.Index == 0 {
-		m.Index, m.Term = r.cfg.Raft.LastSnapshot()
+	m := Mark{Position: Position{Term: l.Term, Index: l.Index}}
+	if l.Type == raft.LogCommand {
+		m.Sum = crc32.ChecksumIEEE(l.Data[min(len(l.Data), afterKind):min(len(l.Data), fsm.EntryHeaderBytes)])
 	}
-	r.history.Note(m.Position)
 	return m
 }
 
-// contradicts reports whether an entry cannot be in one log with those that this node knows to be committed.
-func (r *Monitor) contradicts(m Mark) bool {
-	return r.history.Contradicts(m, r.lastCommitted(), r.markAt(m.Index))
+// lastCommitted returns the last entry that this node knows to be committed, and brings the history up to it.
+func (r *Monitor) lastCommitted() Mark {
+	m := r.markAt(r.committed())
+	if m.Index == 0 {
+		m.Position = r.lastSnapshot()
+	}
+	r.history.Extend(m, r.lastSnapshot, r.markAt)
+	return m
+}
+
+func (r *Monitor) lastSnapshot() (p Position) {
+	p.Index, p.Term = r.cfg.Raft.LastSnapshot()
+	return p
+}
+
+// known returns the history and the last committed entry.
+func (r *Monitor) known() []Mark {
+	last := r.lastCommitted()
+	return append(r.history.Marks(), last)
+}
+
+// contradicts reports whether a member has committed other entries than this node.
+func (r *Monitor) contradicts(theirs Report) bool {
+	ours := append(r.known(), r.markAt(theirs.Committed.Index))
+	return contradict(ours, theirs.History) || contradict(ours, []Mark{theirs.Committed})
+}
+
+// KeepHistory returns s with a Persist that first saves the history. Afterwards the log could no longer supply it. r
+// may be nil, because Raft runs before the monitor exists.
+func (r *Monitor) KeepHistory(s raft.FSMSnapshot) raft.FSMSnapshot {
+	if r == nil {
+		return s
+	}
+	return outlinedSnapshot{s, r}
+}
+
+type outlinedSnapshot struct {
+	raft.FSMSnapshot
+	monitor *Monitor
+}
+
+// Persist implements raft.FSMSnapshot.
+func (s outlinedSnapshot) Persist(sink raft.SnapshotSink) error {
+	s.monitor.lastCommitted()
+	s.monitor.save(false)
+	return s.FSMSnapshot.Persist(sink)
 }
 
 func (r *Monitor) setForked(id string, forked bool) {
@@ -116,12 +149,12 @@ func (r *Monitor) checkFork(command any) error {
 	case *raft.RequestPreVoteRequest:
 		return r.checkCandidate(string(c.ID))
 	case *raft.InstallSnapshotRequest:
-		return r.checkLeader(string(c.ID), c.Term, true) // A snapshot replaces the log without comparing it.
+		return r.checkSnapshot(c)
 	case *raft.AppendEntriesRequest:
 		if err := r.checkEntries(c); err != nil {
 			return err
 		}
-		return r.checkLeader(string(c.ID), c.Term, false)
+		return r.checkLeader(string(c.ID), c.Term)
 	}
 	return nil
 }
@@ -143,9 +176,9 @@ func (r *Monitor) checkEntries(req *raft.AppendEntriesRequest) error {
 	if req.Entries[0].Index > committed || req.Term < r.cfg.Raft.CurrentTerm() {
 		return nil
 	}
-	last := r.lastCommitted()
+	known := r.known()
 	for _, e := range req.Entries {
-		if e.Index <= committed && r.history.Contradicts(markOf(e), last, r.markAt(e.Index)) {
+		if e.Index <= committed && contradict(append(known, r.markAt(e.Index)), []Mark{markOf(e)}) {
 			return r.stop(fmt.Sprintf("its log is committed up to entry %d, but the leader, %s, has another entry %d",
 				committed, req.ID, e.Index))
 		}
@@ -153,20 +186,50 @@ func (r *Monitor) checkEntries(req *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// checkLeader compares histories with a leader that is suspected to be across a fork, or with any if always is set. The
-// suspicion alone is not enough to stop, since the node may have rejoined with other data in the meantime.
-func (r *Monitor) checkLeader(id string, term uint64, always bool) error {
-	if !always && !r.history.Forked(id) || term < r.cfg.Raft.CurrentTerm() {
+// checkLeader compares histories with a leader that is suspected to be across a fork. The suspicion alone is not enough
+// to stop, since the node may have rejoined with other data in the meantime.
+func (r *Monitor) checkLeader(id string, term uint64) error {
+	if !r.history.Forked(id) || term < r.cfg.Raft.CurrentTerm() {
 		return nil
 	}
-	switch answered := r.exchange(id, r.report()); {
+	return r.judgeLeader(id, r.exchange(id, r.report()))
+}
+
+// judgeLeader draws the conclusion from an exchange with the leader that has ended with err.
+func (r *Monitor) judgeLeader(id string, err error) error {
+	switch {
 	case !r.history.Forked(id):
 		return nil
-	case !answered:
+	case err != nil:
 		return errForked
 	}
 	return r.stop(fmt.Sprintf("its log is committed up to entry %d, but the leader, %s, has committed other entries",
 		r.committed(), id))
+}
+
+var errNotCompared = errors.New("this node has yet to compare its committed entries with the leader's")
+
+// checkSnapshot compares histories before a snapshot, which replaces the log without comparing it. The node then takes
+// over the leader's history, because it will never see those entries.
+func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
+	if req.Term < r.cfg.Raft.CurrentTerm() {
+		return nil
+	}
+	id := string(req.ID)
+	err := r.exchange(id, r.report())
+	if err := r.judgeLeader(id, err); err != nil {
+		return err
+	}
+	// A node that cannot dial the leader still gets its reports.
+	if theirs := r.lastReport(id); err == nil || theirs.Term >= req.Term && theirs.Committed.Index >= req.LastLogIndex {
+		r.history.Note(req.LastLogIndex, theirs.History...)
+		r.save(false)
+		return nil
+	}
+	if _, oldBuild := errors.AsType[*transport.RemoteError](err); oldBuild || r.lastCommitted().Index == 0 {
+		return nil
+	}
+	return errNotCompared
 }
 
 func (r *Monitor) stop(why string) error {

@@ -127,23 +127,3 @@ func TestEvidenceDuringRecovery(t *testing.T) {
 		t.Error("it has recovered")
 	}
 }
-
-func TestHistory(t *testing.T) {
-	var h History
-	for term := range uint64(termsMax + 10) {
-		h.Note(Position{term + 1, 100 * (term + 1)})
-		h.Note(Position{term + 1, 100*(term+1) + 50})
-	}
-	if got := len(h.Terms()); got != termsMax {
-		t.Errorf("%d terms", got)
-	}
-	known := Mark{Position{20, 2010}, 1}
-	for m, want := range map[Mark]bool{
-		{}: false, known: false, {Position: known.Position}: false, {Position: Position{21, 2060}}: false,
-		{known.Position, 2}: true, {Position: Position{20, 2100}}: true, {Position: Position{22, 2100}}: true,
-	} {
-		if h.Contradicts(m, known, Mark{}) != want {
-			t.Errorf("%+v: want %t", m, want)
-		}
-	}
-}

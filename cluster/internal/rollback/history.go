@@ -1,6 +1,7 @@
 package rollback
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 )
@@ -8,46 +9,95 @@ import (
 // Mark identifies an entry more closely than its position, because both sides of a fork may use the same term.
 type Mark struct {
 	Position
-	Sum uint32 `json:"sum,omitempty"` // of the start of the entry's data; 0 if unknown
+	Sum uint32 `json:"sum,omitempty"` // of the start of a command's data; 0 for other entries, or if unknown
 }
 
-// termsMax is how many terms a History remembers.
-const termsMax = 64
+// conflicts reports whether two entries cannot be in one log. It relies on terms never falling within a log.
+func (m Mark) conflicts(k Mark) bool {
+	return m.Index > 0 && k.Index > 0 &&
+		(k.Index <= m.Index && k.Term > m.Term || k.Index >= m.Index && k.Term < m.Term ||
+			k.Index == m.Index && k.Sum != 0 && m.Sum != 0 && k.Sum != m.Sum)
+}
 
-// History is a sample of a node's committed entries that outlasts log compaction: the first one that it has noted in
-// each term. It also lists the members whose committed entries contradict them. The zero value is empty.
+// contradict reports whether an entry of one list cannot be in one log with an entry of the other.
+func contradict(ours, theirs []Mark) bool {
+	return slices.ContainsFunc(ours, func(m Mark) bool { return slices.ContainsFunc(theirs, m.conflicts) })
+}
+
+// marksMax is how many entries a History remembers: three for each of 64 terms.
+const marksMax = 3 * 64
+
+// History is an outline of a node's committed entries that outlasts log compaction. For each term it has the first and
+// the last entry, and the first one with a sum, which tells two uses of one term apart. Two logs with the same outline
+// are the same up to the end of the shorter one, since one leader wrote each term.
+//
+// It also lists the members whose committed entries contradict it. The zero value is empty.
 type History struct {
 	mu     sync.Mutex
-	terms  []Position // oldest first
-	forked []string   // node IDs; at most peersMax
+	marks  []Mark   // by index
+	forked []string // node IDs; at most peersMax
 }
 
-// Note records a committed entry.
-func (h *History) Note(p Position) {
+// Note records committed entries, except those after index.
+func (h *History) Note(index uint64, marks ...Mark) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if n := len(h.terms); p.Index > 0 && (n == 0 || p.Term > h.terms[n-1].Term) {
-		h.terms = append(h.terms[max(0, n+1-termsMax):], p)
+	for _, m := range marks {
+		i, known := slices.BinarySearchFunc(h.marks, m, func(a, b Mark) int { return cmp.Compare(a.Index, b.Index) })
+		if !known && m.Index > 0 && m.Index <= index {
+			h.marks = slices.Insert(h.marks, i, m)
+		}
 	}
+	h.marks = h.marks[max(0, len(h.marks)-marksMax):]
 }
 
-// Terms returns the noted entries, to be saved and given to Note after a restart.
-func (h *History) Terms() []Position {
+// Marks returns the noted entries, oldest first.
+func (h *History) Marks() []Mark {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.Clone(h.terms)
+	return slices.Clone(h.marks)
 }
 
-// Contradicts reports whether the entry m cannot be part of this history. known holds committed entries beyond the
-// noted ones. It relies on terms never falling within a log.
-func (h *History) Contradicts(m Mark, known ...Mark) bool {
-	for _, p := range h.Terms() {
-		known = append(known, Mark{Position: p})
+func (h *History) newest() (m Mark) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if n := len(h.marks); n > 0 {
+		m = h.marks[n-1]
 	}
-	return m.Index > 0 && slices.ContainsFunc(known, func(k Mark) bool {
-		return k.Index > 0 && (k.Index <= m.Index && k.Term > m.Term || k.Index >= m.Index && k.Term < m.Term ||
-			k.Index == m.Index && k.Sum != 0 && m.Sum != 0 && k.Sum != m.Sum)
-	})
+	return m
+}
+
+// Extend outlines the log up to the committed entry last. snapshot returns the entry after which the log begins. at
+// returns a committed entry, or the zero Mark if it is gone. They are only called if there is something new.
+func (h *History) Extend(last Mark, snapshot func() Position, at func(index uint64) Mark) {
+	for {
+		from := h.newest()
+		isNew := func(m Mark) bool { return m.Term > from.Term || from.Sum == 0 && m.Sum != 0 }
+		if last.Index <= from.Index || !isNew(last) {
+			return
+		}
+		base := snapshot()
+		if base.Index > from.Index && base.Term > from.Term { // The start of that term is unknown.
+			h.Note(base.Index, Mark{Position: base})
+			continue
+		}
+		// A binary search: low is not new, and next is.
+		low, next := max(from.Index, base.Index), last
+		for low+1 < next.Index {
+			switch m := at(low + (next.Index-low)/2); {
+			case m.Index == 0:
+				return
+			case isNew(m):
+				next = m
+			default:
+				low = m.Index
+			}
+		}
+		if next.Term > from.Term {
+			h.Note(low, Mark{Position: Position{Term: from.Term, Index: low}})
+		}
+		h.Note(next.Index, next)
+	}
 }
 
 // SetForked records whether a member's history contradicts this one, and reports whether that is news.

@@ -66,13 +66,21 @@ type Monitor struct {
 	// until it has a leader.
 	committedAtStart uint64
 
-	mu   sync.Mutex
-	told map[string]told // by node ID
+	mu    sync.Mutex
+	told  map[string]told   // by node ID
+	heard map[string]Report // the last report of at most peersMax nodes, by ID
+
+	saveMu sync.Mutex // held by save
+	saved  struct {
+		at      time.Time
+		history []Mark
+		failed  bool
+	}
 }
 
 // NewMonitor must be called after Raft has loaded its state, and before it handles its first message.
 func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
-	r := &Monitor{cfg: cfg, host: host, told: make(map[string]told)}
+	r := &Monitor{cfg: cfg, host: host, told: make(map[string]told), heard: make(map[string]Report)}
 	var saved savedProgress
 	if cfg.Store != nil {
 		if err := cfg.Store.LoadProgress(&saved); err != nil {
@@ -80,7 +88,7 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 				err)
 			saved = savedProgress{}
 		}
-		r.loadHistory(saved.Terms)
+		r.loadHistory(saved.History)
 	}
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
@@ -120,7 +128,7 @@ type Store interface {
 // savedProgress is the content of the progress file.
 type savedProgress struct {
 	State
-	Terms []Position `json:"terms,omitempty"`
+	History []Mark `json:"terms,omitempty"`
 }
 
 const (
@@ -151,6 +159,7 @@ func (r *Monitor) log() Log {
 func (r *Monitor) report() Report {
 	report := r.guard.Report(r.log())
 	report.Committed = r.lastCommitted()
+	report.History = r.history.Marks()
 	return report
 }
 
@@ -160,18 +169,35 @@ func (r *Monitor) HandleReport(peer transport.Identity, req []byte) ([]byte, err
 	if err := json.Unmarshal(req, &theirs); err != nil {
 		return nil, err
 	}
-	forked := r.contradicts(theirs.Committed)
+	forked := r.contradicts(theirs)
 	if forked {
 		r.setForked(peer.NodeID, true)
 	}
-	r.guard.Observe(peer.NodeID, theirs, r.log())
+	r.observe(peer.NodeID, theirs)
 	own := r.report()
 	own.Forked = forked
 	return json.Marshal(own)
 }
 
-// exchange sends a report to a member and takes in the response. It returns false if there is none.
-func (r *Monitor) exchange(id string, own Report) bool {
+// observe takes in a report that has been checked for a fork.
+func (r *Monitor) observe(id string, theirs Report) {
+	r.guard.Observe(id, theirs, r.log())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.heard) == peersMax {
+		clear(r.heard)
+	}
+	r.heard[id] = theirs
+}
+
+func (r *Monitor) lastReport(id string) Report {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.heard[id]
+}
+
+// exchange sends a report to a member and takes in the response.
+func (r *Monitor) exchange(id string, own Report) error {
 	ctx, cancel := context.WithTimeout(context.Background(), api.StatusTimeout(r.cfg.Profile))
 	defer cancel()
 	s, _ := r.cfg.Raft.Server(id)
@@ -183,10 +209,10 @@ func (r *Monitor) exchange(id string, own Report) bool {
 	} else if err != nil {
 		r.guard.Failed(id, errors.Is(err, transport.ErrStarting))
 	} else {
-		r.setForked(id, theirs.Forked || r.contradicts(theirs.Committed))
-		r.guard.Observe(id, theirs, r.log())
+		r.setForked(id, theirs.Forked || r.contradicts(theirs))
+		r.observe(id, theirs)
 	}
-	return err == nil
+	return err
 }
 
 // tell starts an exchange with a member, unless one is under way or would bring nothing new.
@@ -200,7 +226,7 @@ func (r *Monitor) tell(id string, own Report) {
 	}
 	r.told[id] = now
 	r.cfg.Life.Go(func() {
-		r.exchange(id, own)
+		_ = r.exchange(id, own) // The guard has been told.
 		r.mu.Lock()
 		now.pending = false
 		r.told[id] = now
@@ -278,25 +304,36 @@ func (r *Monitor) confirmLeader(ctx context.Context) (end Position, ok bool) {
 }
 
 func (r *Monitor) saveLoop() {
-	var savedAt time.Time
-	var savedTerms []Position
-	for failing, running := false, true; running; {
+	for running := true; running; {
 		changed := r.guard.Changed()
-		running = !lifecycle.IsClosed(r.cfg.Stopping) // The last round saves what is left.
-		state, differs, urgent := r.guard.State()
-		terms := r.history.Terms()
-		due := urgent && !failing || !running || time.Since(savedAt) >= progressSavePeriod
-		if due && (differs || !slices.Equal(terms, savedTerms)) && r.host.Failed() == nil {
-			err := r.cfg.Store.SaveProgress(savedProgress{state, terms})
-			if err == nil {
-				r.guard.Saved(state)
-				savedTerms = terms
-			} else if !failing {
-				r.cfg.Logger.Warn("failed to save the progress of the members: an old copy may go unnoticed", "err",
-					err)
-			}
-			savedAt, failing = time.Now(), err != nil
-		}
+		running = !lifecycle.IsClosed(r.cfg.Stopping)
+		r.save(!running) // The last round saves what is left.
 		lifecycle.Sleep(tick.Until(tick.Idle), changed, r.cfg.Stopping)
 	}
+}
+
+// save writes the progress file if it is outdated. Unless all is set, it puts off a change of mere terms and indexes,
+// and the retry of a failed write.
+func (r *Monitor) save(all bool) {
+	if r.cfg.Store == nil || r.host.Failed() != nil {
+		return
+	}
+	r.saveMu.Lock()
+	defer r.saveMu.Unlock()
+	state, differs, urgent := r.guard.State()
+	history := r.history.Marks()
+	if !slices.Equal(history, r.saved.history) {
+		differs, urgent = true, true
+	}
+	if due := all || urgent && !r.saved.failed || time.Since(r.saved.at) >= progressSavePeriod; !due || !differs {
+		return
+	}
+	err := r.cfg.Store.SaveProgress(savedProgress{state, history})
+	if err == nil {
+		r.guard.Saved(state)
+		r.saved.history = history
+	} else if !r.saved.failed {
+		r.cfg.Logger.Warn("failed to save the progress of the members: an old copy may go unnoticed", "err", err)
+	}
+	r.saved.at, r.saved.failed = time.Now(), err != nil
 }

@@ -47,10 +47,11 @@ type Report struct {
 	Log
 	Progress map[string]Progress `json:"progress"` // by node ID
 	Behind   bool                `json:"behind,omitempty"`
-	// Committed is the last entry that the sender knows to be committed. Forked is set in a response if the sender's
-	// own history contradicts the request's.
-	Committed Mark `json:"committed"`
-	Forked    bool `json:"forked,omitempty"`
+	// Committed is the last entry that the sender knows to be committed, and History outlines the earlier ones. Forked
+	// is set in a response if the sender's own history contradicts the request's.
+	Committed Mark   `json:"committed"`
+	History   []Mark `json:"history,omitempty"`
+	Forked    bool   `json:"forked,omitempty"`
 }
 
 // State is what a Guard keeps across restarts.
