@@ -26,7 +26,7 @@ type Keyspace struct {
 	FlushedAt         uint64 // the modification counter at the last flush, for the undo log
 	// Watcher, if not nil, is told of every key that is added, changed or removed. It is local to the node, and must
 	// not keep the item.
-	Watcher func(hash uint64, it *Item)
+	Watcher interface{ Notice(hash uint64, it *Item) } // A function would make Keyspace incomparable.
 	// The other fields are zero in a cluster without other shards. Hidden is included in Keys and Bytes.
 	Hidden Counts
 	owned  *slots.Set
@@ -122,7 +122,7 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 	}
 	ks.ModuleKeys -= old.moduleKeys()
 	if ks.Watcher != nil {
-		ks.Watcher(hash, old)
+		ks.Watcher.Notice(hash, old)
 	}
 	ks.account(hash, old, Counts{}.minus(old.counted()))
 	ks.Deadlines.update(hash, key, old.ExpireAt(), 0)

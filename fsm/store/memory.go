@@ -87,7 +87,7 @@ func (it *Item) counted() Counts {
 // recount accounts for an inserted or modified item. was is what was previously accounted for its key.
 func (ks *Keyspace) recount(hash uint64, it *Item, was Counts) {
 	if ks.Watcher != nil {
-		ks.Watcher(hash, it)
+		ks.Watcher.Notice(hash, it)
 	}
 	if b := it.Big(); b != nil {
 		b.memUsage = it.Size()

@@ -144,7 +144,7 @@ func (s *Set) adopt(state *engine.State) {
 	if s.catalog == nil {
 		return
 	}
-	s.keyspace, ks.Watcher = ks, s.notice
+	s.keyspace, ks.Watcher = ks, s
 	var fresh []*entry
 	for _, d := range s.catalog.Definitions() {
 		if i := slices.IndexFunc(old, func(e *entry) bool { return e.Def == d }); i >= 0 {
@@ -183,8 +183,8 @@ func (s *Set) abandon(e *entry, refusal string) {
 	*e = entry{Status: Status{Def: e.Def, Schema: e.Schema, Refusal: refusal}}
 }
 
-// notice is the keyspace's Watcher.
-func (s *Set) notice(hash uint64, it *store.Item) {
+// Notice makes the set a Watcher of the keyspace.
+func (s *Set) Notice(hash uint64, it *store.Item) {
 	key, kind := it.Key(), it.Kind()
 	for _, e := range s.entries {
 		switch {
