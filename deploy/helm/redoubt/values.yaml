@@ -86,7 +86,8 @@ restore:
   url: ""
   # The moment, such as 2026-12-17T16:57:00Z. Empty for the newest.
   toTime: ""
-  # Further flags of "redoubt restore", and a Secret to mount at /restore for a private key that they name.
+  # Further flags of "redoubt restore": --cluster=ID if several clusters share the URL, or --identity=/restore/KEY for
+  # an encrypted archive. The Secret with that key is mounted at /restore.
   args: []
   secret: ""
 

@@ -51,8 +51,7 @@ env:
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
   - name: REDOUBT_PASSWORD
     valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . }}, key: password}}
-resources:
-  requests: {cpu: 50m, memory: 64Mi}
+resources: {{ .Resources | default (dict "requests" (dict "cpu" "50m" "memory" "64Mi")) | toJson }}
 terminationMessagePolicy: FallbackToLogsOnError
 volumeMounts:
   - {name: tmp, mountPath: /tmp}

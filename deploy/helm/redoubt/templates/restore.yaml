@@ -1,5 +1,7 @@
 {{- if include "redoubt.restoring" . }}
-{{- $args := list . "restore" (print "--archive=" .Values.restore.url) }}
+{{- /* The command replays one shard at a time in its own memory, so it needs as much as a node. */}}
+{{- $context := set (pick . "Values" "Release" "Chart") "Resources" .Values.resources }}
+{{- $args := list $context "restore" (print "--archive=" .Values.restore.url) }}
 {{- with .Values.restore.toTime }}{{ $args = append $args (print "--to-time=" .) }}{{ end }}
 {{- $args = concat $args (.Values.restore.args | default list) }}
 # Waits for the new cluster and fills it. Without --yes, the command refuses a cluster that has data, as one has that
