@@ -92,6 +92,19 @@ func (u *undoLog) beginCall(tx *Tx, c *command.Call) {
 
 func (u *undoLog) endCall(tx *Tx) { u.released += max(0, u.expected-tx.State.DBs[0].Total.Bytes) }
 
+// Overwrite is like Borrow, for a call that is about to change that many bytes of a value although its arguments are
+// short. They take memory only if the old bytes are kept for a rollback.
+func (tx *Tx) Overwrite(bytes int, r command.Reply) bool {
+	if !tx.State.Undo.On || !tx.Limited() {
+		return true
+	}
+	fits := tx.Borrow(bytes, r)
+	if fits {
+		tx.State.Undo.released += int64(bytes)
+	}
+	return fits
+}
+
 // Rollback restores the data and drops the script's events and propagated commands. The modification counter and the
 // CreationTable are not rewound, because a version must never denote two states.
 func (u *undoLog) Rollback(tx *Tx) {
