@@ -91,7 +91,7 @@ const withinArguments = `
 	ft.create ft.alter ft.dropindex ft.aliasadd ft.aliasupdate ft.aliasdel ft._createifnx ft._alterifnx
 	ft._dropindexifx ft._aliasaddifnx ft._aliasdelifx ft._list ft.aliaslist ft._dump ft.info ft.search ft.aggregate
 	ft.cursor|read ft.cursor|del
-	json.debug|help`
+	json.debug|help bf.exists bf.mexists bf.card bf.info bf.debug`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.
 type greedyCase struct {
@@ -143,6 +143,9 @@ func greedyCases() []greedyCase {
 			"XREADGROUP GROUP g c STREAMS x >", "XREADGROUP GROUP busy c STREAMS x 0", "XAUTOCLAIM x busy d 0 0 COUNT 100000",
 			"XCLAIM x g c 0"+numbered(n/4, "#-0")+" FORCE", "XNACK x g FAIL IDS 5000"+numbered(n/4, "#-0")+" FORCE")},
 		{[]string{"JSON.SET j $ [" + strings.Repeat("[1],", n) + "[1]]"}, lines(jsonCallsOnAll...)},
+		{[]string{"BF.RESERVE large 0.01 3000000", "BF.INSERT full CAPACITY 99 EXPANSION 30000 ITEMS" + numbered(99, "#")},
+			append(lines("BF.RESERVE d 0.01 3000000", "BF.INSERT d CAPACITY 3000000 ITEMS a", "BF.ADD full a",
+				"BF.MADD full a b", "BF.SCANDUMP large 1"), []string{"BF.LOADCHUNK", "d", "1", bloomHeader(1, 4<<20)})},
 		{nil, [][]string{
 			{"EVAL", loop, "0"}, {"EVAL_RO", loop, "0"},
 			{"EVALSHA", script.SHA(loop), "0"}, {"EVALSHA_RO", script.SHA(loop), "0"},

@@ -46,15 +46,16 @@ var commandLevels = [...]string{
 		zrevrank zscan zscore zunion zunionstore`,
 	6: `blmovem delifeq increx lmovem script|show sdiffcard
 		sunioncard xcfgset xidmprecord xnack`,
-	11: `json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim
-		json.clear json.debug json.debug|help json.debug|memory json.del json.forget
-		json.get json.merge json.mget json.mset json.numincrby json.nummultby
-		json.numpowby json.objkeys json.objlen json.resp json.set json.strappend
-		json.strlen json.toggle json.type`,
-	12: `ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropindexifx ft._dump
-		ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate
-		ft.alter ft.create ft.cursor ft.cursor|del ft.cursor|read ft.dropindex
-		ft.info ft.search`,
+	11: `bf.add bf.card bf.debug bf.exists bf.info bf.insert
+		bf.loadchunk bf.madd bf.mexists bf.reserve bf.scandump ft._aliasaddifnx
+		ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropindexifx ft._dump ft._list
+		ft.aggregate ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate ft.alter
+		ft.create ft.cursor ft.cursor|del ft.cursor|read ft.dropindex ft.info
+		ft.search json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop
+		json.arrtrim json.clear json.debug json.debug|help json.debug|memory json.del
+		json.forget json.get json.merge json.mget json.mset json.numincrby
+		json.nummultby json.numpowby json.objkeys json.objlen json.resp json.set
+		json.strappend json.strlen json.toggle json.type`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

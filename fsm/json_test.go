@@ -201,8 +201,16 @@ func TestLargeJSONIsImportedInParts(t *testing.T) {
 	text := largeDocument(17_000)
 	var file bytes.Buffer
 	testenv.Must(t, withRoom(t, 0, "JSON.SET d $ "+text, "JSON.SET small $ [1]").WriteRDB(&file))
+	m := importRepeating(t, file.Bytes(), len(text)/2)
+	if call(t, m, "JSON.GET", "d").Str != text || call(t, m, "JSON.GET", "small").Str != "[1]" {
+		t.Error("the documents differ")
+	}
+}
+
+// importRepeating imports a file in parts of a limited size, and sends each twice that may be repeated.
+func importRepeating(t *testing.T, file []byte, unitBytesMax int) *Machine {
 	var calls []redisimport.Call
-	testenv.Must(t, importFile(file.Bytes(), redisimport.Options{RestoreBytesMax: 1000, Temp: "temp"},
+	testenv.Must(t, importFile(file, redisimport.Options{RestoreBytesMax: 1000, Temp: "temp"},
 		func(c *redisimport.Call) error {
 			kept := *c
 			kept.Args = words(rawWords(c.Args)...)
@@ -221,15 +229,13 @@ func TestLargeJSONIsImportedInParts(t *testing.T) {
 		}
 		for _, c := range group {
 			unit := command.AppendCall(nil, 0, c.Args)
-			if got := applyUnit(t, m, unit); got.IsError() || len(unit) > len(text)/2 {
+			if got := applyUnit(t, m, unit); got.IsError() || len(unit) > unitBytesMax {
 				t.Fatalf("%.100q of %d bytes: %s", c.Args[0], len(unit), got.Str)
 			}
 		}
 		i += n
 	}
-	if call(t, m, "JSON.GET", "d").Str != text || call(t, m, "JSON.GET", "small").Str != "[1]" {
-		t.Error("the documents differ")
-	}
+	return m
 }
 
 func rawWords(args [][]byte) (out []string) {

@@ -21,7 +21,7 @@ import (
 func TestPropagateRandomPrograms(t *testing.T) {
 	all := newVocabulary(t)
 	programs := append(scriptPrograms(all), randomProgram(1000))
-	for group := range strings.FieldsSeq("string generic list hash set sorted-set stream scripting geo json") {
+	for group := range strings.FieldsSeq("string generic list hash set sorted-set stream scripting geo json bloom") {
 		programs = append(programs, groupProgram(all, group, 0))
 	}
 	for _, p := range programs {
@@ -31,7 +31,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 		source.OnPropagate(m.execute)
 		source.SetReplicaModules(func() bool { return true })
 		for i, data := range fl.log {
-			m.now = fl.timeOf(i)
+			m.now = max(m.now, fl.timeOf(i)) // Log time never goes back, and not every entry reaches the mirror.
 			m.acked = m.acked || bytes.Contains(data, []byte("ACKED")) && (bytes.Contains(data, []byte("MAXLEN")) || bytes.Contains(data, []byte("MINID")))
 			testenv.Must(t, source.Apply(uint64(i+1), bytes.Clone(data), nil))
 			if what := source.TakePanic(); what != "" {

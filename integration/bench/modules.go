@@ -28,6 +28,7 @@ var moduleWorkloads = []workload{
 	{name: "JSON.SET of a document", commands: fillDocuments, fill: fillDocuments},
 	{name: "JSON.GET in 1 MB", commands: "JSON.GET wide $.m{n}", fill: fillWide, at: wide},
 	{name: "JSON.SET in 1 MB", commands: fillWide, fill: fillWide, at: wide},
+	{name: "BF.ADD", commands: "BF.ADD filter {any}", fill: "BF.INSERT filter CAPACITY 10000000 ITEMS first"},
 }
 
 // moduleData are the values whose memory is measured.

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/streams"
 	"github.com/redoubtdb/redoubt/fsm/commands/strs"
 	"github.com/redoubtdb/redoubt/fsm/commands/zsets"
+	"github.com/redoubtdb/redoubt/fsm/internal/bloom"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
@@ -29,6 +30,7 @@ var All = []*datatype.Type{
 	streams.Type,
 	jsondoc.Type,
 	ft.Type,
+	bloom.Type,
 }
 
 func init() {

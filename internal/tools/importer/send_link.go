@@ -182,6 +182,7 @@ func (w *window) settle(c *call, v respclient.Value) error {
 	case strings.HasPrefix(v.Str, "BUSYKEY"):
 		c.kept = !c.unknown
 	case c.unknown && isAlreadyApplied(v.Str), c.expires && strings.Contains(v.Str, "no such key"):
+	case v.Str == "ERR non scaling filter is full": // RedisBloom replicates a BF.ADD that it has refused too.
 	case isRetryable(v.Str):
 		c.unknown = c.unknown || strings.HasPrefix(v.Str, "UNKNOWN")
 		return retryable(errors.New(v.Str))

@@ -65,6 +65,7 @@ func TestSenderRepeatsWhatIsNotConfirmed(t *testing.T) {
 		"redirected":          {true, "-MOVED 1 :1,+OK,-BUSYKEY", "A,B,A", 1, false},
 		"unknown":             {true, "-BUSYKEY,-UNKNOWN,-BUSYKEY", "A,B,B", 1, false},
 		"refused for good":    {true, "-OOM,+OK", "A,B", 0, true},
+		"full Bloom filter":   {true, "-ERR non scaling filter is full,+OK", "A,B", 0, false},
 		"part refused":        {false, "+OK,-TRYAGAIN,+QUEUED,-EXECABORT,+OK,+QUEUED,+QUEUED,*2\r\n+OK\r\n+OK", txn + "," + txn, 0, false},
 		"parts applied twice": {false, "+OK,+QUEUED,+QUEUED,,+OK,+QUEUED,+QUEUED," + stale, txn + "," + txn, 0, false},
 		"part fails":          {false, "+OK,+QUEUED,+QUEUED," + stale, txn, 0, true},

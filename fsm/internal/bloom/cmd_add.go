@@ -1,0 +1,318 @@
+package bloom
+
+import (
+	"math"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// Errors that RedisBloom has too keep its words, even where they lack a code.
+const (
+	errNotFound = "ERR not found"
+	errFull     = "ERR non scaling filter is full"
+	errWork     = "ERR too many items in one command for a filter with so many hash functions"
+)
+
+const (
+	capacityMax  = 1 << 30
+	expansionMax = 1 << 15
+	// probesMax bounds the items of a call, multiplied by the hashes of all layers.
+	probesMax = 1 << 29
+)
+
+// What scripts are charged, in steps.
+const (
+	sizingSteps = 2000
+	layerSteps  = 100 // to describe, encode or decode one
+	probeSteps  = 4
+	stepBytes   = 16
+)
+
+func refuse(r command.Reply, text string) bool {
+	r.Error(text)
+	return false
+}
+
+func parseFloat(arg []byte) (float64, bool) {
+	x, lost, ok := engine.ParseDouble(store.UnsafeString(arg))
+	return x, ok && !lost
+}
+
+func reserve(tx *engine.Tx, c *command.Call, r command.Reply) {
+	s := defaults
+	if !s.parseReserve(c, r) {
+		return
+	}
+	it, _, ok := engine.Find[*filter](tx, c.Args[1], r)
+	if ok && it != nil {
+		r.Error("ERR item exists")
+	} else if ok {
+		if f := create(tx, s, r); f != nil && tx.Reserve(f.memory(), r) {
+			tx.Store(c.Args[1], nil, f)
+			tx.Event(command.EventModule, "bloom.reserve", c.Args[1])
+			r.Simple("OK")
+		}
+	}
+}
+
+func (s *settings) parseReserve(c *command.Call, r command.Reply) (ok bool) {
+	if len(c.Args) > 7 {
+		return refuse(r, command.ErrWrongArgs(c.Spec))
+	}
+	if s.errorRate, ok = parseFloat(c.Args[2]); !ok {
+		return refuse(r, "ERR bad error rate")
+	} else if !isRate(s.errorRate) {
+		return refuse(r, "ERR error rate must be in the range (0.000000, 1.000000)")
+	}
+	if s.capacity, ok = command.ParseInt(c.Args[3]); !ok {
+		return refuse(r, "ERR bad capacity")
+	} else if s.capacity < 1 || s.capacity > capacityMax {
+		return refuse(r, "ERR capacity must be in the range [1, 1073741824]")
+	}
+	var expansion [][]byte
+	for i := len(c.Args) - 1; i >= 4; i-- { // RedisBloom ignores other words.
+		if s.fixed = s.fixed || engine.IsOption(c.Args[i], "nonscaling"); engine.IsOption(c.Args[i], "expansion") {
+			expansion = c.Args[i:]
+		}
+	}
+	switch len(expansion) {
+	case 0:
+		return true
+	case 1:
+		return refuse(r, "ERR no expansion")
+	}
+	switch s.expansion, ok = command.ParseInt(expansion[1]); {
+	case !ok:
+		return refuse(r, "ERR bad expansion")
+	case s.fixed && s.expansion != 0:
+		return refuse(r, "Nonscaling filters cannot expand")
+	case s.expansion < 0 || s.expansion > expansionMax:
+		return refuse(r, "ERR expansion must be in the range [0, 32768]")
+	}
+	return true
+}
+
+// create returns a new filter, or replies with an error and returns nil.
+func create(tx *engine.Tx, s settings, r command.Reply) *filter {
+	if s != defaults {
+		tx.Spend(sizingSteps)
+	}
+	f, ok := s.create(tx.State.Gen)
+	if !ok {
+		r.Error("ERR could not create filter: " + errTooLarge.Error())
+		return nil
+	}
+	return f
+}
+
+// insertion is a call that adds items.
+type insertion struct {
+	settings
+	key      []byte
+	items    [][]byte
+	noCreate bool
+	single   bool // the reply is no array
+}
+
+func add(tx *engine.Tx, c *command.Call, r command.Reply) {
+	(&insertion{settings: defaults, key: c.Args[1], items: c.Args[2:], single: true}).run(tx, r)
+}
+
+func madd(tx *engine.Tx, c *command.Call, r command.Reply) {
+	(&insertion{settings: defaults, key: c.Args[1], items: c.Args[2:]}).run(tx, r)
+}
+
+func insert(tx *engine.Tx, c *command.Call, r command.Reply) {
+	if in := (&insertion{settings: defaults, key: c.Args[1]}); in.parse(c, r) {
+		in.run(tx, r)
+	}
+}
+
+// optionOf returns the option of BF.INSERT that a word stands for. RedisBloom looks at as few letters as it can.
+func optionOf(word []byte) string {
+	var letters [3]byte
+	for i := range copy(letters[:], word) {
+		letters[i] = word[i] | ('a' - 'A')
+	}
+	switch {
+	case letters[0] == 'i':
+		return "items"
+	case letters[0] == 'c':
+		return "capacity"
+	case letters[0] == 'e' && letters[1] == 'r':
+		return "error"
+	case letters[0] == 'e':
+		return "expansion"
+	case letters[0] == 'n' && letters[2] == 'c':
+		return "nocreate"
+	case letters[0] == 'n':
+		return "nonscaling"
+	case engine.IsOption(word, "seed"):
+		return "seed"
+	case engine.IsOption(word, "tightening"):
+		return "tightening"
+	}
+	return ""
+}
+
+// parse also accepts the form in which Valkey replicates a new filter: with SEED and TIGHTENING, with its wider ranges,
+// and perhaps without items.
+func (in *insertion) parse(c *command.Call, r command.Reply) bool {
+	for args := c.Args[2:]; len(args) > 0; args = args[1:] {
+		switch option := optionOf(args[0]); {
+		case option == "":
+			return refuse(r, "Unknown argument received")
+		case option == "items":
+			in.items, args = args[1:], args[:1]
+		case option == "nocreate":
+			in.noCreate = true
+		case option == "nonscaling":
+			in.fixed = true
+		case len(args) == 1:
+			return refuse(r, command.ErrWrongArgs(c.Spec))
+		default:
+			if args = args[1:]; !in.set(option, args[0], r) {
+				return false
+			}
+		}
+	}
+	switch {
+	case in.seed != "":
+		return true
+	case in.capacity > capacityMax:
+		return refuse(r, "Bad capacity")
+	case in.expansion > expansionMax:
+		return refuse(r, "Bad expansion")
+	case in.tightening != defaults.tightening:
+		return refuse(r, "ERR TIGHTENING needs SEED")
+	}
+	return len(in.items) > 0 || refuse(r, command.ErrWrongArgs(c.Spec))
+}
+
+func (s *settings) set(option string, value []byte, r command.Reply) (ok bool) {
+	switch option {
+	case "capacity":
+		s.capacity, ok = command.ParseInt(value)
+		return ok && s.capacity > 0 || refuse(r, "Bad capacity")
+	case "expansion":
+		s.expansion, ok = command.ParseInt(value)
+		return ok && s.expansion >= 0 && s.expansion <= math.MaxUint32 || refuse(r, "Bad expansion")
+	case "error":
+		s.errorRate, ok = parseFloat(value)
+		return ok && isRate(s.errorRate) || refuse(r, "Bad error rate")
+	case "tightening":
+		s.tightening, ok = parseFloat(value)
+		return ok && isRate(s.tightening) || refuse(r, "ERR bad tightening ratio")
+	}
+	s.seed = store.UnsafeString(value)
+	return len(value) == seedBytes || refuse(r, "ERR invalid seed")
+}
+
+func (in *insertion) run(tx *engine.Tx, r command.Reply) {
+	it, f, ok := engine.Find[*filter](tx, in.key, r)
+	if ok && it == nil {
+		if in.noCreate {
+			r.Error(errNotFound)
+			return
+		}
+		f = create(tx, in.settings, r)
+	}
+	if f == nil {
+		return
+	}
+	spare, ok := in.prepare(tx, f, it == nil, r)
+	if !ok {
+		return
+	}
+	isNew, changed, full := make([]bool, 0, 32), false, false
+	for _, item := range in.items {
+		h := f.hash(item)
+		absent := !f.has(h)
+		if full = absent && f.last().room() == 0 && len(spare) == 0; full {
+			break
+		}
+		if isNew = append(isNew, absent); !absent {
+			continue
+		}
+		if !changed && it != nil {
+			f = engine.Writable(tx, f, nil)
+		}
+		if changed = true; f.last().room() == 0 {
+			f.push(spare[0])
+			spare = spare[1:]
+		}
+		f.add(h)
+	}
+	if changed || it == nil {
+		tx.Store(in.key, it, f)
+	}
+	if it == nil {
+		tx.Event(command.EventModule, "bloom.reserve", in.key)
+	}
+	if changed {
+		tx.Event(command.EventModule, "bloom.add", in.key)
+	}
+	if full && tx.Imports { // RedisBloom replicates the calls that a full filter has refused too.
+		isNew, full = append(isNew, false), false
+	}
+	in.reply(isNew, full, r)
+}
+
+// reply ends with an error for the first item that did not fit, as in RedisBloom.
+func (in *insertion) reply(isNew []bool, full bool, r command.Reply) {
+	if !in.single {
+		r.Array(len(isNew) + int(engine.BoolInt(full)))
+	}
+	for _, b := range isNew {
+		r.Bool(b)
+	}
+	if full {
+		r.Error(errFull)
+	}
+}
+
+// prepare returns the layers that the items may need. It checks the limits and the budget, so that a call which exceeds
+// them adds nothing. An item that is given twice counts twice.
+func (in *insertion) prepare(tx *engine.Tx, f *filter, created bool, r command.Reply) (spare []layer, ok bool) {
+	if !afford(tx, f, in.items, r) {
+		return nil, false
+	}
+	after, last, missing := f.totals, f.last(), uint64(0)
+	if uint64(len(in.items)) > last.room() && f.options&optionFixed == 0 {
+		for _, item := range in.items {
+			missing += uint64(engine.BoolInt(!f.has(f.hash(item))))
+		}
+	}
+	for ; missing > last.room(); last = &spare[len(spare)-1] {
+		missing -= last.room()
+		tx.Spend(sizingSteps)
+		next, ok := f.successor(last, after.depth)
+		if !ok || !after.include(&next) {
+			return nil, refuse(r, "ERR problem inserting into filter: "+errTooLarge.Error())
+		}
+		if spare = append(spare, next); len(in.items) > probesMax/after.hashes {
+			return nil, refuse(r, errWork)
+		}
+		tx.Spend(len(in.items) * int(next.hashes) * probeSteps)
+	}
+	if created {
+		return spare, tx.Reserve(after.memory(), r)
+	}
+	copied := min(int64(len(in.items))*int64(f.last().hashes)*pageBytes, int64(f.last().bits.size))
+	return spare, tx.Reserve(after.memory()-f.memory(), r) && tx.Overwrite(int(copied), r)
+}
+
+// afford charges for looking up items, or replies with an error if that is too much work for one call.
+func afford(tx *engine.Tx, f *filter, items [][]byte, r command.Reply) bool {
+	if len(items) > probesMax/f.hashes {
+		return refuse(r, errWork)
+	}
+	steps := len(items) * f.hashes * probeSteps
+	for _, item := range items {
+		steps += len(item) / stepBytes
+	}
+	tx.Spend(steps)
+	return tx.Afford(steps)
+}

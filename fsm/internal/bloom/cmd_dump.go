@@ -1,0 +1,102 @@
+package bloom
+
+import (
+	"errors"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+)
+
+// chunkBytesMax is the longest chunk of BF.SCANDUMP, as in RedisBloom. The iterator that comes with a chunk is the
+// position of its end plus one.
+const chunkBytesMax = 16 << 20
+
+const errBadData = "ERR received bad data"
+
+func scanDump(tx *engine.Tx, c *command.Call, r command.Reply) {
+	f, ok := find(tx, c.Args[1], r)
+	if !ok {
+		return
+	}
+	iterator, ok := command.ParseInt(c.Args[2])
+	if !ok {
+		r.Error("Second argument must be numeric")
+		return
+	}
+	var chunk []byte
+	tx.Spend(f.depth * layerSteps)
+	if b, at := f.locate(iterator - 1); b != nil {
+		n := min(chunkBytesMax, b.size-at)
+		if !tx.AffordBytes(n) || !tx.Borrow(n, r) {
+			return
+		}
+		tx.Spend(n / stepBytes)
+		iterator, chunk = iterator+int64(n), b.appendRange(make([]byte, 0, n), at, n)
+	} else if iterator == 0 {
+		iterator, chunk = 1, f.header()
+	} else {
+		iterator = 0
+	}
+	r.Array(2)
+	r.Int(iterator)
+	r.Bulk(chunk)
+}
+
+func loadChunk(tx *engine.Tx, c *command.Call, r command.Reply) {
+	iterator, ok := command.ParseInt(c.Args[2])
+	if !ok {
+		r.Error("ERR Second argument must be numeric")
+		return
+	}
+	it, f, ok := engine.Find[*filter](tx, c.Args[1], r)
+	switch {
+	case !ok:
+		return
+	case it != nil:
+		f = withChunk(tx, f, iterator, c.Args[3], r)
+	case iterator == 1:
+		f = fromHeader(tx, c.Args[3], r)
+	default:
+		r.Error(errNotFound)
+	}
+	if f != nil {
+		tx.Store(c.Args[1], it, f)
+		tx.Event(command.EventModule, "bloom.loadchunk", c.Args[1])
+		r.Simple("OK")
+	}
+}
+
+// fromHeader returns a new filter, or replies with an error and returns nil.
+func fromHeader(tx *engine.Tx, header []byte, r command.Reply) *filter {
+	f := &filter{gen: tx.State.Gen}
+	err := f.readHeader(header)
+	switch tx.Spend(f.depth * layerSteps); {
+	case errors.Is(err, errTooLarge):
+		r.Error("ERR " + err.Error())
+	case err != nil:
+		r.Error(errBadData)
+	case tx.Reserve(f.memory(), r):
+		return f
+	}
+	return nil
+}
+
+// withChunk returns the changed filter, or replies with an error and returns nil.
+func withChunk(tx *engine.Tx, f *filter, iterator int64, chunk []byte, r command.Reply) *filter {
+	tx.Spend(f.depth + len(chunk)/stepBytes)
+	position := iterator - int64(len(chunk)) - 1
+	switch b, at := f.locate(position); {
+	case iterator <= 0 || iterator < int64(len(chunk)):
+		r.Error(errBadData)
+	case b == nil:
+		r.Error("ERR invalid offset - no link found")
+	case len(chunk) > b.size-at:
+		r.Error("ERR invalid chunk - Too big for current filter")
+	case tx.Overwrite(min(b.size, 2*pageBytes), r): // The pages at both ends are copied whole.
+		f = engine.Writable(tx, f, nil)
+		b, _ = f.locate(position)
+		b.write(at, chunk, f.own())
+		return f
+	}
+	return nil
+}
