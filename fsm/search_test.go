@@ -316,3 +316,21 @@ func FuzzSearch(f *testing.F) {
 		}
 	})
 }
+
+func BenchmarkSearch(b *testing.B) {
+	const docs = 200_000
+	m := withRoom(b, 0, "FT.CREATE i SCHEMA shop TAG price NUMERIC")
+	var calls [][]string
+	for n := range docs {
+		calls = append(calls, strings.Fields(fmt.Sprintf("HSET p:%d shop s%d price %d name some", n, n/100, n%100)))
+	}
+	applyNext(b, m, entryOf(testTime, 0, calls...))
+	queries := make([][]command.Call, 1000)
+	for i := range queries {
+		queries[i] = []command.Call{callOf("FT.SEARCH", "i", fmt.Sprintf("@shop:{s%d} @price:[%d %d]", i, i%90, i%90+9))}
+	}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		m.View(queries[i%len(queries)], command.ReadOptions{}, command.Discard)
+	}
+}

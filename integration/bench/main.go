@@ -55,6 +55,7 @@ type options struct {
 	modules                       []string
 	baseline                      string
 	move                          moveOptions
+	search                        searchOptions
 }
 
 // A mode is a kind of measurement with its default flags. A mode that needs one value uses the first of a list.
@@ -79,6 +80,7 @@ var modes = map[string]mode{
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
+	"search":      {(*bench).searches, []int{50}, []int{1}, []int{3}, []int{1_000_000}, 3 * time.Second},
 	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},
 	"shards":      {(*bench).shardCost, []int{50}, []int{1, 16}, []int{3}, []int{100_000}, 500 * time.Millisecond},
 }
@@ -109,6 +111,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 		return nil
 	})
 	o.move.register(fs)
+	o.search.register(fs)
 	if err := fs.Parse(args); err != nil {
 		return o, err
 	}
