@@ -29,6 +29,8 @@ type dbKey struct {
 // changeSet collects what has changed at the source and must be copied again. It is safe for concurrent use.
 type changeSet struct {
 	functions atomic.Bool
+	// indexesCopied is set while the cluster has the search indexes of the source.
+	indexesCopied atomic.Bool
 
 	mu    sync.Mutex
 	keys  map[dbKey]struct{}
@@ -106,6 +108,10 @@ func (s *changeSet) record(db *int, args [][]byte, skipUnsupported bool) (err er
 			return nil
 		}
 		return resyncError(fmt.Sprintf("it has run %.64q", bytes.Join(args[:min(len(args), 2)], []byte(" "))))
+	}
+	if spec := engine.Table.Lookup(args); spec != nil && spec.Module == command.SearchModule {
+		s.indexesCopied.Store(false)
+		return nil
 	}
 	if redisimport.IsUnsupported(args) {
 		if !skipUnsupported {

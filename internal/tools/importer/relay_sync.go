@@ -156,6 +156,9 @@ func (r *relay) round(ctx context.Context) (err error) {
 	if err := r.copyChanged(ctx, r.unverified); err != nil {
 		return err
 	}
+	if !r.changes.indexesCopied.Swap(true) {
+		r.im.defineIndexes(ctx, r.im.readIndexes(ctx, r.source), true)
+	}
 	if r.changes.functions.Swap(false) {
 		if err := r.copyFunctions(ctx); err != nil {
 			r.changes.functions.Store(true)

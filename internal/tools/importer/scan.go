@@ -63,7 +63,7 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	return c.follow(ctx, changes)
 }
 
-// copyAll copies the function libraries and every database of every master.
+// copyAll copies the function libraries, the search indexes and every database of every master.
 func (c *keyCopier) copyAll(ctx context.Context) error {
 	libraries, err := c.source.libraries(ctx)
 	switch {
@@ -80,6 +80,7 @@ func (c *keyCopier) copyAll(ctx context.Context) error {
 			return err
 		}
 	}
+	c.im.defineIndexes(ctx, c.im.readIndexes(ctx, c.source), c.im.opts.Replace)
 	for _, m := range c.source.masters {
 		conn, err := c.source.fresh(ctx, m.addr)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
@@ -125,6 +126,15 @@ func (rd *reading) Document(key string) schema.Document {
 		rd.Spend(h.Expired(rd.tx)) // It also notices a field that has expired by the leader's clock.
 	}
 	return rd.reader.Open(rd.status.Def, rd.status.Schema, it)
+}
+
+// Expect implements plan.Documents.
+func (rd *reading) Expect(keys []string) {
+	hashes := make([]uint64, 0, exthash.GroupMax)
+	for _, key := range keys[:min(len(keys), exthash.GroupMax)] {
+		hashes = append(hashes, rd.state.Hash.Sum(store.UnsafeBytes(key)))
+	}
+	rd.state.Prefetch(0, hashes)
 }
 
 // open finds the index that the command names.

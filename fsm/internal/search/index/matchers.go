@@ -147,11 +147,26 @@ func (x *intersection) size(limit int) int {
 
 func (x *intersection) each(yield func(uint32)) {
 	x.size(x.m.ix.all.Len() + 1)
+	batch := make([]uint32, 0, 32)
+	check := func() {
+		for _, part := range x.parts[1:] {
+			if r, isRange := part.(*rangeMatcher); isRange {
+				r.field.prefetch(batch)
+			}
+		}
+		for _, doc := range batch {
+			if x.all(x.parts[1:], doc) {
+				yield(doc)
+			}
+		}
+		batch = batch[:0]
+	}
 	x.parts[0].each(func(doc uint32) {
-		if x.all(x.parts[1:], doc) {
-			yield(doc)
+		if batch = append(batch, doc); len(batch) == cap(batch) {
+			check()
 		}
 	})
+	check()
 }
 
 func (x *intersection) has(doc uint32) bool { return x.all(x.parts, doc) }

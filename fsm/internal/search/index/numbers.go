@@ -80,3 +80,14 @@ func (ix *Index) Number(place int, doc uint32) (x float64, has, indexed bool) {
 	x, has = f.firstOf(doc)
 	return x, has, true
 }
+
+// prefetch loads the first numbers of some documents into the cache. In a loop that does nothing else the misses
+// overlap. The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func (f *numberField) prefetch(docs []uint32) (sum uint64) {
+	for _, doc := range docs {
+		sum += f.first.Get(doc)
+	}
+	return sum
+}

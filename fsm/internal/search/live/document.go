@@ -85,8 +85,10 @@ func (h *hashDocument) Content(dst []string, _ bool) []string {
 	if h.reader.spend(4 * h.hash.Size()); dst == nil {
 		dst = make([]string, 0, 2*h.hash.Size())
 	}
-	for name, text := range h.hash.Present(h.reader) {
-		dst = append(dst, name, text)
+	for name, text := range h.hash.Fields.All() {
+		if !h.reader.IsExpired(h.hash.Deadline(name)) {
+			dst = append(dst, name, text)
+		}
 	}
 	return dst
 }

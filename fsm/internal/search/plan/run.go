@@ -14,6 +14,8 @@ import (
 type Documents interface {
 	// Document returns one that the index has. It is valid until the next call, but its strings stay so.
 	Document(key string) schema.Document
+	// Expect says that these documents will be asked for next, so that their cache misses can overlap.
+	Expect(keys []string)
 }
 
 // Part is what one shard contributes to a result. It travels between nodes.

@@ -214,6 +214,9 @@ func (c *collector) collectHits(alone bool) (p Part) {
 	c.meter.Hold(128 * len(hits))
 	p.Rows = make([]Row, len(hits))
 	for i, h := range hits {
+		if i%expectedMax == 0 && !s.noContent {
+			c.expect(page(hits, i, expectedMax))
+		}
 		row := &p.Rows[i]
 		if c.fill(row, h.id); s.withScores {
 			row.Score = c.matches.Score(c.scorer, h.id)
@@ -224,6 +227,16 @@ func (c *collector) collectHits(alone bool) (p Part) {
 		c.meter.Hold(row.Bytes())
 	}
 	return p
+}
+
+const expectedMax = 16
+
+func (c *collector) expect(hits []hit) {
+	keys := make([]string, len(hits))
+	for i, h := range hits {
+		keys[i] = h.doc.Key
+	}
+	c.docs.Expect(keys)
 }
 
 // leaders collects the first keep elements of an order. It sorts whenever it has twice as many.

@@ -1,0 +1,152 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// The definitions of search indexes are asked of a running source, because their format in RDB files is private to each
+// version of each module.
+
+// searchIndexes returns the commands that define the source's indexes. A source without search has none.
+func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string, err error) {
+	c, err := m.conn(ctx, m.masters[0].addr) // All masters have the same indexes.
+	if err != nil {
+		return nil, err
+	}
+	if v, err := c.ask("FT._DUMP"); err == nil { // The source is another Redoubt.
+		for _, words := range v.Elems {
+			words := words.Strings()
+			words[0] = strings.NewReplacer("_CREATEIFNX", "CREATE", "_ALIASADDIFNX", "ALIASUPDATE").Replace(words[0])
+			commands = append(commands, words)
+		}
+		return commands, nil
+	}
+	names, err := c.ask("FT._LIST")
+	if err != nil && strings.Contains(err.Error(), "unknown command") {
+		return nil, nil
+	} else if err != nil {
+		return nil, sourceError{err}
+	}
+	for _, name := range names.Strings() {
+		info, err := c.ask("FT.INFO", name)
+		if err != nil {
+			return nil, sourceError{err}
+		}
+		commands = append(commands, createCommand(name, info))
+		aliases, _ := c.ask("FT.ALIASLIST", name) // Older servers cannot list them.
+		for _, alias := range aliases.Strings() {
+			commands = append(commands, []string{"FT.ALIASUPDATE", alias, name})
+		}
+	}
+	return commands, nil
+}
+
+// member returns the value that follows a name in a reply of names and values.
+func member(v respclient.Value, name string) respclient.Value {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Str == name {
+			return v.Elems[i+1]
+		}
+	}
+	return respclient.Value{}
+}
+
+func counted(option string, list []string) []string {
+	return append([]string{option, strconv.Itoa(len(list))}, list...)
+}
+
+// createCommand returns the FT.CREATE for a reply of FT.INFO. What it does not know it passes on, to be refused by name.
+func createCommand(name string, info respclient.Value) []string {
+	def := member(info, "index_definition")
+	words := []string{"FT.CREATE", name, "ON", member(def, "key_type").Str}
+	words = append(words, counted("PREFIX", member(def, "prefixes").Strings())...)
+	for _, option := range [][2]string{
+		{"filter", "FILTER"}, {"default_language", "LANGUAGE"}, {"language_field", "LANGUAGE_FIELD"},
+		{"default_score", "SCORE"}, {"score_field", "SCORE_FIELD"}, {"payload_field", "PAYLOAD_FIELD"},
+	} {
+		// Some versions show the names of the special fields even if none was given.
+		if value := member(def, option[0]).Text(); value != "" && value != "__language" && value != "__payload" {
+			words = append(words, option[1], value)
+		}
+	}
+	if stop := member(info, "stopwords_list"); stop.Kind == respclient.Array {
+		words = append(words, counted("STOPWORDS", stop.Strings())...)
+	}
+	words = append(append(words, member(info, "index_options").Strings()...), "SCHEMA")
+	for _, attribute := range member(info, "attributes").Elems {
+		words = append(words, fieldWords(attribute)...)
+	}
+	return words
+}
+
+// fieldWords translates "identifier PATH attribute NAME type TYPE", followed by options and flags.
+func fieldWords(attribute respclient.Value) []string {
+	const head = 6
+	all, f := attribute.Strings(), attribute.Fields()
+	words, rest := []string{f["identifier"], "AS", f["attribute"], f["type"]}, all[min(head, len(all)):]
+	if f["type"] != "VECTOR" {
+		if i := slices.Index(rest, "SEPARATOR"); i >= 0 && i+1 < len(rest) && rest[i+1] == "" {
+			rest = slices.Delete(rest, i, i+2)
+		}
+		return append(words, rest...)
+	}
+	var params []string
+	for _, p := range [][2]string{
+		{"data_type", "TYPE"}, {"dim", "DIM"}, {"distance_metric", "DISTANCE_METRIC"}, {"M", "M"},
+		{"ef_construction", "EF_CONSTRUCTION"}, {"ef_runtime", "EF_RUNTIME"},
+	} {
+		if f[p[0]] != "" {
+			params = append(params, p[1], f[p[0]])
+		}
+	}
+	if words = append(words, counted(f["algorithm"], params)...); slices.Contains(rest, "INDEXMISSING") {
+		words = append(words, "INDEXMISSING")
+	}
+	return words
+}
+
+// readIndexes returns the commands that define the source's search indexes. A failure is only a warning, because the
+// data are complete without them.
+func (im *importer) readIndexes(ctx context.Context, source *sourceMasters) [][]string {
+	commands, err := source.searchIndexes(ctx)
+	if err != nil {
+		im.ui.Warnf("search indexes are not copied: %s", err.Error())
+	}
+	return commands
+}
+
+// defineIndexes sends such commands to the cluster. With replace they replace the indexes of the same names.
+func (im *importer) defineIndexes(ctx context.Context, commands [][]string, replace bool) {
+	for _, words := range commands {
+		leader, err := im.LeaderAddr(ctx)
+		if err == nil && replace && words[0] == "FT.CREATE" {
+			if _, err = im.Do(ctx, leader, "FT.DROPINDEX", words[1]); errors.As(err, new(*clusterclient.Refusal)) {
+				err = nil
+			}
+		}
+		if err == nil {
+			_, err = im.Do(ctx, leader, words...)
+		}
+		if err != nil {
+			im.ui.Warnf("a search index is not copied: %s; the command was %q", err.Error(), words)
+		}
+	}
+}
+
+// indexesOf is readIndexes for a source to which there is no connection yet.
+func (im *importer) indexesOf(ctx context.Context, s *liveSource) [][]string {
+	source, err := s.openMasters(ctx)
+	if err != nil {
+		im.ui.Warnf("search indexes are not copied, if there are any: %s", err.Error())
+		return nil
+	}
+	defer source.disconnect()
+	return im.readIndexes(ctx, source)
+}
