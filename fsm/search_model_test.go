@@ -85,7 +85,7 @@ func (s *searchModel) key() string {
 }
 
 func (s *searchModel) point() geohash.Point {
-	center := []geohash.Point{{Lon: 10, Lat: 50}, {Lon: 179, Lat: 0}, {Lon: -179, Lat: 0}, {Lon: 0, Lat: 84}}[s.rnd.IntN(4)]
+	center := []geohash.Point{{Lon: 10, Lat: 50}, {Lon: 179}, {Lon: -179}, {Lat: 84}}[s.rnd.IntN(4)]
 	return geohash.Point{Lon: center.Lon + 2*s.rnd.Float64() - 1, Lat: center.Lat + 2*s.rnd.Float64() - 1}
 }
 
@@ -95,7 +95,9 @@ func (s *searchModel) write() {
 		Text: strings.Join(s.words(5), " "), Tags: s.words(3), N: []float64{float64(r.IntN(20)), float64(r.IntN(20))},
 		At: fmt.Sprint(p.Lon, ",", p.Lat), V: []float32{float32(r.IntN(100)), float32(r.IntN(100))},
 	}
-	fields := []string{"text", d.Text, "tags", strings.Join(d.Tags, ","), "n", fmt.Sprint(d.N[0]), "at", d.At, "v", blobOf(d.V...)}
+	fields := []string{
+		"text", d.Text, "tags", strings.Join(d.Tags, ","), "n", fmt.Sprint(d.N[0]), "at", d.At, "v", blobOf(d.V...),
+	}
 	at, millis := 2*r.IntN(5), strconv.Itoa(1+r.IntN(60))
 	switch n := r.IntN(200); {
 	case n < 40:
@@ -106,7 +108,8 @@ func (s *searchModel) write() {
 		s.do("JSON.SET", key, "$", string(toJSON(s, d)))
 	case n < 195:
 		all := [][]string{
-			{"HSET", key, fields[at], fields[at+1]}, {"HSET", key, "long", strings.Repeat("x", 100)}, {"HSET", key, "n", "bad"},
+			{"HSET", key, fields[at], fields[at+1]}, {"HSET", key, "long", strings.Repeat("x", 100)},
+			{"HSET", key, "n", "bad"},
 			{"HDEL", key, fields[at]}, {"HINCRBY", key, "n", "1"}, {"HPEXPIRE", key, millis, "FIELDS", "1", fields[at]},
 			{"HPEXPIRE", key, millis, "FIELDS", "1", "n"}, {"HPERSIST", key, "FIELDS", "1", fields[at]},
 			{"PEXPIRE", key, millis}, {"PERSIST", key}, {"SET", key, "string"}, {"RENAME", key, s.key()},
@@ -118,8 +121,9 @@ func (s *searchModel) write() {
 	case n == 195:
 		s.do("SWAPDB", "0", "1")
 	case n == 196: // It is rolled back.
-		s.do("EVAL", "redis.call('DEL',KEYS[1]) redis.pcall('HSET',KEYS[2],'n',7) redis.call('FT._DROPINDEXIFX','h','DD') "+
-			"if ARGV[1]=='0' then redis.call('FLUSHALL') end string.rep('x',1e10)", "2", key, s.key(), fmt.Sprint(at))
+		s.do("EVAL", "redis.call('DEL',KEYS[1]) redis.pcall('HSET',KEYS[2],'n',7) "+
+			"redis.call('FT._DROPINDEXIFX','h','DD') if ARGV[1]=='0' then redis.call('FLUSHALL') end "+
+			"string.rep('x',1e10)", "2", key, s.key(), fmt.Sprint(at))
 	case n == 197:
 		testenv.Must(s, s.m.Restore(bytes.NewReader(snapshotOf(s, s.m))))
 	case n == 198:
@@ -197,7 +201,8 @@ func (s *searchModel) condition(depth int) (string, func(*scanned) bool) {
 	case 2:
 		return "*" + w[1:3] + "*", func(d *scanned) bool { return strings.Contains(d.Text, w[1:3]) }
 	case 3:
-		return `"` + w + " " + other + `"`, func(d *scanned) bool { return strings.Contains(" "+d.Text+" ", " "+w+" "+other+" ") }
+		phrase := w + " " + other
+		return `"` + phrase + `"`, func(d *scanned) bool { return strings.Contains(" "+d.Text+" ", " "+phrase+" ") }
 	case 4:
 		return "@tags:{" + w + "|*" + other[1:] + "}", func(d *scanned) bool {
 			return slices.ContainsFunc(d.Tags, func(t string) bool { return t == w || strings.HasSuffix(t, other[1:]) })
@@ -239,7 +244,8 @@ func (s *searchModel) check(index string) bool {
 		s.Fatalf("index %d, %s %s: got %s, want %s", s.m.Index(), index, q, replytest.Render(got), keys)
 	}
 	want := fmt.Sprintf(`[1, ["n", "%d"]]`, len(docs))
-	if got := replytest.Render(search("FT.AGGREGATE", q, "GROUPBY 0 REDUCE COUNT 0 AS n")); len(docs) > 0 && got != want {
+	got = search("FT.AGGREGATE", q, "GROUPBY 0 REDUCE COUNT 0 AS n")
+	if got := replytest.Render(got); len(docs) > 0 && got != want {
 		s.Fatalf("%s %s: got %s, want %s", index, q, got, want)
 	}
 	docs = slices.DeleteFunc(docs, func(d *scanned) bool { return d.V == nil })

@@ -26,8 +26,8 @@ func searched(t testing.TB, n int, keep func(int) bool) *Machine {
 	for i := range n {
 		if keep == nil || keep(i) {
 			calls = append(calls, []string{
-				"HSET", fmt.Sprint("d", i), "n", fmt.Sprint(i), "g", fmt.Sprint("g", i%3), "t", fmt.Sprint("word", i, " all"),
-				"v", blobOf(float32(i)),
+				"HSET", fmt.Sprint("d", i), "n", fmt.Sprint(i), "g", fmt.Sprint("g", i%3),
+				"t", fmt.Sprint("word", i, " all"), "v", blobOf(float32(i)),
 			})
 		}
 	}
@@ -58,7 +58,8 @@ func TestSearchWaitsForTheWholeIndex(t *testing.T) {
 	wantView(t, m, "FT.SEARCH i *", "LOADING")
 	wantView(t, m, "FT.INFO i", `"indexing", 1`)
 	patient := &command.SearchReads{Patient: true}
-	if _, valid := viewWith(m, command.ReadOptions{Searches: patient}, "FT.SEARCH", "i", "*"); valid || !patient.Building {
+	_, valid := viewWith(m, command.ReadOptions{Searches: patient}, "FT.SEARCH", "i", "*")
+	if valid || !patient.Building {
 		t.Error("a patient search does not wait")
 	}
 	built, bare := restored(t, snapshotOf(t, m)), m.Memory()
@@ -181,7 +182,8 @@ func TestSharesMergeToTheWhole(t *testing.T) {
 			viewWith(part, command.ReadOptions{Searches: &command.SearchReads{Share: &merging.Shares[i]}}, args...)
 		}
 		got, _ := viewWith(withRoom(t, 0), command.ReadOptions{Searches: merging}, args...)
-		if want := viewCall(whole, args...); !equalValues(got, want) || want.IsError() || merging.Shares[0].Slots != slots.All() {
+		want := viewCall(whole, args...)
+		if !equalValues(got, want) || want.IsError() || merging.Shares[0].Slots != slots.All() {
 			t.Errorf("%q: got %s, want %s", line, replytest.Render(got), replytest.Render(want))
 		}
 	}
@@ -193,7 +195,8 @@ func TestIndexesInBackups(t *testing.T) {
 	var backup bytes.Buffer
 	testenv.Must(t, m.Snapshot().WriteBackup(&backup, BackupMeta{}))
 	s, err := new(loader).run(&backup)
-	if err != nil || s.needsLevel != LevelDocuments || !slices.EqualFunc(s.Indexes.Commands(), m.IndexCommands(), slices.Equal) {
+	if err != nil || s.needsLevel != LevelDocuments ||
+		!slices.EqualFunc(s.Indexes.Commands(), m.IndexCommands(), slices.Equal) {
 		t.Errorf("the backup has %q at level %d: %v", s.Indexes.Commands(), s.needsLevel, err)
 	}
 	wantView(t, restored(t, snapshotOf(t, m)), "FT.SEARCH a * LIMIT 0 0", "[3]")
@@ -223,7 +226,8 @@ func TestSearchNeedsPermissionForThePrefixes(t *testing.T) {
 	for rule, want := range map[string][2]bool{
 		"~*": {true, true}, "%R~d*": {true, false}, "~d0*": {}, "~d": {}, "~d?": {}, "%W~*": {}, "~[d]*": {true, true},
 	} {
-		applyUnit(t, m, command.AppendCall(nil, 0, acl.SetCall("u", acl.Defaults{}, []string{"reset", "on", "+@all", rule})))
+		user := acl.SetCall("u", acl.Defaults{}, []string{"reset", "on", "+@all", rule})
+		applyUnit(t, m, command.AppendCall(nil, 0, user))
 		searches, _ := viewWith(m, command.ReadOptions{User: "u"}, "FT.SEARCH", "i", "*")
 		drops := applyUnit(t, m, command.AppendCall(nil, 0, acl.As("u", splitWords("FT.DROPINDEX i DD"))))
 		if got := [2]bool{!searches.IsError(), !drops.IsError()}; got != want {
@@ -293,7 +297,8 @@ func FuzzSearch(f *testing.F) {
 		f.Add(line[:min(len(line), 600)])
 	}
 	for _, line := range []string{
-		searchedIndex + " INDEXMISSING", `FT.SEARCH i @t|g:(all~-"word1~all"~%wor%)=>{$slop:1}|@n>=1 DIALECT 2 WITHSCORES`,
+		searchedIndex + " INDEXMISSING",
+		`FT.SEARCH i @t|g:(all~-"word1~all"~%wor%)=>{$slop:1}|@n>=1 DIALECT 2 WITHSCORES`,
 		`FT.SEARCH i @g:{w'g?'|$p|*1}~@v:[VECTOR_RANGE,1,$q]=>{$yield_distance_as:d} PARAMS 4 p x q aaaa SORTBY d`,
 		"FT.AGGREGATE i * LOAD * APPLY split(@t,'o') AS s GROUPBY 1 @s REDUCE TOLIST 1 @n SORTBY 2 @s DESC MAX 2",
 		"FT.CREATE x ON JSON FILTER @a>1 STOPWORDS 1 b SCHEMA $..a AS a NUMERIC SORTABLE $.b TAG SEPARATOR ;",
@@ -327,7 +332,8 @@ func BenchmarkSearch(b *testing.B) {
 	applyNext(b, m, entryOf(testTime, 0, calls...))
 	queries := make([][]command.Call, 1000)
 	for i := range queries {
-		queries[i] = []command.Call{callOf("FT.SEARCH", "i", fmt.Sprintf("@shop:{s%d} @price:[%d %d]", i, i%90, i%90+9))}
+		query := fmt.Sprintf("@shop:{s%d} @price:[%d %d]", i, i%90, i%90+9)
+		queries[i] = []command.Call{callOf("FT.SEARCH", "i", query)}
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {

@@ -14,8 +14,8 @@ func (r *Permissions) AllowsPrefix(prefix string, f command.KeyFlags) bool {
 	reads, writes := f&command.Access != 0, f&(command.Insert|command.Delete|command.Update) != 0
 	covers := func(p KeyPattern) bool {
 		stem, open := strings.CutSuffix(p.Pattern, "*")
-		if !open || strings.HasSuffix(stem, `\`) || strings.LastIndexByte(stem, '[') > strings.LastIndexByte(stem, ']') ||
-			strings.Contains(stem, `\]`) {
+		inClass := strings.LastIndexByte(stem, '[') > strings.LastIndexByte(stem, ']') || strings.Contains(stem, `\]`)
+		if !open || inClass || strings.HasSuffix(stem, `\`) {
 			return false // The star may be escaped, or inside a class.
 		}
 		return (p.Read || !reads) && (p.Write || !writes) && (stem == "" || glob.Match(p.Pattern, prefix, false))

@@ -41,7 +41,8 @@ func (b *bench) searches() {
 	}
 	if b.only.MatchString("restart") {
 		rates := b.table
-		b.table = table{columns: []string{"s to the first read", "s to the first search", "MiB at most"}, before: &rates}
+		columns := []string{"s to the first read", "s to the first search", "MiB at most"}
+		b.table = table{columns: columns, before: &rates}
 		b.scoped(func() { b.startRedoubt(1).restartWithIndex() })
 	}
 }
@@ -170,10 +171,14 @@ func (s *system) restartWithIndex() {
 			s.awaitKeys(p.addr, min(s.first().keys, 100_000))
 			what, read, searched := "restart without an index", time.Since(begin).Seconds(), math.NaN()
 			if indexed {
-				s.await("it searches", func() error { _, err := testcluster.Ask(p.addr, findProducts()(0)...); return err })
+				s.await("it searches", func() error {
+					_, err := testcluster.Ask(p.addr, findProducts()(0)...)
+					return err
+				})
 				what, searched = "restart with an index", time.Since(begin).Seconds()
 			}
-			s.table.add(fmt.Sprintf("%s, %d documents", what, s.first().keys), s.name, read, searched, s.usage([]server{p})[0].peak)
+			what += fmt.Sprintf(", %d documents", s.first().keys)
+			s.table.add(what, s.name, read, searched, s.usage([]server{p})[0].peak)
 		}
 	}
 }
@@ -232,6 +237,8 @@ func newEmbeddings(n, dim int) *embeddings {
 	return e
 }
 
+func vectorName(n int) string { return "v:" + strconv.Itoa(n) }
+
 func blob(v []float32) string {
 	b, _ := binary.Append(nil, binary.LittleEndian, v) // It takes any slice of numbers.
 	return string(b)
@@ -243,9 +250,9 @@ func (b *bench) searchVectors() {
 	fill := shape{fillConns, vectorsPerRun, 0, len(e.data)}
 	b.scoped(func() {
 		s, begin := b.startRedoubt(b.nodes), time.Now()
-		s.mustAsk(strings.Fields(fmt.Sprintf("FT.CREATE vectors PREFIX 1 v: SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM %d "+
-			"DISTANCE_METRIC COSINE", b.search.dim))...)
-		s.run(fill, true, func(n int) []string { return []string{"HSET", "v:" + strconv.Itoa(n), "v", blob(e.data[n])} })
+		s.mustAsk(strings.Fields(fmt.Sprintf("FT.CREATE vectors PREFIX 1 v: SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 "+
+			"DIM %d DISTANCE_METRIC COSINE", b.search.dim))...)
+		s.run(fill, true, func(n int) []string { return []string{"HSET", vectorName(n), "v", blob(e.data[n])} })
 		b.Logf("%s: the vectors are written after %.1f s", s.name, time.Since(begin).Seconds())
 		s.awaitIndex("vectors")
 		b.Logf("%s: all nodes have linked them after %.1f s", s.name, time.Since(begin).Seconds())
@@ -260,7 +267,9 @@ func (b *bench) searchVectors() {
 	b.scoped(func() {
 		s, begin := &system{bench: b, name: "Redis 8's VSIM", filled: map[string]shape{}}, time.Now()
 		s.launchRedis(b.search.redis8)
-		s.run(fill, true, func(n int) []string { return []string{"VADD", "v", "FP32", blob(e.data[n]), "v:" + strconv.Itoa(n)} })
+		s.run(fill, true, func(n int) []string {
+			return []string{"VADD", "v", "FP32", blob(e.data[n]), vectorName(n)}
+		})
 		b.Logf("%s: the vectors are written and linked after %.1f s", s.name, time.Since(begin).Seconds())
 		s.measureKNN(e, func(vector string, ef int) []string {
 			return []string{"VSIM", "v", "FP32", vector, "COUNT", strconv.Itoa(neighbours), "EF", strconv.Itoa(ef)}
@@ -278,7 +287,7 @@ func (s *system) measureKNN(e *embeddings, command func(vector string, ef int) [
 			commands[i] = command(blob(q), ef)
 			got := s.mustAsk(commands[i]...).Strings()
 			for _, n := range e.nearest[i] {
-				if slices.Contains(got, "v:"+strconv.Itoa(n)) {
+				if slices.Contains(got, vectorName(n)) {
 					found++
 				}
 			}

@@ -20,7 +20,8 @@ type reply struct {
 type scripted [2][]reply
 
 func (s *scripted) RoutingTable() *slots.RoutingTable {
-	return &slots.RoutingTable{Shards: []*slots.ShardInfo{{Shard: "a", Owned: slots.All()}, {Shard: "b", Owned: slots.All()}}}
+	all := slots.All()
+	return &slots.RoutingTable{Shards: []*slots.ShardInfo{{Shard: "a", Owned: all}, {Shard: "b", Owned: all}}}
 }
 
 func (s *scripted) Search(_ context.Context, shard string, _ Call) (Answer, error) {

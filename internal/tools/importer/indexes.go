@@ -62,7 +62,8 @@ func counted(option string, list []string) []string {
 	return append([]string{option, strconv.Itoa(len(list))}, list...)
 }
 
-// createCommand returns the FT.CREATE for a reply of FT.INFO. What it does not know it passes on, to be refused by name.
+// createCommand returns the FT.CREATE for a reply of FT.INFO. What it does not know it passes on, to be refused by
+// name.
 func createCommand(name string, info respclient.Value) []string {
 	def := member(info, "index_definition")
 	words := []string{"FT.CREATE", name, "ON", member(def, "key_type").Str}

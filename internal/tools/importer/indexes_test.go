@@ -34,9 +34,9 @@ func TestCreateCommandFromInfo(t *testing.T) {
 			[ identifier $.v attribute v type VECTOR algorithm HNSW data_type FLOAT32 dim 4 distance_metric L2 M 8
 				ef_construction 99 INDEXMISSING ] ]
 		stopwords_list [ ]`)
-	want := "FT.CREATE i ON JSON PREFIX 2 a: b: SCORE 1 STOPWORDS 0 NOHL SCHEMA $.t AS t TEXT WEIGHT 2 SORTABLE NOSTEM " +
-		"$.g AS g TAG CASESENSITIVE $.v AS v VECTOR HNSW 10 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 99 " +
-		"INDEXMISSING"
+	want := "FT.CREATE i ON JSON PREFIX 2 a: b: SCORE 1 STOPWORDS 0 NOHL " +
+		"SCHEMA $.t AS t TEXT WEIGHT 2 SORTABLE NOSTEM $.g AS g TAG CASESENSITIVE " +
+		"$.v AS v VECTOR HNSW 10 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 99 INDEXMISSING"
 	if got := strings.Join(createCommand("i", nested(&info)), " "); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

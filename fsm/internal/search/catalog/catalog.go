@@ -59,7 +59,8 @@ func (c *Catalog) Place(name string) (i int, found bool) {
 }
 
 func (c *Catalog) aliasPlace(name string) (i int, found bool) {
-	return slices.BinarySearchFunc(c.Aliases(), name, func(a Alias, name string) int { return strings.Compare(a.Name, name) })
+	byName := func(a Alias, name string) int { return strings.Compare(a.Name, name) }
+	return slices.BinarySearchFunc(c.Aliases(), name, byName)
 }
 
 // Named returns the index that has a name, or nil.

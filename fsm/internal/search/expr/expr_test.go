@@ -25,8 +25,9 @@ var examples = map[string]string{
 	"geodistance('13.361389,38.115556', 15.087269, 37.502669)": "166274.26",
 
 	"1 +": "Syntax error at offset 3", "nope(1)": "Unknown function name 'nope'", "@s * 2": "Could not convert",
-	"abs()": "Function 'abs' expects", "'open": "Syntax error", strings.Repeat("(", 100): "ERR the expression is nested",
-	"timefmt(1, '%Q')": "ERR the time format %Q is not supported",
+	"abs()": "Function 'abs' expects", "'open": "Syntax error",
+	strings.Repeat("(", 100): "ERR the expression is nested",
+	"timefmt(1, '%Q')":       "ERR the time format %Q is not supported",
 }
 
 func TestExpressions(t *testing.T) {

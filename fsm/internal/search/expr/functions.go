@@ -42,7 +42,7 @@ var functions = map[string]function{
 	"minute":      calendar(func(t time.Time) int64 { return t.Truncate(time.Minute).Unix() }),
 	"hour":        calendar(func(t time.Time) int64 { return t.Truncate(time.Hour).Unix() }),
 	"day":         calendar(func(t time.Time) int64 { return t.Truncate(24 * time.Hour).Unix() }),
-	"month":       calendar(func(t time.Time) int64 { return t.AddDate(0, 0, 1-t.Day()).Truncate(24 * time.Hour).Unix() }),
+	"month":       calendar(startOfMonth),
 	"dayofweek":   calendar(func(t time.Time) int64 { return int64(t.Weekday()) }),
 	"dayofmonth":  calendar(func(t time.Time) int64 { return int64(t.Day()) }),
 	"dayofyear":   calendar(func(t time.Time) int64 { return int64(t.YearDay() - 1) }),
@@ -131,7 +131,8 @@ func split(a []Value) Value {
 		panic(words.Error("ERR split takes up to 256 bytes of separators and characters to strip"))
 	}
 	list := Value{Kind: List}
-	for part := range strings.FieldsFuncSeq(a[0].Text(), func(c rune) bool { return strings.ContainsRune(separators, c) }) {
+	separates := func(c rune) bool { return strings.ContainsRune(separators, c) }
+	for part := range strings.FieldsFuncSeq(a[0].Text(), separates) {
 		if part = strings.Trim(part, strip); part != "" {
 			list.List = append(list.List, Str(part))
 		}
@@ -214,6 +215,10 @@ func timeOf(v Value) (time.Time, bool) {
 		return time.Time{}, false
 	}
 	return time.Unix(int64(seconds), 0).UTC(), true
+}
+
+func startOfMonth(t time.Time) int64 {
+	return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC).Unix()
 }
 
 func calendar(part func(time.Time) int64) function {

@@ -112,7 +112,8 @@ func (rd *reading) Hold(n int) {
 	tx, owed := rd.tx, rd.owed
 	rd.bytes, rd.owed = rd.bytes+owed, 0
 	switch {
-	case tx.Logged() && rd.bytes > min(loggedBytesMax, live.Of(rd.state).Cursors.BytesMax), !tx.Limited() && rd.bytes > heldBytesMax,
+	case tx.Logged() && rd.bytes > min(loggedBytesMax, live.Of(rd.state).Cursors.BytesMax),
+		!tx.Limited() && rd.bytes > heldBytesMax,
 		!tx.Logged() && !tx.Borrow(int(min(owed, math.MaxInt)), command.Discard):
 		panic(words.Error("OOM the search needs more memory than this node has for it"))
 	}
@@ -222,7 +223,7 @@ func (rd *reading) receive() []share {
 			panic(words.Errorf("ERR decode the results of a shard: %v", err))
 		}
 		if all[i].Name != all[0].Name || !slices.Equal(all[i].Args, all[0].Args) {
-			panic(words.Errorf("ERR the shards define '%.100s' differently; repeat the last change of it", rd.call.Args[1]))
+			panic(words.Errorf("ERR the shards define '%.100s' differently; repeat its last change", all[0].Name))
 		}
 	}
 	if d := rd.state.Indexes.Named(all[0].Name); d != nil && slices.Equal(d.Args, all[0].Args) {

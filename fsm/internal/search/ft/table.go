@@ -73,7 +73,7 @@ const (
 var commands = []engine.Command{
 	everywhere(write("ft.create"+createSyntax, -3, command.DenyOOM, create, "Defines an index.")),
 	everywhere(write("ft.alter"+alterSyntax, -5, command.DenyOOM, alter, "Adds fields to an index.")),
-	everywhere(dangerous(write("ft.dropindex index [DD]", -2, 0, dropIndex, "Removes an index, and with DD its keys."))),
+	everywhere(dangerous(write("ft.dropindex index [DD]", -2, 0, dropIndex, "Removes an index; DD its keys too."))),
 	everywhere(write("ft.aliasadd alias index", 3, command.DenyOOM, addAlias, "Gives an index another name.")),
 	everywhere(write("ft.aliasupdate alias index", 3, command.DenyOOM, updateAlias, "Adds an alias, or moves it.")),
 	everywhere(write("ft.aliasdel alias", 2, 0, deleteAlias, "Removes an alias.")),

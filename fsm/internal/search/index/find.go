@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/query"
@@ -132,7 +133,8 @@ func (m *Matches) compile(n *query.Node, weight float64) matcher {
 	case query.Missing:
 		return setMatcher{m, &m.ix.fields[n.Field.Place].missing}
 	case query.Similar:
-		return m.remember(n.Vector, m.ix.fields[n.Field.Place].vectors.Within(m.vectorSearch(n.Vector), n.Vector.Radius))
+		v := n.Vector
+		return m.remember(v, m.ix.fields[n.Field.Place].vectors.Within(m.vectorSearch(v), v.Radius))
 	}
 	return hitList(nil)
 }
@@ -147,7 +149,7 @@ func (m *Matches) vectorSearch(v *query.Vector) *vector.Search {
 func (m *Matches) remember(v *query.Vector, hits []vector.Hit) matcher {
 	m.Meter.Hold(8 * cap(hits))
 	m.Spend(10 * len(hits))
-	slices.SortFunc(hits, func(a, b vector.Hit) int { return int(int64(a.Doc) - int64(b.Doc)) })
+	slices.SortFunc(hits, func(a, b vector.Hit) int { return cmp.Compare(a.Doc, b.Doc) })
 	m.distances[v] = hits
 	return hitList(hits)
 }

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -35,7 +36,7 @@ func (s setMatcher) has(doc uint32) bool {
 type hitList []vector.Hit
 
 func (l hitList) find(doc uint32) (distance float32, found bool) {
-	i, found := slices.BinarySearchFunc(l, doc, func(h vector.Hit, doc uint32) int { return int(int64(h.Doc) - int64(doc)) })
+	i, found := slices.BinarySearchFunc(l, doc, func(h vector.Hit, doc uint32) int { return cmp.Compare(h.Doc, doc) })
 	if !found {
 		return 0, false
 	}

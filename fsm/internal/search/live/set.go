@@ -185,13 +185,13 @@ func (s *Set) abandon(e *entry, refusal string) {
 
 // Notice makes the set a Watcher of the keyspace.
 func (s *Set) Notice(hash uint64, it *store.Item) {
-	key, kind := it.Key(), it.Kind()
+	key, isDocument := it.Key(), it.Kind() == store.HashType.Kind || it.Kind().InModule()
 	for _, e := range s.entries {
 		switch {
 		case e.follower == nil:
 			s.stale = s.stale || e.retryBelow != 0
 		case !e.scanned && hash >= e.reach, !e.Schema.HasPrefixOf(key):
-		case kind != store.HashType.Kind && !kind.InModule() && e.Index != nil && !e.Index.Has(key) && e.FieldDeadline == 0:
+		case !isDocument && e.Index != nil && !e.Index.Has(key) && e.FieldDeadline == 0: // Nor was it one.
 		default:
 			s.stale = true
 			e.notice(hash, key)

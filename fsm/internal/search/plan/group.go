@@ -47,7 +47,8 @@ func takeReducers(args *words.Reader) (all []*reducer) {
 		if red.args = args.List(red.name, 8); args.Take("AS") {
 			red.as = args.Next("AS")
 		} else {
-			red.as = strings.ToLower("__generated_alias" + red.name + strings.ReplaceAll(strings.Join(red.args, ","), "@", ""))
+			properties := strings.ReplaceAll(strings.Join(red.args, ","), "@", "")
+			red.as = strings.ToLower("__generated_alias" + red.name + properties)
 		}
 		all = append(all, red)
 	}

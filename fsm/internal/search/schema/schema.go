@@ -321,7 +321,7 @@ func parseVector(r *words.Reader) vector.Params {
 		}
 	}
 	if len(missing) > 0 {
-		panic(words.Errorf("Missing mandatory parameter: cannot create a vector index without specifying %s", missing[0]))
+		panic(words.Errorf("Missing mandatory parameter: cannot create a vector index without %s", missing[0]))
 	}
 	return p
 }
