@@ -3,9 +3,12 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
@@ -338,5 +341,54 @@ func BenchmarkSearch(b *testing.B) {
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		m.View(queries[i%len(queries)], command.ReadOptions{}, command.Discard)
+	}
+}
+
+// Jobs, writes and searches on copies run at once. Each write keeps the number of documents and their sum.
+func TestIndexIsBuiltBesideWritesAndSearches(t *testing.T) {
+	const docs = 1500
+	m := searched(t, docs, nil)
+	var readers sync.WaitGroup
+	var over atomic.Bool
+	readers.Go(func() {
+		for !over.Load() {
+			m.BuildIndexes()
+			runtime.Gosched()
+		}
+	})
+	answers := make(chan string)
+	readers.Go(func() {
+		defer close(answers)
+		for !over.Load() {
+			got, _ := viewWith(m, command.ReadOptions{Copies: copiesAllowed{}}, "FT.AGGREGATE", "i",
+				"(*or*)=>[KNN 9999 @w $q]", "PARAMS", "2", "q", blobOf(1),
+				"GROUPBY", "0", "REDUCE", "SUM", "1", "@n", "AS", "n")
+			if !got.IsError() {
+				answers <- got.Elems[1].Fields()["n"]
+			} else {
+				answers <- ""
+			}
+		}
+	})
+	execute(t, m, "FT.ALTER i SCHEMA ADD v AS w VECTOR HNSW 8 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 EF_CONSTRUCTION 8")
+	for seen, i := 0, 0; seen < 20; i++ {
+		a, b := fmt.Sprint("d", i%docs), fmt.Sprint("d", i*7%docs)
+		applyNext(t, m, entryOf(testTime, 0, []string{"HINCRBY", a, "n", "1"}, []string{"HINCRBY", b, "n", "-1"},
+			[]string{"HSET", a, "t", fmt.Sprint("word", i), "v", blobOf(float32(i))}))
+		select {
+		case sum := <-answers:
+			if sum != "" && sum != fmt.Sprint(docs*(docs-1)/2) {
+				t.Errorf("the sum is %s", sum)
+			}
+			seen += min(len(sum), 1)
+		default:
+			runtime.Gosched()
+		}
+	}
+	over.Store(true)
+	for range answers {
+	}
+	if readers.Wait(); m.core.LastPanic.Load() != nil {
+		t.Error(m.TakePanic())
 	}
 }
