@@ -29,7 +29,8 @@
 // that loads those modules (modules.go): -valkey names the server, and -module each shared library.
 //
 // The mode "search" measures a query in -keys documents beside GET, a restart with their index, and KNN in -vectors of
-// -dim dimensions, beside the VSIM of -redis8 at the same recall (search.go). -run picks "documents", "restart" or "KNN".
+// -dim dimensions, beside the VSIM of -redis8 at the same recall (search.go). -run picks "documents", "restart" or
+// "KNN".
 //
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.

@@ -80,7 +80,7 @@ func writeTree(r command.Reply, tree any, resp3 bool) {
 	case int64:
 		r.Int(v)
 	case float64:
-		if resp3 {
+		if resp3 && !math.IsNaN(v) { // Older clients fail on a double that is NaN.
 			r.Double(v)
 		} else {
 			r.BulkString(expr.FormatNumber(v))
