@@ -20,14 +20,6 @@ func (m *sourceMasters) searchIndexes(ctx context.Context) (commands [][]string,
 	if err != nil {
 		return nil, err
 	}
-	if v, err := c.ask("FT._DUMP"); err == nil { // The source is another Redoubt.
-		for _, words := range v.Elems {
-			words := words.Strings()
-			words[0] = strings.NewReplacer("_CREATEIFNX", "CREATE", "_ALIASADDIFNX", "ALIASUPDATE").Replace(words[0])
-			commands = append(commands, words)
-		}
-		return commands, nil
-	}
 	names, err := c.ask("FT._LIST")
 	if err != nil && strings.Contains(err.Error(), "unknown command") {
 		return nil, nil
