@@ -21,7 +21,8 @@ type Effect struct {
 	User string
 	// Script is the EVAL or FCALL that made the call, or nil. It follows as an effect of its own.
 	Script [][]byte
-	Txn    bool
+	// Txn is set if the unit has other calls too.
+	Txn bool
 	// Failed is set if the reply was an error. It is not known for the calls of a script.
 	Failed bool
 	Keys   []ChangedKey
@@ -63,7 +64,7 @@ func (m *Machine) traceUnits(units []byte) (targets []Target) {
 			if user, args, _ := acl.CutUser(c.Args); len(args) > 0 {
 				user, _, _ = bytes.Cut(user, []byte(" ")) // See acl.Restrict.
 				r.calls = append(r.calls, Effect{
-					Unit: len(targets) + 1, Args: slices.Clone(args), DB: c.DB, User: string(user), Txn: u.Txn,
+					Unit: len(targets) + 1, Args: slices.Clone(args), DB: c.DB, User: string(user), Txn: len(u.Calls) > 1,
 				})
 			}
 		}
@@ -92,6 +93,10 @@ func (r *tracedUnit) EndCall() {
 		r.m.core.Events.Queue(command.Event{Class: command.EventCall, By: r})
 	}
 }
+
+// BeginTxn and RewindTxn implement command.Rewinder.
+func (r *tracedUnit) BeginTxn()  {}
+func (r *tracedUnit) RewindTxn() { r.ended = len(r.calls) }
 
 // tracer turns the events of one entry into effects.
 type tracer struct {

@@ -21,7 +21,7 @@ type group struct{ title, names string }
 var commandGroups = []group{
 	{"Run", "dev server"},
 	{"Manage a running cluster", "cluster top reset-admin"},
-	{"Move data", "import export backup restore"},
+	{"Move data", "import export backup restore archive"},
 	{"Other commands", "cert inspect version completion help"},
 }
 

@@ -38,7 +38,8 @@ func root() *cobra.Command {
 		cmd.AddCommand(more())
 	}
 	return withSubcommands(cmd, serverCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
-		exportCommand(), backupCommand(), restoreCommand(), certCommand(), inspectCommand(), versionCommand())
+		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), certCommand(), inspectCommand(),
+		versionCommand())
 }
 
 // taggedCommands holds the commands that are enabled by build tags.

@@ -37,8 +37,8 @@ func (f Findings) String() string {
 		f.End.Index, f.Gaps, f.Digests, f.Caught)
 }
 
-// Run replays all of the archive past every digest, and then from the nearest base to a random one. As a control it
-// replays once more without an entry, which must show.
+// Run replays all of the archive past every digest, and then from the nearest base to a random one, which it also
+// restores. As a control it replays once more without an entry, which must show.
 func (a Audit) Run(ctx context.Context) (Findings, error) {
 	s, err := archive.LoadShard(ctx, a.Store, a.Shard)
 	if err != nil {
@@ -65,6 +65,9 @@ func (a Audit) Run(ctx context.Context) (Findings, error) {
 	index := slices.Sorted(maps.Keys(r.matched))[a.Rand(len(r.matched))]
 	if sum, err := r.digest(index, index, 0); err != nil || sum != r.matched[index] {
 		return f, fmt.Errorf("the replay from the last base to entry %d has another digest: %v", index, err)
+	}
+	if err := r.restore(index); err != nil {
+		return f, fmt.Errorf("the restore of entry %d: %w", index, err)
 	}
 	if len(r.controls) > 0 {
 		c := r.controls[a.Rand(len(r.controls))]

@@ -175,6 +175,12 @@ func (d *dev) welcome() {
 		d.printf("  %s cluster status --addr %s", self, other.respAddr)
 		d.printf("  redis-cli -p %s GET greeting           # nothing is lost", other.port())
 	}
+	if !d.o.NoArchive {
+		folder := terminal.ShellQuote(filepath.Join(d.o.Dir, "archive"))
+		d.printf("\nUndo a mistake:\n  redis-cli -p %s FLUSHALL", lead.port())
+		d.printf("  %s archive search %s --command FLUSHALL", self, folder)
+		d.printf("  %s restore --archive %s --addr %s --before POSITION", self, folder, other.respAddr)
+	}
 }
 
 func (d *dev) printNodes(s *devShard) {

@@ -83,7 +83,11 @@ type extraction struct {
 // Extract replays the source to a moment. With several shards the result has each slot exactly once.
 func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
 	x := &extraction{Source: s, sel: sel, now: time.Now(), absent: map[string]error{}}
-	if x.cluster, err = s.cluster(); err != nil {
+	to, prefix, err := sel.parse(x.now)
+	if err != nil {
+		return nil, err
+	}
+	if x.cluster, err = s.cluster(to); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -91,7 +95,7 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 			c.closeFile()
 		}
 	}()
-	if err := x.findCuts(ctx); err != nil {
+	if err := x.findCuts(ctx, to, prefix); err != nil {
 		return nil, err
 	}
 	if err := x.writeCuts(ctx); err != nil {
@@ -106,11 +110,7 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.
-func (x *extraction) findCuts(ctx context.Context) error {
-	to, prefix, err := x.sel.parse(x.now)
-	if err != nil {
-		return err
-	}
+func (x *extraction) findCuts(ctx context.Context, to archive.Target, prefix string) (err error) {
 	var named *archive.Shard
 	if x.moment = to.Time; to.Before.Index != 0 {
 		if named, err = findShard(x.cluster.Shards, prefix); err != nil {
@@ -164,7 +164,17 @@ func (x *extraction) addCut(shard *archive.Shard, to archive.Target) error {
 	}
 	c := &cut{shard: shard, timeline: t, to: to, reached: to.Time != 0}
 	_, err = t.Resolve(to)
-	if e, ok := errors.AsType[*archive.UnreachableError](err); ok && e.PastEnd() {
+	since := x.into.lacks[shard.ID]
+	if x.temp != "" { // A data directory does not depend on the archive.
+		since = 0
+	}
+	switch e, _ := errors.AsType[*archive.UnreachableError](err); {
+	case e == nil && since != 0 && to.Time == 0:
+		x.notef("the archive lacks the writes that %.8s has taken since %s", shard.ID, archive.FormatTime(since))
+	case e == nil || !e.PastEnd():
+	case since != 0 && since <= to.Time:
+		e.Cause = fmt.Errorf("the cluster's writes since %s have not reached the archive", archive.FormatTime(since))
+	default:
 		c.to, c.reached, err = archive.Target{}, false, nil
 	}
 	if err == nil {

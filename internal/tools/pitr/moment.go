@@ -116,8 +116,8 @@ func parseAbsolute(text string, now time.Time) (time.Time, bool) {
 	return now, false
 }
 
-// describeTime returns a time in UTC and in the zone of now, and how long ago it was.
-func describeTime(ms int64, now time.Time) string {
+// DescribeTime returns a time in UTC and in the zone of now, and how long ago it was.
+func DescribeTime(ms int64, now time.Time) string {
 	t := time.UnixMilli(ms).In(now.Location())
 	return fmt.Sprintf("%s (%s local time, %s ago)", archive.FormatTime(ms), t.Format("2006-01-02 15:04:05 MST"),
 		max(now.Sub(t), 0).Round(time.Second))

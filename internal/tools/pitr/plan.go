@@ -55,7 +55,7 @@ func (x *extraction) describe() {
 
 // print shows the plan, and its warnings on the error stream.
 func (p *Plan) print(ui *terminal.UI) {
-	ui.Printf("The moment is %s", describeTime(p.TimeMilli, time.Now()))
+	ui.Printf("The moment is %s", DescribeTime(p.TimeMilli, time.Now()))
 	if p.Before != "" {
 		ui.Printf("  just before position %s", p.Before)
 	}

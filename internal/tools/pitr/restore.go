@@ -34,8 +34,9 @@ type Result struct {
 }
 
 // extract opens the source only for the replay, so that Ctrl-C works as usual at a question.
-func (r *Request) extract(ctx context.Context, ui *terminal.UI) (e *Extract, err error) {
+func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live) (e *Extract, err error) {
 	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
+		s.into = into
 		e, err = s.Extract(ctx, r.Selection)
 		return err
 	})
@@ -76,17 +77,19 @@ func (r *Request) prepare(
 	}
 	// A replay may take long, so a wrong address or a missing --yes is noticed first.
 	asks := !o.Yes && !r.DryRun && !r.OnlyMissing
-	if held, err := keyspace(ctx, a, o.ThisShard); err != nil && !r.DryRun {
+	into, shards, err := survey(ctx, a, o.ThisShard)
+	if err != nil && !r.DryRun {
 		return nil, err
-	} else if held != "" && asks && !ui.Interactive() {
+	} else if into.keyspace != "" && asks && !ui.Interactive() {
 		return nil, errHoldsData
 	}
-	e, err := r.extract(ctx, ui)
+	into.awaitArchive(ctx, shards)
+	e, err := r.extract(ctx, ui, into)
 	if err != nil {
 		return nil, err
 	}
 	e.Plan.print(ui)
-	held, err := keyspace(ctx, a, o.ThisShard)
+	into, _, err = survey(ctx, a, o.ThisShard)
 	switch {
 	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard:
 		err = errOneShard
@@ -95,8 +98,8 @@ func (r *Request) prepare(
 	case err != nil && r.DryRun:
 		ui.Warnf("the cluster was not asked: %s", err.Error())
 		return e, nil
-	case err == nil && held != "":
-		err = r.confirm(ui, a.Addr, held, asks)
+	case err == nil && into.keyspace != "":
+		err = r.confirm(ui, a.Addr, into.keyspace, asks)
 	}
 	if err != nil {
 		return nil, errors.Join(err, e.Close())
@@ -109,20 +112,6 @@ var (
 	errOneShard  = errors.New("the other shards are missing: name a data directory of each, separated by commas, " +
 		"or use --this-shard")
 )
-
-func keyspace(ctx context.Context, a *clusterclient.Admin, thisShard bool) (string, error) {
-	all, err := clusterclient.FetchSlotMap(ctx, a)
-	if err != nil {
-		return "", err
-	}
-	var chosen clusterclient.SlotMap
-	for _, s := range all {
-		if s.Asked || !thisShard {
-			chosen = append(chosen, s)
-		}
-	}
-	return chosen.Keyspace(ctx)
-}
 
 func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 	what := "All of that will be replaced, including every write since the moment."
@@ -181,7 +170,7 @@ func (r *Request) restoreKeys(
 func Export(
 	ctx context.Context, ui *terminal.UI, r Request, path string, stdout io.Writer, thisShard bool,
 ) (*Result, error) {
-	e, err := r.extract(ctx, ui)
+	e, err := r.extract(ctx, ui, live{})
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,7 @@ type Source struct {
 	reader  archive.Reader
 	catalog *archive.Catalog
 	temp    string // the folder that data directories were copied to, or ""
+	into    live
 }
 
 // With opens a location for the time of a call. Ctrl-C ends the context, so that temporary files are removed.
@@ -150,11 +151,15 @@ func wasPartOf(c, other *archive.Cluster) bool {
 	})
 }
 
-// cluster returns the only cluster that the location allows.
-func (s *Source) cluster() (*archive.Cluster, error) {
+// cluster returns the only cluster that the location allows for a target.
+func (s *Source) cluster(to archive.Target) (*archive.Cluster, error) {
 	all, err := s.clusters()
 	if err != nil {
 		return nil, err
+	}
+	others := slices.DeleteFunc(slices.Clone(all), func(c *archive.Cluster) bool { return s.into.isReplacement(c, to) })
+	if len(others) > 0 {
+		all = others
 	}
 	c, err := (&archive.Catalog{Clusters: all}).Cluster("")
 	if err != nil {
