@@ -21,6 +21,7 @@ var examples = map[string]string{
 	"upper(substr(@s, -5, 3))": "WOR", "substr(@s, 1, -7)": "ello", "contains('aaa', 'aa')": "2",
 	"format('%s=%s%%', @gone, @n)": "(null)=7%", "strlen(@s)": "12", "startswith(@s, 'He')": "1",
 	"timefmt(@at)": "2023-11-14T22:13:20Z", "timefmt(month(@at), '%d.%m. %H')": "01.11. 00", "dayofweek(@at)": "2",
+	"timefmt(-1)": "1969-12-31T23:59:59Z", "year(-1)": "",
 	"parsetime('2023-11-14 22:13:20', '%F %T')":                "1700000000",
 	"geodistance('13.361389,38.115556', 15.087269, 37.502669)": "166274.26",
 

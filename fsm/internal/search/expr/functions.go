@@ -209,9 +209,9 @@ func geoDistance(a []Value) Value {
 }
 
 func timeOf(v Value) (time.Time, bool) {
-	const yearsEnd = 253402300800 // 10000-01-01
+	const yearsStart, yearsEnd = -62167219200, 253402300800 // 0000-01-01 and 10000-01-01
 	seconds, ok := v.Float()
-	if !ok || !(seconds >= 0 && seconds < yearsEnd) {
+	if !ok || !(seconds >= yearsStart && seconds < yearsEnd) {
 		return time.Time{}, false
 	}
 	return time.Unix(int64(seconds), 0).UTC(), true
@@ -221,9 +221,15 @@ func startOfMonth(t time.Time) int64 {
 	return time.Date(t.Year(), t.Month(), 1, 0, 0, 0, 0, time.UTC).Unix()
 }
 
+// beforeEpoch is for the calendar functions, which in Redis, unlike timefmt, give null for such a time.
+func beforeEpoch(v Value) bool {
+	seconds, _ := v.Float()
+	return seconds < 0
+}
+
 func calendar(part func(time.Time) int64) function {
 	return function{least: 1, most: 1, run: func(a []Value) Value {
-		if t, ok := timeOf(a[0]); ok {
+		if t, ok := timeOf(a[0]); ok && !beforeEpoch(a[0]) {
 			return Num(float64(part(t)))
 		}
 		return Value{Kind: Null}

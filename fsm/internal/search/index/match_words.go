@@ -225,7 +225,7 @@ func (m *Matches) Score(s Scorer, doc uint32) float64 {
 
 // score follows the formulas in the documentation of Redis.
 func (w *wordMatcher) score(s Scorer, frequency float64, t *docText) float64 {
-	const k1, b = 1.2, 0.75
+	const k1, b = float64(float32(1.2)), 0.75 // Redis has k1 in single precision.
 	docs := float64(w.m.ix.all.Len())
 	if having := min(float64(w.sum), docs); w.rarity == 0 && s <= BM25StdTanh {
 		w.rarity = math.Log(1 + (docs-having+0.5)/(having+0.5))

@@ -321,7 +321,11 @@ func (p *parser) fuzzy() *Node {
 }
 
 func (p *parser) phrase() *Node {
+	from := p.at + 1
 	source := p.quoted()
+	if p.Dialect == 1 && !p.NoStopWords {
+		p.refuseLeadingStopWords(from, from+len(source))
+	}
 	if source == "" {
 		p.checkIndexesEmpty()
 		return p.wordNode(Pattern{}, false)
@@ -336,6 +340,21 @@ func (p *parser) phrase() *Node {
 		n.Slop, n.InOrder = 0, true
 	}
 	return n
+}
+
+// refuseLeadingStopWords follows the grammar of dialect 1, in which neither of the first two words of a phrase may be a
+// stop word. Redis OM explains this error to its users.
+func (p *parser) refuseLeadingStopWords(at, to int) {
+	for seen := 0; seen < 2 && at < to; at++ {
+		end := text.WordEnd(p.source[:to], at)
+		if end == at {
+			continue
+		}
+		if p.def.IsStopWord(text.Fold(p.source[at:end])) {
+			p.failAt(at, "Syntax error")
+		}
+		at, seen = end, seen+1
+	}
 }
 
 var errNoEmpty = words.Error("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")

@@ -245,7 +245,7 @@ func (d *Definition) parseField(r *words.Reader) *Field {
 	}
 	for f.takeOption(r) {
 	}
-	f.Unnormalized = f.Sortable && (f.Unnormalized || f.Type == Numeric || f.CaseSensitive)
+	f.Unnormalized = f.Sortable && (f.Unnormalized || f.Type == Numeric || f.CaseSensitive || d.JSON)
 	if f.NoIndex && f.IndexMissing {
 		panic(words.Errorf("Field `%.100s` cannot be defined with both `NOINDEX` and `INDEXMISSING`", f.Name))
 	}
