@@ -17,10 +17,9 @@ import (
 )
 
 const (
-	programTimeout = 2 * time.Minute // far above what any program takes
-	readyMax       = 16              // no program prints READY more often
-	nodeModules    = "node/node_modules"
-	installedMark  = nodeModules + "/.installed" // a copy of the lock file of the last installation
+	programTimeout = 2 * time.Minute           // far above what any program takes
+	readyMax       = 16                        // no program prints READY more often
+	installedMark  = "node_modules/.installed" // a copy of the lock file of the last installation
 	// debianPython is the interpreter that Debian's python3-redis belongs to. Another one may come first in PATH.
 	debianPython = "/usr/bin/python3"
 )
@@ -64,22 +63,25 @@ func prepare(t *testing.T) {
 
 var buildOnce = sync.OnceValue(func() error {
 	tags := "-tags=" + testenv.Size("", "rueidis")
-	return errors.Join(installNodeModules(), run("go", "go", "test", "-c", "-vet=off", "-ldflags=-w", tags, "-o", goBinary(), "."))
+	return errors.Join(installNodeModules("node", "--omit=optional"),
+		run("go", "go", "test", "-c", "-vet=off", "-ldflags=-w", tags, "-o", goBinary(), "."))
 })
 
 // installNodeModules runs npm ci if the lock file has changed. Otherwise it needs no network.
-func installNodeModules() error {
-	lock, err := os.ReadFile("node/package-lock.json")
+func installNodeModules(dir string, flags ...string) error {
+	lock, err := os.ReadFile(filepath.Join(dir, "package-lock.json"))
 	if err != nil {
 		return err
 	}
-	if installed, err := os.ReadFile(installedMark); err == nil && bytes.Equal(installed, lock) {
+	mark := filepath.Join(dir, installedMark)
+	if installed, err := os.ReadFile(mark); err == nil && bytes.Equal(installed, lock) {
 		return nil
 	}
-	if err := run("node", "npm", "ci", "--ignore-scripts", "--omit=optional", "--no-audit", "--no-fund"); err != nil {
+	args := append([]string{"ci", "--ignore-scripts", "--no-audit", "--no-fund"}, flags...)
+	if err := run(dir, "npm", args...); err != nil {
 		return err
 	}
-	return os.WriteFile(installedMark, lock, 0o644)
+	return os.WriteFile(mark, lock, 0o644)
 }
 
 func run(dir, name string, args ...string) error {
