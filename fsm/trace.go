@@ -64,7 +64,8 @@ func (m *Machine) traceUnits(units []byte) (targets []Target) {
 			if user, args, _ := acl.CutUser(c.Args); len(args) > 0 {
 				user, _, _ = bytes.Cut(user, []byte(" ")) // See acl.Restrict.
 				r.calls = append(r.calls, Effect{
-					Unit: len(targets) + 1, Args: slices.Clone(args), DB: c.DB, User: string(user), Txn: len(u.Calls) > 1,
+					Unit: len(targets) + 1, Args: slices.Clone(args), DB: c.DB, User: string(user),
+					Txn: len(u.Calls) > 1,
 				})
 			}
 		}

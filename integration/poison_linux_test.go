@@ -98,6 +98,11 @@ func TestPoisonIsMadeVoid(t *testing.T) {
 	c.Nodes[0].Restart()
 	c.AwaitVoters(4)
 	c.CheckDigests()
+	// The node's log still has the entry, and a replay from there must skip it too.
+	if found := mustRun(t, "archive", "search", c.Nodes[1].Dir, "--key", "{k}*r*"); strings.Contains(found, "SORT") ||
+		!strings.Contains(found, "RPUSH") {
+		t.Error("the replay differs from the cluster's history")
+	}
 }
 
 func TestPoisonIsMadeVoidWithoutALostNode(t *testing.T) {

@@ -93,7 +93,8 @@ func printShardHistory(ui *terminal.UI, s *pitr.ShardStatus) {
 		ui.Printf("  timeline %s (%s)", t.ID, title)
 		for i, r := range t.Ranges {
 			if i > 0 {
-				ui.Printf("    a gap of %s", (time.Duration(r.From.Time-t.Ranges[i-1].To.Time) * time.Millisecond).String())
+				gap := time.Duration(r.From.Time-t.Ranges[i-1].To.Time) * time.Millisecond
+				ui.Printf("    a gap of %s", gap.String())
 			}
 			ui.Printf("    from %s to %s", r.From.String(), r.To.String())
 		}
@@ -127,7 +128,8 @@ The search replays the log, so it needs memory for one shard's data, and --since
   redoubt archive search s3://my-bucket/redoubt --key 'user:42*' --since "2h ago"`,
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&q.Commands, "command", nil, "only commands with one of these `names`, such as DEL or \"FUNCTION FLUSH\"")
+	f.StringSliceVar(&q.Commands, "command", nil,
+		"only commands with one of these `names`, such as DEL or \"FUNCTION FLUSH\"")
 	f.StringArrayVar(&q.Keys, "key", nil, "only what changed a key that matches this `pattern`, as in KEYS; repeatable")
 	f.IntSliceVar(&q.Databases, "db", nil, "only these databases, given by `number`")
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
@@ -150,7 +152,8 @@ The search replays the log, so it needs memory for one shard's data, and --since
 func printMatches(w io.Writer, ui *terminal.UI, found *pitr.Found) error {
 	if len(found.Matches) == 0 {
 		if all := found.Searched; all.To.Index != 0 {
-			ui.Printf("nothing matches from %s to %s", archive.FormatTime(all.From.Time), archive.FormatTime(all.To.Time))
+			ui.Printf("nothing matches from %s to %s",
+				archive.FormatTime(all.From.Time), archive.FormatTime(all.To.Time))
 		}
 		return nil
 	}
@@ -186,7 +189,8 @@ func matchText(m *pitr.Match) string {
 	}
 	var notes []string
 	shown := m.Command[:min(len(m.Command), shownWordsMax)]
-	if len(m.Keys) > 0 && !slices.ContainsFunc(m.Keys, func(key pitr.Word) bool { return slices.Contains(shown, key) }) {
+	isShown := func(key pitr.Word) bool { return slices.Contains(shown, key) }
+	if len(m.Keys) > 0 && !slices.ContainsFunc(m.Keys, isShown) {
 		notes = append(notes, "changed "+shortWords(m.Keys, len(m.Keys)))
 	}
 	if len(m.Script) > 0 {
@@ -227,7 +231,8 @@ The cluster's users do not apply. The server takes its password from the environ
 			}
 			l.URL, at.Password = args[0], os.Getenv(clusterclient.PasswordEnv)
 			r.Location = *l
-			return pitr.Serve(cmd.Context(), newUI(cmd), r, at, func(p *pitr.Plan) error { return showResult(cmd, p, nil) })
+			ready := func(p *pitr.Plan) error { return showResult(cmd, p, nil) }
+			return pitr.Serve(cmd.Context(), newUI(cmd), r, at, ready)
 		},
 	}
 	selectionFlags(&r.Selection, cmd.Flags())

@@ -18,6 +18,8 @@
 //
 // The mode "archive" compares SET with and without an archive, whose S3 server runs in this program, and measures the
 // rate of a replay, the requests of an idle cluster, and what the archive lacks after all nodes are destroyed.
+// The mode "restore" writes each of -keys six times, and measures the time and peak memory of "redoubt restore
+// --archive" into a new cluster. Several numbers of keys show how these grow.
 //
 // The mode "long-read" measures the latency of SET while another client repeats KEYS * over five million keys.
 //

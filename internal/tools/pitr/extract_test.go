@@ -63,8 +63,9 @@ func TestExtractRefusesAGap(t *testing.T) {
 func TestExtractDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(firstID)
-		n.Do("SET gone 1 EX 1", "SET lapsed 1 EX 10", "SET later 1 EX 1000", "SET plain 1", "HSET h gone 1 lapsed 1 plain 1",
-			"HEXPIRE h 1 FIELDS 1 gone", "HEXPIRE h 10 FIELDS 1 lapsed", "HSET empty f 1", "HEXPIRE empty 1 FIELDS 1 f")
+		n.Do("SET gone 1 EX 1", "SET lapsed 1 EX 10", "SET later 1 EX 1000", "SET plain 1",
+			"HSET h gone 1 lapsed 1 plain 1", "HEXPIRE h 1 FIELDS 1 gone", "HEXPIRE h 10 FIELDS 1 lapsed",
+			"HSET empty f 1", "HEXPIRE empty 1 FIELDS 1 f")
 		start := time.Now().Unix()
 		time.Sleep(2 * time.Second)
 		moment := pass(time.Minute)

@@ -57,7 +57,8 @@ func (b *frozen) NodeInfo() info.Node {
 }
 
 func (b *frozen) WriteBackup(w io.Writer) error {
-	return b.Machine.Snapshot().WriteBackup(w, fsm.BackupMeta{NodeID: "archive", TimeMilli: b.Now(), Version: b.version})
+	by := fsm.BackupMeta{NodeID: "archive", TimeMilli: b.Now(), Version: b.version}
+	return b.Machine.Snapshot().WriteBackup(w, by)
 }
 
 // Every read may be served at once.

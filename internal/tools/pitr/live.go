@@ -6,16 +6,18 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-// uploadWait is how long a restore waits for the cluster's latest writes to reach the archive.
-const uploadWait = 3 * time.Second
+// uploadWait is how long a write may take to reach the archive, with the default interval.
+const uploadWait = 2 * time.Second
 
 // live is what the cluster that is restored into adds to the archive's own account. The zero value says nothing.
 type live struct {
+	// shards has the ids under which its Raft clusters are archived.
 	shards []string
 	// keyspace describes its keys, and is empty if it has none.
 	keyspace string
@@ -32,38 +34,43 @@ func survey(ctx context.Context, a *clusterclient.Admin, thisShard bool) (live, 
 	}
 	shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return thisShard && !s.Asked })
 	for _, s := range shards {
-		l.shards = append(l.shards, s.Shard)
+		id := s.Shard
+		if id == "" { // A user who may not ask for it only has to name the cluster.
+			fields, _ := a.Info(ctx, a.Addr, "raft")
+			id = slots.ShardID(fields["raft_cluster_id"])
+		}
+		l.shards = append(l.shards, id)
 	}
 	l.keyspace, err = shards.Keyspace(ctx)
 	return l, shards, err
 }
 
-// awaitArchive waits a little for the archive to get all writes so far, and records where it has not. The archive
-// alone cannot tell an idle cluster from one that has stopped uploading.
-func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap) {
-	start := time.Now()
+// awaitArchive records where the archive lacks writes, since it cannot tell by itself an idle cluster from one that has
+// stopped uploading. If the target is that recent, it first waits for the next upload.
+func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap, to archive.Target) {
+	end := time.Now().Add(uploadWait)
+	if to != (archive.Target{}) {
+		end = time.UnixMilli(min(to.Time, time.Now().UnixMilli())).Add(uploadWait)
+	}
 	l.lacks = map[string]int64{}
-	for _, s := range shards {
-		since := archivedUpTo(ctx, s.Admin)
-		for since.Before(start) && start.Sub(since) < uploadWait && time.Since(start) < uploadWait &&
-			tick.Sleep(ctx, clusterclient.PollInterval) {
-			since = archivedUpTo(ctx, s.Admin)
+	for i, s := range shards {
+		leader, err := s.Admin.LeaderAddr(ctx)
+		if err != nil {
+			continue
 		}
-		if since.Before(start) {
-			l.lacks[s.Shard] = since.UnixMilli()
+		number := func(section, field string) float64 { // It is 0 without an archive, or the permission to ask.
+			fields, _ := s.Admin.Info(ctx, leader, section)
+			n, _ := strconv.ParseFloat(fields[field], 64)
+			return n
+		}
+		applied := number("raft", "raft_applied_index") * number("archive", "archive_enabled")
+		behind := func() bool { return number("archive", "archive_to_index") < applied }
+		for behind() && time.Now().Before(end) && tick.Sleep(ctx, clusterclient.PollInterval) {
+		}
+		if lag := number("archive", "archive_lag_seconds"); lag > 0 && behind() {
+			l.lacks[l.shards[i]] = time.Now().UnixMilli() - int64(lag*1000)
 		}
 	}
-}
-
-// archivedUpTo returns the time of the oldest write that a shard's archive lacks, or the present if it reports none.
-func archivedUpTo(ctx context.Context, a *clusterclient.Admin) time.Time {
-	leader, err := a.LeaderAddr(ctx)
-	if err != nil {
-		return time.Now()
-	}
-	fields, _ := a.Info(ctx, leader, "archive")
-	seconds, _ := strconv.ParseFloat(fields["archive_lag_seconds"], 64)
-	return time.Now().Add(-time.Duration(seconds * float64(time.Second)))
 }
 
 // isReplacement reports whether c is this cluster, which is empty and has no past at the target. After a disaster the

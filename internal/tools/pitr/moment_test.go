@@ -29,7 +29,8 @@ func TestParseTime(t *testing.T) {
 		},
 	} {
 		for _, text := range texts {
-			if ms, err := ParseTime(text, now); (err != nil) != (want == "") || err == nil && archive.FormatTime(ms) != want {
+			ms, err := ParseTime(text, now)
+			if (err != nil) != (want == "") || err == nil && archive.FormatTime(ms) != want {
 				t.Errorf("%q: %s, %v, want %q", text, archive.FormatTime(ms), err, want)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
@@ -75,6 +76,13 @@ func (r *Request) prepare(
 	if r.onlyKeys() && (o.DropFirst || o.ThisShard) {
 		return nil, errors.New("--drop-first and --this-shard are for a whole restore, not for chosen keys")
 	}
+	to, _, err := r.parse(time.Now())
+	if err != nil {
+		return nil, err
+	}
+	if to.Time != 0 {
+		r.Time = archive.FormatTime(to.Time) // "10m ago" counts from here.
+	}
 	// A replay may take long, so a wrong address or a missing --yes is noticed first.
 	asks := !o.Yes && !r.DryRun && !r.OnlyMissing
 	into, shards, err := survey(ctx, a, o.ThisShard)
@@ -83,7 +91,7 @@ func (r *Request) prepare(
 	} else if into.keyspace != "" && asks && !ui.Interactive() {
 		return nil, errHoldsData
 	}
-	into.awaitArchive(ctx, shards)
+	into.awaitArchive(ctx, shards, to)
 	e, err := r.extract(ctx, ui, into)
 	if err != nil {
 		return nil, err

@@ -165,7 +165,9 @@ func (x *search) searchShard(ctx context.Context, shard *archive.Shard) error {
 }
 
 // searchRange searches a range. If damage stops it, it returns the next point that works.
-func (x *search) searchRange(ctx context.Context, t *archive.Timeline, r archive.Range) (next archive.Point, err error) {
+func (x *search) searchRange(
+	ctx context.Context, t *archive.Timeline, r archive.Range,
+) (next archive.Point, err error) {
 	from, to := archive.Through(r.From.Index), archive.Through(r.To.Index)
 	if x.since > r.From.Time {
 		from = archive.Target{Time: x.since - 1}

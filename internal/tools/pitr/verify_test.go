@@ -38,7 +38,8 @@ func TestVerify(t *testing.T) {
 		data = slices.Clone(data)
 		data[len(data)/2] ^= 1
 		testenv.Must(t, errors.Join(damaged.Delete(ctx, o.Name), damaged.Put(ctx, o.Name, data)))
-		if v := verified(t, damaged); len(v.Problems) != 1 || !strings.Contains(v.Problems[0], o.Name) || len(v.Works) == 0 {
+		v := verified(t, damaged)
+		if len(v.Problems) != 1 || !strings.Contains(v.Problems[0], o.Name) || len(v.Works) == 0 {
 			t.Errorf("damage in %s: %+v", o.Name, v)
 		}
 		// A search goes on from the next base.
