@@ -90,6 +90,8 @@ type Config struct {
 	Databases int
 	// Witness makes this node a voter that serves no clients (docs/adr/0029).
 	Witness bool
+	// Placement has the node's zone and the like; see also Node.SetPlacement.
+	Placement Placement
 	// MemoryLimit is the memory that this node's process may use, in bytes. Zero means that no limit is known.
 	MemoryLimit int64
 	// PromoteAfter is how long a new node must have been caught up before it becomes a voter.
@@ -271,10 +273,10 @@ func (c *Config) raftConfig() *raft.Config {
 
 // member returns the record with which the node starts.
 func (c *Config) member() fsm.Member {
-	return fsm.Member{
+	return c.Placement.Onto(fsm.Member{
 		ID: c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
 		Version: c.Version, Level: c.Level, Witness: c.Witness, MemoryLimit: c.MemoryLimit,
-	}
+	})
 }
 
 // syncsLog reports whether entries are synced before they are acknowledged.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/membership"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/cluster/internal/replication"
+	"github.com/redoubtdb/redoubt/cluster/internal/zones"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -152,9 +154,12 @@ func (h raftHost) Term() api.Term                  { return h.serving.Load().id(
 func (h raftHost) PauseWrites(on bool)             { h.proposer.setPaused(on) }
 func (h raftHost) DrainWrites(ctx context.Context) { h.drainInflight(ctx) }
 func (h raftHost) SuspendLease(on bool)            { h.readIndex.SuspendLease(on) }
-func (h raftHost) Handicap(id string) int          { return h.peerDisks.Handicap(id) }
 func (h raftHost) KeepAwake(on bool)               { h.replication.KeepAwake(on) }
 func (h raftHost) NotifyCommit(id string)          { h.notifyCommit(id) }
+
+func (h raftHost) Handicap(id string) int {
+	return h.peerDisks.Handicap(id)*zones.Ranks + h.LeaderRank(id)
+}
 
 func (h raftHost) transferTo(s raft.Server) error {
 	return h.wait(h.raft.LeadershipTransferToServer(s.ID, s.Address))
@@ -195,18 +200,14 @@ func (h raftHost) TuneReplication(servers []raft.Server) {
 	if t, ok := h.cfg.Transport.(interface{ SetPipelineDepth(int) }); ok {
 		t.SetPipelineDepth(depth)
 	}
-	var voters, witnesses []string
+	var voters []string
 	for s := range api.Others(servers, h.cfg.NodeID) {
-		switch id := string(s.ID); {
-		case s.Suffrage != raft.Voter:
-		case h.IsWitness(id):
-			witnesses = append(witnesses, id)
-		default:
-			voters = append(voters, id)
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, string(s.ID))
 		}
 	}
-	slices.Sort(voters)
-	h.replication.SetVoters(append(voters, witnesses...), api.CountVoters(servers)/2)
+	slices.SortFunc(voters, func(a, b string) int { return cmp.Or(h.LeaderRank(a)-h.LeaderRank(b), cmp.Compare(a, b)) })
+	h.replication.SetVoters(voters, api.CountVoters(servers)/2)
 }
 
 var errRemoved = errors.New("this node was removed from its cluster")
@@ -232,6 +233,7 @@ func (h raftHost) ClockSpread() time.Duration {
 
 func (h raftHost) LocalStatus(detail bool) NodeStatus {
 	st := h.Status()
+	st.Site = h.siteReport()
 	if detail && h.cfg.Dashboard != nil {
 		var err error
 		if st.Dashboard, err = h.cfg.Dashboard(); err != nil {

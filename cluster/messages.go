@@ -45,6 +45,9 @@ func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
 	committed := n.commitIndex()
 	var members []transport.Target
 	for s := range api.Others(n.view.Servers(), n.cfg.NodeID) {
+		if seen, _ := n.probes.Get(string(s.ID)); seen.RoundTrip() >= audience.Patience {
+			return false // A far site must not hold up the proposer.
+		}
 		members = append(members, n.rpc.Target(s))
 	}
 	// A subscriber must be able to read what the publisher wrote before, perhaps through another node.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -17,6 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/rpcfilter"
 	"github.com/redoubtdb/redoubt/cluster/internal/transfer"
 	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
+	"github.com/redoubtdb/redoubt/cluster/internal/zones"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // raftParts are the parts that guard Raft and manage the members. Each is a package under cluster/internal that reaches
@@ -40,7 +43,7 @@ type raftParts struct {
 func (n *Node) newRaftParts() {
 	c, h := &n.cfg, raftHost{n}
 	n.voter = election.New(election.Config{
-		ID: c.NodeID, Witness: c.Witness, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
+		ID: c.NodeID, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
 		Raft: n.view, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, h)
 	n.filter = rpcfilter.New(rpcfilter.Config{
@@ -104,6 +107,8 @@ func (n *Node) startRaftParts() {
 	}
 	n.life.Go(n.voter.Run)
 	n.life.Go(n.members.Run)
+	steward := zones.NewSteward(raftHost{n}, n.log)
+	n.life.Go(func() { n.life.Every(func() time.Duration { return tick.Idle }, steward.Check) })
 	if c.SaveBook != nil {
 		n.life.Go(func() { c.Book.SaveLoop(c.SaveBook, n.log, n.life.Closing()) })
 	}

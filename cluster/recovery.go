@@ -24,3 +24,11 @@ func Supersedes(id, other string) bool { return generation.Supersedes(id, other)
 func RecoveryEntries(last, term uint64, stamp int64, clusterID string, survivor raft.Server) ([]*raft.Log, error) {
 	return generation.RecoveryEntries(last, term, stamp, clusterID, survivor)
 }
+
+// SiteRecoveryEntries is RecoveryEntries for a cluster that keeps its servers (docs/adr/0056). At first only the
+// survivor votes. The members named in voters are promoted once they have caught up, and the others become standbys.
+func SiteRecoveryEntries(
+	last, term uint64, stamp int64, clusterID string, survivor raft.ServerID, servers []raft.Server, voters []string,
+) ([]*raft.Log, error) {
+	return generation.SiteRecoveryEntries(last, term, stamp, clusterID, survivor, servers, voters)
+}

@@ -54,6 +54,8 @@ type Recovery struct {
 	ClusterID string `json:"cluster_id"`
 	// Incarnation is the incarnation that a shard takes as it fences itself. See slots.NewIncarnation.
 	Incarnation uint64 `json:"age,omitempty"`
+	// Voters, if there are any, names the members that are to vote. The others become standbys, from LevelArchive on.
+	Voters []string `json:"voters,omitempty"`
 }
 
 // Member holds a node's metadata beyond the Raft configuration. It is the body of EntryMember.
@@ -121,7 +123,7 @@ func (m *Machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 		return applyJSON(body, func(mem Member) error { c.setMember(mem); return nil })
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
-			c.ID = r.ClusterID
+			c.recover(r)
 			return m.applyStep(slots.Step{Op: slots.OpFence, Incarnation: r.Incarnation}, nil)
 		})
 	case EntryVoid:
@@ -151,6 +153,17 @@ func (m *Machine) beginTerm(index uint64, l TermStart) {
 	c.terms[1], c.terms[0] = c.terms[0], termStart{Term: l.Term, Index: index, NodeID: l.NodeID, Import: c.currentImport()}
 	c.terms[1].Import = nil
 	m.core.UnblockAll()
+}
+
+func (c *clusterState) recover(r Recovery) {
+	if c.ID = r.ClusterID; len(r.Voters) == 0 || c.Level < LevelArchive {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.members)) {
+		mem := c.members[id]
+		mem.Standby = !slices.Contains(r.Voters, id)
+		c.members[id] = mem
+	}
 }
 
 func (c *clusterState) setMember(mem Member) {

@@ -23,6 +23,18 @@ const appendUnconsumedMax = 128
 // latencySamples is roughly how many requests the average latency covers.
 const latencySamples = 16
 
+// A request that is still on its way over a long link does not count against the pipeline's depth. Otherwise a follower
+// 40 ms away would get two messages in 80 ms. One that cannot keep up still stops the sender, and so gets larger
+// batches.
+const (
+	// farRoundTripMin is the round trip from which a link counts as long.
+	farRoundTripMin = 2 * time.Millisecond
+	// travellingMax limits those requests.
+	travellingMax = 96
+	// farSlackDivisor gives the share of the round trip that is allowed for jitter and the follower's sync.
+	farSlackDivisor = 8
+)
+
 var (
 	errAppendRejected = fmt.Errorf("transport: raft stopped reading responses after a follower rejected entries: %w", raft.ErrPipelineShutdown)
 	errUnconsumed     = fmt.Errorf("transport: raft is not reading responses: %w", raft.ErrPipelineShutdown)
@@ -51,6 +63,7 @@ type appendPipeline struct {
 	inflight []*appendFuture // oldest first
 	since    time.Time       // when inflight[0] became the oldest
 	latency  time.Duration   // moving average of how long a request with entries is in flight
+	fastest  time.Duration   // the shortest time in flight, which is about the network's round trip; 0 if unknown
 	err      error           // why the pipeline was closed
 }
 
@@ -142,10 +155,25 @@ func (p *appendPipeline) failure() error {
 func (p *appendPipeline) awaitCapacity() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for int64(len(p.inflight)) >= p.inflightMax.Load() && p.err == nil {
+	for int64(len(p.inflight)-p.travellingLocked()) >= p.inflightMax.Load() && p.err == nil {
 		p.changed.Wait()
 	}
 	return p.err
+}
+
+// travellingLocked counts the requests that are too young to have been answered over a long link.
+func (p *appendPipeline) travellingLocked() (count int) {
+	if p.fastest < farRoundTripMin {
+		return 0
+	}
+	now := time.Now()
+	for _, f := range slices.Backward(p.inflight) {
+		if count == travellingMax || now.Sub(f.start) >= p.fastest+p.fastest/farSlackDivisor {
+			break
+		}
+		count++
+	}
+	return count
 }
 
 // LastResponse returns when the follower last accepted a request, or the zero time.
@@ -232,8 +260,9 @@ func (p *appendPipeline) popOldest() *appendFuture {
 	f := p.inflight[0]
 	p.inflight = slices.Delete(p.inflight, 0, 1)
 	p.since = time.Now()
+	took := p.since.Sub(f.start)
+	p.fastest = min(cmp.Or(p.fastest, took), took)
 	if len(f.req.Entries) > 0 {
-		took := p.since.Sub(f.start)
 		p.latency = cmp.Or(p.latency, took) + (took-cmp.Or(p.latency, took))/latencySamples
 	}
 	p.changed.Signal()

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -345,5 +346,25 @@ func TestPipelineSkipsRedundantRequests(t *testing.T) {
 		if _, err := s.p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 8, PrevLogTerm: 1, LeaderCommitIndex: 8}, nil); err == nil {
 			s.Error("a request on a stream that has ended went well")
 		}
+	})
+}
+
+// A long link stays full, but a follower that is late still stops the sender.
+func TestPipelineOverALongLink(t *testing.T) {
+	const roundTrip, pause = 80 * time.Millisecond, 4 * time.Millisecond
+	runPipelineTest(t, 2, func(s *pipelineTest) {
+		go func() { _, _ = io.Copy(io.Discard, s.peer) }()
+		s.send(1)
+		time.Sleep(roundTrip)
+		s.respond(s.success(1))
+		for range roundTrip / pause {
+			if f, _ := s.send(1); f == nil {
+				t.Fatalf("request %d waits for a response that cannot have come", s.sent)
+			}
+			time.Sleep(pause)
+		}
+		time.Sleep(roundTrip / 4)
+		_, late := s.send(1)
+		s.wantBlocked(late)
 	})
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -14,10 +15,12 @@ import (
 )
 
 func recoverCommand(a *clusterclient.Admin) *cobra.Command {
-	var yes, force bool
+	var c consent
+	var force bool
+	var zone recovery.ZoneOptions
 	cmd := &cobra.Command{
-		Use:   "recover DIR",
-		Short: "Rebuild the cluster from one node after losing a majority",
+		Use:   "recover {DIR | --zone ZONE}",
+		Short: "Rebuild the cluster from one node or zone after losing a majority",
 		Long: `Rebuild the cluster from the data directory of one stopped node after a majority of the voters is
 permanently lost. If a majority can still be started, start it instead: that loses nothing.
 
@@ -34,24 +37,53 @@ must then be discarded. A member behind a network partition looks lost, so make 
 switched off.
 
 A recovered shard is fenced: it serves no keys until all other shards have told it which slots they own. Run
-this command also on a shard whose directories were put back from a copy, before any of its nodes starts.`,
+this command also on a shard whose directories were put back from a copy, before any of its nodes starts.
+
+With --zone the cluster is rebuilt from the running nodes of that zone, after the site that had the voters is
+lost; --addr names one of them. The node that has the most takes over, with the newer writes that the archive
+has. The nodes restart by themselves and keep their data. Those of the zone become the voters, and all others
+standbys. This is done for every shard, and --force does not apply.`,
 		Example: `  redoubt cluster recover /var/lib/redoubt
-  redoubt cluster recover /var/lib/redoubt --yes`,
-		Args: cobra.ExactArgs(1),
+  redoubt cluster recover /var/lib/redoubt --yes
+  redoubt cluster recover --zone b --addr 10.1.0.1 --dry-run`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if zone.Zone != "" {
+				return cobra.ExactArgs(0)(cmd, args)
+			}
+			if zone.Archive != "" || zone.NoArchive || len(zone.Identities) > 0 {
+				return errors.New("--archive, --no-archive and --identity need --zone")
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if zone.Zone != "" {
+				if err := recoverZone(cmd, a, zone, c); err != nil {
+					return fmt.Errorf("recover: %w", err)
+				}
+				return nil
+			}
 			s, err := recovery.Examine(cmd.Context(), a, args[0])
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
-			return confirmAndRecover(cmd, s, yes, force)
+			return confirmAndRecover(cmd, s, c, force)
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	cmd.Flags().BoolVar(&force, "force", false, "override the safety checks, at the risk of creating two clusters")
+	f := cmd.Flags()
+	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan and change nothing")
+	f.BoolVar(&force, "force", false, "override the safety checks, at the risk of creating two clusters")
+	f.StringVar(&zone.Zone, "zone", "", "recover from the running nodes of this `zone`")
+	f.StringVar(&zone.Archive, "archive", "", "`URL` of the archive (default: the nodes' archive-url)")
+	f.StringArrayVar(&zone.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")
+	f.BoolVar(&zone.NoArchive, "no-archive", false, "do without the writes that only the archive has")
+	f.DurationVar(&zone.Patience, "patience", zonePatienceDefault, "how long the nodes may take to restart and catch up")
+	cmd.MarkFlagsMutuallyExclusive("zone", "force")
+	cmd.MarkFlagsMutuallyExclusive("archive", "no-archive")
 	return cmd
 }
 
-func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, yes, force bool) error {
+func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, force bool) error {
 	ui := newUI(cmd)
 	if wantsJSON(cmd) {
 		ui = terminal.Discard()
@@ -60,7 +92,7 @@ func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, yes, force bool
 		return err
 	}
 	// The answer is the node's id rather than "yes", which is typed out of habit.
-	if ui.Printf(""); !yes && !(ui.Interactive() && ui.Confirm(s.NodeID)) {
+	if ui.Printf(""); c.dryRun || !c.yes && !(ui.Interactive() && ui.Confirm(s.NodeID)) {
 		ui.Printf("Nothing was changed. To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes", terminal.ShellQuote(s.Dir))
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,7 +35,8 @@ no clients), "disk full" (refuses writes) or "DIFFERS" (failed the last consiste
 
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
-known value and its age. Any problems are listed below the table, with advice.
+known value and its age. If the nodes have zones, a second table says what the loss of each would cost.
+Any problems are listed below the table, with advice.
 
 The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
 		Example: `  redoubt cluster status --addr 127.0.0.1:6380
@@ -99,7 +101,19 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(printArchiveLine(w, st.Archive), printProblems(w, st))
+	return cmp.Or(printZones(w, st.Zones), printArchiveLine(w, st.Archive), printProblems(w, st))
+}
+
+func printZones(w io.Writer, zones []cluster.ZoneStatus) error {
+	if len(zones) == 0 {
+		return nil
+	}
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "\nZONE\tNODES\tVOTERS\tITS LOSS WOULD COST")
+	for _, z := range zones {
+		terminal.PrintText(t, "%s\t%s\t%d\t%s\n", z.Name, strings.Join(z.Members, " "), z.Voters, z.CostText())
+	}
+	return t.Flush()
 }
 
 func printArchiveLine(w io.Writer, a *cluster.ArchiveStatus) error {

@@ -142,6 +142,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the archive of {{ $labels.instance }} is damaged, cannot be tidied, or has a second writer"
+      # With voters in fewer than three zones, the loss of one of them always stops writes.
+      - alert: RedoubtZoneIsNeeded
+        expr: redoubt_zone_loss_stops_writes == 1 and ignoring (zone_name) count without (zone_name) (redoubt_zone_voters > 0) >= 3
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "the loss of zone {{ $labels.zone_name }} would stop writes"
+      - alert: RedoubtFarSiteBehind
+        expr: redoubt_zone_loss_seconds > 10 and ignoring (zone_name) count without (zone_name) (redoubt_zone_voters) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "zone {{ $labels.zone_name }} has writes that have reached no other zone for more than 10 s"
   # These alerts go by what leaders report, because a follower that is cut off keeps reporting the past.
   - name: redoubt-shards
     rules:

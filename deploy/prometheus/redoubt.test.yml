@@ -233,6 +233,29 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
             exp_annotations: {summary: "the archive of n1 is damaged, cannot be tidied, or has a second writer"}
+  - name: one of three zones is needed, and the far site of another cluster is behind
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_zone_voters{instance="n1", zone_name="a"}', values: "3x80"}
+      - {series: 'redoubt_zone_voters{instance="n1", zone_name="b"}', values: "1x80"}
+      - {series: 'redoubt_zone_voters{instance="n1", zone_name="c"}', values: "1x80"}
+      - {series: 'redoubt_zone_loss_stops_writes{instance="n1", zone_name="a"}', values: "1x80"}
+      - {series: 'redoubt_zone_loss_seconds{instance="n1", zone_name="a"}', values: "0.002x80"}
+      - {series: 'redoubt_zone_voters{instance="m1", zone_name="near"}', values: "3x80"}
+      - {series: 'redoubt_zone_voters{instance="m1", zone_name="far"}', values: "0x80"}
+      - {series: 'redoubt_zone_loss_stops_writes{instance="m1", zone_name="near"}', values: "1x80"}
+      - {series: 'redoubt_zone_loss_seconds{instance="m1", zone_name="near"}', values: "0+15x80"}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: RedoubtZoneIsNeeded
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, zone_name: a}
+            exp_annotations: {summary: "the loss of zone a would stop writes"}
+      - eval_time: 2m
+        alertname: RedoubtFarSiteBehind
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: m1, zone_name: near}
+            exp_annotations: {summary: "zone near has writes that have reached no other zone for more than 10 s"}
   - name: a disk is slow
     interval: 15s
     input_series:

@@ -78,6 +78,9 @@ func (t *Text) master(v *Role, cfg *config.Config) {
 		t.Field("master_link_down_since_seconds", int64(v.LastContact/time.Second))
 	}
 	priority, announced := cfg.Int("replica-priority"), 1
+	if v.NonVoter { // Sentinels and proxies must not try to promote it.
+		priority = 0
+	}
 	if v.Imports != nil { // the source's Sentinels must neither promote this node nor name it to clients
 		priority, announced = 0, 0
 	}

@@ -15,6 +15,8 @@ type Role struct {
 	Master bool
 	// Writable is set if a follower forwards writes.
 	Witness, Writable bool
+	// NonVoter is set on a member that cannot be elected.
+	NonVoter bool
 	// Replicas are the reachable followers, on the leader.
 	Replicas []Replica
 

@@ -73,6 +73,8 @@ type NodeStatus struct {
 	Stopping StopStage `json:"stopping,omitempty"`
 	// Archive is nil if the node has none.
 	Archive *upload.Status `json:"archive,omitempty"`
+	// Site is set in the answers that make up a ClusterStatus, except by older nodes.
+	Site *SiteReport `json:"site,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -86,8 +88,9 @@ type MemberStatus struct {
 	Voter    bool   `json:"voter"`
 	Drained  bool   `json:"drained"`
 	Standby  bool   `json:"standby"`
-	// Zone is the node's zone, once the cluster's level has zones.
-	Zone string `json:"zone,omitempty"`
+	Zone     string `json:"zone,omitempty"`
+	// Log is nil if the node did not respond, or is an older one.
+	Log *LogEnd `json:"log,omitempty"`
 	// Witness is set if the node votes but serves no clients.
 	Witness bool `json:"witness"`
 	// DiskLow is set if the node is low on disk space. It then refuses writes and avoids leading.
@@ -145,6 +148,8 @@ type ClusterStatus struct {
 	Problems []string `json:"problems,omitempty"`
 	// Archive is the status of the archive, or nil if no member has one.
 	Archive *upload.Status `json:"archive,omitempty"`
+	// Zones says what the loss of each zone would cost. It is empty without zones, or without a leader.
+	Zones []ZoneStatus `json:"zones,omitempty"`
 	// Sharded is set if this cluster is a shard of a larger one.
 	Sharded bool `json:"sharded,omitempty"`
 	// Discovered is only set on a node without a cluster; see Node.SetDiscovered.

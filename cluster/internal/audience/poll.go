@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// patience is how long a poll may hold up the proposer.
-	patience = 10 * time.Millisecond
+	// Patience is how long a poll may hold up the proposer.
+	Patience = 10 * time.Millisecond
 	// After a poll that failed, messages take the log for a pause that doubles within these bounds.
 	pauseMin = 50 * time.Millisecond
 	pauseMax = 10 * time.Second
@@ -57,7 +57,7 @@ func ask(net peerrpc.Network, members []transport.Target, term uint64, deadline 
 			answers <- err == nil && len(resp) == 8 && binary.LittleEndian.Uint64(resp) == term
 		})
 	}
-	late := time.NewTimer(patience)
+	late := time.NewTimer(Patience)
 	defer late.Stop()
 	for range members {
 		select {

@@ -122,7 +122,8 @@ func (w *Watcher) findSuccessor(index uint64) (id string) {
 		}
 		better++
 		m, _ := w.cfg.Member(string(s.ID))
-		if !m.Drained && !m.Witness && !p.Low && p.MayLead && (id == "" || p.Longest < best.Longest) {
+		willing := !m.Drained && !m.Witness && !m.AvoidsLead
+		if willing && !p.Low && p.MayLead && (id == "" || p.Longest < best.Longest) {
 			id, best = string(s.ID), latency
 		}
 	}

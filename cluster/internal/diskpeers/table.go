@@ -26,10 +26,10 @@ type Report struct {
 	Critical  bool // it does not even accept a leader's entries
 	Slow      bool
 	Longest   time.Duration // its longest recent slow write, or 0
-	MayLead   bool          // it is neither parked nor an old copy
+	MayLead   bool          // it is not parked, an old copy or stopping
 	LastIndex uint64
-
-	at time.Time
+	Applied   uint64
+	At        time.Time // when it arrived
 }
 
 // Table holds each peer's last report.
@@ -71,7 +71,8 @@ func (t *Table) poll(s raft.Server) {
 	t.reports[st.ID] = Report{
 		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries,
 		Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond,
-		MayLead: st.Parked == nil && st.OldCopy == "", LastIndex: st.LastIndex, at: t.rpc.Now(),
+		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Stopping == "",
+		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(),
 	}
 }
 
@@ -79,7 +80,7 @@ func (t *Table) poll(s raft.Server) {
 func (t *Table) Get(id string) (Report, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r, ok := t.reports[id]; ok && t.rpc.Now().Sub(r.at) <= reportAgeMax {
+	if r, ok := t.reports[id]; ok && t.rpc.Now().Sub(r.At) <= reportAgeMax {
 		return r, true
 	}
 	return Report{}, false

@@ -188,15 +188,15 @@ func (d *failureDetector) maybeCampaign(from time.Time) time.Duration {
 	return limit
 }
 
-// rank counts the voters that may campaign before this node. They are ordered by ID, with witnesses last.
+// rank counts the voters that may campaign before this node. They are ordered by Host.LeaderRank, then by ID.
 func (d *failureDetector) rank() (count int) {
-	own := d.cfg.ID
+	own, ownRank := d.cfg.ID, d.host.LeaderRank(d.cfg.ID)
 	for _, s := range d.cfg.Raft.Servers() {
 		id := string(s.ID)
 		if s.Suffrage != raft.Voter || id == own || s.ID == d.watched.ID {
 			continue
 		}
-		if w := d.host.IsWitness(id); w != d.cfg.Witness && !w || w == d.cfg.Witness && id < own {
+		if r := d.host.LeaderRank(id); r < ownRank || r == ownRank && id < own {
 			count++
 		}
 	}

@@ -22,7 +22,8 @@ import (
 type Host interface {
 	// Active is false once the node was removed or has failed.
 	Active() bool
-	IsWitness(id string) bool
+	// LeaderRank orders the members as leaders. Lower is better.
+	LeaderRank(id string) int
 	// CampaignDelay is how long the node should let others go first, because it would be a poor leader.
 	CampaignDelay() time.Duration
 	// CheckListening is that of cluster.Peers.
@@ -38,7 +39,6 @@ type Host interface {
 // Config configures a Voter. All fields are required.
 type Config struct {
 	ID      string
-	Witness bool
 	Profile api.Profile
 	// Header returns the header of this node's Raft messages.
 	Header func() raft.RPCHeader

@@ -19,7 +19,7 @@ type host struct {
 }
 
 func (host) Active() bool                                 { return true }
-func (host) IsWitness(string) bool                        { return false }
+func (host) LeaderRank(string) int                        { return 0 }
 func (host) CampaignDelay() time.Duration                 { return 0 }
 func (h host) CheckListening(string, time.Duration) error { return h.listening }
 func (host) AwaitVerified(id string) bool                 { return id != "copy" }

@@ -60,13 +60,26 @@ func Supersedes(id, other string) bool {
 // As with raft.RecoverCluster, all earlier entries commit once the survivor leads, acknowledged or not. But no snapshot
 // has to be written, and the log keeps a record of the recovery.
 func RecoveryEntries(last, term uint64, stamp int64, clusterID string, survivor raft.Server) ([]*raft.Log, error) {
-	body, err := json.Marshal(fsm.Recovery{ClusterID: clusterID,
+	return SiteRecoveryEntries(last, term, stamp, clusterID, survivor.ID, []raft.Server{survivor}, nil)
+}
+
+// SiteRecoveryEntries is RecoveryEntries for a cluster that keeps its servers. All but the survivor become non-voters,
+// and all but voters become standbys.
+func SiteRecoveryEntries(
+	last, term uint64, stamp int64, clusterID string, survivor raft.ServerID, servers []raft.Server, voters []string,
+) ([]*raft.Log, error) {
+	body, err := json.Marshal(fsm.Recovery{ClusterID: clusterID, Voters: voters,
 		Incarnation: slots.NewIncarnation(generationOf(clusterID).number, stamp)})
 	if err != nil {
 		return nil, err
 	}
-	survivor.Suffrage = raft.Voter
-	alone := raft.Configuration{Servers: []raft.Server{survivor}}
+	var alone raft.Configuration
+	for _, s := range servers {
+		if s.Suffrage = raft.Nonvoter; s.ID == survivor {
+			s.Suffrage = raft.Voter
+		}
+		alone.Servers = append(alone.Servers, s)
+	}
 	return []*raft.Log{
 		{Index: last + 1, Term: term, Type: raft.LogCommand,
 			Data: append(fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryRecover, Time: stamp}), body...)},

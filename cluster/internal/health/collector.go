@@ -146,6 +146,7 @@ func (c *Collector) buildClusterStatus(
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
 	c.evaluateHealth(&out, answers)
 	evaluateArchive(&out, answers)
+	evaluateZones(&out, answers)
 	if g := c.discovered.Load(); g != nil && len(servers) == 0 {
 		out.Discovered = *g
 	}
@@ -174,6 +175,9 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync
 		m.DiskSlow, m.DiskStallMillis = a.DiskSlow, a.DiskStallMillis
 		m.StartedMillis, m.DiskFreeBytes, m.OldCopy = a.StartedMillis, a.DiskFreeBytes, a.OldCopy
+		if a.Site != nil {
+			m.Zone, m.Log = a.Site.Zone, &a.Site.Log
+		}
 	} else if applied, at, ok := c.cfg.Probes.LastKnown(id); ok {
 		m.AppliedIndex = applied
 		m.StaleMillis = max(1, c.cfg.Clock.Now().Sub(at).Milliseconds())

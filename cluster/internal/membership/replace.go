@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
 )
@@ -27,7 +29,7 @@ type claim struct {
 // join serves OpJoin. The caller holds the membership lock.
 func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	old, known := m.cfg.State.Member(rec.ID)
-	if !known || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec) {
+	if !known || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {
 		return m.addNonvoter(ctx, rec)
 	}
 	if err := m.checkSuccessor(ctx, rec, old); err != nil {
@@ -48,10 +50,14 @@ func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	return m.updateMember(rec.ID, func(rec *fsm.Member) { rec.Standby, rec.Drained = old.Standby, old.Drained })
 }
 
-// mayReplace records a request for a member's place, and reports whether it has stood for long enough.
-func (m *Manager) mayReplace(rec fsm.Member) bool {
+// mayReplace records a request for a member's place, and reports whether it has stood for long enough. There is no
+// wait for a standby that this leader has never heard from, such as one of a site that was lost.
+func (m *Manager) mayReplace(rec, old fsm.Member) bool {
 	c, now := m.claims[rec.ID], claim{rec.Instance, m.cfg.Raft.CurrentTerm(), m.cfg.Clock.Now()}
 	seen, answered := m.cfg.Probes.Get(rec.ID)
+	if s, _ := m.cfg.Raft.Server(rec.ID); old.Standby && s.Suffrage != raft.Voter && !answered {
+		return true
+	}
 	if c.instance != now.instance || c.term != now.term || answered && !seen.At.Before(c.at) {
 		m.claims[rec.ID] = now
 		return false

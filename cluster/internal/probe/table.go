@@ -56,6 +56,9 @@ type Record struct {
 	rtt time.Duration
 }
 
+// RoundTrip returns the shortest recent round trip to the peer.
+func (r Record) RoundTrip() time.Duration { return r.rtt }
+
 type progress struct {
 	applied uint64
 	at      time.Time

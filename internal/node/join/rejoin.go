@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -86,6 +87,8 @@ func (j *Joiner) leaveCluster(ctx context.Context, id string, addrs []string) er
 				return nil
 			case m.State != "unreachable":
 				return fmt.Errorf("node %s runs elsewhere, at %s", id, m.RespAddr)
+			case m.Standby && !m.Voter && fsm.Level(st.Level) >= fsm.LevelArchive:
+				return nil // The join replaces the member, and so the node stays a standby.
 			}
 			reply, err := j.ask(ctx, lead.RespAddr, "REDOUBT", "ADMIN", cluster.OpRemove, id)
 			if last = err; reply.IsError() {
@@ -128,7 +131,8 @@ func (m *Member) DropQuarantine(ctx context.Context, loading func() bool) {
 		return
 	}
 	for tick.Sleep(ctx, rejoinPollInterval) {
-		if _, in := m.node.Voters()[m.cfg.NodeID]; !in || loading() {
+		self, _ := m.node.Machine().Member(m.cfg.NodeID)
+		if _, in := m.node.Voters()[m.cfg.NodeID]; !in || loading() || self.Instance != m.dir.Identity().Instance {
 			continue
 		}
 		if err := m.endQuarantine(); err != nil {
@@ -140,7 +144,10 @@ func (m *Member) DropQuarantine(ctx context.Context, loading func() bool) {
 
 func (m *Member) endQuarantine() error {
 	// An identity that cannot be read is one of the reasons to rejoin.
-	if old, _ := StoredIdentity(m.dir.Path()); old.Fork != "" {
+	old, _ := StoredIdentity(m.dir.Path())
+	self, _ := m.node.Machine().Member(m.cfg.NodeID)
+	// A standby that a recovery has left behind is of the site that was lost.
+	if old.Fork != "" || old.SupersededBy != "" && self.Standby && m.hasUnsharedWrites() {
 		kept, err := storage.KeepQuarantine(m.dir.Path(), old.Instance)
 		if err == nil {
 			m.log.Error("this node has caught up; the writes that the cluster has lost are kept until you delete them", "in", kept)

@@ -23,6 +23,7 @@ type Sources struct {
 	Replicas func() []cluster.Replica
 	Compared func() cluster.CheckResult
 	Disk     func() []storage.Timing
+	Zones    func() []cluster.ZoneStatus
 	// Ready reports that the node serves clients.
 	Ready func() bool
 	// Shard and RoutingTable return nil in a cluster without other shards.
@@ -41,14 +42,18 @@ type snapshot struct {
 	ready    bool
 	shard    *slots.State
 	table    *slots.RoutingTable
+	zones    []cluster.ZoneStatus
 }
 
 func (s *Sources) read() *snapshot {
-	return &snapshot{s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable()}
+	return &snapshot{
+		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable(),
+		s.Zones(),
+	}
 }
 
 var (
-	nodeFamilies = slices.Concat(families, archiveFamilies)
+	nodeFamilies = slices.Concat(families, archiveFamilies, zoneFamilies)
 	allFamilies  = slices.Concat(nodeFamilies, shardFamilies)
 )
 

@@ -30,10 +30,13 @@ func testSources() Sources {
 				{Use: "ca", Subject: "CN=a", NotAfter: time.Unix(50, 0)}, {Use: "ca", Subject: "CN=a", NotAfter: time.Unix(60, 0)},
 			}}
 		},
-		Node:         func() cluster.Stats { return cluster.Stats{QueuedWrites: 4} },
-		Replicas:     func() []cluster.Replica { return []cluster.Replica{{ID: "n2", Applied: 7, Online: true}} },
-		Compared:     func() cluster.CheckResult { return cluster.CheckResult{Index: 8, Diverged: []string{"n2"}} },
-		Disk:         func() []storage.Timing { return []storage.Timing{{Op: "log append", Count: 2, Seconds: 0.25}} },
+		Node:     func() cluster.Stats { return cluster.Stats{QueuedWrites: 4} },
+		Replicas: func() []cluster.Replica { return []cluster.Replica{{ID: "n2", Applied: 7, Online: true}} },
+		Compared: func() cluster.CheckResult { return cluster.CheckResult{Index: 8, Diverged: []string{"n2"}} },
+		Disk:     func() []storage.Timing { return []storage.Timing{{Op: "log append", Count: 2, Seconds: 0.25}} },
+		Zones: func() []cluster.ZoneStatus {
+			return []cluster.ZoneStatus{{Name: "a", Voters: 3, Cost: cluster.CostRecentWrites, LossMillis: 45}}
+		},
 		Ready:        func() bool { return true },
 		Shard:        func() *slots.State { return nil },
 		RoutingTable: func() *slots.RoutingTable { return nil },
@@ -61,6 +64,8 @@ func TestScrape(t *testing.T) {
 	got := scrape(t, testSources())
 	for _, line := range []string{
 		`redoubt_info{cluster="",node="n1",version=""} 1`,
+		`redoubt_zone_loss_seconds{zone_name="a"} 0.045`,
+		`redoubt_zone_loss_stops_writes{zone_name="a"} 1`,
 		`redoubt_command_seconds_bucket{command="get",le="0.000131072"} 4`,
 		`redoubt_command_seconds_count{command="get"} 7`,
 		`redoubt_commands_total{command="get"} 9`,

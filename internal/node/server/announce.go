@@ -8,8 +8,6 @@ import (
 
 // hookAnnounce applies runtime changes of the advertised address.
 func (s *server) hookAnnounce() {
-	s.node.SetPlacement(placement(s.cfg))
-	s.hookPlacement()
 	for _, name := range []string{
 		"replica-announce-ip", "replica-announce-port", "cluster-announce-ip", "cluster-announce-port",
 		"cluster-announce-tls-port", "cluster-announce-hostname", "cluster-preferred-endpoint-type",

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
@@ -105,6 +106,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.Node.RetryEntry(ctx)
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
+	case clusterclient.OpStageEntries, clusterclient.OpExpectTakeover, clusterclient.OpTakeOver:
+		return b.s.takeoverOp(op, args)
 	}
 	req := cluster.AdminRequest{Op: op}
 	if op == cluster.OpJoin {

@@ -23,7 +23,7 @@ func (s *server) startHTTP(keys *certreload.Reloader) error {
 	}
 	handler, err := metrics.Handler(metrics.Sources{
 		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.CheckResult,
-		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable,
+		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable, Zones: s.node.Zones,
 		Ready: func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
 )
@@ -81,6 +82,9 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	case <-s.stop:
 		logs.slog.Info("stopping", "by", "SHUTDOWN")
 	case err := <-s.fatal:
+		if order, ok := errors.AsType[*takeover.Order](err); ok {
+			return s.restartFor(order)
+		}
 		s.abort()
 		if errors.Is(err, join.ErrComeback) {
 			return comeBack(cfg, logs.slog)

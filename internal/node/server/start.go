@@ -27,6 +27,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 	"github.com/redoubtdb/redoubt/internal/node/metrics"
+	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/transport"
@@ -47,6 +48,7 @@ type server struct {
 	http      *adminhttp.Server    // nil without http-port
 	keys      *certreload.Reloader // nil without TLS
 	users     *aclsync.Syncer
+	takeover  *takeover.Agent
 	diskUsage diskUsage
 	// raftMetrics collects hashicorp/raft's metrics. It is nil without http-port.
 	raftMetrics *metrics.RaftSink
@@ -93,6 +95,7 @@ func startOnce(cfg *config.Config, joiner *join.Joiner, l *logs, version string)
 	if err := s.openStorage(joiner); err != nil {
 		return nil, err
 	}
+	s.takeover = takeover.NewAgent(s.dir)
 	s.background, s.stopBackground = context.WithCancel(context.Background())
 	if err := s.startNode(l); err != nil {
 		return nil, errors.Join(err, s.closeAll())
@@ -137,6 +140,10 @@ func (s *server) storageFailed(err error) {
 
 // verify authorizes peer connections. It rejects all of them until the Raft node is open.
 func (s *server) verify(peer transport.Identity) error {
+	if order := s.takeover.Met(peer.ClusterID); order != nil {
+		s.fail(order)
+		return transport.ErrStarting
+	}
 	if n := s.opened.Load(); n != nil {
 		return n.VerifyPeer(peer)
 	}
@@ -202,6 +209,7 @@ func (s *server) startNode(l *logs) error {
 	s.hookEviction()
 	s.hookFsync()
 	s.hookAnnounce()
+	s.hookPlacement()
 	s.beginLoading()
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
@@ -279,7 +287,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 	}
 	return cluster.Config{
 		NodeID: s.cfg.String("node-id"), RaftAddr: s.transport.Addr(), RespAddr: s.respAddr(), TLSPort: s.announcedTLSPort(), Version: s.version,
-		Databases: int(s.cfg.Int("databases")), Profile: profile,
+		Databases: int(s.cfg.Int("databases")), Profile: profile, Placement: placement(s.cfg),
 		Witness: s.cfg.Bool("witness"), OldCopy: s.cfg.Bool("old-copy"), PromoteAfter: s.cfg.Duration("stabilization-ms"),
 		DeadAfter: s.cfg.Duration("dead-node-timeout"), VotersMin: int(s.cfg.Int("min-quorum")),
 		BatchBytesGoal: int(s.cfg.Bytes("batch-entry-bytes")), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")),

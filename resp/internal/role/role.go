@@ -98,11 +98,12 @@ func NewView(b Backend, cfg *config.Config, now func() time.Time) *View {
 func (v *View) Role() info.Role {
 	b := v.backend
 	// Read the replicas first, so that their offsets never appear to be ahead of the leader's.
-	master, replicas := b.Leading(), v.Replicas()
+	master, all := b.Leading(), b.Replicas()
 	out := info.Role{Node: b.NodeInfo(), Master: master, Witness: v.Witness, Writable: v.Forwards()}
+	out.NonVoter = !votes(&out.Node, all)
 	if master {
-		for _, r := range replicas {
-			if rv, ok := viewReplica(r, out.Node.FirstIndex); ok {
+		for _, r := range all {
+			if rv, ok := viewReplica(r, out.Node.FirstIndex); ok && !r.Witness {
 				out.Replicas = append(out.Replicas, rv)
 			}
 		}
@@ -127,6 +128,17 @@ func (v *View) Role() info.Role {
 	out.Host, out.Port = topology.SplitAddr(addr)
 	out.Syncing = out.LinkUp && out.Node.AppliedIndex == 0
 	return out
+}
+
+// votes reports whether the node is a voter, given the other members. One without a cluster passes for a voter.
+func votes(node *info.Node, others []Replica) bool {
+	nonVoters := node.NonVoters
+	for _, r := range others {
+		if !r.Voter {
+			nonVoters--
+		}
+	}
+	return nonVoters <= 0
 }
 
 // viewReplica returns false for a member that is unreachable or has not announced its RESP address.
@@ -174,8 +186,8 @@ func (v *View) Topology() *topology.View {
 	young := v.now().Sub(v.started) < startGracePeriod
 	self := &t.Nodes[0]
 	*self = topology.Node{
-		ID: topology.NodeID(node.ID), Name: node.ID, Myself: true, Master: leader == node.ID, Voter: true,
-		Witness: v.Witness, Up: true, Offset: node.AppliedIndex, TLSPort: node.TLSPort,
+		ID: topology.NodeID(node.ID), Name: node.ID, Myself: true, Master: leader == node.ID,
+		Voter: votes(&node, others), Witness: v.Witness, Up: true, Offset: node.AppliedIndex, TLSPort: node.TLSPort,
 	}
 	self.SetAddrs(node.RespAddr, node.RaftAddr)
 	for _, r := range others {

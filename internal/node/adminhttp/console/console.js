@@ -104,6 +104,7 @@ function showNode(m, own) {
   c.chip.className = `chip ${kind}${m.state === "leader" ? " lead" : ""}`;
   c.chip.textContent = words;
   const rows = [["Address", m.resp_addr || "?"], ["Votes", m.voter ? "yes" : "no"], ["Behind", count(m.lag) + (m.lag === 1 ? " entry" : " entries")]];
+  if (m.zone) rows.splice(1, 0, ["Zone", m.zone]);
   if (p) rows.push(["Operations", count(p.ops_per_s) + " /s"], ["Memory", bytes(p.resident_bytes)], ["Clients", count(p.clients)]);
   if (m.disk_free_bytes) rows.push(["Disk free", bytes(m.disk_free_bytes)]);
   rows.push(["Version", m.version || "?"]);
@@ -145,6 +146,7 @@ function show(st) {
   if (nodes.length !== there.length || nodes.some((n, i) => n !== there[i])) $("nodes").replaceChildren(...nodes);
   if (at) showWork(pictures, at);
   showArchive(st.archive);
+  showZones(st.zones || []);
   showSlow(members);
   const user = sessionStorage.getItem("user"); // empty where no password was needed
   showConnect(members, user);
@@ -167,6 +169,17 @@ function showArchive(a) {
   if (gap) notes.push(`gap from ${when(gap.from.time_ms / 1000)} to ${when(gap.to.time_ms / 1000)}`);
   if (a.gap_count > 1) notes.push(`${a.gap_count} gaps in all`);
   $("archive-fresh").textContent = notes.join(", ");
+}
+
+function zoneCost(z) {
+  const stops = "writes until it is back", span = z.loss_ms < 10000 ? `${z.loss_ms} ms` : duration(z.loss_ms / 1000);
+  return { availability: stops, "recent-writes": `${stops}, or the last ${span} of writes if it is gone for good`, "all-data": "all data" }[z.loss] || z.loss;
+}
+
+function showZones(zones) {
+  $("zones").hidden = zones.length === 0;
+  update($("zone-rows"), zones.map((z) => make("tr", "",
+    make("td", "", z.name), make("td", "", z.members.join(" ")), make("td", "number", String(z.voters)), make("td", "wide", zoneCost(z)))));
 }
 
 function showWork(pictures, at) {

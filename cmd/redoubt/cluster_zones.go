@@ -1,0 +1,194 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+)
+
+const zonePatienceDefault = 10 * time.Minute
+
+// zoneResult is the JSON output of the commands that move a cluster to a zone.
+type zoneResult[Plan any] struct {
+	Operation string `json:"operation"`
+	Zone      string `json:"zone"`
+	Shards    []Plan `json:"shards"`
+	Done      bool   `json:"done"`
+}
+
+// consent decides whether a plan that has been shown is carried out.
+type consent struct{ yes, dryRun bool }
+
+// given returns an error if the operator declines, or cannot be asked. The answer is the zone's name rather than "yes",
+// which is typed out of habit.
+func (c consent) given(ui *terminal.UI, zone string) (bool, error) {
+	switch ui.Printf(""); {
+	case c.dryRun:
+		ui.Printf("Nothing was changed.")
+		return false, nil
+	case c.yes || ui.Interactive() && ui.Confirm(zone):
+		return true, nil
+	}
+	return false, errors.New("nothing was changed; confirm in a terminal, or pass --yes")
+}
+
+func switchZoneCommand(a *clusterclient.Admin) *cobra.Command {
+	var c consent
+	var patience time.Duration
+	cmd := &cobra.Command{
+		Use:   "switch-zone ZONE",
+		Short: "Move the voters and the leader to another zone",
+		Long: `Make the nodes of a zone the voters, give one of them the leadership, and make all other nodes standbys.
+Only a zone that has nothing but witnesses keeps its votes. No write is lost. Writes are slower while both
+sites vote, and wait once, during the transfer. Several shards are switched one after another.
+
+The command shows its steps, and changes nothing unless you confirm in a terminal or pass --yes. If it is
+interrupted, the cluster keeps working: run it again to go on, or with the old zone to go back.`,
+		Example: "  redoubt cluster switch-zone b --dry-run\n  redoubt cluster switch-zone b --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := switchZone(cmd, a, args[0], c, patience); err != nil {
+				return fmt.Errorf("switch-zone: %w", err)
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan and change nothing")
+	f.DurationVar(&patience, "patience", zonePatienceDefault, "how long a node may take to catch up")
+	return cmd
+}
+
+func switchZone(cmd *cobra.Command, a *clusterclient.Admin, zone string, c consent, patience time.Duration) error {
+	if zone == "" {
+		return errors.New("the name of the zone is empty")
+	}
+	plan, err := clusteradmin.PlanSwitch(cmd.Context(), a, zone)
+	if err != nil {
+		return err
+	}
+	ui, name := newUI(cmd), terminal.Sanitize(zone)
+	result := zoneResult[*clusteradmin.ShardSwitch]{Operation: "switch-zone", Zone: zone, Shards: plan, Done: true}
+	if slices.ContainsFunc(plan, func(p *clusteradmin.ShardSwitch) bool { return len(p.Steps) > 0 }) {
+		printSwitch(ui, plan, zone)
+		if result.Done, err = c.given(ui, zone); err != nil {
+			return err
+		}
+	}
+	for _, p := range plan {
+		if !result.Done {
+			break
+		}
+		if err := p.Run(cmd.Context(), zone, patience, ui); err != nil {
+			return fmt.Errorf("%w; run the command again to go on", err)
+		}
+		ui.Printf("%s leads, and zone %s has the voters", clusteradmin.NodeName(p.Shard, terminal.Sanitize(p.Leader)), name)
+	}
+	return show(cmd, result, func(io.Writer) error { return nil })
+}
+
+func printSwitch(ui *terminal.UI, plan []*clusteradmin.ShardSwitch, zone string) {
+	ui.Printf("To move the cluster to zone %s:", terminal.Sanitize(zone))
+	for _, p := range plan {
+		for _, s := range p.Steps {
+			ui.Printf("  %s", s.Text(p.Shard, zone))
+		}
+		if p.Voters < 3 {
+			ui.Warnf("%s will be left, so writes will stop if one node fails", terminal.Count(p.Voters, "voter"))
+		}
+	}
+}
+
+func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.ZoneOptions, c consent) error {
+	plan, err := recovery.PlanZone(cmd.Context(), a, o)
+	if err != nil {
+		return err
+	}
+	ui := newUI(cmd)
+	result := zoneResult[*recovery.ZonePlan]{Operation: "recover", Zone: o.Zone, Shards: plan, Done: !c.dryRun}
+	var since int64 // the earliest of the shards' last writes
+	for _, p := range plan {
+		if err := printZonePlan(ui.Out, p); err != nil {
+			return err
+		}
+		if !p.Led {
+			since = min(cmp.Or(since, p.LastMillis), p.LastMillis)
+		}
+	}
+	lost := slices.ContainsFunc(plan, func(p *recovery.ZonePlan) bool { return !p.Led })
+	if lost {
+		ui.Printf(siteOffNotice)
+		if result.Done, err = c.given(ui, o.Zone); err != nil {
+			return err
+		}
+	}
+	for _, p := range plan {
+		if !result.Done {
+			break
+		}
+		if err := p.Run(cmd.Context(), o, ui); err != nil {
+			return err
+		}
+		ui.Printf("%s leads the cluster %s", clusteradmin.NodeName(p.Shard, terminal.Sanitize(p.Leader)), p.ClusterID)
+	}
+	if lost && result.Done {
+		ui.Printf(comebackNotice, archive.FormatTime(since))
+	}
+	return show(cmd, result, func(io.Writer) error { return nil })
+}
+
+const siteOffNotice = `A site that is only cut off looks the same, and goes on taking writes. Go on only if you know that the nodes
+that do not answer are switched off, and will not start by themselves.`
+
+const comebackNotice = `
+Start each node that was off with --rejoin --join and the client address of a running one. It comes back as a
+standby. If it has writes that were lost, it keeps them in a folder of its data directory, and this lists them:
+  redoubt archive search DIR/lost-writes-* --since %s`
+
+func printZonePlan(w io.Writer, p *recovery.ZonePlan) error {
+	if p.Shard != "" {
+		terminal.PrintText(w, "shard %s, ", shardadmin.Name(p.Shard))
+	}
+	if p.Led {
+		return terminal.PrintText(w, "cluster %s has its leader in that zone, and needs no recovery\n\n", p.ClusterID)
+	}
+	terminal.PrintText(w, "cluster %s\n\n", p.ClusterID)
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "MEMBER\tZONE\tVOTER\tRESP\tNOW")
+	for _, m := range p.Members {
+		now := "does not answer"
+		if m.Log != nil {
+			now = fmt.Sprintf("running, last entry %d of term %d", m.Log.Index, m.Log.Term)
+		}
+		terminal.PrintText(t, "%s\t%s\t%s\t%s\t%s\n", m.ID, cmp.Or(m.Zone, "?"), terminal.YesNo(m.Voter),
+			cmp.Or(m.RespAddr, "?"), now)
+	}
+	terminal.PrintText(t, "\nsurvivor\t%s, which has the most\n", p.Survivor)
+	if a := p.Archive; a == nil {
+		fmt.Fprintln(t, "archive\tnone is used")
+	} else {
+		terminal.PrintText(t, "archive\t%s adds %d entries\n", a.URL, a.Added)
+		if a.Replaces {
+			fmt.Fprintln(t, "\tand replaces the end of the survivor's log, which was never acknowledged")
+		}
+		if a.Beyond != nil {
+			fmt.Fprintf(t, "\tit also has %s, behind a gap: redoubt restore --archive can bring that back\n", a.Beyond)
+		}
+	}
+	fmt.Fprintf(t, "lost\tany writes that were acknowledged after %s\n\n",
+		archive.Point{Index: p.LastIndex, Time: p.LastMillis})
+	return t.Flush()
+}

@@ -1,0 +1,142 @@
+package integration
+
+import (
+	"bytes"
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// clusterTool runs a subcommand of "redoubt cluster" against a node, and returns its standard output and its errors.
+func clusterTool(t *testing.T, at *testcluster.Node, args ...string) (out, errs string, ok bool) {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.Command(testcluster.Binary(t), append([]string{"cluster", "--addr", at.RespAddr}, args...)...)
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+	t.Logf("redoubt cluster %s\n%s%s", strings.Join(args, " "), stdout, &stderr)
+	return string(stdout), stderr.String(), err == nil
+}
+
+// awaitSites waits until the nodes of one site are the voters, and those of the other are standbys that follow.
+func awaitSites(c *testcluster.Cluster, voters, standbys []*testcluster.Node) {
+	c.Await("one site votes", func() bool {
+		st, err := voters[0].Status()
+		if err != nil {
+			return false
+		}
+		got := make(map[string]bool)
+		for _, m := range st.Members {
+			if m.Voter != m.Standby && (m.State == "leader" || m.State == "follower") {
+				got[m.ID] = m.Voter
+			}
+		}
+		for _, n := range standbys {
+			if votes, up := got[n.ID]; votes || !up {
+				return false
+			}
+		}
+		for _, n := range voters {
+			if !got[n.ID] {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// A cluster moves to its far site under load, loses that site, is recovered at the first one with the help of the
+// archive, and gets the lost nodes back.
+func TestTwoSites(t *testing.T) {
+	t.Parallel()
+	zone := []string{"--zone", "a"}
+	c := testcluster.Start(t, testcluster.Options{
+		Nodes: 2, Flags: []string{"--archive-url", "file://" + t.TempDir(), "--archive-interval", "20ms",
+			"--leader-zones", "a,b"},
+		Prepare: func(n *testcluster.Node) { n.Flags = append(n.Flags, zone...) },
+	})
+	zone = []string{"--availability-zone", "b", "--standby"}
+	a, b := c.Nodes[:2:2], []*testcluster.Node{c.Join(c.Nodes[0])}
+	awaitSites(c, a, b)
+	zone = zone[:2] // The zone of a standby is enough.
+	b = append(b, c.Join(a[0]))
+	awaitSites(c, a, b)
+	testenv.Contains(t, b[0].Do("INFO").Str, "availability_zone:b\r\n", "slave_priority:0\r\n")
+	if hello := b[0].Do("HELLO").Elems; len(hello) != 16 || hello[14].Str != "availability_zone" || hello[15].Str != "b" {
+		t.Errorf("HELLO: %v", hello)
+	}
+	out, _, _ := clusterTool(t, b[0], "status")
+	testenv.Contains(t, out, "ITS LOSS WOULD COST", "ms of writes if it is gone for good", "nothing")
+
+	load := startLoad(c, testcluster.LoadOptions{Writers: 2, Pause: time.Millisecond})
+	load.AwaitAcks(20)
+	_, errs, _ := clusterTool(t, b[0], "recover", "--zone", "b", "--yes")
+	testenv.Contains(t, errs, "the cluster is not lost")
+	_, errs, _ = clusterTool(t, b[0], "switch-zone", "b")
+	testenv.Contains(t, errs, "nothing was changed")
+	out, _, _ = clusterTool(t, b[0], "switch-zone", "b", "--dry-run")
+	testenv.Contains(t, out, "promote n3", "transfer leadership to zone b", "demote n1", "Nothing was changed")
+	if _, _, ok := clusterTool(t, a[0], "switch-zone", "b", "--yes"); !ok {
+		t.FailNow()
+	}
+	awaitSites(c, b, a)
+	load.AwaitAcks(20)
+	record := load.Stop()
+
+	// Only the archive gets the first of these writes, and the second stays in the site that is lost.
+	lead := c.Leader()
+	testcluster.Kill9(a...)
+	lead.Do("SET", "archived", "1")
+	index := lead.InfoInt("raft", "raft_applied_index")
+	lead.Do("SET", "archived", "1")
+	c.Await("the write is archived", func() bool { return lead.InfoInt("archive", "archive_to_index") > index })
+	lead.Do("CONFIG", "SET", "archive-interval", "1h")
+	c.Await("the archive lacks a write", func() bool {
+		lead.Do("SET", "unshared", "1")
+		time.Sleep(100 * time.Millisecond) // An upload that was already due takes the first.
+		return lead.InfoInt("archive", "archive_to_index") < lead.InfoInt("raft", "raft_applied_index")
+	})
+	lead.Do("SET", "lost", "1")
+	testcluster.Kill9(b...)
+	for _, n := range a {
+		n.Restart()
+	}
+
+	out, _, ok := clusterTool(t, a[1], "recover", "--zone", "a", "--yes", "--output", "json")
+	var result struct {
+		Done   bool
+		Shards []struct {
+			Archive struct {
+				Added int `json:"added_entries"`
+			}
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &result); !ok || err != nil || !result.Done ||
+		result.Shards[0].Archive.Added < 2 {
+		t.Fatalf("recover: %+v, %v", result, err)
+	}
+	awaitSites(c, a, nil)
+	if got := c.Do("MGET", "archived", "lost").Elems; got[0].Str != "1" || got[1].Str != "" {
+		t.Errorf("after the recovery: %v", got)
+	}
+	record.Verify(c)
+	out, _, _ = clusterTool(t, a[0], "recover", "--zone", "a")
+	testenv.Contains(t, out, "needs no recovery")
+
+	for _, n := range b {
+		n.Flags = []string{"--zone", "b", "--rejoin", "--join", a[0].RespAddr}
+		n.Launch()
+	}
+	awaitSites(c, a, b)
+	c.Await("the lost write is set aside", func() bool {
+		kept, _ := filepath.Glob(filepath.Join(lead.Dir, "lost-writes-*"))
+		return len(kept) == 1
+	})
+	c.CheckDigests()
+}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/node/takeover"
+)
+
+// takeoverOp runs an operation of "redoubt cluster recover --zone".
+func (s *server) takeoverOp(op string, args []string) error {
+	order, err := s.takeover.Admin(s.node, op, args)
+	if order != nil {
+		s.fail(order)
+	}
+	return err
+}
+
+// restartFor stops the node, executes an order, and starts the program over. It returns only on failure. After a failed
+// order the node starts all the same, because its data may be the only copy.
+func (s *server) restartFor(order *takeover.Order) error {
+	s.log.Warn(order.Error())
+	id := s.dir.Identity()
+	s.stopping.Store(true)
+	s.resp.Close(abortTimeout)
+	err := s.closeAll()
+	if err == nil {
+		err = order.Execute(storage.Options{
+			Path: s.dir.Path(), IgnoredFiles: otherFiles(s.cfg), NodeID: id.NodeID, LogStore: id.LogStore, Logger: s.log,
+		}, time.Now())
+	}
+	if err != nil {
+		s.log.Error("the recovery of this node has failed", "err", err)
+	}
+	return fmt.Errorf("%w, but it could not start again: %w", order, reexec())
+}
