@@ -208,8 +208,13 @@ func parseSelector(rule string, channels bool, known func(string) error) (s Sele
 // NamesModuleCategory reports whether a rule, which may be a selector, names a category that Redis 7.0 lacks.
 func NamesModuleCategory(rule string) bool {
 	if inner, ok := strings.CutPrefix(rule, "("); ok {
-		return slices.ContainsFunc(strings.Fields(strings.TrimSuffix(inner, ")")), NamesModuleCategory)
+		words, _ := splitargs.Split([]byte(strings.TrimSuffix(inner, ")"))) // Every build refuses a malformed one.
+		return slices.ContainsFunc(words, func(w []byte) bool { return isModuleCategory(string(w)) })
 	}
+	return isModuleCategory(rule)
+}
+
+func isModuleCategory(rule string) bool {
 	if !strings.HasPrefix(rule, "+@") && !strings.HasPrefix(rule, "-@") {
 		return false
 	}
