@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -164,11 +166,37 @@ func TestJSONPayloads(t *testing.T) {
 	}
 }
 
+// A lookup in an entry removes an expired key, and only the client's node knows its protocol.
+func TestClientsProtocolDecidesNoLookup(t *testing.T) {
+	reads := append([]string{"JSON.GET j FORMAT EXPAND $", "JSON.GET j $ FORMAT none", "BF.INFO j SIZE"},
+		jsonReadsOfAll...)
+	for _, line := range reads {
+		var digests []string
+		for _, r := range []command.Reply{command.Discard, &replytest.Recorder{Proto: 3}} {
+			m := withRoom(t, 0, "JSON.SET j $ [1]", "PEXPIRE j 1")
+			txn := []command.Call{callOf("SET", "k", "v"), callOf(strings.Fields(line)...)}
+			data := command.AppendTxn(rawEntry(EntryCalls, testTime+2, ""), nil, txn)
+			testenv.Must(t, m.Apply(m.Index()+1, data, []Target{{Units: 1, Reply: r}}))
+			digests = append(digests, fmt.Sprint(m.Digest(), m.Memory()))
+		}
+		if digests[0] != digests[1] {
+			t.Errorf("%s: the client's node differs from the others", line)
+		}
+	}
+}
+
+// Go's own power is some units off in the last place, by an amount that depends on the processor.
+func TestJSONPowerIsCorrectlyRounded(t *testing.T) {
+	m := withRoom(t, 0, "JSON.SET j $ [1.1,10.0]")
+	replyHas(t, call(t, m, "JSON.NUMPOWBY", "j", "$[0]", "100"), "[13780.61233982238]")
+	replyHas(t, call(t, m, "JSON.NUMPOWBY", "j", "$[1]", "2.5"), "[316.22776601683796]")
+}
+
 // An older build would refuse each of these, so a newer one must too.
 func TestJSONWaitsForItsLevel(t *testing.T) {
 	old, source := foundedAt(t, LevelGuards), withRoom(t, 0, "JSON.SET d $ 1")
 	replyHas(t, call(t, old, "RESTORE", "d", "0", modulePayload(3, "1")), "Bad data format")
-	for _, rule := range []string{"+@json", "(~* -@BLOOM)"} {
+	for _, rule := range []string{"+@json", "(~* -@BLOOM)", `(~* "+@search")`, `("\x2b@json")`} {
 		unit := command.AppendCall(nil, 0, acl.SetCall("u", acl.Defaults{}, []string{rule}))
 		replyHas(t, applyUnit(t, old, unit), "upgraded")
 		replyHas(t, applyUnit(t, source, unit), "OK")

@@ -2,7 +2,6 @@ package bloom
 
 import (
 	"bytes"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -12,19 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb/rdbtest"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
-
-func TestLogarithmIsCorrectlyRounded(t *testing.T) {
-	for x, want := range map[float64]float64{
-		0.5: -math.Ln2, 0.125: -3 * math.Ln2, 0x1p-1074: -1074 * math.Ln2, 1 - 0x1p-53: -0x1p-53,
-		0.005: -5.298317366548036, 0.0025: -5.991464547107982, 0.05: -2.995732273553991,
-		0.0005: -7.600902459542082, 0.250000001: -1.3862943571198905, 0.7: -0.35667494393873245,
-		0.71: -0.342490308946776, 1e-300: -690.7755278982137,
-	} {
-		if got := ln(x); got != want {
-			t.Errorf("ln(%v) = %v, want %v", x, got, want)
-		}
-	}
-}
 
 // Writes go to random copies of a bitmap, each of which must match its own plain model.
 func TestCopiesOfBitmapsAreIndependent(t *testing.T) {

@@ -2,49 +2,20 @@ package bloom
 
 import (
 	"math"
-	"math/big"
 	"math/bits"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/portable"
 )
 
 // Sizes are replicated state, so every processor must compute the same. Go may fuse a product with a sum, unless the
-// product is converted first, and math.Log differs between processors.
+// product is converted first, and math.Log differs between processors. The last bit of a logarithm decides the number
+// of hashes for error rates such as 1/8.
 
 // RedisBloom's constants have fewer digits than a float, which shows in its sizes.
 const (
 	redisLn2        = 0.693147180559945
 	redisLn2Squared = 0.480453013918201
 )
-
-// lnPrecision is the number of bits with which ln computes.
-const lnPrecision = 128
-
-var exactLn2 = lnSeries(2)
-
-// ln returns the natural logarithm of x > 0, correctly rounded, which that of a C library nearly always is too. The
-// last bit decides the number of hashes for error rates such as 1/8.
-func ln(x float64) float64 {
-	fraction, exponent := math.Frexp(x)
-	if fraction < math.Sqrt2/2 {
-		fraction, exponent = 2*fraction, exponent-1
-	}
-	sum := precise(float64(exponent))
-	result, _ := sum.Add(sum.Mul(sum, exactLn2), lnSeries(fraction)).Float64()
-	return result
-}
-
-func precise(x float64) *big.Float { return big.NewFloat(x).SetPrec(lnPrecision) }
-
-// lnSeries sums 2 (s + s³/3 + s⁵/5 + ...) for s = (x-1) / (x+1).
-func lnSeries(x float64) *big.Float {
-	power, square, term, sum := precise(x), precise(x), precise(1), precise(0)
-	power.Quo(power.Sub(power, term), square.Add(square, term))
-	square.Mul(power, power)
-	for n := 1.0; power.Sign() != 0 && power.MantExp(nil) > sum.MantExp(nil)-lnPrecision; n += 2 {
-		sum.Add(sum, term.Quo(power, big.NewFloat(n)))
-		power.Mul(power, square)
-	}
-	return sum.Add(sum, sum)
-}
 
 func redisHashes(bitsPerItem float64) float64 { return math.Ceil(redisLn2 * bitsPerItem) }
 
@@ -56,7 +27,7 @@ func (f *filter) sized(capacity uint64, errorRate float64) (l layer, ok bool) {
 	if f.valkey != nil {
 		return valkeyLayer(capacity, errorRate)
 	}
-	l = layer{capacity: capacity, errorRate: errorRate, bitsPerItem: -ln(errorRate) / redisLn2Squared}
+	l = layer{capacity: capacity, errorRate: errorRate, bitsPerItem: -portable.Log(errorRate) / redisLn2Squared}
 	l.hashes = uint32(redisHashes(l.bitsPerItem))
 	size := float64(float64(capacity) * l.bitsPerItem)
 	if size > 8*layerBytesMax {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/bits"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/portable"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -44,7 +45,7 @@ func (p *valkeyParams) errorRateAt(depth int) float64 {
 
 func valkeyLayer(capacity uint64, errorRate float64) (l layer, ok bool) {
 	ln2, n := math.Ln2, float64(capacity) // A variable is rounded before it is squared.
-	size := math.Ceil(n * ln(errorRate) / (-8 * (ln2 * ln2)))
+	size := math.Ceil(n * portable.Log(errorRate) / (-8 * (ln2 * ln2)))
 	if size > layerBytesMax {
 		return l, false
 	}

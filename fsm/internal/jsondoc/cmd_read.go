@@ -1,6 +1,8 @@
 package jsondoc
 
 import (
+	"cmp"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonpath"
@@ -59,11 +61,10 @@ func (q *request) parseGet(paths []string) (o getOptions, err error) {
 }
 
 func get(q *request) error {
+	// Whether the options are valid depends on the client's protocol, which the other nodes do not know. So the key is
+	// looked up in any case, because in an entry that removes it if it has expired.
 	o, err := q.parseGet(q.onePath[:0])
-	if err == nil {
-		err = q.open(q.args[1])
-	}
-	switch {
+	switch err = cmp.Or(err, q.open(q.args[1])); {
 	case err != nil:
 		return err
 	case q.item == nil:

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/portable"
 )
 
 const (
@@ -24,18 +25,20 @@ type operation struct {
 	floats func(a, b float64) float64
 	// integers sets a to the result. It may return nil for one that is far out of range.
 	integers func(a, b *big.Int) *big.Int
+	// floatSteps is the work of floats beyond editSteps.
+	floatSteps int
 }
 
 var (
 	addition = operation{
 		"json.numincrby", func(a, b float64) float64 { return a + b },
-		func(a, b *big.Int) *big.Int { return a.Add(a, b) },
+		func(a, b *big.Int) *big.Int { return a.Add(a, b) }, 0,
 	}
 	multiplication = operation{
 		"json.nummultby", func(a, b float64) float64 { return a * b },
-		func(a, b *big.Int) *big.Int { return a.Mul(a, b) },
+		func(a, b *big.Int) *big.Int { return a.Mul(a, b) }, 0,
 	}
-	exponentiation = operation{"json.numpowby", math.Pow, integerPower}
+	exponentiation = operation{"json.numpowby", portable.Pow, integerPower, 5000}
 )
 
 func integerPower(a, b *big.Int) *big.Int {
@@ -83,6 +86,11 @@ func (op *operation) run(q *request) error {
 	err = q.update(jsonval.Value.IsNumber, op.event, func(m *match, v jsonval.Value) (_ jsonval.Value, err error) {
 		if !operand.IsNumber() {
 			return v, errOperand
+		}
+		if op.floatSteps > 0 && (v.Kind() == jsonval.Float || operand.Kind() == jsonval.Float) {
+			if err := q.work(op.floatSteps); err != nil {
+				return v, err
+			}
 		}
 		m.result, err = op.apply(v, operand.Value)
 		return m.result, err
