@@ -38,9 +38,11 @@ func (r *Reader) Open(d *catalog.Definition, s *schema.Definition, it *store.Ite
 	}
 	if s.JSON {
 		root, ok := jsondoc.RootOf(it)
-		if r.json.root, r.json.reader = root, r; !ok {
+		if !ok {
 			return nil
 		}
+		r.json.root, r.json.reader = root, r
+		r.json.stepsLeft = min(documentStepsBase+documentStepsPerByte*int64(root.Size()), documentStepsMax)
 		return &r.json
 	}
 	if it.Kind() != store.HashType.Kind {
@@ -110,11 +112,32 @@ type jsonDocument struct {
 	root   jsonval.Value
 	reader *Reader
 	search jsonpath.Search
+	// stepsLeft applies without a Meter.
+	stepsLeft int64
+}
+
+// All paths of an index together may take this much work on a document, because they run while a write holds the lock.
+// It decides what FT.DROPINDEX DD deletes, so changing it needs a new cluster level.
+const (
+	documentStepsBase    = 10_000_000
+	documentStepsPerByte = 128
+	documentStepsMax     = 200_000_000
+)
+
+const errDocumentWork = words.Error("the paths of the index take too much work on this document")
+
+func (j *jsonDocument) work(steps int) error {
+	if j.reader.Meter != nil {
+		j.reader.spend(steps)
+	} else if j.stepsLeft -= int64(steps); j.stepsLeft < 0 {
+		return errDocumentWork
+	}
+	return nil
 }
 
 func (j *jsonDocument) each(p schema.Path, found func(jsonval.Value) bool) error {
-	if j.reader.Meter != nil && j.search.OnWork == nil {
-		j.search.OnWork = func(steps int) error { j.reader.spend(steps); return nil }
+	if j.search.OnWork == nil {
+		j.search.OnWork = j.work
 	}
 	return j.search.Run(p.Compiled.(*jsonpath.Path), j.root, found)
 }
@@ -168,7 +191,11 @@ func (j *jsonDocument) afford(v jsonval.Value, printed int) {
 
 func (j *jsonDocument) Load(p schema.Path, all bool) (loaded expr.Value) {
 	var list []byte
+	tooLarge := false
 	err := j.each(p, func(v jsonval.Value) bool {
+		if tooLarge = j.reader.Meter == nil && v.Size() > schema.DocumentTextBytesMax; tooLarge {
+			return false
+		}
 		if j.afford(v, len(list)); all {
 			list = v.AppendText(append(list, ','))
 			return true
@@ -176,7 +203,10 @@ func (j *jsonDocument) Load(p schema.Path, all bool) (loaded expr.Value) {
 		loaded = valueOf(v)
 		return false
 	})
-	if err != nil && j.reader.Meter != nil {
+	if tooLarge {
+		err = schema.ErrLoadsTooMuch
+	}
+	if err != nil {
 		panic(words.Error(err.Error()))
 	}
 	if list != nil {

@@ -29,6 +29,8 @@ type follower struct {
 
 	reader Reader
 	record schema.Record
+	// unmeasured is the weight of the records since dueForMeasuring last returned true.
+	unmeasured int
 }
 
 type deadline struct {
@@ -61,10 +63,22 @@ func (f *follower) update(key string, it *store.Item, now int64) {
 		}
 		return
 	}
+	f.unmeasured += f.record.Weight() + len(key)/64
 	f.index.Put(index.Doc{
 		Key: key, Version: it.Version, ExpireAt: it.EffectiveExpireAt(), Score: float32(f.record.Score),
 		Slot: uint16(slots.Of(store.UnsafeBytes(key))),
 	}, &f.record)
+}
+
+// dueForMeasuring reports whether the index may have grown by some megabytes. The size of the keys does not tell,
+// because many fields may read the same value.
+func (f *follower) dueForMeasuring() bool {
+	const weightMax = 16 << 10
+	if f.unmeasured < weightMax {
+		return false
+	}
+	f.unmeasured = 0
+	return true
 }
 
 // rest lets go of the last document.

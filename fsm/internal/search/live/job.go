@@ -22,6 +22,9 @@ type Job struct {
 	changed     map[string]uint64
 	scans       bool
 	first, last uint64
+	// The job stops, and sets full, if the index outgrows bytesMax.
+	bytesMax int64
+	full     bool
 }
 
 const (
@@ -53,6 +56,9 @@ func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 	ks := s.keyspace
 	state.Gen = store.NextGeneration(state.Gen)
 	j := &Job{entry: e, follower: e.follower, keys: ks.Snapshot(), now: state.Now, changed: e.changed}
+	if j.bytesMax = math.MaxInt64; s.Capacity != 0 {
+		j.bytesMax = e.Stats.Bytes() + max(s.Capacity-s.used(state), 0)
+	}
 	if e.changed = nil; e.scanned {
 		e.backlog = len(j.changed)
 		return j
@@ -71,17 +77,24 @@ func (j *Job) Run() {
 		return
 	}
 	for key, hash := range j.changed {
-		j.follower.update(key, j.keys.Get(hash, store.UnsafeBytes(key)), j.now)
+		j.update(key, j.keys.Get(hash, store.UnsafeBytes(key)))
 	}
 	if j.scans {
 		j.keys.Ascend(j.first, func(hash uint64, it *store.Item) bool {
 			if hash <= j.last && j.follower.index.Def.HasPrefixOf(it.Key()) {
-				j.follower.update(it.Key(), it, j.now)
+				j.update(it.Key(), it)
 			}
 			return hash <= j.last
 		})
 	}
 	j.follower.rest()
+}
+
+func (j *Job) update(key string, it *store.Item) {
+	if f := j.follower; !j.full {
+		f.update(key, it, j.now)
+		j.full = f.dueForMeasuring() && f.stats().Bytes() > j.bytesMax
+	}
 }
 
 // Finish takes the result of a job that has run, unless its index has been dropped or started again meanwhile.
@@ -91,6 +104,10 @@ func (s *Set) Finish(j *Job, state *engine.State) {
 		return
 	}
 	if s.guard(e, state, j.panicked); j.panicked != nil {
+		return
+	}
+	if j.full {
+		s.giveUp(e, state)
 		return
 	}
 	if j.graph != nil {

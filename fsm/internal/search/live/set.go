@@ -215,10 +215,8 @@ func (s *Set) catchUp(e *entry, state *engine.State) {
 	defer func() { s.guard(e, state, recover()) }()
 	f, changed := e.follower, e.changed
 	update := func(hash uint64, key string) (fits bool) {
-		it := s.keyspace.Get(hash, store.UnsafeBytes(key))
-		const largeBytes = 64 << 10
-		f.update(key, it, state.Now)
-		return it == nil || it.CountedSize() < largeBytes || s.measure(e, state)
+		f.update(key, s.keyspace.Get(hash, store.UnsafeBytes(key)), state.Now)
+		return !f.dueForMeasuring() || s.measure(e, state)
 	}
 	for key, hash := range changed {
 		if !update(hash, key) {
@@ -256,9 +254,14 @@ func (s *Set) measure(e *entry, state *engine.State) (fits bool) {
 	if s.Capacity == 0 || s.used(state) <= s.Capacity || e.Stats.Bytes() <= was {
 		return true
 	}
+	s.giveUp(e, state)
+	return false
+}
+
+// giveUp frees an index until the node has more room.
+func (s *Set) giveUp(e *entry, state *engine.State) {
 	s.abandon(e, "OOM the index does not fit into the memory of this node")
 	e.retryBelow = s.used(state) - s.used(state)/8
-	return false
 }
 
 // Summary describes all indexes.

@@ -129,11 +129,21 @@ func (r *Request) property(name string) int {
 	return r.source.add(c)
 }
 
+// elementBytes is the memory of a value in a list, whose text is shared with another value.
+const elementBytes = 56
+
 func (r *Request) expression(source string) expr.Expr {
-	spend := func(bytes int) { r.meter.Spend(bytes / 16) }
+	spend := func(bytes int) {
+		r.meter.Spend(bytes / 16)
+		r.growRow(bytes)
+	}
 	e := expr.Parse(source, expr.Scope{Column: r.property, Spend: spend})
 	return func(row []expr.Value) expr.Value {
-		r.meter.Spend(2 + len(source)/4)
+		r.meter.Spend(2 + len(source)/4 + len(row)/8)
+		r.rowBytes = 0
+		for i := range row {
+			r.rowBytes += len(row[i].Str) + elementBytes*len(row[i].List)
+		}
 		return e(row)
 	}
 }

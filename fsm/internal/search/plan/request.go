@@ -46,10 +46,21 @@ type Request struct {
 	source, output *table
 	// content adds the whole document to each row.
 	content bool
+	// rowBytes is the memory that the current row has taken so far, and rowBytesHeld the most that any row has.
+	rowBytes, rowBytesHeld int
 
 	// Exactly one of these is set.
 	search   *searchOptions
 	pipeline *pipeline
+}
+
+// growRow counts a value of the row that is being made, which may be too large long before it is complete. A row that
+// is not kept is garbage, so only the largest is held.
+func (r *Request) growRow(bytes int) {
+	if r.rowBytes += bytes; r.rowBytes > r.rowBytesHeld {
+		r.meter.Hold(r.rowBytes - r.rowBytesHeld)
+		r.rowBytesHeld = r.rowBytes
+	}
 }
 
 // CursorOptions are those of WITHCURSOR.

@@ -115,8 +115,10 @@ func (c *collector) fill(row *Row, id uint32) {
 		row.Distance, _ = c.matches.Distance(knn, id)
 	}
 	var doc schema.Document
+	c.rowBytes = 0
 	for i := range c.source.columns {
 		row.Values[i] = c.value(&c.source.columns[i], id, &doc)
+		c.growRow(len(row.Values[i].Str))
 	}
 	if c.content {
 		row.Content = c.document(id, &doc).Content(nil, c.allValues())

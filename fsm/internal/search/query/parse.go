@@ -18,6 +18,7 @@ type parser struct {
 	def              *schema.Definition
 	source           string
 	at, depth, terms int
+	paramBytes       int
 	query            Query
 }
 
@@ -227,9 +228,13 @@ func (p *parser) term() string {
 
 func (p *parser) param(name string) string {
 	for i := 0; i+1 < len(p.Params); i += 2 {
-		if p.Params[i] == name {
-			return p.Params[i+1]
+		if p.Params[i] != name {
+			continue
 		}
+		if p.paramBytes += len(p.Params[i+1]); p.paramBytes > ParamBytesMax {
+			panic(words.Errorf("ERR the parameters add more than %d bytes to the query", ParamBytesMax))
+		}
+		return p.Params[i+1]
 	}
 	panic(words.Errorf("No such parameter `%.100s`", name))
 }

@@ -17,6 +17,8 @@ import (
 const (
 	BytesMax = 1 << 20
 	DepthMax = 256
+	// ParamBytesMax counts a parameter each time that it is used, because its value may be copied each time.
+	ParamBytesMax = 16 << 20
 	// TermsMax counts words, tags and other conditions.
 	TermsMax = 1 << 16
 	// PatternBytesMax bounds a wildcard or a fuzzy word.

@@ -19,6 +19,8 @@ const (
 	DocumentTextBytesMax = 4 << 20
 	DocumentValuesMax    = 1 << 16 // tags, numbers and strings in one field
 	DocumentVectorsMax   = 256     // in one field
+	// DocumentTotalMax counts the values and the elements of vectors in all fields, which may read the same ones.
+	DocumentTotalMax = 1 << 21
 )
 
 // Kind is the type of a Value.
@@ -47,7 +49,7 @@ type Document interface {
 	// Values appends what a path finds.
 	Values(dst []Value, p Path) ([]Value, error)
 	// Load returns the first value that a path finds, with arrays and objects as JSON text. With all, a JSON document
-	// returns the text of an array of all of them.
+	// returns the text of an array of all of them. It may panic with a words.Error.
 	Load(p Path, all bool) expr.Value
 	// Content appends the names and values that stand for the whole document. all is as for Load.
 	Content(dst []string, all bool) []string
@@ -69,9 +71,12 @@ type Record struct {
 	Score  float64
 	Fields []Content // by Field.Place
 
-	values    []Value
-	textBytes int
+	values           []Value
+	total, textBytes int
 }
+
+// Weight is roughly proportional to the memory that an index needs for the record, in units of up to 200 bytes.
+func (r *Record) Weight() int { return len(r.Fields) + r.total + r.textBytes/2 }
 
 // Content is what a document has in one field.
 type Content struct {
@@ -100,6 +105,9 @@ func (r *Record) Forget() {
 // ErrFiltered says that the FILTER of an index leaves a document out.
 var ErrFiltered = errors.New("the filter rejects the document")
 
+// ErrLoadsTooMuch bounds the work and the memory of a filter, each of whose references to a value counts.
+var ErrLoadsTooMuch = words.Errorf("the score or the filter reads more than %d bytes", DocumentTextBytesMax)
+
 // FieldError says why a document cannot be indexed.
 type FieldError struct {
 	Field *Field
@@ -108,15 +116,16 @@ type FieldError struct {
 
 func (e *FieldError) Error() string { return fmt.Sprintf("field `%s`: %v", e.Field.Name, e.Err) }
 
-// Extract fills r, or returns ErrFiltered or a *FieldError. As in Redis, one bad value keeps the whole document out.
-func (d *Definition) Extract(r *Record, key string, doc Document) error {
+// Extract fills r, or returns ErrFiltered or another error. As in Redis, one bad value keeps the whole document out.
+func (d *Definition) Extract(r *Record, key string, doc Document) (err error) {
+	defer words.Catch(&err)
 	if d.filter != nil && !d.passes(key, doc) {
 		return ErrFiltered
 	}
 	if len(r.Fields) != len(d.Fields) {
 		r.Fields = make([]Content, len(d.Fields))
 	}
-	r.Score, r.textBytes = d.Score, 0
+	r.Score, r.total, r.textBytes = d.Score, 0, 0
 	if d.ScoreField != nil {
 		if score, ok := doc.Load(*d.ScoreField, false).Float(); ok && math.Abs(score) <= weightMax {
 			r.Score = score
@@ -128,33 +137,39 @@ func (d *Definition) Extract(r *Record, key string, doc Document) error {
 		if f.NoIndex {
 			continue
 		}
-		var err error
 		if r.values, err = doc.Values(r.values[:0], f.Path); err == nil {
 			c.Present, err = len(r.values) > 0, r.take(c, f, d.JSON)
 		}
 		if err != nil {
 			return &FieldError{f, err}
 		}
+		if r.total += max(len(r.values), len(c.Strings)+len(c.Elements)); r.total > DocumentTotalMax {
+			return errTooManyInAll
+		}
 	}
 	return nil
 }
 
-// passes is false if the filter fails.
+// passes is false if the filter fails. It panics with a words.Error if the document is too much for it.
 func (d *Definition) passes(key string, doc Document) bool {
-	var ignored error
-	defer words.Catch(&ignored)
-	row := make([]expr.Value, len(d.filterFields))
+	row, bytes := make([]expr.Value, len(d.filterFields)), 0
 	for i, f := range d.filterFields {
 		if row[i] = expr.Str(key); f != nil {
 			row[i] = f.Load(doc, false)
 		}
+		if bytes += len(row[i].Str); bytes > DocumentTextBytesMax {
+			panic(ErrLoadsTooMuch)
+		}
 	}
+	var ignored error
+	defer words.Catch(&ignored)
 	return d.filter(row).True()
 }
 
 var (
 	errTooMuchText   = fmt.Errorf("the document has more than %d bytes of text and tags", DocumentTextBytesMax)
 	errTooManyValues = fmt.Errorf("there are more than %d values", DocumentValuesMax)
+	errTooManyInAll  = fmt.Errorf("the fields have more than %d values in all", DocumentTotalMax)
 )
 
 func (r *Record) take(c *Content, f *Field, json bool) error {
