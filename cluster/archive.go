@@ -21,9 +21,6 @@ type (
 
 // newArchiver returns nil if the node has no archive.
 func (n *Node) newArchiver() *archiver.Archiver {
-	if s, ok := n.cfg.Storage.(interface{ Archive() *ArchiveConfig }); ok {
-		n.cfg.Archive = s.Archive()
-	}
 	if n.cfg.Archive == nil {
 		return nil
 	}

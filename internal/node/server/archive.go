@@ -10,18 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
-type archivedStorage struct {
-	storageAdapter
-	archive *cluster.ArchiveConfig
-}
-
-func (s archivedStorage) Archive() *cluster.ArchiveConfig { return s.archive }
-
-func (s *server) withArchive() (cluster.Storage, error) {
-	a, err := archiveConfig(s.cfg)
-	return archivedStorage{storageAdapter{s.dir}, a}, err
-}
-
 // archiveConfig returns nil if no archive is set. It sends no request, so a bucket that is down delays no start.
 func archiveConfig(c *config.Config) (*cluster.ArchiveConfig, error) {
 	url := c.String("archive-url")

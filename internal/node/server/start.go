@@ -248,7 +248,7 @@ func (s *server) openNode(l *logs) error {
 	}
 	cfg := s.nodeConfig(l, book)
 	cfg.Bootstrap = bootstrap
-	if cfg.Storage, err = s.withArchive(); err != nil {
+	if cfg.Archive, err = archiveConfig(s.cfg); err != nil {
 		return err
 	}
 	ended := make(chan error, 1)
