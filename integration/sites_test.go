@@ -108,7 +108,7 @@ func TestTwoSites(t *testing.T) {
 		n.Restart()
 	}
 
-	out, _, ok := clusterTool(t, a[1], "recover", "--zone", "a", "--yes", "--output", "json")
+	out, errs, ok := clusterTool(t, a[1], "recover", "--zone", "a", "--yes", "--output", "json")
 	var result struct {
 		Done   bool
 		Shards []struct {
@@ -134,9 +134,51 @@ func TestTwoSites(t *testing.T) {
 		n.Launch()
 	}
 	awaitSites(c, a, b)
+	var kept []string
 	c.Await("the lost write is set aside", func() bool {
-		kept, _ := filepath.Glob(filepath.Join(lead.Dir, "lost-writes-*"))
+		kept, _ = filepath.Glob(filepath.Join(lead.Dir, "lost-writes-*"))
 		return len(kept) == 1
 	})
+	since := strings.Fields(errs[strings.Index(errs, "--since"):])[1]
+	listed, err := exec.Command(testcluster.Binary(t), "archive", "search", kept[0], "--since", since).Output()
+	if err != nil || !strings.Contains(string(listed), "SET lost 1") || strings.Contains(string(listed), "INCR") {
+		t.Errorf("archive search: %v\n%s", err, listed)
+	}
 	c.CheckDigests()
+}
+
+func TestShardsInTwoSites(t *testing.T) {
+	testenv.FullOnly(t, "TestTwoSites")
+	t.Parallel()
+	flags := []string{"--zone", "a"}
+	s := testcluster.StartShards(t, 2, testcluster.Options{
+		Nodes: 1, Prepare: func(n *testcluster.Node) { n.Flags = append(n.Flags, flags...) },
+	})
+	flags = []string{"--zone", "b", "--standby"}
+	keys := []string{"a", "b"} // of different shards
+	for _, shard := range s.All {
+		shard.Join(shard.Nodes[0])
+		awaitSites(shard.Cluster, shard.Nodes[:1], shard.Nodes[1:])
+	}
+	if _, _, ok := clusterTool(t, s.All[0].Nodes[0], "switch-zone", "b", "--yes"); !ok {
+		t.FailNow()
+	}
+	s.AwaitIdle()
+	for _, key := range keys {
+		s.Owner(key).Do("SET", key, "1")
+	}
+	owners := []*testcluster.Shard{s.Owner(keys[0]), s.Owner(keys[1])}
+	for _, shard := range s.All {
+		awaitSites(shard.Cluster, shard.Nodes[1:], shard.Nodes[:1])
+		shard.Nodes[0].AwaitCaughtUp()
+		shard.Nodes[1].Kill9()
+	}
+	if _, _, ok := clusterTool(t, s.All[0].Nodes[0], "recover", "--zone", "a", "--yes"); !ok {
+		t.FailNow()
+	}
+	for i, key := range keys {
+		if got := owners[i].Do("INCR", key); got.Int != 2 {
+			t.Errorf("%s: %v", key, got)
+		}
+	}
 }

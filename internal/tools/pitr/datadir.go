@@ -45,6 +45,8 @@ type dirCopy struct {
 	ui     *terminal.UI
 	view   *storage.View
 	writer archive.Writer
+	// abandoned is set if the cluster has gone on without the directory. Its last writes are then what is looked for.
+	abandoned bool
 	// void has the entries that must be replaced by their stand-ins.
 	void []uint64
 	// first is the first entry that was copied. unsure counts those with writes after the last one that is known to be
@@ -72,6 +74,7 @@ func copyDataDir(ctx context.Context, ui *terminal.UI, dir, to string) error {
 		return fmt.Errorf("%s: name only one data directory of each shard", dir)
 	}
 	c := &dirCopy{ui: ui, view: view, writer: archive.Writer{Store: objstore.NewFolder(to)}}
+	c.abandoned = id.SupersededBy != "" || id.Fork != ""
 	var book struct{ Cluster string }
 	if err := view.Shards(&book); err != nil {
 		return err
@@ -128,8 +131,8 @@ func (c *dirCopy) run(ctx context.Context) error {
 // copyLog copies the committed entries. If they begin with the first, it adds a base there.
 func (c *dirCopy) copyLog(ctx context.Context, bases []*snapshotBase) (err error) {
 	committed := c.view.Committed()
-	if committed == 0 {
-		c.ui.Warnf("the directory does not say which entries are committed, so the last few may never have been")
+	if committed == 0 || c.abandoned {
+		c.ui.Warnf("the directory does not say which of its last entries are committed, so a few may never have been")
 		committed = math.MaxUint64
 	}
 	from, err := c.firstTrusted(bases)
