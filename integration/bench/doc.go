@@ -21,6 +21,9 @@
 // The mode "restore" writes each of -keys six times, and measures the time and peak memory of "redoubt restore
 // --archive" into a new cluster. Several numbers of keys show how these grow.
 //
+// The mode "sites" compares SET with and without a standby that is 40 ms away, and measures its lag, and the pause of
+// writes while "cluster switch-zone" moves the cluster between two such sites.
+//
 // The mode "long-read" measures the latency of SET while another client repeats KEYS * over five million keys.
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
