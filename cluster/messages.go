@@ -32,13 +32,11 @@ const unloggedBytesMax = 256 << 10
 // publishUnlogged completes an entry without the log if it holds only messages for which no other node has a listener
 // (docs/adr/0018). It reports whether it did.
 func (pr *proposer) publishUnlogged(entry *inflightEntry) bool {
-	for _, p := range entry.proposals {
-		if !fsm.OnlyPublishes(p) {
-			return false
-		}
+	if !entry.onlyMessages {
+		return false
 	}
 	n, l := pr.n, pr.n.serving.Load()
-	if l == nil || entry.fromFollower || entry.bytes > unloggedBytesMax || n.cfg.HasSubscribers == nil ||
+	if l == nil || entry.fromFollower || n.cfg.HasSubscribers == nil ||
 		n.machine.Propagates() || n.machine.Slots() != nil || !pr.audience.Due() {
 		return false
 	}

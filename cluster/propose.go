@@ -80,6 +80,9 @@ type inflightEntry struct {
 	// fromFollower is set if the entry carries a follower's origin. The applier does not recognize it, so Raft's future
 	// completes it.
 	fromFollower bool
+	// onlyMessages is set if the entry may bypass the log. That is decided when the entry is built, because from then
+	// on a timeout may give the proposals back to their connections.
+	onlyMessages bool
 	// lostTerm is the term in which this node logged the entry, once it has lost that leadership. committed is set once
 	// the leader has applied a forwarded entry. Both are guarded by proposer.mu.
 	lostTerm  uint64
@@ -253,7 +256,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		serial: pr.serial, sentAt: pr.n.cfg.Clock.Now(), bytes: size,
 		proposals: slices.Clone(pr.queue[:count]), targets: make([]fsm.Target, count),
 	}
-	entry.proposedAt = entry.sentAt
+	entry.proposedAt, entry.onlyMessages = entry.sentAt, pr.leading && size <= unloggedBytesMax
 	parts := make([][]byte, 1+count) // the header and the bodies
 	if pr.leading {
 		parts[0] = pr.appendHeaderLocked(make([]byte, 0, fsm.EntryHeaderBytes), entry, denyOOM)
@@ -262,6 +265,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	}
 	for i, p := range entry.proposals {
 		p.Forwarded = entry.forward != nil
+		entry.onlyMessages = entry.onlyMessages && fsm.OnlyPublishes(p)
 		if p.Since.Before(entry.proposedAt) {
 			entry.proposedAt = p.Since
 		}
