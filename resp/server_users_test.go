@@ -305,9 +305,12 @@ func TestDiscoveryNeedsNoRights(t *testing.T) {
 }
 
 // Users of Redis 8 and Valkey load from both kinds of files, even with a byte order mark. Misspelled rules are
-// rejected.
+// rejected, and those about the modules that are built in are kept.
 func TestForeignRules(t *testing.T) {
-	const described = "user a on nopass ~* alldbs +@all -module|load -@search -VADD -ft.search (~k* alldbs +get +json.get) (+@json -@search)"
+	const described = "user a on nopass ~* alldbs +@all -module|load -@search -VADD -BF.add -cf.add " +
+		"(~k* alldbs +get +json.get +ts.get) (+@json -@topk)"
+	const want = "on nopass resetchannels allkeys +@all -@search -bf.add (resetchannels ~k* +get +json.get) " +
+		"(resetchannels +@json)"
 	path := filepath.Join(t.TempDir(), "users.acl")
 	for _, conf := range []string{described, "aclfile " + path} {
 		testenv.Must(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(described, "user a", "user  a")+"\r\n"), 0o600))
@@ -316,7 +319,7 @@ func TestForeignRules(t *testing.T) {
 			t.Errorf("%s: %v", conf, err)
 			continue
 		}
-		if got := strings.Join(users.Get("a").Rules(), " "); got != "on nopass resetchannels allkeys +@all (resetchannels ~k* +get) (resetchannels)" {
+		if got := strings.Join(users.Get("a").Rules(), " "); got != want {
 			t.Errorf("%s: %s", conf, got)
 		}
 	}

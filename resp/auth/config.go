@@ -30,7 +30,7 @@ func ConfiguredUsers(cfg *config.Config, table *command.Table) (*acl.Users, erro
 		if !seen[name] {
 			seen[name] = true
 			var next *acl.Users
-			if next, err = users.WithDefinition(name, withoutForeign(l.Args[1:]), d); err == nil {
+			if next, err = users.WithDefinition(name, withoutForeign(l.Args[1:], d), d); err == nil {
 				users = next
 			}
 		}
@@ -57,7 +57,7 @@ func ReadUsers(file string, d acl.Defaults) (*acl.Users, error) {
 	}
 	lines := strings.Split(string(config.DecodeText(data)), "\n")
 	for i, l := range lines {
-		lines[i] = strings.Join(withoutForeign(strings.Fields(l)), " ")
+		lines[i] = strings.Join(withoutForeign(strings.Fields(l), d), " ")
 	}
 	return acl.ParseFile(file, strings.Join(lines, "\n"), d)
 }

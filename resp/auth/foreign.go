@@ -1,12 +1,16 @@
 package auth
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+)
 
 // foreignRules are the commands and categories that only other versions of Redis or Valkey have, as ACL SAVE there
 // names them.
 var foreignRules = func() map[string]bool {
 	all := map[string]bool{}
-	for name := range strings.FieldsSeq(`@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
+	for name := range strings.FieldsSeq(`@array @cms @cuckoo @tdigest @timeseries @topk
 		arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
 		clusterscan trimslots
 		client|import-source module|load module|loadex module|unload cluster|cancelslotmigrations cluster|flushslot
@@ -18,16 +22,17 @@ var foreignRules = func() map[string]bool {
 }()
 
 // withoutForeign drops the rules about commands that do not exist here, which does not change a user's permissions.
-// Module commands are recognized by the dot in their names. It also drops Valkey 9.1's alldbs, since every user may use
-// all databases. Rules that restrict databases are kept, and rejected later.
-func withoutForeign(words []string) []string {
+// An unknown command with a dot in its name is taken to be a module's. It also drops Valkey 9.1's alldbs, since every
+// user may use all databases. Rules that restrict databases are kept, and rejected later.
+func withoutForeign(words []string, d acl.Defaults) []string {
 	kept := make([]string, 0, len(words))
 	for _, w := range words {
 		rule := strings.Trim(w, "()") // of a selector
 		full := strings.ToLower(strings.TrimLeft(rule, "+-"))
 		name, _, _ := strings.Cut(full, "|")
 		signed := strings.HasPrefix(rule, "+") || strings.HasPrefix(rule, "-")
-		foreign := signed && (foreignRules[name] || foreignRules[full] || strings.Contains(name, "."))
+		otherModule := signed && strings.Contains(name, ".") && d.Known != nil && d.Known(rule) != nil
+		foreign := otherModule || signed && (foreignRules[name] || foreignRules[full])
 		userName := len(kept) == 1 && kept[0] == "user"
 		if userName || !foreign && !strings.EqualFold(rule, "alldbs") {
 			kept = append(kept, w)

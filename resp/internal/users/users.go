@@ -28,6 +28,7 @@ import (
 // Backend is the replicated log. resp.Backend describes the methods.
 type Backend interface {
 	Leading() bool
+	Level() uint32
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
 }
@@ -155,6 +156,10 @@ const usersTimeout = 5 * time.Second
 // Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
 // says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, index uint64) {
+	// The state machine would refuse only the one user, after ACL LOAD has removed it.
+	if r.backend.Level() < levelModuleCategories && slices.ContainsFunc(calls, namesModuleCategory) {
+		return "ERR the categories of JSON, search and Bloom filters exist once all nodes are upgraded", 0
+	}
 	v := wire.NewCapture()
 	p := command.NewProposal(v)
 	txn, size := make([]command.Call, len(calls)), 0
@@ -178,6 +183,17 @@ func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText stri
 		return writes.OutcomeText(p.Outcome, p.Err), 0
 	}
 	return v.Err, p.Index
+}
+
+// levelModuleCategories is fsm.LevelDocuments, which this package may not import.
+const levelModuleCategories = 11
+
+func namesModuleCategory(call [][]byte) bool {
+	if string(call[0]) != acl.CallSet {
+		return false
+	}
+	_, _, rules := acl.ReadSetCall(call)
+	return slices.ContainsFunc(rules, acl.NamesModuleCategory)
 }
 
 // ErrLastAdmin refuses a change that Redis allows. Redis recovers by reading its ACL file at the next start, but here

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -115,4 +116,15 @@ func BenchmarkAccess(b *testing.B) {
 			}
 		})
 	}
+}
+
+// upgrading is a cluster below the level of modules. Its other methods must not be called.
+type upgrading struct{ Backend }
+
+func (upgrading) Level() uint32 { return engine.LevelDocuments - 1 }
+
+func TestUsersWithNewCategoriesAreRefusedAsAWhole(t *testing.T) {
+	r := New(Config{Backend: upgrading{}, Settings: config.New(), Table: command.NewTable(), EntryBytesMax: 1 << 20})
+	got, _ := r.Propose(t.Context(), acl.DeleteCall("app"), acl.SetCall("app", acl.Defaults{}, []string{"-@json"}))
+	testenv.Contains(t, got, "once all nodes are upgraded")
 }
