@@ -38,6 +38,7 @@ func TestKeyViewer(t *testing.T) {
 		run("HSET", "huge hash", fmt.Sprint(i), huge)
 		run("SADD", "huge set", fmt.Sprint(i, huge))
 	}
+	run("BF.ADD", "filter", "a")
 	run("JSON.SET", "doc", "$", "[1,2.0]")
 	run("JSON.SET", "huge doc", "$", `"`+huge+huge+`"`)
 	run("SELECT", "3")
@@ -61,6 +62,7 @@ func TestKeyViewer(t *testing.T) {
 	look(0, "bidi", 200, 1, `a\\xe2\\x80\\xaeb`)
 	look(0, `"open`, 400, 0, "redis-cli")
 	look(0, "huge", 200, 1, `€…"]],"partial":true`)
+	look(0, "filter", 200, 5, `["Number of items inserted","1"]`)
 	look(0, "doc", 200, 1, `[["[1,2.0]"]],"partial":false`)
 	look(0, "huge doc", 200, 0, `"partial":true`)
 	look(0, "list", 200, 2, `[["0","a"],["1","b"]],"partial":false`)

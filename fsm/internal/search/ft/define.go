@@ -225,7 +225,11 @@ func list(tx *engine.Tx, _ *command.Call, r command.Reply) {
 }
 
 func listAliases(tx *engine.Tx, c *command.Call, r command.Reply) {
-	d, _ := changeable(tx, tx.State.Indexes.Named(string(c.Args[1])))
+	d := tx.State.Indexes.Named(string(c.Args[1]))
+	if d == nil { // The command is newer than the words that clients know from the others.
+		panic(words.Errorf("SEARCH_INDEX_NOT_FOUND Index not found: %.100s", c.Args[1]))
+	}
+	changeable(tx, d)
 	others := func(a catalog.Alias) bool { return a.Index != d.Name }
 	aliases := slices.DeleteFunc(slices.Clone(tx.State.Indexes.Aliases()), others)
 	r.Set(len(aliases))
