@@ -147,7 +147,9 @@ The file appears under its name only once it is complete, verified and on disk.`
 			if path == "" && !r.DryRun {
 				return errors.New(`required flag(s) "out" not set`)
 			}
-			if r.URL != "" {
+			if r.URL != "" && cmd.Flag("key").Changed {
+				return errors.New("--key is for TLS: --keys chooses keys, and --identity names the archive's key")
+			} else if r.URL != "" {
 				return exportMoment(cmd, r, path, o.ThisShard)
 			}
 			if err := cmp.Or(needsArchive(cmd), checkConnection(a)); err != nil {

@@ -9,7 +9,7 @@ import (
 	"io"
 	"math"
 	"os"
-	"runtime/debug"
+	"runtime"
 	"slices"
 	"time"
 
@@ -78,7 +78,12 @@ type extraction struct {
 	// absent has the reasons why shards have no cut.
 	absent map[string]error
 	plan   Plan
+	// lastBytes is the size of the state that was replayed last.
+	lastBytes int64
 }
+
+// garbageBytesMax is the size of a state that may stay in memory while the next one is replayed.
+const garbageBytesMax = 32 << 20
 
 // Extract replays the source to a moment. With several shards the result has each slot exactly once.
 func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
@@ -105,6 +110,9 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 	f, err := x.merge()
 	if err != nil {
 		return nil, err
+	}
+	if err := ctx.Err(); err != nil { // Writing does not notice Ctrl-C, and a restore must not follow it.
+		return nil, errors.Join(err, f.Close())
 	}
 	return &Extract{f, &x.plan}, nil
 }
@@ -277,15 +285,15 @@ func (x *extraction) isRemoved(shard string) bool {
 
 // replay returns the state at a cut, and records where that is.
 func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err error) {
-	if len(x.cuts) > 1 {
-		debug.FreeOSMemory() // Otherwise the collector lets the heap grow by the size of the previous shard.
+	if x.lastBytes > garbageBytesMax {
+		runtime.GC() // Otherwise the collector lets the heap grow by the size of the previous shard.
 	}
 	r, end := x.beginProgress("replayed", replayBytes(c.timeline, c.to, c.to))
 	defer end()
 	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, archive.Options{Setup: pauseIndexes}); err != nil {
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
-	c.state = m.Slots()
+	c.state, x.lastBytes = m.Slots(), m.Memory()
 	return m, nil
 }
 

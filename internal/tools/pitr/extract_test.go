@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -81,6 +82,27 @@ func TestExtractDeadlines(t *testing.T) {
 			expect(t, m, "HEXPIRETIME h FIELDS 3 gone lapsed plain", fmt.Sprint("-2 ", start+10+by, " -1"))
 		}
 	})
+}
+
+func TestInterruptedExtractFails(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	store := &s3test.Memory{}
+	newHistory(t, store, newNode(firstID)).base(2)
+	s := sourceOf(t, store)
+	s.reader.Store = afterGet{store, interrupt}
+	if _, err := s.Extract(ctx, Selection{}); !errors.Is(err, context.Canceled) {
+		t.Error(err)
+	}
+}
+
+type afterGet struct {
+	*s3test.Memory
+	then func()
+}
+
+func (s afterGet) Get(ctx context.Context, name string) ([]byte, error) {
+	defer s.then()
+	return s.Memory.Get(ctx, name)
 }
 
 func TestSeveralClusters(t *testing.T) {
