@@ -39,7 +39,7 @@ const (
 	LevelGuards Level = engine.LevelGuards
 	// LevelArchive has the zones of members.
 	LevelArchive Level = 10
-	// LevelDocuments has JSON, search and Bloom filters.
+	// LevelDocuments has JSON, search and Bloom filters, and the same math in scripts on every processor.
 	LevelDocuments Level = engine.LevelDocuments
 
 	// LevelNewest is the highest level that this build supports.

@@ -21,6 +21,8 @@ const (
 	matchSteps = 3
 	// caughtSteps is the cost of catching an error.
 	caughtSteps = 150
+	// mathSteps is the cost of a function of package portable.
+	mathSteps = 10
 )
 
 // chargeGrowth charges for the growth of a table.

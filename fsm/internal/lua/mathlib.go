@@ -1,33 +1,55 @@
 package lua
 
-import "math"
+import (
+	"math"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/portable"
+)
 
 func (l *Library) openMath() {
 	t := Funcs("math", map[string]func(c *Call){
 		"max": mathMax, "min": mathMin, "modf": mathModf, "frexp": mathFrexp, "random": mathRandom,
 		"randomseed": func(c *Call) { c.st.random = seed48(uint32(int32(c.Int(0)))) },
 		"ldexp":      func(c *Call) { c.Push(Number(math.Ldexp(c.Number(0), c.Int(1)))) },
-		"atan2":      func(c *Call) { c.Push(Number(math.Atan2(c.Number(0), c.Number(1)))) },
+		"atan2":      mathAtan2,
 		"fmod":       mathFmod, "mod": mathFmod,
-		"pow": func(c *Call) { c.Push(Number(power(c.Number(0), c.Number(1)))) },
+		"pow": func(c *Call) { c.Push(Number(c.st.power(c.Number(0), c.Number(1)))) },
 	})
 	for _, f := range []struct {
 		name string
-		f    func(float64) float64
+		// portable replaces plain under State.PortableMath. It is nil if plain is the same on every processor.
+		plain, portable func(float64) float64
 	}{
-		{"abs", math.Abs}, {"acos", math.Acos}, {"asin", math.Asin}, {"atan", math.Atan}, {"ceil", math.Ceil},
-		{"cos", math.Cos}, {"cosh", math.Cosh}, {"exp", math.Exp}, {"floor", math.Floor}, {"log", math.Log},
-		{"log10", math.Log10}, {"sin", math.Sin}, {"sinh", math.Sinh}, {"sqrt", math.Sqrt}, {"tan", math.Tan},
-		{"tanh", math.Tanh},
-		{"deg", func(x float64) float64 { return x / (math.Pi / 180) }},
-		{"rad", func(x float64) float64 { return x * (math.Pi / 180) }},
+		{"abs", math.Abs, nil}, {"acos", math.Acos, portable.Acos}, {"asin", math.Asin, portable.Asin},
+		{"atan", math.Atan, portable.Atan}, {"ceil", math.Ceil, nil}, {"cos", math.Cos, portable.Cos},
+		{"cosh", math.Cosh, portable.Cosh}, {"exp", math.Exp, portable.Exp}, {"floor", math.Floor, nil},
+		{"log", math.Log, portable.FastLog}, {"log10", math.Log10, portable.Log10}, {"sin", math.Sin, portable.Sin},
+		{"sinh", math.Sinh, portable.Sinh}, {"sqrt", math.Sqrt, nil}, {"tan", math.Tan, portable.Tan},
+		{"tanh", math.Tanh, portable.Tanh},
+		{"deg", func(x float64) float64 { return x / (math.Pi / 180) }, nil},
+		{"rad", func(x float64) float64 { return x * (math.Pi / 180) }, nil},
 	} {
-		g := f.f
-		t.SetStr(f.name, FunctionValue(NewBuiltin("math."+f.name, func(c *Call) { c.Push(Number(g(c.Number(0)))) })))
+		t.SetStr(f.name, FunctionValue(NewBuiltin("math."+f.name, func(c *Call) {
+			g := f.plain
+			if f.portable != nil && c.st.PortableMath {
+				c.st.Spend(mathSteps)
+				g = f.portable
+			}
+			c.Push(Number(g(c.Number(0))))
+		})))
 	}
 	t.SetStr("pi", Number(math.Pi))
 	t.SetStr("huge", Number(math.Inf(1)))
 	l.Set("math", TableValue(t))
+}
+
+func mathAtan2(c *Call) {
+	atan2 := math.Atan2
+	if c.st.PortableMath {
+		c.st.Spend(mathSteps)
+		atan2 = portable.Atan2
+	}
+	c.Push(Number(atan2(c.Number(0), c.Number(1))))
 }
 
 func mathFmod(c *Call) { c.Push(Number(math.Mod(c.Number(0), c.Number(1)))) }

@@ -3,6 +3,8 @@ package lua
 import (
 	"math"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/portable"
 )
 
 // metatable returns a value's metatable, nil if it has none.
@@ -119,7 +121,7 @@ func (t *Coroutine) arith(op opcode, a, b Value) Value {
 	x, okX := t.st.toNumber(a)
 	y, okY := t.st.toNumber(b)
 	if okX && okY {
-		return Number(compute(op, x, y))
+		return Number(t.st.compute(op, x, y))
 	}
 	event := arithEvents[op]
 	h := t.st.metamethod(a, event)
@@ -137,7 +139,7 @@ func (t *Coroutine) arith(op opcode, a, b Value) Value {
 	return Nil
 }
 
-func compute(op opcode, x, y float64) float64 {
+func (st *State) compute(op opcode, x, y float64) float64 {
 	switch op {
 	case opAdd:
 		return x + y
@@ -150,7 +152,7 @@ func compute(op opcode, x, y float64) float64 {
 	case opMod:
 		return modulo(x, y)
 	case opPow:
-		return power(x, y)
+		return st.power(x, y)
 	}
 	return -x
 }
@@ -158,9 +160,13 @@ func compute(op opcode, x, y float64) float64 {
 // modulo returns a result with the sign of y. The conversion prevents a fused multiply-subtract.
 func modulo(x, y float64) float64 { return x - float64(math.Floor(x/y)*y) }
 
-func power(x, y float64) float64 {
-	if y == 2 {
+func (st *State) power(x, y float64) float64 {
+	switch {
+	case y == 2:
 		return x * x
+	case st.PortableMath:
+		st.Spend(mathSteps)
+		return portable.FastPow(x, y)
 	}
 	return math.Pow(x, y)
 }

@@ -118,6 +118,9 @@ type State struct {
 	// UnpackPadding makes struct.unpack skip "x", as Redis does. The first version raises an error instead, so the host
 	// must set this according to the cluster level.
 	UnpackPadding bool
+	// PortableMath makes ^ and the math library give the same bits on every processor. The host must set this according
+	// to the cluster level too.
+	PortableMath bool
 	// MoreSteps, if set, is called whenever the steps run out. It returns additional steps, or 0 to end the run. After
 	// returning 0 it must keep returning 0.
 	MoreSteps func() int64

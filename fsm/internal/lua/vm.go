@@ -85,7 +85,7 @@ enter:
 		case opAdd, opSub, opMul, opDiv, opMod, opPow:
 			a, b := rk(i.b), rk(i.c)
 			if a.IsNumber() && b.IsNumber() {
-				r[i.a] = Number(compute(i.op, a.n, b.n))
+				r[i.a] = Number(t.st.compute(i.op, a.n, b.n))
 				continue
 			}
 			v := t.arith(i.op, a, b)

@@ -28,7 +28,13 @@ func openBit(l *lua.Library) {
 const roundingBias = 1<<52 + 1<<51
 
 // bitsOf returns the low 32 bits of argument i. Values over 51 bits give the same results as in LuaBitOp.
-func bitsOf(c *lua.Call, i int) uint32 { return uint32(math.Float64bits(c.Number(i) + roundingBias)) }
+func bitsOf(c *lua.Call, i int) uint32 {
+	n := c.Number(i)
+	if n != n && c.State().PortableMath { // The bits of a computed NaN depend on the processor.
+		n = nan
+	}
+	return uint32(math.Float64bits(n + roundingBias))
+}
 
 func pushBits(c *lua.Call, b uint32) { c.Push(lua.Number(float64(int32(b)))) }
 

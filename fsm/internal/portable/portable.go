@@ -1,6 +1,12 @@
 // Package portable has the functions of package math whose results become replicated state. Go's differ between
-// processors in their last bits. These compute with integers, and are correctly rounded, as those of a C library nearly
-// always are too. A call takes some tens of microseconds.
+// processors in their last bits. These give the same bits everywhere, apart from those of a NaN.
+//
+// Log and Pow compute with integers, and are correctly rounded, as those of a C library nearly always are too. A call
+// takes some tens of microseconds.
+//
+// The other functions compute with pairs of floats and are about as fast as a few calls of package math. They have the
+// special cases of C and an error below one ulp, and are nearly always correctly rounded, so a result that a float can
+// hold is exact. Their products go through mul, since the compiler would otherwise fuse them on some processors.
 package portable
 
 import (
