@@ -24,12 +24,16 @@ const pinBytes = 16 << 10
 
 // newState starts a run. Under a budget, the caller must call tx.Unpin when the run has ended.
 func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *lua.State {
-	if !tx.Limited() {
+	if tx.Limited() {
+		limits.Bytes = 0
+	} else {
 		limits.Bytes = allowance(tx, limits.Bytes)
-		return lua.NewState(lib, limits, seed)
 	}
-	limits.Bytes = 0
 	st := lua.NewState(lib, limits, seed)
+	st.PortableMath = tx.HasLevel(engine.LevelDocuments)
+	if !tx.Limited() {
+		return st
+	}
 	st.MoreBytes = func(missing int64) int64 {
 		if n := missing + pinBytes; tx.Pin(n) {
 			return n

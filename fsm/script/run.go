@@ -79,7 +79,6 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 	}
 	st := newState(tx, lib, limits, tx.Rand())
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
-	st.PortableMath = tx.HasLevel(engine.LevelDocuments)
 	run.tx, run.countsHits, run.copyBytesMax = tx, r != command.Discard, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
 	run.asker, _ = r.(command.Asker)
