@@ -66,19 +66,24 @@ func TestDeadHost(t *testing.T) {
 
 func TestLostZone(t *testing.T) {
 	r := newRelease(t)
-	r.install("nodes=5", "zones.spread=required")
+	// With one host in zone c, the others get two pods each.
+	const zone = "a"
+	r.cordon(r.namespace+"-c2", true)
+	r.install("nodes=5", "spread=required", "zones.spread=required", "zones.leaders={"+zone+"}")
 	r.awaitHealthy(5)
 	r.checkZones(2)
-	l, byZone := r.startLoad(false), map[string][]string{}
+	l := r.startLoad(false)
+	var lost []string
 	for name, p := range r.pods() {
-		byZone[zoneOf(p.Spec.NodeName)] = append(byZone[zoneOf(p.Spec.NodeName)], name)
+		if zoneOf(p.Spec.NodeName) == zone {
+			lost = append(lost, name)
+		}
 	}
-	zone := "a"
-	if len(byZone[zone]) < 2 {
-		zone = "b"
-	}
-	lost, machines := byZone[zone], []string{r.namespace + "-" + zone + "1", r.namespace + "-" + zone + "2"}
-	r.awaitOK(lost[0], "REPLICAOF", "NO", "ONE")
+	r.await("the leader is in zone "+zone, func() error {
+		st, err := r.status("db-0")
+		return errors.Join(err, expect(slices.Contains(lost, st.LeaderID), "%+v", st))
+	})
+	machines := []string{r.namespace + "-" + zone + "1", r.namespace + "-" + zone + "2"}
 	r.setPower(false, machines...)
 	l.awaitWrites(100)
 	r.setPower(true, machines...)
