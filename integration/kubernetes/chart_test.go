@@ -153,15 +153,16 @@ func (r *release) checkObjects(shards []string) {
 			return errors.Join(err, keysErr, expect(right, "%+v, %+v", budget, keys))
 		})
 	}
+	type named struct{ Metadata struct{ Name string } }
 	for path, each := range map[string]int{
 		"/api/v1/%s/persistentvolumeclaims": 3, "/api/v1/%s/services": 2, "/api/v1/%s/configmaps": 1,
 		"/apis/apps/v1/%s/statefulsets": 1, "/apis/policy/v1/%s/poddisruptionbudgets": 1,
 		"/apis/networking.k8s.io/v1/%s/networkpolicies": 1,
 	} {
-		all, err := get[list[struct{ Metadata struct{ Name string } }]](fmt.Sprintf(path, "namespaces/"+r.namespace))
-		if err != nil || len(all.Items) != each*len(shards) {
-			r.Errorf("the shards %v have these %s: %v, %v", shards, filepath.Base(path), all.Items, err)
-		}
+		r.await("only these shards have "+filepath.Base(path), func() error {
+			all, err := get[list[named]](fmt.Sprintf(path, "namespaces/"+r.namespace))
+			return errors.Join(err, expect(len(all.Items) == each*len(shards), "%v have %v", shards, all.Items))
+		})
 	}
 }
 

@@ -12,20 +12,6 @@ metadata:
   name: {{ last . }}
   {{- /* A claim is not deleted before its pod. */}}
   annotations: {{- include "redoubt.hook" (list "pre-upgrade" (eq $kind "StatefulSet" | ternary 2 3)) | nindent 4 }}
-{{- if eq $kind "StatefulSet" }}
-spec:
-  replicas: 0
-  selector: {matchLabels: {redoubt/deleted: {{ last . }}}}
-  template:
-    metadata: {labels: {redoubt/deleted: {{ last . }}}}
-    spec: {containers: [{name: none, image: none}]}
-{{- else if eq $kind "Service" }}
-spec: {clusterIP: None}
-{{- else if eq $kind "NetworkPolicy" }}
-spec: {podSelector: {matchLabels: {redoubt/deleted: {{ last . }}}}}
-{{- else if eq $kind "PersistentVolumeClaim" }}
-spec: {storageClassName: redoubt-deleted, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
-{{- end }}
 {{- end }}
 
 {{- $namespace := .Release.Namespace }}
@@ -76,19 +62,36 @@ spec:
 
 {{- range $names }}
   {{- include "redoubt.deleted" (list "apps/v1" "StatefulSet" .) }}
-  {{- include "redoubt.deleted" (list "v1" "Service" .) }}
-  {{- include "redoubt.deleted" (list "v1" "Service" (print . "-nodes")) }}
+spec:
+  replicas: 0
+  selector: {matchLabels: {redoubt/deleted: {{ . }}}}
+  template:
+    metadata: {labels: {redoubt/deleted: {{ . }}}}
+    spec:
+      {{- include "redoubt.jobPod" $ | replace "restartPolicy: Never\n" "" | nindent 6 }}
+      containers:
+        - name: none
+          {{- include "redoubt.image" $ | nindent 10 }}
+  {{- range list . (print . "-nodes") }}
+    {{- include "redoubt.deleted" (list "v1" "Service" .) }}
+spec: {clusterIP: None}
+  {{- end }}
   {{- include "redoubt.deleted" (list "v1" "ConfigMap" .) }}
   {{- include "redoubt.deleted" (list "policy/v1" "PodDisruptionBudget" .) }}
   {{- if lookup "networking.k8s.io/v1" "NetworkPolicy" $namespace . }}
     {{- include "redoubt.deleted" (list "networking.k8s.io/v1" "NetworkPolicy" .) }}
+spec: {podSelector: {matchLabels: {redoubt/deleted: {{ . }}}}}
   {{- end }}
 {{- end }}
-{{- /* The volumes hold no keys by then, and a removed shard's cannot serve a new one. */}}
+{{- /*
+The volumes hold no keys by then, and a removed shard's cannot serve a new one. Helm 4 does not always wait until a
+claim's pod has let go of it, so the hook has the claim's own spec, which it can apply in either case.
+*/}}
 {{- range $claim := (lookup "v1" "PersistentVolumeClaim" $namespace "").items }}
   {{- range $names }}
     {{- if regexMatch (printf "^data-%s-[0-9]+$" .) $claim.metadata.name }}
       {{- include "redoubt.deleted" (list "v1" "PersistentVolumeClaim" $claim.metadata.name) }}
+spec: {{ toJson $claim.spec }}
     {{- end }}
   {{- end }}
 {{- end }}
