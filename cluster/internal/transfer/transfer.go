@@ -152,6 +152,9 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 		if last = c.transferOnce(ctx, term, target); last == nil || ctx.Err() != nil {
 			return last
 		}
+		if id == "" && c.host.Term() != term {
+			return nil // An earlier target has taken over after all, as a far one may.
+		}
 		c.cfg.Logger.Warn("leadership transfer failed", "err", last)
 	}
 	return last
