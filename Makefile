@@ -126,6 +126,7 @@ RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|Test
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
+PLAIN  += ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
 RACE   := -race -gcflags='all=-l -dwarf=false'
@@ -139,7 +140,7 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
 	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
-	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard)
+	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/tools/clusteradmin)
 
 # The levels come first, because they are compiled into the rest.
 .PHONY: rewrite

@@ -89,6 +89,7 @@ func TestUndoAsDocumented(t *testing.T) {
 
 // All nodes are lost. Their replacement has the same settings, and so the same archive, which is encrypted.
 func TestRestoreAfterADisaster(t *testing.T) {
+	testenv.FullOnly(t, "TestArchiveOutlivesTheCluster and TestUndoAsDocumented")
 	t.Parallel()
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(t, err)
@@ -240,6 +241,7 @@ func (q *sequence) run(t *testing.T, addr string, stop <-chan struct{}) {
 
 // TestMomentOfShardsInAMove restores moments of a move under load into clusters with fewer and more shards.
 func TestMomentOfShardsInAMove(t *testing.T) {
+	testenv.FullOnly(t, "the moments of a move in internal/tools/pitr")
 	t.Parallel()
 	url := objstore.FolderURL(t.TempDir())
 	o := testcluster.Options{Nodes: 1, Flags: []string{"--archive-url", url, "--archive-interval", "20ms"}}
