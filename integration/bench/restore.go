@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -20,7 +21,11 @@ func (b *bench) restore() {
 	b.table = table{columns: []string{"s", "s of the replay", "peak MiB of the command", "peak MiB of the leader"}}
 	for _, keys := range b.keys {
 		b.scoped(func() {
-			at, url := b.first(), objstore.FolderURL(b.TempDir())
+			dir, err := filepath.Abs(b.TempDir())
+			if err != nil {
+				b.Fatalf("%v", err)
+			}
+			at, url := b.first(), objstore.FolderURL(dir)
 			at.keys = keys
 			b.scoped(func() { b.writeHistory(url, at) })
 			for range b.rounds {
