@@ -54,8 +54,9 @@ type Recovery struct {
 	ClusterID string `json:"cluster_id"`
 	// Incarnation is the incarnation that a shard takes as it fences itself. See slots.NewIncarnation.
 	Incarnation uint64 `json:"age,omitempty"`
-	// Voters, if there are any, names the members that are to vote. The others become standbys, from LevelArchive on.
-	Voters []string `json:"voters,omitempty"`
+	// Voters, if not nil, names the members that are to vote. The others become standbys, from LevelArchive on. It is a
+	// pointer so that programs can compare a Recovery.
+	Voters *[]string `json:"voters,omitempty"`
 }
 
 // Member holds a node's metadata beyond the Raft configuration. It is the body of EntryMember.
@@ -156,12 +157,12 @@ func (m *Machine) beginTerm(index uint64, l TermStart) {
 }
 
 func (c *clusterState) recover(r Recovery) {
-	if c.ID = r.ClusterID; len(r.Voters) == 0 || c.Level < LevelArchive {
+	if c.ID = r.ClusterID; r.Voters == nil || len(*r.Voters) == 0 || c.Level < LevelArchive {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.members)) {
 		mem := c.members[id]
-		mem.Standby = !slices.Contains(r.Voters, id)
+		mem.Standby = !slices.Contains(*r.Voters, id)
 		c.members[id] = mem
 	}
 }

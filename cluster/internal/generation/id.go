@@ -68,8 +68,11 @@ func RecoveryEntries(last, term uint64, stamp int64, clusterID string, survivor 
 func SiteRecoveryEntries(
 	last, term uint64, stamp int64, clusterID string, survivor raft.ServerID, servers []raft.Server, voters []string,
 ) ([]*raft.Log, error) {
-	body, err := json.Marshal(fsm.Recovery{ClusterID: clusterID, Voters: voters,
-		Incarnation: slots.NewIncarnation(generationOf(clusterID).number, stamp)})
+	r := fsm.Recovery{ClusterID: clusterID, Incarnation: slots.NewIncarnation(generationOf(clusterID).number, stamp)}
+	if len(voters) > 0 {
+		r.Voters = &voters
+	}
+	body, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
