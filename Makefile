@@ -74,7 +74,7 @@ compile-race-when-idle:
 	@nice -n 19 $(MAKE) compile-race
 
 lint-when-idle:
-	@nice -n 19 $(MAKE) vet staticcheck
+	@nice -n 19 $(MAKE) vet staticcheck apidiff
 
 test-full: SHORT :=
 test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick test-kubernetes ## make test, the long way
@@ -109,7 +109,7 @@ cross: ## build and vet for macOS
 	GOOS=darwin GOARCH=arm64 $(LAZY_GC) $(GO) vet $(UNIT)
 
 .PHONY: apidiff
-apidiff: ## check that Go programs written for the last release still compile
+apidiff: ## check that Go programs written for earlier releases still compile
 	scripts/apidiff.sh
 
 staticcheck:
