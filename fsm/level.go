@@ -41,9 +41,11 @@ const (
 	LevelArchive Level = 10
 	// LevelDocuments has JSON, search and Bloom filters, and the same math in scripts on every processor.
 	LevelDocuments Level = engine.LevelDocuments
+	// LevelServerIDs lets Raft know each new member by its data directory instead of by its name alone.
+	LevelServerIDs Level = 12
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(LevelDocuments, levelNewestCommand)
+	LevelNewest = max(LevelServerIDs, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.
