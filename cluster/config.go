@@ -94,6 +94,9 @@ type Config struct {
 	Placement Placement
 	// MemoryLimit is the memory that this node's process may use, in bytes. Zero means that no limit is known.
 	MemoryLimit int64
+	// MachineMemory is the memory of this node's machine with its swap space, in bytes, or 0 if that is unknown. It
+	// bounds what a command may allocate, but not the data (docs/adr/0041).
+	MachineMemory int64
 	// PromoteAfter is how long a new node must have been caught up before it becomes a voter.
 	PromoteAfter time.Duration
 	// DeadAfter is how long a node may be unreachable before the leader removes it, provided that VotersMin voters
@@ -276,6 +279,7 @@ func (c *Config) member() fsm.Member {
 	return c.Placement.Onto(fsm.Member{
 		ID: c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
 		Version: c.Version, Level: c.Level, Witness: c.Witness, MemoryLimit: c.MemoryLimit,
+		MachineMemory: c.MachineMemory,
 	})
 }
 

@@ -80,6 +80,8 @@ type Member struct {
 	Level Level `json:"level,omitempty"`
 	// MemoryLimit is the memory that the node's process may use, in bytes, or 0 if it knows no limit.
 	MemoryLimit int64 `json:"memory_limit,omitempty"`
+	// MachineMemory is the memory of the node's machine with its swap space, in bytes, or 0 if that is unknown.
+	MachineMemory int64 `json:"machine_memory,omitempty"`
 	// Zone names the nodes that may fail together.
 	Zone string `json:"zone,omitempty"`
 	// LeaderZones lists where this node wants the leader to be, the best zone first, separated by commas.
@@ -96,6 +98,9 @@ func (mem Member) At(l Level) Member {
 	}
 	if l < LevelArchive {
 		mem.Zone, mem.LeaderZones, mem.AvoidsLead = "", "", false
+	}
+	if l < LevelMemory {
+		mem.MachineMemory = 0
 	}
 	return mem
 }

@@ -43,6 +43,9 @@ const (
 	LevelDocuments Level = engine.LevelDocuments
 	// LevelServerIDs lets Raft know each new member by its data directory instead of by its name alone.
 	LevelServerIDs Level = 12
+	// LevelMemory bounds commands by the memory of the members' machines, counts search indexes in the budget, and has
+	// the estimates that were corrected by measurement.
+	LevelMemory Level = engine.LevelMemory
 
 	// LevelNewest is the highest level that this build supports.
 	LevelNewest = max(LevelServerIDs, levelNewestCommand)

@@ -7,6 +7,7 @@ const (
 	LevelCompat         = 8
 	LevelGuards         = 9
 	LevelDocuments      = 11
+	LevelMemory         = 12
 )
 
 // HasLevel reports whether the cluster has reached a level. Until it has, a new option of an old command must fail

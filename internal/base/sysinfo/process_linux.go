@@ -30,6 +30,15 @@ func TotalMemory() int64 {
 	return int64(uint64(si.Totalram) * uint64(si.Unit)) //nolint:unconvert // 32-bit systems have narrower fields
 }
 
+// MachineMemory returns the host's memory with its swap space, in bytes.
+func MachineMemory() int64 {
+	var si syscall.Sysinfo_t
+	if syscall.Sysinfo(&si) != nil {
+		return 0
+	}
+	return int64((uint64(si.Totalram) + uint64(si.Totalswap)) * uint64(si.Unit)) //nolint:unconvert // see TotalMemory
+}
+
 // AvailableMemory returns the smaller of the host's memory and the container's limit, in bytes.
 func AvailableMemory() int64 {
 	total, limit := TotalMemory(), MemoryLimit()

@@ -296,7 +296,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
 		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: l.raft}),
 		Peers:     s.transport, Storage: storageAdapter{s.dir}, Clock: &s.clock, Book: book,
-		MemoryLimit:  gctuner.MemoryLimit(sysinfo.MemoryLimit()),
+		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction:     evictionConfig(s.cfg),
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
 		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: l.raft,
