@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // A parked applier returns committed entries to Raft unapplied, so that the node keeps voting and storing entries. It
@@ -84,7 +85,7 @@ func (n *Node) openGuard() (*poison.Guard, error) {
 	cfg := poison.Config{
 		Stable: s.Stable(), Log: n.logs, Proves: fsm.Level(s.Level()) >= fsm.LevelGuards, Fail: n.StorageFailed,
 	}
-	if p, ok := s.(interface{ ApplyProgress() ApplyProgress }); ok {
+	if p, ok := s.(capability.ApplyMarker[ApplyProgress]); ok {
 		cfg.Progress = p.ApplyProgress()
 	}
 	return poison.Open(cfg)

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/replication"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -285,6 +286,6 @@ func (c *Config) member() fsm.Member {
 
 // syncsLog reports whether entries are synced before they are acknowledged.
 func (c *Config) syncsLog() bool {
-	s, ok := c.Storage.(interface{ LogSync() string })
+	s, ok := c.Storage.(capability.LogSyncer)
 	return !ok || !slices.Contains([]string{"everysec", "no"}, s.LogSync())
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
-	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
@@ -152,7 +152,7 @@ func (h pacerHost) Stopped() bool { return h.n.isStopping() }
 func (h pacerHost) Urgent() bool { return h.n.disk.Tight() || heaproom.Tight() }
 
 func (h pacerHost) LogBytes() int64 {
-	if s, ok := h.n.cfg.Storage.(compaction.LogSizer); ok {
+	if s, ok := h.n.cfg.Storage.(capability.LogSizer); ok {
 		return s.LogBytes()
 	}
 	return 0

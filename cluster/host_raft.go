@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/replication"
 	"github.com/redoubtdb/redoubt/cluster/internal/zones"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -95,9 +96,7 @@ func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {
 // For packages clones and generation.
 
 func (h raftHost) dropProcess(process string) {
-	if t, ok := h.cfg.Peers.(interface {
-		Drop(match func(peer transport.Identity) bool) int
-	}); ok {
+	if t, ok := h.cfg.Peers.(capability.Peers[transport.Identity]); ok {
 		t.Drop(func(peer transport.Identity) bool { return peer.Process == process })
 	}
 }
@@ -197,7 +196,7 @@ func (h raftHost) TuneReplication(servers []raft.Server) {
 	if h.probes.MeasureNetwork(servers) > 0 {
 		depth = 2 * h.cfg.BatchInflight // each entry may be followed by a commit notification
 	}
-	if t, ok := h.cfg.Transport.(interface{ SetPipelineDepth(int) }); ok {
+	if t, ok := h.cfg.Transport.(capability.DepthSetter); ok {
 		t.SetPipelineDepth(depth)
 	}
 	var voters []string

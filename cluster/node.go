@@ -14,7 +14,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/blocked"
 	"github.com/redoubtdb/redoubt/cluster/internal/bootstrap"
-	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
@@ -25,6 +24,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // Node is one member of a cluster. It proposes, applies and reads. All else is the work of its parts, each a package
@@ -143,7 +143,7 @@ func (n *Node) startRaft() (err error) {
 	}
 	n.view.Raft = n.raft
 	n.running.Store(n.raft)
-	if l, ok := s.(compaction.LogSizer); ok {
+	if l, ok := s.(capability.LogSizer); ok {
 		n.logs.AddAppendedBytes(uint64(l.LogBytes()))
 	}
 	n.rollback.Store(n.newRollbackMonitor()) // before anything is applied, which may ask for the status

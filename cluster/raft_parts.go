@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/transfer"
 	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
 	"github.com/redoubtdb/redoubt/cluster/internal/zones"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -102,7 +103,7 @@ func (n *Node) startRaftParts() {
 	c.Peers.Handle(peerrpc.MethodParked, n.parking.Handle)
 	monitor.Start()
 	n.filter.Start(c.Transport)
-	if t, ok := c.Transport.(interface{ OnDisconnect(func(nodeID string)) }); ok {
+	if t, ok := c.Transport.(capability.DisconnectNotifier); ok {
 		t.OnDisconnect(n.voter.Disconnected)
 	}
 	n.life.Go(n.voter.Run)

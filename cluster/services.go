@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/cluster/internal/replicas"
 	"github.com/redoubtdb/redoubt/cluster/internal/restore"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // services are the parts that work on the data beside the paths of writes and reads. Each is a package under
@@ -134,7 +135,7 @@ func (n *Node) startServices() {
 	}
 	inherited := n.raft.LastIndex()
 	n.life.Go(func() { n.indexer.Run(inherited) })
-	if s, ok := n.cfg.Storage.(interface{ Probe() }); ok {
+	if s, ok := n.cfg.Storage.(capability.Prober); ok {
 		n.life.Go(func() { n.slowDisk.RunProbes(s.Probe) })
 	}
 }

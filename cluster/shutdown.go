@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // shutdown is how far the node has come on the three ways to its end: Raft stops, the node fails, the node is closed.
@@ -63,7 +64,7 @@ func (n *Node) stopRaft() raft.Future {
 	n.stopOnce.Do(func() {
 		close(n.stopping)
 		n.stopped = n.raft.Shutdown()
-		if t, ok := n.cfg.Transport.(interface{ Release() }); ok { // abort the RPCs that Raft waits for
+		if t, ok := n.cfg.Transport.(capability.Releaser); ok { // abort the RPCs that Raft waits for
 			t.Release()
 		}
 	})

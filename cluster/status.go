@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/health"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 const (
@@ -38,7 +39,7 @@ func (n *Node) Status() NodeStatus {
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
 	st.TakesEntries = !n.disk.Critical()
-	if s, ok := n.cfg.Storage.(interface{ LogSync() string }); ok {
+	if s, ok := n.cfg.Storage.(capability.LogSyncer); ok {
 		st.LogSync = s.LogSync()
 	}
 	if n.cfg.Certificates != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/zones"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 type (
@@ -96,7 +97,7 @@ func (n *Node) siteReport() *SiteReport {
 		return r
 	}
 	// A node that has restarted applies nothing until there is a leader.
-	if s, ok := n.cfg.Storage.(interface{ Committed() uint64 }); ok {
+	if s, ok := n.cfg.Storage.(capability.CommitKeeper); ok {
 		r.Log.Committed = max(r.Log.Committed, min(s.Committed(), r.Log.Index))
 	}
 	stamp, _ := n.stampNear(r.Log.Index, -1)

@@ -10,7 +10,8 @@
 //
 //   - The network delays each message randomly, so requests are reordered except within a raft pipeline. It supports
 //     slow links, loss, one-way and two-way partitions, and duplicate requests. A lost message fails after a timeout,
-//     and one to a stopped process fails immediately. Messages are copied, and both ends verify each other.
+//     and one to a stopped process fails immediately. Messages are copied, and both ends verify each other. A
+//     pipeline has the depth that its node sets, and a node can drop its connection to a peer.
 //   - A disk keeps synced writes across a crash, plus a random prefix of the later ones, the last one torn. Writes can
 //     be slow, hang or fail. The log follows the rules of raft-wal.
 //   - A node's wall clock can be skewed and can jump. Monotonic time is the same everywhere.

@@ -9,9 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
-	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -38,9 +39,10 @@ type Member struct {
 	proc               *process // nil while it is down
 	fatal              error    // why the last process ended by itself
 	book               cluster.BookState
-	diesOn             string       // see DieOn
-	applyDelay         atomic.Int64 // see SlowApplier
-	retired            bool         // never started again; guarded by lifecycle
+	placement          cluster.Placement // of the last start
+	diesOn             string            // see DieOn
+	applyDelay         atomic.Int64      // see SlowApplier
+	retired            bool              // never started again; guarded by lifecycle
 }
 
 // process is one run of a node.
@@ -77,9 +79,9 @@ func (m *Member) Fatal() error { return load(&m.mu, &m.fatal) }
 func (m *Member) Self() fsm.Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return fsm.Member{
+	return m.placement.Onto(fsm.Member{
 		ID: m.ID, RaftAddr: m.raftAddr, RespAddr: m.respAddr, Instance: m.disk.Instance(), Version: "sim", Level: cmp.Or(m.Level, fsm.LevelNewest),
-	}
+	})
 }
 
 // Move gives the member other addresses for its next start.
@@ -181,6 +183,7 @@ func (p *process) listen() error {
 			return transport.Identity{NodeID: m.ID, ClusterID: disk.ClusterID(), Instance: disk.Instance(), Process: name}
 		},
 	}
+	p.ep.depth.Store(raft.DefaultMaxRPCsInFlight)
 	disk.OnFailure(p.storageFailed)
 	if err := m.sim.Net.listen(p.ep); err != nil || m.sim.shard == nil {
 		return err
@@ -202,15 +205,13 @@ func (p *process) config() cluster.Config {
 		// timeout.
 		WriteTimeout: func() time.Duration { return 10 * time.Second },
 	}
-	if s.opts.DiskBytes > 0 {
-		c.Storage = simdisk.Sized{Disk: p.disk}
-	}
 	if s.opts.PersistAddressBooks {
 		m.persistBook(p, &c)
 	}
 	if s.opts.Tune != nil {
 		s.opts.Tune(m.ID, &c)
 	}
+	store(&m.mu, &m.placement, c.Placement)
 	return c
 }
 

@@ -253,6 +253,10 @@ type endpoint struct {
 	heartbeats atomic.Pointer[func(raft.RPC)]
 	handler    atomic.Pointer[func(raft.RPC)]
 	onGone     atomic.Pointer[func(id string)]
+	depth      atomic.Int64 // of its pipelines; 0 means unlimited
+	released   atomic.Bool  // its raft is shutting down
+
+	connections map[*endpoint]chan struct{} // guarded by net.mu; see connection
 
 	consumer    chan raft.RPC
 	handlerSet  chan struct{} // closed by SetHandler
@@ -275,7 +279,7 @@ func (w *Network) listen(e *endpoint) error {
 	}
 	e.net, e.consumer, e.handlerSet = w, make(chan raft.RPC), make(chan struct{})
 	e.stopped, e.raftStopped = make(chan struct{}), make(chan struct{})
-	e.handlers = make(map[byte]handler)
+	e.handlers, e.connections = make(map[byte]handler), make(map[*endpoint]chan struct{})
 	w.listeners[e.addr] = e
 	return nil
 }
@@ -288,6 +292,9 @@ func (e *endpoint) stop() {
 			delete(e.net.listeners, e.addr)
 		}
 		others := slices.Collect(maps.Values(e.net.listeners))
+		for peer := range e.connections { // so that the process can be collected
+			delete(peer.connections, e)
+		}
 		e.net.mu.Unlock()
 		close(e.stopped)
 		if e.outer != nil {

@@ -117,6 +117,8 @@ func (p peers) exchange(to *endpoint, method byte, req []byte, limit <-chan time
 			return callResult{err: err}
 		}
 		return a
+	case <-p.e.connection(to):
+		return callResult{err: errLost}
 	case <-limit:
 		return callResult{err: errTimeout}
 	case <-to.stopped:

@@ -8,8 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// pipelineDepth bounds the requests queued at each stage of a pipeline.
-const pipelineDepth = 16
+// stageRequestsMax bounds the requests queued at each stage of a pipeline.
+const stageRequestsMax = 16
+
+// farRoundTripMin is the round trip from which a link counts as long, as in package transport.
+const farRoundTripMin = 2 * time.Millisecond
 
 // pipeline is a connection that carries requests and responses in order. After one request fails, all later ones do.
 type pipeline struct {
@@ -22,6 +25,10 @@ type pipeline struct {
 	stop   chan struct{}
 	once   sync.Once
 
+	dropped  <-chan struct{} // see endpoint.connection
+	inflight []*appendFuture // oldest first; only AppendEntries uses it and fastest
+	fastest  time.Duration   // the shortest time in flight; 0 if unknown
+
 	lastResponse atomic.Value // a time.Time
 	latency      atomic.Int64 // of the last request with entries
 }
@@ -30,6 +37,7 @@ type pipeline struct {
 type appendFuture struct {
 	start     time.Time
 	arrived   time.Time
+	took      time.Duration // set before ended is closed
 	req       *raft.AppendEntriesRequest
 	resp      *raft.AppendEntriesResponse
 	to        *endpoint
@@ -50,13 +58,14 @@ func (p *pipeline) Close() error                              { p.once.Do(func()
 func (t raftTransport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	limit := time.NewTimer(t.e.timeout)
 	defer limit.Stop()
-	if _, err := t.e.dial(t.e.target(id, target), time.Now(), limit.C); err != nil {
+	to, err := t.e.dial(t.e.target(id, target), time.Now(), limit.C)
+	if err != nil {
 		return nil, err
 	}
 	p := &pipeline{
-		e: t.e, id: id, target: target,
-		sends: make(chan *appendFuture, pipelineDepth), waits: make(chan *appendFuture, pipelineDepth),
-		done: make(chan raft.AppendFuture, 16*pipelineDepth), stop: make(chan struct{}),
+		e: t.e, id: id, target: target, dropped: t.e.connection(to),
+		sends: make(chan *appendFuture, stageRequestsMax), waits: make(chan *appendFuture, stageRequestsMax),
+		done: make(chan raft.AppendFuture, 16*stageRequestsMax), stop: make(chan struct{}),
 	}
 	t.e.net.spawn(p.send)
 	t.e.net.spawn(p.receive)
@@ -70,8 +79,35 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	case <-p.stop:
 		return nil, raft.ErrPipelineShutdown
 	case p.sends <- f:
-		return f, nil
 	}
+	p.inflight = append(p.inflight, f)
+	for p.isFull() && len(args.Entries) > 0 {
+		select {
+		case <-p.inflight[0].ended:
+		case <-p.stop:
+			return nil, raft.ErrPipelineShutdown
+		}
+	}
+	return f, nil
+}
+
+// isFull forgets the requests that have ended, and reports whether the rest reach the depth. As in package transport,
+// those that are still on their way over a long link do not count.
+func (p *pipeline) isFull() bool {
+	for len(p.inflight) > 0 && isClosed(p.inflight[0].ended) {
+		if f := p.inflight[0]; f.err == nil && (p.fastest == 0 || f.took < p.fastest) {
+			p.fastest = f.took
+		}
+		p.inflight = p.inflight[1:]
+	}
+	var due int64
+	for _, f := range p.inflight {
+		if p.fastest < farRoundTripMin || time.Since(f.start) >= p.fastest {
+			due++
+		}
+	}
+	depth := p.e.depth.Load()
+	return depth > 0 && due >= depth
 }
 
 // LastResponse returns when the follower last accepted a request, or the zero time.
@@ -88,6 +124,9 @@ func (p *pipeline) send() {
 	for {
 		select {
 		case f := <-p.sends:
+			if isClosed(p.dropped) {
+				broken = errLost
+			}
 			if broken == nil {
 				p.e.recordSent(f.req)
 				f.to, f.responses, broken = p.e.deliver(p.e.target(p.id, p.target), f.req, nil, f.start, f.limit.C)
@@ -119,12 +158,12 @@ func (p *pipeline) receive() {
 					*f.resp = *out.(*raft.AppendEntriesResponse)
 				}
 			}
-			f.err = broken
+			f.err, f.took = broken, time.Since(f.start)
 			if f.resp.Success {
 				p.lastResponse.Store(time.Now())
 			}
 			if f.resp.Success && len(f.req.Entries) > 0 {
-				p.latency.Store(int64(time.Since(f.start)))
+				p.latency.Store(int64(f.took))
 			}
 			f.limit.Stop()
 			close(f.ended)

@@ -19,11 +19,7 @@ type raftTransport struct {
 	fast bool
 }
 
-var (
-	_ raft.Transport   = raftTransport{}
-	_ raft.WithPreVote = raftTransport{}
-	_ raft.WithClose   = raftTransport{}
-)
+var _ raft.Transport = raftTransport{}
 
 func (t raftTransport) Consumer() <-chan raft.RPC     { return t.e.consumer }
 func (t raftTransport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.e.addr) }
@@ -184,6 +180,9 @@ func (e *endpoint) dispatch(to *endpoint, cmd any, data []byte, limit <-chan tim
 	rpc := raft.RPC{Command: cmd, RespChan: responses}
 	switch req := cmd.(type) {
 	case *raft.InstallSnapshotRequest:
+		if to.released.Load() {
+			return nil, errRefused
+		}
 		rpc.Reader = bytes.NewReader(data)
 		rpc.RespChan = to.watchInstall(responses)
 	case *raft.AppendEntriesRequest:
@@ -267,6 +266,8 @@ func (e *endpoint) await(to *endpoint, cmd any, responses <-chan raft.RPCRespons
 			return nil, err
 		}
 		return a.Response, a.Error
+	case <-e.connection(to):
+		return nil, errLost
 	case <-to.stopped:
 		return nil, errRefused
 	case <-e.stopped:

@@ -44,7 +44,7 @@ type Options struct {
 	KeepFailed bool
 	// DiskDelay is the upper bound of a random delay of every disk write.
 	DiskDelay time.Duration
-	// DiskBytes, if not 0, is the size of every disk. Nodes then limit their logs by bytes.
+	// DiskBytes, if not 0, is the size of every disk.
 	DiskBytes int
 	// OnFault is called for each fault that is injected.
 	OnFault func(name string)

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // ErrNoMemory means that data do not fit into the memory limit of a member.
@@ -48,19 +49,13 @@ func (l *Limits) Lowest() int64 {
 	return least
 }
 
-// scratchStorage is optionally implemented by a node's storage.
-type scratchStorage interface {
-	// Scratch creates a file that does not survive the process.
-	Scratch() (fsm.ScratchFile, error)
-}
-
 // Resources describes this process and its storage to the state machine.
 func (l *Limits) Resources(storage any) fsm.Resources {
 	r := fsm.Resources{MemoryLimit: l.own, OnOverCapacity: func(memory, read int64) {
 		l.log.Error("the snapshot needs more memory than the limit leaves, and may get this node killed",
 			"limit", MiB(l.own), "loaded", MiB(memory), "of_snapshot_bytes", read)
 	}}
-	if s, ok := storage.(scratchStorage); ok {
+	if s, ok := storage.(capability.Scratcher); ok {
 		r.NewScratch = s.Scratch
 	}
 	return r

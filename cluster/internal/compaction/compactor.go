@@ -44,7 +44,7 @@ type Raft interface {
 	SetRetention(trailing, threshold uint64) error
 }
 
-// Storage is what Raft keeps on disk. It may also implement LogSizer and snapshotPruner.
+// Storage is what Raft keeps on disk. It may also have the capabilities LogSizer and SnapshotPruner.
 type Storage interface {
 	Log() raft.LogStore
 	Stable() raft.StableStore

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -32,21 +33,9 @@ const (
 	snapshotBackoffMax = time.Minute
 )
 
-// LogSizer is optionally implemented by a Storage.
-type LogSizer interface {
-	// LogBytes is the size of the log on disk.
-	LogBytes() int64
-}
-
-// snapshotPruner is optionally implemented by a Storage.
-type snapshotPruner interface {
-	// DropOldSnapshots removes all snapshots but the newest good one.
-	DropOldSnapshots()
-}
-
 // Run runs the snapshot trigger, if the storage reports the size of its log.
 func (c *Compactor) Run() {
-	s, ok := c.cfg.Storage.(LogSizer)
+	s, ok := c.cfg.Storage.(capability.LogSizer)
 	if !ok {
 		return
 	}
@@ -152,7 +141,7 @@ func (t *trigger) snapshot() {
 // pruneSnapshots frees the space of all but the newest snapshot, which is the only one that a restart needs.
 func (t *trigger) pruneSnapshots() {
 	index := t.Index()
-	if s, ok := t.cfg.Storage.(snapshotPruner); ok && t.dropped != index {
+	if s, ok := t.cfg.Storage.(capability.SnapshotPruner); ok && t.dropped != index {
 		t.dropped = index
 		s.DropOldSnapshots()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -55,7 +56,7 @@ func (t *Transport) sendHeartbeat(
 // keepsContact reports whether the pipeline is idle and the follower answers its keepalives, which Raft counts as
 // contact on both nodes.
 func (p *pipeline) keepsContact() bool {
-	inner, ok := p.AppendPipeline.(interface{ LastResponse() time.Time })
+	inner, ok := p.AppendPipeline.(capability.ResponseTimer)
 	return ok && p.idle.Load() && time.Since(inner.LastResponse()) < p.all.idleSleep()*5/4
 }
 

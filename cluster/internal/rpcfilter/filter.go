@@ -36,6 +36,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -107,7 +108,7 @@ func (f *Filter) Consumer() <-chan raft.RPC { return f.out }
 // filter directly, on its reading goroutines.
 func (f *Filter) Start(from raft.Transport) {
 	f.cfg.Life.Go(f.deliverHeartbeats)
-	if t, ok := from.(interface{ SetHandler(h func(raft.RPC)) }); ok {
+	if t, ok := from.(capability.HandlerSetter); ok {
 		t.SetHandler(f.handle)
 		return
 	}

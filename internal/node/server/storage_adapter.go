@@ -7,10 +7,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // storageAdapter adapts the data directory to the storage interface of package cluster.
 type storageAdapter struct{ *storage.Dir }
+
+var _ capability.Storage[cluster.ApplyProgress] = storageAdapter{}
 
 func (s storageAdapter) Instance() string  { return s.Identity().Instance }
 func (s storageAdapter) ClusterID() string { return s.Identity().ClusterID }

@@ -4,6 +4,7 @@
 package simdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -65,6 +66,7 @@ type device struct {
 	delayFloor time.Duration
 	rate       int // bytes of log entries per second; 0 means unlimited
 	lazy       bool
+	logSync    string // what LogSync admits to; empty means "always"
 }
 
 // diskWrite is one write. apply performs it, and applyTorn performs the part that survives a crash. Both run with the
@@ -152,6 +154,16 @@ func (d *Disk) SetRate(bytes int) { store(&d.mu, &d.rate, bytes) }
 
 // Lazy makes the disk lie about fsync: from now on, log writes return without being synced.
 func (d *Disk) Lazy() { store(&d.mu, &d.lazy, true) }
+
+// DeferSyncs is like Lazy, but the disk says so, as a data directory does with appendfsync no.
+func (d *Disk) DeferSyncs() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lazy, d.logSync = true, "no"
+}
+
+// LogSync implements capability.LogSyncer.
+func (d *Disk) LogSync() string { return cmp.Or(load(&d.mu, &d.logSync), "always") }
 
 // Hang makes writes wait until Unhang, or until the process is killed.
 func (d *Disk) Hang() {

@@ -51,18 +51,15 @@ func (x *Extent) bytes() (n int) {
 	return n
 }
 
-// Sized is a Disk that reports the size of its log, so that the node limits the log by bytes as well as by entries.
-type Sized struct{ *Disk }
-
 // LogBytes returns the size of the log.
-func (d Sized) LogBytes() int64 {
+func (d *Disk) LogBytes() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return int64(d.log.bytes())
 }
 
 // DropOldSnapshots removes all snapshots but the newest one.
-func (d Sized) DropOldSnapshots() {
+func (d *Disk) DropOldSnapshots() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.snapshots = d.snapshots[max(0, len(d.snapshots)-1):]
