@@ -88,6 +88,17 @@ type Member struct {
 	LeaderZones string `json:"leader_zones,omitempty"`
 	// AvoidsLead is set if the node is the last choice for a leader.
 	AvoidsLead bool `json:"avoids_lead,omitempty"`
+	// Archive has the node's own settings for the archive. It is zero if the node has none.
+	Archive MemberArchive `json:"archive,omitzero"`
+}
+
+// MemberArchive is what a member asks of the archive, whichever node leads (docs/adr/0052).
+type MemberArchive struct {
+	URL string `json:"url"`
+	// Recipients are the public keys for which it is to be encrypted, separated by spaces.
+	Recipients string `json:"recipients,omitempty"`
+	// RetentionMillis is how far back every moment is to be kept, or 0 to keep everything.
+	RetentionMillis int64 `json:"retention_ms"`
 }
 
 // At returns the record as a cluster at level l stores it: without the fields that an older build would drop.
@@ -101,6 +112,9 @@ func (mem Member) At(l Level) Member {
 	}
 	if l < LevelMemory {
 		mem.MachineMemory = 0
+	}
+	if l < LevelArchiveSettings {
+		mem.Archive = MemberArchive{}
 	}
 	return mem
 }

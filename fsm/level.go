@@ -46,6 +46,8 @@ const (
 	// LevelMemory bounds commands by the memory of the members' machines, counts search indexes in the budget, and has
 	// the estimates that were corrected by measurement.
 	LevelMemory Level = engine.LevelMemory
+	// LevelArchiveSettings has each member's archive settings in its record, so that a leader can honour the safest.
+	LevelArchiveSettings Level = 12
 
 	// LevelNewest is the highest level that this build supports.
 	LevelNewest = max(LevelServerIDs, levelNewestCommand)

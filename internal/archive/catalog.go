@@ -30,8 +30,10 @@ type Shard struct {
 	// Timelines has the current one first, and then those that it has replaced, the newest first.
 	Timelines []*Timeline
 	Runs      []*Run // oldest first
-	Bytes     int64
-	Objects   int
+	// Bytes and Objects count the bases and segments.
+	Bytes   int64
+	Objects int
+	Notes
 }
 
 // ErrEmpty means that a store has no archive.
@@ -50,6 +52,9 @@ func Load(ctx context.Context, store objstore.Store) (*Catalog, error) {
 	}
 	c := &Catalog{}
 	for _, s := range parseShards(objects) {
+		if len(s.Runs) == 0 { // It has only notes.
+			continue
+		}
 		id := s.Runs[len(s.Runs)-1].Cluster
 		i, found := slices.BinarySearchFunc(c.Clusters, id, func(c *Cluster, id string) int {
 			return cmp.Compare(c.ID, id)
@@ -113,26 +118,34 @@ func (c *Cluster) lastTime() (last int64) {
 func parseShards(objects []objstore.Object) []*Shard {
 	slices.SortFunc(objects, func(a, b objstore.Object) int { return strings.Compare(a.Name, b.Name) })
 	shards := map[string]*Shard{}
-	var run *Run // that of folder, or nil
+	shard := func(id string) *Shard {
+		if shards[id] == nil {
+			shards[id] = &Shard{ID: id}
+		}
+		return shards[id]
+	}
+	var run *Run     // that of folder, or nil
+	var notes *Notes // likewise
 	folder := ""
 	for _, o := range objects {
 		end := strings.LastIndexByte(o.Name, '/') + 1
 		if o.Name[:end] != folder {
-			folder, run = o.Name[:end], nil
+			folder, run, notes = o.Name[:end], nil, nil
 			if path := strings.Split(folder, "/"); len(path) == 4 && path[0]+"/" == root {
 				if r, ok := parseRun(path[1], path[2]); ok {
 					run = r
+				} else if path[2]+"/" == notesFolder {
+					notes = &shard(path[1]).Notes
 				}
 			}
+		}
+		if notes != nil {
+			notes.add(o.Name[end:])
 		}
 		if run == nil || !run.add(o.Name[end:], o) {
 			continue
 		}
-		s := shards[run.Shard]
-		if s == nil {
-			s = &Shard{ID: run.Shard}
-			shards[s.ID] = s
-		}
+		s := shard(run.Shard)
 		if len(s.Runs) == 0 || s.Runs[len(s.Runs)-1] != run {
 			s.Runs = append(s.Runs, run)
 		}

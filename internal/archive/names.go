@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
@@ -173,3 +174,5 @@ func (f *fields) number(base int) uint64 {
 }
 
 func (f *fields) time() int64 { return int64(f.number(10) &^ (1 << 63)) }
+
+func (f *fields) duration() time.Duration { return time.Duration(f.time()) * time.Millisecond }

@@ -22,6 +22,13 @@ type Timeline struct {
 	// Head is the newest run, and End its newest point, whether or not that can be reached.
 	Head *Run
 	End  Point
+	// Through is the time up to which the entries are known to have every write. It is later than End if a sign of life
+	// says that nothing was written since. Of the time after it the archive knows nothing: uploads may have stopped.
+	Through int64
+	// Sign is the timeline's newest sign of life, or nil, as in the archives of builds that leave none.
+	Sign *Sign
+	// Lost is a point after End that was stored according to a sign of life, so its objects are gone. It is usually zero.
+	Lost Point
 	// Ranges has the moments that can be reached, oldest first. Between two of them is a gap.
 	Ranges []Range
 	Bases  []*Base // by index
@@ -68,6 +75,7 @@ func (s *Shard) findTimelines() {
 	})
 	for _, h := range heads {
 		t := newTimeline(h, parents)
+		t.readSigns(s)
 		if i := slices.IndexFunc(s.Timelines, func(o *Timeline) bool { return o.Head.Timeline == t.ID }); i >= 0 {
 			o := s.Timelines[i]
 			if !t.overlaps(o) {
