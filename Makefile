@@ -144,10 +144,11 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 
 # The levels come first, because they are compiled into the rest.
 .PHONY: rewrite
-rewrite: test-deps ## regenerate the levels of commands, the reference pages and the replies in the scripts
+rewrite: test-deps ## regenerate the levels of commands, the reference pages, the replies in the scripts and the unreleased level's recording
 	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
 	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
+	$(GO) test -vet=off ./fsm -run TestRecordedLog -rewrite
 
 fuzz: ## every fuzz target for FUZZTIME
 	scripts/fuzz.sh $(FUZZTIME)
