@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,78 +10,141 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/tools/recovery"
 )
 
 func recoverCommand(a *clusterclient.Admin) *cobra.Command {
 	var c consent
-	var force bool
-	var zone recovery.ZoneOptions
+	var o recovery.Options
 	cmd := &cobra.Command{
-		Use:   "recover {DIR | --zone ZONE}",
-		Short: "Rebuild the cluster from one node or zone after losing a majority",
-		Long: `Rebuild the cluster from the data directory of one stopped node after a majority of the voters is
-permanently lost. If a majority can still be started, start it instead: that loses nothing.
+		Use:   "recover [DIR | --zone ZONE]",
+		Short: "Rebuild the cluster from the nodes that are left after losing a majority",
+		Long: `Rebuild the cluster after a majority of the voters is permanently lost. If a majority can still be started,
+start it instead: that loses nothing. A member behind a network partition looks lost, so make sure that lost
+nodes are switched off.
 
-The command shows what the directory holds, probes the other members, and explains what may be lost. It
-changes nothing unless you confirm in a terminal or pass --yes.
+The command shows what the survivors hold, and explains what may be lost. It changes nothing unless you confirm
+in a terminal or pass --yes. Writes that the survivor lacks are lost, even if they were acknowledged. All its
+entries are kept, including any that were never acknowledged. Of several recoveries at once, one wins and the
+others change nothing.
 
-The node becomes a single-node cluster, which the others join with "redoubt server --rejoin". Writes missing
-from this directory are lost, even if they were acknowledged. All entries in it are kept, including any that
-were never acknowledged.
+Without DIR the cluster is rebuilt from the nodes that run; --addr names one of them. The node that has the
+most takes over, with the newer writes that the archive has. The nodes restart by themselves and keep their
+data. Members that do not answer are removed. The same happens if a node runs on DIR.
 
-Recovery is refused if the cluster still has a majority, a reachable member has more data, or the cluster was
-already recovered elsewhere. --force overrides this, at the risk of two clusters taking writes, one of which
-must then be discarded. A member behind a network partition looks lost, so make sure that lost nodes are
-switched off.
+With --zone the running nodes of that zone become the voters, after the site that had them is lost, and all
+other members become standbys. This is done for every shard.
+
+If the node of DIR is stopped, it becomes a single-node cluster, which the others join with "redoubt server
+--rejoin". That is refused if the cluster still has a majority, a reachable member has more data, or the
+cluster was already recovered elsewhere. --force overrides this, at the risk of two clusters taking writes, one
+of which must then be discarded. With running nodes, --force only passes over a node that an interrupted
+recovery has chosen and that no longer answers.
 
 A recovered shard is fenced: it serves no keys until all other shards have told it which slots they own. Run
-this command also on a shard whose directories were put back from a copy, before any of its nodes starts.
-
-With --zone the cluster is rebuilt from the running nodes of that zone, after the site that had the voters is
-lost; --addr names one of them. The node that has the most takes over, with the newer writes that the archive
-has. The nodes restart by themselves and keep their data. Those of the zone become the voters, and all others
-standbys. This is done for every shard, and --force does not apply.`,
-		Example: `  redoubt cluster recover /var/lib/redoubt
+this command also on a shard whose directories were put back from a copy, before any of its nodes starts.`,
+		Example: `  redoubt cluster recover --addr 10.0.0.1
   redoubt cluster recover /var/lib/redoubt --yes
   redoubt cluster recover --zone b --addr 10.1.0.1 --dry-run`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if zone.Zone != "" {
+			if cmd.Flags().Changed("zone") && o.Zone == "" && len(args) == 0 {
+				return errors.New("the name of the zone is empty")
+			}
+			if o.Zone != "" {
 				return cobra.ExactArgs(0)(cmd, args)
 			}
-			if zone.Archive != "" || zone.NoArchive || len(zone.Identities) > 0 {
-				return errors.New("--archive, --no-archive and --identity need --zone")
-			}
-			return cobra.ExactArgs(1)(cmd, args)
+			return cobra.MaximumNArgs(1)(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if zone.Zone != "" {
-				if err := recoverZone(cmd, a, zone, c); err != nil {
-					return fmt.Errorf("recover: %w", err)
-				}
-				return nil
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			switch {
+			case o.Zone != "":
+				err = recoverZone(cmd, a, o, c)
+			case len(args) == 0:
+				err = recoverRunning(cmd, a, o, c)
+			default:
+				err = recoverDir(cmd, a, args[0], o, c)
 			}
-			s, err := recovery.Examine(cmd.Context(), a, args[0])
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
-			return confirmAndRecover(cmd, s, c, force)
+			return nil
 		},
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&c.dryRun, "dry-run", false, "show the plan and change nothing")
-	f.BoolVar(&force, "force", false, "override the safety checks, at the risk of creating two clusters")
-	f.StringVar(&zone.Zone, "zone", "", "recover from the running nodes of this `zone`")
-	f.StringVar(&zone.Archive, "archive", "", "`URL` of the archive (default: the nodes' archive-url)")
-	f.StringArrayVar(&zone.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")
-	f.BoolVar(&zone.NoArchive, "no-archive", false, "do without the writes that only the archive has")
-	f.DurationVar(&zone.Patience, "patience", zonePatienceDefault, "how long the nodes may take to restart and catch up")
-	cmd.MarkFlagsMutuallyExclusive("zone", "force")
+	f.BoolVar(&o.Force, "force", false, "override the safety checks, at the risk of creating two clusters")
+	f.StringVar(&o.Zone, "zone", "", "recover from the running nodes of this `zone`")
+	f.StringVar(&o.Archive, "archive", "", "`URL` of the archive (default: the nodes' archive-url)")
+	f.StringArrayVar(&o.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")
+	f.BoolVar(&o.NoArchive, "no-archive", false, "do without the writes that only the archive has")
+	f.DurationVar(&o.Patience, "patience", zonePatienceDefault, "how long the nodes may take to restart and catch up")
 	cmd.MarkFlagsMutuallyExclusive("archive", "no-archive")
 	return cmd
+}
+
+func recoverDir(cmd *cobra.Command, a *clusterclient.Admin, dir string, o recovery.Options, c consent) error {
+	s, err := recovery.Examine(cmd.Context(), a, dir)
+	if errors.Is(err, storage.ErrLocked) {
+		if err = recovery.FindRunning(cmd.Context(), a, dir, !cmd.Flags().Changed("addr")); err == nil {
+			err = recoverRunning(cmd, a, o, c)
+		}
+		if err != nil {
+			return fmt.Errorf("%s is in use by another process, so its running node was asked: %w", dir, err)
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if o.Archive != "" || o.NoArchive || len(o.Identities) > 0 {
+		return errors.New("--archive, --no-archive and --identity need a node that runs")
+	}
+	return confirmAndRecover(cmd, s, c, o.Force)
+}
+
+func recoverRunning(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Options, c consent) error {
+	p, err := recovery.PlanMajority(cmd.Context(), a, o)
+	if err != nil {
+		return err
+	}
+	ui := newUI(cmd)
+	if err := printRecoveryPlan(ui.Out, p); err != nil {
+		return err
+	}
+	ui.Printf(membersOffNotice)
+	if p.Shard != "" {
+		_ = terminal.PrintText(ui.Out, fenceNotice, p.Shard)
+	}
+	result := zoneResult[*recovery.Plan]{Operation: "recover", Shards: []*recovery.Plan{p}}
+	if result.Done, err = c.given(ui, p.Survivor); err != nil {
+		return err
+	}
+	if result.Done {
+		if err := runRecovery(cmd.Context(), p, o, ui); err != nil {
+			return err
+		}
+		ui.Printf("Start each node that was off with --rejoin --join and the client address of %s.", p.Leader)
+	}
+	return show(cmd, result, func(io.Writer) error { return nil })
+}
+
+const membersOffNotice = `The members that do not answer are removed. If they are only cut off, they go on taking writes. Go on only if
+you know that they are switched off, or have lost their data.`
+
+func runRecovery(ctx context.Context, p *recovery.Plan, o recovery.Options, ui *terminal.UI) error {
+	if err := p.Run(ctx, o, ui); err != nil {
+		return err
+	}
+	if p.Overtaken {
+		ui.Printf("Nothing was changed by this command: the cluster has got a leader in the meantime.")
+	}
+	ui.Printf("%s leads the cluster %s", clusteradmin.NodeName(p.Shard, terminal.Sanitize(p.Leader)), p.ClusterID)
+	return nil
 }
 
 func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, force bool) error {
@@ -96,9 +160,9 @@ func confirmAndRecover(cmd *cobra.Command, s *recovery.Survivor, c consent, forc
 		ui.Printf("Nothing was changed. To rebuild the cluster from this directory, run: redoubt cluster recover %s --yes", terminal.ShellQuote(s.Dir))
 		return nil
 	}
-	id, err := s.Recover(time.Now())
+	id, err := s.Recover(cmd.Context(), force)
 	if err != nil {
-		return fmt.Errorf("recover: %w", err)
+		return err
 	}
 	ui.Printf("%s is a cluster of its own now, %s.", s.NodeID, id)
 	ui.Printf("Start it as before, then start every other node with --rejoin --join and the client address of %s.", s.NodeID)

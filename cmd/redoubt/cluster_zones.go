@@ -112,23 +112,23 @@ func printSwitch(ui *terminal.UI, plan []*clusteradmin.ShardSwitch, zone string)
 	}
 }
 
-func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.ZoneOptions, c consent) error {
+func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Options, c consent) error {
 	plan, err := recovery.PlanZone(cmd.Context(), a, o)
 	if err != nil {
 		return err
 	}
 	ui := newUI(cmd)
-	result := zoneResult[*recovery.ZonePlan]{Operation: "recover", Zone: o.Zone, Shards: plan, Done: !c.dryRun}
+	result := zoneResult[*recovery.Plan]{Operation: "recover", Zone: o.Zone, Shards: plan, Done: !c.dryRun}
 	var since int64 // the earliest of the shards' last writes
 	for _, p := range plan {
-		if err := printZonePlan(ui.Out, p); err != nil {
+		if err := printRecoveryPlan(ui.Out, p); err != nil {
 			return err
 		}
 		if !p.Led {
 			since = min(cmp.Or(since, p.LastMillis), p.LastMillis)
 		}
 	}
-	lost := slices.ContainsFunc(plan, func(p *recovery.ZonePlan) bool { return !p.Led })
+	lost := slices.ContainsFunc(plan, func(p *recovery.Plan) bool { return !p.Led })
 	if lost {
 		ui.Printf(siteOffNotice)
 		if result.Done, err = c.given(ui, o.Zone); err != nil {
@@ -139,12 +139,11 @@ func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.ZoneOpti
 		if !result.Done {
 			break
 		}
-		if err := p.Run(cmd.Context(), o, ui); err != nil {
+		if err := runRecovery(cmd.Context(), p, o, ui); err != nil {
 			return err
 		}
-		ui.Printf("%s leads the cluster %s", clusteradmin.NodeName(p.Shard, terminal.Sanitize(p.Leader)), p.ClusterID)
 	}
-	if lost && result.Done {
+	if result.Done && slices.ContainsFunc(plan, func(p *recovery.Plan) bool { return !p.Led && !p.Overtaken }) {
 		ui.Printf(comebackNotice, archive.FormatTime(since))
 	}
 	return show(cmd, result, func(io.Writer) error { return nil })
@@ -158,7 +157,7 @@ Start each node that was off with --rejoin --join and the client address of a ru
 standby. If it has writes that were lost, it keeps them in a folder of its data directory, and this lists them:
   redoubt archive search DIR/lost-writes-* --since %s`
 
-func printZonePlan(w io.Writer, p *recovery.ZonePlan) error {
+func printRecoveryPlan(w io.Writer, p *recovery.Plan) error {
 	if p.Shard != "" {
 		terminal.PrintText(w, "shard %s, ", shardadmin.Name(p.Shard))
 	}

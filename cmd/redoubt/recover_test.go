@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -48,4 +50,39 @@ func TestRecover(t *testing.T) {
 		// From then on its data directory remembers.
 		assertStartRefused(t, n.args(), "recovered without it", "--rejoin")
 	}
+}
+
+// TestRecoverRunningNodes loses one of two voters, and recovers the other one and a standby by several commands at once.
+func TestRecoverRunningNodes(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3)
+	n1, n3 := nodes[0], nodes[2]
+	runCluster(t, "demote", "n3", "--addr", n1.resp)
+	n1.awaitReply("OK", "SET", "k", "v")
+	runClusterFails(t, "needs no recovery", "recover", "--addr", n3.resp, "--yes")
+	nodes[1].signal(syscall.SIGKILL)
+	n1.await("the leader is missed", func() bool {
+		_, _, code := run(t, "cluster", "recover", n1.dir, "--dry-run")
+		return code == 0
+	})
+
+	outputs := make([]string, 3)
+	var commands sync.WaitGroup
+	for i, at := range []string{n1.dir, "--addr=" + n1.resp, "--addr=" + n3.resp} {
+		commands.Go(func() {
+			out, _ := program(t.Context(), t, "cluster", "recover", at, "--yes").CombinedOutput()
+			outputs[i] = string(out)
+		})
+	}
+	commands.Wait()
+	st := n3.awaitCluster("the standby follows", func(st *cluster.ClusterStatus) bool {
+		m, _ := st.Member("n3")
+		return st.LeaderID == "n1" && m.State == "follower" && m.Standby
+	})
+	all := strings.Join(outputs, "\n")
+	if len(st.Members) != 2 || voters(st) != 1 || !strings.Contains(st.ClusterID, ".2.") || strings.Count(all, "takes over") > 1 {
+		t.Errorf("%+v\n%s", st, all)
+	}
+	testenv.Contains(t, all, "n1 leads the cluster "+st.ClusterID)
+	n1.awaitReply("v", "GET", "k")
 }

@@ -9,11 +9,16 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 )
 
-// The operations of REDOUBT ADMIN by which running nodes are recovered (docs/adr/0056).
+// The operations of REDOUBT ADMIN by which running nodes are recovered, in their order. promise.go has the protocol.
+// Older commands leave out the first operation and the ballot, and older nodes know neither.
 const (
-	// OpStageEntries takes an offset and the next bytes of archived entries, for the survivor. Offset 0 starts anew.
+	// OpPrepareTakeover takes a Takeover as JSON. The node refuses lower ballots from then on.
+	OpPrepareTakeover = "prepare-takeover"
+	// OpStageEntries takes an offset, the next bytes of archived entries and the ballot, for the survivor. Offset 0
+	// starts anew.
 	OpStageEntries = "stage-entries"
-	// OpExpectTakeover takes a Takeover as JSON. The node follows that cluster when it meets it.
+	// OpExpectTakeover takes a Takeover as JSON. The node promises itself to that cluster, and follows it when it meets
+	// it.
 	OpExpectTakeover = "expect-takeover"
 	// OpTakeOver takes a Takeover as JSON. The node restarts as the only voter of that cluster.
 	OpTakeOver = "take-over"
@@ -30,10 +35,23 @@ type Takeover struct {
 	To   string `json:"to"`
 	// Term is the successor's first term. It is higher than that of any entry on a node that takes part.
 	Term uint64 `json:"term"`
-	// Voters are to vote once they have caught up. All other members become standbys.
+	// Voters are to vote once they have caught up, and all other members become standbys. Without Voters, the members
+	// keep their roles, and those that are not in Members are removed.
 	Voters []string `json:"voters"`
 	// StagedBytes is the size of the entries that the survivor was given with OpStageEntries.
 	StagedBytes int64 `json:"staged_bytes,omitempty"`
+
+	// Ballot orders the recoveries of one cluster. It is 0 from an older command, which sets none of the fields below.
+	Ballot uint64 `json:"ballot,omitempty"`
+	// Survivor is the node that takes over, and Last the end of its log. No node that has more takes part.
+	Survivor string   `json:"survivor,omitempty"`
+	Last     Position `json:"last,omitzero"`
+	// Members are the nodes that take part. All of them have prepared the ballot before any is asked for its promise.
+	Members []string `json:"members,omitempty"`
+	// Force is the operator's word that the nodes which do not take part are off for good.
+	Force bool `json:"force,omitempty"`
+	// Alone is set if the survivor is stopped and becomes a cluster of one, which the others do not follow.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // A staged entry is its index u64, term u64, type u8 and length u32, little-endian, and its data.

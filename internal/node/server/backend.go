@@ -106,7 +106,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.Node.RetryEntry(ctx)
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
-	case clusterclient.OpStageEntries, clusterclient.OpExpectTakeover, clusterclient.OpTakeOver:
+	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,
+		clusterclient.OpTakeOver:
 		return b.s.takeoverOp(op, args)
 	}
 	req := cluster.AdminRequest{Op: op}

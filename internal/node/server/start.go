@@ -141,7 +141,9 @@ func (s *server) storageFailed(err error) {
 // verify authorizes peer connections. It rejects all of them until the Raft node is open.
 func (s *server) verify(peer transport.Identity) error {
 	if order := s.takeover.Met(peer.ClusterID); order != nil {
-		s.fail(order)
+		if s.opened.Load() != nil { // A node that is still starting gets the order when the survivor calls again.
+			s.fail(order)
+		}
 		return transport.ErrStarting
 	}
 	if n := s.opened.Load(); n != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 )
 
-// takeoverOp runs an operation of "redoubt cluster recover --zone".
+// takeoverOp runs an operation of "redoubt cluster recover" on this running node.
 func (s *server) takeoverOp(op string, args []string) error {
 	order, err := s.takeover.Admin(s.node, op, args)
 	if order != nil {

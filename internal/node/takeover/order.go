@@ -32,12 +32,15 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	end, err := endOf(d)
+	last, err := lastEntry(d)
 	if err != nil {
 		return err
 	}
-	if end.term >= o.Term {
+	if last.Term >= o.Term {
 		return errors.New("the node has received entries of a new leader since the recovery was planned")
+	}
+	if o.Ballot != 0 && last.Compare(o.Last) > 0 { // The new cluster would overwrite them.
+		return errors.New("the node has received entries since the recovery was planned")
 	}
 	term, err := d.Stable().GetUint64(termKey)
 	if err != nil {
@@ -54,10 +57,14 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 	if err := o.graft(d); err != nil {
 		return fmt.Errorf("add the archived entries: %w", err)
 	}
-	if end, err = endOf(d); err != nil {
+	end, err := endOf(d)
+	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(end.servers, func(s raft.Server) bool { return string(s.ID) == d.Identity().NodeID })
+	if len(o.Voters) == 0 && o.Ballot != 0 {
+		end.servers = slices.DeleteFunc(end.servers, func(s raft.Server) bool { return !slices.Contains(o.Members, nodeID(s)) })
+	}
+	i := slices.IndexFunc(end.servers, func(s raft.Server) bool { return nodeID(s) == d.Identity().NodeID })
 	if i < 0 {
 		return errors.New("by the archived entries this node was removed from its cluster")
 	}
@@ -68,6 +75,9 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 	}
 	return d.Recover(o.To, term, entries)
 }
+
+// nodeID returns the name by which people and commands know a server.
+func nodeID(s raft.Server) string { return string(s.ID) }
 
 // termKey is Raft's key for the current term.
 var termKey = []byte("CurrentTerm")
@@ -85,6 +95,18 @@ func newestSnapshot(d *storage.Dir) (raft.SnapshotMeta, error) {
 		return raft.SnapshotMeta{}, err
 	}
 	return *all[0], nil
+}
+
+// lastEntry returns the position of the last entry in the log or, if the log has nothing newer, in the newest snapshot.
+func lastEntry(d *storage.Dir) (clusterclient.Position, error) {
+	snapshot, err1 := newestSnapshot(d)
+	last, err2 := d.Log().LastIndex()
+	if err := errors.Join(err1, err2); err != nil || last <= snapshot.Index {
+		return clusterclient.Position{Term: snapshot.Term, Index: snapshot.Index}, err
+	}
+	var e raft.Log
+	err := d.Log().GetLog(last, &e)
+	return clusterclient.Position{Term: e.Term, Index: last}, err
 }
 
 func endOf(d *storage.Dir) (logEnd, error) {

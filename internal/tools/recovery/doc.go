@@ -1,7 +1,9 @@
-// Package recovery turns one stopped node into a new cluster after quorum is lost (docs/adr/0023). That can lose
-// acknowledged writes, so the caller shows the result of Examine to the operator, and calls Recover only if Check
-// passes and the operator agrees. PlanZone and ZonePlan.Run do the same with the running nodes of a zone
-// (docs/adr/0056).
+// Package recovery makes a new cluster out of what is left after quorum is lost (docs/adr/0023 and 0056). That can lose
+// acknowledged writes, so each way has two steps, between which the caller shows the result to the operator:
 //
-// The command line calls it from one goroutine, and each call returns when its work is done or has failed.
+//   - PlanMajority or PlanZone, and then Plan.Run, recover the nodes that run.
+//   - Examine, and then Survivor.Recover if Survivor.Check passes, recover the directory of one stopped node.
+//
+// Of several recoveries that share a node, at most one takes effect (internal/clusterclient/promise.go). The package
+// keeps no state of its own and dials only through clusterclient. Each call returns when its work is done or has failed.
 package recovery

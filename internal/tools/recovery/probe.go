@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +25,7 @@ type probeResult struct {
 	clusterID   string // empty if unknown
 	term, index uint64
 	text        string
+	promisesAt  string // its client address, if its version makes promises to recoveries
 }
 
 // probeMembers probes all other members and records any reasons against a recovery.
@@ -56,6 +56,9 @@ func (s *Survivor) checkSafety(found []probeResult) {
 			continue
 		}
 		m.Now = p.text
+		if p.promisesAt != "" && p.clusterID == s.ClusterID {
+			s.running = append(s.running, participant{id: m.ID, addr: p.promisesAt})
+		}
 		switch {
 		case cluster.Supersedes(p.clusterID, s.ClusterID):
 			s.addProblem("the cluster was recovered on %s already: start this node with --rejoin", m.ID)
@@ -82,7 +85,7 @@ func (s *Survivor) checkSafety(found []probeResult) {
 }
 
 func probeMember(ctx context.Context, a *clusterclient.Admin, m *lostMember, clusterID string) probeResult {
-	if err := checkNameServer(ctx, slices.Concat(m.respAddrs, m.raftAddrs)); err != nil {
+	if err := a.Options.CheckNameServer(ctx, slices.Concat(m.respAddrs, m.raftAddrs)); err != nil {
 		return probeResult{text: "may still run, but the name server does not answer: " + err.Error()}
 	}
 	for _, addr := range m.respAddrs {
@@ -94,34 +97,11 @@ func probeMember(ctx context.Context, a *clusterclient.Admin, m *lostMember, clu
 		}
 	}
 	for _, addr := range m.raftAddrs {
-		if addr == "" {
-			continue
-		}
-		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
-		if err == nil {
-			_ = c.Close()
+		if addr != "" && a.Options.PortIsOpen(ctx, addr) {
 			return probeResult{alive: true, text: "its peer port is open, but its status is unknown"}
 		}
 	}
 	return probeResult{text: "does not answer"}
-}
-
-// checkNameServer fails if no address is resolved and a lookup has got no answer. That a name does not exist is an
-// answer, and the usual one for a lost machine.
-func checkNameServer(ctx context.Context, addrs []string) (failure error) {
-	for _, addr := range addrs {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			continue
-		}
-		if _, err = net.DefaultResolver.LookupHost(ctx, host); err == nil {
-			return nil
-		}
-		if dns, ok := errors.AsType[*net.DNSError](err); !ok || !dns.IsNotFound {
-			failure = err
-		}
-	}
-	return failure
 }
 
 // probeClientPort probes a client address. It returns false if there is no answer or a different node answers.
@@ -139,6 +119,9 @@ func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clus
 		return probeResult{clusterID: st.ClusterID, text: "running in cluster " + st.ClusterID}, true
 	}
 	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term}
+	if knowsBallots(own(st)) {
+		p.promisesAt = addr
+	}
 	if info, err := a.Info(ctx, addr, "raft"); err == nil {
 		p.index, _ = strconv.ParseUint(info["raft_last_index"], 10, 64)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -43,6 +44,8 @@ type Survivor struct {
 	self        *raft.Server // this node in the configuration, or nil if it is not a member
 	interrupted bool         // an earlier recovery did not finish
 	book        cluster.BookState
+	running     []participant // the other members that answer, and can promise themselves to this recovery
+	admin       *clusterclient.Admin
 }
 
 // lostMember is a member of the old cluster. Now describes the result of probing it.
@@ -58,7 +61,7 @@ type lostMember struct {
 
 // Examine reads a data directory without changing it, and probes the other members with the login of a.
 func Examine(ctx context.Context, a *clusterclient.Admin, dir string) (*Survivor, error) {
-	s := &Survivor{Dir: dir}
+	s := &Survivor{Dir: dir, admin: a}
 	if err := storage.WithView(dir, s.read); err != nil {
 		return nil, err
 	}
@@ -69,7 +72,7 @@ func Examine(ctx context.Context, a *clusterclient.Admin, dir string) (*Survivor
 // Check returns the reasons against a recovery. force overrides them, unless the node is not a member.
 func (s *Survivor) Check(force bool) error {
 	if len(s.Problems) > 0 && (!force || s.self == nil) {
-		return errors.New("recover: refused: " + strings.Join(s.Problems, "; "))
+		return errors.New("refused: " + strings.Join(s.Problems, "; "))
 	}
 	return nil
 }
@@ -176,8 +179,9 @@ func (s *Survivor) voters() int {
 	return n
 }
 
-// Recover writes the single-node configuration to the directory and returns the new cluster id.
-func (s *Survivor) Recover(now time.Time) (clusterID string, err error) {
+// Recover writes the single-node configuration to the directory and returns the new cluster id. Unless force is set, it
+// first takes the promises of this node and of those that run, and fails if another recovery has them.
+func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, err error) {
 	d, err := storage.Open(storage.Options{Path: s.Dir, NodeID: s.NodeID, LogStore: s.LogStore})
 	if err != nil {
 		return "", err
@@ -186,10 +190,47 @@ func (s *Survivor) Recover(now time.Time) (clusterID string, err error) {
 	if st, err := d.LogStats(); err != nil || st.LastIndex > s.LastIndex {
 		return "", errors.Join(err, fmt.Errorf("%s has changed since it was read; run the command again", s.Dir))
 	}
-	clusterID = cluster.NextGeneration(s.ClusterID, now, s.LastStamp, rand.Uint64())
-	entries, err := cluster.RecoveryEntries(s.LastIndex, s.Term+1, max(now.UnixMilli(), s.LastStamp), clusterID, *s.self)
+	now := time.Now()
+	t := clusterclient.Takeover{
+		From: s.ClusterID, To: cluster.NextGeneration(s.ClusterID, now, s.LastStamp, rand.Uint64()), Term: s.Term + 1,
+		Survivor: s.NodeID, Last: clusterclient.Position{Term: s.LastTerm, Index: s.LastIndex}, Force: force, Alone: true,
+	}
+	if err := s.takePromises(ctx, d.Stable(), t); err != nil && !force {
+		return "", fmt.Errorf("refused: %w", err)
+	}
+	entries, err := cluster.RecoveryEntries(s.LastIndex, t.Term, max(now.UnixMilli(), s.LastStamp), t.To, *s.self)
 	if err != nil {
 		return "", err
 	}
-	return clusterID, d.Recover(clusterID, s.Term+1, entries)
+	return t.To, d.Recover(t.To, t.Term, entries)
+}
+
+// takePromises runs both phases. The command acts for the stopped node, whose directory it has locked.
+func (s *Survivor) takePromises(ctx context.Context, stable clusterclient.StableStore, t clusterclient.Takeover) error {
+	local, err := clusterclient.LoadPromise(stable, t.Last)
+	if err != nil {
+		return err
+	}
+	t.Members = append(idsOf(s.running), s.NodeID)
+	attempt := func(ballot uint64) error {
+		t.Ballot = ballot
+		if err := local.Prepare(ballot); err != nil {
+			return err
+		}
+		if err := local.Save(stable); err != nil {
+			return err
+		}
+		if err := sendToAll(ctx, s.admin, s.running, clusterclient.OpPrepareTakeover, t); err != nil {
+			return err
+		}
+		if err := local.Give(t); err != nil {
+			return err
+		}
+		return sendToAll(ctx, s.admin, s.running, clusterclient.OpExpectTakeover, t)
+	}
+	err = bid(ctx, local.Ballot, attempt, func(d time.Duration) bool { return !tick.Sleep(ctx, d) })
+	if clusterclient.IsUnavailable(err) {
+		return nil // The recovery of a directory needs no right to administer the nodes that run.
+	}
+	return err
 }

@@ -11,14 +11,18 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
-// ZoneOptions configures the recovery of a cluster from the running nodes of a zone.
-type ZoneOptions struct {
+// Options configures the recovery of a cluster from its running nodes.
+type Options struct {
+	// Zone is the site that takes over. Without one, the nodes that run keep their roles and the others are removed.
 	Zone string
+	// Force goes on although an earlier recovery has chosen a survivor that no longer answers.
+	Force bool
 	// Archive replaces the nodes' archive-url, and Identities are files with its private keys.
 	Archive    string
 	Identities []string
@@ -27,13 +31,13 @@ type ZoneOptions struct {
 	Patience time.Duration
 }
 
-// ZonePlan is the recovery of one shard. Shard is empty in a cluster without others.
-type ZonePlan struct {
+// Plan is the recovery of one shard. Shard is empty in a cluster without others.
+type Plan struct {
 	Shard     string `json:"shard,omitempty"`
 	ClusterID string `json:"cluster_id"`
 	// Led is set if the zone has the leader already, so that at most a switch is left to do.
 	Led      bool         `json:"led,omitempty"`
-	Members  []ZoneMember `json:"members"`
+	Members  []Member     `json:"members"`
 	Survivor string       `json:"survivor,omitempty"`
 	Archive  *ArchiveTail `json:"archive,omitempty"`
 	// LastIndex and LastMillis are the last entry that is kept. Writes that were acknowledged after it are lost.
@@ -41,12 +45,14 @@ type ZonePlan struct {
 	LastMillis int64  `json:"last_time_ms,omitempty"`
 	// Leader is set once the recovery is done.
 	Leader string `json:"leader,omitempty"`
+	// Overtaken is set if another recovery came first, so that this one has changed nothing.
+	Overtaken bool `json:"overtaken,omitempty"`
 
 	admin *clusterclient.Admin
 }
 
-// ZoneMember is a member of the lost cluster. Log is nil if it does not answer.
-type ZoneMember struct {
+// Member is a member of the lost cluster. Log is nil if it does not answer.
+type Member struct {
 	ID       string          `json:"id"`
 	Zone     string          `json:"zone"`
 	Voter    bool            `json:"voter"`
@@ -54,18 +60,25 @@ type ZoneMember struct {
 	Log      *cluster.LogEnd `json:"log,omitempty"`
 
 	witness bool
+	older   bool // its version knows no ballots
+}
+
+// PlanMajority examines the cluster or shard of the node at a.Addr, which has lost its majority. It changes nothing.
+func PlanMajority(ctx context.Context, a *clusterclient.Admin, o Options) (*Plan, error) {
+	p := &Plan{admin: a}
+	return p, p.examine(ctx, o)
 }
 
 // PlanZone examines every shard, and changes nothing.
-func PlanZone(ctx context.Context, a *clusterclient.Admin, o ZoneOptions) ([]*ZonePlan, error) {
+func PlanZone(ctx context.Context, a *clusterclient.Admin, o Options) ([]*Plan, error) {
 	all, err := clusterclient.Shards(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	plans, errs := make([]*ZonePlan, len(all.Shards)), make([]error, len(all.Shards))
+	plans, errs := make([]*Plan, len(all.Shards)), make([]error, len(all.Shards))
 	var examined sync.WaitGroup
 	for i, s := range all.Shards {
-		p := &ZonePlan{admin: a}
+		p := &Plan{admin: a}
 		if plans[i] = p; all.Cluster != "" {
 			p.Shard, p.admin = s.Shard, a.ForShard(&s)
 		}
@@ -126,12 +139,17 @@ func own(st *cluster.ClusterStatus) cluster.MemberStatus {
 }
 
 // compareLogs orders logs as an election does.
-func compareLogs(a, b *cluster.LogEnd) int {
-	a, b = cmp.Or(a, new(cluster.LogEnd)), cmp.Or(b, new(cluster.LogEnd))
-	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index))
+func compareLogs(a, b *cluster.LogEnd) int { return positionOf(a).Compare(positionOf(b)) }
+
+// positionOf returns the lowest position for the nil of a node that does not answer.
+func positionOf(end *cluster.LogEnd) clusterclient.Position {
+	if end == nil {
+		return clusterclient.Position{}
+	}
+	return clusterclient.Position{Term: end.Term, Index: end.Index}
 }
 
-func (p *ZonePlan) look(ctx context.Context) (views, error) {
+func (p *Plan) look(ctx context.Context) (views, error) {
 	v := make(views)
 	if err := v.ask(ctx, p.admin, p.admin.Addrs()); err != nil || len(v) == 0 {
 		return nil, cmp.Or(err, fmt.Errorf("no member of a cluster answers at %s", strings.Join(p.admin.Addrs(), ", ")))
@@ -147,7 +165,7 @@ func (p *ZonePlan) look(ctx context.Context) (views, error) {
 
 var errRecentLeader = errors.New("has just heard from a leader, so the cluster is not lost")
 
-func (p *ZonePlan) examine(ctx context.Context, o ZoneOptions) error {
+func (p *Plan) examine(ctx context.Context, o Options) error {
 	for tries := 2; ; tries-- {
 		v, err := p.look(ctx)
 		if err != nil {
@@ -166,61 +184,101 @@ func (p *ZonePlan) examine(ctx context.Context, o ZoneOptions) error {
 }
 
 // decide chooses the survivor, or says why the cluster must not be recovered.
-func (p *ZonePlan) decide(v views, zone string) error {
+func (p *Plan) decide(v views, zone string) error {
 	st := v.newest()
 	p.ClusterID, p.Members = st.ClusterID, nil
+	if st.Sharded {
+		p.Shard = slots.ShardID(st.ClusterID)
+	}
 	for addr, view := range v {
-		if lead, led := view.Leader(); led && view.ClusterID == st.ClusterID && lead.Zone == zone {
+		switch lead, led := view.Leader(); {
+		case !led:
+		case zone == "":
+			return fmt.Errorf("node %s leads, so the cluster needs no recovery", lead.ID)
+		case view.ClusterID == st.ClusterID && lead.Zone == zone:
 			p.Led, p.admin.Addr = true, addr
 			return nil
-		} else if led {
+		default:
 			return fmt.Errorf("node %s leads, so the cluster is not lost: move it with redoubt cluster switch-zone %s",
 				lead.ID, zone)
 		}
 	}
 	var voters []string
 	for _, m := range st.Members {
-		addr, view := v.of(st.ClusterID, m.ID)
-		if view == nil && m.State != "unreachable" {
-			return fmt.Errorf("node %s runs, but this command cannot reach it at %s", m.ID, m.RespAddr)
+		member, err := v.describe(st.ClusterID, m)
+		if err != nil {
+			return err
 		}
-		member := ZoneMember{ID: m.ID, Zone: m.Zone, Voter: m.Voter, RespAddr: m.RespAddr, witness: m.Witness}
-		if view != nil {
-			self := own(view)
-			if self.Log == nil {
-				return fmt.Errorf("node %s runs a version that cannot be recovered while it runs", m.ID)
-			}
-			if ago := self.LastContactMillis; ago >= 0 && ago < clusterclient.LeaderSilenceMin.Milliseconds() {
-				return fmt.Errorf("node %s %w", m.ID, errRecentLeader)
-			}
-			if member.Zone, member.RespAddr, member.Log = self.Zone, addr, self.Log; m.Voter {
-				voters = append(voters, m.ID)
-			}
+		if member.Voter && member.Log != nil {
+			voters = append(voters, m.ID)
 		}
 		p.Members = append(p.Members, member)
 	}
 	if len(voters) >= st.Quorum {
 		return fmt.Errorf("%s answer, a majority of the voters: the cluster is not lost", strings.Join(voters, " and "))
 	}
-	if !slices.ContainsFunc(p.Members, func(m ZoneMember) bool { return m.votesIn(zone) && !m.witness }) {
+	return p.chooseSurvivor(zone)
+}
+
+// describe adds what a member says of itself to what another node has said of it.
+func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error) {
+	member := Member{ID: m.ID, Zone: m.Zone, Voter: m.Voter, RespAddr: m.RespAddr, witness: m.Witness}
+	addr, view := v.of(clusterID, m.ID)
+	if view == nil {
+		if m.State != "unreachable" {
+			return member, fmt.Errorf("node %s runs, but this command cannot reach it at %s", m.ID, m.RespAddr)
+		}
+		return member, nil
+	}
+	self := own(view)
+	if self.Log == nil {
+		return member, errOlder(m.ID)
+	}
+	if ago := self.LastContactMillis; ago >= 0 && ago < clusterclient.LeaderSilenceMin.Milliseconds() {
+		return member, fmt.Errorf("node %s %w", m.ID, errRecentLeader)
+	}
+	member.Zone, member.RespAddr, member.Log, member.older = self.Zone, addr, self.Log, !knowsBallots(self)
+	return member, nil
+}
+
+func errOlder(id string) error {
+	return fmt.Errorf("node %s runs a version that cannot be recovered while it runs: "+
+		"stop it, and run redoubt cluster recover on its data directory", id)
+}
+
+func (p *Plan) chooseSurvivor(zone string) error {
+	if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }) {
+		if zone == "" {
+			return errors.New("no member answers that could serve clients")
+		}
 		return fmt.Errorf("no node of zone %s answers that could serve clients", zone)
 	}
-	best := slices.MaxFunc(p.Members, func(a, b ZoneMember) int {
+	best := slices.MaxFunc(p.Members, func(a, b Member) int {
 		return cmp.Or(compareLogs(a.Log, b.Log), cmp.Compare(a.suitsToLead(zone), b.suitsToLead(zone)))
 	})
+	if zone == "" && best.older {
+		return errOlder(best.ID)
+	}
 	p.Survivor, p.LastIndex, p.LastMillis = best.ID, best.Log.Index, best.Log.TimeMillis
 	return nil
 }
 
-func (m ZoneMember) votesIn(zone string) bool { return m.Zone == zone && m.Log != nil }
+// runsIn reports whether the member answers, and is in the zone if one is given.
+func (m Member) runsIn(zone string) bool { return m.Log != nil && (zone == "" || m.Zone == zone) }
 
-func (m ZoneMember) suitsToLead(zone string) int {
-	if m.votesIn(zone) && !m.witness {
+func (m Member) servesIn(zone string) bool { return m.runsIn(zone) && !m.witness }
+
+// suitsToLead ranks members whose logs are equal.
+func (m Member) suitsToLead(zone string) int {
+	switch {
+	case !m.servesIn(zone):
+		return 0
+	case !m.Voter:
 		return 1
 	}
-	return 0
+	return 2
 }
 
-func (p *ZonePlan) survivor() ZoneMember {
-	return p.Members[slices.IndexFunc(p.Members, func(m ZoneMember) bool { return m.ID == p.Survivor })]
+func (p *Plan) survivor() Member {
+	return p.Members[slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == p.Survivor })]
 }

@@ -40,7 +40,7 @@ func TestDecide(t *testing.T) {
 			}
 			all.Members = append(all.Members, m)
 		}
-		v, p := make(views), new(ZonePlan)
+		v, p := make(views), new(Plan)
 		for _, id := range reached {
 			st := all
 			st.NodeID, v[id] = id, &st

@@ -28,7 +28,7 @@ type ArchiveTail struct {
 	term    uint64 // of the last entry
 }
 
-func (p *ZonePlan) planArchive(ctx context.Context, st *cluster.ClusterStatus, o ZoneOptions) error {
+func (p *Plan) planArchive(ctx context.Context, st *cluster.ClusterStatus, o Options) error {
 	url := o.Archive
 	if st.Archive != nil {
 		url = cmp.Or(url, st.Archive.URL)
@@ -45,7 +45,7 @@ func (p *ZonePlan) planArchive(ctx context.Context, st *cluster.ClusterStatus, o
 }
 
 // readArchive reads the entries once, so that the plan is exact and a damaged object shows before anything changes.
-func (p *ZonePlan) readArchive(ctx context.Context, identities []string) error {
+func (p *Plan) readArchive(ctx context.Context, identities []string) error {
 	t, end := p.Archive, p.survivor().Log
 	store, err := connect.Open(t.URL)
 	if err != nil {
@@ -85,7 +85,7 @@ func overlap(stretches [][2]uint64, end *cluster.LogEnd) (from uint64) {
 	return from
 }
 
-func (p *ZonePlan) measureTail(end *cluster.LogEnd) error {
+func (p *Plan) measureTail(end *cluster.LogEnd) error {
 	t := p.Archive
 	var last archive.Point
 	for e, err := range t.entries {
@@ -106,14 +106,19 @@ func (p *ZonePlan) measureTail(end *cluster.LogEnd) error {
 const stageBytes = 1 << 20
 
 // stage sends the entries to the survivor, and returns their size.
-func (t *ArchiveTail) stage(ctx context.Context, a *clusterclient.Admin, addr string) (sent int64, _ error) {
+func (t *ArchiveTail) stage(
+	ctx context.Context, a *clusterclient.Admin, to participant, ballot uint64,
+) (sent int64, _ error) {
 	var pending []byte
 	flush := func(keepBelow int) error {
 		for len(pending) >= keepBelow {
 			piece := pending[:min(len(pending), stageBytes)]
 			offset := strconv.FormatInt(sent, 10)
-			_, err := a.Do(ctx, addr, "REDOUBT", "ADMIN", clusterclient.OpStageEntries, offset, string(piece))
-			if err != nil {
+			words := []string{"REDOUBT", "ADMIN", clusterclient.OpStageEntries, offset, string(piece)}
+			if !to.older {
+				words = append(words, strconv.FormatUint(ballot, 10))
+			}
+			if _, err := a.Do(ctx, to.addr, words...); err != nil {
 				return err
 			}
 			sent, pending = sent+int64(len(piece)), pending[len(piece):]
