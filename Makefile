@@ -124,7 +124,7 @@ lint-clienttest:
 # simulations of package cluster cover the same paths many times over. Of these two, only the RACED tests get the detector.
 RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
-RACED  := $(RACED)|TestSlotExportRunsBesideWrites
+RACED  := $(RACED)|TestSlotExportRunsBesideWrites|TestIndexIsBuiltBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
 PLAIN  += ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store

@@ -41,6 +41,9 @@ func (h dataHost) IsBlocked(waiter uint64) bool { return h.machine.IsBlocked(wai
 func (h dataHost) NotifyCommit()                { h.replication.Hurry(); h.notifyCommit("") }
 
 func (h dataHost) Append(kind fsm.EntryKind, body []byte) error {
+	if kind == fsm.EntryImport {
+		h.indexGate.AwaitRoom()
+	}
 	return h.applyRaw(kind, body, h.LogTime())
 }
 

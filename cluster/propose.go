@@ -104,7 +104,10 @@ func newProposer(n *Node) *proposer {
 }
 
 // Propose submits proposals without blocking. Each completes exactly once, possibly before Propose returns.
-func (n *Node) Propose(ps ...*command.Proposal) {
+func (n *Node) Propose(ps ...*command.Proposal) { n.propose(n.indexGate.Filter(ps)...) }
+
+// propose is Propose for proposals that need not wait for the search indexes.
+func (n *Node) propose(ps ...*command.Proposal) {
 	pr := n.proposer
 	pr.mu.Lock()
 	now := n.cfg.Clock.Now()

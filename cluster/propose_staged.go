@@ -52,7 +52,7 @@ func (pr *proposer) stage(p *command.Proposal) {
 		p.Finish(p.Outcome, p.Index, p.Err)
 	}
 	p.Since = n.cfg.Clock.Now()
-	n.Propose(p)
+	n.propose(p)
 }
 
 func (pr *proposer) stageParts(p *command.Proposal, id string) error {
@@ -72,7 +72,7 @@ func (pr *proposer) stageParts(p *command.Proposal, id string) error {
 		part := command.NewProposal(&reply)
 		part.Forward, part.ForwardAfterTransfer = p.Forward, p.ForwardAfterTransfer
 		part.AddCall(0, fsm.StageCall(id, p.Body, offset, min(offset+size, len(p.Body))))
-		pr.n.Propose(part)
+		pr.n.propose(part)
 		switch <-part.Done; {
 		case part.Outcome == command.Refused:
 			return part.Err

@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/cluster/internal/replicas"
 	"github.com/redoubtdb/redoubt/cluster/internal/restore"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
@@ -41,6 +42,7 @@ type services struct {
 	restorer  *restore.Restorer
 	replicas  *replicas.Set
 	indexer   *indexer.Indexer
+	indexGate *indexer.Gate
 	archiver  *archiver.Archiver // nil without an archive
 	putBacks  *putback.Service   // set by startServices
 }
@@ -83,6 +85,7 @@ func (n *Node) newServices() {
 	})
 	n.expirer = expire.New(h, m, n.life)
 	n.indexer = indexer.New(m, n.life)
+	n.indexGate = indexer.NewGate(m, n.life, c.QueueBytesMax, func(p *command.Proposal) { n.propose(p) })
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
 		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
 		Group: n.life, Log: n.log,

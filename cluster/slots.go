@@ -56,6 +56,7 @@ func (n *Node) ApplySlots(step slots.Step, data []byte) error {
 	}
 	// Other steps are small and may use the disk's reserve, so that a full disk cannot leave slots without an owner.
 	if len(data) > 0 {
+		n.indexGate.AwaitRoom()
 		if err := n.disk.AwaitCredit(len(data)); err != nil {
 			return err
 		}

@@ -17,13 +17,15 @@ type searchState struct {
 	live.Set
 	// summary is published at the end of each batch, for readers without the lock. It is nil without indexes.
 	summary atomic.Pointer[live.Summary]
+	backlog atomic.Pointer[live.Backlog]
 }
 
 // cursorShare is the fraction of a memory limit that the rows of open cursors may take.
 const cursorShare = 16
 
 func (s *searchState) limit(memory int64) {
-	if s.Cursors = (&live.Cursors{BytesMax: live.CursorBytesDefault}); memory > 0 {
+	s.Cursors, s.Stalls = &live.Cursors{BytesMax: live.CursorBytesDefault}, new(atomic.Uint64)
+	if memory > 0 {
 		s.Capacity, s.Cursors.BytesMax = Capacity(memory), memory/cursorShare
 	}
 }
@@ -31,6 +33,9 @@ func (s *searchState) limit(memory int64) {
 // publish brings the indexes up to date and returns their memory. The caller holds the lock for writing.
 func (s *searchState) publish(state *engine.State) int64 {
 	s.Sync(state)
+	if backlog := s.Backlog(); backlog != s.backlog.Load() {
+		s.backlog.Store(backlog)
+	}
 	if old := s.summary.Load(); state.Indexes == nil && old != nil {
 		s.summary.Store(nil)
 	} else if state.Indexes != nil {
@@ -43,14 +48,14 @@ func (s *searchState) publish(state *engine.State) int64 {
 
 // OnIndexWork registers the function that is told when BuildIndexes has something to do. It is called under the lock
 // and must not block. Until the first BuildIndexes, entries leave all indexing to that, so that a node which replays
-// its log is not slowed down.
+// its log is not slowed down. Afterwards they leave to it what would hold up a batch for long.
 func (m *Machine) OnIndexWork(wake func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.search.OnWork, m.search.Paused = wake, true
+	m.search.OnWork, m.search.Paused, m.search.StepsMax = wake, true, live.BatchStepsMax
 }
 
-// BuildIndexes does some tens of milliseconds of the work that indexes need beside writes, nearly all of it without the
+// BuildIndexes does one job of the work that indexes need beside writes, nearly all of it without the
 // lock. It returns false if there was none. It may be called from one goroutine at a time.
 func (m *Machine) BuildIndexes() bool {
 	m.mu.Lock()

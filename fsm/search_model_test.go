@@ -268,6 +268,7 @@ func TestIndexesEqualAScan(t *testing.T) {
 		s := &searchModel{T: t, m: withRoom(t, 0), rnd: rand.New(rand.NewPCG(seed, 1)), now: testTime}
 		if seed%2 == 0 {
 			s.m.OnIndexWork(nil)
+			s.m.search.StepsMax = 1300 // About every second document is queued.
 		}
 		complete, building := 0, 0
 		for range 1500 {

@@ -348,6 +348,7 @@ func BenchmarkSearch(b *testing.B) {
 func TestIndexIsBuiltBesideWritesAndSearches(t *testing.T) {
 	const docs = 1500
 	m := searched(t, docs, nil)
+	m.search.StepsMax = 2500 // Some of the writes are queued.
 	var readers sync.WaitGroup
 	var over atomic.Bool
 	readers.Go(func() {
@@ -359,11 +360,13 @@ func TestIndexIsBuiltBesideWritesAndSearches(t *testing.T) {
 	answers := make(chan string)
 	readers.Go(func() {
 		defer close(answers)
+		waiting := &command.SearchReads{Patient: true, Alone: true}
 		for !over.Load() {
-			got, _ := viewWith(m, command.ReadOptions{Copies: copiesAllowed{}}, "FT.AGGREGATE", "i",
+			got, valid := viewWith(m, command.ReadOptions{Copies: copiesAllowed{}, Searches: waiting}, "FT.AGGREGATE", "i",
 				"(*or*)=>[KNN 9999 @w $q]", "PARAMS", "2", "q", blobOf(1),
 				"GROUPBY", "0", "REDUCE", "SUM", "1", "@n", "AS", "n")
-			if !got.IsError() {
+			if valid && !got.IsError() {
+				waiting.Since = nil
 				answers <- got.Elems[1].Fields()["n"]
 			} else {
 				answers <- ""
@@ -374,7 +377,7 @@ func TestIndexIsBuiltBesideWritesAndSearches(t *testing.T) {
 	for seen, i := 0, 0; seen < 20; i++ {
 		a, b := fmt.Sprint("d", i%docs), fmt.Sprint("d", i*7%docs)
 		applyNext(t, m, entryOf(testTime, 0, []string{"HINCRBY", a, "n", "1"}, []string{"HINCRBY", b, "n", "-1"},
-			[]string{"HSET", a, "t", fmt.Sprint("word", i), "v", blobOf(float32(i))}))
+			[]string{"HSET", a, "t", strings.Repeat(fmt.Sprint(" word", i), 1+i%3*10), "v", blobOf(float32(i))}))
 		select {
 		case sum := <-answers:
 			if sum != "" && sum != fmt.Sprint(docs*(docs-1)/2) {

@@ -10,7 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
-	"github.com/redoubtdb/redoubt/resp/internal/searches"
 )
 
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
@@ -39,10 +38,11 @@ func (c *conn) endReads(start time.Time, leaderClock bool, err error) {
 	c.reads = c.reads[:0]
 }
 
-// runLength returns how many of the calls can run together. A script runs alone, because it may have to be retried.
+// runLength returns how many of the calls can run together. A script runs alone, because it may have to be retried,
+// and so does a search, because it may have to wait for its index.
 func runLength(calls []command.Call) int {
 	for i := range calls {
-		if calls[i].Spec.RunsScript() {
+		if calls[i].Spec.RunsScript() || calls[i].Spec.AllShards {
 			return max(i, 1)
 		}
 	}
@@ -85,6 +85,7 @@ func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, s
 // viewUntilFull runs reads until the Writer is full, and sets readsDone.
 func (c *conn) viewUntilFull(calls []command.Call, o command.ReadOptions) bool {
 	c.readsDone, o.ShouldStop = len(calls), c.shouldStop
+	c.searches.Alone = len(calls) == 1
 	return c.srv.backend.View(calls, o, c.w)
 }
 
@@ -109,7 +110,7 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 	now := c.srv.backend.Time().UnixMicro()
 	o := command.ReadOptions{
 		Clock: now / 1000, Micros: now % 1000, LeaderClock: leaderClock, NoTouch: c.Shared.NoTouch.Load(),
-		Seed: rand.Uint64(), Searches: c.searches.Begin(),
+		Seed: rand.Uint64(), Searches: &c.searches.SearchReads,
 	}
 	o.User, o.Copies = c.srv.users.Caller(&c.Session, c.scripts != nil), &c.copies
 	if c.TracksReads() {
@@ -124,9 +125,9 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 // viewWithRetry runs a confirmed read until its result is valid.
 func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
 	mark := c.w.Len()
+	c.searches.Begin()
 	o := c.readOptions(leaderClock)
 	defer c.copies.Leave()
-	var building searches.Wait
 	for waited := time.Duration(0); ; {
 		if view(o) {
 			return nil
@@ -141,12 +142,11 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 		}
 		if c.searches.Building {
 			c.copies.Leave()
-			patient := building.Sleep(c.Ctx)
+			c.searches.AwaitIndex(c.Ctx)
 			if c.scripts != nil {
 				c.scripts.RestartClock()
 			}
 			o = c.readOptions(leaderClock)
-			o.Searches.Patient = patient
 			continue
 		}
 		if s := c.scripts; s != nil && s.Void != 0 {
@@ -179,6 +179,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 // tryView makes one attempt at a confirmed read. It returns false if the read is void or long, because the caller has
 // other connections to serve.
 func (c *conn) tryView(leaderClock, noWait bool, calls []command.Call) bool {
+	c.searches.Begin()
 	mark, o := c.w.Len(), c.readOptions(leaderClock)
 	if o.NoWait, o.Copies = noWait, (longread.Never{}); c.viewUntilFull(calls, o) {
 		return true

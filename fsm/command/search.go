@@ -32,9 +32,13 @@ func IndexChangeIsDone(name []byte, errText string) bool {
 
 // SearchReads controls the searches within a read (docs/adr/0053).
 type SearchReads struct {
-	// Patient makes the read void if an index is still being built, and Building then says so. Otherwise the search
-	// gets a LOADING error.
-	Patient, Building bool
+	// Patient makes the read void if an index is still being built or has documents in its queue. Building then says
+	// so, and Behind is set too in the second case. Otherwise the search gets a LOADING error.
+	Patient, Building, Behind bool
+	// Alone is set if the read is one search and nothing else. It may then be answered from any state since its first
+	// attempt, which the machine notes in Since. The caller clears that before a new read.
+	Alone bool
+	Since *SearchStart
 	// Watch, if not nil, is called when a search turns out to be long, with its TIMEOUT or 0. The search polls stopped
 	// from then on. Neither may block or call the machine.
 	Watch func(timeoutMillis int) (stopped func() bool)
@@ -44,6 +48,12 @@ type SearchReads struct {
 	Shares []SearchShare
 	// Undo belongs to the machine. It takes back what a void read has done to cursors.
 	Undo []func()
+}
+
+// SearchStart is the applied index and the time, in Unix milliseconds, at which a search first had to wait.
+type SearchStart struct {
+	Applied uint64
+	Time    int64
 }
 
 // SearchShare is one shard's part of the reply to a search. Shards exchange it as JSON.

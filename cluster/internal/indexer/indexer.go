@@ -1,5 +1,5 @@
 // Package indexer runs the jobs that build a node's search indexes, because the state machine starts no goroutine
-// (docs/adr/0053). Every node builds its own, whatever its role.
+// (docs/adr/0053). Every node builds its own, whatever its role. The Gate keeps writes from outrunning those jobs.
 package indexer
 
 import (

@@ -14,7 +14,11 @@ import (
 )
 
 // Reads controls the searches of one client. It belongs to whoever owns the connection.
-type Reads struct{ command.SearchReads }
+type Reads struct {
+	command.SearchReads
+	// slept is how long the current read has waited for indexes.
+	slept time.Duration
+}
 
 // Init makes the searches end with ctx.
 func (r *Reads) Init(ctx context.Context) {
@@ -30,23 +34,27 @@ func (r *Reads) Init(ctx context.Context) {
 	}
 }
 
-// Begin returns the options for an attempt at a read.
-func (r *Reads) Begin() *command.SearchReads {
-	r.Patient, r.Building = true, false
-	return &r.SearchReads
+// Begin prepares for a new read.
+func (r *Reads) Begin() {
+	r.Patient, r.Building, r.Alone, r.Since, r.slept = true, false, false, nil, 0
 }
 
-// WaitMax is how long a search waits for an index before it gets LOADING.
-const WaitMax = 10 * time.Second
+// How long a search waits before it gets LOADING: for an index that is being built, and for the queue of one that is
+// behind. The second is the work that a write has been spared, and is bounded.
+const (
+	BuildWaitMax = 10 * time.Second
+	QueueWaitMax = 50 * time.Second
+)
 
-// Wait is the time that one read has waited for an index.
-type Wait time.Duration
-
-// Sleep waits for the next attempt, and reports whether there may be another after that.
-func (w *Wait) Sleep(ctx context.Context) bool {
-	pause := min(time.Millisecond+time.Duration(*w)/8, 50*time.Millisecond)
-	*w += Wait(pause)
-	return tick.Sleep(ctx, pause) && time.Duration(*w) < WaitMax
+// AwaitIndex waits for the next attempt at a read that has ended with Building.
+func (r *Reads) AwaitIndex(ctx context.Context) {
+	limit := BuildWaitMax
+	if r.Behind {
+		limit = QueueWaitMax
+	}
+	pause := min(time.Millisecond+r.slept/8, 50*time.Millisecond)
+	r.slept += pause
+	r.Patient, r.Building = tick.Sleep(ctx, pause) && r.slept < limit, false
 }
 
 // Backend is the leader of a shard. resp.Backend describes the methods.
@@ -62,13 +70,14 @@ func Share(ctx context.Context, b Backend, lanes *longread.Limiter, call command
 	share command.SearchShare, refusal string, err error,
 ) {
 	var reads Reads
-	var building Wait
 	reads.Init(ctx)
-	reads.Share = &share
+	reads.Begin()
+	reads.Share, reads.Alone = &share, true
 	pass := lanes.NewPass()
 	defer pass.Leave()
 	o := command.ReadOptions{
-		Clock: b.Time().UnixMilli(), LeaderClock: true, Seed: rand.Uint64(), Copies: &pass, Searches: reads.Begin(),
+		Clock: b.Time().UnixMilli(), LeaderClock: true, Seed: rand.Uint64(), Copies: &pass,
+		Searches: &reads.SearchReads,
 	}
 	for err == nil {
 		reply := &errorReply{Reply: command.Discard}
@@ -81,7 +90,7 @@ func Share(ctx context.Context, b Backend, lanes *longread.Limiter, call command
 			err = errors.Join(command.ErrClosed, ctx.Err())
 		case refused:
 		case reads.Building:
-			reads.Begin().Patient = building.Sleep(ctx)
+			reads.AwaitIndex(ctx)
 		default:
 			err = b.AdvanceTime()
 		}

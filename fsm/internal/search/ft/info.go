@@ -58,8 +58,14 @@ func info(tx *engine.Tx, c *command.Call, r command.Reply) {
 
 // count leaves out the keys that the index has but a search would not find.
 func (rd *reading) count() *counts {
-	st, ks := rd.status, rd.state.DBs[0]
+	if rd.status.Behind { // The counts include every acknowledged write. Only the progress of building is shown at once.
+		rd.await()
+	}
+	st, ks := rd.status, rd.keys
 	c := &counts{st.Stats, st.Failures, st.Progress, st.Refusal}
+	if st.Behind {
+		c.Progress = 0.99
+	}
 	if _, due := ks.Deadlines.FirstDue(rd.tx.Clock); st.Index != nil && (due || ks.Hidden.Keys > 0) {
 		c.Stats.Docs = 0
 		st.Index.Find(&query.Query{Root: &query.Node{Op: query.All}}, rd.env()).Each(func(uint32) { c.Stats.Docs++ })

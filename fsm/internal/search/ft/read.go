@@ -44,6 +44,10 @@ type reading struct {
 	state  *engine.State
 	status *live.Status
 	reader live.Reader
+	// keys are those that the index is equal to, and clock says which of them have expired. They are database 0 of
+	// state and tx, unless the search reads a live.Past.
+	keys  *store.Keyspace
+	clock store.LogRules
 
 	steps, unpaid int
 	bytes, owed   int64
@@ -61,10 +65,10 @@ func withIndexes(tx *engine.Tx, c *command.Call, f func(*reading)) {
 	case !tx.HasClient:
 		panic(errVoid) // Nobody gets the reply.
 	default:
-		live.Of(tx.State).Sync(tx.State)
+		live.Of(tx.State).Demand(tx.State, store.UnsafeString(c.Args[1]))
 	}
 	for {
-		rd := &reading{tx: tx, call: c, state: tx.State}
+		rd := &reading{tx: tx, call: c, state: tx.State, keys: tx.State.DBs[0], clock: tx}
 		rd.reader.Now, rd.reader.Meter = tx.Now, rd
 		if err := try(func() { f(rd) }); err == nil {
 			return
@@ -122,9 +126,9 @@ func (rd *reading) Hold(n int) {
 // Document implements plan.Documents.
 func (rd *reading) Document(key string) schema.Document {
 	name := store.UnsafeBytes(key)
-	it := rd.state.DBs[0].Get(rd.state.Hash.Sum(name), name)
+	it := rd.keys.Get(rd.state.Hash.Sum(name), name)
 	if h := store.UnpackedHash(it); h != nil && h.Deadlines != nil {
-		rd.Spend(h.Expired(rd.tx)) // It also notices a field that has expired by the leader's clock.
+		rd.Spend(h.Expired(rd.clock)) // It also notices a field that has expired by the leader's clock.
 	}
 	return rd.reader.Open(rd.status.Def, rd.status.Schema, it)
 }
@@ -154,12 +158,12 @@ func (rd *reading) open(unknown func(name string) words.Error) {
 
 // complete returns the index once it has every document.
 func (rd *reading) complete() *index.Index {
-	switch st, searches := rd.status, rd.tx.Searches; {
+	rd.await()
+	switch st := rd.status; {
 	case st.Refusal != "":
 		panic(words.Error(st.Refusal))
-	case st.Index == nil && searches != nil && searches.Patient:
-		searches.Building, rd.tx.Meter.Void = true, true
-		panic(errVoid)
+	case st.Behind:
+		panic(words.Error("LOADING the index has not taken in the latest writes yet"))
 	case st.Index == nil:
 		panic(words.Errorf("LOADING the index is being built (%.0f %% done)", 100*st.Progress))
 	}
@@ -169,8 +173,37 @@ func (rd *reading) complete() *index.Index {
 	return rd.status.Index
 }
 
+// await deals with an index that is building or behind. It turns to the index's past if that is recent enough, or else
+// makes the read void if the caller will try again.
+func (rd *reading) await() {
+	st, tx, searches := rd.status, rd.tx, rd.tx.Searches
+	if st.Index != nil || st.Refusal != "" || searches == nil {
+		return
+	}
+	if searches.Since == nil {
+		searches.Since = &command.SearchStart{Applied: rd.state.Index, Time: tx.Now}
+		if tx.LeaderClock { // What has expired by this clock must have expired in the past, too.
+			searches.Since.Time = tx.Clock
+		}
+	}
+	alone, since := searches.Alone && !tx.Scripted, searches.Since
+	if p := st.Past; alone && p != nil && p.Applied >= since.Applied && p.Now >= since.Time && p.Slots == rd.state.Slots {
+		rd.status, rd.keys, rd.clock, rd.reader.Now = &p.Status, p.Keys, &rd.reader, p.Now
+		return
+	}
+	if !searches.Patient {
+		return
+	}
+	if st.Behind && !alone {
+		live.Of(rd.state).Stalls.Add(1)
+	}
+	st.Want()
+	searches.Building, searches.Behind, tx.Meter.Void = true, st.Behind, true
+	panic(errVoid)
+}
+
 func (rd *reading) env() index.Env {
-	env := index.Env{Meter: rd, Clock: rd.tx}
+	env := index.Env{Meter: rd, Clock: rd.clock}
 	if st := rd.state.Slots; st != nil {
 		env.Owned = &st.Owned
 	}

@@ -22,6 +22,8 @@ type Doc struct {
 	ExpireAt int64
 	Score    float32
 	Slot     uint16
+	// Work is the writer's estimate of what it takes to remove the document, in a unit of its choice.
+	Work uint16
 }
 
 // Compare is the order of documents that nothing else tells apart.
@@ -115,6 +117,14 @@ func (ix *Index) Copy() *Index {
 func (ix *Index) Has(key string) bool {
 	_, has := ix.ids[key]
 	return has
+}
+
+// Work returns Doc.Work of a key, or 0. It is for the writer.
+func (ix *Index) Work(key string) uint16 {
+	if id, has := ix.ids[key]; has {
+		return ix.docs.At(id).Work
+	}
+	return 0
 }
 
 // Doc returns a document for reading.

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"cmp"
+
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonpath"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
@@ -25,6 +27,9 @@ type Reader struct {
 		Spend(steps int)
 		Hold(bytes int)
 	}
+
+	// steps is the work of reading the document for an index. Reading fails beyond stepsMax, unless that is 0.
+	steps, stepsMax int
 
 	packed store.PackedHeader
 	hash   hashDocument
@@ -58,6 +63,21 @@ func (r *Reader) spend(steps int) {
 	}
 }
 
+// errOverdrawn never counts as a failure of the document, because a job reads that again without a limit.
+const errOverdrawn = words.Error("the document takes too long to be indexed under the lock")
+
+// loadSteps is the work for each byte that a FILTER or a score loads, which functions may go over several times.
+const loadSteps = 8
+
+// charge announces work, and fails if that is more than the reader may do.
+func (r *Reader) charge(steps int) error {
+	r.steps += steps
+	if r.stepsMax != 0 && r.steps > r.stepsMax {
+		return errOverdrawn
+	}
+	return nil
+}
+
 // IsExpired implements store.LogRules.
 func (r *Reader) IsExpired(at int64) bool { return at != 0 && at <= r.Now }
 
@@ -70,14 +90,18 @@ type hashDocument struct {
 }
 
 func (h *hashDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value, error) {
-	if text, exists := h.hash.Get(h.reader, store.UnsafeBytes(p.Text)); exists {
+	text, exists := h.hash.Get(h.reader, store.UnsafeBytes(p.Text))
+	if exists {
 		dst = append(dst, schema.Value{Text: text})
 	}
-	return dst, nil
+	return dst, h.reader.charge(fieldSteps + len(text)/4)
 }
 
 func (h *hashDocument) Load(p schema.Path, _ bool) expr.Value {
 	if text, exists := h.hash.Get(h.reader, store.UnsafeBytes(p.Text)); exists {
+		if err := h.reader.charge(loadSteps * len(text)); err != nil {
+			panic(err)
+		}
 		return expr.Str(text)
 	}
 	return expr.Value{}
@@ -116,8 +140,8 @@ type jsonDocument struct {
 	stepsLeft int64
 }
 
-// All paths of an index together may take this much work on a document, because they run while a write holds the lock.
-// It decides what FT.DROPINDEX DD deletes, so changing it needs a new cluster level.
+// All paths of an index together may take this much work on a document. It decides what FT.DROPINDEX DD deletes, so
+// changing it needs a new cluster level.
 const (
 	documentStepsBase    = 10_000_000
 	documentStepsPerByte = 128
@@ -132,7 +156,7 @@ func (j *jsonDocument) work(steps int) error {
 	} else if j.stepsLeft -= int64(steps); j.stepsLeft < 0 {
 		return errDocumentWork
 	}
-	return nil
+	return j.reader.charge(steps)
 }
 
 func (j *jsonDocument) each(p schema.Path, found func(jsonval.Value) bool) error {
@@ -146,7 +170,7 @@ func (j *jsonDocument) each(p schema.Path, found func(jsonval.Value) bool) error
 const valuesMax = 1 << 20
 
 func (j *jsonDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value, error) {
-	tooMany := false
+	tooMany, first := false, len(dst)
 	err := j.each(p, func(v jsonval.Value) bool {
 		if v.Kind() != jsonval.Array {
 			dst = append(dst, scalar(v))
@@ -164,7 +188,11 @@ func (j *jsonDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value
 	if tooMany {
 		err = words.Errorf("there are more than %d values", valuesMax)
 	}
-	return dst, err
+	steps := 0
+	for _, v := range dst[first:] {
+		steps += 1 + len(v.Text)/4
+	}
+	return dst, cmp.Or(err, j.reader.charge(steps))
 }
 
 func scalar(v jsonval.Value) schema.Value {
@@ -191,9 +219,13 @@ func (j *jsonDocument) afford(v jsonval.Value, printed int) {
 
 func (j *jsonDocument) Load(p schema.Path, all bool) (loaded expr.Value) {
 	var list []byte
+	var overdrawn error
 	tooLarge := false
 	err := j.each(p, func(v jsonval.Value) bool {
 		if tooLarge = j.reader.Meter == nil && v.Size() > schema.DocumentTextBytesMax; tooLarge {
+			return false
+		}
+		if overdrawn = j.reader.charge(loadSteps * v.Size()); overdrawn != nil {
 			return false
 		}
 		if j.afford(v, len(list)); all {
@@ -206,7 +238,7 @@ func (j *jsonDocument) Load(p schema.Path, all bool) (loaded expr.Value) {
 	if tooLarge {
 		err = schema.ErrLoadsTooMuch
 	}
-	if err != nil {
+	if err = cmp.Or(err, overdrawn); err != nil {
 		panic(words.Error(err.Error()))
 	}
 	if list != nil {

@@ -2,6 +2,7 @@ package live
 
 import (
 	"errors"
+	"math"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
@@ -44,30 +45,64 @@ func newFollower(d *catalog.Definition, s *schema.Definition) *follower {
 	return &follower{def: d, index: index.New(s), deadlines: tree.New(less), deadlineOf: map[string]int64{}}
 }
 
-// update indexes a key, whose item is nil if it is gone.
-func (f *follower) update(key string, it *store.Item, now int64) {
-	f.reader.Now = now
+// The work of indexing, in steps of about 10 ns. Text counts as if all of its words were new.
+const (
+	keySteps   = 50
+	fieldSteps = 10
+	valueSteps = 100
+	textSteps  = 20 // for each byte
+	// workUnit is the unit of index.Doc.Work.
+	workUnit = 4096
+)
+
+// stepsOf estimates the work of adding a record to an index, which is also that of removing it.
+func stepsOf(r *schema.Record) int {
+	steps := 0
+	for i := range r.Fields {
+		c := &r.Fields[i]
+		steps += fieldSteps + valueSteps*(len(c.Strings)+len(c.Numbers)) + len(c.Elements)/2
+		for _, s := range c.Strings {
+			steps += textSteps * len(s)
+		}
+	}
+	return steps
+}
+
+// update indexes a key, whose item is nil if it is gone, and returns the work that it took. If that would exceed
+// stepsMax, it changes nothing and is not done.
+func (f *follower) update(key string, it *store.Item, now int64, stepsMax int) (steps int, done bool) {
 	s := f.index.Def
+	f.reader.Now, f.reader.steps, f.reader.stepsMax = now, keySteps+len(s.Filter), max(stepsMax, 1)
 	doc := f.reader.Open(f.def, s, it)
+	err, adding := schema.ErrFiltered, 0
+	if doc != nil {
+		err = s.Extract(&f.record, key, doc)
+	}
+	if err == nil {
+		adding = stepsOf(&f.record)
+	}
+	steps = f.reader.steps + adding + workUnit*int(f.index.Work(key))
+	if steps > stepsMax {
+		return f.reader.steps, false
+	}
 	next := int64(0)
 	if h, isHash := doc.(*hashDocument); isHash {
 		next = h.nextDeadline(s)
 	}
-	if f.setDeadline(key, next); doc == nil {
+	f.setDeadline(key, next)
+	if err != nil {
 		f.index.Remove(key)
-		return
-	}
-	if err := s.Extract(&f.record, key, doc); err != nil {
-		if f.index.Remove(key); !errors.Is(err, schema.ErrFiltered) {
+		if !errors.Is(err, schema.ErrFiltered) {
 			f.failures = Failures{f.failures.Count + 1, err.Error(), strings.Clone(key[:min(len(key), 256)])}
 		}
-		return
+		return steps, true
 	}
 	f.unmeasured += f.record.Weight() + len(key)/64
 	f.index.Put(index.Doc{
 		Key: key, Version: it.Version, ExpireAt: it.EffectiveExpireAt(), Score: float32(f.record.Score),
-		Slot: uint16(slots.Of(store.UnsafeBytes(key))),
+		Slot: uint16(slots.Of(store.UnsafeBytes(key))), Work: uint16(min(adding/workUnit, math.MaxUint16)),
 	}, &f.record)
+	return steps, true
 }
 
 // dueForMeasuring reports whether the index may have grown by some megabytes. The size of the keys does not tell,

@@ -9,17 +9,20 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// Job is some tens of milliseconds of work on one index: keys to index, or vectors to link. A Set has one at a time.
+// Job is work on one index: keys to index, or vectors to link. It takes some tens of milliseconds, or as long as the
+// queue of the index needs. A Set has one at a time.
 type Job struct {
 	entry    *entry
 	follower *follower
 	graph    *vector.Job
 	panicked any
 
-	// The others are for keys: those that have changed, and those with hashes from first to last if scans is set.
-	keys        *store.Keyspace
-	now         int64
-	changed     map[string]uint64
+	// The others are for keys: those of the queue, and those with hashes from first to last if scans is set. They are
+	// read from past, which wanted says to keep.
+	past        Past
+	wanted      bool
+	hash        store.HashKey
+	queued      map[string]queued
 	scans       bool
 	first, last uint64
 	// The job stops, and sets full, if the index outgrows bytesMax.
@@ -31,22 +34,38 @@ const (
 	// A job scans about jobKeys keys, or jobBytes of them.
 	jobKeys  = 8192
 	jobBytes = 8 << 20
-	// lockedKeysMax is how many changed keys may be left for the step that completes an index under the lock.
-	lockedKeysMax = 256
 )
 
 func (e *entry) hasJob() bool { return e.follower != nil && (e.Index == nil || e.Index.HasJob()) }
 
-// NextJob returns a job, or nil. Incomplete indexes come first, because searches wait for them.
+// NextJob returns a job, or nil. Indexes that searches wait for come first, then others that lack keys, and graphs
+// last. Within each class indexes take turns, except that they are built one after the other.
 func (s *Set) NextJob(state *engine.State) *Job {
-	if i := slices.IndexFunc(s.entries, func(e *entry) bool { return e.follower != nil && e.Index == nil }); i >= 0 {
-		return s.keysJob(s.entries[i], state)
+	lacksKeys := func(e *entry) bool { return e.follower != nil && e.Index == nil }
+	if e := s.nextWhere(func(e *entry) bool { return lacksKeys(e) && e.wanted.Load() }, &s.wantedTurn); e != nil {
+		return s.keysJob(e, state)
 	}
+	var building *entry
+	if i := slices.IndexFunc(s.entries, func(e *entry) bool { return lacksKeys(e) && !e.Behind }); i >= 0 {
+		building = s.entries[i]
+	}
+	hasKeysJob := func(e *entry) bool { return e == building || e.Behind || len(e.queue.keys) > 0 }
+	if e := s.nextWhere(hasKeysJob, &s.turn); e != nil {
+		return s.keysJob(e, state)
+	}
+	if e := s.nextWhere((*entry).hasJob, &s.turn); e != nil {
+		e.frozen = nil
+		return &Job{entry: e, follower: e.follower, graph: e.Index.NextJob()}
+	}
+	return nil
+}
+
+// nextWhere returns the next entry after *turn that is due, or nil, and moves the turn there.
+func (s *Set) nextWhere(due func(*entry) bool, turn *int) *entry {
 	for range s.entries {
-		s.turn = (s.turn + 1) % len(s.entries)
-		if e := s.entries[s.turn]; e.hasJob() {
-			e.frozen = nil
-			return &Job{entry: e, follower: e.follower, graph: e.Index.NextJob()}
+		*turn = (*turn + 1) % len(s.entries)
+		if e := s.entries[*turn]; due(e) {
+			return e
 		}
 	}
 	return nil
@@ -55,12 +74,15 @@ func (s *Set) NextJob(state *engine.State) *Job {
 func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 	ks := s.keyspace
 	state.Gen = store.NextGeneration(state.Gen)
-	j := &Job{entry: e, follower: e.follower, keys: ks.Snapshot(), now: state.Now, changed: e.changed}
+	j := &Job{
+		entry: e, follower: e.follower, hash: state.Hash, queued: e.queue.keys, wanted: e.wanted.Swap(false),
+		past: Past{Keys: ks.Copy(), Slots: state.Slots, Applied: state.Index, Now: state.Now},
+	}
+	e.lent, e.taken, e.queue = true, e.queue.load, queue{}
 	if j.bytesMax = math.MaxInt64; s.Capacity != 0 {
 		j.bytesMax = e.Stats.Bytes() + max(s.Capacity-s.used(state), 0)
 	}
-	if e.changed = nil; e.scanned {
-		e.backlog = len(j.changed)
+	if e.scanned {
 		return j
 	}
 	span := math.MaxUint64 / uint64(1+max(int64(ks.Keys)/jobKeys, ks.Bytes/jobBytes))
@@ -76,23 +98,28 @@ func (j *Job) Run() {
 		j.graph.Run()
 		return
 	}
-	for key, hash := range j.changed {
-		j.update(key, j.keys.Get(hash, store.UnsafeBytes(key)))
+	keys, f := j.past.Keys, j.follower
+	for key, q := range j.queued {
+		j.update(key, keys.Get(q.hash, store.UnsafeBytes(key)))
+	}
+	for d := f.nextDeadline(); d.at != 0 && d.at <= j.past.Now && !j.full; d = f.nextDeadline() {
+		name := store.UnsafeBytes(d.key)
+		j.update(d.key, keys.Get(j.hash.Sum(name), name))
 	}
 	if j.scans {
-		j.keys.Ascend(j.first, func(hash uint64, it *store.Item) bool {
-			if hash <= j.last && j.follower.index.Def.HasPrefixOf(it.Key()) {
+		keys.Ascend(j.first, func(hash uint64, it *store.Item) bool {
+			if hash <= j.last && f.index.Def.HasPrefixOf(it.Key()) {
 				j.update(it.Key(), it)
 			}
 			return hash <= j.last
 		})
 	}
-	j.follower.rest()
+	f.rest()
 }
 
 func (j *Job) update(key string, it *store.Item) {
 	if f := j.follower; !j.full {
-		f.update(key, it, j.now)
+		f.update(key, it, j.past.Now, math.MaxInt)
 		j.full = f.dueForMeasuring() && f.stats().Bytes() > j.bytesMax
 	}
 }
@@ -111,18 +138,24 @@ func (s *Set) Finish(j *Job, state *engine.State) {
 		return
 	}
 	if j.graph != nil {
-		e.Index.Finish(j.graph)
+		e.follower.index.Finish(j.graph)
 		e.frozen = nil
 	}
+	e.lent, e.taken = false, load{}
 	if !s.measure(e, state) || j.graph != nil {
 		return
 	}
-	if j.scans {
+	if !e.scanned {
 		e.Progress = 0.99 * float64(j.last) / math.MaxUint64
+		return
 	}
-	// If jobs do not gain on the writes, only holding those up completes the index.
-	if e.scanned && (len(e.changed) <= lockedKeysMax || len(e.changed) >= e.backlog) {
-		s.catchUp(e, state)
-		s.stale = true
+	if j.wanted {
+		past := j.past
+		past.Status = Status{
+			Def: e.Def, Schema: e.Schema, Index: e.follower.index.Copy(), Progress: 1, Stats: e.Stats, Failures: e.Failures,
+		}
+		e.Past, e.pastUntil = &past, state.Now+pastMillis
 	}
+	s.catchUp(e, state, s.StepsMax)
+	s.stale = true
 }

@@ -1,10 +1,3 @@
-// Package live keeps a node's search indexes equal to its data (ADR 53). Nothing here is replicated.
-//
-// The keyspace of database 0 reports each key that changes, whatever the cause, and Sync indexes those keys before the
-// machine's lock is released. Where a definition or the keyspace itself has been replaced, as by a flush, a restore or
-// a rollback, Sync notices the new pointer and starts again. The node then runs Jobs until the index is complete.
-//
-// The methods of a Set need the machine's lock for writing, unless they say otherwise.
 package live
 
 import (
@@ -12,11 +5,13 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -24,36 +19,62 @@ import (
 type Status struct {
 	Def    *catalog.Definition
 	Schema *schema.Definition
-	// Index is nil unless it is complete. Refusal is the reply to searches if it is not being built either.
+	// Index is nil unless the index is current. Refusal is the reply to searches if it is refused.
 	Index   *index.Index
 	Refusal string
-	// Progress runs from 0 to 1.
+	// Behind is set in the state of that name. Past may be nil.
+	Behind bool
+	Past   *Past
+	// Progress runs from 0 to 1 while the index is built.
 	Progress float64
 	Stats    index.Stats
 	Failures Failures
 	// FieldDeadline is when the next field of a hash expires, after which the index must change; or 0.
 	FieldDeadline int64
+
+	// wanted is shared with the copies. It is set while a search waits for the next job.
+	wanted *atomic.Bool
 }
+
+// Want tells the jobs that a search waits for an index that is building or behind. It needs no lock.
+func (st *Status) Want() { st.wanted.Store(true) }
+
+// Past is an index together with the state that it was equal to. It is immutable.
+type Past struct {
+	Status
+	Keys  *store.Keyspace
+	Slots *slots.State
+	// Applied is the index of the last entry in that state, and Now its log time.
+	Applied uint64
+	Now     int64
+}
+
+// pastMillis is for how long a Past is kept after its job, in log time. Waiting searches look far more often.
+const pastMillis = 2000
 
 // entry is one index of a Set.
 type entry struct {
 	Status
-	// follower is nil while there is a Refusal. Until the index is complete, it belongs to the running job.
+	// follower is nil while there is a Refusal. While lent is set, it belongs to the running job, whose keys have the
+	// size taken.
 	follower *follower
-	// changed has the keys that wait to be indexed, with their hashes.
+	lent     bool
+	taken    load
+	// changed has the keys that have changed since the last Sync, with their hashes.
 	changed map[string]uint64
-	// The keys with hashes below reach have been given to jobs, or all of them if scanned is set. backlog is how many
-	// changed keys the last job was given after that.
+	queue   queue
+	// The keys with hashes below reach have been given to jobs, or all of them if scanned is set.
 	reach   uint64
 	scanned bool
-	backlog int
+	// pastUntil is the log time at which Past is dropped.
+	pastUntil int64
 	// retryBelow is the memory use under which an index that did not fit is built again, or 0.
 	retryBelow int64
 	// frozen is a copy of Index that is still current, or nil.
 	frozen *index.Index
 }
 
-// Set holds the indexes of a node. The zero Set is ready.
+// Set holds the indexes of a node. Cursors and Stalls must be set before the first search.
 type Set struct {
 	// Capacity bounds the data plus the indexes, unless it is 0. OnWork, if not nil, is told that NextJob has a job. It
 	// must not block.
@@ -61,19 +82,34 @@ type Set struct {
 	OnWork   func()
 	// Paused leaves all building to jobs, for a node that has many entries to replay.
 	Paused bool
+	// StepsMax is the work that indexing may take within one batch, in steps of about 10 ns. It is 0, for no limit,
+	// if nobody runs jobs.
+	StepsMax int
 	// Cursors has a lock of its own.
 	Cursors *Cursors
+	// Stalls counts how often a search has found an index behind, and could not have used a Past.
+	Stalls *atomic.Uint64
 
 	catalog  *catalog.Catalog
 	keyspace *store.Keyspace
 	entries  []*entry // in the order of the catalog
-	// stale is set if a key has changed. due is the first FieldDeadline.
+	// stale is set if a key has changed. due is the first FieldDeadline or pastUntil.
 	stale bool
 	due   int64
 	bytes int64
-	// turn is the entry at which the search for the next job begins.
-	turn int
+	// The search for the next job begins after the entry at turn, or at wantedTurn for those that searches wait for.
+	turn, wantedTurn int
+	// spent is the work of indexing in this batch.
+	spent int
+	// backlog is the last result of Backlog for this catalog, or nil.
+	backlog *Backlog
 }
+
+// BatchStepsMax is the usual Set.StepsMax: about 50 ms, or 250 KB of words that are all new.
+const BatchStepsMax = 5_000_000
+
+// demandStepsMax is the limit if a search within the batch needs the index. It suffices for the largest text.
+const demandStepsMax = BatchStepsMax + textSteps*schema.DocumentTextBytesMax
 
 // Of returns the indexes that belong to a state, or to its copy.
 func Of(state *engine.State) *Set { return state.Search.(*Set) }
@@ -90,7 +126,7 @@ func (s *Set) Bytes() int64 { return s.bytes }
 // Copy returns the indexes for a read that leaves the lock. It needs the lock for reading, and must not run beside
 // another Copy.
 func (s *Set) Copy() *Set {
-	c := &Set{Cursors: s.Cursors, catalog: s.catalog, entries: make([]*entry, len(s.entries))}
+	c := &Set{Cursors: s.Cursors, Stalls: s.Stalls, catalog: s.catalog, entries: make([]*entry, len(s.entries))}
 	for i, e := range s.entries {
 		if e.frozen == nil && e.Index != nil {
 			e.frozen = e.Index.Copy()
@@ -101,8 +137,28 @@ func (s *Set) Copy() *Set {
 	return c
 }
 
-// Sync makes the indexes that are complete agree with the state, and starts the building of the others.
+// Sync ends a batch. It indexes or queues the keys that have changed, and starts the building of new indexes.
 func (s *Set) Sync(state *engine.State) {
+	s.sync(state)
+	s.spent = 0
+}
+
+// Demand is Sync for a search within an entry, which cannot wait. It also indexes the queue of the index that has the
+// given name or alias, unless that is too long or a job has the index.
+func (s *Set) Demand(state *engine.State, name string) {
+	s.sync(state)
+	d := state.Indexes.Find(name)
+	if d == nil {
+		return
+	}
+	i, _ := s.catalog.Place(d.Name)
+	if e := s.entries[i]; e.Behind && !e.lent {
+		s.catchUp(e, state, demandStepsMax)
+		s.stale = true
+	}
+}
+
+func (s *Set) sync(state *engine.State) {
 	if s.catalog == nil && state.Indexes == nil {
 		return
 	}
@@ -119,10 +175,16 @@ func (s *Set) Sync(state *engine.State) {
 			s.reset(e)
 		}
 		if e.Index != nil && (len(e.changed) > 0 || e.FieldDeadline != 0 && e.FieldDeadline <= state.Now) {
-			s.catchUp(e, state)
+			s.catchUp(e, state, s.StepsMax)
 		}
+		s.queueChanged(e)
 		if e.FieldDeadline != 0 {
 			s.due = min(s.due, e.FieldDeadline)
+		}
+		if e.pastUntil <= state.Now {
+			e.Past = nil
+		} else {
+			s.due = min(s.due, e.pastUntil)
 		}
 		work = work || e.hasJob()
 	}
@@ -141,6 +203,7 @@ func (s *Set) adopt(state *engine.State) {
 		old = nil
 	}
 	s.catalog, s.keyspace, s.entries, s.bytes, s.stale = state.Indexes, nil, nil, 0, true
+	s.backlog = nil
 	if s.catalog == nil {
 		return
 	}
@@ -161,7 +224,7 @@ func (s *Set) adopt(state *engine.State) {
 		if s.reset(e); atOnce && e.follower != nil {
 			e.scanned = true
 			ks.Ascend(0, func(hash uint64, it *store.Item) bool { e.notice(hash, it.Key()); return true })
-			s.catchUp(e, state)
+			s.catchUp(e, state, s.StepsMax)
 		}
 	}
 }
@@ -174,7 +237,7 @@ func (s *Set) reset(e *entry) {
 		s.abandon(e, "ERR the definition of the index is not valid: "+err.Error())
 		return
 	}
-	*e = entry{Status: Status{Def: e.Def, Schema: parsed}, follower: newFollower(e.Def, parsed), backlog: math.MaxInt}
+	*e = entry{Status: Status{Def: e.Def, Schema: parsed, wanted: new(atomic.Bool)}, follower: newFollower(e.Def, parsed)}
 }
 
 // abandon frees an index, and refuses its searches.
@@ -185,7 +248,7 @@ func (s *Set) abandon(e *entry, refusal string) {
 
 // Notice makes the set a Watcher of the keyspace.
 func (s *Set) Notice(hash uint64, it *store.Item) {
-	key, isDocument := it.Key(), it.Kind() == store.HashType.Kind || it.Kind().InModule()
+	key, isDocument := it.Key(), mayBeDocument(it)
 	for _, e := range s.entries {
 		switch {
 		case e.follower == nil:
@@ -210,32 +273,84 @@ func (e *entry) notice(hash uint64, key string) {
 
 func (s *Set) used(state *engine.State) int64 { return state.DBs[0].Total.Bytes + s.bytes }
 
-// catchUp indexes the keys that have changed and the hashes whose fields have expired. That completes the index.
-func (s *Set) catchUp(e *entry, state *engine.State) {
-	defer func() { s.guard(e, state, recover()) }()
-	f, changed := e.follower, e.changed
-	update := func(hash uint64, key string) (fits bool) {
-		f.update(key, s.keyspace.Get(hash, store.UnsafeBytes(key)), state.Now)
-		return !f.dueForMeasuring() || s.measure(e, state)
+// queueChanged moves the keys that have changed into the queue.
+func (s *Set) queueChanged(e *entry) {
+	for key, hash := range e.changed {
+		s.enqueue(e, key, hash)
 	}
-	for key, hash := range changed {
-		if !update(hash, key) {
-			return
-		}
-	}
-	for d := f.nextDeadline(); d.at != 0 && d.at <= state.Now; d = f.nextDeadline() {
-		if !update(state.Hash.Sum(store.UnsafeBytes(d.key)), d.key) {
-			return
-		}
-	}
+	e.forgetChanged()
+}
+
+func (e *entry) forgetChanged() {
 	const retainedMax = 1024 // Clearing a map takes time for its greatest size.
-	if len(changed) > retainedMax {
+	if len(e.changed) > retainedMax {
 		e.changed = nil
 	}
 	clear(e.changed)
+}
+
+func (s *Set) enqueue(e *entry, key string, hash uint64) {
+	const keyBytes = 64
+	bytes := int64(keyBytes + len(key))
+	if it := s.keyspace.Get(hash, store.UnsafeBytes(key)); it != nil && mayBeDocument(it) {
+		bytes += it.CountedSize()
+	}
+	e.queue.put(key, hash, bytes)
+}
+
+func mayBeDocument(it *store.Item) bool {
+	return it.Kind() == store.HashType.Kind || it.Kind().InModule()
+}
+
+// catchUp indexes what a scanned index lacks, until the batch has taken stepsMax. The index is then current or behind,
+// unless it has been given up.
+func (s *Set) catchUp(e *entry, state *engine.State, stepsMax int) {
+	defer func() { s.guard(e, state, recover()) }()
+	if s.StepsMax == 0 {
+		stepsMax = math.MaxInt
+	}
+	current := s.drain(e, state, stepsMax)
+	f := e.follower
+	if f == nil {
+		return
+	}
 	f.rest()
-	e.Index, e.frozen, e.Progress, e.FieldDeadline = f.index, nil, 1, f.nextDeadline().at
+	s.queueChanged(e)
+	e.Index, e.Behind, e.frozen, e.Progress, e.FieldDeadline = nil, !current, nil, 1, 0
+	if current {
+		e.Index, e.FieldDeadline = f.index, f.nextDeadline().at
+	}
 	s.measure(e, state)
+}
+
+// drain indexes the keys that have changed or are queued, and the hashes whose fields have expired. It stops at the
+// first that it cannot afford, and reports whether it has done all.
+func (s *Set) drain(e *entry, state *engine.State, stepsMax int) bool {
+	f := e.follower
+	update := func(key string, hash uint64) bool {
+		it := s.keyspace.Get(hash, store.UnsafeBytes(key))
+		steps, done := f.update(key, it, state.Now, stepsMax-s.spent)
+		s.spent += steps
+		return done && (!f.dueForMeasuring() || s.measure(e, state))
+	}
+	for key, hash := range e.changed {
+		if !update(key, hash) {
+			return false
+		}
+	}
+	e.forgetChanged()
+	for key, q := range e.queue.keys {
+		if !update(key, q.hash) {
+			return false
+		}
+		e.queue.remove(key)
+	}
+	for d := f.nextDeadline(); d.at != 0 && d.at <= state.Now; d = f.nextDeadline() {
+		if !update(d.key, state.Hash.Sum(store.UnsafeBytes(d.key))) {
+			return false
+		}
+	}
+	return true
 }
 
 // guard keeps a fault of the indexing from ending the node, which would meet it again at every start.
@@ -274,7 +389,7 @@ func (s *Set) Summary() Summary {
 		sum.Docs, sum.Failures = sum.Docs+e.Stats.Docs, sum.Failures+e.Failures.Count
 		if e.Refusal != "" {
 			sum.Refused++
-		} else if e.Index == nil {
+		} else if e.Index == nil && !e.Behind {
 			sum.Building++
 		}
 	}

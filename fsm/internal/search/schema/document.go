@@ -14,7 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
 )
 
-// The limits of what one index takes from one document. A write holds the lock while it is indexed.
+// The limits of what one index takes from one document.
 const (
 	DocumentTextBytesMax = 4 << 20
 	DocumentValuesMax    = 1 << 16 // tags, numbers and strings in one field
