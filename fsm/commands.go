@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatypes"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
@@ -19,7 +20,7 @@ func init() {
 	engine.AddCommands(generic.Commands, script.Commands)
 	engine.AddContainers(slices.Concat(generic.Containers, script.Containers))
 	for level, names := range commandLevels {
-		for name := range strings.FieldsSeq(names) {
+		for _, name := range unicode15.Fields(names) {
 			if spec := engine.Table.Get(name); spec != nil {
 				spec.Level = uint32(level)
 			}

@@ -3,10 +3,10 @@ package fsm
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
@@ -62,7 +62,7 @@ type ImportPosition struct {
 // Skip records a skipped key or write.
 func (p *ImportPosition) Skip(db int, key []byte, what string) {
 	if p.Skipped++; p.Skipped == 1 {
-		p.FirstSkipped = fmt.Sprintf("database %d, key %.100q: %s", db, key, what)
+		p.FirstSkipped = fmt.Sprintf("database %d, key %s: %s", db, unicode15.Quote(key, 100), what)
 	}
 }
 
@@ -189,9 +189,9 @@ func (r *importReply) Error(text string) {
 
 // describeCall names a command and its first key.
 func describeCall(c *command.Call) string {
-	text := strings.ToUpper(c.Spec.Name)
+	text := unicode15.ToUpper(c.Spec.Name)
 	if keys, err := c.Spec.FindKeys(c.Args); err == nil && len(keys) > 0 {
-		text += fmt.Sprintf(" of the key %.100q", c.Args[keys[0].Pos])
+		text += " of the key " + unicode15.Quote(c.Args[keys[0].Pos], 100)
 	}
 	return text + ", database " + strconv.Itoa(c.DB)
 }

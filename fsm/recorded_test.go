@@ -50,7 +50,7 @@ type recordedEntry struct {
 	sums map[Level]uint32
 }
 
-// TestRecordedLog holds every level to its meaning. Each entry must give the recorded reply and leave
+// TestRecordedLog holds every level to its meaning (docs/adr/0057). Each entry must give the recorded reply and leave
 // the recorded amount of memory in use, and each EntryCompare must find the recorded digest.
 //
 // If a released level fails, this build would diverge from that release, whether the cause is a change of ours, of Go

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // These internal commands appear only in the log. Clients cannot send them, because their command table lacks them.
@@ -39,7 +40,7 @@ func (u *Users) Resolve(name string) (user *User, restricted bool) {
 	}
 	own := *user
 	own.Selectors = slices.Clone(user.Selectors)
-	for _, rule := range strings.Fields(rules) {
+	for _, rule := range unicode15.Fields(rules) {
 		for i := range own.Selectors {
 			_ = own.Selectors[i].apply(rule, nil) // an invalid rule restricts nothing
 		}

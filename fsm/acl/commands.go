@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Commands indexes the commands that ACL rules can refer to.
@@ -35,7 +36,7 @@ func (c *Commands) add(s *command.Spec) {
 }
 
 func (c *Commands) get(name string) *command.Spec {
-	if at, ok := c.index[strings.ToLower(name)]; ok {
+	if at, ok := c.index[unicode15.ToLower(name)]; ok {
 		return c.list[at]
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // ParseFile parses an ACL file, whose lines are "user NAME RULE...". The default user keeps its initial rules unless
@@ -12,7 +14,7 @@ func ParseFile(name, data string, d Defaults) (*Users, error) {
 	users, problems := NewUsers(), ""
 	seen := map[string]bool{}
 	for i, line := range strings.Split(data, "\n") {
-		words := strings.Fields(line)
+		words := unicode15.Fields(line)
 		if len(words) == 0 {
 			continue
 		}

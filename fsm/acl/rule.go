@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
@@ -84,7 +85,7 @@ func IsPasswordRule(rule string) bool { return rule != "" && strings.Contains(">
 
 // apply applies one rule to the selector. known, if not nil, validates command names.
 func (s *Selector) apply(rule string, known func(rule string) error) error {
-	switch lower := strings.ToLower(rule); {
+	switch lower := unicode15.ToLower(rule); {
 	case lower == "allkeys", rule == "~*":
 		s.AllKeys, s.Keys = true, nil
 	case lower == "resetkeys":
@@ -136,7 +137,7 @@ func parseKeyPattern(rule string) (p KeyPattern, ok bool) {
 	if !found || hasSpace(pattern) {
 		return p, false
 	}
-	switch strings.ToUpper(access) {
+	switch unicode15.ToUpper(access) {
 	case "", "%RW", "%WR":
 		p.Read, p.Write = true, true
 	case "%R":
@@ -176,7 +177,7 @@ func (s *Selector) addCommand(rule string, known func(rule string) error) error 
 			return err
 		}
 	}
-	name = strings.ToLower(name)
+	name = unicode15.ToLower(name)
 	kept := make([]string, 0, len(s.Commands)+1)
 	for i, old := range s.Commands {
 		if was := old[1:]; i == 0 && old == "+@all" || was != name && !strings.HasPrefix(was, name+"|") {

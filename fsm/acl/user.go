@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
@@ -97,7 +98,7 @@ func (u *User) With(rules []string, d Defaults) (*User, error) {
 }
 
 func (u *User) apply(rule string, d Defaults) error {
-	switch lower := strings.ToLower(rule); {
+	switch lower := unicode15.ToLower(rule); {
 	case rule == "":
 	case lower == "on", lower == "off":
 		u.On = lower == "on"

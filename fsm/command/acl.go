@@ -2,7 +2,8 @@ package command
 
 import (
 	"slices"
-	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Categories are the ACL categories that a command belongs to: those of Redis 7.0, and then those of modules.
@@ -51,7 +52,7 @@ func CategoryNames() []string { return slices.Clone(categoryNames) }
 // CategoryByName finds a category by its name without the "@", in any case.
 func CategoryByName(name string) (Categories, bool) {
 	for i, n := range categoryNames {
-		if strings.EqualFold(n, name) {
+		if unicode15.EqualFold(n, name) {
 			return 1 << i, true
 		}
 	}

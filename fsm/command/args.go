@@ -3,7 +3,8 @@ package command
 import (
 	"math"
 	"slices"
-	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // intDigitsMax is the number of digits of the largest int64, 9223372036854775807.
@@ -41,7 +42,7 @@ func ParseInt[S ~string | ~[]byte](s S) (n int64, ok bool) {
 }
 
 // IsWord reports whether arg equals word, ignoring case.
-func IsWord(arg []byte, word string) bool { return strings.EqualFold(string(arg), word) }
+func IsWord(arg []byte, word string) bool { return unicode15.EqualFold(string(arg), word) }
 
 // HasWord reports whether any argument equals any of the words, ignoring case.
 func HasWord(args [][]byte, words ...string) bool {

@@ -1,6 +1,10 @@
 package command
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+)
 
 // Error texts of Redis 7.0, code included, as clients match them.
 const (
@@ -42,7 +46,7 @@ func ErrUnknownCommand(args [][]byte) string {
 
 // ErrUnknownSubcommand returns Redis's error for an unknown subcommand.
 func ErrUnknownSubcommand(container *Spec, sub []byte) string {
-	return "ERR unknown subcommand '" + clip(sub, quotedBytesMax) + "'. Try " + strings.ToUpper(container.Name) + " HELP."
+	return "ERR unknown subcommand '" + clip(sub, quotedBytesMax) + "'. Try " + unicode15.ToUpper(container.Name) + " HELP."
 }
 
 func clip(b []byte, n int) string { return string(b[:min(len(b), n)]) }

@@ -4,7 +4,8 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // ErrNoKeyArguments is returned for a command that never has keys, ErrKeyArguments for arguments in which its keys
@@ -82,7 +83,7 @@ func (k *KeySpec) begin(args [][]byte) int {
 		at, end, step = len(args)+k.StartFrom, 1, -1
 	}
 	for ; at > 0 && at < len(args) && at != end; at += step {
-		if strings.EqualFold(string(args[at]), k.Keyword) {
+		if unicode15.EqualFold(string(args[at]), k.Keyword) {
 			return at + 1
 		}
 	}

@@ -3,6 +3,7 @@ package command
 import (
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -23,7 +24,7 @@ func IndexChangeIsDone(name []byte, errText string) bool {
 		{"create", ErrIndexExists}, {"alter", "Duplicate field in schema"}, {"dropindex", ErrUnknownIndex},
 		{"aliasadd", ErrAliasExists}, {"aliasdel", ErrUnknownAlias},
 	} {
-		if strings.Contains(strings.ToLower(string(name)), change.verb) {
+		if strings.Contains(unicode15.ToLower(string(name)), change.verb) {
 			return strings.HasPrefix(errText, change.text)
 		}
 	}

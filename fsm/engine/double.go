@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -39,7 +40,7 @@ func isDecimal(s string) bool {
 // normalizeNonDecimal rewrites an infinity or a hexadecimal number into Go's syntax. It reports false for anything
 // else.
 func normalizeNonDecimal(s string) (string, bool) {
-	sign, digits := "", strings.ToLower(s)
+	sign, digits := "", unicode15.ToLower(s)
 	if digits[0] == '-' || digits[0] == '+' {
 		sign, digits = digits[:1], digits[1:]
 	}
@@ -56,7 +57,7 @@ func normalizeNonDecimal(s string) (string, bool) {
 
 // hasZeroMantissa reports whether all digits of the mantissa are zero.
 func hasZeroMantissa(s string) bool {
-	s = strings.ToLower(s)
+	s = unicode15.ToLower(s)
 	mark := "e"
 	if strings.Contains(s, "0x") {
 		mark = "p"

@@ -3,6 +3,8 @@ package engine
 import (
 	"math/big"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Redis computes INCRBYFLOAT in x86 long double, with a 64-bit mantissa and a 15-bit exponent. This file emulates it
@@ -38,7 +40,7 @@ func ParseLongDouble(s string) (*big.Float, bool) {
 	case '+':
 		s = s[1:]
 	}
-	switch strings.ToLower(s) {
+	switch unicode15.ToLower(s) {
 	case "inf", "infinity":
 		return new(big.Float).SetInf(t.neg), true
 	}

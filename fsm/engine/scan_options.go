@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"math"
 	"strconv"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
@@ -54,7 +54,7 @@ func ParseScanOptions(args [][]byte, keys bool, bare string, r command.Reply) (o
 				o.pattern = nil
 			}
 		case IsOption(opt, "type") && keys:
-			o.Kind = strings.ToLower(string(arg))
+			o.Kind = unicode15.ToLower(string(arg))
 		default:
 			r.Error(command.ErrSyntax)
 			return o, false

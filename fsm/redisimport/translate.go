@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/datatypes"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -21,7 +22,7 @@ func (c *CommandReader) translate(args [][]byte) [][]byte {
 	return args
 }
 
-func is(arg []byte, name string) bool { return bytes.EqualFold(arg, []byte(name)) }
+func is(arg []byte, name string) bool { return unicode15.EqualFold(string(arg), name) }
 
 // translateAdd removes from XADD and XTRIM the options that Redis accepts only from its master: LIMIT on a trim that
 // was rewritten to be exact, and a producer together with an explicit ID.
@@ -69,7 +70,7 @@ func IsUnsupported(args [][]byte) bool {
 	if len(args) < 2 || datatypes.HasModuleCommand(args[0]) {
 		return false
 	}
-	return bytes.IndexByte(args[0], '.') > 0 || unsupportedWrites[string(bytes.ToLower(args[0][:min(len(args[0]), 16)]))]
+	return bytes.IndexByte(args[0], '.') > 0 || unsupportedWrites[unicode15.ToLower(string(args[0][:min(len(args[0]), 16)]))]
 }
 
 var unsupportedWrites = map[string]bool{

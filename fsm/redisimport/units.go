@@ -3,9 +3,9 @@ package redisimport
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Batch encodes commands into the body of a log entry. It interprets SELECT, MULTI and EXEC itself, to track the
@@ -37,7 +37,7 @@ func (u *Batch) AddCall(c *Call) error {
 
 // Add processes the next command of a replication stream.
 func (u *Batch) Add(args [][]byte) error {
-	switch name := strings.ToLower(string(args[0][:min(len(args[0]), 16)])); {
+	switch name := unicode15.ToLower(string(args[0][:min(len(args[0]), 16)])); {
 	case name == "ping", name == "replconf":
 		return nil
 	case name == "multi", name == "exec":

@@ -1,12 +1,11 @@
 package script
 
 import (
-	"strings"
-
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
@@ -98,7 +97,7 @@ func numSub(a *command.Answers, args [][]byte, r command.Reply) bool {
 // receivers returns the reply to a PUBLISH or SPUBLISH. Without an answer it is 0.
 func (run *scriptRun) receivers(c *lua.Call, args [][]byte) int {
 	a, channel, of := run.answers(), string(args[1]), command.OfChannel
-	if strings.EqualFold(string(args[0]), "spublish") {
+	if unicode15.EqualFold(string(args[0]), "spublish") {
 		of = command.OfShardChannel
 	}
 	n, known := a.Subscribers[of][channel]

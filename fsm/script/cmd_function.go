@@ -1,12 +1,11 @@
 package script
 
 import (
-	"strings"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
@@ -88,7 +87,7 @@ func fcall(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(run.errorText(err))
 		return
 	}
-	run.execute(st, load.callbacks[strings.ToLower(f.name)], values, r)
+	run.execute(st, load.callbacks[unicode15.ToLower(f.name)], values, r)
 }
 
 func functionLoad(tx *engine.Tx, c *command.Call, r command.Reply) {

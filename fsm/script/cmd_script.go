@@ -2,11 +2,11 @@ package script
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -113,7 +113,7 @@ func evalsha(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	sha := strings.ToLower(string(c.Args[1]))
+	sha := unicode15.ToLower(string(c.Args[1]))
 	source, ok := findScript(tx, sha)
 	if !ok {
 		r.Error(errNoScript)
@@ -170,13 +170,13 @@ func scriptDebug(_ *engine.Tx, c *command.Call, r command.Reply) {
 func scriptExists(tx *engine.Tx, c *command.Call, r command.Reply) {
 	r.Array(len(c.Args) - 2)
 	for _, sha := range c.Args[2:] {
-		_, ok := stateOf(tx).Cache.bySHA[strings.ToLower(string(sha))]
+		_, ok := stateOf(tx).Cache.bySHA[unicode15.ToLower(string(sha))]
 		r.Int(engine.BoolInt(ok))
 	}
 }
 
 func scriptShow(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if source, ok := findScript(tx, strings.ToLower(string(c.Args[2]))); ok {
+	if source, ok := findScript(tx, unicode15.ToLower(string(c.Args[2]))); ok {
 		r.BulkString(source)
 	} else {
 		r.Error("NOSCRIPT No matching script.")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // scriptFlags are declared in a script's shebang or in a function's registration.
@@ -47,7 +48,7 @@ func parseShebang(source string) (flags scriptFlags, rest, errText string) {
 	if end < 0 {
 		return 0, "", "ERR Invalid script shebang"
 	}
-	words := strings.Fields(source[:end])
+	words := unicode15.Fields(source[:end])
 	if words[0] != "#!lua" {
 		return 0, "", "ERR Unexpected engine in script shebang: " + words[0]
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
@@ -52,7 +53,7 @@ func (f *Functions) lib(name string) *Library {
 }
 
 // find looks up a function by name, ignoring case.
-func (f *Functions) find(name []byte) *libFunction { return f.byName[strings.ToLower(string(name))] }
+func (f *Functions) find(name []byte) *libFunction { return f.byName[unicode15.ToLower(string(name))] }
 
 // with returns a copy that lacks drop and includes add. It fails if a function name collides or a limit is exceeded.
 func (f *Functions) with(drop *Library, add ...*Library) (out Functions, errText string) {
@@ -64,7 +65,7 @@ func (f *Functions) with(drop *Library, add ...*Library) (out Functions, errText
 		out.Libs = append(out.Libs, l)
 		out.Bytes += len(l.Code)
 		for _, fn := range l.functions {
-			key := strings.ToLower(fn.name)
+			key := unicode15.ToLower(fn.name)
 			if out.byName[key] != nil {
 				return Functions{}, "ERR Function " + fn.name + " already exists"
 			}
@@ -92,7 +93,7 @@ func parseLibraryHeader(code string) (name, errText string) {
 		const key = "name="
 		w := string(word)
 		switch {
-		case len(w) < len(key) || !strings.EqualFold(w[:len(key)], key):
+		case len(w) < len(key) || !unicode15.EqualFold(w[:len(key)], key):
 			return "", "ERR Invalid metadata value given: " + w
 		case given:
 			return "", "ERR Invalid metadata value, name argument was given multiple times"
@@ -104,7 +105,7 @@ func parseLibraryHeader(code string) (name, errText string) {
 		return "", "ERR Library name was not given"
 	case !validName(name):
 		return "", errBadName
-	case !strings.EqualFold(engine, "lua"):
+	case !unicode15.EqualFold(engine, "lua"):
 		return "", "ERR Engine '" + engine + "' not found"
 	}
 	return name, ""

@@ -2,11 +2,11 @@ package script
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -26,7 +26,7 @@ func functionDump(tx *engine.Tx, _ *command.Call, r command.Reply) {
 func functionRestore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	policy := "append"
 	if len(c.Args) > 3 {
-		policy = strings.ToLower(string(c.Args[3]))
+		policy = unicode15.ToLower(string(c.Args[3]))
 	}
 	switch {
 	case len(c.Args) > 4:

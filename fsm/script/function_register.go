@@ -1,9 +1,8 @@
 package script
 
 import (
-	"strings"
-
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // loadingLibrary is the environment of a library's top level. As in Redis 7.0, it can only register functions and log.
@@ -43,7 +42,7 @@ func registerFunction(c *lua.Call) {
 	if !validName(reg.f.name) {
 		raise(c, errBadName)
 	}
-	key := strings.ToLower(reg.f.name)
+	key := unicode15.ToLower(reg.f.name)
 	if _, dup := load.callbacks[key]; dup {
 		raise(c, "ERR Function already exists in the library")
 	}
@@ -78,7 +77,7 @@ func namedRegistration(c *lua.Call) (reg registration) {
 	for k, v, _, _ := t.Next(lua.Nil); !k.IsNil(); k, v, _, _ = t.Next(k) {
 		c.State().Spend(1)
 		name, _ := k.Str()
-		reg.set(c, strings.ToLower(name), v)
+		reg.set(c, unicode15.ToLower(name), v)
 	}
 	switch {
 	case reg.f.name == "":

@@ -2,10 +2,10 @@ package script
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // These lists name the node-local commands, which bypass the state machine. A script can store the error that it gets
@@ -13,11 +13,11 @@ import (
 // this build's command table. TestScriptsCallWhatRedisAllows in package resp compares them with that table.
 var (
 	// nodeCommands may be called within a read.
-	nodeCommands = strings.Fields("asking cluster command info lastsave lolwut pubsub readonly readwrite slowlog")
+	nodeCommands = unicode15.Fields("asking cluster command info lastsave lolwut pubsub readonly readwrite slowlog")
 	// helpOnlyCommands are the containers in which Redis allows scripts to call only HELP.
-	helpOnlyCommands = strings.Fields("acl client config latency module")
+	helpOnlyCommands = unicode15.Fields("acl client config latency module")
 	// noScriptCommands are refused by Redis too, except MIGRATE, which cannot talk to its target from inside the log.
-	noScriptCommands = strings.Fields(`auth bgrewriteaof bgsave debug discard exec failover hello migrate monitor multi
+	noScriptCommands = unicode15.Fields(`auth bgrewriteaof bgsave debug discard exec failover hello migrate monitor multi
 		psubscribe psync punsubscribe quit replconf replicaof reset role save shutdown slaveof ssubscribe subscribe
 		sunsubscribe sync unsubscribe unwatch wait watch`)
 )

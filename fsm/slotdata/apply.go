@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -123,7 +124,7 @@ func (a *applier) runCall() error {
 		return errMalformed
 	}
 	if c.Spec = engine.Table.Lookup(c.Args); !engine.Executable(c) || !engine.WritesKeys(c.Spec) || !tx.HasLevel(c.Spec.Level) {
-		return fmt.Errorf("the target cannot apply the command %.40q", c.Args[0])
+		return fmt.Errorf("the target cannot apply the command %s", unicode15.Quote(c.Args[0], 40))
 	}
 	engine.CommandOf(c.Spec).Run(tx, c, command.Discard)
 	return nil

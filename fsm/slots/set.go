@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Set is a set of slots. The zero value is empty, and == compares sets. Its text form is "0-99,200,300-399".
@@ -117,7 +119,7 @@ func (s Set) String() string {
 
 // Parse reads the text form. Spaces may separate the ranges too, and ranges must not overlap.
 func Parse(text string) (s Set, err error) {
-	for run := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+	for _, run := range unicode15.Fields(strings.ReplaceAll(text, ",", " ")) {
 		from, to, isRange := strings.Cut(run, "-")
 		if !isRange {
 			to = from

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // defaultTypes has the types of common argument names.
@@ -11,7 +13,7 @@ var defaultTypes = map[string]Type{}
 
 func init() {
 	add := func(t Type, names string) {
-		for name := range strings.FieldsSeq(names) {
+		for _, name := range unicode15.Fields(names) {
 			defaultTypes[name] = t
 		}
 	}
@@ -111,7 +113,7 @@ func (p *parser) argument() (a Argument) {
 }
 
 // isToken reports whether word has no lower-case letters.
-func isToken(word string) bool { return word == strings.ToUpper(word) }
+func isToken(word string) bool { return word == unicode15.ToUpper(word) }
 
 // plain parses a named argument and its optional "...".
 func (p *parser) plain(word string) Argument {
@@ -157,7 +159,7 @@ func (p *parser) afterToken(token string) Argument {
 		words = append(words, p.plain(word))
 	}
 	if len(words) == 0 {
-		return Argument{Name: strings.ToLower(token), Type: PureToken, Token: token}
+		return Argument{Name: unicode15.ToLower(token), Type: PureToken, Token: token}
 	}
 	a := group("", words)
 	a.Token = token

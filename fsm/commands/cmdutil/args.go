@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -22,7 +23,7 @@ const (
 func ErrSubcommandArgs(c *command.Call) string {
 	container, _, _ := strings.Cut(c.Spec.Name, "|")
 	return "ERR unknown subcommand or wrong number of arguments for '" + string(c.Args[1]) + "'. Try " +
-		strings.ToUpper(container) + " HELP."
+		unicode15.ToUpper(container) + " HELP."
 }
 
 // CountArg parses an integer. It replies errText if the integer is malformed or below least.

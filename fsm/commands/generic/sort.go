@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -283,7 +284,7 @@ func sortWeight(s string) (float64, bool) {
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		digits = s[1:]
 	}
-	if strings.EqualFold(digits, "inf") || strings.EqualFold(digits, "infinity") {
+	if unicode15.EqualFold(digits, "inf") || unicode15.EqualFold(digits, "infinity") {
 		f, err := strconv.ParseFloat(s, 64)
 		return f, err == nil
 	}

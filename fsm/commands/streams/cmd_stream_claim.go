@@ -2,12 +2,12 @@ package streams
 
 import (
 	"math"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -116,7 +116,7 @@ func (o *claimOptions) parseNumber(tx *engine.Tx, opt, arg []byte, r command.Rep
 	n, ok := command.ParseInt(arg)
 	switch {
 	case !ok:
-		r.Error("ERR Invalid " + strings.ToUpper(string(opt)) + " option argument for XCLAIM")
+		r.Error("ERR Invalid " + unicode15.ToUpper(string(opt)) + " option argument for XCLAIM")
 	case engine.IsOption(opt, "retrycount"):
 		o.deliveries = n
 	default:

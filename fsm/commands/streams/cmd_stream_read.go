@@ -3,11 +3,11 @@ package streams
 import (
 	"iter"
 	"math"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -183,7 +183,7 @@ func parseReadOptions(c *command.Call, ofGroup bool, r command.Reply) (o readOpt
 func rejectReadOption(opt []byte, more int, r command.Reply) {
 	switch {
 	case engine.IsOption(opt, "group") && more > 1, engine.IsOption(opt, "claim") && more > 0, engine.IsOption(opt, "noack"):
-		r.Error("ERR The " + strings.ToUpper(string(opt)) + " option is only supported by XREADGROUP. You called XREAD instead.")
+		r.Error("ERR The " + unicode15.ToUpper(string(opt)) + " option is only supported by XREADGROUP. You called XREAD instead.")
 	default:
 		r.Error(command.ErrSyntax)
 	}

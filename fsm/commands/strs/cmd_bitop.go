@@ -3,10 +3,10 @@ package strs
 import (
 	"encoding/binary"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -43,7 +43,7 @@ func bitop(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR BITOP NOT must be called with a single source key.")
 		return
 	case bitOperation(op).firstIsSpecial() && len(c.Args) < 5:
-		r.Error("ERR BITOP " + strings.ToUpper(bitOperations[op]) + " must be called with at least two source keys.")
+		r.Error("ERR BITOP " + unicode15.ToUpper(bitOperations[op]) + " must be called with at least two source keys.")
 		return
 	}
 	o, ok := newBitop(tx, bitOperation(op), c.Args[3:], r)

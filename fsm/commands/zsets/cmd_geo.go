@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -131,7 +132,7 @@ func pointArg(args [][]byte, r command.Reply) (p geohash.Point, ok bool) {
 
 // formatFixed formats f with the given number of decimals, like C's %f.
 func formatFixed(f float64, digits int) string {
-	return strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'f', digits, 64), "+"))
+	return unicode15.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'f', digits, 64), "+"))
 }
 
 // geoPoint returns the position of a member. z may be nil.

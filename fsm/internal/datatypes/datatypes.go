@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -66,5 +67,5 @@ var moduleCommands = sync.OnceValue(func() map[string]bool {
 
 // HasModuleCommand reports whether a type implements a command of a module, whose name has a dot.
 func HasModuleCommand(name []byte) bool {
-	return bytes.IndexByte(name, '.') > 0 && moduleCommands()[strings.ToLower(string(name))]
+	return bytes.IndexByte(name, '.') > 0 && moduleCommands()[unicode15.ToLower(string(name))]
 }

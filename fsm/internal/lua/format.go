@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // stringFormat implements string.format with the semantics of C's printf.
@@ -140,7 +141,7 @@ func formatFloat(spec string, verb byte, n float64) string {
 			text = " " + text
 		}
 		if verb < 'a' {
-			text = strings.ToUpper(text)
+			text = unicode15.ToUpper(text)
 		}
 		width, _, _ := strings.Cut(spec, ".")
 		return pad(width, text)

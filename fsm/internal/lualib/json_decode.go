@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua/syntax"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // decoder parses one JSON value. kind, begin and val describe the current token.
@@ -159,14 +160,14 @@ const numeralMax = 400
 
 // numeralStart reports whether s starts with a digit or sign, or, if words is set, with "inf" or "nan".
 func numeralStart(s string, words bool) bool {
-	s = strings.ToLower(s)
+	s = unicode15.ToLower(s)
 	return s != "" && (strings.IndexByte("+-0123456789", s[0]) >= 0 ||
 		words && (strings.HasPrefix(s, "inf") || strings.HasPrefix(s, "nan")))
 }
 
 // isNonJSONNumber reports whether s has a form that strtod accepts and JSON does not.
 func isNonJSONNumber(s string) bool {
-	s = strings.ToLower(strings.TrimLeft(s, "+-"))
+	s = unicode15.ToLower(strings.TrimLeft(s, "+-"))
 	if len(s) > 1 && s[0] == '0' {
 		return s[1] == 'x' || '0' <= s[1] && s[1] <= '9'
 	}

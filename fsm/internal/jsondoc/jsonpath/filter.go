@@ -3,10 +3,10 @@ package jsonpath
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/pattern"
 )
 
 // expression is the condition of a filter.
@@ -193,28 +193,28 @@ const (
 var errPattern = errors.New("ERR the regular expression of the path is too large")
 
 // matches reports whether a regular expression matches a part of text. A malformed one matches nothing.
-func (s *Search) matches(text, pattern string) bool {
-	if len(pattern) > patternSizeMax || patternSize(pattern) > patternSizeMax {
+func (s *Search) matches(text, source string) bool {
+	if len(source) > patternSizeMax || patternSize(source) > patternSizeMax {
 		s.err = cmp.Or(s.err, errPattern)
 		return false
 	}
-	size := patternSize(pattern)
-	re, known := s.patterns[pattern]
+	size := patternSize(source)
+	re, known := s.patterns[source]
 	if !known && s.spend(compileSteps*size) {
 		if len(s.patterns) == 0 || len(s.patterns) == patternsMax {
-			s.patterns = map[string]*regexp.Regexp{}
+			s.patterns = map[string]pattern.Pattern{}
 		}
-		re, _ = regexp.Compile(pattern)
-		s.patterns[pattern] = re
+		re, _ = pattern.Compile(source)
+		s.patterns[source] = re
 	}
 	return s.spend(int(min(int64(1+size/4)*int64(1+len(text)), stepsMax+1))) && re != nil && re.MatchString(text)
 }
 
 // patternSize bounds the instructions of a compiled pattern. It looks only at the text, because the real number may
 // differ between two builds.
-func patternSize(pattern string) int {
+func patternSize(source string) int {
 	repeats, n, counting := 1, 0, false
-	for _, c := range []byte(pattern) {
+	for _, c := range []byte(source) {
 		switch {
 		case c == '{', c == ',' && counting && n == 0:
 			n, counting = 0, true
@@ -224,5 +224,5 @@ func patternSize(pattern string) int {
 			repeats, n, counting = min(repeats*max(n, 1), repeatsMax), 0, c == ','
 		}
 	}
-	return len(pattern) * repeats
+	return len(source) * repeats
 }

@@ -2,9 +2,9 @@ package jsonpath
 
 import (
 	"errors"
-	"regexp"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/pattern"
 )
 
 // Work is counted in the steps of scripts, which take about 10 ns. Changing a number needs a new cluster level.
@@ -36,7 +36,7 @@ type Search struct {
 
 	root        jsonval.Value
 	steps, left int // not yet reported, and still allowed
-	patterns    map[string]*regexp.Regexp
+	patterns    map[string]pattern.Pattern
 	err         error
 }
 

@@ -4,6 +4,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Spaces are the characters of C's isspace.
@@ -68,7 +70,7 @@ func parseDecimal(s string) (float64, bool) {
 }
 
 func parseWord(s string) (float64, bool) {
-	switch strings.ToLower(s) {
+	switch unicode15.ToLower(s) {
 	case "inf", "infinity":
 		return math.Inf(1), true
 	case "nan":

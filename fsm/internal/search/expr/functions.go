@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/geohash"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 type function struct {
@@ -79,7 +80,7 @@ func toNumber(a []Value) Value {
 
 func upper(a []Value) Value {
 	if s := a[0].Text(); utf8.ValidString(s) {
-		return Str(strings.ToUpper(s))
+		return Str(unicode15.ToUpper(s))
 	}
 	return a[0]
 }
@@ -180,8 +181,8 @@ func ParsePoint(s string) (p geohash.Point, ok bool) {
 	if at < 0 {
 		return p, false
 	}
-	lon, isLon := words.ParseFloat(strings.TrimSpace(s[:at]))
-	lat, isLat := words.ParseFloat(strings.TrimSpace(s[at+1:]))
+	lon, isLon := words.ParseFloat(unicode15.TrimSpace(s[:at]))
+	lat, isLat := words.ParseFloat(unicode15.TrimSpace(s[at+1:]))
 	p = geohash.Point{Lon: lon, Lat: lat}
 	return p, isLon && isLat && p.Valid()
 }

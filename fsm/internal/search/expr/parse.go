@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 const (
@@ -131,7 +132,7 @@ func (p *parser) operand() Expr {
 	case p.at < len(p.source) && strings.IndexByte("0123456789.", p.source[p.at]) >= 0:
 		return constant(Num(p.number()))
 	}
-	switch name := strings.ToLower(p.word()); {
+	switch name := unicode15.ToLower(p.word()); {
 	case p.take("("):
 		return p.call(name)
 	case name == "null":

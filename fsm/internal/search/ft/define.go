@@ -2,7 +2,6 @@ package ft
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -10,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -77,7 +77,7 @@ func coversAllSlots(tx *engine.Tx) bool {
 
 func errOneShard(c *command.Call) words.Error {
 	return words.Errorf("ERR %s covers all shards, so it cannot be part of a transaction or a script",
-		strings.ToUpper(c.Spec.Name))
+		unicode15.ToUpper(c.Spec.Name))
 }
 
 // beginChange refuses a change that would reach only one of several shards.

@@ -5,7 +5,6 @@ import (
 	"encoding/gob"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -16,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/plan"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -60,7 +60,7 @@ func withIndexes(tx *engine.Tx, c *command.Call, f func(*reading)) {
 	switch {
 	case tx.Logged() && tx.Scripted:
 		panic(words.Errorf("ERR %s cannot be called by a script that runs on every node, such as one that writes",
-			strings.ToUpper(c.Spec.Name)))
+			unicode15.ToUpper(c.Spec.Name)))
 	case !tx.Logged():
 	case !tx.HasClient:
 		panic(errVoid) // Nobody gets the reply.

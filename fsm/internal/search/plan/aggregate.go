@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // pipeline is the steps of FT.AGGREGATE.
@@ -36,7 +37,7 @@ func ParseAggregate(def *schema.Definition, args words.Reader, meter index.Meter
 	var builders []func()
 	for args.More() {
 		word := args.Next("")
-		name := strings.ToUpper(word)
+		name := unicode15.ToUpper(word)
 		if build := r.takeStep(name, &args); build != nil {
 			builders = append(builders, build)
 		} else if !r.takeAggregateOption(name, &args) && !r.takeCommon(name, &args) {

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/expr"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Group is the state of one group of GROUPBY. Those of different shards can be merged.
@@ -48,7 +49,7 @@ func takeReducers(args *words.Reader) (all []*reducer) {
 			red.as = args.Next("AS")
 		} else {
 			properties := strings.ReplaceAll(strings.Join(red.args, ","), "@", "")
-			red.as = strings.ToLower("__generated_alias" + red.name + properties)
+			red.as = unicode15.ToLower("__generated_alias" + red.name + properties)
 		}
 		all = append(all, red)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/query"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 type searchOptions struct {
@@ -32,7 +33,7 @@ func ParseSearch(def *schema.Definition, args words.Reader, meter index.Meter) *
 	var p searchParser
 	for args.More() {
 		word := args.Next("")
-		if name := strings.ToUpper(word); !p.take(r, name, &args) && !r.takeCommon(name, &args) {
+		if name := unicode15.ToUpper(word); !p.take(r, name, &args) && !r.takeCommon(name, &args) {
 			panic(unknownArgument(word))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // The dialects differ in precedence. From dialect 2 on, "-", "~" and "@field:" take one operand, and "|" binds less
@@ -183,7 +184,7 @@ func (p *parser) bareOperand() *Node {
 	case c == '*' && text.WordEnd(p.source, p.at+1) == p.at+1 && !strings.HasPrefix(p.source[p.at:], "*$"):
 		p.at++
 		return leaf(All)
-	case len(p.source)-p.at > 10 && strings.EqualFold(p.source[p.at:p.at+10], "ismissing("):
+	case len(p.source)-p.at > 10 && unicode15.EqualFold(p.source[p.at:p.at+10], "ismissing("):
 		return p.missing()
 	}
 	n := p.word()

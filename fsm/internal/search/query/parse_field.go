@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // fieldRef is a field as a query names it.
@@ -152,7 +153,7 @@ func (p *parser) brackets(ref fieldRef) *Node {
 	from := p.at
 	t := p.tokens(make([]string, 0, 4))
 	switch {
-	case len(t) == 3 && strings.EqualFold(t[0], "VECTOR_RANGE"):
+	case len(t) == 3 && unicode15.EqualFold(t[0], "VECTOR_RANGE"):
 		n := leaf(Similar)
 		n.Vector = p.vector(ref, t[2])
 		if n.Field, n.Vector.Radius = n.Vector.Field, p.number(t[1]); n.Vector.Radius < 0 {
@@ -167,7 +168,7 @@ func (p *parser) brackets(ref fieldRef) *Node {
 	case len(t) != 2:
 		p.failAt(from, "Syntax error")
 	}
-	switch word := strings.ToUpper(t[0]); word {
+	switch word := unicode15.ToUpper(t[0]); word {
 	case "WITHIN", "CONTAINS", "INTERSECTS", "DISJOINT":
 		panic(words.Unsupported("GEOSHAPE"))
 	}
@@ -279,13 +280,13 @@ func (p *parser) knn() {
 	p.expect("[")
 	from := p.at
 	t := p.tokens(make([]string, 0, 8))
-	if len(t) < 4 || len(t)%2 != 0 || !strings.EqualFold(t[0], "KNN") || t[2][0] != '@' {
+	if len(t) < 4 || len(t)%2 != 0 || !unicode15.EqualFold(t[0], "KNN") || t[2][0] != '@' {
 		p.failAt(from, "Syntax error")
 	}
 	v := p.vector(fieldRef{text.Unescape(t[2][1:]), from}, t[3])
 	v.K, v.As = (&words.Reader{p.value(t[1])}).Int("KNN", 0, KMax), "__"+v.Field.Name+"_score"
 	for t = t[4:]; len(t) > 0; t = t[2:] {
-		v.set(strings.ToUpper(t[0]), p.value(t[1]), true)
+		v.set(unicode15.ToUpper(t[0]), p.value(t[1]), true)
 	}
 	if p.take("=>") {
 		p.attributes(func(name, value string) { v.set(name, value, true) })
@@ -315,7 +316,7 @@ func (v *Vector) set(name, value string, knn bool) {
 func (p *parser) attributes(set func(name, value string)) {
 	for p.expect("{"); !p.take("}"); p.take(";") {
 		p.expect("$")
-		name := strings.ToUpper(p.name())
+		name := unicode15.ToUpper(p.name())
 		p.expect(":")
 		p.skipBlanks()
 		set(name, p.value(p.token()))
@@ -341,6 +342,6 @@ func setAttribute(n *Node, name, value string) {
 	case n.Op == Similar:
 		n.Vector.set(name, value, false)
 	default:
-		panic(words.Errorf("Invalid attribute %.100s", strings.ToLower(name)))
+		panic(words.Errorf("Invalid attribute %.100s", unicode15.ToLower(name)))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 )
 
@@ -228,7 +229,7 @@ var metersPerUnit = map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 
 
 // NewRadius returns the condition that a field has a point within a circle. It panics with a words.Error.
 func NewRadius(f *schema.Field, lon, lat, radius float64, unit string) *Node {
-	center, meters := geohash.Point{Lon: lon, Lat: lat}, metersPerUnit[strings.ToLower(unit)]
+	center, meters := geohash.Point{Lon: lon, Lat: lat}, metersPerUnit[unicode15.ToLower(unit)]
 	switch {
 	case meters == 0:
 		panic(words.Error("Invalid GeoFilter unit"))

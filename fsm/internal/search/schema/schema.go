@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/words"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // The limits of a definition.
@@ -156,7 +157,7 @@ func (d *Definition) parseOptions(r *words.Reader) {
 		if !r.More() {
 			panic(words.Error("No schema found"))
 		}
-		switch word := r.Next(""); strings.ToUpper(word) {
+		switch word := r.Next(""); unicode15.ToUpper(word) {
 		case "ON":
 			d.JSON = oneOf(r, "ON", []string{"HASH", "JSON"}) == 1
 		case "PREFIX":
@@ -175,9 +176,9 @@ func (d *Definition) parseOptions(r *words.Reader) {
 		case "SKIPINITIALSCAN":
 			d.SkipInitialScan = true
 		case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
-			d.Hints = append(d.Hints, strings.ToUpper(word))
+			d.Hints = append(d.Hints, unicode15.ToUpper(word))
 		case "TEMPORARY", "LANGUAGE_FIELD", "PAYLOAD_FIELD", "INDEXALL", "ASYNC":
-			panic(words.Unsupported(strings.ToUpper(word)))
+			panic(words.Unsupported(unicode15.ToUpper(word)))
 		default:
 			panic(words.Errorf("Unknown argument `%.100s`", word))
 		}
@@ -195,7 +196,7 @@ func (d *Definition) parseOptions(r *words.Reader) {
 
 // CheckLanguage panics with a words.Error unless there is a stemmer for a language.
 func CheckLanguage(name string) {
-	if !strings.EqualFold(name, "english") {
+	if !unicode15.EqualFold(name, "english") {
 		panic(words.Unsupported("LANGUAGE " + name))
 	}
 }

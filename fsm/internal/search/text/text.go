@@ -8,10 +8,12 @@ import (
 
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/english"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // DefaultStopWords are those of Redis.
-var DefaultStopWords = strings.Fields(`a is the an and are as at be but by for if in into it no not of on or such that
+var DefaultStopWords = unicode15.Fields(`a is the an and are as at be but by for if in into it no not of on or such that
 	their then there these they this to was will with`)
 
 // Separates reports whether a byte ends a word: blanks, control characters, and ASCII punctuation other than the
@@ -66,7 +68,7 @@ func Unescape(s string) string {
 // Fold returns s in lower case. In what is not UTF-8 it changes only ASCII letters, so that no two bytes become one.
 func Fold(s string) string {
 	if utf8.ValidString(s) {
-		return strings.ToLower(s)
+		return unicode15.ToLower(s)
 	}
 	out := []byte(s)
 	for i, c := range out {

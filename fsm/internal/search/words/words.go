@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 )
 
 // Error is the whole text of an error reply.
@@ -39,7 +41,7 @@ func (r *Reader) More() bool { return len(*r) > 0 }
 
 // Take skips the next argument if it is keyword, in any case.
 func (r *Reader) Take(keyword string) bool {
-	if !r.More() || !strings.EqualFold((*r)[0], keyword) {
+	if !r.More() || !unicode15.EqualFold((*r)[0], keyword) {
 		return false
 	}
 	*r = (*r)[1:]
@@ -51,7 +53,7 @@ func (r *Reader) Peek() string {
 	if !r.More() {
 		return ""
 	}
-	return strings.ToUpper((*r)[0])
+	return unicode15.ToUpper((*r)[0])
 }
 
 // Next returns the next argument, which belongs to the option of.
@@ -65,7 +67,7 @@ func (r *Reader) Next(of string) string {
 }
 
 // Keyword returns the next argument in upper case.
-func (r *Reader) Keyword(of string) string { return strings.ToUpper(r.Next(of)) }
+func (r *Reader) Keyword(of string) string { return unicode15.ToUpper(r.Next(of)) }
 
 // Int returns the next argument as a number from least to most.
 func (r *Reader) Int(of string, least, most int) int {
