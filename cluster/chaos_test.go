@@ -1,34 +1,36 @@
 package cluster_test
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/simload"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
+	"github.com/redoubtdb/redoubt/internal/testkit/workloads"
 )
 
 // TestChaos runs concurrent clients against three or five nodes under up to four simultaneous kinds of fault, and
 // checks the clients' history, the nodes' invariants and the archive. `make sim` runs it for longer.
 func TestChaos(t *testing.T) {
-	t.Cleanup(func() { fmt.Println(&chaosTotal) })
+	total := &simload.Totals{Name: "chaos"}
+	t.Cleanup(func() { fmt.Println(total) })
 	for _, seed := range chaosSeeds() {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			drawChaos(seed).run(t)
+			drawChaos(seed).run(t, total)
 		})
 	}
 }
 
 // chaos is the scenario derived from one seed.
 type chaos struct {
+	simload.Setting
 	seed   uint64
 	nodes  int
 	disks  time.Duration // see simtest.Options.DiskDelay
@@ -40,14 +42,17 @@ type chaos struct {
 
 func drawChaos(seed uint64) chaos {
 	rng := rand.New(rand.NewPCG(seed, 4))
-	c := chaos{seed: seed, nodes: 3 + 2*rng.IntN(2), clocks: rng.IntN(2) == 0}
+	c := chaos{Setting: simload.Draw(seed, chaosEntryBytes), seed: seed, nodes: 3 + 2*rng.IntN(2), clocks: rng.IntN(2) == 0}
+	if c.Layout == simload.FarSite {
+		c.nodes = 3 // and two standbys
+	}
 	if rng.IntN(2) == 0 { // otherwise only faults slow the disks
 		c.disks = chaosDiskDelay
 	}
 	if c.steady = rng.IntN(4) == 0; c.steady {
 		c.lists = [][]simtest.Fault{simtest.SteadyFaults}
 	} else {
-		c.lists = [][]simtest.Fault{simtest.LinkFaults, simtest.NodeFaults}
+		c.lists = [][]simtest.Fault{c.LinkFaults(), simtest.NodeFaults}
 		if rng.IntN(2) == 0 {
 			c.lists = append(c.lists, simtest.MemberFaults)
 		}
@@ -72,11 +77,14 @@ var skippedFaults = map[string]bool{
 	"move":           raceEnabled,
 }
 
-func (c chaos) run(t *testing.T) {
-	r := &chaosResult{}
-	defer func() { chaosTotal.add(r, t.Failed()) }()
+func (c chaos) run(t *testing.T, total *simload.Totals) {
+	var operations, violations int
+	var counts simtest.Counts
+	var faults simload.Faults
+	defer func() { total.Add(operations, violations, t.Failed()) }()
 	opts := simtest.Options{
-		Tune: smallLogs, Supervised: true, PersistAddressBooks: true, OnFault: r.faults.add, DiskDelay: c.disks, ForwardSome: true,
+		Tune: smallLogs, Supervised: true, PersistAddressBooks: true, DiskDelay: c.disks, ForwardSome: true,
+		OnFault: func(name string) { faults.Add(name); total.Faults.Add(name) },
 	}
 	if c.small {
 		opts.DiskBytes = chaosDiskBytes
@@ -87,18 +95,22 @@ func (c chaos) run(t *testing.T) {
 		}
 	}
 	b := &bucket{retention: chaosTime() / 2}
-	opts.Tune = b.tune(opts.Tune)
+	publisher := &simload.Publisher{}
+	opts.Tune = b.tune(opts.Tune, c.Tune, publisher.Tune)
 	var archived archivetest.Findings
 	var w *workload
 	var q *queues
+	var typed *workloads.Client
 	simtest.RunSeed(t, c.seed, opts, func(s *simtest.Sim) {
-		defer func() { r.violations, r.counts = len(s.Violations()), s.Counts() }()
+		defer func() { violations, counts = len(s.Violations()), s.Counts() }()
 		s.Start(c.nodes)
+		c.AddStandbys(s)
 		if c.steady {
 			s.RequireStableLeader()
 		}
 		w = startWorkload(s, 5, simtest.Strong, simtest.Strong, simtest.Lease, simtest.Follower)
 		q = startQueues(w, 3)
+		typed = startTypes(w, cmp.Or(c.EntryBytes, chaosEntryBytes), publisher)
 		if c.clocks {
 			w.wg.Go(w.checkExpiry)
 		}
@@ -114,82 +126,25 @@ func (c chaos) run(t *testing.T) {
 		w.end()
 		w.check()
 		q.check()
+		checkTypes(w, typed)
 		archived = b.audit(s)
 		s.WaitLogTime()
 		s.WaitConverged()
 	})
-	r.operations = w.history.Len() + w.journaled + len(q.made)
+	operations = w.history.Len() + w.journaled + len(q.made) + typed.Counts.Operations + publisher.Logged + publisher.Unlogged
 	if why := w.history.Verdict(); why != "" {
-		r.violations++
+		violations++
 		t.Error(why)
 	}
-	t.Logf("%d nodes, steady %v, small disks %v: %s\n%s\n%s\n%s\n%s", c.nodes, c.steady, c.small, w, q, r.counts,
-		archived, &r.faults)
+	t.Logf("%d voters, %s, steady %v, small disks %v: %s\n%s\ntypes: %+v; messages: %d logged, %d not\n%s\n%s\n%s",
+		c.nodes, c.Setting, c.steady, c.small, w, q, typed.Counts, publisher.Logged, publisher.Unlogged, counts, archived, &faults)
 }
 
 // chaosDiskBytes is more than twice the data of a run, and much less than its log.
 const chaosDiskBytes = 256 << 10
 
+// chaosEntryBytes leaves room for the entries that cannot be split, such as the record of a member.
+const chaosEntryBytes = 2 << 10
+
 // chaosDiskDelay is about one round trip, so that either the leader's disk or a follower's may finish first.
 const chaosDiskDelay = 4 * time.Millisecond
-
-// chaosResult summarizes one seed.
-type chaosResult struct {
-	operations, violations int
-	counts                 simtest.Counts
-	faults                 faultCount
-}
-
-// chaosTotals sums up all seeds for the closing line.
-type chaosTotals struct {
-	mu                                    sync.Mutex
-	seeds, failed, operations, violations int
-	faults                                faultCount
-}
-
-var chaosTotal chaosTotals
-
-func (c *chaosTotals) add(r *chaosResult, failed bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.seeds++
-	if failed {
-		c.failed++
-	}
-	c.operations += r.operations
-	c.violations += r.violations
-	for _, name := range r.faults.names {
-		c.faults.add(name)
-	}
-}
-
-func (c *chaosTotals) String() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return fmt.Sprintf("chaos: %d seeds, %d failed, %d violations; %d operations; %d faults: %s",
-		c.seeds, c.failed, c.violations, c.operations, len(c.faults.names), &c.faults)
-}
-
-// faultCount counts faults by name.
-type faultCount struct {
-	mu    sync.Mutex
-	names []string
-}
-
-func (f *faultCount) add(name string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.names = append(f.names, name)
-}
-
-func (f *faultCount) String() string {
-	counts := map[string]int{}
-	for _, n := range f.names {
-		counts[n]++
-	}
-	var out []string
-	for _, n := range slices.Sorted(maps.Keys(counts)) {
-		out = append(out, fmt.Sprintf("%s %d", n, counts[n]))
-	}
-	return strings.Join(out, ", ")
-}

@@ -1,11 +1,15 @@
 package shard_test
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/simload"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -15,27 +19,53 @@ import (
 // between them.
 func TestSimChaos(t *testing.T) {
 	testenv.FullOnly(t, "TestSimCut")
-	const duration = 40 * time.Second
+	total := &simload.Totals{Name: "shard chaos"}
+	t.Cleanup(func() { fmt.Println(total) })
 	eachSeed(t, "seed", 4, func(t *testing.T, seed uint64) {
-		runScene(t, seed, simOptions(seed), func(s *scene) {
-			op := &operator{scene: s, joining: s.NewShard(3)}
-			var loads []*workload
-			for q := range quarters {
-				loads = append(loads, s.startWorkload(q, 2, s.history))
-			}
-			wait := s.background(func() { op.run(duration) })
-			s.InjectFaults(duration, s.drawFaults()...)
-			wait()
-			op.finish()
-			for _, w := range loads {
-				w.check()
-			}
-			s.fixture.check()
-			for _, each := range s.All() {
-				each.WaitConverged()
-			}
+		var operations, violations int
+		defer func() { total.Add(operations, violations, t.Failed()) }()
+		setting, opts := simload.Draw(seed/4, chaosEntryBytes), simOptions(seed)
+		tune := opts.Tune
+		opts.Tune = func(id string, c *cluster.Config) { tune(id, c); setting.Tune(id, c) }
+		opts.OnFault = total.Faults.Add
+		t.Log(setting)
+		runScene(t, seed, opts, func(s *scene) {
+			defer func() { violations = len(s.Violations()) }()
+			operations = s.runChaos(setting)
 		})
 	})
+}
+
+// chaosEntryBytes leaves room for a batch of a move, and for the steps that carry a shard's state.
+const chaosEntryBytes = 8 << 10
+
+// runChaos returns the number of the clients' operations.
+func (s *scene) runChaos(setting simload.Setting) (operations int) {
+	const duration = 40 * time.Second
+	op := &operator{scene: s, joining: s.NewShard(3)}
+	for _, each := range s.All() {
+		setting.AddStandbys(each.Sim)
+		defineIndexes(each)
+	}
+	var loads []*workload
+	for q := range quarters {
+		loads = append(loads, s.startWorkload(q, 2, s.history))
+	}
+	checkTypes := s.startTypes(cmp.Or(setting.EntryBytes, chaosEntryBytes))
+	wait := s.background(func() { op.run(duration) })
+	s.InjectFaults(duration, s.drawFaults(setting)...)
+	wait()
+	op.finish()
+	operations = checkTypes()
+	for _, w := range loads {
+		w.check()
+		operations += int(w.serial.Load())
+	}
+	s.fixture.check()
+	for _, each := range s.All() {
+		each.WaitConverged()
+	}
+	return operations
 }
 
 // Shards whose addresses have all changed at once cannot find each other. Adding one again reconnects them.
@@ -72,8 +102,8 @@ func TestSimInterruptedJoin(t *testing.T) {
 }
 
 // drawFaults leaves some lists out, because few moves get far while all shards suffer from everything.
-func (s *scene) drawFaults() (lists [][]simtest.Fault) {
-	for _, list := range [][]simtest.Fault{simtest.LinkFaults, simtest.NodeFaults, simtest.MemberFaults, simtest.AllClocks} {
+func (s *scene) drawFaults(setting simload.Setting) (lists [][]simtest.Fault) {
+	for _, list := range [][]simtest.Fault{setting.LinkFaults(), simtest.NodeFaults, simtest.MemberFaults, simtest.AllClocks} {
 		if s.Rand(3) != 0 {
 			lists = append(lists, slices.DeleteFunc(slices.Clone(list), func(f simtest.Fault) bool {
 				// hashicorp/raft has a harmless data race when a peer's address changes.
@@ -123,6 +153,7 @@ func (op *operator) finish() {
 	}
 	if op.joining.State() == nil {
 		op.joining.MustWrite("FLUSHALL") // One of the faults writes a key.
+		defineIndexes(op.joining)
 		op.Admin(addFirstNode(op.joining))
 		op.WaitSettled()
 	}

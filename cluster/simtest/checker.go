@@ -215,6 +215,10 @@ func (ck *checker) count(f func(c *Counts)) {
 
 const monitorInterval = 100 * time.Millisecond
 
+// digestInterval is longer, because digests would take a quarter of a run's time, and states that differ rarely become
+// equal again.
+const digestInterval = 4 * monitorInterval
+
 // virtualLimit exceeds the virtual time of any legitimate run, so reaching it means that the run hangs.
 const virtualLimit = 3 * time.Hour
 
@@ -252,12 +256,13 @@ func (s *Sim) checkProcesses(before map[*process]checkProgress) map[*process]che
 			at[p.node.Machine().Index()]++
 		}
 	}
+	digestsDue := time.Since(vtime.Start)%digestInterval < monitorInterval
 	for p, last := range seen {
 		index := p.node.Machine().Index()
 		if index == 0 || p.killed() || p.node.Failed() != nil {
 			continue
 		}
-		if index != last.digested && (at[index] > 1 || checkerOf(p.disk).hasDigest(index)) {
+		if digestsDue && index != last.digested && (at[index] > 1 || checkerOf(p.disk).hasDigest(index)) {
 			var sum string
 			if index, sum = p.node.Machine().DigestAt(); sum == "" || p.killed() || p.node.Failed() != nil {
 				continue

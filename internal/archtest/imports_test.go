@@ -23,7 +23,8 @@ var floors = [][]string{
 const testkit = "internal/testkit"
 
 var testHelpers = []string{
-	testkit, "integration", "cluster/simtest", "cluster/internal/parttest", "resp/resptest", "fsm/rdb/rdbtest",
+	testkit, "integration", "cluster/simtest", "cluster/internal/parttest", "cluster/internal/simload",
+	"resp/resptest", "fsm/rdb/rdbtest",
 }
 
 // walls forbid imports that the floors would allow. Each name stands for a directory and everything below it.

@@ -1,0 +1,149 @@
+package workloads
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// element is one addition to a value. Its text has the form <number:padding>.
+type element struct {
+	number int
+	text   string
+	state  state
+}
+
+// value names a key, or for an index a group of documents.
+type value struct {
+	// prefix is the client's Options.Prefix, and name has only letters and digits.
+	prefix, name string
+}
+
+func (v value) key() string { return v.prefix + v.name }
+
+// valueType says how to use one type of value as a set of elements.
+type valueType struct {
+	// name is the reply to TYPE, unless this is a kind of index.
+	name string
+	// define is set for an index, and returns the command that creates it.
+	define func(prefix string) []string
+	add    func(v value, e *element) []string
+	// remove is nil if the type cannot remove an element.
+	remove func(v value, e *element) []string
+	read   func(v value, sent []*element) []string
+	// parse returns the texts of the elements in the reply to read. If it is nil, the reply has them literally.
+	parse func(reply []string, sent []*element) []string
+	// keys returns the keys that make up a value. If it is nil there is one.
+	keys func(v value, sent []*element) []string
+}
+
+var elementText = regexp.MustCompile(`<[^<>]*>`)
+
+func (t *valueType) found(reply []string, sent []*element) (texts []string) {
+	if t.parse != nil {
+		return t.parse(reply, sent)
+	}
+	for _, s := range reply {
+		texts = append(texts, elementText.FindAllString(s, -1)...)
+	}
+	return texts
+}
+
+// form returns a function that fills in the words KEY, NUMBER and TEXT of a command.
+func form(command string) func(v value, e *element) []string {
+	return func(v value, e *element) []string {
+		words := strings.Fields(command)
+		for i, w := range words {
+			w = strings.Replace(w, "NUMBER", strconv.Itoa(e.number), 1)
+			words[i] = strings.Replace(strings.Replace(w, "KEY", v.key(), 1), "TEXT", e.text, 1)
+		}
+		return words
+	}
+}
+
+func reading(command string) func(v value, _ []*element) []string {
+	return func(v value, _ []*element) []string { return form(command)(v, &element{}) }
+}
+
+// types has an entry for each type that the state machine registers. A test checks that.
+var types = []*valueType{
+	{name: "string", add: form("APPEND KEY TEXT"), read: reading("GET KEY")},
+	{name: "hash", add: form("HSET KEY NUMBER TEXT"), remove: form("HDEL KEY NUMBER"), read: reading("HVALS KEY")},
+	{name: "list", add: form("RPUSH KEY TEXT"), remove: form("LREM KEY 1 TEXT"), read: reading("LRANGE KEY 0 -1")},
+	{name: "set", add: form("SADD KEY TEXT"), remove: form("SREM KEY TEXT"), read: reading("SMEMBERS KEY")},
+	{name: "zset", add: form("ZADD KEY NUMBER TEXT"), remove: form("ZREM KEY TEXT"), read: reading("ZRANGE KEY 0 -1")},
+	{name: "stream", add: form("XADD KEY NUMBER-1 f TEXT"), remove: form("XDEL KEY NUMBER-1"), read: reading("XRANGE KEY - +")},
+	{
+		name: "ReJSON-RL",
+		add:  form(`JSON.MERGE KEY $ {"eNUMBER":["TEXT"]}`), remove: form("JSON.DEL KEY $.eNUMBER"), read: reading("JSON.GET KEY"),
+	},
+	{
+		// The filter stays nearly empty, because a small or full one has false positives whatever its ERROR.
+		name: "MBbloom--", add: form("BF.INSERT KEY CAPACITY 1000 ERROR 1e-9 ITEMS TEXT"), read: askFilter, parse: parseFilter,
+	},
+	index("HASH", "owner TAG body TAG NOINDEX", "HSET KEY owner OWNER body TEXT", "HSET KEY owner nobody"),
+	index("JSON", "$.owner AS owner TAG $.body AS body TAG NOINDEX",
+		`JSON.SET KEY $ {"owner":"OWNER","body":"TEXT"}`, `JSON.SET KEY $.owner "nobody"`),
+}
+
+func askFilter(v value, sent []*element) []string {
+	words := []string{"BF.MEXISTS", v.key()}
+	for _, e := range sent {
+		words = append(words, e.text)
+	}
+	return words
+}
+
+func parseFilter(reply []string, sent []*element) (texts []string) {
+	for i, answer := range reply[:min(len(reply), len(sent))] {
+		if answer == "1" || answer == "true" {
+			texts = append(texts, sent[i].text)
+		}
+	}
+	return texts
+}
+
+// index returns the type whose values are the documents of one owner. Every second document leaves by an update and not
+// by DEL, because a search skips keys that are gone, which would hide a stale entry.
+func index(on, schema, add, disown string) *valueType {
+	name := func(prefix string) string { return prefix + on }
+	document := func(v value, e *element) value {
+		return value{prefix: name(v.prefix), name: fmt.Sprint(":", v.name, ":", e.number)}
+	}
+	return &valueType{
+		name: "index on " + on,
+		define: func(prefix string) []string {
+			return strings.Fields(fmt.Sprintf("FT.CREATE %[1]s ON %[2]s PREFIX 1 %[1]s: SCHEMA %[3]s", name(prefix), on, schema))
+		},
+		add: func(v value, e *element) []string {
+			return form(strings.Replace(add, "OWNER", v.name, 1))(document(v, e), e)
+		},
+		remove: func(v value, e *element) []string {
+			if e.number%2 == 0 {
+				return form(disown)(document(v, e), e)
+			}
+			return form("DEL KEY")(document(v, e), e)
+		},
+		read: func(v value, _ []*element) []string {
+			return []string{"FT.SEARCH", name(v.prefix), "@owner:{" + v.name + "}", "RETURN", "1", "body", "LIMIT", "0", "1000"}
+		},
+		keys: func(v value, sent []*element) (keys []string) {
+			for _, e := range sent {
+				keys = append(keys, document(v, e).key())
+			}
+			return keys
+		},
+	}
+}
+
+// Definitions returns the commands that create the indexes for the clients with a prefix. They must have been run
+// before those clients start.
+func Definitions(prefix string) (commands [][]string) {
+	for _, t := range types {
+		if t.define != nil {
+			commands = append(commands, t.define(prefix))
+		}
+	}
+	return commands
+}
