@@ -77,6 +77,24 @@ func TestShardedRun(t *testing.T) {
 	}
 }
 
+func TestOperatorRun(t *testing.T) {
+	testenv.FullOnly(t, "TestShortRun")
+	out, code := chaos(t, "-once", "-rate", "50", "-faults", "clone,rejoin,comeback,recover,switch-zone", "-o", t.TempDir())
+	if code != 0 || !strings.Contains(out, " operations; 5 faults") {
+		t.Errorf("exit status %d\n%s", code, out)
+	}
+}
+
+func TestSeedsDrawAllModes(t *testing.T) {
+	drawn := map[string]bool{}
+	for seed := range uint64(4) {
+		drawn[strings.Join(drawModes(seed), ",")] = true
+	}
+	if len(drawn) != 4 || !drawn[strings.Join(modeNames(), ",")] {
+		t.Errorf("four seeds have %v", drawn)
+	}
+}
+
 // TestControlIsCaught checks that the run detects clients that retry writes of unknown outcome. With this seed the
 // first fault drops the leader's replies while it keeps applying the requests.
 func TestControlIsCaught(t *testing.T) {

@@ -5,6 +5,7 @@
 //	go run ./integration/chaos -minutes 10 -nodes 5 -faults all -workloads all -seed 7
 //	go run ./integration/chaos -control retry-unknown
 //	go run ./integration/chaos -shards 3 -rate 50
+//	go run ./integration/chaos -faults operator
 //
 // With -shards, the slots of the workloads keep moving between the shards, and each fault begins during a move. No
 // migration may hang, and in the end each slot must have one owner, which alone has its keys.

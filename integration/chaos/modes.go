@@ -3,24 +3,54 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 )
 
 // mode is an optional server configuration that must keep the same consistency guarantees.
 type mode struct {
 	name  string
 	flags []string // server flags
+	drawn bool     // unless modes are named, half of the seeds have it; all have the others
 }
 
 const (
 	modeForward   = "forward"
 	modeFollowers = "linearizable-followers"
+	modeZones     = "zones"
 )
 
 var modes = []mode{
-	{modeForward, []string{"--follower-writes", "forward"}},
-	{modeFollowers, []string{"--follower-read-consistency", "linearizable"}},
-	{"lease", []string{"--read-consistency", "lease"}},
+	{name: modeForward, flags: []string{"--follower-writes", "forward"}},
+	{name: modeFollowers, flags: []string{"--follower-read-consistency", "linearizable"}},
+	{name: "lease", flags: []string{"--read-consistency", "lease"}},
+	{name: modeZones, flags: []string{"--leader-zones", "a,b"}, drawn: true},
+	{name: "small-entries", drawn: true, flags: []string{
+		"--raft-max-entry-bytes", strconv.Itoa(workload.SmallEntryBytes), "--batch-entry-bytes", strconv.Itoa(workload.SmallEntryBytes / 2),
+	}},
+}
+
+// drawModes returns the modes of a seed. Four seeds in a row have all combinations.
+func drawModes(seed uint64) (names []string) {
+	for _, m := range modes {
+		if !m.drawn || seed%2 == 1 {
+			names = append(names, m.name)
+		}
+		if m.drawn {
+			seed /= 2
+		}
+	}
+	return names
+}
+
+// zones returns the zones over which the nodes are spread.
+func (o *options) zones() []string {
+	if slices.Contains(o.modes, modeZones) {
+		return []string{"a", "b", "c"}
+	}
+	return nil
 }
 
 func modeNames() (out []string) {

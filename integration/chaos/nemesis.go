@@ -63,7 +63,7 @@ func (r *run) runFault(timed, after context.Context, k *fault.Kind, rnd *rand.Ra
 	}
 	w := window{kind: k.Name, stops: k.MayStopNodes, begun: time.Now()}
 	f := k.New(cluster, rnd)
-	beginning, cancel := context.WithTimeout(after, beginMax)
+	beginning, cancel := context.WithTimeout(after, max(beginMax, k.BeginTimeout))
 	var err error
 	w.description, err = f.Begin(beginning)
 	cancel()

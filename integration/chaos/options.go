@@ -48,11 +48,11 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.BoolVar(&o.once, "once", false, "inject each kind of fault once, for the shortest time, and then stop")
 	fs.IntVar(&o.nodes, "nodes", 3, "number of nodes in each shard")
 	fs.IntVar(&o.shards, "shards", 1, "number of shards, between which the slots of the workloads keep moving")
-	faults := fs.String("faults", "", "comma-separated faults: all, "+strings.Join(fault.Kinds(), ", ")+" (default all)")
+	faults := fs.String("faults", "", "comma-separated faults: all, operator, "+strings.Join(fault.Kinds(), ", ")+" (default all)")
 	workloads := fs.String("workloads", "",
 		"comma-separated workloads: all, "+strings.Join(workload.Names(), ", ")+" (default all)")
 	inModes := fs.String("modes", "",
-		"comma-separated cluster modes: all, none, "+strings.Join(modeNames(), ", ")+" (default all, for a control none)")
+		"comma-separated cluster modes: all, none, "+strings.Join(modeNames(), ", ")+" (default: drawn from the seed; for a control none)")
 	fs.Uint64Var(&o.seed, "seed", 0, "random seed, which repeats the choices of a run but not its timing; 0 picks one")
 	fs.IntVar(&o.rate, "rate", 0, "operations per second per workload; 0 for no limit")
 	fs.IntVar(&o.clients, "clients", 0, "concurrent clients per workload; 0 for the default")
@@ -74,9 +74,14 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 		}
 	})
 	o.faults, o.workloads = strings.Split(cmp.Or(*faults, "all"), ","), strings.Split(cmp.Or(*workloads, "all"), ",")
+	for o.seed == 0 {
+		o.seed = rand.Uint64() >> 32 // short enough to be typed
+	}
 	switch {
 	case *inModes == "none" || *inModes == "" && o.control != "":
-	case *inModes == "all" || *inModes == "":
+	case *inModes == "":
+		o.modes = drawModes(o.seed)
+	case *inModes == "all":
 		o.modes = modeNames()
 	default:
 		o.modes = strings.Split(*inModes, ",")
@@ -90,9 +95,6 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 func (o *options) complete() error {
 	if slices.Contains(o.workloads, "all") {
 		o.workloads = workload.Names()
-	}
-	for o.seed == 0 {
-		o.seed = rand.Uint64() >> 32 // short enough to be typed
 	}
 	o.replayArgs = append(o.replayArgs, "-seed", strconv.FormatUint(o.seed, 10))
 	switch {

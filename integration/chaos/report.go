@@ -34,8 +34,26 @@ func (r *run) report() int {
 		fmt.Fprintln(r.out, "PROBLEM:", p)
 	}
 	result, code := r.verdict()
-	fmt.Fprintf(r.out, "\n%s\n", result)
+	fmt.Fprintf(r.out, "\n%s\n%s\n", result, r.summary(code != 0))
 	return code
+}
+
+// summary returns a line of the same form as that of the simulations, which scripts/soak.sh reads.
+func (r *run) summary(failed bool) string {
+	operations, injected, failures := 0, 0, 0
+	for _, rep := range r.reports {
+		operations += rep.Operations
+	}
+	for _, w := range r.windows {
+		if !w.failed {
+			injected++
+		}
+	}
+	if failed {
+		failures = 1
+	}
+	violations, _ := r.count()
+	return fmt.Sprintf("chaos: 1 seeds, %d failed, %d violations; %d operations; %d faults", failures, violations, operations, injected)
 }
 
 // verdict returns the summary line and the exit status.

@@ -58,6 +58,7 @@ func execute(ctx context.Context, o options, out io.Writer) (int, error) {
 	defer log.Close()
 	r := &run{o: o, out: io.MultiWriter(out, log), started: time.Now()}
 	fmt.Fprintln(r.out, o.command())
+	r.logf("modes: %q", o.modes)
 	// Canceling ctx stops only the faults and clients. Healing, the final reads and shutdown still happen.
 	if err := r.do(ctx, context.WithoutCancel(ctx)); err != nil {
 		return 1, err
@@ -81,6 +82,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	}
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
+		Zones:    r.o.zones(),
 		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
 	if err != nil {
@@ -91,6 +93,9 @@ func (r *run) do(ctx, after context.Context) (err error) {
 			r.problem("%v", err)
 		}
 	}()
+	if err := r.shards.Prepare(r.kinds); err != nil {
+		return err
+	}
 	defer r.closeHistories()
 	if err := r.createWorkloads(); err != nil {
 		return err

@@ -34,7 +34,8 @@ func (c *Cluster) checkArchive(ctx context.Context) error {
 	index := uint64(now.Elems[0].Int)
 	audit := archivetest.Audit{
 		Store: objstore.NewFolder(c.archiveDir()), Shard: slots.ShardID(st.ClusterID), Rand: rand.IntN,
-		Digests: map[uint64]string{index: now.Elems[1].Str},
+		Recovered: c.recovered,
+		Digests:   map[uint64]string{index: now.Elems[1].Str},
 	}
 	err = retry(ctx, AwaitTimeout, "the archive has the last entry", func() error {
 		if _, err := n.Do("SCRIPT", "LOAD", "return 'a write that any node of any shard takes'"); err != nil {

@@ -30,6 +30,8 @@ type Options struct {
 	Tags []string
 	// Flags are passed to every node at every start.
 	Flags []string
+	// Zones, if there are any, are given to the nodes of each shard in turn.
+	Zones []string
 	// Isolated gives each node its own network namespace. The program must have been started by Isolated.
 	Isolated bool
 	// Disk is the file system for the data directories.
@@ -50,6 +52,7 @@ type Cluster struct {
 	shards    *Shards
 	shard     string // the id of this shard, if there are others
 	fillerKey string // a key whose slot never leaves this shard
+	recovered bool   // a fault has recovered it, so it has a new generation
 
 	mu    sync.Mutex
 	nodes []*Node // the intended members
@@ -67,14 +70,24 @@ type Node struct {
 	disk  *Volume // nil for a plain directory
 	flags []string
 	proc  *process // guarded by the cluster's lock
-	// oldCopy makes the node start with --old-copy, until the cluster has settled. The cluster's lock guards it.
-	oldCopy bool
+	zone  string
+	// passingFlags are passed at each start until the cluster has settled. The cluster's lock guards them.
+	passingFlags []string
 }
 
 // add creates and starts a node. The first one bootstraps the cluster, and later ones join it.
 func (c *Cluster) add() (*Node, error) {
+	zone := ""
+	if len(c.o.Zones) > 0 {
+		zone = c.o.Zones[len(c.Nodes())%len(c.o.Zones)]
+	}
+	return c.addIn(zone)
+}
+
+// addIn is like add, with a zone and the flags that the node has until the cluster has settled.
+func (c *Cluster) addIn(zone string, flags ...string) (*Node, error) {
 	number := int(c.shards.created.Add(1))
-	n := &Node{ID: "n" + strconv.Itoa(number), c: c}
+	n := &Node{ID: "n" + strconv.Itoa(number), c: c, zone: zone, passingFlags: flags}
 	n.netns = n.ID
 	var err error
 	if n.ip, n.RespAddr, n.RaftAddr, err = c.net.add(n.netns, number); err != nil {
@@ -97,9 +110,7 @@ func (n *Node) provision() (err error) {
 	mount := filepath.Join(n.c.o.Dir, n.ID)
 	n.disk, err = newVolume(n.c.o.Disk, mount)
 	n.dir = filepath.Join(mount, "data")
-	for _, addr := range n.c.Addrs() {
-		n.flags = append(n.flags, "--join", addr)
-	}
+	n.flags = n.c.joinFlags(n)
 	return err
 }
 
@@ -113,7 +124,7 @@ func (c *Cluster) destroy(n *Node) error {
 	c.nodes = others(c.nodes, n)
 	c.mu.Unlock()
 	mount := filepath.Join(c.o.Dir, n.ID)
-	return errors.Join(n.disk.Close(), os.RemoveAll(mount), os.RemoveAll(mount+ImageSuffix))
+	return errors.Join(n.disk.Close(), os.RemoveAll(mount), os.RemoveAll(mount+ImageSuffix), os.RemoveAll(n.earlyDir()))
 }
 
 // Nodes returns the intended members, including those that are down.
@@ -180,10 +191,10 @@ var snapshotFlags = []string{"--snapshot-threshold", "2000", "--snapshot-interva
 func (n *Node) args() []string {
 	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--resp-addr", n.RespAddr, "--raft-addr", n.RaftAddr,
 		"--masterauth", secret, "--protected-mode", "no", "--enable-debug-command", "yes"}
-	if n.oldCopy {
-		args = append(args, "--old-copy")
+	if n.zone != "" {
+		args = append(args, "--zone", n.zone)
 	}
-	return slices.Concat(args, snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags)
+	return slices.Concat(args, snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
 }
 
 func (n *Node) logPath() string { return filepath.Join(n.c.o.Dir, n.ID+".log") }

@@ -85,6 +85,8 @@ func TestChoose(t *testing.T) {
 		"pause":                 "pause",
 		"kill9-all,mixed,pause": "kill9-all,pause,mixed",
 		"mixed":                 "mixed",
+		"clone,mixed":           "clone",
+		"pause,operator":        "pause," + strings.Join(operatorNames(), ","),
 	} {
 		got, _, err := Choose(strings.Split(in, ","), false)
 		if err != nil || named(got) != want {

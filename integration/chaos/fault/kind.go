@@ -66,6 +66,10 @@ type Kind struct {
 	JumpsClocks bool
 	// LosesDisk is set if the fault destroys a disk. Two such faults at once could lose acknowledged writes.
 	LosesDisk bool
+	// Alone keeps the fault out of mixed ones, because it uses up the cluster's redundancy or needs all nodes.
+	Alone bool
+	// BeginTimeout is how long Begin may take, if that is longer than usual.
+	BeginTimeout time.Duration
 	// Duration is the duration that the fault needs to have its full effect, or 0 for any.
 	Duration time.Duration
 
@@ -77,7 +81,7 @@ type Kind struct {
 func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault { return &Fault{kind: k, c: c, r: r} }
 
 // kinds lists every kind except "mixed", which is composed from them.
-var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, diskKinds, greedyKinds, clockKinds, shardKinds)
+var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, operatorKinds, diskKinds, greedyKinds, clockKinds, shardKinds)
 
 // Kinds lists the names of all kinds.
 func Kinds() []string {
@@ -88,15 +92,17 @@ func Kinds() []string {
 	return append(out, mixedName)
 }
 
-// Choose returns the named kinds that are available, and a reason for each one that is not. "all" selects every kind.
-// "mixed" combines the other named kinds, or all kinds if it is the only name. Kinds that need several shards count
-// only if sharded is set.
+// Choose returns the named kinds that are available, and a reason for each one that is not. "all" selects every kind,
+// and "operator" the operator's moves and some kills. "mixed" combines the other named kinds, or all kinds if it is the
+// only name. Kinds that need several shards count only if sharded is set.
 func Choose(names []string, sharded bool) (chosen []*Kind, refused []string, err error) {
 	mix := slices.Contains(names, mixedName) || slices.Contains(names, "all")
 	alone := len(names) == 1 && names[0] == mixedName
 	every := alone || slices.Contains(names, "all")
 	if every {
 		names = Kinds()
+	} else if i := slices.Index(names, operatorName); i >= 0 {
+		names = slices.Concat(names[:i], operatorNames(), names[i+1:])
 	}
 	for _, name := range names {
 		if name == mixedName {
@@ -104,7 +110,7 @@ func Choose(names []string, sharded bool) (chosen []*Kind, refused []string, err
 		}
 		k := byName(name)
 		if k == nil {
-			return nil, nil, fmt.Errorf("unknown fault %q; choose from: all, %s", name, strings.Join(Kinds(), ", "))
+			return nil, nil, fmt.Errorf("unknown fault %q; choose from: all, operator, %s", name, strings.Join(Kinds(), ", "))
 		}
 		if k.needs&needsShards != 0 && !sharded {
 			if every {
@@ -118,10 +124,11 @@ func Choose(names []string, sharded bool) (chosen []*Kind, refused []string, err
 		}
 		chosen = append(chosen, k)
 	}
-	if !mix || len(chosen) == 0 {
+	parts := slices.DeleteFunc(slices.Clone(chosen), func(k *Kind) bool { return k.Alone })
+	if !mix || len(parts) == 0 {
 		return chosen, refused, nil
 	}
-	mixture := mixed(chosen)
+	mixture := mixed(parts)
 	if alone {
 		return []*Kind{mixture}, refused, nil
 	}

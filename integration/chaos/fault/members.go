@@ -31,7 +31,7 @@ func (c *Cluster) substitute(old *Node) (*Node, error) {
 		return nil, err
 	}
 	id := "n" + strconv.Itoa(int(c.shards.created.Add(1)))
-	n := &Node{ID: id, c: c, netns: old.netns, ip: old.ip, RespAddr: old.RespAddr, RaftAddr: old.RaftAddr}
+	n := &Node{ID: id, c: c, zone: old.zone, netns: old.netns, ip: old.ip, RespAddr: old.RespAddr, RaftAddr: old.RaftAddr}
 	if err := n.provision(); err != nil {
 		return nil, err
 	}

@@ -42,9 +42,11 @@ func oldCopy(ctx context.Context, f *Fault) (string, error) {
 		_ = inParallel(nodes, kill) // kill does not fail
 	}
 	victim.Kill9()
-	f.c.mu.Lock()
-	victim.oldCopy = told
-	f.c.mu.Unlock()
+	if told {
+		f.c.mu.Lock()
+		victim.passingFlags = []string{"--old-copy"}
+		f.c.mu.Unlock()
+	}
 	err := errors.Join(victim.disk.Free(), os.RemoveAll(victim.dir), copyDir(saved, victim.dir))
 	if err != nil {
 		return what, err

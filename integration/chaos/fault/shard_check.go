@@ -69,17 +69,18 @@ func (s *Shards) awaitPending(ctx context.Context) error {
 func (s *Shards) awaitIdle(ctx context.Context) error {
 	return s.awaitStatus(ctx, "the shards are idle", func(st *slots.Status) error {
 		s.final = *st
-		return checkIdle(st)
+		return checkIdle(st, slices.ContainsFunc(s.clusters, func(c *Cluster) bool { return c.recovered }))
 	})
 }
 
-func checkIdle(st *slots.Status) error {
+// checkIdle allows a shard to have been fenced only after a recovery.
+func checkIdle(st *slots.Status, recovered bool) error {
 	var owned slots.Set
 	for _, shard := range st.Shards {
 		switch {
 		case shard.Busy:
 			return fmt.Errorf("shard %s is busy; pending: %v", shard.Shard, pending(st))
-		case shard.Incarnation != 0:
+		case shard.Incarnation != 0 && !recovered:
 			return fmt.Errorf("shard %s has fenced itself, although no fault loses committed entries", shard.Shard)
 		case owned.Overlaps(shard.Owned):
 			return fmt.Errorf("slots %s have two owners", owned.Intersect(shard.Owned))

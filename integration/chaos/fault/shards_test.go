@@ -20,7 +20,7 @@ func TestCheckIdle(t *testing.T) {
 		st := &slots.Status{Shards: make([]slots.ShardStatus, 2)}
 		st.Shards[0].Owned, st.Shards[1].Owned = slots.Range(0, 9), slots.Range(10, slots.Count-1)
 		spoil(&st.Shards[0])
-		if err := checkIdle(st); !strings.Contains(fmt.Sprint(err), want) {
+		if err := checkIdle(st, false); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -82,15 +82,20 @@ func (c *Cluster) Leader(ctx context.Context) *Node {
 
 // AwaitSettled waits until all nodes agree on the leader and see each other as reachable voters.
 func (c *Cluster) AwaitSettled(ctx context.Context) error {
-	if err := retry(ctx, AwaitTimeout, "the cluster is settled", c.checkSettled); err != nil {
+	if err := c.awaitVoters(ctx); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.nodes {
-		n.oldCopy = false
+		n.passingFlags = nil
 	}
 	return nil
+}
+
+// awaitVoters is like AwaitSettled, but the nodes keep their passing flags.
+func (c *Cluster) awaitVoters(ctx context.Context) error {
+	return retry(ctx, AwaitTimeout, "the cluster is settled", c.checkSettled)
 }
 
 // checkSettled returns the reason why the cluster has not settled, or nil.

@@ -33,7 +33,7 @@ func (c *client) outcomeOf(v respclient.Value, words []string) check.Outcome {
 			return check.Refused
 		}
 	}
-	c.addViolations(fmt.Sprintf("%s: %q was answered by an error that says nothing of the outcome: %s", c.name, words, v.Str))
+	c.addViolations(fmt.Sprintf("%s: %.100q was answered by an error that says nothing of the outcome: %s", c.name, words, v.Str))
 	return check.Unknown
 }
 

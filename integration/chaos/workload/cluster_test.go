@@ -56,7 +56,7 @@ func drive(t *testing.T, o workload.Options, name string, runFor time.Duration) 
 func TestStaleReadsAreFound(t *testing.T) {
 	testenv.FullOnly(t, "TestRegister and TestCounter")
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
-	for _, name := range []string{"register", "counter"} {
+	for _, name := range []string{"register", "counter", "types"} {
 		t.Run(name, func(t *testing.T) {
 			r := drive(t, workload.Options{Nodes: c.Addrs, Clients: 8, Seed: 1, StaleReads: true}, name, runFor)
 			if len(r.Violations) == 0 {

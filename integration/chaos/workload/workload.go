@@ -76,6 +76,8 @@ var makers = []struct {
 	{"monotonic", newMonotonic},
 	{"lock", newLock},
 	{"queue", newQueue},
+	{"types", newTypes},
+	{"publish", newPublish},
 }
 
 // Names lists the workloads.

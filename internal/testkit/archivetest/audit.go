@@ -20,6 +20,8 @@ type Audit struct {
 	Shard string
 	// Digests are those that the cluster had, by index. The archive's own are checked too.
 	Digests map[uint64]string
+	// Recovered allows a timeline that began with a recovery.
+	Recovered bool
 	// Rand returns a number below n.
 	Rand func(n int) int
 }
@@ -48,7 +50,7 @@ func (a Audit) Run(ctx context.Context) (Findings, error) {
 	if err != nil {
 		return Findings{}, err
 	}
-	if t.Reason != archive.First || !t.Whole() {
+	if expected := t.Reason == archive.First || a.Recovered && t.Reason == archive.Recovered; !expected || !t.Whole() {
 		return Findings{}, fmt.Errorf("the timeline began as %q, and reaches %v of %s", t.Reason, t.Ranges, t.End)
 	}
 	r := replays{Audit: a, ctx: ctx, timeline: t, matched: map[uint64]string{}}
