@@ -162,11 +162,17 @@ SIM_SEEDS   ?= 200
 SIM_MINUTES ?= 10
 SIM_LIMIT   ?= 6h
 SIM_SHARD_ROUNDS ?= 10
-sim: ## simulated clusters under virtual time: SIM_SEEDS new seeds of SIM_MINUTES each
+.PHONY: sim-one sim-shards
+sim: sim-one sim-shards ## simulated clusters under virtual time, of one shard and of several
+
+sim-one: ## one shard: SIM_SEEDS new seeds of SIM_MINUTES each
 	$(GO) test -c -o bin/sim.test ./cluster
 	cd cluster && GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SEEDS) REDOUBT_SIM_MINUTES=$(SIM_MINUTES) \
 	../bin/sim.test -test.timeout $(SIM_LIMIT) -test.run '^Test(Chaos$$|Workaround|Stuck)'
-	GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SHARD_ROUNDS) $(GO) test -count=1 -timeout $(SIM_LIMIT) -run TestSim ./cluster/shard
+
+sim-shards: ## several shards: SIM_SHARD_ROUNDS rounds of all scenarios, with new seeds
+	$(GO) test -c -o bin/sim-shards.test ./cluster/shard
+	cd cluster/shard && GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SHARD_ROUNDS) ../../bin/sim-shards.test -test.timeout $(SIM_LIMIT) -test.run TestSim
 
 FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
@@ -201,6 +207,25 @@ CHAOS_MINUTES ?= 10
 CHAOS_FLAGS   ?=
 chaos: ## faults and checked workloads on real processes for CHAOS_MINUTES; with namespaces as root
 	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
+
+CHAOS_SHARDS        ?= 3
+CHAOS_OPERATOR_RUNS ?= 3
+.PHONY: chaos-shards chaos-operator soak
+chaos-shards: ## the same with CHAOS_SHARDS shards, between which slots keep moving
+	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) -shards $(CHAOS_SHARDS) -rate 50 $(CHAOS_FLAGS)
+
+chaos-operator: ## CHAOS_OPERATOR_RUNS runs with only an operator's moves and kills
+	status=0; for run in $$(seq $(CHAOS_OPERATOR_RUNS)); do \
+	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) -faults operator -rate 100 $(CHAOS_FLAGS) || status=1; done; exit $$status
+
+# A proof is a target that prints a summary line; see scripts/soak.sh. For instance: make soak PROOFS="sim-one chaos" SIM_SEEDS=20
+PROOFS += sim-one
+PROOFS += sim-shards
+PROOFS += chaos
+PROOFS += chaos-shards
+PROOFS += chaos-operator
+soak: ## all long proofs, ending with one table of operations, faults and violations; hours
+	MAKE='$(MAKE)' scripts/soak.sh $(PROOFS)
 
 BENCHFLAGS ?=
 .PHONY: bench-deps bench-others bench-growth bench-compare bench-test

@@ -2,7 +2,6 @@ package shard_test
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -19,28 +18,19 @@ import (
 // between them.
 func TestSimChaos(t *testing.T) {
 	testenv.FullOnly(t, "TestSimCut")
-	total := &simload.Totals{Name: "shard chaos"}
-	t.Cleanup(func() { fmt.Println(total) })
 	eachSeed(t, "seed", 4, func(t *testing.T, seed uint64) {
-		var operations, violations int
-		defer func() { total.Add(operations, violations, t.Failed()) }()
 		setting, opts := simload.Draw(seed/4, chaosEntryBytes), simOptions(seed)
 		tune := opts.Tune
 		opts.Tune = func(id string, c *cluster.Config) { tune(id, c); setting.Tune(id, c) }
-		opts.OnFault = total.Faults.Add
 		t.Log(setting)
-		runScene(t, seed, opts, func(s *scene) {
-			defer func() { violations = len(s.Violations()) }()
-			operations = s.runChaos(setting)
-		})
+		runScene(t, seed, opts, func(s *scene) { s.runChaos(setting) })
 	})
 }
 
 // chaosEntryBytes leaves room for a batch of a move, and for the steps that carry a shard's state.
 const chaosEntryBytes = 8 << 10
 
-// runChaos returns the number of the clients' operations.
-func (s *scene) runChaos(setting simload.Setting) (operations int) {
+func (s *scene) runChaos(setting simload.Setting) {
 	const duration = 40 * time.Second
 	op := &operator{scene: s, joining: s.NewShard(3)}
 	for _, each := range s.All() {
@@ -56,16 +46,14 @@ func (s *scene) runChaos(setting simload.Setting) (operations int) {
 	s.InjectFaults(duration, s.drawFaults(setting)...)
 	wait()
 	op.finish()
-	operations = checkTypes()
+	checkTypes()
 	for _, w := range loads {
 		w.check()
-		operations += int(w.serial.Load())
 	}
 	s.fixture.check()
 	for _, each := range s.All() {
 		each.WaitConverged()
 	}
-	return operations
 }
 
 // Shards whose addresses have all changed at once cannot find each other. Adding one again reconnects them.

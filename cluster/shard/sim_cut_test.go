@@ -59,6 +59,7 @@ func eachPoint(t *testing.T, name string, f func(s *scene, p cutPoint), short ..
 // migrateUntil starts the scene's migration and returns at the given point. The request may not have been answered by
 // then, so it also returns a function that waits for that.
 func (s *scene) migrateUntil(p cutPoint) (accepted func()) {
+	total.Faults.Add("at a step of a move")
 	s.T.Helper()
 	reached := s.Watch(func(step *simtest.Step) bool { return step.Applied == p.applied && nameOfStep(step) == p.step })
 	accepted = s.background(func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/simload"
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -66,17 +67,31 @@ type scene struct {
 	request        slots.Request
 	fixture        *fixture
 	// history is shared by the scene's workloads, and checked once virtual time has ended.
-	history   *simtest.History
-	workloads int
+	history    *simtest.History
+	workloads  int
+	operations int // of the clients that have been checked
 }
 
 const staying, moving = 0, 3
 
+// total sums up all scenes but the controls.
+var total = simload.Totals{Name: "shards"}
+
+func TestMain(m *testing.M) {
+	m.Run()
+	fmt.Println(&total)
+}
+
 // runScene runs f on two or three shards.
 func runScene(t *testing.T, seed uint64, opts simtest.Options, f func(s *scene)) {
 	t.Helper()
-	s := &scene{}
+	s, violations := &scene{}, 0
+	opts.OnFault = total.Faults.Add
+	if !opts.ExpectViolations {
+		defer func() { total.Add(s.operations, violations, t.Failed()) }()
+	}
 	simtest.RunShards(t, seed, opts, func(c *simtest.Shards) {
+		defer func() { violations = len(c.Violations()) }()
 		s.Shards, s.history = c, c.NewHistory()
 		s.source = c.NewShard(3)
 		s.fixture = writeFixture(c) // These keys are older than the index by slot.
@@ -88,8 +103,12 @@ func runScene(t *testing.T, seed uint64, opts simtest.Options, f func(s *scene))
 		s.request = c.NewMigration(s.source, s.target, quarter(moving))
 		f(s)
 	})
-	if !opts.ExpectViolations && !t.Failed() {
-		s.history.Check(t)
+	if opts.ExpectViolations || t.Failed() {
+		return
+	}
+	if why := s.history.Verdict(); why != "" {
+		violations++
+		t.Error(why)
 	}
 }
 

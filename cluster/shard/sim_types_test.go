@@ -56,8 +56,8 @@ func (c typedConn) search(how simtest.Consistency, call command.Call) ([]string,
 }
 
 // startTypes runs a client for every type, and a publisher in each shard. The function that it returns stops and checks
-// them, and returns the number of their operations.
-func (s *scene) startTypes(largeBytes int) (check func() int) {
+// them.
+func (s *scene) startTypes(largeBytes int) (check func()) {
 	var stop atomic.Bool
 	s.OnClose(func() { stop.Store(true) })
 	conn := typedConn{newSlotClient(s.Shards)}
@@ -77,7 +77,7 @@ func (s *scene) startTypes(largeBytes int) (check func() int) {
 			messages.Add(int64(p.Logged))
 		}))
 	}
-	return func() int {
+	return func() {
 		s.T.Helper()
 		stop.Store(true)
 		for _, wait := range waits {
@@ -85,6 +85,6 @@ func (s *scene) startTypes(largeBytes int) (check func() int) {
 		}
 		s.source.WaitFor("every type to be read", time.Minute, func() bool { return client.Check(conn) })
 		s.T.Logf("types: %+v; %d messages", client.Counts, messages.Load())
-		return client.Counts.Operations + int(messages.Load())
+		s.operations += client.Counts.Operations + int(messages.Load())
 	}
 }

@@ -177,6 +177,7 @@ func (w *workload) checkExpiries() {
 func (w *workload) check() {
 	w.s.T.Helper()
 	w.end()
+	w.s.operations += int(w.serial.Load())
 	cl := newSlotClient(w.s.Shards)
 	for serial := int64(0); serial <= w.serial.Load(); serial += registerOps {
 		key, call := w.register(serial), w.history.Begin()
