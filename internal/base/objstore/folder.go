@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
@@ -74,6 +75,10 @@ func (f *Folder) Put(ctx context.Context, name string, data []byte) error {
 			return err
 		})
 	})
+	if errors.Is(err, syscall.EROFS) {
+		return fmt.Errorf(`%w (mount it writable; under systemd, add ReadWritePaths=%s with "systemctl edit redoubt")`,
+			err, f.root)
+	}
 	return err
 }
 

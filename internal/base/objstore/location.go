@@ -1,10 +1,12 @@
 package objstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -19,7 +21,17 @@ type Location struct {
 	Region   string
 	// PathStyle says whether the bucket is named in the path or in the host. If it is nil, the endpoint decides.
 	PathStyle *bool
+	// SSE is the server-side encryption that uploads ask for, or empty. KMSKey is the key for it, unless the bucket's
+	// default is meant.
+	SSE, KMSKey string
 }
+
+// The kinds of server-side encryption, as the header x-amz-server-side-encryption spells them.
+const (
+	SSES3      = "AES256"
+	SSEKMS     = "aws:kms"
+	SSEKMSDual = "aws:kms:dsse"
+)
 
 const (
 	urlForms    = "use file:///path or s3://bucket/prefix?endpoint=https://host:port&region=name"
@@ -27,8 +39,8 @@ const (
 		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials or the machine's role"
 )
 
-// ParseURL parses file:///path or s3://bucket/prefix?endpoint=...&region=...&path-style=.... Its errors repeat no part
-// of the URL, in case that holds a secret.
+// ParseURL parses file:///path or s3://bucket/prefix?endpoint=...&region=...&path-style=...&sse=...&kms-key-id=....
+// Its errors repeat no part of the URL, in case that holds a secret.
 func ParseURL(text string) (Location, error) {
 	if strings.HasPrefix(text, "s3://") && strings.Contains(text, "@") { // A secret key may have slashes.
 		return Location{}, errors.New(credentials)
@@ -73,9 +85,24 @@ func parseS3(u *url.URL) (Location, error) {
 				return Location{}, errors.New("path-style must be true or false")
 			}
 			l.PathStyle = &on
+		case "sse":
+			kinds := []string{SSES3, SSEKMS, SSEKMSDual}
+			i := slices.IndexFunc(kinds, func(kind string) bool { return strings.EqualFold(kind, value) })
+			if i < 0 {
+				return Location{}, errors.New("sse must be AES256, aws:kms or aws:kms:dsse")
+			}
+			l.SSE = kinds[i]
+		case "kms-key-id":
+			l.KMSKey = value
 		default:
-			return Location{}, errors.New("the parameters are endpoint, region and path-style; " + credentials)
+			return Location{}, errors.New("the parameters are endpoint, region, path-style, sse and kms-key-id; " + credentials)
 		}
+	}
+	if l.KMSKey != "" {
+		if l.SSE == SSES3 {
+			return Location{}, errors.New("kms-key-id needs sse=aws:kms or sse=aws:kms:dsse")
+		}
+		l.SSE = cmp.Or(l.SSE, SSEKMS)
 	}
 	return l, nil
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
@@ -128,11 +127,6 @@ func TestMissingCredentialsAreNamed(t *testing.T) {
 	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
 		t.Setenv(name, "")
 	}
-	for _, p := range providers() {
-		if _, asks := p.(*credentials.IAM); asks {
-			t.Fatal("the client would ask a metadata service")
-		}
-	}
 	_, err := open(t, s.URL("")).List(t.Context(), "")
 	testenv.Contains(t, fmt.Sprint(err), "no credentials were found")
 }
@@ -184,6 +178,8 @@ func TestURLs(t *testing.T) {
 		"s3://localhost:9000/bucket":             "given as endpoint",
 		"s3://bucket/%hush":                      "no valid URL",
 		"file://hush/archive":                    "three slashes",
+		"s3://bucket?sse=hush":                   "sse must be",
+		"s3://bucket?sse=AES256&kms-key-id=hush": "needs sse=aws:kms",
 		"/mnt/hush":                              "unknown kind",
 		"s3://bucket/a?path-style=hush&region=x": "true or false",
 	} {

@@ -55,7 +55,21 @@ func TestRealServer(t *testing.T) {
 	checkStore(t, store, 1010)
 	testenv.Must(t, store.Put(t.Context(), "a/b.c/0000", []byte{0})) // An upload is repeated after a lost answer.
 
-	_, err := open(t, url("missing")).Get(t.Context(), "a")
+	// Somebody with a node's credentials has overwritten one object and deleted another.
+	testenv.Must(t, store.Put(t.Context(), "a/b.c/0001", []byte("ransom")))
+	testenv.Must(t, store.Delete(t.Context(), "a/b.c/0002"))
+	kept, err := OpenVersions(url("locked"))
+	testenv.Must(t, err)
+	if all, err := kept.List(t.Context(), "a/"); err != nil || len(all) != 1010 || all[1].Size != 2 {
+		t.Fatalf("%d versions, %v", len(all), err)
+	}
+	for name, size := range map[string]int{"a/b.c/0001": 2, "a/b.c/0002": 3} {
+		if data, err := kept.Get(t.Context(), name); err != nil || len(data) != size {
+			t.Errorf("%s: %q, %v", name, data, err)
+		}
+	}
+
+	_, err = open(t, url("missing")).Get(t.Context(), "a")
 	testenv.Contains(t, fmt.Sprint(err), "404 NoSuchBucket", "create the bucket")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "another")
 	err = open(t, url("locked")).Put(t.Context(), "a", []byte("x"))

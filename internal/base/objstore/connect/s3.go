@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/md5" //nolint:gosec // S3's checksum of a request
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
@@ -25,8 +27,6 @@ import (
 const (
 	// attemptsMax is how often the client sends a request that fails with a network error, 429 or a 5xx.
 	attemptsMax = 4
-	// credentialsTimeout bounds the question to a role's service, which does not answer outside its cloud.
-	credentialsTimeout = 5 * time.Second
 	// A download fails if a piece of downloadStepBytes takes longer than stallTimeout.
 	downloadStepBytes = 256 << 10
 	stallTimeout      = time.Minute
@@ -37,14 +37,15 @@ const (
 type bucket struct {
 	objstore.Location
 	client    minio.Core
-	keys      *credentials.Credentials
+	keys      *keychain
 	transport *http.Transport
 }
 
-func openBucket(l objstore.Location) (objstore.Store, error) {
-	endpoint := cmp.Or(l.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+// openBucket sends the bucket's requests through via, unless that is nil.
+func openBucket(l objstore.Location, via http.RoundTripper) (*bucket, error) {
+	named := cmp.Or(l.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
 	l.Region = cmp.Or(l.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
-	endpoint, err := objstore.ParseEndpoint(cmp.Or(endpoint, "s3.amazonaws.com"))
+	endpoint, err := objstore.ParseEndpoint(cmp.Or(named, globalHost))
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +53,16 @@ func openBucket(l objstore.Location) (objstore.Store, error) {
 	if !strings.Contains(host, ".amazonaws.com") {
 		l.Region = cmp.Or(l.Region, "us-east-1")
 	}
-	b := &bucket{Location: l, keys: credentials.NewChainCredentials(providers())}
-	if b.transport, err = minio.DefaultTransport(scheme == "https"); err != nil {
+	b := &bucket{Location: l, keys: &keychain{region: cmp.Or(l.Region, "aws-global")}}
+	if b.transport, err = newTransport(scheme == "https"); err != nil {
 		return nil, err
 	}
+	if via == nil {
+		via = b.transport
+	}
 	options := &minio.Options{
-		Creds: b.keys, Secure: scheme == "https", Region: l.Region, MaxRetries: attemptsMax, Transport: b.transport,
+		Creds: credentials.New(b.keys), Secure: scheme == "https", Region: l.Region, MaxRetries: attemptsMax,
+		Transport: via,
 	}
 	if l.PathStyle != nil {
 		options.BucketLookup = minio.BucketLookupDNS
@@ -65,20 +70,11 @@ func openBucket(l objstore.Location) (objstore.Store, error) {
 			options.BucketLookup = minio.BucketLookupPath
 		}
 	}
-	b.client.Client, err = minio.New(host, options)
-	return b, err
-}
-
-// providers returns the sources of credentials in the order of Amazon's own tools: the environment, the shared file,
-// and the role of the pod, container or machine.
-func providers() []credentials.Provider {
-	chain := []credentials.Provider{&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}}
-	named := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"),
-		os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
-	if named != "" || !strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
-		chain = append(chain, &credentials.IAM{Client: &http.Client{Timeout: credentialsTimeout}})
+	if b.client.Client, err = minio.New(host, options); err != nil {
+		return nil, err
 	}
-	return chain
+	keepHost(b.client.Client, named != "", l.Bucket, l.Region)
+	return b, nil
 }
 
 // Close ends the idle connections.
@@ -89,29 +85,57 @@ func (b *bucket) Close() error {
 
 // Put implements objstore.Store. The server checks both sums, and a bucket with object lock requires the MD5.
 func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
-	sumMD5, sumSHA := md5.Sum(data), sha256.Sum256(data) //nolint:gosec // see import
+	sumMD5, sumSHA := md5.Sum(data), sha256.Sum256(data)          //nolint:gosec // see import
+	options := minio.PutObjectOptions{DisableContentSha256: true} // Not every service takes a signature in chunks.
+	if b.SSE != "" {
+		options.ServerSideEncryption = serverSide{b.SSE, b.KMSKey}
+	}
 	_, err := b.client.PutObject(ctx, b.Bucket, b.Prefix+name, bytes.NewReader(data), int64(len(data)),
-		base64.StdEncoding.EncodeToString(sumMD5[:]), hex.EncodeToString(sumSHA[:]),
-		minio.PutObjectOptions{DisableContentSha256: true}) // Not every service takes a signature in chunks.
+		base64.StdEncoding.EncodeToString(sumMD5[:]), hex.EncodeToString(sumSHA[:]), options)
 	return b.explain("PutObject", err)
 }
 
+// serverSide asks the bucket to encrypt an object. The client's own types lack aws:kms:dsse.
+type serverSide struct{ algorithm, key string }
+
+// Type implements encrypt.ServerSide.
+func (s serverSide) Type() encrypt.Type {
+	if s.algorithm == objstore.SSES3 {
+		return encrypt.S3
+	}
+	return encrypt.KMS
+}
+
+// Marshal implements encrypt.ServerSide.
+func (s serverSide) Marshal(h http.Header) {
+	h.Set(encrypt.SseGenericHeader, s.algorithm)
+	if s.key != "" {
+		h.Set(encrypt.SseKmsKeyID, s.key)
+	}
+}
+
 // Get implements objstore.Store.
-func (b *bucket) Get(ctx context.Context, name string) (data []byte, err error) {
+func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
+	data, err := b.get(ctx, name, "")
+	return data, b.explain("GetObject", err)
+}
+
+// get returns a version of an object, or the current one.
+func (b *bucket) get(ctx context.Context, name, version string) (data []byte, err error) {
 	for range attemptsMax { // The client repeats a request, but not the reading of its body.
-		if data, err = b.download(ctx, name); !errors.Is(err, errBroken) || ctx.Err() != nil {
+		if data, err = b.download(ctx, name, version); !errors.Is(err, errBroken) || ctx.Err() != nil {
 			break
 		}
 	}
-	return data, b.explain("GetObject", err)
+	return data, err
 }
 
 var errBroken = errors.New("the download broke off")
 
-func (b *bucket) download(ctx context.Context, name string) ([]byte, error) {
+func (b *bucket) download(ctx context.Context, name, version string) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	body, info, _, err := b.client.GetObject(ctx, b.Bucket, b.Prefix+name, minio.GetObjectOptions{})
+	body, info, _, err := b.client.GetObject(ctx, b.Bucket, b.Prefix+name, minio.GetObjectOptions{VersionID: version})
 	if err != nil {
 		return nil, err
 	}
@@ -163,11 +187,13 @@ func (b *bucket) explain(action string, err error) error {
 		return nil
 	}
 	if !errors.As(err, &r) || r.StatusCode == 0 {
-		return fmt.Errorf("bucket %s cannot be reached: %w", b.Bucket, err)
+		return b.unreached(err)
 	}
 	advice := ""
 	switch {
 	case r.Code == "NoSuchKey" && action != "PutObject": // The client gives that code to any bare 404.
+		return objstore.ErrNotFound
+	case r.Code == "NoSuchVersion":
 		return objstore.ErrNotFound
 	case r.Code == "NoSuchBucket":
 		advice = "create the bucket, or correct the URL"
@@ -179,14 +205,31 @@ func (b *bucket) explain(action string, err error) error {
 		advice = "give the bucket's region in the URL"
 	case r.StatusCode == http.StatusInsufficientStorage, strings.Contains(r.Code, "Quota"):
 		advice = "the bucket is full; make room, or shorten archive-retention"
-	case r.StatusCode == http.StatusForbidden && b.keys.IsExpired(): // So it is if no provider had any.
-		advice = "no credentials were found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+	case strings.HasPrefix(r.Code, "KMS."), strings.Contains(r.Message, "kms:"):
+		advice = "check the KMS key, and that the credentials allow kms:GenerateDataKey and kms:Decrypt with it"
+	case r.Code == "AccessDenied" && action == "PutObject" && b.SSE == "":
+		advice = b.keys.advice("s3:PutObject") + ". If a policy demands server-side encryption, add sse= to the URL"
 	case r.StatusCode == http.StatusForbidden:
-		advice = "check the credentials, and that they allow s3:" + action
+		advice = b.keys.advice("s3:" + action)
 	}
 	text := fmt.Sprintf("bucket %s answers %d %s: %.200s", b.Bucket, r.StatusCode, r.Code, r.Message)
 	if advice != "" {
 		text += " (" + advice + ")"
 	}
 	return errors.New(text)
+}
+
+// unreached explains a request that got no answer from the bucket. It passes on only the text of a network's error,
+// since the command line would take it for one of a node, and advise flags that do not apply here.
+func (b *bucket) unreached(err error) error {
+	advice := ""
+	switch {
+	case errors.As(err, new(*credentialsError)):
+		return fmt.Errorf("bucket %s: %w", b.Bucket, err)
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("bucket %s cannot be reached: %w", b.Bucket, err)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		advice = " (name the file of its certificate authority in the environment variable AWS_CA_BUNDLE)"
+	}
+	return fmt.Errorf("bucket %s cannot be reached: %s%s", b.Bucket, err.Error(), advice)
 }
