@@ -120,3 +120,22 @@ func (r *BackupReader) Split(shares []BackupShare) error {
 	}
 	return nil
 }
+
+// Filter writes a backup with the keys that match. As with a share, its metadata lack their number.
+func (r *BackupReader) Filter(dst io.Writer, match func(db int, key string) bool) error {
+	head := mergeHeads([]*BackupReader{r}, new(r.Meta))
+	head.meta.Seq = r.l.s.Seq
+	w, err := newRawKeyWriter(dst, head, BackupMeta{ClusterID: r.Meta.ClusterID, Slots: r.Meta.Slots})
+	if err != nil {
+		return err
+	}
+	for k := new(snapfile.RawKey); r.next(k); {
+		if match(k.DB(), store.UnsafeString(k.Name)) {
+			w.Add(k)
+		}
+	}
+	if r.err != nil {
+		return r.err
+	}
+	return w.close()
+}

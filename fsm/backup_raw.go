@@ -39,6 +39,9 @@ func OpenBackup(src io.Reader) (*BackupReader, error) {
 	return r, r.err
 }
 
+// HasChangedKeys reports whether the cluster had ever changed a key, since its start or its last restore.
+func (r *BackupReader) HasChangedKeys() bool { return r.l.s.Seq > 0 }
+
 func (r *BackupReader) more() bool { return !r.done && r.err == nil }
 
 // record reads one record and processes it, unless it is a key.

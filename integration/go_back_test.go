@@ -134,7 +134,7 @@ func TestRestoreAfterADisaster(t *testing.T) {
 	fresh := testcluster.Start(t, o).Leader()
 	awaitArchive(t, fresh)
 	restore := []string{"restore", "--addr", fresh.RespAddr, "--archive", url, "--identity", keyFile}
-	mustFail(t, "needs --archive", "restore", file, "--addr", fresh.RespAddr, "--dry-run")
+	mustFail(t, "needs --archive", "restore", file, "--addr", fresh.RespAddr, "--users")
 	mustFail(t, "it is empty", append(restore, "--to-time", "")...)
 	var result struct {
 		Cluster string

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
@@ -220,8 +218,8 @@ func archiveServeCommand(l *pitr.Location) *cobra.Command {
 		Long: `Run a read-only server with the data of a moment, to look at them before a restore. Its clock is stopped
 at that moment, so no key expires. It has the keys of all shards, and needs memory for them.
 
-The cluster's users do not apply. The server takes its password from the environment variable
-` + clusterclient.PasswordEnv + `, and without one accepts only clients on this machine.`,
+The cluster's users do not apply. The server takes its password as other commands do, and without one accepts
+only clients on this machine.`,
 		Example: `  redoubt archive serve data/archive --before 1234.2 --port 6400
   redis-cli -p 6400 GET greeting`,
 		Args: cobra.ExactArgs(1),
@@ -229,13 +227,18 @@ The cluster's users do not apply. The server takes its password from the environ
 			if at.Port <= 0 {
 				return errors.New("--port must be positive")
 			}
-			l.URL, at.Password = args[0], os.Getenv(clusterclient.PasswordEnv)
+			var err error
+			if at.Password, err = findPassword(at.Password); err != nil {
+				return err
+			}
+			l.URL = args[0]
 			r.Location = *l
 			ready := func(p *pitr.Plan) error { return showResult(cmd, p, nil) }
 			return pitr.Serve(cmd.Context(), newUI(cmd), r, at, ready)
 		},
 	}
 	selectionFlags(&r.Selection, cmd.Flags())
+	cmd.Flags().StringVar(&at.Password, "password", "", "the password that clients must give"+passwordDefault)
 	cmd.Flags().IntVar(&at.Port, "port", 6400, "client port")
 	cmd.Flags().StringVar(&at.Bind, "bind", "127.0.0.1", "`address` to listen on")
 	return cmd

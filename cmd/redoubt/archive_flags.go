@@ -16,6 +16,7 @@ func locationFlags(l *pitr.Location, f *pflag.FlagSet) {
 	f.StringArrayVar(&l.Identities, "identity", nil, "`file` with the private key of an encrypted archive; repeatable")
 	f.StringVar(&l.Cluster, "cluster", "", "`id` of the cluster, if several share the archive")
 	f.StringVar(&l.Shard, "shard", "", "read only the history of the shard with this `id`")
+	f.BoolVar(&l.Versions, "versions", false, "read what a bucket with versioning has kept of deleted or overwritten objects")
 	f.StringArrayVar(&l.Timelines, "timeline", nil,
 		"`id` of a timeline to follow, in place of the one that was live at the moment; one for each shard at most")
 }
@@ -53,10 +54,17 @@ func archiveFlags(cmd *cobra.Command, r *pitr.Request, more func(*pflag.FlagSet)
 	locationFlags(&r.Location, f)
 	selectionFlags(&r.Selection, f)
 	f.BoolVar(&r.ShiftDeadlines, "shift-deadlines", false, "give each key the time to live that it had at the moment")
-	f.BoolVar(&r.DryRun, "dry-run", false, "replay the moment and show the plan, but change nothing")
+	f.BoolVar(&r.DryRun, "dry-run", false, "show the plan, but change nothing")
 	more(f)
 	f.VisitAll(func(f *pflag.Flag) { f.Annotations = map[string][]string{archiveOnly: nil} })
 	cmd.Flags().AddFlagSet(f)
+}
+
+// alsoForFile lets flags of archiveFlags apply to a backup too.
+func alsoForFile(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		cmd.Flag(name).Annotations = nil
+	}
 }
 
 // needsArchive refuses the flags of archiveFlags. To ignore --dry-run or --keys would replace all data.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -26,8 +27,8 @@ If the cluster has several shards, the file holds all of them. They are taken at
 leaders, or with --follower from their followers.
 
 The file has checksums and everything that "redoubt restore" needs. It is also an RDB file that redis-server
-7.0 can load. It appears under its name only once it is complete, verified and on disk. Use -o - to write to
-standard output.`,
+7.0 can load, unless it has JSON or Bloom filter keys. It appears under its name only once it is
+complete, verified and on disk. Use -o - to write to standard output.`,
 		Example: `  redoubt backup --follower -o /var/backups/redoubt-$(date +%F).rdb
   redoubt backup --addr 10.0.0.2:6379 -o - | gzip > redoubt.rdb.gz`,
 		Args: cobra.NoArgs,
@@ -62,6 +63,9 @@ its offset, and the exit status is then 1. Use - to read standard input.`,
 	}
 }
 
+// planFlags are those of a moment that the restore of a file takes too. With any of them it shows a plan.
+var planFlags = []string{"keys", "db", "only-missing", "functions", "indexes", "shift-deadlines", "dry-run", "output"}
+
 func restoreCommand() *cobra.Command {
 	a, o, r := new(clusterclient.Admin), backup.Options{}, pitr.Request{}
 	cmd := &cobra.Command{
@@ -73,6 +77,13 @@ one node with --bootstrap; the others may join before or after the restore.
 The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
 newest. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
 Keys whose deadline has passed since expire at once, unless --shift-deadlines is given.
+These flags and --dry-run work with a file too.
+
+The plan names what is left out. Users change only with --users, which needs an archive. With chosen keys,
+--functions and --indexes bring those back too; --only-missing by itself includes the indexes.
+
+If several clusters or timelines could be meant, the command lists them and asks at a terminal. Otherwise it
+fails, and --cluster or --timeline chooses. --yes never does.
 
 The file is verified first. If the cluster holds data, the command asks for confirmation unless --yes is
 given. Clients keep using the old data during the upload, and then all nodes switch atomically. A failure
@@ -88,6 +99,7 @@ their part before the first one switches. The parts need as much space in TMPDIR
 Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import".`,
 		Example: `  redoubt restore /var/backups/redoubt-2026-12-17.rdb --addr 10.0.0.1:6379
   redoubt restore redoubt.rdb.gz --yes
+  redoubt restore redoubt.rdb.gz --keys 'user:42*' --dry-run
   redoubt restore --archive s3://my-bucket/redoubt --to-time "10m ago"
   redoubt restore --archive data/archive --before 1234.2 --keys 'user:*' --only-missing`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -99,17 +111,22 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if r.URL == "" {
+			if r.URL == "" && !slices.ContainsFunc(planFlags, cmd.Flags().Changed) {
 				return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
 			}
+			r.File = cmp.Or(args...)
 			result, err := pitr.Restore(cmd.Context(), a, newUI(cmd), r, o)
 			return showResult(cmd, result, err)
 		},
 	}
 	archiveFlags(cmd, &r, func(f *pflag.FlagSet) {
 		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
+		f.BoolVar(&r.Users, "users", false, "give the users their passwords and rights of that moment; others stay")
+		f.BoolVar(&r.Functions, "functions", false, "with chosen keys, restore the function libraries too")
+		f.BoolVar(&r.Indexes, "indexes", false, "with chosen keys, restore the search indexes that the cluster lacks")
 		f.Var(new(outputFormat("table")), "output", "output `format`: table or json")
 	})
+	alsoForFile(cmd, planFlags...)
 	cmd.Flags().BoolVar(&o.Yes, "yes", false, "replace the cluster's data without asking")
 	cmd.Flags().BoolVar(&o.DropFirst, "drop-first", false,
 		"if memory is short, free the old data before loading the new, and serve nothing meanwhile")

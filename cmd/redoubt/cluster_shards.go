@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -92,12 +91,16 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 		// This replaces the parent's check of the flags, which fails if no address of a list answers yet.
 		PersistentPreRun: func(*cobra.Command, []string) {},
 	}
-	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+")")
+	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+", or the file in "+newPasswordEnv+clusterclient.FileSuffix+")")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {
 		if err := o.AwaitStart(ctx, func() error { return checkConnection(o.Admin) }); err != nil {
 			return "", err
 		}
-		return o.Add(ctx, args, cmp.Or(*password, os.Getenv(newPasswordEnv), o.Options.Password))
+		other, err := clusterclient.Password(*password, newPasswordEnv)
+		if err != nil {
+			return "", err
+		}
+		return o.Add(ctx, args, cmp.Or(other, o.Options.Password))
 	})
 }
 

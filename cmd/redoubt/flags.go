@@ -1,12 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,13 +16,22 @@ import (
 const redisPasswordEnv = "REDISCLI_AUTH"
 
 // passwordFileEnv names a file with the password, such as the one in a node's config-dir.
-const passwordFileEnv = clusterclient.PasswordEnv + "_FILE"
+const passwordFileEnv = clusterclient.PasswordEnv + clusterclient.FileSuffix
+
+// passwordDefault ends the help of --password.
+const passwordDefault = " (default: the environment variable " + clusterclient.PasswordEnv + " or " + redisPasswordEnv +
+	", or the file in " + passwordFileEnv + ")"
+
+// findPassword returns the value of --password, or else what the environment has.
+func findPassword(flag string) (string, error) {
+	return clusterclient.Password(flag, clusterclient.PasswordEnv, redisPasswordEnv)
+}
 
 // connectionFlags registers the address, credential and TLS flags.
 func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
 	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host or host:port; with a comma-separated list, the first that answers is used")
 	f.StringVar(&a.Options.User, "user", "", "ACL user (default: the default user)")
-	f.StringVar(&a.Options.Password, "password", "", "password (default: the environment variable "+clusterclient.PasswordEnv+" or "+redisPasswordEnv+")")
+	f.StringVar(&a.Options.Password, "password", "", "password"+passwordDefault)
 	f.BoolVar(&a.Options.TLS, "tls", false, "connect with TLS")
 	f.StringVar(&a.Options.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
 	f.StringVar(&a.Options.Files.Cert, "cert", "", "PEM `file` of a client certificate")
@@ -40,13 +46,9 @@ func checkConnection(a *clusterclient.Admin) error {
 	if !a.Options.TLS && (a.Options.Files.Cert != "" || a.Options.Files.CA != "") {
 		return errors.New("--cacert, --cert and --key need --tls")
 	}
-	a.Options.Password = cmp.Or(a.Options.Password, os.Getenv(clusterclient.PasswordEnv), os.Getenv(redisPasswordEnv))
-	if file := os.Getenv(passwordFileEnv); file != "" && a.Options.Password == "" {
-		password, err := os.ReadFile(file)
-		if err != nil {
-			return fmt.Errorf("%s: %w", passwordFileEnv, err)
-		}
-		a.Options.Password = string(password)
+	var err error
+	if a.Options.Password, err = findPassword(a.Options.Password); err != nil {
+		return err
 	}
 	if a.Options.User != "" && a.Options.Password == "" {
 		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)

@@ -46,3 +46,14 @@ func TestClusterFlags(t *testing.T) {
 		t.Errorf("%v, %q", err, a.Options.Password)
 	}
 }
+
+func TestServeTakesThePasswordAsOthersDo(t *testing.T) {
+	t.Setenv(clusterclient.PasswordEnv, "")
+	t.Setenv(redisPasswordEnv, "")
+	t.Setenv(passwordFileEnv, t.TempDir()+"/missing")
+	cmd := root()
+	cmd.SetArgs([]string{"archive", "serve", t.TempDir()})
+	if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), passwordFileEnv) {
+		t.Errorf("a password file that cannot be read: %v", err)
+	}
+}

@@ -37,7 +37,8 @@ Sentinels are pointed to the cluster's leader, also after later leader changes, 
 If the source is a Redis Cluster, or the cluster has several shards, this command does the replication itself
 and must keep running. Name any node on each side. Run it a second time with --cut-over or --stop to end it.
 
-The source's password can also be given in ` + importer.SourcePasswordEnv + `.
+The source's password can also be given in ` + importer.SourcePasswordEnv + `, or in the file that
+` + importer.SourcePasswordEnv + clusterclient.FileSuffix + ` names.
 
 rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certificate, and --cut-over uses
 --cacert, --cert and --key.`,

@@ -30,6 +30,9 @@ and the client address of any member.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			server.RelaxTimers() // This may re-exec, so it comes first: the configuration could be a pipe.
 			cfg, warnings, err := server.LoadConfig(cmd.Flags(), file)
+			if err == nil && cfg.String("requirepass") == "" && !check {
+				warnOfClientPassword(cmd)
+			}
 			if check {
 				return printCheck(cmd.OutOrStdout(), warnings, err)
 			}
@@ -43,6 +46,14 @@ and the client address of any member.`,
 	cmd.Flags().BoolVar(&check, "check-config", false, "report invalid and ignored settings, then exit")
 	config.BindFlags(cmd.Flags())
 	return cmd
+}
+
+// warnOfClientPassword speaks up if the environment has a password for the tools, which a node does not take as its own.
+func warnOfClientPassword(cmd *cobra.Command) {
+	if password, _ := findPassword(""); password != "" {
+		newUI(cmd).Warnf("the password in the environment is for the commands that connect to a node. This node runs " +
+			"without a password unless it has users: set requirepass, or put that file into config-dir")
+	}
 }
 
 // noArgs rejects positional arguments, with a hint at the likely mistake.

@@ -44,6 +44,7 @@ func (f *File) sendInParts(name []byte, deadline int64) error {
 		rename = "RENAME"
 	}
 	last := &Call{DB: f.db, Key: name, Args: datatype.Args(rename, temp, name), Barrier: true, Expires: deadline != 0}
+	last.Deadline = deadline
 	if err := f.take(last); err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ func (f *File) restore(rec *rdb.Record, value []byte) error {
 		f.idle = strconv.AppendInt(f.idle[:0], rec.Idle, 10)
 		args = append(args, wordIdleTime, f.idle)
 	}
-	f.restoreCall = Call{DB: f.db, Key: rec.Name, Args: args, Unordered: string(rec.Name) != f.o.Temp}
+	f.restoreCall = Call{DB: f.db, Key: rec.Name, Args: args, Deadline: rec.Deadline, Unordered: string(rec.Name) != f.o.Temp}
 	return f.take(&f.restoreCall)
 }
 

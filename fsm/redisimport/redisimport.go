@@ -25,6 +25,8 @@ type Call struct {
 	WithNext bool
 	// Expires marks the renaming of a value that may have expired by then.
 	Expires bool
+	// Deadline is that of the key in the call that makes it appear, or 0.
+	Deadline int64
 	// Barrier marks a call that must be sent by itself, after all earlier calls are confirmed. All other calls may be
 	// resent in order if their outcome is unknown.
 	Barrier bool

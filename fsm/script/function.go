@@ -25,6 +25,9 @@ type Library struct {
 	functions  []*libFunction
 }
 
+// Name returns the name that the first line of the code gives.
+func (l *Library) Name() string { return l.name }
+
 type libFunction struct {
 	lib         *Library
 	name        string

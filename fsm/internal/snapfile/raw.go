@@ -17,6 +17,9 @@ type RawKey struct {
 	extra, payload []byte
 }
 
+// DB returns the number of the key's database.
+func (k *RawKey) DB() int { return k.db }
+
 // rawGroupBytesGoal is the size at which a RawWriter ends a group of keys early.
 const rawGroupBytesGoal = 256 << 10
 

@@ -20,6 +20,7 @@ type Options struct {
 	Follower  bool // Save reads from the most up-to-date follower
 	Yes       bool // Restore replaces data without asking
 	DropFirst bool // Restore may pause the cluster, if the old and the new data do not fit together
+	DryRun    bool // Restore ends after its checks, before the upload
 }
 
 // Save writes a backup.

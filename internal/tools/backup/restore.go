@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -9,9 +10,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/resp"
 )
 
 // Restore replaces the cluster's data with a backup.
@@ -21,8 +25,44 @@ func Restore(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path 
 		return err
 	}
 	defer f.Close()
-	_, err = RestoreFile(ctx, a, ui, f, path, o)
+	if _, err = RestoreFile(ctx, a, ui, f, path, o); err == nil {
+		ui.Printf("%s", NoUsers)
+	}
 	return err
+}
+
+// NoUsers tells what the restore of any backup leaves out.
+const NoUsers = "A backup has no users, so the cluster keeps its own"
+
+// Open returns a backup that it has verified. The caller must close it.
+func Open(ui *terminal.UI, path string) (*os.File, backup.Meta, error) {
+	f, size, err := openBackup(path, ui.In)
+	if err != nil {
+		return nil, backup.Meta{}, err
+	}
+	meta, err := check(f, size, ui.Progress)
+	if err != nil {
+		return nil, meta, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
+	}
+	return f, meta, nil
+}
+
+// NeverHeldKeys reports whether the shard of a leader is known to have had no key at any time. It reads the beginning of
+// a backup, which counts the changes of keys since the last restore.
+func NeverHeldKeys(ctx context.Context, a *clusterclient.Admin, leader string) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var restores resp.RestoreInfo
+	v, err := a.Do(ctx, leader, "REDOUBT", "RESTORE", "STATUS")
+	if err != nil || json.Unmarshal([]byte(v.Str), &restores) != nil || restores.Restored != 0 {
+		return false
+	}
+	s, err := dialStream(ctx, leader, a.Options)
+	if err != nil {
+		return false
+	}
+	r, err := fsm.OpenBackup(s)
+	return err == nil && !r.HasChangedKeys()
 }
 
 // RestoreFile is Restore for an open file, which messages call path. It returns the number of keys.
@@ -45,14 +85,14 @@ func RestoreFile(
 		return 0, err
 	}
 	j := &restoreJob{Admin: a, progress: ui.Progress, file: io.NewSectionReader(f, 0, size), meta: &meta, outcomes: map[string]outcome{}}
-	j.dropFirst = o.DropFirst
+	j.dropFirst, j.dryRun = o.DropFirst, o.DryRun
 	if o.ThisShard {
 		if shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return !s.Asked }); len(shards) == 0 {
 			return 0, slots.ErrRemoved
 		}
 		j.only = shards[0].Shard
 	}
-	if err := j.confirm(ctx, ui, shards, path, o.Yes); err != nil {
+	if err := j.confirm(ctx, ui, shards, path, o.Yes || o.DryRun); err != nil {
 		return 0, err
 	}
 	ctx, stop := terminal.Interruptible(ctx)
@@ -60,6 +100,9 @@ func RestoreFile(
 	start := time.Now()
 	if err := j.run(ctx); err != nil {
 		return 0, fmt.Errorf("restore %s: %w", path, err)
+	}
+	if o.DryRun {
+		return 0, nil
 	}
 	fmt.Fprintf(ui.Out, "%d keys restored in %s\n", j.keys, time.Since(start).Round(10*time.Millisecond))
 	if j.keys != meta.Keys {

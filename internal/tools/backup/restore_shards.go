@@ -36,6 +36,7 @@ type restoreJob struct {
 	meta      *backup.Meta
 	only      string // the id of the only shard to restore, or ""
 	dropFirst bool   // see Options
+	dryRun    bool
 	// outcomes has, by shard, what the latest attempt that may have changed it did.
 	outcomes map[string]outcome
 	keys     int
@@ -92,6 +93,9 @@ func (j *restoreJob) attempt(ctx context.Context, shards clusterclient.SlotMap) 
 		if err := j.checkMemory(ctx, senders[i]); err != nil {
 			return s.Wrap(err)
 		}
+	}
+	if j.dryRun {
+		return nil
 	}
 	if err = j.stage(ctx, shards, senders); err == nil {
 		err = j.checkUnmoved(ctx, shards, true)

@@ -91,6 +91,10 @@ func (im *importer) checkDatabase(db int) error {
 func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take redisimport.Sink) (*redisimport.File, error) {
 	o := sendOptions(im.opts.Replace)
 	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut
+	return im.readWith(src, o, take)
+}
+
+func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimport.Sink) (*redisimport.File, error) {
 	f, err := redisimport.OpenFile(src, o, func(c *redisimport.Call) error {
 		if err := im.checkDatabase(c.DB); err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +41,9 @@ func parseSource(text string) (*liveSource, error) {
 	}
 	s := &liveSource{host: u.Hostname(), port: cmp.Or(u.Port(), "6379")}
 	s.opts.Password, _ = u.User.Password()
-	s.opts.Password = cmp.Or(s.opts.Password, os.Getenv(SourcePasswordEnv))
+	if s.opts.Password, err = clusterclient.Password(s.opts.Password, SourcePasswordEnv); err != nil {
+		return nil, err
+	}
 	s.opts.User = u.User.Username()
 	s.opts.TLS = u.Scheme == "rediss"
 	return s, nil

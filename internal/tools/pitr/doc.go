@@ -5,5 +5,8 @@
 // backup to a temporary file. So the process needs memory for the largest shard, and what follows is the code that
 // handles any backup.
 //
+// Nothing is guessed and nothing is left out in silence: choice.go asks wherever two histories could be meant, and the
+// Plan names the writes (omissions.go) and the users, functions and indexes (definitions.go) that an extract lacks.
+//
 // The command line calls it from one goroutine, and each call returns when its work is done or has failed.
 package pitr

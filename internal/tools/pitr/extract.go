@@ -28,6 +28,8 @@ type Selection struct {
 	Databases []int
 	// ShiftDeadlines gives each key and field the time to live that it had at the moment.
 	ShiftDeadlines bool
+	// Users, Functions and Indexes ask a restore for these too. A whole one has the last two in any case.
+	Users, Functions, Indexes bool
 	// Version is this build's, for the metadata of the backup.
 	Version string
 }
@@ -38,15 +40,18 @@ func (s *Selection) matches(db int, key string) bool {
 	return (len(s.Databases) == 0 || slices.Contains(s.Databases, db)) && matchesAny(s.Keys, key)
 }
 
-// matchesAny is true without patterns.
+// matchesAny is true without patterns. As in KEYS, "*" matches the key whose name is empty too.
 func matchesAny(patterns []string, key string) bool {
-	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(p string) bool { return glob.Match(p, key, false) })
+	return len(patterns) == 0 || slices.ContainsFunc(patterns, func(p string) bool {
+		return p == "*" || glob.Match(p, key, false)
+	})
 }
 
 // Extract is a moment as a backup in a temporary file. The caller must close it.
 type Extract struct {
 	*os.File
-	Plan *Plan
+	Plan        *Plan
+	definitions definitions
 }
 
 // reader returns the backup from its beginning.
@@ -65,6 +70,7 @@ type cut struct {
 	gives, holds slots.Set
 	file         *os.File
 	counts       fsm.Extracted
+	defined      fsm.Definitions
 }
 
 // extraction is the state of Source.Extract.
@@ -92,7 +98,7 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 	if err != nil {
 		return nil, err
 	}
-	if x.cluster, err = s.cluster(to); err != nil {
+	if x.cluster, err = s.cluster(ctx); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -106,7 +112,10 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 	if err := x.writeCuts(ctx); err != nil {
 		return nil, err
 	}
-	x.describe()
+	x.noteTimelines(ctx, to == archive.Target{})
+	x.noteEnds(to)
+	defined := x.describe()
+	x.noteTarget(defined)
 	f, err := x.merge()
 	if err != nil {
 		return nil, err
@@ -114,7 +123,7 @@ func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err er
 	if err := ctx.Err(); err != nil { // Writing does not notice Ctrl-C, and a restore must not follow it.
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Extract{f, &x.plan}, nil
+	return &Extract{f, &x.plan, defined}, nil
 }
 
 // findCuts decides the moment and each shard's target. It refuses what names alone show to be out of reach.
@@ -132,7 +141,9 @@ func (x *extraction) findCuts(ctx context.Context, to archive.Target, prefix str
 	var first error
 	for _, shard := range x.cluster.Shards {
 		if shard != named {
-			if err := inShard(x.cluster, shard.ID, x.addCut(shard, to)); err != nil {
+			if err := inShard(x.cluster, shard.ID, x.addCut(ctx, shard, to)); errors.As(err, new(*unchosenError)) {
+				return err
+			} else if err != nil {
 				x.absent[shard.ID], first = err, cmp.Or(first, err)
 			}
 		}
@@ -145,7 +156,7 @@ func (x *extraction) findCuts(ctx context.Context, to archive.Target, prefix str
 
 // addPosition adds the cut before a command, whose time is the moment.
 func (x *extraction) addPosition(ctx context.Context, shard *archive.Shard, to archive.Target) error {
-	t, err := x.timeline(shard, to)
+	t, err := x.chooseTimeline(ctx, shard, to)
 	if err != nil {
 		return err
 	}
@@ -165,8 +176,8 @@ func (x *extraction) addPosition(ctx context.Context, shard *archive.Shard, to a
 	return err
 }
 
-func (x *extraction) addCut(shard *archive.Shard, to archive.Target) error {
-	t, err := x.timeline(shard, to)
+func (x *extraction) addCut(ctx context.Context, shard *archive.Shard, to archive.Target) error {
+	t, err := x.chooseTimeline(ctx, shard, to)
 	if err != nil {
 		return err
 	}
@@ -191,8 +202,8 @@ func (x *extraction) addCut(shard *archive.Shard, to archive.Target) error {
 	return err
 }
 
-// checkEnd deals with a moment after the last entry of all shards. An idle cluster uploads nothing, so a time that has
-// passed stands for the newest moment.
+// checkEnd deals with a moment after the last entry of all shards. A time that has passed stands for the newest moment,
+// and noteEnds warns unless that is known to be the same state.
 func (x *extraction) checkEnd(to archive.Target) error {
 	var end archive.Point
 	for _, c := range x.cuts {
@@ -206,9 +217,6 @@ func (x *extraction) checkEnd(to archive.Target) error {
 	case to.Time <= end.Time:
 	case to.Time > x.now.UnixMilli():
 		return &archive.UnreachableError{Target: to, Earlier: end}
-	default:
-		x.notef("the archive ends earlier, at %s. That is the same state unless the cluster took writes which "+
-			"did not reach the archive", archive.FormatTime(end.Time))
 	}
 	return nil
 }
@@ -293,7 +301,7 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, archive.Options{Setup: pauseIndexes}); err != nil {
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
-	c.state, x.lastBytes = m.Slots(), m.Memory()
+	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.Memory()
 	return m, nil
 }
 

@@ -8,9 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
-	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 func TestExtractFindsTheMoment(t *testing.T) {
@@ -103,25 +101,4 @@ type afterGet struct {
 func (s afterGet) Get(ctx context.Context, name string) ([]byte, error) {
 	defer s.then()
 	return s.Memory.Get(ctx, name)
-}
-
-func TestSeveralClusters(t *testing.T) {
-	old, fresh := newNode(firstID), newNode(secondID)
-	old.Do("SET a 1")
-	s := archived(t, old, fresh)
-	for _, into := range []live{{}, {shards: []string{secondID}, keyspace: "db0:keys=1"}} {
-		s.into = into
-		if _, err := s.Extract(t.Context(), Selection{}); !errors.Is(err, archive.ErrSeveralClusters) {
-			t.Errorf("into %+v: %v", into, err)
-		}
-	}
-	s.into = live{shards: []string{secondID}}
-	m, _ := extracted(t, s, Selection{})
-	expect(t, m, "GET a", "1")
-	s.Cluster = "bb"
-	m, _ = extracted(t, s, Selection{})
-	expect(t, m, "GET a", "-")
-	s.Timelines = []string{"x"}
-	_, err := s.Extract(t.Context(), Selection{})
-	testenv.Contains(t, fmt.Sprint(err), "no timeline")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/backup"
 )
 
 // uploadWait is how long a write may take to reach the archive, with the default interval.
@@ -21,18 +22,27 @@ type live struct {
 	shards []string
 	// keyspace describes its keys, and is empty if it has none.
 	keyspace string
+	// unused is set if it has never held a key.
+	unused bool
+	// complete has, for each shard whose archive has every write, the last entry there.
+	complete map[string]uint64
 	// lacks has, for each shard whose archive is behind, the time of the first write that is missing there.
 	lacks map[string]int64
+}
+
+// targetShards returns the cluster's shards, or only that of the node at a.Addr.
+func targetShards(ctx context.Context, a *clusterclient.Admin, thisShard bool) (clusterclient.SlotMap, error) {
+	shards, err := clusterclient.FetchSlotMap(ctx, a)
+	return slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return thisShard && !s.Asked }), err
 }
 
 // survey asks the cluster, or only the shard of the node at a.Addr.
 func survey(ctx context.Context, a *clusterclient.Admin, thisShard bool) (live, clusterclient.SlotMap, error) {
 	var l live
-	shards, err := clusterclient.FetchSlotMap(ctx, a)
+	shards, err := targetShards(ctx, a, thisShard)
 	if err != nil {
 		return l, nil, err
 	}
-	shards = slices.DeleteFunc(shards, func(s *clusterclient.Shard) bool { return thisShard && !s.Asked })
 	for _, s := range shards {
 		id := s.Shard
 		if id == "" { // A user who may not ask for it only has to name the cluster.
@@ -52,7 +62,7 @@ func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap, t
 	if to != (archive.Target{}) {
 		end = time.UnixMilli(min(to.Time, time.Now().UnixMilli())).Add(uploadWait)
 	}
-	l.lacks = map[string]int64{}
+	l.lacks, l.complete = map[string]int64{}, map[string]uint64{}
 	for i, s := range shards {
 		leader, err := s.Admin.LeaderAddr(ctx)
 		if err != nil {
@@ -69,14 +79,36 @@ func (l *live) awaitArchive(ctx context.Context, shards clusterclient.SlotMap, t
 		}
 		if lag := number("archive", "archive_lag_seconds"); lag > 0 && behind() {
 			l.lacks[l.shards[i]] = time.Now().UnixMilli() - int64(lag*1000)
+		} else if last := number("archive", "archive_to_index"); last > 0 && (lag == 0 || !behind()) {
+			l.complete[l.shards[i]] = uint64(last)
 		}
 	}
 }
 
-// isReplacement reports whether c is this cluster, which is empty and has no past at the target. After a disaster the
-// new cluster has the settings of the old one, and so shares its archive.
-func (l *live) isReplacement(c *archive.Cluster, to archive.Target) bool {
-	return l.keyspace == "" && to.Before.Index == 0 && !slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool {
-		return !slices.Contains(l.shards, s.ID) || to.Time != 0 && s.Runs[0].Began <= to.Time
+// checkUnused finds out whether the cluster has never held a key. To be empty is not enough: it may have been flushed.
+func (l *live) checkUnused(ctx context.Context, shards clusterclient.SlotMap) {
+	l.unused = l.keyspace == "" && len(shards) > 0 && !slices.ContainsFunc(shards, func(s *clusterclient.Shard) bool {
+		leader, err := s.Admin.LeaderAddr(ctx)
+		return err != nil || !backup.NeverHeldKeys(ctx, s.Admin, leader)
 	})
+}
+
+// is reports whether c is the history of this cluster.
+func (l *live) is(c *archive.Cluster) bool {
+	return slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool { return slices.Contains(l.shards, s.ID) })
+}
+
+// isReplacement reports whether c is the history of this cluster, and has never had a key. After a disaster the new
+// cluster has the settings of the old one, and so shares its archive. A cluster that was put back from an empty copy
+// has its keys on another timeline.
+func (l *live) isReplacement(c *archive.Cluster) bool {
+	return l.unused && !slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool {
+		return !slices.Contains(l.shards, s.ID) || len(s.Timelines) > 1
+	})
+}
+
+// vouchesFor reports whether the running shard has said that the timeline has all of its writes.
+func (l *live) vouchesFor(s *archive.Shard, t *archive.Timeline) bool {
+	last, said := l.complete[s.ID]
+	return said && t == s.Timelines[0] && t.End.Index >= last
 }

@@ -32,19 +32,37 @@ func (m Moment) parse(now time.Time) (to archive.Target, shard string, err error
 	return to, shard, err
 }
 
-// ParseTime parses a time as people type it, and returns Unix milliseconds. One without a zone is in that of now.
+// ParseTime parses a time as people type it and as programs print it, and returns Unix milliseconds. One without a zone
+// is in that of now.
 func ParseTime(text string, now time.Time) (int64, error) {
-	words := strings.ToUpper(strings.Join(strings.Fields(text), " "))
-	t, ok := parseRelative(words, now)
-	if !ok {
-		t, ok = parseAbsolute(words, now)
-	}
-	if !ok || t.UnixMilli() <= 0 {
+	t, err := parseTime(strings.ToUpper(strings.Join(strings.Fields(text), " ")), now)
+	switch {
+	case errors.Is(err, errNoTime), err == nil && t.UnixMilli() <= 0:
 		return 0, fmt.Errorf(`%q is no time: give one like 2026-12-17T20:01:47Z, "2026-12-17 21:01", 21:01:47, `+
-			`"yesterday 21:01" or "10m ago"`, text)
+			`"yesterday 8pm" or "10m ago"`, text)
+	case err != nil:
+		return 0, fmt.Errorf("the time %q is unclear: %w", text, err)
 	}
 	return t.UnixMilli(), nil
 }
+
+func parseTime(words string, now time.Time) (time.Time, error) {
+	if t, ok := parseRelative(words, now); ok {
+		return t, nil
+	}
+	if part := unixTime.FindStringSubmatch(words); part != nil {
+		ms, err := strconv.ParseInt((part[1] + part[2] + part[3] + "000")[:13], 10, 64)
+		return time.UnixMilli(ms), err
+	}
+	if c, ok := parseCalendar(words); ok {
+		return c.resolve(now)
+	}
+	return now, errNoTime
+}
+
+// spanWords turns the words of a span into numbers.
+var spanWords = strings.NewReplacer(" HALF AN ", " 0.5 ", " HALF A ", " 0.5 ", " AND ", " ", ", ", " ", " AN ", " 1 ",
+	" A ", " 1 ", " ONE ", " 1 ", " TWO ", " 2 ", " THREE ", " 3 ", " FIVE ", " 5 ", " TEN ", " 10 ", " FOUR ", " 4 ")
 
 var (
 	spanPart = regexp.MustCompile(`^ ?([0-9]+(?:\.[0-9]+)?) ?([A-Z]+)`)
@@ -69,6 +87,7 @@ const spanMax = 100 * 365 * 24 * time.Hour
 
 func parseRelative(text string, now time.Time) (time.Time, bool) {
 	rest, ok := strings.CutSuffix(text, " AGO")
+	rest = spanWords.Replace(spanWords.Replace(" " + rest)) // Two words in a row share a space.
 	for ok && rest != "" {
 		part := spanPart.FindStringSubmatch(rest)
 		if part == nil {
@@ -85,40 +104,13 @@ func parseRelative(text string, now time.Time) (time.Time, bool) {
 	return now, ok || text == "NOW"
 }
 
-func parseAbsolute(text string, now time.Time) (time.Time, bool) {
-	if part := unixTime.FindStringSubmatch(text); part != nil {
-		ms, err := strconv.ParseInt((part[1] + part[2] + part[3] + "000")[:13], 10, 64)
-		return time.UnixMilli(ms), err == nil
-	}
-	// Other names of zones are ambiguous, and package time would take one that it does not know for UTC.
-	local, offset := now.Zone()
-	if rest, ok := strings.CutSuffix(text, " "+strings.ToUpper(local)); ok && local[0] != '+' && local[0] != '-' {
-		text, now = rest, now.In(time.FixedZone(local, offset))
-	}
-	for _, name := range []string{"UTC", "GMT", "Z"} {
-		if rest, ok := strings.CutSuffix(text, name); ok {
-			text, now = strings.TrimSpace(rest), now.UTC()
-		}
-	}
-	if rest, ok := strings.CutPrefix(text, "YESTERDAY "); ok {
-		text = now.AddDate(0, 0, -1).Format("2006-01-02 ") + rest
-	} else if text = strings.TrimPrefix(text, "TODAY "); strings.Contains(text[:min(len(text), 3)], ":") {
-		text = now.Format("2006-01-02 ") + text
-	}
-	for _, clock := range []string{" 15:04:05", " 15:04", ""} {
-		for _, zone := range []string{"", "-07:00", "-0700", "-07", " -07:00", " -0700", " -07"} {
-			t, err := time.ParseInLocation("2006-01-02"+clock+zone, strings.Replace(text, "T", " ", 1), now.Location())
-			if err == nil {
-				return t, true
-			}
-		}
-	}
-	return now, false
-}
-
 // DescribeTime returns a time in UTC and in the zone of now, and how long ago it was.
 func DescribeTime(ms int64, now time.Time) string {
-	t := time.UnixMilli(ms).In(now.Location())
+	zone, err := localZone(now)
+	t := time.UnixMilli(ms).In(zone)
+	if err != nil {
+		return fmt.Sprintf("%s (%s ago; %s)", archive.FormatTime(ms), max(now.Sub(t), 0).Round(time.Second), err)
+	}
 	return fmt.Sprintf("%s (%s local time, %s ago)", archive.FormatTime(ms), t.Format("2006-01-02 15:04:05 MST"),
 		max(now.Sub(t), 0).Round(time.Second))
 }

@@ -7,10 +7,13 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/backup"
 )
 
 // Plan describes an extract.
 type Plan struct {
+	// File is set if the moment is that of a backup. It has no Parts then.
+	File      string `json:"file,omitempty"`
 	Cluster   string `json:"cluster"`
 	Time      string `json:"time"`
 	TimeMilli int64  `json:"time_ms"`
@@ -20,9 +23,12 @@ type Plan struct {
 	Missing slots.Set `json:"missing_slots,omitzero"`
 	Keys    int       `json:"keys"`
 	// Expiring counts the keys with a deadline, and Lapsed those whose deadline has passed since the moment.
-	Expiring int      `json:"keys_with_deadline"`
-	Lapsed   int      `json:"keys_expired_since"`
-	Shifted  bool     `json:"deadlines_shifted"`
+	Expiring int  `json:"keys_with_deadline"`
+	Lapsed   int  `json:"keys_expired_since"`
+	Shifted  bool `json:"deadlines_shifted"`
+	// Taken and LeftOut divide what the moment has beside keys.
+	Taken    Names    `json:"included,omitzero"`
+	LeftOut  Names    `json:"left_out,omitzero"`
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -39,7 +45,8 @@ func (x *extraction) notef(format string, args ...any) {
 	x.plan.Warnings = append(x.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (x *extraction) describe() {
+// describe fills in the plan, and returns what the shards define.
+func (x *extraction) describe() (defined definitions) {
 	p := &x.plan
 	p.Cluster, p.Time, p.TimeMilli = x.cluster.ID, archive.FormatTime(x.moment), x.moment
 	p.Before, p.Shifted, p.Missing = x.sel.Before, x.sel.ShiftDeadlines, slots.All()
@@ -47,19 +54,30 @@ func (x *extraction) describe() {
 		p.Parts = append(p.Parts, Part{c.shard.ID, c.timeline.ID, c.at, c.gives.Len(), c.counts.Keys})
 		p.Keys, p.Expiring, p.Lapsed = p.Keys+c.counts.Keys, p.Expiring+c.counts.Expiring, p.Lapsed+c.counts.Lapsed
 		p.Missing = p.Missing.Minus(c.gives)
+		if differing := defined.add(c.defined); len(differing) > 0 && x.sel.Users {
+			x.notef("the shards differed in these users, and each is taken from the first shard that had it: %s",
+				shortList(differing))
+		}
+	}
+	p.Taken, p.LeftOut = defined.divide(&x.sel)
+	if x.sel.Users && len(p.Taken.Users) == 0 {
+		x.notef("the moment has no users to restore: the nodes had only those of their configuration")
 	}
 	if !p.Missing.Empty() {
-		x.notef("this is only one shard of its cluster, without slots %s", p.Missing)
+		x.notef("%s", oneShard(p.Missing))
 	}
+	return defined
 }
 
-// print shows the plan, and its warnings on the error stream.
-func (p *Plan) print(ui *terminal.UI) {
+// print shows the plan, and its warnings on the error stream. That of a restore names the flags for what it leaves out.
+func (p *Plan) print(ui *terminal.UI, restore bool) {
 	ui.Printf("The moment is %s", DescribeTime(p.TimeMilli, time.Now()))
 	if p.Before != "" {
 		ui.Printf("  just before position %s", p.Before)
 	}
-	if len(p.Parts) == 1 {
+	if p.File != "" {
+		ui.Printf("  %s of cluster %s, from the backup %s", terminal.Count(p.Keys, "key"), p.Cluster, p.File)
+	} else if len(p.Parts) == 1 {
 		ui.Printf("  %s of cluster %s, whose last entry by then was %s", terminal.Count(p.Keys, "key"), p.Cluster,
 			p.Parts[0].Last.String())
 	} else {
@@ -76,6 +94,11 @@ func (p *Plan) print(ui *terminal.UI) {
 	case p.Lapsed > 0:
 		ui.Printf("  %d of them would expire at once, because their deadline has passed since; --shift-deadlines "+
 			"gives them the time that they had left", p.Lapsed)
+	}
+	p.Taken.print(ui, "  with", false)
+	p.LeftOut.print(ui, "  left out:", restore)
+	if p.File != "" {
+		ui.Printf("%s", backup.NoUsers)
 	}
 	for _, text := range p.Warnings {
 		ui.Warnf("%s", text)

@@ -1,10 +1,12 @@
 package pitr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,10 +18,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
-// Request corresponds to the flags of "redoubt restore --archive" and "redoubt export --archive".
+// Request corresponds to the flags of "redoubt restore" and "redoubt export --archive".
 type Request struct {
 	Location
 	Selection
+	// File is a backup to take the keys from, in place of a Location.
+	File string
 	// OnlyMissing keeps the keys that exist in the cluster.
 	OnlyMissing bool
 	DryRun      bool
@@ -32,10 +36,16 @@ type Result struct {
 	// Written counts the keys that were restored or exported, and Kept those that OnlyMissing has left alone.
 	Written int `json:"keys_written"`
 	Kept    int `json:"keys_kept"`
+	// Defined has what was restored beside a backup or keys, and Unchanged what the cluster had and has kept.
+	Defined   Names `json:"defined,omitzero"`
+	Unchanged Names `json:"unchanged,omitzero"`
 }
 
 // extract opens the source only for the replay, so that Ctrl-C works as usual at a question.
 func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live) (e *Extract, err error) {
+	if r.File != "" {
+		return extractFile(ui, r.File, r.Selection)
+	}
 	err = With(ctx, ui, r.Location, func(ctx context.Context, s *Source) (err error) {
 		s.into = into
 		e, err = s.Extract(ctx, r.Selection)
@@ -49,7 +59,7 @@ func Restore(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, r Request, o backup.Options,
 ) (*Result, error) {
 	if r.OnlyMissing && !r.onlyKeys() {
-		r.Keys = []string{"*"}
+		r.Keys, r.Indexes = []string{"*"}, true // That undoes a FLUSHALL, which removes the indexes too.
 	}
 	e, err := r.prepare(ctx, a, ui, o)
 	if err != nil {
@@ -57,16 +67,45 @@ func Restore(
 	}
 	defer e.Close()
 	result := &Result{Plan: e.Plan, DryRun: r.DryRun}
-	switch {
-	case r.DryRun:
+	if r.DryRun {
 		ui.Printf("This was a dry run; nothing was changed")
-	case r.onlyKeys():
-		err = r.restoreKeys(ctx, a, ui, e, result)
-	default:
-		o.Yes = true
-		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, "the moment", o)
+		return result, nil
 	}
-	return result, err
+	return result, r.apply(ctx, a, ui, e, o, result)
+}
+
+// apply changes the cluster. Indexes come before the keys, which they then cover at once. Users come last, because
+// they may end this login. A definition that fails does not hold up the data.
+func (r *Request) apply(
+	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, o backup.Options, result *Result,
+) (err error) {
+	var failed error
+	define := func(names []string, step func(*definer) error) {
+		if len(names) > 0 {
+			written, kept, err := e.definitions.define(ctx, a, o.ThisShard, step)
+			written.print(ui, "restored", false)
+			kept.print(ui, "kept as in the cluster:", false)
+			result.Defined.merge(written)
+			result.Unchanged.merge(kept)
+			failed = errors.Join(failed, err)
+		}
+	}
+	if r.onlyKeys() {
+		define(e.Plan.Taken.Indexes, (*definer).addIndexes)
+		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.OnlyMissing) })
+		err = r.restoreKeys(ctx, a, ui, e, result)
+	} else {
+		o.Yes = true
+		result.Written, err = backup.RestoreFile(ctx, a, ui, e.File, cmp.Or(r.File, "the moment"), o)
+	}
+	if err != nil {
+		return errors.Join(failed, err)
+	}
+	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.OnlyMissing) })
+	if failed != nil {
+		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
+	}
+	return nil
 }
 
 // prepare replays the moment, shows the plan and asks for confirmation.
@@ -91,23 +130,30 @@ func (r *Request) prepare(
 	} else if into.keyspace != "" && asks && !ui.Interactive() {
 		return nil, errHoldsData
 	}
-	into.awaitArchive(ctx, shards, to)
+	if r.File == "" {
+		into.checkUnused(ctx, shards)
+		into.awaitArchive(ctx, shards, to)
+	}
 	e, err := r.extract(ctx, ui, into)
 	if err != nil {
 		return nil, err
 	}
-	e.Plan.print(ui)
+	e.Plan.print(ui, true)
 	into, _, err = survey(ctx, a, o.ThisShard)
 	switch {
-	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard:
+	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard && r.File == "":
 		err = errOneShard
-	case r.onlyKeys() && e.Plan.Keys == 0:
-		err = errors.New("no key matches at that moment")
+	case r.onlyKeys() && e.Plan.Keys == 0 && e.Plan.Taken.empty():
+		err = r.noMatch()
 	case err != nil && r.DryRun:
 		ui.Warnf("the cluster was not asked: %s", err.Error())
 		return e, nil
 	case err == nil && into.keyspace != "":
 		err = r.confirm(ui, a.Addr, into.keyspace, asks)
+	}
+	if err == nil && r.DryRun && r.File != "" && !r.onlyKeys() { // The cluster says whether the backup fits.
+		o.DryRun = true
+		_, err = backup.RestoreFile(ctx, a, ui, e.File, r.File, o)
 	}
 	if err != nil {
 		return nil, errors.Join(err, e.Close())
@@ -120,6 +166,13 @@ var (
 	errOneShard  = errors.New("the other shards are missing: name a data directory of each, separated by commas, " +
 		"or use --this-shard")
 )
+
+func (r *Request) noMatch() error {
+	if slices.ContainsFunc(r.Keys, func(pattern string) bool { return strings.ContainsAny(pattern, `[\`) }) {
+		return errors.New(`no key matches at that moment (a [ or \ of a name needs a \ before it in a pattern)`)
+	}
+	return errors.New("no key matches at that moment")
+}
 
 func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 	what := "All of that will be replaced, including every write since the moment."
@@ -147,6 +200,7 @@ func (r *Request) restoreKeys(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, result *Result,
 ) error {
 	m, start := fsm.New(), time.Now()
+	pauseIndexes(m)
 	if err := m.Restore(e.reader()); err != nil {
 		return err
 	}
@@ -167,8 +221,10 @@ func (r *Request) restoreKeys(
 	if n.Kept > 0 {
 		text = append(text, fmt.Sprintf("%d in the cluster already and kept", n.Kept))
 	}
-	if n.Expired > 0 {
+	if n.Expired > 0 && r.OnlyMissing {
 		text = append(text, fmt.Sprintf("%d expired", n.Expired))
+	} else if n.Expired > 0 {
+		text = append(text, fmt.Sprintf("%d expired, and so removed from the cluster", n.Expired))
 	}
 	ui.Printf("%s", strings.Join(text, ", "))
 	return nil
@@ -183,7 +239,7 @@ func Export(
 		return nil, err
 	}
 	defer e.Close()
-	e.Plan.print(ui)
+	e.Plan.print(ui, false)
 	switch {
 	case !e.Plan.Missing.Empty() && !thisShard && r.Shard == "":
 		return nil, errOneShard

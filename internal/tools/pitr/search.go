@@ -73,7 +73,7 @@ type search struct {
 
 // Search replays the source and lists what fits the query. A command that has failed and changed nothing is left out.
 func (s *Source) Search(ctx context.Context, q Query) (*Found, error) {
-	c, err := s.cluster(archive.Target{})
+	c, err := s.cluster(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -62,8 +62,11 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 	defer stop()
 	server.Serve()
 	plan.Lapsed = 0 // Nothing expires here.
-	plan.print(ui)
+	plan.print(ui, false)
 	ui.Printf("Serving it read-only at %s, with the clock stopped. Ctrl-C ends it", addr)
+	if l.Password == "" {
+		ui.Printf("It has no password, so every client on this machine can read all keys, and others are refused")
+	}
 	if err := ready(plan); err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ type Location struct {
 	// Cluster, Shard and Timelines are the beginnings of ids. They are needed only where there is a choice.
 	Cluster, Shard string
 	Timelines      []string
+	// Versions reads what a bucket with versioning has kept of deleted and overwritten objects.
+	Versions bool
 }
 
 // Source is the history of one cluster.
@@ -34,13 +36,15 @@ type Source struct {
 	catalog *archive.Catalog
 	temp    string // the folder that data directories were copied to, or ""
 	into    live
+	// interactive is set if somebody can choose a history.
+	interactive bool
 }
 
 // With opens a location for the time of a call. Ctrl-C ends the context, so that temporary files are removed.
 func With(ctx context.Context, ui *terminal.UI, l Location, use func(context.Context, *Source) error) error {
 	ctx, stop := terminal.Interruptible(ctx)
 	defer stop()
-	s := &Source{Location: l, ui: ui}
+	s := &Source{Location: l, ui: ui, interactive: ui.Interactive()}
 	defer s.close()
 	err := s.open(ctx)
 	if err == nil {
@@ -53,9 +57,7 @@ func With(ctx context.Context, ui *terminal.UI, l Location, use func(context.Con
 		return context.Cause(ctx)
 	case errors.Is(err, archive.ErrKey):
 		return fmt.Errorf("%w; name the file of the private key with --identity", err)
-	case errors.Is(err, archive.ErrSeveralClusters):
-		return fmt.Errorf("%w; choose one with --cluster", err)
-	case errors.Is(err, archive.ErrRivals):
+	case errors.Is(err, archive.ErrRivals) && !errors.As(err, new(*unchosenError)):
 		return fmt.Errorf("%w; choose one with --timeline", err)
 	}
 	return err
@@ -70,11 +72,20 @@ func (s *Source) open(ctx context.Context) (err error) {
 	}
 	if s.catalog, err = archive.Load(ctx, s.reader.Store); err == nil && len(s.catalog.Clusters) == 0 {
 		err = fmt.Errorf("%s: %w", s.URL, archive.ErrEmpty)
+		if strings.HasPrefix(s.URL, "s3://") && !s.Versions {
+			err = fmt.Errorf("%w; if it was deleted from a bucket with versioning, --versions reads it", err)
+		}
 	}
 	return err
 }
 
 func (s *Source) openStore(ctx context.Context) (objstore.Store, error) {
+	if s.Versions {
+		if !strings.HasPrefix(s.URL, "s3://") {
+			return nil, errors.New("--versions needs a bucket, since a folder keeps none")
+		}
+		return connect.OpenVersions(s.URL)
+	}
 	path := s.URL
 	if strings.Contains(s.URL, "://") {
 		l, err := objstore.ParseURL(s.URL)
@@ -151,28 +162,6 @@ func wasPartOf(c, other *archive.Cluster) bool {
 	})
 }
 
-// cluster returns the only cluster that the location allows for a target.
-func (s *Source) cluster(to archive.Target) (*archive.Cluster, error) {
-	all, err := s.clusters()
-	if err != nil {
-		return nil, err
-	}
-	others := slices.DeleteFunc(slices.Clone(all), func(c *archive.Cluster) bool { return s.into.isReplacement(c, to) })
-	if len(others) > 0 {
-		all = others
-	}
-	c, err := (&archive.Catalog{Clusters: all}).Cluster("")
-	if err != nil {
-		return nil, err
-	}
-	for _, prefix := range s.Timelines {
-		if !slices.ContainsFunc(c.Shards, func(shard *archive.Shard) bool { return hasTimeline(shard, prefix) }) {
-			return nil, fmt.Errorf(`the cluster has no timeline %q; "redoubt archive status" lists them`, prefix)
-		}
-	}
-	return c, nil
-}
-
 func findShard(shards []*archive.Shard, prefix string) (*archive.Shard, error) {
 	found := slices.DeleteFunc(slices.Clone(shards), func(s *archive.Shard) bool {
 		return !strings.HasPrefix(s.ID, prefix)
@@ -182,20 +171,6 @@ func findShard(shards []*archive.Shard, prefix string) (*archive.Shard, error) {
 			terminal.Count(len(shards), "shard"))
 	}
 	return found[0], nil
-}
-
-func hasTimeline(s *archive.Shard, prefix string) bool {
-	return slices.ContainsFunc(s.Timelines, func(t *archive.Timeline) bool { return strings.HasPrefix(t.ID, prefix) })
-}
-
-// timeline returns the shard's timeline that the location names, or else the one that was live at the target.
-func (s *Source) timeline(shard *archive.Shard, at archive.Target) (*archive.Timeline, error) {
-	for _, prefix := range s.Timelines {
-		if hasTimeline(shard, prefix) {
-			return shard.Timeline(prefix, at)
-		}
-	}
-	return shard.Timeline("", at)
 }
 
 // inShard names the shard in an error, if there are several.
