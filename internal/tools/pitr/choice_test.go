@@ -70,7 +70,8 @@ func TestTimelineWithLostWrites(t *testing.T) {
 		second := newHistory(t, store, back)
 		second.Run.Reason, second.Run.Parent, second.Run.Join = archive.Rewound, first.Run.ID, first.point(night)
 		second.Run.Began = time.Now().UnixMilli()
-		second.segment(night, back.Elect())
+		back.Elect()
+		second.segment(night, back.Applied())
 		s := sourceOf(t, store)
 		s.into = live{shards: []string{firstID}, unused: true}
 		refused(t, s, Moment{}, "has lost writes", first.Run.ID, second.Run.ID, "--timeline")

@@ -66,6 +66,8 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 	ui.Printf("Serving it read-only at %s, with the clock stopped. Ctrl-C ends it", addr)
 	if l.Password == "" {
 		ui.Printf("It has no password, so every client on this machine can read all keys, and others are refused")
+	} else if strings.HasSuffix(l.Password, "\n") {
+		ui.Warnf("the password ends with a line break, which clients must send too")
 	}
 	if err := ready(plan); err != nil {
 		return err
