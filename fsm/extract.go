@@ -2,10 +2,9 @@ package fsm
 
 import (
 	"io"
-	"math"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/extract"
 	"github.com/redoubtdb/redoubt/fsm/slots"
-	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // Extract chooses a part of a replayed state. Its times are Unix milliseconds.
@@ -39,7 +38,7 @@ func (m *Machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 		if ks.Watcher = nil; ks.Hidden.Keys > 0 {
 			ks.SetOwned(new(slots.All()))
 		}
-		m.extractKeys(db, &e, &n)
+		(*extract.Choice)(&e).Apply(&m.core, db, (*extract.Counts)(&n))
 	}
 	s := m.snapshotLocked()
 	m.mu.Unlock()
@@ -49,55 +48,17 @@ func (m *Machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 	return n, s.WriteBackup(dst, by)
 }
 
-func (m *Machine) extractKeys(db int, e *Extract, n *Extracted) {
-	ks, shift := m.core.DBs[db], int64(0)
-	if e.Shift {
-		shift = max(e.Now-e.Moment, 0)
-	}
-	var dropped, shifted []*store.Item // A keyspace must not change while it is walked.
-	for it := range ks.Each {
-		if !e.chooses(db, it) || !adjustFields(it, e.Moment, shift) {
-			dropped = append(dropped, it)
-			continue
-		}
-		if n.Keys++; it.ExpireAt() == 0 {
-			continue
-		}
-		if n.Expiring++; it.ExpireAt() <= e.Now {
-			n.Lapsed++
-		}
-		if shift > 0 {
-			shifted = append(shifted, it)
-		}
-	}
-	for _, it := range dropped {
-		ks.Remove(m.core.Hash.Sum(store.UnsafeBytes(it.Key())), it.Key(), m.core.Gen)
-	}
-	for _, it := range shifted {
-		key := store.UnsafeBytes(it.Key())
-		hash := m.core.Hash.Sum(key)
-		ks.SetDeadline(hash, ks.Get(hash, key), min(it.ExpireAt(), math.MaxInt64-shift)+shift, m.core.Gen)
-	}
+// Definitions is what a state has beside its keys: Users, Libraries of functions, and Indexes.
+type Definitions = extract.Definitions
+
+// Definitions returns those of the present state.
+func (m *Machine) Definitions() Definitions {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return extract.Define(m.users.All, m.functions.Libs, m.core.Indexes)
 }
 
-func (e *Extract) chooses(db int, it *store.Item) bool {
-	return (it.ExpireAt() == 0 || it.ExpireAt() > e.Moment) &&
-		(e.Slots == nil || e.Slots.Has(slots.Of(store.UnsafeBytes(it.Key())))) &&
-		(e.Match == nil || e.Match(db, it.Key()))
-}
-
-// adjustFields removes the fields of a hash that had expired at a moment, and shifts the other deadlines. It returns
-// false if no field is left.
-func adjustFields(it *store.Item, moment, shift int64) bool {
-	h := store.UnpackedHash(it)
-	if h == nil || h.FirstDeadline() == 0 {
-		return true
-	}
-	h.Expire(moment, math.MaxInt)
-	for field := range h.Fields.All() {
-		if at := h.Deadline(field); at != 0 && shift > 0 {
-			h.SetDeadline(field, min(at+shift, store.FieldDeadlineMax))
-		}
-	}
-	return h.Size() > 0
+// Definitions returns those of the backup.
+func (r *BackupReader) Definitions() Definitions {
+	return extract.Define(nil, r.l.s.functions.Libs, r.l.s.Indexes)
 }

@@ -48,7 +48,7 @@ and the client address of any member.`,
 	return cmd
 }
 
-// warnOfClientPassword speaks up if the environment has a password for the tools, which a node does not take as its own.
+// warnOfClientPassword speaks up if the environment has a password for the tools, which a node does not take.
 func warnOfClientPassword(cmd *cobra.Command) {
 	if password, _ := findPassword(""); password != "" {
 		newUI(cmd).Warnf("the password in the environment is for the commands that connect to a node. This node runs " +

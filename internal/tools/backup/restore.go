@@ -47,8 +47,8 @@ func Open(ui *terminal.UI, path string) (*os.File, backup.Meta, error) {
 	return f, meta, nil
 }
 
-// NeverHeldKeys reports whether the shard of a leader is known to have had no key at any time. It reads the beginning of
-// a backup, which counts the changes of keys since the last restore.
+// NeverHeldKeys reports whether the shard of a leader is known to have had no key at any time. It reads the beginning
+// of a backup, which counts the changes of keys since the last restore.
 func NeverHeldKeys(ctx context.Context, a *clusterclient.Admin, leader string) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

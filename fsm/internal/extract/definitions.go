@@ -1,8 +1,8 @@
-package fsm
+package extract
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
@@ -16,29 +16,17 @@ type Definitions struct {
 	Indexes map[string][][]string
 }
 
-// Definitions returns those of the present state.
-func (m *Machine) Definitions() Definitions {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	d := newDefinitions(m.functions.Libs, m.core.Indexes)
-	if !m.users.All.Untouched() {
-		d.Users = m.users.All.All()
-	}
-	return d
-}
-
-// Definitions returns those of the backup.
-func (r *BackupReader) Definitions() Definitions {
-	return newDefinitions(r.l.s.functions.Libs, r.l.s.Indexes)
-}
-
-func newDefinitions(libs []*script.Library, catalog *indexes.Catalog) Definitions {
+// Define returns the definitions of a state, whose users may be nil.
+func Define(users *acl.Users, libs []*script.Library, indexes *catalog.Catalog) Definitions {
 	d := Definitions{Libraries: map[string]string{}, Indexes: map[string][][]string{}}
+	if users != nil && !users.Untouched() {
+		d.Users = users.All()
+	}
 	for _, l := range libs {
 		d.Libraries[l.Name()] = l.Code
 	}
-	for _, words := range catalog.Commands() {
-		name := catalog.Find(words[1]).Name // Each command begins with the name of an index or an alias.
+	for _, words := range indexes.Commands() {
+		name := indexes.Find(words[1]).Name // Each command begins with the name of an index or an alias.
 		d.Indexes[name] = append(d.Indexes[name], words)
 	}
 	return d
