@@ -21,35 +21,49 @@ type Config struct {
 	Log    raft.LogStore
 	// Progress may be nil. The node then cannot tell where it died, and never parks.
 	Progress Progress
-	// Proves is set if only builds that keep the record can have run on the directory.
+	// Proves is set if no build without this package can have run on the directory. Such a build would have applied
+	// entries without removing the proof, so otherwise the node proves nothing.
 	Proves bool
 	// Fail is called if the record cannot be saved. The calling goroutine then ends, because it must not go on to show
 	// an entry that the record denies.
 	Fail func(error)
 }
 
-// Guard watches one node apply its log.
+// Guard follows one node as it applies its log. It stops the node before an entry that it must not try, and updates
+// the record before anything happens that would make it false.
 type Guard struct {
 	cfg Config
 
-	// running is the word of the entry being applied, or 0. Watch adds the bit watched to it.
-	running  atomic.Uint64
-	next     atomic.Uint64          // record.next; entries before it take no lock
-	hidden   atomic.Pointer[hidden] // nil unless an entry is void or promised
-	parked   atomic.Pointer[Entry]  // nil unless the node is parked
-	base     uint64                 // the index of the last snapshot that was loaded
-	skipped  []uint64               // the void entries that this process has passed
-	lastWord uint64                 // owned by Watch
+	// applying is the index of the entry that the state machine is executing and its phase, encoded as a mark. It is 0
+	// between entries. Watch adds provenBit to it.
+	applying atomic.Uint64
+	// firstNoted is the lowest index that the record has a proof, a death or a promise for, or 0. Entries before it,
+	// which normally are all, are applied without taking mu.
+	firstNoted atomic.Uint64
+	withheld   atomic.Pointer[withheld] // the entries that followers must not get as they are, or nil
+	parked     atomic.Pointer[Entry]    // the entry that the node is parked at, or nil
 
-	mu       sync.Mutex
-	rec      record
-	answered Ballot // the committed entries seen so far have answered all ballots up to this one
-	allowed  uint64 // the entry that this process may try in spite of its deaths
+	// These two belong to whoever applies the log. A verdict on an entry that is neither in the snapshot nor among the
+	// skipped ones shows that this process has applied a void entry.
+	snapshotIndex uint64   // of the last snapshot that was loaded
+	skippedVoid   []uint64 // the entries since then for which a stand-in was applied
+
+	lastWatched uint64 // the value of applying at the previous call of Watch, which owns it
+
+	mu  sync.Mutex // guards the fields below
+	rec record     // as it is in the stable store
+	// decided is the highest ballot whose result the committed entries have shown. No promise is given for it, or for a
+	// lower one, because nothing would release that promise.
+	decided Ballot
+	// mayRetry is the entry that this process may try although the node has died in it twice, or 0.
+	mayRetry uint64
 }
 
-const watched = 1 << 63
+// provenBit is set in Guard.applying once Watch has stored a proof for the entry. Show and Finish then know that they
+// must remove it, even if they have read firstNoted too early.
+const provenBit = 1 << 63
 
-// Open accounts for the previous process. It must be called before anything is applied or appended.
+// Open adds to the record how the previous process ended. It must be called before anything is applied or appended.
 func Open(cfg Config) (*Guard, error) {
 	rec, err := loadRecord(cfg.Stable)
 	if err != nil {
@@ -63,7 +77,7 @@ func Open(cfg Config) (*Guard, error) {
 		cfg.Progress = noProgress{}
 	}
 	g := &Guard{cfg: cfg, rec: rec}
-	g.rec.addRun(cfg.Progress.Load(), last, cfg.Proves)
+	g.rec.addPreviousProcess(cfg.Progress.Load(), last, cfg.Proves)
 	g.rec.Void = g.stillLogged(rec.Void)
 	if !reflect.DeepEqual(g.rec, rec) {
 		if err := g.rec.save(cfg.Stable); err != nil {
@@ -103,18 +117,18 @@ func (g *Guard) updateLocked(change func(*record)) {
 }
 
 func (g *Guard) publishLocked() {
-	g.next.Store(g.rec.next())
+	g.firstNoted.Store(g.rec.firstNoted())
 	if len(g.rec.Void) == 0 && g.rec.Promised == 0 {
-		g.hidden.Store(nil)
+		g.withheld.Store(nil)
 		return
 	}
-	g.hidden.Store(&hidden{void: g.rec.Void, promised: g.rec.Promised})
+	g.withheld.Store(&withheld{void: g.rec.Void, promised: g.rec.Promised})
 }
 
-// reaches reports whether the record says something about an entry up to index.
-func (g *Guard) reaches(index uint64) bool {
-	next := g.next.Load()
-	return next != 0 && next <= index
+// notesUpTo reports whether the record has a proof, a death or a promise for an entry up to index.
+func (g *Guard) notesUpTo(index uint64) bool {
+	first := g.firstNoted.Load()
+	return first != 0 && first <= index
 }
 
 // Admit returns how many of the next committed entries may be applied. If none may, the caller passes them to Park.
@@ -122,7 +136,7 @@ func (g *Guard) Admit(logs []*raft.Log) int {
 	if g.parked.Load() != nil {
 		return 0
 	}
-	if !g.reaches(logs[len(logs)-1].Index) {
+	if !g.notesUpTo(logs[len(logs)-1].Index) {
 		return len(logs)
 	}
 	g.mu.Lock()
@@ -135,7 +149,7 @@ func (g *Guard) Admit(logs []*raft.Log) int {
 
 func (g *Guard) stopsAtLocked(index uint64) bool {
 	r := &g.rec
-	return index == r.Promised || index == r.Suspect && r.Deaths >= deathsMax && index != g.allowed
+	return index == r.Promised || index == r.DiedIn && r.Deaths >= deathsMax && index != g.mayRetry
 }
 
 // ErrDiverged means that this node has applied an entry that the others have made void.
@@ -144,7 +158,7 @@ var ErrDiverged = errors.New("this node has applied an entry that the cluster ha
 
 // AsApplied returns the entry itself, or its stand-in if it is void.
 func (g *Guard) AsApplied(l *raft.Log) *raft.Log {
-	if h := g.hidden.Load(); h != nil && slices.Contains(h.void, l.Index) {
+	if h := g.withheld.Load(); h != nil && slices.Contains(h.void, l.Index) {
 		return standIn(l)
 	}
 	return l
@@ -154,21 +168,21 @@ func (g *Guard) AsApplied(l *raft.Log) *raft.Log {
 // itself, unless it is void.
 func (g *Guard) Begin(l *raft.Log) (*raft.Log, error) {
 	if l = g.AsApplied(l); IsStandIn(l) {
-		g.skipped = append(g.skipped, l.Index)
-	} else if v, ok := verdictOf(l); ok && v.Void && v.Index > g.base && !slices.Contains(g.skipped, v.Index) {
+		g.skippedVoid = append(g.skippedVoid, l.Index)
+	} else if v, ok := verdictOf(l); ok && v.Void && v.Index > g.snapshotIndex && !slices.Contains(g.skippedVoid, v.Index) {
 		return nil, fmt.Errorf("entry %d: %w", v.Index, ErrDiverged)
 	}
-	word := l.Index*phases + phaseRunning
-	g.running.Store(word)
-	_ = g.cfg.Progress.Store(word) // The word stays in phaseFinished, which proves nothing.
+	mark := l.Index*phases + phaseApplying
+	g.applying.Store(mark)
+	_ = g.cfg.Progress.Store(mark) // After a failure the old mark stays, from which no proof follows.
 	return l, nil
 }
 
 // Show must be called before a client can see anything of an entry that is not finished.
 func (g *Guard) Show() {
-	if index, ok := Running(g.running.Load() &^ watched); ok {
-		if word := index*phases + phaseShown; g.advance(word, word) {
-			g.update(func(r *record) { r.lowerFence(index) })
+	if index, ok := Running(g.applying.Load() &^ provenBit); ok {
+		if mark := index*phases + phaseShown; g.advance(mark, mark) {
+			g.update(func(r *record) { r.noteSeen(index) })
 		}
 	}
 }
@@ -176,38 +190,39 @@ func (g *Guard) Show() {
 // Finish must be called after an entry is applied, before a client can see it.
 func (g *Guard) Finish(index uint64) {
 	if g.advance(index*phases+phaseFinished, 0) {
-		g.update(func(r *record) { r.pass(index); r.Finished = max(r.Finished, index) })
+		g.update(func(r *record) { r.movePast(index); r.Finished = max(r.Finished, index) })
 	}
 }
 
-// advance stores a word, and reports whether the record must be updated too.
-func (g *Guard) advance(word, running uint64) bool {
-	err := g.cfg.Progress.Store(word)
-	return g.running.Swap(running)&watched != 0 || g.reaches(word/phases) || err != nil
+// advance stores a mark in Progress and a new value in g.applying. It reports whether the record must be synced too:
+// because it has a note that the entry overtakes, or because the mark could not be stored.
+func (g *Guard) advance(mark, applying uint64) bool {
+	err := g.cfg.Progress.Store(mark)
+	return g.applying.Swap(applying)&provenBit != 0 || g.notesUpTo(mark/phases) || err != nil
 }
 
 // Busy reports whether an entry is being applied.
-func (g *Guard) Busy() bool { return g.running.Load() != 0 }
+func (g *Guard) Busy() bool { return g.applying.Load() != 0 }
 
-// Watch raises the fence before an entry that was already running at the previous call, so that the proof survives a
-// power cut or a reset of a thrashing machine. One goroutine calls it periodically.
+// Watch stores the proof for an entry that was already being applied at the previous call. A slow entry may make the
+// machine thrash until it is reset, and Progress would not survive that. One goroutine calls it periodically.
 func (g *Guard) Watch() {
-	word, before := g.running.Load(), g.lastWord
-	g.lastWord = word
-	index, ok := Running(word)
-	if !ok || word != before || word&watched != 0 {
+	mark, before := g.applying.Load(), g.lastWatched
+	g.lastWatched = mark
+	index, ok := Running(mark)
+	if !ok || mark != before || mark&provenBit != 0 {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.rec.Fence == 0 && index > g.rec.Doubtful && g.running.CompareAndSwap(word, word|watched) {
-		g.updateLocked(func(r *record) { r.Fence = index })
+	if g.rec.UnseenFrom == 0 && index > g.rec.MaybeSeen && g.applying.CompareAndSwap(mark, mark|provenBit) {
+		g.updateLocked(func(r *record) { r.UnseenFrom = index })
 	}
 }
 
 // Restored must be called when a snapshot has replaced the state. It ends parking.
 func (g *Guard) Restored(index uint64) error {
-	g.base, g.skipped = index, nil
+	g.snapshotIndex, g.skippedVoid = index, nil
 	g.parked.Store(nil)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -221,8 +236,8 @@ func (g *Guard) Restored(index uint64) error {
 			return err
 		}
 	}
-	if g.reaches(index) {
-		g.updateLocked(func(r *record) { r.pass(index) })
+	if g.notesUpTo(index) {
+		g.updateLocked(func(r *record) { r.movePast(index) })
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func (g *Guard) Park(logs []*raft.Log) (began bool) {
 	defer g.mu.Unlock()
 	if began = g.parked.Load() == nil; began {
 		e := describe(logs[0])
-		if e.Index == g.rec.Suspect {
+		if e.Index == g.rec.DiedIn {
 			e.Deaths = g.rec.Deaths
 		}
 		g.parked.Store(&e)
@@ -31,20 +31,20 @@ func (g *Guard) Park(logs []*raft.Log) (began bool) {
 }
 
 func (g *Guard) observeLocked(l *raft.Log) {
-	at := Ballot{Term: l.Term} // a verdict counts only in its own term, so this entry answers all earlier terms
+	at := Ballot{Term: l.Term} // a verdict counts only in its own term, so this entry ends all earlier ballots
 	if v, ok := verdictOf(l); ok {
 		at = v.Ballot
 		if v.Void && v.Index >= g.parked.Load().Index && !slices.Contains(g.rec.Void, v.Index) {
 			g.updateLocked(func(r *record) {
 				r.Void = append(slices.Clone(r.Void), v.Index)
-				r.pass(v.Index)
+				r.movePast(v.Index)
 			})
 		}
 	}
-	if g.answered.before(at) {
-		g.answered = at
+	if g.decided.before(at) {
+		g.decided = at
 	}
-	if g.rec.Promised != 0 && !g.answered.before(g.rec.Ballot) {
+	if g.rec.Promised != 0 && !g.decided.before(g.rec.Ballot) {
 		g.updateLocked(func(r *record) { r.Promised, r.Ballot = 0, Ballot{} })
 	}
 }
@@ -78,7 +78,7 @@ func (g *Guard) Retry() error {
 	case g.rec.Promised == e.Index:
 		return errDeciding
 	}
-	g.allowed = e.Index
+	g.mayRetry = e.Index
 	return nil
 }
 
@@ -111,13 +111,13 @@ type Answer string
 const (
 	Unseen   Answer = "unseen"   // it is parked at the entry and has proof that no client saw it
 	Doubtful Answer = "doubtful" // it is parked at the entry without proof
-	Finished Answer = "finished"
-	Trying   Answer = "trying" // it is on its way to the entry, or applying it
-	Voided   Answer = "void"
+	Finished Answer = "finished" // it has applied the entry
+	Trying   Answer = "trying"   // it is on its way to the entry, or applying it
+	Voided   Answer = "void"     // it has seen the verdict that makes the entry void
 )
 
 // Ask says what this node knows about an entry, given its applied index. If the ballot is not zero, the answer Unseen
-// is also a durable promise not to try the entry before the log has answered that ballot.
+// is also a durable promise not to try the entry before the log shows the result of that ballot.
 func (g *Guard) Ask(index, applied uint64, b Ballot) (Answer, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -129,11 +129,11 @@ func (g *Guard) Ask(index, applied uint64, b Ballot) (Answer, error) {
 		return Finished, nil
 	case e == nil || e.Index != index || !g.stopsAtLocked(index):
 		return Trying, nil
-	case r.Fence != index:
+	case r.UnseenFrom != index:
 		return Doubtful, nil
 	case b == Ballot{}:
 		return Unseen, nil
-	case !g.answered.before(b) || b.before(r.Ballot):
+	case !g.decided.before(b) || b.before(r.Ballot):
 		return "", errors.New("the request is out of date")
 	}
 	void := g.stillLogged(r.Void)
@@ -144,10 +144,10 @@ func (g *Guard) Ask(index, applied uint64, b Ballot) (Answer, error) {
 	return Unseen, nil
 }
 
-// hidden lists the entries that must not be sent as they are. It is immutable.
-type hidden struct {
-	void     []uint64
-	promised uint64
+// withheld lists the entries that must not be sent to followers as they are. It is immutable.
+type withheld struct {
+	void     []uint64 // their stand-ins are sent
+	promised uint64   // nothing is sent, because this node does not know yet whether it is void
 }
 
 // Rewrite replaces the void entries in an outgoing message, so that a node that joins later never sees the originals.
@@ -157,7 +157,7 @@ func (g *Guard) Rewrite(req *raft.AppendEntriesRequest) error {
 	if g == nil {
 		return nil
 	}
-	h := g.hidden.Load()
+	h := g.withheld.Load()
 	if h == nil {
 		return nil
 	}

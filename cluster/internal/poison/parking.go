@@ -63,6 +63,7 @@ type Locker interface {
 
 // ParkingConfig configures a Parking. All fields are required.
 type ParkingConfig struct {
+	// ID and Instance are those of this node and of its data directory.
 	ID, Instance string
 	// Stopping is closed when Raft's shutdown begins.
 	Stopping <-chan struct{}

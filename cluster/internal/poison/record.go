@@ -12,38 +12,43 @@ import (
 // RecordKey is the key of the record in Raft's stable store.
 const RecordKey = "Applying"
 
-// Progress is one word that survives the death of the process, though not a power cut, and costs nothing to write.
+// Progress holds a mark, which says how far the node has come in applying its log. It survives the death of the process,
+// though not a power cut, and writing it costs no system call.
 type Progress interface {
-	// Load returns the last word of the previous process, or 0 if that may have been lost.
+	// Load returns the last mark of the previous process, or 0 if that may have been lost.
 	Load() uint64
-	// Store replaces the word.
-	Store(word uint64) error
-	// Reset durably sets the word to 0.
+	// Store replaces the mark.
+	Store(mark uint64) error
+	// Reset durably sets the mark to 0.
 	Reset() error
 }
 
-// A word is a log index times phases, plus the phase that its entry has reached.
+// A mark is index*phases + phase: a log entry, and how far it has got. One number holds both, so that they are written
+// atomically.
 const (
-	phaseFinished = iota
-	phaseRunning  // nothing of the entry has left the state machine
-	phaseShown    // it still runs, but a client may have got a message or an element from it
+	phaseFinished = iota // it has been applied, and clients may see it
+	phaseApplying        // it is being applied, and nothing of it has left the state machine
+	phaseShown           // it is being applied, but a client may have got a message or an element from it
 	phases        = 4
 )
 
-// Running decodes a word of Progress. ok is set if the entry at index is being applied and has shown nothing yet.
-func Running(word uint64) (index uint64, ok bool) { return word / phases, word%phases == phaseRunning }
+// Running decodes a mark. ok is set if the entry at index is being applied and no client can have seen it yet.
+func Running(mark uint64) (index uint64, ok bool) { return mark / phases, mark%phases == phaseApplying }
 
-// record is what a node durably knows about the entries that its processes have applied.
+// record is what a node keeps in its stable store about the entries that its processes have applied. All numbers but
+// Deaths are log indexes, and 0 stands for none. It is synced only when something unusual happens, so Finished and
+// MaybeSeen lag behind the running process.
 type record struct {
-	// Earlier processes have finished the entries up to Finished, and clients may have seen those up to Doubtful.
+	// Finished is the highest entry that is known to have been applied to its end. It can never become void.
 	Finished uint64 `json:"finished,omitempty"`
-	Doubtful uint64 `json:"doubtful,omitempty"`
-	// Fence is the proof. While it is set, no client of this node has ever seen that entry or a later one.
-	Fence uint64 `json:"fence,omitempty"`
-	// Suspect is the entry in which the node last died, and Deaths is how often it did.
-	Suspect uint64 `json:"suspect,omitempty"`
-	Deaths  int    `json:"deaths,omitempty"`
-	// The node does not try the entry Promised until the log has answered Ballot.
+	// MaybeSeen is the highest entry that a client may have seen. The node never makes a proof for it or an earlier one.
+	MaybeSeen uint64 `json:"doubtful,omitempty"`
+	// UnseenFrom is the proof: no client of this node has ever seen that entry or a later one.
+	UnseenFrom uint64 `json:"fence,omitempty"`
+	// DiedIn is the entry that was being applied when a process last died, and Deaths is how many have died in it.
+	DiedIn uint64 `json:"suspect,omitempty"`
+	Deaths int    `json:"deaths,omitempty"`
+	// Promised is the entry that the node does not try until the log shows the result of Ballot.
 	Promised uint64 `json:"promised,omitempty"`
 	Ballot   Ballot `json:"ballot,omitzero"`
 	// Void lists the void entries that the log still has in their original form, at most voidMax.
@@ -63,56 +68,57 @@ func (b Ballot) before(o Ballot) bool {
 	return cmp.Or(cmp.Compare(b.Term, o.Term), cmp.Compare(b.Serial, o.Serial)) < 0
 }
 
-// addRun accounts for the previous process, given its last word and the end of its log. If proves is false, a build
-// that keeps no record may have run on the directory, so nothing is certain.
-func (r *record) addRun(word, logEnd uint64, proves bool) {
-	index, phase := word/phases, word%phases
+// addPreviousProcess counts the death of the previous process, if it died in an entry, and works out what its clients may
+// have seen. It is given that process's last mark, the last index in the log, and Config.Proves.
+func (r *record) addPreviousProcess(mark, logEnd uint64, proves bool) {
+	index, phase := mark/phases, mark%phases
 	if phase == phaseFinished {
 		r.Finished = max(r.Finished, index)
 	} else {
-		if r.Suspect != index {
-			r.Suspect, r.Deaths = index, 0
+		if r.DiedIn != index {
+			r.DiedIn, r.Deaths = index, 0
 		}
 		r.Deaths++
 		r.Finished = max(r.Finished, index-1)
 	}
-	r.Doubtful = max(r.Doubtful, r.Finished)
+	r.MaybeSeen = max(r.MaybeSeen, r.Finished)
 	switch {
 	case !proves:
-		r.Fence, r.Doubtful = 0, max(r.Doubtful, logEnd)
-	case r.Fence != 0: // the process would have lowered it before going further
+		r.UnseenFrom, r.MaybeSeen = 0, max(r.MaybeSeen, logEnd)
+	case r.UnseenFrom != 0: // The proof holds, or the process would have removed it.
 	case phase == phaseFinished:
-		// A word stays in this phase for long, so it could be an old one that the kernel wrote back. But only entries
-		// in the log are ever applied.
-		r.Doubtful = max(r.Doubtful, logEnd)
+		// The mark may be lost, or be an old one that the kernel had written back. All that is certain is that the
+		// process applied nothing beyond its log.
+		r.MaybeSeen = max(r.MaybeSeen, logEnd)
 	case phase == phaseShown:
-		r.Doubtful = max(r.Doubtful, index)
-	case index > r.Doubtful:
-		r.Fence = index
+		r.MaybeSeen = max(r.MaybeSeen, index)
+	case index > r.MaybeSeen:
+		r.UnseenFrom = index
 	}
 }
 
-// pass forgets what concerns the entries up to index.
-func (r *record) pass(index uint64) {
-	r.lowerFence(index)
-	if r.Suspect <= index {
-		r.Suspect, r.Deaths = 0, 0
+// movePast drops the proof, the deaths and the promise for the entries up to index, which the node has left behind.
+func (r *record) movePast(index uint64) {
+	r.noteSeen(index)
+	if r.DiedIn <= index {
+		r.DiedIn, r.Deaths = 0, 0
 	}
 	if r.Promised <= index {
 		r.Promised, r.Ballot = 0, Ballot{}
 	}
 }
 
-// lowerFence gives up the proof, if clients are about to see an entry that it covers.
-func (r *record) lowerFence(index uint64) {
-	if r.Doubtful = max(r.Doubtful, index); r.Fence <= index {
-		r.Fence = 0
+// noteSeen records that clients are about to see an entry, and removes a proof that covers it.
+func (r *record) noteSeen(index uint64) {
+	r.MaybeSeen = max(r.MaybeSeen, index)
+	if r.UnseenFrom <= index {
+		r.UnseenFrom = 0
 	}
 }
 
-// next returns the first entry that the record says something about, or 0.
-func (r *record) next() (index uint64) {
-	for _, i := range []uint64{r.Fence, r.Suspect, r.Promised} {
+// firstNoted returns the first entry that the record has a proof, a death or a promise for, or 0.
+func (r *record) firstNoted() (index uint64) {
+	for _, i := range []uint64{r.UnseenFrom, r.DiedIn, r.Promised} {
 		if i != 0 && (index == 0 || i < index) {
 			index = i
 		}
