@@ -73,7 +73,7 @@ func (m *Manager) askNode(ctx context.Context, q shardRequest, to transport.Targ
 	ctx, cancel := context.WithTimeout(ctx, timeoutOf(q.method))
 	defer cancel()
 	resp := response{Body: q.out}
-	body, err := json.Marshal(request[any]{m.dir.clusterID(), q.shard, q.in})
+	body, err := json.Marshal(request[any]{Cluster: m.dir.clusterID(), To: q.shard, Body: q.in})
 	switch {
 	case err != nil:
 	case to == thisNode:

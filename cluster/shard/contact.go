@@ -22,7 +22,8 @@ const (
 )
 
 var (
-	errNoAddress  = errors.New("no address of the shard is known yet")
+	errNoAddress = errors.New("no address of the shard is known yet")
+	// The text of errWrongShard is part of the protocol between nodes: see isWrongShard.
 	errWrongShard = errors.New("a node of another cluster answers at the address")
 )
 
@@ -103,7 +104,8 @@ func (m *Manager) send(ctx context.Context, shard string, to transport.Target, m
 	c, done := m.dir.contact(shard), make(chan result, 1)
 	seen := c.leader.Load()
 	m.cfg.Peers.Go(to, method, req, deadline, func(resp []byte, peer transport.Identity, err error) {
-		if err == nil && shard != "" && slots.ShardID(peer.ClusterID) != shard {
+		// A connection keeps the identity of its handshake, and the node may have been empty then.
+		if err == nil && shard != "" && peer.ClusterID != "" && slots.ShardID(peer.ClusterID) != shard {
 			resp, err = nil, fmt.Errorf("%w %s", errWrongShard, to.Addr)
 		}
 		done <- result{slices.Clone(resp), err}

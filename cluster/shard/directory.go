@@ -27,6 +27,8 @@ type directory struct {
 	infos       map[string]*slots.ShardInfo // as their leaders wrote them, this shard's included
 	digest      uint64                      // of the versions of all ShardInfos
 	unreachable []string                    // sorted; replaced, never modified
+	foreign     foreignAddrs
+	unheard     map[string]bool // the shards that this node still waits for after its start
 	contacts    map[string]*contact
 }
 
@@ -40,14 +42,14 @@ type view struct {
 func newDirectory(state func() *slots.State, self func() slots.Node) *directory {
 	d := &directory{
 		state: state, self: self, unsaved: make(chan struct{}, 1), unsavedAddrs: make(chan struct{}, 1),
-		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{},
+		infos: map[string]*slots.ShardInfo{}, contacts: map[string]*contact{}, unheard: map[string]bool{},
 		former: func() *slots.State { return nil },
 	}
 	d.view.Store(&view{replaced: make(chan struct{})})
 	return d
 }
 
-// routing table returns the routing table for the applied state.
+// table returns the routing table for the applied state.
 func (d *directory) table() *slots.RoutingTable {
 	if v := d.view.Load(); v.state == d.state() {
 		return v.table
@@ -94,16 +96,19 @@ func (d *directory) rebuildLocked() {
 		case peer.Removed:
 			d.digest ^= hashInfo(p)
 			delete(d.infos, id)
+			delete(d.unheard, id)
 			trySignal(d.unsaved)
 		case listed:
 			if _, down := slices.BinarySearch(d.unreachable, id); down {
 				p = new(*p)
 				p.Unreachable = true
 			}
-			infos = append(infos, p)
+			infos = append(infos, d.foreign.hide(p))
 		}
 	}
-	d.publishLocked(s, slots.NewRoutingTable(s.Cluster, s.Shard, infos, d.view.Load().table))
+	table := slots.NewRoutingTable(s.Cluster, s.Shard, infos, d.view.Load().table)
+	table.Starting = len(d.unheard) > 0 && !s.Removed
+	d.publishLocked(s, table)
 }
 
 // learn keeps the ShardInfos that are newer than the known ones. They may arrive before the log lists their shards.
@@ -209,12 +214,12 @@ func (d *directory) markUnreachable(shard string, down bool) bool {
 	return true
 }
 
-// setUnreachable adopts the leader's marks.
-func (d *directory) setUnreachable(shards []string) {
+// adoptMarks takes over what the leader has found out about the other shards.
+func (d *directory) adoptMarks(unreachable []string, foreign foreignAddrs) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !slices.Equal(d.unreachable, shards) {
-		d.unreachable = shards
+	if !slices.Equal(d.unreachable, unreachable) || !maps.EqualFunc(d.foreign, foreign, slices.Equal) {
+		d.unreachable, d.foreign = unreachable, foreign
 		d.rebuildLocked()
 	}
 }

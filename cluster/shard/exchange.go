@@ -11,20 +11,25 @@ import (
 
 // exchangeMessage is what two leaders tell each other in an exchange.
 type exchangeMessage struct {
-	// Report is nil if the log does not know that its cluster is a shard.
+	// Report is nil if the log does not know that its cluster is a shard, or if it is withheld (see far_site.go).
 	Report *slots.Report    `json:"report,omitempty"`
 	Info   *slots.ShardInfo `json:"page,omitempty"`
-	// Error says why the responder could not observe the request's report. Its own report is still valid.
+	// Error says why the responder could not observe the request's report, or why Report is withheld. A report that
+	// comes with it is still valid.
 	Error string `json:"error,omitempty"`
 }
 
-func (m *Manager) exchangeMessage() exchangeMessage {
+// exchangeMessage returns what this leader tells a shard now.
+func (m *Manager) exchangeMessage(to string) exchangeMessage {
 	s := m.machine.Slots()
 	if s == nil {
 		if former := m.machine.FormerSlots(); former != nil { // It tells a shard that returns of its removal.
 			return exchangeMessage{Report: &former.Report}
 		}
 		return exchangeMessage{}
+	}
+	if m.withholdsReport(s, to) {
+		return exchangeMessage{Info: m.refreshInfo(), Error: errAwaitsFarSite.Error()}
 	}
 	// The ShardInfo is at least as new as the report, so a shard never acts on a report that its routing table
 	// contradicts.
@@ -38,7 +43,8 @@ func (m *Manager) exchange(ctx context.Context, shard string) (*slots.Report, er
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	var theirs exchangeMessage
-	if err := m.ask(ctx, shardRequest{shard, methodExchange, m.exchangeMessage(), &theirs}); err != nil {
+	ours := m.exchangeMessage(shard)
+	if err := m.ask(ctx, shardRequest{shard, methodExchange, ours, &theirs}); err != nil {
 		return nil, err
 	}
 	if err := m.observe(theirs); err != nil {
@@ -47,12 +53,15 @@ func (m *Manager) exchange(ctx context.Context, shard string) (*slots.Report, er
 	if theirs.Error != "" || theirs.Report == nil {
 		return nil, transient{fmt.Errorf("shard %s: %s", shard, cmp.Or(theirs.Error, slots.ErrNotSharded.Error()))}
 	}
+	if ours.Error != "" { // The exchange must be repeated with the report.
+		return nil, transient{errAwaitsFarSite}
+	}
 	return theirs.Report, nil
 }
 
 func (m *Manager) handleExchange(_ context.Context, req request[exchangeMessage]) (exchangeMessage, error) {
 	err := m.observe(req.Body)
-	ours := m.exchangeMessage()
+	ours := m.exchangeMessage(req.from)
 	if err != nil {
 		ours.Error = err.Error()
 	}

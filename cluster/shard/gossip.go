@@ -17,8 +17,10 @@ type gossip struct {
 	// Have names the ShardInfos that the sender asks about, with its versions. With All, it also wants those not named.
 	Have map[string]infoVersion `json:"have,omitempty"`
 	All  bool                   `json:"all,omitempty"`
-	// Unreachable has a leader's marks, for its followers.
-	Unreachable []string `json:"unreachable,omitempty"`
+	// These pass from a leader to its followers: its marks, and whether it still waits for others after its start.
+	Unreachable []string     `json:"unreachable,omitempty"`
+	Foreign     foreignAddrs `json:"foreign,omitempty"`
+	Starting    bool         `json:"starting,omitempty"`
 }
 
 type gossipReply struct {
@@ -63,7 +65,10 @@ func (m *Manager) handleGossip(_ context.Context, req request[gossip]) (gossipRe
 }
 
 func (m *Manager) handleTable(_ context.Context, req request[gossip]) (gossipReply, error) {
-	m.dir.setUnreachable(req.Body.Unreachable)
+	m.dir.adoptMarks(req.Body.Unreachable, req.Body.Foreign)
+	if !req.Body.Starting {
+		m.dir.endWait("")
+	}
 	return m.answerGossip(req), nil
 }
 
@@ -116,7 +121,9 @@ func (m *Manager) awaitTableChange(ctx context.Context, table *slots.RoutingTabl
 func (m *Manager) sendTable(ctx context.Context, follower transport.Target, sent map[string]infoVersion) error {
 	var reply gossipReply
 	send := func(g gossip) error {
+		g.Starting = m.dir.starting() // It is read first, so that the marks are not older than the end of the wait.
 		_, g.Unreachable = m.dir.summary()
+		g.Foreign = m.dir.foreignAddrs()
 		resp, err := m.askNode(ctx, shardRequest{m.node.ShardID(), methodTable, g, &reply}, follower)
 		return cmp.Or(err, resp.err())
 	}

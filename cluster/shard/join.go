@@ -60,7 +60,10 @@ func (m *Manager) add(ctx context.Context, addr string) error {
 	if err := m.apply(slots.Step{Op: slots.OpFound, Tentative: m.machine.Level() >= fsm.LevelGuards}); err != nil {
 		return err
 	}
-	ours := m.exchangeMessage()
+	ours := m.exchangeMessage(shard)
+	if ours.Error != "" {
+		return transient{errAwaitsFarSite}
+	}
 	if ours.Info == nil {
 		return transient{errNoLeader}
 	}

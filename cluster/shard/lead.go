@@ -58,6 +58,7 @@ func (m *Manager) lead(ended <-chan struct{}) {
 func (m *Manager) runLinks(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	defer time.AfterFunc(startWaitMax, func() { m.dir.endWait("") }).Stop()
 	scheduler := newLinkScheduler()
 	wg.Go(func() { scheduler.run(ctx) })
 	links, feeds := workers[string]{}, workers[transport.Target]{}
@@ -80,6 +81,7 @@ func (m *Manager) runLinks(ctx context.Context) {
 				(&link{m: m, scheduler: scheduler, shard: shard}).run(ctx)
 			})
 		}
+		m.checkFarSite(s) // It notices when the far site has caught up, or has taken too long.
 		if s != nil && s != logged {
 			m.logChanges(logged, s)
 			logged = s

@@ -31,12 +31,15 @@ type link struct {
 	scheduler *linkScheduler
 	shard     string
 
-	sent         *slots.ShardInfo // the last ShardInfo of this shard that the peer has received
-	ours, theirs leaderRevision   // as they were before the last successful exchange
-	silentSince  time.Time        // zero while the peer answers
+	sent            *slots.ShardInfo // the last ShardInfo of this shard that the peer has received
+	ours, theirs    leaderRevision   // as they were before the last successful exchange
+	silentSince     time.Time        // zero while the peer answers
+	stopProbes      func()           // ends probeNodes and waits for it; nil while that does not run
+	foreignLoggedAt time.Time
 }
 
 func (l *link) run(ctx context.Context) {
+	defer l.endProbes()
 	c := l.m.dir.contact(l.shard)
 	for pause := retryMin; ctx.Err() == nil; {
 		var (
@@ -94,6 +97,7 @@ func (l *link) sync(ctx context.Context) error {
 	ours := l.m.leaderRevision()
 	if _, err = l.m.exchange(ctx, l.shard); err == nil {
 		l.ours, l.theirs = ours, reply.Revision
+		l.m.dir.endWait(l.shard)
 	}
 	return err
 }
@@ -119,14 +123,38 @@ func (l *link) exchangeInfos(ctx context.Context) (gossipReply, error) {
 	if own != l.sent {
 		g.Infos = []*slots.ShardInfo{own}
 	}
+	l.beginProbes(ctx)
 	reply, err := l.m.gossip(ctx, l.shard, g)
 	if err == nil {
 		l.sent = own
+		l.endProbes()
+		l.m.dir.clearForeign(l.shard)
 	}
 	if ctx.Err() == nil {
 		l.recordAttempt(time.Since(start), err)
 	}
 	return reply, err
+}
+
+// beginProbes has the peer's nodes called until its leader answers. An attempt to reach that may take many seconds.
+func (l *link) beginProbes(ctx context.Context) {
+	if l.stopProbes != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var probes sync.WaitGroup
+	probes.Go(func() { l.m.probeNodes(ctx, l.shard) })
+	l.stopProbes = func() {
+		cancel()
+		probes.Wait()
+	}
+}
+
+func (l *link) endProbes() {
+	if l.stopProbes != nil {
+		l.stopProbes()
+		l.stopProbes = nil
+	}
 }
 
 // recordAttempt sets or clears the peer's mark after an attempt to reach its leader.
@@ -142,10 +170,21 @@ func (l *link) recordAttempt(took time.Duration, err error) {
 		nodes := len(targetsOf(l.m.dir.info(l.shard)))
 		l.silentSince = time.Now().Add(-min(took, time.Duration(nodes)*queryTimeout))
 	}
-	if time.Since(l.silentSince) >= unreachableAfter && l.m.dir.markUnreachable(l.shard, true) {
+	if time.Since(l.silentSince) < unreachableAfter {
+		return
+	}
+	if l.m.dir.markUnreachable(l.shard, true) {
 		l.m.log.Warn("another shard is unreachable", "shard", l.shard, "err", err)
 	}
+	if addrs := l.m.dir.foreignAddrs()[l.shard]; len(addrs) > 0 && time.Since(l.foreignLoggedAt) >= foreignLogPeriod {
+		l.foreignLoggedAt = time.Now()
+		l.m.log.Error("ANOTHER CLUSTER OR AN EMPTY NODE ANSWERS AT A SHARD'S ADDRESSES: no client is sent there; "+
+			"see docs/DISASTER.md", "shard", l.shard, "addrs", addrs)
+	}
 }
+
+// foreignLogPeriod is how often a leader repeats that something else answers at a shard's addresses.
+const foreignLogPeriod = time.Minute
 
 // Each checkPeriod, a leader checks at most checksMax shards that answer and as many that do not, and compares all
 // ShardInfos with at most one. Its idle work therefore does not grow with the number of shards.

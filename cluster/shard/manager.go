@@ -48,6 +48,7 @@ type Manager struct {
 	mover     *mover
 	publisher *publisher
 	writeIDs  recentIDs
+	farSite   farSite
 	// handlers lets this node answer its own requests while it leads.
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
@@ -67,6 +68,7 @@ func Start(cfg Config) *Manager {
 	if err := m.dir.load(cfg.Saved); err != nil {
 		m.log.Warn("ignoring the saved routing table", "err", err)
 	}
+	m.dir.awaitOthers(m.node.ShardID())
 	m.machine.OnSlots(func() { m.dir.table() })
 	m.machine.SetRouter(m.ownerAddr)
 	m.mover, m.publisher = newMover(m), newPublisher(m)

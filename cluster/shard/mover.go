@@ -107,6 +107,9 @@ func (v *mover) migrate(ctx context.Context) error {
 		}
 		if s.Import != nil {
 			waiting[migration.ID] = "shard " + s.Import.Source + " has not confirmed the previous move yet"
+			if v.m.withholdsReport(s, s.Import.Source) {
+				waiting[migration.ID] = errAwaitsFarSite.Error()
+			}
 			continue
 		}
 		move, err := v.begin(ctx, migration)

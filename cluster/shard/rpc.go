@@ -67,6 +67,8 @@ type request[T any] struct {
 	// To is the shard that is meant. It is empty only in the first invitation.
 	To   string `json:"to,omitempty"`
 	Body T      `json:"body"`
+
+	from string // the sender's shard, by its handshake
 }
 
 type response struct {
@@ -106,11 +108,12 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 		if err := json.Unmarshal(body, &req); err != nil {
 			return nil, err
 		}
+		req.from = slots.ShardID(peer.ClusterID)
 		self := m.node.ShardID()
 		if req.To != "" && req.To != self {
 			return nil, errWrongShard
 		}
-		if s := m.machine.Slots(); s != nil && req.Cluster != s.Cluster && slots.ShardID(peer.ClusterID) != self {
+		if s := m.machine.Slots(); s != nil && req.Cluster != s.Cluster && req.from != self {
 			return json.Marshal(response{Error: "it is a shard of another cluster, " + s.Cluster})
 		}
 		if err := admit(peer); err != nil {

@@ -58,7 +58,7 @@ func (m *Manager) statusOf(ctx context.Context, shard string) (st slots.ShardSta
 	}
 	if err != nil {
 		st = slots.ShardStatus{ShardInfo: *cmp.Or(m.dir.info(shard), &slots.ShardInfo{Shard: shard}), Error: err.Error()}
-		st.Unreachable = true
+		st.Unreachable, st.Foreign = true, m.dir.foreignAddrs().hide(&st.ShardInfo).Foreign
 	}
 	return st
 }
@@ -84,6 +84,7 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
+	st.FarSiteLacks, st.AwaitsFarSite = m.checkFarSite(m.machine.Slots())
 	st.EvictsAnyKey = m.machine.EvictsAnyKey()
 	if written := m.dir.info(s.Shard); written != nil {
 		st.Serial = written.Serial

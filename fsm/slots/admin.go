@@ -40,10 +40,20 @@ type Status struct {
 	// Self is the shard of the node that was asked.
 	Self   string        `json:"self"`
 	Shards []ShardStatus `json:"shards"`
+	// LogEnd is set by a node that has no leader or is fenced, for the plan of a recovery.
+	LogEnd *LogEnd `json:"log_end,omitempty"`
+}
+
+// LogEnd has the State that a node would have if it applied its whole log. State is nil if it would be no shard.
+type LogEnd struct {
+	State *State `json:"state"`
 }
 
 // TimeTolerance is how far the time of a move's target may be ahead of its source's.
 const TimeTolerance = time.Second
+
+// FarSiteWaitMax is how long the source of a move keeps its copy of the keys for the sake of the target's far site.
+const FarSiteWaitMax = time.Minute
 
 // ShardStatus describes one shard. If its leader did not answer, Error says why and ShardInfo is the last known one.
 type ShardStatus struct {
@@ -61,6 +71,10 @@ type ShardStatus struct {
 	TimeOffset int64 `json:"time_offset_ms,omitempty"`
 	// Busy is set while the shard has a pending migration, an import, a release, garbage or a fence, or has not joined.
 	Busy bool `json:"busy,omitempty"`
+	// FarSiteLacks has the slots that have moved to the shard and have not reached its far site. While AwaitsFarSite is
+	// set, their source keeps its copy.
+	FarSiteLacks  Set  `json:"far_site_lacks,omitzero"`
+	AwaitsFarSite bool `json:"awaits_far_site,omitempty"`
 	// These are copied from the shard's State.
 	Migrations []Migration `json:"migrations,omitempty"`
 	WaitingFor []string    `json:"waiting_for,omitempty"`

@@ -23,6 +23,9 @@ type ShardInfo struct {
 	Nodes    []Node    `json:"nodes"`
 	// Unreachable is set by the holder of the routing table while it finds no leader of the shard.
 	Unreachable bool `json:"unreachable,omitempty"`
+	// Foreign is set by that holder too. It has the client addresses of the nodes in whose place another cluster or an
+	// empty node answers. A RoutingTable leaves those nodes out of Nodes.
+	Foreign []string `json:"foreign_addrs,omitempty"`
 }
 
 // Node is a member of a shard.
@@ -69,7 +72,9 @@ type RoutingTable struct {
 	Self string
 	// Shards has the shards that are not removed, in the order of their ids.
 	Shards []*ShardInfo
-	owners [Count]uint16 // an index into Shards plus one, or 0 if the owner is unknown
+	// Starting is set for a moment after this shard's start, in which the others may say that it was removed.
+	Starting bool
+	owners   [Count]uint16 // an index into Shards plus one, or 0 if the owner is unknown
 }
 
 // NewRoutingTable routes each slot to the claim with the highest epoch, where a release counts for its target. A slot

@@ -102,3 +102,29 @@ func TestExecIsRoutedByItsQueue(t *testing.T) {
 		t.Errorf("two slots: %q", text)
 	}
 }
+
+func TestDoubtsAboutOtherShards(t *testing.T) {
+	starting := func(n *node) { n.routes.Starting = true }
+	lost := func(n *node) {
+		other := n.routes.Shard("z")
+		other.Nodes, other.Foreign = nil, []string{"z:1"}
+	}
+	for i, c := range []struct {
+		leading    bool
+		doubt      func(*node)
+		line, want string
+	}{
+		{true, starting, "del b", ErrSlotInDoubt},
+		{true, starting, "del a", ErrSlotInDoubt},
+		{false, starting, "del a", "MOVED 15495 a:1"},
+		{true, lost, "del a", errShardLost},
+		{true, lost, "del b", ""},
+		{false, lost, "del a", "MOVED 15495 a:1"},
+	} {
+		n := shard(c.leading)
+		c.doubt(n)
+		if _, text := check(n, &session.Session{Addr: &net.TCPAddr{}}, c.line); text != c.want {
+			t.Errorf("case %d, %s: got %q, want %q", i, c.line, text, c.want)
+		}
+	}
+}

@@ -20,6 +20,7 @@ const (
 	ErrSlotInDoubt  = "TRYAGAIN the slot is passing from one shard to another; nothing was done"
 	errSlotUnowned  = "CLUSTERDOWN Hash slot not served"
 	errFenced       = "CLUSTERDOWN this shard was recovered and waits for the other shards; nothing was done"
+	errShardLost    = "CLUSTERDOWN the shard of this slot is gone from its address, where another cluster answers"
 	errShardRemoved = "CLUSTERDOWN this shard was removed from its cluster; nothing was done"
 )
 
@@ -40,11 +41,30 @@ func (r *Router) route(s *session.Session, spec *command.Spec, args [][]byte) (_
 			return Route{}, text
 		}
 	}
+	if r.starting() {
+		return Route{}, ErrSlotInDoubt
+	}
 	st := b.Slots()
 	if !st.Owns(slot) {
 		return Route{}, r.routeAtLeader(st, slot)
 	}
 	return Route{Slots: st, Throttled: !spec.Is(command.ReadOnly) && b.Throttled(slot)}, ""
+}
+
+// starting reports whether this shard has yet to hear if it was removed, and who answers at the others' addresses.
+func (r *Router) starting() bool {
+	routes := r.backend.RoutingTable()
+	return routes != nil && routes.Starting
+}
+
+// ownerIsLost reports whether something else answers at the address to which the clients of a slot would be sent.
+func (r *Router) ownerIsLost(slot int) bool {
+	routes := r.backend.RoutingTable()
+	if routes == nil {
+		return false
+	}
+	p := routes.Owner(slot)
+	return p != nil && p.Leader() == nil && len(p.Foreign) > 0
 }
 
 // checkMessaging sends publishers and subscribers away from a removed shard, which exchanges no messages any more. A
@@ -66,7 +86,7 @@ func (r *Router) routeAtFollower(s *session.Session, spec *command.Spec, slot in
 		if !spec.Is(command.Write) && (s.ReadOnly || spec.Is(command.PubSub) || spec.Name == "exec") {
 			return ""
 		}
-	case owner != nil && owner.Owned.Has(slot) && !expectsSlot(st, slot):
+	case owner != nil && owner.Owned.Has(slot) && !expectsSlot(st, slot) && !r.starting():
 		return movedTo(slot, owner)
 	}
 	return r.movedToLeader(slot)
@@ -85,6 +105,8 @@ func expectsSlot(st *slots.State, slot int) bool {
 // routeAtLeader routes a slot that the shard does not own.
 func (r *Router) routeAtLeader(st *slots.State, slot int) string {
 	switch owner := r.otherOwner(slot); {
+	case r.ownerIsLost(slot):
+		return errShardLost
 	case owner == nil && st.Removed:
 		return errSlotUnowned
 	case owner == nil || inDoubt(st, slot, owner):
@@ -125,6 +147,8 @@ func (r *Router) HoldFailure(slot int) string {
 	switch owner := r.otherOwner(slot); {
 	case owner != nil:
 		return movedTo(slot, owner)
+	case r.ownerIsLost(slot):
+		return errShardLost
 	case st != nil && st.Fenced:
 		return errFenced
 	case routes == nil || routes.Owner(slot) == nil:

@@ -1,0 +1,106 @@
+package shard_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const farNode = "far"
+
+// runSites runs f on a scene of two shards, each with one voter in zone a and a standby in zone b.
+func runSites(t *testing.T, seed uint64, f func(s *scene)) {
+	opts := simOptions(seed)
+	tune := opts.Tune
+	opts.Tune = func(id string, c *cluster.Config) {
+		tune(id, c)
+		c.Placement = cluster.Placement{Zone: "a"}
+		if id == farNode {
+			c.Placement = cluster.Placement{Zone: "b", Standby: true}
+		}
+	}
+	simtest.RunShards(t, seed, opts, func(c *simtest.Shards) {
+		s := &scene{Shards: c, source: c.NewShard(1)}
+		s.fixture, s.target = writeFixture(c), c.NewShard(1)
+		c.Admin(addFirstNode(s.target))
+		for _, each := range c.All() {
+			each.Join(farNode)
+			each.WaitConverged()
+		}
+		c.WaitSettled()
+		s.request = c.NewMigration(s.source, s.target, quarter(moving))
+		f(s)
+	})
+}
+
+// recoverFarSite loses zone a, and recovers both shards from their standbys.
+func (s *scene) recoverFarSite() {
+	for _, each := range s.All() {
+		each.CrashAll()
+	}
+	for _, each := range s.All() {
+		each.Recover(each.CopyDisks(), each.Member(farNode))
+	}
+	s.heal()
+}
+
+// At whichever point of a move one shard's far site falls behind, the far site has every key that it had before.
+func TestSimFarSiteKeepsMovedKeys(t *testing.T) {
+	points := testenv.Size([]string{"begin"}, []string{"begin", "mid-copy", "synced", "release", "last-batch", "sweep"})
+	for _, step := range points {
+		for _, behind := range testenv.Size([]string{"target"}, []string{"target", "source"}) {
+			eachSeed(t, behind+"/"+step, 1, func(t *testing.T, seed uint64) {
+				runSites(t, seed, func(s *scene) {
+					accepted := s.migrateUntil(cutPoint{step, true})
+					map[string]*simtest.Shard{"target": s.target, "source": s.source}[behind].Member(farNode).Crash()
+					accepted()
+					time.Sleep(s.Between(time.Second, 3*time.Second))
+					if s.Rand(2) == 0 { // A new leader must not forget the wait.
+						s.target.Member("n1").Restart(0)
+						time.Sleep(3 * time.Second)
+					}
+					s.recoverFarSite()
+					s.fixture.check()
+				})
+			})
+		}
+	}
+}
+
+func (s *scene) targetStatus() slots.ShardStatus {
+	all := s.target.WaitLeader().Manager().Status(context.Background()).Shards
+	return all[slices.IndexFunc(all, func(st slots.ShardStatus) bool { return st.Shard == s.target.ID })]
+}
+
+// A far site that is down delays the first move by the stated time, and later ones not at all until it has been back.
+func TestSimFarSiteIsDown(t *testing.T) {
+	eachSeed(t, "down", 1, func(t *testing.T, seed uint64) {
+		runSites(t, seed, func(s *scene) {
+			far := s.target.Member(farNode)
+			far.Crash()
+			s.migrateUntil(cutPoint{"last-batch", true})()
+			time.Sleep(slots.FarSiteWaitMax - 5*time.Second)
+			if st := s.targetStatus(); !st.AwaitsFarSite || len(s.source.State().Releases) != 1 {
+				t.Errorf("the source has not kept its copy: %+v", st)
+			}
+			s.WaitSettled()
+			began := time.Now()
+			s.Migrate(s.source, s.target, quarter(1))
+			st := s.targetStatus()
+			if time.Since(began) > slots.FarSiteWaitMax/2 || st.AwaitsFarSite || st.FarSiteLacks != quarter(1).Union(quarter(moving)) {
+				t.Errorf("the second move took %s: %+v", time.Since(began), st)
+			}
+			far.Start()
+			s.target.WaitFor("the far site to have the slots", time.Minute, func() bool { return s.targetStatus().FarSiteLacks.Empty() })
+			s.Migrate(s.source, s.target, quarter(2))
+			s.recoverFarSite()
+			s.fixture.check()
+		})
+	})
+}
