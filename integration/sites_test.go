@@ -182,3 +182,50 @@ func TestShardsInTwoSites(t *testing.T) {
 		}
 	}
 }
+
+// The node that is asked has never heard of the other shards, and one of those has no node in the far site.
+func TestZoneRecoveryFindsAllShards(t *testing.T) {
+	testenv.FullOnly(t, "TestJudge")
+	t.Parallel()
+	var shards []*testcluster.Cluster
+	for _, standbys := range []int{2, 1, 0} {
+		flags := []string{"--zone", "a"}
+		c := testcluster.Start(t, testcluster.Options{
+			Nodes: 1, Prepare: func(n *testcluster.Node) { n.Flags = append(n.Flags, flags...) },
+		})
+		flags = []string{"--zone", "b", "--standby"}
+		for range standbys {
+			c.Join(c.Nodes[0])
+		}
+		awaitSites(c, c.Nodes[:1], c.Nodes[1:])
+		shards = append(shards, c)
+	}
+	first, behind := shards[0].Nodes[0], shards[0].Nodes[2]
+	first.Do("SET", "k", "1")
+	behind.Kill9()
+	out, _, _ := clusterTool(t, first, "add-shard", shards[1].Nodes[0].RespAddr, shards[2].Nodes[0].RespAddr, "--yes")
+	if strings.Count(out, "has no node in zone b") != 1 {
+		t.Error("add-shard does not name the shard without a far site")
+	}
+	shards[0].Await("the standbys know all shards", func() bool {
+		return strings.Count(shards[0].Nodes[1].Do("CLUSTER", "NODES").Str, "master") == 3 &&
+			strings.Count(shards[1].Nodes[1].Do("CLUSTER", "NODES").Str, "master") == 3
+	})
+	for _, c := range shards {
+		c.Nodes[0].Kill9()
+	}
+	behind.Restart()
+
+	out, errs, _ := clusterTool(t, behind, "recover", "--zone", "b", "--yes")
+	if strings.Count(out, "leads the cluster") != 2 || strings.Contains(out, "LOSE ALL THEIR KEYS") {
+		t.Fatal("the two shards are not recovered with all slots")
+	}
+	_, hint, _ := strings.Cut(errs, `"redoubt cluster `)
+	hint, _, _ = strings.Cut(hint, `"`)
+	if _, _, ok := clusterTool(t, behind, append(strings.Fields(hint), "--yes")...); !ok {
+		t.FailNow()
+	}
+	if got := shards[0].Do("INCR", "k"); got.Int != 2 {
+		t.Errorf("k: %v", got)
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -24,7 +25,7 @@ acknowledged. The write changes no data. Otherwise the command prints the reason
 				return fmt.Errorf("check: %w", err)
 			}
 			text := "the cluster is healthy"
-			for _, problem := range o.Problems {
+			for _, problem := range slices.Concat(o.Problems, o.ShardWarnings) {
 				text += "\nwarning: " + problem
 			}
 			return report(cmd, "check", "", "%s", text)

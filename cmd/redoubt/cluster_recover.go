@@ -37,7 +37,8 @@ most takes over, with the newer writes that the archive has. The nodes restart b
 data. Members that do not answer are removed. The same happens if a node runs on DIR.
 
 With --zone the running nodes of that zone become the voters, after the site that had them is lost, and all
-other members become standbys. This is done for every shard.
+other members become standbys. This is done for every shard that has a node there. The plan names the slots
+that lose more than their latest writes.
 
 If the node of DIR is stopped, it becomes a single-node cluster, which the others join with "redoubt server
 --rejoin". That is refused if the cluster still has a majority, a reachable member has more data, or the
@@ -137,7 +138,7 @@ const membersOffNotice = `The members that do not answer are removed. If they ar
 you know that they are switched off, or have lost their data.`
 
 func runRecovery(ctx context.Context, p *recovery.Plan, o recovery.Options, ui *terminal.UI) error {
-	if err := p.Run(ctx, o, ui); err != nil {
+	if err := p.Run(ctx, o, ui); err != nil || p.Intact {
 		return err
 	}
 	if p.Overtaken {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -118,35 +119,60 @@ func recoverZone(cmd *cobra.Command, a *clusterclient.Admin, o recovery.Options,
 		return err
 	}
 	ui := newUI(cmd)
-	result := zoneResult[*recovery.Plan]{Operation: "recover", Zone: o.Zone, Shards: plan, Done: !c.dryRun}
-	var since int64 // the earliest of the shards' last writes
+	result := struct {
+		zoneResult[*recovery.Plan]
+		recovery.SlotLoss
+	}{zoneResult[*recovery.Plan]{Operation: "recover", Zone: o.Zone, Shards: plan, Done: !c.dryRun}, recovery.LostSlots(plan)}
 	for _, p := range plan {
 		if err := printRecoveryPlan(ui.Out, p); err != nil {
 			return err
 		}
-		if !p.Led {
-			since = min(cmp.Or(since, p.LastMillis), p.LastMillis)
-		}
 	}
-	lost := slices.ContainsFunc(plan, func(p *recovery.Plan) bool { return !p.Led })
-	if lost {
+	printSlotLoss(ui, result.SlotLoss)
+	if slices.ContainsFunc(plan, (*recovery.Plan).TakesOver) {
 		ui.Printf(siteOffNotice)
 		if result.Done, err = c.given(ui, o.Zone); err != nil {
 			return err
 		}
 	}
+	if result.Done {
+		err = recoverShards(cmd.Context(), plan, o, ui)
+		result.Done = err == nil
+	}
+	return errors.Join(err, show(cmd, result, func(io.Writer) error { return nil }))
+}
+
+// recoverShards goes on after a shard has failed, because every one that is missing keeps the others fenced.
+func recoverShards(ctx context.Context, plan []*recovery.Plan, o recovery.Options, ui *terminal.UI) error {
+	var errs []error
+	var since int64 // the earliest of the shards' last writes
 	for _, p := range plan {
-		if !result.Done {
-			break
-		}
-		if err := runRecovery(cmd.Context(), p, o, ui); err != nil {
-			return err
+		if p.Unrecoverable != "" {
+			errs = append(errs, fmt.Errorf(unrecoverableError, shardadmin.Name(p.Shard), p.Unrecoverable))
+		} else if err := runRecovery(ctx, p, o, ui); err != nil {
+			errs = append(errs, err)
+		} else if p.TakesOver() {
+			since = min(cmp.Or(since, p.LastMillis), p.LastMillis)
 		}
 	}
-	if result.Done && slices.ContainsFunc(plan, func(p *recovery.Plan) bool { return !p.Led && !p.Overtaken }) {
+	if since != 0 {
 		ui.Printf(comebackNotice, archive.FormatTime(since))
 	}
-	return show(cmd, result, func(io.Writer) error { return nil })
+	return errors.Join(errs...)
+}
+
+const unrecoverableError = `shard %s is not recovered (%s), and the recovered shards serve no keys until they hear from it: ` +
+	`start one of its nodes and run this command again, or give it up with "redoubt cluster remove-shard %[1]s --lose-its-data"`
+
+func printSlotLoss(ui *terminal.UI, loss recovery.SlotLoss) {
+	if !loss.Empty.Empty() {
+		ui.Printf("THESE SLOTS LOSE ALL THEIR KEYS, because no node that answers has them. Only a backup or an archive\n"+
+			"can bring them back: %s\n", loss.Empty)
+	}
+	if !loss.MovedBack.Empty() {
+		ui.Printf("These slots have moved to a shard that is left without them. They return as they were at that move,\n"+
+			"and lose all writes since: %s\n", loss.MovedBack)
+	}
 }
 
 const siteOffNotice = `A site that is only cut off looks the same, and goes on taking writes. Go on only if you know that the nodes
@@ -161,8 +187,13 @@ func printRecoveryPlan(w io.Writer, p *recovery.Plan) error {
 	if p.Shard != "" {
 		terminal.PrintText(w, "shard %s, ", shardadmin.Name(p.Shard))
 	}
-	if p.Led {
+	switch {
+	case p.Led:
 		return terminal.PrintText(w, "cluster %s has its leader in that zone, and needs no recovery\n\n", p.ClusterID)
+	case p.Intact:
+		return terminal.PrintText(w, "cluster %s has a leader outside the lost site, and needs no recovery\n\n", p.ClusterID)
+	case p.Unrecoverable != "":
+		return terminal.PrintText(w, "CANNOT BE RECOVERED: %s\n\n", p.Unrecoverable)
 	}
 	terminal.PrintText(w, "cluster %s\n\n", p.ClusterID)
 	t := terminal.NewTable(w)

@@ -30,6 +30,7 @@ func (a *Admin) ChooseAddr() error {
 		a.Addr = addrs[0]
 		return nil
 	}
+	a.given = addrs
 	var errs []error
 	for _, addr := range addrs {
 		err := ping(context.Background(), addr, a.Options, pingTimeout)
@@ -41,6 +42,9 @@ func (a *Admin) ChooseAddr() error {
 	}
 	return errors.Join(errs...)
 }
+
+// Given returns Addr, and the other addresses that ChooseAddr has chosen it from.
+func (a *Admin) Given() []string { return append([]string{a.Addr}, a.given...) }
 
 // WithPort adds the default Redis port to an address that has none.
 func WithPort(addr string) (string, error) {

@@ -31,6 +31,7 @@ type Admin struct {
 	shard   string   // set by ForShard
 	members []string // further addresses of the same Raft cluster; copies of the Admin share the array
 	shards  knownShards
+	given   []string // see Given
 }
 
 // Refusal is an error reply from a node, as opposed to a network failure.

@@ -235,7 +235,11 @@ func (b *backend) WriteAtOwner(ctx context.Context, slot, db int, args [][]byte)
 	return b.s.shards.WriteAtOwner(ctx, slot, db, args)
 }
 
-func (b *backend) ShardsStatus(ctx context.Context) slots.Status { return b.s.shards.Status(ctx) }
+func (b *backend) ShardsStatus(ctx context.Context) slots.Status {
+	st := b.s.shards.Status(ctx)
+	st.LogEnd = b.s.takeover.SlotsAtLogEnd(b.Node, b.Machine)
+	return st
+}
 
 func (b *backend) ShardsAdmin(ctx context.Context, req slots.Request) (transient bool, err error) {
 	err = b.s.shards.Admin(ctx, req)

@@ -42,6 +42,8 @@ type Agent struct {
 	// expected has the recoveries that this node follows when it meets them: the one that it has promised itself to, or
 	// those of older commands, which take no promises. It is replaced under mu, and read by handshakes without it.
 	expected atomic.Pointer[[]*Order]
+
+	replayed atomic.Pointer[replayed] // the last result of SlotsAtLogEnd
 }
 
 // expectedMax limits the recoveries of older commands that a node remembers.

@@ -16,6 +16,8 @@ type Overview struct {
 	*cluster.ClusterStatus
 	Shards        []ShardOverview `json:"shards,omitempty"`
 	ShardProblems []string        `json:"shard_problems,omitempty"`
+	// ShardWarnings describe what a healthy cluster would lose with a site.
+	ShardWarnings []string `json:"shard_warnings,omitempty"`
 }
 
 // ShardOverview has either the Status of a shard's nodes or the Error that prevented it.
@@ -49,7 +51,22 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 		}
 	}
 	wg.Wait()
+	o.ShardWarnings = farSiteGaps(o.Shards)
 	return o, nil
+}
+
+func farSiteGaps(shards []ShardOverview) (warnings []string) {
+	statuses := make(map[string]*cluster.ClusterStatus)
+	for _, s := range shards {
+		if s.Status != nil {
+			statuses[s.Shard] = s.Status
+		}
+	}
+	gaps := shardadmin.FarSiteGaps(statuses)
+	for _, s := range shards {
+		warnings = append(warnings, gaps[s.Shard]...)
+	}
+	return warnings
 }
 
 func (s *ShardOverview) fetch(ctx context.Context, a *clusterclient.Admin, options []string) {

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"strconv"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
@@ -94,6 +96,9 @@ func (p *Plan) measureTail(end *cluster.LogEnd) error {
 		}
 		last.Index, last.Time, t.term = e.Index, max(last.Time, e.Time()), e.Term
 		t.Replaces = t.Replaces || e.Index <= end.Index && e.Term > end.Term || e.Index == end.Index && e.Term != end.Term
+		if p.slotsAtEnd != nil && (e.Index > end.Index || t.Replaces) && raft.LogType(e.Type) == raft.LogCommand {
+			p.slotsAtEnd = &slots.LogEnd{State: clusterclient.ReplaySlots(p.slotsAtEnd.State, p.Shard, e.Data)}
+		}
 	}
 	if last.Index > end.Index || t.Replaces {
 		t.Added = last.Index - min(last.Index, end.Index)

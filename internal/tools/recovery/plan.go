@@ -47,8 +47,19 @@ type Plan struct {
 	Leader string `json:"leader,omitempty"`
 	// Overtaken is set if another recovery came first, so that this one has changed nothing.
 	Overtaken bool `json:"overtaken,omitempty"`
+	// Unrecoverable says why the zone cannot take over this shard, and Intact is set if it has outlived the lost site.
+	// Either way it is left alone.
+	Unrecoverable string `json:"unrecoverable,omitempty"`
+	Intact        bool   `json:"intact,omitempty"`
 
-	admin *clusterclient.Admin
+	admin      *clusterclient.Admin
+	census     *census       // nil without other shards
+	slotsAtEnd *slots.LogEnd // after the last entry that is kept; nil if that is unknown
+}
+
+// TakesOver reports whether the plan makes a new cluster, and so may lose writes.
+func (p *Plan) TakesOver() bool {
+	return !p.Led && !p.Intact && p.Unrecoverable == "" && !p.Overtaken
 }
 
 // Member is a member of the lost cluster. Log is nil if it does not answer.
@@ -69,23 +80,64 @@ func PlanMajority(ctx context.Context, a *clusterclient.Admin, o Options) (*Plan
 	return p, p.examine(ctx, o)
 }
 
-// PlanZone examines every shard, and changes nothing.
+// PlanZone examines every shard that any node knows of, and changes nothing. It fails if no shard can be recovered, or
+// if one shows that the site is not lost. Other shards that cannot be recovered, or need not be, are marked in their
+// plans.
 func PlanZone(ctx context.Context, a *clusterclient.Admin, o Options) ([]*Plan, error) {
-	all, err := clusterclient.Shards(ctx, a)
+	c, err := takeCensus(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	plans, errs := make([]*Plan, len(all.Shards)), make([]error, len(all.Shards))
+	plans := c.plans(a)
+	errs := make([]error, len(plans))
 	var examined sync.WaitGroup
-	for i, s := range all.Shards {
-		p := &Plan{admin: a}
-		if plans[i] = p; all.Cluster != "" {
-			p.Shard, p.admin = s.Shard, a.ForShard(&s)
-		}
-		examined.Go(func() { errs[i] = clusteradmin.InShard(p.Shard, p.examine(ctx, o)) })
+	for i, p := range plans {
+		examined.Go(func() { errs[i] = p.examine(ctx, o) })
 	}
 	examined.Wait()
-	return plans, errors.Join(errs...)
+	return plans, judge(plans, errs)
+}
+
+// errUnrecoverable marks the reasons for which a zone cannot take over a shard, whatever the operator does.
+type errUnrecoverable struct{ error }
+
+// errLeads means that a shard has a leader outside the zone that is to take over.
+type errLeads struct {
+	error
+	zone string // the leader's
+}
+
+// judge decides which of the shards' errors stop the whole recovery, and notes the others in the plans.
+func judge(plans []*Plan, errs []error) error {
+	some := slices.Contains(errs, nil)
+	var fatal []error
+	for i, p := range plans {
+		leads, led := errors.AsType[errLeads](errs[i])
+		switch {
+		case some && errors.As(errs[i], new(errUnrecoverable)):
+			p.Unrecoverable = errs[i].Error()
+		case some && led && isOutsideLostSite(plans, leads.zone):
+			p.Intact = true
+		default:
+			fatal = append(fatal, clusteradmin.InShard(p.Shard, errs[i]))
+		}
+	}
+	return errors.Join(fatal...)
+}
+
+// isOutsideLostSite reports whether some shard has silent voters, and all of those are known to be in other zones.
+func isOutsideLostSite(plans []*Plan, zone string) (outside bool) {
+	for _, p := range plans {
+		for _, m := range p.Members {
+			if m.Voter && m.Log == nil {
+				if m.Zone == "" || m.Zone == zone {
+					return false
+				}
+				outside = zone != ""
+			}
+		}
+	}
+	return outside
 }
 
 // views is what the nodes say themselves, by the address at which each was asked.
@@ -152,7 +204,8 @@ func positionOf(end *cluster.LogEnd) clusterclient.Position {
 func (p *Plan) look(ctx context.Context) (views, error) {
 	v := make(views)
 	if err := v.ask(ctx, p.admin, p.admin.Addrs()); err != nil || len(v) == 0 {
-		return nil, cmp.Or(err, fmt.Errorf("no member of a cluster answers at %s", strings.Join(p.admin.Addrs(), ", ")))
+		addrs := cmp.Or(strings.Join(p.admin.Addrs(), ", "), "any known address")
+		return nil, cmp.Or[error](err, errUnrecoverable{fmt.Errorf("no member answers at %s", addrs)})
 	}
 	var rest []string
 	for _, m := range v.newest().Members {
@@ -176,9 +229,14 @@ func (p *Plan) examine(ctx context.Context, o Options) error {
 			tick.Sleep(ctx, clusterclient.LeaderSilenceMin) {
 			continue
 		}
-		if err != nil || p.Led {
+		if err != nil {
 			return err
 		}
+		if p.Led {
+			p.slotsAtEnd = p.census.logEnd(p.admin.Addr)
+			return nil
+		}
+		p.slotsAtEnd = p.census.logEnd(p.survivor().RespAddr)
 		return p.planArchive(ctx, v.newest(), o)
 	}
 }
@@ -199,8 +257,8 @@ func (p *Plan) decide(v views, zone string) error {
 			p.Led, p.admin.Addr = true, addr
 			return nil
 		default:
-			return fmt.Errorf("node %s leads, so the cluster is not lost: move it with redoubt cluster switch-zone %s",
-				lead.ID, zone)
+			return errLeads{fmt.Errorf("node %s leads, so the cluster is not lost: move it with redoubt cluster switch-zone %s",
+				lead.ID, zone), lead.Zone}
 		}
 	}
 	var voters []string
@@ -251,7 +309,7 @@ func (p *Plan) chooseSurvivor(zone string) error {
 		if zone == "" {
 			return errors.New("no member answers that could serve clients")
 		}
-		return fmt.Errorf("no node of zone %s answers that could serve clients", zone)
+		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients", zone)}
 	}
 	best := slices.MaxFunc(p.Members, func(a, b Member) int {
 		return cmp.Or(compareLogs(a.Log, b.Log), cmp.Compare(a.suitsToLead(zone), b.suitsToLead(zone)))

@@ -19,6 +19,9 @@ import (
 // command, so it may be interrupted and run again. If another recovery comes first, Run sets Overtaken and only waits
 // for that one's result.
 func (p *Plan) Run(ctx context.Context, o Options, ui *terminal.UI) (err error) {
+	if p.Intact || p.Unrecoverable != "" {
+		return nil
+	}
 	if !p.Led {
 		if err = p.takeOver(ctx, o, ui); err != nil {
 			return clusteradmin.InShard(p.Shard, err)

@@ -70,6 +70,7 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	if len(chosen) == 0 {
 		return "Nothing to add.", nil
 	}
+	o.describeFarSites(ctx, st, chosen)
 	first := st.Cluster == ""
 	if first {
 		o.printf(firstShardNotice)

@@ -35,6 +35,7 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 	for _, id := range v.overflowing(moves) {
 		o.printf("Warning: shard %s will reach its maxmemory and evict keys.", Name(id))
 	}
+	o.describeFarSites(ctx, v.Status, nil)
 	if err := o.checkNothingStays(ctx, moves); err != nil {
 		return "", err
 	}
@@ -131,7 +132,10 @@ func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last 
 		if bytes := doneBytes + int64(copied(&last)*float64(m.Bytes)); bytes > 0 {
 			o.UI.Progress.UpdateNow(bytes, 0)
 		}
-		return checkDone(st, &last, last.Bytes > before.Bytes)
+		if err := checkDone(st, &last, last.Bytes > before.Bytes); err != nil {
+			return err
+		}
+		return o.checkFarSite(clusterclient.FindShard(st, m.Target), m.Slots)
 	})
 	return last, err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +20,11 @@ func Problems(st *slots.Status) []string {
 	problems, known := []string{}, true
 	var claimed slots.Set
 	for _, s := range st.Shards {
-		if err := checkAnswers(st, s.Shard); err != nil {
+		if len(s.Foreign) > 0 {
+			problems, known = append(problems, fmt.Sprintf("shard %s is unavailable, and ANOTHER CLUSTER OR AN EMPTY NODE "+
+				"answers at %s; no client is sent there, and its slots answer CLUSTERDOWN; if its data are lost, see docs/DISASTER.md",
+				Name(s.Shard), strings.Join(s.Foreign, ", "))), false
+		} else if err := checkAnswers(st, s.Shard); err != nil {
 			problems, known = append(problems, err.Error()+
 				`; if it runs, but all of its addresses have changed, "redoubt cluster add-shard" with a new one reconnects it`), false
 		} else if err := checkUnfenced(&s); err != nil {
@@ -28,6 +33,9 @@ func Problems(st *slots.Status) []string {
 		if !s.Lost.Empty() {
 			problems = append(problems, fmt.Sprintf(`shard %s took over slots %s without their keys, which were lost (see docs/DISASTER.md); `+
 				`"redoubt cluster fence-shard %[1]s" clears this notice`, Name(s.Shard), s.Lost))
+		}
+		if !s.FarSiteLacks.Empty() && !s.AwaitsFarSite {
+			problems = append(problems, farSiteLacks(&s))
 		}
 		claimed, known = claimed.Union(s.Owned), known && !s.Busy
 	}
