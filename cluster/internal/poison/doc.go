@@ -32,9 +32,9 @@
 //
 // # Example
 //
-// Entry 8412 is a SORT that needs more memory than any of three nodes has. Each node marks 8412 as being applied, and is
-// killed. Its next process finds the mark, counts one death and stores UnseenFrom = 8412, since the entry never got as
-// far as a reply. It tries again and is killed again. The third process parks at 8412.
+// Entry 8412 is a SORT that needs more memory than any of three nodes has. Each node marks 8412 as being applied, and
+// is killed. Its next process finds the mark, counts one death and stores UnseenFrom = 8412, since the entry never got
+// as far as a reply. It tries again and is killed again. The third process parks at 8412.
 //
 // The parked nodes elect a leader in term 7, and the operator runs "redoubt cluster void-entry 8412". The leader asks
 // all three for their proofs, then for their promises under the ballot {7, 1}, and logs the verdict as entry 8420. Each
@@ -44,9 +44,9 @@
 //
 // # Parts
 //
-// A Guard stands between Raft and the state machine of one node, and keeps that node's record true. Void is the leader's
-// side of an attempt. Parking connects both to Raft and to the other nodes.
+// A Guard stands between Raft and the state machine of one node, and keeps that node's record true. Void is the
+// leader's side of an attempt. Parking connects both to Raft and to the other nodes.
 //
-// A Guard's Admit, Park, Resume, Begin, Show, Finish and Restored belong to whoever applies the log, one call at a time.
-// All other methods are safe for concurrent use.
+// A Guard's Admit, Park, Resume, Begin, Show, Finish and Restored belong to whoever applies the log, one call at a
+// time. All other methods are safe for concurrent use.
 package poison

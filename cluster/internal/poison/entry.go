@@ -80,7 +80,8 @@ func describeCalls(body []byte) string {
 	return strings.Join(texts, "; ")
 }
 
-// Verdict is the body of an fsm.EntryVoid. It is the result of a ballot, and counts only if it is logged in the ballot's term.
+// Verdict is the body of an fsm.EntryVoid. It is the result of a ballot, and counts only if it is logged in the
+// ballot's term.
 type Verdict struct {
 	Index  uint64 `json:"index"`
 	Ballot Ballot `json:"ballot"`

@@ -12,8 +12,8 @@ import (
 // RecordKey is the key of the record in Raft's stable store.
 const RecordKey = "Applying"
 
-// Progress holds a mark, which says how far the node has come in applying its log. It survives the death of the process,
-// though not a power cut, and writing it costs no system call.
+// Progress holds a mark, which says how far the node has come in applying its log. It survives the death of the
+// process, though not a power cut, and writing it costs no system call.
 type Progress interface {
 	// Load returns the last mark of the previous process, or 0 if that may have been lost.
 	Load() uint64
@@ -68,8 +68,8 @@ func (b Ballot) before(o Ballot) bool {
 	return cmp.Or(cmp.Compare(b.Term, o.Term), cmp.Compare(b.Serial, o.Serial)) < 0
 }
 
-// addPreviousProcess counts the death of the previous process, if it died in an entry, and works out what its clients may
-// have seen. It is given that process's last mark, the last index in the log, and Config.Proves.
+// addPreviousProcess counts the death of the previous process, if it died in an entry, and works out what its clients
+// may have seen. It is given that process's last mark, the last index in the log, and Config.Proves.
 func (r *record) addPreviousProcess(mark, logEnd uint64, proves bool) {
 	index, phase := mark/phases, mark%phases
 	if phase == phaseFinished {

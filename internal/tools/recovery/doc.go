@@ -5,5 +5,6 @@
 //   - Examine, and then Survivor.Recover if Survivor.Check passes, recover the directory of one stopped node.
 //
 // Of several recoveries that share a node, at most one takes effect (internal/clusterclient/promise.go). The package
-// keeps no state of its own and dials only through clusterclient. Each call returns when its work is done or has failed.
+// keeps no state of its own and dials only through clusterclient. Each call returns when its work is done or has
+// failed.
 package recovery
