@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"flag"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -54,6 +56,11 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 //
 //	shard.tgz     a shard that has taken all slots from another: a snapshot of version 7, followed by a move's batches
 //
+// format-3 has the same files from the release with level 11, with JSON, Bloom filters, indexes, zones and staged writes,
+// and:
+//
+//	archive.tar.gz  what both shards have archived; see TestOldArchivesGoOn
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration -run TestOldFormats -make-format N.
 func TestOldFormats(t *testing.T) {
@@ -63,7 +70,8 @@ func TestOldFormats(t *testing.T) {
 		return
 	}
 	for ext, load := range map[string]func(t *testing.T, file string) *testcluster.Cluster{
-		"tgz": startFromDirectory, "rdb": startFromBackup,
+		"tgz": func(t *testing.T, file string) *testcluster.Cluster { return startFromDirectory(t, file) },
+		"rdb": startFromBackup,
 	} {
 		files, err := filepath.Glob("testdata/format-*/*." + ext)
 		if len(files) == 0 {
@@ -84,8 +92,76 @@ func TestOldFormats(t *testing.T) {
 	}
 }
 
-func startFromDirectory(t *testing.T, file string) *testcluster.Cluster {
-	c := testcluster.New(t, testcluster.Options{})
+// TestOldArchivesGoOn restores the archive that a released build wrote. Then it upgrades the node that wrote it, which
+// must add to the same history, and restores that too.
+func TestOldArchivesGoOn(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/format-*/archive.tar.gz")
+	if len(files) == 0 {
+		t.Fatalf("no archives: %v", err)
+	}
+	for _, file := range files {
+		dir, folder := filepath.Dir(file), t.TempDir()
+		unpack(t, file, folder)
+		url := objstore.FolderURL(folder)
+		restore := func(moment ...string) *testcluster.Node {
+			n := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
+			mustRun(t, append([]string{"restore", "--archive", url, "--addr", n.RespAddr}, moment...)...)
+			runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
+			return n
+		}
+		before := verifyArchive(t, url)
+		if len(before) != 2 || before[0].Compared == 0 || before[1].Compared == 0 {
+			t.Errorf("%s: the digests of two shards must have been compared: %+v", file, before)
+		}
+		restore()
+
+		c := startFromDirectory(t, filepath.Join(dir, "shard.tgz"), archiveFlags(url)...)
+		c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
+		c.Do("JSON.SET", "doc:2", "$.upgraded", "true")
+		c.Do("UNLINK", "doc:2")
+		position := awaitPosition(t, "UNLINK", url)
+		c.Stop()
+		for i, after := range verifyArchive(t, url) {
+			if len(after.Works) != 1 || after.Works[0].From != before[i].Works[0].From {
+				t.Errorf("%s: the archive reached %+v, and after the upgrade %+v", file, before[i].Works, after.Works)
+			}
+		}
+		if got := restore("--before", position).Do("JSON.GET", "doc:2", "$.upgraded").Str; got != "[true]" {
+			t.Errorf("%s: the write after the upgrade is restored as %q", file, got)
+		}
+	}
+}
+
+func archiveFlags(url string) []string {
+	return []string{"--archive-url", url, "--archive-interval", "20ms", "--archive-retention", "0", "--compare-interval", "1"}
+}
+
+// verifiedShard is what "redoubt archive verify" says of one shard.
+type verifiedShard struct {
+	Compared int `json:"states_compared"`
+	Works    []struct{ From, To struct{ Index uint64 } }
+}
+
+func verifyArchive(t *testing.T, url string) []verifiedShard {
+	t.Helper()
+	var result struct{ Shards []verifiedShard }
+	testenv.Must(t, runJSON(t, &result, "archive", "verify", url))
+	return result.Shards
+}
+
+// runsAtOwnLevel reports whether a cluster of one node has reached the highest level of that node's build.
+func runsAtOwnLevel(t *testing.T, n *testcluster.Node) bool {
+	var status struct {
+		Level   int
+		Members []struct{ Level int }
+	}
+	testenv.Must(t, json.Unmarshal([]byte(n.Do("REDOUBT", "STATUS").Str), &status))
+	return status.Level == status.Members[0].Level
+}
+
+func startFromDirectory(t *testing.T, file string, flags ...string) *testcluster.Cluster {
+	c := testcluster.New(t, testcluster.Options{Flags: flags})
 	n := c.Add()
 	unpack(t, file, n.Dir)
 	if filepath.Base(file) == "boltdb.tgz" {
@@ -119,9 +195,15 @@ func runScriptOnData(t *testing.T, file, addr string) {
 	}
 }
 
+// startRecorded starts a node that has a zone, and whose entries are so small that the scripts' large writes are staged.
+func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
+	flags = append([]string{"--zone", "east", "--leader-zones", "east,west", "--raft-max-entry-bytes", "64kb"}, flags...)
+	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags})
+}
+
 // startWithScripts starts a node and runs the scripts of a format on it.
 func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cluster {
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags})
+	c := startRecorded(t, flags...)
 	n := c.Nodes[0]
 	runScriptOnData(t, filepath.Join(dir, "write.txt"), n.RespAddr)
 	c.Await("the snapshot", func() bool { return n.InfoInt("raft", "raft_snapshot_index") > 0 })
@@ -151,17 +233,30 @@ func writeFormat(t *testing.T, dir string) {
 	writeShard(t, dir)
 }
 
-// writeShard moves the data of a format to a second shard, removes the first, and packs the second.
+// writeShard moves the data of a format to a second shard, removes the first, and packs the second and the archive.
 func writeShard(t *testing.T, dir string) {
-	first := startWithScripts(t, dir).Nodes[0]
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
-	n := c.Nodes[0]
+	folder := t.TempDir()
+	url := objstore.FolderURL(folder)
+	source := startWithScripts(t, dir, archiveFlags(url)...)
+	c := startRecorded(t, archiveFlags(url)...)
+	first, n := source.Nodes[0], c.Nodes[0]
+	awaitArchive(t, first)
+	awaitArchive(t, n)
 	mustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
 	mustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
 	c.Do("SAVE")
 	mustRun(t, "cluster", "remove-shard", first.RespAddr, "--addr", n.RespAddr, "--yes")
+	compared := verifyArchive(t, url)
+	c.Await("both shards have archived a digest since the move", func() bool {
+		source.Do("SCRIPT", "LOAD", "return 1") // Digests are uploaded only together with a write.
+		c.Do("SCRIPT", "LOAD", "return 1")
+		now := verifyArchive(t, url)
+		return now[0].Compared > compared[0].Compared && now[1].Compared > compared[1].Compared
+	})
+	source.Stop()
 	c.Stop()
 	pack(t, n.Dir, filepath.Join(dir, "shard.tgz"))
+	pack(t, folder, filepath.Join(dir, "archive.tar.gz"))
 }
 
 // sizeRecord is the PAX record with a file's real size. The archive omits the trailing zeros of preallocated files.
