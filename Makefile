@@ -77,6 +77,8 @@ lint-when-idle:
 	@nice -n 19 $(MAKE) vet staticcheck apidiff
 
 test-full: SHORT :=
+# Alone, test-kubernetes fails if it can run nothing. Here its tests are counted among the skipped ones.
+test-full: KUBERNETES_FLAGS := -may-skip
 test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick test-kubernetes ## make test, the long way
 	@$(PASSED)
 
@@ -189,7 +191,7 @@ RUN ?= .
 test-kubernetes: ## the Helm chart on a real control plane from conda-forge; needs root
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	tools=$$(scripts/kubernetes-tools.sh) && REDOUBT_KUBERNETES="$$tools" REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
-	$(GO) test -tags kubernetes -vet=off -count=1 -v -parallel 4 -timeout $(TEST_LIMIT) -run '$(RUN)' $(KUBERNETES)
+	$(GO) test -tags kubernetes -vet=off -count=1 -v -parallel 4 -timeout $(TEST_LIMIT) -run '$(RUN)' $(KUBERNETES) $(KUBERNETES_FLAGS)
 
 # For instance: make conformance CONFORMANCE_FLAGS="-quick -floor 90 -o report.md", or CONFORMANCE_FLAGS="unit/type/string".
 CONFORMANCE_FLAGS ?=

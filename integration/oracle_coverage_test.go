@@ -16,6 +16,20 @@ var notCompared = map[string]string{
 	"they need Redis 8.10, so TestRandomEmulated compares them with their definitions in older commands": `lmovem
 		blmovem sdiffcard sunioncard`,
 
+	"no server that the tests can install has RedisJSON": `
+		json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear json.debug
+		json.debug|help json.debug|memory json.del json.forget json.get json.merge json.mget json.mset json.numincrby
+		json.nummultby json.numpowby json.objkeys json.objlen json.resp json.set json.strappend json.strlen json.toggle
+		json.type`,
+
+	"no server that the tests can install has RediSearch": `
+		ft._aliasaddifnx ft._aliasdelifx ft._alterifnx ft._createifnx ft._dropindexifx ft._dump ft._list ft.aggregate
+		ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate ft.alter ft.create ft.cursor ft.cursor|del ft.cursor|read
+		ft.dropindex ft.info ft.search`,
+
+	"no server that the tests can install has RedisBloom": `
+		bf.add bf.card bf.debug bf.exists bf.info bf.insert bf.loadchunk bf.madd bf.mexists bf.reserve bf.scandump`,
+
 	"Redoubt refuses them": `cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|delslots
 		cluster|delslotsrange cluster|flushslots cluster|forget cluster|meet cluster|replicate cluster|reset
 		cluster|saveconfig cluster|set-config-epoch cluster|setslot
@@ -52,7 +66,7 @@ func TestEveryCommandRunsOnARealServer(t *testing.T) {
 		}
 	}
 	for spec := range allCommands().Each {
-		if !called[spec.Name] && !excused[spec.Name] && spec.Module == "" && !strings.HasPrefix(spec.Name, "redoubt") {
+		if !called[spec.Name] && !excused[spec.Name] && !strings.HasPrefix(spec.Name, "redoubt") {
 			t.Errorf("no script in %s sends %s to a real server", scriptDir, spec.Name)
 		}
 	}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the value of REDOUBT_KUBERNETES: a directory with Kubernetes, etcd and Helm in bin, and with the chart and
 # the program of the last release in released. Unless that variable is set, it installs them from conda-forge into .cache.
-# Without micromamba it prints nothing, and the tests are skipped.
+# Without micromamba it prints nothing, and the tests say that they cannot run.
 set -eu
 cd "$(dirname "$0")/.."
 

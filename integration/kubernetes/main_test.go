@@ -20,6 +20,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,8 +41,12 @@ const (
 	awaitLimit = 5 * time.Minute
 )
 
+var maySkip = flag.Bool("may-skip", false, "succeed although this machine cannot run the tests")
+
 var (
 	tools, work = os.Getenv(toolsEnv), os.Getenv(workEnv)
+	// began is set once a test has begun, whether or not it is skipped.
+	began atomic.Bool
 	// unavailable is the reason why this machine cannot run the tests, or nil.
 	unavailable error
 
@@ -56,6 +61,8 @@ func TestMain(m *testing.M) {
 		unavailable = errors.New(toolsEnv + " is not set: run make test-kubernetes, which needs micromamba")
 	}
 	switch {
+	case unavailable != nil && !*maySkip:
+		log.Fatalf("no test can run: %v", unavailable)
 	case unavailable != nil:
 	case !fault.Inside():
 		os.Exit(runIsolated())
@@ -64,7 +71,9 @@ func TestMain(m *testing.M) {
 			log.Fatal(err)
 		}
 	}
-	m.Run()
+	if m.Run() == 0 && !began.Load() {
+		log.Fatal("no test has run")
+	}
 }
 
 // runIsolated runs this program again in namespaces, which end everything that it has started when it exits.

@@ -34,6 +34,7 @@ type release struct {
 }
 
 func newRelease(t *testing.T) *release {
+	began.Store(true)
 	if unavailable != nil {
 		testenv.Skipf(t, "%v", unavailable)
 	}
