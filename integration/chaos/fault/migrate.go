@@ -161,7 +161,9 @@ func (ms Migrations) Problems() (out []string) {
 	for _, m := range ms {
 		moved = moved || m.Phase == slots.Done
 		// Greedy writes fill the memory of a target, which is then right to refuse.
-		expected := strings.Contains(m.Error, slots.ErrNotOwner.Error()) || strings.Contains(m.Error, "reached maxmemory")
+		// A recovery fails its shard's migrations; checkIdle finds a shard that has fenced itself without one.
+		expected := slices.ContainsFunc([]string{slots.ErrNotOwner.Error(), "reached maxmemory", "the target was recovered"},
+			func(reason string) bool { return strings.Contains(m.Error, reason) })
 		if m.Phase == slots.Failed && !expected {
 			out = append(out, fmt.Sprintf("migration %s failed: %s", m.ID, m.Error))
 		}

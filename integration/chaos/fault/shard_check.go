@@ -148,7 +148,7 @@ func (n *Node) checkVisibleKeys() error {
 // command to the node.
 func CheckNothingHidden(node string, do func(...string) (respclient.Value, error)) error {
 	var usage []slots.Usage
-	info, err := do("INFO", "memory")
+	info, err := do("INFO", "memory", "search")
 	reply, usageErr := do("REDOUBT", "SHARDS", "USAGE")
 	if err = cmp.Or(err, usageErr, json.Unmarshal([]byte(reply.Str), &usage)); err != nil {
 		return err
@@ -156,6 +156,8 @@ func CheckNothingHidden(node string, do func(...string) (respclient.Value, error
 	fields := respclient.ParseInfo(info.Str)
 	used, usedErr := strconv.ParseInt(fields["used_memory"], 10, 64)
 	explained, emptyErr := strconv.ParseInt(fields["used_memory_startup"], 10, 64)
+	indexes, _ := strconv.ParseInt(fields["search_used_memory_indexes"], 10, 64) // Older builds have none.
+	explained += indexes
 	for _, u := range usage {
 		explained += u.Bytes
 	}
