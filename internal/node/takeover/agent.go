@@ -37,7 +37,8 @@ type Agent struct {
 	mu          sync.Mutex
 	staged      storage.ScratchFile // it outlives dir
 	stagedBytes int64
-	takingOver  string // the id of the new cluster, once this node has been ordered to begin it
+	expectedAt  time.Time // when an older command last announced a recovery
+	takingOver  string    // the id of the new cluster, once this node has been ordered to begin it
 
 	// expected has the recoveries that this node follows when it meets them: the one that it has promised itself to, or
 	// those of older commands, which take no promises. It is replaced under mu, and read by handshakes without it.
@@ -145,9 +146,13 @@ func (a *Agent) runLocked(op string, t clusterclient.Takeover, args []string) (*
 	if err := p.Check(t.Ballot); err != nil {
 		return nil, err
 	}
-	switch {
-	case op == clusterclient.OpStageEntries:
+	if op == clusterclient.OpStageEntries {
 		return nil, a.stageLocked(args[0], args[1])
+	}
+	if err := a.checkOlderLocked(t); err != nil {
+		return nil, err
+	}
+	switch {
 	case op == clusterclient.OpTakeOver:
 		return a.takeOverLocked(p, t)
 	case t.Ballot != 0:
@@ -157,18 +162,32 @@ func (a *Agent) runLocked(op string, t clusterclient.Takeover, args []string) (*
 	orders := *a.expected.Load()
 	orders = append(slices.Clone(orders[max(0, len(orders)+1-expectedMax):]), &Order{Takeover: t})
 	a.expected.Store(&orders)
+	a.expectedAt = time.Now()
 	return nil, nil
 }
 
-func (a *Agent) promiseLocked(p clusterclient.Promise, t clusterclient.Takeover) error {
+// olderRivalTime is how long one older command is refused for the sake of another. It has no --force to insist with.
+const olderRivalTime = 30 * time.Second
+
+// checkOlderLocked refuses a recovery that misses a node which an older command may have made take over. Such a command
+// does not name its survivor, which is as a rule one of its voters.
+func (a *Agent) checkOlderLocked(t clusterclient.Takeover) error {
 	for _, o := range *a.expected.Load() {
-		// An older command does not name its survivor, which is as a rule one of its voters.
 		for _, voter := range o.Voters {
-			if o.Ballot == 0 && !t.Excludes(voter) {
+			switch {
+			case o.Ballot != 0 || t.Excludes(voter) || slices.Contains(t.Voters, voter):
+			case t.Ballot != 0:
 				return &clusterclient.Conflict{Survivor: voter}
+			case time.Since(a.expectedAt) < olderRivalTime:
+				return fmt.Errorf("another recovery has begun with node %s: if the cluster has no leader in %s, "+
+					"run the command again", voter, olderRivalTime)
 			}
 		}
 	}
+	return nil
+}
+
+func (a *Agent) promiseLocked(p clusterclient.Promise, t clusterclient.Takeover) error {
 	if err := p.Give(t); err != nil {
 		return err
 	}

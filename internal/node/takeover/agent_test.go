@@ -91,5 +91,8 @@ func TestOlderCommandsAtOnce(t *testing.T) {
 	if a.Met(first.To) == nil || a.Met(second.To) == nil {
 		t.Error("the node would not follow the command that the survivor obeys")
 	}
+	second.Voters = []string{"far"} // x may be restarting as the survivor
+	_, err := admin(a, false, clusterclient.OpTakeOver, second)
+	testenv.Contains(t, fmt.Sprint(err), "another recovery has begun with node x")
 	testenv.Contains(t, promise(a, recoveryBy("y", 1)), `"survivor":"x"`)
 }
