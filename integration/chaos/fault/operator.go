@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"time"
 
@@ -117,15 +118,18 @@ func (n *Node) awaitEntries(ctx context.Context) error {
 	return finding(await(ctx, AwaitTimeout, n.ID+" gets entries", func() bool { return n.number("raft_last_index") > 0 }))
 }
 
-// isMember reports whether the node answers and has a place in the cluster of the given leader.
+// isMember reports whether the node follows the given leader, or is it, and all others that run see it so. The leader's
+// word alone will not do, because one that has just restarted may not know yet whom the cluster has replaced.
 func (n *Node) isMember(leader *Node) bool {
-	st, err := leader.status()
-	if err != nil {
-		return false
-	}
-	m, listed := st.Member(n.ID)
 	info, _ := n.raftInfo()
-	return listed && m.State == info["raft_state"] && info["raft_leader_id"] == leader.ID
+	return info["raft_leader_id"] == leader.ID && !slices.ContainsFunc(others(n.c.Up(), n), func(o *Node) bool {
+		st, err := o.status()
+		if err != nil {
+			return true
+		}
+		m, listed := st.Member(n.ID)
+		return !listed || m.State != info["raft_state"]
+	})
 }
 
 // patience is how long an operator waits for a node to come back by itself from a directory that may be out of date.
