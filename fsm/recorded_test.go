@@ -68,8 +68,11 @@ func TestRecordedLog(t *testing.T) {
 		for level := r.first; level <= r.last; level++ {
 			t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 				seen := logCoverage{}
-				for _, c := range chapters {
-					c.check(t, level, seen)
+				for i, c := range chapters {
+					// In a short run, the levels below a recording's last one take turns at the chapters.
+					if level == r.last || (i+int(level))%testenv.Size(5, 1) == 0 {
+						c.check(t, level, seen)
+					}
 				}
 				if level == LevelNewest && !t.Failed() {
 					seen.check(t)
