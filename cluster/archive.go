@@ -49,10 +49,20 @@ func (n *Node) ArchiveStatus() *ArchiveStatus {
 	return new(n.archiver.Status())
 }
 
+// RequestArchiveBase has the leader upload a base soon. ArchiveStatus.BaseAsked is set until that has been read back.
+func (n *Node) RequestArchiveBase() error {
+	if n.archiver == nil {
+		return fmt.Errorf("node %s has no archive-url", n.cfg.NodeID)
+	}
+	return n.archiver.RequestBase()
+}
+
 // archiveHost implements archiver.Host.
 type archiveHost struct{ dataHost }
 
 func (h archiveHost) Applied() uint64 { return h.applier.index() }
+
+func (h archiveHost) Announce(settings fsm.MemberArchive) { h.members.SetArchive(settings) }
 
 func (h archiveHost) AwaitApplied(index uint64) (<-chan struct{}, func()) {
 	return h.applier.waitFor(index)

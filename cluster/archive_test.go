@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -146,14 +148,15 @@ func TestArchiveLacksAtMostTheLastInterval(t *testing.T) {
 	})
 }
 
-func TestIdleSingleNodeArchivesNothingButKeepsDigests(t *testing.T) {
+func TestIdleSingleNodeUploadsNoSegmentButKeepsDigests(t *testing.T) {
 	b := &bucket{retention: 7 * 24 * time.Hour}
 	runCluster(t, 1, simtest.Options{Tune: b.tune()}, func(t testing.TB, s *simtest.Sim) {
 		s.MustWrite("SET", "soon", "gone", "EX", "30")
 		id := b.await(s).ID
-		before := b.Requests()
-		if time.Sleep(testenv.Size(time.Minute, time.Hour)); b.Requests() != before {
-			t.Errorf("%d requests", b.Requests()-before)
+		before := b.Names(".seg")
+		time.Sleep(testenv.Size(time.Minute, time.Hour))
+		if now := b.Names(".seg"); len(now) > len(before) {
+			t.Errorf("segments %q", now)
 		}
 		b.await(s)
 		found, err := archivetest.Audit{Store: b, Shard: id, Rand: s.Rand}.Run(context.Background())
@@ -280,5 +283,70 @@ func TestNodeWithoutTheArchiveIsNamed(t *testing.T) {
 	runCluster(t, 3, simtest.Options{Tune: some}, func(t testing.TB, s *simtest.Sim) {
 		problems := s.WaitLeader().Node().ClusterStatus(within(s, time.Second)).Problems
 		testenv.Contains(t, strings.Join(problems, "\n"), "node n2 has no archive-url")
+	})
+}
+
+// The node that leads at the end has no recipient and the shortest retention. The one with the longest is down by then.
+func TestSafeSettingsOutliveTheirLeader(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	testenv.Must(t, err)
+	to, err := archive.ParseRecipients(key.Recipient().String())
+	testenv.Must(t, err)
+	b := &bucket{retention: 4 * time.Second}
+	var raised atomic.Bool
+	tune := func(id string, c *cluster.Config) {
+		b.tune()(id, c)
+		c.SharedSettings = func() map[string]cluster.Setting {
+			return map[string]cluster.Setting{
+				"same": {Value: "1"}, "maxmemory": {Value: fmt.Sprint(id == "n1")}, "requirepass": {Value: id, Secret: true},
+			}
+		}
+		if id == "n1" {
+			c.Archive.To = to
+			c.Archive.Retention = func() time.Duration {
+				if raised.Load() {
+					return 2 * time.Minute
+				}
+				return b.retention
+			}
+		}
+	}
+	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+		raised.Store(true)
+		time.Sleep(2 * time.Second)
+		kept := s.MustWrite("SET", "k", "v").Index
+		testenv.Contains(t, fmt.Sprint(s.WaitLeader().Node().ClusterStatus(within(s, time.Second)).Differences),
+			"[maxmemory: true on n1; false on n2, n3 requirepass: (hidden value 1) on n1; (hidden value 2) on n2;")
+		s.Members()[0].Crash()
+		for range 16 {
+			time.Sleep(2 * time.Second)
+			b.await(s)
+		}
+		shard, st := b.await(s), s.WaitLeader().Node().ArchiveStatus()
+		testenv.Contains(t, fmt.Sprint(st.Details()), "retention 2m0s, which is that of n1", "recipients of n1")
+		for _, r := range shard.Runs {
+			if r.Key != to.Tag() {
+				t.Errorf("run %s has the key %q", r.ID, r.Key)
+			}
+		}
+		reader := archive.Reader{Store: b, Keys: archive.Identities{key}}
+		_, _, err := reader.Replay(context.Background(), shard.Timelines[0], archive.Through(kept), archive.Options{})
+		testenv.Must(t, err)
+	})
+}
+
+func TestNodeWithAFolderOfItsOwnIsNamed(t *testing.T) {
+	b := &bucket{}
+	tune := func(id string, c *cluster.Config) {
+		if b.tune()(id, c); id == "n3" {
+			c.Archive.Store = &s3test.Memory{}
+		}
+	}
+	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+		time.Sleep(10 * time.Second)
+		problems := s.WaitLeader().Node().ClusterStatus(within(s, time.Second)).Problems
+		if len(problems) != 1 || !strings.Contains(problems[0], "node n3 does not find what the leader has uploaded") {
+			t.Errorf("problems %q", problems)
+		}
 	})
 }

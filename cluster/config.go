@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/replication"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/transport"
@@ -175,6 +176,8 @@ type Config struct {
 	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.
 	Certificates    func() []Certificate
 	IgnoredSettings func() []string
+	// SharedSettings returns the settings whose differences between the members ClusterStatus lists. Optional.
+	SharedSettings func() map[string]Setting
 
 	// OnLeadership is called when this node starts or stops serving as the leader. It must return quickly.
 	OnLeadership func(leading bool)
@@ -281,6 +284,7 @@ func (c *Config) member() fsm.Member {
 		ID: c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
 		Version: c.Version, Level: c.Level, Witness: c.Witness, MemoryLimit: c.MemoryLimit,
 		MachineMemory: c.MachineMemory,
+		Archive:       upload.Announcement(c.Archive),
 	})
 }
 

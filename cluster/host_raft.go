@@ -233,6 +233,9 @@ func (h raftHost) ClockSpread() time.Duration {
 func (h raftHost) LocalStatus(detail bool) NodeStatus {
 	st := h.Status()
 	st.Site = h.siteReport()
+	if h.cfg.SharedSettings != nil {
+		st.Settings = h.cfg.SharedSettings()
+	}
 	if detail && h.cfg.Dashboard != nil {
 		var err error
 		if st.Dashboard, err = h.cfg.Dashboard(); err != nil {

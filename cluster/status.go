@@ -18,6 +18,15 @@ const (
 	TwoVotersWarning = health.TwoVotersWarning
 )
 
+type (
+	// Setting is a node's value of a setting that acts on the whole cluster while the node leads.
+	Setting = api.Setting
+	// SettingDifference is such a setting in which the members differ.
+	SettingDifference = api.SettingDifference
+	// SettingValue is one of its values, with the nodes that have it.
+	SettingValue = api.SettingValue
+)
+
 // Status returns this node's status.
 func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()

@@ -22,8 +22,8 @@ func archiveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "archive",
 		Short: "Find and look at earlier moments of a cluster",
-		Long: `Read the archive that a cluster keeps with the setting archive-url. No cluster is needed, and nothing is
-changed. "redoubt restore --archive" goes back to a moment, and "redoubt export --archive" writes one to a file.
+		Long: `Read the archive that a cluster keeps with the setting archive-url. No cluster is needed, except for
+"base", and no moment is changed. "redoubt restore --archive" goes back to a moment, and "redoubt export --archive" writes one to a file.
 
 URL is that of the setting, or the path of its folder. Without an archive it may be the data directory of a
 node, also of a running one, whose log reaches back a while. With shards, name one directory of each,
@@ -35,7 +35,7 @@ separated by commas.`,
 	locationFlags(l, cmd.PersistentFlags())
 	outputFlag(cmd)
 	return withSubcommands(cmd, archiveStatusCommand(l), archiveSearchCommand(l), archiveServeCommand(l),
-		archiveVerifyCommand(l))
+		archiveVerifyCommand(l), archiveDrillCommand(l), archiveBaseCommand())
 }
 
 // withSource makes a command run with the source that its argument names.
@@ -53,7 +53,7 @@ func archiveStatusCommand(l *pitr.Location) *cobra.Command {
 		Use:   "status URL",
 		Short: "Show how far back one can go",
 		Long: `Show the moments that can be restored, with gaps, timelines and size, for each cluster and shard. This
-reads only the names of objects, so it needs no private key and notices no damage inside them.`,
+reads only the names of objects, so it needs no private key, and shows only the damage that nodes have found.`,
 		Example: `  redoubt archive status "s3://my-bucket/redoubt?region=eu-central-1"`,
 	}
 	return withSource(cmd, l, func(_ context.Context, s *pitr.Source) error {
@@ -79,7 +79,9 @@ func shardTitle(cluster, shard string) string {
 
 func printShardHistory(ui *terminal.UI, s *pitr.ShardStatus) {
 	size := terminal.FormatBytes(s.Bytes) + " in " + terminal.Count(s.Objects, "object")
-	if s.Encrypted {
+	if s.Encrypted && s.Clear {
+		size += ", some of them encrypted and some NOT"
+	} else if s.Encrypted {
 		size += ", encrypted"
 	}
 	ui.Printf("%s: %s", shardTitle(s.Cluster, s.ID), size)
@@ -105,8 +107,31 @@ func printShardHistory(ui *terminal.UI, s *pitr.ShardStatus) {
 		return
 	}
 	ui.Printf("  the newest entry is of %s", pitr.DescribeTime(s.Timelines[0].End.Time, time.Now()))
+	printSigns(ui, s)
 	if s.Rival != "" {
 		ui.Warnf("%s; choose between %s and %s with --timeline", archive.ErrRivals.Error(), s.Timelines[0].ID, s.Rival)
+	}
+}
+
+// printSigns prints what the notes in the archive say of the current timeline.
+func printSigns(ui *terminal.UI, s *pitr.ShardStatus) {
+	t := s.Timelines[0]
+	if t.Alive != 0 {
+		ui.Printf("  the last sign of life is of %s", pitr.DescribeTime(t.Alive, time.Now()))
+	}
+	if t.Whole && t.Through > t.End.Time {
+		ui.Printf("  nothing was written from the newest entry up to %s", archive.FormatTime(t.Through))
+	}
+	if s.Drill.Passed {
+		ui.Printf("  the last drill has passed, at %s", archive.FormatTime(s.Drill.At))
+	} else if s.Drill.At != 0 {
+		ui.Warnf("the last drill has failed, at %s", archive.FormatTime(s.Drill.At))
+	}
+	if t.Lost.Index != 0 {
+		ui.Warnf("it had reached %s, so its newest objects are missing", t.Lost.String())
+	}
+	for _, text := range s.Damaged {
+		ui.Warnf("%s", text)
 	}
 }
 
@@ -245,16 +270,21 @@ only clients on this machine.`,
 }
 
 func archiveVerifyCommand(l *pitr.Location) *cobra.Command {
+	var checksumsOnly bool
 	cmd := &cobra.Command{
 		Use:   "verify URL",
 		Short: "Check that every moment can be restored",
 		Long: `Read every object, replay every timeline, and compare the states with the digests that the cluster has
 recorded and with each base. The exit status is 1 if there is damage, a gap or a difference. The output names
-each, and the moments that work. It needs memory for one shard's data.`,
+each, and the moments that work. It needs memory for one shard's data.
+
+Without the private key of an encrypted archive it replays nothing, but still reads every object and checks its
+checksums, and that none is missing.`,
 		Example: `  redoubt archive verify s3://my-bucket/redoubt --identity archive.key`,
 	}
+	cmd.Flags().BoolVar(&checksumsOnly, "checksums-only", false, "replay nothing, also if the archive can be decrypted")
 	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
-		all, err := s.Verify(ctx)
+		all, err := s.Verify(ctx, checksumsOnly)
 		if err != nil {
 			return err
 		}
@@ -280,6 +310,14 @@ func printVerification(ui *terminal.UI, v *pitr.Verification) {
 		verdict = terminal.Count(len(v.Problems), "problem")
 	}
 	ui.Printf("%s: %s", shardTitle(v.Cluster, v.Shard), verdict)
+	if v.ChecksumsOnly {
+		ui.Printf("  %s read; only checksums were verified, and nothing was replayed (that takes --identity if it is "+
+			"encrypted)", terminal.FormatBytes(v.Bytes))
+		for _, r := range v.Works {
+			ui.Printf("  the objects are whole from %s to %s", r.From.String(), r.To.String())
+		}
+		return
+	}
 	ui.Printf("  %s read, %s loaded, %d entries replayed, %s found equal", terminal.FormatBytes(v.Bytes),
 		terminal.Count(v.Bases, "base"), v.Entries, terminal.Count(v.Compared, "digest"))
 	for _, r := range v.Works {

@@ -36,6 +36,7 @@ no clients), "disk full" (refuses writes) or "DIFFERS" (failed the last consiste
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
 known value and its age. If the nodes have zones, a second table says what the loss of each would cost.
+Settings that act on the whole cluster when their node leads are listed if the nodes differ in them.
 Any problems are listed below the table, with advice.
 
 The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
@@ -101,7 +102,8 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(printZones(w, st.Zones), printArchiveLine(w, st.Archive), printProblems(w, st))
+	return cmp.Or(printZones(w, st.Zones), printArchive(w, st.Archive), printDifferences(w, st.Differences),
+		printProblems(w, st))
 }
 
 func printZones(w io.Writer, zones []cluster.ZoneStatus) error {
@@ -116,11 +118,26 @@ func printZones(w io.Writer, zones []cluster.ZoneStatus) error {
 	return t.Flush()
 }
 
-func printArchiveLine(w io.Writer, a *cluster.ArchiveStatus) error {
+func printArchive(w io.Writer, a *cluster.ArchiveStatus) error {
 	if a == nil {
 		return nil
 	}
-	return terminal.PrintText(w, "\narchive %s: %s\n", a.URL, a.Summary())
+	err := terminal.PrintText(w, "\narchive %s: %s\n", a.URL, a.Summary())
+	for _, line := range a.Details() {
+		err = cmp.Or(err, terminal.PrintText(w, "  %s\n", line))
+	}
+	return err
+}
+
+func printDifferences(w io.Writer, all []cluster.SettingDifference) error {
+	if len(all) == 0 {
+		return nil
+	}
+	err := terminal.PrintText(w, "\nthe nodes differ in settings that act on the whole cluster:\n")
+	for _, d := range all {
+		err = cmp.Or(err, terminal.PrintText(w, "  %s\n", d.String()))
+	}
+	return err
 }
 
 func printCertificates(t io.Writer, members []cluster.MemberStatus) {

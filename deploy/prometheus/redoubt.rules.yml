@@ -141,7 +141,18 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the archive of {{ $labels.instance }} is damaged, cannot be tidied, or has a second writer"
+          summary: "the archive of {{ $labels.instance }} is damaged, cannot be checked or tidied, or has a second writer"
+      # This allows for a weekly drill. It stays silent where none has ever passed.
+      - alert: RedoubtArchiveDrillIsOld
+        expr: time() - (redoubt_archive_drill_timestamp_seconds > 0) > 8 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "no drill of the archive of {{ $labels.instance }} has passed for {{ $value | humanizeDuration }}"
+      - alert: RedoubtArchiveDrillFailed
+        expr: redoubt_archive_drill_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "the last drill of the archive of {{ $labels.instance }} has failed"
       # With voters in fewer than three zones, the loss of one of them always stops writes.
       - alert: RedoubtZoneIsNeeded
         expr: redoubt_zone_loss_stops_writes == 1 and ignoring (zone_name) count without (zone_name) (redoubt_zone_voters > 0) >= 3

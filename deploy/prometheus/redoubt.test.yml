@@ -232,7 +232,26 @@ tests:
         alertname: RedoubtArchiveNeedsAttention
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "the archive of n1 is damaged, cannot be tidied, or has a second writer"}
+            exp_annotations: {summary: "the archive of n1 is damaged, cannot be checked or tidied, or has a second writer"}
+  - name: the drills of one archive fail, and another has never had one
+    interval: 5m
+    input_series:
+      - {series: 'redoubt_archive_drill_timestamp_seconds{instance="n1"}', values: "3600x2600"}
+      - {series: 'redoubt_archive_drill_failed{instance="n1"}', values: "1x10"}
+      - {series: 'redoubt_archive_drill_timestamp_seconds{instance="m1"}', values: "0x2600"}
+      - {series: 'redoubt_archive_drill_failed{instance="m1"}', values: "0x10"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RedoubtArchiveDrillFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "the last drill of the archive of n1 has failed"}
+      - {eval_time: 8d, alertname: RedoubtArchiveDrillIsOld}
+      - eval_time: 8d2h
+        alertname: RedoubtArchiveDrillIsOld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "no drill of the archive of n1 has passed for 8d 1h 0m 0s"}
   - name: one of three zones is needed, and the far site of another cluster is behind
     interval: 15s
     input_series:

@@ -32,6 +32,7 @@ const (
 	flagEncrypted    = 1
 
 	// A block ends with the entry that takes it to blockBytesGoal before compression, so blockBytesMax is far off.
+	// In a base, every block but the last has exactly that size, which lets its offsets be checked without a key.
 	blockBytesGoal = 1 << 20
 	blockBytesMax  = 128 << 20
 )

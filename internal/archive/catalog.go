@@ -34,6 +34,8 @@ type Shard struct {
 	Bytes   int64
 	Objects int
 	Notes
+
+	parents map[*Run]*Run
 }
 
 // ErrEmpty means that a store has no archive.
@@ -155,6 +157,7 @@ func parseShards(objects []objstore.Object) []*Shard {
 		for _, r := range s.Runs {
 			r.finish()
 		}
+		s.readReceipts()
 		s.findTimelines()
 	}
 	return slices.SortedFunc(maps.Values(shards), func(a, b *Shard) int { return cmp.Compare(a.ID, b.ID) })

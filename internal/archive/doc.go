@@ -9,6 +9,8 @@
 //   - Load lists a store and returns the Catalog: clusters, their shards, timelines, and the moments that they reach.
 //   - A Reader returns the entries of a timeline, or replays them into a state machine with a Player.
 //   - A Writer adds bases and segments to a run.
+//   - Reader.Check and CheckBase find damage by checksums, without a private key.
+//   - Notes record what was seen: signs of life, bases that were read back, damage and drills.
 //   - Tidy merges small segments and removes what is no longer needed.
 //
 // All times are log time in Unix milliseconds (docs/adr/0007).

@@ -88,9 +88,7 @@ func FuzzForgedArchive(f *testing.F) {
 		for _, c := range all.Clusters {
 			for _, s := range c.Shards {
 				_, _ = s.Timeline("", archive.Target{Time: 1})
-				for _, run := range s.Runs {
-					for range r.CheckSegments(t.Context(), run.Segments) {
-					}
+				for range r.Check(t.Context(), s.Contents()) {
 				}
 				for _, timeline := range s.Timelines {
 					readForged(t, r, timeline)

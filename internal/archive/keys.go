@@ -16,6 +16,7 @@ import (
 // Recipients are the public keys for which a Writer encrypts. The zero value encrypts nothing.
 type Recipients struct {
 	keys []age.Recipient
+	text string
 	tag  string
 }
 
@@ -36,8 +37,11 @@ func ParseRecipients(text string) (Recipients, error) {
 		return Recipients{}, errors.New("post-quantum and classic keys cannot be mixed")
 	}
 	sum := sha256.Sum256([]byte(lines))
-	return Recipients{keys, hex.EncodeToString(sum[:4])}, nil
+	return Recipients{keys, strings.Join(words, " "), hex.EncodeToString(sum[:4])}, nil
 }
+
+// String returns the keys, sorted and separated by spaces.
+func (r Recipients) String() string { return r.text }
 
 // Tag returns what Run.Key is for these recipients.
 func (r Recipients) Tag() string { return r.tag }

@@ -139,6 +139,8 @@ type Base struct {
 	// exist.
 	parts int
 	found []objstore.Object
+	// readBytes is its size according to a Receipt, or 0 if it has none.
+	readBytes int64
 }
 
 // partFile returns the name of part number, from 1. parts is 0 unless it is the last one.

@@ -3,6 +3,8 @@ package archive
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +38,12 @@ func noteName(shard string, n Note) string { return shardFolder(shard) + notesFo
 // PutNote stores a note in a shard's archive.
 func PutNote(ctx context.Context, store objstore.Store, shard string, n Note) error {
 	return store.Put(ctx, noteName(shard, n), []byte("\n")) // Some S3 services refuse an empty object.
+}
+
+// ReadNote reads a note, which shows only that the store can be read.
+func ReadNote(ctx context.Context, store objstore.Store, shard string, n Note) error {
+	_, err := store.Get(ctx, noteName(shard, n))
+	return err
 }
 
 // Sign is a sign of life, which a leader leaves every few minutes whether or not anything is written.
@@ -152,6 +160,67 @@ func (n *Notes) add(file string) {
 	}
 }
 
+// Noted reports whether the object of that name has a DamageNote.
+func (n *Notes) Noted(name string) bool { return len(n.damaged) > 0 && n.damaged[NoteDamage(name)] }
+
+// readReceipts passes each receipt on to its base.
+func (s *Shard) readReceipts() {
+	type key struct {
+		run   string
+		index uint64
+	}
+	bases := map[key]*Base{}
+	for _, r := range s.Runs {
+		for _, b := range r.Bases {
+			bases[key{r.ID, b.Index}] = b
+		}
+	}
+	for _, r := range s.receipts {
+		if b := bases[key{r.Run, r.Index}]; b != nil && !b.ReadBack() {
+			b.readBytes = r.Bytes
+		}
+	}
+}
+
+// staleNotes returns the notes that say nothing of use any more.
+func (s *Shard) staleNotes(p Policy) (out []Note) {
+	keep := map[Note]bool{}
+	for _, t := range s.Timelines {
+		if t.Sign != nil {
+			keep[*t.Sign] = true
+		}
+	}
+	for _, sign := range slices.Backward(s.Signs) {
+		if sign.Run == p.Own.Head.ID {
+			keep[sign] = true
+			break
+		}
+	}
+	for _, r := range s.Runs {
+		for _, b := range r.Bases {
+			keep[Receipt{r.ID, b.Index, b.readBytes}] = true
+		}
+	}
+	for name := range p.Damage {
+		keep[NoteDamage(name)] = true
+	}
+	last, passed := s.LastDrills()
+	keep[last], keep[passed] = true, true
+	out = appendStale(out, keep, s.Signs)
+	out = appendStale(out, keep, s.Drills)
+	out = appendStale(out, keep, s.receipts)
+	return appendStale(out, keep, slices.Sorted(maps.Keys(s.damaged)))
+}
+
+func appendStale[N Note](out []Note, keep map[Note]bool, notes []N) []Note {
+	for _, n := range notes {
+		if !keep[n] {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
 // LastDrills returns the newest drill, and the newest one that has passed. Either is zero if there is none.
 func (n *Notes) LastDrills() (last, passed Drill) {
 	for _, d := range n.Drills {
@@ -177,7 +246,7 @@ func (t *Timeline) readSigns(s *Shard) {
 			continue
 		}
 		switch {
-		case sign.Last == t.End:
+		case sign.Last.Index == t.End.Index && sign.Last.Mark == t.End.Mark:
 			t.Sign, t.Through = &s.Signs[i], max(t.Through, sign.Through)
 		case sign.Last.Index > stored:
 			t.Sign, t.Lost = &s.Signs[i], later(t.Lost, sign.Last)
@@ -185,4 +254,12 @@ func (t *Timeline) readSigns(s *Shard) {
 			t.Sign = &s.Signs[i]
 		}
 	}
+}
+
+// CheckEnd returns an error if the timeline's newest objects are known to be gone.
+func (t *Timeline) CheckEnd() error {
+	if t.Lost.Index == 0 {
+		return nil
+	}
+	return fmt.Errorf("the archive ends at %s, but had reached %s: its newest objects are missing", t.End, t.Lost)
 }

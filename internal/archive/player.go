@@ -20,6 +20,8 @@ type Options struct {
 	// OnDigest, if not nil, makes the player hash its state wherever the archive has a digest. It is called with each
 	// one that matches. One that does not is a *DigestError.
 	OnDigest func(Digest)
+	// OnDifference, if not nil, is given that error, and the replay goes on.
+	OnDifference func(*DigestError)
 }
 
 // DigestError means that a replay has not arrived at the state that the cluster had.
@@ -41,16 +43,34 @@ type Player struct {
 	Base *Base
 	End  Point
 
-	ctx      context.Context
-	timeline *Timeline
-	options  Options
-	at       Point // without a mark
-	block    Block // the entries that are not applied yet
-	blocks   chan blockResult
-	stop     context.CancelFunc
-	err      error
-	// checkpoint is the state at the last fsm.EntryCompare, until its digest arrives.
-	checkpoint *fsm.Snapshot
+	ctx        context.Context
+	timeline   *Timeline
+	options    Options
+	at         Point // without a mark
+	block      Block // the entries that are not applied yet
+	blocks     chan blockResult
+	stop       context.CancelFunc
+	err        error
+	checkpoint *checkpoint // nil unless a digest is awaited
+}
+
+// checkpoint is the state at the last fsm.EntryCompare, until its digest arrives. In an idle cluster most never
+// do, so it is hashed only then. But it keeps alive whatever has changed since, so that has a limit.
+type checkpoint struct {
+	index uint64
+	state *fsm.Snapshot // nil once it is hashed
+	sum   string
+	// since counts the bytes of the entries after it.
+	since int
+}
+
+const checkpointBytesMax = 4 << 20
+
+func (c *checkpoint) digest() string {
+	if c.state != nil {
+		c.sum, c.state = c.state.Digest(func(w io.Writer) io.Writer { return w }), nil
+	}
+	return c.sum
 }
 
 type blockResult struct {
@@ -181,7 +201,7 @@ func (p *Player) Step() error {
 	}
 	if p.err = p.apply(e); p.err == nil {
 		p.block.Entries = p.block.Entries[1:]
-		p.err = p.compare()
+		p.err = p.compare(e)
 	}
 	return p.err
 }
@@ -198,24 +218,31 @@ func (p *Player) apply(e Entry) (err error) {
 	return err
 }
 
-// compare checks the checkpoint's digest once that has arrived.
-func (p *Player) compare() error {
+// compare checks the checkpoint's digest once that has arrived. e is the entry that was just applied.
+func (p *Player) compare(e Entry) error {
 	if s := p.Machine.TakeCheckpoint(); s != nil && p.options.OnDigest != nil {
-		p.checkpoint = s
+		p.checkpoint = &checkpoint{index: s.Index(), state: s}
 	}
-	if p.checkpoint == nil {
+	c := p.checkpoint
+	if c == nil {
 		return nil
 	}
-	for _, d := range p.block.Digests {
-		if d.Index != p.checkpoint.Index() {
-			continue
-		}
-		got := p.checkpoint.Digest(func(w io.Writer) io.Writer { return w })
-		if p.checkpoint = nil; got != d.Sum {
-			return &DigestError{d, got}
-		}
-		p.options.OnDigest(d)
-		break
+	c.since += len(e.Data)
+	if c.since > checkpointBytesMax {
+		c.digest()
+	}
+	i := slices.IndexFunc(p.block.Digests, func(d Digest) bool { return d.Index == c.index })
+	if i < 0 {
+		return nil
+	}
+	p.checkpoint = nil
+	switch want := p.block.Digests[i]; {
+	case c.digest() == want.Sum:
+		p.options.OnDigest(want)
+	case p.options.OnDifference != nil:
+		p.options.OnDifference(&DigestError{want, c.digest()})
+	default:
+		return &DigestError{want, c.digest()}
 	}
 	return nil
 }

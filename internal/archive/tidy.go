@@ -25,67 +25,133 @@ type Policy struct {
 	Retention time.Duration
 	// Window is the time whose segments become one. It should be about the time between two calls of Tidy.
 	Window time.Duration
-	// Damaged is what earlier calls have found, and need not be read again.
-	Damaged []Damage
+	// Own is the timeline of the caller, from Shard.TimelineOf. It never expires.
+	Own *Timeline
+	// Damage has the objects on which no moment may rely. It must not be nil, since Tidy adds what it finds.
+	Damage Damage
 }
 
-// Damage is a segment that cannot be read.
-type Damage struct {
-	*Segment
-	Err error
-}
+// ErrRemove marks the error of a store that does not delete.
+var ErrRemove = errors.New("cannot remove")
 
-// Tidy removes the objects of a shard that no kept moment needs, and merges small segments. It may be interrupted
-// anywhere, and run on several nodes at once. Segments that it has merged go at the next call, so that a listing which
-// is under way sees them or their replacement.
+// Tidy removes the objects of a shard that no kept moment needs, and merges small segments. It reports whether it has
+// changed any base or segment. It may be interrupted anywhere, and run on several nodes at once. Segments that it has
+// merged go at the next call, once it has read their replacement. So a listing that is under way sees one or the other.
 //
-// It goes on after a damaged segment, and returns those that the shard still has.
-func Tidy(ctx context.Context, r Reader, s *Shard, p Policy) (damage []Damage, err error) {
-	garbage, kept := s.sort(p)
-	kept = slices.DeleteFunc(kept, func(s *Segment) bool {
-		i := slices.IndexFunc(p.Damaged, func(d Damage) bool { return d.Run.ID == s.Run.ID && d.file() == s.file() })
-		if i >= 0 {
-			damage = append(damage, p.Damaged[i])
+// The caller must have read the Anchors, since nothing older than they are remains.
+func Tidy(ctx context.Context, r Reader, s *Shard, p Policy) (changed bool, err error) {
+	remove := func(names ...string) error {
+		for _, name := range names {
+			if err := r.Store.Delete(ctx, name); err != nil {
+				return fmt.Errorf("%w %s: %w", ErrRemove, name, err) // Merging would now only add copies.
+			}
 		}
-		return i >= 0
-	})
-	for _, name := range garbage {
-		if err := r.Store.Delete(ctx, name); err != nil {
-			return damage, fmt.Errorf("remove %s: %w", name, err) // Merging would now only add copies.
+		return nil
+	}
+	for _, n := range s.staleNotes(p) {
+		if err := remove(noteName(s.ID, n)); err != nil {
+			return false, err
 		}
 	}
-	for _, group := range p.groups(kept) {
-		switch at, err := r.merge(ctx, group); {
-		case errors.Is(err, ErrDamaged):
-			damage = append(damage, Damage{at, err})
-		case err != nil && !errors.Is(err, objstore.ErrNotFound): // Another node may have merged it.
-			return damage, fmt.Errorf("merge segments: %w", err)
+	plan := s.plan(p)
+	changed = len(plan.expired)+len(plan.replaced) > 0
+	if err := remove(plan.expired...); err != nil {
+		return changed, err
+	}
+	for _, seg := range plan.kept {
+		if len(plan.replaced[seg]) == 0 {
+			continue
+		}
+		for _, err := range r.Check(ctx, []Object{seg.Object()}) {
+			if err == nil {
+				err = remove(plan.replaced[seg]...)
+			}
+			if err := p.passOver(err); err != nil {
+				return changed, err
+			}
 		}
 	}
-	return damage, nil
+	for _, group := range p.groups(slices.DeleteFunc(plan.kept, p.Damage.harmsSegment)) {
+		changed = true
+		if err := p.passOver(r.merge(ctx, group)); err != nil {
+			return changed, fmt.Errorf("merge segments: %w", err)
+		}
+	}
+	return changed, nil
 }
 
-// Expired reports whether retention has something to remove.
-func (s *Shard) Expired(p Policy) bool {
-	with, _ := s.sort(p)
-	without, _ := s.sort(Policy{Now: p.Now})
-	return len(with) > len(without)
+// passOver returns nil for damage, which it records, and for an object that is gone: another node may have merged it.
+func (p Policy) passOver(err error) error {
+	if p.Damage.Add(err) || errors.Is(err, objstore.ErrNotFound) {
+		return nil
+	}
+	return err
 }
 
-// sort divides the shard's objects into the names of those that can go, and the segments that stay.
-func (s *Shard) sort(p Policy) (garbage []string, kept []*Segment) {
-	from := int64(0)
-	if p.Retention > 0 {
-		from = p.Now - p.Retention.Milliseconds()
+// from returns the time of the oldest moment that is kept.
+func (p Policy) from() int64 {
+	if p.Retention == 0 {
+		return 0
 	}
-	needed, newestBase := map[any]bool{}, int64(0)
-	for i, t := range s.Timelines {
+	return p.Now - p.Retention.Milliseconds()
+}
+
+// kept returns the timelines that have moments to keep, without their damaged objects. If there are more, successor is
+// the one that stands in for them.
+func (s *Shard) kept(p Policy) (out []*Timeline, successor *Timeline) {
+	out = []*Timeline{p.Own.Without(p.Damage)}
+	var whole *Timeline // A timeline without a base cannot stand in for the one that it has left.
+	for _, t := range s.Timelines {
+		if t.Through < p.from() && whole != nil {
+			successor = whole
+			continue
+		}
+		out = append(out, t.Without(p.Damage))
+		if proven := t.Proven(p.Damage); whole == nil && proven.Whole() {
+			whole = proven
+		}
+	}
+	return out, successor
+}
+
+// Anchors returns the bases on whose account Tidy would remove older objects.
+func (s *Shard) Anchors(p Policy) (out []*Base) {
+	if p.Retention == 0 {
+		return nil
+	}
+	kept, successor := s.kept(p)
+	if successor != nil {
+		out = append(out, successor.Bases[len(successor.Bases)-1])
+	}
+	for _, t := range kept {
+		first := t.firstNeeded(p.from())
+		if len(t.Bases) > 0 && t.Bases[0].Index < first || len(t.pieces) > 0 && t.pieces[0].First <= first {
+			for _, b := range t.Bases {
+				if b.Index == first {
+					out = append(out, b)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// plan divides the objects of a shard.
+type plan struct {
+	expired []string
+	kept    []*Segment
+	// replaced has the names of the segments whose entries are all in one that is kept.
+	replaced map[*Segment][]string
+}
+
+func (s *Shard) plan(p Policy) plan {
+	out := plan{replaced: map[*Segment][]string{}}
+	from, needed, newestBase := p.from(), map[any]bool{}, int64(0)
+	kept, _ := s.kept(p)
+	for _, t := range kept {
+		t.addNeeded(needed, from)
 		if len(t.Bases) > 0 {
 			newestBase = max(newestBase, t.Bases[len(t.Bases)-1].Time)
-		}
-		// A timeline without a base cannot stand in for the one that it has left.
-		if t.End.Time >= from || !slices.ContainsFunc(s.Timelines[:i], (*Timeline).Whole) {
-			t.addNeeded(needed, from)
 		}
 	}
 	for _, r := range s.Runs {
@@ -93,25 +159,27 @@ func (s *Shard) sort(p Policy) (garbage []string, kept []*Segment) {
 			complete := len(b.found) == b.parts
 			if complete && !needed[b] && b.Time < from || !complete && b.Time < newestBase {
 				for _, o := range slices.Backward(b.found) {
-					garbage = append(garbage, o.Name)
+					out.expired = append(out.expired, o.Name)
 				}
 			}
 		}
-		covered := uint64(0)
+		var cover *Segment // the last one that is kept
 		for _, seg := range r.Segments {
-			if seg.Last.Index <= covered || !needed[seg] && seg.Last.Time < from {
-				garbage = append(garbage, seg.Name())
-			} else {
-				kept, covered = append(kept, seg), seg.Last.Index
+			switch {
+			case !needed[seg] && seg.Last.Time < from:
+				out.expired = append(out.expired, seg.Name())
+			case cover != nil && seg.Last.Index <= cover.Last.Index:
+				out.replaced[cover] = append(out.replaced[cover], seg.Name())
+			case !p.Damage.harmsSegment(seg):
+				out.kept, cover = append(out.kept, seg), seg
 			}
 		}
 	}
-	return garbage, kept
+	return out
 }
 
-// addNeeded adds the bases and segments that the moments from a time on need. That includes the newest base.
-func (t *Timeline) addNeeded(needed map[any]bool, from int64) {
-	first := uint64(0) // the index of the oldest base that is needed
+// firstNeeded returns the index of the oldest base that the moments from a time on need, or 0 if there is no base.
+func (t *Timeline) firstNeeded(from int64) (first uint64) {
 	for i, b := range t.Bases {
 		if i == 0 || b.Time <= from {
 			first = b.Index
@@ -120,6 +188,12 @@ func (t *Timeline) addNeeded(needed map[any]bool, from int64) {
 	for i := 1; i < len(t.Ranges) && t.Ranges[i-1].To.Time < from; i++ { // The time may be in a gap.
 		first = max(first, t.Ranges[i].From.Index)
 	}
+	return first
+}
+
+// addNeeded adds the bases and segments that the moments from a time on need. That includes the newest base.
+func (t *Timeline) addNeeded(needed map[any]bool, from int64) {
+	first := t.firstNeeded(from)
 	for _, b := range t.Bases {
 		needed[b] = needed[b] || b.Index >= first
 	}
@@ -158,8 +232,8 @@ func (p Policy) joins(a, b *Segment) bool {
 	return a.Run == b.Run && a.Last.Index+1 == b.First && (within(short) || within(long))
 }
 
-// merge stores the segments as one. It checks each of them, so that no damage spreads, and returns the one that fails.
-func (r Reader) merge(ctx context.Context, group []*Segment) (*Segment, error) {
+// merge stores the segments as one. It checks each of them, so that no damage spreads.
+func (r Reader) merge(ctx context.Context, group []*Segment) error {
 	objects := make([]objstore.Object, len(group))
 	merged := *group[0]
 	merged.Last, merged.Bytes = group[len(group)-1].Last, 0
@@ -177,10 +251,10 @@ func (r Reader) merge(ctx context.Context, group []*Segment) (*Segment, error) {
 			err = ErrDisagree
 		}
 		if err != nil {
-			return group[i], &ObjectError{objects[i].Name, err}
+			return &ObjectError{objects[i].Name, err}
 		}
 		all = append(all, object...)
 		i++
 	}
-	return nil, r.Store.Put(ctx, merged.Name(), all)
+	return r.Store.Put(ctx, merged.Name(), all)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -56,6 +57,7 @@ func (s *Shard) findTimelines() {
 	for _, r := range s.Runs {
 		byID[r.ID] = r
 	}
+	s.parents = parents
 	heads := slices.DeleteFunc(slices.Clone(s.Runs), func(r *Run) bool { return r.End.Index == 0 })
 	for i, r := range s.Runs {
 		p := byID[r.Parent]
@@ -87,6 +89,24 @@ func (s *Shard) findTimelines() {
 	}
 }
 
+// TimelineOf returns the history that ends with a run, whether or not it has objects yet, and whatever other runs have
+// made of it since. It is the view of the run's own writer.
+func (s *Shard) TimelineOf(head *Run) *Timeline {
+	if listed := s.run(head.ID); listed != nil {
+		return newTimeline(listed, s.parents)
+	}
+	parents := map[*Run]*Run{head: s.run(head.Parent)}
+	maps.Copy(parents, s.parents)
+	return newTimeline(head, parents)
+}
+
+func (s *Shard) run(id string) *Run {
+	if i := slices.IndexFunc(s.Runs, func(r *Run) bool { return r.ID == id }); i >= 0 {
+		return s.Runs[i]
+	}
+	return nil
+}
+
 func newTimeline(head *Run, parents map[*Run]*Run) *Timeline {
 	t := &Timeline{Shard: head.Shard, ID: head.Timeline, Reason: head.Reason, Head: head, End: head.End}
 	limit := Point{Index: math.MaxUint64}
@@ -113,6 +133,7 @@ func newTimeline(head *Run, parents map[*Run]*Run) *Timeline {
 			limit = r.Join
 		}
 	}
+	slices.Reverse(t.Bases) // Of two at one index the later run's comes last, since it was taken to replace the other.
 	slices.SortStableFunc(t.Bases, func(a, b *Base) int { return cmp.Compare(a.Index, b.Index) })
 	slices.SortStableFunc(t.pieces, func(a, b piece) int { return cmp.Compare(a.First, b.First) })
 	t.findRanges()
@@ -158,6 +179,11 @@ func (t *Timeline) Gaps() []Range {
 // Whole reports whether End can be reached.
 func (t *Timeline) Whole() bool {
 	return len(t.Ranges) > 0 && t.Ranges[len(t.Ranges)-1].To.Index == t.End.Index
+}
+
+// Reaches reports whether the last range extends to an index.
+func (t *Timeline) Reaches(index uint64) bool {
+	return len(t.Ranges) > 0 && t.Ranges[len(t.Ranges)-1].To.Index >= index
 }
 
 // Points returns the points at which the timeline's objects end, the newest first, each with the run that has it.

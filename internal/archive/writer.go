@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
@@ -126,36 +127,40 @@ func (w Writer) PutEntries(ctx context.Context, after Point, entries iter.Seq2[E
 	return err
 }
 
-// PutBase stores the snapshot at a point, which write produces, and returns its size in the store. After an error it
-// tries to remove the parts that it has stored.
-func (w Writer) PutBase(ctx context.Context, at Point, write func(io.Writer) error) (int64, error) {
-	b := &baseWriter{Writer: w, packer: newPacker(w.To), ctx: ctx, at: at}
+// PutBase stores the snapshot at a point, which write produces. After an error it tries to remove the parts that it has
+// stored.
+func (w Writer) PutBase(ctx context.Context, at Point, write func(io.Writer) error) (*Base, error) {
+	b := &baseWriter{Writer: w, packer: newPacker(w.To), ctx: ctx, base: &Base{Run: w.Run, Point: at}}
 	err := write(b)
 	if err == nil {
 		err = b.seal()
 	}
 	if err == nil {
-		if err = b.putPart(b.parts + 1); err == nil {
-			return b.bytes, nil
+		err = b.putPart(len(b.base.found) + 1)
+	}
+	if err != nil {
+		w.Discard(ctx, b.base)
+		return nil, err
+	}
+	return b.base, nil
+}
+
+// Discard tries to remove a base that PutBase has stored and that is of no use. Tidy removes what remains.
+func (w Writer) Discard(ctx context.Context, b *Base) {
+	for _, o := range slices.Backward(b.found) {
+		if w.Store.Delete(ctx, o.Name) != nil {
+			return
 		}
 	}
-	for part := b.parts; part > 0; part-- {
-		if w.Store.Delete(ctx, w.Run.folder()+partFile(at, part, 0)) != nil {
-			break // Tidy removes the rest.
-		}
-	}
-	return 0, err
 }
 
 type baseWriter struct {
 	Writer
 	packer
 	ctx         context.Context
-	at          Point
+	base        *Base // the parts so far
 	raw, object []byte
 	offset      uint64 // of raw in the snapshot
-	parts       int
-	bytes       int64
 }
 
 func (b *baseWriter) Write(p []byte) (int, error) {
@@ -176,7 +181,7 @@ func (b *baseWriter) Write(p []byte) (int, error) {
 }
 
 func (b *baseWriter) seal() (err error) {
-	b.object, err = b.appendBlock(b.object, block{first: b.offset, last: b.at.Index, mark: b.at.Mark}, b.raw)
+	b.object, err = b.appendBlock(b.object, block{first: b.offset, last: b.base.Index, mark: b.base.Mark}, b.raw)
 	b.offset, b.raw = b.offset+uint64(len(b.raw)), b.raw[:0]
 	if err == nil {
 		err = b.ctx.Err()
@@ -185,9 +190,12 @@ func (b *baseWriter) seal() (err error) {
 }
 
 func (b *baseWriter) putPart(parts int) error {
-	err := b.Store.Put(b.ctx, b.Run.folder()+partFile(b.at, b.parts+1, parts), b.object)
-	if err == nil {
-		b.parts, b.bytes, b.object = b.parts+1, b.bytes+int64(len(b.object)), nil
+	base := b.base
+	o := objstore.Object{Name: b.Run.folder() + partFile(base.Point, len(base.found)+1, parts), Size: int64(len(b.object))}
+	if err := b.Store.Put(b.ctx, o.Name, b.object); err != nil {
+		return err
 	}
-	return err
+	base.found, base.parts, base.Bytes = append(base.found, o), parts, base.Bytes+o.Size
+	b.object = nil
+	return nil
 }

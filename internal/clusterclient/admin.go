@@ -51,6 +51,9 @@ var (
 	ErrPassword = errors.New("the node asks for a password: give --password, or set the environment variable " + PasswordEnv)
 )
 
+// OpArchiveBase is the operation of REDOUBT ADMIN that has the leader upload a base. It does not wait for it.
+const OpArchiveBase = "archive-base"
+
 // Do sends one command to a node and returns its reply. An error reply is a *Refusal.
 func (a *Admin) Do(ctx context.Context, addr string, words ...string) (respclient.Value, error) {
 	c, err := Dial(ctx, addr, a.Options)

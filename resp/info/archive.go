@@ -19,6 +19,15 @@ type Archive struct {
 	// Lag is the age of the oldest write that it lacks, and LastWriteAge that of the newest one that it has.
 	Lag, LastWriteAge time.Duration
 	Bytes             int64
+	// ListedMillis is when it was last listed, and DrillMillis when a drill last passed. BaseIndex is the entry of the
+	// newest base that was read back.
+	ListedMillis, DrillMillis int64
+	BaseIndex                 uint64
+	// Retention is the one that holds, which is that of the node RetentionOf.
+	Retention   time.Duration
+	RetentionOf string
+	Encrypted   bool
+	Notes       []string
 	// These count what this process has sent.
 	Requests, Failures, UploadedBytes uint64
 }
@@ -45,6 +54,13 @@ func (t *Text) Archive(a *Archive) {
 	t.Field("archive_requests", a.Requests)
 	t.Field("archive_failed_requests", a.Failures)
 	t.Field("archive_uploaded_bytes", a.UploadedBytes)
+	t.Field("archive_listed_ms", a.ListedMillis)
+	t.Field("archive_base_index", a.BaseIndex)
+	t.Field("archive_drill_ms", a.DrillMillis)
+	t.Field("archive_retention_seconds", int64(a.Retention.Seconds()))
+	t.Field("archive_retention_of", oneLine(a.RetentionOf))
+	t.flag("archive_encrypted", a.Encrypted)
+	t.Field("archive_note", oneLine(strings.Join(a.Notes, "; ")))
 	t.Field("archive_error", oneLine(a.Error))
 	t.Field("archive_warning", oneLine(a.Warning))
 }

@@ -75,6 +75,8 @@ type NodeStatus struct {
 	Archive *upload.Status `json:"archive,omitempty"`
 	// Site is set in the answers that make up a ClusterStatus, except by older nodes.
 	Site *SiteReport `json:"site,omitempty"`
+	// Settings is likewise set only there. It has those that act on the whole cluster while the node leads, by name.
+	Settings map[string]Setting `json:"settings,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -148,6 +150,8 @@ type ClusterStatus struct {
 	Problems []string `json:"problems,omitempty"`
 	// Archive is the status of the archive, or nil if no member has one.
 	Archive *upload.Status `json:"archive,omitempty"`
+	// Differences lists the settings in which the members differ, of those that act on the cluster when their node leads.
+	Differences []SettingDifference `json:"setting_differences,omitempty"`
 	// Zones says what the loss of each zone would cost. It is empty without zones, or without a leader.
 	Zones []ZoneStatus `json:"zones,omitempty"`
 	// Sharded is set if this cluster is a shard of a larger one.

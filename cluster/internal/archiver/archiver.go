@@ -33,7 +33,8 @@ import (
 type Host interface {
 	// Servers returns Raft's latest configuration.
 	Servers() []raft.Server
-	// Leading, LogTime and ConfirmRead are those of cluster.Node.
+	// Self, Leading, LogTime and ConfirmRead are those of cluster.Node.
+	Self() fsm.Member
 	Leading() bool
 	LogTime() int64
 	ConfirmRead() error
@@ -45,6 +46,8 @@ type Host interface {
 	AppliedEntry(index uint64) (*raft.Log, error)
 	// Capture returns the state between two entries.
 	Capture() (*fsm.Snapshot, int64, error)
+	// Announce puts the node's settings for the archive into its member record, unless they are there.
+	Announce(fsm.MemberArchive)
 }
 
 // Config configures an Archiver. All fields are required.
@@ -121,11 +124,16 @@ func (a *Archiver) Trailing(last, meanBytes uint64) uint64 {
 	return a.Uploader.Trailing(last, meanBytes)
 }
 
-// Run sends the leader's status to the other members, whenever it has changed and now and then in between.
+// Run keeps the node's settings announced. It sends the leader's status to the other members, whenever it has changed
+// and now and then in between, and has a follower check that it sees the same archive.
 func (a *Archiver) Run() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	a.cfg.Group.Go(func() { a.Follow(ctx) })
 	var sent upload.Status
 	var sentAt time.Time
 	a.cfg.Group.Every(func() time.Duration { return time.Second }, func() {
+		a.cfg.Host.Announce(upload.Announcement(&a.cfg.Archive))
 		s := a.Status()
 		s.Lag, s.LastWriteAge = 0, 0 // The others work them out.
 		if !a.cfg.Host.Leading() || reflect.DeepEqual(s, sent) && time.Since(sentAt) < upload.ReportPeriod {
@@ -204,4 +212,13 @@ func (s source) IDs() (raft, shards string) {
 		shards = st.Cluster
 	}
 	return s.cfg.Machine.Cluster().ID, shards
+}
+
+func (s source) Members() (fsm.Member, []fsm.Member) {
+	return s.cfg.Host.Self(), s.cfg.Machine.Cluster().Members
+}
+
+func (s source) HasRestored() bool {
+	_, last := s.cfg.Machine.Restoring()
+	return last != nil
 }

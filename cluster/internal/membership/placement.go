@@ -29,6 +29,14 @@ func (p Placement) Onto(rec fsm.Member) fsm.Member {
 // SetPlacement changes this node's placement. The reconciler announces it soon after.
 func (m *Manager) SetPlacement(p Placement) { m.editSelf(p.Onto) }
 
+// SetArchive changes this node's settings for the archive. The reconciler announces them soon after.
+func (m *Manager) SetArchive(settings fsm.MemberArchive) {
+	m.editSelf(func(self fsm.Member) fsm.Member {
+		self.Archive = settings
+		return self
+	})
+}
+
 // joinsAsStandby reports whether a new member stays a non-voter. It does if it asks to, or if all others in its zone
 // are standbys: a node that is added to a far site must not make writes wait for that site.
 func (m *Manager) joinsAsStandby(rec fsm.Member) bool {

@@ -81,6 +81,12 @@ archive:
   # An existing ReadWriteMany claim, which is mounted at /archive:
   claim: ""
 
+# With a cron schedule, a job rehearses a restore from the archive. It needs as much memory as a node.
+drill:
+  schedule: ""
+  # For an encrypted archive, a Secret that has the private key as archive.key. Only the job mounts it.
+  secret: ""
+
 # Fills a new release from an archive. An upgrade ignores it.
 restore:
   url: ""

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -375,12 +376,12 @@ func TestBucketLosesOrDamagesASegment(t *testing.T) {
 		reader, nodes string
 	}{
 		"lost":      {func(*world, []byte) []byte { return nil }, "is missing", "objects are missing"},
-		"flipped":   {func(_ *world, b []byte) []byte { b[len(b)/2] ^= 1; return b }, "checksum", "damaged segment"},
-		"truncated": {func(_ *world, b []byte) []byte { return b[:len(b)-1] }, "incomplete", "damaged segment"},
+		"flipped":   {func(_ *world, b []byte) []byte { b[len(b)/2] ^= 1; return b }, "checksum", "damaged object"},
+		"truncated": {func(_ *world, b []byte) []byte { return b[:len(b)-1] }, "incomplete", "damaged object"},
 		"swapped": {func(w *world, _ []byte) []byte {
 			other, _ := w.store.Get(w.Context(), w.store.Names(".seg")[0])
 			return other
-		}, "not what its name says", "damaged segment"},
+		}, "not what its name says", "damaged object"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(w *world, n *archivetest.Node) {
@@ -389,7 +390,7 @@ func TestBucketLosesOrDamagesASegment(t *testing.T) {
 				settle()
 				w.store.Edit(w.store.Names(".seg")[4], func(b []byte) []byte { return tc.harm(w, b) })
 				w.refuses(w.timeline(1), n, archive.Target{}, tc.reader, "nearest moment that works")
-				harmed := n.Applied()
+				harmed := n.Applied() - 1
 
 				time.Sleep(10 * time.Minute)
 				write(n, 5*time.Second)
@@ -414,7 +415,7 @@ func TestBucketIsEmptied(t *testing.T) {
 			w.store.Edit(name, func([]byte) []byte { return nil })
 		}
 		write(n, 5*time.Second)
-		settle()
+		time.Sleep(5 * time.Minute)
 		if tl := w.complete(n); w.healthy(l).From != tl.Ranges[0].From {
 			w.Errorf("status %+v", l.Status())
 		}
@@ -423,12 +424,28 @@ func TestBucketIsEmptied(t *testing.T) {
 
 func TestNodesHaveFoldersOfTheirOwn(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
-		l := w.lead(n)
+		l, shared := w.lead(n), w.store
 		write(n, 3*time.Second)
-		l.stop()
 		w.store = &s3test.Memory{}
 		next := w.uploader(n)
-		next.Heard(l.Status())
+		go next.Follow(w.Context())
+		hear := func(d time.Duration) {
+			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(5 * time.Second) {
+				next.Heard(l.Status())
+			}
+		}
+		for _, d := range []time.Duration{10 * time.Second, 20 * time.Minute} {
+			hear(d)
+			testenv.Contains(w, next.Status().Problem(), "all nodes must see the same folder")
+		}
+		for _, name := range shared.Names(".alive") {
+			w.store.Edit(name, func([]byte) []byte { return []byte("\n") })
+		}
+		hear(15 * time.Second)
+		if problem := next.Status().Problem(); problem != "" {
+			w.Errorf("the folder is shared now, but: %s", problem)
+		}
+		l.stop()
 		l = w.leadWith(next, n.Elect())
 		testenv.Contains(w, l.Status().Problem(), "all nodes must see the same folder")
 	})
@@ -474,9 +491,9 @@ func TestKeyIsWrong(t *testing.T) {
 		n.Do("SET secret " + secret)
 		l := w.lead(n)
 		n.Do("SET secret " + secret)
-		write(n, 50*time.Second)
+		write(n, 60*time.Second)
 		l.stop()
-		for _, name := range w.store.Names("") {
+		for _, name := range slices.Concat(w.store.Names(".seg"), w.store.Names(".base")) {
 			if object, _ := w.store.Get(w.Context(), name); bytes.Contains(object, []byte(secret)) || object[5] != 1 {
 				w.Errorf("%s is not encrypted", name)
 			}

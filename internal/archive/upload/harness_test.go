@@ -1,6 +1,7 @@
 package upload_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -22,6 +24,7 @@ const clusterID = "0123456789abcdef0123456789abcdef"
 type world struct {
 	*testing.T
 	store     *s3test.Memory
+	through   objstore.Store // if not nil, what uploaders have in place of store
 	retention time.Duration
 	to        archive.Recipients
 	keys      archive.Identities
@@ -40,9 +43,13 @@ type leader struct {
 }
 
 func (w *world) uploader(n upload.Node) *upload.Uploader {
+	return w.uploaderWith(n, func() time.Duration { return w.retention })
+}
+
+func (w *world) uploaderWith(n upload.Node, retention func() time.Duration) *upload.Uploader {
 	return upload.New(upload.Config{
-		URL: "s3://test", Store: w.store, To: w.to,
-		Interval: func() time.Duration { return time.Second }, Retention: func() time.Duration { return w.retention },
+		URL: "s3://test", Store: cmp.Or[objstore.Store](w.through, w.store), To: w.to,
+		Interval: func() time.Duration { return time.Second }, Retention: retention,
 	}, n, slog.New(slog.NewTextHandler(&w.log, nil)))
 }
 

@@ -10,7 +10,7 @@ import (
 
 // resume begins a run. Nothing in the cluster's state can say where the archive ends, because that state may be an old
 // copy, so it compares the archive's names with the log. void, if not 0, is an archived entry that was made void.
-func (u *Uploader) resume(ctx context.Context, term, void uint64) (*run, error) {
+func (u *Uploader) resume(ctx context.Context, k *keeper, term, void uint64) (*run, error) {
 	head := archive.NewRun(u.node.IDs())
 	shard, err := archive.LoadShard(ctx, u.store, head.Shard)
 	if err != nil {
@@ -20,7 +20,12 @@ func (u *Uploader) resume(ctx context.Context, term, void uint64) (*run, error) 
 	if err := u.node.Confirm(); err != nil {
 		return nil, fmt.Errorf("confirm the leadership: %w", err)
 	}
-	head.Began, head.Key = u.node.LogTime(), u.cfg.To.Tag()
+	keys := u.keyChoice() // The members' records are current now.
+	to, err := keys.parse()
+	if err != nil {
+		return nil, err
+	}
+	head.Began, head.Key = u.node.LogTime(), to.Tag()
 	from, err := u.link(head, shard, void)
 	if err != nil {
 		return nil, err
@@ -29,7 +34,13 @@ func (u *Uploader) resume(ctx context.Context, term, void uint64) (*run, error) 
 		u.log.Warn("the archive begins a new timeline", "timeline", head.Timeline, "reason", head.Reason,
 			"after_index", head.Join.Index)
 	}
-	return newRun(u, term, head, shard, from), nil
+	k.begin(head, shard)
+	r := &run{
+		Uploader: u, keeper: k, term: term, keys: keys, writer: archive.Writer{Store: u.store, Run: head, To: to},
+		stored: head.Join, results: make(chan func(), jobsMax),
+	}
+	r.adopt(shard, from)
+	return r, nil
 }
 
 // link sets the fields of head that say what it continues, and returns that timeline, if any.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,13 +23,18 @@ const (
 	quietEntriesMax = 4096
 	// flushTimeout bounds the last upload of a run, and so delays a node's shutdown.
 	flushTimeout = 2 * time.Second
+	// An idle run looks this often whether a job is due, or a setting has changed. That takes no request.
+	idlePeriod = time.Second
+	// jobsMax counts the jobs that may run at once: a base, a sign of life and a round of upkeep.
+	jobsMax = 3
 )
 
-// run uploads one archive.Run. It belongs to the goroutine of Lead, to which its two jobs, a base and a round of
-// tidying, hand their results.
+// run uploads one archive.Run. It belongs to the goroutine of Lead, to which its jobs hand their results.
 type run struct {
 	*Uploader
+	keeper *keeper
 	term   uint64
+	keys   keyChoice
 	writer archive.Writer
 
 	batch    *archive.Batch // nil until a base says where the run starts
@@ -39,40 +45,43 @@ type run struct {
 	putAt    time.Time      // when the next segment may go
 	retry    backoff
 	putError error
-	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts until the next round
-	// of tidying.
+	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts for one period, by
+	// when the followers have looked for themselves.
 	shortfall string
 
 	reach   reach
 	bases   bases
-	tidying tidying
+	signs   signs
+	inRound bool
+	began   time.Time
 	jobs    sync.WaitGroup
-	results chan func() // has room for both jobs
+	results chan func() // has room for all jobs
 }
 
-func newRun(u *Uploader, term uint64, head *archive.Run, s *archive.Shard, from *archive.Timeline) *run {
-	r := &run{
-		Uploader: u, term: term, writer: archive.Writer{Store: u.store, Run: head, To: u.cfg.To},
-		stored: head.Join, results: make(chan func(), 2),
-	}
-	if told := u.Status().To; told.Index != 0 && (len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
+// adopt starts the run from a listing, and from the timeline that it continues, which may be nil.
+func (r *run) adopt(s *archive.Shard, from *archive.Timeline) {
+	head := r.writer.Run
+	if told := r.Status().To; told.Index != 0 && r.keeper.runs == 1 &&
+		(len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
 		r.shortfall = fmt.Sprintf("it had reached %s, but this node finds less: all nodes must see the same folder or "+
 			"bucket", told)
-		u.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
+		r.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
 	}
-	r.tidying = tidying{shard: s, rival: s.Rival() != nil, at: time.Now()}
+	r.began = time.Now()
 	r.reach.bytes, r.reach.lastWrite, r.reach.brokenAt = s.Bytes, head.Join.Time, head.Began
-	if from != nil {
-		if head.Join.Mark != 0 {
-			r.batch = r.writer.NewBatch(head.Join)
-		}
-		if from.Head.Timeline != head.Timeline { // The archive must show that its newest writes have been taken back.
-			r.oldest = head.Began
-		}
-		r.reach.adopt(from, head.Join)
-		r.bases.adopt(from, head, u.node.ApplyTime())
+	if from == nil {
+		return
 	}
-	return r
+	if head.Join.Mark != 0 {
+		r.batch = r.writer.NewBatch(head.Join)
+	}
+	if from.Head.Timeline != head.Timeline { // The archive must show that its newest writes have been taken back.
+		r.oldest = head.Began
+	}
+	own, damage := s.TimelineOf(head), r.keeper.damage
+	r.reach.adopt(own.Proven(damage), head.Join)
+	r.bases.adopt(own.Without(damage), head, r.node.ApplyTime())
+	r.bases.inherited = !r.reach.whole && own.Without(damage).Reaches(head.Join.Index) && r.keeper.roundAt.IsZero()
 }
 
 // ship uploads until ctx ends or another run has to begin. It then returns the archived entry that was made void, or 0.
@@ -81,10 +90,11 @@ func (r *run) ship(ctx context.Context) (void uint64) {
 	defer r.jobs.Wait()
 	defer cancel()
 	for ctx.Err() == nil {
-		if _, first := r.node.IDs(); cmp.Or(first, r.writer.Run.Shard) != r.writer.Run.Cluster {
+		err := r.step(jobs)
+		if errors.Is(err, errNewRun) {
+			r.report(nil)
 			return 0
 		}
-		err := r.step(jobs)
 		if v, ok := errors.AsType[voidError](err); ok {
 			return uint64(v)
 		}
@@ -98,14 +108,27 @@ func (r *run) ship(ctx context.Context) (void uint64) {
 	return 0
 }
 
+// errNewRun means that the run's name no longer fits, or that an object would take the name of an earlier one.
+var errNewRun = errors.New("another run has to begin")
+
+// outdated reports whether the cluster of shards or the recipients are others than the run's name says.
+func (r *run) outdated() bool {
+	_, first := r.node.IDs()
+	return cmp.Or(first, r.writer.Run.Shard) != r.writer.Run.Cluster || !slices.Equal(r.keyChoice().lists, r.keys.lists)
+}
+
 // step does what is due. It returns the errors of the node; those of the store are kept until a request succeeds.
 func (r *run) step(ctx context.Context) error {
 	for len(r.results) > 0 {
 		(<-r.results)()
 	}
-	err := r.read(r.node.Applied())
+	applied, asked := r.node.Applied(), r.requests()
+	if r.outdated() { // It is asked after Applied, so no entry after a change of recipients goes to the former ones.
+		return errNewRun
+	}
+	err := r.read(applied)
 	if errors.Is(err, ErrCompacted) {
-		return r.restart(ctx)
+		return r.restart(ctx, asked)
 	}
 	if err != nil {
 		return err
@@ -114,6 +137,9 @@ func (r *run) step(ctx context.Context) error {
 	if r.behind = r.batch.Full(); !r.behind && r.putError == nil && r.baseDue() {
 		// The segments go first. Otherwise the next leader might continue from the base, and leave a gap before it.
 		s, err := r.node.Snapshot()
+		if err == nil && s.Index == r.bases.counted {
+			return errNewRun
+		}
 		if err == nil {
 			err = r.read(s.Index)
 		}
@@ -127,9 +153,11 @@ func (r *run) step(ctx context.Context) error {
 		r.put(ctx)
 	}
 	if base != nil && base.Index == r.stored.Index {
-		r.startBase(ctx, *base, r.stored.Mark)
+		r.startBase(ctx, *base, r.stored.Mark, asked)
 	}
-	r.tidyIfDue(ctx)
+	r.readBackIfDue(ctx)
+	r.signIfDue(ctx)
+	r.roundIfDue(ctx)
 	return nil
 }
 
@@ -219,11 +247,11 @@ func (r *run) put(ctx context.Context) {
 	r.stored, r.reach.bytes, r.reach.lastWrite = s.Last, r.reach.bytes+s.Bytes, max(r.reach.lastWrite, r.newest)
 	r.oldest, r.putError, r.retry, r.putAt = 0, nil, backoff{}, began.Add(r.cfg.Interval())
 	r.bases.since += s.Bytes
-	r.bases.offered, r.tidying.offered = true, true
+	r.bases.offered = true
 }
 
 // restart continues from a new base, because the log does not have the next entry, or the run has none yet.
-func (r *run) restart(ctx context.Context) error {
+func (r *run) restart(ctx context.Context, asked uint64) error {
 	if r.batch != nil && r.batch.Len() > 0 {
 		if !time.Now().Before(r.putAt) {
 			r.put(ctx)
@@ -250,9 +278,10 @@ func (r *run) restart(ctx context.Context) error {
 			"from", r.stored.String(), "to", at.String())
 	}
 	r.reach.interrupt(r.stored, at.Index)
+	r.bases.inherited = false
 	r.batch, r.stored, r.reach.lastWrite = r.writer.NewBatch(at), at, at.Time
 	if !r.bases.running {
-		r.startBase(ctx, s, at.Mark)
+		r.startBase(ctx, s, at.Mark, asked)
 	}
 	return nil
 }
@@ -275,11 +304,7 @@ func (r *run) wait(ctx context.Context, failed bool) {
 	}
 	applied, stop := r.node.Await(r.batch.Next())
 	defer stop()
-	idle := r.tidyPeriod()
-	if !r.bases.running && r.baseNeeded() {
-		idle = time.Until(r.bases.retryAt)
-	}
-	timer := time.NewTimer(idle)
+	timer := time.NewTimer(idlePeriod)
 	defer timer.Stop()
 	select {
 	case <-applied:
@@ -294,7 +319,7 @@ func (r *run) wait(ctx context.Context, failed bool) {
 func (r *run) flush(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
-	for r.batch != nil && r.putError == nil && ctx.Err() == nil {
+	for r.batch != nil && r.putError == nil && ctx.Err() == nil && !r.outdated() {
 		if _, void := errors.AsType[voidError](r.read(r.node.Applied())); void || r.oldest == 0 || r.batch.Len() == 0 {
 			return
 		}

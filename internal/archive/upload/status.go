@@ -3,7 +3,7 @@ package upload
 import (
 	"cmp"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
@@ -40,6 +40,10 @@ type Status struct {
 	// Error is why new writes do not get there, and Warning what else is wrong.
 	Error   string `json:"error,omitempty"`
 	Warning string `json:"warning,omitempty"`
+	// Notes say what is not wrong, but worth knowing.
+	Notes []string `json:"notes,omitempty"`
+	Evidence
+	Settings
 
 	// Lag is how long ago PendingSince is, and LastWriteAge how long ago LastWrite is. Late is set if the lag is far
 	// above the interval. Uploader.Status fills in all three.
@@ -51,6 +55,35 @@ type Status struct {
 	Requests      uint64 `json:"requests"`
 	Failures      uint64 `json:"failed_requests"`
 	UploadedBytes uint64 `json:"uploaded_bytes"`
+}
+
+// Evidence is what the claims of a Status rest on. Leaders of older builds report none.
+type Evidence struct {
+	// Listed is when the archive was last listed. Unlisted is set if an attempt has failed since.
+	Listed   int64 `json:"listed_ms,omitempty"`
+	Unlisted bool  `json:"unlisted,omitempty"`
+	// Run is the id of the leader's run, and Signed the time of its last sign of life, or 0.
+	Run    string `json:"run,omitempty"`
+	Signed int64  `json:"signed_ms,omitempty"`
+	// Unseen says why this follower does not find that sign. It is the follower's own finding.
+	Unseen string `json:"unseen,omitempty"`
+	// Base is the newest base that was read back. BaseAsked is set from a request until a newer one was, and BaseError
+	// says why the last attempt at that has failed.
+	Base      archive.Point `json:"base,omitzero"`
+	BaseAsked bool          `json:"base_asked,omitempty"`
+	BaseError string        `json:"base_error,omitempty"`
+	// Drill is the last drill that has passed, and DrillFailed the time of a later one that has not, or 0.
+	Drill       archive.Drill `json:"drill,omitzero"`
+	DrillFailed int64         `json:"drill_failed_ms,omitempty"`
+}
+
+// Settings are those that the leader follows, of all that the members have. Leaders of older builds report none.
+type Settings struct {
+	// Retention is the longest one, and RetentionOf the node whose setting it is.
+	Retention   time.Duration `json:"retention_ns"`
+	RetentionOf string        `json:"retention_of,omitempty"`
+	// RecipientsOf names the nodes for whose recipients uploads are encrypted. It is empty if they are not.
+	RecipientsOf []string `json:"recipients_of,omitempty"`
 }
 
 const (
@@ -69,10 +102,13 @@ func (s Status) Summary() string {
 		return "no moment can be restored yet"
 	}
 	text := fmt.Sprintf("from %s to %s", archive.FormatTime(s.From.Time), archive.FormatTime(s.To.Time))
-	if s.Lag == 0 {
-		text += ", which includes every write"
-	} else {
+	switch {
+	case s.Lag != 0 || s.PendingSince != 0:
 		text += fmt.Sprintf(", %v behind", s.Lag.Round(100*time.Millisecond))
+	case s.Unlisted:
+		text += ", as far as is known: it was last listed at " + archive.FormatTime(s.Listed)
+	default:
+		text += ", which includes every write"
 	}
 	for _, g := range s.Gaps {
 		text += fmt.Sprintf("; a gap from %s to %s", archive.FormatTime(g.From.Time), archive.FormatTime(g.To.Time))
@@ -81,6 +117,36 @@ func (s Status) Summary() string {
 		text += fmt.Sprintf("; %d earlier gaps", more)
 	}
 	return text
+}
+
+// Details returns the lines that follow the summary: the settings that hold, the last drill, and the notes.
+func (s Status) Details() (lines []string) {
+	if s.RetentionOf != "" {
+		keys := "not encrypted"
+		if len(s.RecipientsOf) > 0 {
+			keys = "encrypted for the recipients of " + strings.Join(s.RecipientsOf, ", ")
+		}
+		lines = append(lines, fmt.Sprintf("retention %s, which is that of %s; uploads are %s",
+			formatRetention(s.Retention), s.RetentionOf, keys))
+	}
+	if s.Drill.Passed {
+		lines = append(lines, fmt.Sprintf("a drill has passed at %s, in %v", archive.FormatTime(s.Drill.At), s.Drill.Took))
+	}
+	if s.DrillFailed != 0 {
+		lines = append(lines, "the last drill has FAILED, at "+archive.FormatTime(s.DrillFailed))
+	}
+	return append(lines, s.Notes...)
+}
+
+func formatRetention(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d == 0:
+		return "0 (everything is kept)"
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return d.String()
 }
 
 // Problem returns a sentence for the operator, or "" if all is well.
@@ -110,6 +176,11 @@ func (u *Uploader) Status() Status {
 	if silent { // The leader may have no archive-url.
 		s.State, s.Error = Failing, "no leader reports that it archives"
 		s.PendingSince = cmp.Or(s.PendingSince, u.node.LogTime()-time.Since(u.heardAt).Milliseconds())
+	}
+	if u.leading > 0 {
+		s.BaseAsked = u.asked > u.answered
+	} else if u.unseen != "" {
+		s.Unseen, s.Warning = u.unseen, cmp.Or(s.Warning, "this node "+u.unseen)
 	}
 	u.mu.Unlock()
 	s.URL = u.cfg.URL
@@ -169,69 +240,37 @@ func (r *run) report(err error) {
 	s := Status{
 		URL: r.cfg.URL, State: OK, Timeline: r.writer.Run.Timeline, LastWrite: r.reach.lastWrite,
 		PendingSince: r.oldest, Stored: r.stored.Index, Bytes: r.reach.bytes,
-		Warning: cmp.Or(r.tidying.warning(), r.shortfall),
+		Evidence: Evidence{Run: r.writer.Run.ID, Signed: r.signs.last.At, Base: r.reach.base},
+		Settings: Settings{RecipientsOf: r.keys.of},
 	}
+	s.Retention, s.RetentionOf = r.retention()
 	r.reach.describe(&s, r.stored)
 	if r.behind && s.PendingSince == 0 {
 		s.PendingSince = r.stored.Time
 	}
+	warnings := r.keeper.seen.describe(&s)
+	if len(r.keeper.seen.predecessors) > 0 && !r.node.HasRestored() {
+		s.Notes = append(s.Notes, r.keeper.seen.predecessors...)
+	}
+	if r.shortfall != "" && time.Since(r.began) < period(s.Retention) {
+		warnings = append(warnings, r.shortfall)
+	}
+	if r.signs.err != nil && r.putError == nil {
+		warnings = append(warnings, r.signs.err.Error())
+	}
 	if r.reach.whole && r.bases.err != nil {
-		s.Warning = cmp.Or(s.Warning, r.bases.err.Error())
+		warnings = append(warnings, r.bases.err.Error())
 	} else if err == nil {
 		err = r.bases.err
 	}
+	s.Warning = strings.Join(warnings, "; also, ")
 	if err = cmp.Or(r.putError, err); err != nil && err != errDeposed {
 		s.State, s.Error = Failing, err.Error()
 	}
-	r.update(func(old *Status) { *old = s })
-}
-
-// reach follows which moments can be restored, between two listings.
-type reach struct {
-	ranges []archive.Range
-	// whole is set while the last range extends to the last entry that was stored. Otherwise it has not since the time
-	// brokenAt, and will again with a base at the index unbroken or later.
-	whole     bool
-	brokenAt  int64
-	unbroken  uint64
-	changes   int // counts the changes that outdate a listing
-	bytes     int64
-	lastWrite int64
-}
-
-// adopt takes the ranges of a timeline up to a point.
-func (c *reach) adopt(t *archive.Timeline, end archive.Point) {
-	c.ranges = slices.DeleteFunc(slices.Clone(t.Ranges), func(r archive.Range) bool { return r.From.Index > end.Index })
-	c.whole = len(c.ranges) > 0 && c.ranges[len(c.ranges)-1].To.Index >= end.Index
-}
-
-// interrupt records that the entries after a point are missing, up to an index.
-func (c *reach) interrupt(after archive.Point, until uint64) {
-	if c.whole {
-		c.ranges[len(c.ranges)-1].To, c.brokenAt = after, after.Time
-	}
-	c.whole, c.unbroken = false, until
-	c.changes++
-}
-
-func (c *reach) addBase(at archive.Point, bytes int64) {
-	if !c.whole && at.Index >= c.unbroken {
-		c.ranges, c.whole = append(c.ranges, archive.Range{From: at, To: at}), true
-	}
-	c.bytes += bytes
-	c.changes++
-}
-
-func (c *reach) describe(s *Status, stored archive.Point) {
-	if n := len(c.ranges); n > 0 {
-		s.From, s.To, s.GapCount = c.ranges[0].From, c.ranges[n-1].To, n-1
-	}
-	for i := max(1, len(c.ranges)-gapsMax); i < len(c.ranges); i++ {
-		s.Gaps = append(s.Gaps, archive.Range{From: c.ranges[i-1].To, To: c.ranges[i].From})
-	}
-	if c.whole {
-		s.To = stored
-	} else {
-		s.State, s.PendingSince, s.LastWrite = Starting, c.brokenAt, s.To.Time
-	}
+	r.update(func(old *Status) {
+		if r.bases.err != nil && !r.bases.running && r.bases.answers == r.asked {
+			s.BaseError = r.bases.err.Error()
+		}
+		*old = s
+	})
 }

@@ -1,11 +1,7 @@
-// Package upload copies a leader's log to the archive (docs/adr/0052).
-//
-// It only reads what the node has applied, so no write ever waits for it. Every node has an Uploader, and calls Lead
-// while it leads. The others are told the leader's Status, so that they keep the entries that the archive still lacks.
-// All methods are safe for concurrent use.
 package upload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
@@ -22,9 +19,10 @@ type Config struct {
 	// URL names Store in messages.
 	URL   string
 	Store objstore.Store
-	To    archive.Recipients
+	// To may be zero. The node then encrypts for the recipients of the other members, if they have any.
+	To archive.Recipients
 	// Interval returns the least time between two segments. Retention returns how far back every moment is kept, or 0
-	// to keep everything.
+	// to keep everything. The longest retention among the members holds.
 	Interval, Retention func() time.Duration
 }
 
@@ -48,6 +46,10 @@ type Node interface {
 	ApplyTime() time.Duration
 	// Confirm returns nil once the node has applied all that was committed before the call.
 	Confirm() error
+	// Members returns the node's own record, which the log may not have yet, and those in the log, sorted by id.
+	Members() (self fsm.Member, all []fsm.Member)
+	// HasRestored reports whether the cluster's data have ever been replaced by a restore.
+	HasRestored() bool
 }
 
 // ErrCompacted means that the log no longer has an entry.
@@ -76,9 +78,12 @@ type Uploader struct {
 	heardAt time.Time // when status was last known to be current
 	logEnd  uint64    // at the last call of Trailing
 	digest  archive.Digest
+	// asked counts the requests for a base, and answered those that came before a base began which counts now.
+	asked, answered uint64
+	unseen          string // see Status.Unseen
 }
 
-// New returns an uploader. It sends no request before Lead.
+// New returns an uploader. It sends no request before Lead or Follow.
 func New(cfg Config, node Node, log *slog.Logger) *Uploader {
 	return &Uploader{
 		cfg: cfg, node: node, log: log, store: &meteredStore{store: cfg.Store},
@@ -91,15 +96,15 @@ func New(cfg Config, node Node, log *slog.Logger) *Uploader {
 func (u *Uploader) Lead(ctx context.Context, term uint64) {
 	u.update(func(s *Status) {
 		u.leading++
-		s.State = Starting
-		if s.PendingSince == 0 { // What the archive lacks is unknown until it is listed.
-			s.PendingSince = u.node.LogTime()
-		}
+		s.State, u.unseen = Starting, ""
 	})
 	defer u.update(func(*Status) { u.leading, u.heardAt = u.leading-1, time.Now() })
 	var retry backoff
+	k := newKeeper(u)
 	for void := uint64(0); ctx.Err() == nil; {
-		r, err := u.resume(ctx, term, void)
+		// What the archive lacks is unknown until it is listed.
+		u.update(func(s *Status) { s.PendingSince = cmp.Or(s.PendingSince, u.node.LogTime()) })
+		r, err := u.resume(ctx, k, term, void)
 		if err == nil {
 			retry, void = backoff{}, r.ship(ctx)
 		} else if ctx.Err() == nil {

@@ -40,20 +40,27 @@ func TestEveryWriteIsArchivedWithinTheInterval(t *testing.T) {
 	})
 }
 
-func TestIdleClusterSendsNoRequest(t *testing.T) {
+func TestIdleClusterLeavesSignsOfLife(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		l := w.lead(n)
 		write(n, 10*time.Second)
 		settle()
-		before := w.store.Requests()
+		before, end := w.store.Requests(), w.timeline(1).End
 		for range 360 {
 			n.Append(fsm.EntryTick, nil)
 			n.Append(fsm.EntryCompare, nil)
 			n.Do("PUBLISH __sentinel__:hello there")
 			time.Sleep(10 * time.Second)
 		}
-		if sent := w.store.Requests() - before; sent != 0 {
+		if sent := w.store.Requests() - before; sent > 120 {
 			w.Errorf("%d requests in an idle hour", sent)
+		}
+		tl := w.timeline(1)
+		if quiet := time.Since(time.UnixMilli(tl.Through)); tl.End != end || quiet > 6*time.Minute {
+			w.Errorf("it ends at %s, and knows nothing of the last %v", tl.End, quiet)
+		}
+		if signs := w.store.Names(".alive"); len(signs) > 2 {
+			w.Errorf("signs %q", signs)
 		}
 		if s := w.healthy(l); s.LastWriteAge < time.Hour {
 			w.Errorf("the last write is %v old", s.LastWriteAge)
@@ -178,13 +185,9 @@ func TestRetentionKeepsEveryMomentWithinItAndTheLastBase(t *testing.T) {
 		}
 		settle()
 		w.reaches(w.complete(n), n, n.Applied()-80)
-		time.Sleep(time.Hour)
+		time.Sleep(2 * time.Minute)
 		if tl := w.complete(n); len(tl.Bases) != 1 || w.healthy(l).From != tl.Bases[0].Point {
 			w.Errorf("%q, status %+v", w.store.Names(""), l.Status())
-		}
-		before := w.store.Requests()
-		if time.Sleep(time.Hour); w.store.Requests() != before {
-			w.Error("requests although nothing is left to remove")
 		}
 	})
 }

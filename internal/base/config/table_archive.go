@@ -25,7 +25,7 @@ var archiveSettings = []*Setting{
 		"time between uploads, and so about the most that the archive lacks",
 		func(d time.Duration) bool { return d >= archiveIntervalMin && d <= archiveIntervalMax }),
 	span("archive-retention", "7d", "a time of at least 1s with its unit, such as 12h or 30d, or 0",
-		"how far back every moment is kept; 0 keeps everything",
+		"how far back every moment is kept; 0 keeps everything; the longest among the members holds",
 		func(d time.Duration) bool { return d == 0 || d >= time.Second }).clusterWide(),
 	words("archive-recipient", "", "public keys of age for which the archive is encrypted; empty for no encryption").
 		checked("public keys that start with age1, as age-keygen prints them", checkRecipients).

@@ -2,6 +2,7 @@ package sysinfo
 
 import (
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -22,4 +23,18 @@ func ProcessRSS() int64 {
 	}
 	pages, _ := strconv.ParseInt(f[1], 10, 64)
 	return pages * int64(os.Getpagesize())
+}
+
+// PeakRSS returns the largest resident set size of the process so far, in bytes. Where the system does not say, it is
+// what the runtime has obtained.
+func PeakRSS() int64 {
+	status, _ := os.ReadFile("/proc/self/status")
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	number, _, _ := strings.Cut(rest, "kB")
+	if kib, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64); err == nil {
+		return kib << 10
+	}
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.Sys)
 }

@@ -30,8 +30,17 @@ var archiveFamilies = []family{
 			}
 			return float64(s.Gaps[len(s.Gaps)-1].To.Time) / 1000
 		}),
-	archived("redoubt_archive_warning", Gauge, "1 if the archive is damaged, cannot be tidied, or has a second writer",
+	archived("redoubt_archive_warning", Gauge,
+		"1 if the archive is damaged, cannot be listed or tidied, has a second writer, or is not the one that this node sees",
 		func(s *cluster.ArchiveStatus) float64 { return boolValue(s.Warning != "") }),
+	archived("redoubt_archive_drill_timestamp_seconds", Gauge, "when a drill of a restore last passed; 0 if none has",
+		func(s *cluster.ArchiveStatus) float64 { return float64(s.Drill.At) / 1000 }),
+	archived("redoubt_archive_drill_duration_seconds", Gauge, "how long that drill took",
+		func(s *cluster.ArchiveStatus) float64 { return s.Drill.Took.Seconds() }),
+	archived("redoubt_archive_drill_memory_bytes", Gauge, "how much memory it used",
+		func(s *cluster.ArchiveStatus) float64 { return float64(s.Drill.MemoryBytes) }),
+	archived("redoubt_archive_drill_failed", Gauge, "1 if the last drill has failed",
+		func(s *cluster.ArchiveStatus) float64 { return boolValue(s.DrillFailed != 0) }),
 	archived("redoubt_archive_bytes", Gauge, "size of the archive",
 		func(s *cluster.ArchiveStatus) float64 { return float64(s.Bytes) }),
 	archived("redoubt_archive_requests_total", Counter, "requests that this node has sent to the archive",

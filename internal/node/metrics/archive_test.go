@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -18,8 +19,10 @@ func TestArchiveMetricsOnlyWithAnArchive(t *testing.T) {
 	from.Status = func() cluster.NodeStatus {
 		return cluster.NodeStatus{Archive: &cluster.ArchiveStatus{
 			Lag: 1500 * time.Millisecond, GapCount: 1, Gaps: []archive.Range{{To: archive.Point{Time: 9000}}},
+			Evidence: upload.Evidence{Drill: archive.Drill{At: 7000, Passed: true}, DrillFailed: 8000},
 		}}
 	}
 	testenv.Contains(t, scrape(t, from), "redoubt_archive_lag_seconds 1.5",
-		"redoubt_archive_last_gap_timestamp_seconds 9")
+		"redoubt_archive_last_gap_timestamp_seconds 9", "redoubt_archive_drill_timestamp_seconds 7",
+		"redoubt_archive_drill_failed 1")
 }

@@ -104,6 +104,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 	switch op {
 	case cluster.OpRetryEntry:
 		return b.Node.RetryEntry(ctx)
+	case clusterclient.OpArchiveBase:
+		return b.Node.RequestArchiveBase()
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
 	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,

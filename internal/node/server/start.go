@@ -315,6 +315,7 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 		},
 		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
+		SharedSettings: s.sharedSettings,
 		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,
 		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
 		HasSubscribers: func() bool { return s.resp.HasSubscribers() },

@@ -187,3 +187,14 @@ func (n *Node) ApplyTime() time.Duration { return 0 }
 
 // Confirm implements upload.Node.
 func (n *Node) Confirm() error { return nil }
+
+// Members implements upload.Node.
+func (n *Node) Members() (fsm.Member, []fsm.Member) {
+	return fsm.Member{ID: "node", RespAddr: "host:6379"}, n.Machine.Cluster().Members
+}
+
+// HasRestored implements upload.Node.
+func (n *Node) HasRestored() bool {
+	_, last := n.Machine.Restoring()
+	return last != nil
+}

@@ -64,8 +64,10 @@ type cut struct {
 	to       archive.Target
 	// reached is unset if the archive ends before the moment, so that the shard was either idle or not archived.
 	reached bool
-	at      archive.Point
-	state   *slots.State
+	// compared is set once a replay has compared the digests.
+	compared bool
+	at       archive.Point
+	state    *slots.State
 	// gives has the slots that are taken from this cut, and holds those whose keys file has.
 	gives, holds slots.Set
 	file         *os.File
@@ -298,7 +300,7 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 	}
 	r, end := x.beginProgress("replayed", replayBytes(c.timeline, c.to, c.to))
 	defer end()
-	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, archive.Options{Setup: pauseIndexes}); err != nil {
+	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, x.replayOptions(c)); err != nil {
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
 	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.Memory()

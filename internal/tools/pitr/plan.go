@@ -22,6 +22,7 @@ type Plan struct {
 	// Missing has the slots that are left out because the source is only one shard.
 	Missing slots.Set `json:"missing_slots,omitzero"`
 	Keys    int       `json:"keys"`
+	Digests Digests   `json:"digests"`
 	// Expiring counts the keys with a deadline, and Lapsed those whose deadline has passed since the moment.
 	Expiring int  `json:"keys_with_deadline"`
 	Lapsed   int  `json:"keys_expired_since"`

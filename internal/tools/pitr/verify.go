@@ -21,14 +21,16 @@ type Verification struct {
 	Bases   int    `json:"bases_loaded"`
 	// Compared counts the digests and bases that a replay has arrived at with the same state.
 	Compared int `json:"states_compared"`
-	// Works has the moments of the current timeline that were replayed.
+	// ChecksumsOnly is set if nothing was replayed.
+	ChecksumsOnly bool `json:"checksums_only,omitempty"`
+	// Works has the moments of the current timeline that were replayed, or else whose objects are all whole.
 	Works    []archive.Range `json:"works"`
 	Problems []string        `json:"problems"`
 }
 
 // Verify reads every object of the clusters that the location allows, and replays every timeline. It goes on after
-// damage. An error means that it could not do its work.
-func (s *Source) Verify(ctx context.Context) (all []Verification, err error) {
+// damage. An error means that it could not do its work. Of an encrypted archive without a key it checks the checksums.
+func (s *Source) Verify(ctx context.Context, checksumsOnly bool) (all []Verification, err error) {
 	clusters, err := s.clusters()
 	if err != nil {
 		return nil, err
@@ -37,6 +39,7 @@ func (s *Source) Verify(ctx context.Context) (all []Verification, err error) {
 		for _, shard := range c.Shards {
 			v := &verifier{Verification: Verification{
 				Cluster: c.ID, Shard: shard.ID, Bytes: shard.Bytes, Works: []archive.Range{}, Problems: []string{},
+				ChecksumsOnly: checksumsOnly || len(s.reader.Keys) == 0 && slices.ContainsFunc(shard.Runs, isEncrypted),
 			}}
 			if err := v.run(ctx, s, shard); err != nil {
 				return nil, inShard(c, shard.ID, err)
@@ -63,15 +66,18 @@ type stretch struct {
 func (v *verifier) run(ctx context.Context, s *Source, shard *archive.Shard) error {
 	reader, end := s.beginProgress("verified", shard.Bytes)
 	defer end()
-	store := newCheckingStore(reader.Store, shard)
 	v.reader, v.done = reader, map[stretch]bool{}
-	v.reader.Store = store
 	if len(shard.Timelines) == 0 {
 		v.problemf("there is no complete base, so no moment can be restored")
 	}
 	if rival := shard.Rival(); rival != nil {
 		v.problemf("%s, as the timelines %s and %s", archive.ErrRivals, shard.Timelines[0].ID, rival.ID)
 	}
+	if v.ChecksumsOnly {
+		return v.checksums(ctx, shard)
+	}
+	store := newCheckingStore(reader.Store, shard)
+	v.reader.Store = store
 	for i, t := range shard.Timelines {
 		works := v.Works
 		if err := v.timeline(ctx, t, i == 0); err != nil {
@@ -82,12 +88,12 @@ func (v *verifier) run(ctx context.Context, s *Source, shard *archive.Shard) err
 		}
 	}
 	failures, unread := store.result()
-	for _, err := range slices.AppendSeq(failures, reader.CheckSegments(ctx, unread)) {
+	for _, err := range failures {
 		if err := v.damage(err); err != nil {
 			return err
 		}
 	}
-	return nil
+	return v.checkSegments(ctx, reader, unread, archive.Damage{})
 }
 
 func (v *verifier) problemf(format string, args ...any) {
@@ -110,12 +116,7 @@ func (v *verifier) damage(err error) error {
 }
 
 func (v *verifier) timeline(ctx context.Context, t *archive.Timeline, current bool) error {
-	for _, gap := range t.Gaps() {
-		v.problemf("there is a gap between %s and %s", gap.From, gap.To)
-	}
-	if _, err := t.Resolve(archive.Target{}); err != nil && current { // Retention takes old timelines apart.
-		v.problemf("%s", err)
-	}
+	v.checkNames(t, current)
 	for _, r := range t.Ranges {
 		bases := slices.DeleteFunc(slices.Clone(t.Bases), func(b *archive.Base) bool {
 			return b.Index < r.From.Index || b.Index > r.To.Index
@@ -214,11 +215,11 @@ func (c *checkingStore) Get(ctx context.Context, name string) ([]byte, error) {
 	return object, err
 }
 
-func (c *checkingStore) result() (failures []error, unread []*archive.Segment) {
+func (c *checkingStore) result() (failures []error, unread []archive.Object) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.unread {
-		unread = append(unread, s)
+		unread = append(unread, s.Object())
 	}
 	return c.failures, unread
 }

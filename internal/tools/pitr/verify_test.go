@@ -13,7 +13,7 @@ import (
 
 func verified(t *testing.T, store *s3test.Memory) Verification {
 	t.Helper()
-	all, err := sourceOf(t, store).Verify(t.Context())
+	all, err := sourceOf(t, store).Verify(t.Context(), false)
 	testenv.Must(t, err)
 	return all[0]
 }
@@ -50,7 +50,7 @@ func TestVerify(t *testing.T) {
 	}
 	s, down := sourceOf(t, store), errors.New("down")
 	store.SetFault(func(context.Context, s3test.Op, string) error { return down })
-	if _, err := s.Verify(ctx); !errors.Is(err, down) {
+	if _, err := s.Verify(ctx, false); !errors.Is(err, down) {
 		t.Errorf("a bucket that is down: %v", err)
 	}
 }

@@ -1,0 +1,92 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/archive"
+)
+
+const (
+	// A cluster counts as new for newFor after its archive began.
+	newFor = 24 * time.Hour
+	// A leader lists the other clusters during othersWatch. By then each one that is alive has left a sign.
+	othersWatch = 3 * periodMax
+	// clockAllowance is how far the clock of a cluster that is lost may have been ahead of its successor's.
+	clockAllowance  = time.Minute
+	predecessorsMax = 3
+)
+
+// predecessors finds the clusters that a new one may have been set up to replace. After the loss of all volumes the
+// nodes form a new, empty cluster with the old settings, and nothing else tells the operator that the data still exist.
+type predecessors struct {
+	since time.Time        // when this leader first listed them
+	first map[string]int64 // the last sign of life of each cluster at that time
+	notes []string
+}
+
+// find returns a note for each cluster in the store that has been silent since this one began, the newest first.
+func (p *predecessors) find(ctx context.Context, u *Uploader, own *archive.Shard, head *archive.Run) []string {
+	oldest := head
+	if len(own.Runs) > 0 {
+		oldest = own.Runs[0]
+	}
+	if oldest.Parent != "" || u.node.LogTime()-oldest.Began > newFor.Milliseconds() || u.node.HasRestored() {
+		return nil
+	}
+	if p.first != nil && (len(p.notes) == 0 || time.Since(p.since) > othersWatch) {
+		return p.notes
+	}
+	all, err := archive.Load(ctx, u.store)
+	if err != nil {
+		return p.notes // The round has listed what matters. The next one tries again.
+	}
+	if p.first == nil {
+		p.since, p.first = time.Now(), map[string]int64{}
+		for _, c := range all.Clusters {
+			p.first[c.ID] = lastLife(c)
+		}
+	}
+	silent := slices.DeleteFunc(all.Clusters, func(c *archive.Cluster) bool {
+		last := lastLife(c)
+		return c.ID == head.Cluster || c.ID == head.Shard || last != p.first[c.ID] ||
+			last > oldest.Began+clockAllowance.Milliseconds() || !isRestorable(c)
+	})
+	slices.SortFunc(silent, func(a, b *archive.Cluster) int { return cmp.Compare(lastLife(b), lastLife(a)) })
+	p.notes = nil
+	for _, c := range silent[:min(len(silent), predecessorsMax)] {
+		p.notes = append(p.notes, fmt.Sprintf("this cluster is new, and the archive also holds cluster %s, which was last "+
+			"seen alive at %s. If that one is lost, this replaces all data here with its newest: %s",
+			c.ID, archive.FormatTime(lastLife(c)), u.restoreCommand(c)))
+	}
+	return p.notes
+}
+
+func lastLife(c *archive.Cluster) (last int64) {
+	for _, s := range c.Shards {
+		for _, l := range lives(s) {
+			last = max(last, l.latest)
+		}
+	}
+	return last
+}
+
+func isRestorable(c *archive.Cluster) bool {
+	return slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool {
+		return slices.ContainsFunc(s.Timelines, func(t *archive.Timeline) bool { return len(t.Ranges) > 0 })
+	})
+}
+
+func (u *Uploader) restoreCommand(c *archive.Cluster) string {
+	self, _ := u.node.Members()
+	command := fmt.Sprintf("redoubt restore --archive '%s' --cluster %s --addr %s",
+		strings.ReplaceAll(u.cfg.URL, "'", `'\''`), c.ID, self.RespAddr)
+	if slices.ContainsFunc(c.Shards, func(s *archive.Shard) bool { return s.Runs[len(s.Runs)-1].Key != "" }) {
+		command += " --identity KEYFILE"
+	}
+	return command
+}
