@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/checks"
 	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
@@ -57,6 +58,8 @@ type Options struct {
 	Logger *slog.Logger
 	// NoEventLoops gives every connection a goroutine, as TLS connections always have.
 	NoEventLoops bool
+	// Network, if set, replaces TCP. Simulations use it. Its connections cannot be polled, so it implies NoEventLoops.
+	Network network.Network
 	// Now is the wall clock of TIME, TTL on followers and idle times. Default time.Now.
 	Now func() time.Time
 }
@@ -97,6 +100,7 @@ type Server struct {
 // lifeCycle is what Listen and Serve start, and Close ends.
 type lifeCycle struct {
 	tls       *tls.Config
+	network   network.Network
 	noLoops   bool
 	nextID    atomic.Int64
 	rejecting chan struct{}      // semaphore of rejectConn
@@ -125,7 +129,8 @@ func NewServer(o Options) *Server {
 	s := &Server{cfg: o.Config, backend: o.Backend, table: o.Table, log: o.Logger, now: o.Now}
 	s.limits = writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)}
 	s.life = lifeCycle{
-		tls: o.TLS, noLoops: o.NoEventLoops, conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
+		tls: o.TLS, network: o.Network, noLoops: o.NoEventLoops || o.Network != nil,
+		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
 	}
 	s.ctx, s.life.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
@@ -173,7 +178,7 @@ func NewServer(o Options) *Server {
 func (s *Server) Listen() (err error) {
 	s.life.mu.Lock()
 	defer s.life.mu.Unlock()
-	s.life.listeners, err = listen.Open(s.cfg, s.life.tls, s.log)
+	s.life.listeners, err = listen.OpenOn(s.life.network, s.cfg, s.life.tls, s.log)
 	return err
 }
 
@@ -194,8 +199,10 @@ func (s *Server) Serve() {
 	s.events.Start()
 	s.resetSlotStats()
 	s.cfg.OnChange(callstats.SlotStatsSetting, func(_, _ string) error { s.resetSlotStats(); return nil })
-	if err := s.hangups.Start(); err != nil {
-		s.log.Warn("cannot detect disconnects of blocked clients", "err", err)
+	if s.life.network == nil {
+		if err := s.hangups.Start(); err != nil {
+			s.log.Warn("cannot detect disconnects of blocked clients", "err", err)
+		}
 	}
 	for _, l := range s.life.listeners {
 		s.life.wg.Go(func() { listen.Accept(l, s.log, s.admit) })

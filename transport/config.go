@@ -11,6 +11,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/redoubtdb/redoubt/internal/base/network"
 )
 
 // Defaults of Config, and limits that have no setting.
@@ -110,6 +112,8 @@ type Config struct {
 
 	// Logger, if set, receives the errors that no caller sees, mainly refused inbound connections.
 	Logger *slog.Logger
+	// Network, if set, replaces TCP. Simulations use it.
+	Network network.Network
 }
 
 // withDefaults returns a copy with the defaults filled in, or ErrConfig.

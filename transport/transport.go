@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/transport/internal/resolve"
 )
 
@@ -71,7 +72,7 @@ func Listen(cfg Config) (*Transport, error) {
 		return nil, err
 	}
 	// Keepalive is set on each connection, with shorter times than the listener's default.
-	ln, err := (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp", addr.String())
+	ln, err := network.Listen(cfg.Network, &net.ListenConfig{KeepAlive: -1}, "tcp", addr.String())
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
@@ -95,7 +96,7 @@ func newTransport(cfg Config, ln net.Listener, advertise string) *Transport {
 	}
 	t.refusals.logger = cfg.Logger
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.names.Lookup, t.names.Spawn = t.lookupHost, t.spawn
+	t.names.Lookup, t.names.Spawn, t.names.Network = t.lookupHost, t.spawn, cfg.Network
 	return t
 }
 

@@ -45,6 +45,9 @@ func (s *Sim) NewHistory() *History {
 	return &History{trace: s.trace, ops: make(map[string][]porcupine.Operation)}
 }
 
+// NewHistory returns an empty history that belongs to no Sim.
+func NewHistory() *History { return &History{ops: make(map[string][]porcupine.Operation)} }
+
 // Begin marks the invocation of an operation.
 func (h *History) Begin() OpStart { return OpStart{h.tick.Add(1), time.Since(vtime.Start)} }
 

@@ -25,7 +25,7 @@ func BenchmarkAppend(b *testing.B) {
 
 func benchAppend(b *testing.B, kind string, mode FsyncMode, n int) {
 	o := testOptions(b.TempDir(), kind)
-	o.segmentBytes, o.Fsync = 0, mode
+	o.SegmentBytes, o.Fsync = 0, mode
 	d := mustOpen(b, o)
 	setTerm(b, d, 1)
 	data := make([]byte, 16<<10)

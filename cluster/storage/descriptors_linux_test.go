@@ -34,7 +34,7 @@ func TestOperationsWaitForDescriptors(t *testing.T) {
 		},
 		"segment rotation": func(_ *testing.T, d *Dir) func() error {
 			return func() error {
-				err := d.Log().StoreLog(&raft.Log{Index: entries + 1, Term: 1, Data: make([]byte, d.opts.segmentBytes)})
+				err := d.Log().StoreLog(&raft.Log{Index: entries + 1, Term: 1, Data: make([]byte, d.opts.SegmentBytes)})
 				// The rotation runs in the background. Waiting for its lock would stop virtual time.
 				time.Sleep(2 * descriptorPollInterval)
 				return errors.Join(err, d.Log().StoreLog(entry(entries+2, 1)))

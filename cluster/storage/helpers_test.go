@@ -39,7 +39,7 @@ func runInBubble(t *testing.T, name string, fn func(t *testing.T)) {
 
 func testOptions(path, kind string) Options {
 	return Options{
-		Path: path, NodeID: "n1", LogStore: kind, Logger: slog.New(slog.DiscardHandler), segmentBytes: 64 << 10,
+		Path: path, NodeID: "n1", LogStore: kind, Logger: slog.New(slog.DiscardHandler), SegmentBytes: 64 << 10,
 	}
 }
 

@@ -23,10 +23,10 @@ func Open(opts Options) (*Dir, error) {
 	if err := MakeDir(opts.Path); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
-	if opts.segmentBytes == 0 {
-		opts.segmentBytes = segmentBytesDefault
+	if opts.SegmentBytes == 0 {
+		opts.SegmentBytes = segmentBytesDefault
 		if _, total, err := DiskSpace(opts.Path); err == nil {
-			opts.segmentBytes = segmentBytesFor(total)
+			opts.SegmentBytes = segmentBytesFor(total)
 		}
 	}
 	if err := checkForeign(opts.Path, opts.IgnoredFiles); err != nil {
@@ -218,7 +218,7 @@ func (d *Dir) openRawLog(s *logStore, dir string) error {
 		return err
 	}
 	slot, _ := s.mark.get()
-	if err := repairTail(dir, slot.index, d.opts.segmentBytes, d.opts.Logger); err != nil {
+	if err := repairTail(dir, slot.index, d.opts.SegmentBytes, d.opts.Logger); err != nil {
 		return err
 	}
 	w, files, err := openWAL(dir, d.opts, d.guard)

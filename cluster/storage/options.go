@@ -118,10 +118,12 @@ type Options struct {
 	// WrapLog, if set, wraps the raw log store below the checksums and the guard. Tests use it to inject faults.
 	WrapLog func(raft.LogStore) raft.LogStore
 
-	// Tests use these fields to shrink raft-wal's segments, to simulate power loss, and to drive openProgress.
-	segmentBytes int
-	walFS        func(types.VFS) types.VFS
-	openTick     <-chan time.Time
+	// SegmentBytes is the size of a log segment. The default depends on the size of the disk.
+	SegmentBytes int
+
+	// Tests use these fields to simulate power loss, and to drive openProgress.
+	walFS    func(types.VFS) types.VFS
+	openTick <-chan time.Time
 }
 
 // validate fills in defaults and rejects invalid options.

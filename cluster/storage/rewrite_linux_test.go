@@ -117,7 +117,7 @@ func TestFailedSyncOnDisk(t *testing.T) {
 			}
 			disk := newThinDisk(t)
 			o := testOptions(filepath.Join(disk.path, "data"), c.kind)
-			o.segmentBytes = 4 << 20
+			o.SegmentBytes = 4 << 20
 			d := mustOpen(t, o)
 			fill(t, d, 1, 10, 1)
 			c.fail(disk, d)

@@ -34,12 +34,12 @@ func openWAL(dir string, o Options, g *guard) (w *walLog, files *walFiles, err e
 		fsys = o.walFS(fsys)
 	}
 	files = &walFiles{
-		VFS: fsys, dir: dir, guard: g, segmentBytes: int64(o.segmentBytes), async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
+		VFS: fsys, dir: dir, guard: g, segmentBytes: int64(o.SegmentBytes), async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
 	}
 	w = new(walLog)
 	err = recoverPanic(func() error {
 		w.WAL, err = wal.Open(dir,
-			wal.WithSegmentSize(o.segmentBytes),
+			wal.WithSegmentSize(o.SegmentBytes),
 			wal.WithSegmentFiler(walSegments{segment.NewFiler(dir, files), w}),
 			wal.WithMetaStore(&walMeta{files: files}),
 			wal.WithLogger(walLogger(o.Logger)))

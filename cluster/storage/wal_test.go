@@ -12,7 +12,7 @@ import (
 // Appends that mix small and large entries are read back from recovered, new and sealed segments.
 func TestLargeEntriesSurviveRestarts(t *testing.T) {
 	o := testOptions(tempDir(t), LogWAL)
-	o.segmentBytes = 3 * largeAppendBytes
+	o.SegmentBytes = 3 * largeAppendBytes
 	var all []*raft.Log
 	for range 3 {
 		d := mustOpen(t, o)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
@@ -21,6 +22,7 @@ type Options struct {
 	TLS            bool
 	ServerName     string           // TLS server name; defaults to the host of the address
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
+	Network        network.Network  // replaces TCP in simulations
 }
 
 const dialTimeout = 5 * time.Second
@@ -34,8 +36,7 @@ var (
 
 // Dial connects to a RESP port, and logs in if there is a password.
 func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
-	d := net.Dialer{Timeout: dialTimeout}
-	nc, err := d.DialContext(ctx, "tcp", addr)
+	nc, err := network.Dial(ctx, o.Network, &net.Dialer{Timeout: dialTimeout}, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 		handshakeCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		if err := tc.HandshakeContext(handshakeCtx); err != nil {
-			if ping(ctx, addr, Options{}, probeTimeout) == nil {
+			if ping(ctx, addr, Options{Network: o.Network}, probeTimeout) == nil {
 				err = errNoTLS
 			}
 			_ = nc.Close() // A cancelled handshake has closed it already.
@@ -111,8 +112,7 @@ func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	var d net.Dialer
-	nc, dialErr := d.DialContext(ctx, "tcp", addr)
+	nc, dialErr := network.Dial(ctx, o.Network, new(net.Dialer), addr)
 	if dialErr != nil {
 		return err
 	}

@@ -14,15 +14,23 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/network"
 )
 
 // Open listens on every configured port of every address in bind. If it fails, no listener is left open.
 func Open(cfg *config.Config, secure *tls.Config, log *slog.Logger) (listeners []net.Listener, err error) {
+	return OpenOn(nil, cfg, secure, log)
+}
+
+// OpenOn is Open on a simulated network, or on the machine's if on is nil.
+func OpenOn(
+	on network.Network, cfg *config.Config, secure *tls.Config, log *slog.Logger,
+) (listeners []net.Listener, err error) {
 	if cfg.Int("tls-port") != 0 && secure == nil {
 		return nil, errors.New("tls-port needs tls-cert-file and tls-key-file")
 	}
 	for _, e := range endpoints(cfg) {
-		switch l, err := net.Listen(e.network, e.addr); {
+		switch l, err := network.Listen(on, new(net.ListenConfig), e.network, e.addr); {
 		case err != nil && e.optional:
 			log.Debug("address not available", "addr", e.addr, "err", err)
 		case err != nil:

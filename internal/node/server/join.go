@@ -12,25 +12,28 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/join"
 )
 
 // newJoiner translates the settings that say which cluster the node belongs to.
-func newJoiner(cfg *config.Config, log *slog.Logger) *join.Joiner {
+func (p *process) newJoiner() *join.Joiner {
+	cfg, log := p.cfg, p.logs.slog
 	return join.New(join.Config{
 		NodeID: cfg.String("node-id"), Dir: cfg.String("dir"), IgnoredFiles: otherFiles(cfg), FreeBytesMin: freeBytesMin,
 		Addrs: cfg.JoinAddrs(), Bootstrap: cfg.Bool("bootstrap"), Expect: int(cfg.Int("bootstrap-expect")),
 		Witness: cfg.Bool("witness"), Rejoin: cfg.Bool("rejoin"), Size: clusterSize(cfg),
-		Ask: (&memberClient{cfg: cfg, log: log}).ask, Logger: log,
+		Ask: (&memberClient{cfg: cfg, log: log, network: p.sim.Network}).ask, Logger: log,
 	})
 }
 
 // memberClient reaches the client ports of other nodes with this node's current passwords and certificates.
 type memberClient struct {
-	cfg *config.Config
-	log *slog.Logger
+	cfg     *config.Config
+	log     *slog.Logger
+	network network.Network
 	// refusalLogged is when a refusal was last logged, in Unix seconds.
 	refusalLogged atomic.Int64
 }
@@ -102,7 +105,8 @@ func (m *memberClient) send(ctx context.Context, addr, serverName string, words 
 func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*respclient.Conn, error) {
 	// Assume that the other nodes require TLS if this one does.
 	secure := m.cfg.NodeTLS() || m.cfg.Int("port") == 0
-	c, err := clusterclient.Dial(ctx, addr, clusterclient.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg)})
+	options := clusterclient.Options{TLS: secure, ServerName: serverName, Files: tlsPaths(m.cfg), Network: m.network}
+	c, err := clusterclient.Dial(ctx, addr, options)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +114,7 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*resp
 	reply, err := c.Do("PING")
 	switch {
 	case err != nil:
-		err = clusterclient.Options{TLS: secure}.DiagnoseNoReply(ctx, addr, err)
+		err = options.DiagnoseNoReply(ctx, addr, err)
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 			err = fmt.Errorf("%w (join takes the address where a member serves clients, not its raft-addr)", err)
 		}

@@ -62,51 +62,84 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	p := &process{cfg: cfg, logs: logs, version: version, signals: signals, onStarted: started.Store}
+	switch err = p.serve(); {
+	case storage.IsDiskFull(err):
+		return awaitDiskSpace(cfg, logs, signals, err)
+	case errors.Is(err, ErrRestart):
+		return fmt.Errorf("%w, but could not: %w", err, reexec())
+	}
+	return err
+}
+
+// ErrRestart ends a node that has changed its data directory, and is to run again as a new process.
+var ErrRestart = errors.New("the node is to start again")
+
+// process is what a node gets from the program that runs it.
+type process struct {
+	cfg       *config.Config
+	logs      *logs
+	version   string
+	signals   chan os.Signal
+	onStarted func(*server)
+	sim       Simulation // the zero value outside of simulations
+}
+
+// serve starts a node, and returns when it has stopped.
+func (p *process) serve() error {
+	log := p.logs.slog
 	var s *server
-	if !awaitStart(signals, func() { s, err = startServer(cfg, logs, version) }) {
-		logs.slog.Info("stopping before the node has started")
+	var err error
+	startEnded := make(chan struct{})
+	if !awaitStart(p.signals, func() { s, err = p.start(); close(startEnded) }) {
+		log.Info("stopping before the node has started")
+		go func() { // A real process exits first, but a simulated one must leave nothing running.
+			<-startEnded
+			if err == nil {
+				s.abort()
+			}
+		}()
 		return nil
 	}
-	if storage.IsDiskFull(err) {
-		return awaitDiskSpace(cfg, logs, signals, err)
-	}
 	if err != nil {
-		logs.logFatal("not started", err)
+		p.logs.logFatal("not started", err)
 		return err
 	}
-	started.Store(s)
-	notify(notifyReady, logs.slog)
+	p.onStarted(s)
+	notify(notifyReady, log)
 	select {
-	case sig := <-signals:
-		logs.slog.Info("stopping", "signal", sig.String())
+	case sig := <-p.signals:
+		log.Info("stopping", "signal", sig.String())
 	case <-s.stop:
-		logs.slog.Info("stopping", "by", "SHUTDOWN")
+		log.Info("stopping", "by", "SHUTDOWN")
 	case err := <-s.fatal:
-		if order, ok := errors.AsType[*takeover.Order](err); ok {
-			return s.restartFor(order)
-		}
-		s.abort()
-		if errors.Is(err, join.ErrComeback) {
-			return comeBack(cfg, logs.slog)
-		}
-		if storage.IsDiskFull(err) {
-			return awaitDiskSpace(cfg, logs, signals, err)
-		}
-		logs.logFatal("stopped", err)
-		return err
+		return s.endAfter(err)
 	}
-	notify(notifyStopping, logs.slog)
+	notify(notifyStopping, log)
 	// A second signal or a stalled disk cuts the graceful shutdown short. The goroutine then ends with the process.
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.shutdown() }()
 	select {
 	case err = <-stopped:
-	case <-signals:
+	case <-p.signals:
 		err = errors.New("stopped immediately by a second signal")
 	case err = <-s.fatal:
-		logs.logFatal("stopping immediately", err)
+		p.logs.logFatal("stopping immediately", err)
 	}
 	return err
+}
+
+// endAfter stops a node that cannot go on. Some causes are followed by work on the closed data directory and a restart.
+func (s *server) endAfter(cause error) error {
+	if order, ok := errors.AsType[*takeover.Order](cause); ok {
+		return s.restartFor(order)
+	}
+	s.abort()
+	if errors.Is(cause, join.ErrComeback) {
+		return s.comeBack()
+	}
+	s.logs.logFatal("stopped", cause)
+	return cause
 }
 
 // dataBytes returns the size of the dataset, or 0 if s is nil.

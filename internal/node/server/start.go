@@ -35,8 +35,7 @@ import (
 
 // server is a running node: the data directory, the peer port, the Raft node and the client ports.
 type server struct {
-	cfg       *config.Config
-	version   string
+	*process
 	log       *slog.Logger
 	dir       *storage.Dir
 	member    *join.Member
@@ -68,28 +67,28 @@ type server struct {
 	closeOnce sync.Once
 }
 
-// startServer starts the node. If its data is unusable and --rejoin is set, it starts over with the cluster's data.
-func startServer(cfg *config.Config, l *logs, version string) (*server, error) {
-	joiner := newJoiner(cfg, l.slog)
+// start starts the node. If its data is unusable and --rejoin is set, it starts over with the cluster's data.
+func (p *process) start() (*server, error) {
+	joiner := p.newJoiner()
 	if err := joiner.LeaveUnusedCluster(); err != nil {
 		return nil, err
 	}
-	s, err := startOnce(cfg, joiner, l, version)
-	if err == nil || !cfg.Bool("rejoin") || !join.FixableByRejoin(err) {
+	s, err := p.startOnce(joiner)
+	if err == nil || !p.cfg.Bool("rejoin") || !join.FixableByRejoin(err) {
 		return s, err
 	}
-	l.slog.Warn("this node's data is unusable; rejoining the cluster", "err", err)
+	p.logs.slog.Warn("this node's data is unusable; rejoining the cluster", "err", err)
 	if err := joiner.Rejoin(err); err != nil {
 		return nil, err
 	}
-	return startOnce(cfg, joiner, l, version)
+	return p.startOnce(joiner)
 }
 
 // startOnce takes the directory lock, checks the identity, opens the ports and only then starts Raft, so that a refused
 // start has no effect on other nodes.
-func startOnce(cfg *config.Config, joiner *join.Joiner, l *logs, version string) (*server, error) {
-	s := &server{cfg: cfg, log: l.slog, version: version, stop: make(chan struct{}, 1), fatal: make(chan error, 1)}
-	if err := clampMaxClients(cfg, s.log); err != nil {
+func (p *process) startOnce(joiner *join.Joiner) (*server, error) {
+	s := &server{process: p, log: p.logs.slog, stop: make(chan struct{}, 1), fatal: make(chan error, 1)}
+	if err := clampMaxClients(s.cfg, s.log); err != nil {
 		return nil, err
 	}
 	if err := s.openStorage(joiner); err != nil {
@@ -97,7 +96,7 @@ func startOnce(cfg *config.Config, joiner *join.Joiner, l *logs, version string)
 	}
 	s.takeover = takeover.NewAgent(s.dir)
 	s.background, s.stopBackground = context.WithCancel(context.Background())
-	if err := s.startNode(l); err != nil {
+	if err := s.startNode(); err != nil {
 		return nil, errors.Join(err, s.closeAll())
 	}
 	return s, nil
@@ -112,6 +111,7 @@ func (s *server) openStorage(joiner *join.Joiner) error {
 		Path: s.cfg.String("dir"), IgnoredFiles: otherFiles(s.cfg), NodeID: s.cfg.String("node-id"), LogStore: s.cfg.String("log-store"),
 		Fsync: mode, MustSync: cluster.MustSync, OnFailure: s.storageFailed, Logger: s.log, StallLimit: cluster.StallLimitDefault,
 		SnapshotReserveBytes: cluster.DiskFloor(uint64(s.cfg.Bytes("disk-reserve-bytes"))),
+		SegmentBytes:         s.sim.SegmentBytes, WrapLog: s.sim.WrapLog,
 	})
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func (s *server) fail(err error) {
 	}
 }
 
-func (s *server) startNode(l *logs) error {
+func (s *server) startNode() error {
 	var err error
 	if s.keys, err = openTLS(s.cfg, s.log); err != nil {
 		return err
@@ -181,7 +181,7 @@ func (s *server) startNode(l *logs) error {
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
 		CurrentSecret: func() []byte { return []byte(s.cfg.String("masterauth")) },
 		Self:          s.identity,
-		Verify:        s.verify, Logger: s.log,
+		Verify:        s.verify, Logger: s.log, Network: s.sim.Network,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
@@ -196,12 +196,12 @@ func (s *server) startNode(l *logs) error {
 		Config: s.cfg, Backend: backend, Table: commandTable(), EntryBytesMax: int(s.cfg.Bytes("raft-max-entry-bytes")) - fsm.EntryHeaderBytes,
 		WriteBytesMax: fsm.WriteBytesMax,
 		Users:         users, OnUsersFile: s.users.Adopt, TLS: clientTLS(s.cfg, s.keys), Logger: s.log, Now: s.clock.Now,
-		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst,
+		MemoryLimit: gctuner.MemoryLimit(sysinfo.AvailableMemory()), OnLargeRead: gctuner.Burst, Network: s.sim.Network,
 	})
 	if err := s.resp.Listen(); err != nil {
 		return addPortHint(err, "port")
 	}
-	if err := s.openNode(l); err != nil {
+	if err := s.openNode(); err != nil {
 		s.resp.Close(0)
 		return err
 	}
@@ -242,13 +242,13 @@ func addPortHint(err error, setting string) error {
 
 // openNode opens the Raft node. It uses a separate goroutine because a storage failure ends the calling one; see
 // failStopStore.
-func (s *server) openNode(l *logs) error {
+func (s *server) openNode() error {
 	book := s.loadBook()
 	bootstrap, err := s.member.Check(s.transport, book, s.respAddr())
 	if err != nil {
 		return err
 	}
-	cfg := s.nodeConfig(l, book)
+	cfg := s.nodeConfig(book)
 	cfg.Bootstrap = bootstrap
 	if cfg.Archive, err = archiveConfig(s.cfg); err != nil {
 		return err
@@ -282,7 +282,7 @@ func (s *server) loadBook() *cluster.AddressBook {
 	return book
 }
 
-func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
+func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 	profile := cluster.ProfileLAN
 	if s.cfg.String("raft-profile") == "wan" {
 		profile = cluster.ProfileWAN
@@ -296,12 +296,12 @@ func (s *server) nodeConfig(l *logs, book *cluster.AddressBook) cluster.Config {
 		BatchInflight: int(s.cfg.Int("batch-inflight")), QueueBytesMax: int(s.cfg.Bytes("proposal-queue-bytes")),
 		WriteTimeout: s.cfg.Live("write-timeout-ms").Duration, SnapshotThreshold: uint64(s.cfg.Int("snapshot-threshold")),
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
-		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: l.raft}),
+		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft}),
 		Peers:     s.transport, Storage: storageAdapter{s.dir}, Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction:     evictionConfig(s.cfg),
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
-		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: l.raft,
+		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: s.logs.raft,
 		SourceAuth: func() (user, password string) { return s.cfg.String("masteruser"), s.cfg.String("masterauth") },
 		SourceTLS: func(addr string) (*tls.Config, error) {
 			return clusterclient.Options{Files: tlsPaths(s.cfg)}.TLSConfig(addr)

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
@@ -17,8 +16,8 @@ func (s *server) takeoverOp(op string, args []string) error {
 	return err
 }
 
-// restartFor stops the node, executes an order, and starts the program over. It returns only on failure. After a failed
-// order the node starts all the same, because its data may be the only copy.
+// restartFor stops the node, executes an order, and returns ErrRestart. After a failed order the node starts all the
+// same, because its data may be the only copy.
 func (s *server) restartFor(order *takeover.Order) error {
 	s.log.Warn(order.Error())
 	id := s.dir.Identity()
@@ -33,5 +32,5 @@ func (s *server) restartFor(order *takeover.Order) error {
 	if err != nil {
 		s.log.Error("the recovery of this node has failed", "err", err)
 	}
-	return fmt.Errorf("%w, but it could not start again: %w", order, reexec())
+	return ErrRestart
 }

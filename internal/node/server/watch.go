@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
@@ -22,13 +21,13 @@ func (s *server) watchRemoval(ctx context.Context) {
 	}
 }
 
-// comeBack starts the program over on an empty data directory. It returns only on failure.
-func comeBack(cfg *config.Config, log *slog.Logger) error {
-	log.Warn(join.ErrComeback.Error())
-	if err := newJoiner(cfg, log).SetAside(); err != nil {
+// comeBack sets the data of a stopped node aside, so that it starts again with an empty directory.
+func (s *server) comeBack() error {
+	s.log.Warn(join.ErrComeback.Error())
+	if err := s.newJoiner().SetAside(); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w, but it could not start again: %w", join.ErrComeback, reexec())
+	return ErrRestart
 }
 
 // watchConfigDir applies changes to the files in config-dir.

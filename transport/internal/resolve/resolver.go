@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/network"
 )
 
 const (
@@ -32,6 +34,8 @@ type Resolver struct {
 	Lookup func(ctx context.Context, host string) ([]string, error)
 	// Spawn runs a lookup, which may outlive the caller that needed it. It returns false if the owner is closed.
 	Spawn func(func()) bool
+	// Network, if set, replaces TCP.
+	Network network.Network
 
 	mu    sync.Mutex
 	hosts map[string]*host
@@ -64,7 +68,7 @@ func (r *Resolver) dial(ctx context.Context, addr string, patient bool) (net.Con
 	d := net.Dialer{KeepAlive: -1}
 	name, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(name); err != nil || name == "" || notIP == nil {
-		return d.DialContext(ctx, "tcp", addr)
+		return network.Dial(ctx, r.Network, &d, addr)
 	}
 	ips, err := r.resolve(ctx, name, patient)
 	if err != nil {
@@ -75,7 +79,7 @@ func (r *Resolver) dial(ctx context.Context, addr string, patient bool) (net.Con
 		if deadline, ok := ctx.Deadline(); ok { // A silent address must leave time for the others.
 			d.Timeout = time.Until(deadline) / time.Duration(len(ips)-i)
 		}
-		conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
+		conn, err := network.Dial(ctx, r.Network, &d, net.JoinHostPort(ip, port))
 		if err == nil {
 			r.prefer(name, ip)
 			return conn, nil

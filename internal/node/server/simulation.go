@@ -1,0 +1,50 @@
+package server
+
+import (
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+)
+
+// Simulation stands in for the operating system, so that many nodes can run in one process under virtual time. All that
+// a node decides, from its start to its end, is the same code as in Run.
+type Simulation struct {
+	Network network.Network
+	Logger  *slog.Logger
+	// Signals stops the node as SIGTERM does. It must have room for two.
+	Signals chan os.Signal
+	// SegmentBytes and WrapLog are those of storage.Options.
+	SegmentBytes int
+	WrapLog      func(raft.LogStore) raft.LogStore
+	// OnStarted is called once the node serves clients.
+	OnStarted func(*cluster.Node)
+}
+
+// Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again.
+func (sim Simulation) Run(args []string) error {
+	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
+	config.BindFlags(flags)
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	cfg, _, err := LoadConfig(flags, "")
+	if err != nil {
+		return err
+	}
+	if err := applyFirstStartDefaults(cfg, flags); err != nil {
+		return err
+	}
+	l := &logs{slog: sim.Logger, level: new(slog.LevelVar)}
+	l.raftLog, l.raft = newRaftLog(l.slog, time.Now)
+	_ = l.setLevel("", cfg.String("loglevel")) // It never fails.
+	p := &process{cfg: cfg, logs: l, version: "simulated", signals: sim.Signals, sim: sim}
+	p.onStarted = func(s *server) { sim.OnStarted(s.node) }
+	return p.serve()
+}
