@@ -63,6 +63,9 @@ func (c Check) judge(o *Overview) error {
 	return nil
 }
 
+// Accepts reports whether the status of one shard is healthy.
+func (c Check) Accepts(st *cluster.ClusterStatus) bool { return c.whyUnhealthy(st) == "" }
+
 func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 	if why := unhealthyReason(st); why != "" {
 		return why

@@ -1,0 +1,163 @@
+package nodesim
+
+import (
+	_ "embed" // for the recorded volumes
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
+)
+
+// beginning is a way in which a cluster came to be. Its log still tells of it, unless there is a snapshot.
+type beginning struct {
+	name  string
+	build func(*world)
+	// sampled keeps a costly beginning out of the pairs of moves, and out of most kills.
+	sampled bool
+}
+
+var beginnings = []beginning{
+	{name: "grown", build: func(w *world) { w.grow(w.addShard()) }},
+	{name: "expected", build: func(w *world) { w.expect(w.addShard()) }},
+	{name: "recovered", build: (*world).beginRecovered},
+	{name: "upgraded", build: func(w *world) { w.upgrade("yes") }},
+	{name: "upgrading", build: func(w *world) { w.upgrade("no") }},
+	{name: "sites", build: (*world).beginSites},
+	{name: "shards", build: (*world).beginShards, sampled: true},
+}
+
+// addShard adds three machines that are off.
+func (w *world) addShard() *shard {
+	s := new(shard)
+	w.shards = append(w.shards, s)
+	for range 3 {
+		s.main = append(s.main, w.addMachine(s, "cluster-size", "3"))
+	}
+	w.set("join", addresses(s.main...), s.main...)
+	return s
+}
+
+// formed waits until the cluster is healthy. A beginning that fails is a fault of its own.
+func (w *world) formed() {
+	if !w.settle() {
+		w.violatef("no beginning: the cluster has not formed")
+	}
+}
+
+// grow starts one node, which takes writes and is then joined by the others.
+func (w *world) grow(s *shard) {
+	// There are more than fit into one message, so that a node that copies the log passes the time of one voter.
+	const writesAlone = 40
+	first := s.main[0]
+	w.set("bootstrap", "yes", first)
+	w.start(first)
+	w.formed()
+	w.writeKeys(first, writesAlone)
+	w.snapshot(first)
+	w.keepCopies(first)
+	w.start(s.main[1:]...)
+	w.formed()
+}
+
+// expect starts three nodes with the same settings, as the Helm chart does.
+func (w *world) expect(s *shard) {
+	w.set("bootstrap-expect", "3", s.main...)
+	w.set("rejoin", "yes", s.main...)
+	w.start(s.main...)
+	w.formed()
+	w.keepCopies(s.main...)
+	w.snapshot(s.main...)
+}
+
+func (w *world) beginRecovered() {
+	s := w.addShard()
+	w.grow(s)
+	w.recoverFrom(s.main[1], false)
+	w.formed()
+}
+
+// recorded has the volumes of three nodes that ran the release ea32338d. They grew from n1, of which n1-alone is a copy
+// from before the others joined.
+//
+//go:embed testdata/ea32338d.tar.gz
+var recorded []byte
+
+// upgrade starts the recorded nodes. If finalize is "no", the cluster stays at the level of that release.
+func (w *world) upgrade(finalize string) {
+	s, volumes := w.addShard(), w.unpack(recorded)
+	for _, m := range s.main {
+		m.volume = volumes[m.String()]
+	}
+	s.main[0].earlier = []*volume{volumes["n1-alone"]}
+	w.keepCopies(s.main[1:]...)
+	w.set("auto-finalize-upgrade", finalize, s.main...)
+	w.start(s.main...)
+	w.formed()
+	w.snapshot(s.main...)
+}
+
+// beginSites has three voters in zone a, whose settings name only each other, and three standbys in zone b.
+func (w *world) beginSites() {
+	s := w.addShard()
+	w.set("zone", "a", s.main...)
+	w.expect(s)
+	for range 3 {
+		s.far = append(s.far, w.addMachine(s, "zone", "b", "standby", "yes", "join", addresses(s.main...)))
+	}
+	w.set("join", addresses(s.all()...), s.far...)
+	w.start(s.far...)
+	w.formed()
+}
+
+// beginShards has two shards, and slots that begin to move just as the operator makes the first move.
+func (w *world) beginShards() {
+	first, second := w.addShard(), w.addShard()
+	w.set("bootstrap-expect", "3", second.main...)
+	w.mu.Lock()
+	w.ledger.spare = second // A new shard must be empty.
+	w.mu.Unlock()
+	w.start(second.main...)
+	w.shards = w.shards[:1]
+	w.grow(first)
+	o := &shardadmin.Operation{Admin: w.admin(first.main[0]), Yes: true, Patience: settleLimit, UI: terminal.Discard()}
+	if _, err := o.Add(w.ctx, []string{second.main[0].respAddr()}, ""); err != nil {
+		w.violatef("no beginning: add-shard: %v", err)
+	}
+	if _, err := o.MoveSlots(w.ctx, "0-5000", second.main[0].respAddr()); err != nil {
+		w.violatef("no beginning: move-slots: %v", err)
+	}
+	w.mu.Lock()
+	w.ledger.spare = nil
+	w.mu.Unlock()
+	w.shards = append(w.shards, second)
+	w.formed()
+	w.afterBeginning = func() {
+		w.running.Go(func() {
+			_, err := o.Rebalance(w.ctx, shardadmin.BySlots)
+			w.notef("rebalance has ended: %v", err)
+		})
+		time.Sleep(time.Duration(w.random.IntN(200)) * time.Millisecond)
+	}
+}
+
+// snapshot has nodes take a snapshot, if the scenario asks for that.
+func (w *world) snapshot(machines ...*machine) {
+	for _, m := range machines {
+		if !w.hasSnapshot {
+			return
+		}
+		if err := clusteradmin.Snapshot(w.ctx, w.admin(m)); err != nil {
+			w.violatef("no beginning: snapshot of %s: %v", m, err)
+		}
+	}
+}
+
+// keepCopies takes a snapshot of each machine's volume, as a cloud provider does while the node runs.
+func (w *world) keepCopies(machines ...*machine) {
+	w.stopTheWorld(func() {
+		for _, m := range machines {
+			m.earlier = append(m.earlier, w.copyOf(m.volume))
+		}
+	})
+}

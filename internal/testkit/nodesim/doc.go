@@ -1,0 +1,13 @@
+// Package nodesim runs whole nodes and their operator under virtual time, and checks that no acknowledged write is lost.
+//
+// Package cluster/simtest attacks Raft's messages and disks, and ends at cluster.Node. This one attacks the life of a
+// member. Its nodes run the code of "redoubt server" from the flags on, on real data directories and an in-memory
+// network, and its operator runs the code of the tools.
+//
+// A Scenario has a beginning (beginnings.go), some moves of the operator (moves_*.go), and perhaps a kill at one of the
+// steps that the last move causes. Clients write to whichever node leads all the while (clients.go). In the end
+// everything is switched on, and the checks of check.go run. Losses that no design can prevent are listed there.
+//
+// All goroutines of a scenario run in one testing/synctest bubble. The scenario's own goroutine makes the moves.
+// world.mu guards what it shares with the clients and with the supervisors of the processes.
+package nodesim

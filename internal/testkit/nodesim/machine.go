@@ -1,0 +1,245 @@
+package nodesim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/node/server"
+)
+
+// machine is a place where a node can run, with a supervisor that restarts it. world.mu guards its fields.
+type machine struct {
+	number int
+	shard  *shard
+	// settings are the flags of the next start. once has further ones, for that start alone.
+	settings, once map[string]string
+	volume         *volume
+	on             bool     // the operator wants it to run
+	process        *process // nil while none runs
+
+	earlier   []*volume // copies of its volume, oldest first
+	unmounted []*volume // volumes that the operator has replaced by mistake
+}
+
+func (m *machine) String() string   { return fmt.Sprint("n", m.number) }
+func (m *machine) respAddr() string { return fmt.Sprint("127.0.0.1:", 20000+m.number) }
+func (m *machine) raftAddr() string { return fmt.Sprint("127.0.0.1:", 20100+m.number) }
+
+func addresses(machines ...*machine) string {
+	var all []string
+	for _, m := range machines {
+		all = append(all, m.respAddr())
+	}
+	return strings.Join(all, ",")
+}
+
+// process is one run of the program.
+type process struct {
+	host    *host
+	signals chan os.Signal
+	started time.Time
+	node    atomic.Pointer[cluster.Node] // nil until it serves clients
+	gone    chan struct{}                // closed once its machine has taken the volume back
+}
+
+const (
+	// restartDelay is how long a supervisor waits after a failure. It is enough for an election.
+	restartDelay = 5 * time.Second
+	// segmentBytes keeps copies of volumes cheap.
+	segmentBytes = 64 << 10
+)
+
+// set changes the settings of machines for their next start. An empty value removes one.
+func (w *world) set(name, value string, machines ...*machine) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range machines {
+		m.settings[name] = value
+	}
+}
+
+// start switches machines on.
+func (w *world) start(machines ...*machine) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range machines {
+		m.on = true
+		w.superviseLocked(m)
+	}
+}
+
+func (w *world) superviseLocked(m *machine) {
+	if !m.on || m.process != nil {
+		return
+	}
+	settings := maps.Clone(m.settings)
+	maps.Copy(settings, m.once)
+	var args []string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if settings[name] != "" {
+			args = append(args, "--"+name+"="+settings[name])
+		}
+	}
+	w.notef("%s starts with %s", m, strings.Join(args, " "))
+	path := m.volume.path
+	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
+		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=0")
+	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
+	p.started = time.Now()
+	m.process = p
+	sim := server.Simulation{
+		Network: p.host, Logger: slog.New(&processLog{w: w, m: m, p: p}), Signals: p.signals,
+		SegmentBytes: segmentBytes, OnStarted: func(n *cluster.Node) { p.node.Store(n) },
+		WrapLog: func(s raft.LogStore) raft.LogStore { return watchedLog{s, w, m, p} },
+	}
+	w.running.Go(func() {
+		err := sim.Run(args)
+		w.bury(m, p, err)
+		<-p.gone
+		time.Sleep(restartDelay) // A process that was cut short leaves goroutines, which may still write.
+		_ = os.RemoveAll(path)
+	})
+}
+
+var errKilled = errors.New("killed")
+
+// bury ends a process at once, as SIGKILL does. Goroutines cannot be killed, so it takes the process off the network,
+// gives the machine a copy of the volume as it is now, and lets the process stop on the original.
+func (w *world) bury(m *machine, p *process, cause error) {
+	p.host.die()
+	w.stopTheWorld(func() {
+		if m.process != p {
+			return
+		}
+		w.notef("%s has ended: %v", m, cause)
+		m.process, m.volume = nil, w.copyOf(m.volume)
+		if p.node.Load() != nil {
+			m.once = nil
+		}
+		delay := restartDelay
+		if errors.Is(cause, server.ErrRestart) {
+			delay = time.Millisecond
+		}
+		time.AfterFunc(delay, func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.superviseLocked(m)
+		})
+		close(p.gone)
+		p.signal()
+	})
+}
+
+func (p *process) signal() {
+	select {
+	case p.signals <- syscall.SIGTERM:
+	default:
+	}
+}
+
+// switchOff keeps machines from being restarted, and returns their processes.
+func (w *world) switchOff(machines []*machine) map[*machine]*process {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	running := make(map[*machine]*process)
+	for _, m := range machines {
+		m.on = false
+		if m.process != nil {
+			running[m] = m.process
+		}
+	}
+	return running
+}
+
+// kill cuts the power of machines, all in one moment.
+func (w *world) kill(machines ...*machine) {
+	running := w.switchOff(machines)
+	for _, p := range running {
+		p.host.die()
+	}
+	for m, p := range running {
+		w.bury(m, p, errKilled)
+	}
+}
+
+// stop shuts a machine down gracefully.
+func (w *world) stop(m *machine) {
+	if p := w.switchOff([]*machine{m})[m]; p != nil {
+		p.signal()
+		<-p.gone
+	}
+}
+
+// nodeOf returns the node that serves on a machine, or nil.
+func (w *world) nodeOf(m *machine) *cluster.Node {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return m.nodeLocked()
+}
+
+func (m *machine) nodeLocked() *cluster.Node {
+	if m.process == nil || m.process.host.isDead() {
+		return nil
+	}
+	return m.process.node.Load()
+}
+
+// processLog puts a process's log into the trace. Each of its messages is a step at which a node can be killed.
+type processLog struct {
+	w *world
+	m *machine
+	p *process
+}
+
+func (l *processLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo
+}
+func (l *processLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l *processLog) WithGroup(string) slog.Handler      { return l }
+
+func (l *processLog) Handle(_ context.Context, r slog.Record) error {
+	if l.p.host.isDead() {
+		return nil
+	}
+	line := r.Message
+	for a := range r.Attrs {
+		line += " " + a.String()
+	}
+	l.w.notef("  %s %s %s", l.m, r.Level, line)
+	if !strings.HasPrefix(r.Message, "raft") { // Raft's own messages tell of failed attempts, not of progress.
+		l.w.step(l.m, r.Message)
+	}
+	return nil
+}
+
+// watchedLog makes a step of every configuration that a node stores.
+type watchedLog struct {
+	raft.LogStore
+	w *world
+	m *machine
+	p *process
+}
+
+func (l watchedLog) StoreLogs(entries []*raft.Log) error {
+	err := l.LogStore.StoreLogs(entries)
+	for _, e := range slices.Backward(entries) {
+		if e.Type == raft.LogConfiguration && !l.p.host.isDead() {
+			l.w.notef("  %s stores entry %d: %v", l.m, e.Index, raft.DecodeConfiguration(e.Data).Servers)
+			l.w.step(l.m, fmt.Sprint("configuration ", e.Index))
+			break
+		}
+	}
+	return err
+}

@@ -1,0 +1,174 @@
+package nodesim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+)
+
+// move is something that an operator does, on purpose or by mistake.
+type move struct {
+	name string
+	// make gets the machine that the move is about.
+	make func(*world, *machine)
+	// roles are the machines worth trying.
+	roles []role
+	// needs, if set, is the only beginning to which the move applies.
+	needs string
+}
+
+// role picks a machine of the last shard.
+type role string
+
+const (
+	first    role = "first" // the node that began the cluster, which leads until something happens
+	follower role = "follower"
+	standby  role = "standby"
+)
+
+var (
+	both     = []role{first, follower}
+	anyNode  = []role{first, follower, standby}
+	theFirst = []role{first}
+	another  = []role{follower}
+	farNode  = []role{standby}
+)
+
+var moves = []move{
+	{name: "lose", make: (*world).lose, roles: anyNode},
+	{name: "miss-briefly", make: (*world).missBriefly, roles: theFirst},
+	{name: "miss", make: (*world).miss, roles: both},
+	{name: "miss-two", make: (*world).missTwo, roles: another},
+	{name: "put-back-oldest", make: putBack(oldest, false), roles: anyNode},
+	{name: "put-back-oldest-flagged", make: putBack(oldest, true), roles: both},
+	{name: "put-back-any", make: putBack(anyCopy, false), roles: both},
+	{name: "put-back-any-flagged", make: putBack(anyCopy, true), roles: theFirst},
+	{name: "put-back-in-outage", make: putBackInOutage(false), roles: theFirst},
+	{name: "put-back-in-outage-flagged", make: putBackInOutage(true), roles: theFirst},
+	{name: "put-back-majority", make: (*world).putBackMajority, roles: another},
+	{name: "clone", make: (*world).clone, roles: both},
+	{name: "swap", make: swap(false), roles: theFirst},
+	{name: "swap-with-names", make: swap(true), roles: theFirst},
+	{name: "rejoin", make: (*world).damageAndRejoin, roles: anyNode},
+	{name: "remove", make: (*world).remove, roles: both},
+	{name: "grow-and-shrink", make: (*world).growAndShrink, roles: theFirst},
+	{name: "shrink-and-grow", make: (*world).shrinkAndGrow, roles: theFirst},
+	{name: "restart-all", make: (*world).restartAll, roles: theFirst},
+	{name: "recover", make: func(w *world, m *machine) { w.recoverFrom(m, true) }, roles: both},
+	{name: "recover-lagging", make: (*world).recoverLagging, roles: another},
+	{name: "recover-cut-off", make: (*world).recoverCutOff, roles: another},
+	{name: "switch-zone", make: (*world).switchZone, roles: farNode, needs: "sites"},
+	{name: "takeover", make: takeover{}.make, roles: farNode, needs: "sites"},
+	{name: "takeover-twice", make: takeover{byAll: true}.make, roles: farNode, needs: "sites"},
+	{name: "takeover-remove", make: takeover{remove: true}.make, roles: farNode, needs: "sites"},
+	{name: "takeover-early-boot", make: takeover{bootsEarly: true}.make, roles: farNode, needs: "sites"},
+	{name: "takeover-rebuild", make: takeover{rebuild: true}.make, roles: farNode, needs: "sites"},
+	{name: "takeover-remove-rebuild", make: takeover{remove: true, rebuild: true}.make, roles: farNode, needs: "sites"},
+	{name: "rebuild-then-takeover", make: (*world).rebuildThenTakeOver, roles: farNode, needs: "sites"},
+	{name: "lose-shard", make: (*world).loseShard, roles: theFirst, needs: "shards"},
+}
+
+func (w *world) pick(r role) *machine {
+	s := w.shards[len(w.shards)-1]
+	switch {
+	case r == standby:
+		return s.far[0]
+	case r == first:
+		return s.main[0]
+	case w.leader(s) == s.main[2]:
+		return s.main[1]
+	}
+	return s.main[2]
+}
+
+func without(machines []*machine, m *machine) []*machine {
+	return slices.DeleteFunc(slices.Clone(machines), func(other *machine) bool { return other == m })
+}
+
+// perform runs "redoubt cluster OP NODE" at the leader. It may fail, as it may for an operator.
+func (w *world) perform(op string, m *machine) {
+	var lead *machine
+	if w.await(restartDelay, func() bool { lead = w.leader(m.shard); return lead != nil }) {
+		w.notef("%s %s: %v", op, m, clusteradmin.Perform(w.ctx, w.admin(lead), op, m.String()))
+	}
+}
+
+// remove removes a running node, which comes back because cluster-size wants it.
+func (w *world) remove(m *machine) {
+	if m.settings["cluster-size"] == "" {
+		w.excuseHealth("a removed node stays out")
+	}
+	w.perform(cluster.OpRemove, m)
+}
+
+// resize sets cluster-size on the main machines, which can change while they run.
+func (w *world) resize(s *shard, size string) {
+	w.set("cluster-size", size, s.main...)
+	for _, m := range s.main {
+		_, _ = w.admin(m).Do(w.ctx, m.respAddr(), "CONFIG", "SET", "cluster-size", size) // It may be down.
+	}
+}
+
+func (w *world) growAndShrink(m *machine) {
+	s := m.shard
+	w.resize(s, "5")
+	var added []*machine
+	for range 2 {
+		added = append(added, w.addMachine(s, "cluster-size", "5", "join", m.settings["join"], "zone", m.settings["zone"],
+			"auto-finalize-upgrade", m.settings["auto-finalize-upgrade"]))
+	}
+	w.start(added...)
+	w.settle()
+	w.resize(s, "3")
+	for _, extra := range slices.Backward(added) {
+		w.scaleDown(extra)
+	}
+}
+
+func (w *world) shrinkAndGrow(m *machine) {
+	s := m.shard
+	w.resize(s, "1")
+	w.scaleDown(s.main[2])
+	w.scaleDown(s.main[1])
+	w.keepCopies(m)
+	w.resize(s, "3")
+	w.start(s.main...)
+}
+
+// scaleDown stops a node as Kubernetes does: it gets time to wait until the others can do without it.
+func (w *world) scaleDown(m *machine) {
+	_, _ = w.admin(m).Do(w.ctx, m.respAddr(), "CONFIG", "SET", "shutdown-quorum-timeout", "20") // It may be down.
+	w.stop(m)
+	removed := func() bool {
+		lead := w.leader(m.shard)
+		if lead == nil {
+			return false
+		}
+		n := w.nodeOf(lead)
+		if n == nil {
+			return false
+		}
+		_, in := n.Voters()[m.String()]
+		return !in
+	}
+	if !w.await(settleLimit/2, removed) {
+		w.start(m) // It was killed before it could leave, and the others need it.
+		w.excuseHealth("a change of size was interrupted")
+	}
+}
+
+// restartAll cuts the power of all machines, which then boot in any order.
+func (w *world) restartAll(m *machine) {
+	all := w.machinesOn(m.shard)
+	w.kill(all...)
+	w.startInAnyOrder(all)
+}
+
+func (w *world) startInAnyOrder(machines []*machine) {
+	for _, i := range w.random.Perm(len(machines)) {
+		w.start(machines[i])
+		time.Sleep([]time.Duration{0, 300 * time.Millisecond, 4 * time.Second}[w.random.IntN(3)])
+	}
+}

@@ -1,0 +1,227 @@
+package nodesim
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+	"github.com/redoubtdb/redoubt/internal/tools/recovery"
+)
+
+// recoverFrom follows docs/DISASTER.md after the loss of all nodes but one. The others come back with --rejoin, and one
+// of them without its volume if loseOne is set.
+func (w *world) recoverFrom(survivor *machine, loseOne bool) {
+	others := without(w.machinesOn(survivor.shard), survivor)
+	w.kill(others...)
+	time.Sleep(time.Second)
+	w.stop(survivor)
+	if w.recoverDirectory(survivor, false) {
+		w.rejoinAt(survivor, others)
+		if loseOne && len(others) > 0 {
+			w.replaceVolume(others[0], w.newVolume())
+		}
+	}
+	w.start(survivor)
+	time.Sleep(time.Second)
+	w.startInAnyOrder(others)
+}
+
+// recoverLagging recovers from a node that has missed the latest writes.
+func (w *world) recoverLagging(m *machine) {
+	w.kill(m)
+	time.Sleep(3 * time.Second)
+	w.recoverFrom(m, false)
+}
+
+// recoverCutOff recovers a node that was only cut off from the others. The operator later notices the mistake, and
+// empties that node as docs/DISASTER.md says.
+func (w *world) recoverCutOff(m *machine) {
+	w.board.isolate(m)
+	time.Sleep(3 * time.Second)
+	w.stop(m)
+	w.stopTheWorld(func() { w.ledger.mistake = m })
+	recovered := w.recoverDirectory(m, true)
+	w.start(m)
+	time.Sleep(3 * time.Second)
+	w.board.isolate()
+	time.Sleep(8 * time.Second)
+	if recovered {
+		w.lose(m)
+	}
+	w.stopTheWorld(func() { w.ledger.mistake = nil })
+	if w.steps != nil && w.steps.kill.Step != 0 {
+		w.stopTheWorld(func() { w.excuseLocked(recoveredWithout) }) // The others may have lacked a quorum when they met it.
+	}
+}
+
+// recoverDirectory runs "redoubt cluster recover DIR" for a machine that is off, and reports whether it was accepted.
+func (w *world) recoverDirectory(m *machine, force bool) bool {
+	s, err := recovery.Examine(w.ctx, w.admin(m), m.volume.path)
+	if err == nil {
+		err = s.Check(force)
+	}
+	var id string
+	if err == nil {
+		id, err = s.Recover(time.Now())
+	}
+	w.notef("recover %s: %s %v", m, id, err)
+	if err != nil {
+		return false
+	}
+	w.stopTheWorld(func() {
+		m.volume.rewound = false
+		if w.ledger.mistake != m {
+			w.ledger.survivors[id] = make(map[string]bool)
+			addKeysOfDirectory(m.volume.path, w.ledger.survivors[id])
+		}
+	})
+	return true
+}
+
+// rejoinAt gives nodes the settings that the manual names after a recovery.
+func (w *world) rejoinAt(survivor *machine, others []*machine) {
+	w.set("rejoin", "yes", others...)
+	w.set("join", survivor.respAddr(), others...)
+}
+
+// sites returns the machines of the site that votes, those of the other site, and that site's zone.
+func (w *world) sites(s *shard) (near, far []*machine, zone string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Contains(s.far, s.newest.machine) {
+		return s.far, s.main, "a"
+	}
+	return s.main, s.far, "b"
+}
+
+func (w *world) switchZone(m *machine) {
+	_, far, zone := w.sites(m.shard)
+	for range 3 {
+		_, err := clusteradmin.Switch(w.ctx, w.admin(far[0]), zone, settleLimit, func(clusteradmin.Step) {})
+		w.notef("switch-zone %s: %v", zone, err)
+		if err == nil {
+			return
+		}
+		time.Sleep(restartDelay)
+	}
+}
+
+// takeover is the loss of the site that votes. The other site takes over, and the old one returns.
+type takeover struct {
+	byAll      bool // every far node runs the recovery, at the same moment
+	remove     bool // the operator removes the lost members
+	bootsEarly bool // the old site boots by itself before the link between the sites is back
+	rebuild    bool // the old site has lost its volumes
+}
+
+func (o takeover) make(w *world, m *machine) {
+	near, far, zone := w.sites(m.shard)
+	w.board.isolate(far...) // The near site takes some writes that the far one never gets.
+	time.Sleep(time.Second)
+	w.kill(near...)
+	w.board.isolate()
+	time.Sleep(3 * time.Second)
+	if o.byAll {
+		var operators sync.WaitGroup
+		for _, at := range far {
+			operators.Go(func() { w.recoverZone(at, zone) })
+		}
+		operators.Wait()
+	}
+	if !w.recoverZoneUntilDone(far, zone) {
+		w.start(near...)
+		return
+	}
+	for _, old := range near {
+		if o.remove {
+			w.perform(cluster.OpRemove, old)
+		}
+		if o.rebuild {
+			w.replaceVolume(old, w.newVolume())
+		}
+	}
+	if o.bootsEarly {
+		w.board.isolate(far...)
+	}
+	if o.bootsEarly || o.rebuild && !o.remove { // They start with the settings that they had.
+		w.start(near...)
+		time.Sleep(8 * time.Second)
+		w.board.isolate()
+		time.Sleep(8 * time.Second)
+		w.kill(near...)
+	}
+	w.rejoinAt(far[0], near)
+	w.startInAnyOrder(near)
+	w.settle()
+	w.checkStandbys(near)
+}
+
+// rebuildThenTakeOver rebuilds the lost site before anybody thinks of the other one.
+func (w *world) rebuildThenTakeOver(m *machine) {
+	near, far, zone := w.sites(m.shard)
+	time.Sleep(time.Second)
+	w.kill(near...)
+	for _, old := range near {
+		w.replaceVolume(old, w.newVolume())
+	}
+	time.Sleep(3 * time.Second)
+	w.start(near...)
+	time.Sleep(8 * time.Second)
+	w.recoverZoneUntilDone(far, zone)
+	w.kill(near...)
+	w.rejoinAt(far[0], near)
+	w.start(near...)
+}
+
+// recoverZoneUntilDone repeats the command, as its messages advise, and reports whether the zone leads.
+func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
+	for range 3 {
+		if w.recoverZone(far[0], zone) {
+			return true
+		}
+		time.Sleep(restartDelay)
+	}
+	w.excuseHealth("the site could not be recovered")
+	return slices.Contains(far, w.leader(far[0].shard))
+}
+
+// recoverZone runs "redoubt cluster recover --zone" at a machine, and reports whether it succeeded.
+func (w *world) recoverZone(at *machine, zone string) bool {
+	o := recovery.ZoneOptions{Zone: zone, NoArchive: true, Patience: settleLimit}
+	plans, err := recovery.PlanZone(w.ctx, w.admin(at), o)
+	for _, p := range plans {
+		if err != nil {
+			break
+		}
+		had := make(map[string]bool)
+		w.stopTheWorld(func() {
+			for _, m := range w.machines {
+				if m.settings["node-id"] == p.Survivor && m.on {
+					addKeysOfDirectory(m.volume.path, had)
+				}
+			}
+		})
+		from := p.ClusterID
+		err = p.Run(w.ctx, o, terminal.Discard())
+		if p.ClusterID != from {
+			w.stopTheWorld(func() { w.ledger.survivors[p.ClusterID] = had })
+		}
+	}
+	w.notef("recover --zone %s at %s: %v", zone, at, err)
+	return err == nil
+}
+
+// checkStandbys requires that a site that has returned does not vote.
+func (w *world) checkStandbys(returned []*machine) {
+	time.Sleep(2 * time.Second)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range returned {
+		if _, votes := m.shard.voters[m.String()]; votes && w.ledger.excuse == "" && w.needsPerson == "" {
+			w.violatef("no standby: %s votes again after the other site took over", m)
+		}
+	}
+}

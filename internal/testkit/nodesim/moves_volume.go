@@ -1,0 +1,213 @@
+package nodesim
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/storage"
+)
+
+// lose gives a node an empty volume in place of its own.
+func (w *world) lose(m *machine) {
+	w.kill(m)
+	w.replaceVolume(m, w.newVolume())
+	w.start(m)
+}
+
+// unmount restarts a node without its volume.
+func (w *world) unmount(m *machine) {
+	w.stop(m)
+	w.stopTheWorld(func() {
+		m.unmounted = append(m.unmounted, m.volume)
+		m.volume = w.newVolume()
+	})
+	w.start(m)
+}
+
+// remount undoes unmount. What the node has written meanwhile is hidden under the mount.
+func (w *world) remount(m *machine) {
+	w.stop(m)
+	w.stopTheWorld(func() {
+		last := len(m.unmounted) - 1
+		w.shelf = append(w.shelf, m.volume)
+		m.volume, m.unmounted = m.unmounted[last], m.unmounted[:last]
+	})
+	w.start(m)
+}
+
+// missBriefly ends before the empty node can replace the member.
+func (w *world) missBriefly(m *machine) {
+	w.unmount(m)
+	time.Sleep(3 * time.Second)
+	w.remount(m)
+}
+
+func (w *world) miss(m *machine) {
+	w.unmount(m)
+	w.settle()
+	w.remount(m)
+}
+
+// missTwo rolls a wrong data directory over two nodes, and rolls it back without waiting for them to be healthy.
+func (w *world) missTwo(m *machine) {
+	two := []*machine{m, without(m.shard.main, m)[1]}
+	for _, m := range two {
+		w.unmount(m)
+		w.settle()
+	}
+	time.Sleep(time.Second)
+	for _, m := range two {
+		w.remount(m)
+		time.Sleep(3 * time.Second)
+	}
+	w.excuseHealth("two of the three voters are not mounted")
+}
+
+// A copyChoice picks one of count copies, of which the first is the oldest.
+type copyChoice func(w *world, count int) int
+
+func oldest(*world, int) int          { return 0 }
+func anyCopy(w *world, count int) int { return w.random.IntN(count) }
+
+// rewind gives a machine that is off one of its earlier volumes.
+func (w *world) rewind(m *machine, choose copyChoice, flagged bool) {
+	v := w.copyOf(m.earlier[choose(w, len(m.earlier))])
+	v.rewound = true
+	w.replaceVolume(m, v)
+	w.stopTheWorld(func() {
+		if flagged {
+			m.once = map[string]string{"old-copy": "yes"}
+		}
+		switch {
+		case !flagged && v.isSoleVoter():
+			w.excuseLocked(soleVoterPutBack)
+		case !w.majorityIntactLocked(m.shard, false):
+			w.excuseLocked(majorityPutBack)
+		}
+		if id := v.identity(); id.ClusterID != m.shard.newest.clusterID && m.settings["rejoin"] == "" {
+			w.needsPerson = "a copy from before a recovery needs --rejoin"
+		} else if id.Instance != m.shard.voters[id.NodeID] && m.settings["cluster-size"] == "" {
+			w.needsPerson = "a copy of a removed node stays out"
+		}
+	})
+}
+
+// isSoleVoter reports whether the last configuration on the volume has a single voter.
+func (v *volume) isSoleVoter() bool {
+	view, err := storage.OpenLiveView(v.path)
+	if err != nil {
+		return false
+	}
+	var servers []raft.Server
+	if snapshots, _ := view.Snapshots(); len(snapshots) > 0 {
+		servers = snapshots[0].Meta.Configuration.Servers
+	}
+	_ = view.Log(0, func(e storage.LogEntry) bool {
+		if e.Type == raft.LogConfiguration {
+			servers = storage.DecodeConfiguration(e.Data).Servers
+		}
+		return true
+	})
+	return len(slices.DeleteFunc(servers, func(s raft.Server) bool { return s.Suffrage != raft.Voter })) == 1
+}
+
+func putBack(choose copyChoice, flagged bool) func(*world, *machine) {
+	return func(w *world, m *machine) {
+		w.kill(m)
+		w.rewind(m, choose, flagged)
+		w.start(m)
+	}
+}
+
+// putBackInOutage starts an old copy well before the intact nodes.
+func putBackInOutage(flagged bool) func(*world, *machine) {
+	return func(w *world, m *machine) {
+		all := w.machinesOn(m.shard)
+		w.kill(all...)
+		w.rewind(m, oldest, flagged)
+		w.start(m)
+		time.Sleep(8 * time.Second)
+		w.start(all...)
+	}
+}
+
+// putBackMajority starts old copies of all main nodes but one, which returns only after they have taken writes.
+func (w *world) putBackMajority(m *machine) {
+	all := w.machinesOn(m.shard)
+	w.kill(all...)
+	others := without(m.shard.main, m)
+	for _, other := range others {
+		w.rewind(other, func(_ *world, count int) int { return count - 1 }, false)
+	}
+	w.start(others...)
+	time.Sleep(15 * time.Second)
+	w.set("rejoin", "yes", all...)
+	w.start(all...)
+}
+
+// clone starts a copy of a running node on another machine, and switches that off again later.
+func (w *world) clone(m *machine) {
+	twin := w.addMachine(m.shard, "node-id", m.String(), "join", m.settings["join"], "cluster-size", m.settings["cluster-size"],
+		"zone", m.settings["zone"], "auto-finalize-upgrade", m.settings["auto-finalize-upgrade"])
+	w.stopTheWorld(func() {
+		twin.volume = w.copyOf(m.volume)
+		twin.volume.rewound = true
+		if m.volume.isSoleVoter() {
+			w.excuseLocked(soleVoterPutBack)
+		}
+	})
+	time.Sleep(2 * time.Second)
+	w.start(twin)
+	time.Sleep(12 * time.Second)
+	w.kill(twin)
+	if w.steps != nil && w.steps.kill.Step != 0 {
+		w.excuseHealth("the clone may have passed for the original, which is then the copy")
+	}
+}
+
+// swap exchanges the volumes of two nodes. If the names stay with the machines, the nodes refuse to start until the
+// operator has swapped them back. Otherwise the names follow the volumes, and the nodes have swapped addresses.
+func swap(withNames bool) func(*world, *machine) {
+	return func(w *world, m *machine) {
+		other := without(m.shard.main, m)[0]
+		for range 2 {
+			w.kill(m, other)
+			w.stopTheWorld(func() {
+				m.volume, other.volume = other.volume, m.volume
+				if withNames {
+					m.settings["node-id"], other.settings["node-id"] = other.settings["node-id"], m.settings["node-id"]
+				}
+			})
+			w.start(m, other)
+			time.Sleep(8 * time.Second)
+		}
+	}
+}
+
+// damageAndRejoin damages the file with a node's term and vote, and restarts the node with --rejoin.
+func (w *world) damageAndRejoin(m *machine) {
+	w.kill(m)
+	w.stopTheWorld(func() {
+		if m.volume.identity().HasState {
+			w.must(os.WriteFile(filepath.Join(m.volume.path, "stable.db"), []byte("damaged"), 0o600))
+			m.volume.rewound = true
+		}
+	})
+	w.set("rejoin", "yes", m)
+	w.start(m)
+}
+
+// loseShard gives all nodes of a shard empty volumes.
+func (w *world) loseShard(m *machine) {
+	w.kill(m.shard.main...)
+	for _, m := range m.shard.main {
+		w.replaceVolume(m, w.newVolume())
+	}
+	time.Sleep(2 * time.Second)
+	w.start(m.shard.main...)
+	w.excuseHealth("a shard is lost")
+}

@@ -1,0 +1,308 @@
+package nodesim
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Each write travels for delayMin and up to as long again.
+const delayMin = 250 * time.Microsecond
+
+// switchboard connects the hosts of a scenario. It has the semantics of TCP that nodes rely on: a dead process refuses
+// and resets connections, and a partition makes them hang.
+type switchboard struct {
+	mu        sync.Mutex // guards the switchboard, and its hosts, listeners and connections
+	random    *rand.Rand
+	listeners map[string]*listener
+	conns     map[*conn]bool
+	isolated  []*machine // these reach only each other and the operator
+}
+
+// host is one process's access to the network.
+type host struct {
+	board   *switchboard
+	machine *machine // nil for the operator and the clients, who reach everything
+	dead    bool
+}
+
+func (b *switchboard) cutLocked(x, y *host) bool {
+	return x.machine != nil && y.machine != nil &&
+		slices.Contains(b.isolated, x.machine) != slices.Contains(b.isolated, y.machine)
+}
+
+// isolate cuts machines off from all others, and ends the previous partition. Connections that lost data in it break.
+func (b *switchboard) isolate(machines ...*machine) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.isolated = machines
+	for c := range b.conns {
+		if c.lossy {
+			c.closeLocked()
+		}
+	}
+}
+
+func (b *switchboard) reaches(x, y *machine) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Contains(b.isolated, x) == slices.Contains(b.isolated, y)
+}
+
+// die closes the sockets of a process, and lets it open no more.
+func (h *host) die() {
+	b := h.board
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	h.dead = true
+	for _, l := range b.listeners {
+		if l.host == h {
+			l.closeLocked()
+		}
+	}
+	for c := range b.conns {
+		if c.host == h {
+			c.closeLocked()
+		}
+	}
+}
+
+func (h *host) isDead() bool {
+	h.board.mu.Lock()
+	defer h.board.mu.Unlock()
+	return h.dead
+}
+
+// Listen implements network.Network.
+func (h *host) Listen(addr string) (net.Listener, error) {
+	const backlog = 256
+	b := h.board
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.dead || b.listeners[addr] != nil {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.EADDRINUSE}
+	}
+	l := &listener{host: h, addr: addr, accepted: make(chan *conn, backlog), closed: make(chan struct{})}
+	b.listeners[addr] = l
+	return l, nil
+}
+
+// Dial implements network.Network.
+func (h *host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	for wait := 2 * delayMin; ; wait = time.Second { // TCP repeats a lost SYN after a second.
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
+		}
+		c, answered := h.connect(addr)
+		if c != nil {
+			return c, nil
+		}
+		if answered {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+		}
+	}
+}
+
+func (h *host) connect(addr string) (_ *conn, answered bool) {
+	b := h.board
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l := b.listeners[addr]
+	switch {
+	case h.dead || l == nil || len(l.accepted) == cap(l.accepted):
+		return nil, true
+	case b.cutLocked(h, l.host):
+		return nil, false
+	}
+	near := &conn{host: h, addr: l.Addr(), changed: make(chan struct{}, 1)}
+	far := &conn{host: l.host, addr: l.Addr(), changed: make(chan struct{}, 1), peer: near}
+	near.peer = far
+	b.conns[near], b.conns[far] = true, true
+	l.accepted <- far
+	return near, true
+}
+
+type listener struct {
+	host     *host
+	addr     string
+	accepted chan *conn
+	closed   chan struct{}
+}
+
+func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(l.addr)) }
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.accepted:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *listener) Close() error {
+	l.host.board.mu.Lock()
+	defer l.host.board.mu.Unlock()
+	l.closeLocked()
+	return nil
+}
+
+func (l *listener) closeLocked() {
+	if l.host.board.listeners[l.addr] != l {
+		return
+	}
+	delete(l.host.board.listeners, l.addr)
+	close(l.closed)
+	for {
+		select {
+		case c := <-l.accepted:
+			c.closeLocked()
+		default:
+			return
+		}
+	}
+}
+
+// conn is one end of a connection. Writes never block, and one goroutine reads at a time.
+type conn struct {
+	host    *host
+	peer    *conn
+	addr    net.Addr
+	changed chan struct{} // wakes the reader
+
+	inbox    []segment
+	deadline time.Time // of reads
+	closed   bool
+	lossy    bool // a partition has swallowed some of what this end sent
+}
+
+// segment is the data of one write, or the end of the stream if it has none.
+type segment struct {
+	data    []byte
+	arrives time.Time
+}
+
+func (c *conn) wake() {
+	select {
+	case c.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (c *conn) sendLocked(data []byte) {
+	b := c.host.board
+	if b.cutLocked(c.host, c.peer.host) {
+		c.lossy = true
+		return
+	}
+	if c.lossy && data != nil {
+		return
+	}
+	delay := delayMin * time.Duration(1+b.random.IntN(2))
+	c.peer.inbox = append(c.peer.inbox, segment{data, time.Now().Add(delay)})
+	c.peer.wake()
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	c.host.board.mu.Lock()
+	defer c.host.board.mu.Unlock()
+	switch {
+	case c.closed:
+		return 0, net.ErrClosed
+	case c.peer.closed && !c.peer.lossy:
+		return 0, &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
+	case len(p) > 0:
+		c.sendLocked(slices.Clone(p))
+	}
+	return len(p), nil
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	for {
+		n, until, err := c.readNow(p)
+		if n > 0 || err != nil || len(p) == 0 {
+			return n, err
+		}
+		if until.IsZero() {
+			<-c.changed
+			continue
+		}
+		timer := time.NewTimer(time.Until(until))
+		select {
+		case <-c.changed:
+			timer.Stop()
+		case <-timer.C:
+		}
+	}
+}
+
+// readNow returns what has arrived, or else the time at which that may change by itself.
+func (c *conn) readNow(p []byte) (n int, until time.Time, err error) {
+	c.host.board.mu.Lock()
+	defer c.host.board.mu.Unlock()
+	now := time.Now()
+	switch {
+	case c.closed:
+		return 0, until, net.ErrClosed
+	case !c.deadline.IsZero() && !now.Before(c.deadline):
+		return 0, until, &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
+	case len(c.inbox) == 0:
+		return 0, c.deadline, nil
+	}
+	next := &c.inbox[0]
+	switch {
+	case now.Before(next.arrives):
+		return 0, next.arrives, nil
+	case next.data == nil:
+		return 0, until, io.EOF
+	}
+	n = copy(p, next.data)
+	next.data = next.data[n:]
+	if len(next.data) == 0 {
+		c.inbox = c.inbox[1:]
+	}
+	return n, until, nil
+}
+
+func (c *conn) Close() error {
+	c.host.board.mu.Lock()
+	defer c.host.board.mu.Unlock()
+	c.closeLocked()
+	return nil
+}
+
+// closeLocked keeps a connection whose end was lost in a partition, so that the healing can deliver that end.
+func (c *conn) closeLocked() {
+	b := c.host.board
+	if !b.conns[c] {
+		return
+	}
+	c.closed = true
+	c.wake()
+	c.sendLocked(nil)
+	if !b.cutLocked(c.host, c.peer.host) {
+		delete(b.conns, c)
+	}
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.host.board.mu.Lock()
+	defer c.host.board.mu.Unlock()
+	c.deadline = t
+	c.wake()
+	return nil
+}
+
+func (c *conn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
+func (c *conn) SetWriteDeadline(time.Time) error { return nil }
+func (c *conn) LocalAddr() net.Addr              { return c.addr }
+func (c *conn) RemoteAddr() net.Addr             { return c.addr }

@@ -1,0 +1,166 @@
+package nodesim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// tally runs scenarios on all cores, and sums them up.
+type tally struct {
+	t       *testing.T
+	slots   chan struct{}
+	running sync.WaitGroup
+
+	mu                                                       sync.Mutex
+	runs, failed, violations, operations, faults, beyondHelp int
+}
+
+func newTally(t *testing.T) *tally {
+	return &tally{t: t, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+}
+
+// tracesMax limits the failures whose whole trace is printed.
+const tracesMax = 3
+
+func (y *tally) run(s Scenario) Result {
+	r := s.Run(y.t)
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.runs++
+	y.operations += r.Operations
+	y.faults += len(s.Moves) + min(s.Kill.Step, 1)
+	y.violations += len(r.Violations)
+	if r.BeyondHelp {
+		y.beyondHelp++
+	}
+	if len(r.Violations) == 0 {
+		return r
+	}
+	y.failed++
+	trace := strings.Join(r.Trace, "\n")
+	if dir := os.Getenv("REDOUBT_SIM_TRACES"); dir != "" {
+		testenv.WriteFile(y.t, dir+"/"+strings.ReplaceAll(s.String(), "/", "_"), trace+"\n")
+	} else if y.failed <= tracesMax {
+		y.t.Log(trace)
+	}
+	y.t.Errorf("REDOUBT_SIM_SCENARIO=%s: %.300s", s, r.Violations[0])
+	return r
+}
+
+// start runs f once a core is free.
+func (y *tally) start(f func()) {
+	y.slots <- struct{}{}
+	y.running.Go(func() {
+		defer func() { <-y.slots }()
+		f()
+	})
+}
+
+func (y *tally) report() {
+	y.running.Wait()
+	fmt.Printf("nodes: seeds=%d failed=%d violations=%d operations=%d faults=%d beyond-help=%d\n",
+		y.runs, y.failed, y.violations, y.operations, y.faults, y.beyondHelp)
+}
+
+func numberFromEnv(t *testing.T, name string, otherwise int) int {
+	text := os.Getenv(name)
+	if text == "" {
+		return otherwise
+	}
+	n, err := strconv.Atoi(text)
+	testenv.Must(t, err)
+	return n
+}
+
+// share returns a function that says yes to the share of cases that REDOUBT_SIM_PERCENT asks for. Without that variable
+// a few are left.
+func share(t *testing.T, perMilleOtherwise int) func() bool {
+	perMille := 10 * numberFromEnv(t, "REDOUBT_SIM_PERCENT", 0)
+	if perMille == 0 {
+		testenv.FullOnly(t, "TestFaultsFound")
+		perMille = perMilleOtherwise
+	}
+	return func() bool { return rand.IntN(1000) < perMille }
+}
+
+// TestScenario runs the scenario that a failure has named, and prints its trace.
+func TestScenario(t *testing.T) {
+	text := os.Getenv("REDOUBT_SIM_SCENARIO")
+	if text == "" {
+		text = "expected/true/restart-all:first/false/0/false/1"
+	}
+	s, err := Parse(text)
+	testenv.Must(t, err)
+	if s.String() != text {
+		t.Fatalf("%q was read as %q", text, s)
+	}
+	t.Log("\n" + strings.Join(newTally(t).run(s).Trace, "\n"))
+}
+
+// TestSingleMoves makes every move after every beginning, and then again with a kill at each of its steps.
+func TestSingleMoves(t *testing.T) {
+	chosen, y := share(t, 5), newTally(t)
+	defer y.report()
+	for _, b := range beginnings {
+		for _, m := range movesAfter(b.name) {
+			for _, snapshot := range []bool{false, true} {
+				y.start(func() {
+					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6)}
+					for step := range y.run(s).Steps {
+						for _, leader := range []bool{false, true} {
+							s.Kill = Kill{Step: step + 1, Leader: leader}
+							if chosen() && (!b.sampled || rand.IntN(8) == 0) {
+								y.run(s)
+							}
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// TestPairsOfMoves makes every pair of moves after every beginning. Chance decides on a snapshot and on haste.
+func TestPairsOfMoves(t *testing.T) {
+	chosen, y := share(t, 5), newTally(t)
+	defer y.report()
+	for _, b := range beginnings {
+		for _, one := range movesAfter(b.name) {
+			for _, two := range movesAfter(b.name) {
+				if chosen() && (!b.sampled || rand.IntN(8) == 0) {
+					s := randomScenario(b.name)
+					s.Moves = []string{one, two}
+					y.start(func() { y.run(s) })
+				}
+			}
+		}
+	}
+}
+
+// TestSequences makes up to ten random moves, with a kill in the last.
+func TestSequences(t *testing.T) {
+	testenv.FullOnly(t, "TestFaultsFound")
+	y := newTally(t)
+	defer y.report()
+	for range numberFromEnv(t, "REDOUBT_SIM_RUNS", 10) {
+		s := randomScenario(beginnings[rand.IntN(len(beginnings))].name)
+		all := movesAfter(s.Beginning)
+		for range 3 + rand.IntN(8) {
+			s.Moves = append(s.Moves, all[rand.IntN(len(all))])
+		}
+		s.Kill = Kill{Step: 1 + rand.IntN(15), Leader: rand.IntN(2) == 0}
+		y.start(func() { y.run(s) })
+	}
+}
+
+func randomScenario(beginning string) Scenario {
+	return Scenario{Beginning: beginning, Snapshot: rand.IntN(2) == 0, Hasty: rand.IntN(2) == 0, Seed: rand.Uint64N(1e6)}
+}

@@ -1,0 +1,138 @@
+package nodesim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/simtest"
+)
+
+// Scenario is one history of a cluster.
+type Scenario struct {
+	Beginning string
+	Snapshot  bool // the beginning ends in a snapshot, and little of the log is kept
+	// Moves are written as "lose:first", the name of a move and the role of its machine.
+	Moves []string
+	// Hasty lets each move follow the last after a moment, instead of when the cluster has repaired itself.
+	Hasty bool
+	Kill  Kill
+	Seed  uint64
+}
+
+// Kill kills the machine of the last move, or the leader, at one of that move's steps. They are counted from 1.
+type Kill struct {
+	Step   int
+	Leader bool
+}
+
+// String returns the form that Parse reads.
+func (s Scenario) String() string {
+	return fmt.Sprintf("%s/%t/%s/%t/%d/%t/%d",
+		s.Beginning, s.Snapshot, strings.Join(s.Moves, ","), s.Hasty, s.Kill.Step, s.Kill.Leader, s.Seed)
+}
+
+// Parse reads the form in which a failure names its scenario.
+func Parse(text string) (s Scenario, err error) {
+	var names string
+	_, err = fmt.Sscan(strings.ReplaceAll(text, "/", " "),
+		&s.Beginning, &s.Snapshot, &names, &s.Hasty, &s.Kill.Step, &s.Kill.Leader, &s.Seed)
+	s.Moves = strings.Split(names, ",")
+	return s, err
+}
+
+// Result is the outcome of a scenario.
+type Result struct {
+	Violations []string
+	Trace      []string
+	Operations int
+	Steps      int  // of the last move
+	BeyondHelp bool // see beyondHelp
+}
+
+// movesAfter returns all moves, with their roles, that apply to a beginning.
+func movesAfter(beginning string) (all []string) {
+	for _, m := range moves {
+		for _, r := range m.roles {
+			if (m.needs == "" || m.needs == beginning) && (r != standby || beginning == "sites") {
+				all = append(all, m.name+":"+string(r))
+			}
+		}
+	}
+	return all
+}
+
+// Run runs the scenario. The same scenario may take another course each time (docs/adr/0009).
+func (s Scenario) Run(t *testing.T) Result {
+	root, err := os.MkdirTemp("/dev/shm", "redoubt-") // Syncs cost nothing there.
+	if err != nil {
+		root = t.TempDir()
+	}
+	defer os.RemoveAll(root)
+	w := &world{root: root, hasSnapshot: s.Snapshot, history: simtest.NewHistory()}
+	w.random = rand.New(rand.NewPCG(s.Seed, 1))
+	w.ledger = ledger{destroyed: make(map[string]bool), survivors: make(map[string]map[string]bool)}
+	var r Result
+	synctest.Test(t, func(*testing.T) { r.Steps = w.play(s) })
+	if why := w.history.Verdict(); why != "" && w.ledger.excuse == "" {
+		w.violations = append(w.violations, "not linearizable: "+why)
+	}
+	r.Violations, r.Trace, r.BeyondHelp = w.violations, w.trace, w.ledger.excuse != ""
+	r.Operations = len(w.ledger.acked) + w.history.Len()
+	return r
+}
+
+func (w *world) play(s Scenario) (stepsOfLast int) {
+	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // after the recorded volumes were written
+	w.began, w.turn = time.Now(), make(chan struct{}, 1)
+	w.board = &switchboard{
+		random: rand.New(rand.NewPCG(s.Seed, 2)), listeners: make(map[string]*listener), conns: make(map[*conn]bool),
+	}
+	w.outside = &host{board: w.board}
+	var cancel context.CancelFunc
+	w.ctx, cancel = context.WithCancel(context.Background())
+	defer func() {
+		cancel()
+		w.kill(w.machines...)
+		w.running.Wait()
+		time.Sleep(time.Hour) // Whatever has not ended by then has leaked, and fails the bubble.
+	}()
+	beginnings[slices.IndexFunc(beginnings, func(b beginning) bool { return b.name == s.Beginning })].build(w)
+	if len(w.violations) > 0 {
+		return 0
+	}
+	w.running.Go(w.watchHealth)
+	for i, text := range s.Moves {
+		// A copy that is younger than the members' reports of each other cannot be told from the original.
+		w.keepCopies(w.machines...)
+		time.Sleep(1500 * time.Millisecond)
+		if i == 0 && w.afterBeginning != nil {
+			w.afterBeginning()
+		}
+		last := i == len(s.Moves)-1
+		w.makeMove(text, last, s.Kill)
+		if !last && !s.Hasty {
+			w.settle()
+		}
+	}
+	w.settle()
+	w.stopTheWorld(func() { stepsOfLast, w.steps = len(w.steps.seen), nil })
+	w.finish(len(s.Moves) == 1)
+	return stepsOfLast
+}
+
+func (w *world) makeMove(text string, last bool, kill Kill) {
+	name, r, _ := strings.Cut(text, ":")
+	m := w.pick(role(r))
+	w.notef("MOVE %s %s", name, m)
+	if last {
+		w.stopTheWorld(func() { w.steps = &steps{mover: m, kill: kill, seen: make(map[string]bool)} })
+	}
+	moves[slices.IndexFunc(moves, func(m move) bool { return m.name == name })].make(w, m)
+}

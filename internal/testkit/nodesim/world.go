@@ -1,0 +1,222 @@
+package nodesim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+)
+
+// world is the state of one scenario.
+type world struct {
+	root        string // holds the volumes
+	volumesMade atomic.Int64
+	began       time.Time
+	random      *rand.Rand // for the scenario's goroutine
+	board       *switchboard
+	outside     *host          // where the operator and the clients are
+	running     sync.WaitGroup // processes, clients and kills
+	turn        chan struct{}  // held by stopTheWorld
+	ctx         context.Context
+	history     *simtest.History
+	shards      []*shard
+	hasSnapshot bool
+	// afterBeginning, if set, runs just before the first move.
+	afterBeginning func()
+
+	mu       sync.Mutex
+	machines []*machine
+	shelf    []*volume // what the operator has taken out and not thrown away, apart from machine.unmounted
+	ledger   ledger
+	steps    *steps // nil unless the last move is under way
+	// needsPerson says why the cluster may not become healthy again by itself, or is empty.
+	needsPerson string
+
+	traceMu    sync.Mutex // may be taken under mu
+	trace      []string
+	violations []string
+}
+
+// shard is the machines that are meant to form one Raft cluster.
+type shard struct {
+	// main are the machines of the voters at the beginning, and far those of the standbys.
+	main, far []*machine
+	// newest is the acknowledged write of the latest leader, and voters has that leader's instance of each voter.
+	newest *write
+	voters map[string]string
+}
+
+func (s *shard) all() []*machine { return slices.Concat(s.main, s.far) }
+
+func (w *world) must(err error) {
+	if err != nil {
+		panic(err) // Other goroutines than the test's get here too.
+	}
+}
+
+func (w *world) notef(format string, args ...any) {
+	line := fmt.Sprintf("%8.3f ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
+	w.traceMu.Lock()
+	defer w.traceMu.Unlock()
+	w.trace = append(w.trace, line)
+}
+
+func (w *world) violatef(format string, args ...any) {
+	w.notef("VIOLATION: "+format, args...)
+	w.traceMu.Lock()
+	defer w.traceMu.Unlock()
+	w.violations = append(w.violations, fmt.Sprintf(format, args...))
+}
+
+// stopTheWorld runs f under mu while all other goroutines wait, so that no volume changes.
+func (w *world) stopTheWorld(f func()) {
+	w.turn <- struct{}{}
+	defer func() { <-w.turn }()
+	synctest.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+// addMachine adds a machine that is off, with an empty volume. settings are pairs of a name and a value.
+func (w *world) addMachine(s *shard, settings ...string) *machine {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m := &machine{number: len(w.machines) + 1, shard: s, volume: w.newVolume()}
+	m.settings = map[string]string{"node-id": m.String()}
+	if w.hasSnapshot {
+		m.settings["trailing-logs"] = "4"
+	}
+	for pair := range slices.Chunk(settings, 2) {
+		m.settings[pair[0]] = pair[1]
+	}
+	w.machines = append(w.machines, m)
+	w.running.Go(func() { w.runClient(m) })
+	return m
+}
+
+func (w *world) admin(m *machine) *clusterclient.Admin {
+	return &clusterclient.Admin{Addr: m.respAddr(), Options: clusterclient.Options{Network: w.outside}}
+}
+
+const pollPeriod = 250 * time.Millisecond
+
+// await reports whether holds becomes true in time.
+func (w *world) await(limit time.Duration, holds func() bool) bool {
+	for end := time.Now().Add(limit); !holds(); time.Sleep(pollPeriod) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
+// leader returns the machine that took the shard's newest write, if it still leads, and otherwise nil.
+func (w *world) leader(s *shard) *machine {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return s.leaderLocked()
+}
+
+func (s *shard) leaderLocked() *machine {
+	if s.newest == nil {
+		return nil
+	}
+	if n := s.newest.machine.nodeLocked(); n != nil && n.Leading() {
+		return s.newest.machine
+	}
+	return nil
+}
+
+// healthy reports whether every shard takes writes and passes "redoubt cluster check", with a member on each machine
+// that is on.
+func (w *world) healthy() bool {
+	for _, s := range w.shards {
+		lead := w.leader(s)
+		if lead == nil || !w.allAreMembers(s, lead) {
+			return false
+		}
+		if _, err := (clusteradmin.Check{}).Run(w.ctx, w.admin(lead)); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *world) allAreMembers(s *shard, lead *machine) bool {
+	leader := w.nodeOf(lead)
+	for _, m := range w.machinesOn(s) {
+		n := w.nodeOf(m)
+		if leader == nil || n == nil {
+			return false
+		}
+		rec, _ := leader.Machine().Member(n.ID())
+		if rec.Instance != n.Self().Instance {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *world) machinesOn(s *shard) []*machine {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.on || m.shard != s })
+}
+
+// settleLimit is enough for a node to replace its former self, even after a kill.
+const settleLimit = 30 * time.Second
+
+// settle gives the cluster time to repair itself, and reports whether it has.
+func (w *world) settle() bool {
+	time.Sleep(pollPeriod)
+	return w.await(settleLimit, w.healthy)
+}
+
+// excuseHealth records that the cluster need not become healthy by itself.
+func (w *world) excuseHealth(why string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.needsPerson = why
+}
+
+// steps counts the steps of a move, and kills a node at one of them.
+type steps struct {
+	mover *machine
+	kill  Kill
+	seen  map[string]bool
+}
+
+// step is called when a node does something new. Only the steps of the mover and of leaders count.
+func (w *world) step(m *machine, what string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.steps
+	if s == nil || s.seen[m.String()+what] {
+		return
+	}
+	lead := s.mover.shard.leaderLocked()
+	if m != s.mover && m != lead {
+		return
+	}
+	s.seen[m.String()+what] = true
+	victim := s.mover
+	if s.kill.Leader {
+		victim = lead
+	}
+	if len(s.seen) != s.kill.Step || victim == nil || victim.process == nil {
+		return
+	}
+	w.notef("%s is killed at step %d", victim, s.kill.Step)
+	p := victim.process
+	p.host.die() // The caller may hold locks, so it must not wait.
+	w.running.Go(func() { w.bury(victim, p, errKilled) })
+}
