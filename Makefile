@@ -128,7 +128,7 @@ RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|Test
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
 RACED  := $(RACED)|TestSlotExportRunsBesideWrites|TestIndexIsBuiltBesideWrites
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
-PLAIN  += ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
+PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
 RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
 RACE   := -race -gcflags='all=-l -dwarf=false'
@@ -164,8 +164,9 @@ SIM_SEEDS   ?= 200
 SIM_MINUTES ?= 10
 SIM_LIMIT   ?= 6h
 SIM_SHARD_ROUNDS ?= 10
-.PHONY: sim-one sim-shards
-sim: sim-one sim-shards ## simulated clusters under virtual time, of one shard and of several
+SIM_PERCENT ?= 100
+.PHONY: sim-one sim-shards sim-nodes
+sim: sim-one sim-shards sim-nodes ## simulated clusters under virtual time: one shard, several, and whole nodes
 
 sim-one: ## one shard: SIM_SEEDS new seeds of SIM_MINUTES each
 	$(GO) test -c -o bin/sim.test ./cluster
@@ -175,6 +176,11 @@ sim-one: ## one shard: SIM_SEEDS new seeds of SIM_MINUTES each
 sim-shards: ## several shards: SIM_SHARD_ROUNDS rounds of all scenarios, with new seeds
 	$(GO) test -c -o bin/sim-shards.test ./cluster/shard
 	cd cluster/shard && GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SHARD_ROUNDS) ../../bin/sim-shards.test -test.timeout $(SIM_LIMIT) -test.run TestSim
+
+sim-nodes: ## whole nodes and their operator: SIM_PERCENT of all kills and pairs of moves, and SIM_SEEDS sequences
+	$(GO) test -c -o bin/sim-nodes.test ./internal/testkit/nodesim
+	GOGC=400 REDOUBT_SIM_PERCENT=$(SIM_PERCENT) REDOUBT_SIM_RUNS=$(SIM_SEEDS) \
+	bin/sim-nodes.test -test.timeout $(SIM_LIMIT) -test.run '^Test(SingleMoves|PairsOfMoves|Sequences)$$'
 
 FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
@@ -223,6 +229,7 @@ chaos-operator: ## CHAOS_OPERATOR_RUNS runs with only an operator's moves and ki
 # A proof is a target that prints a summary line; see scripts/soak.sh. For instance: make soak PROOFS="sim-one chaos" SIM_SEEDS=20
 PROOFS += sim-one
 PROOFS += sim-shards
+PROOFS += sim-nodes
 PROOFS += chaos
 PROOFS += chaos-shards
 PROOFS += chaos-operator

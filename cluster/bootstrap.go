@@ -14,10 +14,11 @@ func (n *Node) Bootstrap() error {
 	if len(n.view.Servers()) > 0 {
 		return fmt.Errorf("%w: this node is in a cluster already", ErrRefusedOp)
 	}
-	alone := bootstrap.Configuration(n.cfg.NodeID, n.cfg.RaftAddr)
+	alone := bootstrap.Configuration(n.cfg.serverID(), n.cfg.RaftAddr)
 	if err := n.stable.During(func() error { return n.wait(n.raft.BootstrapCluster(alone)) }); err != nil {
 		return err
 	}
+	n.roster.SetJoining(false)
 	return n.electIfAlone()
 }
 
@@ -30,5 +31,8 @@ func HasState(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotSt
 func (n *Node) SetDiscovered(ids []string) { n.health.SetDiscovered(ids) }
 
 func (n *Node) electIfAlone() error {
+	if braked, err := n.updateBrake(); braked || err != nil || !n.roster.Admitted() {
+		return err
+	}
 	return bootstrap.ElectIfAlone(n.cfg.NodeID, n.view.Servers(), n.reloadRaft)
 }

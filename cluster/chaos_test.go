@@ -84,7 +84,8 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 	defer func() { total.Add(operations, violations, t.Failed()) }()
 	opts := simtest.Options{
 		Tune: smallLogs, Supervised: true, PersistAddressBooks: true, DiskDelay: c.disks, ForwardSome: true,
-		OnFault: func(name string) { faults.Add(name); total.Faults.Add(name) },
+		ServerIDs: c.seed%4 != 0,
+		OnFault:   func(name string) { faults.Add(name); total.Faults.Add(name) },
 	}
 	if c.small {
 		opts.DiskBytes = chaosDiskBytes

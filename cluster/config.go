@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -88,6 +90,8 @@ type Config struct {
 	// OldCopy says that the storage was put back from an older copy. The node then neither votes nor counts toward a
 	// commit until it has caught up (docs/adr/0047).
 	OldCopy bool
+	// Directory has the id by which Raft knows the node, and more about its data directory.
+	Directory Directory
 	// Databases is used by Bootstrap. Default 16.
 	Databases int
 	// Witness makes this node a voter that serves no clients (docs/adr/0029).
@@ -200,6 +204,8 @@ func (c *Config) validate() error {
 	switch {
 	case c.NodeID == "":
 		return fmt.Errorf("%w: node id is empty", errConfig)
+	case c.serverID() != raft.ServerID(c.NodeID) && c.Storage != nil && c.serverID() != serverid.New(c.NodeID, c.Storage.Instance()):
+		return fmt.Errorf("%w: the server id %q is not made of the node's id and instance", errConfig, c.serverID())
 	case c.RaftAddr == "" || c.RespAddr == "":
 		return fmt.Errorf("%w: node %s has no addresses", errConfig, c.NodeID)
 	case c.Transport == nil || c.Peers == nil || c.Storage == nil:
@@ -262,7 +268,7 @@ func orDefault[T comparable](v *T, d T) {
 
 func (c *Config) raftConfig() *raft.Config {
 	rc := raft.DefaultConfig()
-	rc.LocalID = raft.ServerID(c.NodeID)
+	rc.LocalID = c.serverID()
 	rc.HeartbeatTimeout = c.Profile.Heartbeat
 	rc.ElectionTimeout = c.Profile.Election
 	rc.LeaderLeaseTimeout = c.Profile.LeaderLease
@@ -278,10 +284,19 @@ func (c *Config) raftConfig() *raft.Config {
 	return rc
 }
 
+func (c *Config) serverID() raft.ServerID {
+	return raft.ServerID(cmp.Or(c.Directory.ServerID, c.NodeID))
+}
+
 // member returns the record with which the node starts.
 func (c *Config) member() fsm.Member {
+	var offered string
+	if !serverid.IsPlain(c.serverID()) {
+		offered = string(c.serverID())
+	}
 	return c.Placement.Onto(fsm.Member{
-		ID: c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
+		ServerID: offered,
+		ID:       c.NodeID, RaftAddr: c.RaftAddr, RespAddr: c.RespAddr, TLSPort: c.TLSPort, Instance: c.Storage.Instance(),
 		Version: c.Version, Level: c.Level, Witness: c.Witness, MemoryLimit: c.MemoryLimit,
 		MachineMemory: c.MachineMemory,
 		Archive:       upload.Announcement(c.Archive),

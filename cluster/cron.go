@@ -28,6 +28,9 @@ func (n *Node) checkHangs() {
 	n.watchdog.Check()
 	n.slowDisk.Check()
 	n.proposer.expireLate()
+	if _, err := n.updateBrake(); err != nil {
+		n.fatal(fmt.Errorf("%w: change Raft's timeouts: %w", command.ErrFailed, err))
+	}
 	// Raft reports the end of a leadership only after it has saved the next term, which a slow disk delays.
 	if l := n.serving.Load(); l != nil && n.raft.State() != raft.Leader {
 		n.stepDown(l)

@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/zones"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -30,11 +31,21 @@ type raftHost struct{ *Node }
 func (h raftHost) Applied() uint64          { return h.applier.index() }
 func (h raftHost) SnapshotIndex() uint64    { return h.snapshotIndex() }
 func (h raftHost) IsWitness(id string) bool { return h.members.IsWitness(id) }
+func (h raftHost) Admitted() bool           { return h.roster.Admitted() }
 func (h raftHost) Fail(err error)           { h.fatal(err) }
+
+// serverID returns the id by which Raft knows the member of a name.
+func (h raftHost) serverID(name raft.ServerID) raft.ServerID {
+	id, _ := h.view.ServerID(string(name))
+	return id
+}
 
 // For package election.
 
-func (h raftHost) Active() bool                 { return !h.Removed() && h.Failed() == nil }
+func (h raftHost) Active() bool {
+	return h.Admitted() && !h.Removed() && h.Failed() == nil
+}
+
 func (h raftHost) CampaignDelay() time.Duration { return h.slowDisk.CampaignDelay() }
 func (h raftHost) Campaign(wanted func() bool)  { h.filter.Campaign(wanted) }
 func (h raftHost) AwaitVerified(id string) bool { return h.clones.AwaitVerified(id) }
@@ -46,7 +57,7 @@ func (h raftHost) CheckListening(addr string, timeout time.Duration) error {
 func (h raftHost) RequestPreVote(
 	id raft.ServerID, to raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
-	return h.replication.RequestPreVote(id, to, req, resp)
+	return h.replication.RequestPreVote(h.serverID(id), to, req, resp)
 }
 
 // For package rpcfilter.
@@ -74,18 +85,30 @@ func (h raftHost) Leads(term uint64) bool {
 }
 
 func (h raftHost) CheckPreVote(voter raft.ServerID, req *raft.RequestPreVoteRequest) error {
-	return h.rollback.Load().CheckCampaign(voter, req)
+	return h.checkCampaign(voter, req)
+}
+
+var errNotAdmitted = errors.New("this node's log does not have it as a member")
+
+func (h raftHost) checkCampaign(voter raft.ServerID, request any) error {
+	if err := h.rollback.Load().CheckCampaign(voter, request); err != nil {
+		return err
+	}
+	if !h.Admitted() {
+		return errNotAdmitted
+	}
+	return nil
 }
 
 func (h raftHost) PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error) {
-	if err := h.rollback.Load().CheckCampaign(voter, req); err != nil {
+	if err := h.checkCampaign(voter, req); err != nil {
 		return nil, err
 	}
 	return h.voter.PrepareRequest(req)
 }
 
 func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {
-	member, _ := h.machine.Member(string(to))
+	member, _ := h.machine.Member(serverid.Name(to))
 	if err := h.capacity.CheckMember(member, h.disk.Snapshots.NewestMemory()); err != nil {
 		return err
 	}
@@ -134,7 +157,7 @@ func (h raftHost) Members(ctx context.Context) []MemberStatus { return h.Cluster
 func (h raftHost) HandOver(id string)                         { h.transfers.HandOver(id) }
 
 func (h raftHost) RemoveServer(id string) error {
-	return h.wait(h.raft.RemoveServer(raft.ServerID(id), 0, h.opTimeout()))
+	return h.wait(h.raft.RemoveServer(h.serverID(raft.ServerID(id)), 0, h.opTimeout()))
 }
 
 func (h raftHost) LogVerdict(v poison.Verdict) error {
@@ -161,7 +184,7 @@ func (h raftHost) Handicap(id string) int {
 }
 
 func (h raftHost) transferTo(s raft.Server) error {
-	return h.wait(h.raft.LeadershipTransferToServer(s.ID, s.Address))
+	return h.wait(h.raft.LeadershipTransferToServer(h.serverID(s.ID), s.Address))
 }
 
 // For package membership.
@@ -173,6 +196,7 @@ func (h raftHost) Log(kind fsm.EntryKind, body []byte) error {
 func (h raftHost) CheckCapacity(m fsm.Member) error {
 	return h.capacity.CheckMember(m, h.machine.Memory())
 }
+func (h raftHost) IsAhead(to transport.Target) bool        { return h.rollback.Load().IsAhead(to) }
 func (h raftHost) IsOriginal(peer transport.Identity) bool { return h.clones.IsOriginal(peer) }
 
 func (h raftHost) CheckMember(m, old fsm.Member) error {

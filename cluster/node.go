@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
+	"github.com/redoubtdb/redoubt/cluster/internal/roster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
@@ -79,10 +80,15 @@ func Open(cfg Config) (*Node, error) {
 	n.rpc = &peerrpc.Client{
 		Network: cfg.Peers, Self: cfg.NodeID, Now: cfg.Clock.Now, Resolve: cfg.Book.Resolve, Closing: n.life.Closing(),
 		LeaderWithID: func() (raft.ServerAddress, raft.ServerID) { return n.raft.LeaderWithID() },
+		Instance:     func(name string) string { return n.roster.Instance(name) },
 	}
 	n.machine.SetMaxLevel(cfg.Level)
 	n.applier = newApplier(n, n.machine)
 	n.proposer = newProposer(n)
+	n.roster = roster.New(roster.Config{
+		ID: cfg.serverID(), Instance: cfg.Storage.Instance(), Raft: n.view, Applied: n.applier.index,
+	})
+	n.stopRaft = sync.OnceValue(n.beginRaftShutdown)
 	n.newPathParts()
 	n.newServices()
 	if err := n.startRaft(); err != nil {
@@ -120,29 +126,38 @@ func (n *Node) startRaft() (err error) {
 		return fmt.Errorf("read the storage: %w", err)
 	}
 	if n.cfg.Bootstrap && !has {
-		stable, alone := bootstrap.HideFirstTerm(s.Stable()), bootstrap.Configuration(n.cfg.NodeID, n.cfg.RaftAddr)
+		stable, alone := bootstrap.HideFirstTerm(s.Stable()), bootstrap.Configuration(n.cfg.serverID(), n.cfg.RaftAddr)
 		if err := raft.BootstrapCluster(rc, s.Log(), stable, s.Snapshots(), n.cfg.Transport, alone); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
 	}
+	n.roster.SetJoining(!has && !n.cfg.Bootstrap)
 	if has {
 		time.Sleep(n.cfg.Profile.VotePromise) // honor any vote promise that the previous process gave
 	}
 	n.logs = logtail.New(n.slowDisk.Measure(s.Log()), logtail.Hooks{
 		IsLeader: func() bool { r := n.running.Load(); return r != nil && r.State() == raft.Leader },
 		OnAppend: func() { n.replication.LogGrew() }, OnError: func() { n.filter.Break() }, OnAsyncError: n.logFailed,
+		Observer: n.roster,
 	})
 	if n.applier.guard, err = n.openGuard(); err != nil {
 		return fmt.Errorf("read the storage: %w", err)
 	}
 	n.machine.SetBeforeShow(n.applier.guard.Show)
 	n.newRaftParts()
+	if n.mayNeedBrake() {
+		n.voter.Brake.Preset(rc)
+	}
 	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), n.stable, n.compactor.Track(s.Snapshots()), n.replication)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	n.view.Raft = n.raft
 	n.running.Store(n.raft)
+	n.roster.Start()
+	if t, ok := n.cfg.Transport.(capability.RosterSetter); ok {
+		t.SetRoster(n.roster.Lookup)
+	}
 	if l, ok := s.(capability.LogSizer); ok {
 		n.logs.AddAppendedBytes(uint64(l.LogBytes()))
 	}

@@ -11,8 +11,10 @@ import (
 func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, error) {
 	before := n.view.Leadership()
 	p := probe.Response{Term: before.Term, ContactAge: probe.NoContact}
-	if !n.rollback.Load().Guard().MayFollow(peer.NodeID, before.Term) {
-		p.Term = 0 // An old copy has forgotten later terms, so it confirms no leader.
+	if !n.roster.Admitted() || !n.rollback.Load().Guard().MayFollow(peer.NodeID, before.Term) {
+		// An old copy has forgotten later terms, so it confirms no leader. Without a term a node is not promoted
+		// either, whichever build leads.
+		p.Term = 0
 	} else if before.ID != "" && string(before.ID) == peer.NodeID {
 		short := n.voter.GivePromise(req)
 		if n.view.Leadership() == before { // otherwise this node may already be voting for another

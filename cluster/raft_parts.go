@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/cluster/internal/replication"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/cluster/internal/roster"
 	"github.com/redoubtdb/redoubt/cluster/internal/rpcfilter"
 	"github.com/redoubtdb/redoubt/cluster/internal/transfer"
 	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
@@ -26,6 +27,7 @@ import (
 // raftParts are the parts that guard Raft and manage the members. Each is a package under cluster/internal that reaches
 // the node only through the few methods of raftHost that it names.
 type raftParts struct {
+	roster      *roster.Roster
 	filter      *rpcfilter.Filter
 	replication *replication.Transport
 	voter       *election.Voter
@@ -44,11 +46,12 @@ type raftParts struct {
 func (n *Node) newRaftParts() {
 	c, h := &n.cfg, raftHost{n}
 	n.voter = election.New(election.Config{
-		ID: c.NodeID, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
+		Reload: n.reloadRaft,
+		ID:     c.NodeID, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
 		Raft: n.view, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, h)
 	n.filter = rpcfilter.New(rpcfilter.Config{
-		ID: c.NodeID, Header: n.rpcHeader, Stopping: n.stopping,
+		Header: n.rpcHeader, Stopping: n.stopping,
 		Votes: n.voter, Raft: n.view, Log: c.Storage.Log(), Book: c.Book, Life: n.life, Logger: n.log,
 	}, h)
 	n.replication = replication.New(c.Transport.(replication.Base), replication.Config{
@@ -59,7 +62,7 @@ func (n *Node) newRaftParts() {
 		Logger: n.log,
 	})
 	n.generations = generation.NewTracker(generation.Config{
-		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor,
+		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor, YieldsTo: c.Directory.YieldsTo,
 		Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
 	n.watchdog = watchdog.New(c.StallLimit, h)
@@ -79,7 +82,7 @@ func (n *Node) newRaftParts() {
 	}, h)
 	n.health = health.New(health.Config{
 		ID: c.NodeID, Level: c.Level, Profile: c.Profile,
-		Raft: n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock,
+		Raft: n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
 }
 
@@ -88,6 +91,7 @@ func (n *Node) newRollbackMonitor() *rollback.Monitor {
 	store, _ := c.Storage.(rollback.Store)
 	return rollback.NewMonitor(rollback.MonitorConfig{
 		ID: c.NodeID, Instance: c.Storage.Instance(), OldCopy: c.OldCopy, Profile: c.Profile, Store: store,
+		AwaitsOthers: c.Directory.AwaitsOthers, InstanceOf: n.roster.Instance,
 		SyncsLog: c.syncsLog, Stopping: n.stopping, Raft: n.view, Log: n.logs, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, raftHost{n})
 }
@@ -116,6 +120,6 @@ func (n *Node) startRaftParts() {
 }
 
 func (n *Node) rpcHeader() raft.RPCHeader {
-	addr := n.cfg.Transport.EncodePeer(raft.ServerID(n.cfg.NodeID), raft.ServerAddress(n.cfg.RaftAddr))
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.NodeID), Addr: addr}
+	addr := n.cfg.Transport.EncodePeer(n.cfg.serverID(), raft.ServerAddress(n.cfg.RaftAddr))
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.serverID()), Addr: addr}
 }

@@ -63,6 +63,7 @@ func (n *Node) newPathParts() {
 		Clock: c.Clock, Group: n.life, Log: n.log,
 	})
 	n.machine.SetBlockedClients(n.blocked)
+	n.indexGate = indexer.NewGate(n.machine, n.life, c.QueueBytesMax, func(p *command.Proposal) { n.propose(p) })
 	n.peerDisks = diskpeers.New(n.rpc, n.life)
 	disk := diskspace.Config{
 		Host: h, Writes: n.proposer, Peers: n.peerDisks, Self: c.NodeID, Clock: c.Clock, Group: n.life, Log: n.log,
@@ -85,7 +86,6 @@ func (n *Node) newServices() {
 	})
 	n.expirer = expire.New(h, m, n.life)
 	n.indexer = indexer.New(m, n.life)
-	n.indexGate = indexer.NewGate(m, n.life, c.QueueBytesMax, func(p *command.Proposal) { n.propose(p) })
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
 		Host: h, Peers: n.peerDisks, Member: m.Member, Self: c.NodeID, Suspicion: c.Profile.Suspicion,
 		Group: n.life, Log: n.log,

@@ -17,9 +17,8 @@ import (
 
 // shutdown is how far the node has come on the three ways to its end: Raft stops, the node fails, the node is closed.
 type shutdown struct {
-	stopOnce sync.Once
-	stopping chan struct{} // closed when Raft's shutdown begins
-	stopped  raft.Future   // the result of raft.Shutdown; set by stopOnce
+	stopRaft func() raft.Future // calls beginRaftShutdown once, and returns its result
+	stopping chan struct{}      // closed when Raft's shutdown begins
 
 	fatalOnce sync.Once
 	failing   chan struct{} // closed by fatal
@@ -59,16 +58,13 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	return n.Close()
 }
 
-// stopRaft starts Raft's shutdown, once, and returns its future.
-func (n *Node) stopRaft() raft.Future {
-	n.stopOnce.Do(func() {
-		close(n.stopping)
-		n.stopped = n.raft.Shutdown()
-		if t, ok := n.cfg.Transport.(capability.Releaser); ok { // abort the RPCs that Raft waits for
-			t.Release()
-		}
-	})
-	return n.stopped
+func (n *Node) beginRaftShutdown() raft.Future {
+	close(n.stopping)
+	stopped := n.raft.Shutdown()
+	if t, ok := n.cfg.Transport.(capability.Releaser); ok { // abort the RPCs that Raft waits for
+		t.Release()
+	}
+	return stopped
 }
 
 func (n *Node) isStopping() bool { return lifecycle.IsClosed(n.stopping) }

@@ -30,7 +30,7 @@ type (
 // Status returns this node's status.
 func (n *Node) Status() NodeStatus {
 	now := n.cfg.Clock.Now()
-	_, leaderID := n.raft.LeaderWithID()
+	_, leaderID := n.view.LeaderWithID()
 	st := NodeStatus{
 		ID: n.cfg.NodeID, RaftAddr: n.cfg.RaftAddr, RespAddr: n.Self().RespAddr,
 		Version: n.cfg.Version, Level: uint32(n.cfg.Level),
@@ -44,6 +44,10 @@ func (n *Node) Status() NodeStatus {
 	guard := n.rollback.Load().Guard()
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked, st.Stopping = n.applier.guard.Parked(), n.health.Stopping()
+	st.Conflicts = n.currentConflicts()
+	if kept := n.cfg.Directory.Kept; kept != nil {
+		st.Kept = kept()
+	}
 	st.Archive = n.ArchiveStatus()
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()
@@ -83,7 +87,7 @@ func (n *Node) State() string {
 		return "removed"
 	case n.failed.Load() != nil:
 		return "failed"
-	case len(n.view.Servers()) == 0:
+	case len(n.view.Servers()) == 0, !n.roster.Admitted() && !n.cfg.Book.WasMember():
 		return "joining"
 	}
 	switch n.raft.State() {
@@ -109,7 +113,7 @@ func (n *Node) ClusterDetail(ctx context.Context) ClusterStatus { return n.healt
 
 // Leader returns the leader's ID and client address. They are empty if unknown.
 func (n *Node) Leader() (id, respAddr string) {
-	_, lid := n.raft.LeaderWithID()
+	_, lid := n.view.LeaderWithID()
 	if lid == "" {
 		return "", ""
 	}
@@ -140,7 +144,7 @@ func (n *Node) LinkUp() (up bool, ago time.Duration) {
 		return false, n.cfg.Clock.Now().Sub(n.started)
 	}
 	ago = time.Since(last)
-	_, id := n.raft.LeaderWithID()
+	_, id := n.view.LeaderWithID()
 	return id != "" && !n.Removed(), ago
 }
 

@@ -21,7 +21,9 @@ type clusterState struct {
 	Level     Level
 	budget    Budget
 	members   map[string]Member
-	retired   []string     // instances of former members, oldest first, at most retiredMax
+	retired   []string // instances of former members, oldest first, at most retiredMax
+	// lostZones are the zones that a recovery has left without a voter, until a member there is promoted.
+	lostZones []string
 	terms     [2]termStart // the current term and the previous one
 }
 
@@ -67,6 +69,8 @@ type Member struct {
 	// Instance is the random id of the node's data directory: a node that comes back under its id with another
 	// instance has lost its data and may not vote.
 	Instance string `json:"instance"`
+	// ServerID is the id by which Raft knows the node, if that is more than ID.
+	ServerID string `json:"server_id,omitempty"`
 	Version  string `json:"version"`
 	// Drained is set while the node refuses to lead.
 	Drained bool `json:"drained,omitempty"`
@@ -109,6 +113,9 @@ func (mem Member) At(l Level) Member {
 	}
 	if l < LevelArchive {
 		mem.Zone, mem.LeaderZones, mem.AvoidsLead = "", "", false
+	}
+	if l < LevelServerIDs {
+		mem.ServerID = ""
 	}
 	if l < LevelMemory {
 		mem.MachineMemory = 0
@@ -183,7 +190,27 @@ func (c *clusterState) recover(r Recovery) {
 		mem := c.members[id]
 		mem.Standby = !slices.Contains(*r.Voters, id)
 		c.members[id] = mem
+		if mem.Standby && mem.Zone != "" && c.Level >= LevelServerIDs && !slices.Contains(c.lostZones, mem.Zone) {
+			c.lostZones = append(c.lostZones, mem.Zone)
+		}
 	}
+	for _, mem := range c.sortedMembers() {
+		c.noteVoterZone(mem)
+	}
+}
+
+func (c *clusterState) noteVoterZone(mem Member) {
+	if !mem.Standby {
+		c.lostZones = slices.DeleteFunc(c.lostZones, func(zone string) bool { return zone == mem.Zone })
+	}
+}
+
+// IsLostZone reports whether a recovery has taken the votes from a zone. Nodes that join there are standbys, even if
+// the zone's former members have been removed.
+func (m *Machine) IsLostZone(zone string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Contains(m.cluster.lostZones, zone)
 }
 
 func (c *clusterState) setMember(mem Member) {
@@ -191,6 +218,7 @@ func (c *clusterState) setMember(mem Member) {
 		c.retire(old.Instance)
 	}
 	c.members[mem.ID] = mem.At(c.Level)
+	c.noteVoterZone(mem)
 }
 
 // retiredMax limits how many retired instances are remembered.

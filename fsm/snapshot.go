@@ -77,6 +77,7 @@ type snapshotMeta struct {
 	HashKey1  uint64       `json:"hash_key_1"`
 	Members   []Member     `json:"members"`
 	Retired   []string     `json:"retired,omitempty"`
+	LostZones []string     `json:"lost_zones,omitempty"`
 	Leads     [2]termStart `json:"leads"`
 	// Base, Restoring and Restored are set by restores, and Base also by shards. See engine.Data.VersionBase and
 	// restoreState.
@@ -135,7 +136,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 			ClusterID: m.cluster.ID, Databases: m.cluster.Databases, Level: m.cluster.Level,
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
-			Budget: m.cluster.budget, FormerSlots: m.formerSlots,
+			Budget: m.cluster.budget, FormerSlots: m.formerSlots, LostZones: slices.Clone(m.cluster.lostZones),
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),

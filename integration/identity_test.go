@@ -117,7 +117,7 @@ func TestStaleDirectory(t *testing.T) {
 }
 
 // TestBootstrapTwice starts a node that has lost its data with a leftover --bootstrap. It must not create a second
-// cluster. It exits if a member connects to it, and joins if --join names a member.
+// cluster. It waits if a member connects to it, and joins if --join names a member.
 func TestBootstrapTwice(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
@@ -125,20 +125,24 @@ func TestBootstrapTwice(t *testing.T) {
 	c.Do("SET", "k", "v")
 	first.Term()
 	// The node listens for members for half a second only, and misses a leader that stalls for that long.
-	c.Await("the node refuses to start", func() bool {
+	c.Await("the node waits", func() bool {
 		first.Kill9()
 		testenv.Must(t, os.RemoveAll(first.Dir))
 		c.Leader()
 		first.Launch()
-		c.Await("the node has decided", func() bool { return !first.Running() || first.State() == "leader" })
-		return !first.Running()
+		waits := func() bool { return strings.Contains(first.Log(), "still counts on node n1") }
+		c.Await("the node has decided", func() bool { return waits() || first.State() == "leader" })
+		return waits()
 	})
-	if exit := first.Wait(); exit.Code != 1 {
-		t.Errorf("exit status %d", exit.Code)
-	}
-	if output := first.Log(); !strings.Contains(output, "bootstrap is refused") || !strings.Contains(output, "redoubt cluster remove n1") {
-		t.Errorf("it does not say why it ended:\n%s", output)
-	}
+	testenv.Contains(t, first.Log(), "--join", "--bootstrap-force")
+	testenv.Contains(t, mustCLI(t, first, "status"), "begins none")
+	first.Term()
+	first.Launch("--bootstrap-force")
+	c.Await("both clusters report the other", func() bool {
+		return strings.Contains(first.Log(), "TWO CLUSTERS") && strings.Contains(mustCLI(t, c.Nodes[1], "status"), "another cluster")
+	})
+	first.Term()
+	testenv.Must(t, os.RemoveAll(first.Dir))
 	first.Flags = []string{"--bootstrap", "--join", c.Nodes[1].RespAddr + "," + c.Nodes[2].RespAddr}
 	first.Restart()
 	c.Await("it joins, and is told to be removed before", func() bool {

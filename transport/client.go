@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 const (
@@ -17,7 +19,9 @@ const (
 // at its address. If NodeID is set, the handshake therefore succeeds only with that node.
 type Target struct {
 	NodeID string // if empty, any node at Addr is accepted
-	Addr   string
+	// Instance, if set, is the data directory that the node must run on.
+	Instance string
+	Addr     string
 	// Shard marks a node of another shard. It has a different cluster id, and answers only methods from ShardMethodMin.
 	Shard bool
 }
@@ -38,10 +42,14 @@ func (to Target) purpose() byte {
 	return purposeCalls
 }
 
-// parseTarget is the inverse of String. A node id may contain "@", but an address cannot.
+// encode returns the form in which a target passes through raft's transport as an address.
+func (to Target) encode() string { return string(serverid.New(to.NodeID, to.Instance)) + "@" + to.Addr }
+
+// parseTarget is the inverse of String and of encode. A node id may contain "@", but an address cannot.
 func parseTarget(s string) Target {
 	if i := strings.LastIndexByte(s, '@'); i >= 0 {
-		return Target{NodeID: s[:i], Addr: s[i+1:]}
+		name, instance := serverid.Split(s[:i])
+		return Target{NodeID: name, Instance: instance, Addr: s[i+1:]}
 	}
 	return Target{Addr: s}
 }
@@ -49,6 +57,10 @@ func parseTarget(s string) Target {
 func (to Target) check(peer Identity) error {
 	if to.NodeID != "" && peer.NodeID != to.NodeID {
 		return fmt.Errorf("node %s answers at %s, where node %s was expected", peer.NodeID, to.Addr, to.NodeID)
+	}
+	if to.Instance != "" && peer.Instance != to.Instance {
+		return fmt.Errorf("node %s is %w: its data directory was lost or replaced; it has to join as a new member",
+			peer.NodeID, ErrOtherInstance)
 	}
 	return nil
 }
@@ -174,12 +186,17 @@ func (p *peer) disconnected(c *clientConn, err error) {
 // resetBackoff lets calls redial immediately, because another connection has just reached the target. Otherwise a
 // leader elected by a restarted node would still consider that node unreachable.
 func (t *Transport) resetBackoff(to Target) {
+	anyInstance := to
+	anyInstance.Instance = ""
 	t.peersMu.RLock()
-	p := t.quota(to.purpose()).peers[to]
+	peers := t.quota(to.purpose()).peers
+	reached := [...]*peer{peers[to], peers[anyInstance]}
 	t.peersMu.RUnlock()
-	if p != nil {
-		p.mu.Lock()
-		p.retryAt = time.Time{}
-		p.mu.Unlock()
+	for _, p := range reached {
+		if p != nil {
+			p.mu.Lock()
+			p.retryAt = time.Time{}
+			p.mu.Unlock()
+		}
 	}
 }

@@ -37,8 +37,8 @@ const (
 // Config.Verify should compare it with what the cluster knows:
 //   - A different, nonempty ClusterID belongs to another cluster. Refuse it, or the two would mix their logs.
 //   - An empty ClusterID belongs to a node that has not joined yet. It may only ask to join.
-//   - A known NodeID with a different Instance has lost or replaced its data directory. It may have forgotten a vote,
-//     so refuse it until it rejoins as a new node.
+//   - A known NodeID with a different Instance has another data directory. Nothing that it answers may count for the
+//     member, which Target.Instance ensures. But it may be a leader that has joined since, so do not refuse it.
 //   - Our own NodeID and Instance mean that we reached ourselves, through a wrong address or a relay.
 //
 // A connection keeps the identities from its handshake. When the result of Self or Verify changes, for example after a
@@ -92,6 +92,8 @@ type Config struct {
 	// handshake, and on the dialer even if the peer has refused it. An error closes the connection, and the peer
 	// receives the first 512 bytes of its text in an ErrRefused. It does not see connections between shards.
 	Verify func(peer Identity) error
+	// OnShardCall, if set, is told of each authenticated node of another shard that connects. It must not block.
+	OnShardCall func(peer Identity)
 
 	// ConnsMax bounds the authenticated inbound connections and, separately, the targets of calls. Default 256.
 	ConnsMax int

@@ -31,6 +31,10 @@ var (
 	ErrCopy = fmt.Errorf("%w as a copy", ErrRefused)
 	// ErrStarting is a temporary ErrRefused from a node that is still starting and cannot verify peers yet.
 	ErrStarting = fmt.Errorf("%w: %s", ErrRefused, startingText)
+	// ErrOtherInstance comes with the ErrRefused for a node that runs on another data directory than its Target names.
+	ErrOtherInstance = errors.New("known with other data")
+	// ErrRetired matches the refusal of a peer that has answered with RefuseRetired.
+	ErrRetired = errors.New("transport: this node's data directory has been replaced")
 	// ErrProtocol means that the peer violated the protocol. A call returns it only from the handshake, when nothing
 	// has been sent yet.
 	ErrProtocol = errors.New("transport: protocol error")
@@ -46,8 +50,16 @@ var (
 	ErrBackoff = errors.New("transport: not dialing again yet")
 )
 
-// startingText identifies ErrStarting on the wire and must not change.
-const startingText = "this node is starting"
+// These texts identify ErrStarting and ErrRetired on the wire, and must not change.
+const (
+	startingText = "this node is starting"
+	retiredText  = "was removed and has since rejoined with other data"
+)
+
+// RefuseRetired returns the error with which Verify refuses a data directory that another one has replaced.
+func RefuseRetired(peer Identity) error {
+	return fmt.Errorf("node %s %s: the data directory of instance %s is out of date", peer.NodeID, retiredText, peer.Instance)
+}
 
 // RemoteError is an error returned by the peer's handler.
 type RemoteError struct {

@@ -235,9 +235,10 @@ type peerRefusal struct {
 func (e *peerRefusal) Error() string { return fmt.Sprintf("%v: the peer says: %s", e.kind, e.text) }
 func (e *peerRefusal) Unwrap() error { return e.kind }
 
-// Is recognizes ErrStarting by its text, because it has no refusal code of its own.
+// Is recognizes ErrStarting and ErrRetired by their texts, because they have no refusal codes of their own.
 func (e *peerRefusal) Is(target error) bool {
-	return target == ErrStarting && errors.Is(e.kind, ErrRefused) && e.text == startingText
+	return errors.Is(e.kind, ErrRefused) &&
+		(target == ErrStarting && e.text == startingText || target == ErrRetired && strings.Contains(e.text, retiredText))
 }
 
 func parseRefusal(body []byte) error {

@@ -42,6 +42,7 @@ type RaftTransport struct {
 	*raft.NetworkTransport
 	layer            *raftLayer
 	addresses        raft.ServerAddressProvider // may be nil
+	roster           atomic.Pointer[func(raft.ServerID) (instance string, member bool)]
 	timeout          time.Duration
 	heartbeatTimeout time.Duration
 	inFlightMax      atomic.Int64

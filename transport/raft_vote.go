@@ -1,22 +1,41 @@
 package transport
 
-import "github.com/hashicorp/raft"
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
+)
 
 // Raft credits a response to the server it asked, so an RPC must reach that node and not just its address.
 // raft.NetworkTransport dials and pools connections by address only, so we make the node id part of the address.
 
-// target returns a server's id and current address.
+// SetRoster has lookup say, for a server id, which data directory may answer, if that is known, and whether the server
+// is still a member. Without it only ids that contain an instance are checked, and all servers count as members.
+func (r *RaftTransport) SetRoster(lookup func(id raft.ServerID) (instance string, member bool)) {
+	r.roster.Store(&lookup)
+}
+
+func (r *RaftTransport) lookup(id raft.ServerID) (instance string, member bool) {
+	if lookup := r.roster.Load(); lookup != nil {
+		return (*lookup)(id)
+	}
+	_, instance = serverid.Split(id)
+	return instance, true
+}
+
+// target returns a server's name, instance and current address.
 func (r *RaftTransport) target(id raft.ServerID, configured raft.ServerAddress) Target {
 	if r.addresses != nil {
 		if addr, err := r.addresses.ServerAddr(id); err == nil {
 			configured = addr
 		}
 	}
-	return Target{NodeID: string(id), Addr: string(configured)}
+	instance, _ := r.lookup(id)
+	return Target{NodeID: serverid.Name(id), Instance: instance, Addr: string(configured)}
 }
 
 func (r *RaftTransport) qualifiedAddr(id raft.ServerID, configured raft.ServerAddress) raft.ServerAddress {
-	return raft.ServerAddress(r.target(id, configured).String())
+	return raft.ServerAddress(r.target(id, configured).encode())
 }
 
 // RequestVote implements raft.Transport.

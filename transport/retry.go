@@ -22,7 +22,7 @@ func IsHeartbeat(a *raft.AppendEntriesRequest) bool {
 }
 
 // AppendEntries implements raft.Transport. Heartbeats fail immediately, because raft uses them to track reachability.
-// Other requests are retried until a connection is established.
+// Other requests are retried until a connection is established, or the server is removed.
 func (r *RaftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if IsHeartbeat(args) {
 		return r.appendUnpipelined(id, target, args, resp, r.heartbeatTimeout)
@@ -32,7 +32,7 @@ func (r *RaftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	defer tick.Stop()
 	for {
 		err := r.appendUnpipelined(id, target, args, resp, r.timeout)
-		if !unreachable(err) || time.Now().After(deadline) {
+		if _, member := r.lookup(id); !member || !unreachable(err) || time.Now().After(deadline) {
 			return err
 		}
 		select {

@@ -224,10 +224,13 @@ func (t *Transport) self() Identity {
 
 // verify decides whether to accept the authenticated peer of a connection.
 func (s *stream) verify(peer Identity) error {
-	if s.purpose == purposeShard {
-		return nil
+	if s.purpose != purposeShard {
+		return s.t.cfg.Verify(peer)
 	}
-	return s.t.cfg.Verify(peer)
+	if s.inbound && s.t.cfg.OnShardCall != nil {
+		s.t.cfg.OnShardCall(peer)
+	}
+	return nil
 }
 
 // setSocketOptions configures a new connection on a best-effort basis.

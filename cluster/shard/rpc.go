@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -111,6 +112,10 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 		req.from = slots.ShardID(peer.ClusterID)
 		self := m.node.ShardID()
 		if req.To != "" && req.To != self {
+			if self != "" && m.machine.Slots() == nil && m.node.Leading() {
+				m.node.NoteConflict(fmt.Sprintf("other shards expect shard %s at this cluster's addresses; it was begun "+
+					"on empty directories, and has none of that shard's keys", req.To))
+			}
 			return nil, errWrongShard
 		}
 		if s := m.machine.Slots(); s != nil && req.Cluster != s.Cluster && req.from != self {

@@ -48,7 +48,7 @@ func eachSeed(t *testing.T, name string, n int, f func(t *testing.T, seed uint64
 func simOptions(seed uint64) simtest.Options {
 	return simtest.Options{
 		Supervised: true, PersistAddressBooks: true, ForwardSome: true, DiskDelay: time.Duration(seed%2) * 4 * time.Millisecond,
-		TuneShard: func(c *shard.Config) { c.BatchBytes = 2 << 10 },
+		ServerIDs: seed%4 != 0, TuneShard: func(c *shard.Config) { c.BatchBytes = 2 << 10 },
 		Tune: func(_ string, c *cluster.Config) {
 			c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 100, 50, 500*time.Millisecond
 			c.WriteTimeout = func() time.Duration { return 4 * time.Second }

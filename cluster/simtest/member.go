@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -79,8 +80,13 @@ func (m *Member) Fatal() error { return load(&m.mu, &m.fatal) }
 func (m *Member) Self() fsm.Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	var serverID string
+	if m.sim.opts.ServerIDs {
+		serverID = string(serverid.New(m.ID, m.disk.Instance()))
+	}
 	return m.placement.Onto(fsm.Member{
-		ID: m.ID, RaftAddr: m.raftAddr, RespAddr: m.respAddr, Instance: m.disk.Instance(), Version: "sim", Level: cmp.Or(m.Level, fsm.LevelNewest),
+		ServerID: serverID,
+		ID:       m.ID, RaftAddr: m.raftAddr, RespAddr: m.respAddr, Instance: m.disk.Instance(), Version: "sim", Level: cmp.Or(m.Level, fsm.LevelNewest),
 	})
 }
 
@@ -196,7 +202,7 @@ func (p *process) config() cluster.Config {
 	log, raftLog := loggers(m.Host())
 	c := cluster.Config{
 		NodeID: m.ID, RaftAddr: p.ep.addr, RespAddr: m.Self().RespAddr, Version: "sim", Level: m.Level, Bootstrap: m.Bootstrap,
-		OldCopy:   m.OldCopy,
+		OldCopy: m.OldCopy, Directory: cluster.Directory{ServerID: m.Self().ServerID},
 		Transport: raftTransport{e: p.ep, fast: s.opts.FastHeartbeats}, Peers: peers{p.ep},
 		Storage: p.disk, Clock: m.Clock, Book: p.book,
 		Entropy: s.entropy, OnFatal: p.onFatal, Logger: log, RaftLogger: raftLog,

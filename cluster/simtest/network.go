@@ -253,6 +253,7 @@ type endpoint struct {
 	heartbeats atomic.Pointer[func(raft.RPC)]
 	handler    atomic.Pointer[func(raft.RPC)]
 	onGone     atomic.Pointer[func(id string)]
+	roster     atomic.Pointer[func(raft.ServerID) (instance string, member bool)]
 	depth      atomic.Int64 // of its pipelines; 0 means unlimited
 	released   atomic.Bool  // its raft is shutting down
 
@@ -337,7 +338,7 @@ func (e *endpoint) dial(target transport.Target, sentAt time.Time, limit <-chan 
 	if err := errors.Join(to.verify(e.identity()), e.verify(peer)); err != nil { // both sides always verify
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
-	if target.NodeID != "" && target.NodeID != peer.NodeID {
+	if target.NodeID != "" && target.NodeID != peer.NodeID || target.Instance != "" && target.Instance != peer.Instance {
 		return nil, fmt.Errorf("%w: %s answers at %s", errRefused, peer.NodeID, target)
 	}
 	return to, nil

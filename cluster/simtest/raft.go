@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -57,7 +58,16 @@ func (e *endpoint) target(id raft.ServerID, addr raft.ServerAddress) transport.T
 	if a, err := e.book.ServerAddr(id); err == nil {
 		addr = a
 	}
-	return transport.Target{NodeID: string(id), Addr: string(addr)}
+	name, instance := serverid.Split(id)
+	if lookup := e.roster.Load(); lookup != nil {
+		instance, _ = (*lookup)(id)
+	}
+	return transport.Target{NodeID: name, Instance: instance, Addr: string(addr)}
+}
+
+// SetRoster implements capability.RosterSetter.
+func (t raftTransport) SetRoster(lookup func(raft.ServerID) (instance string, member bool)) {
+	t.e.roster.Store(&lookup)
 }
 
 func (t raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"sync"
@@ -89,7 +90,7 @@ func (s *Shard) Recover(image Image, survivor *Member) {
 	s.rewind(Image{survivor: d}, last+1)
 	term, termErr := d.Stable().GetUint64(termKey)
 	id := cluster.NextGeneration(d.ClusterID(), time.Now(), 0, s.entropy())
-	self := raft.Server{ID: raft.ServerID(survivor.ID), Address: raft.ServerAddress(survivor.Self().RaftAddr)}
+	self := raft.Server{ID: raft.ServerID(cmp.Or(survivor.Self().ServerID, survivor.ID)), Address: raft.ServerAddress(survivor.Self().RaftAddr)}
 	entries, err := cluster.RecoveryEntries(last, term+1, time.Now().UnixMilli(), id, self)
 	err = errors.Join(termErr, err, d.Stable().SetUint64(termKey, term+1), d.Log().StoreLogs(entries), d.SetClusterID(id))
 	if err != nil {

@@ -38,6 +38,8 @@ type Options struct {
 	TuneShard func(c *shard.Config)
 	// PersistAddressBooks persists address books across restarts, as data directories do.
 	PersistAddressBooks bool
+	// ServerIDs gives each member a server id with its instance. All members must support fsm.LevelServerIDs.
+	ServerIDs bool
 	// RaftTimeout bounds one raft RPC. Default 1 s.
 	RaftTimeout time.Duration
 	// KeepFailed keeps a process running after a fatal error. By default it exits, as the real server does.
@@ -264,7 +266,7 @@ func (s *Sim) newDisk(owner string) *Disk {
 }
 
 func (s *Sim) newDiskLocked(owner string) *Disk {
-	instance, rng := fmt.Sprintf("%016x", s.rng.Uint64()), rand.New(rand.NewPCG(s.rng.Uint64(), 3))
+	instance, rng := fmt.Sprintf("%032x", s.rng.Uint64()), rand.New(rand.NewPCG(s.rng.Uint64(), 3))
 	return simdisk.New(owner, instance, s.opts.DiskBytes, s.opts.DiskDelay, rng, s.checker)
 }
 

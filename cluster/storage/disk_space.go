@@ -77,13 +77,15 @@ func diskBytes(dir string) (int64, error) {
 	return n, nil
 }
 
-// DiskUsage returns the disk usage of a data directory in bytes, excluding the quarantine.
+// DiskUsage returns the disk usage of a data directory in bytes, without the former data in it.
 func DiskUsage(path string) (n int64, err error) {
 	err = filepath.WalkDir(path, func(p string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil || !e.IsDir():
 			return err
-		case e.Name() == quarantineName, e.Name() == "lost+found": // Only root may read the second.
+		case p != path && (e.Name() == quarantineName || isKept(e.Name())):
+			return fs.SkipDir
+		case e.Name() == "lost+found": // Only root may read it.
 			return fs.SkipDir
 		}
 		own, err := diskBytes(p)

@@ -28,6 +28,8 @@ type Identity struct {
 	// Instance is 128 random bits in hex, generated with the directory. It exposes a node that lost its data and came
 	// back under its old id.
 	Instance string `json:"instance"`
+	// ServerID is the id by which Raft knows the directory. If it is empty, that is NodeID.
+	ServerID string `json:"server_id,omitempty"`
 	// ClusterID is empty until SetClusterID.
 	ClusterID string `json:"cluster_id,omitempty"`
 	LogStore  string `json:"log_store"`
@@ -50,6 +52,9 @@ type Identity struct {
 	// Recovering is set from the start of Recover until it completes.
 	Recovering bool `json:"recovering,omitempty"`
 }
+
+// RaftID returns the id by which Raft knows the directory.
+func (id Identity) RaftID() raft.ServerID { return raft.ServerID(cmp.Or(id.ServerID, id.NodeID)) }
 
 // loadIdentity reads the identity or creates one. The caller must hold the directory's lock.
 func loadIdentity(o Options) (Identity, error) {
@@ -143,6 +148,11 @@ func (d *Dir) SetClusterID(id string) error {
 		}
 	})
 	return cmp.Or(mismatch, err)
+}
+
+// SetServerID persists the id by which Raft knows the directory. It must not change once the node may have voted.
+func (d *Dir) SetServerID(id string) error {
+	return d.updateIdentity(func(v *Identity) { v.ServerID = id })
 }
 
 // SetLevel persists the cluster's level.

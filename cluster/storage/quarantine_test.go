@@ -4,12 +4,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// A quarantined directory opens as a new one, and repeating the operation keeps the first quarantined copy.
+// A quarantined directory opens as a new one, and repeating the operation deletes nothing.
 func TestQuarantine(t *testing.T) {
 	t.Parallel()
 	o := testOptions(filepath.Join(tempDir(t), "d"), LogWAL)
@@ -46,9 +47,40 @@ func TestQuarantine(t *testing.T) {
 		}
 		testenv.Must(t, v.Close())
 	}
+	all, err := ListFormer(o.Path)
+	if err != nil || len(all) != 3 || slices.ContainsFunc(all, Former.Kept) {
+		t.Fatalf("three directories were set aside: %v, %v", all, err)
+	}
+	kept, err := all[1].Keep("x", "a reason")
+	if err != nil || !kept.Kept() || kept.WhyKept() != "a reason" {
+		t.Errorf("%v, %v", kept, err)
+	}
 	testenv.Must(t, RemoveQuarantine(o.Path))
 	if QuarantinePath(o.Path) != "" {
 		t.Error("it is still there")
 	}
 	mustClose(t, mustOpen(t, o))
+}
+
+// A crash in the middle is noticed, and the next call completes the same quarantine.
+func TestInterruptedQuarantine(t *testing.T) {
+	t.Parallel()
+	o := testOptions(filepath.Join(tempDir(t), "d"), LogWAL)
+	d := mustOpen(t, o)
+	fill(t, d, 1, 20, 3)
+	mustClose(t, d)
+	testenv.Must(t, os.Mkdir(filepath.Join(o.Path, quarantineName), 0o700))
+	if QuarantineInterrupted(o.Path) {
+		t.Error("nothing has moved yet")
+	}
+	testenv.Must(t, os.Rename(filepath.Join(o.Path, logName), filepath.Join(o.Path, quarantineName, logName)))
+	if !QuarantineInterrupted(o.Path) {
+		t.Error("the log has moved")
+	}
+	testenv.Must(t, Quarantine(o.Path))
+	v := mustView(t, QuarantinePath(o.Path))
+	defer v.Close()
+	if _, n, err := readLog(t, v, 0); err != nil || n != 20 || QuarantineInterrupted(o.Path) {
+		t.Errorf("set aside: %d entries, %v", n, err)
+	}
 }

@@ -89,6 +89,9 @@ func (v *View) Book(book any) error {
 	return ReadBook(v.path, book)
 }
 
+// Progress decodes what the node remembered of the members' progress. It leaves v unchanged if none was saved.
+func (v *View) Progress(progress any) error { return readHint(v.path, progressName, progress) }
+
 // HasShards reports whether the node has saved a book of shards.
 func (v *View) HasShards() bool { return exists(v.file(shardsName)) }
 

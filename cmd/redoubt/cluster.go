@@ -43,7 +43,7 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 	connectionFlags(a, cmd.PersistentFlags())
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
-	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a))
+	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

@@ -71,6 +71,10 @@ func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *c
 }
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
+	if st.CalledBy != "" {
+		return terminal.PrintText(w, "node %s is not in a cluster yet, and begins none because %s still counts on it; "+
+			"see its log\n", st.NodeID, st.CalledBy)
+	}
 	if len(st.Members) == 0 {
 		return terminal.PrintText(w, "node %s is not in a cluster yet\n", st.NodeID)
 	}

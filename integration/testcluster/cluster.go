@@ -79,9 +79,12 @@ func New(t T, o Options) *Cluster {
 func Start(t T, o Options) *Cluster {
 	t.Helper()
 	c := New(t, o)
-	// Unlike --bootstrap, this does not first listen for half a second for members of an existing cluster.
-	first := c.Add()
-	first.Launch("--bootstrap-expect", "1")
+	// These flags spare the time in which a new cluster listens for an existing one. Earlier releases lack the second.
+	first, atOnce := c.Add(), []string{"--bootstrap-expect", "1"}
+	if o.Binary == "" {
+		atOnce = append(atOnce, "--bootstrap-force")
+	}
+	first.Launch(atOnce...)
 	first.Flags = append(first.Flags, "--bootstrap")
 	c.AwaitVoters(1)
 	for range o.Nodes - 1 {

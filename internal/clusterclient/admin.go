@@ -23,6 +23,10 @@ const (
 	PollInterval  = 100 * time.Millisecond
 )
 
+// OpDiscard is the operation of REDOUBT ADMIN that deletes former data which the node that gets it has kept. Its
+// arguments are their paths.
+const OpDiscard = "discard"
+
 // Admin operates a cluster through the node at Addr. It belongs to one goroutine.
 type Admin struct {
 	Addr    string

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+
+	"github.com/redoubtdb/redoubt/internal/base/network"
 )
 
 // PortIsOpen reports whether something accepts connections at addr. It sends nothing.
 func (o Options) PortIsOpen(ctx context.Context, addr string) bool {
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
+	c, err := network.Dial(ctx, o.Network, new(net.Dialer), addr)
 	if err == nil {
 		_ = c.Close()
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // Book maps node IDs to their latest Raft addresses. It is safe for concurrent use.
@@ -149,8 +150,8 @@ func (b *Book) SyncWithLog(self string, members []fsm.Member, index uint64) {
 		e := b.nodes[m.ID]
 		e.Resp = m.RespAddr
 		if e.Logged != m.RaftAddr {
-			// An announced address beats a placeholder.
-			announced := e.Addr != e.Logged && m.RaftAddr == Placeholder(m.ID)
+			// An announced address beats a placeholder, and the first record that a node without a saved book replays.
+			announced := e.Addr != e.Logged && m.RaftAddr == Placeholder(m.ID) || e.Logged == "" && e.Stamp != 0
 			e.Logged = m.RaftAddr
 			if m.ID != self && !announced {
 				e.Addr = m.RaftAddr
@@ -206,7 +207,7 @@ func (b *Book) WasMember() bool {
 
 // ServerAddr implements raft.ServerAddressProvider.
 func (b *Book) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if addr := b.Addr(string(id)); addr != "" {
+	if addr := b.Addr(serverid.Name(id)); addr != "" {
 		return raft.ServerAddress(addr), nil
 	}
 	return "", fmt.Errorf("no address known for node %s", id)

@@ -1,5 +1,5 @@
-// Package admission decides whether a peer is the member that it claims to be, and which names a new member may have.
-// It has no state, and any goroutine may call it.
+// Package admission decides which peers may connect, and which names a new member may have. It has no state, and any
+// goroutine may call it.
 package admission
 
 import (
@@ -10,16 +10,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
-
-// Host is the node that a peer connects to.
-type Host interface {
-	// Leading reports whether the node serves as the leader.
-	Leading() bool
-	// Voters maps each member of the latest configuration to whether it votes.
-	Voters() map[string]bool
-}
 
 // Members is what the applied log says of the members.
 type Members interface {
@@ -28,29 +21,17 @@ type Members interface {
 	Retired(instance string) bool
 }
 
-// CheckPeer rejects a node that lost its data and returned under its old ID, so that it cannot vote. The caller has
-// rejected the nodes of other clusters.
+// CheckPeer rejects a peer with this node's name, and a data directory that the log has replaced by another. The caller
+// has rejected the nodes of other clusters.
 //
-// The local state may be stale. This node may have missed that the peer rejoined with new data, and that peer may be
-// the leader that it must catch up from. A follower therefore accepts any peer that has stored this cluster's ID, which
-// only an admitted node can learn. Two checks hold however stale the state is: a voter without a cluster ID has lost
-// its data, and an instance that the log has retired is obsolete.
-func CheckPeer(h Host, members Members, self, peer transport.Identity) error {
-	own := self.ClusterID
-	m, known := members.Member(peer.NodeID)
-	switch {
-	case peer.NodeID == self.NodeID:
+// Both hold however old this node's log is, and nothing else does: a peer that has another instance than the log says
+// may be a leader that has joined since. So it is the sender of a message who checks the instance (package roster).
+func CheckPeer(members Members, self string, peer transport.Identity) error {
+	switch m, known := members.Member(peer.NodeID); {
+	case peer.NodeID == self:
 		return fmt.Errorf("node id %s is taken by this node", peer.NodeID)
-	case known && m.Instance == peer.Instance:
-		return nil
-	case known && members.Retired(peer.Instance):
-		return fmt.Errorf("node %s was removed and has since rejoined with other data: "+
-			"the data directory of instance %s is out of date", peer.NodeID, peer.Instance)
-	case own != "" && peer.ClusterID == own && !h.Leading():
-		return nil
-	case known, own != "" && peer.ClusterID == "" && h.Voters()[peer.NodeID]:
-		return fmt.Errorf("node %s is known with other data: its data directory was lost or replaced; "+
-			"it has to join as a new member", peer.NodeID)
+	case known && m.Instance != peer.Instance && members.Retired(peer.Instance):
+		return transport.RefuseRetired(peer)
 	}
 	return nil
 }
@@ -61,14 +42,18 @@ func CheckPeer(h Host, members Members, self, peer transport.Identity) error {
 const addressChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@+[]%"
 
 var (
-	errID      = errors.New("a new node's id must not have control characters")
-	errAddress = errors.New("the address must be host:port")
+	errID       = errors.New("a new node's id must not have control characters")
+	errInstance = errors.New("a new node's id must not end in # and 32 hexadecimal digits")
+	errAddress  = errors.New("the address must be host:port")
 )
 
 // CheckID validates the ID of a new node. Existing members keep their IDs even if they would fail.
 func CheckID(id string) error {
 	if id == "" || strings.ContainsFunc(id, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return fmt.Errorf("%q: %w", id, errID)
+	}
+	if serverid.Name(id) != id {
+		return fmt.Errorf("%q: %w", id, errInstance)
 	}
 	return nil
 }
@@ -92,6 +77,9 @@ func CheckNames(m, old fsm.Member, self string) error {
 	}
 	if err == nil && old.ID == "" && m.ID != self {
 		err = CheckID(m.ID)
+	}
+	if err == nil && m.ServerID != "" && m.ServerID != string(serverid.New(m.ID, m.Instance)) {
+		err = fmt.Errorf("the server id %q is not made of the node's id and instance", m.ServerID)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", api.ErrRefusedOp, err)

@@ -12,11 +12,6 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-type host struct{ leading bool }
-
-func (h host) Leading() bool         { return h.leading }
-func (host) Voters() map[string]bool { return map[string]bool{"known": true, "unrecorded": true} }
-
 type members struct{}
 
 func (members) Member(id string) (fsm.Member, bool) {
@@ -25,23 +20,16 @@ func (members) Member(id string) (fsm.Member, bool) {
 func (members) Retired(instance string) bool { return instance == "old" }
 
 func TestCheckPeer(t *testing.T) {
-	self := transport.Identity{NodeID: "self", ClusterID: "c"}
-	for _, c := range []struct {
-		id, instance, cluster string
-		leading               bool
-		want                  string
-	}{
-		{"known", "now", "c", true, "<nil>"},
-		{"new", "x", "", true, "<nil>"},
-		{"self", "x", "c", false, "taken by this node"},
-		{"known", "old", "c", false, "out of date"},
-		{"known", "rejoined", "c", false, "<nil>"}, // A follower may have missed the rejoin.
-		{"known", "rejoined", "c", true, "lost or replaced"},
-		{"known", "empty", "", false, "lost or replaced"},
-		{"unrecorded", "empty", "", false, "lost or replaced"},
+	for _, c := range []struct{ id, instance, want string }{
+		{"known", "now", "<nil>"},
+		{"new", "x", "<nil>"},
+		{"self", "x", "taken by this node"},
+		{"known", "old", "out of date"},
+		{"known", "rejoined", "<nil>"}, // This node may have missed the rejoin.
+		{"removed", "old", "<nil>"},    // The leader tells it so.
 	} {
-		peer := transport.Identity{NodeID: c.id, Instance: c.instance, ClusterID: c.cluster}
-		if err := CheckPeer(host{c.leading}, members{}, self, peer); !strings.Contains(fmt.Sprint(err), c.want) {
+		peer := transport.Identity{NodeID: c.id, Instance: c.instance}
+		if err := CheckPeer(members{}, "self", peer); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -50,7 +38,10 @@ func TestCheckPeer(t *testing.T) {
 func TestOnlyChangedNamesAreChecked(t *testing.T) {
 	odd := fsm.Member{ID: "a\tb", RaftAddr: "h:1", RespAddr: "$(h):2"}
 	testenv.Must(t, CheckNames(odd, odd, "self"))
-	for _, m := range []fsm.Member{{ID: "a\tb"}, {ID: "a", RaftAddr: "-h:1"}, {ID: "a", RespAddr: odd.RespAddr}} {
+	for _, m := range []fsm.Member{
+		{ID: "a\tb"}, {ID: "a", RaftAddr: "-h:1"}, {ID: "a", RespAddr: odd.RespAddr},
+		{ID: "a#" + strings.Repeat("0", 32)}, {ID: "a", ServerID: "b"},
+	} {
 		if err := CheckNames(m, fsm.Member{}, "self"); !errors.Is(err, api.ErrRefusedOp) {
 			t.Errorf("%+v: %v", m, err)
 		}

@@ -63,6 +63,10 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
+	// Conflicts are the current signs that another cluster serves in this one's place.
+	Conflicts []string `json:"conflicts,omitempty"`
+	// Kept lists the node's former data directories that only an operator may delete.
+	Kept []KeptData `json:"kept,omitempty"`
 	// Certificates are the TLS certificates that the node uses, the earliest to expire first.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
@@ -124,6 +128,9 @@ type MemberStatus struct {
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// Conflicts and Kept are those of NodeStatus.
+	Conflicts []string   `json:"conflicts,omitempty"`
+	Kept      []KeptData `json:"kept,omitempty"`
 	// Certificates and IgnoredSettings are those of NodeStatus.
 	Certificates    []Certificate `json:"certificates,omitempty"`
 	IgnoredSettings []string      `json:"ignored_settings,omitempty"`
@@ -150,7 +157,8 @@ type ClusterStatus struct {
 	Problems []string `json:"problems,omitempty"`
 	// Archive is the status of the archive, or nil if no member has one.
 	Archive *upload.Status `json:"archive,omitempty"`
-	// Differences lists the settings in which the members differ, of those that act on the cluster when their node leads.
+	// Differences lists the settings in which the members differ, of those that act on the cluster when their node
+	// leads.
 	Differences []SettingDifference `json:"setting_differences,omitempty"`
 	// Zones says what the loss of each zone would cost. It is empty without zones, or without a leader.
 	Zones []ZoneStatus `json:"zones,omitempty"`
@@ -158,6 +166,16 @@ type ClusterStatus struct {
 	Sharded bool `json:"sharded,omitempty"`
 	// Discovered is only set on a node without a cluster; see Node.SetDiscovered.
 	Discovered []string `json:"gathered,omitempty"`
+	// CalledBy is only set on a node without a cluster. It names a node of a cluster that counts on this one.
+	CalledBy string `json:"called_by,omitempty"`
+}
+
+// KeptData is a former data directory of a node, which may have writes that the cluster lacks.
+type KeptData struct {
+	Path  string `json:"path"`
+	Bytes int64  `json:"bytes"`
+	// Why is the reason why the node has not deleted it.
+	Why string `json:"why,omitempty"`
 }
 
 // Member finds a member by its id.

@@ -39,8 +39,8 @@ func HideFirstTerm(s raft.StableStore) raft.StableStore {
 }
 
 // Configuration returns the configuration of a cluster that has only one node.
-func Configuration(id, addr string) raft.Configuration {
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(id), Address: raft.ServerAddress(addr)}
+func Configuration(id raft.ServerID, addr string) raft.Configuration {
+	self := raft.Server{Suffrage: raft.Voter, ID: id, Address: raft.ServerAddress(addr)}
 	return raft.Configuration{Servers: []raft.Server{self}}
 }
 

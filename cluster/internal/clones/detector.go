@@ -1,6 +1,17 @@
-// Package clones guards against two processes with the same node ID, as a cloned machine or data directory creates.
-// Counting the votes or acknowledgements of both would break quorums. A member accepts one process per node: the one at
-// the node's address or, if none responds there, the caller. The other one is refused as a copy and exits.
+// Package clones guards against two processes on copies of one data directory, as a cloned machine creates. They have
+// the same server id, so counting the votes or acknowledgements of both would break quorums.
+//
+// A member accepts one process for each node: the one that answers at the node's address or, if none does, the one that
+// has called. Each process has a random id, and is in one of three states for the member:
+//
+//   - Unverified. It is the first that the member has met since its own start. It may do anything except win a vote or
+//     change the node's address, while the member asks at that address.
+//   - Accepted.
+//   - A copy. It is refused, records that in its directory, and exits.
+//
+// For example, n3 runs at address A, and its clone at B calls the leader. The leader knows another process for n3, so
+// it asks at A. The accepted process answers there, and the clone is told that it is a copy. Had n3 been restarted or
+// moved instead, the caller would answer at A, or nobody would, and the caller would be accepted.
 //
 // All methods of Detector are safe for concurrent use.
 package clones
@@ -46,6 +57,7 @@ type Detector struct {
 func New(cfg Config) *Detector { return &Detector{cfg: cfg, byNode: make(map[string]*nodeProcesses)} }
 
 type nodeProcesses struct {
+	instance  string // of their data directory
 	current   string // the accepted process
 	copied    string // the last process found to be a copy
 	verifying bool   // the node's address is being probed
@@ -62,7 +74,7 @@ type firstProcess struct {
 // process seen under an ID is verified in the background, and may do anything meanwhile except win a vote or
 // change its address; see AwaitVerified and IsOriginal.
 func (d *Detector) Check(peer transport.Identity) error {
-	to := transport.Target{NodeID: peer.NodeID, Addr: d.cfg.Addr(peer.NodeID)}
+	to := transport.Target{NodeID: peer.NodeID, Instance: peer.Instance, Addr: d.cfg.Addr(peer.NodeID)}
 	if peer.Process == "" || to.Addr == "" {
 		return nil // older builds send no process ID, and a node without an address is not a member
 	}
@@ -93,8 +105,8 @@ func (d *Detector) classify(peer transport.Identity, at transport.Target) (first
 	switch {
 	case p == nil && len(d.byNode) >= addrbook.EntriesMax: // more nodes than any real cluster has
 		return nil, nil
-	case p == nil:
-		p = &nodeProcesses{current: peer.Process}
+	case p == nil, p.instance != peer.Instance: // another directory is no copy of this one
+		p = &nodeProcesses{instance: peer.Instance, current: peer.Process}
 		d.byNode[peer.NodeID] = p
 		if peer.DialedAt != at.Addr {
 			p.first = &firstProcess{verified: make(chan struct{})}
@@ -192,6 +204,9 @@ func (d *Detector) verifyProcess(to transport.Target, caller string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.byNode[to.NodeID]
+	if p.instance != before.instance {
+		return errVerifying // another directory has called meanwhile
+	}
 	p.verifying = false
 	if err != nil && p.current != before.current {
 		there, err = p.current, nil // it refused the connection, but identified itself in the handshake

@@ -28,6 +28,7 @@ type failureDetector struct {
 	cfg         *Config
 	host        Host
 	promise     *promise
+	brake       *Brake
 	start       time.Time
 	wake        chan struct{}
 	lastContact atomic.Int64 // the leader's last message, relative to start
@@ -161,7 +162,7 @@ func (d *failureDetector) yield() {
 
 // isVoter reports whether this node may take part in elections.
 func (d *failureDetector) isVoter() bool {
-	if !d.host.Active() {
+	if !d.host.Active() || d.brake.isOn() {
 		return false
 	}
 	s, ok := d.cfg.Raft.Server(d.cfg.ID)

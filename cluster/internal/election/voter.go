@@ -1,5 +1,19 @@
-// Package election is what a node adds to Raft's elections. It keeps the vote promises that lease reads depend on
-// (votes.go), and replaces a dead leader sooner than Raft's timeouts would (failure_detector.go).
+// Package election is what a node adds to Raft's elections.
+//
+// The vote promise (votes.go) lets a leader read by lease. A follower that the leader has asked for it helps to elect
+// nobody else for some hundred milliseconds, so the leader knows that it is still the leader for that long.
+//
+// The failure detector (failure_detector.go) replaces a dead leader sooner than Raft's timeouts would. A follower is
+// either watching its leader, or has found it gone. In the second state it waits for its turn among the voters, asks
+// for pre-votes, and only then has Raft campaign. It also grants votes that Raft would refuse for still having a
+// leader. A wrong verdict costs an election at most, because Raft's own rules decide each vote.
+//
+// The Brake (brake.go) keeps a node from electing itself while its configuration is known to be out of date.
+//
+// For example, the leader n1 is killed. Its connections close, and n2 finds that nothing listens at its address. n2
+// comes first among the voters, so it waits only for its promise to run out, gets n3's pre-vote, and campaigns. n3 has
+// also found n1 gone, so it lets the request through to Raft, and holds back the granted vote until its own promise has
+// ended.
 //
 // A Voter sees every vote request, in both directions, before Raft or the network does. All its methods are safe for
 // concurrent use. Only PrepareRequest may be called before Config.Raft is filled in.
@@ -20,7 +34,7 @@ import (
 
 // Host is the node that votes.
 type Host interface {
-	// Active is false once the node was removed or has failed.
+	// Active is false until the node is admitted, and once it was removed or has failed.
 	Active() bool
 	// LeaderRank orders the members as leaders. Lower is better.
 	LeaderRank(id string) int
@@ -28,7 +42,7 @@ type Host interface {
 	CampaignDelay() time.Duration
 	// CheckListening is that of cluster.Peers.
 	CheckListening(addr string, timeout time.Duration) error
-	// RequestPreVote sends a pre-vote the way Raft's own are sent.
+	// RequestPreVote sends a pre-vote to a member, given by its name, the way Raft's own are sent.
 	RequestPreVote(raft.ServerID, raft.ServerAddress, *raft.RequestPreVoteRequest, *raft.RequestPreVoteResponse) error
 	// Campaign makes Raft start an election, if wanted returns true once Raft has handled all earlier messages.
 	Campaign(wanted func() bool)
@@ -42,6 +56,8 @@ type Config struct {
 	Profile api.Profile
 	// Header returns the header of this node's Raft messages.
 	Header func() raft.RPCHeader
+	// Reload changes Raft's settings.
+	Reload func(change func(*raft.ReloadableConfig)) error
 	// Stopping is closed when Raft's shutdown begins.
 	Stopping <-chan struct{}
 
@@ -53,6 +69,8 @@ type Config struct {
 
 // Voter is one node's part in elections.
 type Voter struct {
+	Brake Brake
+
 	cfg      Config
 	host     Host
 	promise  promise
@@ -65,8 +83,10 @@ type Voter struct {
 // before Raft starts.
 func New(cfg Config, host Host) *Voter {
 	v := &Voter{cfg: cfg, host: host, promise: promise{start: time.Now()}}
+	v.Brake.cfg = &v.cfg
 	v.detector = failureDetector{
-		cfg: &v.cfg, host: host, promise: &v.promise, start: time.Now(), wake: make(chan struct{}, 1),
+		brake: &v.Brake,
+		cfg:   &v.cfg, host: host, promise: &v.promise, start: time.Now(), wake: make(chan struct{}, 1),
 		preVoting: make(map[raft.ServerID]*atomic.Bool),
 	}
 	return v

@@ -1,7 +1,6 @@
 package election
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // promise is the basis of lease reads: at its leader's request, a voter helps elect no other node for a while. It
@@ -65,7 +65,7 @@ var errNotFromLeader = errors.New("the leadership transfer was not requested by 
 // one from a deposed leader could break the current leader's lease.
 func (v *Voter) CheckTransfer(req *raft.TimeoutNowRequest) error {
 	l := v.cfg.Raft.Leadership()
-	if l.ID == "" || !bytes.Equal(req.ID, []byte(l.ID)) {
+	if l.ID == "" || serverid.Name(req.ID) != string(l.ID) {
 		return errNotFromLeader
 	}
 	v.transferTerm.Store(l.Term + 1)
@@ -91,7 +91,7 @@ func (v *Voter) InterceptVote(rpc raft.RPC, req *raft.RequestVoteRequest) raft.R
 		select {
 		case a := <-given:
 			if vote, ok := a.Response.(*raft.RequestVoteResponse); !ok || !vote.Granted ||
-				v.awaitPromise() && v.host.AwaitVerified(string(req.ID)) {
+				v.awaitPromise() && v.host.AwaitVerified(serverid.Name(req.ID)) {
 				to <- a
 			}
 		case <-v.cfg.Life.Closing():
@@ -104,7 +104,7 @@ func (v *Voter) InterceptVote(rpc raft.RPC, req *raft.RequestVoteRequest) raft.R
 // have made it one. hashicorp/raft refuses such a candidate, so the two could never elect a leader even as a majority.
 // Votes do not depend on the voter's configuration for safety (Raft thesis, section 4.1).
 func (v *Voter) missedPromotion(id []byte, lastIndex, lastTerm uint64) bool {
-	if s, ok := v.cfg.Raft.Server(string(id)); ok && s.Suffrage == raft.Voter {
+	if v.cfg.Raft.IsVoter(raft.ServerID(id)) {
 		return false
 	}
 	return v.compareLog(lastIndex, lastTerm) > 0
@@ -122,7 +122,7 @@ func (v *Voter) compareLog(lastIndex, lastTerm uint64) int {
 func (v *Voter) AnswerPreVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) bool {
 	promoted := v.missedPromotion(req.ID, req.LastLogIndex, req.LastLogTerm) && req.Term >= v.cfg.Raft.CurrentTerm()
 	granted := promoted || v.wouldElect(req)
-	if granted && string(req.ID) < v.cfg.ID {
+	if granted && serverid.Name(req.ID) < v.cfg.ID {
 		v.detector.yield()
 	}
 	if !v.detector.leaderGone() && !(promoted && v.cfg.Raft.Leadership().ID == "") {
@@ -135,8 +135,7 @@ func (v *Voter) AnswerPreVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) boo
 
 // wouldElect applies Raft's rules for pre-votes, except the one about having a leader.
 func (v *Voter) wouldElect(req *raft.RequestPreVoteRequest) bool {
-	candidate, ok := v.cfg.Raft.Server(string(req.ID))
-	return ok && candidate.Suffrage == raft.Voter && req.Term >= v.cfg.Raft.CurrentTerm() &&
+	return v.cfg.Raft.IsVoter(raft.ServerID(req.ID)) && req.Term >= v.cfg.Raft.CurrentTerm() &&
 		v.compareLog(req.LastLogIndex, req.LastLogTerm) >= 0
 }
 

@@ -50,35 +50,41 @@ func TestSupersededClusterID(t *testing.T) {
 	}
 }
 
-type host struct{ quorum, failed error }
+type host struct {
+	quorum, failed error
+	conflict       bool
+}
 
 func (h *host) ConfirmQuorum(context.Context) error { return h.quorum }
+func (h *host) NoteConflict(string)                 { h.conflict = true }
 func (h *host) Fail(err error)                      { h.failed = err }
 
 // A recovered cluster stops a node only if the node's own cluster has no quorum, now or when they first met.
 func TestSuccessorStopsOnlyALostCluster(t *testing.T) {
 	const successor = "c1.2.5000"
 	for name, c := range map[string]struct {
-		quorum       error
-		known, saved string
-		stops        bool
+		quorum        error
+		known, saved  string
+		yields, stops bool
 	}{
 		"lost":               {quorum: command.ErrLeaderUnknown, stops: true},
 		"alive":              {saved: successor},
 		"alive when it came": {quorum: command.ErrLeaderUnknown, known: successor},
+		"told to rejoin":     {known: successor, yields: true, stops: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, saved := &host{quorum: c.quorum}, ""
 			tracker := NewTracker(Config{
 				NotSuccessor: c.known, SaveNotSuccessor: func(id string) error { saved = id; return nil },
-				Life: parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
+				YieldsTo: func(context.Context, string) bool { return c.yields },
+				Life:     parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
 			}, h)
 			if tracker.Reject(transport.Identity{ClusterID: successor}, "c1") == nil {
 				t.Error("the peer is accepted")
 			}
 			time.Sleep(2 * successorTimeout)
 			synctest.Wait()
-			if _, stopped := errors.AsType[*SupersededError](h.failed); stopped != c.stops || saved != c.saved {
+			if _, stopped := errors.AsType[*SupersededError](h.failed); stopped != c.stops || !stopped && !h.conflict || saved != c.saved {
 				t.Errorf("%s: failed with %v, saved %q", name, h.failed, saved)
 			}
 		})

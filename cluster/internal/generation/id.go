@@ -1,9 +1,18 @@
-// Package generation tells a recovered cluster from the one that it replaces.
+// Package generation tells a recovered cluster from the one that it replaces (docs/adr/0023).
 //
-// A cluster that has permanently lost its quorum is recovered from one survivor under a new ID, made of the original
-// ID, the generation and a unique number: "8b71156a46303fa1c5a30c0c291bf935.2.1766000000123". Every handshake carries
-// the ID, so a member of an earlier generation can neither vote nor replicate in a later one, and finds out on first
-// contact (docs/adr/0023).
+// A cluster that has lost its majority for good is recovered from one survivor under a new ID, made of the original ID,
+// the generation and a unique number: "8b71156a46303fa1c5a30c0c291bf935.2.1766000000123". Every handshake carries the
+// ID, so two generations never share a vote or an entry.
+//
+// A node that meets a later generation of its cluster ends in one of two states, and saves which:
+//
+//   - Superseded, if its own cluster has no quorum, or if the operator has pointed it at the new one. It stops, and can
+//     only rejoin.
+//   - In conflict, if its own cluster has a quorum. Then the recovery may have been a mistake, which must not stop a
+//     working cluster. It goes on serving, and reports the other cluster until an operator has stopped one of them.
+//
+// For example, n1 is recovered after n2 and n3 have burnt. If n2's disk is found and started, n2 meets n1, finds no
+// quorum within some seconds, and stops. If n1 was only cut off, n2 and n3 have a leader when they meet it, and go on.
 package generation
 
 import (
@@ -17,6 +26,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // generation is a parsed cluster ID.
@@ -78,8 +88,9 @@ func SiteRecoveryEntries(
 	}
 	var alone raft.Configuration
 	for _, s := range servers {
-		if s.Suffrage = raft.Nonvoter; s.ID == survivor {
-			s.Suffrage = raft.Voter
+		s.Suffrage = raft.Nonvoter
+		if serverid.Name(s.ID) == serverid.Name(survivor) { // A survivor that was still joining replaces its former self.
+			s.ID, s.Suffrage = survivor, raft.Voter
 		}
 		alone.Servers = append(alone.Servers, s)
 	}

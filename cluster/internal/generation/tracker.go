@@ -16,6 +16,8 @@ import (
 type Host interface {
 	// ConfirmQuorum has a quorum confirm the leader of the node's own cluster.
 	ConfirmQuorum(ctx context.Context) error
+	// NoteConflict tells operators that two clusters serve.
+	NoteConflict(text string)
 	// Fail stops the node.
 	Fail(err error)
 }
@@ -26,6 +28,8 @@ type Config struct {
 	// NotSuccessor and the optional SaveNotSuccessor are those of cluster.Config.
 	NotSuccessor     string
 	SaveNotSuccessor func(id string) error
+	// YieldsTo is that of cluster.Directory, and optional.
+	YieldsTo func(ctx context.Context, id string) bool
 
 	Life   *lifecycle.Group
 	Clock  api.Clock
@@ -93,6 +97,9 @@ func (t *Tracker) Reject(peer transport.Identity, own string) error {
 
 // handleSuccessor is called on each contact with a later generation. It runs during a handshake, so it must not block.
 func (t *Tracker) handleSuccessor(peer transport.Identity) {
+	if t.isNotSuccessor(peer.ClusterID) {
+		t.noteConflict(peer)
+	}
 	now, last := int64(t.cfg.Clock.Elapsed()), t.successorSeenAt.Load()
 	if last != 0 && now-last < int64(successorCheckPeriod) || !t.successorSeenAt.CompareAndSwap(last, now) {
 		return
@@ -104,7 +111,7 @@ func (t *Tracker) handleSuccessor(peer transport.Identity) {
 // lost member may have been ahead of the survivor. But if this cluster has a quorum now, the recovery was a mistake and
 // must not stop it. That verdict is persisted, because at the next contact all of its nodes may have just restarted.
 func (t *Tracker) stopIfSuperseded(peer transport.Identity) {
-	if old := t.notSuccessor.Load(); (old == nil || *old != peer.ClusterID) && !t.awaitQuorum() {
+	if t.yieldsTo(peer.ClusterID) || !t.isNotSuccessor(peer.ClusterID) && !t.awaitQuorum() {
 		if !lifecycle.IsClosed(t.cfg.Life.Closing()) {
 			t.host.Fail(&SupersededError{By: peer.ClusterID})
 		}
@@ -116,9 +123,23 @@ func (t *Tracker) stopIfSuperseded(peer transport.Identity) {
 			t.cfg.Logger.Warn("failed to record that the recovered cluster does not supersede this one", "err", err)
 		}
 	}
-	t.cfg.Logger.Error("TWO CLUSTERS: a node was recovered into a cluster of its own while this one went on; stop "+
-		"that node, and see docs/DISASTER.md",
-		"recovered", peer.NodeID, "cluster", peer.ClusterID)
+	t.noteConflict(peer)
+}
+
+func (t *Tracker) isNotSuccessor(id string) bool {
+	refuted := t.notSuccessor.Load()
+	return refuted != nil && *refuted == id
+}
+
+func (t *Tracker) yieldsTo(id string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), successorTimeout)
+	defer cancel()
+	return t.cfg.YieldsTo != nil && t.cfg.YieldsTo(ctx, id)
+}
+
+func (t *Tracker) noteConflict(peer transport.Identity) {
+	t.host.NoteConflict(fmt.Sprintf("node %s was recovered into a cluster of its own, %s, while this one went on; stop one "+
+		"of them", peer.NodeID, peer.ClusterID))
 }
 
 // successorTimeout is the minimum time that a cluster gets to elect a leader before it counts as lost.
@@ -126,7 +147,7 @@ const successorTimeout = 5 * time.Second
 
 const (
 	// successorCheckPeriod limits how often a later generation is acted on, because it keeps dialing.
-	successorCheckPeriod = 30 * time.Second
+	successorCheckPeriod = 10 * time.Second
 	quorumRetry          = 200 * time.Millisecond
 )
 

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/conflict"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
@@ -58,10 +61,13 @@ type Config struct {
 	RPC    *peerrpc.Client
 	Life   *lifecycle.Group
 	Clock  api.Clock
+	Logger *slog.Logger
 }
 
 // Collector builds the status of the cluster.
 type Collector struct {
+	Conflicts conflict.Board
+
 	cfg        Config
 	host       Host
 	discovered atomic.Pointer[[]string]
@@ -69,7 +75,9 @@ type Collector struct {
 }
 
 // New returns a collector. Its owner registers HandleStatus with the transport.
-func New(cfg Config, host Host) *Collector { return &Collector{cfg: cfg, host: host} }
+func New(cfg Config, host Host) *Collector {
+	return &Collector{Conflicts: conflict.Board{Logger: cfg.Logger}, cfg: cfg, host: host}
+}
 
 // SetDiscovered sets the other waiting nodes that the status lists while this node has no cluster.
 func (c *Collector) SetDiscovered(ids []string) { c.discovered.Store(&ids) }
@@ -99,7 +107,7 @@ func (c *Collector) Collect(ctx context.Context, detail bool) api.ClusterStatus 
 		want = true
 	}
 	servers := c.cfg.Raft.Servers()
-	answers := make([]*api.NodeStatus, len(servers))
+	answers, failures := make([]*api.NodeStatus, len(servers)), make([]error, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		if string(s.ID) == c.cfg.ID {
@@ -110,14 +118,23 @@ func (c *Collector) Collect(ctx context.Context, detail bool) api.ClusterStatus 
 		c.cfg.Life.Go(func() {
 			defer wg.Done()
 			var st api.NodeStatus
-			if err := c.cfg.RPC.CallJSON(ctx, c.cfg.RPC.Target(s), peerrpc.MethodStatus, want, &st); err == nil {
+			failures[i] = c.cfg.RPC.CallJSON(ctx, c.cfg.RPC.Target(s), peerrpc.MethodStatus, want, &st)
+			if failures[i] == nil {
 				answers[i] = &st
 				c.cfg.Probes.RecordApplied(st.ID, st.AppliedIndex)
 			}
 		})
 	}
 	wg.Wait()
-	return c.buildClusterStatus(own, servers, answers)
+	out := c.buildClusterStatus(own, servers, answers)
+	for i, s := range servers {
+		if errors.Is(failures[i], transport.ErrOtherInstance) {
+			m := &out.Members[slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.ID == string(s.ID) })]
+			m.Problems = append(m.Problems, "a node of its name runs on another data directory, which has no vote; if the "+
+				"member's volume is only missing, put it back")
+		}
+	}
+	return out
 }
 
 func (c *Collector) buildClusterStatus(
@@ -170,7 +187,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,
 			a.Version
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
-		m.Parked, m.Stopping = a.Parked, a.Stopping
+		m.Parked, m.Stopping, m.Conflicts, m.Kept = a.Parked, a.Stopping, a.Conflicts, a.Kept
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync

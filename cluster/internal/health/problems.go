@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
 )
 
 // SingleNodeWarning is the warning for a cluster of one node.
@@ -116,6 +117,8 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		report("it has failed and is stopping; its log says why")
 	case "removed":
 		report("it was removed from the cluster")
+	case "joining":
+		report("it is copying the log, and has not come to the entry that made it a member")
 	case "candidate":
 		if m.Parked == nil { // a parked node that was elected does not serve
 			report("it is looking for a leader")
@@ -160,6 +163,11 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	if off := c.host.TimeAhead(time.UnixMilli(clocks[m.ID])); clocks[m.ID] != 0 && off.Abs() > logclock.Tolerance {
 		report("its clock is %s that of a majority", formatOffset(off))
 	}
+	for _, k := range m.Kept {
+		report("it keeps %s of former data in %s, because %s; see docs/DISASTER.md, and then run redoubt cluster discard %s",
+			terminal.FormatBytes(k.Bytes), k.Path, k.Why, terminal.ShellQuote(m.ID))
+	}
+	out = append(out, m.Conflicts...)
 	out = append(out, certificateProblems(m.Certificates)...)
 	return append(out, m.IgnoredSettings...)
 }

@@ -48,7 +48,23 @@ type Hooks struct {
 	OnError func()
 	// OnAsyncError is called from Run when a background write fails.
 	OnAsyncError func(error)
+	// Observer is optional.
+	Observer Observer
 }
+
+// Observer follows what the log holds. Its methods must not block, and must not call the log.
+type Observer interface {
+	// Stored is called for each new entry before Raft uses it, and Read for each one that comes from the store.
+	Stored(*raft.Log)
+	Read(*raft.Log)
+	Deleted(from, to uint64)
+}
+
+type noObserver struct{}
+
+func (noObserver) Stored(*raft.Log)    {}
+func (noObserver) Read(*raft.Log)      {}
+func (noObserver) Deleted(_, _ uint64) {}
 
 // Log is a raft.LogStore that keeps the tail of another one in memory.
 type Log struct {
@@ -73,6 +89,9 @@ type Log struct {
 
 // New wraps store, which must be safe for concurrent use.
 func New(store raft.LogStore, hooks Hooks) *Log {
+	if hooks.Observer == nil {
+		hooks.Observer = noObserver{}
+	}
 	l := &Log{store: store, hooks: hooks}
 	l.work.L, l.progress.L = &l.mu, &l.mu
 	return l
@@ -198,6 +217,7 @@ func (l *Log) appendLocked(entries []*raft.Log) {
 		l.tailBytes += len(e.Data)
 		l.appended.Add(uint64(len(e.Data) + entryOverhead))
 		l.trackConfiguration(e)
+		l.hooks.Observer.Stored(e)
 		if e.Type == raft.LogConfiguration {
 			l.configCount.Add(1)
 		}
@@ -269,6 +289,7 @@ func (l *Log) GetLog(index uint64, out *raft.Log) error {
 	err := l.store.GetLog(index, out)
 	if err == nil {
 		l.trackConfiguration(out)
+		l.hooks.Observer.Read(out)
 	}
 	return err
 }
@@ -305,6 +326,7 @@ func (l *Log) DeleteRange(from, to uint64) error {
 		l.evictLocked(len(l.tail) - l.pending)
 		l.mu.Unlock()
 		err = l.store.DeleteRange(from, to)
+		l.hooks.Observer.Deleted(from, to)
 	}
 	if err != nil {
 		l.hooks.OnError()

@@ -62,7 +62,7 @@ func (m *Manager) demoteReplaced() error {
 	for _, s := range m.cfg.Raft.Servers() {
 		if id := string(s.ID); s.Suffrage == raft.Voter && string(s.Address) == addrbook.Placeholder(id) &&
 			!m.cfg.Probes.Alive(id) {
-			if err := m.wait(m.cfg.Changes().DemoteVoter(s.ID, 0, m.cfg.OpTimeout())); err != nil {
+			if err := m.wait(m.cfg.Changes().DemoteVoter(m.serverID(s.ID), 0, m.cfg.OpTimeout())); err != nil {
 				return err
 			}
 			m.cfg.Logger.Warn("another node has the address of an unreachable voter, which will vote again once it "+

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -95,7 +96,7 @@ func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
 	if err := m.checkRecord(rec, old); err != nil {
 		return err
 	}
-	if known && old.Instance != rec.Instance {
+	if instance := m.instanceOf(rec.ID); instance != "" && instance != rec.Instance {
 		return fmt.Errorf("%w: node %s is a member with other data; remove it first (redoubt cluster remove %s), "+
 			"or keep asking: it is replaced once it has been silent for %s",
 			api.ErrRefusedOp, rec.ID, rec.ID, replaceAfter)
@@ -125,7 +126,10 @@ func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
 
 // SetServer adds a non-voter, or changes the address of a server of either kind. It logs no record.
 func (m *Manager) SetServer(old raft.Server, in bool, rec fsm.Member) error {
-	id, addr := raft.ServerID(rec.ID), raft.ServerAddress(rec.RaftAddr)
+	id, addr := m.serverID(raft.ServerID(rec.ID)), raft.ServerAddress(rec.RaftAddr)
+	if offered := rec.At(m.cfg.State.Level()).ServerID; !in && offered != "" {
+		id = raft.ServerID(offered)
+	}
 	if in && old.Suffrage == raft.Voter {
 		return m.wait(m.cfg.Changes().AddVoter(id, addr, 0, m.cfg.OpTimeout()))
 	}
@@ -136,6 +140,9 @@ func (m *Manager) SetServer(old raft.Server, in bool, rec fsm.Member) error {
 func (m *Manager) recordMember(rec fsm.Member) error {
 	old, known := m.cfg.State.Member(rec.ID)
 	s, _ := m.cfg.Raft.Server(rec.ID)
+	if serverid.IsPlain(m.serverID(s.ID)) { // The node has offered an id that was not taken.
+		rec.ServerID = ""
+	}
 	rec.Drained, rec.Standby = old.Drained, old.Standby || !known && s.Suffrage != raft.Voter && m.joinsAsStandby(rec)
 	if rec = rec.At(m.cfg.State.Level()); rec == old {
 		return nil
@@ -168,7 +175,7 @@ func (m *Manager) promote(id string) error {
 		return fmt.Errorf("%w: node %s has not caught up; it will be promoted automatically once it has",
 			api.ErrRefusedOp, id)
 	}
-	return m.wait(m.cfg.Changes().AddVoter(s.ID, s.Address, 0, m.cfg.OpTimeout()))
+	return m.wait(m.cfg.Changes().AddVoter(m.serverID(s.ID), s.Address, 0, m.cfg.OpTimeout()))
 }
 
 func (m *Manager) demote(ctx context.Context, id string) error {
@@ -188,7 +195,7 @@ func (m *Manager) demote(ctx context.Context, id string) error {
 	if err := m.updateMember(id, func(rec *fsm.Member) { rec.Standby = true }); err != nil {
 		return err
 	}
-	return m.wait(m.cfg.Changes().DemoteVoter(s.ID, 0, m.cfg.OpTimeout()))
+	return m.wait(m.cfg.Changes().DemoteVoter(m.serverID(s.ID), 0, m.cfg.OpTimeout()))
 }
 
 func (m *Manager) remove(ctx context.Context, id string) error {
@@ -207,14 +214,14 @@ func (m *Manager) remove(ctx context.Context, id string) error {
 	if id == m.cfg.Self.ID {
 		return m.transferThen(ctx, Request{Op: OpRemove, Node: id})
 	}
-	gone := m.cfg.RPC.Target(s)
-	if err := m.wait(m.cfg.Changes().RemoveServer(s.ID, 0, m.cfg.OpTimeout())); err != nil {
+	gone, instance := m.cfg.RPC.Target(s), cmp.Or(m.instanceOf(id), unknownInstance(id))
+	if err := m.wait(m.cfg.Changes().RemoveServer(m.serverID(s.ID), 0, m.cfg.OpTimeout())); err != nil {
 		return err
 	}
 	// Forgetting a record retires its instance. Without one, the node's next announcement would pass for a lost join
 	// and bring it back, just as the operator wipes it.
 	if _, recorded := m.cfg.State.Member(id); !recorded {
-		if err := m.logMember(fsm.Member{ID: id, RaftAddr: gone.Addr, Instance: unknownInstance(id)}); err != nil {
+		if err := m.logMember(fsm.Member{ID: id, RaftAddr: gone.Addr, Instance: instance}); err != nil {
 			return err
 		}
 	}

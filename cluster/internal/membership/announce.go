@@ -106,12 +106,13 @@ func (r *reconciler) handleReply(a announceResult) {
 		r.handleError(a)
 		return
 	}
-	if _, in := r.cfg.Raft.Server(a.peer.NodeID); in {
+	if r.isServer(fsm.Member{ID: a.peer.NodeID, Instance: a.peer.Instance}) {
 		r.cfg.Book.Set(a.peer.NodeID, a.addr) // it has authenticated at that address
 	}
 	delete(a.resp.Book.Nodes, a.peer.NodeID) // first-hand knowledge beats gossip
 	r.cfg.Book.Merge(r.cfg.Self.ID, a.resp.Book)
-	if a.resp.NotMember && !r.removed.Load() {
+	// A leader that runs on an old copy does not know the members that have joined since.
+	if a.resp.NotMember && !r.removed.Load() && r.host.IsAhead(transport.Target{NodeID: a.peer.NodeID, Addr: a.addr}) {
 		r.handleNotMember()
 	}
 }
@@ -120,6 +121,10 @@ func (r *reconciler) handleReply(a announceResult) {
 func (r *reconciler) handleError(a announceResult) {
 	if errors.Is(a.err, transport.ErrCopy) {
 		r.host.Fail(&clones.CopyError{Why: a.err.Error()})
+		return
+	}
+	if errors.Is(a.err, transport.ErrRetired) { // That member has applied this directory's removal.
+		r.becomeRemoved()
 		return
 	}
 	now := r.cfg.Clock.Now()
@@ -160,14 +165,13 @@ func (r *reconciler) handleNotMember() {
 
 // wasMember reports whether this process or an earlier one has seen this node's member record in the log.
 func (m *Manager) wasMember() bool {
-	_, recorded := m.cfg.State.Member(m.cfg.Self.ID)
-	return recorded || m.cfg.Book.WasMember()
+	rec, _ := m.cfg.State.Member(m.cfg.Self.ID)
+	return rec.Instance == m.cfg.Self.Instance || m.cfg.Book.WasMember()
 }
 
 // joinLost reports whether the sender's join was begun by a leader that was deposed before committing it.
 func (m *Manager) joinLost(a announcement) bool {
-	_, recorded := m.cfg.State.Member(a.Member.ID)
-	return a.Joining && !recorded && !m.cfg.State.Retired(a.Member.Instance) &&
+	return a.Joining && m.instanceOf(a.Member.ID) == "" && !m.cfg.State.Retired(a.Member.Instance) &&
 		!m.cfg.State.Retired(unknownInstance(a.Member.ID))
 }
 
@@ -183,12 +187,12 @@ func (m *Manager) HandleAnnounce(peer transport.Identity, body []byte) ([]byte, 
 	if a.Member.ID != peer.NodeID {
 		return nil, fmt.Errorf("%w: node %s announced itself as %s", api.ErrRefusedOp, peer.NodeID, a.Member.ID)
 	}
+	in := m.isServer(a.Member)
 	// The process at a node's address counts as the original, so a copy must not get to change that address.
-	if known := m.cfg.Book.Addr(peer.NodeID); known != "" && known != a.Member.RaftAddr &&
+	if known := m.cfg.Book.Addr(peer.NodeID); in && known != "" && known != a.Member.RaftAddr &&
 		!m.cfg.Admission.IsOriginal(peer) {
 		return nil, clones.ErrOtherProcess
 	}
-	_, in := m.cfg.Raft.Server(a.Member.ID)
 	if in {
 		m.cfg.Book.SetAnnounced(a.Member.ID, a.Member.RaftAddr, a.Stamp)
 	}
@@ -199,8 +203,8 @@ func (m *Manager) HandleAnnounce(peer transport.Identity, body []byte) ([]byte, 
 	}
 	// Only a leader confirmed by a quorum can be sure that a node is not a member, and only after the member record is
 	// gone: an uncommitted removal may still be rolled back.
-	_, recorded := m.cfg.State.Member(a.Member.ID)
-	gone := !in && !recorded && m.host.Leading() && m.host.ConfirmRead() == nil
+	rec, _ := m.cfg.State.Member(a.Member.ID)
+	gone := !m.isServer(a.Member) && rec.Instance != a.Member.Instance && m.host.Leading() && m.host.ConfirmRead() == nil
 	return json.Marshal(announceResponse{Book: m.cfg.Book.State(), NotMember: gone})
 }
 
@@ -211,7 +215,7 @@ func (m *Manager) admitAnnounced(a announcement) error {
 		return err
 	}
 	defer m.Unlock()
-	if _, in := m.cfg.Raft.Server(a.Member.ID); !in && !m.joinLost(a) {
+	if !m.isServer(a.Member) && !m.joinLost(a) {
 		return nil // removed while waiting for the lock
 	}
 	return m.addNonvoter(ctx, a.Member)

@@ -1,5 +1,22 @@
 // Package membership changes who is in the cluster, and keeps Raft's configuration, the member records in the log and
-// the address book in agreement.
+// the address book in agreement. docs/MEMBERSHIP.md tells the whole life of a member.
+//
+// A member is a data directory. It goes through these states, each of which begins with one entry:
+//
+//	added      a configuration has it as a non-voter, and the leader sends it the log
+//	recorded   its member record has its addresses and its instance
+//	voter      a configuration gives it a vote, once it has caught up; a standby stays in the state before
+//	removed    a configuration lacks it
+//	retired    its record is forgotten, and its instance can never be a member again
+//
+// Three things always hold. A name is in the configuration at most once, so a directory is removed before another one
+// takes its name. A server is recorded before it votes. And a voter is removed only if a majority of the others
+// answers. A leader may die between any two entries, so the next one completes what it finds: it records a server that
+// announces itself, and retires a record that has no server.
+//
+// For example, n3 loses its volume and asks to join. The leader knows n3 with another instance, and refuses until that
+// one has been silent for ten seconds. Then it logs: a configuration without n3; the end of its record; a configuration
+// with the new n3 as a non-voter; its record; and, when it has caught up, a configuration in which it votes.
 //
 // Operators' requests (admin.go) and the nodes' announcements of their addresses (announce.go) run on the leader, one
 // at a time, under the membership lock. Every node also runs a reconciler (reconcile.go). On the leader it promotes
@@ -10,6 +27,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,6 +45,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -41,6 +60,8 @@ type Host interface {
 	Maintain(servers []raft.Server) error
 	// TuneReplication adapts the leader to the round trips that the probes have measured.
 	TuneReplication(servers []raft.Server)
+	// IsAhead asks a node whether it has every entry that this one knows to be committed. It blocks.
+	IsAhead(to transport.Target) bool
 	// OnRemoved is called once, when the node learns of its removal. It must not block.
 	OnRemoved()
 	// Fail stops the node.
@@ -62,6 +83,7 @@ type State interface {
 	Cluster() fsm.Cluster
 	Member(id string) (fsm.Member, bool)
 	Retired(instance string) bool
+	IsLostZone(zone string) bool
 	Level() fsm.Level
 	Index() uint64
 }
@@ -180,6 +202,25 @@ func (m *Manager) Unlock() { <-m.lock }
 func (m *Manager) IsWitness(id string) bool {
 	rec, ok := m.cfg.State.Member(id)
 	return ok && rec.Witness || id == m.cfg.Self.ID && m.cfg.Self.Witness
+}
+
+// serverID returns the id by which Raft knows the member of a name.
+func (m *Manager) serverID(name raft.ServerID) raft.ServerID {
+	id, _ := m.cfg.Raft.ServerID(string(name))
+	return id
+}
+
+// instanceOf returns the data directory of the member of a name, or "" if there is none or it is not known yet.
+func (m *Manager) instanceOf(name string) string {
+	_, instance := serverid.Split(m.serverID(raft.ServerID(name)))
+	rec, _ := m.cfg.State.Member(name)
+	return cmp.Or(instance, rec.Instance)
+}
+
+// isServer reports whether a data directory is in the configuration, and not merely another one of its name.
+func (m *Manager) isServer(rec fsm.Member) bool {
+	_, in := m.cfg.Raft.Server(rec.ID)
+	return in && cmp.Or(m.instanceOf(rec.ID), rec.Instance) == rec.Instance
 }
 
 func (m *Manager) wait(f raft.Future) error { return m.cfg.Life.Await(f, m.cfg.OpTimeout()) }

@@ -36,6 +36,7 @@ func (*leader) ConfirmRead() error                   { return nil }
 func (*leader) Maintain([]raft.Server) error         { return nil }
 func (*leader) TuneReplication([]raft.Server)        {}
 func (*leader) InProgress() bool                     { return false }
+func (*leader) IsAhead(transport.Target) bool        { return true }
 func (*leader) OnRemoved()                           {}
 func (*leader) Fail(error)                           {}
 func (*leader) CheckMember(_, _ fsm.Member) error    { return nil }
@@ -156,7 +157,7 @@ func TestCopyCannotChangeTheAddress(t *testing.T) {
 	l := newLeader(t, "n1", "n3")
 	l.copies = true
 	l.cfg.Book.Set("n3", "n3")
-	moved := []byte(`{"member": {"id": "n3", "raft_addr": "copy:raft"}, "stamp": 9}`)
+	moved := []byte(`{"member": {"id": "n3", "instance": "of n3", "raft_addr": "copy:raft"}, "stamp": 9}`)
 	if _, err := l.HandleAnnounce(transport.Identity{NodeID: "n3"}, moved); err != clones.ErrOtherProcess {
 		t.Error(err)
 	}
@@ -165,9 +166,10 @@ func TestCopyCannotChangeTheAddress(t *testing.T) {
 // A late or forged message must not stop a member.
 func TestRemovalNoticeIsVerified(t *testing.T) {
 	l := newLeader(t, "n1", "n2")
-	for _, want := range []bool{false, true} {
-		if _, _ = l.HandleRemoved(transport.Identity{}, nil); l.Removed() != want {
-			t.Errorf("removed is %t with the servers %v", l.Removed(), l.raft.Servers)
+	for range 2 {
+		_, err := l.HandleRemoved(transport.Identity{}, nil)
+		if err != nil || l.Removed() || !l.removalHint.Swap(false) {
+			t.Errorf("removed is %t with the servers %v: %v", l.Removed(), l.raft.Servers, err)
 		}
 		l.RemoveServer("n1", 0, 0)
 	}

@@ -37,10 +37,11 @@ func (m *Manager) SetArchive(settings fsm.MemberArchive) {
 	})
 }
 
-// joinsAsStandby reports whether a new member stays a non-voter. It does if it asks to, or if all others in its zone
-// are standbys: a node that is added to a far site must not make writes wait for that site.
+// joinsAsStandby reports whether a new member stays a non-voter. It does if it asks to, if all others in its zone
+// are standbys, or if another site has taken over from that zone. A node that is added to a far site must not make
+// writes wait for that site.
 func (m *Manager) joinsAsStandby(rec fsm.Member) bool {
-	return rec.Standby || m.isStandbyZone(rec.Zone)
+	return rec.Standby || m.isStandbyZone(rec.Zone) || m.cfg.State.IsLostZone(rec.Zone)
 }
 
 // isStandbyZone reports whether a zone has members, and only standbys.

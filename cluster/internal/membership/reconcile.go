@@ -3,12 +3,14 @@ package membership
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -89,6 +91,9 @@ func (r *reconciler) step() {
 	clear(r.outages)
 	now := r.cfg.Clock.Now()
 	_, leader := r.cfg.Raft.LeaderWithID()
+	if time.Since(r.cfg.Raft.LastContact()) > 2*r.cfg.Profile.Heartbeat && r.cfg.Raft.State() == raft.Follower {
+		leader = "" // A Raft whose election.Brake is on never gives a leader up.
+	}
 	if r.removalHint.Swap(false) {
 		if !r.announceToAll(servers) { // a response in flight may predate the removal
 			r.removalHint.Store(true)
@@ -125,7 +130,9 @@ func (r *reconciler) selfRecorded() bool {
 
 // syncBook updates the address book from the member records, falling back to Raft's configuration.
 func (r *reconciler) syncBook() {
-	members := r.cfg.State.Cluster().Members
+	members := slices.DeleteFunc(r.cfg.State.Cluster().Members, func(rec fsm.Member) bool {
+		return rec.ID == r.cfg.Self.ID && rec.Instance != r.cfg.Self.Instance // this node's former self
+	})
 	r.cfg.Book.SyncWithLog(r.cfg.Self.ID, members, r.cfg.State.Index())
 	for _, s := range r.cfg.Raft.Servers() {
 		r.cfg.Book.SetIfAbsent(string(s.ID), string(s.Address))
@@ -216,7 +223,7 @@ func (r *reconciler) promoteWhenReady(s raft.Server) error {
 	if err := r.demoteReplaced(); err != nil {
 		return err
 	}
-	if err := r.wait(r.cfg.Changes().AddVoter(s.ID, s.Address, 0, r.cfg.OpTimeout())); err != nil {
+	if err := r.wait(r.cfg.Changes().AddVoter(r.serverID(s.ID), s.Address, 0, r.cfg.OpTimeout())); err != nil {
 		return err
 	}
 	r.cfg.Logger.Info("a node has caught up and is a voter now", "member", id)

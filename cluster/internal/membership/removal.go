@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -21,14 +20,10 @@ func (m *Manager) forgetRemoved() error {
 	return nil
 }
 
-// HandleRemoved serves peerrpc.MethodRemoved.
+// HandleRemoved serves peerrpc.MethodRemoved. The reconciler verifies the notice, because a late or forged one must not
+// stop a member, and neither must one that was meant for this node's former self.
 func (m *Manager) HandleRemoved(transport.Identity, []byte) ([]byte, error) {
-	servers := m.cfg.Raft.Servers()
-	switch _, in := api.FindServer(servers, m.cfg.Self.ID); {
-	case len(servers) == 0: // meant for an earlier instance of this node; this one is about to join
-	case !in:
-		m.becomeRemoved()
-	default: // the reconciler verifies it, because a late or forged message must not stop a member
+	if len(m.cfg.Raft.Servers()) > 0 {
 		m.removalHint.Store(true)
 	}
 	return nil, nil

@@ -12,8 +12,8 @@ import (
 )
 
 // A node that has lost its data asks to join under its old ID, with a new instance. It must not inherit the member's
-// vote, so the leader removes that member and adds the node like any other (ADR 55). The removal commits only on a
-// majority of the other voters, which then has every acknowledged write.
+// vote, so the leader removes that member and adds the node like any other (docs/MEMBERSHIP.md). The removal commits
+// only on a majority of the other voters, which then has every acknowledged write.
 
 // replaceAfter is how long a node must have asked for a member's place while the member was silent. Two machines may
 // have one ID by mistake, and a restart of the right one should not cost it its data.
@@ -29,7 +29,11 @@ type claim struct {
 // join serves OpJoin. The caller holds the membership lock.
 func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	old, known := m.cfg.State.Member(rec.ID)
-	if !known || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {
+	old.Instance = m.instanceOf(rec.ID)
+	if !known { // Its leader has died before it could log the record.
+		old.Standby = rec.Standby
+	}
+	if old.Instance == "" || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {
 		return m.addNonvoter(ctx, rec)
 	}
 	if err := m.checkSuccessor(ctx, rec, old); err != nil {

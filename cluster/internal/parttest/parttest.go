@@ -115,6 +115,7 @@ func (s State) Member(id string) (fsm.Member, bool) {
 }
 
 func (s State) Cluster() fsm.Cluster { return fsm.Cluster{Members: slices.Collect(maps.Values(s))} }
+func (State) IsLostZone(string) bool { return false }
 func (State) Retired(string) bool    { return false }
 func (State) Level() fsm.Level       { return fsm.LevelNewest }
 func (State) Index() uint64          { return 1 }

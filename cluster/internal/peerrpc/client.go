@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -34,23 +35,36 @@ type Client struct {
 	Self         string                                     // this node's ID
 	Now          func() time.Time                           // the node's clock
 	Resolve      func(raft.Server) string                   // a member's current address
+	Instance     func(name string) string                   // a member's data directory, or ""; optional
 	LeaderWithID func() (raft.ServerAddress, raft.ServerID) // Raft's method of that name
 	Closing      <-chan struct{}                            // ends all calls with command.ErrClosed
 }
 
-// Target returns the RPC destination for a member.
+// Target returns the RPC destination for a member. Only the data directory in this node's configuration can answer.
 func (c *Client) Target(s raft.Server) transport.Target {
-	return transport.Target{NodeID: string(s.ID), Addr: c.Resolve(s)}
+	to := c.TargetByID(s)
+	if c.Instance != nil {
+		to.Instance = c.Instance(to.NodeID)
+	}
+	return to
+}
+
+// TargetByID returns the RPC destination for a node whose log may be newer than this node's configuration, such as a
+// leader. Any data directory can answer, unless the id names one.
+func (c *Client) TargetByID(s raft.Server) transport.Target {
+	name, instance := serverid.Split(s.ID)
+	s.ID = raft.ServerID(name)
+	return transport.Target{NodeID: name, Instance: instance, Addr: c.Resolve(s)}
 }
 
 // Leader returns the RPC destination for the leader. ok is false if none is known, or if it is this node, which
 // happens between its election and the start of serving.
 func (c *Client) Leader() (to transport.Target, ok bool) {
 	addr, id := c.LeaderWithID()
-	if id == "" || string(id) == c.Self {
+	if id == "" || serverid.Name(id) == c.Self {
 		return to, false
 	}
-	return c.Target(raft.Server{ID: id, Address: addr}), true
+	return c.TargetByID(raft.Server{ID: id, Address: addr}), true
 }
 
 // Call sends an RPC and waits for the response, until the deadline of ctx or else for Timeout.

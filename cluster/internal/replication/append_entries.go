@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/cluster/internal/thrifty"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -80,7 +81,7 @@ func (ps *pipelines) open(id raft.ServerID, inner raft.AppendPipeline, logs *log
 	p := &pipeline{AppendPipeline: inner, id: id, all: ps, logs: logs, sendLock: make(chan struct{}, 1)}
 	p.appended = make(chan struct{}, 1)
 	if link, ok := inner.(thrifty.Link); ok {
-		p.follower = ps.thrift.Add(string(id), link)
+		p.follower = ps.thrift.Add(serverid.Name(id), link)
 	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -115,7 +116,7 @@ func (ps *pipelines) notifyCommit(id string, c commitPoint) {
 	var idle []*pipeline
 	ps.mu.Lock()
 	for to, p := range ps.byID {
-		if id != "" && id != string(to) {
+		if id != "" && id != serverid.Name(to) {
 			continue
 		}
 		if p.pendingCommit == (commitPoint{}) {

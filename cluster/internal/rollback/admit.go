@@ -2,6 +2,7 @@ package rollback
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -73,7 +74,7 @@ func (g *Guard) rollCall() {
 			best, bestID = p.report.Log, id
 		}
 	}
-	if len(best.Voters) == 0 || !g.all(best.Voters, func(p peer, _ bool) bool { return p.report != nil }) {
+	if !g.allVotersReported(best) {
 		return
 	}
 	if g.admitted.best != nil {
@@ -94,6 +95,23 @@ func (g *Guard) rollCall() {
 	if intact <= len(best.Voters)/2 {
 		g.giveNotice(len(best.Voters)-intact, bestID, best)
 	}
+}
+
+func (g *Guard) allVotersReported(best Log) bool {
+	if len(best.Voters) == 1 && best.votes(g.cfg.ID) { // The copy may be from before the others joined.
+		return g.cfg.AwaitsOthers == nil || !g.cfg.AwaitsOthers()
+	}
+	return len(best.Voters) > 0 && !slices.ContainsFunc(best.Voters, func(id string) bool {
+		r := g.peers[id].report
+		return id != g.cfg.ID && (r == nil || best.knowsOtherwise(id, r.Instance))
+	})
+}
+
+// MayLeadAlone reports whether the node may elect itself if it is the only voter of its configuration.
+func (g *Guard) MayLeadAlone() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.state.Behind == "" || g.admitted.best != nil && g.log.Last.Compare(*g.admitted.best) >= 0
 }
 
 func (g *Guard) giveNotice(behind int, bestID string, best Log) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -69,12 +70,12 @@ func (r *Monitor) markAt(index uint64) Mark {
 	if index > r.committed() || index <= r.host.SnapshotIndex() || r.cfg.Log.GetLog(index, &l) != nil {
 		return Mark{}
 	}
-	return markOf(&l)
+	return MarkOf(&l)
 }
 
-// markOf sums the entry's header, which has a time and a random seed. It leaves out the kind, in which the stand-in
+// MarkOf sums the entry's header, which has a time and a random seed. It leaves out the kind, in which the stand-in
 // of a void entry differs.
-func markOf(l *raft.Log) Mark {
+func MarkOf(l *raft.Log) Mark {
 	const afterKind = 2
 	m := Mark{Position: Position{Term: l.Term, Index: l.Index}}
 	if l.Type == raft.LogCommand {
@@ -104,8 +105,37 @@ func (r *Monitor) known() []Mark {
 	return append(r.history.Marks(), last)
 }
 
+// Outline returns the marks of the committed entries, and a function that reads one from the log.
+func (r *Monitor) Outline() ([]Mark, func(index uint64) Mark) { return r.known(), r.markAt }
+
+// SavedHistory returns the marks in the progress file of another data directory, or none if it cannot be read.
+func SavedHistory(load func(v any) error) []Mark {
+	var saved savedProgress
+	if load(&saved) != nil {
+		return nil
+	}
+	return saved.History
+}
+
+// IsAhead asks a node for its history, and reports whether that has all entries that this node knows to be committed.
+// A build without reports is taken at its word.
+func (r *Monitor) IsAhead(to transport.Target) bool {
+	own := r.report()
+	theirs, err := r.call(to, own)
+	if _, oldBuild := errors.AsType[*transport.RemoteError](err); oldBuild {
+		return true
+	}
+	return err == nil && !theirs.Forked && !r.contradicts(theirs) && theirs.Committed.Index >= own.Committed.Index
+}
+
 // contradicts reports whether a member has committed other entries than this node.
 func (r *Monitor) contradicts(theirs Report) bool {
+	newest := r.lastCommitted().Index
+	for _, m := range theirs.History { // It may have noted another command of a term, as older builds can.
+		if m.Sum != 0 && !r.history.has(m.Index) {
+			r.history.Note(newest, r.markAt(m.Index))
+		}
+	}
 	ours := append(r.known(), r.markAt(theirs.Committed.Index))
 	return contradict(ours, theirs.History) || contradict(ours, []Mark{theirs.Committed})
 }
@@ -145,16 +175,16 @@ var errForked = errors.New("the two nodes have committed different entries")
 func (r *Monitor) checkFork(command any) error {
 	switch c := command.(type) {
 	case *raft.RequestVoteRequest:
-		return r.checkCandidate(string(c.ID))
+		return r.checkCandidate(serverid.Name(c.ID))
 	case *raft.RequestPreVoteRequest:
-		return r.checkCandidate(string(c.ID))
+		return r.checkCandidate(serverid.Name(c.ID))
 	case *raft.InstallSnapshotRequest:
 		return r.checkSnapshot(c)
 	case *raft.AppendEntriesRequest:
 		if err := r.checkEntries(c); err != nil {
 			return err
 		}
-		return r.checkLeader(string(c.ID), c.Term)
+		return r.checkLeader(serverid.Name(c.ID), c.Term)
 	}
 	return nil
 }
@@ -178,9 +208,9 @@ func (r *Monitor) checkEntries(req *raft.AppendEntriesRequest) error {
 	}
 	known := r.known()
 	for _, e := range req.Entries {
-		if e.Index <= committed && contradict(append(known, r.markAt(e.Index)), []Mark{markOf(e)}) {
+		if e.Index <= committed && contradict(append(known, r.markAt(e.Index)), []Mark{MarkOf(e)}) {
 			return r.stop(fmt.Sprintf("its log is committed up to entry %d, but the leader, %s, has another entry %d",
-				committed, req.ID, e.Index))
+				committed, serverid.Name(req.ID), e.Index))
 		}
 	}
 	return nil
@@ -215,7 +245,7 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 	if req.Term < r.cfg.Raft.CurrentTerm() {
 		return nil
 	}
-	id := string(req.ID)
+	id := serverid.Name(req.ID)
 	err := r.exchange(id, r.report())
 	if err := r.judgeLeader(id, err); err != nil {
 		return err

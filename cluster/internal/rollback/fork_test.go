@@ -79,7 +79,8 @@ func (m *member) restart() *member {
 		return m.leader.HandleReport(transport.Identity{NodeID: "follower"}, req)
 	})
 	m.Monitor = NewMonitor(MonitorConfig{
-		ID: "self", Profile: parttest.Profile, Store: m, SyncsLog: func() bool { return true }, Log: m.entries,
+		InstanceOf: func(string) string { return "" },
+		ID:         "self", Profile: parttest.Profile, Store: m, SyncsLog: func() bool { return true }, Log: m.entries,
 		Raft: &raftview.View{Raft: m}, RPC: m.Client("self", network), Logger: parttest.Logger,
 	}, m)
 	return m
@@ -192,5 +193,24 @@ func TestHistoryOutlinesTheNewestTerms(t *testing.T) {
 	want := []Position{{99, 981}, {99, 982}, {99, 990}, {100, 991}, {100, 992}}
 	if len(marks) != marksMax || !slices.Equal(tail, want) {
 		t.Errorf("%d marks that end in %v", len(marks), tail)
+	}
+}
+
+// Nodes compare the first command of a term, so each must find it wherever the configurations lie.
+func TestHistoryNotesTheFirstCommandOfATerm(t *testing.T) {
+	const first, last = 2, 16
+	for configuration := uint64(first + 1); configuration < last; configuration++ {
+		at := func(index uint64) Mark {
+			m := Mark{Position: Position{Term: 1, Index: index}}
+			if index >= first && index != configuration {
+				m.Sum = uint32(index)
+			}
+			return m
+		}
+		var h History
+		h.Extend(at(last), func() Position { return Position{} }, at)
+		if got := h.newest(); got != at(first) {
+			t.Errorf("with a configuration at %d, it has noted %v", configuration, got)
+		}
 	}
 }

@@ -17,6 +17,8 @@ type Config struct {
 	Log          Log
 	// OldCopy is the operator's word that the directory is an old copy.
 	OldCopy bool
+	// AwaitsOthers is that of cluster.Directory, and optional. It must not call the Guard.
+	AwaitsOthers func() bool
 	// ElectionTimeout is Raft's. A candidate counts votes for up to twice as long.
 	ElectionTimeout time.Duration
 	Logger          *slog.Logger
@@ -93,6 +95,7 @@ func (g *Guard) Report(now Log) Report {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.log = now
+	g.advance() // Config.AwaitsOthers may have changed.
 	// An untrusted node says nothing about itself, because that would overwrite the evidence against it.
 	if own := (Progress{g.cfg.Instance, g.state.Epoch, now.Term, now.Synced}); g.epochSaved() && own.after(g.state.Progress[g.cfg.ID]) {
 		g.state.Progress[g.cfg.ID] = own
@@ -108,6 +111,11 @@ func (g *Guard) Observe(from string, r Report, now Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.log = now
+	// A directory that has only the member's name remembers nothing in its place, unless it has succeeded the member.
+	if now.knowsOtherwise(from, r.Instance) && r.Last.Compare(now.Last) <= 0 {
+		g.failed(from, false)
+		return
+	}
 	for _, id := range now.Members {
 		if p, old := r.Progress[id], g.state.Progress[id]; p.after(old) {
 			g.state.Progress[id] = p
@@ -168,6 +176,10 @@ func (g *Guard) Unsupported(id string) {
 func (g *Guard) Failed(id string, starting bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.failed(id, starting)
+}
+
+func (g *Guard) failed(id string, starting bool) {
 	if old := g.peers[id]; !old.heard {
 		g.record(id, peer{starting: starting})
 	}

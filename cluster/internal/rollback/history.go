@@ -58,6 +58,12 @@ func (h *History) Marks() []Mark {
 	return slices.Clone(h.marks)
 }
 
+func (h *History) has(index uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.marks, func(m Mark) bool { return m.Index == index })
+}
+
 func (h *History) newest() (m Mark) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -81,10 +87,15 @@ func (h *History) Extend(last Mark, snapshot func() Position, at func(index uint
 			h.Note(base.Index, Mark{Position: base})
 			continue
 		}
-		// A binary search: low is not new, and next is.
+		// A binary search: low is not new, and next is. A term's first command is looked for entry by entry, because
+		// configurations between the commands would mislead the search, and all nodes must note the same one.
 		low, next := max(from.Index, base.Index), last
 		for low+1 < next.Index {
-			switch m := at(low + (next.Index-low)/2); {
+			step := (next.Index - low) / 2
+			if from.Sum == 0 {
+				step = 1
+			}
+			switch m := at(low + step); {
 			case m.Index == 0:
 				return
 			case isNew(m):

@@ -36,12 +36,15 @@ type Host interface {
 	Failed() error
 }
 
-// MonitorConfig configures a Monitor. All fields but Store are required.
+// MonitorConfig configures a Monitor. All fields but Store and AwaitsOthers are required.
 type MonitorConfig struct {
 	ID, Instance string
-	OldCopy      bool // see cluster.Config
-	Profile      api.Profile
-	Store        Store
+	OldCopy      bool        // see cluster.Config
+	AwaitsOthers func() bool // see cluster.Directory
+	// InstanceOf returns the data directory of a member, or "".
+	InstanceOf func(id string) string
+	Profile    api.Profile
+	Store      Store
 	// SyncsLog reports whether entries are synced before they are acknowledged. If not, a power cut may shorten the
 	// log.
 	SyncsLog func() bool
@@ -92,7 +95,7 @@ func NewMonitor(cfg MonitorConfig, host Host) *Monitor {
 	}
 	r.guard = New(Config{
 		ID: cfg.ID, Instance: cfg.Instance, Saved: saved.State, Log: r.log(),
-		OldCopy: cfg.OldCopy, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
+		OldCopy: cfg.OldCopy, AwaitsOthers: cfg.AwaitsOthers, ElectionTimeout: cfg.Profile.Election, Logger: cfg.Logger,
 	})
 	return r
 }
@@ -142,14 +145,16 @@ const (
 )
 
 func (r *Monitor) log() Log {
-	l := Log{Synced: r.host.Applied()}
+	l := Log{Synced: r.host.Applied(), Instances: make(map[string]string)}
 	if !r.cfg.SyncsLog() {
 		l.Synced = 0
 	}
 	l.Last.Index, l.Last.Term = r.cfg.Raft.LastEntry()
 	l.Term = r.cfg.Raft.CurrentTerm()
 	for _, s := range r.cfg.Raft.Servers() {
-		if l.Members = append(l.Members, string(s.ID)); s.Suffrage == raft.Voter {
+		l.Members = append(l.Members, string(s.ID))
+		l.Instances[string(s.ID)] = r.cfg.InstanceOf(string(s.ID))
+		if s.Suffrage == raft.Voter {
 			l.Voters = append(l.Voters, string(s.ID))
 		}
 	}
@@ -169,6 +174,7 @@ func (r *Monitor) HandleReport(peer transport.Identity, req []byte) ([]byte, err
 	if err := json.Unmarshal(req, &theirs); err != nil {
 		return nil, err
 	}
+	theirs.Instance = peer.Instance
 	forked := r.contradicts(theirs)
 	if forked {
 		r.setForked(peer.NodeID, true)
@@ -198,12 +204,9 @@ func (r *Monitor) lastReport(id string) Report {
 
 // exchange sends a report to a member and takes in the response.
 func (r *Monitor) exchange(id string, own Report) error {
-	ctx, cancel := context.WithTimeout(context.Background(), api.StatusTimeout(r.cfg.Profile))
-	defer cancel()
 	s, _ := r.cfg.Raft.Server(id)
 	s.ID = raft.ServerID(id) // The address book may know a member that an outdated configuration lacks.
-	var theirs Report
-	err := r.cfg.RPC.CallJSON(ctx, r.cfg.RPC.Target(s), peerrpc.MethodProgress, own, &theirs)
+	theirs, err := r.call(r.cfg.RPC.TargetByID(s), own)
 	if _, refused := errors.AsType[*transport.RemoteError](err); refused {
 		r.guard.Unsupported(id)
 	} else if err != nil {
@@ -215,12 +218,26 @@ func (r *Monitor) exchange(id string, own Report) error {
 	return err
 }
 
+func (r *Monitor) call(to transport.Target, own Report) (theirs Report, err error) {
+	body, err := json.Marshal(own)
+	if err != nil {
+		return theirs, err
+	}
+	deadline := r.cfg.RPC.Now().Add(api.StatusTimeout(r.cfg.Profile))
+	resp, peer, err := r.cfg.RPC.CallUntil(context.Background(), deadline, to, peerrpc.MethodProgress, body)
+	if err == nil {
+		err = json.Unmarshal(resp, &theirs)
+	}
+	theirs.Instance = peer.Instance
+	return theirs, err
+}
+
 // tell starts an exchange with a member, unless one is under way or would bring nothing new.
 func (r *Monitor) tell(id string, own Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, now := r.told[id], told{own.Progress[r.cfg.ID], time.Now(), true}
-	current := r.guard.Trusted() && last.own == now.own && now.at.Sub(last.at) < reportPeriod
+	current := r.guard.Trusted() && r.hasLeader() && last.own == now.own && now.at.Sub(last.at) < reportPeriod
 	if id == r.cfg.ID || last.pending || current {
 		return
 	}
@@ -232,6 +249,13 @@ func (r *Monitor) tell(id string, own Report) {
 		r.told[id] = now
 		r.mu.Unlock()
 	})
+}
+
+// hasLeader reports whether this node leads or has just heard from its leader. A leader calls its members all the time.
+// Without one each member does so, because that is how a node that has lost its data learns that it is expected, before
+// it begins a cluster of its own.
+func (r *Monitor) hasLeader() bool {
+	return r.cfg.Raft.State() == raft.Leader || time.Since(r.cfg.Raft.LastContact()) < r.cfg.Profile.Suspicion
 }
 
 func (r *Monitor) reportLoop() {

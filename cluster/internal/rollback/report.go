@@ -35,6 +35,8 @@ type Log struct {
 	Term   uint64   `json:"term"`
 	Last   Position `json:"last"`
 	Voters []string `json:"voters"`
+	// Instances has the data directory of each member, as far as that is known.
+	Instances map[string]string `json:"instances,omitempty"`
 
 	Members []string `json:"-"` // voters and non-voters
 	Synced  uint64   `json:"-"` // the index of a committed entry that would survive a power cut
@@ -42,9 +44,16 @@ type Log struct {
 
 func (l Log) votes(id string) bool { return slices.Contains(l.Voters, id) }
 
+// knowsOtherwise reports whether the member of a name runs on another data directory, according to this log.
+func (l Log) knowsOtherwise(id, instance string) bool {
+	return l.Instances[id] != "" && instance != "" && l.Instances[id] != instance
+}
+
 // Report is what members tell each other, in both directions of an exchange.
 type Report struct {
 	Log
+	// Instance is the sender's data directory. The receiver takes it from the handshake.
+	Instance string              `json:"-"`
 	Progress map[string]Progress `json:"progress"` // by node ID
 	Behind   bool                `json:"behind,omitempty"`
 	// Committed is the last entry that the sender knows to be committed, and History outlines the earlier ones. Forked

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // Screen returns an error for an inbound message that an old copy must not act on, or that comes from across a fork.
@@ -27,7 +28,7 @@ func (r *Monitor) CheckCampaign(voter raft.ServerID, request any) error {
 	case *raft.RequestPreVoteRequest:
 		b = preBallotOf(c)
 	}
-	if r == nil || !r.guard.MayVote(string(voter), b) {
+	if r == nil || !r.guard.MayVote(serverid.Name(voter), b) {
 		return errUntrusted
 	}
 	return nil
@@ -58,7 +59,7 @@ func (r *Monitor) admit(command any) error {
 // allows returns the sender of a message, and the guard's decision.
 func (r *Monitor) allows(command any) (from string, ok bool) {
 	if c, is := command.(raft.WithRPCHeader); is {
-		from = string(c.GetRPCHeader().ID)
+		from = serverid.Name(c.GetRPCHeader().ID)
 	}
 	switch c := command.(type) {
 	case *raft.AppendEntriesRequest:

@@ -37,6 +37,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -46,6 +47,8 @@ type Host interface {
 	Screen(message any) error
 	// Forked reports whether a member has committed other entries than this node.
 	Forked(id string) bool
+	// Admitted reports whether the log has the entry that made this data directory a member.
+	Admitted() bool
 	// Flush waits until the entries that this node appended as the leader are durable.
 	Flush() error
 	// CheckSpace refuses a message that does not fit on the disk.
@@ -67,7 +70,6 @@ type Votes interface {
 
 // Config configures a Filter. All fields are required.
 type Config struct {
-	ID string
 	// Header returns the header of this node's Raft messages.
 	Header func() raft.RPCHeader
 	// Stopping is closed when Raft's shutdown begins.
@@ -137,7 +139,7 @@ func (f *Filter) Break() {
 // handle returns once the message is delivered or answered, or the node closes. It is safe for concurrent use.
 func (f *Filter) handle(rpc raft.RPC) {
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-		f.cfg.Votes.RecordContact(string(req.ID))
+		f.cfg.Votes.RecordContact(serverid.Name(req.ID))
 	}
 	if !f.screen(&rpc) {
 		return
@@ -195,7 +197,7 @@ func (f *Filter) screen(rpc *raft.RPC) bool {
 	// Raft still sees a refused heartbeat, because an old copy has to find the leader in order to catch up.
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	rpc.RespChan = make(chan raft.RPCResponse, 1)
-	return ok && transport.IsHeartbeat(req) && !f.host.Forked(string(req.ID))
+	return ok && transport.IsHeartbeat(req) && !f.host.Forked(serverid.Name(req.ID))
 }
 
 // answerHeartbeat responds as Raft would to a heartbeat from the current leader, and returns false for any other
@@ -206,7 +208,7 @@ func (f *Filter) answerHeartbeat(rpc raft.RPC, req *raft.AppendEntriesRequest) b
 	}
 	r := f.cfg.Raft
 	l := r.Leadership()
-	if r.State() != raft.Follower || l.ID == "" || string(l.ID) != string(req.ID) || l.Term != req.Term {
+	if r.State() != raft.Follower || l.ID == "" || string(l.ID) != serverid.Name(req.ID) || l.Term != req.Term {
 		return false
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{

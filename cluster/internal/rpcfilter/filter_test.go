@@ -22,6 +22,7 @@ type host struct {
 }
 
 func (host) Screen(any) error             { return nil }
+func (host) Admitted() bool               { return false }
 func (host) Flush() error                 { return nil }
 func (host) CheckSpace(raft.RPC) error    { return nil }
 func (h host) StateIndex() (uint64, bool) { return h.applied, true }
@@ -29,7 +30,7 @@ func (host) RecordContact(string)         {}
 
 func newFilter(r *parttest.Raft, h host) *Filter {
 	return New(Config{
-		ID: "n1", Header: func() raft.RPCHeader { return raft.RPCHeader{} }, Votes: h, Raft: r.View(),
+		Header: func() raft.RPCHeader { return raft.RPCHeader{} }, Votes: h, Raft: r.View(),
 		Log: raft.NewInmemStore(), Book: addrbook.New(), Life: lifecycle.New(), Logger: parttest.Logger,
 	}, h)
 }
@@ -117,8 +118,8 @@ func TestRedundantSnapshotIsSkipped(t *testing.T) {
 	}
 }
 
-func TestNoVoteOutsideTheConfiguration(t *testing.T) {
-	f := newFilter(&parttest.Raft{Servers: parttest.Voters("n2")}, host{})
+func TestNoVoteBeforeAdmission(t *testing.T) {
+	f := newFilter(&parttest.Raft{Servers: parttest.Voters("n1")}, host{})
 	if _, response := pass(f, &raft.RequestVoteRequest{}); !errors.Is(response.Error, errNoVote) {
 		t.Error(response)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // hashicorp/raft v1.7.3 identifies candidates and leaders by the address in their message headers (requestVote and
@@ -20,16 +22,15 @@ func setSenderName(h *raft.RPCHeader) {
 	}
 }
 
-var errNoVote = errors.New("this node cannot vote, because it is not in its own configuration")
+var errNoVote = errors.New("this node cannot vote, because its log does not have it as a member")
 
-// identifySender replaces the sender's address in a message. It rejects vote requests if this node is not in its own
-// configuration: Raft without a configuration votes for any candidate, and the sender has mistaken this node for a
-// voter that used to have its address.
+// identifySender replaces the sender's address in a message. It rejects vote requests until this node is admitted. Raft
+// would grant them, and a candidate of an older build may have mistaken this node for its former self.
 func (f *Filter) identifySender(command any) error {
 	switch c := command.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(c.Entries) == 0 && c.PrevLogEntry == 0 { // only on heartbeats, which are infrequent
-			f.cfg.Book.SetIfAbsent(string(c.ID), string(c.Addr)) // this is how a joining node finds its leader
+			f.cfg.Book.SetIfAbsent(serverid.Name(c.ID), string(c.Addr)) // this is how a joining node finds its leader
 		}
 		setSenderName(&c.RPCHeader)
 	case *raft.InstallSnapshotRequest:
@@ -45,7 +46,7 @@ func (f *Filter) identifySender(command any) error {
 }
 
 func (f *Filter) mayVote() error {
-	if _, in := f.cfg.Raft.Server(f.cfg.ID); !in {
+	if !f.host.Admitted() {
 		return errNoVote
 	}
 	return nil

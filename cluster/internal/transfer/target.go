@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
-	"github.com/redoubtdb/redoubt/transport"
 )
 
 // BestTarget returns the voter that a transfer would try first.
@@ -52,7 +51,7 @@ func (c *Coordinator) awaitTarget(ctx context.Context, target raft.Server) error
 	want, applied, term := c.cfg.Raft.LastIndex(), c.host.Applied(), c.cfg.Raft.CurrentTerm()
 	c.cfg.Replication.NotifyCommit(string(target.ID))
 	for wait := time.Millisecond; ; wait = min(2*wait, c.cfg.Profile.Commit) {
-		resp, err := c.cfg.RPC.Call(ctx, transport.Target{NodeID: string(target.ID), Addr: string(target.Address)},
+		resp, err := c.cfg.RPC.Call(ctx, c.cfg.RPC.Target(target),
 			peerrpc.MethodProbe, probe.Request(0))
 		if err == nil {
 			var p probe.Response

@@ -72,6 +72,7 @@ type Transport interface {
 	DisconnectNotifier
 	HandlerSetter
 	Releaser
+	RosterSetter
 }
 
 // DepthSetter limits the requests with entries that are in flight to one follower.
@@ -85,6 +86,11 @@ type HandlerSetter interface{ SetHandler(h func(raft.RPC)) }
 
 // Releaser aborts the requests that Raft's shutdown would wait for.
 type Releaser interface{ Release() }
+
+// RosterSetter sends a message only to the data directory that a function names for its server, if it names one.
+type RosterSetter interface {
+	SetRoster(lookup func(id raft.ServerID) (instance string, member bool))
+}
 
 // Pipeline is all that a stream of entries offers beyond raft.AppendPipeline.
 type Pipeline interface {

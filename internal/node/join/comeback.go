@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,11 +9,12 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
-// A node that was removed comes back as a new member if its settings say that the cluster wants it (ADR 55). Otherwise
-// a removal is final, and survives a reboot of the machine.
+// A node that was removed comes back as a new member if its settings say that the cluster wants it
+// (docs/MEMBERSHIP.md). Otherwise a removal is final, and survives a reboot of the machine.
 
 // ErrComeback ends a node that is to start again as a new member, after Joiner.SetAside.
 var ErrComeback = errors.New("this node was removed from its cluster, and joins it again as a new member")
@@ -79,6 +81,23 @@ func checkObsolete(own cluster.NodeStatus, st *cluster.ClusterStatus) error {
 		return fmt.Errorf("node %s runs elsewhere, at %s", own.ID, m.RespAddr)
 	case leader.AppliedIndex < own.CommitIndex:
 		return errors.New("the node's log is longer than the leader's: was the cluster put back from a copy?")
+	}
+	return nil
+}
+
+// ErrPlainID ends a node that is to start again under its name alone.
+var ErrPlainID = errors.New("this node has joined a cluster whose upgrade is not final, and restarts under the id that it has there")
+
+// AwaitPlainID returns ErrPlainID once it has stored the plain id by which the cluster has added this node. It returns
+// nil once that can no longer happen, or ctx ends.
+func (m *Member) AwaitPlainID(ctx context.Context) error {
+	for id := m.dir.Identity(); !serverid.IsPlain(id.RaftID()) && tick.Wait(ctx, tick.Idle); {
+		if m.node.NeedsPlainID() {
+			return cmp.Or(m.dir.SetServerID(id.NodeID), ErrPlainID)
+		}
+		if rec, _ := m.node.Machine().Member(id.NodeID); rec.ServerID == id.ServerID {
+			break
+		}
 	}
 	return nil
 }

@@ -2,24 +2,28 @@ package join
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Nodes started with the same bootstrap-expect N and join settings form a cluster by themselves. One bootstraps and the
-// others join it as usual. A node does not bootstrap if it finds an existing cluster, cannot reach every join address,
-// or finds other than N nodes, so two sides of a partition cannot both do so. The node with the lowest id bootstraps
-// once a majority reports having found the same nodes. If it crashes meanwhile, it restarts either with state, and
-// leads, or without, and discovers again.
+// others join it as usual. A node does not bootstrap if it finds an existing cluster or is called by one, if it cannot
+// reach every join address, or if it finds other than N nodes, so two sides of a partition cannot both do so. The node
+// with the lowest id bootstraps once a majority reports having found the same nodes. If it crashes meanwhile, it
+// restarts either with state, and leads, or without, and discovers again.
 
 const (
-	discoveryInterval = 500 * time.Millisecond
+	discoveryInterval = 300 * time.Millisecond
 	// discoveryLogPeriod limits how often the reason for waiting is logged.
 	discoveryLogPeriod = 10 * time.Second
 )
@@ -27,6 +31,8 @@ const (
 // discovery is the result of one round of discovery.
 type discovery struct {
 	cluster     string              // an address of a node that is in a cluster
+	clusterID   string              // of that node
+	expected    *expectedError      // set if a cluster calls one of the nodes without a cluster
 	found       map[string][]string // nodes without a cluster, and the ids that each has found
 	unreachable []string            // addresses that did not answer
 }
@@ -34,15 +40,20 @@ type discovery struct {
 // discover runs rounds of discovery until this node is in a cluster.
 func (m *Member) discover(ctx context.Context, named []string) {
 	var logged time.Time
-	for {
+	var loggedLevel slog.Level
+	for started := time.Now(); ; {
 		g := m.discoverOnce(ctx, named)
-		err := m.formCluster(ctx, g)
+		err := m.formCluster(ctx, g, time.Since(started))
 		if m.memberCount() > 0 {
 			return
 		}
-		if err != nil && time.Since(logged) > discoveryLogPeriod {
-			logged = time.Now()
-			m.log.Info("no cluster yet", "reason", err)
+		level := slog.LevelInfo
+		if errors.As(err, new(*expectedError)) {
+			level = slog.LevelError
+		}
+		if err != nil && (level > loggedLevel || time.Since(logged) > discoveryLogPeriod) {
+			logged, loggedLevel = time.Now(), level
+			m.log.Log(ctx, level, "no cluster yet", "reason", err)
 		}
 		if !tick.Sleep(ctx, discoveryInterval) {
 			return
@@ -51,7 +62,7 @@ func (m *Member) discover(ctx context.Context, named []string) {
 }
 
 // formCluster joins an existing cluster, or bootstraps if that falls to this node. The error says what it waits for.
-func (m *Member) formCluster(ctx context.Context, g discovery) error {
+func (m *Member) formCluster(ctx context.Context, g discovery, listened time.Duration) error {
 	if g.cluster != "" {
 		if err := m.Join(ctx, g.cluster); err != nil {
 			return err
@@ -61,8 +72,19 @@ func (m *Member) formCluster(ctx context.Context, g discovery) error {
 	}
 	self := m.cfg.NodeID
 	m.node.SetDiscovered(g.ids(self))
-	if err := g.shouldBootstrap(self, m.cfg.Expect); err != nil {
+	if err := m.checkNotExpected(g); err != nil {
+		// Only a handshake shows a call, so a caller that is still interested has to connect again.
+		m.peers.Drop(func(transport.Identity) bool { return true })
 		return err
+	}
+	if former := storage.QuarantinePath(m.dir.Path()); former != "" {
+		return fmt.Errorf("this node has set its data aside in %s to join its cluster again, so it begins no other", former)
+	}
+	if err := g.shouldBootstrap(self, m.cfg.Expect); err != nil && !m.waitsToBootstrap {
+		return err
+	}
+	if listened < m.listenPeriod() {
+		return nil
 	}
 	if m.cfg.Witness {
 		return fmt.Errorf("%s is a witness and cannot bootstrap the cluster: give the witness the id that sorts last", self)
@@ -108,10 +130,13 @@ func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 			g.unreachable = append(g.unreachable, a.addr)
 		case len(a.st.Members) > 0:
 			if _, led := a.st.Leader(); led || g.cluster == "" { // A removed node cannot pass a join on.
-				g.cluster = a.addr
+				g.cluster, g.clusterID = a.addr, a.st.ClusterID
 			}
 		case a.st.NodeID != m.cfg.NodeID:
 			g.found[a.st.NodeID] = a.st.Discovered
+			if a.st.CalledBy != "" {
+				g.expected = &expectedError{a.st.NodeID, a.st.CalledBy}
+			}
 		}
 	}
 	slices.Sort(g.unreachable)

@@ -2,8 +2,16 @@
 // joins an existing one, finds members that have moved, and replaces unusable data with the cluster's. It asks other
 // nodes at their client ports, because those are the addresses that operators configure.
 //
-// Two rules hold throughout. A node does not start a second cluster next to one that it can detect, so a failed join
-// never leads to a bootstrap. And data is set aside only if it holds no write or a majority does without it.
+// docs/MEMBERSHIP.md tells the life of a member, and docs/adr/0055 has the table of what a node decides from what it
+// has and hears. Three rules hold throughout:
+//
+//   - A node begins no cluster next to one that it can detect, so a failed join never leads to a bootstrap.
+//   - Data are set aside only if they hold no write, or if a cluster that has a leader does without them.
+//   - What was set aside is deleted only with proof that the cluster holds its writes, or at an operator's command.
+//
+// For example, a node with rejoin finds its log damaged. It has the leader remove it, moves its files aside, and starts
+// again empty, with a new instance and so a new server id. It joins and copies the data. Then it compares the old files
+// with the cluster's history, and deletes them, or names them in the status.
 //
 // The server calls the package from one goroutine, in the order of its startup:
 //
@@ -11,7 +19,7 @@
 //	the data directory is open     Joiner.Open
 //	the peer port is open          Member.Check
 //	the Raft node is open          Member.Attach
-//	clients are served             Member.Start, whose goroutine Member.Close stops and waits for
+//	clients are served             Member.Start, whose goroutines Member.Close stops and waits for
 //	the node has stopped           Joiner.SetAside, if Member.AwaitComeback has returned true
 //
 // Any goroutine may call the other methods of Member.

@@ -22,13 +22,18 @@ const (
 // join never leads to a bootstrap. A node with state is already a member, and uses the addresses only to find peers
 // that have moved.
 func (m *Member) Start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	m.stop = cancel
+	if m.awaitsOthers.Load() {
+		m.running.Go(func() { m.hearOthers(ctx) })
+	}
 	addrs := m.joinAddrs()
-	if len(addrs) == 0 && m.cfg.Expect != 1 {
+	if len(addrs) == 0 && m.cfg.Expect != 1 && !m.waitsToBootstrap {
 		m.logAlone()
 		return
 	}
 	run := m.joinLoop
-	if m.cfg.Expect > 0 {
+	if m.cfg.Expect > 0 || m.waitsToBootstrap {
 		run = m.discover
 	}
 	switch {
@@ -39,8 +44,6 @@ func (m *Member) Start() {
 	default:
 		return // The node has just bootstrapped.
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	m.stop = cancel
 	m.running.Go(func() { run(ctx, addrs) })
 }
 

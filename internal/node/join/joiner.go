@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -26,7 +27,9 @@ type Config struct {
 	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
 	Bootstrap bool     // create a single-node cluster, unless there is a cluster already
 	Expect    int      // create a cluster once this many nodes have found each other; 0 disables it
+	Force     bool     // create it even if another cluster counts on this node
 	Witness   bool
+	OldCopy   bool // the operator says that the data were put back from a copy
 	Rejoin    bool // the operator allows unusable data to be replaced
 	// Size returns cluster-size, or 0 if it is not set. Any goroutine may call it.
 	Size func() int
@@ -54,13 +57,17 @@ func New(cfg Config) *Joiner { return &Joiner{&finder{cfg: cfg, log: cfg.Logger}
 type Member struct {
 	*finder
 	dir      *storage.Dir
-	hadState bool          // the data directory had Raft state when it was opened
-	respAddr string        // this node's client address; set by Check
-	node     *cluster.Node // set by Attach
+	hadState bool                 // the data directory had Raft state when it was opened
+	respAddr string               // this node's client address; set by Check
+	peers    *transport.Transport // set by Check
+	node     *cluster.Node        // set by Attach
 
-	// These hold the first peer of each kind that NotePeer has seen.
-	callers    chan transport.Identity // a cluster member, while this node is not in a cluster
-	successors chan transport.Identity // a member of a later generation of this node's cluster
+	successors chan transport.Identity // holds the first member of a later generation that NotePeer has seen
+	lastCall   atomic.Pointer[call]    // see NoteCall
+	// waitsToBootstrap is set by Check if only a call keeps the node from creating the cluster that it was told to.
+	waitsToBootstrap bool
+	awaitsOthers     atomic.Bool // see AwaitsOthers
+	former           formerData
 
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 
@@ -75,7 +82,7 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 	}
 	m := &Member{
 		finder: j.finder, dir: dir, stop: func() {},
-		callers: make(chan transport.Identity, 1), successors: make(chan transport.Identity, 1),
+		former: formerData{dir: dir.Path(), log: j.log}, successors: make(chan transport.Identity, 1),
 	}
 	if dir.Identity().HasState {
 		var err error
@@ -89,6 +96,14 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 			return nil, fmt.Errorf("node-id %w", err)
 		}
 	}
+	// The id is final once the node has state, and until then no cluster has taken it.
+	if id := dir.Identity(); !id.HasState {
+		if err := dir.SetServerID(string(serverid.New(id.NodeID, id.Instance))); err != nil {
+			return nil, err
+		}
+	}
+	m.awaitsOthers.Store(m.hadState && j.cfg.OldCopy && (len(j.cfg.Addrs) > 0 || j.wantedSize() > 1))
+	m.former.list()
 	if m.hadState && j.cfg.Bootstrap {
 		j.log.Info("this node has state: bootstrap is ignored")
 	}
@@ -97,15 +112,11 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 
 // NotePeer must be given every peer that the transport meets before the Raft node is open. Check goes by them.
 func (m *Member) NotePeer(peer transport.Identity) {
-	met := m.successors
-	switch own := m.dir.Identity().ClusterID; {
-	case own == "" && peer.ClusterID != "":
-		met = m.callers
-	case !cluster.Supersedes(peer.ClusterID, own):
+	if !cluster.Supersedes(peer.ClusterID, m.dir.Identity().ClusterID) {
 		return
 	}
 	select {
-	case met <- peer:
+	case m.successors <- peer:
 	default:
 	}
 }
@@ -113,14 +124,14 @@ func (m *Member) NotePeer(peer transport.Identity) {
 // Check asks the other nodes whether Raft may start, and reports whether it should bootstrap a cluster. respAddr is
 // this node's client address.
 func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
-	m.respAddr = respAddr
+	m.peers, m.respAddr = peers, respAddr
 	if m.hadState {
 		return false, m.checkSuccessor(peers, book)
 	}
-	return m.checkBootstrap()
+	return m.checkBootstrap(), nil
 }
 
-// Attach supplies the Raft node, which Start, Join and DropQuarantine need.
+// Attach supplies the Raft node, which Start, Join and TendFormerData need.
 func (m *Member) Attach(node *cluster.Node) { m.node = node }
 
 // Close stops the goroutine of Start and waits for it. It may be called more than once.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,10 +45,18 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 			asked.Go(func() { _ = peers.Handshake(ctx, e.Addr) })
 		}
 	}
+	if m.cfg.Rejoin { // The recovered cluster may run at addresses that this node has never known.
+		for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, m.cfg.Addrs))) {
+			if a.err == nil {
+				m.NotePeer(transport.Identity{ClusterID: a.st.ClusterID})
+			}
+		}
+	}
 	asked.Wait()
 	select {
 	case peer := <-m.successors:
-		if m.dir.Identity().NotSuccessor == peer.ClusterID || m.clusterHasLeader(book) {
+		wentOn := m.dir.Identity().NotSuccessor == peer.ClusterID || m.clusterHasLeader(book)
+		if wentOn && !m.YieldsTo(context.Background(), peer.ClusterID) {
 			return nil // Once running, the node reports that there are two clusters.
 		}
 		err := &cluster.SupersededError{By: peer.ClusterID}
@@ -56,6 +65,26 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 	default:
 		return nil
 	}
+}
+
+// YieldsTo implements cluster.Directory.YieldsTo. The setting rejoin may stay on for ever, so it says nothing by
+// itself. The operator has chosen the recovered cluster if join also names that cluster's nodes, and no others.
+func (m *Member) YieldsTo(ctx context.Context, clusterID string) bool {
+	if !m.cfg.Rejoin {
+		return false
+	}
+	var recovered *cluster.ClusterStatus
+	var rest []string
+	for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, m.cfg.Addrs))) {
+		if a.err != nil || a.st.ClusterID != clusterID {
+			rest = append(rest, a.addr)
+		} else if _, led := a.st.Leader(); led {
+			recovered = a.st
+		}
+	}
+	return recovered != nil && !slices.ContainsFunc(rest, func(addr string) bool {
+		return !slices.ContainsFunc(recovered.Members, func(m cluster.MemberStatus) bool { return m.Voter && m.RespAddr == addr })
+	})
 }
 
 // clusterHasLeader reports whether this node's own cluster still has a leader, which means that it never lost quorum.

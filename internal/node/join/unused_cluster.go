@@ -56,6 +56,7 @@ func isBookkeeping(e *storage.LogEntry) bool {
 		h, _, err := fsm.DecodeEntry(e.Data)
 		return err == nil && slices.Contains([]fsm.EntryKind{
 			fsm.EntryInit, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryLevel, fsm.EntryTick, fsm.EntryCompare,
+			fsm.EntryBudget,
 		}, h.Kind)
 	}
 	return true // Raft's other entries carry no data.

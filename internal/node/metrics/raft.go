@@ -9,6 +9,8 @@ import (
 
 	gometrics "github.com/armon/go-metrics"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // RaftSink is a go-metrics sink that exports hashicorp/raft's metrics to Prometheus under the same names. Raft calls it
@@ -62,7 +64,7 @@ func (s *RaftSink) series(kind Type, key []string, labels []gometrics.Label) *ra
 	named, peer := len(name), ""
 	for _, l := range labels {
 		if l.Name == raftPeerLabel {
-			peer = l.Value
+			peer = serverid.Name(l.Value)
 			name = append(append(name, '/'), peer...)
 		}
 	}

@@ -106,6 +106,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.Node.RetryEntry(ctx)
 	case clusterclient.OpArchiveBase:
 		return b.Node.RequestArchiveBase()
+	case clusterclient.OpDiscard:
+		return b.s.member.Discard(args)
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
 	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,
@@ -136,7 +138,11 @@ func (b *backend) ClusterStatus(ctx context.Context, detail bool) ([]byte, error
 	if detail {
 		return json.Marshal(b.Node.ClusterDetail(ctx))
 	}
-	return json.Marshal(b.Node.ClusterStatus(ctx))
+	st := b.Node.ClusterStatus(ctx)
+	if len(st.Members) == 0 {
+		st.CalledBy = b.s.member.CalledBy()
+	}
+	return json.Marshal(st)
 }
 
 func (b *backend) KeyspaceInfo() []info.Keyspace {

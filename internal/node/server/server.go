@@ -138,6 +138,10 @@ func (s *server) endAfter(cause error) error {
 	if errors.Is(cause, join.ErrComeback) {
 		return s.comeBack()
 	}
+	if errors.Is(cause, join.ErrPlainID) {
+		s.log.Info(cause.Error())
+		return ErrRestart
+	}
 	s.logs.logFatal("stopped", cause)
 	return cause
 }

@@ -70,6 +70,11 @@ type server struct {
 // start starts the node. If its data is unusable and --rejoin is set, it starts over with the cluster's data.
 func (p *process) start() (*server, error) {
 	joiner := p.newJoiner()
+	if storage.QuarantineInterrupted(p.cfg.String("dir")) {
+		if err := joiner.SetAside(); err != nil {
+			return nil, err
+		}
+	}
 	if err := joiner.LeaveUnusedCluster(); err != nil {
 		return nil, err
 	}
@@ -146,6 +151,7 @@ func (s *server) verify(peer transport.Identity) error {
 		}
 		return transport.ErrStarting
 	}
+	s.member.NoteCall(peer)
 	if n := s.opened.Load(); n != nil {
 		return n.VerifyPeer(peer)
 	}
@@ -181,7 +187,7 @@ func (s *server) startNode() error {
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
 		CurrentSecret: func() []byte { return []byte(s.cfg.String("masterauth")) },
 		Self:          s.identity,
-		Verify:        s.verify, Logger: s.log, Network: s.sim.Network,
+		Verify:        s.verify, OnShardCall: s.member.NoteCall, Logger: s.log, Network: s.sim.Network,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
@@ -219,7 +225,8 @@ func (s *server) startNode() error {
 	s.spawn(s.watchRemoval)
 	s.spawn(s.pilot().Resize)
 	s.spawn(s.measureDisk)
-	s.spawn(func(ctx context.Context) { s.member.DropQuarantine(ctx, s.loading.Load) })
+	s.spawn(s.watchServerID)
+	s.spawn(s.member.TendFormerData)
 	if err := s.startHTTP(s.keys); err != nil {
 		s.resp.Close(0)
 		return err
@@ -299,7 +306,10 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft}),
 		Peers:     s.transport, Storage: storageAdapter{s.dir}, Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
-		Eviction:     evictionConfig(s.cfg),
+		Eviction: evictionConfig(s.cfg),
+		Directory: cluster.Directory{
+			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers, YieldsTo: s.member.YieldsTo, Kept: s.member.Kept,
+		},
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
 		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: s.logs.raft,
 		SourceAuth: func() (user, password string) { return s.cfg.String("masteruser"), s.cfg.String("masterauth") },

@@ -21,6 +21,13 @@ func (s *server) watchRemoval(ctx context.Context) {
 	}
 }
 
+// watchServerID ends a node that is to start again under another server id.
+func (s *server) watchServerID(ctx context.Context) {
+	if err := s.member.AwaitPlainID(ctx); err != nil && !s.stopping.Load() {
+		s.fail(err)
+	}
+}
+
 // comeBack sets the data of a stopped node aside, so that it starts again with an empty directory.
 func (s *server) comeBack() error {
 	s.log.Warn(join.ErrComeback.Error())

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
@@ -64,12 +65,11 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 	if len(o.Voters) == 0 && o.Ballot != 0 {
 		end.servers = slices.DeleteFunc(end.servers, func(s raft.Server) bool { return !slices.Contains(o.Members, nodeID(s)) })
 	}
-	i := slices.IndexFunc(end.servers, func(s raft.Server) bool { return nodeID(s) == d.Identity().NodeID })
-	if i < 0 {
+	if !slices.ContainsFunc(end.servers, func(s raft.Server) bool { return nodeID(s) == d.Identity().NodeID }) {
 		return errors.New("by the archived entries this node was removed from its cluster")
 	}
 	entries, err := cluster.SiteRecoveryEntries(
-		end.index, term, max(now.UnixMilli(), end.stamp), o.To, end.servers[i].ID, end.servers, o.Voters)
+		end.index, term, max(now.UnixMilli(), end.stamp), o.To, d.Identity().RaftID(), end.servers, o.Voters)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 }
 
 // nodeID returns the name by which people and commands know a server.
-func nodeID(s raft.Server) string { return string(s.ID) }
+func nodeID(s raft.Server) string { return serverid.Name(s.ID) }
 
 // termKey is Raft's key for the current term.
 var termKey = []byte("CurrentTerm")

@@ -15,6 +15,8 @@ type beginning struct {
 	build func(*world)
 	// sampled keeps a costly beginning out of the pairs of moves, and out of most kills.
 	sampled bool
+	// special leaves only the moves that need this beginning.
+	special bool
 }
 
 var beginnings = []beginning{
@@ -25,6 +27,7 @@ var beginnings = []beginning{
 	{name: "upgrading", build: func(w *world) { w.upgrade("no") }},
 	{name: "sites", build: (*world).beginSites},
 	{name: "shards", build: (*world).beginShards, sampled: true},
+	{name: "shard-sites", build: (*world).beginShardSites, special: true},
 }
 
 // addShard adds three machines that are off.
@@ -110,13 +113,12 @@ func (w *world) beginSites() {
 	w.formed()
 }
 
-// beginShards has two shards, and slots that begin to move just as the operator makes the first move.
-func (w *world) beginShards() {
+// twoShards makes one cluster of two, and gives the second some slots. Both are in a zone, unless that is empty.
+func (w *world) twoShards(zone string) *shardadmin.Operation {
 	first, second := w.addShard(), w.addShard()
+	w.set("zone", zone, w.machines...)
 	w.set("bootstrap-expect", "3", second.main...)
-	w.mu.Lock()
-	w.ledger.spare = second // A new shard must be empty.
-	w.mu.Unlock()
+	w.stopTheWorld(func() { w.ledger.spare = second }) // A new shard must be empty.
 	w.start(second.main...)
 	w.shards = w.shards[:1]
 	w.grow(first)
@@ -127,11 +129,25 @@ func (w *world) beginShards() {
 	if _, err := o.MoveSlots(w.ctx, "0-5000", second.main[0].respAddr()); err != nil {
 		w.violatef("no beginning: move-slots: %v", err)
 	}
-	w.mu.Lock()
-	w.ledger.spare = nil
-	w.mu.Unlock()
+	w.stopTheWorld(func() { w.ledger.spare = nil })
 	w.shards = append(w.shards, second)
 	w.formed()
+	return o
+}
+
+// beginShardSites has two shards in zone a, each with one standby in zone b.
+func (w *world) beginShardSites() {
+	w.twoShards("a")
+	for _, s := range w.shards {
+		s.far = []*machine{w.addMachine(s, "zone", "b", "standby", "yes", "join", addresses(s.main...))}
+		w.start(s.far...)
+	}
+	w.formed()
+}
+
+// beginShards has two shards, and slots that begin to move just as the operator makes the first move.
+func (w *world) beginShards() {
+	o := w.twoShards("")
 	w.afterBeginning = func() {
 		w.running.Go(func() {
 			_, err := o.Rebalance(w.ctx, shardadmin.BySlots)

@@ -34,6 +34,8 @@ type ledger struct {
 	destroyed map[string]bool
 	// survivors has the keys on the survivor of each recovery, by the id of the cluster that it made.
 	survivors map[string]map[string]bool
+	// farSiteHad has keys that no takeover by the far site may lose.
+	farSiteHad map[string]bool
 	// mistake is a machine that was recovered although its cluster is alive. Its writes are taken in vain.
 	mistake *machine
 	// spare is a shard that clients must not use yet.
@@ -319,7 +321,7 @@ func (w *world) checkWrites(served map[string]bool, serves bool) {
 // recoveredWithoutLocked reports whether the survivor of a later generation than the write's did not have it.
 func (w *world) recoveredWithoutLocked(wr *write) bool {
 	for id, had := range w.ledger.survivors {
-		if id != wr.clusterID && !cluster.Supersedes(wr.clusterID, id) && !had[wr.key] {
+		if id != wr.clusterID && !cluster.Supersedes(wr.clusterID, id) && !had[wr.key] && !w.ledger.farSiteHad[wr.key] {
 			w.notef("%s is beyond help: %s", wr.key, recoveredWithout)
 			return true
 		}

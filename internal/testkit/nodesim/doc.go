@@ -1,4 +1,5 @@
-// Package nodesim runs whole nodes and their operator under virtual time, and checks that no acknowledged write is lost.
+// Package nodesim runs whole nodes and their operator under virtual time, and checks that no acknowledged write is
+// lost.
 //
 // Package cluster/simtest attacks Raft's messages and disks, and ends at cluster.Node. This one attacks the life of a
 // member. Its nodes run the code of "redoubt server" from the flags on, on real data directories and an in-memory

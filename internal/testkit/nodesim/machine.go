@@ -21,13 +21,12 @@ import (
 
 // machine is a place where a node can run, with a supervisor that restarts it. world.mu guards its fields.
 type machine struct {
-	number int
-	shard  *shard
-	// settings are the flags of the next start. once has further ones, for that start alone.
-	settings, once map[string]string
-	volume         *volume
-	on             bool     // the operator wants it to run
-	process        *process // nil while none runs
+	number   int
+	shard    *shard
+	settings map[string]string // the flags of the next start
+	volume   *volume
+	on       bool     // the operator wants it to run
+	process  *process // nil while none runs
 
 	earlier   []*volume // copies of its volume, oldest first
 	unmounted []*volume // volumes that the operator has replaced by mistake
@@ -85,7 +84,9 @@ func (w *world) superviseLocked(m *machine) {
 		return
 	}
 	settings := maps.Clone(m.settings)
-	maps.Copy(settings, m.once)
+	if m.volume.rewound && m.volume.flagged {
+		settings["old-copy"] = "yes"
+	}
 	var args []string
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if settings[name] != "" {
@@ -125,9 +126,6 @@ func (w *world) bury(m *machine, p *process, cause error) {
 		}
 		w.notef("%s has ended: %v", m, cause)
 		m.process, m.volume = nil, w.copyOf(m.volume)
-		if p.node.Load() != nil {
-			m.once = nil
-		}
 		delay := restartDelay
 		if errors.Is(cause, server.ErrRestart) {
 			delay = time.Millisecond

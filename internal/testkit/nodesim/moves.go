@@ -57,6 +57,7 @@ var moves = []move{
 	{name: "shrink-and-grow", make: (*world).shrinkAndGrow, roles: theFirst},
 	{name: "restart-all", make: (*world).restartAll, roles: theFirst},
 	{name: "recover", make: func(w *world, m *machine) { w.recoverFrom(m, true) }, roles: both},
+	{name: "recover-running", make: (*world).recoverRunning, roles: both},
 	{name: "recover-lagging", make: (*world).recoverLagging, roles: another},
 	{name: "recover-cut-off", make: (*world).recoverCutOff, roles: another},
 	{name: "switch-zone", make: (*world).switchZone, roles: farNode, needs: "sites"},
@@ -67,6 +68,7 @@ var moves = []move{
 	{name: "takeover-rebuild", make: takeover{rebuild: true}.make, roles: farNode, needs: "sites"},
 	{name: "takeover-remove-rebuild", make: takeover{remove: true, rebuild: true}.make, roles: farNode, needs: "sites"},
 	{name: "rebuild-then-takeover", make: (*world).rebuildThenTakeOver, roles: farNode, needs: "sites"},
+	{name: "takeover-after-move", make: (*world).takeOverAfterMove, roles: farNode, needs: "shard-sites"},
 	{name: "lose-shard", make: (*world).loseShard, roles: theFirst, needs: "shards"},
 }
 

@@ -1,6 +1,7 @@
 package nodesim
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 	"github.com/redoubtdb/redoubt/internal/tools/recovery"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 // recoverFrom follows docs/DISASTER.md after the loss of all nodes but one. The others come back with --rejoin, and one
@@ -27,6 +29,29 @@ func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 	w.start(survivor)
 	time.Sleep(time.Second)
 	w.startInAnyOrder(others)
+}
+
+// recoverRunning recovers beside a survivor that keeps running, while the others come back empty, as in Kubernetes.
+func (w *world) recoverRunning(survivor *machine) {
+	others := without(survivor.shard.main, survivor)
+	w.kill(others...)
+	for _, m := range others {
+		w.replaceVolume(m, w.newVolume())
+	}
+	w.start(others...)
+	time.Sleep(3 * time.Second)
+	for range 3 {
+		o := recovery.Options{NoArchive: true, Patience: settleLimit}
+		p, err := recovery.PlanMajority(w.ctx, w.admin(survivor), o)
+		if err == nil {
+			err = w.runPlan(p, o)
+		}
+		w.notef("recover at %s: %v", survivor, err)
+		if err == nil {
+			return
+		}
+		time.Sleep(restartDelay)
+	}
 }
 
 // recoverLagging recovers from a node that has missed the latest writes.
@@ -52,8 +77,9 @@ func (w *world) recoverCutOff(m *machine) {
 		w.lose(m)
 	}
 	w.stopTheWorld(func() { w.ledger.mistake = nil })
-	if w.steps != nil && w.steps.kill.Step != 0 {
-		w.stopTheWorld(func() { w.excuseLocked(recoveredWithout) }) // The others may have lacked a quorum when they met it.
+	// The others may have lacked a quorum when they met it, and other shards take it for the true one.
+	if w.steps != nil && w.steps.kill.Step != 0 || len(w.shards) > 1 {
+		w.stopTheWorld(func() { w.excuseLocked(recoveredWithout) })
 	}
 }
 
@@ -65,11 +91,14 @@ func (w *world) recoverDirectory(m *machine, force bool) bool {
 	}
 	var id string
 	if err == nil {
-		id, err = s.Recover(time.Now())
+		id, err = s.Recover(w.ctx, force)
 	}
 	w.notef("recover %s: %s %v", m, id, err)
 	if err != nil {
 		return false
+	}
+	if len(w.shards) > 1 {
+		w.excuseHealth("the survivor may have lost the keys of slots that it had received")
 	}
 	w.stopTheWorld(func() {
 		m.volume.rewound = false
@@ -176,6 +205,24 @@ func (w *world) rebuildThenTakeOver(m *machine) {
 	w.start(near...)
 }
 
+// takeOverAfterMove moves slots to a shard whose standby is down, and then loses the near site. The keys that the far
+// site has had must not be lost.
+func (w *world) takeOverAfterMove(behind *machine) {
+	source, target := w.shards[0], w.shards[1]
+	w.stopTheWorld(func() { source.far[0].volume.addKeys(w.ledger.farSiteHad) })
+	w.kill(behind)
+	ctx, cancel := context.WithTimeout(w.ctx, 10*time.Second)
+	defer cancel()
+	o := &shardadmin.Operation{Admin: w.admin(source.main[0]), Yes: true, Patience: settleLimit, UI: terminal.Discard()}
+	_, err := o.Rebalance(ctx, shardadmin.BySlots)
+	w.notef("rebalance has ended: %v", err)
+	time.Sleep(2 * time.Second)
+	w.kill(slices.Concat(source.main, target.main)...)
+	w.start(behind)
+	time.Sleep(4 * time.Second)
+	w.recoverZoneUntilDone(source.far, "b")
+}
+
 // recoverZoneUntilDone repeats the command, as its messages advise, and reports whether the zone leads.
 func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
 	for range 3 {
@@ -190,28 +237,36 @@ func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
 
 // recoverZone runs "redoubt cluster recover --zone" at a machine, and reports whether it succeeded.
 func (w *world) recoverZone(at *machine, zone string) bool {
-	o := recovery.ZoneOptions{Zone: zone, NoArchive: true, Patience: settleLimit}
+	o := recovery.Options{Zone: zone, NoArchive: true, Patience: settleLimit}
 	plans, err := recovery.PlanZone(w.ctx, w.admin(at), o)
 	for _, p := range plans {
-		if err != nil {
-			break
-		}
-		had := make(map[string]bool)
-		w.stopTheWorld(func() {
-			for _, m := range w.machines {
-				if m.settings["node-id"] == p.Survivor && m.on {
-					addKeysOfDirectory(m.volume.path, had)
-				}
-			}
-		})
-		from := p.ClusterID
-		err = p.Run(w.ctx, o, terminal.Discard())
-		if p.ClusterID != from {
-			w.stopTheWorld(func() { w.ledger.survivors[p.ClusterID] = had })
+		if err == nil {
+			err = w.runPlan(p, o)
 		}
 	}
 	w.notef("recover --zone %s at %s: %v", zone, at, err)
 	return err == nil
+}
+
+// runPlan runs a recovery, and notes what its survivor had.
+func (w *world) runPlan(p *recovery.Plan, o recovery.Options) error {
+	had := make(map[string]bool)
+	w.stopTheWorld(func() {
+		for _, m := range w.machines {
+			if m.settings["node-id"] == p.Survivor && m.on {
+				addKeysOfDirectory(m.volume.path, had)
+			}
+		}
+	})
+	from := p.ClusterID
+	err := p.Run(w.ctx, o, terminal.Discard())
+	if p.ClusterID != from && !p.Overtaken {
+		w.stopTheWorld(func() { w.ledger.survivors[p.ClusterID] = had })
+	}
+	if len(w.shards) > 1 {
+		w.excuseHealth("the survivor may have lost the keys of slots that it had received")
+	}
+	return err
 }
 
 // checkStandbys requires that a site that has returned does not vote.

@@ -76,12 +76,9 @@ func anyCopy(w *world, count int) int { return w.random.IntN(count) }
 // rewind gives a machine that is off one of its earlier volumes.
 func (w *world) rewind(m *machine, choose copyChoice, flagged bool) {
 	v := w.copyOf(m.earlier[choose(w, len(m.earlier))])
-	v.rewound = true
+	v.rewound, v.flagged = true, flagged
 	w.replaceVolume(m, v)
 	w.stopTheWorld(func() {
-		if flagged {
-			m.once = map[string]string{"old-copy": "yes"}
-		}
 		switch {
 		case !flagged && v.isSoleVoter():
 			w.excuseLocked(soleVoterPutBack)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -51,7 +52,7 @@ func (y *tally) run(s Scenario) Result {
 	} else if y.failed <= tracesMax {
 		y.t.Log(trace)
 	}
-	y.t.Errorf("REDOUBT_SIM_SCENARIO=%s: %.300s", s, r.Violations[0])
+	y.t.Errorf("REDOUBT_SIM_SCENARIO=%s: %.400s", s, strings.Join(r.Violations, "; "))
 	return r
 }
 
@@ -66,8 +67,8 @@ func (y *tally) start(f func()) {
 
 func (y *tally) report() {
 	y.running.Wait()
-	fmt.Printf("nodes: seeds=%d failed=%d violations=%d operations=%d faults=%d beyond-help=%d\n",
-		y.runs, y.failed, y.violations, y.operations, y.faults, y.beyondHelp)
+	fmt.Printf("%s: %d seeds, %d failed, %d violations; %d operations; %d faults; %d beyond help\n",
+		y.t.Name(), y.runs, y.failed, y.violations, y.operations, y.faults, y.beyondHelp)
 }
 
 func numberFromEnv(t *testing.T, name string, otherwise int) int {
@@ -105,12 +106,61 @@ func TestScenario(t *testing.T) {
 	t.Log("\n" + strings.Join(newTally(t).run(s).Trace, "\n"))
 }
 
+// TestFaultsFound keeps a scenario for each fault that the simulation has found.
+func TestFaultsFound(t *testing.T) {
+	for fault, text := range map[string]string{
+		"an old copy of the first node evicts the majority": "upgraded/false/put-back-in-outage-flagged:first/false/0/false/1",
+		"the majority believes a sole old copy":             "grown/false/put-back-in-outage:first/false/0/false/1",
+		"a fork within one term goes unnoticed":             "upgrading/false/put-back-oldest:first/false/0/false/1",
+		"replaced directories elect a leader":               "grown/false/miss-two:follower/false/0/false/1",
+		"a replaced directory stays out for ever":           "expected/false/miss:follower/false/0/false/1",
+		"the writes that a recovery lacks are deleted":      "grown/true/recover-lagging:follower/false/0/false/1",
+		"empty nodes are never replaced":                    "expected/false/recover-running:follower/false/0/false/1",
+		"a rebuilt site begins a second cluster":            "sites/false/rebuild-then-takeover:standby/false/0/false/1",
+		"a site that has run for a moment ignores rejoin":   "sites/false/takeover-early-boot:standby/false/0/false/1",
+		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1",
+		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1",
+		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1",
+		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1",
+	} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			s, err := Parse(text)
+			testenv.Must(t, err)
+			newTally(t).run(s)
+		})
+	}
+}
+
+// The new n1 passes the entries in which its former self was the only voter, and the leader dies just then.
+func TestReplacedNodeDoesNotElectItself(t *testing.T) {
+	for _, beginning := range []string{"grown", "upgrading"} {
+		s := Scenario{Beginning: beginning, Moves: []string{"lose:first"}, Kill: Kill{At: "n1 configuration 1", Leader: true}}
+		r := newTally(t).run(s)
+		testenv.Contains(t, strings.Join(r.Trace, "\n"), "is killed at")
+	}
+}
+
+// The checks must notice an operator who destroys data behind their back.
+func TestChecksNoticeALoss(t *testing.T) {
+	moves = append(moves, move{name: "sabotage", make: func(w *world, m *machine) {
+		w.kill(m.shard.main...)
+		for _, m := range m.shard.main {
+			m.volume = m.earlier[0]
+		}
+		w.start(m.shard.main...)
+	}})
+	defer func() { moves = moves[:len(moves)-1] }()
+	r := Scenario{Beginning: "expected", Moves: []string{"sabotage:first"}}.Run(t)
+	testenv.Contains(t, strings.Join(r.Violations, "\n"), "deleted: ")
+}
+
 // TestSingleMoves makes every move after every beginning, and then again with a kill at each of its steps.
 func TestSingleMoves(t *testing.T) {
 	chosen, y := share(t, 5), newTally(t)
 	defer y.report()
 	for _, b := range beginnings {
-		for _, m := range movesAfter(b.name) {
+		for _, m := range movesAfter(b) {
 			for _, snapshot := range []bool{false, true} {
 				y.start(func() {
 					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6)}
@@ -133,9 +183,9 @@ func TestPairsOfMoves(t *testing.T) {
 	chosen, y := share(t, 5), newTally(t)
 	defer y.report()
 	for _, b := range beginnings {
-		for _, one := range movesAfter(b.name) {
-			for _, two := range movesAfter(b.name) {
-				if chosen() && (!b.sampled || rand.IntN(8) == 0) {
+		for _, one := range movesAfter(b) {
+			for _, two := range movesAfter(b) {
+				if chosen() && !b.special && (!b.sampled || rand.IntN(8) == 0) {
 					s := randomScenario(b.name)
 					s.Moves = []string{one, two}
 					y.start(func() { y.run(s) })
@@ -150,9 +200,10 @@ func TestSequences(t *testing.T) {
 	testenv.FullOnly(t, "TestFaultsFound")
 	y := newTally(t)
 	defer y.report()
+	usual := slices.DeleteFunc(slices.Clone(beginnings), func(b beginning) bool { return b.special })
 	for range numberFromEnv(t, "REDOUBT_SIM_RUNS", 10) {
-		s := randomScenario(beginnings[rand.IntN(len(beginnings))].name)
-		all := movesAfter(s.Beginning)
+		b := usual[rand.IntN(len(usual))]
+		s, all := randomScenario(b.name), movesAfter(b)
 		for range 3 + rand.IntN(8) {
 			s.Moves = append(s.Moves, all[rand.IntN(len(all))])
 		}

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 )
 
 // Scenario is one history of a cluster.
@@ -28,7 +29,9 @@ type Scenario struct {
 
 // Kill kills the machine of the last move, or the leader, at one of that move's steps. They are counted from 1.
 type Kill struct {
-	Step   int
+	Step int
+	// At, if set, names the step in place of Step.
+	At     string
 	Leader bool
 }
 
@@ -57,10 +60,10 @@ type Result struct {
 }
 
 // movesAfter returns all moves, with their roles, that apply to a beginning.
-func movesAfter(beginning string) (all []string) {
+func movesAfter(b beginning) (all []string) {
 	for _, m := range moves {
 		for _, r := range m.roles {
-			if (m.needs == "" || m.needs == beginning) && (r != standby || beginning == "sites") {
+			if m.needs == b.name || m.needs == "" && !b.special && (r != standby || b.name == "sites") {
 				all = append(all, m.name+":"+string(r))
 			}
 		}
@@ -75,9 +78,14 @@ func (s Scenario) Run(t *testing.T) Result {
 		root = t.TempDir()
 	}
 	defer os.RemoveAll(root)
-	w := &world{root: root, hasSnapshot: s.Snapshot, history: simtest.NewHistory()}
+	// The tools catch Ctrl-C. The runtime's goroutines for signals must not be started inside the bubble.
+	_, stopCatching := signal.NotifyContext(context.Background(), os.Interrupt)
+	stopCatching()
+	w := &world{root: root, hasSnapshot: s.Snapshot}
 	w.random = rand.New(rand.NewPCG(s.Seed, 1))
-	w.ledger = ledger{destroyed: make(map[string]bool), survivors: make(map[string]map[string]bool)}
+	w.ledger = ledger{
+		destroyed: make(map[string]bool), farSiteHad: make(map[string]bool), survivors: make(map[string]map[string]bool),
+	}
 	var r Result
 	synctest.Test(t, func(*testing.T) { r.Steps = w.play(s) })
 	if why := w.history.Verdict(); why != "" && w.ledger.excuse == "" {
@@ -91,6 +99,7 @@ func (s Scenario) Run(t *testing.T) Result {
 func (w *world) play(s Scenario) (stepsOfLast int) {
 	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // after the recorded volumes were written
 	w.began, w.turn = time.Now(), make(chan struct{}, 1)
+	w.history = registers.New(w.began, nil)
 	w.board = &switchboard{
 		random: rand.New(rand.NewPCG(s.Seed, 2)), listeners: make(map[string]*listener), conns: make(map[*conn]bool),
 	}

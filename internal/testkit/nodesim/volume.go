@@ -19,6 +19,8 @@ type volume struct {
 	path string
 	// rewound is set while the volume lacks something that its node had promised to keep.
 	rewound bool
+	// flagged has the operator pass --old-copy for as long as the volume is rewound.
+	flagged bool
 }
 
 func (w *world) newVolume() *volume {
@@ -30,7 +32,7 @@ func (w *world) newVolume() *volume {
 // copyOf copies a volume. If a process uses it, the caller must have stopped the world.
 func (w *world) copyOf(v *volume) *volume {
 	c := w.newVolume()
-	c.rewound = v.rewound
+	c.rewound, c.flagged = v.rewound, v.flagged
 	w.must(os.CopyFS(c.path, os.DirFS(v.path)))
 	return c
 }

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
 
-	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -26,7 +27,7 @@ type world struct {
 	running     sync.WaitGroup // processes, clients and kills
 	turn        chan struct{}  // held by stopTheWorld
 	ctx         context.Context
-	history     *simtest.History
+	history     *registers.History
 	shards      []*shard
 	hasSnapshot bool
 	// afterBeginning, if set, runs just before the first move.
@@ -69,11 +70,19 @@ func (w *world) notef(format string, args ...any) {
 	w.trace = append(w.trace, line)
 }
 
+// violatef records the first violation of each kind, which the words before the colon name.
 func (w *world) violatef(format string, args ...any) {
-	w.notef("VIOLATION: "+format, args...)
+	text := fmt.Sprintf(format, args...)
+	kind, _, _ := strings.Cut(text, ":")
 	w.traceMu.Lock()
-	defer w.traceMu.Unlock()
-	w.violations = append(w.violations, fmt.Sprintf(format, args...))
+	isNew := !slices.ContainsFunc(w.violations, func(v string) bool { return strings.HasPrefix(v, kind) })
+	if isNew {
+		w.violations = append(w.violations, text)
+	}
+	w.traceMu.Unlock()
+	if isNew {
+		w.notef("VIOLATION: %s", text)
+	}
 }
 
 // stopTheWorld runs f under mu while all other goroutines wait, so that no volume changes.
@@ -200,22 +209,23 @@ func (w *world) step(m *machine, what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.steps
-	if s == nil || s.seen[m.String()+what] {
+	what = m.String() + " " + what
+	if s == nil || s.seen[what] {
 		return
 	}
 	lead := s.mover.shard.leaderLocked()
 	if m != s.mover && m != lead {
 		return
 	}
-	s.seen[m.String()+what] = true
+	s.seen[what] = true
 	victim := s.mover
 	if s.kill.Leader {
 		victim = lead
 	}
-	if len(s.seen) != s.kill.Step || victim == nil || victim.process == nil {
+	if len(s.seen) != s.kill.Step && what != s.kill.At || victim == nil || victim.process == nil {
 		return
 	}
-	w.notef("%s is killed at step %d", victim, s.kill.Step)
+	w.notef("%s is killed at step %d, %q", victim, len(s.seen), what)
 	p := victim.process
 	p.host.die() // The caller may hold locks, so it must not wait.
 	w.running.Go(func() { w.bury(victim, p, errKilled) })

@@ -75,6 +75,9 @@ func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
 		if m.Parked != nil || len(m.Diverged) > 0 {
 			return fmt.Sprintf("%s is not healthy (%s)", m.ID, StateText(m))
 		}
+		if len(m.Conflicts) > 0 {
+			return fmt.Sprintf("%s is not healthy: %s", m.ID, m.Conflicts[0])
+		}
 		if m.Voter {
 			voters++
 		}

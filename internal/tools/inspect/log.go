@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // Limits on how much of an entry is shown.
@@ -74,7 +75,12 @@ func describeEntry(l *storage.LogEntry) Entry {
 
 func describeServers(c raft.Configuration) (all []string) {
 	for _, s := range c.Servers {
-		all = append(all, fmt.Sprintf("%s %s %s", s.ID, strings.ToLower(s.Suffrage.String()), s.Address))
+		name, instance := serverid.Split(s.ID)
+		text := fmt.Sprintf("%s %s %s", name, strings.ToLower(s.Suffrage.String()), s.Address)
+		if instance != "" {
+			text += fmt.Sprintf(" (instance %.8s)", instance)
+		}
+		all = append(all, text)
 	}
 	return all
 }

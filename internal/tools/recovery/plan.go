@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -213,7 +214,13 @@ func (p *Plan) look(ctx context.Context) (views, error) {
 			rest = append(rest, m.RespAddr)
 		}
 	}
-	return v, v.ask(ctx, p.admin, rest)
+	lost := v.newest().ClusterID
+	err := v.ask(ctx, p.admin, rest)
+	// Members that have lost their data may have begun another cluster, which has no say.
+	maps.DeleteFunc(v, func(_ string, st *cluster.ClusterStatus) bool {
+		return st.ClusterID != "" && lost != "" && slots.ShardID(st.ClusterID) != slots.ShardID(lost)
+	})
+	return v, err
 }
 
 var errRecentLeader = errors.New("has just heard from a leader, so the cluster is not lost")

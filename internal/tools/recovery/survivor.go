@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -151,7 +152,7 @@ func (s *Survivor) readLog(v *storage.View, members *raft.Configuration) (client
 
 func (s *Survivor) setMembers(c raft.Configuration, clients map[string]string) {
 	for _, server := range c.Servers {
-		id := string(server.ID)
+		id := serverid.Name(server.ID)
 		if id == s.NodeID {
 			s.self = &server
 		}
@@ -198,6 +199,7 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 	if err := s.takePromises(ctx, d.Stable(), t); err != nil && !force {
 		return "", fmt.Errorf("refused: %w", err)
 	}
+	s.self.ID = d.Identity().RaftID() // The configuration may name its former self.
 	entries, err := cluster.RecoveryEntries(s.LastIndex, t.Term, max(now.UnixMilli(), s.LastStamp), t.To, *s.self)
 	if err != nil {
 		return "", err

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // Covers reports whether the disk's newest snapshot includes index. A lazy disk is exempt and always reports true.
@@ -55,7 +57,7 @@ func Voters(c raft.Configuration) []string {
 	var out []string
 	for _, sv := range c.Servers {
 		if sv.Suffrage == raft.Voter {
-			out = append(out, string(sv.ID))
+			out = append(out, serverid.Name(sv.ID))
 		}
 	}
 	return out

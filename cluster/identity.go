@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/admission"
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/cluster/internal/former"
+	"github.com/redoubtdb/redoubt/cluster/internal/generation"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// Directory is what the owner of a node knows of its data directory, and of the cluster that it is meant for
+// (docs/MEMBERSHIP.md). All fields are optional. Any goroutine may call the functions.
+type Directory struct {
+	// ServerID is the id by which Raft knows the node: its NodeID, "#" and the Storage's instance. It defaults to the
+	// NodeID alone. It must be stored with the data, and changes only if Node.NeedsPlainID says so.
+	ServerID string
+	// AwaitsOthers keeps an old copy that is its own only voter from leading. It reports, without blocking, whether
+	// there may be other members that have not been heard from.
+	AwaitsOthers func() bool
+	// YieldsTo reports whether the operator wants this node in a recovered cluster, even if its own has a quorum.
+	YieldsTo func(ctx context.Context, clusterID string) bool
+	// Kept fills the field of NodeStatus of that name.
+	Kept func() []KeptData
+}
+
+type (
+	// KeptData is a former data directory of a node, which may have writes that the cluster lacks.
+	KeptData = api.KeptData
+	// FormerDirectory is what can be read of a data directory that is no longer in use.
+	FormerDirectory = former.Directory
+)
+
+// VerifyPeer is called by the transport for every inbound and outbound connection. It rejects nodes of other clusters,
+// data directories that were replaced, and copies of running nodes.
+func (n *Node) VerifyPeer(peer transport.Identity) error {
+	own := n.cfg.Storage.ClusterID()
+	if own == "" {
+		n.generations.Observe(peer.ClusterID)
+	} else if peer.ClusterID != "" && peer.ClusterID != own {
+		if !generation.Supersedes(own, peer.ClusterID) && !generation.Supersedes(peer.ClusterID, own) {
+			n.noteOtherCluster(peer)
+		}
+		return n.generations.Reject(peer, own)
+	}
+	if err := admission.CheckPeer(n.machine, n.cfg.NodeID, peer); err != nil {
+		return err
+	}
+	if own != "" && peer.ClusterID == own {
+		n.checkForgottenMember(peer)
+	}
+	return n.clones.Check(peer)
+}
+
+func (n *Node) noteOtherCluster(peer transport.Identity) {
+	what := "calls this node as its member"
+	if peer.DialedAt != "" {
+		what = "answers at " + peer.DialedAt + ", where a member should be"
+	}
+	n.NoteConflict(fmt.Sprintf("node %s of another cluster, %s, %s; clients may reach either", peer.NodeID, peer.ClusterID, what))
+}
+
+// checkForgottenMember notices that this node leads alone on an old copy. A leader has logged every directory that was
+// ever given the cluster's id, so one that it has never heard of joined in a part of the log that is gone here.
+func (n *Node) checkForgottenMember(peer transport.Identity) {
+	if voters, _ := n.Suffrage(); voters != 1 || !n.Leading() {
+		return
+	}
+	if _, in := n.view.Server(peer.NodeID); !in && !n.machine.Retired(peer.Instance) {
+		n.NoteConflict(fmt.Sprintf("node %s is a member of this cluster, but this leader has never heard of it, so it "+
+			"runs on an old copy of its data", peer.NodeID))
+	}
+}
+
+// NoteConflict reports in the log and, for some seconds, in the status that another cluster serves in this one's place.
+func (n *Node) NoteConflict(text string) { n.health.Conflicts.Note(text + ": see docs/DISASTER.md") }
+
+func (n *Node) currentConflicts() []string {
+	conflicts := n.health.Conflicts.Current()
+	for _, s := range n.view.Servers() {
+		if n.rollback.Load().Forked(string(s.ID)) {
+			conflicts = append(conflicts, fmt.Sprintf("it has committed other entries than %s, because a node was started "+
+				"from an old copy: see docs/DISASTER.md", s.ID))
+		}
+	}
+	return conflicts
+}
+
+// NeedsPlainID reports that the node has joined a cluster below fsm.LevelServerIDs, which knows it by its NodeID alone.
+// It has no vote until its owner has stored that as its Directory.ServerID and opened it again.
+func (n *Node) NeedsPlainID() bool {
+	rec, _ := n.machine.Member(n.cfg.NodeID)
+	return n.roster.AdmittedPlain(rec)
+}
+
+// ErrNotCaughtUp is returned by CheckHeld while it cannot tell.
+var ErrNotCaughtUp = errors.New("this node has not caught up with its cluster")
+
+// CheckHeld returns nil if there is proof that the cluster holds every write of a former data directory. Any other
+// error than ErrNotCaughtUp says why the directory must be kept. It may read that directory's whole log.
+func (n *Node) CheckHeld(ctx context.Context, d FormerDirectory) error {
+	if !n.roster.Admitted() || n.ConfirmFollowerRead(ctx) != nil || !n.rollback.Load().Guard().Trusted() {
+		return ErrNotCaughtUp
+	}
+	marks, markAt := n.rollback.Load().Outline()
+	return former.CheckHeld(d, former.Cluster{
+		ID: n.machine.Cluster().ID, Marks: marks, MarkAt: markAt, Retired: n.machine.Retired,
+	})
+}
+
+// mayNeedBrake reports whether updateBrake may want the brake on from the start. A node that has ever voted had been
+// admitted, and an id with an instance is in no configuration before it is.
+func (n *Node) mayNeedBrake() bool {
+	voted, _ := n.cfg.Storage.Stable().GetUint64([]byte("LastVoteTerm")) // Raft reports a failure when it starts.
+	return n.cfg.OldCopy || voted == 0 && serverid.IsPlain(n.cfg.serverID())
+}
+
+// updateBrake keeps the node from electing itself on the strength of a configuration that is out of date: because that
+// names its former self, or because the node is an old copy. It reports whether the brake is on.
+func (n *Node) updateBrake() (bool, error) {
+	return n.voter.Brake.Update(func() bool {
+		if !n.roster.Admitted() {
+			return serverid.IsPlain(n.cfg.serverID())
+		}
+		self, _ := n.view.Server(n.cfg.NodeID)
+		alone := self.Suffrage == raft.Voter && api.CountVoters(n.view.Servers()) == 1
+		return alone && !n.rollback.Load().Guard().MayLeadAlone()
+	})
+}
+
+// CheckID validates the ID of a new node. Existing members keep their IDs even if they would fail.
+func CheckID(id string) error { return admission.CheckID(id) }
+
+// CheckAddress validates a node's address.
+func CheckAddress(addr string) error { return admission.CheckAddress(addr) }

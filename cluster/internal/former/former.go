@@ -1,0 +1,144 @@
+// Package former decides whether a cluster holds every write of a data directory that one of its nodes has left behind.
+// Only then may that directory be deleted. The package has no state and does no I/O of its own.
+//
+// An index proves nothing, because a node that was put back from a copy, or recovered, uses the same indexes and even
+// the same terms for other entries. What identifies a term is the checksum of one of its commands, which has a time and
+// a random seed. Each node keeps such marks, and the last index of each term, beyond its snapshots (rollback.History).
+// If both logs have one command of a term in common, one leader wrote that term in both, and Raft's log matching holds:
+// they are equal up to the end of the shorter one's part of that term.
+//
+// So the proof takes the directory's last write, or the end of its snapshot, and finds one of three things:
+//
+//	held         the cluster has a later entry in common with the directory, or has that write's term up to its index
+//	overwritten  the cluster has that write's term, but a later leader has replaced the end of it
+//	unproven     anything else
+//
+// Overwritten entries were never acknowledged, unless something went back in time. So they count only if the cluster
+// is of the same generation, has had the directory as its member and removed it, and if the directory did not know any
+// of them to be committed.
+//
+// For example, a directory ends with a write at entry 260 of term 2. If the cluster's term 2 has the same first command
+// and ends at entry 300, the write is held. If that term ends at entry 60, because its first node was put back from a
+// copy of that time and went on alone, then the cluster has never removed the directory, and it is kept.
+package former
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
+	"github.com/redoubtdb/redoubt/fsm"
+)
+
+// Directory is what can be read of a data directory that is no longer in use.
+type Directory struct {
+	ClusterID, Instance string
+	// Forked is set if its node has found that it has committed entries that the cluster lacks.
+	Forked bool
+	// Term is the last term that its node has seen.
+	Term uint64
+	// Committed is an index that it knew to be committed, or 0 if that is unknown.
+	Committed uint64
+	// SnapshotIndex and SnapshotTerm are those of its newest snapshot.
+	SnapshotIndex, SnapshotTerm uint64
+	// LoadProgress decodes its progress file.
+	LoadProgress func(v any) error
+	// Entries passes its log to each, and fails at the first damage.
+	Entries func(each func(*raft.Log)) error
+}
+
+// Cluster is what a member that has caught up knows of its cluster's committed entries.
+type Cluster struct {
+	ID string
+	// Marks outline the committed entries, up to the last one.
+	Marks []rollback.Mark
+	// MarkAt returns a committed entry, or the zero Mark if the log no longer has it.
+	MarkAt func(index uint64) rollback.Mark
+	// Retired reports whether a data directory has been a member, and was removed.
+	Retired func(instance string) bool
+}
+
+// CheckHeld returns nil if the directory may be deleted. Otherwise the error tells an operator why it is kept.
+func CheckHeld(d Directory, c Cluster) error {
+	last, shared, damage := compare(d, c)
+	if damage != nil { // The log may go on, but only within the last term that its node has seen.
+		last = rollback.Mark{Position: rollback.Position{Term: d.Term, Index: math.MaxUint64}}
+	}
+	if last.Index == 0 || slices.ContainsFunc(shared, func(m rollback.Mark) bool { return m.Index >= last.Index }) {
+		return nil
+	}
+	sameTerm := slices.ContainsFunc(shared, func(m rollback.Mark) bool { return m.Term == last.Term })
+	end := endOfTerm(c.Marks, last.Term)
+	switch there := c.MarkAt(last.Index); {
+	case !sameTerm && damage != nil:
+		return fmt.Errorf("it is too damaged to tell which writes it has: %w", damage)
+	case !sameTerm:
+		return fmt.Errorf("it has writes of term %d, up to entry %d, which are not known to be in the cluster's history",
+			last.Term, last.Index)
+	case last.Sum != 0 && there.Position == last.Position && there.Sum != last.Sum:
+		return fmt.Errorf("its entry %d differs from the cluster's", last.Index)
+	case last.Index <= end:
+		return nil
+	case d.ClusterID == c.ID && !d.Forked && c.Retired(d.Instance) && d.Committed > 0 && max(d.Committed, d.SnapshotIndex) <= end:
+		return nil
+	}
+	return errors.Join(fmt.Errorf("it may have acknowledged writes after entry %d that the cluster lacks", end), damage)
+}
+
+// compare returns the directory's last write, and the commands that it has in common with the cluster.
+func compare(d Directory, c Cluster) (last rollback.Mark, shared []rollback.Mark, damage error) {
+	ours := make(map[rollback.Mark]bool)
+	for _, m := range c.Marks {
+		ours[m] = m.Sum != 0
+	}
+	note := func(m rollback.Mark) {
+		if ours[m] {
+			shared = append(shared, m)
+		}
+	}
+	for _, m := range rollback.SavedHistory(d.LoadProgress) {
+		note(m)
+	}
+	last.Position = rollback.Position{Term: d.SnapshotTerm, Index: d.SnapshotIndex}
+	damage = d.Entries(func(e *raft.Log) {
+		if e.Index <= d.SnapshotIndex { // What precedes a snapshot may never have been committed.
+			return
+		}
+		m := rollback.MarkOf(e)
+		note(m)
+		if MayWrite(e) {
+			last = m
+		}
+	})
+	ours[last] = last.Sum != 0 && c.MarkAt(last.Index) == last
+	note(last)
+	return last, shared, damage
+}
+
+func endOfTerm(marks []rollback.Mark, term uint64) (index uint64) {
+	for _, m := range marks {
+		if m.Term == term {
+			index = max(index, m.Index)
+		}
+	}
+	return index
+}
+
+// bookkeeping are the kinds of entries that a cluster logs by itself, and that no client waits for.
+var bookkeeping = []fsm.EntryKind{
+	fsm.EntryInit, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget, fsm.EntryLevel, fsm.EntryTick, fsm.EntryCompare,
+	fsm.EntryBudget, fsm.EntryExpire, fsm.EntryRecover,
+}
+
+// MayWrite reports whether an entry may hold something that was acknowledged to a client. An unknown one may.
+func MayWrite(e *raft.Log) bool {
+	if e.Type != raft.LogCommand {
+		return false
+	}
+	h, _, err := fsm.DecodeEntry(e.Data)
+	return err != nil || !slices.Contains(bookkeeping, h.Kind)
+}

@@ -1,0 +1,172 @@
+package join
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// formerData are the folders into which the node has moved its data when it started over.
+type formerData struct {
+	dir string
+	log *slog.Logger
+
+	mu   sync.Mutex // held while the folders are read or changed
+	kept atomic.Pointer[[]cluster.KeptData]
+}
+
+const (
+	// catchUpTimeout bounds one attempt to catch up with the leader.
+	catchUpTimeout = 10 * time.Second
+	// keptPeriod is how soon the status notices that an operator has moved or deleted a folder by hand.
+	keptPeriod = 2 * time.Second
+)
+
+// TendFormerData deletes the node's former data once there is proof that the cluster holds all their writes, and leaves
+// the others to the operator. It returns when there are none left, or when ctx ends.
+func (m *Member) TendFormerData(ctx context.Context) {
+	for {
+		unchecked := m.former.list()
+		for _, folder := range unchecked {
+			m.check(ctx, folder)
+		}
+		period := keptPeriod
+		if len(unchecked) > 0 {
+			period = rejoinPollInterval
+		}
+		if len(unchecked) == 0 && len(m.Kept()) == 0 || !tick.Sleep(ctx, period) {
+			return
+		}
+	}
+}
+
+// check asks for the proof, and acts on the answer.
+func (m *Member) check(ctx context.Context, folder storage.Former) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if m.node.ConfirmFollowerRead(ctx) != nil { // This spares reading the folder at every attempt.
+		return
+	}
+	d, closeView := readFormer(folder)
+	doubt := m.node.CheckHeld(ctx, d)
+	closeView()
+	if errors.Is(doubt, cluster.ErrNotCaughtUp) {
+		return
+	}
+	if err := m.former.dispose(folder, d.Instance, doubt); err != nil {
+		m.log.Warn("this node has caught up, but its old data could not be removed or renamed", "err", err)
+		tick.Sleep(ctx, catchUpTimeout)
+	} else if doubt == nil {
+		m.log.Info("this node has caught up: removed its old data")
+	}
+}
+
+// dispose is the only place where a node's former data are deleted. It deletes them if there is no doubt, which takes
+// the proof of cluster.Node.CheckHeld or an operator's command. Otherwise it keeps them for good.
+func (f *formerData) dispose(folder storage.Former, instance string, doubt error) error {
+	defer f.list()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if doubt == nil {
+		return folder.Delete()
+	}
+	kept, err := folder.Keep(instance, doubt.Error())
+	if err == nil {
+		f.log.Error("this node has caught up; the writes that the cluster has lost are kept until you delete them",
+			"in", kept.Path, "why", doubt)
+	}
+	return err
+}
+
+// list updates the list of kept folders, and returns the others.
+func (f *formerData) list() (unchecked []storage.Former) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all, err := storage.ListFormer(f.dir)
+	if err != nil {
+		f.log.Warn("failed to look for this node's former data", "err", err)
+	}
+	var kept []cluster.KeptData
+	for _, folder := range all {
+		if !folder.Kept() {
+			unchecked = append(unchecked, folder)
+			continue
+		}
+		path, _ := filepath.Abs(folder.Path)
+		size, _ := storage.DiskUsage(folder.Path) // What cannot be measured is still named.
+		why := cmp.Or(folder.WhyKept(), "it may have writes that the cluster lacks")
+		kept = append(kept, cluster.KeptData{Path: cmp.Or(path, folder.Path), Bytes: size, Why: why})
+	}
+	f.kept.Store(&kept)
+	return unchecked
+}
+
+// Kept implements cluster.Directory.Kept.
+func (m *Member) Kept() []cluster.KeptData { return *m.former.kept.Load() }
+
+// Discard deletes folders that Kept names by these paths, on an operator's word.
+func (m *Member) Discard(paths []string) error {
+	if len(paths) == 0 {
+		return errors.New("discard takes the paths that the status names")
+	}
+	for _, path := range paths {
+		if !slices.ContainsFunc(m.Kept(), func(k cluster.KeptData) bool { return k.Path == path }) {
+			return fmt.Errorf("node %s keeps no data in %s", m.cfg.NodeID, path)
+		}
+		if err := m.former.dispose(storage.Former{Path: path}, "", nil); err != nil {
+			return err
+		}
+		m.log.Warn("deleted former data at an operator's command", "in", path)
+	}
+	return nil
+}
+
+// readFormer returns as much as can be read of a folder. What cannot be read is left out, which only weakens the proof,
+// or counts as damage to the log if it could hide a write.
+func readFormer(folder storage.Former) (d cluster.FormerDirectory, closeView func()) {
+	v, err := storage.OpenView(folder.Path)
+	if err != nil {
+		d.LoadProgress = func(any) error { return err }
+		d.Entries = func(func(*raft.Log)) error { return err }
+		return d, func() {}
+	}
+	id, _ := v.Identity()
+	vote, _ := v.Vote()
+	d = cluster.FormerDirectory{
+		ClusterID: id.ClusterID, Instance: id.Instance, Forked: id.Fork != "",
+		Term: vote.Term, Committed: v.Committed(), LoadProgress: v.Progress,
+	}
+	snapshots, damage := v.Snapshots()
+	if len(snapshots) > 0 {
+		d.SnapshotIndex, d.SnapshotTerm = snapshots[0].Meta.Index, snapshots[0].Meta.Term
+		if d.SnapshotIndex == 0 {
+			damage = snapshots[0].Err
+		}
+	}
+	d.Entries = func(each func(*raft.Log)) error {
+		var first uint64
+		err := v.Log(0, func(e storage.LogEntry) bool {
+			first = cmp.Or(first, e.Index)
+			each(&e.Log)
+			return true
+		})
+		if first > d.SnapshotIndex+1 {
+			err = cmp.Or(err, fmt.Errorf("no snapshot has the entries before %d", first))
+		}
+		return cmp.Or(damage, err)
+	}
+	return d, func() { _ = v.Close() }
+}
