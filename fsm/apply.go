@@ -143,7 +143,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	tx.Begin(&m.core, h.Seed)
 	tx.OOM = h.Kind == EntryCallsOOM
 	if h.Kind != EntryPutBack { // It restores acknowledged data.
-		tx.LimitMemory(m.memoryLimit(), nil)
+		m.limitEntry(tx)
 	}
 	var to Target
 	left, read := 0, 0

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -13,6 +15,15 @@ type Budget struct {
 	Data int64 `json:"data,omitempty"`
 	// Peak bounds the data plus what the running command allocates. A command that would exceed it is refused.
 	Peak int64 `json:"peak,omitempty"`
+
+	// The others are set from LevelMemory on.
+
+	// Indexes is about what the search indexes take on the leader. Peak covers them too.
+	Indexes int64 `json:"indexes,omitempty"`
+	// Machine is what a process can get of the smallest machine's memory, if that is less than the limits. InUse is
+	// about how much of it the leader's data and indexes really take. The rest bounds what an entry allocates.
+	Machine int64 `json:"machine,omitempty"`
+	InUse   int64 `json:"in_use,omitempty"`
 }
 
 // Budget returns the budget that is in force. It takes no lock.
@@ -24,8 +35,11 @@ func (m *Machine) Budget() Budget {
 }
 
 func (m *Machine) applyBudget(b Budget) error {
-	if b.Data < 0 || b.Peak < 0 {
+	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse) < 0 {
 		return ErrEntryCorrupt
+	}
+	if m.cluster.Level < LevelMemory {
+		b = Budget{Data: b.Data, Peak: b.Peak}
 	}
 	m.setBudget(b)
 	return nil
@@ -34,7 +48,7 @@ func (m *Machine) applyBudget(b Budget) error {
 func (m *Machine) setBudget(b Budget) {
 	m.cluster.budget = b
 	m.budget.Store(&b)
-	m.core.Propagation.BytesMax = int(b.Peak / propagationShare)
+	m.core.Propagation.BytesMax = clampToInt(cmp.Or(b.Peak, b.Machine) / propagationShare)
 }
 
 // propagationShare is the fraction of Budget.Peak that one entry may send to Redis replicas. It is small because a
@@ -65,6 +79,35 @@ func (m *Machine) memoryLimit() int64 {
 	return max(peak-min(MemoryBase+int64(m.scripts.Bytes+m.functions.Bytes), peak/2)-m.staging.Bytes(), 1)
 }
 
+// machineShareMin is the fraction of Budget.Machine that an entry may allocate however much is in use. The machine's
+// memory thus never stops the data from growing.
+const machineShareMin = 8
+
+// bounds returns the rest of the budget. The leader's figures lag, so they count only while the data can explain them.
+func (m *Machine) bounds() (out engine.Bounds) {
+	b := &m.cluster.budget
+	if m.core.Indexes != nil {
+		out.Indexes = b.Indexes
+	}
+	inUse := min(b.InUse, m.core.DBs[0].Total.Bytes+out.Indexes)
+	out.Machine = max(b.Machine-inUse, b.Machine/machineShareMin)
+	return out
+}
+
+// limitEntry subjects the calls of an entry to the budget.
+func (m *Machine) limitEntry(tx *engine.Tx) {
+	tx.LimitMemory(m.memoryLimit(), nil)
+	tx.SetBounds(m.bounds())
+}
+
+// limitRead subjects a read to the budget. It decides nothing for other nodes, so this node's own indexes count.
+func (m *Machine) limitRead(tx *engine.Tx) {
+	b := m.bounds()
+	b.Indexes = m.search.Bytes()
+	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
+	tx.SetBounds(b)
+}
+
 // unitFits reports whether the budget has room for the arguments of a unit. Commands that can store more than that ask
 // for it themselves.
 func unitFits(tx *engine.Tx, u *command.Unit) bool {
@@ -83,7 +126,7 @@ func unitFits(tx *engine.Tx, u *command.Unit) bool {
 // ones. The prefix ends before the first call that cannot be undone, such as PUBLISH, or that has an undo log of its
 // own. Recording costs time, so it also ends with the last call that can be refused.
 func undoablePrefix(tx *engine.Tx, calls []command.Call) (n int) {
-	if !tx.Limited() {
+	if !tx.MayRefuse() {
 		return 0
 	}
 	for i := range calls {

@@ -141,7 +141,7 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	tx.Now, tx.Imports = 0, true
 	// The leader blocks an import before its data reach the budget. So this refuses only a command that makes much from
 	// little, which then counts as failed instead of killing every node.
-	tx.LimitMemory(m.memoryLimit(), nil)
+	m.limitEntry(tx)
 	if flush {
 		// An import may fill the node again at once, which a snapshot of the old keys would leave no room for.
 		if m.holdsMuch() {

@@ -147,6 +147,14 @@ func (m *Machine) publish() {
 // lock.
 func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
 
+// IndexMemory returns the part of Memory that this node's search indexes take. It takes no lock.
+func (m *Machine) IndexMemory() int64 {
+	if sum := m.search.summary.Load(); sum != nil {
+		return sum.Bytes
+	}
+	return 0
+}
+
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no
 // lock.
 func (m *Machine) OverMaxmemory() (over, evictable bool) {

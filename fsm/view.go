@@ -120,7 +120,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
 		Seed: o.Seed, HasClient: true, CountsHits: true, OnRead: o.OnRead, Scripts: o.Scripts, Searches: o.Searches,
 	}
-	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
+	m.limitRead(&tx)
 	if o.User != "" {
 		tx.Caller = m.users.PermissionsOf(o.User)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math"
 	"sync/atomic"
 
@@ -15,6 +16,9 @@ import (
 type budget struct {
 	// limit bounds the data plus the three amounts below. It is 0 if there is none.
 	limit int64
+	Bounds
+	// dataBefore is the size of the data when the entry began, plus what its calls have reserved without using it.
+	dataBefore int64
 	// borrowed lasts until the current call ends, pinned until the current script does, and held until the unit does.
 	borrowed, pinned, held int64
 	refused                bool // the current call has been refused
@@ -24,6 +28,15 @@ type budget struct {
 	posted  int64
 	// cleared is the working memory for which the heap has been prepared. See prepareHeap.
 	cleared int64
+}
+
+// Bounds are the parts of a budget that LevelMemory has added. The zero value adds nothing.
+type Bounds struct {
+	// Indexes is the memory of the search indexes, which the limit must leave room for.
+	Indexes int64
+	// Machine is what the smallest machine has free, or 0. It bounds what the calls of one entry allocate together, or
+	// the reads in progress. Unlike the limit it ignores the size of the data, which may overstate their memory.
+	Machine int64
 }
 
 const (
@@ -44,16 +57,33 @@ func (tx *Tx) LimitMemory(bytes int64, readers *atomic.Int64) {
 	tx.budget.limit, tx.budget.readers = bytes, readers
 }
 
-// Limited reports whether there is a memory limit.
+// SetBounds completes LimitMemory. It is called once, before the first call.
+func (tx *Tx) SetBounds(b Bounds) {
+	tx.budget.Bounds, tx.budget.dataBefore = b, tx.State.DBs[0].Total.Bytes
+}
+
+// Limited reports whether there is a memory limit, which covers the data too.
 func (tx *Tx) Limited() bool { return tx.budget.limit != 0 }
+
+// MayRefuse reports whether Reserve and Borrow can fail, because of a limit or of the machine's memory.
+func (tx *Tx) MayRefuse() bool { return tx.budget.limit != 0 || tx.budget.Machine != 0 }
+
+// machineRoom returns how much more the machine has room for.
+func (tx *Tx) machineRoom() int64 {
+	b, s := &tx.budget, tx.State
+	if b.Machine == 0 {
+		return math.MaxInt64
+	}
+	return b.Machine - (s.DBs[0].Total.Bytes - b.dataBefore) - s.Undo.retained() - b.working()
+}
 
 // Room returns the number of bytes by which the data may grow. It is negative if they are over the limit.
 func (tx *Tx) Room() int64 {
 	if !tx.Limited() {
 		return math.MaxInt64
 	}
-	s := tx.State
-	return tx.budget.limit - s.DBs[0].Total.Bytes - s.Blocked.bytes - s.Undo.retained() - tx.budget.working()
+	b, s := &tx.budget, tx.State
+	return b.limit - b.Indexes - s.DBs[0].Total.Bytes - s.Blocked.bytes - s.Undo.retained() - b.working()
 }
 
 // working returns the memory in use besides the data.
@@ -86,7 +116,7 @@ func (b *budget) post() {
 // and a slice that holds the earlier ones may be about to be copied. It decides nothing.
 func (b *budget) prepareHeap(bytes int64) {
 	n := b.borrowed + b.pinned
-	if b.cleared = min(b.cleared, n-bytes); n-b.cleared > b.limit/heapStepShare {
+	if b.cleared = min(b.cleared, n-bytes); n-b.cleared > cmp.Or(b.limit, b.Machine)/heapStepShare {
 		heaproom.Make(max(bytes, n/2))
 		b.cleared = n
 	}
@@ -95,12 +125,31 @@ func (b *budget) prepareHeap(bytes int64) {
 // Reserve charges for bytes by which the current call is about to grow the data. If they do not fit, it replies with an
 // OOM error and returns false. The executor must call it before it allocates them, and before it changes anything.
 func (tx *Tx) Reserve(bytes int, r command.Reply) bool {
-	return !tx.Limited() || bytes <= 0 || tx.charge(int64(bytes), int64(bytes) <= tx.Room(), r)
+	n := int64(bytes)
+	return !tx.MayRefuse() || n <= 0 || tx.charge(n, n <= tx.Room() && n <= tx.machineRoom(), r)
+}
+
+// ReserveLazily is like Reserve, for growth that takes no memory until later writes change it, such as padding or a
+// copy that shares its parts. A limit counts it in full, but the machine's memory does not refuse it.
+func (tx *Tx) ReserveLazily(bytes int, r command.Reply) bool {
+	n := int64(max(bytes, 0))
+	if tx.Limited() && n > 0 && !tx.charge(n, n <= tx.Room(), r) {
+		return false
+	}
+	tx.budget.dataBefore += n
+	return true
 }
 
 // Borrow is like Reserve, for memory that is garbage once the call has ended.
 func (tx *Tx) Borrow(bytes int, r command.Reply) bool {
-	return !tx.Limited() || tx.charge(int64(bytes), tx.canBorrow(int64(bytes)), r)
+	n := int64(bytes)
+	return !tx.MayRefuse() || tx.charge(n, tx.canBorrow(n) && n <= tx.machineRoom(), r)
+}
+
+// Repay takes back working memory that the current call has borrowed.
+func (tx *Tx) Repay(bytes int) {
+	tx.budget.borrowed = max(tx.budget.borrowed-int64(bytes), 0)
+	tx.budget.post()
 }
 
 func (tx *Tx) charge(bytes int64, fits bool, r command.Reply) bool {
@@ -116,8 +165,13 @@ func (tx *Tx) charge(bytes int64, fits bool, r command.Reply) bool {
 
 // LimitPayload keeps a reader from decoding a value that does not fit. A value is in memory twice while it is decoded.
 func (tx *Tx) LimitPayload(in *rdb.Reader) {
-	if tx.Limited() {
-		in.LimitValues(int(max(tx.Room()/2, 1)))
+	if !tx.MayRefuse() {
+		return
+	}
+	room := int(min(tx.Room(), tx.machineRoom(), math.MaxInt))
+	in.LimitValues(max(room/2, 1))
+	if tx.HasLevel(LevelMemory) {
+		in.LimitDecoding(max(room, 1))
 	}
 }
 

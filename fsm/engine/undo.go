@@ -95,7 +95,7 @@ func (u *undoLog) endCall(tx *Tx) { u.released += max(0, u.expected-tx.State.DBs
 // Overwrite is like Borrow, for a call that is about to change that many bytes of a value although its arguments are
 // short. They take memory only if the old bytes are kept for a rollback.
 func (tx *Tx) Overwrite(bytes int, r command.Reply) bool {
-	if !tx.State.Undo.On || !tx.Limited() {
+	if !tx.State.Undo.On || !tx.MayRefuse() {
 		return true
 	}
 	fits := tx.Borrow(bytes, r)

@@ -21,8 +21,8 @@ type input struct {
 	summed int
 	err    error
 	rec    *recording // nil unless the consumed bytes are being recorded
-	// valueBytesMax is set by Reader.LimitValues, or 0.
-	valueBytesMax int
+	// These are set by Reader.LimitValues and Reader.LimitDecoding, or 0.
+	valueBytesMax, decodingBytesMax int
 	// long is scratch space for strings that do not fit into buf.
 	long   []byte
 	short  []byte // scratch space for decompressing short strings

@@ -16,6 +16,19 @@ func (r *Reader) LimitsValues() bool { return r.valueBytesMax > 0 }
 // CheckValueBytes fails the reader if the current value, at the given size, exceeds the limit.
 func (r *Reader) CheckValueBytes(bytes int) { r.checkValueBytes(bytes) }
 
+// LimitDecoding is like LimitValues, for all the memory that is in use while a value is decoded. It applies to the
+// types that call CheckDecodingBytes.
+func (r *Reader) LimitDecoding(bytes int) { r.decodingBytesMax = bytes }
+
+// CheckDecodingBytes reports whether decoding the current value may take that much, and fails the reader otherwise.
+func (r *Reader) CheckDecodingBytes(bytes int) bool {
+	if r.decodingBytesMax > 0 && bytes > r.decodingBytesMax {
+		r.fail(ErrValueTooLarge, "decoding it takes more than %d bytes", r.decodingBytesMax)
+		return false
+	}
+	return true
+}
+
 func (in *input) checkValueBytes(bytes int) bool {
 	if in.valueBytesMax > 0 && bytes > in.valueBytesMax {
 		in.fail(ErrValueTooLarge, "more than %d bytes", in.valueBytesMax)

@@ -45,7 +45,7 @@ func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *
 
 // memoryError returns the error for a run that has exhausted its memory.
 func (run *scriptRun) memoryError() string {
-	if run.tx.Limited() {
+	if run.tx.Limited() || run.tx.Refused() {
 		return command.ErrOOM
 	}
 	return fmt.Sprintf("ERR Script stopped: it used more than %d MiB of memory", allowance(run.tx, scriptBytesMax)>>20)

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"encoding/json"
 
 	"github.com/redoubtdb/redoubt/fsm"
@@ -14,6 +15,15 @@ const (
 	commandPercent = 10
 	// maxmemoryPercentMax is the most that maxmemory can raise the bound of the data to.
 	maxmemoryPercentMax = 75
+)
+
+const (
+	// kernelShare is the fraction of a machine's memory that no process can get.
+	kernelShare = 16
+	// The figures that follow the data are logged when they have moved by 1/stepShare of the memory.
+	stepShare = 32
+	// A bound that is held above a member's limit stays until the data have shrunk by 1/heldSlackShare of it.
+	heldSlackShare = 8
 )
 
 // budgetFor returns the budget for members whose lowest memory limit is limit. A maxmemory above that limit cannot have
@@ -30,11 +40,63 @@ func budgetFor(limit, maxmemory int64) fsm.Budget {
 	return fsm.Budget{Data: data, Peak: data + commandPercent*percent}
 }
 
-// SyncBudget logs the budget if the members' limits or this leader's maxmemory call for another one.
+// holdData keeps the bound of the data from falling below their size, from old to b. Under an eviction policy the
+// leader would otherwise delete everybody's keys because one member has restarted with too little memory. The data
+// then cannot grow, and the bound follows them down when something else removes them.
+func holdData(b, old fsm.Budget, memory int64) fsm.Budget {
+	falls := b.Data != 0 && (old.Data == 0 || b.Data < old.Data)
+	if !falls || memory <= b.Data {
+		return b
+	}
+	held := memory
+	// Eviction leaves the data a little below their bound. To follow that would evict them all, in small steps.
+	if old.Data != 0 && memory >= old.Data-old.Data/heldSlackShare {
+		held = old.Data
+	}
+	return fsm.Budget{Data: held, Peak: held + b.Peak - b.Data}
+}
+
+// smallestMachine returns the least memory that a member's machine has, or 0 if none has announced it.
+func (l *Limits) smallestMachine() (least int64) {
+	for _, m := range l.machine.Cluster().Members {
+		if m.MachineMemory > 0 && (least == 0 || m.MachineMemory < least) {
+			least = m.MachineMemory
+		}
+	}
+	return least
+}
+
+// follow returns now if it differs from the logged figure by a step, so that growing data cause few entries.
+func follow(logged, now, step int64) int64 {
+	if max(now-logged, logged-now) < step {
+		return logged
+	}
+	return now
+}
+
+// nextBudget returns the budget that should follow old. limit is the lowest one of the members.
+func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
+	memory := l.machine.Memory()
+	b := holdData(budgetFor(limit, l.host.MaxMemory()), old, memory)
+	if l.machine.Level() < fsm.LevelMemory {
+		return b
+	}
+	if machine := l.smallestMachine(); machine > 0 && (limit == 0 || machine < limit) {
+		b.Machine = machine - machine/kernelShare
+		// The size of the data counts padding and shared parts, and the heap has more than the data.
+		b.InUse = follow(old.InUse, min(memory, l.liveHeap()), b.Machine/stepShare)
+	}
+	if bound := cmp.Or(b.Peak, b.Machine); bound > 0 {
+		b.Indexes = follow(old.Indexes, l.machine.IndexMemory(), bound/stepShare)
+	}
+	return b
+}
+
+// SyncBudget logs the budget if the members' memory, this leader's maxmemory or its indexes call for another one.
 func (l *Limits) SyncBudget() error {
-	limit := l.Lowest()
-	b := budgetFor(limit, l.host.MaxMemory())
-	if l.machine.Level() < fsm.LevelGuards || b == l.machine.Budget() {
+	limit, old := l.Lowest(), l.machine.Budget()
+	b := l.nextBudget(old, limit)
+	if l.machine.Level() < fsm.LevelGuards || b == old {
 		return nil
 	}
 	body, err := json.Marshal(b)
@@ -44,10 +106,15 @@ func (l *Limits) SyncBudget() error {
 	if err := l.host.Append(fsm.EntryBudget, body); err != nil {
 		return err
 	}
-	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak)
-	if limit > 0 && max(l.host.MaxMemory(), l.machine.Memory()) > b.Data {
-		log.Warn("maxmemory or the data exceed what the member with the least memory can hold; its limit applies")
-	} else {
+	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak, "machine_bytes", b.Machine)
+	switch {
+	case b.Data == old.Data && b.Peak == old.Peak && b.Machine == old.Machine:
+	case b.Data > budgetFor(limit, l.host.MaxMemory()).Data:
+		log.Warn("the data exceed what the member with the least memory can hold; they may not grow, and no key is " +
+			"evicted for that member: give it more memory, remove it, or lower maxmemory")
+	case limit > 0 && l.host.MaxMemory() > b.Data:
+		log.Warn("maxmemory exceeds what the member with the least memory can hold; its limit applies")
+	default:
 		log.Info("set the memory budget")
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // ErrNoMemory means that data do not fit into the memory limit of a member.
@@ -31,11 +32,15 @@ type Limits struct {
 	host    Host
 	machine *fsm.Machine
 	own     int64
-	log     *slog.Logger
+	// liveHeap is heaproom.Live, except in tests.
+	liveHeap func() int64
+	log      *slog.Logger
 }
 
 // New returns the limits as seen by a node whose process may use own bytes. Zero means that no limit is known.
-func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits { return &Limits{h, m, own, log} }
+func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
+	return &Limits{host: h, machine: m, own: own, liveHeap: heaproom.Live, log: log}
+}
 
 // Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
 // down counts with what it announced last. Below fsm.LevelGuards only this node's own limit is known.

@@ -170,7 +170,7 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Int(0)
 		return
 	}
-	if !tx.Reserve(int(it.CountedSize()), r) { // The copy shares memory only until one of the two is changed.
+	if !tx.ReserveLazily(int(it.CountedSize()), r) { // The copy shares memory only until one of the two is changed.
 		return
 	}
 	tx.InDB(db, func() {

@@ -66,6 +66,17 @@ type sorter struct {
 	tx *engine.Tx
 	*sortOptions
 	budget int // remaining lookup budget, in bytes
+	// While the rows are collected, long strings wait in long instead of being flattened, if defersLong is set. A
+	// result that cannot fit is then refused before any of it is allocated. row is the one that is being looked up.
+	defersLong bool
+	long       []longRow
+	row        int
+}
+
+// longRow is a row whose text is still missing.
+type longRow struct {
+	row   int
+	value store.Value
 }
 
 const (
@@ -78,6 +89,7 @@ const (
 	sortableBytes = 48
 	elementBytes  = 32
 	rowBytes      = 24
+	longRowBytes  = 96
 )
 
 const (
@@ -130,6 +142,10 @@ func (s *sorter) get(p *sortPattern, elem string) (f patternValue, ok bool) {
 	}
 	if v.Kind() != store.KindString || p.field != "" {
 		return f, true
+	}
+	if s.defersLong && v.Len() > store.BlobBytesMin {
+		s.long = append(s.long, longRow{s.row, v})
+		return patternValue{found: true}, s.borrow(longRowBytes)
 	}
 	if !s.spend(v.Len()) || v.Len() > store.BlobBytesMin && !s.borrow(v.Len()) { // A blob has to be flattened.
 		return f, false
@@ -254,11 +270,13 @@ func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 		return nil, s.exhausted()
 	}
 	rows = make([]patternValue, 0, min(len(elems)*max(1, len(s.gets)), max(len(elems), s.budget/sortLookupBytes)))
+	s.defersLong = s.tx.HasLevel(engine.LevelMemory)
 	for _, elem := range elems {
 		if len(s.gets) == 0 {
 			rows = append(rows, patternValue{elem, true})
 		}
 		for i := range s.gets {
+			s.row = len(rows)
 			f, ok := s.get(&s.gets[i], elem)
 			if !ok {
 				return nil, s.exhausted()
@@ -266,7 +284,28 @@ func (s *sorter) rows(elems []string) (rows []patternValue, errText string) {
 			rows = append(rows, f)
 		}
 	}
+	if !s.flattenLong(rows) {
+		return nil, s.exhausted()
+	}
 	return rows, ""
+}
+
+// flattenLong completes the rows that have long strings, or returns false if either budget has no room for them.
+func (s *sorter) flattenLong(rows []patternValue) bool {
+	if len(s.long) == 0 {
+		return true
+	}
+	bytes := 0
+	for _, l := range s.long {
+		bytes += l.value.Len()
+	}
+	if !s.borrow(bytes) || !s.spend(bytes) {
+		return false
+	}
+	for _, l := range s.long {
+		rows[l.row].text = l.value.Text()
+	}
+	return true
 }
 
 // sortWeight parses a number like C's strtod: it accepts hexadecimal and leading spaces, stops at a NUL, and takes the

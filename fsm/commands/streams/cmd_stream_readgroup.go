@@ -101,7 +101,7 @@ const deliveryBytes = 192
 
 // reserveGroupReads asks the budget for the entries that the reads may deliver. The groups must exist.
 func reserveGroupReads(tx *engine.Tx, o *readOptions, reads []groupRead, r command.Reply) bool {
-	if !tx.Limited() {
+	if !tx.MayRefuse() {
 		return true
 	}
 	for i := range reads {

@@ -72,7 +72,7 @@ func stringFits(off int64, n int, r command.Reply) bool {
 // reserveLength asks the budget for the growth of a string to n bytes. Padding takes no memory at first, but counts in
 // full, because filling it later does not change the size of the value.
 func reserveLength(tx *engine.Tx, v store.Value, n int, r command.Reply) bool {
-	return tx.Reserve(n-v.Len(), r)
+	return tx.ReserveLazily(n-v.Len(), r)
 }
 
 func strlen(tx *engine.Tx, c *command.Call, r command.Reply) {

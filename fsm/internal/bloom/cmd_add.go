@@ -49,7 +49,7 @@ func reserve(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if ok && it != nil {
 		r.Error("ERR item exists")
 	} else if ok {
-		if f := create(tx, s, r); f != nil && tx.Reserve(f.memory(), r) {
+		if f := create(tx, s, r); f != nil && tx.ReserveLazily(f.memory(), r) {
 			tx.Store(c.Args[1], nil, f)
 			tx.Event(command.EventModule, "bloom.reserve", c.Args[1])
 			r.Simple("OK")
@@ -298,10 +298,10 @@ func (in *insertion) prepare(tx *engine.Tx, f *filter, created bool, r command.R
 		tx.Spend(len(in.items) * int(next.hashes) * probeSteps)
 	}
 	if created {
-		return spare, tx.Reserve(after.memory(), r)
+		return spare, tx.ReserveLazily(after.memory(), r)
 	}
 	copied := min(int64(len(in.items))*int64(f.last().hashes)*pageBytes, int64(f.last().bits.size))
-	return spare, tx.Reserve(after.memory()-f.memory(), r) && tx.Overwrite(int(copied), r)
+	return spare, tx.ReserveLazily(after.memory()-f.memory(), r) && tx.Overwrite(int(copied), r)
 }
 
 // afford charges for looking up items, or replies with an error if that is too much work for one call.

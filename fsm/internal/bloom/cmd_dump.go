@@ -75,7 +75,7 @@ func fromHeader(tx *engine.Tx, header []byte, r command.Reply) *filter {
 		r.Error("ERR " + err.Error())
 	case err != nil:
 		r.Error(errBadData)
-	case tx.Reserve(f.memory(), r):
+	case tx.ReserveLazily(f.memory(), r):
 		return f
 	}
 	return nil

@@ -104,6 +104,9 @@ func (q *request) put(at place, v parsed, merges bool) (changed bool, err error)
 		case at.adds:
 			return old.Edit(nil, []jsonval.Member{{Name: at.name, Value: v.Value}}), nil
 		case merges && old.Kind() != jsonval.None:
+			if q.measures() && !q.lend(jsonval.MergeBytes(old, v.Value)) {
+				return old, errOOM
+			}
 			return jsonval.Merge(old, v.Value), nil
 		}
 		return v.Value, nil

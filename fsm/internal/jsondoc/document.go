@@ -86,14 +86,12 @@ func (d *document) pieces(yield func([]byte) bool) {
 	}
 }
 
-// decodeFactor is how many times its length a text or CBOR may take while it is decoded.
-const decodeFactor = 3
-
 func readRDB(r *rdb.Reader, _ uint32, _ store.SizeRule) store.Value {
 	d, data := &document{jsonval.NullValue}, r.ModuleText()
 	if r.Err() == nil {
-		root, err := decode(r.Module(), data)
+		root, err := decode(r.Module(), data, meterOf(r, len(data)))
 		switch {
+		case errors.Is(err, jsonval.ErrMemory): // The reader has failed.
 		case errors.Is(err, jsonval.ErrSize), errors.Is(err, jsonval.ErrDepth):
 			r.Unsupported("a JSON document: " + err.Error())
 		case err != nil:
@@ -107,9 +105,18 @@ func readRDB(r *rdb.Reader, _ uint32, _ store.SizeRule) store.Value {
 	return store.Value{Obj: d}
 }
 
-func decode(id rdb.ModuleID, data []byte) (jsonval.Value, error) {
-	if id == moduleCBOR {
-		return jsonval.ParseCBOR(data)
+// meterOf holds the decoding of a document to the reader's limit. taken is what the encoded form takes.
+func meterOf(r *rdb.Reader, taken int) jsonval.Meter {
+	return func(bytes int) bool {
+		taken += bytes
+		return r.CheckDecodingBytes(taken)
 	}
-	return jsonval.Parse(store.UnsafeString(data))
+}
+
+func decode(id rdb.ModuleID, data []byte, m jsonval.Meter) (jsonval.Value, error) {
+	if id == moduleCBOR {
+		return jsonval.ParseCBORWithin(data, m)
+	}
+	v, _, err := jsonval.ParseWithin(store.UnsafeString(data), m)
+	return v, err
 }

@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"unicode/utf8"
@@ -46,6 +47,8 @@ const (
 	portionBytes = 16 << 10
 	matchBytes   = 160 // for a match, with the spare capacity of its slice
 	rankBytes    = 8
+	// Below engine.LevelMemory a text is taken to need parseFactor times its length while it is parsed.
+	parseFactor = 3
 )
 
 // request is one call of a command, with the buffers that the next one reuses.
@@ -55,6 +58,9 @@ type request struct {
 	args  [][]byte
 	steps int
 	owed  int // working memory that the budget has not been asked for
+	// lent is the working memory for new values, which become data if they are stored. meter is lend, for the parser.
+	lent  int
+	meter jsonval.Meter
 
 	// The current key. item is nil if it does not exist. root is stored with the changes so far.
 	key          []byte
@@ -82,7 +88,7 @@ type match struct {
 
 var requests = sync.Pool{New: func() any {
 	q := new(request)
-	q.search.OnWork, q.onFull = q.work, q.extendText
+	q.search.OnWork, q.onFull, q.meter = q.work, q.extendText, q.lend
 	return q
 }}
 
@@ -108,7 +114,10 @@ func (q *request) release() {
 	q.path.Reset()
 	q.dropMatches()
 	printer := jsonval.Printer{Buf: q.printer.Buf[:0]}
-	*q = request{path: q.path, search: q.search, matches: q.matches, ranks: q.ranks, printer: printer, onFull: q.onFull}
+	*q = request{
+		path: q.path, search: q.search, matches: q.matches, ranks: q.ranks, printer: printer, onFull: q.onFull,
+		meter: q.meter,
+	}
 	requests.Put(q)
 }
 
@@ -137,6 +146,15 @@ func (q *request) borrow(bytes int) error {
 		return errOOM
 	}
 	return nil
+}
+
+// measures reports whether the call pays for each value that it makes.
+func (q *request) measures() bool { return q.tx.HasLevel(engine.LevelMemory) && q.tx.MayRefuse() }
+
+// lend borrows memory for a new value, and reports whether it is available.
+func (q *request) lend(bytes int) bool {
+	q.lent += bytes
+	return q.borrow(bytes) == nil
 }
 
 // open looks up a key, which need not exist.
@@ -177,15 +195,25 @@ type parsed struct {
 }
 
 func (q *request) parseValue(text []byte) (v parsed, err error) {
-	if err = q.work(len(text) / stepBytes); err == nil {
-		err = q.borrow(decodeFactor * len(text))
+	if err = q.work(len(text) / stepBytes); err != nil {
+		return v, err
+	}
+	var meter jsonval.Meter
+	if q.measures() {
+		// The meter covers what is large. A packed value is about as long as its text, but floats are longer.
+		meter, err = q.meter, q.borrow(engine.ArgBytes+parseFactor*min(len(text), portionBytes))
+	} else {
+		err = q.borrow(parseFactor * len(text))
 	}
 	switch {
 	case err != nil:
 	case !utf8.Valid(text):
 		err = errUTF8
 	default:
-		v.Value, v.depth, err = jsonval.ParseWithDepth(store.UnsafeString(text))
+		v.Value, v.depth, err = jsonval.ParseWithin(store.UnsafeString(text), meter)
+	}
+	if errors.Is(err, jsonval.ErrMemory) {
+		err = errOOM
 	}
 	return v, err
 }
@@ -282,12 +310,13 @@ func (q *request) edit(outerOnly bool, e editor) (changed bool, err error) {
 	if len(sorted) > 1 {
 		slices.SortStableFunc(sorted, func(a, b *match) int { return slices.Compare(a.ranks, b.ranks) })
 	}
-	q.root, changed, err = rewrite(q.root, 0, sorted, outerOnly, e)
+	q.root, changed, err = q.rewrite(q.root, 0, sorted, outerOnly, e)
 	return changed, err
 }
 
 // rewrite applies the matches that are v or lie within it. They share their first depth ranks.
-func rewrite(v jsonval.Value, depth int, matches []*match, outerOnly bool, e editor) (jsonval.Value, bool, error) {
+func (q *request) rewrite(v jsonval.Value, depth int, matches []*match, outerOnly bool, e editor,
+) (jsonval.Value, bool, error) {
 	n := 0
 	for n < len(matches) && len(matches[n].ranks) == depth {
 		n++
@@ -303,7 +332,7 @@ func rewrite(v jsonval.Value, depth int, matches []*match, outerOnly bool, e edi
 			n++
 		}
 		_, child := v.At(int(rank))
-		child, changed, err := rewrite(child, depth+1, within[:n], outerOnly, e)
+		child, changed, err := q.rewrite(child, depth+1, within[:n], outerOnly, e)
 		if err != nil {
 			return v, false, err
 		}
@@ -312,6 +341,9 @@ func rewrite(v jsonval.Value, depth int, matches []*match, outerOnly bool, e edi
 		}
 	}
 	changed := len(changes) > 0
+	if len(changes) > 1 && q.measures() && !q.lend(v.EditBytes(len(changes))) {
+		return v, false, errOOM
+	}
 	if changed {
 		v = v.Edit(changes, nil)
 	}
@@ -346,7 +378,12 @@ func (q *request) reserveBeyond(before jsonval.Value) error {
 	if q.root.Size() > jsonval.BytesMax {
 		return errSize
 	}
-	if !q.tx.Reserve(q.root.Memory()-before.Memory(), command.Discard) {
+	growth := q.root.Memory() - before.Memory()
+	if kept := min(q.lent, growth); kept > 0 { // It must not count twice.
+		q.tx.Repay(kept)
+		q.lent -= kept
+	}
+	if !q.tx.Reserve(growth, command.Discard) {
 		return errOOM
 	}
 	return nil

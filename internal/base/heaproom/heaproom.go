@@ -37,3 +37,10 @@ func Tight() bool {
 	metrics.Read(s)
 	return s[1].Value.Uint64() > s[0].Value.Uint64()/3*2
 }
+
+// Live returns the bytes that the last collection has found in use.
+func Live() int64 {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(s)
+	return int64(s[0].Value.Uint64())
+}

@@ -30,8 +30,12 @@ const (
 )
 
 // ParseCBOR reads the binary form in which Redis 8.8 stores a document. The value does not alias it.
-func ParseCBOR(data []byte) (Value, error) {
+func ParseCBOR(data []byte) (Value, error) { return ParseCBORWithin(data, nil) }
+
+// ParseCBORWithin is ParseCBOR under a meter, which may be nil.
+func ParseCBORWithin(data []byte, m Meter) (Value, error) {
 	d := cborDecoder{builder: builders.Get().(*builder), rest: data}
+	d.meter = m
 	defer d.release()
 	if err := d.value(); err != nil {
 		return Value{}, err
@@ -125,6 +129,8 @@ func (d *cborDecoder) container(keyed bool, count uint64, child func() error) er
 			return errCBOR
 		case d.tooLarge():
 			return ErrSize
+		case !d.affordRun(0):
+			return ErrMemory
 		}
 	}
 	d.end(m, keyed, int(count))

@@ -35,7 +35,7 @@ func (v Value) Edit(changes []Change, added []Member) Value {
 	if v.Kind() == Object {
 		n += len(added)
 	}
-	if n > 1 && (v.Small() || n > v.Len()/rebuildShare) {
+	if v.rebuilds(n) {
 		return v.rebuilt(changes, added)
 	}
 	for _, c := range slices.Backward(changes) {
@@ -45,6 +45,44 @@ func (v Value) Edit(changes []Change, added []Member) Value {
 		v = v.splice(v.Len(), v.Len(), added)
 	}
 	return v
+}
+
+func (v Value) rebuilds(changes int) bool {
+	return changes > 1 && (v.Small() || changes > v.Len()/rebuildShare)
+}
+
+// EditBytes estimates the memory that Edit takes beside v for that many changes, without the new children. It decides
+// what the memory budget refuses, so changing it needs a new cluster level.
+func (v Value) EditBytes(changes int) int {
+	if v.big == nil {
+		return 0
+	}
+	// Large children are shared, so a child takes no more than its name and a packed value.
+	body := min(v.big.body, v.Len()*leafBytesMax)
+	if v.rebuilds(changes) {
+		return bufferFactor*body + buildBytes(v.Kind() == Object, v.Len(), body)
+	}
+	return min(v.Memory(), changes*bufferFactor*leafBytesMax)
+}
+
+// MergeBytes is like EditBytes, for Merge.
+func MergeBytes(target, patch Value) int {
+	if patch.Kind() != Object || target.big == nil && patch.big == nil {
+		return 0
+	}
+	const changeBytes = 96 // a Member, in a slice that grows
+	n, body := patch.Len(), min(patch.Size(), patch.Len()*leafBytesMax)
+	bytes := changeBytes*n + (1+bufferFactor)*body + buildBytes(true, n, body)
+	if target.Kind() == Object {
+		bytes += target.EditBytes(n)
+	}
+	for name, p := range patch.All() {
+		if p.Kind() == Object {
+			old, _ := target.Member(name)
+			bytes += MergeBytes(old, p)
+		}
+	}
+	return bytes
 }
 
 func (v Value) rebuilt(changes []Change, added []Member) Value {
@@ -68,11 +106,16 @@ func (v Value) rebuilt(changes []Change, added []Member) Value {
 	for _, m := range added {
 		put(m.Name, m.Value)
 	}
+	return r.container(keyed, count)
+}
+
+// container copies the count entries of a run into an array or an object. Names must be distinct.
+func (r *run) container(keyed bool, count int) Value {
 	body := r.cursor(keyed)
 	if !fitsPacked(body, count) {
 		return newLarge(body, count)
 	}
-	head := appendContainerHead(make([]byte, 0, containerBytes(count, len(r.enc))), v.enc[0], count, len(r.enc))
+	head := appendContainerHead(make([]byte, 0, containerBytes(count, len(r.enc))), tagOf(keyed), count, len(r.enc))
 	return packed(append(head, r.enc...))
 }
 

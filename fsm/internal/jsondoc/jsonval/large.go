@@ -34,8 +34,12 @@ func nameOf(key string) string { return key[min(len(key), serialBytes):] }
 
 func (l *large) nextSerial() string {
 	l.serial++
+	return serialOf(l.serial)
+}
+
+func serialOf(n uint64) string {
 	var b [8]byte
-	binary.BigEndian.PutUint64(b[:], l.serial)
+	binary.BigEndian.PutUint64(b[:], n)
 	return string(b[len(b)-serialBytes:])
 }
 
@@ -80,9 +84,11 @@ func (l *large) member(name string) (child Value, rank int) {
 	return child, rank
 }
 
-func (r *run) addToIndex(key string) {
-	r.addKey("", nameOf(key))
-	r.enc = append(appendStringHead(r.enc, serialBytes), key[:serialBytes]...)
+func (r *run) addToIndex(key string) { r.addIndexEntry(key[:serialBytes], nameOf(key)) }
+
+func (r *run) addIndexEntry(serial, name string) {
+	r.addKey("", name)
+	r.enc = append(appendStringHead(r.enc, serialBytes), serial...)
 }
 
 func (l *large) indexIfWide() {
@@ -113,26 +119,52 @@ func fitsPacked(body cursor, count int) bool {
 	return len(body.refs) == 0 && containerBytes(count, len(body.enc)) <= packedBytesMax
 }
 
+// buildBytes estimates the memory of a large container with count children in a body of that many bytes, and of making
+// it.
+func buildBytes(keyed bool, count, body int) int {
+	leaves := body + count
+	if keyed { // The index repeats the names, which may be most of the body.
+		leaves += body + (memberBytes+placeBytes)*count
+	}
+	return refBytes + largeBytes + leaves + leaves/leafShare
+}
+
 // newLarge copies a body that does not fit into a packed container. Names must be distinct.
 func newLarge(body cursor, count int) Value {
-	l, numbered := &large{}, run{}
 	if body.keyed {
-		numbered.enc = make([]byte, 0, len(body.enc)+count*(serialBytes+1))
+		return newLargeObject(sortNames(body, count))
 	}
-	for c := body; c.more(); {
+	return newLargeArray(body, count)
+}
+
+func newLargeArray(body cursor, count int) Value {
+	l := &large{items: rootOf(appendLeaves(nil, body, count))}
+	for body.more() {
+		_, child := body.next()
+		l.count(+1, false, "", child)
+	}
+	return Value{enc: string([]byte{tagArray}), big: l}
+}
+
+func newLargeObject(names sortedNames) Value {
+	l, items := &large{}, leafWriter{}
+	for c := names.body; c.more(); {
 		name, child := c.next()
-		if l.count(+1, c.keyed, name, child); c.keyed {
-			numbered.addKey(l.nextSerial(), name)
-			numbered.addValue(child)
+		l.count(+1, true, name, child)
+		items.addKey(l.nextSerial(), name)
+		items.addValue(child)
+		items.endEntry()
+	}
+	l.items = items.root()
+	if len(names.places) > scannedMembersMax {
+		var index leafWriter
+		for _, p := range names.places {
+			index.addIndexEntry(serialOf(uint64(p.rank)+1), names.name(p))
+			index.endEntry()
 		}
+		l.index = index.root()
 	}
-	if body.keyed {
-		body = numbered.cursor(true)
-	}
-	if l.items = rootOf(appendLeaves(nil, body, count)); body.keyed {
-		l.indexIfWide()
-	}
-	return Value{enc: string([]byte{tagOf(body.keyed)}), big: l}
+	return Value{enc: string([]byte{tagObject}), big: l}
 }
 
 // spliceLarge is Value.splice for a large container.

@@ -39,13 +39,17 @@ func Parse(text string) (Value, error) {
 }
 
 // ParseWithDepth is Parse, and also returns a number that is at least the Depth of the value.
-func ParseWithDepth(text string) (v Value, depth int, err error) {
+func ParseWithDepth(text string) (v Value, depth int, err error) { return ParseWithin(text, nil) }
+
+// ParseWithin is ParseWithDepth under a meter, which may be nil.
+func ParseWithin(text string, m Meter) (v Value, depth int, err error) {
 	p := parser{builder: builders.Get().(*builder), text: text}
+	p.meter = m
 	defer p.release()
 	if err = p.value(); err == nil && p.skipSpace() {
 		err = errTrailing
 	}
-	if err != nil {
+	if err != nil && !p.refused {
 		seen := text[:min(p.at+1, len(text))]
 		line, column := strings.Count(seen, "\n")+1, len(seen)-strings.LastIndexByte(seen, '\n')-1
 		return Value{}, 0, fmt.Errorf("%w at line %d column %d", err, line, column)
@@ -136,6 +140,8 @@ func (p *parser) container(keyed bool, closer byte, errEOF, errSeparator error) 
 			return nil
 		case p.tooLarge():
 			return ErrSize
+		case !p.affordRun(0):
+			return ErrMemory
 		case count == 0:
 		case !p.take(','):
 			return errSeparator
@@ -167,6 +173,8 @@ func (p *parser) name() error {
 		return errEOFObject
 	case !p.take(':'):
 		return errColon
+	case !p.affordRun(len(name)):
+		return ErrMemory
 	}
 	p.addKey("", name)
 	return nil
@@ -202,6 +210,8 @@ func (p *parser) string() (string, error) {
 			return "", errEOFString
 		case p.moved+len(p.scratch)+len(plain) > BytesMax:
 			return "", ErrSize
+		case (len(p.scratch) > 0 || p.text[p.at] != '"') && !p.affordBuffer(&p.scratchBytes, len(p.scratch)+len(plain)):
+			return "", ErrMemory
 		case p.take('"'):
 			if len(p.scratch) == 0 {
 				return plain, nil

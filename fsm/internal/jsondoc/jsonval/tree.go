@@ -106,6 +106,34 @@ func appendLeaves(dst []*tree, c cursor, count int) []*tree {
 	return dst
 }
 
+// leafWriter makes a tree of keyed entries that arrive one by one, without holding them twice.
+type leafWriter struct {
+	run    // the entries of the next leaf
+	count  int
+	leaves []*tree
+}
+
+// endEntry follows the key and the value of an entry.
+func (w *leafWriter) endEntry() {
+	// The leaves get some room, so that the first change of each does not split it.
+	const bytesGoal, entriesGoal = leafBytesMax * 7 / 8, leafEntriesMax * 7 / 8
+	if w.count++; w.count >= entriesGoal || len(w.enc) >= bytesGoal {
+		w.flush()
+	}
+}
+
+func (w *leafWriter) flush() {
+	if w.count > 0 {
+		w.leaves = append(w.leaves, newLeaf(w.count, w.cursor(true)))
+		w.enc, w.refs, w.count = w.enc[:0], w.refs[:0], 0
+	}
+}
+
+func (w *leafWriter) root() *tree {
+	w.flush()
+	return rootOf(w.leaves)
+}
+
 func newInner(kids []*tree) *tree {
 	t := &tree{first: kids[0].first, kids: kids}
 	for _, k := range kids {
