@@ -80,7 +80,9 @@ func (n *Node) newPathParts() {
 func (n *Node) newServices() {
 	c, h, m, pace := &n.cfg, dataHost{n}, n.machine, pacerHost{n}
 	n.capacity = capacity.New(h, m, c.MemoryLimit, n.log)
-	m.SetResources(n.capacity.Resources(c.Storage))
+	resources := n.capacity.Resources(c.Storage)
+	resources.MachineMemory = c.MachineMemory
+	m.SetResources(resources)
 	n.levels = levels.New(levels.Config{
 		Host: h, Machine: m, Log: n.log, Self: c.NodeID, Supported: c.Level, AutoFinalize: c.AutoFinalize,
 	})

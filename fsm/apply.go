@@ -57,6 +57,7 @@ func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Ta
 		return b.m.fail(index, err)
 	}
 	b.m.exports.TakeChanges()
+	b.m.search.EndEntry(&b.m.core)
 	return nil
 }
 
@@ -148,6 +149,7 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	var to Target
 	left, read := 0, 0
 	defer m.stagedUnits.Reset()
+	defer m.reader.Release()
 	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
 		if len(m.staging) > 0 || m.stagedUnits.Active() {
 			u = m.stagedUnits.Resolve(u, &m.staging)

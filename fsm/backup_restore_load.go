@@ -20,8 +20,8 @@ func (m *Machine) LoadBackup(id uint64) error {
 }
 
 // PrepareBackup decodes the staged backup of restore id, checks that this cluster can use it, and returns what Memory
-// will be afterwards. It keeps the keys if they fit beside the present ones, so that the switch takes no time.
-// Concurrent callers share one decoding, during which the machine is not locked.
+// will be afterwards, with the indexes if a member has a memory limit. It keeps the keys if they fit beside the present
+// ones, so that the switch takes no time. Concurrent callers share one decoding, during which the machine is not locked.
 func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 	b := m.completeBackup(id)
 	if b == nil {
@@ -32,11 +32,18 @@ func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 	if limit > 0 {
 		s, err = b.Measure()
 	}
+	indexes := s.indexMemory
 	if err == nil && (limit == 0 || m.Memory()+s.DBs[0].Total.Bytes <= Capacity(limit)) {
 		s, err = b.Load()
 	}
 	if err != nil {
 		return 0, err
+	}
+	if limit == 0 && s.Indexes != nil && m.Budget().Peak > 0 { // Only another member has a limit.
+		if s, err = b.Measure(); err != nil {
+			return 0, err
+		}
+		indexes = s.indexMemory
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -46,7 +53,7 @@ func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 	if s.needsLevel > m.cluster.Level { // nodes of an older build would stop when they load it
 		return 0, errors.New("the backup was made by a newer version than some nodes run; upgrade all nodes first")
 	}
-	return MemoryBase + s.DBs[0].Total.Bytes, m.checkDatabases(&s)
+	return MemoryBase + s.DBs[0].Total.Bytes + indexes.Bytes(), m.checkDatabases(&s)
 }
 
 // completeBackup returns the backup of restore id, or nil. A shard owns the same slots throughout a restore.
@@ -60,6 +67,9 @@ func (m *Machine) completeBackup(id uint64) *restore.Backup[state] {
 	load := func(src io.Reader) (state, error) { return loadParts(parts, src, &loader{into: into}) }
 	measure := func(src io.Reader) (state, error) {
 		free := max(PeakCapacity(m.resources.MemoryLimit)-m.Memory(), valueBytesMin)
+		if m.resources.MemoryLimit == 0 {
+			free = 0
+		}
 		s, err := loadParts(parts, src, &loader{into: into, measures: true, valueBytesMax: free})
 		if errors.Is(err, rdb.ErrValueTooLarge) {
 			err = fmt.Errorf("%w; it cannot be checked beside the present data, so delete some first", err)

@@ -48,6 +48,7 @@ func (m *Machine) applyBudget(b Budget) error {
 func (m *Machine) setBudget(b Budget) {
 	m.cluster.budget = b
 	m.budget.Store(&b)
+	m.limitIndexes()
 	m.core.Propagation.BytesMax = clampToInt(cmp.Or(b.Peak, b.Machine) / propagationShare)
 }
 

@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
@@ -19,6 +21,8 @@ import (
 type Resources struct {
 	// MemoryLimit is the memory that the process may use, in bytes. Zero means that no limit is known.
 	MemoryLimit int64
+	// MachineMemory is that of the machine, or 0. Without a limit, it bounds the search indexes.
+	MachineMemory int64
 	// NewScratch creates the file in which the parts of a restore wait. If it is nil they wait in memory.
 	NewScratch func() (ScratchFile, error)
 	// OnOverCapacity, if not nil, is called when the keys that were loaded from a snapshot exceed the Capacity. read is
@@ -34,6 +38,7 @@ type ScratchFile = spool.File
 func (m *Machine) SetResources(r Resources) {
 	m.resources = r
 	m.search.limit(r.MemoryLimit)
+	m.limitIndexes()
 }
 
 const (
@@ -93,9 +98,9 @@ func (m *Machine) readRefusal() string {
 	return "CLUSTERDOWN this node could not apply the log and is stopping; the read was not served"
 }
 
-// MeasureRDB returns what Memory would be with the keys of an RDB file. It holds one value at a time, and fails with
-// rdb.ErrValueTooLarge at one of more than valueBytesMax. It leaves out values of unsupported types, and keys that
-// expire at or before now.
+// MeasureRDB returns what Memory would be with the keys of an RDB file, and with the indexes that a backup defines. It
+// holds one value at a time, and fails with rdb.ErrValueTooLarge at one of more than valueBytesMax. It leaves out values
+// of unsupported types, and keys that expire at or before now.
 func MeasureRDB(src io.Reader, now, valueBytesMax int64) (int64, error) {
 	in, err := rdb.NewReader(src)
 	if err != nil {
@@ -104,17 +109,27 @@ func MeasureRDB(src io.Reader, now, valueBytesMax int64) (int64, error) {
 	in.OnUnsupported = func(*rdb.Record, string) {}
 	in.KnowsModule = store.KnowsModule
 	in.LimitValues(clampToInt(valueBytesMax))
-	for memory := int64(MemoryBase); ; {
-		rec, err := in.Next()
-		if err != nil || rec.Op == rdb.End {
-			return memory, err
-		}
-		if rec.Op != rdb.Key {
-			continue
-		}
-		v := store.ReadRDB(in, 0, store.ByRedisRules)
-		if in.Err() == nil && (rec.Deadline == 0 || rec.Deadline > now) {
-			memory += store.NewItem(store.UnsafeString(rec.Name), v, rec.Deadline, 0).Size()
+	var defined *indexes.Catalog
+	var estimate *live.Estimate
+	for memory, db := int64(MemoryBase), uint64(0); ; {
+		switch rec, err := in.Next(); {
+		case err != nil || rec.Op == rdb.End:
+			return memory + estimate.Bytes(), err
+		case rec.Op == rdb.Aux && string(rec.Name) == indexes.Field && len(rec.Value) > 0:
+			defined, _ = defined.Load(rec.Value[1:]) // The restore reports a malformed one.
+			estimate = live.NewEstimate(defined)
+		case rec.Op == rdb.Database:
+			db = rec.DB
+		case rec.Op == rdb.Key:
+			v := store.ReadRDB(in, 0, store.ByRedisRules)
+			if in.Err() != nil || rec.Deadline != 0 && rec.Deadline <= now {
+				continue
+			}
+			it := store.NewItem(store.UnsafeString(rec.Name), v, rec.Deadline, 0)
+			memory += it.Size()
+			if estimate != nil && db == 0 {
+				estimate.Add(it)
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/restore"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/internal/staging"
@@ -78,6 +79,8 @@ type state struct {
 	catalog
 	// needsLevel is the lowest level that supports all loaded values. Backups do not record their cluster's level.
 	needsLevel Level
+	// indexMemory is set only for a backup that has been measured and has indexes.
+	indexMemory *live.Estimate
 }
 
 // catalog is the replicated state other than keys and blocked calls.
@@ -102,6 +105,7 @@ func New() *Machine {
 	m.exports = slotmove.NewExports(&m.core, &m.mu)
 	m.SetEviction(engine.Eviction{})
 	m.core.Search = &m.search.Set
+	m.core.MakeRoom = func(bytes int64) { m.search.MakeRoom(&m.core, bytes) }
 	m.search.limit(0)
 	return m
 }
@@ -153,6 +157,24 @@ func (m *Machine) IndexMemory() int64 {
 		return sum.Bytes
 	}
 	return 0
+}
+
+// PlannedMemory is Memory plus the indexes that this node has given up. A plan to bring more data must leave room for
+// those. It takes no lock.
+func (m *Machine) PlannedMemory() int64 {
+	if sum := m.search.summary.Load(); sum != nil {
+		return m.Memory() + sum.Forgone
+	}
+	return m.Memory()
+}
+
+// WithIndexes returns what keys of the given size take together with their share of the indexes. It takes no lock.
+func (m *Machine) WithIndexes(bytes int64) int64 {
+	data := m.Memory() - m.IndexMemory() - MemoryBase
+	if data <= 0 {
+		return bytes
+	}
+	return int64(float64(bytes) * max(float64(m.PlannedMemory()-MemoryBase)/float64(data), 1))
 }
 
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no

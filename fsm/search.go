@@ -26,7 +26,18 @@ const cursorShare = 16
 func (s *searchState) limit(memory int64) {
 	s.Cursors, s.Stalls = &live.Cursors{BytesMax: live.CursorBytesDefault}, new(atomic.Uint64)
 	if memory > 0 {
-		s.Capacity, s.Cursors.BytesMax = Capacity(memory), memory/cursorShare
+		s.Cursors.BytesMax = memory / cursorShare
+	}
+}
+
+// limitIndexes sets what the data and the indexes of this node may take together.
+func (m *Machine) limitIndexes() {
+	s, b := &m.search, m.cluster.budget
+	switch limit, machine := m.resources.MemoryLimit, m.resources.MachineMemory; {
+	case limit > 0: // A high maxmemory raises it, as it does the budget.
+		s.Capacity = max(Capacity(limit), min(b.Peak, limit/100*capacityPercent))
+	case machine > 0: // Padding and shared parts take no memory here, and the leader has logged what does.
+		s.Capacity, s.DataBytesMax = Capacity(machine), max(b.InUse-b.Indexes, 1)
 	}
 }
 
@@ -117,6 +128,9 @@ func (l *loader) loadIndexes(records []byte) error {
 		return snapfile.Corrupt("indexes malformed")
 	}
 	l.s.needsLevel = max(l.s.needsLevel, LevelDocuments)
+	if l.measures { // The definitions precede the keys.
+		l.s.indexMemory = live.NewEstimate(l.s.Indexes)
+	}
 	return nil
 }
 

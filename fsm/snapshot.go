@@ -159,6 +159,10 @@ func (m *Machine) snapshotLocked() *Snapshot {
 // Index returns the last log index that the snapshot includes.
 func (s *Snapshot) Index() uint64 { return s.meta.Index }
 
+// Keep stops the node from giving the snapshot up when overwritten values leave it too little memory. The caller must
+// hold back the writes instead. It is called before the next entry is applied.
+func (s *Snapshot) Keep() { s.keys.Keep() }
+
 // Keys counts the keys of all databases, including expired keys that have not been removed yet.
 func (s *Snapshot) Keys() int {
 	n := 0
@@ -269,6 +273,7 @@ func (s *Snapshot) writeCode(w *rdb.Writer) {
 // keys.
 func (m *Machine) shareKeys(dbs []*store.Keyspace) *snapfile.Keys {
 	k := snapfile.Share(dbs)
+	k.ReleaseIfScarce()
 	if m.Loading() {
 		k.Release()
 	} else if m.resources.MemoryLimit > 0 {

@@ -240,6 +240,9 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 	if l.measures {
 		l.ks.Keys++
 		l.ks.Total.Bytes += it.Size()
+		if l.s.indexMemory != nil && l.ks == l.s.DBs[0] {
+			l.s.indexMemory.Add(it)
+		}
 		return nil
 	}
 	it.Version = version

@@ -115,7 +115,7 @@ func (v *mover) advance(e *export) error {
 	e.last = pullResponse{Export: e.id, Batch: batch, data: data}
 	if batch.Seq == 1 {
 		for _, u := range v.m.machine.SlotUsage(e.move.Slots) {
-			e.last.Memory += u.Bytes
+			e.last.Memory += v.m.machine.WithIndexes(u.Bytes)
 		}
 	}
 	if e.throttle.update(time.Now(), batch, e.batches.Backlog()) {

@@ -109,7 +109,7 @@ func (v *mover) checkMemory(r *pullResponse) error {
 	}
 	// Staged pieces are in memory twice while they are joined.
 	arriving := max(r.Memory, 2*int64(v.m.machine.StagedBytes()+len(r.data)))
-	err := v.m.node.CheckCapacity("the target's data with the slots", v.m.machine.Memory()+arriving)
+	err := v.m.node.CheckCapacity("the target's data with the slots", v.m.machine.PlannedMemory()+arriving)
 	if err != nil && v.m.machine.NeedsSweep() {
 		return errors.New("the target has no room until it has deleted the keys of an earlier move")
 	}

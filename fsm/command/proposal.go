@@ -207,8 +207,21 @@ type UnitReader struct {
 	err  error
 }
 
-// Reset starts reading body.
-func (r *UnitReader) Reset(body []byte) { r.body, r.at, r.err = body, 0, nil }
+// Reset starts reading body, and lets go of the earlier ones.
+func (r *UnitReader) Reset(body []byte) {
+	r.body, r.at, r.err = body, 0, nil
+	r.args, r.unit.Calls, r.unit.Watches = emptied(r.args), emptied(r.unit.Calls), emptied(r.unit.Watches)
+}
+
+// emptied returns a buffer for reuse that refers to nothing. Each stale element would keep a whole entry alive.
+func emptied[T any](buffer []T) []T {
+	const retainedMax = 256
+	if cap(buffer) > retainedMax {
+		return nil
+	}
+	clear(buffer[:cap(buffer)])
+	return buffer[:0]
+}
 
 // Next returns the next unit; nil at the end or on malformed input, which Err then reports.
 func (r *UnitReader) Next() *Unit {

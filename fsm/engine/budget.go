@@ -114,8 +114,12 @@ func (b *budget) post() {
 
 // prepareHeap moves garbage out of the way each time the working memory has grown by a step. bytes were just charged,
 // and a slice that holds the earlier ones may be about to be copied. It decides nothing.
-func (b *budget) prepareHeap(bytes int64) {
+func (tx *Tx) prepareHeap(bytes int64) {
+	b := &tx.budget
 	n := b.borrowed + b.pinned
+	if tx.Logged() {
+		tx.State.noteWrite(bytes, n)
+	}
 	if b.cleared = min(b.cleared, n-bytes); n-b.cleared > cmp.Or(b.limit, b.Machine)/heapStepShare {
 		heaproom.Make(max(bytes, n/2))
 		b.cleared = n
@@ -158,7 +162,7 @@ func (tx *Tx) charge(bytes int64, fits bool, r command.Reply) bool {
 		return false
 	}
 	tx.budget.borrowed += bytes
-	tx.budget.prepareHeap(bytes)
+	tx.prepareHeap(bytes)
 	tx.budget.post()
 	return true
 }
@@ -198,7 +202,7 @@ func (tx *Tx) Pin(bytes int64) bool {
 		return false
 	}
 	tx.budget.pinned += bytes
-	tx.budget.prepareHeap(bytes)
+	tx.prepareHeap(bytes)
 	tx.budget.post()
 	return true
 }

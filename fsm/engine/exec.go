@@ -137,6 +137,9 @@ func replyTooLarge(tx *Tx, spec *command.Spec) string {
 // Execute runs the executor of a call and passes its effects on to journals and replicas.
 func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 	tx.budget.refused, tx.budget.spent = false, 0
+	if tx.Write {
+		tx.State.noteCall(c)
+	}
 	undone := tx.MayRefuse() && c.Spec.Is(command.Write) && tx.State.Undo.On
 	if undone {
 		tx.State.Undo.beginCall(tx, c)

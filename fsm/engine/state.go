@@ -62,6 +62,11 @@ type State struct {
 	Owner any
 	// Search has this node's indexes, of a package that imports this one.
 	Search any
+	// MakeRoom, if not nil, frees what only this node holds, so that the data can grow by the given bytes. It must not
+	// change what a command does.
+	MakeRoom func(bytes int64)
+	// written is what entries have allocated since heaproom.Relieve was told.
+	written int64
 }
 
 // NewDatabases returns n empty databases that share one store.Usage.

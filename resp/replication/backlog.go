@@ -149,13 +149,28 @@ func (b *Backlog) trim() {
 	}
 	needed := b.end - b.cfg.Bytes("repl-backlog-size")
 	for _, r := range b.replicas {
-		needed = min(needed, r.sent)
+		if !r.c.Closed() {
+			needed = min(needed, r.sent)
+		}
 	}
 	drop := 0
 	for drop < len(b.blocks)-1 && b.blocks[drop+1].from <= needed {
 		drop++
 	}
 	b.blocks = slices.Delete(b.blocks, 0, drop)
+}
+
+// stalledBytesMin is how far a replica must be behind to be given up when the node's memory is scarce.
+const stalledBytesMin = 4 << 20
+
+// giveUpIfStalled disconnects a replica for which much of the stream is kept, and frees that.
+func (b *Backlog) giveUpIfStalled(r *replica) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if slices.Contains(b.replicas, r) && b.end-r.sent >= stalledBytesMin {
+		r.disconnect("this node has no memory left for what the replica has not read")
+		b.trim()
+	}
 }
 
 // first returns the oldest offset that is kept. The caller holds mu.

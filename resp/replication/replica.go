@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/resp/output"
 )
 
@@ -147,6 +148,7 @@ func (b *Backlog) Serve(ctx context.Context, c Conn, o Options, id string, has i
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer b.remove(r)
+	defer heaproom.NewHold(func() { b.giveUpIfStalled(r) }).End()
 	var err error
 	if id != "" && b.resume(r, id, has) {
 		b.stats.SyncPartial.Add(1)

@@ -26,6 +26,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // Raft is the node's Raft instance and its log.
@@ -71,6 +72,8 @@ type Config struct {
 type Compactor struct {
 	cfg    Config
 	newest atomic.Uint64 // see Index
+	// givenUp is set from a snapshot that the node had no memory for until one has been written.
+	givenUp atomic.Bool
 
 	mu    sync.Mutex
 	stats Stats
@@ -98,7 +101,14 @@ func (c *Compactor) Stats() Stats {
 
 // Capture returns the applied state for raft.FSM's Snapshot. No entry may be applied meanwhile.
 func (c *Compactor) Capture() raft.FSMSnapshot {
-	return &snapshot{c, c.cfg.Machine.Snapshot(), c.cfg.Machine.Memory(), c.cfg.Raft.AppendedBytes()}
+	s := &snapshot{
+		c: c, s: c.cfg.Machine.Snapshot(), memory: c.cfg.Machine.Memory(), logged: c.cfg.Raft.AppendedBytes(),
+		firm: c.givenUp.Load() || c.cfg.Disk.Tight(),
+	}
+	if s.firm {
+		s.s.Keep()
+	}
+	return s
 }
 
 // snapshot adapts fsm.Snapshot to raft.FSMSnapshot.
@@ -107,6 +117,25 @@ type snapshot struct {
 	s      *fsm.Snapshot
 	memory int64  // memory used by the data when it was taken
 	logged uint64 // bytes appended to the log until then
+	// firm is set if the snapshot must finish, because the log would otherwise fill the disk. When memory is scarce it
+	// then holds back the writes, where another one is given up.
+	firm bool
+}
+
+// write writes the snapshot. Raft's main loop may wait for the state machine, and has its part in a snapshot before
+// Persist. So a firm hold, for which the state machine waits, cannot begin earlier than this.
+func (s *snapshot) write(w io.Writer) (int64, error) {
+	if s.firm {
+		defer heaproom.NewFirmHold().End()
+	}
+	size, err := s.s.WriteTo(pacer.NewBackgroundWriter(w, s.c.cfg.Pacer))
+	if err == nil {
+		s.c.givenUp.Store(false)
+	} else if errors.Is(err, fsm.ErrSnapshotReleased) {
+		s.c.givenUp.Store(true)
+		s.c.cfg.Log.Warn("gave up a snapshot for lack of memory; the next one will slow down writes until it is written")
+	}
+	return size, err
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -115,7 +144,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	sizes := &c.cfg.Disk.Snapshots
 	w := sizes.Begin(sink, s.memory, s.logged)
 	defer sizes.End()
-	size, err := s.s.WriteTo(pacer.NewBackgroundWriter(w, c.cfg.Pacer))
+	size, err := s.write(w)
 	if err != nil {
 		_ = sink.Cancel()
 		return fmt.Errorf("write snapshot: %w", err)
@@ -141,14 +170,17 @@ const (
 )
 
 // Snapshot takes a snapshot and compacts the log. It succeeds if there is nothing new. Raft refuses to snapshot while a
-// configuration change is committed but not applied, so that case is retried.
+// configuration change is committed but not applied, so that case is retried. So is a snapshot that was given up.
 func (c *Compactor) Snapshot() error {
 	end := c.cfg.Clock.Now().Add(snapshotRetryTimeout)
 	for {
-		applied := c.cfg.Machine.Index()
+		applied, wasGivenUp := c.cfg.Machine.Index(), c.givenUp.Load()
 		err := c.cfg.Raft.TakeSnapshot()
 		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
+		}
+		if !wasGivenUp && c.givenUp.Load() {
+			continue
 		}
 		if applied >= c.cfg.Raft.ConfigurationIndex() || c.cfg.Clock.Now().After(end) {
 			return err

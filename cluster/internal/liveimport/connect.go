@@ -59,7 +59,7 @@ func (im *Importer) checkSourceSize(l *psync.Link) error {
 
 // checkCapacity blocks an import that has filled the nodes. It can neither evict keys nor refuse a write.
 func (im *Importer) checkCapacity() error {
-	if err := im.cfg.Capacity.CheckImport("the data imported so far", im.cfg.Machine.Memory()); err != nil {
+	if err := im.cfg.Capacity.CheckImport("the data imported so far", im.cfg.Machine.PlannedMemory()); err != nil {
 		return fmt.Errorf("%w: %w. Give the nodes more memory, or abort the import (redoubt import --stop)",
 			errBlocked, err)
 	}

@@ -85,9 +85,13 @@ func (m *listMove) run(tx *engine.Tx, r command.Reply) bool {
 	if !ok {
 		return true
 	}
-	const elementBytes = 48 // a slice and a small allocation; the bytes themselves only change places
+	const elementBytes = 48 // a slice and a small allocation
 	n := int(min(m.count, int64(l.Size())))
-	if n > 1 && !tx.Borrow(elementBytes*n, r) {
+	each := elementBytes
+	if tx.HasLevel(engine.LevelMemory) { // The copies last until the reply is written.
+		each += store.Bytes(l) / l.Size()
+	}
+	if n > 1 && !tx.Borrow(each*n, r) {
 		return true
 	}
 	l = engine.Writable(tx, l, store.NewList)

@@ -5,16 +5,18 @@ import (
 	"io"
 	"iter"
 	"math"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"weak"
 
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // ErrReleased means that a snapshot had to give up its keys before it was written.
-var ErrReleased = errors.New("the data are being replaced, and the node has no memory to keep the old ones")
+var ErrReleased = errors.New("the data are being replaced or overwritten, and the node has no memory to keep the old ones")
 
 // Keys lets the machine take the keys away from a snapshot, which would otherwise keep a dropped dataset in
 // memory for as long as its reader takes. A writer holds only one group of keys while it waits for its destination.
@@ -22,10 +24,29 @@ type Keys struct {
 	mu       sync.RWMutex // guards the Items of dbs
 	dbs      []*store.Keyspace
 	released atomic.Bool
+	hold     *heaproom.Hold // nil unless ReleaseIfScarce was called
 }
 
 // Share returns the keys of the databases of a new snapshot. Any goroutine may use them.
 func Share(dbs []*store.Keyspace) *Keys { return &Keys{dbs: dbs} }
+
+// ReleaseIfScarce lets the node take the keys away when what they keep alive leaves it too little memory.
+func (k *Keys) ReleaseIfScarce() {
+	if !heaproom.Watched() {
+		return
+	}
+	// Nobody closes a snapshot, so the hold must not keep it alive, and ends when it is collected.
+	ref := weak.Make(k)
+	k.hold = heaproom.NewHold(func() {
+		if k := ref.Value(); k != nil {
+			k.Release()
+		}
+	})
+	runtime.AddCleanup(k, (*heaproom.Hold).End, k.hold)
+}
+
+// Keep takes ReleaseIfScarce back.
+func (k *Keys) Keep() { k.hold.End() }
 
 // Released reports whether Release has been called.
 func (k *Keys) Released() bool { return k.released.Load() }

@@ -25,6 +25,12 @@ func (r *Reader) Reset(s *engine.State, body []byte) {
 	r.prefetches, r.lead = worthPrefetching(s), 0
 }
 
+// Release lets go of the entry.
+func (r *Reader) Release() {
+	r.units.Reset(nil)
+	r.ahead.Reset(nil)
+}
+
 func worthPrefetching(s *engine.State) bool { return s.DBs[0].Total.Keys >= PrefetchKeysMin }
 
 // Prefetches reports whether the dataset is large enough for reading ahead.

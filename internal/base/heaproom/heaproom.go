@@ -1,9 +1,26 @@
-// Package heaproom keeps a large allocation from taking the process past its memory limit. Go lets garbage fill the
-// heap up to GOMEMLIMIT, and starts a collection only after an allocation has crossed it. One that is larger than the
-// margin between GOMEMLIMIT and the container's limit then gets the process killed, although most of the heap is
-// garbage.
+// Package heaproom keeps the Go heap within the memory of the process. It handles the two things that the budget of
+// commands cannot, because they differ between nodes (docs/adr/0041).
 //
-// Any goroutine may call it. It has no effect that a program can observe, except on time and memory.
+// # Garbage
+//
+// Go lets garbage fill the heap up to GOMEMLIMIT, and starts a collection only after an allocation has crossed it. One
+// that is larger than the margin between GOMEMLIMIT and the container's limit then gets the process killed, although
+// most of the heap is garbage. Make collects first.
+//
+// # Holds
+//
+// A snapshot, a long read or the backlog of a Redis replica keeps alive what writes replace, so that the heap can grow
+// while the data do not. Each registers a Hold. The goroutine that applies writes calls Relieve as it goes, which finds
+// the heap in one of three states:
+//
+//   - Roomy: nothing happens.
+//   - Scarce: the holds under which much has been written are given up. A firm hold cannot be, and slows the writes.
+//   - Critical: the same, but the writes stop until the firm hold has ended.
+//
+// For example, a snapshot begins with 200 MiB of data under a limit of 360 MiB, and clients overwrite all keys. At
+// 288 MiB the snapshot is given up and fails. The node takes the next one under a firm hold, and that one finishes.
+//
+// The heap belongs to the process, so the state of this package does too. Any goroutine may call it. It changes no data.
 package heaproom
 
 import (
@@ -11,36 +28,49 @@ import (
 	"runtime/metrics"
 )
 
-// marginShare is the fraction of GOMEMLIMIT by which an allocation may safely exceed it.
-const marginShare = 32
+// heapSizes are in bytes. live is as of the last of cycles collections, and objects includes the garbage since.
+type heapSizes struct {
+	goLimit, inUse, objects, live int64
+	cycles                        uint64
+}
 
-// Make collects garbage if that is needed to allocate the given bytes within GOMEMLIMIT. It takes about a microsecond
-// otherwise.
-func Make(bytes int64) {
+// readHeap takes about a microsecond.
+func readHeap() heapSizes {
 	s := []metrics.Sample{
 		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
 	}
 	metrics.Read(s)
 	value := func(i int) int64 { return int64(s[i].Value.Uint64()) }
-	limit, inUse, sinceCollection := value(0), value(1)-value(2)-value(3), value(4)-value(5)
+	return heapSizes{value(0), value(1) - value(2) - value(3), value(4), value(5), s[6].Value.Uint64()}
+}
+
+// limit returns GOMEMLIMIT, or the limit of Watch if that is lower.
+func (h heapSizes) limit() int64 {
+	if w := current.Load(); w != nil {
+		return min(w.limit, h.goLimit)
+	}
+	return h.goLimit
+}
+
+// marginShare is the fraction of the limit by which an allocation may safely exceed it.
+const marginShare = 32
+
+// Make collects garbage if that is needed to allocate the given bytes within the limit.
+func Make(bytes int64) {
+	h := readHeap()
 	// Without new objects, the last collection has found most of what this one would.
-	if margin := limit / marginShare; inUse+bytes-margin > limit && sinceCollection > min(margin, bytes/4) {
+	if margin := h.limit() / marginShare; h.inUse+bytes-margin > h.limit() && h.objects-h.live > min(margin, bytes/4) {
 		runtime.GC()
 	}
 }
 
-// Tight reports whether more than two thirds of GOMEMLIMIT were in use after the last collection.
+// Tight reports whether more than two thirds of the limit were in use after the last collection.
 func Tight() bool {
-	s := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}, {Name: "/gc/heap/live:bytes"}}
-	metrics.Read(s)
-	return s[1].Value.Uint64() > s[0].Value.Uint64()/3*2
+	h := readHeap()
+	return h.live > h.limit()/3*2
 }
 
 // Live returns the bytes that the last collection has found in use.
-func Live() int64 {
-	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(s)
-	return int64(s[0].Value.Uint64())
-}
+func Live() int64 { return readHeap().live }

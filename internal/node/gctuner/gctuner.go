@@ -70,6 +70,19 @@ func MemoryLimit(container int64) int64 {
 	return implied
 }
 
+// HeapLimit returns what the heap may take: GOMEMLIMIT, or as much of the machine's memory as it would get of a
+// container's. It returns 0 if neither is known.
+func HeapLimit(machine int64) int64 {
+	heap := debug.SetMemoryLimit(-1)
+	if machine > 0 {
+		return min(heap, machine/100*heapShare)
+	}
+	if heap == math.MaxInt64 {
+		return 0
+	}
+	return heap
+}
+
 // Run adjusts GOGC until ctx ends, and then restores it. dataBytes returns the size of the dataset, or 0 if that is
 // unknown. Run does nothing if the operator has set GOGC. GOMEMLIMIT still applies.
 func Run(ctx context.Context, dataBytes func() uint64) {

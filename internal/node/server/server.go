@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
@@ -60,6 +61,8 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	var started atomic.Pointer[server]
 	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
 	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })
+	dataBytes := func() int64 { return int64(started.Load().dataBytes()) }
+	defer heaproom.Watch(gctuner.HeapLimit(sysinfo.MachineMemory()), dataBytes)()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	p := &process{cfg: cfg, logs: logs, version: version, signals: signals, onStarted: started.Store}

@@ -140,14 +140,26 @@ func (v *survey) needs(s *slots.ShardStatus, moves []Move) (bytes int64, exceeds
 	var more int64
 	for _, m := range moves {
 		if m.Target == s.Shard {
-			more += m.Bytes
+			more += v.withIndexes(m.Source, m.Bytes)
 		}
 	}
 	used := s.Memory
 	if s.Busy { // Memory includes a partial copy, or keys that are about to be deleted.
 		_, used = v.usage.sum(s.Owned)
+		used = v.withIndexes(s.Shard, used)
 	}
 	return used + more, more > 0 && s.MaxMemory > 0 && used+more > s.MaxMemory
+}
+
+// withIndexes returns what keys of a shard take together with their share of its search indexes.
+func (v *survey) withIndexes(shard string, bytes int64) int64 {
+	for _, s := range v.Shards {
+		if s.Shard == shard && s.IndexMemory > 0 {
+			_, all := v.usage.sum(s.Owned)
+			return bytes + int64(float64(s.IndexMemory)*float64(bytes)/float64(max(all, bytes, 1)))
+		}
+	}
+	return bytes
 }
 
 // overflowing returns the shards that the moves take above their maxmemory.

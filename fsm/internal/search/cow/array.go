@@ -3,7 +3,11 @@
 // goroutines may read a copy while the original changes. The zero containers are empty.
 package cow
 
-import "slices"
+import (
+	"math"
+	"slices"
+	"unsafe"
+)
 
 // Gen is a writer's generation. It must not be zero.
 type Gen uint64
@@ -17,6 +21,8 @@ const (
 type Array[T any] struct {
 	gen     Gen
 	volumes []*volume[T]
+	// pageCount and volumeCount are how many have been allocated. None is ever freed.
+	pageCount, volumeCount uint32
 }
 
 type volume[T any] struct {
@@ -54,14 +60,45 @@ func (a *Array[T]) Edit(gen Gen, i uint32) *T {
 	}
 	v := a.volumes[at]
 	if v == nil || v.gen != gen {
+		if v == nil {
+			a.volumeCount++
+		}
 		v = copyOf(v)
 		v.gen, a.volumes[at] = gen, v
 	}
 	p := i >> pageBits % pageLen
 	if v.gens[p] != gen {
+		if v.pages[p] == nil {
+			a.pageCount++
+		}
 		v.gens[p], v.pages[p] = gen, copyOf(v.pages[p])
 	}
 	return &v.pages[p][i%pageLen]
+}
+
+// Memory is a number of bytes. Spare is what is kept, beyond that, for elements that have been removed.
+type Memory struct{ Bytes, Spare int64 }
+
+// Add adds another amount.
+func (m *Memory) Add(o Memory) { m.Bytes, m.Spare = m.Bytes+o.Bytes, m.Spare+o.Spare }
+
+// Memory returns what the array takes without what its elements refer to, if so many of them are in use.
+func (a *Array[T]) Memory(used int) Memory {
+	// The allocator rounds a size up, by a sixteenth on average.
+	bytes := func(pages, volumes int64) int64 {
+		n := pages*int64(unsafe.Sizeof([pageLen]T{})) + volumes*int64(unsafe.Sizeof(volume[T]{}))
+		return n + n/16
+	}
+	pages := int64(used+pageLen-1) / pageLen
+	all := bytes(int64(a.pageCount), int64(a.volumeCount))
+	needed := min(all, bytes(pages, (pages+pageLen-1)/pageLen))
+	return Memory{needed, all - needed}
+}
+
+// MemoryFor returns the Bytes of an array whose first n elements have been written.
+func MemoryFor[T any](n int) int64 {
+	a := Array[T]{pageCount: math.MaxUint32, volumeCount: math.MaxUint32}
+	return a.Memory(n).Bytes
 }
 
 func copyOf[T any](p *T) *T {

@@ -17,6 +17,13 @@ const (
 	StringBytesMax = 1 << 20
 )
 
+// WorkingBytes estimates the memory of one evaluation that reads that many bytes, in its columns and its constants, and
+// calls split so often. Each function makes a string about as long as its arguments, but a list is much larger.
+func WorkingBytes(read, splits int) int {
+	const stringFactor, listFactor = 3, 32
+	return stringFactor*read + min(listFactor*read, splits*StringBytesMax)
+}
+
 // Expr computes a value from a row. It panics with a words.Error if an operand has the wrong type.
 type Expr func(row []Value) Value
 

@@ -170,6 +170,9 @@ func dropIndex(tx *engine.Tx, c *command.Call, r command.Reply) {
 // still be building.
 func deleteDocuments(tx *engine.Tx, d *catalog.Definition, s *schema.Definition) {
 	reader := live.Reader{Now: tx.Now}
+	if tx.HasLevel(engine.LevelMemory) {
+		reader.OnNeed = borrower(tx)
+	}
 	var record schema.Record
 	var doomed []*store.Item
 	for it := range tx.Keyspace.Each {
@@ -177,12 +180,30 @@ func deleteDocuments(tx *engine.Tx, d *catalog.Definition, s *schema.Definition)
 		if doc != nil && tx.Present(it) && !tx.Keyspace.Hides(it.Key()) && s.Extract(&record, it.Key(), doc) == nil {
 			doomed = append(doomed, it)
 		}
+		if tx.Refused() { // Extract has taken the panic for a fault of the document.
+			panic(words.Error(command.ErrOOM))
+		}
 	}
 	tx.Spend(keySteps*tx.Keyspace.Keys + documentSteps*len(doomed))
 	for _, it := range doomed {
 		key := []byte(it.Key())
 		tx.DeleteAndNotify(key, it)
 		tx.Propagate([]byte("DEL"), key)
+	}
+}
+
+// borrower returns a function that borrows the most working memory that it is told of.
+func borrower(tx *engine.Tx) func(bytes int) {
+	const step = 64 << 10
+	borrowed := 0
+	return func(bytes int) {
+		if bytes < borrowed+step {
+			return
+		}
+		if !tx.Borrow(bytes-borrowed, command.Discard) {
+			panic(words.Error(command.ErrOOM))
+		}
+		borrowed = bytes
 	}
 }
 

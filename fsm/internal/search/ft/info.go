@@ -25,6 +25,7 @@ type counts struct {
 func (c *counts) add(o *counts) {
 	s, t := &c.Stats, o.Stats
 	s.Docs, s.Terms, s.Records, s.Unlinked = s.Docs+t.Docs, s.Terms+t.Terms, s.Records+t.Records, s.Unlinked+t.Unlinked
+	s.BaseBytes += t.BaseBytes
 	s.DocBytes, s.InvertedBytes = s.DocBytes+t.DocBytes, s.InvertedBytes+t.InvertedBytes
 	s.VectorBytes, c.Progress = s.VectorBytes+t.VectorBytes, min(c.Progress, o.Progress)
 	if c.Failures.Count += o.Failures.Count; o.Failures.Count > 0 {

@@ -15,6 +15,7 @@ type dictionary struct {
 	numbers numbering
 	// records counts the pairs of a term and a document.
 	records, bytes int64
+	room           *room // the writer's
 }
 
 type termRef struct {
@@ -27,21 +28,29 @@ type term struct {
 	docs cow.Set
 }
 
-// The memory of a term without its text, and of one of its documents, with the way back.
+// The memory of a term without its text and its place in terms, and of one of its documents, with the way back.
 const (
-	termBytes   = 140
+	termBytes   = 100
 	recordBytes = 12
+	// termPlaceBytes is the size of a term.
+	termPlaceBytes = 56
 )
 
 //go:noinline
 func newTermTree(less func(a, b termRef) bool) *tree.Tree[termRef] { return tree.New(less) }
 
-func newDictionary() dictionary {
-	return dictionary{byText: newTermTree(func(a, b termRef) bool { return a.text < b.text })}
+func newDictionary(r *room) dictionary {
+	return dictionary{byText: newTermTree(func(a, b termRef) bool { return a.text < b.text }), room: r}
 }
 
 func (d *dictionary) copy() dictionary {
 	return dictionary{byText: d.byText.Copy(), terms: d.terms, records: d.records, bytes: d.bytes}
+}
+
+func (d *dictionary) memory() cow.Memory {
+	m := d.terms.Memory(d.byText.Len())
+	m.Add(cow.Memory{Bytes: d.bytes, Spare: d.numbers.bytes()})
+	return m
 }
 
 func (d *dictionary) find(text string) (id uint32, found bool) {
@@ -56,6 +65,7 @@ func (d *dictionary) intern(gen cow.Gen, text string) (id uint32, isNew bool) {
 	if id, found := d.find(text); found {
 		return id, false
 	}
+	d.room.take(termBytes + termPlaceBytes + len(text))
 	id, text = d.numbers.take(), strings.Clone(text)
 	d.byText.Set(termRef{text, id})
 	d.terms.Edit(gen, id).text = text
@@ -101,12 +111,16 @@ func (f *tagField) set(gen cow.Gen, doc uint32, tags []string) {
 	if len(old) == 1 && len(tags) == 1 && f.terms.At(old[0]).text == tags[0] {
 		return
 	}
+	f.room.take(recordBytes * max(len(tags)-len(old), 0))
 	ids := make([]uint32, len(tags))
 	for i, tag := range tags {
 		ids[i], _ = f.intern(gen, tag)
 	}
 	slices.Sort(ids)
 	if ids = slices.Compact(ids); !slices.Equal(old, ids) {
+		if len(ids) < len(tags) { // A tag may have been repeated thousands of times.
+			ids = slices.Clone(ids)
+		}
 		f.move(gen, doc, old, ids, nil)
 		*f.byDoc.Edit(gen, doc) = ids
 	}

@@ -6,6 +6,7 @@ package index
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -47,6 +48,7 @@ type Index struct {
 	ids      map[string]uint32
 	numbers  numbering
 	docBytes int64
+	room     *room
 }
 
 // field has the part that suits its type. The words of all TEXT fields are in one textIndex.
@@ -74,15 +76,18 @@ func (n *numbering) take() (id uint32) {
 
 func (n *numbering) release(id uint32) { n.free = append(n.free, id) }
 
+func (n *numbering) bytes() int64 { return 4 * int64(cap(n.free)) }
+
 // New returns an empty index.
 func New(def *schema.Definition) *Index {
 	ix := &Index{Def: def, gen: 1, ids: map[string]uint32{}, fields: make([]field, len(def.Fields))}
-	ix.text = newTextIndex()
+	ix.room = &room{left: math.MaxInt64}
+	ix.text = newTextIndex(ix.room)
 	for i, f := range def.Fields {
 		switch {
 		case f.NoIndex:
 		case f.Type == schema.Tag:
-			ix.fields[i].tags = &tagField{dictionary: newDictionary()}
+			ix.fields[i].tags = &tagField{dictionary: newDictionary(ix.room)}
 		case f.Type == schema.Numeric, f.Type == schema.Geo:
 			ix.fields[i].numbers = newNumberField()
 		case f.Type == schema.Vector:
@@ -139,7 +144,7 @@ func (ix *Index) Put(doc Doc, r *schema.Record) {
 		id, doc.Key = ix.numbers.take(), strings.Clone(doc.Key)
 		ix.ids[doc.Key] = id
 		ix.all.Add(ix.gen, id)
-		ix.docBytes += ix.overhead(doc.Key)
+		ix.docBytes += docBytes + int64(len(doc.Key))
 	}
 	*ix.docs.Edit(ix.gen, id) = doc
 	for i, f := range ix.Def.Fields {
@@ -164,7 +169,7 @@ func (ix *Index) Remove(key string) {
 	ix.all.Remove(ix.gen, id)
 	delete(ix.ids, key)
 	ix.numbers.release(id)
-	ix.docBytes -= ix.overhead(key)
+	ix.docBytes -= docBytes + int64(len(key))
 }
 
 func (ix *Index) setField(id uint32, def *schema.Field, c *schema.Content) {
@@ -178,60 +183,16 @@ func (ix *Index) setField(id uint32, def *schema.Field, c *schema.Content) {
 	case f.tags != nil:
 		f.tags.set(ix.gen, id, c.Strings)
 	case f.numbers != nil:
+		ix.room.take(numberBytes * len(c.Numbers))
 		f.numbers.set(ix.gen, id, c.Numbers)
 	case f.vectors != nil:
+		ix.room.take(def.Vector.VectorBytes() * (len(c.Elements) / def.Vector.Dim))
 		var vectors []*vector.Vector
 		for elements := range slices.Chunk(c.Elements, def.Vector.Dim) {
 			vectors = append(vectors, def.Vector.New(elements))
 		}
 		f.vectors.Set(ix.gen, id, vectors)
 	}
-}
-
-// overhead is the memory of a document in the tables that have a place for each.
-func (ix *Index) overhead(key string) int64 {
-	const docBytes, textBytes = 100, 48
-	n := docBytes + len(key)
-	if len(ix.Def.TextFields) > 0 {
-		n += textBytes
-	}
-	for _, f := range ix.fields {
-		if f.numbers != nil {
-			n += 8
-		} else if f.tags != nil || f.vectors != nil {
-			n += 28
-		}
-	}
-	return int64(n)
-}
-
-// Stats are the sizes of an index. The amounts of memory are estimates.
-type Stats struct {
-	Docs, Terms, Records, Unlinked       int64
-	DocBytes, InvertedBytes, VectorBytes int64
-}
-
-// Bytes is the sum of the amounts of memory.
-func (s Stats) Bytes() int64 { return s.DocBytes + s.InvertedBytes + s.VectorBytes }
-
-// Stats takes time for each field.
-func (ix *Index) Stats() Stats {
-	s := Stats{
-		Docs: int64(ix.all.Len()), Terms: int64(ix.text.byText.Len()), Records: ix.text.records,
-		DocBytes: ix.docBytes, InvertedBytes: ix.text.bytes,
-	}
-	for _, f := range ix.fields {
-		switch {
-		case f.tags != nil:
-			s.Records, s.InvertedBytes = s.Records+f.tags.records, s.InvertedBytes+f.tags.bytes
-		case f.numbers != nil:
-			n := int64(f.numbers.order.Len())
-			s.Records, s.InvertedBytes = s.Records+n, s.InvertedBytes+n*numberBytes
-		case f.vectors != nil:
-			s.Unlinked, s.VectorBytes = s.Unlinked+int64(f.vectors.Unlinked()), s.VectorBytes+f.vectors.Bytes()
-		}
-	}
-	return s
 }
 
 // HasJob reports whether NextJob would return one.

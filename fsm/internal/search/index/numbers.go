@@ -16,6 +16,8 @@ type numberField struct {
 	first   cow.Array[uint64]
 	others  cow.Array[[]float64]
 	several int
+	// extra counts the numbers in others.
+	extra int64
 }
 
 type number struct {
@@ -24,7 +26,7 @@ type number struct {
 }
 
 const (
-	numberBytes = 28
+	numberBytes = 36
 	// noNumber is a NaN, which no document has.
 	noNumber = 0x7ff8_0000_0000_0001
 )
@@ -36,7 +38,14 @@ func newNumberField() *numberField {
 }
 
 func (f *numberField) copy() *numberField {
-	return &numberField{f.order.Copy(), f.first, f.others, f.several}
+	return &numberField{f.order.Copy(), f.first, f.others, f.several, f.extra}
+}
+
+func (f *numberField) memory(docs int) cow.Memory {
+	m := f.first.Memory(docs)
+	m.Add(f.others.Memory(docs))
+	m.Bytes += numberBytes*int64(f.order.Len()) + 8*f.extra
+	return m
 }
 
 func (f *numberField) firstOf(doc uint32) (x float64, has bool) {
@@ -59,6 +68,7 @@ func (f *numberField) set(gen cow.Gen, doc uint32, values []float64) {
 			f.order.Delete(number{x, doc})
 		}
 		*f.others.Edit(gen, doc), f.several = nil, f.several-1
+		f.extra -= int64(len(others))
 	}
 	for _, x := range values {
 		f.order.Set(number{x, doc})
@@ -68,6 +78,7 @@ func (f *numberField) set(gen cow.Gen, doc uint32, values []float64) {
 	}
 	if len(values) > 1 {
 		*f.others.Edit(gen, doc), f.several = slices.Clone(values[1:]), f.several+1
+		f.extra += int64(len(values) - 1)
 	}
 }
 

@@ -56,9 +56,9 @@ func (t *docText) places(i int) []uint32 {
 	return t.data[from:t.data[int(t.terms)+i]]
 }
 
-func newTextIndex() textIndex {
+func newTextIndex(r *room) textIndex {
 	less := func(a, b termRef) bool { return a.text < b.text || a.text == b.text && a.id < b.id }
-	return textIndex{dictionary: newDictionary(), stems: newTermTree(less)}
+	return textIndex{dictionary: newDictionary(r), stems: newTermTree(less)}
 }
 
 func (x *textIndex) copy() textIndex {
@@ -95,6 +95,9 @@ func (x *textIndex) set(gen cow.Gen, doc uint32, def *schema.Definition, r *sche
 				if !def.IsStopWord(word) {
 					occurrences = append(occurrences, uint64(x.internWord(gen, word))<<32|place)
 					place++
+					if len(occurrences)%occurrenceStep == 0 {
+						x.room.take(occurrenceStep * occurrenceBytes)
+					}
 				}
 			}
 			place += valueGap
@@ -125,7 +128,12 @@ func pack(occurrences []uint64) (t docText) {
 	return t
 }
 
-const stemBytes = 48
+const (
+	stemBytes = 56
+	// While a document is indexed, each of its words takes occurrenceBytes. They are paid for in steps.
+	occurrenceBytes = 20
+	occurrenceStep  = 1024
+)
 
 func (x *textIndex) internWord(gen cow.Gen, word string) uint32 {
 	id, isNew := x.intern(gen, word)

@@ -28,6 +28,9 @@ type Reader struct {
 		Hold(bytes int)
 	}
 
+	// OnNeed, if not nil, implements schema.Document.Need.
+	OnNeed func(bytes int)
+
 	// steps is the work of reading the document for an index. Reading fails beyond stepsMax, unless that is 0.
 	steps, stepsMax int
 
@@ -62,6 +65,16 @@ func (r *Reader) spend(steps int) {
 		r.Meter.Spend(steps)
 	}
 }
+
+func (r *Reader) need(bytes int) {
+	if r.OnNeed != nil {
+		r.OnNeed(bytes)
+	}
+}
+
+func (h *hashDocument) Need(bytes int) { h.reader.need(bytes) }
+
+func (j *jsonDocument) Need(bytes int) { j.reader.need(bytes) }
 
 // errOverdrawn never counts as a failure of the document, because a job reads that again without a limit.
 const errOverdrawn = words.Error("the document takes too long to be indexed under the lock")
@@ -173,12 +186,14 @@ func (j *jsonDocument) Values(dst []schema.Value, p schema.Path) ([]schema.Value
 	tooMany, first := false, len(dst)
 	err := j.each(p, func(v jsonval.Value) bool {
 		if v.Kind() != jsonval.Array {
+			j.Need(schema.ValueBytes * len(dst))
 			dst = append(dst, scalar(v))
-			return true
+			return len(dst) <= schema.DocumentTotalMax // Extract fails beyond that.
 		}
 		if tooMany = len(dst)+v.Len() > valuesMax; tooMany {
 			return false
 		}
+		j.Need(schema.ValueBytes * (len(dst) + v.Len()))
 		dst = append(dst, schema.Value{Kind: schema.Array})
 		for _, element := range v.All() {
 			dst = append(dst, scalar(element))

@@ -42,7 +42,9 @@ type deadline struct {
 //go:noinline
 func newFollower(d *catalog.Definition, s *schema.Definition) *follower {
 	less := func(a, b deadline) bool { return a.at < b.at || a.at == b.at && a.key < b.key }
-	return &follower{def: d, index: index.New(s), deadlines: tree.New(less), deadlineOf: map[string]int64{}}
+	f := &follower{def: d, index: index.New(s), deadlines: tree.New(less), deadlineOf: map[string]int64{}}
+	f.reader.OnNeed = f.index.Need
+	return f
 }
 
 // The work of indexing, in steps of about 10 ns. Text counts as if all of its words were new.

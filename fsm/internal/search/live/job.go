@@ -79,9 +79,8 @@ func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 		past: Past{Keys: ks.Copy(), Slots: state.Slots, Applied: state.Index, Now: state.Now},
 	}
 	e.lent, e.taken, e.queue = true, e.queue.load, queue{}
-	if j.bytesMax = math.MaxInt64; s.Capacity != 0 {
-		j.bytesMax = e.Stats.Bytes() + max(s.Capacity-s.used(state), 0)
-	}
+	j.bytesMax = held(e.Stats) + s.room(state)
+	e.follower.index.SetRoom(s.room(state))
 	if e.scanned {
 		return j
 	}
@@ -118,9 +117,15 @@ func (j *Job) Run() {
 }
 
 func (j *Job) update(key string, it *store.Item) {
-	if f := j.follower; !j.full {
-		f.update(key, it, j.past.Now, math.MaxInt)
-		j.full = f.dueForMeasuring() && f.stats().Bytes() > j.bytesMax
+	if j.full {
+		return
+	}
+	f := j.follower
+	f.update(key, it, j.past.Now, math.MaxInt)
+	if f.dueForMeasuring() {
+		room := j.bytesMax - held(f.stats())
+		j.full = room < 0
+		f.index.SetRoom(room)
 	}
 }
 

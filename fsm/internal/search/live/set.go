@@ -70,16 +70,19 @@ type entry struct {
 	pastUntil int64
 	// retryBelow is the memory use under which an index that did not fit is built again, or 0.
 	retryBelow int64
+	// forgone is what an index that did not fit had taken by then.
+	forgone int64
 	// frozen is a copy of Index that is still current, or nil.
 	frozen *index.Index
 }
 
 // Set holds the indexes of a node. Cursors and Stalls must be set before the first search.
 type Set struct {
-	// Capacity bounds the data plus the indexes, unless it is 0. OnWork, if not nil, is told that NextJob has a job. It
-	// must not block.
-	Capacity int64
-	OnWork   func()
+	// Capacity bounds the data plus the indexes, unless it is 0. The data count with DataBytesMax at most, unless that
+	// is 0.
+	Capacity, DataBytesMax int64
+	// OnWork, if not nil, is told that NextJob has a job. It must not block.
+	OnWork func()
 	// Paused leaves all building to jobs, for a node that has many entries to replay.
 	Paused bool
 	// StepsMax is the work that indexing may take within one batch, in steps of about 10 ns. It is 0, for no limit,
@@ -96,7 +99,8 @@ type Set struct {
 	// stale is set if a key has changed. due is the first FieldDeadline or pastUntil.
 	stale bool
 	due   int64
-	bytes int64
+	// bytes and spare are the sums of Stats.Bytes and Stats.SpareBytes.
+	bytes, spare int64
 	// The search for the next job begins after the entry at turn, or at wantedTurn for those that searches wait for.
 	turn, wantedTurn int
 	// spent is the work of indexing in this batch.
@@ -117,7 +121,15 @@ func Of(state *engine.State) *Set { return state.Search.(*Set) }
 // Status returns an index of the state's catalog. It needs the lock for reading, or a copy.
 func (s *Set) Status(d *catalog.Definition) *Status {
 	i, _ := s.catalog.Place(d.Name)
-	return &s.entries[i].Status
+	st := &s.entries[i].Status
+	if st.Refusal == "" {
+		return st
+	}
+	whole := *st // It has kept only the prefixes of its definition.
+	if parsed, err := ParseSchema(d.Args); err == nil {
+		whole.Schema = parsed
+	}
+	return &whole
 }
 
 // Bytes estimates the memory of all indexes.
@@ -142,6 +154,9 @@ func (s *Set) Sync(state *engine.State) {
 	s.sync(state)
 	s.spent = 0
 }
+
+// EndEntry is Sync within a batch. Indexing thus counts as a part of the entry that has caused it, should the node die.
+func (s *Set) EndEntry(state *engine.State) { s.sync(state) }
 
 // Demand is Sync for a search within an entry, which cannot wait. It also indexes the queue of the index that has the
 // given name or alias, unless that is too long or a job has the index.
@@ -172,7 +187,7 @@ func (s *Set) sync(state *engine.State) {
 	work := false
 	for _, e := range s.entries {
 		if e.retryBelow != 0 && s.used(state) < e.retryBelow {
-			s.reset(e)
+			s.reset(e, state)
 		}
 		if e.Index != nil && (len(e.changed) > 0 || e.FieldDeadline != 0 && e.FieldDeadline <= state.Now) {
 			s.catchUp(e, state, s.StepsMax)
@@ -203,7 +218,7 @@ func (s *Set) adopt(state *engine.State) {
 		old = nil
 	}
 	s.catalog, s.keyspace, s.entries, s.bytes, s.stale = state.Indexes, nil, nil, 0, true
-	s.backlog = nil
+	s.backlog, s.spare = nil, 0
 	if s.catalog == nil {
 		return
 	}
@@ -211,7 +226,8 @@ func (s *Set) adopt(state *engine.State) {
 	var fresh []*entry
 	for _, d := range s.catalog.Definitions() {
 		if i := slices.IndexFunc(old, func(e *entry) bool { return e.Def == d }); i >= 0 {
-			s.entries, s.bytes = append(s.entries, old[i]), s.bytes+old[i].Stats.Bytes()
+			s.entries = append(s.entries, old[i])
+			s.count(old[i].Stats, +1)
 			continue
 		}
 		e := &entry{Status: Status{Def: d}}
@@ -221,7 +237,8 @@ func (s *Set) adopt(state *engine.State) {
 	const atOnceKeysMax, atOnceBytesMax = 1024, 1 << 20
 	atOnce := !s.Paused && ks.Keys*len(fresh) <= atOnceKeysMax && ks.Bytes*int64(len(fresh)) <= atOnceBytesMax
 	for _, e := range fresh {
-		if s.reset(e); atOnce && e.follower != nil {
+		s.reset(e, state)
+		if atOnce && e.follower != nil {
 			e.scanned = true
 			ks.Ascend(0, func(hash uint64, it *store.Item) bool { e.notice(hash, it.Key()); return true })
 			s.catchUp(e, state, s.StepsMax)
@@ -230,7 +247,7 @@ func (s *Set) adopt(state *engine.State) {
 }
 
 // reset prepares an index for being built.
-func (s *Set) reset(e *entry) {
+func (s *Set) reset(e *entry, state *engine.State) {
 	parsed, err := ParseSchema(e.Def.Args)
 	if err != nil { // Only a damaged or forged backup can hold such a definition.
 		e.Schema = &schema.Definition{Prefixes: []string{""}}
@@ -238,12 +255,13 @@ func (s *Set) reset(e *entry) {
 		return
 	}
 	*e = entry{Status: Status{Def: e.Def, Schema: parsed, wanted: new(atomic.Bool)}, follower: newFollower(e.Def, parsed)}
+	s.measure(e, state)
 }
 
 // abandon frees an index, and refuses its searches.
 func (s *Set) abandon(e *entry, refusal string) {
-	s.bytes -= e.Stats.Bytes()
-	*e = entry{Status: Status{Def: e.Def, Schema: e.Schema, Refusal: refusal}}
+	s.count(e.Stats, -1)
+	*e = entry{Status: Status{Def: e.Def, Schema: &schema.Definition{Prefixes: e.Schema.Prefixes}, Refusal: refusal}}
 }
 
 // Notice makes the set a Watcher of the keyspace.
@@ -270,8 +288,6 @@ func (e *entry) notice(hash uint64, key string) {
 		e.changed[strings.Clone(key)] = hash
 	}
 }
-
-func (s *Set) used(state *engine.State) int64 { return state.DBs[0].Total.Bytes + s.bytes }
 
 // queueChanged moves the keys that have changed into the queue.
 func (s *Set) queueChanged(e *entry) {
@@ -309,6 +325,7 @@ func (s *Set) catchUp(e *entry, state *engine.State, stepsMax int) {
 	if s.StepsMax == 0 {
 		stepsMax = math.MaxInt
 	}
+	e.follower.index.SetRoom(s.room(state))
 	current := s.drain(e, state, stepsMax)
 	f := e.follower
 	if f == nil {
@@ -355,32 +372,20 @@ func (s *Set) drain(e *entry, state *engine.State, stepsMax int) bool {
 
 // guard keeps a fault of the indexing from ending the node, which would meet it again at every start.
 func (s *Set) guard(e *entry, state *engine.State, panicked any) {
-	if panicked != nil {
+	if panicked == index.ErrNoRoom {
+		s.giveUp(e, state)
+	} else if panicked != nil {
 		state.LastPanic.Store(new(fmt.Sprintf("index %q: %v", e.Def.Name, panicked)))
 		s.abandon(e, "ERR the index failed on this node; see its log")
 	}
 }
 
-// measure takes note of an index's size, and gives the index up if the node has no room for it.
-func (s *Set) measure(e *entry, state *engine.State) (fits bool) {
-	was := e.Stats.Bytes()
-	e.Stats, e.Failures = e.follower.stats(), e.follower.failures
-	s.bytes += e.Stats.Bytes() - was
-	if s.Capacity == 0 || s.used(state) <= s.Capacity || e.Stats.Bytes() <= was {
-		return true
-	}
-	s.giveUp(e, state)
-	return false
-}
-
-// giveUp frees an index until the node has more room.
-func (s *Set) giveUp(e *entry, state *engine.State) {
-	s.abandon(e, "OOM the index does not fit into the memory of this node")
-	e.retryBelow = s.used(state) - s.used(state)/8
-}
-
 // Summary describes all indexes.
-type Summary struct{ Indexes, Building, Refused, Docs, Failures, Bytes int64 }
+type Summary struct {
+	Indexes, Building, Refused, Docs, Failures, Bytes int64
+	// Forgone is the least that the indexes which did not fit would add to Bytes.
+	Forgone int64
+}
 
 // Summary needs the lock for reading.
 func (s *Set) Summary() Summary {
@@ -389,6 +394,7 @@ func (s *Set) Summary() Summary {
 		sum.Docs, sum.Failures = sum.Docs+e.Stats.Docs, sum.Failures+e.Failures.Count
 		if e.Refusal != "" {
 			sum.Refused++
+			sum.Forgone += e.forgone
 		} else if e.Index == nil && !e.Behind {
 			sum.Building++
 		}

@@ -53,7 +53,13 @@ type Document interface {
 	Load(p Path, all bool) expr.Value
 	// Content appends the names and values that stand for the whole document. all is as for Load.
 	Content(dst []string, all bool) []string
+	// Need announces the working memory that Extract is about to reach. It may panic. The amounts decide whether
+	// FT.DROPINDEX DD is refused, so changing them needs a new cluster level.
+	Need(bytes int)
 }
+
+// ValueBytes is the working memory for a value that a path has found, in a slice that grows.
+const ValueBytes = 72
 
 // Load returns the value of a field for sorting or computing.
 func (f *Field) Load(doc Document, all bool) expr.Value {
@@ -78,6 +84,9 @@ type Record struct {
 // Weight is roughly proportional to the memory that an index needs for the record, in units of up to 200 bytes.
 func (r *Record) Weight() int { return len(r.Fields) + r.total + r.textBytes/2 }
 
+// contentBytes is the most that a value takes in a Content.
+const contentBytes = 20
+
 // Content is what a document has in one field.
 type Content struct {
 	Present bool
@@ -94,9 +103,13 @@ func (r *Record) Forget() {
 	if clear(r.values[:cap(r.values)]); cap(r.values) > retainedMax {
 		r.values = nil
 	}
+	left := retainedMax + len(r.Fields)
 	for i := range r.Fields {
 		c := &r.Fields[i]
-		if clear(c.Strings); cap(c.Strings)+cap(c.Numbers)+cap(c.Elements) > retainedMax {
+		clear(c.Strings)
+		if held := cap(c.Strings) + cap(c.Numbers) + cap(c.Elements); held <= left {
+			left -= held
+		} else {
 			*c = Content{}
 		}
 	}
@@ -146,6 +159,7 @@ func (d *Definition) Extract(r *Record, key string, doc Document) (err error) {
 		if r.total += max(len(r.values), len(c.Strings)+len(c.Elements)); r.total > DocumentTotalMax {
 			return errTooManyInAll
 		}
+		doc.Need(contentBytes*r.total + r.textBytes)
 	}
 	return nil
 }
@@ -161,6 +175,7 @@ func (d *Definition) passes(key string, doc Document) bool {
 			panic(ErrLoadsTooMuch)
 		}
 	}
+	doc.Need(expr.WorkingBytes(bytes+len(d.Filter), d.splits))
 	var ignored error
 	defer words.Catch(&ignored)
 	return d.filter(row).True()

@@ -93,6 +93,33 @@ type Definition struct {
 	compile      Compiler
 	filter       expr.Expr
 	filterFields []*Field // nil stands for the key
+	bytes        int
+	splits       int // is at least how often the filter calls split
+}
+
+// Bytes estimates the memory of the definition.
+func (d *Definition) Bytes() int { return d.bytes }
+
+// measure sets bytes. size is the length of the arguments, of which there are count.
+func (d *Definition) measure(size, count int) {
+	const argBytes, fieldBytes, wordBytes = 24, 220, 48
+	d.bytes = size + argBytes*count + fieldBytes*len(d.Fields) + wordBytes*len(d.stopWords) + compiledBytes(d.Filter)
+	if d.JSON {
+		for path := range d.Paths {
+			d.bytes += compiledBytes(path.Text)
+		}
+	}
+}
+
+// compiledBytes estimates the memory of a parsed path or expression, in which each sign stands for one node at most.
+func compiledBytes(source string) (bytes int) {
+	const nodeBytes = 140
+	for _, c := range []byte(source) {
+		if strings.IndexByte(".[,(@!=<>&|+-*/%", c) >= 0 {
+			bytes += nodeBytes
+		}
+	}
+	return bytes
 }
 
 // Field returns the field with a name, or nil.
@@ -147,7 +174,9 @@ func Parse(args []string, compile Compiler) (d *Definition, err error) {
 	}
 	if d.Filter != "" {
 		d.filter = expr.Parse(d.Filter, expr.Scope{Column: d.filterColumn, Exact: true})
+		d.splits = strings.Count(strings.ToLower(d.Filter), "split")
 	}
+	d.measure(size, len(args))
 	return d, nil
 }
 

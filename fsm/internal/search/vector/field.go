@@ -57,18 +57,25 @@ func (f *Field) Unlinked() int {
 	return f.unlinked.Len()
 }
 
-// Bytes estimates the memory of the field.
-func (f *Field) Bytes() int64 {
-	const vectorBytes, nodeBytes = 104, 96
-	p := f.params
-	each, held := vectorBytes+4*p.Dim, f.vectors+f.graph.dead+len(f.dropped)
+// Memory estimates that of the field, in an index with so many documents.
+func (f *Field) Memory(docs int) cow.Memory {
+	m := f.byDoc.Memory(docs)
+	m.Bytes += int64(f.params.VectorBytes()) * int64(f.vectors+f.graph.dead+len(f.dropped))
+	m.Spare += f.graph.nodes.Memory(f.graph.size).Spare
+	return m
+}
+
+// VectorBytes estimates the memory of one vector in a Field.
+func (p *Params) VectorBytes() int {
+	const vectorBytes, nodeBytes = 112, 104
+	each := vectorBytes + 4*p.Dim + p.Dim/4 // The allocator rounds up.
 	if p.coded() {
 		each += p.Dim
 	}
 	if p.HNSW { // The links count from the start, so that linking cannot exceed a limit.
 		each += nodeBytes + 9*p.M
 	}
-	return int64(each) * int64(held)
+	return each
 }
 
 const (

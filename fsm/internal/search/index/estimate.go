@@ -1,0 +1,141 @@
+package index
+
+import (
+	"maps"
+	"math/bits"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/text"
+)
+
+// Estimate adds up what indexes would take, in a few megabytes however large they are.
+//
+// Only the terms need more than a sum, because each counts once however many documents have it. They are counted by a
+// sample: those whose hash begins with zeros zero bits, which stand for two to that power as many.
+type Estimate struct {
+	bytes int64
+	terms map[uint64]int32 // the sample, with the memory of each term
+	zeros int
+	// indexes counts the results of For.
+	indexes uint64
+	seen    map[uint64]struct{} // the words of one document
+}
+
+const sampleTermsMax = 1 << 15
+
+// Estimator is the part of an Estimate for one index.
+type Estimator struct {
+	*Estimate
+	def  *schema.Definition
+	seed uint64
+	docs int
+	// fields counts, by Field.Place, the documents that have something in a field.
+	fields []int
+}
+
+// For adds an index without documents.
+func (e *Estimate) For(def *schema.Definition) *Estimator {
+	if e.terms == nil {
+		e.terms, e.seen = map[uint64]int32{}, map[uint64]struct{}{}
+	}
+	e.bytes += baseBytes(def)
+	e.indexes++
+	return &Estimator{Estimate: e, def: def, seed: e.indexes << 32, fields: make([]int, len(def.Fields))}
+}
+
+// Bytes returns the sum of what Stats.Bytes would be.
+func (e *Estimate) Bytes() int64 {
+	sampled := int64(0)
+	for _, bytes := range e.terms {
+		sampled += int64(bytes)
+	}
+	return e.bytes + sampled<<e.zeros
+}
+
+func (e *Estimate) addTerm(hash uint64, bytes int) {
+	if bits.LeadingZeros64(hash) < e.zeros {
+		return
+	}
+	e.terms[hash] = int32(termBytes + termPlaceBytes + bytes)
+	if len(e.terms) > sampleTermsMax {
+		e.zeros++
+		maps.DeleteFunc(e.terms, func(hash uint64, _ int32) bool { return bits.LeadingZeros64(hash) < e.zeros })
+	}
+}
+
+// growth returns what the n-th element adds to an array.
+func growth[T any](n int) int64 { return cow.MemoryFor[T](n) - cow.MemoryFor[T](n-1) }
+
+// Add adds a document, which must be new.
+func (e *Estimator) Add(key string, r *schema.Record) {
+	e.docs++
+	e.bytes += docBytes + int64(len(key)) + growth[Doc](e.docs)
+	for i, f := range e.def.Fields {
+		c := &r.Fields[i]
+		if f.IndexMissing && !c.Present {
+			e.bytes += setBytes
+		}
+		if f.Type != schema.Text && len(c.Strings)+len(c.Numbers)+len(c.Elements) > 0 {
+			e.fields[i]++
+			e.addField(f, c, e.fields[i])
+		}
+	}
+	if len(e.def.TextFields) > 0 {
+		e.addText(r)
+	}
+}
+
+// addField adds the n-th content of a field.
+func (e *Estimator) addField(f *schema.Field, c *schema.Content, n int) {
+	switch f.Type {
+	case schema.Tag:
+		if n == 1 { // The first terms take a whole page.
+			e.bytes += cow.MemoryFor[term](1)
+		}
+		e.bytes += growth[[]uint32](n) + recordBytes*int64(len(c.Strings))
+		for _, tag := range c.Strings {
+			e.addTerm(xxh3.HashStringSeed(tag, e.seed+1+uint64(f.Place)), len(tag))
+		}
+	case schema.Vector:
+		e.bytes += growth[[]uint32](n) + int64(f.Vector.VectorBytes()*(len(c.Elements)/f.Vector.Dim))
+	default:
+		e.bytes += growth[uint64](n) + (numberBytes+8)*int64(len(c.Numbers)) - 8
+	}
+}
+
+func (e *Estimator) addText(r *schema.Record) {
+	if e.docs == 1 {
+		e.bytes += cow.MemoryFor[term](1)
+	}
+	e.bytes += growth[docText](e.docs)
+	for _, f := range e.def.TextFields {
+		for _, s := range r.Fields[f.Place].Strings {
+			for word := range text.Words(s) {
+				if !e.def.IsStopWord(word) {
+					e.addWord(word)
+				}
+			}
+		}
+	}
+	if len(e.seen) > sampleTermsMax/8 { // Clearing a map takes time for its greatest size.
+		e.seen = map[uint64]struct{}{}
+	}
+	clear(e.seen)
+}
+
+func (e *Estimator) addWord(word string) {
+	const placeBytes = 4
+	e.bytes += placeBytes
+	hash := xxh3.HashStringSeed(word, e.seed)
+	if _, again := e.seen[hash]; again {
+		return
+	}
+	if len(e.seen) < sampleTermsMax { // Beyond that, a word counts again each time.
+		e.seen[hash] = struct{}{}
+	}
+	e.bytes += recordBytes + placeBytes
+	e.addTerm(hash, len(word)+stemBytes/4) // About a quarter of all words differ from their stem.
+}

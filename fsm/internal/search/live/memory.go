@@ -1,0 +1,139 @@
+package live
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/index"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/schema"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+// An index may never decide a write, so a node that has no room for one gives it up. That is the index that is growing,
+// or the largest ones if the data are.
+
+const (
+	// An index that was given up is built again once 1/retryShare of the memory in use has been freed.
+	retryShare = 8
+	// The indexes make room for data once both exceed the capacity by 1/graceShare. The leader's figure of them lags by
+	// less than that, and smaller indexes are not worth giving up.
+	graceShare = 16
+)
+
+// count adds an index to the sums, or takes it out of them if sign is -1.
+func (s *Set) count(stats index.Stats, sign int64) {
+	s.bytes += sign * stats.Bytes()
+	s.spare += sign * stats.SpareBytes
+}
+
+// used returns the memory of the data and the indexes.
+func (s *Set) used(state *engine.State) int64 {
+	data := state.DBs[0].Total.Bytes
+	return min(data, cmp.Or(s.DataBytesMax, data)) + s.bytes + s.spare
+}
+
+// room returns by how much the indexes may grow.
+func (s *Set) room(state *engine.State) int64 {
+	if s.Capacity == 0 {
+		return math.MaxInt64 / 2
+	}
+	return max(s.Capacity-s.used(state), 0)
+}
+
+// held returns all the memory of an index.
+func held(stats index.Stats) int64 { return stats.Bytes() + stats.SpareBytes }
+
+// measure takes note of an index's size, and gives the index up if the node has no room for it.
+func (s *Set) measure(e *entry, state *engine.State) (fits bool) {
+	was := e.Stats
+	e.Stats, e.Failures = e.follower.stats(), e.follower.failures
+	s.count(was, -1)
+	s.count(e.Stats, +1)
+	if s.Capacity != 0 && s.used(state) > s.Capacity && held(e.Stats) > held(was) {
+		s.giveUp(e, state)
+		return false
+	}
+	e.follower.index.SetRoom(s.room(state))
+	return true
+}
+
+// giveUp frees an index that cannot grow, until the node has more room.
+func (s *Set) giveUp(e *entry, state *engine.State) {
+	s.free(e)
+	used := s.used(state)
+	e.retryBelow = max(used-used/retryShare, 1)
+	// Those that have lost most of their documents are smaller when they are built again, which may make room.
+	for _, other := range s.entries {
+		if other.Stats.SpareBytes > max(other.Stats.Bytes(), used/retryShare) {
+			s.evict(other)
+		}
+	}
+}
+
+func (s *Set) free(e *entry) {
+	bytes := max(e.Stats.Bytes(), 1)
+	s.abandon(e, "OOM the index does not fit into the memory of this node")
+	e.forgone, s.stale = bytes, true
+}
+
+// evict frees an index whose size is known, until that fits again.
+func (s *Set) evict(e *entry) {
+	s.free(e)
+	e.retryBelow = max(s.Capacity-s.Capacity/graceShare-e.forgone, 1)
+}
+
+// MakeRoom gives up the largest indexes until the data can grow by that many bytes. It may be called within a command.
+func (s *Set) MakeRoom(state *engine.State, bytes int64) {
+	grace := s.Capacity / graceShare
+	for s.Capacity != 0 && s.bytes+s.spare > grace && s.used(state)+bytes > s.Capacity+grace {
+		s.evict(slices.MaxFunc(s.entries, func(a, b *entry) int { return cmp.Compare(held(a.Stats), held(b.Stats)) }))
+	}
+}
+
+// Estimate says what the indexes of a catalog would take, from keys that it sees once and does not keep.
+type Estimate struct {
+	sum     index.Estimate
+	indexes []estimated
+	reader  Reader
+	record  schema.Record
+}
+
+type estimated struct {
+	def       *catalog.Definition
+	schema    *schema.Definition
+	estimator *index.Estimator
+}
+
+// NewEstimate returns an estimate for no keys. Its indexes cover all keys, as they do after a restore.
+func NewEstimate(c *catalog.Catalog) *Estimate {
+	e := &Estimate{}
+	for _, d := range c.ForBackup().Definitions() {
+		if s, err := ParseSchema(d.Args); err == nil {
+			e.indexes = append(e.indexes, estimated{d, s, e.sum.For(s)})
+		}
+	}
+	return e
+}
+
+// Add adds a key of database 0.
+func (e *Estimate) Add(it *store.Item) {
+	if !mayBeDocument(it) {
+		return
+	}
+	for _, ix := range e.indexes {
+		if doc := e.reader.Open(ix.def, ix.schema, it); doc != nil && ix.schema.Extract(&e.record, it.Key(), doc) == nil {
+			ix.estimator.Add(it.Key(), &e.record)
+		}
+	}
+}
+
+// Bytes returns the estimate. That of a nil Estimate is 0.
+func (e *Estimate) Bytes() int64 {
+	if e == nil {
+		return 0
+	}
+	return e.sum.Bytes()
+}
