@@ -49,12 +49,15 @@ func (m *Machine) setBudget(b Budget) {
 	m.cluster.budget = b
 	m.budget.Store(&b)
 	m.limitIndexes()
-	m.core.Propagation.BytesMax = clampToInt(cmp.Or(b.Peak, b.Machine) / propagationShare)
+	m.core.Propagation.BytesMax = clampToInt(cmp.Or(b.Peak/propagationShare, b.Machine/propagationCopies))
 }
 
-// propagationShare is the fraction of Budget.Peak that one entry may send to Redis replicas. It is small because a
-// value is copied three times on its way there.
-const propagationShare = 6
+const (
+	// propagationCopies is how often a value is copied on its way to Redis replicas.
+	propagationCopies = 3
+	// propagationShare is the fraction of Budget.Peak that one entry may send to them.
+	propagationShare = 2 * propagationCopies
+)
 
 // eviction returns this node's eviction settings with the budget applied. Keys are evicted only if the operator has
 // set maxmemory, as in Redis.
