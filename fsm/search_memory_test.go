@@ -57,7 +57,7 @@ func TestIndexMakesRoomForDataAndComesBack(t *testing.T) {
 	m := withCapacity(t, 4<<20, append(eachNumbered(8000, "HSET d# f #"), "FT.CREATE i SCHEMA f TAG")...)
 	applyNext(t, m, budgetEntry(t, 4<<20))
 	wantView(t, m, "FT.SEARCH i * LIMIT 0 0", "[8000]")
-	applyLines(t, m, "SETRANGE s 2500000 x")
+	applyLines(t, m, "SETRANGE s 1500000 x")
 	wantView(t, m, "FT.SEARCH i *", "OOM the index does not fit")
 	wantView(t, m, "FT.INFO i", "TAG")
 	applyLines(t, m, "DEL s")

@@ -65,7 +65,7 @@ func TestSearchWaitsForTheWholeIndex(t *testing.T) {
 	if valid || !patient.Building {
 		t.Error("a patient search does not wait")
 	}
-	built, bare := restored(t, snapshotOf(t, m)), m.Memory()
+	built, bare := restored(t, snapshotOf(t, m)), m.Memory()-m.IndexMemory()
 	for built.BuildIndexes() {
 	}
 	wantView(t, built, "FT.SEARCH i * LIMIT 0 0", "[2000]")

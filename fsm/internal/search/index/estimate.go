@@ -21,7 +21,7 @@ type Estimate struct {
 	zeros int
 	// indexes counts the results of For.
 	indexes uint64
-	seen    map[uint64]struct{} // the words of one document
+	seen    map[uint64]struct{} // the terms of one document
 }
 
 const sampleTermsMax = 1 << 15
@@ -86,6 +86,10 @@ func (e *Estimator) Add(key string, r *schema.Record) {
 	if len(e.def.TextFields) > 0 {
 		e.addText(r)
 	}
+	if len(e.seen) > sampleTermsMax/8 { // Clearing a map takes time for its greatest size.
+		e.seen = map[uint64]struct{}{}
+	}
+	clear(e.seen)
 }
 
 // addField adds the n-th content of a field.
@@ -95,9 +99,9 @@ func (e *Estimator) addField(f *schema.Field, c *schema.Content, n int) {
 		if n == 1 { // The first terms take a whole page.
 			e.bytes += cow.MemoryFor[term](1)
 		}
-		e.bytes += growth[[]uint32](n) + recordBytes*int64(len(c.Strings))
+		e.bytes += growth[[]uint32](n)
 		for _, tag := range c.Strings {
-			e.addTerm(xxh3.HashStringSeed(tag, e.seed+1+uint64(f.Place)), len(tag))
+			e.addRecord(xxh3.HashStringSeed(tag, e.seed+1+uint64(f.Place)), recordBytes, len(tag))
 		}
 	case schema.Vector:
 		e.bytes += growth[[]uint32](n) + int64(f.Vector.VectorBytes()*(len(c.Elements)/f.Vector.Dim))
@@ -120,22 +124,23 @@ func (e *Estimator) addText(r *schema.Record) {
 			}
 		}
 	}
-	if len(e.seen) > sampleTermsMax/8 { // Clearing a map takes time for its greatest size.
-		e.seen = map[uint64]struct{}{}
-	}
-	clear(e.seen)
 }
 
 func (e *Estimator) addWord(word string) {
 	const placeBytes = 4
 	e.bytes += placeBytes
-	hash := xxh3.HashStringSeed(word, e.seed)
+	// About a quarter of all words differ from their stem.
+	e.addRecord(xxh3.HashStringSeed(word, e.seed), recordBytes+placeBytes, len(word)+stemBytes/4)
+}
+
+// addRecord adds that the current document has a term, unless that is known.
+func (e *Estimator) addRecord(hash uint64, bytes int64, textBytes int) {
 	if _, again := e.seen[hash]; again {
 		return
 	}
-	if len(e.seen) < sampleTermsMax { // Beyond that, a word counts again each time.
+	if len(e.seen) < sampleTermsMax { // Beyond that, a term counts again each time.
 		e.seen[hash] = struct{}{}
 	}
-	e.bytes += recordBytes + placeBytes
-	e.addTerm(hash, len(word)+stemBytes/4) // About a quarter of all words differ from their stem.
+	e.bytes += bytes
+	e.addTerm(hash, textBytes)
 }
