@@ -82,7 +82,7 @@ func (s *Set) free(e *entry) {
 // evict frees an index whose size is known, until that fits again.
 func (s *Set) evict(e *entry) {
 	s.free(e)
-	e.retryBelow = max(s.Capacity-s.Capacity/graceShare-e.forgone, 1)
+	e.retryBelow = max(s.Capacity-e.forgone, 1)
 }
 
 // MakeRoom gives up the largest indexes until the data can grow by that many bytes. It may be called within a command.
