@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"fmt"
+	"net"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -63,5 +65,36 @@ func TestBulkDataWithinMemoryLimit(t *testing.T) {
 	})
 	if keys := mustDo(t, redoubt, "DBSIZE").Int; keys > 51 {
 		t.Errorf("%d keys were imported", keys)
+	}
+}
+
+// A replica that reads nothing is given up long before client-output-buffer-limit, which exceeds the node's memory.
+// Snapshots finish although the same writes overwrite what they keep alive.
+func TestStalledReplicaIsGivenUpForMemory(t *testing.T) {
+	testenv.FullOnly(t, "the tests of internal/base/heaproom and fsm/internal/heaptest")
+	t.Setenv("GOMEMLIMIT", "135MiB")
+	node := testcluster.Start(t, testcluster.Options{Nodes: 1}).Nodes[0]
+	c := node.Dial()
+	replicas := func() string { return mustDo(t, c, "INFO", "replication").Str }
+	mustDo(t, c, "SETRANGE", "source", "1048575", "x")
+	replica, err := net.Dial("tcp", node.RespAddr)
+	testenv.Must(t, err)
+	defer replica.Close()
+	_, err = replica.Write([]byte("SYNC\r\n"))
+	testenv.Must(t, err)
+	testenv.Eventually(t, "the replica is there", func() bool { return strings.Contains(replicas(), "redis_replicas:1") })
+	saved, saver := make(chan string, 1), node.Dial()
+	for i := range 200 {
+		mustDo(t, c, "BITOP", "NOT", strconv.Itoa(i%50), "source")
+		if i == 100 {
+			go func() {
+				v, err := saver.Do("SAVE")
+				saved <- fmt.Sprint(v.Str, " ", err)
+			}()
+		}
+	}
+	testenv.Eventually(t, "the replica is gone", func() bool { return strings.Contains(replicas(), "redis_replicas:0") })
+	if got := <-saved; got != "OK <nil>" {
+		t.Errorf("SAVE: %s", got)
 	}
 }

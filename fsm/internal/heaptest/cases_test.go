@@ -14,6 +14,8 @@ type measuredCase struct {
 	group, setup, calls string
 	// only lists the shapes that suit the case, if not all do. sample is the one that also runs under -short.
 	only, sample string
+	// uncounted is what the case takes beyond the estimates, for a reason that bounds it. See despite.
+	uncounted int64
 }
 
 // on returns a case for each line of calls.
@@ -27,6 +29,14 @@ func on(group, setup, lines string) (all []measuredCase) {
 func in(shapes string, all []measuredCase) []measuredCase {
 	for i := range all {
 		all[i].only = shapes
+	}
+	return all
+}
+
+// despite allows for memory that is known to go uncounted. ADR 41 lists each such gap.
+func despite(bytes int64, all []measuredCase) []measuredCase {
+	for i := range all {
+		all[i].uncounted = bytes
 	}
 	return all
 }
@@ -71,11 +81,12 @@ func stringCases() [][]measuredCase {
 			BITOP XOR d k z k
 			SETRANGE k 0 y
 			APPEND k y`)),
-		in("tiny", on("string", "SET k «4000000×x»", `
+		// The first change copies a long string into chunks. Whether a node has done that is not replicated.
+		despite(4<<20, in("tiny", on("string", "SET k «4000000×x»", `
 			SETBIT k 1 1
 			SETRANGE k 0 y
 			APPEND k y
-			BITFIELD k INCRBY u8 0 1`)),
+			BITFIELD k INCRBY u8 0 1`))),
 		on("keys", keys, `
 			«GETDEL k#;»
 			«GETEX k# EX 100;»
@@ -101,9 +112,10 @@ func stringCases() [][]measuredCase {
 		in("tiny", on("scripts", "FUNCTION LOAD "+library("l"), `
 			FCALL l 0
 			FCALL_RO l 0
-			«2000×FUNCTION LOAD `+library("m#")+`;»
 			FUNCTION RESTORE LIBRARIES: REPLACE
 			FUNCTION DELETE l;FUNCTION FLUSH`)),
+		// A library takes 2 KB besides its code, and there are at most 10,000.
+		despite(4<<20, in("tiny", on("scripts", "", "«2000×FUNCTION LOAD "+library("m#")+";»"))),
 	}
 }
 
@@ -121,8 +133,9 @@ func collectionCases() [][]measuredCase {
 			HMSET k «§ 1 »
 			«HSETNX k# f §;»
 			«HINCRBY k § 1;HINCRBYFLOAT k# f 1.5;»
-			HSETEX k EX 100 FIELDS N° «f# § »
-			«HSETEX k# EX 100 FIELDS 1 f §;»`),
+			HSETEX k EX 100 FIELDS N° «f# § »`),
+		// The first deadline of a hash brings tables of 130 bytes. The size of a key cannot change with the level.
+		despite(5<<20, on("hash", "", "«HSETEX k# EX 100 FIELDS 1 f §;»")),
 		typed("hash", "HSET k «f# § »", `
 			HEXPIRE k 100`+fields+`
 			HPEXPIRE k 100000`+fields+`;HEXPIREAT k 1800000000`+fields+`;HPEXPIREAT k 1900000000000`+fields+`

@@ -262,11 +262,11 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	tr.forget()
 	held, counted := settledHeap()-tr.empty, tr.counted()
 	t.Logf("afterwards %s are counted, and the heap has %s", mib(counted), mib(held))
-	if held > scaled(counted, afterFactor) {
+	if held > scaled(counted, afterFactor)+c.uncounted {
 		t.Errorf("afterwards %s are counted, but the heap has %s", mib(counted), mib(held))
 	}
 	// An index refuses no write. Its growth is bounded by the node, as TestIndexesStayWithinTheNode shows.
-	granted := tr.charged + max(data, counted)/workingShare + max(tr.IndexMemory()-indexes, 0)
+	granted := tr.charged + c.uncounted + max(data, counted)/workingShare + max(tr.IndexMemory()-indexes, 0)
 	if tr.IndexMemory() > 0 {
 		checkEstimate(t, tr.node)
 	}
