@@ -283,8 +283,12 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	case refused <= scaled(room, peakFactor*0.9) && failure == "": // The first measurement has caught garbage.
 	case !strings.HasPrefix(failure, "OOM"):
 		t.Errorf("takes %s beside data of %s, but is not refused with room for %s", mib(peak), mib(data), mib(room))
-	case refused > scaled(room+tr.charged, 1.25):
-		t.Errorf("takes %s before it is refused, with room for %s", mib(refused), mib(room))
+	case refused > scaled(room, 1):
+		// It may have been refused at its very end. With much less room that would show.
+		room /= 3
+		if refused, _ = prepare(t, c, s).run(room, peakOf); refused > scaled(room+granted, peakFactor) {
+			t.Errorf("takes %s before it is refused, with room for %s", mib(refused), mib(room))
+		}
 	}
 }
 

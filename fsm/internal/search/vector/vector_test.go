@@ -112,8 +112,8 @@ func TestRecallSurvivesChanges(t *testing.T) {
 		for doc := range uint32(docs) {
 			f.Set(f.gen, doc, nil)
 		}
-		if f.link(); f.Bytes() != 0 {
-			t.Fatalf("an empty field takes %d bytes", f.Bytes())
+		if f.link(); f.Memory(0).Bytes != 0 {
+			t.Fatalf("an empty field takes %d bytes", f.Memory(0).Bytes)
 		}
 	}
 }
