@@ -51,6 +51,10 @@ type Identity struct {
 	NotSuccessor string `json:"not_successor,omitempty"`
 	// Recovering is set from the start of Recover until it completes.
 	Recovering bool `json:"recovering,omitempty"`
+	// RecoveringAs is the cluster id that Recover was given, and RecoveringEnd the index of its last entry, if any.
+	// Older builds leave both out.
+	RecoveringAs  string `json:"recovering_as,omitempty"`
+	RecoveringEnd uint64 `json:"recovering_end,omitempty"`
 }
 
 // RaftID returns the id by which Raft knows the directory.
@@ -185,10 +189,21 @@ func (d *Dir) SetNotSuccessor(id string) error {
 }
 
 // Recover turns the directory into the first member of a new cluster. It sets the term, appends the entries that
-// describe the recovery, and changes the cluster id. If it is interrupted, Identity.Recovering stays set and it may be
-// called again.
+// describe the recovery, and changes the cluster id. If it is interrupted, Identity.Recovering stays set, and either it
+// or SettleRecovery must be called.
 func (d *Dir) Recover(clusterID string, term uint64, entries []*raft.Log) error {
-	if err := d.updateIdentity(func(v *Identity) { v.Recovering = true }); err != nil {
+	var end uint64
+	if len(entries) > 0 {
+		end = entries[len(entries)-1].Index
+	}
+	err := d.updateIdentity(func(v *Identity) {
+		if v.Recovering { // The log may have the entries of the earlier attempt, so there is no way back.
+			v.RecoveringAs, v.RecoveringEnd = "", 0
+			return
+		}
+		v.Recovering, v.RecoveringAs, v.RecoveringEnd = true, clusterID, end
+	})
+	if err != nil {
 		return err
 	}
 	if err := d.stable.SetUint64([]byte(keyCurrentTerm), term); err != nil {
@@ -197,9 +212,31 @@ func (d *Dir) Recover(clusterID string, term uint64, entries []*raft.Log) error 
 	if err := d.log.StoreLogs(entries); err != nil {
 		return err
 	}
+	return d.finishRecovery(clusterID)
+}
+
+func (d *Dir) finishRecovery(clusterID string) error {
 	return d.updateIdentity(func(v *Identity) {
-		v.ClusterID, v.SupersededBy, v.NotSuccessor, v.Fork, v.Recovering = clusterID, "", "", "", false
+		v.ClusterID, v.SupersededBy, v.NotSuccessor, v.Fork = clusterID, "", "", ""
+		v.Recovering, v.RecoveringAs, v.RecoveringEnd = false, "", 0
 	})
+}
+
+// SettleRecovery completes an interrupted Recover if its entries are in the log, which takes them all or none.
+// Otherwise it undoes it, since a higher term does no harm. It leaves Identity.Recovering set if it cannot tell.
+func (d *Dir) SettleRecovery() error {
+	id := d.Identity()
+	if id.RecoveringAs == "" {
+		return nil
+	}
+	last, err := d.log.LastIndex()
+	switch {
+	case err != nil:
+		return err
+	case last >= id.RecoveringEnd:
+		return d.finishRecovery(id.RecoveringAs)
+	}
+	return d.updateIdentity(func(v *Identity) { v.Recovering, v.RecoveringAs, v.RecoveringEnd = false, "", 0 })
 }
 
 func (d *Dir) setHasState() error {

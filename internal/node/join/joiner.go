@@ -77,6 +77,9 @@ type Member struct {
 
 // Open checks that a node may start on a data directory. The caller remains the directory's owner.
 func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
+	if err := dir.SettleRecovery(); err != nil {
+		return nil, err
+	}
 	if err := checkIdentity(dir); err != nil {
 		return nil, err
 	}

@@ -194,6 +194,12 @@ func (m *machine) nodeLocked() *cluster.Node {
 	return m.process.node.Load()
 }
 
+// noSteps are the beginnings of messages that tell of no change in the node.
+var noSteps = []string{
+	"raft", "failed to", "could not", "refused a node", "another node refuses", "no known leader", "no cluster yet",
+	"the leader has changed", "a node is unreachable", "a node is reachable", "this cluster has", "setting changed",
+}
+
 // processLog puts a process's log into the trace. Each of its messages is a step at which a node can be killed.
 type processLog struct {
 	w *world
@@ -216,7 +222,7 @@ func (l *processLog) Handle(_ context.Context, r slog.Record) error {
 		line += " " + a.String()
 	}
 	l.w.notef("  %s %s %s", l.m, r.Level, line)
-	if !strings.HasPrefix(r.Message, "raft") { // Raft's own messages tell of failed attempts, not of progress.
+	if !slices.ContainsFunc(noSteps, func(prefix string) bool { return strings.HasPrefix(r.Message, prefix) }) {
 		l.w.step(l.m, r.Message)
 	}
 	return nil

@@ -164,12 +164,10 @@ func TestSingleMoves(t *testing.T) {
 			for _, snapshot := range []bool{false, true} {
 				y.start(func() {
 					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6)}
-					for step := range y.run(s).Steps {
-						for _, leader := range []bool{false, true} {
-							s.Kill = Kill{Step: step + 1, Leader: leader}
-							if chosen() && (!b.sampled || rand.IntN(8) == 0) {
-								y.run(s)
-							}
+					for _, kill := range y.run(s).Kills {
+						s.Kill = kill
+						if chosen() && (!b.sampled || rand.IntN(8) == 0) {
+							y.run(s)
 						}
 					}
 				})
@@ -207,7 +205,7 @@ func TestSequences(t *testing.T) {
 		for range 3 + rand.IntN(8) {
 			s.Moves = append(s.Moves, all[rand.IntN(len(all))])
 		}
-		s.Kill = Kill{Step: 1 + rand.IntN(15), Leader: rand.IntN(2) == 0}
+		s.Kill = Kill{Step: 1 + rand.IntN(8), Leader: rand.IntN(2) == 0}
 		y.start(func() { y.run(s) })
 	}
 }

@@ -55,8 +55,8 @@ type Result struct {
 	Violations []string
 	Trace      []string
 	Operations int
-	Steps      int  // of the last move
-	BeyondHelp bool // see beyondHelp
+	Kills      []Kill // for each step of the last move
+	BeyondHelp bool   // see beyondHelp
 }
 
 // movesAfter returns all moves, with their roles, that apply to a beginning.
@@ -87,7 +87,7 @@ func (s Scenario) Run(t *testing.T) Result {
 		destroyed: make(map[string]bool), farSiteHad: make(map[string]bool), survivors: make(map[string]map[string]bool),
 	}
 	var r Result
-	synctest.Test(t, func(*testing.T) { r.Steps = w.play(s) })
+	synctest.Test(t, func(*testing.T) { r.Kills = w.play(s) })
 	if why := w.history.Verdict(); why != "" && w.ledger.excuse == "" {
 		w.violations = append(w.violations, "not linearizable: "+why)
 	}
@@ -96,7 +96,7 @@ func (s Scenario) Run(t *testing.T) Result {
 	return r
 }
 
-func (w *world) play(s Scenario) (stepsOfLast int) {
+func (w *world) play(s Scenario) (kills []Kill) {
 	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // after the recorded volumes were written
 	w.began, w.turn = time.Now(), make(chan struct{}, 1)
 	w.history = registers.New(w.began, nil)
@@ -114,7 +114,7 @@ func (w *world) play(s Scenario) (stepsOfLast int) {
 	}()
 	beginnings[slices.IndexFunc(beginnings, func(b beginning) bool { return b.name == s.Beginning })].build(w)
 	if len(w.violations) > 0 {
-		return 0
+		return nil
 	}
 	w.running.Go(w.watchHealth)
 	for i, text := range s.Moves {
@@ -131,9 +131,9 @@ func (w *world) play(s Scenario) (stepsOfLast int) {
 		}
 	}
 	w.settle()
-	w.stopTheWorld(func() { stepsOfLast, w.steps = len(w.steps.seen), nil })
+	w.stopTheWorld(func() { kills, w.steps = w.steps.kills, nil })
 	w.finish(len(s.Moves) == 1)
-	return stepsOfLast
+	return kills
 }
 
 func (w *world) makeMove(text string, last bool, kill Kill) {

@@ -199,9 +199,13 @@ func (w *world) excuseHealth(why string) {
 
 // steps counts the steps of a move, and kills a node at one of them.
 type steps struct {
-	mover *machine
-	kill  Kill
-	seen  map[string]bool
+	mover  *machine
+	kill   Kill
+	seen   map[string]bool
+	count  int
+	killed bool
+	kills  []Kill    // the ones that are worth trying
+	last   time.Time // of the newest step
 }
 
 // step is called when a node does something new. Only the steps of the mover and of leaders count.
@@ -218,14 +222,22 @@ func (w *world) step(m *machine, what string) {
 		return
 	}
 	s.seen[what] = true
+	if time.Now().After(s.last) { // A kill takes the node off the network, where nothing happens within one moment.
+		s.last, s.count = time.Now(), s.count+1
+		s.kills = append(s.kills, Kill{Step: s.count})
+		if lead != nil && lead != s.mover {
+			s.kills = append(s.kills, Kill{Step: s.count, Leader: true})
+		}
+	}
 	victim := s.mover
 	if s.kill.Leader {
 		victim = lead
 	}
-	if len(s.seen) != s.kill.Step && what != s.kill.At || victim == nil || victim.process == nil {
+	if s.count != s.kill.Step && what != s.kill.At || s.killed || victim == nil || victim.process == nil {
 		return
 	}
-	w.notef("%s is killed at step %d, %q", victim, len(s.seen), what)
+	s.killed = true
+	w.notef("%s is killed at step %d, %q", victim, s.count, what)
 	p := victim.process
 	p.host.die() // The caller may hold locks, so it must not wait.
 	w.running.Go(func() { w.bury(victim, p, errKilled) })
