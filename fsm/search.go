@@ -4,9 +4,11 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
@@ -111,6 +113,18 @@ func (m *Machine) HasIndex(args [][]byte) bool {
 	defer m.mu.RUnlock()
 	d := m.core.Indexes.Named(string(args[0]))
 	return d != nil && slices.EqualFunc(d.Args, args[1:], func(a string, b []byte) bool { return a == string(b) })
+}
+
+// CheckIndexChange returns the error that a change of an index, as it would be logged, would get for lack of
+// permissions, or "". It changes nothing.
+func (m *Machine) CheckIndexChange(logged [][]byte) (refusal string) {
+	user, args, named := acl.CutUser(logged)
+	if !named {
+		return ""
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return ft.CheckChange(m.core.Indexes, m.users.PermissionsOf(string(user)), args)
 }
 
 func writeIndexes(w *rdb.Writer, c *indexes.Catalog) {

@@ -21,6 +21,8 @@ const (
 	pipelinedStepsMax = lockedStepsMax / 8
 	// briefStepsMax is where a read begins to count as command.LongRead.Large.
 	briefStepsMax = 100 * lockedStepsMax
+	// paceSteps is the work of a large read between two calls of command.CopyPacer.Pace.
+	paceSteps = 20 * lockedStepsMax
 	// argSteps is the work for each argument of a call, which may be a key or a field to look up.
 	argSteps = 20
 )
@@ -87,7 +89,7 @@ func (m *Machine) leaveCopy(tx *engine.Tx) {
 }
 
 // OverLimit moves the read to a copy, or makes it void if there may be no more copies. It is called again when a read
-// that seemed brief becomes large.
+// that seemed brief becomes large, and from then on at every paceSteps.
 func (rd *reading) OverLimit() {
 	meter := &rd.tx.Meter
 	var plan readcopy.Plan
@@ -95,13 +97,13 @@ func (rd *reading) OverLimit() {
 		plan = readcopy.NewPlan(&rd.m.core, rd.left)
 		rd.pinned = plan.Bytes
 	}
-	large := meter.Steps > briefStepsMax
-	if rd.tx.Abandoned() || !rd.copies.AllowCopy(command.LongRead{Large: large, Bytes: rd.pinned}) {
+	if rd.tx.Abandoned() || !rd.mayGoOn() {
 		meter.Void = true
 		return
 	}
-	if meter.Limit = briefStepsMax; large {
-		meter.Limit = math.MaxInt
+	meter.Limit = briefStepsMax
+	if meter.Steps > briefStepsMax {
+		meter.Limit = meter.Steps + min(paceSteps, math.MaxInt-meter.Steps)
 	}
 	if rd.copied {
 		return
@@ -111,6 +113,20 @@ func (rd *reading) OverLimit() {
 	rd.tx.SelectDB(rd.tx.DB)
 	rd.copied = true
 	rd.m.mu.RUnlock()
+}
+
+// mayGoOn asks the limiter. On a copy that may take a while.
+func (rd *reading) mayGoOn() bool {
+	meter := &rd.tx.Meter
+	read := command.LongRead{Large: meter.Steps > briefStepsMax, Bytes: rd.pinned}
+	pacer, paces := rd.copies.(command.CopyPacer)
+	switch {
+	case !paces:
+		return meter.Limit > briefStepsMax || rd.copies.AllowCopy(read)
+	case rd.copied:
+		return pacer.Pace(read, meter.Steps)
+	}
+	return pacer.Begin(read, meter.Steps)
 }
 
 // trackLeft reports the remaining calls to client tracking while no write can come between. Reported later, a key that
@@ -178,6 +194,7 @@ func (m *Machine) postpone(c command.Call, o command.ReadOptions, steps int) com
 	tx.State = m.copyState(plan)
 	return command.PostponedRead{
 		LongRead: command.LongRead{Large: steps > briefStepsMax, Bytes: plan.Bytes},
+		Steps:    steps,
 		Run: func(r command.Reply) {
 			m.readCall(&tx, &c, r)
 			m.mu.RLock()

@@ -9,7 +9,9 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
 const (
@@ -105,4 +107,68 @@ func TestSearchCoversAllShardsDuringMoves(t *testing.T) {
 	if left := first.Do("DBSIZE").Int + second.Do("DBSIZE").Int; left != 0 {
 		t.Errorf("%d keys are left", left)
 	}
+}
+
+// A user without permission gets the same refusal from each command, whatever the keys hold and whichever node is asked.
+// The user exists only on that node's shard.
+func TestSearchOfShardsChecksPermissionsFirst(t *testing.T) {
+	t.Parallel()
+	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
+	first, second := s.All[0].Leader(), s.All[1].Leader()
+	first.Do(strings.Fields("FT.CREATE staff PREFIX 1 hr: SCHEMA n NUMERIC")...)
+	first.Do(strings.Fields("FT.CREATE own PREFIX 1 app: SCHEMA n NUMERIC")...)
+	first.Do("FT.ALIASADD", "people", "staff")
+	defined := fmt.Sprint(first.Do("FT._DUMP"))
+	for i, n := range []*testcluster.Node{first, second} {
+		user := fmt.Sprint("app", i)
+		n.Do("ACL", "SETUSER", user, "on", "nopass", "~app:*", "+@all")
+		client := n.Dial()
+		ask := func(line string) string {
+			v, err := client.Do(strings.Fields(line)...)
+			return fmt.Sprint(v.Str, v.Int, err)
+		}
+		ask("AUTH " + user + " any")
+		for _, value := range []string{"1", "secret"} {
+			for _, key := range []string{"hr:{a}", "hr:{b}"} { // One is on each shard.
+				s.Owner(key).Do("HSET", key, "n", "1", "note", value)
+				s.Owner(key).Do("HSET", key+"bad", "n", value)
+			}
+			for _, line := range []string{
+				"FT.AGGREGATE staff * LOAD 1 @note APPLY to_number(@note) AS x", "FT.AGGREGATE people * LOAD 1 @note FILTER @note*2",
+				"FT.AGGREGATE staff * WITHCURSOR COUNT 1", "FT.SEARCH staff *", "FT.SEARCH people @none:(", "FT.INFO staff",
+				"FT.ALIASLIST staff", "FT._DUMP", "FT.CREATE more PREFIX 1 hr: SCHEMA note TAG",
+				"FT.ALTER staff SCHEMA ADD note TAG", "FT.DROPINDEX people", "FT.DROPINDEX staff DD", "FT.ALIASADD x staff",
+				"FT.ALIASUPDATE people own", "FT.ALIASDEL people", "FT._DROPINDEXIFX staff DD",
+				"EVAL_RO return(redis.call('FT.SEARCH','staff','*')) 0",
+			} {
+				if got := ask(line); !strings.Contains(got, "NOPERM User does not have") {
+					t.Errorf("%s, with %s: %s", line, value, got)
+				}
+			}
+		}
+		if got := ask("FT.SEARCH own *"); strings.Contains(got, "NOPERM") {
+			t.Errorf("the user's own index: %s", got)
+		}
+		if got := fmt.Sprint(n.Do("FT._DUMP")); got != defined {
+			t.Errorf("the indexes have changed: %s", got)
+		}
+	}
+}
+
+func TestCheckShowsShardsWithDifferentIndexes(t *testing.T) {
+	t.Parallel()
+	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 1})
+	first, second := s.All[0].Leader(), s.All[1].Leader()
+	check := func() error {
+		_, err := clusteradmin.Check{}.Run(t.Context(), &clusterclient.Admin{Addr: first.RespAddr})
+		return err
+	}
+	first.Do(strings.Fields("FT._CREATEIFNX i SCHEMA a TAG b TAG c TAG")...)
+	second.Do(strings.Fields("FT._CREATEIFNX i SCHEMA a TAG c TAG b TAG")...)
+	testcluster.Await(t, "check names the index and the remedy", func() bool {
+		return strings.Contains(fmt.Sprint(check()), `search index "i" is defined differently; repeat the last`)
+	}, func() string { return fmt.Sprint(check()) })
+	second.Do(strings.Fields("FT.ALTER i SCHEMA ADD b TAG")...)
+	first.Do("FT.SEARCH", "i", "*")
+	testenv.Must(t, check())
 }

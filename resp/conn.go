@@ -98,7 +98,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.rd.SetThrottle(inputThrottle{c})
 	c.updateReaderLimits()
 	c.buffers.Total, c.pushes.Bytes.Total = &s.memory.Used, &s.memory.Used
-	c.copies, c.inflow = s.memory.LongReads.NewPass(), s.memory.Inflow.NewClient()
+	c.copies, c.inflow = s.memory.LongReads.NewPass(longReader{c}), s.memory.Inflow.NewClient()
 
 	c.w.Receivers, c.w.Quota, c.w.OnUnanswered = c.receiverCount, s.memory.Replies, c.noteUnanswered
 	if c.Secure {

@@ -142,7 +142,7 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 		}
 		if c.searches.Building {
 			c.copies.Leave()
-			c.searches.AwaitIndex(c.Ctx)
+			c.searches.AwaitIndex(c.Ctx, longReader{c}.Presence())
 			if c.scripts != nil {
 				c.scripts.RestartClock()
 			}

@@ -1,12 +1,16 @@
 package resp_test
 
 import (
+	"io"
+	"net"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -90,4 +94,52 @@ func TestWritesPassARunningScript(t *testing.T) {
 	expect(t, writer, "OK", "CONFIG", "SET", "busy-reply-threshold", "1")
 	testenv.Eventually(t, "SCRIPT KILL works", func() bool { return text(t, writer, "SCRIPT", "KILL") == "OK" })
 	testenv.Contains(t, receive(t, reader).Str, "killed by user")
+}
+
+// endlessSearch loads documents, and returns a search that takes minutes for them and one that is just large.
+func endlessSearch(t *testing.T, s *resptest.Server) (endless, large []string) {
+	s.SetTimeouts(time.Hour)
+	c := s.Dial(t)
+	expect(t, c, "OK", "FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+	expect(t, c, "1", "EVAL", "for i = 1, 3000 do redis.call('HSET', i, 'n', i) end return 1", "0")
+	search := func(conditions int) []string {
+		return []string{"FT.SEARCH", "i", strings.Repeat("-@n:[0 0] ", conditions), "LIMIT", "0", "0"}
+	}
+	return search(30_000), search(1000)
+}
+
+func TestLongSearchGivesWayAndEndsWithItsClient(t *testing.T) {
+	s := resptest.Start(t)
+	endless, large := endlessSearch(t, s)
+	seats := max(runtime.GOMAXPROCS(0)/2, 1)
+	dial := func(args ...string) *net.TCPConn {
+		nc, err := net.Dial("tcp", s.Addr)
+		testenv.Must(t, err)
+		t.Cleanup(func() { nc.Close() })
+		_, err = nc.Write(respclient.AppendCommand(nil, args...))
+		testenv.Must(t, err)
+		return nc.(*net.TCPConn)
+	}
+	var leaving []*net.TCPConn
+	for range seats {
+		leaving = append(leaving, dial(endless...))
+	}
+	testenv.Eventually(t, "the searches are large", func() bool { return s.LargeReads() == seats })
+	c := s.Dial(t)
+	send(t, c, append(endless, "TIMEOUT", "1")...)
+	testenv.Contains(t, receive(t, c).Str, "Timeout")
+	halfClosed := dial(large...)
+	testenv.Must(t, halfClosed.CloseWrite())
+	send(t, c, large...)
+	if v := receive(t, c); len(v.Elems) != 1 || v.Elems[0].Int != 3000 {
+		t.Errorf("a shorter search: %v", v)
+	}
+	for _, nc := range leaving {
+		testenv.Must(t, nc.SetLinger(0))
+		nc.Close()
+	}
+	if reply, _ := io.ReadAll(halfClosed); string(reply) != "*1\r\n:3000\r\n" {
+		t.Errorf("a client that has only half-closed gets %q", reply)
+	}
+	testenv.Eventually(t, "the searches end", func() bool { return s.LargeReads() == 0 })
 }

@@ -92,7 +92,7 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	own := &conn{srv: n.srv, w: wire.NewWriter()}
 	own.Ctx, own.SawLeader, own.Secure = client.Ctx, client.SawLeader, client.Secure
 	own.Access, own.Consistency, own.DB = client.Access, client.Consistency, call.DB
-	own.copies = n.srv.memory.LongReads.NewPass()
+	own.copies = n.srv.memory.LongReads.NewPass(longReader{own})
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, own.w, call.Args)
 	return own.w.Bytes()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/caller"
 	"github.com/redoubtdb/redoubt/resp/internal/searches"
 )
 
@@ -30,14 +31,17 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	switch {
 	case !ok:
 	case reads:
-		c.searches.Shares, refusal = shards.SearchShards(c.Ctx, args)
+		c.searches.AwaitShares(func() (shares []command.SearchShare) {
+			shares, refusal = shards.SearchShards(caller.NewContext(c.Ctx, c.asCaller()), args)
+			return shares
+		})
+		defer func() { c.searches.Shares = nil }()
 	default:
 		refusal = shards.ChangeIndexes(c.Ctx, c.DB, c.argsForLog(spec, args))
 	}
 	if reads && refusal == "" { // The shares are confirmed, so any state of this node can merge them.
 		c.addRead(spec, args)
 		c.endReads(start, false, nil)
-		c.searches.Shares = nil
 		return
 	}
 	mark := c.w.Len()
@@ -51,6 +55,15 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	c.recordCalls(time.Since(start))
 	c.clearPending()
 	c.dropMuted(mark)
+}
+
+// asCaller describes the client to the shards. Each has users of its own, so they get its permissions and not its name.
+func (c *conn) asCaller() caller.Caller {
+	who := caller.Caller{Restricted: c.Rights != nil, Probe: c.sock.Presence}
+	if who.Restricted {
+		who.Readable = c.Rights.ReadPatterns()
+	}
+	return who
 }
 
 // ShareSearch runs this shard's part of another node's SearchShards. This node must lead, and have confirmed a read.

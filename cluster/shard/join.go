@@ -114,6 +114,12 @@ func (m *Manager) handleJoin(ctx context.Context, req request[invitation]) (stri
 	}
 	// Wait until the other shards know this one. A shard that is down delays only the first import.
 	m.await(ctx, catchUpTimeout, func() bool { return m.machine.Slots().Joined })
+	// The inviter's log has this shard now, so every later change of a search index comes here too.
+	if s := m.machine.Slots(); s != nil && s.Owned.Empty() && s.Shard != s.Cluster {
+		if err := m.indexes.Adopt(ctx, in.Report.Shard); err != nil {
+			return "", transient{fmt.Errorf("copy the search indexes: %w", err)}
+		}
+	}
 	return self, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -49,6 +50,8 @@ type Manager struct {
 	publisher *publisher
 	writeIDs  recentIDs
 	farSite   farSite
+	searches  allshards.Running
+	indexes   *allshards.Definer
 	// handlers lets this node answer its own requests while it leads.
 	handlers map[byte]handler
 	// removalRecorded is set once another shard has recorded that this one was removed.
@@ -72,6 +75,7 @@ func Start(cfg Config) *Manager {
 	m.machine.OnSlots(func() { m.dir.table() })
 	m.machine.SetRouter(m.ownerAddr)
 	m.mover, m.publisher = newMover(m), newPublisher(m)
+	m.indexes = allshards.NewDefiner(leaders{m})
 	m.registerHandlers()
 	m.wg.Go(m.run)
 	if cfg.Save != nil {

@@ -26,8 +26,11 @@ const (
 	methodReach    = transport.ShardMethodMin + 9  // the sender's peerNodes -> the receiver's
 	methodDial     = transport.ShardMethodMin + 10 // peerNodes -> nothing
 	methodDefined  = transport.ShardMethodMin + 11 // nothing -> definitions.Set
-	methodSearch   = transport.ShardMethodMin + 12 // allshards.Call -> allshards.Answer
-	methodIndexes  = transport.ShardMethodMin + 13 // the same; a call without arguments does nothing
+	methodSearch   = transport.ShardMethodMin + 12 // allshards.Query -> allshards.Answer
+	methodIndexes  = transport.ShardMethodMin + 13 // allshards.Call -> allshards.Answer
+	methodOrder    = transport.ShardMethodMin + 14 // the same, for all shards; to the one that orders the changes
+	methodCatalog  = transport.ShardMethodMin + 15 // nothing -> allshards.Catalog
+	methodNotice   = transport.ShardMethodMin + 16 // allshards.Notice -> nothing
 )
 
 func (m *Manager) registerHandlers() {
@@ -44,6 +47,9 @@ func (m *Manager) registerHandlers() {
 		methodDefined:  serve(m, m.onConfirmedLeader, m.handleDefined),
 		methodSearch:   serve(m, m.onConfirmedLeader, m.handleSearch),
 		methodIndexes:  serve(m, m.onConfirmedLeader, m.handleIndexes),
+		methodOrder:    serve(m, m.onConfirmedLeader, m.handleOrder),
+		methodCatalog:  serve(m, m.onConfirmedLeader, m.handleCatalog),
+		methodNotice:   serve(m, m.onLeader, m.handleNotice),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -52,11 +58,11 @@ func (m *Manager) registerHandlers() {
 
 func timeoutOf(method byte) time.Duration {
 	switch method {
-	case methodSearch:
+	case methodSearch, methodOrder:
 		return searchTimeout
 	case methodAdmin, methodIndexes:
 		return 3 * callTimeout
-	case methodExchange, methodJoin, methodWrite, methodReach, methodDial:
+	case methodExchange, methodJoin, methodWrite, methodReach, methodDial, methodCatalog:
 		return callTimeout
 	}
 	return queryTimeout

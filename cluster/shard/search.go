@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
@@ -22,58 +23,127 @@ func (m *Manager) SearchShards(ctx context.Context, args [][]byte) (shares []com
 
 // ChangeIndexes proposes a change of a search index on all shards. It returns an error reply, or "".
 func (m *Manager) ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string) {
-	return allshards.Change(ctx, leaders{m}, allshards.Call{DB: db, Args: args})
+	return m.indexes.Submit(ctx, allshards.Call{DB: db, Args: args})
 }
 
-// leaders implements allshards.Shards.
+// leaders implements allshards.Searchers and allshards.Shards.
 type leaders struct{ *Manager }
 
-func (l leaders) Search(ctx context.Context, shard string, c allshards.Call) (a allshards.Answer, err error) {
-	err = l.ask(ctx, shardRequest{shard, methodSearch, c, &a})
+func (l leaders) Search(ctx context.Context, shard string, q allshards.Query) (a allshards.Answer, err error) {
+	err = l.ask(ctx, shardRequest{shard, methodSearch, q, &a})
 	return a, err
 }
 
-// Change first asks whether the shard can take the call at all. That tells a shard without a leader from one whose
-// answer was lost.
+func (l leaders) Notify(ctx context.Context, shard string, n allshards.Notice) {
+	_ = l.ask(ctx, shardRequest{shard, methodNotice, n, nil}) // The search ends anyway, at searchTimeout.
+}
+
+func (l leaders) Order(ctx context.Context, shard string, c allshards.Call) (a allshards.Answer, err error) {
+	err = l.ask(ctx, shardRequest{shard, methodOrder, c, &a})
+	return a, markOlder(err)
+}
+
 func (l leaders) Change(ctx context.Context, shard string, c allshards.Call) (a allshards.Answer, err error) {
-	if err := l.ask(ctx, shardRequest{shard, methodIndexes, allshards.Call{}, nil}); err != nil {
-		return a, fmt.Errorf("%w: %w", allshards.ErrNotApplied, err)
-	}
 	err = l.ask(ctx, shardRequest{shard, methodIndexes, c, &a})
 	return a, err
 }
 
-func (m *Manager) handleSearch(ctx context.Context, r request[allshards.Call]) (allshards.Answer, error) {
+func (l leaders) Catalog(ctx context.Context, shard string) (c allshards.Catalog, err error) {
+	err = l.ask(ctx, shardRequest{shard, methodCatalog, nil, &c})
+	return c, markOlder(err)
+}
+
+// markOlder recognizes the answer of a node that does not know a method.
+func markOlder(err error) error {
+	if err != nil && unlessOlder(err) == nil && strings.Contains(err.Error(), "no handler for method") {
+		return fmt.Errorf("%w: %w", allshards.ErrOlder, err)
+	}
+	return err
+}
+
+func (l leaders) Apply(db int, calls ...[][]byte) (refusal string, err error) {
+	txn := make([]command.Call, len(calls))
+	for i, logged := range calls {
+		if _, args, _ := acl.CutUser(logged); db < 0 || !l.isIndexChange(args) {
+			return "", errInvalidChange
+		}
+		txn[i] = command.Call{DB: db, Args: logged}
+	}
+	reply := &errorReply{Reply: command.Discard}
+	p := command.NewProposal(reply)
+	if len(calls) == 1 {
+		p.AddCall(db, calls[0])
+	} else {
+		p.AddTxn(nil, txn)
+	}
+	l.node.Propose(p)
+	if <-p.Done; p.Outcome != command.Applied {
+		return "", transient{p.Err}
+	}
+	return reply.text, nil
+}
+
+var errInvalidChange = errors.New("the change is not valid in this cluster")
+
+func (m *Manager) isIndexChange(args [][]byte) bool {
+	return len(args) >= 2 && strings.HasPrefix(strings.ToLower(string(args[0])), "ft.") &&
+		fsm.Importable(args, m.machine.Level())
+}
+
+func (m *Manager) handleSearch(ctx context.Context, r request[allshards.Query]) (a allshards.Answer, err error) {
 	if m.cfg.Search == nil || len(r.Body.Args) == 0 {
-		return allshards.Answer{}, errors.New("this node does not search")
+		return a, errors.New("this node does not search")
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	share, refusal, err := m.cfg.Search(ctx, r.Body.Args)
+	var refusal string
+	m.searches.Run(ctx, r.Body, func(ctx context.Context) { a.Share, refusal, err = m.cfg.Search(ctx, r.Body.Args) })
 	if err != nil {
 		return allshards.Answer{}, transient{err}
 	}
-	return allshards.Answer{Share: share, Refusal: []byte(refusal)}, nil
+	a.Refusal = []byte(refusal)
+	return a, nil
 }
 
-func (m *Manager) handleIndexes(_ context.Context, r request[allshards.Call]) (a allshards.Answer, err error) {
-	c := &r.Body
+func (m *Manager) handleNotice(_ context.Context, r request[allshards.Notice]) (none struct{}, _ error) {
+	m.searches.Notice(r.Body)
+	return none, nil
+}
+
+func (m *Manager) handleCatalog(context.Context, request[struct{}]) (allshards.Catalog, error) {
+	return allshards.NewCatalog(m.machine.IndexCommands()), nil
+}
+
+func (m *Manager) handleOrder(ctx context.Context, r request[allshards.Call]) (allshards.Answer, error) {
+	if _, args, _ := acl.CutUser(r.Body.Args); !m.isIndexChange(args) {
+		return allshards.Answer{}, errInvalidChange
+	}
+	return m.indexes.Order(ctx, r.Body), nil
+}
+
+func (m *Manager) handleIndexes(ctx context.Context, r request[allshards.Call]) (a allshards.Answer, err error) {
+	c := r.Body
 	_, args, _ := acl.CutUser(c.Args)
+	var refusal string
 	switch {
 	case m.machine.Level() < fsm.LevelDocuments:
 		return a, errors.New("not all nodes of the shard support search yet")
 	case len(c.Args) == 0:
-		return a, nil
-	case len(args) < 2 || c.DB < 0 || !fsm.Importable(args, m.machine.Level()):
-		return a, errors.New("the change is not valid in this cluster")
+		a.Refusal = []byte(m.machine.CheckIndexChange(c.Check))
+	case !m.isIndexChange(args):
+		return a, errInvalidChange
+	case c.Follow != "":
+		a, err = m.indexes.Follow(ctx, c)
+	default:
+		refusal, err = leaders{m}.Apply(c.DB, c.Args)
+		a.Refusal, a.Differs = []byte(refusal), refusal == command.ErrIndexExists && !m.machine.HasIndex(args[1:])
 	}
-	reply := &errorReply{Reply: command.Discard}
-	p := command.NewProposal(reply)
-	p.AddCall(c.DB, c.Args)
-	m.node.Propose(p)
-	if <-p.Done; p.Outcome != command.Applied {
-		return a, transient{p.Err}
+	if s := m.machine.Slots(); s != nil {
+		for shard, peer := range s.Peers {
+			if !peer.Removed {
+				a.Peers = append(a.Peers, shard)
+			}
+		}
 	}
-	a.Refusal, a.Differs = []byte(reply.text), reply.text == command.ErrIndexExists && !m.machine.HasIndex(args[1:])
-	return a, nil
+	return a, err
 }

@@ -15,8 +15,9 @@ func checkCommand(a *clusterclient.Admin) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Exit with status 0 if the cluster is healthy",
-		Long: `Check that every shard has a leader, that all members are up to date, and that a write sent to --addr is
-acknowledged. The write changes no data. Otherwise the command prints the reason and exits with status 1.`,
+		Long: `Check that every shard has a leader, that all members are up to date, that all shards have the same search
+indexes, and that a write sent to --addr is acknowledged. The write changes no data. Otherwise the command prints the
+reason and exits with status 1.`,
 		Example: "  redoubt cluster check --voters 3 --patience 1m",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -13,14 +13,38 @@ import (
 func (r *Permissions) AllowsPrefix(prefix string, f command.KeyFlags) bool {
 	reads, writes := f&command.Access != 0, f&(command.Insert|command.Delete|command.Update) != 0
 	covers := func(p KeyPattern) bool {
-		stem, open := strings.CutSuffix(p.Pattern, "*")
-		inClass := strings.LastIndexByte(stem, '[') > strings.LastIndexByte(stem, ']') || strings.Contains(stem, `\]`)
-		if !open || inClass || strings.HasSuffix(stem, `\`) {
-			return false // The star may be escaped, or inside a class.
-		}
-		return (p.Read || !reads) && (p.Write || !writes) && (stem == "" || glob.Match(p.Pattern, prefix, false))
+		return (p.Read || !reads) && (p.Write || !writes) && coversPrefix(p.Pattern, prefix)
 	}
 	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool {
 		return s.AllKeys || slices.ContainsFunc(s.Keys, covers)
 	})
+}
+
+// ReadPatterns returns the patterns of the keys that the user may read, for a node that does not know the user.
+func (r *Permissions) ReadPatterns() (patterns []string) {
+	for _, s := range r.selectors {
+		if s.AllKeys {
+			return []string{"*"}
+		}
+		for _, p := range s.Keys {
+			if p.Read {
+				patterns = append(patterns, p.Pattern)
+			}
+		}
+	}
+	return patterns
+}
+
+// PatternsCover is AllowsPrefix for reading, given the result of ReadPatterns.
+func PatternsCover(patterns []string, prefix string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return coversPrefix(pattern, prefix) })
+}
+
+func coversPrefix(pattern, prefix string) bool {
+	stem, open := strings.CutSuffix(pattern, "*")
+	inClass := strings.LastIndexByte(stem, '[') > strings.LastIndexByte(stem, ']') || strings.Contains(stem, `\]`)
+	if !open || inClass || strings.HasSuffix(stem, `\`) {
+		return false // The star may be escaped, or inside a class.
+	}
+	return stem == "" || glob.Match(pattern, prefix, false)
 }

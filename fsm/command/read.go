@@ -39,6 +39,17 @@ type CopyLimiter interface {
 	AllowCopy(LongRead) bool
 }
 
+// CopyPacer is a CopyLimiter that follows the work of a read, in steps of about 10 ns. The machine calls its methods
+// instead of AllowCopy.
+type CopyPacer interface {
+	CopyLimiter
+	// Begin is the first call of AllowCopy, with the work that the read has announced.
+	Begin(read LongRead, steps int) bool
+	// Pace is called about every 10 ms while a large read runs on its copy. It may block, to let other reads run. If it
+	// returns false, the read is void.
+	Pace(read LongRead, steps int) bool
+}
+
 // LongRead describes a read that would hold the machine's lock for too long.
 type LongRead struct {
 	// Large is set if it is expected to take more than some tens of milliseconds.
@@ -50,6 +61,8 @@ type LongRead struct {
 // PostponedRead is a pipelined read that was too long to run within its entry. Its reply is a Reply.Deferred.
 type PostponedRead struct {
 	LongRead
+	// Steps is the work that it had announced when it was stopped.
+	Steps int
 	// Run executes it on a copy of the state that it would have seen. It may wait for the machine's lock.
 	Run func(Reply)
 }

@@ -43,6 +43,12 @@ type SearchReads struct {
 	// Watch, if not nil, is called when a search turns out to be long, with its TIMEOUT or 0. The search polls stopped
 	// from then on. Neither may block or call the machine.
 	Watch func(timeoutMillis int) (stopped func() bool)
+	// TimeoutMillis is set by the machine to the TIMEOUT of the search that is running or has made the read void, so
+	// that the caller can end its waits in time. It then sets ExpiredMillis, and searches with no more time fail.
+	TimeoutMillis, ExpiredMillis int
+	// MayRead, if not nil, reports whether the client may read all keys with a prefix. It stands for the permissions
+	// of a user of another shard.
+	MayRead func(prefix string) bool
 	// Share, if not nil, receives this shard's part of a command that has Spec.AllShards. The reply is then just OK.
 	Share *SearchShare
 	// Shares, if not nil, are the parts of all shards, from which the reply is made.
@@ -62,6 +68,10 @@ type SearchShare struct {
 	Data []byte `json:"data"`
 	// Slots are those that the shard owned when it searched. The keys of exactly these have been considered.
 	Slots slots.Set `json:"slots"`
+	// TimeoutMillis is the TIMEOUT of the search. Definition is a digest of the index's definition, or 0 if the
+	// shard runs a build that sends none.
+	TimeoutMillis int    `json:"timeout_ms,omitempty"`
+	Definition    uint64 `json:"definition,omitempty"`
 }
 
 // SearchShareBytesMax bounds SearchShare.Data, so that a share fits into a frame between shards.

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
 // Check says what a healthy cluster looks like. A zero count accepts any.
@@ -28,6 +29,9 @@ func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 		o, err := FetchOverview(ctx, a)
 		if err == nil {
 			err = c.judge(o)
+		}
+		if err == nil && o.Sharded {
+			err = shardadmin.CheckIndexes(ctx, a)
 		}
 		if err == nil {
 			err = tryWrite(ctx, a)

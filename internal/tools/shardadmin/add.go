@@ -130,7 +130,7 @@ func (o *Operation) describe(c *candidate, want *profile) {
 	}
 	after := profile{
 		users: maps.Clone(c.profile.users), libraries: maps.Clone(c.profile.libraries), settings: c.profile.settings,
-		search: slices.Concat(c.profile.search, want.search),
+		search: want.search,
 	}
 	maps.Copy(after.users, want.users)
 	maps.Copy(after.libraries, want.libraries)

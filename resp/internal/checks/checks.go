@@ -42,6 +42,7 @@ type Checker struct {
 func (k *Checker) Check(
 	s *session.Session, protocol int, spec *command.Spec, args [][]byte,
 ) (route routing.Route, errText string) {
+	var loading string
 	switch {
 	case spec == nil:
 		return route, command.ErrUnknownCommand(args)
@@ -49,8 +50,12 @@ func (k *Checker) Check(
 		return route, command.ErrUnknownSubcommand(spec, args[1])
 	case !spec.ArityOK(len(args)), len(spec.Subcommands) > 0 && !k.Handles(spec):
 		return route, command.ErrWrongArgs(spec)
-	case spec.Level > 0 && spec.Level > k.Backend.Level():
-		return route, errLevel(spec)
+	case k.lacksLevel(spec):
+		// A node that has not applied its log yet does not know the cluster's level. The command then meets the checks
+		// that an older one would meet. The level is read again, because loading may have ended just now.
+		if loading = k.Roles.CheckLoading(); loading == "" && k.lacksLevel(spec) {
+			return route, errLevel(spec)
+		}
 	case spec.Is(command.Admin) && spec.Name == "debug" && !k.debugAllowed(s):
 		return route, errDebugOff
 	}
@@ -99,7 +104,11 @@ func (k *Checker) Check(
 	if k.Scripts.Busy() && !allowedWhileBusy(spec, args) {
 		return route, k.Scripts.BusyText()
 	}
-	return route, ""
+	return route, loading
+}
+
+func (k *Checker) lacksLevel(spec *command.Spec) bool {
+	return spec.Level > 0 && spec.Level > k.Backend.Level()
 }
 
 func allowedWhileBusy(spec *command.Spec, args [][]byte) bool {

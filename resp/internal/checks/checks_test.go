@@ -29,6 +29,7 @@ func (n *node) Loading() bool           { return n.loading }
 func (*node) Level() uint32             { return 0 }
 func (*node) Sharded() bool             { return false }
 func (*node) Throttled(int) bool        { return false }
+func (*node) Removed() bool             { return false }
 func (*node) Importing() bool           { return false }
 func (*node) RecentlyTransferred() bool { return false }
 func (*node) NodeInfo() info.Node       { return info.Node{ID: "2", LeaderID: "1"} }
@@ -38,7 +39,7 @@ func TestOrderOfChecks(t *testing.T) {
 	flags := command.Write | command.DenyOOM | command.NoMulti
 	spec, table := &command.Spec{Name: "put", Arity: 2, Flags: flags, Level: 1, Impl: true}, command.NewTable()
 	table.Add(spec)
-	cfg, n := config.New(), &node{full: true, loading: true}
+	cfg, n := config.New(), &node{full: true}
 	testenv.Must(t, cfg.Set([][2]string{{"requirepass", "secret"}}, true))
 	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node), Roles: role.NewView(n, cfg, time.Now)}
 	k.Users, k.Router = users.New(users.Config{Settings: cfg, Table: table}), routing.New(n, k.Roles, cfg)
@@ -54,14 +55,14 @@ func TestOrderOfChecks(t *testing.T) {
 		remove func()
 	}{
 		{"wrong number of arguments", func() { args = append(args, []byte("x")) }},
-		{"upgraded", func() { spec.Level = 0 }},
+		{"upgraded", func() { n.loading = true }},
 		{"NOAUTH", func() { s.SetAuthenticated(true) }},
 		{"inside a transaction", func() { s.Txn.Open = false }},
 		{"NOPERM", func() { s.Rights = nil }},
 		{"witness", func() { k.Roles.Witness = false }},
 		{"READONLY", func() { n.leading = true }},
 		{"OOM", func() { n.full = false }},
-		{"LOADING", func() { n.loading = false }},
+		{"LOADING", func() { n.loading, spec.Level = false, 0 }},
 		{"SUBSCRIBE", s.Subs.Clear},
 		{"keyspace", func() { s.Shared.Monitoring.Store(false) }},
 	} {
@@ -71,5 +72,21 @@ func TestOrderOfChecks(t *testing.T) {
 	}
 	if _, text := k.Check(s, wire.RESP2, spec, args); text != "" {
 		t.Error(text)
+	}
+}
+
+// Whatever its flags, no command passes before its level, and none is blamed on an upgrade while the log is replayed.
+func TestLevelIsUnknownWhileLoading(t *testing.T) {
+	cfg, n := config.New(), &node{loading: true}
+	k := &Checker{Backend: n, Settings: cfg, Scripts: new(scripts.Node), Roles: role.NewView(n, cfg, time.Now)}
+	k.Users, k.Router = users.New(users.Config{Settings: cfg, Table: command.NewTable()}), routing.New(n, k.Roles, cfg)
+	s := new(session.Session)
+	k.Users.Logout(s)
+	for flags, want := range map[command.Flags]string{
+		command.ReadOnly: "LOADING", command.Write: "READONLY", command.Stale | command.Loading: "LOADING",
+	} {
+		spec := &command.Spec{Name: "new", Arity: 1, Flags: flags, Level: 1, Impl: true}
+		_, text := k.Check(s, wire.RESP2, spec, [][]byte{[]byte("new")})
+		testenv.Contains(t, text, want)
 	}
 }

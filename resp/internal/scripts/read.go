@@ -46,6 +46,9 @@ func (n *Node) Begin(s *session.Session) *Read {
 // RestartClock leaves the time so far out of the script's running time, after a wait.
 func (r *Read) RestartClock() { r.since = time.Now() }
 
+// Paused leaves a pause in the middle of the script out of its running time.
+func (r *Read) Paused(d time.Duration) { r.since = r.since.Add(d) }
+
 // End ends the read.
 func (r *Read) End() {
 	if !r.listed {

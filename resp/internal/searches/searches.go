@@ -1,5 +1,5 @@
-// Package searches has what the server adds to the searches of the state machine: waiting for an index that is being
-// built, time limits, and a shard's part in a search of all shards (docs/adr/0053).
+// Package searches has what the server adds to the searches of the state machine: waiting for an index or for a turn
+// among the long reads, time limits, and a shard's part in a search of all shards (docs/adr/0053).
 package searches
 
 import (
@@ -8,7 +8,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/caller"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 )
@@ -16,14 +18,18 @@ import (
 // Reads controls the searches of one client. It belongs to whoever owns the connection.
 type Reads struct {
 	command.SearchReads
-	// slept is how long the current read has waited for indexes.
+	// began is when the current read first took time, or zero. Its current attempt has started waited after that.
+	began  time.Time
+	waited time.Duration
+	// slept is how long it has waited for indexes.
 	slept time.Duration
 }
 
 // Init makes the searches end with ctx.
 func (r *Reads) Init(ctx context.Context) {
 	r.Watch = func(timeoutMillis int) func() bool {
-		began, polls := time.Now(), 0
+		r.startClock()
+		began, polls := time.Now().Add(-r.waited), 0
 		return func() bool {
 			const pollsPerClock = 16
 			if polls++; polls%pollsPerClock != 0 {
@@ -34,27 +40,74 @@ func (r *Reads) Init(ctx context.Context) {
 	}
 }
 
-// Begin prepares for a new read.
+// Begin prepares for a new read. One that merges shares goes on with the clock of AwaitShares.
 func (r *Reads) Begin() {
 	r.Patient, r.Building, r.Alone, r.Since, r.slept = true, false, false, nil, 0
+	r.TimeoutMillis, r.ExpiredMillis = 0, 0
+	if r.Shares == nil {
+		r.began, r.waited = time.Time{}, 0
+	}
+}
+
+func (r *Reads) startClock() {
+	if r.began.IsZero() {
+		r.began = time.Now()
+	}
+}
+
+// Deadline returns when the search that is running or has made the read void times out, or zero.
+func (r *Reads) Deadline() time.Time {
+	const millisMax = 1 << 40 // More would overflow.
+	if r.TimeoutMillis == 0 {
+		return time.Time{}
+	}
+	r.startClock()
+	return r.began.Add(time.Duration(min(r.TimeoutMillis, millisMax)) * time.Millisecond)
+}
+
+// endWait prepares the next attempt, in which a search fails if the waits have used up its time.
+func (r *Reads) endWait() {
+	if at := r.Deadline(); !at.IsZero() && !time.Now().Before(at) {
+		r.ExpiredMillis = r.TimeoutMillis
+	}
+	r.waited, r.TimeoutMillis = time.Since(r.began), 0
+}
+
+// AwaitShares sets Shares to the result of ask, whose time counts towards the TIMEOUT. The caller must clear them.
+func (r *Reads) AwaitShares(ask func() []command.SearchShare) {
+	r.began = time.Now()
+	r.Shares = ask()
+	r.waited = time.Since(r.began)
+}
+
+// AwaitTurn waits for the next attempt at a read that was refused a copy. It fails only with longread.ErrGone.
+func (r *Reads) AwaitTurn(ctx context.Context, pass *longread.Pass, read command.LongRead) error {
+	r.startClock()
+	defer r.endWait()
+	if err := pass.Wait(ctx, read); errors.Is(err, longread.ErrGone) {
+		return err
+	}
+	return nil
 }
 
 // How long a search waits before it gets LOADING: for an index that is being built, and for the queue of one that is
-// behind. The second is the work that a write has been spared, and is bounded.
+// behind. The second is work that a write has been spared, and is bounded.
 const (
 	BuildWaitMax = 10 * time.Second
 	QueueWaitMax = 50 * time.Second
 )
 
 // AwaitIndex waits for the next attempt at a read that has ended with Building.
-func (r *Reads) AwaitIndex(ctx context.Context) {
+func (r *Reads) AwaitIndex(ctx context.Context, client caller.Presence) {
+	r.startClock()
+	defer r.endWait()
 	limit := BuildWaitMax
 	if r.Behind {
 		limit = QueueWaitMax
 	}
 	pause := min(time.Millisecond+r.slept/8, 50*time.Millisecond)
 	r.slept += pause
-	r.Patient, r.Building = tick.Sleep(ctx, pause) && r.slept < limit, false
+	r.Patient, r.Building = client != caller.Gone && tick.Sleep(ctx, pause) && r.slept < limit, false
 }
 
 // Backend is the leader of a shard. resp.Backend describes the methods.
@@ -64,39 +117,51 @@ type Backend interface {
 	AdvanceTime() error
 }
 
-// Share runs this shard's part of a call on a leader that has confirmed a read. refusal is the error reply, if there
-// is one. After an error the call may be repeated.
+// Share runs this shard's part of a call on a leader that has confirmed a read, for the caller.Caller of ctx. refusal
+// is the error reply, if there is one. After an error the call may be repeated.
 func Share(ctx context.Context, b Backend, lanes *longread.Limiter, call command.Call) (
 	share command.SearchShare, refusal string, err error,
 ) {
-	var reads Reads
-	reads.Init(ctx)
-	reads.Begin()
-	reads.Share, reads.Alone = &share, true
-	pass := lanes.NewPass()
+	client := &remoteClient{ctx: ctx, caller: caller.FromContext(ctx)}
+	client.Init(ctx)
+	client.Begin()
+	client.Share, client.Alone = &share, true
+	if c := client.caller; c.Restricted {
+		client.MayRead = func(prefix string) bool { return acl.PatternsCover(c.Readable, prefix) }
+	}
+	pass := lanes.NewPass(client)
 	defer pass.Leave()
 	o := command.ReadOptions{
-		Clock: b.Time().UnixMilli(), LeaderClock: true, Seed: rand.Uint64(), Copies: &pass,
-		Searches: &reads.SearchReads,
+		Clock: b.Time().UnixMilli(), LeaderClock: true, Seed: rand.Uint64(), Copies: &pass, Searches: &client.SearchReads,
 	}
 	for err == nil {
 		reply := &errorReply{Reply: command.Discard}
 		if b.View([]command.Call{call}, o, reply) {
 			return share, reply.text, nil
 		}
-		read, refused := pass.Refused()
-		switch pass.Leave(); {
-		case refused && !pass.Wait(read, ctx.Done()):
-			err = errors.Join(command.ErrClosed, ctx.Err())
-		case refused:
-		case reads.Building:
-			reads.AwaitIndex(ctx)
-		default:
+		if read, refused := pass.Refused(); refused {
+			err = client.AwaitTurn(ctx, &pass, read)
+			continue
+		}
+		pass.Leave()
+		if client.Building {
+			client.AwaitIndex(ctx, client.Presence())
+		} else {
 			err = b.AdvanceTime()
 		}
 	}
 	return command.SearchShare{}, "", err
 }
+
+// remoteClient is the longread.Client of a share.
+type remoteClient struct {
+	Reads
+	ctx    context.Context
+	caller caller.Caller
+}
+
+func (c *remoteClient) Presence() caller.Presence { return c.caller.Presence(c.ctx) }
+func (*remoteClient) Paused(time.Duration)        {}
 
 // errorReply keeps only the text of an error.
 type errorReply struct {

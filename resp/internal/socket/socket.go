@@ -48,6 +48,8 @@ type Socket struct {
 	tlsUncheckedBytes int
 	// halfClosed is set once the sending side has been shut down.
 	halfClosed bool
+	// probing is set once Presence has made keep-alive probes frequent.
+	probing atomic.Bool
 }
 
 // Init takes over nc. It counts traffic in counters, and queued output in queuedBytes, which all clients share.

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -28,6 +29,7 @@ import (
 // Backend is the replicated log. resp.Backend describes the methods.
 type Backend interface {
 	Leading() bool
+	Loading() bool
 	Level() uint32
 	Propose(p ...*command.Proposal)
 	Relay(ctx context.Context, p *command.Proposal)
@@ -157,8 +159,14 @@ const usersTimeout = 5 * time.Second
 // says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, index uint64) {
 	// The state machine would refuse only the one user, after ACL LOAD has removed it.
-	if r.backend.Level() < levelModuleCategories && slices.ContainsFunc(calls, namesModuleCategory) {
-		return "ERR the categories of JSON, search and Bloom filters exist once all nodes are upgraded", 0
+	if slices.ContainsFunc(calls, namesModuleCategory) {
+		switch loading := r.backend.Loading(); {
+		case r.backend.Level() >= levelModuleCategories:
+		case loading: // The node does not know the cluster's level yet.
+			return role.ErrLoading, 0
+		default:
+			return "ERR the categories of JSON, search and Bloom filters exist once all nodes are upgraded", 0
+		}
 	}
 	v := wire.NewCapture()
 	p := command.NewProposal(v)

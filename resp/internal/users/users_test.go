@@ -119,12 +119,20 @@ func BenchmarkAccess(b *testing.B) {
 }
 
 // upgrading is a cluster below the level of modules. Its other methods must not be called.
-type upgrading struct{ Backend }
+type upgrading struct {
+	Backend
+	loading bool
+}
 
-func (upgrading) Level() uint32 { return engine.LevelDocuments - 1 }
+func (u upgrading) Loading() bool { return u.loading }
+func (upgrading) Level() uint32   { return engine.LevelDocuments - 1 }
 
 func TestUsersWithNewCategoriesAreRefusedAsAWhole(t *testing.T) {
-	r := New(Config{Backend: upgrading{}, Settings: config.New(), Table: command.NewTable(), EntryBytesMax: 1 << 20})
-	got, _ := r.Propose(t.Context(), acl.DeleteCall("app"), acl.SetCall("app", acl.Defaults{}, []string{"-@json"}))
-	testenv.Contains(t, got, "once all nodes are upgraded")
+	for loading, want := range map[bool]string{false: "once all nodes are upgraded", true: "LOADING"} {
+		r := New(Config{
+			Backend: upgrading{loading: loading}, Settings: config.New(), Table: command.NewTable(), EntryBytesMax: 1 << 20,
+		})
+		got, _ := r.Propose(t.Context(), acl.DeleteCall("app"), acl.SetCall("app", acl.Defaults{}, []string{"-@json"}))
+		testenv.Contains(t, got, want)
+	}
 }

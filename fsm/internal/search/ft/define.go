@@ -61,11 +61,14 @@ func parse(tx *engine.Tx, args []string) *schema.Definition {
 	return s
 }
 
+const errNoPermission = words.Error("NOPERM User does not have the required permissions to query the index")
+
 // authorize requires what Redis does: that the user may read every key that the index could have.
 func authorize(tx *engine.Tx, prefixes []string, use command.KeyFlags) {
+	remote := tx.Searches != nil && tx.Searches.MayRead != nil
 	for _, prefix := range prefixes {
-		if tx.Caller != nil && !tx.Caller.AllowsPrefix(prefix, use) {
-			panic(words.Error("NOPERM User does not have the required permissions to query the index"))
+		if tx.Caller != nil && !tx.Caller.AllowsPrefix(prefix, use) || remote && !tx.Searches.MayRead(prefix) {
+			panic(errNoPermission)
 		}
 	}
 }

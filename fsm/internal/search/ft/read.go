@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
@@ -35,6 +37,8 @@ const (
 	errMoved = words.Error("the read has moved to a copy")
 	errVoid  = words.Error("the read is void")
 )
+
+const errTimeout = words.Error("Timeout limit was reached")
 
 // reading is one attempt at a command that reads an index. It is the search's meter.
 type reading struct {
@@ -70,10 +74,26 @@ func withIndexes(tx *engine.Tx, c *command.Call, f func(*reading)) {
 	for {
 		rd := &reading{tx: tx, call: c, state: tx.State, keys: tx.State.DBs[0], clock: tx}
 		rd.reader.Now, rd.reader.Meter = tx.Now, rd
-		if err := try(func() { f(rd) }); err == nil {
+		err := try(func() { f(rd) })
+		if tx.Searches != nil && !tx.Abandoned() {
+			tx.Searches.TimeoutMillis = 0
+		}
+		if err == nil {
 			return
-		} else if err != errMoved {
+		}
+		if err != errMoved {
 			panic(err)
+		}
+	}
+}
+
+// limitTime applies the TIMEOUT of the search, which may be 0.
+func (rd *reading) limitTime(millis int) {
+	rd.timeoutMillis, rd.stopped = millis, nil
+	if s := rd.tx.Searches; s != nil {
+		s.TimeoutMillis = millis
+		if millis > 0 && millis <= s.ExpiredMillis {
+			panic(errTimeout)
 		}
 	}
 }
@@ -103,7 +123,7 @@ func (rd *reading) pay() {
 			rd.stopped = tx.Searches.Watch(rd.timeoutMillis)
 		}
 	case rd.stopped():
-		panic(words.Error("Timeout limit was reached"))
+		panic(errTimeout)
 	}
 }
 
@@ -150,10 +170,10 @@ func (rd *reading) open(unknown func(name string) words.Error) {
 		panic(unknown(name))
 	}
 	rd.status = live.Of(rd.state).Status(d)
+	authorize(rd.tx, rd.status.Schema.Prefixes, command.Access)
 	if !rd.sharing() && !coversAllSlots(rd.tx) {
 		panic(errOneShard(rd.call))
 	}
-	authorize(rd.tx, rd.status.Schema.Prefixes, command.Access)
 }
 
 // complete returns the index once it has every document.
@@ -242,12 +262,24 @@ func (rd *reading) send(s share, r command.Reply) {
 	if rd.state.Slots != nil {
 		covered = rd.state.Slots.Owned
 	}
-	*rd.tx.Searches.Share = command.SearchShare{Data: out.Bytes(), Slots: covered}
+	*rd.tx.Searches.Share = command.SearchShare{
+		Data: out.Bytes(), Slots: covered, TimeoutMillis: rd.timeoutMillis, Definition: digest(s.Name, s.Args),
+	}
 	r.Simple("OK")
+}
+
+// digest is never 0.
+func digest(name string, args []string) uint64 {
+	sum := xxh3.HashString(name)
+	for _, arg := range args {
+		sum = xxh3.HashStringSeed(arg, sum)
+	}
+	return sum | 1
 }
 
 // receive decodes the shares, and takes the index from them.
 func (rd *reading) receive() []share {
+	rd.limitTime(rd.tx.Searches.Shares[0].TimeoutMillis)
 	all := make([]share, len(rd.tx.Searches.Shares))
 	for i, s := range rd.tx.Searches.Shares {
 		rd.Spend(5000 + len(s.Data))
@@ -256,7 +288,8 @@ func (rd *reading) receive() []share {
 			panic(words.Errorf("ERR decode the results of a shard: %v", err))
 		}
 		if all[i].Name != all[0].Name || !slices.Equal(all[i].Args, all[0].Args) {
-			panic(words.Errorf("ERR the shards define '%.100s' differently; repeat its last change", all[0].Name))
+			panic(words.Errorf("ERR the shards define '%.100s' differently; repeat its last change, "+
+				`or see "redoubt cluster check"`, all[0].Name))
 		}
 	}
 	if d := rd.state.Indexes.Named(all[0].Name); d != nil && slices.Equal(d.Args, all[0].Args) {
@@ -295,7 +328,7 @@ func (rd *reading) query(parse func(*schema.Definition, words.Reader, index.Mete
 	}
 	rd.Spend(2 * len(args[0]))
 	q := parse(rd.status.Schema, args, rd)
-	rd.timeoutMillis, rd.stopped = q.TimeoutMillis, nil
+	rd.limitTime(q.TimeoutMillis)
 	alone := !rd.sharing() && !rd.merging()
 	if !rd.merging() {
 		parts = []plan.Part{q.Collect(rd.complete(), rd.env(), rd, alone)}
