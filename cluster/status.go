@@ -48,6 +48,9 @@ func (n *Node) Status() NodeStatus {
 	if kept := n.cfg.Directory.Kept; kept != nil {
 		st.Kept = kept()
 	}
+	if loading := n.cfg.Directory.Loading; loading != nil {
+		st.Loading = st.State == "follower" && loading()
+	}
 	st.Archive = n.ArchiveStatus()
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()

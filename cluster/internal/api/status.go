@@ -63,6 +63,8 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
+	// Loading is set while a follower has not caught up since its start. Older nodes omit it.
+	Loading bool `json:"loading,omitempty"`
 	// Conflicts are the current signs that another cluster serves in this one's place.
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Kept lists the node's former data directories that only an operator may delete.
@@ -128,7 +130,8 @@ type MemberStatus struct {
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
-	// Conflicts and Kept are those of NodeStatus.
+	// Loading, Conflicts and Kept are those of NodeStatus.
+	Loading   bool       `json:"loading,omitempty"`
 	Conflicts []string   `json:"conflicts,omitempty"`
 	Kept      []KeptData `json:"kept,omitempty"`
 	// Certificates and IgnoredSettings are those of NodeStatus.

@@ -142,6 +142,9 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	if m.Lag > healthyLagMax {
 		report("it is %d entries behind", m.Lag)
 	}
+	if m.Loading && len(out) == 0 {
+		report("it has not caught up since its start")
+	}
 	if !m.Voter && !m.Standby && m.State == "follower" {
 		report("it does not vote yet: it becomes a voter automatically once it has caught up")
 	}

@@ -12,19 +12,16 @@ const (
 	catchUpTimeout = 10 * time.Second      // for getting a read index and applying up to it
 )
 
-// beginLoading refuses reads until the node has applied a commit index obtained after its start. Until a leader
-// supplies one, the state is only that of the last snapshot. Follower reads may lag, but a restart must not make a key
-// that was written days ago appear missing.
-func (s *server) beginLoading() {
-	s.loading.Store(true)
-	s.spawn(func(ctx context.Context) {
-		for !s.caughtUp(ctx) {
-			if !tick.Sleep(ctx, catchUpRetry) {
-				return
-			}
+// endLoading allows reads once the node has applied a commit index obtained after its start. Until a leader supplies
+// one, the state is only that of the last snapshot. Follower reads may lag, but a restart must not make a key that was
+// written days ago appear missing.
+func (s *server) endLoading(ctx context.Context) {
+	for !s.caughtUp(ctx) {
+		if !tick.Sleep(ctx, catchUpRetry) {
+			return
 		}
-		s.loading.Store(false)
-	})
+	}
+	s.loading.Store(false)
 }
 
 func (s *server) caughtUp(ctx context.Context) bool {

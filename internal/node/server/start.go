@@ -207,6 +207,7 @@ func (s *server) startNode() error {
 	if err := s.resp.Listen(); err != nil {
 		return addPortHint(err, "port")
 	}
+	s.loading.Store(true) // Peers may ask for the status as soon as the node is open.
 	if err := s.openNode(); err != nil {
 		s.resp.Close(0)
 		return err
@@ -218,7 +219,7 @@ func (s *server) startNode() error {
 	s.hookFsync()
 	s.hookAnnounce()
 	s.hookPlacement()
-	s.beginLoading()
+	s.spawn(s.endLoading)
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
 	s.spawn(s.watchConfigDir)
@@ -308,7 +309,8 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{
-			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers, YieldsTo: s.member.YieldsTo, Kept: s.member.Kept,
+			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers, YieldsTo: s.member.YieldsTo,
+			Kept: s.member.Kept, Loading: s.loading.Load,
 		},
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
 		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: s.logs.raft,

@@ -120,6 +120,7 @@ func TestFaultsFound(t *testing.T) {
 		"a site that has run for a moment ignores rejoin":   "sites/false/takeover-early-boot:standby/false/0/false/1",
 		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1",
 		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1",
+		"a node that has applied nothing passes as healthy": "expected/false/grow-and-shrink:first/false/1/false/545347",
 		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1",
 		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1",
 	} {

@@ -138,7 +138,9 @@ func rollOrder(st *cluster.ClusterStatus) []string {
 func unhealthyReason(st *cluster.ClusterStatus) string {
 	for _, m := range st.Members {
 		serves := m.State == "leader" || m.State == "follower"
-		if !serves || m.DiskLow || m.OldCopy != "" || !m.Voter && !m.Standby || m.Lag > rollLagMax {
+		hasData := !m.Loading && m.OldCopy == "" && m.Lag <= rollLagMax
+		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()
+		if !serves || !hasData || !inTouch || m.DiskLow || !m.Voter && !m.Standby {
 			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), cmp.Or(strings.Join(m.Problems, "; "), fmt.Sprintf("%d entries behind", m.Lag)))
 		}
 	}
@@ -214,3 +216,6 @@ func (r *roller) await(ctx context.Context, blocker func(*cluster.ClusterStatus)
 	r.last = st
 	return st, nil
 }
+
+// rollSilenceMax is how long a healthy follower may not have heard from its leader. A quiet cluster shows no lag.
+const rollSilenceMax = 2 * time.Second
