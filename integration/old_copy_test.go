@@ -73,4 +73,14 @@ func TestLostWritesAreKept(t *testing.T) {
 	testenv.Contains(t, string(out), "SET order paid")
 	c.AwaitVoters(3)
 	c.CheckDigests()
+
+	c.Await("the status to name the folder", func() bool { return strings.Contains(mustCLI(t, old, "status"), kept[0]) })
+	if _, errs, code := cli(t, old, "discard", leader.ID); code != 1 || !strings.Contains(errs, "--yes") {
+		t.Errorf("discard without --yes: exit status %d, %s", code, errs)
+	}
+	refusedCLI(t, old, "keeps no", "discard", leader.ID, filepath.Join(leader.Dir, "log"), "--yes")
+	testenv.Contains(t, mustCLI(t, old, "discard", leader.ID, "--yes"), "deleted 1 folder")
+	if left, _ := filepath.Glob(filepath.Join(leader.Dir, "lost-writes-*")); len(left) > 0 {
+		t.Errorf("discard has left %q", left)
+	}
 }

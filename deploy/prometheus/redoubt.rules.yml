@@ -75,6 +75,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} was started from an old copy of its data; see redoubt cluster status"
+      - alert: RedoubtTwoClusters
+        expr: redoubt_conflicts > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} meets a second cluster or history; see redoubt cluster status"
+      - alert: RedoubtKeptData
+        expr: redoubt_kept_bytes > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps former data with writes that the cluster may lack; see redoubt cluster status"
       - alert: RedoubtDiskStalls
         expr: redoubt_disk_slow == 1
         for: 1m

@@ -293,6 +293,10 @@ tests:
       - {series: 'redoubt_old_copy{instance="n2"}', values: "0x80"}
       - {series: 'redoubt_settings_ignored{instance="n1"}', values: "1x80"}
       - {series: 'redoubt_settings_ignored{instance="n2"}', values: "0x80"}
+      - {series: 'redoubt_conflicts{instance="n1"}', values: "1x80"}
+      - {series: 'redoubt_conflicts{instance="n2"}', values: "0x80"}
+      - {series: 'redoubt_kept_bytes{instance="n1"}', values: "4096x80"}
+      - {series: 'redoubt_kept_bytes{instance="n2"}', values: "0x80"}
       - {series: 'redoubt_certificate_expiry_timestamp_seconds{instance="n1", use="server"}', values: "300x80"}
     alert_rule_test:
       - {eval_time: 30s, alertname: RedoubtOldCopy}
@@ -301,6 +305,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
             exp_annotations: {summary: "n1 was started from an old copy of its data; see redoubt cluster status"}
+      - eval_time: 2m
+        alertname: RedoubtTwoClusters
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "n1 meets a second cluster or history; see redoubt cluster status"}
+      - eval_time: 2m
+        alertname: RedoubtKeptData
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1}
+            exp_annotations: {summary: "n1 keeps former data with writes that the cluster may lack; see redoubt cluster status"}
       - {eval_time: 4m, alertname: RedoubtCertificateExpired}
       - eval_time: 6m
         alertname: RedoubtCertificateExpired

@@ -69,6 +69,9 @@ var families = []family{
 		func(p *snapshot) float64 { return boolValue(p.status.Parked != nil) }),
 	scalar("redoubt_old_copy", Gauge, "1 while the node has no vote because its data went back in time, and for an hour if a majority's did",
 		func(p *snapshot) float64 { return boolValue(p.status.OldCopy != "" || p.status.Rollback != "") }),
+	scalar("redoubt_kept_bytes", Gauge, "size of the node's former data that may have writes which the cluster lacks", keptBytes),
+	scalar("redoubt_conflicts", Gauge, "signs that two clusters, or two histories of one, serve side by side; must be 0",
+		func(p *snapshot) float64 { return float64(len(p.status.Conflicts)) }),
 	scalar("redoubt_disk_short", Gauge, "1 while writes are refused because the disk is nearly full", func(p *snapshot) float64 { return boolValue(p.status.DiskLow) }),
 	scalar("redoubt_disk_slow", Gauge, "1 while the disk is so slow that the node avoids leading",
 		func(p *snapshot) float64 { return boolValue(p.status.DiskSlow) }),
@@ -205,4 +208,11 @@ func certificateExpiries(p *snapshot, put func(float64, ...string)) {
 			put(float64(c.NotAfter.Unix()), labels[:]...)
 		}
 	}
+}
+
+func keptBytes(p *snapshot) (bytes float64) {
+	for _, kept := range p.status.Kept {
+		bytes += float64(kept.Bytes)
+	}
+	return bytes
 }
