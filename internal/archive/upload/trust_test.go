@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -308,6 +309,35 @@ func TestNothingGoesOnAccountOfADamagedObject(t *testing.T) {
 		w.restores(l, n)
 		_, _, err := w.replay(w.timeline(1), archive.Target{Time: time.Now().Add(-w.retention).UnixMilli()})
 		testenv.Must(w, err)
+	})
+}
+
+// The slow checks would find most damage in so small an archive, so this one watches the requests.
+func TestBaseIsReadJustBeforeItsPredecessorGoes(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		w.retention = 40 * time.Second
+		var read sync.Map // since the last listing
+		var removed atomic.Int64
+		w.store.SetFault(func(_ context.Context, op s3test.Op, name string) error {
+			switch {
+			case op == s3test.List:
+				read.Clear()
+			case op == s3test.Get:
+				read.Store(name, true)
+			case op == s3test.Delete && strings.HasSuffix(name, ".base"):
+				removed.Add(1)
+				next := w.store.Names(".base")[1]
+				if _, ok := read.Load(next); !ok {
+					w.Errorf("%s stands in unread", next)
+				}
+			}
+			return nil
+		})
+		w.lead(n)
+		write(n, 3*time.Minute)
+		if removed.Load() < 5 {
+			w.Errorf("%d bases were removed", removed.Load())
+		}
 	})
 }
 
