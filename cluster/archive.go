@@ -49,7 +49,8 @@ func (n *Node) ArchiveStatus() *ArchiveStatus {
 	return new(n.archiver.Status())
 }
 
-// RequestArchiveBase has the leader upload a base soon. ArchiveStatus.BaseAsked is set until that has been read back.
+// RequestArchiveBase has the leader upload a base soon. It does not wait: the status shows BaseAsked until that
+// base has been read back.
 func (n *Node) RequestArchiveBase() error {
 	if n.archiver == nil {
 		return fmt.Errorf("node %s has no archive-url", n.cfg.NodeID)

@@ -57,31 +57,34 @@ func (b *bases) fail(err error, pause time.Duration) {
 	b.err, b.retryAt = err, time.Now().Add(min(max(pause, time.Second), baseRetryMax))
 }
 
+// demand counts the requests for a base, and those of them that came before a base began which counts now.
+type demand struct{ asked, answered uint64 }
+
 // ErrNotLeading means that the node does not lead, so it uploads nothing.
 var ErrNotLeading = errors.New("this node is not the leader, which takes the bases")
 
-// RequestBase has a base taken soon. Status.BaseAsked is set until it counts.
+// RequestBase has a base taken soon. Evidence.BaseAsked is set until it counts.
 func (u *Uploader) RequestBase() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.leading == 0 {
 		return ErrNotLeading
 	}
-	u.asked++
-	u.status.BaseError = ""
+	u.demand.asked++
+	u.status.Evidence.BaseError = ""
 	return nil
 }
 
 func (u *Uploader) requests() uint64 {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.asked
+	return u.demand.asked
 }
 
 func (u *Uploader) baseAsked() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.asked > u.answered
+	return u.demand.asked > u.demand.answered
 }
 
 func (r *run) baseDue() bool {
@@ -176,9 +179,9 @@ func (r *run) count(base *archive.Base) {
 	b.unread, b.counted, b.err, b.pause = nil, base.Index, nil, 0
 	r.reach.addBase(base.Point, base.Bytes)
 	r.report(nil)
-	r.update(func(*Status) { r.answered = max(r.answered, b.answers) })
+	r.update(func(*Status) { r.demand.answered = max(r.demand.answered, b.answers) })
 	r.log.Info("a base is archived", "index", base.Index, "bytes", base.Bytes)
 }
 
 // askForBase is the run's own request, which outlasts the run.
-func (r *run) askForBase() { r.update(func(*Status) { r.asked++ }) }
+func (r *run) askForBase() { r.update(func(*Status) { r.demand.asked++ }) }

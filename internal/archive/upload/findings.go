@@ -39,9 +39,9 @@ func (k *keeper) summarize(f *findings, s *archive.Shard, head *archive.Run) {
 
 // describe adds the findings to a status that has its retention, and returns the warnings.
 func (f *findings) describe(s *Status) (warnings []string) {
-	s.Listed, s.Unlisted, s.Drill = f.listed, f.listErr != nil, f.passedDrill
+	s.Evidence.Listed, s.Evidence.Unlisted, s.Evidence.Drill = f.listed, f.listErr != nil, f.passedDrill
 	if !f.drill.Passed {
-		s.DrillFailed = f.drill.At
+		s.Evidence.DrillFailed = f.drill.At
 	}
 	if len(f.damage) > 0 {
 		warnings = append(warnings, f.describeDamage())
@@ -65,7 +65,7 @@ func (f *findings) describe(s *Status) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("what it holds is unknown: %v", f.listErr))
 	case f.readErr != nil:
 		warnings = append(warnings, fmt.Sprintf("it cannot be checked, so nothing is deleted: %v", f.readErr))
-	case s.Retention == 0 && errors.Is(f.tidyErr, archive.ErrRemove):
+	case s.Settings.Retention == 0 && errors.Is(f.tidyErr, archive.ErrRemove):
 		s.Notes = append(s.Notes, "the store refuses to delete, so small segments are not merged")
 	case f.tidyErr != nil:
 		warnings = append(warnings, fmt.Sprintf("it cannot be tidied, so it grows: %v", f.tidyErr))

@@ -31,10 +31,15 @@ type keeper struct {
 	others  predecessors
 
 	// These belong to the goroutine of Lead.
-	runs    int
-	seen    findings
-	roundAt time.Time // when the last round ended
-	again   bool      // its listing was of no use
+	runs int
+	seen findings
+	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts for one period from
+	// began, by when the followers have looked for themselves.
+	shortfall string
+	began     time.Time
+	running   bool      // a round of the current run is in progress
+	roundAt   time.Time // when the last round ended
+	again     bool      // its listing was of no use
 }
 
 func newKeeper(u *Uploader) *keeper {
@@ -44,10 +49,12 @@ func newKeeper(u *Uploader) *keeper {
 // begin takes in the listing from which a run starts.
 func (k *keeper) begin(head *archive.Run, s *archive.Shard) {
 	k.runs++
+	k.running = false
 	k.watch.own[head.ID] = true
 	if k.runs == 1 {
 		k.watch.began, k.scrub, k.seen.waiting = head.Began, newScrub(head.ID), true
-		k.watch.look(s, time.Now())
+		k.began = time.Now()
+		k.watch.look(s, k.began)
 	}
 	k.updateDamage(s)
 	k.seen.listErr = nil
@@ -60,16 +67,16 @@ func (r *run) roundIfDue(ctx context.Context) {
 	if k.again && r.putError == nil {
 		pause = min(pause, roundRetry)
 	}
-	if r.inRound || time.Since(k.roundAt) < max(pause, time.Duration(k.seen.objects)*listPausePerObject) {
+	if k.running || time.Since(k.roundAt) < max(pause, time.Duration(k.seen.objects)*listPausePerObject) {
 		return
 	}
-	r.inRound = true
+	k.running = true
 	head, stored, changes, seen := r.writer.Run, r.stored, r.reach.changes, k.seen
 	r.spawn(func() func() {
 		s := k.round(ctx, &seen, head, stored, pause)
 		own, damage := s.TimelineOf(head), maps.Clone(k.damage)
 		return func() {
-			r.inRound, r.bases.inherited = false, false
+			k.running, r.bases.inherited = false, false
 			r.logChanges(k.seen, seen)
 			k.seen, k.roundAt = seen, time.Now()
 			k.again = seen.listErr != nil || changes != r.reach.changes

@@ -45,15 +45,10 @@ type run struct {
 	putAt    time.Time      // when the next segment may go
 	retry    backoff
 	putError error
-	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts for one period, by
-	// when the followers have looked for themselves.
-	shortfall string
 
 	reach   reach
 	bases   bases
 	signs   signs
-	inRound bool
-	began   time.Time
 	jobs    sync.WaitGroup
 	results chan func() // has room for all jobs
 }
@@ -63,11 +58,10 @@ func (r *run) adopt(s *archive.Shard, from *archive.Timeline) {
 	head := r.writer.Run
 	if told := r.Status().To; told.Index != 0 && r.keeper.runs == 1 &&
 		(len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
-		r.shortfall = fmt.Sprintf("it had reached %s, but this node finds less: all nodes must see the same folder or "+
-			"bucket", told)
+		r.keeper.shortfall = fmt.Sprintf("it had reached %s, but this node finds less: all nodes must see the "+
+			"same folder or bucket", told)
 		r.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
 	}
-	r.began = time.Now()
 	r.reach.bytes, r.reach.lastWrite, r.reach.brokenAt = s.Bytes, head.Join.Time, head.Began
 	if from == nil {
 		return

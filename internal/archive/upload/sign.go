@@ -98,10 +98,10 @@ const (
 // Follow looks for each sign of life of which a leader has told this node, until ctx ends. So a folder that the nodes
 // do not share, or credentials that only some have, show before this node has to lead.
 func (u *Uploader) Follow(ctx context.Context) {
-	var found Status // the last one whose sign was there
+	var found Evidence // the last one whose sign was there
 	for misses := 0; ctx.Err() == nil; sleep(ctx, time.Second) {
 		u.mu.Lock()
-		told, leading := u.status, u.leading > 0
+		told, leading := u.status.Evidence, u.leading > 0
 		u.mu.Unlock()
 		if leading || told.Signed == 0 || told.Run == found.Run && told.Signed == found.Signed {
 			continue
@@ -127,7 +127,7 @@ func (u *Uploader) Follow(ctx context.Context) {
 }
 
 // lookFor returns why the sign in a leader's status is not to be seen from here, or "".
-func (u *Uploader) lookFor(ctx context.Context, shard string, told Status) string {
+func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	notes, err := archive.LoadNotes(ctx, u.store, shard)

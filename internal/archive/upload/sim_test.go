@@ -90,7 +90,8 @@ func (s *night) move(recipient string) {
 // runCopy runs a copy of the cluster for a while, which must delete nothing.
 func (s *night) runCopy() {
 	s.Log("a copy runs")
-	time.Sleep(s.leader.Status().Retention/4 + 6*time.Second) // The archive may have lost all signs of the original.
+	// The archive may have lost all signs of the original.
+	time.Sleep(s.leader.Status().Settings.Retention/4 + 6*time.Second)
 	clone := s.node.Copy(s.node.Applied())
 	announce(clone, "n2", fsm.MemberArchive{})
 	s.through = neverDeleting{s.store, s.world}
@@ -126,12 +127,12 @@ func (s *night) check() {
 	}
 	var own *archive.Timeline
 	for _, t := range s.shard().Timelines {
-		if t.Head.ID == status.Run {
+		if t.Head.ID == status.Evidence.Run {
 			own = t
 		}
 	}
 	if own == nil {
-		s.Fatalf("no timeline ends with run %s: %q", status.Run, s.store.Names(""))
+		s.Fatalf("no timeline ends with run %s: %q", status.Evidence.Run, s.store.Names(""))
 	}
 	claimed := []archive.Point{status.From, status.To}
 	for _, gap := range status.Gaps {

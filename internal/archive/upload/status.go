@@ -42,8 +42,9 @@ type Status struct {
 	Warning string `json:"warning,omitempty"`
 	// Notes say what is not wrong, but worth knowing.
 	Notes []string `json:"notes,omitempty"`
-	Evidence
-	Settings
+	// Evidence is what all this rests on, and Settings are those that the leader follows.
+	Evidence Evidence `json:"evidence,omitzero"`
+	Settings Settings `json:"settings,omitzero"`
 
 	// Lag is how long ago PendingSince is, and LastWriteAge how long ago LastWrite is. Late is set if the lag is far
 	// above the interval. Uploader.Status fills in all three.
@@ -105,8 +106,8 @@ func (s Status) Summary() string {
 	switch {
 	case s.Lag != 0 || s.PendingSince != 0:
 		text += fmt.Sprintf(", %v behind", s.Lag.Round(100*time.Millisecond))
-	case s.Unlisted:
-		text += ", as far as is known: it was last listed at " + archive.FormatTime(s.Listed)
+	case s.Evidence.Unlisted:
+		text += ", as far as is known: it was last listed at " + archive.FormatTime(s.Evidence.Listed)
 	default:
 		text += ", which includes every write"
 	}
@@ -121,19 +122,19 @@ func (s Status) Summary() string {
 
 // Details returns the lines that follow the summary: the settings that hold, the last drill, and the notes.
 func (s Status) Details() (lines []string) {
-	if s.RetentionOf != "" {
+	if s.Settings.RetentionOf != "" {
 		keys := "not encrypted"
-		if len(s.RecipientsOf) > 0 {
-			keys = "encrypted for the recipients of " + strings.Join(s.RecipientsOf, ", ")
+		if len(s.Settings.RecipientsOf) > 0 {
+			keys = "encrypted for the recipients of " + strings.Join(s.Settings.RecipientsOf, ", ")
 		}
 		lines = append(lines, fmt.Sprintf("retention %s, which is that of %s; uploads are %s",
-			formatRetention(s.Retention), s.RetentionOf, keys))
+			formatRetention(s.Settings.Retention), s.Settings.RetentionOf, keys))
 	}
-	if s.Drill.Passed {
-		lines = append(lines, fmt.Sprintf("a drill has passed at %s, in %v", archive.FormatTime(s.Drill.At), s.Drill.Took))
+	if d := s.Evidence.Drill; d.Passed {
+		lines = append(lines, fmt.Sprintf("a drill has passed at %s, in %v", archive.FormatTime(d.At), d.Took))
 	}
-	if s.DrillFailed != 0 {
-		lines = append(lines, "the last drill has FAILED, at "+archive.FormatTime(s.DrillFailed))
+	if s.Evidence.DrillFailed != 0 {
+		lines = append(lines, "the last drill has FAILED, at "+archive.FormatTime(s.Evidence.DrillFailed))
 	}
 	return append(lines, s.Notes...)
 }
@@ -178,9 +179,9 @@ func (u *Uploader) Status() Status {
 		s.PendingSince = cmp.Or(s.PendingSince, u.node.LogTime()-time.Since(u.heardAt).Milliseconds())
 	}
 	if u.leading > 0 {
-		s.BaseAsked = u.asked > u.answered
+		s.Evidence.BaseAsked = u.demand.asked > u.demand.answered
 	} else if u.unseen != "" {
-		s.Unseen, s.Warning = u.unseen, cmp.Or(s.Warning, "this node "+u.unseen)
+		s.Evidence.Unseen, s.Warning = u.unseen, cmp.Or(s.Warning, "this node "+u.unseen)
 	}
 	u.mu.Unlock()
 	s.URL = u.cfg.URL
@@ -243,7 +244,7 @@ func (r *run) report(err error) {
 		Evidence: Evidence{Run: r.writer.Run.ID, Signed: r.signs.last.At, Base: r.reach.base},
 		Settings: Settings{RecipientsOf: r.keys.of},
 	}
-	s.Retention, s.RetentionOf = r.retention()
+	s.Settings.Retention, s.Settings.RetentionOf = r.retention()
 	r.reach.describe(&s, r.stored)
 	if r.behind && s.PendingSince == 0 {
 		s.PendingSince = r.stored.Time
@@ -252,8 +253,8 @@ func (r *run) report(err error) {
 	if len(r.keeper.seen.predecessors) > 0 && !r.node.HasRestored() {
 		s.Notes = append(s.Notes, r.keeper.seen.predecessors...)
 	}
-	if r.shortfall != "" && time.Since(r.began) < period(s.Retention) {
-		warnings = append(warnings, r.shortfall)
+	if r.keeper.shortfall != "" && time.Since(r.keeper.began) < period(s.Settings.Retention) {
+		warnings = append(warnings, r.keeper.shortfall)
 	}
 	if r.signs.err != nil && r.putError == nil {
 		warnings = append(warnings, r.signs.err.Error())
@@ -268,8 +269,8 @@ func (r *run) report(err error) {
 		s.State, s.Error = Failing, err.Error()
 	}
 	r.update(func(old *Status) {
-		if r.bases.err != nil && !r.bases.running && r.bases.answers == r.asked {
-			s.BaseError = r.bases.err.Error()
+		if r.bases.err != nil && !r.bases.running && r.bases.answers == r.demand.asked {
+			s.Evidence.BaseError = r.bases.err.Error()
 		}
 		*old = s
 	})

@@ -349,11 +349,11 @@ func TestBaseOnRequest(t *testing.T) {
 		l := w.lead(n)
 		for want := 2; want <= 3; want++ { // The first is at the same entry as the last one.
 			testenv.Must(w, l.RequestBase())
-			if !l.Status().BaseAsked {
+			if !l.Status().Evidence.BaseAsked {
 				w.Error("the request does not show")
 			}
 			settle()
-			if s := w.healthy(l); s.BaseAsked || s.Base.Index != n.Applied() || len(w.complete(n).Bases) != want {
+			if s := w.healthy(l); s.Evidence.BaseAsked || s.Evidence.Base.Index != n.Applied() || len(w.complete(n).Bases) != want {
 				w.Errorf("%+v, %q", s, w.store.Names(".base"))
 			}
 			write(n, time.Second)
@@ -362,7 +362,7 @@ func TestBaseOnRequest(t *testing.T) {
 		w.fail(errDown, s3test.Get)
 		testenv.Must(w, l.RequestBase())
 		settle()
-		testenv.Contains(w, l.Status().BaseError, errDown.Error())
+		testenv.Contains(w, l.Status().Evidence.BaseError, errDown.Error())
 	})
 }
 

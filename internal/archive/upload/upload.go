@@ -78,9 +78,8 @@ type Uploader struct {
 	heardAt time.Time // when status was last known to be current
 	logEnd  uint64    // at the last call of Trailing
 	digest  archive.Digest
-	// asked counts the requests for a base, and answered those that came before a base began which counts now.
-	asked, answered uint64
-	unseen          string // see Status.Unseen
+	demand  demand
+	unseen  string // see Evidence.Unseen
 }
 
 // New returns an uploader. It sends no request before Lead or Follow.

@@ -37,8 +37,9 @@ func infoArchive(s *cluster.ArchiveStatus) *info.Archive {
 	out := &info.Archive{
 		URL: s.URL, State: string(s.State), Timeline: s.Timeline, Error: s.Error, Warning: s.Warning,
 		FromMillis: s.From.Time, ToMillis: s.To.Time, ToIndex: s.To.Index, Lag: s.Lag, LastWriteAge: s.LastWriteAge,
-		ListedMillis: s.Listed, BaseIndex: s.Base.Index, DrillMillis: s.Drill.At, Retention: s.Retention,
-		RetentionOf: s.RetentionOf, Encrypted: len(s.RecipientsOf) > 0, Notes: s.Notes,
+		ListedMillis: s.Evidence.Listed, BaseIndex: s.Evidence.Base.Index, DrillMillis: s.Evidence.Drill.At,
+		Retention: s.Settings.Retention, RetentionOf: s.Settings.RetentionOf,
+		Encrypted: len(s.Settings.RecipientsOf) > 0, Notes: s.Notes,
 		GapCount: s.GapCount, Bytes: s.Bytes,
 		Requests: s.Requests, Failures: s.Failures, UploadedBytes: s.UploadedBytes,
 	}

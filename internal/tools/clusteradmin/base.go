@@ -36,7 +36,7 @@ func ArchiveBases(ctx context.Context, a *clusterclient.Admin) (done []ArchivedB
 		if err != nil {
 			return done, err
 		}
-		done = append(done, ArchivedBase{slots.ShardID(st.ClusterID), st.Archive.URL, st.Archive.Base})
+		done = append(done, ArchivedBase{slots.ShardID(st.ClusterID), st.Archive.URL, st.Archive.Evidence.Base})
 	}
 	return done, nil
 }
@@ -58,10 +58,10 @@ func archiveBase(ctx context.Context, a *clusterclient.Admin) (*cluster.ClusterS
 			if err == nil {
 				askedIn = st.Term
 			}
-		case !st.Archive.BaseAsked:
+		case !st.Archive.Evidence.BaseAsked:
 			return st, nil
-		case st.Archive.BaseError != "" || st.Archive.Error != "":
-			err = fmt.Errorf("%s; the leader goes on trying", cmp.Or(st.Archive.BaseError, st.Archive.Error))
+		case st.Archive.Evidence.BaseError != "" || st.Archive.Error != "":
+			err = fmt.Errorf("%s; the leader goes on trying", cmp.Or(st.Archive.Evidence.BaseError, st.Archive.Error))
 		}
 		if err == nil {
 			wellAt = time.Now()

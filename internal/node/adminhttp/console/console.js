@@ -165,7 +165,7 @@ function showArchive(a) {
   const now = a.last_write_ms + a.last_write_age_ns / 1e6, gap = a.gaps?.at(-1), notes = [];
   $("archive-reach").textContent = a.from ? duration((now - a.from.time_ms) / 1000) : "–";
   if (a.from) notes.push(`to ${when(a.from.time_ms / 1000)}`);
-  notes.push(a.lag_ns ? `${duration(a.lag_ns / 1e9)} behind` : a.unlisted ? "cannot be listed" : "has every write");
+  notes.push(a.lag_ns ? `${duration(a.lag_ns / 1e9)} behind` : a.evidence?.unlisted ? "cannot be listed" : "has every write");
   if (gap) notes.push(`gap from ${when(gap.from.time_ms / 1000)} to ${when(gap.to.time_ms / 1000)}`);
   if (a.gap_count > 1) notes.push(`${a.gap_count} gaps in all`);
   $("archive-fresh").textContent = notes.join(", ");
