@@ -100,6 +100,23 @@ func (m *Machine) IndexStats(clock int64) (s command.IndexStats) {
 	return s
 }
 
+// IndexRoom returns by how many bytes the queues of the indexes may grow before they are full, which is negative if
+// they are beyond that. stalls grows while a transaction or a script waits for a queue to become empty. Like
+// IndexLoad, it takes no lock.
+func (m *Machine) IndexRoom() (bytes int64, stalls uint64) {
+	bytes = live.QueuedBytesMax
+	if b := m.search.backlog.Load(); b != nil {
+		bytes -= b.Bytes
+	}
+	return bytes, m.search.Stalls.Load()
+}
+
+// IndexLoad looks at the units of a proposal. It returns the bytes that they may add to the queues of the indexes, or 0
+// if those are few. crowded says that they write to an index whose own queue is full, however small they are.
+func (m *Machine) IndexLoad(body []byte) (bytes int64, crowded bool) {
+	return ft.Load(m.search.backlog.Load(), body)
+}
+
 // IndexCommands returns the commands that define the search indexes and their aliases.
 func (m *Machine) IndexCommands() [][]string {
 	m.mu.RLock()

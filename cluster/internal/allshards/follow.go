@@ -120,7 +120,8 @@ func (d *Definer) copy(ctx context.Context, from string, concerns func(name stri
 }
 
 // differences returns the calls that make have equal to want in the names concerned, in the indexes that those are
-// aliases of, and in the aliases of all these indexes. With mayAlter, further arguments of an index are taken for fields.
+// aliases of, and in the aliases of all these indexes. With mayAlter, further arguments of an index are taken for
+// fields.
 func differences(have, want Catalog, concerns func(name string) bool, mayAlter bool) [][][]byte {
 	ours, theirs := have.byName(), want.byName()
 	names := map[string]bool{}

@@ -1,29 +1,15 @@
-package fsm
+package ft
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// What the search indexes of this node still have to take in decides whether a write may enter the log now
-// (docs/adr/0053). Nothing here takes the machine's lock.
-
-// IndexRoom returns by how many bytes the queues of the indexes may grow before they are full, which is negative if
-// they are beyond that. stalls grows while a transaction or a script waits for a queue to become empty.
-func (m *Machine) IndexRoom() (bytes int64, stalls uint64) {
-	bytes = live.QueuedBytesMax
-	if b := m.search.backlog.Load(); b != nil {
-		bytes -= b.Bytes
-	}
-	return bytes, m.search.Stalls.Load()
-}
-
-// IndexLoad looks at the units of a proposal. It returns the bytes that they may add to the queues of the indexes, or 0
-// if those are few. crowded says that they write to an index whose own queue is full, however small they are.
-func (m *Machine) IndexLoad(body []byte) (bytes int64, crowded bool) {
-	b := m.search.backlog.Load()
+// Load weighs the units of a proposal against a backlog, which may be nil. fsm.Machine.IndexLoad describes the results.
+func Load(b *live.Backlog, body []byte) (bytes int64, crowded bool) {
 	if b == nil || b.Ignores(len(body)) {
 		return 0, false
 	}
@@ -50,7 +36,7 @@ func indexesOf(b *live.Backlog, c *command.Call) (indexes int, crowded bool) {
 	if c.DB != 0 || len(args) == 0 {
 		return 0, false
 	}
-	spec := lookupLogged(args)
+	spec := engine.Table.Lookup(args)
 	if spec == nil || !spec.ArityOK(len(args)) || !mayWriteDocuments(spec) {
 		return 0, false
 	}
