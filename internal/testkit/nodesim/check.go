@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
@@ -312,7 +313,7 @@ func (w *world) checkWrites(served map[string]bool, serves bool) {
 		w.violatef("lost: the cluster serves without %d acknowledged writes, from %s to %s", len(lost), lost[0], lost[len(lost)-1])
 	}
 	for _, m := range holders {
-		if serves && !w.tellsOfLostWrites(m) {
+		if serves && !w.tellsOfLostWrites(m) && !w.neverMeets(m) {
 			w.violatef("silent: %s has writes that the cluster lacks, and no status says so", m)
 		}
 	}
@@ -351,4 +352,21 @@ func (w *world) tellsOfLostWrites(m *machine) bool {
 	}
 	_, err = (clusteradmin.Check{}).Run(w.ctx, w.admin(m))
 	return err != nil
+}
+
+// neverMeets reports whether empty nodes have begun a second cluster, and a machine is in one of the two while neither
+// has a member at an address of the other. Nothing can tell them of each other then.
+func (w *world) neverMeets(m *machine) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	calls := func(from, to *machine) bool {
+		n := from.nodeLocked()
+		return n != nil && slices.ContainsFunc(n.Machine().Cluster().Members, func(rec fsm.Member) bool {
+			return rec.RespAddr == to.respAddr()
+		})
+	}
+	return w.ledger.excuse == nobodyCalled && !slices.ContainsFunc(w.machines, func(o *machine) bool {
+		foreign := o.on && o.volume.identity().ClusterID != m.volume.identity().ClusterID
+		return foreign && (calls(m, o) || calls(o, m))
+	})
 }
