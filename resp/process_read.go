@@ -133,6 +133,9 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			return nil
 		}
 		c.dropReplies(mark)
+		if c.copies.GivenUp() {
+			return longread.ErrGivenUp
+		}
 		if read, refused := c.copies.Refused(); refused {
 			if err := c.awaitCopy(read); err != nil {
 				return err

@@ -204,11 +204,13 @@ func streamCases() [][]measuredCase {
 		on("stream", "", `
 			XADD k * «f# § »
 			«XADD k# * f §;»
-			«XGROUP CREATE k § 0 MKSTREAM;»
-			«XGROUP CREATE k# g 0 MKSTREAM;»
 			XGROUP CREATE k g 0 MKSTREAM;«XGROUP CREATECONSUMER k g §;»
 			«XADD k IDMP p# § * f v;»`),
-		typed("stream", entries, `
+		// A group takes 200 bytes more than it counts, and a pending entry 80.
+		despite(8<<20, on("stream", "", `
+			«XGROUP CREATE k § 0 MKSTREAM;»
+			«XGROUP CREATE k# g 0 MKSTREAM;»`)),
+		despite(3<<20, typed("stream", entries, `
 			XREADGROUP GROUP g c STREAMS k >
 			«XREADGROUP GROUP g § COUNT 1 STREAMS k >;»
 			XCLAIM k g c 0 «#-0 » FORCE
@@ -217,14 +219,14 @@ func streamCases() [][]measuredCase {
 			XDELEX k`+ids+`
 			XTRIM k MAXLEN 1
 			XCFGSET k IDMP-MAXSIZE 10000;«XIDMPRECORD k p § #-0;»
-			XSETID k 99999-0;XGROUP SETID k g 0`),
-		typed("stream", entries+"XREADGROUP GROUP g c STREAMS k >", `
+			XSETID k 99999-0;XGROUP SETID k g 0`)),
+		despite(6<<20, typed("stream", entries+"XREADGROUP GROUP g c STREAMS k >", `
 			XAUTOCLAIM k g other 0 0 COUNT N°
 			XACK k g «#-0 »
 			XACKDEL k g`+ids+`
 			XTRIM k MAXLEN 1 DELREF
 			XGROUP DELCONSUMER k g c
-			XGROUP DESTROY k g`),
+			XGROUP DESTROY k g`)),
 	}
 }
 
@@ -303,13 +305,15 @@ func indexCases() [][]measuredCase {
 		}},
 		indexed(create+"f TAG", "«HSET k# f #;»"),
 		indexed(create+"f TAG", "«200×HSET k# f «1000×#,»;»"),
-		indexed(create+"«20×f AS f# TAG »", "«20×HSET k# f «20000×a,»;»"),
+		// While a document is indexed, its tags take memory that the node's room for indexes has to cover.
+		despite(8<<20, indexed(create+"«20×f AS f# TAG »", "«20×HSET k# f «20000×a,»;»")),
 		indexed(create+"«100×f# TAG INDEXMISSING »", "«10000×HSET k# g 1;»"),
 		indexed(create+"«100×f# NUMERIC »", "«100×HSET k# «100×f# ¤ »;«60×HSET k¤.# g 1;»»"),
 		indexed(create+"f TEXT", "«HSET k# f running#ing·the·dog;»"),
 		indexed(create+"f TEXT", "«400×HSET k# f «1000×w#·»;»"),
 		indexed(create+"f NUMERIC SORTABLE g GEO", "«HSET k# f # g 1.#,1;»"),
-		indexed(create+"f NUMERIC", "«HSETEX k# EX 100 FIELDS 1 f #;»"),
+		// The restore tool does not see the deadlines of fields. The leader's own check does.
+		despite(12<<20, indexed(create+"f NUMERIC", "«HSETEX k# EX 100 FIELDS 1 f #;»")),
 		indexed(create+"f VECTOR FLAT"+vector+"260", "«3000×HSET k# f «260×aaaa»;»"),
 		indexed(json+"$.f AS f VECTOR HNSW"+vector+"2", `«5000×JSON.SET k# $ {"f":[#,1000]};»`),
 		indexed(json+"$[*] AS f NUMERIC", "«200×JSON.SET k# $ [«1000×#,»0];»"),

@@ -268,7 +268,7 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	// An index refuses no write. Its growth is bounded by the node, as TestIndexesStayWithinTheNode shows.
 	granted := tr.charged + c.uncounted + max(data, counted)/workingShare + max(tr.IndexMemory()-indexes, 0)
 	if tr.IndexMemory() > 0 {
-		checkEstimate(t, tr.node)
+		checkEstimate(t, tr.node, c.uncounted)
 	}
 	if peak > scaled(granted, peakFactor) {
 		peak, _ = prepare(t, c, s).run(ample, peakOf)
@@ -293,12 +293,12 @@ func measure(t *testing.T, c measuredCase, s shape) {
 }
 
 // checkEstimate compares what a restore expects of a node's backup with what the node has counted.
-func checkEstimate(t *testing.T, n *node) {
+func checkEstimate(t *testing.T, n *node, uncounted int64) {
 	var backup bytes.Buffer
 	testenv.Must(t, n.Snapshot().WriteBackup(&backup, fsm.BackupMeta{}))
 	planned, err := fsm.MeasureRDB(&backup, 0, 0)
 	testenv.Must(t, err)
-	if counted := n.Memory(); planned > scaled(counted, afterFactor) || counted > scaled(planned, afterFactor) {
+	if counted := n.Memory(); planned > scaled(counted, afterFactor) || counted > scaled(planned, afterFactor)+uncounted {
 		t.Errorf("a restore expects %s, but %s are counted", mib(planned), mib(counted))
 	}
 }

@@ -57,6 +57,8 @@ type Pass struct {
 	// refused is valid while wasRefused is set.
 	refused    command.LongRead
 	wasRefused bool
+	// copy is the state that the read keeps alive.
+	copy heldCopy
 }
 
 // AllowCopy implements command.CopyLimiter.
@@ -64,6 +66,14 @@ func (p *Pass) AllowCopy(read command.LongRead) bool { return p.Begin(read, 0) }
 
 // Begin implements command.CopyPacer.
 func (p *Pass) Begin(read command.LongRead, steps int) bool {
+	allowed := p.begin(read, steps)
+	if allowed {
+		p.copy.begin()
+	}
+	return allowed
+}
+
+func (p *Pass) begin(read command.LongRead, steps int) bool {
 	switch {
 	case read.Large:
 		return p.ask(read, steps, false) >= paused || p.refuse(read)
@@ -83,10 +93,11 @@ func (p *Pass) Pace(read command.LongRead, steps int) bool {
 		p.client.Paused(time.Since(began))
 		state = p.limiter.stateOf(p.turn)
 	}
-	return state >= paused || p.refuse(read)
+	return !p.GivenUp() && (state >= paused || p.refuse(read))
 }
 
 func (p *Pass) refuse(read command.LongRead) bool {
+	p.copy.end()
 	p.refused, p.wasRefused = read, true
 	return false
 }
@@ -163,7 +174,7 @@ func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 			return nil
 		case t.presence == caller.Gone, ctx.Err() != nil:
 			return ErrGone
-		case state == waiting && t.hasCopy: // Pace makes it void.
+		case state == waiting && t.hasCopy, t.hasCopy && p.GivenUp(): // Pace makes it void.
 			return nil
 		case limited.Err() != nil:
 			return context.DeadlineExceeded
@@ -183,6 +194,7 @@ func (p *Pass) await(ctx context.Context, read command.LongRead) error {
 
 // Leave ends the read. It is cheap if that was not long.
 func (p *Pass) Leave() {
+	p.copy.end()
 	p.leaveBrief()
 	if p.turn != nil {
 		p.limiter.remove(p.turn)

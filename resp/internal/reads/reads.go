@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
@@ -105,5 +106,8 @@ func (c *Confirmer) Consistency(s *session.Session) string {
 
 // ErrorText returns an error that clients may safely retry on any node.
 func ErrorText(err error) string {
+	if errors.Is(err, longread.ErrGivenUp) {
+		return err.Error()
+	}
 	return fmt.Sprintf("CLUSTERDOWN the read was not served: %v", err)
 }

@@ -32,8 +32,9 @@ type Estimator struct {
 	def  *schema.Definition
 	seed uint64
 	docs int
-	// fields counts, by Field.Place, the documents that have something in a field.
-	fields []int
+	// tables has, by Field.Place, what the field's table by document would take if all documents had the field, as of
+	// the last one that has it.
+	tables []int64
 }
 
 // For adds an index without documents.
@@ -43,7 +44,7 @@ func (e *Estimate) For(def *schema.Definition) *Estimator {
 	}
 	e.bytes += baseBytes(def)
 	e.indexes++
-	return &Estimator{Estimate: e, def: def, seed: e.indexes << 32, fields: make([]int, len(def.Fields))}
+	return &Estimator{Estimate: e, def: def, seed: e.indexes << 32, tables: make([]int64, len(def.Fields))}
 }
 
 // Bytes returns the sum of what Stats.Bytes would be.
@@ -79,8 +80,7 @@ func (e *Estimator) Add(key string, r *schema.Record) {
 			e.bytes += setBytes
 		}
 		if f.Type != schema.Text && len(c.Strings)+len(c.Numbers)+len(c.Elements) > 0 {
-			e.fields[i]++
-			e.addField(f, c, e.fields[i])
+			e.addField(f, c)
 		}
 	}
 	if len(e.def.TextFields) > 0 {
@@ -92,21 +92,29 @@ func (e *Estimator) Add(key string, r *schema.Record) {
 	clear(e.seen)
 }
 
-// addField adds the n-th content of a field.
-func (e *Estimator) addField(f *schema.Field, c *schema.Content, n int) {
+// addPlace adds the current document to the table of a field. That takes a page if it is the first there to have it.
+func addPlace[T any](e *Estimator, f *schema.Field) {
+	size := cow.MemoryFor[T](e.docs)
+	e.bytes += min(size-e.tables[f.Place], cow.MemoryFor[T](1))
+	e.tables[f.Place] = size
+}
+
+func (e *Estimator) addField(f *schema.Field, c *schema.Content) {
 	switch f.Type {
 	case schema.Tag:
-		if n == 1 { // The first terms take a whole page.
+		if e.tables[f.Place] == 0 { // The first terms take a whole page.
 			e.bytes += cow.MemoryFor[term](1)
 		}
-		e.bytes += growth[[]uint32](n)
+		addPlace[[]uint32](e, f)
 		for _, tag := range c.Strings {
 			e.addRecord(xxh3.HashStringSeed(tag, e.seed+1+uint64(f.Place)), recordBytes, len(tag))
 		}
 	case schema.Vector:
-		e.bytes += growth[[]uint32](n) + int64(f.Vector.VectorBytes()*(len(c.Elements)/f.Vector.Dim))
+		addPlace[[]uint32](e, f)
+		e.bytes += int64(f.Vector.VectorBytes() * (len(c.Elements) / f.Vector.Dim))
 	default:
-		e.bytes += growth[uint64](n) + (numberBytes+8)*int64(len(c.Numbers)) - 8
+		addPlace[uint64](e, f)
+		e.bytes += (numberBytes+8)*int64(len(c.Numbers)) - 8
 	}
 }
 

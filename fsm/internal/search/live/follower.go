@@ -146,8 +146,10 @@ func (f *follower) nextDeadline() deadline {
 	return next
 }
 
+// deadlineBytes is the memory for a hash that must be read again when a field expires.
+const deadlineBytes = 128
+
 func (f *follower) stats() index.Stats {
-	const deadlineBytes = 128
 	s := f.index.Stats()
 	s.DocBytes += deadlineBytes * int64(len(f.deadlineOf))
 	return s

@@ -99,6 +99,8 @@ type Estimate struct {
 	indexes []estimated
 	reader  Reader
 	record  schema.Record
+	// deadlines counts the pairs of an index and a hash whose fields expire.
+	deadlines int64
 }
 
 type estimated struct {
@@ -124,7 +126,11 @@ func (e *Estimate) Add(it *store.Item) {
 		return
 	}
 	for _, ix := range e.indexes {
-		if doc := e.reader.Open(ix.def, ix.schema, it); doc != nil && ix.schema.Extract(&e.record, it.Key(), doc) == nil {
+		doc := e.reader.Open(ix.def, ix.schema, it)
+		if h, isHash := doc.(*hashDocument); isHash && h.nextDeadline(ix.schema) != 0 {
+			e.deadlines++
+		}
+		if doc != nil && ix.schema.Extract(&e.record, it.Key(), doc) == nil {
 			ix.estimator.Add(it.Key(), &e.record)
 		}
 	}
@@ -135,5 +141,5 @@ func (e *Estimate) Bytes() int64 {
 	if e == nil {
 		return 0
 	}
-	return e.sum.Bytes()
+	return e.sum.Bytes() + deadlineBytes*e.deadlines
 }
