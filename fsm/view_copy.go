@@ -73,14 +73,18 @@ func (rd *reading) run(calls []command.Call, r command.Reply) {
 // finish is Machine.endRead, which needs the lock for the events.
 func (rd *reading) finish() bool {
 	if rd.copied {
-		rd.m.mu.RLock()
+		// The copy must be free before the wait for the lock, whose holder may be waiting for that memory.
 		rd.m.leaveCopy(&rd.tx)
+		if rd.tx.Meter.Void {
+			rd.tx.Keyspace = nil
+		}
+		rd.m.mu.RLock()
 		rd.copied = false
 	}
 	return rd.m.endRead(&rd.tx)
 }
 
-// leaveCopy points a Tx back at the machine's state. The caller holds the lock.
+// leaveCopy points a Tx back at the machine's state. It needs no lock.
 func (m *Machine) leaveCopy(tx *engine.Tx) {
 	if p := tx.State.LastPanic.Load(); p != nil {
 		m.core.LastPanic.Store(p)

@@ -23,6 +23,12 @@ const (
 // slowStep is how long a firm hold delays each call of Relieve while the heap is scarce.
 const slowStep = 2 * time.Millisecond
 
+// Work that is given up needs a moment to notice. While the heap is critical, writes wait for that in so many steps.
+const (
+	letGoStep   = 50 * time.Millisecond
+	letGoRounds = 20
+)
+
 // Hold is work that keeps alive what writes replace. The nil Hold, which a process without a limit gets, does nothing.
 type Hold struct {
 	of *watch
@@ -32,6 +38,8 @@ type Hold struct {
 	// began has the figures at the start. askedAt is the collection after which giveUp was last called.
 	began   figures
 	askedAt uint64
+	// waitedFor belongs to the caller of Relieve.
+	waitedFor bool
 }
 
 // figures are sizes in bytes at one moment.
@@ -134,6 +142,13 @@ func (w *watch) relieve(written, coming int64) {
 		w.collect()
 		now = w.figures()
 	}
+	if critical() && firstWait(asked) {
+		for round := 0; round < letGoRounds && critical(); round++ {
+			time.Sleep(letGoStep)
+			w.collect()
+			now = w.figures()
+		}
+	}
 	switch {
 	case firm == nil:
 	case critical():
@@ -145,6 +160,16 @@ func (w *watch) relieve(written, coming int64) {
 		case <-time.After(slowStep):
 		}
 	}
+}
+
+// firstWait reports whether writes have not yet waited for one of the holds, and notes that they do now. A hold that
+// outlasts that wait is not the cause.
+func firstWait(holds []*Hold) (first bool) {
+	for _, h := range holds {
+		first = first || !h.waitedFor
+		h.waitedFor = true
+	}
+	return first
 }
 
 // blame returns the holds that may have caused a scarce heap: those to give up, and a firm one or nil.

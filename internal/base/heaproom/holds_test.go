@@ -77,3 +77,17 @@ func TestAFirmHoldSlowsWritesAndThenStopsThem(t *testing.T) {
 		}
 	})
 }
+
+func TestWritesWaitOnceForWorkThatIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeHeap()
+		f.add(func() {})
+		for _, want := range []time.Duration{letGoRounds * letGoStep, 0} {
+			f.found(900)
+			began := time.Now()
+			if f.relieve(100, 0); time.Since(began) != want {
+				t.Errorf("a write waited for %v, not %v", time.Since(began), want)
+			}
+		}
+	})
+}
