@@ -277,7 +277,7 @@ func moduleCases() [][]measuredCase {
 			BF.MADD k «§ »
 			BF.INSERT k CAPACITY 3000000 ITEMS «§ »
 			«BF.RESERVE k# 0.01 2;»
-			BF.INSERT k CAPACITY 200 EXPANSION 1 ITEMS «§ »`),
+			BF.INSERT k CAPACITY 200 EXPANSION 1 ITEMS «2000×# »`),
 		in("tiny", typed("MBbloom--", "BF.INSERT k CAPACITY 3000000 ITEMS «§ »", `
 			BF.LOADCHUNK d 1 HEADER:k;BF.LOADCHUNK d 2000001 «2000000×x»`)),
 	}
