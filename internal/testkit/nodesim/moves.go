@@ -58,6 +58,7 @@ var moves = []move{
 	{name: "restart-all", make: (*world).restartAll, roles: theFirst},
 	{name: "recover", make: func(w *world, m *machine) { w.recoverFrom(m, true) }, roles: both},
 	{name: "recover-running", make: (*world).recoverRunning, roles: both},
+	{name: "recover-own-zone", make: (*world).recoverOwnZone, roles: another, needs: "expected"},
 	{name: "recover-lagging", make: (*world).recoverLagging, roles: another},
 	{name: "recover-cut-off", make: (*world).recoverCutOff, roles: another},
 	{name: "switch-zone", make: (*world).switchZone, roles: farNode, needs: "sites"},

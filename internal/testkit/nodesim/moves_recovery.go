@@ -33,13 +33,7 @@ func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 
 // recoverRunning recovers beside a survivor that keeps running, while the others come back empty, as in Kubernetes.
 func (w *world) recoverRunning(survivor *machine) {
-	others := without(survivor.shard.main, survivor)
-	w.kill(others...)
-	for _, m := range others {
-		w.replaceVolume(m, w.newVolume())
-	}
-	w.start(others...)
-	time.Sleep(3 * time.Second)
+	w.emptyAllBut(survivor)
 	for range 3 {
 		o := recovery.Options{NoArchive: true, Patience: settleLimit}
 		p, err := recovery.PlanMajority(w.ctx, w.admin(survivor), o)
@@ -52,6 +46,28 @@ func (w *world) recoverRunning(survivor *machine) {
 		}
 		time.Sleep(restartDelay)
 	}
+}
+
+// recoverOwnZone does the same by the survivor's zone, where each node has one of its own.
+func (w *world) recoverOwnZone(survivor *machine) {
+	for _, m := range survivor.shard.main {
+		w.set("zone", m.String(), m)
+		_, _ = w.admin(m).Do(w.ctx, m.respAddr(), "CONFIG", "SET", "zone", m.String()) // It may be down.
+	}
+	time.Sleep(2 * time.Second)
+	w.emptyAllBut(survivor)
+	w.recoverZoneUntilDone([]*machine{survivor}, survivor.String())
+}
+
+// emptyAllBut restarts the other main machines on empty volumes.
+func (w *world) emptyAllBut(survivor *machine) {
+	others := without(survivor.shard.main, survivor)
+	w.kill(others...)
+	for _, m := range others {
+		w.replaceVolume(m, w.newVolume())
+	}
+	w.start(others...)
+	time.Sleep(3 * time.Second)
 }
 
 // recoverLagging recovers from a node that has missed the latest writes.
@@ -230,6 +246,9 @@ func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
 			return true
 		}
 		time.Sleep(restartDelay)
+	}
+	if w.undisturbed {
+		w.violatef("no takeover: recover --zone %s keeps failing", zone)
 	}
 	w.excuseHealth("the site could not be recovered")
 	return slices.Contains(far, w.leader(far[0].shard))

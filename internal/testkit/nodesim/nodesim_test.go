@@ -115,7 +115,7 @@ func TestFaultsFound(t *testing.T) {
 		"replaced directories elect a leader":               "grown/false/miss-two:follower/false/0/false/1",
 		"a replaced directory stays out for ever":           "expected/false/miss:follower/false/0/false/1",
 		"the writes that a recovery lacks are deleted":      "grown/true/recover-lagging:follower/false/0/false/1",
-		"empty nodes are never replaced":                    "expected/false/recover-running:follower/false/0/false/1",
+		"empty nodes are never replaced":                    "expected/false/recover-own-zone:follower/false/0/false/1",
 		"a rebuilt site begins a second cluster":            "sites/false/rebuild-then-takeover:standby/false/0/false/1",
 		"a site that has run for a moment ignores rejoin":   "sites/false/takeover-early-boot:standby/false/0/false/1",
 		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1",

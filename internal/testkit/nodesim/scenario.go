@@ -81,7 +81,7 @@ func (s Scenario) Run(t *testing.T) Result {
 	// The tools catch Ctrl-C. The runtime's goroutines for signals must not be started inside the bubble.
 	_, stopCatching := signal.NotifyContext(context.Background(), os.Interrupt)
 	stopCatching()
-	w := &world{root: root, hasSnapshot: s.Snapshot}
+	w := &world{root: root, hasSnapshot: s.Snapshot, undisturbed: len(s.Moves) == 1 && s.Kill.Step == 0}
 	w.random = rand.New(rand.NewPCG(s.Seed, 1))
 	w.ledger = ledger{
 		destroyed: make(map[string]bool), farSiteHad: make(map[string]bool), survivors: make(map[string]map[string]bool),

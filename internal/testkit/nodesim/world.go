@@ -30,6 +30,8 @@ type world struct {
 	history     *registers.History
 	shards      []*shard
 	hasSnapshot bool
+	// undisturbed is set if the scenario has one move and no kill. Then the operator's commands must succeed.
+	undisturbed bool
 	// afterBeginning, if set, runs just before the first move.
 	afterBeginning func()
 
