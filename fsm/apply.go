@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
 
 // Target receives the replies of one proposal, which occupies Units consecutive units of an entry.
@@ -213,7 +214,7 @@ func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error
 
 func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	tx.Blocked = false
-	if tx.OOM || !unitFits(tx, u) {
+	if tx.OOM || !units.Fits(tx, u) {
 		if text := oomError(u); text != "" {
 			if u.Txn {
 				r.Error(text) // an aborted transaction has no calls to count

@@ -21,7 +21,7 @@ func (m *Machine) LoadBackup(id uint64) error {
 
 // PrepareBackup decodes the staged backup of restore id, checks that this cluster can use it, and returns what Memory
 // will be afterwards, with the indexes if a member has a memory limit. It keeps the keys if they fit beside the present
-// ones, so that the switch takes no time. Concurrent callers share one decoding, during which the machine is not locked.
+// ones, so that the switch takes no time. Concurrent callers share one decoding, which does not lock the machine.
 func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 	b := m.completeBackup(id)
 	if b == nil {

@@ -99,8 +99,8 @@ func (m *Machine) readRefusal() string {
 }
 
 // MeasureRDB returns what Memory would be with the keys of an RDB file, and with the indexes that a backup defines. It
-// holds one value at a time, and fails with rdb.ErrValueTooLarge at one of more than valueBytesMax. It leaves out values
-// of unsupported types, and keys that expire at or before now.
+// holds one value at a time, and fails with rdb.ErrValueTooLarge at one of more than valueBytesMax. It leaves out
+// values of unsupported types, and keys that expire at or before now.
 func MeasureRDB(src io.Reader, now, valueBytesMax int64) (int64, error) {
 	in, err := rdb.NewReader(src)
 	if err != nil {

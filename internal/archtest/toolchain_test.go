@@ -44,6 +44,7 @@ var unpinned = []struct {
 			// No two elements are equal here: they are members, shards, keys or ranks.
 			"fsm/cluster.go", "fsm/commands/zsets/cmd_zset_algebra.go", "fsm/internal/jsondoc/jsonval/edit.go",
 			"fsm/internal/jsondoc/jsonval/large.go", "fsm/rdb/rdbtest", "fsm/slots/routing.go", "fsm/store/keyspace.go",
+			"fsm/internal/jsondoc/jsonval/names.go",
 			// What an index says never reaches a write.
 			"fsm/internal/search/index", "fsm/internal/search/plan", "fsm/internal/search/vector",
 		},

@@ -5,7 +5,6 @@ import (
 	"io"
 	"iter"
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,19 +30,7 @@ type Keys struct {
 func Share(dbs []*store.Keyspace) *Keys { return &Keys{dbs: dbs} }
 
 // ReleaseIfScarce lets the node take the keys away when what they keep alive leaves it too little memory.
-func (k *Keys) ReleaseIfScarce() {
-	if !heaproom.Watched() {
-		return
-	}
-	// Nobody closes a snapshot, so the hold must not keep it alive, and ends when it is collected.
-	ref := weak.Make(k)
-	k.hold = heaproom.NewHold(func() {
-		if k := ref.Value(); k != nil {
-			k.Release()
-		}
-	})
-	runtime.AddCleanup(k, (*heaproom.Hold).End, k.hold)
-}
+func (k *Keys) ReleaseIfScarce() { k.hold = heaproom.NewHoldOf(k, (*Keys).Release) }
 
 // Keep takes ReleaseIfScarce back.
 func (k *Keys) Keep() { k.hold.End() }

@@ -1,5 +1,5 @@
-// Package units decodes the units of an entry, and loads the keys of the next calls into the processor's cache. It
-// changes no state. Its callers hold the machine's lock.
+// Package units decodes the units of an entry, says what they need of the memory budget, and loads the keys of the next
+// calls into the processor's cache. It changes no state. Its callers hold the machine's lock.
 package units
 
 import (

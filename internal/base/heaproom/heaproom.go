@@ -20,7 +20,7 @@
 // For example, a snapshot begins with 200 MiB of data under a limit of 360 MiB, and clients overwrite all keys. At
 // 288 MiB the snapshot is given up and fails. The node takes the next one under a firm hold, and that one finishes.
 //
-// The heap belongs to the process, so the state of this package does too. Any goroutine may call it. It changes no data.
+// The heap belongs to the process, so the state of this package does too. Any goroutine may call it.
 package heaproom
 
 import (

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 )
 
 // These are shares of the heap's limit, in percent.
@@ -73,12 +74,24 @@ func Watch(limit int64, dataBytes func() int64) (stop func()) {
 	return func() { current.Store(nil) }
 }
 
-// Watched reports whether holds take effect.
-func Watched() bool { return current.Load() != nil }
-
 // NewHold registers work that can be given up. giveUp must not block. It is called by whoever calls Relieve, at most
 // once for each collection, and possibly just after End.
 func NewHold(giveUp func()) *Hold { return current.Load().add(giveUp) }
+
+// NewHoldOf is NewHold for an object that nobody closes. The hold ends when that is collected.
+func NewHoldOf[T any](object *T, giveUp func(*T)) *Hold {
+	if current.Load() == nil {
+		return nil
+	}
+	ref := weak.Make(object)
+	h := NewHold(func() {
+		if object := ref.Value(); object != nil {
+			giveUp(object)
+		}
+	})
+	runtime.AddCleanup(object, (*Hold).End, h)
+	return h
+}
 
 // NewFirmHold registers work that must finish. Writes wait for it, so it must never wait for them or for their locks.
 func NewFirmHold() *Hold { return current.Load().add(nil) }

@@ -174,7 +174,7 @@ func Parse(args []string, compile Compiler) (d *Definition, err error) {
 	}
 	if d.Filter != "" {
 		d.filter = expr.Parse(d.Filter, expr.Scope{Column: d.filterColumn, Exact: true})
-		d.splits = strings.Count(strings.ToLower(d.Filter), "split")
+		d.splits = strings.Count(unicode15.ToLower(d.Filter), "split")
 	}
 	d.measure(size, len(args))
 	return d, nil
