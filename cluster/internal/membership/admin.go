@@ -76,7 +76,7 @@ func (m *Manager) adminAsLeader(ctx context.Context, req Request) error {
 	case OpRemove:
 		return m.remove(ctx, req.Node)
 	case OpPromote:
-		return m.promote(req.Node)
+		return m.promote(ctx, req.Node)
 	case OpDemote:
 		return m.demote(ctx, req.Node)
 	case OpTransfer:
@@ -160,7 +160,7 @@ func (m *Manager) updateMember(id string, edit func(*fsm.Member)) error {
 	return m.logMember(rec)
 }
 
-func (m *Manager) promote(id string) error {
+func (m *Manager) promote(ctx context.Context, id string) error {
 	s, in := m.cfg.Raft.Server(id)
 	if !in {
 		return fmt.Errorf("%w: %s", api.ErrNoSuchNode, id)
@@ -174,6 +174,17 @@ func (m *Manager) promote(id string) error {
 	if !m.caughtUp(id) {
 		return fmt.Errorf("%w: node %s has not caught up; it will be promoted automatically once it has",
 			api.ErrRefusedOp, id)
+	}
+	return m.giveVote(ctx, s)
+}
+
+// giveVote makes a non-voter a voter, if it answers now. Its last probe may be two seconds old, and a dead voter may
+// cost the cluster its majority, and with it the power to undo the promotion.
+func (m *Manager) giveVote(ctx context.Context, s raft.Server) error {
+	ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
+	defer cancel()
+	if _, err := m.cfg.RPC.Call(ctx, m.cfg.RPC.Target(s), peerrpc.MethodProbe, probe.Request(0)); err != nil {
+		return fmt.Errorf("%w: node %s does not answer: %w", api.ErrRefusedOp, s.ID, err)
 	}
 	return m.wait(m.cfg.Changes().AddVoter(m.serverID(s.ID), s.Address, 0, m.cfg.OpTimeout()))
 }

@@ -3,6 +3,7 @@ package membership
 import (
 	"encoding/json"
 	"errors"
+	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -28,7 +29,8 @@ type leader struct {
 	raft    *parttest.Raft
 	members parttest.State
 	probes  parttest.Probes
-	copies  bool // every peer is a copy of its node
+	copies  bool  // every peer is a copy of its node
+	callErr error // what calls to peers return
 }
 
 func (*leader) Leading() bool                        { return true }
@@ -88,7 +90,7 @@ func newLeader(t *testing.T, voters ...string) *leader {
 	for _, id := range voters {
 		l.members[id], l.probes[id] = record(id), probe.Record{Instance: record(id).Instance}
 	}
-	network := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) { return nil, nil })
+	network := parttest.Network(func(transport.Target, byte, []byte) ([]byte, error) { return nil, l.callErr })
 	l.Manager = New(Config{
 		Self: record("n1"), Profile: parttest.Profile, PromoteAfter: time.Second, DeadAfter: time.Minute, VotersMin: 3,
 		OpTimeout: func() time.Duration { return time.Second }, Raft: l.raft.View(),
@@ -120,6 +122,21 @@ func TestJoiningNodeVotesOnceItHasCaughtUp(t *testing.T) {
 		l.probes["n2"] = probe.Record{Instance: "of n2", CommitAtSend: caughtUpEntries}
 		if l.reconcile(l.cfg.PromoteAfter/2) != 1 || l.reconcile(2*l.cfg.PromoteAfter) != 2 {
 			t.Error("it is not promoted after PromoteAfter")
+		}
+	})
+}
+
+// A dead second voter would stop the cluster for good.
+func TestNodeThatHasJustDiedIsNotPromoted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t, "n1")
+		testenv.Must(t, l.Admin(t.Context(), Request{Op: OpJoin, Member: record("n2")}))
+		l.probes["n2"], l.callErr = probe.Record{Instance: "of n2"}, io.EOF
+		if l.Admin(t.Context(), Request{Op: OpPromote, ID: "n2"}) == nil || l.reconcile(time.Minute) != 1 {
+			t.Fatal("it votes on the strength of its last probe")
+		}
+		if l.callErr = nil; l.reconcile(2*l.cfg.PromoteAfter) != 2 {
+			t.Error("it is not promoted once it answers")
 		}
 	})
 }

@@ -223,7 +223,7 @@ func (r *reconciler) promoteWhenReady(s raft.Server) error {
 	if err := r.demoteReplaced(); err != nil {
 		return err
 	}
-	if err := r.wait(r.cfg.Changes().AddVoter(r.serverID(s.ID), s.Address, 0, r.cfg.OpTimeout())); err != nil {
+	if err := r.giveVote(context.Background(), s); err != nil {
 		return err
 	}
 	r.cfg.Logger.Info("a node has caught up and is a voter now", "member", id)

@@ -78,12 +78,18 @@ func (w *world) acknowledge(wr *write, n *cluster.Node, before *write) {
 		w.twoLeadersLocked(wr, before)
 		return
 	}
-	s.newest, s.voters = wr, make(map[string]string)
-	for _, rec := range state.Members {
+	s.newest, s.voters = wr, instancesOf(voters, state.Members)
+}
+
+// instancesOf returns the instances of the voters, by name.
+func instancesOf(voters map[string]bool, members []fsm.Member) map[string]string {
+	instances := make(map[string]string)
+	for _, rec := range members {
 		if voters[rec.ID] {
-			s.voters[rec.ID] = rec.Instance
+			instances[rec.ID] = rec.Instance
 		}
 	}
+	return instances
 }
 
 func (w *world) twoLeadersLocked(wr, before *write) {
@@ -128,17 +134,27 @@ func (w *world) noteCaughtUp(m *machine, n *cluster.Node) {
 }
 
 // majorityIntactLocked reports whether a majority of the voters have their own volumes, with all that they promised.
+// The leader of the newest write may have changed the voters since, and then those count too.
 func (w *world) majorityIntactLocked(s *shard, onlyIfOn bool) bool {
+	if n := s.newest.machine.nodeLocked(); n != nil && onlyIfOn && n.Machine().Index() >= s.newest.index &&
+		s.newest.machine.volume.identity().ClusterID == s.newest.clusterID &&
+		!w.mostAreIntactLocked(s, instancesOf(n.Voters(), n.Machine().Cluster().Members), true) {
+		return false
+	}
+	return w.mostAreIntactLocked(s, s.voters, onlyIfOn)
+}
+
+func (w *world) mostAreIntactLocked(s *shard, voters map[string]string, onlyIfOn bool) bool {
 	intact := make(map[string]bool)
 	for _, m := range w.machines {
 		id := m.volume.identity()
 		named := m.settings["node-id"] == "" || m.settings["node-id"] == id.NodeID
 		if m.shard == s && named && !m.volume.rewound && id.ClusterID == s.newest.clusterID &&
-			s.voters[id.NodeID] == id.Instance && (m.on || !onlyIfOn) {
+			voters[id.NodeID] == id.Instance && (m.on || !onlyIfOn) {
 			intact[id.NodeID] = true
 		}
 	}
-	return len(intact) > len(s.voters)/2
+	return len(intact) > len(voters)/2
 }
 
 // keysOnDisksLocked returns the keys on all volumes but the copies that the operator may put back.
