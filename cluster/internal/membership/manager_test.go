@@ -132,7 +132,8 @@ func TestNodeThatHasJustDiedIsNotPromoted(t *testing.T) {
 		l := newLeader(t, "n1")
 		testenv.Must(t, l.Admin(t.Context(), Request{Op: OpJoin, Member: record("n2")}))
 		l.probes["n2"], l.callErr = probe.Record{Instance: "of n2"}, io.EOF
-		if l.Admin(t.Context(), Request{Op: OpPromote, Member: record("n2")}) == nil || l.reconcile(time.Minute) != 1 {
+		err := l.Admin(t.Context(), Request{Op: OpPromote, Node: "n2"})
+		if !errors.Is(err, io.EOF) || l.reconcile(time.Minute) != 1 {
 			t.Fatal("it votes on the strength of its last probe")
 		}
 		if l.callErr = nil; l.reconcile(2*l.cfg.PromoteAfter) != 2 {
