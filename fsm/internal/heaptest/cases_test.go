@@ -144,8 +144,9 @@ func collectionCases() [][]measuredCase {
 			HDEL k «f#0 f#1 f#2 f#3 f#4 f#5 f#6 f#7 f#8 »`),
 		on("list", "", `
 			RPUSH k «§ »
-			LPUSH k «§ »
-			«RPUSH k# §;LPUSHX k# a;RPUSHX k# a;»`),
+			LPUSH k «§ »`),
+		// The buffer of a short list keeps spare capacity after it has grown.
+		despite(2<<20, on("list", "", "«RPUSH k# §;LPUSHX k# a;RPUSHX k# a;»")),
 		typed("list", "RPUSH k «§ »", `
 			«8×LSET k 0 §;LINSERT k AFTER § a;»
 			«LMOVE k d# LEFT LEFT;»
