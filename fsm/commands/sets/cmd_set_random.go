@@ -68,7 +68,7 @@ func popRandom(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Set(0)
 		return
 	}
-	var members []string
+	members := make([]string, 0, min(count, int64(s.Size())))
 	engine.RandomElements(tx, count, s.Size(), func(int) {}, func(rank int) { members = append(members, s.At(rank)) })
 	propagatePopped(tx, c, len(members) == s.Size(), members...)
 	if len(members) == s.Size() {
