@@ -49,7 +49,8 @@ func TestMaxMemory(t *testing.T) {
 		"allkeys-lru", "volatile-ttl", "volatile-lru", "allkeys-lfu", "volatile-lfu", "allkeys-random", "volatile-random",
 	}
 	for _, policy := range testenv.Size(policies[:2], policies) {
-		setAll(c, "maxmemory", "0", "maxmemory-policy", policy, "maxmemory-samples", "10")
+		// A small sample may by chance have only keys that are in use.
+		setAll(c, "maxmemory", "0", "maxmemory-policy", policy, "maxmemory-samples", "64")
 		c.Do("FLUSHALL")
 		lead := c.Leader()
 		c.Do("SET", "forever", "v")
