@@ -69,7 +69,7 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	defer closeOnCancel(ctx, c)()
 	reply, err := c.Do(args...)
 	if err == nil {
-		err = authError(ReplyError(reply))
+		err = authError(ReplyError(reply), o.Password)
 	} else {
 		err = o.DiagnoseNoReply(ctx, addr, err)
 	}
@@ -144,9 +144,12 @@ func isRedis(text string) bool {
 type LoginError struct{ error }
 
 // authError ignores the error of a server that has no password, so that a script can pass one to every node.
-func authError(err error) error {
+func authError(err error, password string) error {
 	if err == nil || strings.Contains(err.Error(), "without any password configured") {
 		return nil
+	}
+	if strings.HasSuffix(password, "\n") {
+		err = fmt.Errorf("%w (the password ends with a line break; write its file with printf, not echo)", err)
 	}
 	return LoginError{err}
 }

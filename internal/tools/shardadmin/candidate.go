@@ -38,7 +38,11 @@ func (c *candidate) status(ctx context.Context) (st *slots.Status, err error) {
 		}
 		c.admin.Options, c.otherLogin = c.otherLogin, c.admin.Options
 	}
-	return nil, errors.New("it does not accept your login; give the password of its default user with --new-password")
+	const advice = "it does not accept your login; give the password of its default user with --new-password"
+	if errors.Is(err, clusterclient.ErrPassword) {
+		return nil, errors.New(advice)
+	}
+	return nil, fmt.Errorf("%s: %v", advice, err)
 }
 
 // examine returns the reason why the candidate cannot join a cluster now. It changes nothing there.
