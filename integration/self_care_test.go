@@ -24,6 +24,7 @@ func TestRemovedNodeComesBack(t *testing.T) {
 	if _, errs, code := cli(t, lead, "check", "--voters", "3"); code != 1 || !strings.Contains(errs, "2 nodes vote") {
 		t.Errorf("check: exit status %d, %s", code, errs)
 	}
+	testenv.Contains(t, mustCLI(t, lead, "check", "--patience", "1m"), "the cluster is healthy\nwarning: ")
 	n.Launch()
 	c.Await("the node has copied the data", func() bool { return strings.Contains(n.Log(), "removed its old data") })
 	mustCLI(t, n, "check", "--voters", "3", "--patience", "1m")

@@ -25,11 +25,12 @@ reason and exits with status 1.`,
 			if err != nil {
 				return fmt.Errorf("check: %w", err)
 			}
-			text := "the cluster is healthy"
+			format, warnings := "the cluster is healthy", []any{}
 			for _, problem := range slices.Concat(o.Problems, o.ShardWarnings) {
-				text += "\nwarning: " + problem
+				format += "\nwarning: %s"
+				warnings = append(warnings, problem)
 			}
-			return report(cmd, "check", "", "%s", text)
+			return report(cmd, "check", "", format, warnings...)
 		},
 	}
 	f := cmd.Flags()
