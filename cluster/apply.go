@@ -268,7 +268,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
 	a.n.proposer.stateReplaced(errStateReplaced)
 	a.n.blocked.StateReplaced(errStateReplaced)
-	a.n.archiver.Restored(a.m.Index())
+	a.n.archiver.Restored(a.m.Index(), a.n.running.Load() != nil)
 	a.advance(a.m.Index())
 	return nil
 }

@@ -66,9 +66,10 @@ type Config struct {
 // Archiver is one node's part in archiving.
 type Archiver struct {
 	*upload.Uploader
-	cfg       Config
-	restored  atomic.Uint64 // the index of the last snapshot that was loaded
-	applyTime atomic.Int64
+	cfg Config
+	// trustedFrom is the index below which the log may have entries that were never committed.
+	trustedFrom atomic.Uint64
+	applyTime   atomic.Int64
 }
 
 // New returns an Archiver.
@@ -94,10 +95,16 @@ func (a *Archiver) Lead(term api.Term) {
 	a.cfg.Group.Go(func() { a.Uploader.Lead(ctx, term.Number) })
 }
 
-// Restored must be called when a snapshot has replaced the state.
-func (a *Archiver) Restored(index uint64) {
-	if a != nil {
-		a.restored.Store(index)
+// Restored must be called when a snapshot has replaced the state, before its index counts as applied. installed says
+// that it came from a leader. Raft removes the old log only afterwards, if at all, and meanwhile a deposed leader that
+// is finishing its upload would take its own uncommitted entries for applied ones.
+func (a *Archiver) Restored(index uint64, installed bool) {
+	switch {
+	case a == nil:
+	case installed:
+		a.trustedFrom.Store(index + 1)
+	case a.cfg.LogHasGaps:
+		a.trustedFrom.Store(index)
 	}
 }
 
@@ -171,7 +178,7 @@ func (s source) ApplyTime() time.Duration { return time.Duration(s.applyTime.Loa
 func (s source) Await(index uint64) (<-chan struct{}, func()) { return s.cfg.Host.AwaitApplied(index) }
 
 func (s source) Entry(index uint64) (archive.Entry, error) {
-	if s.cfg.LogHasGaps && index < s.restored.Load() { // What such a log has there may never have been committed.
+	if index < s.trustedFrom.Load() {
 		return archive.Entry{}, upload.ErrCompacted
 	}
 	l, err := s.cfg.Host.AppliedEntry(index)
