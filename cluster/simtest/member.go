@@ -217,6 +217,11 @@ func (p *process) config() cluster.Config {
 	if s.opts.Tune != nil {
 		s.opts.Tune(m.ID, &c)
 	}
+	if c.Archive != nil {
+		own := *c.Archive
+		own.Store = mortalStore{own.Store, p}
+		c.Archive = &own
+	}
 	store(&m.mu, &m.placement, c.Placement)
 	return c
 }
