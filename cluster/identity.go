@@ -26,8 +26,9 @@ type Directory struct {
 	AwaitsOthers func() bool
 	// YieldsTo reports whether the operator wants this node in a recovered cluster, even if its own has a quorum.
 	YieldsTo func(ctx context.Context, clusterID string) bool
-	// Kept and Loading fill the fields of NodeStatus of those names.
-	Kept    func() []KeptData
+	// Kept fills the field of NodeStatus of that name.
+	Kept func() []KeptData
+	// Loading reports, without blocking, that the node has not caught up since its start.
 	Loading func() bool
 }
 

@@ -117,9 +117,13 @@ func (n *Node) propose(ps ...*command.Proposal) {
 	var refused []*command.Proposal
 	var why []error
 	for _, p := range ps {
-		if pr.needsStagingLocked(p) {
+		staged, err := pr.needsStagingLocked(p)
+		if staged {
 			n.life.Go(func() { pr.stage(p) })
-		} else if err := pr.enqueueLocked(p, now); err != nil {
+		} else if err == nil {
+			err = pr.enqueueLocked(p, now)
+		}
+		if err != nil {
 			refused, why = append(refused, p), append(why, err)
 		}
 	}

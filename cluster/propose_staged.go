@@ -20,14 +20,25 @@ const (
 	stagersMax = 4
 )
 
-// needsStagingLocked reports whether p is too large to be proposed whole, but may be staged.
-func (pr *proposer) needsStagingLocked(p *command.Proposal) bool {
+var errLevelUnknown = fmt.Errorf("%w: this node has not caught up since its start", command.ErrNotStarted)
+
+// needsStagingLocked reports whether p is too large to be proposed whole, but may be staged. A node that has just
+// started may not have applied the level that allows it, so it returns an error that clients repeat.
+func (pr *proposer) needsStagingLocked(p *command.Proposal) (bool, error) {
 	limit := pr.n.cfg.EntryBytesMax - fsm.EntryHeaderBytes
 	if p.Forward || !pr.leading {
 		limit = min(limit-partOverhead/2, forwardBytesMax)
 	}
-	return len(p.Body) > limit && len(p.Body) <= fsm.WriteBytesMax && p.Sender.Serial == 0 &&
-		pr.n.machine.Level() >= fsm.LevelGuards
+	if len(p.Body) <= limit || len(p.Body) > fsm.WriteBytesMax || p.Sender.Serial != 0 {
+		return false, nil
+	}
+	loading := pr.n.cfg.Directory.Loading
+	behind := !pr.leading && loading != nil && loading() // It is read first, because it ends after the level is applied.
+	allowed := pr.n.machine.Level() >= fsm.LevelGuards
+	if behind && !allowed {
+		return false, errLevelUnknown
+	}
+	return allowed, nil
 }
 
 // stage sends the body of p through the log in parts, and then proposes p with a body that refers to them. Until then

@@ -110,3 +110,18 @@ func TestRejoinWithDamagedIdentity(t *testing.T) {
 	n.Restart("--rejoin", "--join", c.Leader().RespAddr)
 	c.AwaitVoters(3)
 }
+
+// A restarted node has applied nothing until there is a leader, and so cannot know that writes may span entries.
+func TestLargeWriteAtARestartedNodeMayBeRepeated(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--raft-max-entry-bytes", "65536", "--follower-writes", "forward"}
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: flags})
+	for _, n := range c.Nodes {
+		n.Kill9()
+	}
+	c.Nodes[0].Restart()
+	v, _ := c.Nodes[0].Try("SET", "k", strings.Repeat("v", 100_000))
+	if !strings.HasPrefix(v.Str, "TRYAGAIN") {
+		t.Errorf("SET: %q", v.Str)
+	}
+}
