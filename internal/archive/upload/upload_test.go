@@ -184,7 +184,7 @@ func TestRetentionKeepsEveryMomentWithinItAndTheLastBase(t *testing.T) {
 			}
 		}
 		settle()
-		w.reaches(w.complete(n), n, n.Applied()-80)
+		w.reaches(w.complete(n), n, n.Applied()-60) // It must still be within the retention after settle.
 		time.Sleep(2 * time.Minute)
 		if tl := w.complete(n); len(tl.Bases) != 1 || w.healthy(l).From != tl.Bases[0].Point {
 			w.Errorf("%q, status %+v", w.store.Names(""), l.Status())
