@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/evict"
 	"github.com/redoubtdb/redoubt/cluster/internal/expire"
 	"github.com/redoubtdb/redoubt/cluster/internal/export"
+	"github.com/redoubtdb/redoubt/cluster/internal/feeds"
 	"github.com/redoubtdb/redoubt/cluster/internal/followers"
 	"github.com/redoubtdb/redoubt/cluster/internal/indexer"
 	"github.com/redoubtdb/redoubt/cluster/internal/levels"
@@ -34,6 +35,7 @@ type services struct {
 	levels    *levels.Gate
 	evictor   *evict.Evictor
 	expirer   *expire.Expirer
+	feeds     feeds.Driver
 	peerDisks *diskpeers.Table
 	slowDisk  *disklatency.Watcher
 	compactor *compaction.Compactor
@@ -90,6 +92,7 @@ func (n *Node) newServices() {
 		RedisVersion: c.RedisVersion,
 	})
 	n.expirer = expire.New(h, m, n.life)
+	n.feeds = feeds.Driver{Host: h, Machine: m}
 	cache, _ := c.Storage.(capability.Cacher)
 	n.indexer = indexer.New(m, n.life, pace, cache)
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{

@@ -86,6 +86,7 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 	m.core.BeginEntry()
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
+	defer m.serveFeedReaders()
 	switch h.Kind {
 	case EntryCalls, EntryCallsOOM:
 		return m.applyUnits(body, h, targets)
@@ -110,6 +111,8 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 		return m.applyLevel(body)
 	case EntryBudget:
 		return applyJSON(body, m.applyBudget)
+	case EntryFeeds:
+		return applyJSON(body, m.applyFeedStep)
 	case EntrySlots:
 		return m.applySlots(body)
 	case EntryMessages:
@@ -191,8 +194,9 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 	return corruptEntry(m.reader.Err())
 }
 
-// serveReadyKeys retries the blocked calls and blocked reads whose keys the last unit has changed.
+// serveReadyKeys feeds the changes of the last unit, and retries the blocked calls and reads that wait for them.
 func (m *Machine) serveReadyKeys(tx *engine.Tx) {
+	tx.AppendRecords()
 	m.core.ServeBlocked(tx)
 	m.serveReads()
 }
@@ -214,15 +218,8 @@ func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error
 
 func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	tx.Blocked = false
-	if tx.OOM || !units.Fits(tx, u) {
-		if text := oomError(u); text != "" {
-			if u.Txn {
-				r.Error(text) // an aborted transaction has no calls to count
-			} else {
-				engine.RejectCall(r, text)
-			}
-			return nil
-		}
+	if units.Refuse(tx, u, lookupLogged, r) {
+		return nil
 	}
 	if !u.Txn {
 		tx.Attempt = engine.AttemptFirst

@@ -151,6 +151,8 @@ func (m *Machine) replaceData(index, id uint64) error {
 	m.core.DBs, m.core.Seq, m.core.Created, m.core.Hash = s.DBs[:len(m.core.DBs)], s.Seq, s.Created, s.Hash
 	m.scripts, m.functions, m.core.Indexes, m.indexing = s.scripts, s.functions, s.Indexes, nil
 	setOwned(m.core.DBs, m.core.Slots)
+	m.core.Gen = 0 // as afterReplace sets it
+	m.feeds().Restored(m.beginTx())
 	m.afterReplace()
 	return nil
 }

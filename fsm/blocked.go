@@ -92,8 +92,12 @@ func (m *Machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command
 	o.Clock, o.LeaderClock, o.OnRead = 0, false, nil // retries use log time and do not report the read again
 	k := &engine.BlockedRead{Call: *c, Options: o, Reply: r, Answered: make(chan struct{})}
 	refs, _ := c.Spec.FindKeys(c.Args)
+	db := c.DB
+	if m.feeds().Reads(c.Spec, c.Args) {
+		db = engine.FeedDB
+	}
 	for _, ref := range refs {
-		k.Keys = append(k.Keys, engine.DBKey{DB: c.DB, Key: string(c.Args[ref.Pos])})
+		k.Keys = append(k.Keys, engine.DBKey{DB: db, Key: string(c.Args[ref.Pos])})
 	}
 	m.core.BlockedReads.Add(k)
 	return k.Answered, func() bool { return m.core.BlockedReads.Cancel(k) }, true

@@ -138,23 +138,9 @@ func (m *Machine) runTxn(tx *engine.Tx, calls []command.Call, r command.Reply) e
 		}
 		if i < undoable && tx.Refused() && c.Spec.Is(command.Write) {
 			m.core.Undo.Rollback(tx)
-			abortTxn(rewinder, r, len(calls)-i-1)
+			units.AbortTxn(rewinder, r, len(calls)-i-1)
 			return nil
 		}
 	}
 	return nil
-}
-
-const errTxnOOM = "EXECABORT Transaction discarded because of: " + command.ErrOOM
-
-// abortTxn replaces the reply of a transaction with an error. If r cannot take back what it was given, the remaining
-// calls get that error instead.
-func abortTxn(rewinder command.Rewinder, r command.Reply, remaining int) {
-	if rewinder != nil {
-		rewinder.RewindTxn()
-		remaining = 1
-	}
-	for range remaining {
-		r.Error(errTxnOOM)
-	}
 }

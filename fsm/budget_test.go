@@ -19,6 +19,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
+const errTxnOOM = "EXECABORT Transaction discarded because of: " + command.ErrOOM
+
 func budgetEntry(t testing.TB, peak int64) []byte {
 	return rawEntry(EntryBudget, testTime, toJSON(t, Budget{Data: peak, Peak: peak}))
 }

@@ -153,6 +153,9 @@ func (m *Machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
 			c.recover(r)
+			if s := m.core.Slots; s == nil || s.Fenced {
+				m.feeds().Break(m.beginTx())
+			}
 			return m.applyStep(slots.Step{Op: slots.OpFence, Incarnation: r.Incarnation}, nil)
 		})
 	case EntryVoid:

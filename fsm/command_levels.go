@@ -67,6 +67,8 @@ var commandLevels = [...]string{
 		tdigest.quantile tdigest.rank tdigest.reset tdigest.revrank tdigest.trimmed_mean topk._loadchunk
 		topk.add topk.count topk.incrby topk.info topk.list topk.query
 		topk.reserve`,
+	13: `feed feed|alter feed|create feed|drop feed|get feed|help
+		feed|info feed|list feed|scan`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

@@ -82,6 +82,8 @@ const (
 	// EntryPutBack reverses a blocking pop. The body is { after u64  units }. It has no effect unless its index is
 	// after + 1. It needs LevelGuards.
 	EntryPutBack EntryKind = 24
+	// EntryFeeds advances the change feeds. The body is a FeedStep in JSON. It needs LevelFeeds.
+	EntryFeeds EntryKind = 25
 )
 
 var entryKindNames = [...]string{
@@ -89,7 +91,7 @@ var entryKindNames = [...]string{
 	EntryForget: "forget", EntryUnblock: "unblock", EntryEvict: "evict", EntryCallsOOM: "calls while memory is full",
 	EntryRecover: "recover", EntryImport: "import", EntryRestore: "restore", EntryCompare: "compare", EntryLevel: "level",
 	EntryForwarded: "forwarded calls", EntrySlots: "slots", EntryMessages: "messages", EntryBudget: "budget", EntryVoid: "void",
-	EntryPutBack: "put back",
+	EntryPutBack: "put back", EntryFeeds: "feeds",
 }
 
 func (k EntryKind) known() bool { return int(k) < len(entryKindNames) && entryKindNames[k] != "" }

@@ -1,10 +1,11 @@
 package fsm
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
 
 // Eviction holds maxmemory and the related settings.
@@ -29,7 +30,7 @@ func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	defer m.mu.RUnlock()
 	e := m.eviction()
 	data, indexes := m.core.DBs[0].Total.Bytes, m.search.Bytes()
-	excess := MemoryBase + data + indexes - e.Limit
+	excess := MemoryBase + data + indexes + m.core.FeedBytes() - e.Limit
 	if excess > 0 && indexes > 0 { // Each key takes its part of the indexes with it.
 		excess = 1 + int64(float64(excess)*float64(data)/float64(data+indexes))
 	}
@@ -51,6 +52,7 @@ func EachVictim(body []byte, f func(db, version uint64, key []byte) bool) error 
 func (m *Machine) applyEvict(body []byte, seed uint64) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
+	m.feeds().SetCause(feed.CauseEvicted)
 	if !evict.Apply(tx, body) {
 		return ErrEntryCorrupt
 	}
@@ -59,31 +61,14 @@ func (m *Machine) applyEvict(body []byte, seed uint64) error {
 	return nil
 }
 
-func needsMemory(spec *command.Spec) bool { return spec != nil && spec.Is(command.DenyOOM) }
-
 // NeedsMemory reports whether any unit in body would be rejected when the dataset is over maxmemory.
 func NeedsMemory(body []byte) bool {
 	var r command.UnitReader
 	r.Reset(body)
 	for u := r.Next(); u != nil; u = r.Next() {
-		if oomError(u) != "" {
+		if units.NeedsMemory(u, lookupLogged) {
 			return true
 		}
 	}
 	return r.Err() != nil
-}
-
-// oomError returns the error that a unit gets in an EntryCallsOOM, or "" if it needs no memory.
-func oomError(u *command.Unit) string {
-	for i := range u.Calls {
-		_, args, _ := acl.CutUser(u.Calls[i].Args)
-		switch {
-		case len(args) == 0 || !needsMemory(lookupLogged(args)):
-		case u.Txn:
-			return errTxnOOM
-		default:
-			return command.ErrOOM
-		}
-	}
-	return ""
 }

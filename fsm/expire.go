@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -15,6 +16,7 @@ func (m *Machine) applyExpire(body []byte) error {
 	}
 	tx := &m.writeTx
 	tx.Begin(&m.core, 0)
+	m.feeds().SetCause(feed.CauseExpired)
 	left := int(binary.LittleEndian.Uint32(body))
 	for i, ks := range m.core.DBs {
 		tx.SelectDB(i)
@@ -24,6 +26,7 @@ func (m *Machine) applyExpire(body []byte) error {
 				break
 			}
 			tx.Expire(d.Hash, ks.Get(d.Hash, store.UnsafeBytes(d.Key)))
+			tx.AppendRecords()
 		}
 	}
 	for i := range m.core.DBs {

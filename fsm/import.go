@@ -142,6 +142,10 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	// The leader blocks an import before its data reach the budget. So this refuses only a command that makes much from
 	// little, which then counts as failed instead of killing every node.
 	m.limitEntry(tx)
+	if flush || !im.Synced {
+		m.feeds().BeginCopy(tx)
+		defer m.feeds().EndCopy()
+	}
 	if flush {
 		// An import may fill the node again at once, which a snapshot of the old keys would leave no room for.
 		if m.holdsMuch() {
@@ -160,6 +164,7 @@ func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 		if err := m.runUnit(tx, u, r); err != nil {
 			return err
 		}
+		tx.AppendRecords()
 		m.serveReads()
 		tx.EndUnit()
 	}

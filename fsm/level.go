@@ -59,6 +59,8 @@ const (
 	LevelRedis8 Level = engine.LevelRedis8
 	// LevelSketches has cuckoo filters, count-min sketches, top-k and t-digest, with their ACL categories.
 	LevelSketches Level = engine.LevelSketches
+	// LevelFeeds has change feeds.
+	LevelFeeds Level = engine.LevelFeeds
 
 	// LevelNewest is the highest level that this build supports.
 	LevelNewest = max(LevelServerIDs, levelNewestCommand)

@@ -141,7 +141,7 @@ func (m *Machine) Databases() int {
 // publish updates what readers see without the lock. The caller holds it for writing.
 func (m *Machine) publish() {
 	all := m.core.DBs[0].Total
-	m.usage.bytes.Store(all.Bytes + m.search.Publish(&m.core))
+	m.usage.bytes.Store(all.Bytes + m.core.FeedBytes() + m.search.Publish(&m.core))
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
 	m.importing.Store(m.cluster.currentImport())

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 )
 
 // PutBack reverses a blocking pop whose client has left (docs/adr/0017).
@@ -63,6 +64,7 @@ func (m *Machine) applyPutBack(index uint64, body []byte, h EntryHeader) error {
 	if index != binary.LittleEndian.Uint64(body)+1 {
 		return nil // An entry in between may have shown the pop to a client.
 	}
+	m.feeds().SetCause(feed.CausePutBack)
 	return m.applyUnits(body[putBackHeaderBytes:], h, nil)
 }
 

@@ -3,9 +3,9 @@ package fsm
 import (
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -33,7 +33,7 @@ func (m *Machine) slotError(s *slots.State, slot int) string {
 
 // admitCall reports whether this shard serves a call. If not, it replies with the error.
 func (m *Machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
-	text := m.slotError(tx.State.Slots, c.Spec.Slot(c.Args))
+	text := m.slotError(tx.State.Slots, units.Slot(tx.State, c.Spec, c.Args))
 	if text != "" {
 		engine.RejectCall(r, text)
 	}
@@ -44,7 +44,7 @@ func (m *Machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) boo
 // key whose slot has left aborts the transaction instead, because after a redirection clients would repeat it without
 // the WATCH.
 func (m *Machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply) bool {
-	slot, flushes := txnSlot(calls)
+	slot, flushes := units.TxnSlot(tx.State, calls, lookupLogged)
 	text := m.slotError(tx.State.Slots, slot)
 	if flushes && text == "" {
 		text = tx.FlushError()
@@ -55,27 +55,10 @@ func (m *Machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply)
 	return text == ""
 }
 
-// txnSlot returns the slot of a transaction's calls, and whether one of them is a flush. It fills in missing specs.
-func txnSlot(calls []command.Call) (slot int, flushes bool) {
-	slot = command.NoSlot
-	for i := range calls {
-		c := &calls[i]
-		_, args, _ := acl.CutUser(c.Args)
-		if c.Spec == nil && len(args) > 0 {
-			c.Spec = lookupLogged(args)
-		}
-		if c.Spec != nil && c.Spec.ArityOK(len(args)) {
-			slot = command.JoinSlots(slot, c.Spec.Slot(args))
-			flushes = flushes || c.Spec.Name == "flushdb" || c.Spec.Name == "flushall"
-		}
-	}
-	return slot, flushes
-}
-
 // redirectBlocked answers the blocked calls and reads that this shard no longer serves.
 func (m *Machine) redirectBlocked() {
 	m.core.RejectBlocked(func(e *engine.BlockedCall) string {
-		return m.slotError(m.core.Slots, engine.Table.Lookup(e.Args).Slot(e.Args))
+		return m.slotError(m.core.Slots, units.Slot(&m.core, engine.Table.Lookup(e.Args), e.Args))
 	})
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()

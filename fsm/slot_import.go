@@ -21,6 +21,9 @@ func (m *Machine) dropStaleRecords() {
 }
 
 // importBatch applies the data of a batch to the hidden keys of the move.
-func (m *Machine) importBatch(move *slots.Move, data []byte) error {
-	return m.staged.Import(&m.core, move, data, func(level uint32) store.SizeRule { return Level(level).sizeRule() })
+func (m *Machine) importBatch(step *slots.Step, data []byte) error {
+	if err := m.feeds().CheckHandover(step.Batch.Feeds); err != nil {
+		return err
+	}
+	return m.staged.Import(&m.core, step.Move, data, func(level uint32) store.SizeRule { return Level(level).sizeRule() })
 }

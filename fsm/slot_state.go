@@ -106,10 +106,13 @@ func (m *Machine) applyStep(step slots.Step, data []byte) error {
 		return err
 	}
 	if step.Op == slots.OpBatch {
-		if err := m.importBatch(step.Move, data); err != nil {
+		if err := m.importBatch(&step, data); err != nil {
 			// Every node fails in the same way, and the source still has the keys.
 			next, _ = m.nextSlots(slots.Step{Op: slots.OpAbandon, Move: step.Move, Reason: err.Error()})
 		}
+	}
+	if feeds := m.feeds(); feeds != nil {
+		feeds.ChangeSlots(m.beginTx(), next, &step)
 	}
 	if next.Plain {
 		m.unshard(next)

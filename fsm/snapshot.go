@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
@@ -31,6 +32,7 @@ import (
 //	redoubt-state      snapshotMeta in JSON; always the first record
 //	redoubt-born       { bucket uvarint  seq uvarint }*
 //	redoubt-departed   { slot uvarint  count uvarint }*; see engine.Data.Departures
+//	redoubt-feed       see internal/feed/snapshot.go, also for redoubt-feed-stream
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
 //	redoubt-scripts    { source }*, as strings in load order
@@ -52,10 +54,11 @@ import (
 // The bytes are a function of the state: replicas at one index write the same snapshot. docs/FORMATS.md repeats this.
 const (
 	snapshotVersion        = 5
-	snapshotVersionRestore = 6 // adds restore state, which older builds would silently drop
-	snapshotVersionShards  = 7 // adds the slot state
-	snapshotVersionGuards  = 8 // adds the state of LevelGuards
-	snapshotVersionModules = 9 // adds the values of modules' types, and the definitions of search indexes
+	snapshotVersionRestore = 6  // adds restore state, which older builds would silently drop
+	snapshotVersionShards  = 7  // adds the slot state
+	snapshotVersionGuards  = 8  // adds the state of LevelGuards
+	snapshotVersionModules = 9  // adds the values of modules' types, and the definitions of search indexes
+	snapshotVersionFeeds   = 10 // adds change feeds
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -110,6 +113,7 @@ type Snapshot struct {
 	scripts, evictable []*script.CachedScript
 	libs               []*script.Library
 	indexes            *indexes.Catalog
+	feeds              *feed.Set
 	users              *acl.Users
 	expires            []int // per database, the number of keys with a deadline
 	parts              spool.Spool
@@ -153,7 +157,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 	if m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime
 	}
-	s.keys, s.indexes = m.shareKeys(s.dbs), m.core.Indexes
+	s.keys, s.indexes, s.feeds = m.shareKeys(s.dbs), m.core.Indexes, m.feeds().Snapshot()
 	m.core.RepeatIndexes()
 	m.restoring.snapshot(s)
 	return s
@@ -221,6 +225,9 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.HasModuleValues() {
 		head.Version = snapshotVersionModules
 	}
+	if s.feeds != nil {
+		head.Version = snapshotVersionFeeds
+	}
 	meta, err := json.Marshal(head)
 	if err != nil {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
@@ -229,6 +236,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	w.Aux(fieldState, store.UnsafeString(meta))
 	snapfile.WriteTable(w, fieldCreated, s.created)
 	snapfile.WriteTable(w, fieldDeparted, s.departures)
+	s.feeds.Write(w)
 	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
 	s.writeCode(w)
 	ft.WriteCatalog(w, s.indexes)

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
@@ -201,6 +202,8 @@ func (l *loader) loadField(name string, val []byte) error {
 		return l.loadIndexes((*indexes.Catalog).Load, val)
 	case indexes.VocabularyField:
 		return l.loadIndexes((*indexes.Catalog).LoadVocabulary, val)
+	case feed.Field, feed.StreamField:
+		return feed.Load(&l.s.Data, name, val)
 	case aclstate.Field:
 		return l.s.users.Load(val)
 	case slotmove.Field:
@@ -268,7 +271,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionModules {
+	if meta.Version > snapshotVersionFeeds {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()

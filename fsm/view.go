@@ -5,7 +5,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
-	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
@@ -76,7 +75,7 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 	if m.core.Slots != nil && !m.admitTxn(tx, calls, r) {
 		return true
 	}
-	if watchesNeedTick(tx, watches) {
+	if units.WatchesNeedTick(tx, watches) {
 		return false
 	}
 	if !m.core.WatchesHold(watches) {
@@ -95,24 +94,6 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 		rd.run(calls[i:], r)
 	}
 	return rd.finish()
-}
-
-// watchesNeedTick reports whether a watched key or one of its fields has expired by the reader's clock but not in log
-// time. The watch can then only be decided after log time has advanced.
-func watchesNeedTick(tx *engine.Tx, watches []command.Watch) bool {
-	for i := range watches {
-		w := &watches[i]
-		if w.DB < 0 || w.DB >= len(tx.State.DBs) {
-			continue
-		}
-		if it := tx.State.DBs[w.DB].Get(tx.State.Hash.Sum(w.Key), w.Key); it != nil {
-			tx.Present(it)
-			if h := store.UnpackedHash(it); h != nil {
-				h.Expired(tx)
-			}
-		}
-	}
-	return tx.NeedsTick
 }
 
 func (m *Machine) readTx(o command.ReadOptions) engine.Tx {

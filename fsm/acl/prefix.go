@@ -11,12 +11,22 @@ import (
 // AllowsPrefix reports whether the user may use, as f describes, every indexed key that begins with a prefix. A pattern
 // that matches the prefix and ends in a star matches all of them.
 func (r *Permissions) AllowsPrefix(prefix string, f command.KeyFlags) bool {
+	return r.allowsPrefixIn(indexedDatabase, prefix, f)
+}
+
+// MayReadPrefix reports whether the user may read every key that begins with a prefix, in a database or, if db is
+// negative, in all.
+func (r *Permissions) MayReadPrefix(prefix string, db int) bool {
+	return r.allowsPrefixIn(db, prefix, command.Access)
+}
+
+func (r *Permissions) allowsPrefixIn(db int, prefix string, f command.KeyFlags) bool {
 	reads, writes := f&command.Access != 0, f&(command.Insert|command.Delete|command.Update) != 0
 	covers := func(p KeyPattern) bool {
 		return (p.Read || !reads) && (p.Write || !writes) && coversPrefix(p.Pattern, prefix)
 	}
 	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool {
-		return s.allowsDatabase(indexedDatabase) && (s.AllKeys || slices.ContainsFunc(s.Keys, covers))
+		return s.allowsDatabase(db) && (s.AllKeys || slices.ContainsFunc(s.Keys, covers))
 	})
 }
 

@@ -212,7 +212,8 @@ func (m *State) ServeBlocked(tx *Tx) {
 			}
 			tx.SelectDB(at.DB)
 			if !e.wakeOnDelete && tx.Peek(store.UnsafeBytes(at.Key)) == nil {
-				continue // an earlier call took the last element
+				tx.AppendRecords() // The key may have expired just now.
+				continue           // an earlier call took the last element
 			}
 			tx.Ready = at.Key
 			m.retry(tx, e, AttemptRetry)
@@ -235,6 +236,7 @@ func (m *State) retry(tx *Tx, e *BlockedCall, how attempt) {
 	m.Propagation.Begin()
 	Run(tx, &c, r)
 	m.Propagation.End()
+	tx.AppendRecords()
 	tx.Attempt = AttemptNone
 	if !tx.Blocked {
 		m.Blocked.remove(e)
@@ -269,6 +271,9 @@ func (m *State) RejectBlocked(errorOf func(*BlockedCall) string) {
 	was := m.Blocked
 	m.Blocked = NewBlockedCalls() // Removing the calls of one key one by one would take quadratic time.
 	m.Blocked.Last = was.Last
+	if m.Feeds != nil { // The entry may have appended records whose readers are not served yet.
+		m.Blocked.ready = was.ready
+	}
 	for id, e := range was.Waiters.Scan {
 		text := errorOf(e)
 		if text == "" {

@@ -83,7 +83,7 @@ func (tx *Tx) Room() int64 {
 		return math.MaxInt64
 	}
 	b, s := &tx.budget, tx.State
-	return b.limit - b.Indexes - s.DBs[0].Total.Bytes - s.Blocked.bytes - s.Undo.retained() - b.working()
+	return b.limit - b.Indexes - s.DBs[0].Total.Bytes - s.FeedBytes() - s.Blocked.bytes - s.Undo.retained() - b.working()
 }
 
 // working returns the memory in use besides the data.

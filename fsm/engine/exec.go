@@ -140,6 +140,9 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 	if tx.Write {
 		tx.State.noteCall(c)
 	}
+	if feeds := tx.State.Feeds; feeds != nil && !feeds.BeginCall(tx, c, r) {
+		return
+	}
 	undone := tx.MayRefuse() && c.Spec.Is(command.Write) && tx.State.Undo.On
 	if undone {
 		tx.State.Undo.beginCall(tx, c)

@@ -140,14 +140,19 @@ func (tx *Tx) ExpireFields(limit int) (left int) {
 		}
 		key := []byte(d.Key)
 		it := tx.Keyspace.Get(d.Hash, key)
+		p := tx.Patch(key)
 		h := Writable(tx, store.UnpackedHash(it), store.NewHash)
 		gone := h.Expire(tx.Now, left)
+		for _, field := range gone {
+			p.Member(field)
+		}
 		left -= len(gone)
 		for _, j := range tx.State.Journals {
 			j.FieldsExpired(tx.DB, d.Key, gone)
 		}
 		tx.notifyFieldsExpired(key, tx.Store(key, it, h))
 		tx.propagateExpiredFields(key, gone)
+		tx.AppendRecords()
 	}
 	return left
 }

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/redoubtdb/redoubt/internal/base/redisversion"
+import (
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+)
 
 // The levels of package fsm that commands and scripts look at. Their packages cannot import fsm.
 const (
@@ -14,6 +17,7 @@ const (
 	LevelRedis8         = redisversion.Level
 	LevelSearchFeatures = 12
 	LevelSearchFilters  = 12
+	LevelFeeds          = changefeed.Level
 )
 
 // HasLevel reports whether the cluster has reached a level. Until it has, a new option of an old command must fail

@@ -74,6 +74,9 @@ func (m *State) CopyForRead(dbs []*store.Keyspace) *State {
 	c := &State{Level: m.Level, RedisVersion: m.RedisVersion}
 	c.Index, c.Now, c.DBs, c.Hash, c.Sizes, c.Slots = m.Index, m.Now, dbs, m.Hash, m.Sizes, m.Slots
 	c.ScriptTime, c.Events.Wanted, c.Indexes = m.ScriptTime, m.Events.Wanted, m.Indexes
+	if m.Feeds != nil {
+		c.Feeds = m.Feeds.Copy()
+	}
 	m.Pops.copyTo(&c.Pops)
 	return c
 }

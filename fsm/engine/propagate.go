@@ -222,7 +222,7 @@ func (m *State) PropagateModified() {
 // At returns the item of a key, expired or not, or nil.
 func (m *State) At(p DBKey) *store.Item {
 	key := store.UnsafeBytes(p.Key)
-	return m.DBs[p.DB].Get(m.Hash.Sum(key), key)
+	return m.keyspace(p.DB).Get(m.Hash.Sum(key), key)
 }
 
 // propagateValue sends a key's whole value and deadline, or DEL if it is gone.

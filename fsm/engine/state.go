@@ -34,6 +34,8 @@ type Data struct {
 	Departures *CreationTable
 	// Indexes are the definitions of the search indexes.
 	Indexes *catalog.Catalog
+	// Feeds is nil unless a change feed is defined.
+	Feeds Feeds
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock

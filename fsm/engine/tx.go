@@ -91,7 +91,7 @@ func (tx *Tx) Begin(m *State, seed uint64) {
 }
 
 // SelectDB points the Tx at a database.
-func (tx *Tx) SelectDB(db int) { tx.DB, tx.Keyspace = db, tx.State.DBs[db] }
+func (tx *Tx) SelectDB(db int) { tx.DB, tx.Keyspace = db, tx.State.keyspace(db) }
 
 // AsRead makes lookups count as hits and misses until end is called. Write commands use it for their source keys.
 func (tx *Tx) AsRead() (end func()) {
@@ -147,6 +147,7 @@ func (tx *Tx) IsExpired(at int64) bool {
 
 // Expire removes an item that has expired in log time.
 func (tx *Tx) Expire(hash uint64, it *store.Item) {
+	tx.feedChange(it.Key(), ChangeExpire)
 	tx.signalModifiedKeyBy(nil, it.Key())
 	tx.beforeDrop(hash, it)
 	tx.Keyspace.Remove(hash, it.Key(), tx.State.Gen)
@@ -179,6 +180,7 @@ func (tx *Tx) set(key []byte, v store.Value, expireAt int64) (created bool) {
 		return tx.setExpired(key)
 	}
 	hash := tx.HashOf(key)
+	tx.feedChange(store.UnsafeString(key), ChangeSet)
 	tx.journalChange(store.UnsafeString(key))
 	if tx.State.Undo.On {
 		tx.beforeSet(hash, key)
@@ -269,6 +271,7 @@ func (tx *Tx) journalChange(key string) {
 // SetKeepTTL replaces the value of an existing key and keeps its deadline.
 func (tx *Tx) SetKeepTTL(it *store.Item, v store.Value) {
 	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
+	tx.feedChange(it.Key(), ChangeEdit)
 	if _, long := v.Obj.(*store.Blob); long {
 		tx.State.Undo.markOwned(v.Obj)
 	}
@@ -282,6 +285,7 @@ func (tx *Tx) SetKeepTTL(it *store.Item, v store.Value) {
 
 // Delete removes an existing key without a keyspace event.
 func (tx *Tx) Delete(it *store.Item) {
+	tx.feedChange(it.Key(), ChangeDelete)
 	tx.State.Seq++
 	tx.signalModifiedKey(it.Key())
 	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
@@ -291,6 +295,7 @@ func (tx *Tx) Delete(it *store.Item) {
 
 // expireAt sets the deadline of an existing key, or clears it if at is 0. As in Redis, this is a modification.
 func (tx *Tx) expireAt(it *store.Item, at int64) {
+	tx.feedChange(it.Key(), ChangeDeadline)
 	hash := tx.HashOf(store.UnsafeBytes(it.Key()))
 	if tx.BeforeChange(hash, it.Key(), it) {
 		it = tx.Keyspace.SetDeadline(hash, it, at, tx.State.Gen)
@@ -328,6 +333,9 @@ func (tx *Tx) Flush(db int) {
 		return
 	}
 	tx.BeforeFlush()
+	if feeds := tx.State.Feeds; feeds != nil {
+		feeds.Flushing(db, false)
+	}
 	for _, j := range tx.State.Journals {
 		j.Flushing(db, tx.State.DBs[db])
 	}

@@ -96,6 +96,7 @@ func (tx *Tx) storePacked(key []byte, was *store.Item, c store.Collection) {
 	}
 	it.Access.Store(was.Access.Load())
 	hash := tx.HashOf(key)
+	tx.feedChange(store.UnsafeString(key), ChangeEdit)
 	tx.BeforeChange(hash, was.Key(), was)
 	it, _ = tx.Keyspace.Put(hash, it)
 	tx.modified(it)

@@ -58,6 +58,9 @@ func (u *undoLog) Begin(tx *Tx) {
 	for _, j := range tx.State.Journals {
 		j.Savepoint()
 	}
+	if m.Feeds != nil {
+		m.Feeds.Savepoint()
+	}
 }
 
 // End stops recording and discards the records.
@@ -130,6 +133,9 @@ func (u *undoLog) Rollback(tx *Tx) {
 	tx.txCounters = u.tally
 	for _, j := range tx.State.Journals {
 		j.Rollback()
+	}
+	if m.Feeds != nil {
+		m.Feeds.Rollback()
 	}
 }
 

@@ -59,6 +59,11 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
+	if feeds := tx.State.Feeds; feeds != nil && tx.Write && !tx.Imports && feeds.Refusing() {
+		if text := feeds.Refusal(&command.Call{Spec: spec, Args: args, DB: tx.DB}); text != "" {
+			c.Abort(text) // This rolls the script back, so it is not applied halfway.
+		}
+	}
 	run.checkBudget(c.State(), spec, args)
 	tx.CountsHits = run.countsHits && spec.Is(command.ReadOnly)
 	run.wrote = run.wrote || spec.Is(command.Write)

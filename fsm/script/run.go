@@ -4,10 +4,12 @@ import (
 	"crypto/sha1" //nolint:gosec // Redis names scripts by it
 	"encoding/hex"
 	"strconv"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
 // A logged script runs on every node. Its limits are counted rather than timed, and are not configurable, so that all
@@ -144,6 +146,8 @@ func (run *scriptRun) errorText(err *lua.Error) string {
 	switch s, ok := err.Value.ToString(); {
 	case err.Fatal && s == lua.ErrSteps:
 		text = run.stepLimitError()
+	case err.Fatal && strings.HasPrefix(s, changefeed.CodeFull):
+		return s
 	case err.Fatal:
 		text = run.memoryError()
 	case ok:

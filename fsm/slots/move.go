@@ -40,6 +40,8 @@ type Batch struct {
 	Synced bool `json:"synced,omitempty"`
 	// Release is set in the last batch, which completes the changes up to the source's release.
 	Release ReleasePoint `json:"release,omitzero"`
+	// Feeds describes the source's change feeds, in the first batch and the last. Only the state machine reads it.
+	Feeds string `json:"feeds,omitempty"`
 }
 
 // Final reports whether the batch is the last of its move.

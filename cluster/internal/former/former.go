@@ -131,7 +131,7 @@ func endOfTerm(marks []rollback.Mark, term uint64) (index uint64) {
 // bookkeeping are the kinds of entries that a cluster logs by itself, and that no client waits for.
 var bookkeeping = []fsm.EntryKind{
 	fsm.EntryInit, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget, fsm.EntryLevel, fsm.EntryTick, fsm.EntryCompare,
-	fsm.EntryBudget, fsm.EntryExpire, fsm.EntryRecover,
+	fsm.EntryBudget, fsm.EntryExpire, fsm.EntryRecover, fsm.EntryFeeds,
 }
 
 // MayWrite reports whether an entry may hold something that was acknowledged to a client. An unknown one may.

@@ -81,6 +81,10 @@ func swapdb(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	tx.BeforeFlush()
+	if feeds := tx.State.Feeds; feeds != nil && a != b {
+		feeds.Flushing(int(a), true)
+		feeds.Flushing(int(b), true)
+	}
 	tx.State.Seq++
 	tx.State.DBs[a], tx.State.DBs[b] = tx.State.DBs[b], tx.State.DBs[a]
 	// Swaps can make a missing key appear and disappear again, so every WATCH on a missing key is invalidated.

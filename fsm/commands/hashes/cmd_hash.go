@@ -74,6 +74,7 @@ func setFields(tx *engine.Tx, c *command.Call, r command.Reply) (added int, ok b
 		return 0, false
 	}
 	h = engine.Writable(tx, h, store.NewHash)
+	tx.Patch(c.Args[1]).EveryMember(c.Args[2:], 2)
 	h.GrowFor(c.Args[2:]...)
 	for i := 2; i < len(c.Args); i += 2 {
 		if h.Put(tx, store.UnsafeString(c.Args[i]), store.UnsafeString(c.Args[i+1])) {
@@ -102,6 +103,7 @@ func hsetnx(tx *engine.Tx, c *command.Call, r command.Reply) {
 // setField sets one field and keeps its TTL. it and h are the result of engine.Find for key.
 func setField(tx *engine.Tx, key []byte, it *store.Item, h *store.Hash, field []byte, val string) {
 	h = engine.Writable(tx, h, store.NewHash)
+	tx.Patch(key).Member(store.UnsafeString(field))
 	h.GrowFor(field, store.UnsafeBytes(val))
 	h.Update(tx, store.UnsafeString(field), val)
 	tx.Store(key, it, h)
@@ -176,6 +178,7 @@ func hdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	h = engine.Writable(tx, h, store.NewHash)
+	tx.Patch(c.Args[1]).EveryMember(c.Args[2:], 1)
 	removed := 0
 	for _, field := range c.Args[2:] {
 		if h.Remove(tx, store.UnsafeString(field)) {

@@ -44,6 +44,7 @@ func hgetdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	h = engine.Writable(tx, h, store.NewHash)
+	tx.Patch(c.Args[1]).EveryMember(fields, 1)
 	for _, field := range fields {
 		replyField(h, tx, field, r)
 		h.Remove(tx, store.UnsafeString(field))
@@ -182,6 +183,7 @@ func hgetex(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	if h != nil && o.how != engine.TTLNone {
 		h = engine.Writable(tx, h, store.NewHash)
+		tx.Patch(c.Args[1]).EveryMember(o.fields, 1)
 	}
 	r.Array(len(o.fields))
 	changed := false
@@ -219,6 +221,7 @@ func hsetex(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	h = engine.Writable(tx, h, store.NewHash)
+	tx.Patch(c.Args[1]).EveryMember(o.fields, 2)
 	if o.setsTTL() && o.at <= tx.Now {
 		for i := 0; i < len(o.fields); i += 2 {
 			h.Remove(tx, store.UnsafeString(o.fields[i]))

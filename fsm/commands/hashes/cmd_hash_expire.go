@@ -96,6 +96,7 @@ func hexpireGeneric(tx *engine.Tx, c *command.Call, r command.Reply, base, unit 
 		return
 	}
 	if h, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return expireField(h, tx, field, at, o) }); changed {
+		tx.Patch(c.Args[1]).EveryMember(fields, 1)
 		storeAfterExpire(tx, c.Args[1], it, h, at)
 	}
 }
@@ -207,6 +208,7 @@ func hpersist(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	if h, changed := changeFields(tx, h, fields, r, func(h *store.Hash, field []byte) int { return persistField(h, tx, field) }); changed {
+		tx.Patch(c.Args[1]).EveryMember(fields, 1)
 		tx.Store(c.Args[1], it, h)
 		tx.Event(command.EventHash, "hpersist", c.Args[1])
 	}

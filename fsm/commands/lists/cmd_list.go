@@ -79,6 +79,7 @@ func pushx(e quicklist.End) engine.Executor {
 // pushList pushes the elements in order and returns the new length. it and l are the result of engine.Find for key.
 func pushList(tx *engine.Tx, key []byte, it *store.Item, l *store.List, e quicklist.End, elems ...[]byte) int {
 	l = engine.Writable(tx, l, store.NewList)
+	reportPush(tx.Patch(key), l, e, elems...)
 	for _, elem := range elems {
 		l.Elems.Push(e, elem)
 	}
@@ -131,6 +132,7 @@ func popMany(tx *engine.Tx, c *command.Call, e quicklist.End, r command.Reply) {
 // popList pops n elements, which must exist, and replies with each. it and l are the result of engine.Find for key.
 func popList(tx *engine.Tx, key []byte, it *store.Item, l *store.List, e quicklist.End, n int, r command.Reply) {
 	l = engine.Writable(tx, l, store.NewList)
+	reportPop(tx.Patch(key), l, e, n)
 	for range n {
 		r.Bulk(l.Elems.Pop(e))
 	}
@@ -206,6 +208,9 @@ func lset(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	l = engine.Writable(tx, l, store.NewList)
+	p := tx.Patch(c.Args[1])
+	p.Remove(at, 1)
+	p.Insert(at, c.Args[3])
 	l.Elems.Set(at, c.Args[3])
 	tx.Store(c.Args[1], it, l)
 	tx.Event(command.EventList, "lset", c.Args[1])
@@ -225,6 +230,9 @@ func ltrim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if l != nil {
 		l = engine.Writable(tx, l, store.NewList)
 		from, to := l.Bounds(first, last)
+		p := tx.Patch(c.Args[1])
+		p.Remove(to, l.Size()-to)
+		p.Remove(0, from)
 		l.Elems.Drop(quicklist.Back, l.Size()-to)
 		l.Elems.Drop(quicklist.Front, from)
 		tx.StoreAfterRemove(c.Args[1], it, l, command.EventList, "ltrim")
@@ -253,6 +261,7 @@ func lrem(tx *engine.Tx, c *command.Call, r command.Reply) {
 		count = math.MaxInt64
 	}
 	l = engine.Writable(tx, l, store.NewList)
+	reportRemoval(tx.Patch(c.Args[1]), l, e, count, c.Args[3])
 	removed := l.Elems.Remove(e, int(count), c.Args[3])
 	tx.StoreAfterRemove(c.Args[1], it, l, command.EventList, "lrem")
 	r.Int(int64(removed))
@@ -281,6 +290,7 @@ func linsert(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	l = engine.Writable(tx, l, store.NewList)
+	tx.Patch(c.Args[1]).Insert(at+after, c.Args[4])
 	l.Elems.Insert(at+after, c.Args[4])
 	tx.Store(c.Args[1], it, l)
 	tx.Event(command.EventList, "linsert", c.Args[1])

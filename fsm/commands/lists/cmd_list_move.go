@@ -75,6 +75,7 @@ func moveElement(tx *engine.Tx, src []byte, from quicklist.End, dst []byte, to q
 		return true
 	}
 	l = engine.Writable(tx, l, store.NewList)
+	reportPop(tx.Patch(src), l, from, 1)
 	elem := l.Elems.Pop(from)
 	pushList(tx, dst, dstItem, dstList, to, elem)
 	r.Bulk(elem)
@@ -85,7 +86,9 @@ func moveElement(tx *engine.Tx, src []byte, from quicklist.End, dst []byte, to q
 // rotateList moves an element between the ends of one list.
 func rotateList(tx *engine.Tx, key []byte, it *store.Item, l *store.List, from, to quicklist.End, r command.Reply) {
 	l = engine.Writable(tx, l, store.NewList)
+	reportPop(tx.Patch(key), l, from, 1)
 	elem := bytes.Clone(l.Elems.Pop(from))
+	reportPush(tx.Patch(key), l, to, elem)
 	l.Elems.Push(to, elem)
 	tx.Store(key, it, l)
 	tx.Event(command.EventList, pushEvents[to], key)

@@ -95,6 +95,7 @@ func (m *listMove) run(tx *engine.Tx, r command.Reply) bool {
 		return true
 	}
 	l = engine.Writable(tx, l, store.NewList)
+	reportPop(tx.Patch(m.src), l, m.from, n)
 	elems := make([][]byte, n)
 	for i := range elems {
 		elems[i] = bytes.Clone(l.Elems.Pop(m.from))

@@ -43,6 +43,7 @@ func sadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewSet)
+	tx.Patch(c.Args[1]).EveryMember(members[first:], 1)
 	added := int64(0)
 	for _, m := range members[first:] {
 		added += engine.BoolInt(s.Add(store.UnsafeString(m)))
@@ -64,6 +65,7 @@ func srem(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewSet)
+	tx.Patch(c.Args[1]).EveryMember(members[first:], 1)
 	removed := int64(0)
 	for _, m := range members[first:] {
 		removed += engine.BoolInt(s.Remove(store.UnsafeString(m)))
@@ -129,10 +131,12 @@ func smove(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	s = engine.Writable(tx, s, store.NewSet)
 	s.Remove(member)
+	tx.Patch(from).Member(member)
 	tx.StoreAfterRemove(from, it, s, command.EventSet, "srem")
 	if !dst.Has(member) {
 		dst = engine.Writable(tx, dst, store.NewSet)
 		dst.Add(member)
+		tx.Patch(to).Member(member)
 		tx.Store(to, toIt, dst)
 		tx.Event(command.EventSet, "sadd", to)
 	}

@@ -39,6 +39,7 @@ func popOne(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s = engine.Writable(tx, s, store.NewSet)
 	member := s.At(tx.RandN(s.Size()))
 	s.Remove(member)
+	tx.Patch(c.Args[1]).Member(member)
 	propagatePopped(tx, c, s.Size() == 0, member)
 	tx.StoreAfterRemove(c.Args[1], it, s, command.EventSet, "spop")
 	r.BulkString(member)
@@ -75,7 +76,9 @@ func popRandom(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.StoreAfterRemove(c.Args[1], it, store.NewSet(tx.State.Gen), command.EventSet, "spop")
 	} else {
 		s = engine.Writable(tx, s, store.NewSet)
+		p := tx.Patch(c.Args[1])
 		for _, m := range members {
+			p.Member(m)
 			s.Remove(m)
 		}
 		tx.StoreAfterRemove(c.Args[1], it, s, command.EventSet, "spop")

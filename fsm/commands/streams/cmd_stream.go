@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -175,6 +176,8 @@ func xadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s.Add(id, fields)
 	o.recordIID(s, id, tx.Clock)
 	trimmed, holes := o.trimStream(tx, c.Args[1], s)
+	reportIDs(tx.Patch(c.Args[1]), id)
+	reportIDs(tx.Patch(c.Args[1]), holes...)
 	tx.Store(c.Args[1], it, s)
 	propagateAdded(tx, c, &o, s, holes)
 	tx.Event(command.EventStream, "xadd", c.Args[1])
@@ -182,6 +185,13 @@ func xadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 		tx.Event(command.EventStream, "xtrim", c.Args[1])
 	}
 	replyID(tx, id, r)
+}
+
+// reportIDs tells the feeds of entries that are added or deleted. They find out by themselves what has been trimmed.
+func reportIDs(p *patch.Patch, ids ...stream.ID) {
+	for i := 0; p != nil && i < len(ids); i++ {
+		p.Member(ids[i].String())
+	}
 }
 
 // nextID returns the ID for a new entry, or an error text.
@@ -233,6 +243,7 @@ func xdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 		}
 		s = engine.Writable(tx, s, store.NewStream)
 		s.Delete(id)
+		reportIDs(tx.Patch(c.Args[1]), id)
 		deleted++
 	}
 	if deleted > 0 {
@@ -258,6 +269,7 @@ func xtrim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	s = engine.Writable(tx, s, store.NewStream)
 	removed, holes := o.trimStream(tx, c.Args[1], s)
 	if removed > 0 {
+		reportIDs(tx.Patch(c.Args[1]), holes...)
 		propagateHoles(tx, c.Args[1], holes)
 		tx.Store(c.Args[1], it, s)
 		tx.Event(command.EventStream, "xtrim", c.Args[1])

@@ -88,7 +88,7 @@ func parseClaim(tx *engine.Tx, c *command.Call, r command.Reply) (o claimOptions
 	}
 	i := 5
 	for ; i < len(c.Args); i++ {
-		id, ok := parseID(c.Args[i], 0)
+		id, ok := stream.ParseID(c.Args[i], 0)
 		if !ok {
 			break
 		}

@@ -128,7 +128,7 @@ func replyCodes(n, code int, r command.Reply) {
 }
 
 // delete removes an entry from the writable stream s if the policy allows it.
-func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id stream.ID) (code int, deleted bool) {
+func (o *deletion) delete(tx *engine.Tx, key []byte, s *store.Stream, id stream.ID) (code int, deleted bool) {
 	_, exists := s.Log.Get(id)
 	switch {
 	case o.references == ackedOnly && o.referenced(tx, s, id, exists):
@@ -140,6 +140,7 @@ func (o *deletion) delete(tx *engine.Tx, s *store.Stream, id stream.ID) (code in
 		return entryAbsent, false
 	}
 	s.Delete(id)
+	reportIDs(tx.Patch(key), id)
 	return entryDeleted, true
 }
 
@@ -170,7 +171,7 @@ func xdelex(tx *engine.Tx, c *command.Call, r command.Reply) {
 	anyDeleted := false
 	r.Array(len(o.ids))
 	for _, id := range o.ids {
-		code, deleted := o.delete(tx, s, id)
+		code, deleted := o.delete(tx, c.Args[1], s, id)
 		anyDeleted = anyDeleted || deleted
 		r.Int(int64(code))
 	}
@@ -196,7 +197,7 @@ func xackdel(tx *engine.Tx, c *command.Call, r command.Reply) {
 			r.Int(entryAbsent)
 			continue
 		}
-		code, deleted := o.delete(tx, s, id)
+		code, deleted := o.delete(tx, c.Args[1], s, id)
 		if code == entryAbsent { // deleted before it was acknowledged
 			code = entryDeleted
 		}

@@ -1,9 +1,7 @@
 package streams
 
 import (
-	"bytes"
 	"math"
-	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
@@ -12,46 +10,9 @@ import (
 
 const errStreamID = "ERR Invalid stream ID specified as stream command argument"
 
-const idBytesMax = 127 // longer IDs are invalid
-
-// parseID parses "ms-seq" or "ms". In the second form, the sequence number defaults to seq.
-func parseID(arg []byte, seq uint64) (id stream.ID, ok bool) {
-	if len(arg) > idBytesMax {
-		return id, false
-	}
-	arg, _, _ = bytes.Cut(arg, []byte{0}) // Redis stops at a NUL
-	ms, rest, cut := bytes.Cut(arg, []byte("-"))
-	if id.Ms, ok = parseIDNumber(ms); !ok {
-		return id, false
-	}
-	id.Seq = seq
-	if cut {
-		id.Seq, ok = parseIDNumber(rest)
-	}
-	return id, ok
-}
-
-// parseIDNumber parses half of an ID as Redis does. A canonical int64 must not be negative. Anything else follows C's
-// strtoull, which accepts leading spaces, a sign and leading zeros.
-func parseIDNumber(s []byte) (n uint64, ok bool) {
-	if plain, ok := command.ParseInt(s); ok {
-		return uint64(plain), plain >= 0
-	}
-	s = bytes.TrimLeft(s, " \t\n\v\f\r")
-	minus := len(s) > 0 && s[0] == '-'
-	if minus || len(s) > 0 && s[0] == '+' {
-		s = s[1:]
-	}
-	n, err := strconv.ParseUint(string(s), 10, 64)
-	if minus {
-		n = -n
-	}
-	return n, err == nil
-}
-
 // idArg parses an ID whose sequence number defaults to 0.
 func idArg(arg []byte, r command.Reply) (id stream.ID, ok bool) {
-	if id, ok = parseID(arg, 0); !ok {
+	if id, ok = stream.ParseID(arg, 0); !ok {
 		r.Error(errStreamID)
 	}
 	return id, ok
@@ -75,7 +36,7 @@ func parseRangeID(arg []byte, seq uint64) (id stream.ID, ok bool) {
 	if len(arg) == 1 && arg[0] == '+' {
 		return stream.Max, true
 	}
-	return parseID(arg, seq)
+	return stream.ParseID(arg, seq)
 }
 
 // startIDArg parses the start of a range. A "(" prefix makes it exclusive.
@@ -102,7 +63,7 @@ func endIDArg(arg []byte, r command.Reply) (id stream.ID, ok bool) {
 
 func intervalArg(arg []byte, seq uint64, r command.Reply) (id stream.ID, open, ok bool) {
 	if open = len(arg) > 1 && arg[0] == '('; open {
-		id, ok = parseID(arg[1:], seq)
+		id, ok = stream.ParseID(arg[1:], seq)
 	} else {
 		id, ok = parseRangeID(arg, seq)
 	}

@@ -116,6 +116,12 @@ func bitfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 		makeRaw(tx, it)
 		return
 	}
+	p := tx.Patch(c.Args[1])
+	for _, o := range ops {
+		if o.kind != fieldGet {
+			p.Bytes(o.at/8, (o.at+o.width+7)/8)
+		}
+	}
 	setKeepTTL(tx, c.Args[1], it, s.v)
 	if changed {
 		tx.Event(command.EventString, "setbit", c.Args[1])

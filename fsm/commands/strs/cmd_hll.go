@@ -97,6 +97,9 @@ func pfadd(tx *engine.Tx, c *command.Call, r command.Reply) {
 // setHLL stores a modified sketch and invalidates its cached cardinality.
 func setHLL(tx *engine.Tx, key []byte, it *store.Item, s *hll.Sketch) {
 	s.InvalidateCache()
+	if p := tx.Patch(key); p != nil {
+		p.Compare(it.Value().Text(), s.Bytes())
+	}
 	setKeepTTL(tx, key, it, rawBytes(s.Bytes()))
 	tx.Event(command.EventString, "pfadd", key)
 }

@@ -54,6 +54,7 @@ func overwriteString(tx *engine.Tx, it *store.Item, off int, s []byte, r command
 	if !stringFits(int64(off), len(s), r) {
 		return false
 	}
+	tx.Patch(store.UnsafeBytes(it.Key())).Bytes(off, off+len(s))
 	v := tx.WritableString(it.Value()).Overwrite(off, s, tx.State.Gen)
 	tx.SetKeepTTL(it, v)
 	r.Int(int64(v.Len()))

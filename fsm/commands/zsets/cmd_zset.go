@@ -112,6 +112,7 @@ func zrem(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	z = engine.Writable(tx, z, store.NewZSet)
+	tx.Patch(c.Args[1]).EveryMember(c.Args[2:], 1)
 	removed := 0
 	for _, member := range c.Args[2:] {
 		if z.Members.Delete(store.UnsafeString(member)) {

@@ -110,6 +110,7 @@ func addScores(tx *engine.Tx, key []byte, members [][]byte, scores []float64, o 
 		}
 	}
 	if a.added+a.updated > 0 {
+		tx.Patch(key).EveryMember(members, 1)
 		tx.Store(key, it, a.z)
 		event := "zadd"
 		if o.incr {

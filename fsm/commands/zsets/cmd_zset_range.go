@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -228,9 +229,24 @@ func removeRanks(tx *engine.Tx, key []byte, it *store.Item, z *store.ZSet, from,
 		z = store.NewZSet(tx.State.Gen) // cheaper than removing every member
 	} else {
 		z = engine.Writable(tx, z, store.NewZSet)
+		reportRanks(tx.Patch(key), z, from, to)
 		z.Members.DeleteRange(from, to)
 	}
 	tx.StoreAfterRemove(key, it, z, command.EventZset, event)
+}
+
+// reportRanks adds the members of the ranks [from, to) to a patch.
+func reportRanks(p *patch.Patch, z *store.ZSet, from, to int) {
+	if p == nil {
+		return
+	}
+	for e := range z.Members.Ascend(from) {
+		if from == to || p.Lost {
+			return
+		}
+		p.Member(e.Member)
+		from++
+	}
 }
 
 // storedCost charges for the members that ZRANGESTORE has stored.

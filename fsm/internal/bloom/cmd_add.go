@@ -236,6 +236,7 @@ func (in *insertion) run(tx *engine.Tx, r command.Reply) {
 			spare, bits = spare[1:], f.last().appendBits(bits[:0], h)
 		}
 		f.add(bits)
+		tx.Patch(in.key).Member(store.UnsafeString(item))
 	}
 	if changed || it == nil {
 		tx.Store(in.key, it, f)

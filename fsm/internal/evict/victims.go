@@ -65,6 +65,7 @@ func Apply(tx *engine.Tx, body []byte) bool {
 			tx.Evicted++
 			tx.Event(command.EventEvicted, "evicted", key)
 		}
+		tx.AppendRecords()
 		return true
 	})
 }

@@ -41,12 +41,13 @@ type Export struct {
 	journal       slotdata.Journal // guarded by the machine's lock
 	backlog, work atomic.Int64     // of the changes that Next has not returned
 
-	// mu guards what the machine passes to Next. ending, proof and err change only under the machine's lock too. No
+	// mu guards what the machine passes to Next. All but changes are set only under the machine's lock too. No
 	// other lock is taken while it is held.
 	mu      sync.Mutex
 	changes []slotdata.Changes
 	ending  *slotdata.Ending // set with proof by the release
 	proof   slots.ReleasePoint
+	feeds   string // for the last batch
 	err     error
 
 	// encoding guards the rest. Next holds it throughout, and the machine never waits for it.
@@ -82,9 +83,17 @@ func (x *Exports) Open(move slots.Move, backlogMax int) (*Export, error) {
 		all: x, move: move, level: x.state.Level, keys: slotdata.NewCopy(x.state, move.Slots),
 		journal: slotdata.Journal{Slots: move.Slots, BytesMax: backlogMax},
 	}
+	e.sent.Feeds = x.handover() // A target that lacks a feed need not get the copy.
 	e.pull, e.stop = iter.Pull(e.produce)
 	x.open, x.state.Journals = append(x.open, e), append(x.state.Journals, &e.journal)
 	return e, nil
+}
+
+func (x *Exports) handover() string {
+	if x.state.Feeds == nil {
+		return ""
+	}
+	return x.state.Feeds.Handover()
 }
 
 // Next returns the next batch, with about goalBytes of data and never more than twice that and a header. It does not
@@ -102,6 +111,9 @@ func (e *Export) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
 		return b, nil, cmp.Or(err, errExportEnded)
 	}
 	data = e.nextPiece()
+	if e.sent.Seq > 0 {
+		e.sent.Feeds = ""
+	}
 	e.sent.Seq++
 	e.sent.Progress = slots.Progress{
 		Keys: e.keys.Written, TotalKeys: e.keys.Keys,
@@ -109,6 +121,9 @@ func (e *Export) Next(goalBytes int) (b slots.Batch, data []byte, err error) {
 	}
 	if len(e.unsent) == 0 {
 		e.sent.Synced, e.sent.Release = e.pulled.Synced, e.pulled.Release
+	}
+	if e.sent.Final() {
+		e.sent.Feeds = e.pulled.Feeds
 	}
 	return e.sent, data, nil
 }
@@ -139,7 +154,7 @@ func (e *Export) produce(yield func([]byte) bool) {
 		c, ending := e.takeChanges()
 		if ending != nil {
 			ending.Write(w)
-			e.pulled.Release = e.proof
+			e.pulled.Release, e.pulled.Feeds = e.proof, e.feeds
 			w.Flush()
 			return
 		}
@@ -245,7 +260,7 @@ func (x *Exports) Update() {
 			e.stopRecording()
 			ending := slotdata.NewEnding(x.state, &e.move.Slots)
 			e.mu.Lock()
-			e.ending, e.proof = ending, proof
+			e.ending, e.proof, e.feeds = ending, proof, x.handover()
 			e.mu.Unlock()
 		default:
 			if err := x.state.Slots.CheckRelease(&e.move); err != nil {

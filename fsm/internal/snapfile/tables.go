@@ -75,7 +75,8 @@ func LoadBlocked(s *engine.Data, payload []byte) error {
 	s.Blocked.Last = d.Uvarint()
 	for before := uint64(0); len(d.Rest) > 0 && !d.Bad; {
 		e := readBlockedCall(&d)
-		d.Bad = d.Bad || e.ID <= before || e.ID > s.Blocked.Last || e.DB >= len(s.DBs) ||
+		hasDB := e.DB < len(s.DBs) || e.DB == engine.FeedDB && s.Feeds != nil
+		d.Bad = d.Bad || e.ID <= before || e.ID > s.Blocked.Last || !hasDB ||
 			engine.Table.Lookup(e.Args) == nil
 		if !d.Bad {
 			s.Blocked.Add(e)

@@ -1,9 +1,12 @@
 package stream
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"strconv"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
 // ID names an entry. IDs are ordered by their milliseconds, then by their sequence.
@@ -53,3 +56,40 @@ func (a ID) AppendTo(dst []byte) []byte {
 }
 
 func (a ID) String() string { return string(a.AppendTo(nil)) }
+
+const idBytesMax = 127 // longer IDs are invalid
+
+// ParseID parses "ms-seq" or "ms". In the second form, the sequence number defaults to seq.
+func ParseID(arg []byte, seq uint64) (id ID, ok bool) {
+	if len(arg) > idBytesMax {
+		return id, false
+	}
+	arg, _, _ = bytes.Cut(arg, []byte{0}) // Redis stops at a NUL
+	ms, rest, cut := bytes.Cut(arg, []byte("-"))
+	if id.Ms, ok = ParseNumber(ms); !ok {
+		return id, false
+	}
+	id.Seq = seq
+	if cut {
+		id.Seq, ok = ParseNumber(rest)
+	}
+	return id, ok
+}
+
+// ParseNumber parses half of an ID as Redis does. A canonical int64 must not be negative. Anything else follows C's
+// strtoull, which accepts leading spaces, a sign and leading zeros.
+func ParseNumber(s []byte) (n uint64, ok bool) {
+	if plain, ok := command.ParseInt(s); ok {
+		return uint64(plain), plain >= 0
+	}
+	s = bytes.TrimLeft(s, " \t\n\v\f\r")
+	minus := len(s) > 0 && s[0] == '-'
+	if minus || len(s) > 0 && s[0] == '+' {
+		s = s[1:]
+	}
+	n, err := strconv.ParseUint(string(s), 10, 64)
+	if minus {
+		n = -n
+	}
+	return n, err == nil
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/countmin"
 	"github.com/redoubtdb/redoubt/fsm/internal/cuckoo"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/suggest"
@@ -42,6 +43,7 @@ var All = []*datatype.Type{
 	countmin.Type,
 	topk.Type,
 	tdigest.Type,
+	feed.Type,
 }
 
 func init() {

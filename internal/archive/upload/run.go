@@ -203,7 +203,7 @@ func isWrite(e archive.Entry) bool {
 	}
 	switch h.Kind {
 	case fsm.EntryTick, fsm.EntryExpire, fsm.EntryCompare, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget,
-		fsm.EntryLevel, fsm.EntryBudget, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid:
+		fsm.EntryLevel, fsm.EntryBudget, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid, fsm.EntryFeeds:
 		return false
 	case fsm.EntryImport:
 		return len(e.Units()) > 0

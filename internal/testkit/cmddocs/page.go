@@ -166,7 +166,7 @@ func display(name string) string { return strings.ToUpper(strings.ReplaceAll(nam
 // titles holds the group titles that are not simply the capitalized name.
 var titles = map[string]string{
 	"sorted-set": "Sorted sets", "hyperloglog": "HyperLogLog", "pubsub": "Pub/sub", "json": "JSON",
-	"bloom": "Bloom filters", "cuckoo": "Cuckoo filters", "cms": "Count-min sketches", "topk": "Top-k", "tdigest": "T-digest",
+	"feed": "Change feeds", "bloom": "Bloom filters", "cuckoo": "Cuckoo filters", "cms": "Count-min sketches", "topk": "Top-k", "tdigest": "T-digest",
 }
 
 func title(name string) string {

@@ -1,0 +1,61 @@
+package fsm
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+)
+
+// FeedStep is the body of EntryFeeds.
+type FeedStep = feed.Step
+
+func (m *Machine) feeds() *feed.Set { return feed.Of(&m.core.Data) }
+
+// beginTx returns the Tx for work that no call has asked for.
+func (m *Machine) beginTx() *engine.Tx {
+	m.writeTx.Begin(&m.core, 0)
+	m.limitEntry(&m.writeTx)
+	return &m.writeTx
+}
+
+// serveFeedReaders follows every entry, since most kinds can append records.
+func (m *Machine) serveFeedReaders() {
+	if m.core.Feeds != nil {
+		m.serveReadyKeys(m.beginTx())
+	}
+}
+
+// holdsScans reports whether an import is copying, after which the scans would have to start over.
+func (m *Machine) holdsScans() bool {
+	im := m.cluster.currentImport()
+	return im != nil && !im.Synced
+}
+
+func (m *Machine) applyFeedStep(step FeedStep) error {
+	m.feeds().Apply(m.beginTx(), step, m.holdsScans())
+	return nil
+}
+
+// FeedsDue reports whether an EntryFeeds at time clock, in milliseconds, would continue a scan or drop old records.
+func (m *Machine) FeedsDue(clock int64) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.feeds().Due(&m.core, max(clock, m.core.Now), m.holdsScans())
+}
+
+// FeedStatus describes the change feeds at time clock, in milliseconds.
+func (m *Machine) FeedStatus(clock int64) []changefeed.Status {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.feeds().Status(max(clock, m.core.Now))
+}
+
+// FeedFits reports whether maxmemory has room for what a call would set aside for a feed. The leader must ask before it
+// logs the call, or it would evict keys for the feed.
+func (m *Machine) FeedFits(c *command.Call) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	growth, limit := feed.Growth(&m.core, c), m.eviction().Limit
+	return growth <= 0 || limit == 0 || m.Memory()+growth <= limit
+}

@@ -1,0 +1,276 @@
+package feed
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
+	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+)
+
+const (
+	group cmdutil.Group = "feed"
+	since               = "7.0.0"
+	// alterable are the options of both CREATE and ALTER.
+	alterable = "[WHOLE size] [MAXBYTES size] [MAXAGE seconds] [ONFULL policy(DROP | REFUSE)] [SCANRATE count]"
+)
+
+// Type has the command FEED.
+var Type = &datatype.Type{Containers: []engine.Container{{
+	Spec: command.Spec{
+		Syntax: "feed", Arity: -2, Group: string(group), Since: since,
+		Summary: "Manages change feeds.", Complexity: "Depends on the subcommand.",
+	},
+	Subs: []engine.Command{
+		admin("feed|create name [PREFIX prefixes(count prefix...)] [DB db] [OLD] [NOVALUES] "+alterable, -3,
+			command.DenyOOM, feedCreate, "Creates a feed of the changes of some keys.").Amplifying(),
+		admin("feed|alter name [former(OLD | NOOLD)] "+alterable, -4, 0, feedAlter, "Changes the options of a feed.").Amplifying(),
+		admin("feed|drop name", 3, 0, feedDrop, "Removes a feed with its records and groups."),
+		admin("feed|scan name", 3, 0, feedScan, "Adds a record for each key that exists, while writes go on."),
+		{Spec: spec("feed|list", 2, command.ReadOnly, "Returns the names of all feeds."), Run: feedList},
+		{Spec: spec("feed|info name", 3, command.ReadOnly, "Returns a feed's options, streams and groups."), Run: feedInfo},
+		getCommand(),
+		group.Help("feed|help", since, cmdutil.ReplyLines(helpLines)),
+	},
+}}}
+
+var helpLines = []string{
+	"FEED <subcommand> [<arg> ...]. The subcommands are:",
+	"CREATE <name> [PREFIX <count> <prefix> ...] [DB <db>] [OLD] [NOVALUES] [<option> ...]",
+	"    Feeds every change of those keys to the stream __feed__:<name>, which XREAD and XREADGROUP read. OLD adds the",
+	"    former value. The options are WHOLE <size>, MAXBYTES <size>, MAXAGE <seconds>, ONFULL DROP|REFUSE and",
+	"    SCANRATE <keys a second>.",
+	"ALTER <name> [OLD|NOOLD] [<option> ...]",
+	"    Changes options.",
+	"DROP <name>",
+	"    Removes a feed with its records and groups.",
+	"SCAN <name>",
+	"    Adds a record for each key that exists, between the records scan-begin and scan-end.",
+	"GET <name> <key>",
+	"    Returns a record with the whole value of a key, and the ID at which it has that value.",
+	"INFO <name>",
+	"    Describes a feed, its streams and its groups.",
+	"LIST",
+	"    Returns the names of all feeds.",
+	"HELP",
+	"    Prints these lines.",
+}
+
+func spec(syntax string, arity int, flags command.Flags, summary string) command.Spec {
+	return command.Spec{
+		Syntax: syntax, Arity: arity, Flags: flags, Group: string(group), Since: since, Summary: summary, Complexity: "O(1)",
+	}
+}
+
+// admin returns a command that changes the feeds. It must be a unit of its own, so that no note is open meanwhile.
+func admin(syntax string, arity int, flags command.Flags, run func(*engine.Tx, *command.Call, command.Reply) error,
+	summary string,
+) engine.Command {
+	flags |= command.Write | command.Admin | command.NoScript | command.NoMulti
+	return engine.Command{Spec: spec(syntax, arity, flags, summary), Run: func(tx *engine.Tx, c *command.Call, r command.Reply) {
+		err := errNotAlone
+		if s := Of(&tx.State.Data); s == nil || len(s.unit.notes) == 0 && s.unit.overflowed == 0 {
+			err = run(tx, c, r)
+		}
+		if err == nil {
+			r.Simple("OK")
+		} else if !tx.Refused() {
+			r.Error(err.Error())
+		}
+	}}
+}
+
+var (
+	errNotAlone = errors.New("ERR Command not allowed inside a transaction")
+	errOOM      = errors.New(command.ErrOOM)
+)
+
+func getCommand() engine.Command {
+	s := spec("feed|get name key", 4, command.ReadOnly|command.NoScript|command.NoMulti,
+		"Returns a record with the whole value of a key.")
+	s.Keys, s.Complexity = []command.KeySpec{engine.KeyAt(3, command.RO|command.Access)}, "O(N) for a value of N bytes"
+	return engine.Command{Spec: s, Run: feedGet}
+}
+
+func find(state *engine.State, name []byte) (*Set, *feed, error) {
+	s := Of(&state.Data)
+	if f := s.named(string(name)); f != nil {
+		return s, f, nil
+	}
+	return nil, nil, errors.New(errNoFeed(string(name)))
+}
+
+// planCreate returns the definition that the arguments of FEED CREATE make.
+func planCreate(state *engine.State, args [][]byte) (definition, error) {
+	d, err := newDefinition(args[2])
+	if err == nil {
+		d, err = d.with(args[3:], len(state.DBs))
+	}
+	switch s := Of(&state.Data); {
+	case err != nil:
+		return d, err
+	case s.named(d.Name) != nil:
+		return d, fmt.Errorf("BUSYFEED feed %s exists already", d.Name)
+	case len(s.all()) == feedsMax:
+		return d, fmt.Errorf("ERR a cluster has up to %d feeds", feedsMax)
+	}
+	name := changefeed.StreamName(d.Name, shardOf(state.Slots))
+	for db := range state.DBs {
+		if it := state.At(engine.DBKey{DB: db, Key: name}); it != nil && !it.Expired(state.Now) {
+			return d, fmt.Errorf("ERR database %d has a key %s, which the feed's stream would hide", db, name)
+		}
+	}
+	return d, nil
+}
+
+// planAlter returns the feed of FEED ALTER, and its new definition.
+func planAlter(state *engine.State, args [][]byte) (*feed, definition, error) {
+	_, f, err := find(state, args[2])
+	if err != nil {
+		return nil, definition{}, err
+	}
+	d, err := f.with(args[3:], len(state.DBs))
+	if err == nil && d.scope() != f.scope() {
+		err = errors.New("ERR PREFIX, DB and NOVALUES cannot change, because consumers would not notice; create another feed")
+	}
+	return f, d, err
+}
+
+// Growth returns by how many bytes a call would raise the memory that is set aside for feeds.
+func Growth(state *engine.State, c *command.Call) int64 {
+	switch c.Spec.Name {
+	case "feed|create":
+		if d, err := planCreate(state, c.Args); err == nil {
+			return d.MaxBytes
+		}
+	case "feed|alter":
+		if f, d, err := planAlter(state, c.Args); err == nil {
+			return d.MaxBytes - f.MaxBytes
+		}
+	}
+	return 0
+}
+
+func feedCreate(tx *engine.Tx, c *command.Call, r command.Reply) error {
+	d, err := planCreate(tx.State, c.Args)
+	if err != nil {
+		return err
+	}
+	if !tx.ReserveLazily(int(d.MaxBytes), r) {
+		return errOOM
+	}
+	create(tx.State, d)
+	return nil
+}
+
+func feedAlter(tx *engine.Tx, c *command.Call, r command.Reply) error {
+	f, d, err := planAlter(tx.State, c.Args)
+	if err != nil {
+		return err
+	}
+	if !tx.ReserveLazily(int(d.MaxBytes-f.MaxBytes), r) {
+		return errOOM
+	}
+	Of(&tx.State.Data).redefine(tx, f, d)
+	return nil
+}
+
+func feedScan(tx *engine.Tx, c *command.Call, _ command.Reply) error {
+	s, f, err := find(tx.State, c.Args[2])
+	if err != nil {
+		return err
+	}
+	d := f.definition
+	d.ScanRequest = max(d.ScanRequest+1, tx.State.Now)
+	s.redefine(tx, f, d)
+	return nil
+}
+
+// redefine gives a feed another definition of the same scope. A new ScanRequest starts a scan.
+func (s *Set) redefine(tx *engine.Tx, f *feed, d definition) {
+	scans := d.ScanRequest != f.ScanRequest
+	f.definition = d
+	w := s.open(tx, f)
+	w.fit()
+	if scans {
+		w.beginScan(causeScan)
+	}
+	w.close()
+}
+
+func feedDrop(tx *engine.Tx, c *command.Call, _ command.Reply) error {
+	s, f, err := find(tx.State, c.Args[2])
+	if err == nil {
+		s.drop(tx, f)
+	}
+	return err
+}
+
+func feedList(tx *engine.Tx, _ *command.Call, r command.Reply) {
+	all := Of(&tx.State.Data).all()
+	r.Array(len(all))
+	for _, f := range all {
+		r.BulkString(f.Name)
+	}
+}
+
+// streamNames returns the name of a feed's stream in each shard.
+func (s *Set) streamNames(state *engine.State, f *feed) []string {
+	if s.shard == "" {
+		return []string{f.key}
+	}
+	var names []string
+	for _, shard := range state.Slots.Others() {
+		names = append(names, changefeed.StreamName(f.Name, shard))
+	}
+	if !state.Slots.Removed {
+		names = append(names, f.key)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// encodedShare is how many times its size a value may take while it is encoded.
+const encodedShare = 4
+
+// feedGet replies like XRANGE with one entry. Every later change of the key has a record after its ID.
+func feedGet(tx *engine.Tx, c *command.Call, r command.Reply) {
+	s, f, err := find(tx.State, c.Args[2])
+	key := c.Args[3]
+	if err == nil && !f.covers(tx.DB, store.UnsafeString(key)) {
+		err = fmt.Errorf("ERR feed %s does not cover that key in database %d", f.Name, tx.DB)
+	}
+	if err != nil {
+		r.Error(err.Error())
+		return
+	}
+	// A long read releases the lock, after which the feed may change.
+	id, epoch, copied := s.stream(f).Last, epochOf(tx.State.Slots), *f
+	rec := record{op: changefeed.OpDel, key: store.UnsafeString(key)}
+	if it := tx.Keyspace.Get(tx.HashOf(key), key); it != nil { // An expired key counts until its record is written.
+		size := int(it.CountedSize())
+		if !tx.AffordBytes(encodedShare*size) || !tx.Borrow(encodedShare*size, r) {
+			return
+		}
+		rec = wholeRecord(tx, new(encode.Encoder), &copied, it, min(store.StringBytesMax, math.MaxInt32))
+	}
+	if rec.op == changefeed.OpStale {
+		r.Error("ERR the value takes more than 512 MiB in a record")
+		return
+	}
+	rec.db, rec.cause = tx.DB, "get"
+	fields := new(recordFields).of(&rec, epoch)
+	r.Array(2)
+	r.BulkString(id.String())
+	r.Array(len(fields))
+	for _, field := range fields {
+		r.Bulk(field)
+	}
+}

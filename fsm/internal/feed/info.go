@@ -1,0 +1,60 @@
+package feed
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+)
+
+// feedInfo describes a feed. Everything from "stream" on is about this shard.
+func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
+	s, f, err := find(tx.State, c.Args[2])
+	if err != nil {
+		r.Error(err.Error())
+		return
+	}
+	st, status := s.stream(f), s.status(f, tx.Clock)
+	prefixes, onFull, scanned := make([]string, len(f.Prefixes)), "drop", int64(0)
+	for i, prefix := range f.Prefixes {
+		prefixes[i] = string(prefix)
+	}
+	if f.Refuses {
+		onFull = "refuse"
+	}
+	if f.Scan != nil {
+		scanned = f.Scan.Keys
+	}
+	replyMap(r,
+		"name", f.Name, "prefixes", prefixes, "db", int64(f.DB), "values", !f.NoValues, "old", f.Old, "whole", f.Whole,
+		"maxbytes", f.MaxBytes, "maxage", f.MaxAge, "onfull", onFull, "scanrate", f.ScanRate,
+		"streams", s.streamNames(tx.State, f), "stream", f.key, "length", status.Records, "bytes", status.Bytes,
+		"records-added", status.Added, "dropped-id", f.Horizon, "last-id", st.Last,
+		"history-seconds", status.HistoryMillis/1000, "scanning", status.Scanning, "scanned-keys", scanned,
+		"refusing", status.Refusing, "groups", status.Groups)
+}
+
+// replyMap replies with names and values. Flags are integers in both protocols, as in XINFO.
+func replyMap(r command.Reply, pairs ...any) {
+	r.Map(len(pairs) / 2)
+	for _, v := range pairs {
+		switch v := v.(type) {
+		case string:
+			r.BulkString(v)
+		case int64:
+			r.Int(v)
+		case bool:
+			r.Int(engine.BoolInt(v))
+		case stream.ID:
+			r.BulkString(v.String())
+		case []string:
+			engine.ReplyNames(v, r)
+		case []changefeed.GroupStatus:
+			r.Array(len(v))
+			for _, g := range v {
+				replyMap(r, "name", g.Name, "unread", g.Unread, "pending", g.Pending, "behind-bytes", g.BehindBytes,
+					"behind-ms", g.BehindMillis, "gap", g.Gap)
+			}
+		}
+	}
+}

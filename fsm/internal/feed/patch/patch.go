@@ -1,0 +1,104 @@
+// Package patch lets an executor say which part of a value it changes, so that a feed need not repeat the rest.
+//
+// The executor gets a Patch from engine.Tx.Patch after it has looked the key up and before it stores the value. It must
+// then report every change that it makes. All methods do nothing on a nil Patch, which is what an executor gets when no
+// feed needs one. They copy their arguments.
+package patch
+
+import "strings"
+
+// Patch lists the changes that one unit has made to one value.
+type Patch struct {
+	// Members are the fields, members or stream IDs that may have changed, or the items added to a Bloom filter.
+	Members []string
+	Splices []Splice
+	Ranges  []Range
+	// Lost is set once the changes have outgrown Room. The other fields are then incomplete.
+	Lost bool
+	// Room is how many more bytes the patches of the unit may take together.
+	Room *int64
+}
+
+// Splice replaces Removed elements of a list, from index At on, with Inserted.
+type Splice struct {
+	At, Removed int
+	Inserted    []string
+}
+
+// Range is the bytes [From, To) of a string.
+type Range struct{ From, To int }
+
+// elementBytes is about what a Patch takes for each change, besides its text.
+const elementBytes = 24
+
+func (p *Patch) takes(bytes int) bool {
+	if p == nil || p.Lost {
+		return false
+	}
+	*p.Room -= int64(bytes) + elementBytes
+	p.Lost = *p.Room < 0
+	return !p.Lost
+}
+
+// Member reports that an element may have been added, changed or removed.
+func (p *Patch) Member(name string) {
+	if p.takes(len(name)) {
+		p.Members = append(p.Members, strings.Clone(name))
+	}
+}
+
+// EveryMember calls Member for every step-th name, starting with the first.
+func (p *Patch) EveryMember(names [][]byte, step int) {
+	for i := 0; p != nil && i < len(names); i += step {
+		if p.takes(len(names[i])) {
+			p.Members = append(p.Members, string(names[i]))
+		}
+	}
+}
+
+// Remove reports that n elements of a list have been removed from index at on.
+func (p *Patch) Remove(at, n int) {
+	if n > 0 && p.takes(0) {
+		p.Splices = append(p.Splices, Splice{At: at, Removed: n})
+	}
+}
+
+// Insert reports that an element has been inserted into a list, where it now has the index at.
+func (p *Patch) Insert(at int, element []byte) {
+	if !p.takes(len(element)) {
+		return
+	}
+	if n := len(p.Splices); n == 0 || p.Splices[n-1].At+len(p.Splices[n-1].Inserted) != at {
+		p.Splices = append(p.Splices, Splice{At: at})
+	}
+	last := &p.Splices[len(p.Splices)-1]
+	last.Inserted = append(last.Inserted, string(element))
+}
+
+// Bytes reports that the bytes [from, to) of a string may have changed. Zeros that pad the string need no report.
+func (p *Patch) Bytes(from, to int) {
+	if p.takes(0) {
+		p.Ranges = append(p.Ranges, Range{from, to})
+	}
+}
+
+// Compare reports the differences between two versions of a string.
+func (p *Patch) Compare(was string, now []byte) {
+	for i := 0; p != nil && i < len(now); i++ {
+		from := i
+		for i < len(now) && (i >= len(was) || was[i] != now[i]) {
+			i++
+		}
+		if i > from {
+			p.Bytes(from, i)
+		}
+	}
+}
+
+// Append adds the changes that were made after those of p.
+func (p *Patch) Append(later *Patch) {
+	p.Members = append(p.Members, later.Members...)
+	p.Splices = append(p.Splices, later.Splices...)
+	p.Ranges = append(p.Ranges, later.Ranges...)
+	p.Lost = p.Lost || later.Lost
+}

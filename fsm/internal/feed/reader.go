@@ -1,0 +1,287 @@
+package feed
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+)
+
+// reading is a call on the stream of a feed, which is the argument at. The call has count such arguments.
+type reading struct {
+	*feed
+	stream    *store.Stream
+	args      [][]byte
+	at, count int
+}
+
+// readerCommands are the commands that work on the stream of a feed. Each may have a check that returns an error.
+var readerCommands = map[string]func(reading) string{
+	"xread": reading.checkRead, "xreadgroup": reading.checkGroupRead,
+	"xclaim": reading.checkClaim, "xautoclaim": reading.checkClaim,
+	"xrange": func(r reading) string { return r.checkRange(r.args[2]) }, "xlen": nil,
+	"xrevrange": func(r reading) string { return r.checkRange(r.args[3]) }, "xpending": nil,
+	"xgroup|create": reading.checkCreate, "xgroup|setid": reading.checkSetID, "xgroup|destroy": nil,
+	"xgroup|createconsumer": nil, "xgroup|delconsumer": nil, "xack": nil, "xnack": nil,
+	"xinfo|stream": nil, "xinfo|groups": nil, "xinfo|consumers": nil, "type": nil, "exists": nil,
+}
+
+func isReader(spec *command.Spec) bool {
+	_, listed := readerCommands[spec.Name]
+	return listed
+}
+
+// changesOnlyGroups reports whether a write command leaves the entries of its stream alone.
+func changesOnlyGroups(spec *command.Spec) bool { return spec.Group == "stream" && isReader(spec) }
+
+// Extend makes the reader commands of engine.Table work on the streams of feeds. It is called once, during package
+// initialization.
+func Extend() {
+	for name := range readerCommands {
+		cmd := engine.CommandOf(engine.Table.Get(name))
+		run := cmd.Run
+		cmd.Run = func(tx *engine.Tx, c *command.Call, r command.Reply) {
+			if changefeed.Mentioned(c.Args) && tx.HasLevel(engine.LevelFeeds) && !tx.Imports {
+				Of(&tx.State.Data).read(tx, c, run, r)
+			} else {
+				run(tx, c, r)
+			}
+		}
+	}
+}
+
+// Reads reports whether a call works on the streams of feeds, which are in no database and no slot.
+func (s *Set) Reads(spec *command.Spec, args [][]byte) bool {
+	if s == nil || !changefeed.Mentioned(args) || !isReader(spec) {
+		return false
+	}
+	refs, _ := spec.FindKeys(args)
+	return len(refs) > 0 && !slices.ContainsFunc(refs, func(ref command.KeyRef) bool { return s.withStream(args[ref.Pos]) == nil })
+}
+
+// read runs a reader command, some argument of which looks like the name of a feed's stream.
+func (s *Set) read(tx *engine.Tx, c *command.Call, run engine.Executor, r command.Reply) {
+	refs, _ := c.Spec.FindKeys(c.Args) // The executor rejects malformed arguments.
+	if !s.Reads(c.Spec, c.Args) {
+		if text := s.checkOrdinary(tx, c, refs); text != "" {
+			r.Error(text)
+		} else {
+			run(tx, c, r)
+		}
+		return
+	}
+	for _, ref := range refs {
+		if text := s.checkReader(tx, c, ref.Pos, len(refs)); text != "" {
+			r.Error(text)
+			return
+		}
+	}
+	if c.Spec.Parent != nil && c.Spec.Parent.Name == "xgroup" {
+		s.changeGroup(tx, c, run, r)
+		return
+	}
+	tx.InFeeds(func() { run(tx, c, r) })
+}
+
+// checkOrdinary returns an error if a call that is not on feeds alone names one, or what it takes for one. A consumer
+// must not wait in silence at a cluster that lacks its feed.
+func (s *Set) checkOrdinary(tx *engine.Tx, c *command.Call, refs []command.KeyRef) string {
+	for _, ref := range refs {
+		key := c.Args[ref.Pos]
+		if c.Spec.Group == "stream" && changefeed.IsStreamName(key) && s.withStream(key) == nil && !exists(tx, key) {
+			return s.errNoStream(string(key))
+		}
+	}
+	if slices.ContainsFunc(refs, func(ref command.KeyRef) bool { return s.withStream(c.Args[ref.Pos]) != nil }) {
+		return "ERR one command cannot name both feeds and ordinary keys"
+	}
+	return ""
+}
+
+// exists reports whether the selected database has a key. It has no side effects.
+func exists(tx *engine.Tx, key []byte) bool {
+	it := tx.Keyspace.Get(tx.HashOf(key), key)
+	return it != nil && !it.Expired(tx.Now)
+}
+
+func errNoFeed(name string) string {
+	return changefeed.CodeNoFeed + " there is no feed " + unicode15.Quote([]byte(name), nameBytesMax)
+}
+
+func (s *Set) errNoStream(key string) string {
+	name, _, _ := changefeed.ParseStreamName(key)
+	if s.named(name) == nil {
+		return errNoFeed(name)
+	}
+	return fmt.Sprintf("%s feed %s has no stream of that name here; FEED INFO lists the stream of each shard",
+		changefeed.CodeNoFeed, name)
+}
+
+// misuse returns an error if a command other than a reader's names the stream of a feed. A key of that name, which a
+// restore or an import may have brought, stays within reach.
+func (s *Set) misuse(tx *engine.Tx, c *command.Call) string {
+	if !changefeed.Mentioned(c.Args) || tx.Imports || isReader(c.Spec) || c.Spec.RunsScript() {
+		return ""
+	}
+	refs, _ := c.Spec.FindKeys(c.Args)
+	for _, ref := range refs {
+		if f := s.withStream(c.Args[ref.Pos]); f != nil && !exists(tx, c.Args[ref.Pos]) {
+			return fmt.Sprintf("ERR '%s' does not work on the stream of feed %s, which can only be read", c.Spec.Name, f.Name)
+		}
+	}
+	return ""
+}
+
+func (s *Set) checkReader(tx *engine.Tx, c *command.Call, at, count int) string {
+	f := s.withStream(c.Args[at])
+	// A blocked XREADGROUP was checked when it began, and does not know its user any more.
+	retried := tx.Write && (tx.Attempt == engine.AttemptRetry || tx.Attempt == engine.AttemptTimeout)
+	if !retried && c.Spec.Group == "stream" && !f.isReadableBy(tx) {
+		return "NOPERM this user may not read all keys of feed " + f.Name
+	}
+	if check := readerCommands[c.Spec.Name]; check != nil {
+		return check(reading{f, s.stream(f), c.Args, at, count})
+	}
+	return ""
+}
+
+func (f *feed) isReadableBy(tx *engine.Tx) bool {
+	if tx.Caller == nil {
+		return true
+	}
+	if len(f.Prefixes) == 0 {
+		return tx.Caller.MayReadPrefix("", f.DB)
+	}
+	return !slices.ContainsFunc(f.Prefixes, func(p []byte) bool { return !tx.Caller.MayReadPrefix(string(p), f.DB) })
+}
+
+// checkAfter returns an error unless the feed has everything that follows the ID in arg. 0 means the oldest record.
+func (r reading) checkAfter(arg []byte) string {
+	id, ok := stream.ParseID(arg, 0)
+	switch {
+	case !ok || id.IsZero():
+		return ""
+	case id.Compare(r.Horizon) < 0:
+		return r.errGap("has dropped records after " + id.String())
+	case bytes.IndexByte(arg, '-') >= 0 && r.isLost(id): // A time alone has no era.
+		return r.errGap("has lost " + id.String() + " in a recovery")
+	}
+	return ""
+}
+
+// isLost reports whether an ID is from the part of an earlier era that did not survive.
+func (f *feed) isLost(id stream.ID) bool {
+	survived := func(last stream.ID) bool { return eraOf(last) == eraOf(id) && id.Compare(last) <= 0 }
+	return eraOf(id) != f.Era && !slices.ContainsFunc(f.Ended, survived)
+}
+
+// errGap ends with the first ID that is kept, or with the one that the next record will follow.
+func (r reading) errGap(what string) string {
+	first := r.stream.Last
+	if r.stream.Size() > 0 {
+		first = r.stream.First()
+	}
+	return fmt.Sprintf("%s feed %s %s; it now starts at %s", changefeed.CodeGap, r.Name, what, first)
+}
+
+func (r reading) checkRead() string { return r.checkAfter(r.args[r.at+r.count]) }
+
+// checkRange checks the lower end of a range.
+func (r reading) checkRange(arg []byte) string {
+	if after, exclusive := bytes.CutPrefix(arg, []byte("(")); exclusive {
+		return r.checkAfter(after)
+	}
+	if id, ok := stream.ParseID(arg, 0); ok && id == r.Horizon && r.stream.Added > int64(r.stream.Size()) {
+		return r.errGap("has dropped " + id.String())
+	}
+	return r.checkAfter(arg)
+}
+
+func (r reading) checkGroupRead() string {
+	var name []byte
+	for i := 1; i+2 < r.at && !command.IsWord(r.args[i], "streams"); i++ {
+		if command.IsWord(r.args[i], "group") {
+			name = r.args[i+1]
+			i += 2
+		}
+	}
+	return r.checkGroup(name)
+}
+
+// checkClaim keeps a claim from discarding the pending entries whose records are gone.
+func (r reading) checkClaim() string { return r.checkGroup(r.args[2]) }
+
+func (r reading) checkGroup(name []byte) string {
+	if g := r.stream.Group(name); g != nil && r.hasGap(g) {
+		return r.errGap("has lost records of group " + unicode15.Quote(name, 64) + ", which needs XGROUP SETID")
+	}
+	return ""
+}
+
+func (r reading) checkCreate() string {
+	switch {
+	case r.stream.Group(r.args[3]) != nil:
+		return "" // Clients expect the executor's BUSYGROUP.
+	case r.stream.Groups.Len() >= groupsMax:
+		return fmt.Sprintf("ERR a feed has up to %d groups", groupsMax)
+	}
+	return r.checkSetID()
+}
+
+func (r reading) checkSetID() string { return r.checkAfter(r.args[4]) }
+
+// changeGroup runs a subcommand of XGROUP. Positioning a group ends its gap.
+func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r command.Reply) {
+	f, name, call := s.withStream(c.Args[2]), c.Args[3], *c
+	positions := c.Spec.Name == "xgroup|create" || c.Spec.Name == "xgroup|setid"
+	if positions {
+		if id, ok := stream.ParseID(c.Args[4], 0); ok && id.IsZero() || string(c.Args[4]) == "-" {
+			call.Args = slices.Clone(c.Args)
+			call.Args[4] = f.Horizon.AppendTo(nil)
+		}
+	}
+	outcome := errorWatcher{Reply: r}
+	tx.InFeeds(func() {
+		run(tx, &call, &outcome)
+		if positions && !outcome.failed {
+			s.forgetLost(tx, f, name)
+		}
+	})
+	if !outcome.failed && (positions || c.Spec.Name == "xgroup|destroy") {
+		f.Broken = slices.DeleteFunc(slices.Clone(f.Broken), func(other []byte) bool { return bytes.Equal(other, name) })
+	}
+}
+
+// forgetLost removes the pending entries of a group whose records have been dropped.
+func (s *Set) forgetLost(tx *engine.Tx, f *feed, name []byte) {
+	st := engine.Writable(tx, s.stream(f), store.NewStream)
+	g := st.WritableGroup(st.Group(name))
+	var lost []stream.ID
+	for p := range g.Pending(stream.ID{}) {
+		if p.ID.Compare(f.Horizon) > 0 {
+			break
+		}
+		lost = append(lost, p.ID)
+	}
+	for _, id := range lost {
+		g.Remove(id)
+	}
+	tx.StoreUnwatched(s.item(f), st)
+}
+
+// errorWatcher notices whether an executor fails.
+type errorWatcher struct {
+	command.Reply
+	failed bool
+}
+
+func (w *errorWatcher) Error(text string) {
+	w.failed = true
+	w.Reply.Error(text)
+}

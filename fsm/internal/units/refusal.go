@@ -1,0 +1,69 @@
+package units
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+)
+
+const errTxnDiscarded = "EXECABORT Transaction discarded because of: "
+
+// Lookup finds the command of a logged call, or returns nil.
+type Lookup func(args [][]byte) *command.Spec
+
+// bare returns a call as its executor gets it. Spec is nil if the state machine has nothing to do for it.
+func bare(c command.Call, lookup Lookup) command.Call {
+	_, c.Args, _ = acl.CutUser(c.Args)
+	c.Spec = lookup(c.Args)
+	return c
+}
+
+// NeedsMemory reports whether a unit is refused while the dataset is over maxmemory.
+func NeedsMemory(u *command.Unit, lookup Lookup) bool {
+	return slices.ContainsFunc(u.Calls, func(c command.Call) bool {
+		spec := bare(c, lookup).Spec
+		return spec != nil && spec.Is(command.DenyOOM)
+	})
+}
+
+// Refuse answers a unit with an error if memory or a feed is too full for it, and reports whether it did.
+func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool {
+	text := ""
+	if (tx.OOM || !Fits(tx, u)) && NeedsMemory(u, lookup) {
+		text = command.ErrOOM
+	} else if feeds := tx.State.Feeds; feeds != nil && !tx.Imports && feeds.Refusing() {
+		text = feedRefusal(feeds, u, lookup)
+	}
+	switch {
+	case text == "":
+		return false
+	case u.Txn:
+		r.Error(errTxnDiscarded + text) // An aborted transaction has no calls to count.
+	default:
+		engine.RejectCall(r, text)
+	}
+	return true
+}
+
+func feedRefusal(feeds engine.Feeds, u *command.Unit, lookup Lookup) (text string) {
+	for i := 0; i < len(u.Calls) && text == ""; i++ {
+		if c := bare(u.Calls[i], lookup); c.Spec != nil {
+			text = feeds.Refusal(&c)
+		}
+	}
+	return text
+}
+
+// AbortTxn replaces the reply of a transaction that has run out of memory with an error. If r cannot take back what it
+// was given, the remaining calls get that error instead.
+func AbortTxn(rewinder command.Rewinder, r command.Reply, remaining int) {
+	if rewinder != nil {
+		rewinder.RewindTxn()
+		remaining = 1
+	}
+	for range remaining {
+		r.Error(errTxnDiscarded + command.ErrOOM)
+	}
+}

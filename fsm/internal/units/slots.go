@@ -1,0 +1,33 @@
+package units
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+)
+
+// Slot is command.Spec.Slot, except that the stream of a feed is in no slot.
+func Slot(s *engine.State, spec *command.Spec, args [][]byte) int {
+	if feed.Of(&s.Data).Reads(spec, args) {
+		return command.NoSlot
+	}
+	return spec.Slot(args)
+}
+
+// TxnSlot returns the slot of a transaction's calls, and whether one of them is a flush. It fills in missing specs.
+func TxnSlot(s *engine.State, calls []command.Call, lookup Lookup) (slot int, flushes bool) {
+	slot = command.NoSlot
+	for i := range calls {
+		c := &calls[i]
+		_, args, _ := acl.CutUser(c.Args)
+		if c.Spec == nil && len(args) > 0 {
+			c.Spec = lookup(args)
+		}
+		if c.Spec != nil && c.Spec.ArityOK(len(args)) {
+			slot = command.JoinSlots(slot, Slot(s, c.Spec, args))
+			flushes = flushes || c.Spec.Name == "flushdb" || c.Spec.Name == "flushall"
+		}
+	}
+	return slot, flushes
+}

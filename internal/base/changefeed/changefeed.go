@@ -1,0 +1,101 @@
+// Package changefeed has what the state machine, the server and consumers share about change feeds (docs/FEEDS.md): the
+// names of their streams, the vocabulary of their records, and their status.
+package changefeed
+
+import "strings"
+
+const (
+	// StreamPrefix begins the name of every feed's stream.
+	StreamPrefix = "__feed__:"
+	// Level is the cluster level that introduced feeds.
+	Level = 12
+)
+
+// StreamName returns the name of a feed's stream. shard is empty in a cluster without other shards.
+func StreamName(feed, shard string) string {
+	if shard == "" {
+		return StreamPrefix + feed
+	}
+	return StreamPrefix + feed + ":" + shard
+}
+
+// ParseStreamName reverses StreamName. ok is false for the name of an ordinary key.
+func ParseStreamName(name string) (feed, shard string, ok bool) {
+	rest, ok := strings.CutPrefix(name, StreamPrefix)
+	feed, shard, _ = strings.Cut(rest, ":")
+	return feed, shard, ok
+}
+
+// IsStreamName reports whether an argument begins with StreamPrefix.
+func IsStreamName(arg []byte) bool {
+	return len(arg) >= len(StreamPrefix) && string(arg[:len(StreamPrefix)]) == StreamPrefix
+}
+
+// Mentioned reports whether any argument of a call could name a feed's stream. It is cheap enough for every call.
+func Mentioned(args [][]byte) bool {
+	for _, arg := range args {
+		if IsStreamName(arg) {
+			return true
+		}
+	}
+	return false
+}
+
+// The values of a record's field "op".
+const (
+	OpPut       = "put"
+	OpPatch     = "patch"
+	OpTTL       = "ttl"
+	OpDel       = "del"
+	OpStale     = "stale"
+	OpFlush     = "flush"
+	OpScanBegin = "scan-begin"
+	OpScanEnd   = "scan-end"
+	OpSlotsOut  = "slots-out"
+	OpSlotsIn   = "slots-in"
+)
+
+// The codes of the errors that concern feeds.
+const (
+	CodeGap    = "FEEDGAP"  // the reader has missed records
+	CodeFull   = "FEEDFULL" // a write was refused because a group is too far behind
+	CodeNoFeed = "NOFEED"   // no feed has that name
+)
+
+// Details is the value, in JSON, of the records that are not about one key.
+type Details struct {
+	// Slots has the hash slots that the record covers, such as "0-99,200". It is empty without shards.
+	Slots string `json:"slots,omitempty"`
+	// Shard is the other side of a move. For slots-in, After is the ID of slots-out in that shard's stream.
+	Shard string `json:"shard,omitempty"`
+	After string `json:"after,omitempty"`
+}
+
+// Status describes a feed in one shard.
+type Status struct {
+	Name string `json:"name"`
+	// Records and Bytes are what it holds now. Added counts all records since it was created.
+	Records  int64 `json:"records"`
+	Bytes    int64 `json:"bytes"`
+	MaxBytes int64 `json:"max_bytes"`
+	Added    int64 `json:"added"`
+	// HistoryMillis estimates how long a record is kept at the recent rate of writes. It is 0 if that is unknown.
+	HistoryMillis int64 `json:"history_ms"`
+	Scanning      bool  `json:"scanning,omitempty"`
+	// Refusing is set while writes to the feed's keys are refused.
+	Refusing bool          `json:"refusing,omitempty"`
+	Groups   []GroupStatus `json:"groups,omitempty"`
+}
+
+// GroupStatus describes a consumer group of a feed.
+type GroupStatus struct {
+	Name string `json:"name"`
+	// Unread counts the kept records that the group has not been given, and Pending those it has not acknowledged.
+	Unread  int64 `json:"unread"`
+	Pending int64 `json:"pending"`
+	// BehindBytes is the size of the records from the oldest of those on, and BehindMillis is the age of that one.
+	BehindBytes  int64 `json:"behind_bytes"`
+	BehindMillis int64 `json:"behind_ms"`
+	// Gap is set if the group has lost records, and gets CodeGap.
+	Gap bool `json:"gap,omitempty"`
+}
