@@ -102,7 +102,6 @@ func Open(cfg Config) (*Node, error) {
 	n.life.Go(n.watchLeadership)
 	n.everyTick(n.writesInflight, n.checkHangs)
 	n.everyTick(n.expirer.DueSoon, n.cron)
-	n.everyTick(n.feeds.DueSoon, n.feeds.Cycle)
 	n.everyTick(n.applier.guard.Busy, n.applier.guard.Watch)
 	return n, nil
 }

@@ -35,7 +35,6 @@ type services struct {
 	levels    *levels.Gate
 	evictor   *evict.Evictor
 	expirer   *expire.Expirer
-	feeds     feeds.Driver
 	peerDisks *diskpeers.Table
 	slowDisk  *disklatency.Watcher
 	compactor *compaction.Compactor
@@ -92,7 +91,6 @@ func (n *Node) newServices() {
 		RedisVersion: c.RedisVersion,
 	})
 	n.expirer = expire.New(h, m, n.life)
-	n.feeds = feeds.Driver{Host: h, Machine: m}
 	cache, _ := c.Storage.(capability.Cacher)
 	n.indexer = indexer.New(m, n.life, pace, cache)
 	n.slowDisk = disklatency.NewWatcher(disklatency.Config{
@@ -145,6 +143,8 @@ func (n *Node) startServices() {
 		p.Handle(peerrpc.MethodArchive, n.archiver.HandleStatus)
 		n.life.Go(n.archiver.Run)
 	}
+	driver := feeds.Driver{Host: dataHost{n}, Machine: n.machine}
+	n.everyTick(driver.DueSoon, driver.Cycle)
 	inherited := n.raft.LastIndex()
 	n.life.Go(func() { n.indexer.Run(inherited) })
 	if cache, ok := n.cfg.Storage.(capability.Cacher); ok {

@@ -105,7 +105,7 @@ func New() *Machine {
 	m.exports = slotmove.NewExports(&m.core, &m.mu)
 	m.SetEviction(engine.Eviction{})
 	m.core.Search = &m.search.Set
-	m.core.MakeRoom = func(bytes int64) { m.search.MakeRoom(&m.core, bytes) }
+	m.core.Heap.MakeRoom = func(bytes int64) { m.search.MakeRoom(&m.core, bytes) }
 	m.search.Limit(0)
 	return m
 }

@@ -56,6 +56,7 @@ func largeMachine(t *testing.T) *Machine {
 	each(1, "FT.CREATE index PREFIX 1 doc SCHEMA t TEXT g TAG")
 	each(2000, "HSET doc# t w# g #")
 	each(1, "FT.SYNUPDATE index group"+numbered(3000, "s#"))
+	each(1, "FEED CREATE feed PREFIX 1 blob MAXBYTES 64kb")
 	each(1, "FT.DICTADD words"+numbered(5000, "w#"))
 	each(2000, "FT.SUGADD suggestions w# 1")
 	each(1, "SADD few m1 m2")
@@ -99,6 +100,7 @@ var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j IND
 	"CF.COUNT cuckoo "+strings.Repeat("x", 2<<20)+";CMS.QUERY cms"+numbered(2000, "#")+";TOPK.LIST topk WITHCOUNT;"+
 	"TOPK.QUERY topk"+numbered(100, "#")+";TOPK.COUNT topk"+numbered(100, "#")+";TDIGEST.QUANTILE td 0;TDIGEST.CDF td 1;"+
 	"TDIGEST.RANK td 1;TDIGEST.REVRANK td 1;TDIGEST.BYRANK td 0;TDIGEST.BYREVRANK td 0;TDIGEST.TRIMMED_MEAN td 0 1;"+
+	"FEED GET feed blob;"+
 	"KEYS *;SCAN 0 COUNT 100000;SORT list LIMIT 0 9 BY nosort;SORT_RO set ALPHA GET k*;"+
 	"DUMP zset;GET blob;MGET blob text;DIGEST blob;GETRANGE blob 0 -1;SUBSTR blob 0 -1;BITCOUNT blob;BITPOS blob 1;"+
 	"LCS text text;PFCOUNT"+strings.Repeat(" hll", 11)+";HGETALL hash;HKEYS hash;HVALS hash;HGET wide f;HMGET wide f;"+
@@ -114,7 +116,8 @@ var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j IND
 	"EVAL_RO "+keysScript+" 0;EVALSHA "+script.SHA(keysScript)+" 0;EVALSHA_RO "+script.SHA(keysScript)+" 0", ";")
 
 // boundedReads take a time that depends on their arguments, or at most logarithmically on the data.
-const boundedReads = "clusterscan strlen getbit bitfield_ro hlen hstrlen hexists httl hpttl hexpiretime hpexpiretime llen " +
+const boundedReads = "feed|list feed|info " +
+	"clusterscan strlen getbit bitfield_ro hlen hstrlen hexists httl hpttl hexpiretime hpexpiretime llen " +
 	"sismember smismember scard zcard zscore zmscore zrank zrevrank zcount zlexcount xlen exists touch type ttl pttl " +
 	"expiretime pexpiretime geodist geohash geopos object|encoding object|freq object|idletime object|refcount " +
 	"memory|usage ft.suglen bf.card bf.info bf.debug cf.info cf.debug cms.info topk.info tdigest.min tdigest.max tdigest.info"

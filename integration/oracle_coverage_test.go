@@ -16,6 +16,8 @@ var notCompared = map[string]string{
 	"they need Redis 8.10, so TestRandomEmulated compares them with their definitions in older commands": `lmovem
 		blmovem sdiffcard sunioncard`,
 
+	"no other server has feeds": `feed feed|alter feed|create feed|drop feed|get feed|help feed|info feed|list feed|scan`,
+
 	"no server that the tests can install has RedisJSON": `
 		json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear json.debug
 		json.debug|help json.debug|memory json.del json.forget json.get json.merge json.mget json.mset json.numincrby

@@ -26,12 +26,12 @@ func (m *State) noteCall(c *command.Call) {
 
 // noteWrite precedes an allocation by an entry. working is the memory that its call has asked for so far.
 func (m *State) noteWrite(bytes, working int64) {
-	if m.written += bytes; m.written < relieveBytes {
+	if m.Heap.written += bytes; m.Heap.written < relieveBytes {
 		return
 	}
-	if m.MakeRoom != nil {
-		m.MakeRoom(max(bytes, working))
+	if m.Heap.MakeRoom != nil {
+		m.Heap.MakeRoom(max(bytes, working))
 	}
-	heaproom.Relieve(m.written, bytes)
-	m.written = 0
+	heaproom.Relieve(m.Heap.written, bytes)
+	m.Heap.written = 0
 }

@@ -67,8 +67,12 @@ type State struct {
 	Owner any
 	// Search has this node's indexes, of a package that imports this one.
 	Search any
-	// MakeRoom, if not nil, frees what only this node holds, so that the data can grow by the given bytes. It must not
-	// change what a command does.
+	Heap   Heap
+}
+
+// Heap connects the entries to this node's memory. It must not change what a command does.
+type Heap struct {
+	// MakeRoom, if not nil, frees what only this node holds, so that the data can grow by the given bytes.
 	MakeRoom func(bytes int64)
 	// written is what entries have allocated since heaproom.Relieve was told.
 	written int64

@@ -30,8 +30,8 @@ var Type = &datatype.Type{Containers: []engine.Container{{
 	},
 	Subs: []engine.Command{
 		admin("feed|create name [PREFIX prefixes(count prefix...)] [DB db] [OLD] [NOVALUES] "+alterable, -3,
-			command.DenyOOM, feedCreate, "Creates a feed of the changes of some keys.").Amplifying(),
-		admin("feed|alter name [former(OLD | NOOLD)] "+alterable, -4, 0, feedAlter, "Changes the options of a feed.").Amplifying(),
+			command.DenyOOM, feedCreate, "Creates a feed of the changes of some keys."),
+		admin("feed|alter name [former(OLD | NOOLD)] "+alterable, -4, 0, feedAlter, "Changes the options of a feed."),
 		admin("feed|drop name", 3, 0, feedDrop, "Removes a feed with its records and groups."),
 		admin("feed|scan name", 3, 0, feedScan, "Adds a record for each key that exists, while writes go on."),
 		{Spec: spec("feed|list", 2, command.ReadOnly, "Returns the names of all feeds."), Run: feedList},

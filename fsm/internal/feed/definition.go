@@ -130,7 +130,7 @@ func (d *definition) cutPrefixes(args [][]byte) (rest [][]byte, err error) {
 	for _, prefix := range added {
 		d.Prefixes = append(d.Prefixes, append([]byte{}, prefix...))
 	}
-	slices.SortFunc(d.Prefixes, slices.Compare)
+	slices.SortStableFunc(d.Prefixes, slices.Compare)
 	d.Prefixes = slices.CompactFunc(d.Prefixes, slices.Equal)
 	return args[1+count:], nil
 }

@@ -1,5 +1,5 @@
-// Package feed implements change feeds (docs/adr/0059, docs/FEEDS.md). Everything here is replicated state or a function
-// of it, and runs under the machine's lock.
+// Package feed implements change feeds (docs/adr/0059, docs/FEEDS.md). Everything here is replicated state or a
+// function of it, and runs under the machine's lock.
 //
 // A feed is a definition and a stream. The streams live in a keyspace of their own, where the ordinary executors of the
 // stream commands read them, behind the checks of reader.go.

@@ -106,7 +106,7 @@ func create(state *engine.State, d definition) *feed {
 	st.Last = f.Horizon
 	s.put(&state.Data, state.Gen, f, st)
 	s.feeds = append(s.feeds, f)
-	slices.SortFunc(s.feeds, func(a, b *feed) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(s.feeds, func(a, b *feed) int { return strings.Compare(a.Name, b.Name) })
 	return f
 }
 

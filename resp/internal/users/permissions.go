@@ -79,8 +79,8 @@ func RevokedText(d acl.Denial) string {
 		"This command is no longer allowed for the following reason: " + revokedReasons[d.Reason]
 }
 
-// ArgsForLog returns the arguments to write to the log. Scripts, SORT, search and the readers of feeds carry their user,
-// because the state machine has to check what they access.
+// ArgsForLog returns the arguments to write to the log. Scripts, SORT, search and the readers of feeds carry their
+// user, because the state machine has to check what they access.
 func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]byte) [][]byte {
 	if s.Rights == nil && r.renames == nil {
 		return args

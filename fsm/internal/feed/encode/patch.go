@@ -147,12 +147,12 @@ func sortedIDs(names []string) []stream.ID {
 		ids[i].Ms, _ = strconv.ParseUint(ms, 10, 64)
 		ids[i].Seq, _ = strconv.ParseUint(seq, 10, 64)
 	}
-	slices.SortFunc(ids, stream.ID.Compare)
+	slices.SortStableFunc(ids, stream.ID.Compare)
 	return ids
 }
 
 func (w *writer) stringPatch(v store.Value, ranges []patch.Range) {
-	slices.SortFunc(ranges, func(a, b patch.Range) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(ranges, func(a, b patch.Range) int { return cmp.Compare(a.From, b.From) })
 	w.raw(`{"length":`)
 	w.integer(int64(v.Len()))
 	w.raw(`,"ranges":[`)
