@@ -52,6 +52,10 @@ func (l *Log) Copy() Log {
 	return c
 }
 
+// A log of longLogNodes nodes allocates its next one whole. Growing it step by step would make five times its size of
+// garbage, and the spare room no longer matters.
+const longLogNodes = 16
+
 // Append copies an entry to the end. id must exceed all existing IDs, and fields alternates names and values.
 func (l *Log) Append(id ID, fields [][]byte) {
 	bytes := 0
@@ -59,8 +63,12 @@ func (l *Log) Append(id ID, fields [][]byte) {
 		bytes += len(f)
 	}
 	if l.tail.Used == 0 || l.tail.full(bytes) {
+		filled := len(l.tail.Packed)
 		l.closeTail()
 		l.tail = newNode(id, fields)
+		if l.nodes.Len() >= longLogNodes && filled > nodeBytesMax/2 {
+			l.tail.Packed = make([]byte, 0, nodeBytesMax)
+		}
 		l.bytes += len(l.tail.Names)
 	}
 	l.bytes -= len(l.tail.Packed)
@@ -82,7 +90,9 @@ func (l *Log) TryAppend(id ID, fields [][]byte) bool {
 func (l *Log) closeTail() {
 	if l.tail.Used > 0 {
 		closed := l.tail
-		closed.Packed = slices.Clone(closed.Packed) // Drop the spare capacity.
+		if spare := cap(closed.Packed) - len(closed.Packed); spare == 0 || spare > len(closed.Packed)/8 {
+			closed.Packed = slices.Clone(closed.Packed) // A clipped slice may hide spare capacity too.
+		}
 		l.nodes.Set(&closed)
 		l.tail = Node{}
 	}

@@ -4,6 +4,7 @@ package encode
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"math"
 	"strconv"
 	"unicode/utf8"
@@ -33,8 +34,8 @@ type writer struct {
 	buf    []byte
 	limit  int
 	base64 bool
-	// binary is set if a string was not UTF-8, and tooLarge if one did not fit. Either stops the writing.
-	binary, tooLarge bool
+	// notText is set if a string was not UTF-8, and tooLarge if one did not fit. Either stops the writing.
+	notText, tooLarge bool
 }
 
 const retainBytesMax = 64 << 10 // a larger buffer is not used again
@@ -58,7 +59,7 @@ func (e *Encoder) run(limit int, write func()) (_ Value, fits bool) {
 		e.out.reset(limit, base64)
 		e.deadlines.reset(limit, base64)
 		write()
-		if !e.out.binary {
+		if !e.out.notText {
 			break
 		}
 	}
@@ -69,7 +70,7 @@ func (e *Encoder) run(limit int, write func()) (_ Value, fits bool) {
 	return v, !e.out.stopped() && !e.deadlines.stopped() && v.Size() <= limit
 }
 
-func (w *writer) stopped() bool { return w.binary || w.tooLarge || len(w.buf) > w.limit }
+func (w *writer) stopped() bool { return w.notText || w.tooLarge || len(w.buf) > w.limit }
 
 // admits reports whether that many more bytes fit.
 func (w *writer) admits(bytes int) bool {
@@ -105,11 +106,32 @@ func (w *writer) text(s string) {
 		w.raw(`"`)
 		w.buf = base64.StdEncoding.AppendEncode(w.buf, store.UnsafeBytes(s))
 		w.raw(`"`)
+	case isPlain(s):
+		w.buf = append(append(append(w.buf, '"'), s...), '"')
 	case utf8.ValidString(s):
 		w.quote(s)
 	default:
-		w.binary = true
+		w.notText = true
 	}
+}
+
+// isPlain reports whether a string is ASCII that needs no escapes, as most are. It looks at eight bytes at a time.
+func isPlain(s string) bool {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	rest := store.UnsafeBytes(s)
+	for ; len(rest) >= 8; rest = rest[8:] {
+		word := binary.LittleEndian.Uint64(rest)
+		controls, quotes, backslashes := word-ones*' ', (word^ones*'"')-ones, (word^ones*'\\')-ones
+		if (word|controls|quotes|backslashes)&highBits != 0 {
+			return false
+		}
+	}
+	for _, c := range rest {
+		if c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
+			return false
+		}
+	}
+	return true
 }
 
 // quote writes a JSON string. It escapes only what JSON requires.

@@ -27,10 +27,24 @@ func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Valu
 	if v.Kind().InModule() {
 		return dump(v, c, limit, rules)
 	}
-	if c.Size() > limit/elementBytesMin {
+	if c.Size() > limit/elementBytesMin || leastBytes(c) > limit {
 		return Value{}, false
 	}
 	return e.run(limit, func() { e.collection(c) })
+}
+
+// leastBytes returns a lower bound of a collection's size in JSON. It spares most changes of a large value the attempt.
+func leastBytes(c store.Collection) int {
+	switch c := c.(type) {
+	case *store.Hash:
+		if !c.Fields.Big() {
+			return c.Fields.ListpackBytes()
+		}
+		return c.Size() * 2 * elementBytesMin
+	case *store.List:
+		return c.Elems.Bytes() / 2
+	}
+	return 0
 }
 
 func (e *Encoder) wholeString(v store.Value, limit int) (_ Value, fits bool) {
