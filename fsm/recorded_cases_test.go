@@ -38,6 +38,13 @@ var recordedCases = []struct {
 	{chapterOfMath, recordMath},
 	{"regular expressions", recordPatterns},
 	{"filters of indexes", recordFilters},
+	{"records of feeds", recordFeedValues},
+	{"limits of feeds", recordFeedLimits},
+	{"feeds and an import", withFeed(recordImport)},
+	{"feeds and a restore", withFeed(recordRestore)},
+	{"feeds and removals", withFeed(recordRemovals)},
+	{"feeds and blocked calls", withFeed(recordBlocked)},
+	{"feeds of a shard", recordFeedOfShard},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.
