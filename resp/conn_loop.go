@@ -1,12 +1,12 @@
 package resp
 
 import (
-	"runtime"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
@@ -92,7 +92,7 @@ const loopsMax = 8
 // startLoops starts an event loop for every two cores, or none if the platform has no poller. A loop reads on one core
 // while it replies on another, and more loops would only make batches and read-index rounds smaller.
 func startLoops(s *Server) (loops []*eventLoop) {
-	for range min((runtime.GOMAXPROCS(0)+1)/2, loopsMax) {
+	for range min((sparethread.Regular()+1)/2, loopsMax) {
 		p, err := netpoll.New()
 		if err != nil {
 			s.log.Debug("no event loop; connections have goroutines", "err", err)

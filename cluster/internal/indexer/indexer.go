@@ -6,7 +6,6 @@ package indexer
 import (
 	"context"
 	"io"
-	"runtime"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
@@ -14,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
 
 // Machine is the state machine. fsm.Machine describes the methods.
@@ -75,7 +75,7 @@ func (x *Indexer) Run(inherited uint64) {
 
 // pace leaves pauses on a node that has one thread, because Go does not look at the network while all threads are busy.
 func pace() pacer.Pace {
-	if runtime.GOMAXPROCS(0) == 1 {
+	if sparethread.Regular() == 1 {
 		return pacer.Awaited
 	}
 	return pacer.Eager

@@ -1,5 +1,5 @@
-// Package gctuner adjusts GOGC to the size of the heap. Its settings are process-wide, so only the server command calls
-// it.
+// Package gctuner adjusts GOGC to the size of the heap, and starts the collections of a large one. Its settings are
+// process-wide, so only the server command calls it.
 //
 // By default the heap doubles between collections. A large dataset would then need twice its size in memory, while a
 // heap of a few megabytes would be collected dozens of times a second under load. The percentage therefore falls as the
@@ -83,26 +83,31 @@ func HeapLimit(machine int64) int64 {
 	return heap
 }
 
-// Run adjusts GOGC until ctx ends, and then restores it. dataBytes returns the size of the dataset, or 0 if that is
-// unknown. Run does nothing if the operator has set GOGC. GOMEMLIMIT still applies.
-func Run(ctx context.Context, dataBytes func() uint64) {
+// Node is what the tuner knows of the node.
+type Node struct {
+	DataBytes uint64 // the size of the dataset, or 0 if that is unknown
+	Leading   bool
+}
+
+// Run adjusts GOGC until ctx ends, and then restores it. It does nothing if the operator has set GOGC. GOMEMLIMIT still
+// applies.
+func Run(ctx context.Context, node func() Node) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	collected := make(chan struct{}, 1)
 	stop := notifyAfterGC(collected)
 	defer stop()
-	was := debug.SetGCPercent(percentFor(liveBytes(), sumMetrics(scannedBytes)))
-	defer debug.SetGCPercent(was)
-	defer setPercent(0)
+	defer takeOver(percentFor(liveBytes(), sumMetrics(scannedBytes)))()
 	var r idleDetector
-	var base baseline
-	var idleCheck, growthCheck <-chan time.Time // nil while the node is idle, to avoid wakeups
-	for percent := 0; ; {
+	t := tuner{collector: newCollector(0)}
+	var idleCheck, heapCheck <-chan time.Time // nil while a node with little data is idle, to avoid wakeups
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-growthCheck:
+		case <-heapCheck:
+		case <-burstBegan:
 		case <-collected:
 			r.allocated, idleCheck = sumMetrics(allocatedBytes), time.After(idleAfter)
 		case now := <-idleCheck:
@@ -116,17 +121,38 @@ func Run(ctx context.Context, dataBytes func() uint64) {
 				r.released = now
 			}
 		}
-		data := dataBytes()
-		base.update(data)
-		if next := base.percent(data, sumMetrics(objectBytes)); worthChanging(percent, next) {
-			percent = next
-			setPercent(percent)
-		}
-		growthCheck = nil
-		if idleCheck != nil && base.live >= growthHeapMin {
-			growthCheck = time.After(growthPeriod)
-		}
+		heapCheck = t.tune(node)
 	}
+}
+
+// tuner is the state of Run.
+type tuner struct {
+	base      baseline
+	collector collector
+	allocated uint64 // bytes when it last looked
+}
+
+// tune collects if that is due, and sets GOGC. It returns when to look again, or nil if the next collection is soon
+// enough.
+func (t *tuner) tune(node func() Node) <-chan time.Time {
+	data, heap := node().DataBytes, sumMetrics(objectBytes)
+	t.base.update(data, heap)
+	live, allowance := t.base.estimate(data)
+	if (t.base.large() || relaxed()) && t.collector.due(float64(heap)-live, allowance) {
+		t.collector.collect(node().Leading)
+		data, heap = node().DataBytes, sumMetrics(objectBytes)
+		t.base.update(data, heap)
+	}
+	setPercent(t.base.percent(data))
+	before := t.allocated
+	t.allocated = sumMetrics(allocatedBytes)
+	switch {
+	case relaxed(), t.base.large() && t.allocated-before >= quietBytesMax:
+		return time.After(busyPeriod)
+	case t.base.large():
+		return time.After(quietPeriod)
+	}
+	return nil
 }
 
 const (

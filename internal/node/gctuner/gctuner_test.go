@@ -34,33 +34,42 @@ func TestFewPointersNeedLessRoom(t *testing.T) {
 
 func TestGrowthIsNotGarbage(t *testing.T) {
 	for _, tc := range []struct {
-		what                    string
-		live, before, now, heap uint64 // MiB
-		want                    int
+		what                        string
+		live, before, now, estimate uint64 // MiB
+		percent                     int
 	}{
-		{"unchanged data", 1000, 1000, 1000, 1000, 45},
-		{"fewer data", 1000, 1000, 10, 1000, 45},
-		{"twice the data and little garbage", 1000, 1000, 2000, 2800, 252},
-		{"twice the data and much garbage", 1000, 1000, 2000, 2850, 190},
-		{"twice the data, whose size is overstated", 1000, 3000, 6000, 2850, 190},
-		{"three times the data, which were a tenth of the heap", 1000, 100, 300, 1700, 74},
-		{"implausible growth", 1000, 1000, 1 << 20, 4300, 335},
-		{"a small heap", 100, 100, 200, 200, 80},
+		{"unchanged data", 1000, 1000, 1000, 1000, 65},
+		{"fewer data", 1000, 1000, 10, 1000, 65},
+		{"twice the data", 1000, 1000, 2000, 2000, 276},
+		{"twice the data, whose size is overstated", 1000, 3000, 6000, 2000, 276},
+		{"three times the data, which were a tenth of the heap", 1000, 100, 300, 1200, 107},
+		{"implausible growth", 1000, 1000, 1 << 20, 3000, 486},
+		{"a small heap", 100, 100, 200, 100, 80},
 	} {
 		b := baseline{live: tc.live * mib, scanned: tc.live * mib, data: tc.before * mib}
-		if got := b.percent(tc.now*mib, tc.heap*mib); got != tc.want {
-			t.Errorf("%s: %d %%, want %d", tc.what, got, tc.want)
+		live, _ := b.estimate(tc.now * mib)
+		if percent := b.percent(tc.now * mib); live != float64(tc.estimate*mib) || percent != tc.percent {
+			t.Errorf("%s: %v MiB and %d %%, want %d and %d", tc.what, live/mib, percent, tc.estimate, tc.percent)
 		}
 	}
 }
 
-func TestCollectionResetsGrowth(t *testing.T) {
+func TestWhatResetsGrowth(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	var b baseline
-	b.update(mib)
+	b.update(mib, 0)
+	b.update(2*mib, b.live+mib)
+	if b.data != mib {
+		t.Errorf("after new keys, growth is counted from %d bytes", b.data)
+	}
 	runtime.GC()
-	b.update(2 * mib)
+	b.update(2*mib, b.live+mib)
 	if b.data != 2*mib {
-		t.Errorf("growth is counted from %d bytes", b.data)
+		t.Errorf("after a collection, growth is counted from %d bytes", b.data)
+	}
+	b.update(500*mib, b.live+mib)
+	if b.data != 500*mib {
+		t.Errorf("after a snapshot was loaded, growth is counted from %d bytes", b.data)
 	}
 }
 
@@ -112,18 +121,18 @@ func TestRunFollowsHeapSize(t *testing.T) {
 	defer debug.SetGCPercent(was)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
-	go func() { Run(ctx, func() uint64 { return 0 }); close(ended) }()
+	go func() { Run(ctx, func() Node { return Node{} }); close(ended) }()
 
 	await(t, "few collections of a small heap", func(percent int) bool { return percent > 100 })
 	ballast := make([]byte, 256*mib)
-	await(t, "little garbage beside a big heap", func(percent int) bool { return percent <= 45 })
+	await(t, "little garbage beside a big heap", func(percent int) bool { return percent <= 45*backstopPercent/100 })
 	runtime.KeepAlive(ballast)
 	ballast = nil
 	await(t, "few collections again", func(percent int) bool { return percent > 100 })
 
 	cancel()
 	<-ended
-	if got := gogc(); got != 100 {
+	if got := percentInForce(); got != 100 {
 		t.Errorf("GOGC is %d afterwards, want 100", got)
 	}
 }
@@ -133,7 +142,7 @@ func TestTheOperatorsGOGCStands(t *testing.T) {
 	was := debug.SetGCPercent(70)
 	defer debug.SetGCPercent(was)
 	Run(t.Context(), nil) // returns at once
-	if got := gogc(); got != 70 {
+	if got := percentInForce(); got != 70 {
 		t.Errorf("GOGC is %d, want 70", got)
 	}
 }
@@ -141,15 +150,15 @@ func TestTheOperatorsGOGCStands(t *testing.T) {
 // await forces collections until GOGC satisfies the condition. The tuner reacts asynchronously.
 func await(t *testing.T, what string, holds func(percent int) bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !holds(gogc()); {
+	for deadline := time.Now().Add(30 * time.Second); !holds(percentInForce()); {
 		if time.Now().After(deadline) {
-			t.Fatalf("no %s: GOGC is %d with %d bytes alive", what, gogc(), liveBytes())
+			t.Fatalf("no %s: GOGC is %d with %d bytes alive", what, percentInForce(), liveBytes())
 		}
 		runtime.GC()
 	}
 }
 
-func gogc() int { return int(sumMetrics("/gc/gogc:percent")) }
+func percentInForce() int { return int(sumMetrics("/gc/gogc:percent")) }
 
 func TestMemoryLimit(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))

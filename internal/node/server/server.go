@@ -60,7 +60,10 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
 	var started atomic.Pointer[server]
 	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
-	go gctuner.Run(ctx, func() uint64 { return started.Load().dataBytes() })
+	go gctuner.Run(ctx, func() gctuner.Node {
+		s := started.Load()
+		return gctuner.Node{DataBytes: s.dataBytes(), Leading: s != nil && s.node.Leading()}
+	})
 	dataBytes := func() int64 { return int64(started.Load().dataBytes()) }
 	defer heaproom.Watch(gctuner.HeapLimit(sysinfo.MachineMemory()), dataBytes)()
 	signals := make(chan os.Signal, 2)

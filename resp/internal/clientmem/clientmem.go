@@ -6,12 +6,12 @@ package clientmem
 
 import (
 	"cmp"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
@@ -181,25 +181,16 @@ const (
 )
 
 func newLongReads(memory int64, onLarge func(running bool)) *longread.Limiter {
-	cores := runtime.GOMAXPROCS(0)
-	limiter := longread.NewLimiter(cores, memory/copyMemoryDivisor)
+	limiter := longread.NewLimiter(sparethread.Regular(), memory/copyMemoryDivisor)
 	limiter.OnLarge = func(running bool) {
-		if cores == 1 {
-			lendThread(running)
+		if running {
+			sparethread.Borrow()
+		} else {
+			sparethread.Return()
 		}
 		if onLarge != nil {
 			onLarge(running)
 		}
 	}
 	return limiter
-}
-
-// lendThread gives a large read a thread of its own on a node that has only one. While all threads are busy, Go polls
-// the network only every 10 ms, and a write would wait that long at each of its steps.
-func lendThread(running bool) {
-	if running {
-		runtime.GOMAXPROCS(2)
-	} else {
-		runtime.GOMAXPROCS(1)
-	}
 }
