@@ -56,6 +56,7 @@ func (n *Node) newRaftParts() {
 	}, h)
 	n.replication = outbound.New(c.Transport.(outbound.Base), outbound.Config{
 		Profile: c.Profile, Stopping: n.stopping, Log: n.logs, Guard: n.applier.guard, Life: n.life,
+		Pacer: pacerHost{n},
 	}, h)
 	n.clones = clones.New(clones.Config{
 		Profile: c.Profile, Addr: c.Book.Addr, Drop: h.dropProcess, RPC: n.rpc, Life: n.life, Clock: c.Clock,

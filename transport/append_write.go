@@ -47,8 +47,9 @@ const (
 	appendDirectBytes = 16 << 10
 	// appendStepBytes bounds the initial allocation for an entry. Typical entries fit into it.
 	appendStepBytes = 1 << 20
-	// appendKeptBytes bounds the buffer that is kept from one message to the next.
-	appendKeptBytes = 256 << 10
+	// appendKeptBytes bounds the buffer that is kept from one message to the next. The messages of a catch-up fit:
+	// 32 entries just under appendDirectBytes, and what append has added to the capacity.
+	appendKeptBytes = 768 << 10
 )
 
 // appendWriter encodes and writes the messages of an append stream. It is not safe for concurrent use.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -31,10 +32,10 @@ type snapshotReceiver struct {
 	size int64
 
 	mu       sync.Mutex
-	readable sync.Cond // signaled when buf grows or err is set
-	buf      []byte    // received but not yet read by raft; at most installWindowBytes
-	received int64     // total bytes received
-	conn     *recvConn // nil while the leader is disconnected
+	readable sync.Cond    // signaled when buf grows or err is set
+	buf      bytes.Buffer // received but not yet read by raft; at most installWindowBytes
+	received int64        // total bytes received
+	conn     *recvConn    // nil while the leader is disconnected
 	expiry   *time.Timer
 	err      error // why the transfer was aborted
 	result   *installResult
@@ -140,7 +141,7 @@ func (r *RaftTransport) install(in *snapshotReceiver, req *raft.InstallSnapshotR
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.result, in.buf = result, nil
+	in.result, in.buf = result, bytes.Buffer{}
 	in.conn.wake()
 }
 
@@ -249,7 +250,7 @@ func (in *snapshotReceiver) readLoop(rc *recvConn, conn idleTimeoutConn) error {
 func (in *snapshotReceiver) hasBuffered() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return len(in.buf) > 0
+	return in.buf.Len() > 0
 }
 
 // put buffers a chunk for raft.
@@ -259,12 +260,12 @@ func (in *snapshotReceiver) put(rc *recvConn, chunk []byte) error {
 	switch {
 	case in.conn != rc:
 		return ErrClosed // a newer connection has replaced it
-	case len(in.buf)+len(chunk) > installWindowBytes:
+	case in.buf.Len()+len(chunk) > installWindowBytes:
 		return fmt.Errorf("%w: a leader has sent more than %d bytes ahead", ErrProtocol, installWindowBytes)
 	}
 	in.received += int64(len(chunk))
 	if in.err == nil && in.result == nil {
-		in.buf = append(in.buf, chunk...)
+		in.buf.Write(chunk)
 	}
 	in.readable.Signal()
 	return nil
@@ -290,7 +291,7 @@ func (in *snapshotReceiver) ackLoop(rc *recvConn, conn idleTimeoutConn) {
 			}
 		}
 		in.mu.Lock()
-		rc.acked = in.received - int64(len(in.buf))
+		rc.acked = in.received - int64(in.buf.Len())
 		consumed, result := rc.acked, in.result
 		in.mu.Unlock()
 		if result != nil {
@@ -308,20 +309,17 @@ func (in *snapshotReceiver) ackLoop(rc *recvConn, conn idleTimeoutConn) {
 func (in *snapshotReceiver) Read(p []byte) (int, error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for len(in.buf) == 0 && in.received < in.size && in.err == nil {
+	for in.buf.Len() == 0 && in.received < in.size && in.err == nil {
 		in.readable.Wait()
 	}
 	switch {
 	case in.err != nil:
 		return 0, in.err
-	case len(in.buf) == 0:
+	case in.buf.Len() == 0:
 		return 0, io.EOF
 	}
-	n := copy(p, in.buf)
-	if in.buf = in.buf[n:]; len(in.buf) == 0 {
-		in.buf = nil
-	}
-	if in.conn != nil && in.received-int64(len(in.buf))-in.conn.acked >= installWindowBytes/8 {
+	n, _ := in.buf.Read(p) // It fails only if it is empty.
+	if in.conn != nil && in.received-int64(in.buf.Len())-in.conn.acked >= installWindowBytes/8 {
 		in.conn.wake()
 	}
 	return n, nil

@@ -17,6 +17,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
 
 const (
@@ -213,6 +215,8 @@ func openVerified(path string, m snapshotMeta) (*os.File, error) {
 	if err != nil {
 		return nil, classify(path, err)
 	}
+	sparethread.Borrow() // A leader does this while it serves, before it sends the snapshot.
+	defer sparethread.Return()
 	sum := crc32.New(castagnoli)
 	n, err := io.CopyBuffer(sum, struct{ io.Reader }{f}, make([]byte, snapshotBufferBytes))
 	switch {

@@ -31,7 +31,7 @@ func (t *Transport) AppendEntries(
 	if err := t.cfg.Guard.Rewrite(args); err != nil {
 		return err
 	}
-	return t.Base.AppendEntries(id, target, args, resp)
+	return t.pipelines.paced(id, args, func() error { return t.Base.AppendEntries(id, target, args, resp) })
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -67,8 +67,9 @@ type pipelines struct {
 	stopping  <-chan struct{}
 	guard     *poison.Guard // replaces void entries
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
-	awake  atomic.Bool
-	thrift thrifty.Group
+	awake    atomic.Bool
+	thrift   thrifty.Group
+	catchUps catchUps
 
 	mu   sync.Mutex
 	byID map[raft.ServerID]*pipeline
@@ -158,7 +159,11 @@ func (p *pipeline) AppendEntries(
 	if err := p.all.guard.Rewrite(req); err != nil {
 		return nil, err
 	}
-	f, err := p.send(req, resp)
+	var f raft.AppendFuture
+	err := p.all.paced(p.id, req, func() (err error) {
+		f, err = p.send(req, resp)
+		return err
+	})
 	p.idle.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
 	if p.idle.Load() {
 		p.keepaliveWhileIdle(req.Term, req.PrevLogEntry)

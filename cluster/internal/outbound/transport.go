@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 )
 
@@ -53,6 +54,7 @@ type Config struct {
 	Log   *logtail.Log
 	Guard *poison.Guard // replaces void entries
 	Life  *lifecycle.Group
+	Pacer pacer.Host // paces what is sent to a follower that is far behind
 }
 
 // Transport implements Base on top of another.
@@ -67,6 +69,7 @@ type Transport struct {
 func New(base Base, cfg Config, host Host) *Transport {
 	return &Transport{Base: base, cfg: cfg, host: host, pipelines: &pipelines{
 		spawn: cfg.Life.Go, idleSleep: host.IdleSleep, leads: host.Leads, stopping: cfg.Stopping, guard: cfg.Guard,
+		catchUps: catchUps{host: cfg.Pacer},
 	}}
 }
 
@@ -117,6 +120,7 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
+	data = pacer.NewReader(data, t.cfg.Pacer)
 	return t.host.SendSnapshot(id, func() error { return t.Base.InstallSnapshot(id, target, args, resp, data) })
 }
 

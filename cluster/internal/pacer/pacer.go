@@ -7,7 +7,7 @@
 // All work ends in bounded time, because it has an allowance: two minutes of sleep, or 256 MiB of growth of the log.
 // After half of that it no longer heeds the strain, and after all of it it runs at full speed.
 //
-// A Pacer or a Writer belongs to one goroutine, on which it also calls its Host.
+// A Pacer, Writer or Reader belongs to one goroutine, on which it also calls its Host.
 package pacer
 
 import (
@@ -113,6 +113,9 @@ func (p *Pacer) Yield() {
 	p.slept += p.sliceStart.Sub(now)
 }
 
+// Waited says that so much of the current slice was spent waiting, which does not count as work.
+func (p *Pacer) Waited(d time.Duration) { p.sliceStart = p.sliceStart.Add(max(d, 0)) }
+
 func (p *Pacer) observe(now time.Time) {
 	if work := p.host.Activity(); work != p.activity {
 		p.activity, p.activeAt = work, now
@@ -152,4 +155,30 @@ func (w *Writer) Write(b []byte) (int, error) {
 			return done, nil
 		}
 	}
+}
+
+// Reader paces work that sends what it reads. The time between two reads may be a wait for the network, so it counts
+// as work only up to the time of the read before it.
+type Reader struct {
+	pacer *Pacer
+	r     io.Reader
+	// The last read has ended at readAt, and has taken took.
+	readAt time.Time
+	took   time.Duration
+}
+
+// NewReader returns a reader that passes on the data of r at the pace Eager.
+func NewReader(r io.Reader, h Host) *Reader {
+	return &Reader{pacer: New(h, Eager), r: r, readAt: h.Now()}
+}
+
+func (r *Reader) Read(b []byte) (int, error) {
+	host := r.pacer.host
+	r.pacer.Waited(host.Now().Sub(r.readAt) - r.took)
+	r.pacer.Yield()
+	began := host.Now()
+	n, err := r.r.Read(b)
+	r.readAt = host.Now()
+	r.took = r.readAt.Sub(began)
+	return n, err
 }

@@ -274,3 +274,29 @@ func TestStrain(t *testing.T) {
 		t.Error("a lasting change never becomes usual")
 	}
 }
+
+// Read makes the host a file whose reads take as long as its writes.
+func (d *fakeHost) Read(b []byte) (int, error) { return d.Write(b) }
+
+func TestReaderYieldsToStrainButNotForASlowNetwork(t *testing.T) {
+	const reads = 100
+	for _, strained := range []bool{false, true} {
+		h := newFakeHost()
+		h.strained = strained
+		r := NewReader(h, h)
+		for range reads {
+			if n, err := r.Read(make([]byte, 10)); n != 10 || err != nil {
+				t.Fatalf("read %d bytes: %v", n, err)
+			}
+			h.at = h.at.Add(50 * time.Millisecond)
+		}
+		slept := time.Duration(0)
+		for _, d := range h.sleeps {
+			slept += d
+		}
+		work := 2 * reads * h.cost // Sending counts as much as reading.
+		if (slept > 6*work) != strained || (slept > 0) != strained || slept > 7*work {
+			t.Errorf("strained %v: slept %v for %v of work", strained, slept, work)
+		}
+	}
+}
