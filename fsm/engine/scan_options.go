@@ -93,20 +93,48 @@ func ParseCursor(s []byte) (uint64, bool) {
 const presizeNamesMin = 10_000
 
 // ReplyNames writes an array of bulk strings.
-func ReplyNames(names []string, r command.Reply) { replyNames(names, r, func() {}) }
-
-// ReplyManyNames is ReplyNames for a read that may be large.
-func (tx *Tx) ReplyManyNames(names []string, r command.Reply) { replyNames(names, r, tx.Yield) }
-
-func replyNames(names []string, r command.Reply, yield func()) {
+func ReplyNames(names []string, r command.Reply) {
 	r.Array(len(names))
 	if r, ok := r.(command.Presizer); ok && len(names) >= presizeNamesMin {
 		r.ExpectBulks(names)
 	}
-	for i, n := range names {
-		if i%YieldEvery == 0 {
-			yield()
-		}
+	for _, n := range names {
 		r.BulkString(n)
 	}
+}
+
+// listedNamesMax is the most names that ReplyManyNames keeps in a list.
+const listedNamesMax = 100_000
+
+// ReplyManyNames is ReplyNames for the names that search finds, which must be the same at each call. If they are many,
+// it counts them and searches again. A list of millions would be as large as the reply, and the garbage collector
+// would have to follow each of its pointers.
+func ReplyManyNames(r command.Reply, search func(found func(name string))) {
+	var first []string
+	count, bytes := 0, 0
+	search(func(name string) {
+		count++
+		bytes += bulkBytes(name)
+		if count <= listedNamesMax {
+			first = append(first, name)
+		}
+	})
+	if count == len(first) {
+		ReplyNames(first, r)
+		return
+	}
+	r.Array(count)
+	if r, ok := r.(interface{ ExpectBytes(n int) }); ok {
+		r.ExpectBytes(bytes)
+	}
+	search(r.BulkString)
+}
+
+// bulkBytes returns the size of s in a reply.
+func bulkBytes(s string) int {
+	n := len(s) + len("$0\r\n\r\n")
+	for rest := len(s); rest >= 10; rest /= 10 {
+		n++
+	}
+	return n
 }

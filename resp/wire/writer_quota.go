@@ -100,6 +100,9 @@ func (w *Writer) ExpectBulks(texts []string) {
 	w.room(n)
 }
 
+// ExpectBytes says that n bytes are about to be written.
+func (w *Writer) ExpectBytes(n int) { w.room(n) }
+
 // grownSize estimates the size of the next buffer.
 func (w *Writer) grownSize(need int) int { return max(need, cap(w.buf)+cap(w.buf)/4) }
 

@@ -47,21 +47,18 @@ func keys(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !tx.Afford(engine.ElementSteps * tx.Keyspace.Keys) {
 		return
 	}
-	var found []string
-	if all {
-		found = make([]string, 0, tx.Keyspace.Keys)
-	}
-	seen := 0
-	tx.Keyspace.Ascend(0, func(_ uint64, it *store.Item) bool {
-		if seen++; seen%engine.YieldEvery == 0 {
-			tx.Yield()
-		}
-		if (all || glob.Match(pattern, it.Key(), false)) && listed(tx, it) {
-			found = append(found, it.Key())
-		}
-		return true
+	engine.ReplyManyNames(r, func(found func(name string)) {
+		seen := 0
+		tx.Keyspace.Ascend(0, func(_ uint64, it *store.Item) bool {
+			if seen++; seen%engine.YieldEvery == 0 {
+				tx.Yield()
+			}
+			if (all || glob.Match(pattern, it.Key(), false)) && listed(tx, it) {
+				found(it.Key())
+			}
+			return true
+		})
 	})
-	tx.ReplyManyNames(found, r)
 }
 
 // scan uses the next key's hash as the cursor, without its lowest bit because many clients parse cursors as signed.

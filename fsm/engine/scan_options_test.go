@@ -1,0 +1,39 @@
+package engine
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// namesReply checks that it gets the numbers from 0 on, and measures them.
+type namesReply struct {
+	command.Reply
+	announced, inOrder, bytes, expected int
+}
+
+func (r *namesReply) Array(n int)       { r.announced = n }
+func (r *namesReply) ExpectBytes(n int) { r.expected = n }
+
+func (r *namesReply) BulkString(s string) {
+	if s == strconv.Itoa(r.inOrder) {
+		r.inOrder++
+	}
+	r.bytes += len("$" + strconv.Itoa(len(s)) + "\r\n" + s + "\r\n")
+}
+
+func TestManyNamesAreSearchedTwiceInsteadOfListed(t *testing.T) {
+	for names, want := range map[int]int{0: 1, listedNamesMax: 1, listedNamesMax + 1: 2} {
+		r, searches := &namesReply{}, 0
+		ReplyManyNames(r, func(found func(string)) {
+			searches++
+			for i := range names {
+				found(strconv.Itoa(i))
+			}
+		})
+		if r.announced != names || r.inOrder != names || searches != want || want == 2 && r.expected != r.bytes {
+			t.Errorf("%d names: %d searches gave %+v", names, searches, *r)
+		}
+	}
+}
