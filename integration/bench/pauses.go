@@ -22,6 +22,8 @@ type pauseOptions struct {
 	plotFile string
 	pace     int
 	alone    bool
+	// pollPause is added between two questions to the servers, so that those do not count as part of an event.
+	pollPause time.Duration
 }
 
 func (o *pauseOptions) register(fs *flag.FlagSet) {
@@ -47,7 +49,7 @@ var events = []event{
 	{name: "snapshot on the leader", run: func(s *system) { s.save("BGSAVE", s.members()[0]) }},
 	{name: "backup", run: (*system).backUp},
 	{name: "digest", run: (*system).compareDigests, redoubtOnly: true},
-	{name: "upload of a base", run: (*system).uploadBase, redoubtOnly: true, archive: true},
+	{name: "upload of a base", prepare: (*system).uploadBase, run: (*system).uploadBase, redoubtOnly: true, archive: true},
 	{name: "keys expire at once", prepare: (*system).fillExpiring, run: (*system).awaitExpiry},
 	{name: "DEL of a large set", prepare: (*system).fillLargeSet, run: (*system).deleteLargeSet},
 	{name: "an index is built", prepare: (*system).fillDocuments, run: (*system).buildIndex, redoubtOnly: true},
@@ -65,6 +67,7 @@ func (s *system) keysTimes(factor float64) shape {
 // that Redoubt sustains, and it does not slow down when they do.
 func (b *bench) pauses() {
 	b.table = table{ratios: 2, columns: []string{"p99 ms", "longest ms", "usual p99 ms", "times the usual", "s"}}
+	b.pausing.pollPause = 100 * time.Millisecond
 	var plain, archived []event
 	for _, e := range events {
 		switch {
@@ -196,6 +199,7 @@ func notYetUnless(done bool) error {
 	return errNotYet
 }
 
+// uploadBase also prepares its event: the fill causes a base, which would otherwise count as the usual latency.
 func (s *system) uploadBase() {
 	s.execute(testcluster.Binary(s), "archive", "base", "--addr", s.members()[0].addr)
 }

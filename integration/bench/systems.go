@@ -262,6 +262,9 @@ func (s *system) await(what string, try func() error) {
 			}
 		}
 		last = try()
+		if last != nil {
+			time.Sleep(s.pausing.pollPause)
+		}
 		return last == nil
 	}, func() string { return last.Error() })
 }
