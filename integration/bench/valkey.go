@@ -61,7 +61,7 @@ var applications = []application{
 
 // besideValkey measures the applications on Redoubt, on one Valkey, and on a Valkey with replicas.
 func (b *bench) besideValkey() {
-	b.table = table{ratios: 1, columns: []string{"/s", "CPU µs", "CPU µs of each follower"}}
+	b.table = table{ratios: 2, columns: []string{"/s", "CPU µs", "CPU µs of each follower"}}
 	systems := []*system{b.startRedoubt(b.nodes), b.startValkey(oneValkey, 1), b.startValkey(valkeyTrio, b.nodes)}
 	for round := range b.rounds {
 		for _, a := range applications {
