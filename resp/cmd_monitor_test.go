@@ -121,3 +121,21 @@ func TestMonitorLimits(t *testing.T) {
 		expect(t, c, "OK", "SET", "k", "v")
 	}, "client-output-buffer-limit pubsub 128kb 0 0")
 }
+
+// A script's calls are reported after it has ended, by when it has reused the memory of their arguments.
+func TestMonitorSeesEachCallOfAScript(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *resptest.Server) {
+		monitor := s.Dial(t)
+		expect(t, monitor, "OK", "MONITOR")
+		expect(t, s.Dial(t), "done", "EVAL", `redis.call("set", "a", "") redis.call("set", "b", 2) return "done"`, "0")
+		var calls []string
+		for len(calls) < 2 {
+			if _, call, ok := strings.Cut(receive(t, monitor).Str, " lua] "); ok {
+				calls = append(calls, call)
+			}
+		}
+		if want := []string{`"set" "a" ""`, `"set" "b" "2"`}; !slices.Equal(calls, want) {
+			t.Errorf("got %q, want %q", calls, want)
+		}
+	})
+}

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -95,7 +97,8 @@ func (tx *Tx) TrackRead(c *command.Call) {
 // NotifyScriptCall queues an EventCall for a command that a script called. Only the replying node does so.
 func (tx *Tx) NotifyScriptCall(c *command.Call) {
 	if tx.HasClient && tx.State.Events.Wanted&command.EventCall != 0 {
-		tx.queueEvent(command.Event{Class: command.EventCall, Call: &command.Call{Spec: c.Spec, Args: c.Args, DB: tx.DB}})
+		call := &command.Call{Spec: c.Spec, Args: slices.Clone(c.Args), DB: tx.DB} // The script reuses the slice.
+		tx.queueEvent(command.Event{Class: command.EventCall, Call: call})
 	}
 }
 

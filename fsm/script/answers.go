@@ -37,7 +37,7 @@ func (run *scriptRun) answers() *command.Answers {
 func (run *scriptRun) unanswered(c *lua.Call, question [][]byte) {
 	a := run.answers()
 	if run.asker != nil {
-		run.asker.Unanswered(run.started, question, a.Retry)
+		run.asker.Unanswered(run.started, copyArgs(question), a.Retry)
 	}
 	if a.Retry {
 		run.tx.Stopped, run.tx.Skipped = true, a.Following

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // These are Redis's errors for a rejected redis.call.
@@ -84,7 +85,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		own(run, args, reply)
 	} else if isNodeLocal(spec) {
 		c.State().Spend(nodeCallSteps)
-		tx.Scripts.Node.Call(*call, reply)
+		tx.Scripts.Node.Call(command.Call{Spec: spec, Args: copyArgs(args), DB: tx.DB}, reply)
 	} else {
 		tx.Execute(call, reply)
 	}
@@ -130,15 +131,18 @@ func (run *scriptRun) reject(c *lua.Call, spec *command.Spec, text string) lua.V
 	return v
 }
 
-// callArgs turns the arguments of redis.call into those of a command.
+// usualArgsMax is more arguments than most calls have.
+const usualArgsMax = 8
+
+// callArgs turns the arguments of redis.call into those of a command. They share the memory of Lua's strings, since no
+// executor changes its arguments, and the next call reuses the slice. They are charged for as copies.
 func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 	if c.NArgs() == 0 {
 		return nil, errCallNothing
 	}
 	defer run.tx.EndCall() // The copies must fit, but it is the command that asks for what it keeps of them.
-	args = make([][]byte, c.NArgs())
-	var shared []byte
-	for i, v := range c.Args() {
+	run.args = slices.Grow(run.args[:0], max(c.NArgs(), usualArgsMax))
+	for _, v := range c.Args() {
 		s, ok := v.Str()
 		if n, isNum := v.Num(); isNum {
 			s, ok = format17g(n), true
@@ -150,21 +154,23 @@ func (run *scriptRun) callArgs(c *lua.Call) (args [][]byte, errText string) {
 		if !run.tx.Borrow(len(s), command.Discard) {
 			c.State().Exhaust()
 		}
-		if len(s) > sharedArgsBytes {
-			args[i] = []byte(s)
-			continue
+		arg := store.UnsafeBytes(s)
+		if s == "" {
+			arg = []byte{} // An argument is never nil.
 		}
-		if shared == nil || len(s) > cap(shared) {
-			shared = make([]byte, 0, sharedArgsBytes)
-		}
-		shared = append(shared, s...)
-		args[i], shared = slices.Clip(shared), shared[len(s):]
+		run.args = append(run.args, arg)
 	}
-	return args, ""
+	return slices.Clip(run.args), ""
 }
 
-// sharedArgsBytes is the size of the allocations that short arguments share.
-const sharedArgsBytes = 64
+// copyArgs returns arguments for the node, which may keep or change them.
+func copyArgs(args [][]byte) [][]byte {
+	copies := make([][]byte, len(args))
+	for i, arg := range args {
+		copies[i] = slices.Clone(arg)
+	}
+	return copies
+}
 
 // lookup resolves the command that a script calls. It returns an error for a node-local command that is unavailable.
 func (run *scriptRun) lookup(args [][]byte) (spec *command.Spec, errText string) {

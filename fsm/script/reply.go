@@ -55,7 +55,7 @@ func (r *luaReply) charge(bytes int) {
 func (r *luaReply) put(v lua.Value) {
 	for len(r.open) > 0 && !r.full {
 		o := &r.open[len(r.open)-1]
-		r.charge(o.add(v))
+		r.charge(o.add(r.st, v))
 		if o.left--; o.left > 0 {
 			return
 		}
@@ -65,26 +65,26 @@ func (r *luaReply) put(v lua.Value) {
 }
 
 // add appends an element and returns the number of bytes that the table grew by.
-func (o *openTable) add(v lua.Value) (grown int) {
+func (o *openTable) add(st *lua.State, v lua.Value) (grown int) {
 	switch {
 	case o.wrap == "set":
-		return o.set(v, lua.Bool(true))
+		return o.set(st, v, lua.Bool(true))
 	case o.wrap == "":
 		o.next++
-		return o.t.Set(lua.Int(o.next), v)
+		return st.PutDeferred(o.t, lua.Int(o.next), v)
 	case !o.odd:
 		o.key, o.odd = v, true
 		return 0
 	}
 	o.odd = false
-	return o.set(o.key, v)
+	return o.set(st, o.key, v)
 }
 
-func (o *openTable) set(k, v lua.Value) (grown int) {
+func (o *openTable) set(st *lua.State, k, v lua.Value) (grown int) {
 	if n, isNumber := k.Num(); k.IsNil() || isNumber && n != n {
 		return 0
 	}
-	return o.t.Set(k, v)
+	return st.PutDeferred(o.t, k, v)
 }
 
 // close pops the innermost aggregate, which must be complete.
@@ -99,8 +99,8 @@ func (r *luaReply) close() lua.Value {
 
 // field returns the table {name = v}.
 func (r *luaReply) field(name string, v lua.Value) lua.Value {
-	t := &lua.Table{}
-	r.charge(tableBytes + t.SetStr(name, v))
+	t := r.st.NewTableDeferred()
+	r.charge(tableBytes + r.st.PutDeferred(t, lua.String(name), v))
 	return lua.TableValue(t)
 }
 
@@ -114,7 +114,7 @@ func (r *luaReply) begin(wrap string, n int) {
 		return
 	}
 	r.charge(tableBytes)
-	r.open = append(r.open, openTable{t: &lua.Table{}, wrap: wrap, left: n})
+	r.open = append(r.open, openTable{t: r.st.NewTableDeferred(), wrap: wrap, left: n})
 	if n == 0 {
 		r.put(r.close())
 	}

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"crypto/sha1" //nolint:gosec // Redis names scripts by it
 	"encoding/hex"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -55,8 +57,9 @@ type scriptRun struct {
 	hasSlot    bool
 	wrote      bool
 	rolledBack bool // the writes were rolled back
-	// current and reply belong to the redis.call in progress. They are here to save two allocations for each.
+	// These belong to the redis.call in progress. They are here to save allocations for each.
 	current command.Call
+	args    [][]byte
 	reply   luaReply
 	// argBytes and resultBytes are the totals of chargeCopy, each of which may reach copyBytesMax.
 	argBytes, resultBytes, copyBytesMax int64
@@ -92,8 +95,10 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 // stringTable makes a Lua table of arguments.
 func stringTable(st *lua.State, args [][]byte) lua.Value {
 	t := st.NewTable()
+	all := store.UnsafeString(bytes.Join(args, nil)) // One allocation serves all of them.
 	for i, a := range args {
-		st.Put(t, lua.Int(i+1), st.NewString(string(a)))
+		st.Put(t, lua.Int(i+1), st.NewString(all[:len(a)]))
+		all = all[len(a):]
 	}
 	return lua.TableValue(t)
 }

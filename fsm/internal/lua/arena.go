@@ -8,14 +8,17 @@ import "sync"
 
 // arena is the memory that outlives a run.
 type arena struct {
-	tables  slab[Table]
-	entries slab[entry]
-	values  slab[Value]
-	frames  slab[frame]
-	calls   []*Call
+	tables    slab[Table]
+	entries   slab[entry]
+	values    slab[Value]
+	frames    slab[frame]
+	functions slab[Function]
+	cells     slab[cell]
+	upvalues  slab[*cell]
+	calls     []*Call
 }
 
-// slabItemsMax limits a slab, and with it an arena to about 400 KiB.
+// slabItemsMax limits a slab, and with it an arena to about 700 KiB.
 const slabItemsMax = 2048
 
 // slab hands out zeroed items. It grows between runs, if the last one needed more.
@@ -35,6 +38,16 @@ func (s *slab[T]) take(n int) []T {
 	return s.items[s.used-n : s.used : s.used]
 }
 
+// growForAppend returns items with capacity for one more. Growth is charged for, so it must not depend on the policy of
+// append, which differs between Go versions.
+func (s *slab[T]) growForAppend(items []T) []T {
+	if len(items) < cap(items) {
+		return items
+	}
+	grown := s.take(max(firstCapacity, 2*len(items)))
+	return grown[:copy(grown, items)]
+}
+
 func (s *slab[T]) reset() {
 	const least = 16
 	if s.missed && len(s.items) < slabItemsMax {
@@ -47,13 +60,16 @@ func (s *slab[T]) reset() {
 
 var states = sync.Pool{New: func() any { return &State{main: &Coroutine{}} }}
 
-// Release ends the run and lets a later one reuse its memory. The State and its tables must not be used afterwards;
-// strings stay valid. Calling it is optional.
+// Release ends the run and lets a later one reuse its memory. The State, its tables and its functions must not be
+// used afterwards; strings stay valid. Calling it is optional.
 func (st *State) Release() {
 	st.tables.reset()
 	st.entries.reset()
 	st.values.reset()
 	st.frames.reset()
+	st.functions.reset()
+	st.cells.reset()
+	st.upvalues.reset()
 	for _, c := range st.calls {
 		rets := c.rets[:0]
 		if cap(rets) > retsKeptMax {

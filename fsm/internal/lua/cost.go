@@ -32,10 +32,13 @@ func (st *State) chargeGrowth(t *Table, bytes int) {
 	}
 	st.Charge(bytes)
 	st.Spend(bytes / allocStepBytes * 3) // The old contents are copied, and scanned by the garbage collector.
-	if t.index != nil {
+	if len(t.ents) > cheapKeysMax {
 		st.Spend(keySteps)
 	}
 }
+
+// cheapKeysMax is the largest hash part whose growth costs no keySteps.
+const cheapKeysMax = 8
 
 // lengthSteps is the cost of the binary search that # needs when the array part ends in nil.
 func lengthSteps(t *Table) int {

@@ -38,7 +38,7 @@ func (x *index) set(k Value, at int) {
 
 const (
 	// scanMax is the largest hash part that has no index.
-	scanMax = 8
+	scanMax = 16
 	// firstCapacity is the capacity that an empty part grows to.
 	firstCapacity = 4
 
@@ -118,7 +118,10 @@ func (t *Table) find(k Value) int {
 }
 
 // Set assigns t[k] without metamethods and returns the growth in bytes. k must not be nil or NaN.
-func (t *Table) Set(k, v Value) (grown int) {
+func (t *Table) Set(k, v Value) (grown int) { return t.set(k, v, &arena{}) }
+
+// set is Set, with an arena from which the table grows.
+func (t *Table) set(k, v Value, a *arena) (grown int) {
 	if k.IsNumber() {
 		i := int(k.n)
 		if float64(i) == k.n {
@@ -127,7 +130,7 @@ func (t *Table) Set(k, v Value) (grown int) {
 				t.arr[i-1] = v
 				return 0
 			case i == len(t.arr)+1 && !v.IsNil():
-				return t.push(v)
+				return t.push(v, a)
 			}
 			k.n = float64(i) // -0 is 0
 		}
@@ -139,39 +142,30 @@ func (t *Table) Set(k, v Value) (grown int) {
 	if v.IsNil() {
 		return 0
 	}
-	return t.add(k, v)
+	return t.add(k, v, a)
 }
 
 // SetStr assigns t[s] without metamethods and returns the growth in bytes.
 func (t *Table) SetStr(s string, v Value) int { return t.Set(String(s), v) }
 
 // push appends v to the array part and moves the following integer keys there from the hash part.
-func (t *Table) push(v Value) (grown int) {
-	grown = t.extend(v)
+func (t *Table) push(v Value, a *arena) (grown int) {
+	grown = t.extend(v, a)
 	for len(t.ents) > t.dead {
 		i := t.find(Int(len(t.arr) + 1))
 		if i < 0 || t.ents[i].val.IsNil() {
 			break
 		}
-		grown += t.extend(t.ents[i].val)
+		grown += t.extend(t.ents[i].val, a)
 		t.replace(i, Nil)
 	}
 	return grown
 }
 
-func (t *Table) extend(v Value) (grown int) {
+func (t *Table) extend(v Value, a *arena) (grown int) {
 	before := cap(t.arr)
-	t.arr = append(growForAppend(t.arr), v)
+	t.arr = append(a.values.growForAppend(t.arr), v)
 	return (cap(t.arr) - before) * valueBytes
-}
-
-// growForAppend returns s with capacity for one more element. Growth is charged for, so it must not depend on the
-// policy of append, which differs between Go versions.
-func growForAppend[T any](s []T) []T {
-	if len(s) < cap(s) {
-		return s
-	}
-	return append(make([]T, 0, max(firstCapacity, 2*len(s))), s...)
 }
 
 func (t *Table) replace(i int, v Value) {
@@ -186,11 +180,11 @@ func (t *Table) replace(i int, v Value) {
 }
 
 // add inserts a new key. If the hash part is full and mostly deleted entries, it is compacted first.
-func (t *Table) add(k, v Value) (grown int) {
+func (t *Table) add(k, v Value, a *arena) (grown int) {
 	if len(t.ents) == cap(t.ents) && t.dead > len(t.ents)/2 {
 		t.compact()
 	}
-	t.ents = append(growForAppend(t.ents), entry{k, v})
+	t.ents = append(a.entries.growForAppend(t.ents), entry{k, v})
 	n := len(t.ents)
 	switch {
 	case t.index != nil:
@@ -210,7 +204,7 @@ func (t *Table) compact() {
 }
 
 func (t *Table) reindex() {
-	t.index = &index{strings: map[string]int32{}}
+	t.index = &index{strings: make(map[string]int32, len(t.ents))}
 	for i := range t.ents {
 		t.index.set(t.ents[i].key, i)
 	}

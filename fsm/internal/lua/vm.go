@@ -33,7 +33,8 @@ enter:
 			clear(r[i.a : i.b+1])
 		case opNewCell:
 			st.Charge(cellBytes)
-			r[i.a] = Value{o: &cell{r[i.a]}}
+			c := &st.cells.take(1)[0]
+			c.v, r[i.a] = r[i.a], Value{o: c}
 		case opGetCell:
 			r[i.a] = r[i.b].o.(*cell).v
 		case opSetCell:
@@ -186,12 +187,13 @@ func (st *State) newTable(array, hash int) *Table {
 func (st *State) NewTable() *Table { return st.newTable(0, 0) }
 
 // Put assigns t[k] without metamethods and charges for any growth. k must not be nil or NaN.
-func (st *State) Put(t *Table, k, v Value) {
-	if cap(t.ents) == 0 && !k.IsNumber() && !v.IsNil() {
-		t.ents = st.entries.take(firstCapacity)[:0]
-	}
-	st.chargeGrowth(t, t.Set(k, v))
-}
+func (st *State) Put(t *Table, k, v Value) { st.chargeGrowth(t, t.set(k, v, &st.arena)) }
+
+// NewTableDeferred and PutDeferred are like NewTable and Put, for callers that charge with ChargeDeferred.
+func (st *State) NewTableDeferred() *Table { return &st.tables.take(1)[0] }
+
+// PutDeferred returns the growth in bytes.
+func (st *State) PutDeferred(t *Table, k, v Value) (grown int) { return t.set(k, v, &st.arena) }
 
 func (t *Coroutine) setList(f *frame, i *instr) {
 	at := f.base + int(i.a)
@@ -204,7 +206,7 @@ func (t *Coroutine) setList(f *frame, i *instr) {
 	for j, v := range t.stack[at+1 : at+1+n] {
 		k := int(i.c) + j + 1
 		if v.IsNil() && k == len(tab.arr)+1 { // {1, nil, 3} is an array of 3
-			t.st.Charge(tab.extend(v))
+			t.st.Charge(tab.extend(v, &t.st.arena))
 			continue
 		}
 		t.st.Put(tab, Int(k), v)
@@ -287,10 +289,8 @@ func (t *Coroutine) forCall(f *frame, i *instr) bool {
 
 func (t *Coroutine) closure(f *frame, p *Proto) *Function {
 	t.st.Charge(functionBytes + 8*len(p.upvals))
-	fn := &Function{proto: p}
-	if len(p.upvals) > 0 {
-		fn.cells = make([]*cell, len(p.upvals))
-	}
+	fn := &t.st.functions.take(1)[0]
+	fn.proto, fn.cells = p, t.st.upvalues.take(len(p.upvals))
 	for i, u := range p.upvals {
 		if u.Local != nil {
 			fn.cells[i] = t.stack[f.base+u.Local.Reg].o.(*cell)
