@@ -351,7 +351,15 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 		}
 	}
 	<-pr.tokens
-	pr.Wake() // flush what has queued up meanwhile
+	if pr.hasQueued() || pr.idle() { // The proposer has an entry to flush, or a commit index to send.
+		pr.Wake()
+	}
+}
+
+func (pr *proposer) hasQueued() bool {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	return len(pr.queue) > 0
 }
 
 // abort completes an entry with an error, unless it was already claimed.
