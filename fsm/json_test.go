@@ -340,3 +340,15 @@ func BenchmarkJSON(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkJSONAnywhere changes members all over a document of 1 MB, so that few of them are in the processor's cache.
+func BenchmarkJSONAnywhere(b *testing.B) {
+	const members = 10_000
+	m, n := withRoom(b, 0, "JSON.SET wide $ {}"), 0
+	entries := benchEntries(func(string) []string {
+		n++
+		path := fmt.Sprint("$.m", n*n%99_991%members)
+		return []string{"JSON.SET", "wide", path, fmt.Sprintf(`["%090d",1]`, n)}
+	})
+	benchEntriesOn(b, m, entries)
+}

@@ -397,10 +397,20 @@ func (l *eventLoop) endTurn(c *conn) {
 // offload runs f on a new goroutine, which owns the connection meanwhile. If f returns false the connection is closed.
 func (l *eventLoop) offload(c *conn, f func() bool) {
 	go func() {
+		growStack()
 		if f() {
 			l.endTurn(c)
 		} else {
 			l.end(c)
 		}
 	}()
+}
+
+// growStack gives a new goroutine the stack that a command needs. That is cheap while the stack is empty, whereas
+// growing it later copies and adjusts every frame.
+//
+//go:noinline
+func growStack() {
+	var frame [4 << 10]byte
+	runtime.KeepAlive(&frame)
 }

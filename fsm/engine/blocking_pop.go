@@ -12,6 +12,10 @@ import (
 
 // secondsArg converts a timeout in seconds to milliseconds, or returns Redis's error. Zero means forever.
 func secondsArg(arg []byte) (millis int64, errText string) {
+	// Workers send a whole number with every pop, which needs no arbitrary precision.
+	if n, ok := command.ParseInt(arg); ok && 0 <= n && n <= math.MaxInt32 {
+		return n * 1000, ""
+	}
 	s, ok := ParseLongDouble(store.UnsafeString(arg))
 	if !ok {
 		return 0, "ERR timeout is not a float or out of range"
