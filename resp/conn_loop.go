@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"runtime"
 	"sync"
 	"time"
 
