@@ -106,7 +106,14 @@ func newProposer(n *Node) *proposer {
 }
 
 // Propose submits proposals without blocking. Each completes exactly once, possibly before Propose returns.
-func (n *Node) Propose(ps ...*command.Proposal) { n.propose(n.indexGate.Filter(ps)...) }
+func (n *Node) Propose(ps ...*command.Proposal) {
+	if n.Leading() { // The memory limit is not in the log, so the state machine cannot decide this.
+		for _, p := range ps {
+			p.Body = n.machine.FeedDirectory().RefuseOversized(p.Body, n.machine.FeedRoom)
+		}
+	}
+	n.propose(n.indexGate.Filter(ps)...)
+}
 
 // propose is Propose for proposals that need not wait for the search indexes.
 func (n *Node) propose(ps ...*command.Proposal) {

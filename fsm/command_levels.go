@@ -59,15 +59,15 @@ var commandLevels = [...]string{
 	12: `cf.add cf.addnx cf.compact cf.count cf.debug cf.del
 		cf.exists cf.info cf.insert cf.insertnx cf.loadchunk cf.mexists
 		cf.reserve cf.scandump clusterscan cms._loadchunk cms.incrby cms.info
-		cms.initbydim cms.initbyprob cms.merge cms.query feed feed|alter
-		feed|create feed|drop feed|get feed|help feed|info feed|list
-		feed|scan ft._dictadd ft._dictdel ft._synupdate ft.dictadd ft.dictdel
-		ft.dictdump ft.explain ft.explaincli ft.hybrid ft.spellcheck ft.sugadd
-		ft.sugdel ft.sugget ft.suglen ft.syndump ft.synupdate ft.tagvals
-		tdigest.add tdigest.byrank tdigest.byrevrank tdigest.cdf tdigest.create tdigest.info
-		tdigest.max tdigest.merge tdigest.min tdigest.quantile tdigest.rank tdigest.reset
-		tdigest.revrank tdigest.trimmed_mean topk._loadchunk topk.add topk.count topk.incrby
-		topk.info topk.list topk.query topk.reserve`,
+		cms.initbydim cms.initbyprob cms.merge cms.query feed feed|_apply
+		feed|_oom feed|alter feed|create feed|drop feed|get feed|help
+		feed|info feed|list feed|scan ft._dictadd ft._dictdel ft._synupdate
+		ft.dictadd ft.dictdel ft.dictdump ft.explain ft.explaincli ft.hybrid
+		ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen ft.syndump
+		ft.synupdate ft.tagvals tdigest.add tdigest.byrank tdigest.byrevrank tdigest.cdf
+		tdigest.create tdigest.info tdigest.max tdigest.merge tdigest.min tdigest.quantile
+		tdigest.rank tdigest.reset tdigest.revrank tdigest.trimmed_mean topk._loadchunk topk.add
+		topk.count topk.incrby topk.info topk.list topk.query topk.reserve`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

@@ -1,7 +1,9 @@
 package fsm
 
 import (
-	"github.com/redoubtdb/redoubt/fsm/command"
+	"cmp"
+	"math"
+
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
@@ -51,11 +53,8 @@ func (m *Machine) FeedStatus(clock int64) []changefeed.Status {
 	return m.feeds().Status(max(clock, m.core.Now))
 }
 
-// FeedFits reports whether maxmemory has room for what a call would set aside for a feed. The leader must ask before it
-// logs the call, or it would evict keys for the feed.
-func (m *Machine) FeedFits(c *command.Call) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	growth, limit := feed.Growth(&m.core, c), m.eviction().Limit
-	return growth <= 0 || limit == 0 || m.Memory()+growth <= limit
-}
+// FeedDirectory returns the definitions of the feeds. It takes no lock.
+func (m *Machine) FeedDirectory() *feed.Directory { return m.usage.feeds.Load() }
+
+// FeedRoom returns how much memory a feed may still set aside without evicting keys. It takes no lock.
+func (m *Machine) FeedRoom() int64 { return cmp.Or(m.eviction().Limit, math.MaxInt64) - m.Memory() }

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/restore"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
@@ -57,6 +58,7 @@ type Machine struct {
 	// The other fields may be read without the lock. usage and importing are published at the end of each batch.
 	usage struct {
 		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
+		feeds                 atomic.Pointer[feed.Directory]
 	}
 	importing  atomic.Pointer[Import]
 	loading    atomic.Bool                                 // see Loading
@@ -144,6 +146,7 @@ func (m *Machine) publish() {
 	m.usage.bytes.Store(all.Bytes + m.core.FeedBytes() + m.search.Publish(&m.core))
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
+	m.usage.feeds.Store(m.feeds().Directory())
 	m.importing.Store(m.cluster.currentImport())
 }
 

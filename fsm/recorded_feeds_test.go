@@ -148,5 +148,13 @@ func recordFeedOfShard(rec *logRecorder) {
 	rec.do("FLUSHALL")
 	peer.endReturn()
 	rec.finishScans()
+	for _, line := range []string{"copy 0 MAXBYTES 64kb", "copy 7 MAXBYTES 64kb OLD", "copy 7 MAXBYTES 64kb PREFIX 1 b"} {
+		rec.must("FEED _APPLY " + line)
+		rec.finishScans()
+	}
+	rec.do("FEED CREATE copy MAXBYTES 64kb PREFIX 1 b")
+	rec.do("FEED CREATE copy")
+	rec.do("FEED _OOM")
 	peer.step(slots.Step{Op: slots.OpFence, Incarnation: 9})
+	rec.must("FEED _APPLY adopted 7 MAXBYTES 64kb")
 }

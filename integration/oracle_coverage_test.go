@@ -16,7 +16,8 @@ var notCompared = map[string]string{
 	"they need Redis 8.10, so TestRandomEmulated compares them with their definitions in older commands": `lmovem
 		blmovem sdiffcard sunioncard`,
 
-	"no other server has feeds": `feed feed|alter feed|create feed|drop feed|get feed|help feed|info feed|list feed|scan`,
+	"no other server has feeds": `feed feed|_apply feed|_oom feed|alter feed|create feed|drop
+		feed|get feed|help feed|info feed|list feed|scan`,
 
 	"no server that the tests can install has RedisJSON": `
 		json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear json.debug

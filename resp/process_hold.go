@@ -36,12 +36,12 @@ func (c *conn) hold(spec *command.Spec, args [][]byte) string {
 	if c.sock.HasInput() {
 		c.heldInVain = time.Now()
 	}
-	return c.srv.router.HoldFailure(routing.SlotOf(&c.Session, spec, args))
+	return c.srv.router.HoldFailure(c.srv.router.SlotOf(&c.Session, spec, args))
 }
 
 // throttle delays a write to a slot whose migration has to catch up, and returns the result of checkCommand.
 func (c *conn) throttle(spec *command.Spec, args [][]byte) string {
-	b, slot := c.srv.backend, routing.SlotOf(&c.Session, spec, args)
+	b, slot := c.srv.backend, c.srv.router.SlotOf(&c.Session, spec, args)
 	delay := b.WriteDelay(slot, transaction.CallBytes(spec, args)+int(c.Txn.CallsBytes))
 	if delay <= 0 {
 		return ""

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/transport"
@@ -17,10 +18,13 @@ type invitation struct {
 	Databases int                `json:"databases"`
 	Report    *slots.Report      `json:"report,omitempty"`
 	Pages     []*slots.ShardInfo `json:"pages,omitempty"`
+	// Feeds are those that the new shard will adopt.
+	Feeds allshards.Catalog `json:"feeds,omitempty"`
 }
 
 func (m *Manager) newInvitation() invitation {
-	return invitation{From: m.node.ShardID(), Databases: m.machine.Databases()}
+	feeds := allshards.NewCatalog(m.machine.FeedDirectory().Commands())
+	return invitation{From: m.node.ShardID(), Databases: m.machine.Databases(), Feeds: feeds}
 }
 
 // checkAdd returns the id that the cluster of the node at addr would have as a shard, or the reason why it cannot
@@ -114,10 +118,10 @@ func (m *Manager) handleJoin(ctx context.Context, req request[invitation]) (stri
 	}
 	// Wait until the other shards know this one. A shard that is down delays only the first import.
 	m.await(ctx, catchUpTimeout, func() bool { return m.machine.Slots().Joined })
-	// The inviter's log has this shard now, so every later change of a search index comes here too.
+	// The inviter's log has this shard now, so every later change of a search index or a feed comes here too.
 	if s := m.machine.Slots(); s != nil && s.Owned.Empty() && s.Shard != s.Cluster {
 		if err := m.indexes.Adopt(ctx, in.Report.Shard); err != nil {
-			return "", transient{fmt.Errorf("copy the search indexes: %w", err)}
+			return "", transient{fmt.Errorf("copy the search indexes and feeds: %w", err)}
 		}
 	}
 	return self, nil
@@ -135,6 +139,14 @@ func (m *Manager) checkInvitation(in *invitation) error {
 	}
 	if len(m.machine.Keyspaces()) > 0 {
 		return errors.New("it has keys, and a new shard must be empty")
+	}
+	switch {
+	case m.machine.FeedDirectory() != nil: // Consumers would take its records for those of the cluster.
+		return errors.New("it has change feeds, and a new shard must be empty")
+	case len(in.Feeds) > 0 && m.machine.Level() < fsm.LevelFeeds:
+		return errors.New("the cluster has change feeds, which it supports once all its nodes are upgraded")
+	case !m.feedsFit(in.Feeds...):
+		return errors.New("its maxmemory has no room for the cluster's change feeds")
 	}
 	return nil
 }

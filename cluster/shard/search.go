@@ -21,7 +21,7 @@ func (m *Manager) SearchShards(ctx context.Context, args [][]byte) (shares []com
 	return allshards.Search(ctx, leaders{m}, args)
 }
 
-// ChangeIndexes proposes a change of a search index on all shards. It returns an error reply, or "".
+// ChangeIndexes proposes a change of a search index or a feed on all shards. It returns an error reply, or "".
 func (m *Manager) ChangeIndexes(ctx context.Context, db int, args [][]byte) (refusal string) {
 	return m.indexes.Submit(ctx, allshards.Call{DB: db, Args: args})
 }
@@ -84,7 +84,7 @@ func (r *changeReply) Int(n int64) { r.count = n }
 func (l leaders) propose(db int, calls ...[][]byte) (changeReply, error) {
 	txn := make([]command.Call, len(calls))
 	for i, logged := range calls {
-		if _, args, _ := acl.CutUser(logged); db < 0 || !l.isIndexChange(args) {
+		if _, args, _ := acl.CutUser(logged); db < 0 || !l.isDefinition(args) {
 			return changeReply{}, errInvalidChange
 		}
 		txn[i] = command.Call{DB: db, Args: logged}
@@ -106,9 +106,21 @@ func (l leaders) propose(db int, calls ...[][]byte) (changeReply, error) {
 
 var errInvalidChange = errors.New("the change is not valid in this cluster")
 
-func (m *Manager) isIndexChange(args [][]byte) bool {
-	return len(args) >= 2 && strings.HasPrefix(strings.ToLower(string(args[0])), "ft.") &&
-		fsm.Importable(args, m.machine.Level())
+func (m *Manager) isDefinition(args [][]byte) bool {
+	if len(args) < 2 || !fsm.Importable(args, m.machine.Level()) {
+		return false
+	}
+	name := strings.ToLower(string(args[0]))
+	return strings.HasPrefix(name, "ft.") || name == "feed" && len(args) > 2
+}
+
+// feedsFit reports whether this shard has room for what some calls would set aside for feeds.
+func (m *Manager) feedsFit(calls ...[][]byte) bool {
+	var growth int64
+	for _, args := range calls {
+		growth += m.machine.FeedDirectory().Growth(args)
+	}
+	return growth == 0 || growth <= m.machine.FeedRoom()
 }
 
 func (m *Manager) handleSearch(ctx context.Context, r request[allshards.Query]) (a allshards.Answer, err error) {
@@ -132,11 +144,11 @@ func (m *Manager) handleNotice(_ context.Context, r request[allshards.Notice]) (
 }
 
 func (m *Manager) handleCatalog(context.Context, request[struct{}]) (allshards.Catalog, error) {
-	return allshards.NewCatalog(m.machine.IndexCommands()), nil
+	return allshards.NewCatalog(append(m.machine.IndexCommands(), m.machine.FeedDirectory().Commands()...)), nil
 }
 
 func (m *Manager) handleOrder(ctx context.Context, r request[allshards.Call]) (allshards.Answer, error) {
-	if _, args, _ := acl.CutUser(r.Body.Args); !m.isIndexChange(args) {
+	if _, args, _ := acl.CutUser(r.Body.Args); !m.isDefinition(args) {
 		return allshards.Answer{}, errInvalidChange
 	}
 	return m.indexes.Order(ctx, r.Body), nil
@@ -150,8 +162,11 @@ func (m *Manager) handleIndexes(ctx context.Context, r request[allshards.Call]) 
 		return a, errors.New("not all nodes of the shard support search yet")
 	case len(c.Args) == 0:
 		a.Refusal = []byte(m.machine.CheckIndexChange(c.Check))
+		if !m.feedsFit(c.Check) {
+			a.Refusal = []byte(command.ErrOOM)
+		}
 		a.Vocabulary = m.machine.Level() >= fsm.LevelSearchFeatures
-	case !m.isIndexChange(args):
+	case !m.isDefinition(args):
 		return a, errInvalidChange
 	case c.Follow != "":
 		a, err = m.indexes.Follow(ctx, c)

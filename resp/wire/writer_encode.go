@@ -40,7 +40,7 @@ func (w *Writer) Simple(s string) { w.line('+', s) }
 // Error writes an error of a code and a text, "ERR syntax error". CR and LF are replaced by spaces.
 func (w *Writer) Error(text string) {
 	code := ErrorCode(text)
-	if w.Redirect != nil && (code == "MOVED" || code == "REDIRECT") {
+	if w.Redirect != nil && (code == "MOVED" || code == "ASK" || code == "REDIRECT") {
 		at := strings.LastIndexByte(text, ' ') + 1
 		text = text[:at] + w.Redirect(text[at:])
 	}

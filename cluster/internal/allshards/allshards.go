@@ -1,5 +1,5 @@
-// Package allshards carries out the commands of search on every shard (docs/adr/0053): Search for those that read, and
-// Change for those that define indexes. Requests and answers travel as JSON, and builds that lack a field ignore it. A
+// Package allshards carries out commands on every shard (docs/adr/0053): Search for searches, and Definer for those
+// that define indexes or change feeds. Requests and answers travel as JSON, and builds that lack a field ignore it. A
 // refusal is the text of an error reply.
 package allshards
 
@@ -23,8 +23,8 @@ type Answer struct {
 	// was equal to Call.Follow already.
 	Differs   bool `json:"differs,omitempty"`
 	Unchanged bool `json:"unchanged,omitempty"`
-	// Count is the reply of a change that counts words. Vocabulary is set if the shard can hold synonyms and
-	// dictionaries.
+	// Count is the reply of a change that counts words. Vocabulary is set if the shard can hold synonyms,
+	// dictionaries and feeds, which came with one level.
 	Count      int64 `json:"count,omitempty"`
 	Vocabulary bool  `json:"vocabulary,omitempty"`
 	// Peers are the other shards that the shard's log had when it answered a Call.

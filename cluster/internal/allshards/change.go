@@ -11,15 +11,16 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
-// Changes of indexes have one order, which is that of the log of one shard, the First. Its leader carries out one
-// change at a time:
+// Changes of indexes and feeds have one order, which is that of the log of one shard, the First. Its leader carries
+// out one change at a time:
 //
-//  1. It asks every shard whether it has a leader and whether the user may make the change there.
+//  1. It asks every shard whether it has a leader and whether the change is allowed and fits there.
 //  2. It applies the command to its own shard, which decides the reply.
 //  3. It tells each other shard to follow. That one reads the First's definitions, and makes its own equal for the
-//     index and the alias that the command names.
+//     index, the alias or the feed that the command names.
 //
 // A shard copies the result and does not repeat the command, so it does not matter if step 3 is late, repeated, or was
 // skipped for an earlier change, as when a leader fails. Each change of an index, even one that the First refuses as
@@ -28,7 +29,7 @@ import (
 // A new shard copies all definitions once its inviter's log has it (Adopt). Either that copy has a change, or the
 // inviter names the new shard in its answer to step 2 or 3, and that is then told to follow as well.
 
-// Call is a change of an index for the leader of a shard.
+// Call is a change of an index or a feed for the leader of a shard.
 type Call struct {
 	DB int `json:"db,omitempty"`
 	// Args are as for the log. Without them nothing is changed, and Check may hold those whose permissions are checked.
@@ -68,7 +69,7 @@ func First(table *slots.RoutingTable) string {
 	return table.Shards[i].Shard
 }
 
-// Definer is a node's part in the changes of indexes. Any goroutine may use it.
+// Definer is a node's part in the changes of indexes and feeds. Any goroutine may use it.
 type Definer struct {
 	shards Shards
 	// turn has an element while this node carries out a change for all shards.
@@ -99,8 +100,13 @@ func (d *Definer) SubmitAndCount(ctx context.Context, c Call) (count int64, refu
 			return errNoTable
 		}
 		first = First(table)
-		if _, err := d.shards.Change(ctx, first, Call{}); err != nil { // This tells a lost answer from a missing leader.
+		a, err = d.shards.Change(ctx, first, Call{}) // This tells a lost answer from a missing leader.
+		if err != nil {
 			return fmt.Errorf("shard %.8s: %w", first, err)
+		}
+		if !a.Vocabulary && needsVocabulary(c) {
+			a = notUpgraded(first)
+			return nil
 		}
 		if a, err = d.shards.Order(ctx, first, c); errors.Is(err, ErrOlder) {
 			a, err = d.carryOut(ctx, table, c, ""), nil
@@ -139,7 +145,7 @@ func (d *Definer) Order(ctx context.Context, c Call) Answer {
 	case <-ctx.Done():
 		return refusing(unchanged(ctx.Err()))
 	case <-time.After(turnWaitMax):
-		return refusing(unchanged(errors.New("earlier changes of indexes are still running")))
+		return refusing(unchanged(errors.New("earlier changes of indexes or feeds are still running")))
 	}
 	table := d.shards.RoutingTable()
 	if table == nil || First(table) != table.Self {
@@ -172,8 +178,8 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 		if len(a.Refusal) > 0 {
 			return a
 		}
-		if !a.Vocabulary && changesVocabulary(c) { // An older build would misread the definitions of the First.
-			return refusing(fmt.Sprintf("ERR the command works once all nodes are upgraded; shard %.8s is not", shards[i]))
+		if !a.Vocabulary && needsVocabulary(c) { // An older build would misread the definitions of the First.
+			return notUpgraded(shards[i])
 		}
 		learn(a.Peers...)
 	}
@@ -212,14 +218,21 @@ func (d *Definer) change(ctx context.Context, shard string, c Call) (a Answer, u
 	return a, unknown, err
 }
 
-func changesVocabulary(c Call) bool {
+func needsVocabulary(c Call) bool {
 	_, args, _ := acl.CutUser(c.Args)
-	return command.IsWord(args[0], "ft.synupdate") || command.CountsWords(args[0])
+	return command.IsWord(args[0], "ft.synupdate") || command.CountsWords(args[0]) || isFeed(args)
+}
+
+func notUpgraded(shard string) Answer {
+	return refusing(fmt.Sprintf("ERR the command works once all nodes are upgraded; shard %.8s is not", shard))
 }
 
 // isDone reports whether an answer is what a change gets when it is repeated.
 func isDone(c Call, a Answer) bool {
 	_, args, _ := acl.CutUser(c.Args)
+	if isFeed(args) {
+		return changefeed.ChangeIsDone(string(args[1]), string(a.Refusal))
+	}
 	return command.IndexChangeIsDone(args[0], string(a.Refusal)) && !a.Differs
 }
 

@@ -13,10 +13,11 @@ import (
 )
 
 // Catalog holds the definitions of a shard, as the commands of FT._DUMP: the name of a command, that of an index or an
-// alias, and then the arguments of the index or the index of the alias. Synonyms and dictionaries follow those.
+// alias, and then the arguments of the index or the index of the alias. Synonyms and dictionaries follow those. Feeds
+// are calls of FEED _APPLY.
 type Catalog [][][]byte
 
-// NewCatalog takes the result of fsm.Machine.IndexCommands.
+// NewCatalog takes the result of fsm.Machine.IndexCommands, and the commands that define the feeds.
 func NewCatalog(commands [][]string) (c Catalog) {
 	for _, words := range commands {
 		c = append(c, call(words...))
@@ -64,6 +65,9 @@ func (c Catalog) byName() map[string][][]byte {
 // Follow makes this shard's definitions of what a call names equal to those of the shard c.Follow.
 func (d *Definer) Follow(ctx context.Context, c Call) (Answer, error) {
 	_, args, _ := acl.CutUser(c.Args)
+	if isFeed(args) {
+		return d.copy(ctx, c.Follow, concerning{search: nothing, feeds: only(args[2])})
+	}
 	dropped := false
 	if command.IsWord(args[0], "ft.dropindex") { // With DD it deletes keys, which needs the definition.
 		refusal, err := d.shards.Apply(c.DB, c.Args)
@@ -79,7 +83,7 @@ func (d *Definer) Follow(ctx context.Context, c Call) (Answer, error) {
 			return Answer{}, err
 		}
 	}
-	a, err := d.copy(ctx, c.Follow, func(name string) bool { return name == string(args[1]) })
+	a, err := d.copy(ctx, c.Follow, concerning{search: only(args[1]), feeds: nothing})
 	a.Unchanged = a.Unchanged && !dropped
 	return a, err
 }
@@ -91,7 +95,7 @@ const adoptWaitMax = time.Second
 // does not answer, for then no change can begin either.
 func (d *Definer) Adopt(ctx context.Context, inviter string) error {
 	var a Answer
-	everything, err := func(string) bool { return true }, errNoTable
+	everything, err := concerning{search: anything, feeds: anything}, errNoTable
 	if table := d.shards.RoutingTable(); table != nil && First(table) != table.Self && First(table) != inviter {
 		limited, cancel := context.WithTimeout(ctx, adoptWaitMax)
 		defer cancel()
@@ -109,9 +113,19 @@ func (d *Definer) Adopt(ctx context.Context, inviter string) error {
 	return err
 }
 
+// concerning selects the names that are copied.
+type concerning struct{ search, feeds func(name string) bool }
+
+func nothing(string) bool  { return false }
+func anything(string) bool { return true }
+
+func only(name []byte) func(string) bool {
+	return func(other string) bool { return other == string(name) }
+}
+
 // copy applies the differences from another shard. It looks again afterwards, because this node may have lost and won
 // its leadership meanwhile, and another may have applied newer definitions.
-func (d *Definer) copy(ctx context.Context, from string, concerns func(name string) bool) (Answer, error) {
+func (d *Definer) copy(ctx context.Context, from string, concerns concerning) (Answer, error) {
 	select {
 	case d.following <- struct{}{}:
 		defer func() { <-d.following }()
@@ -132,7 +146,10 @@ func (d *Definer) copy(ctx context.Context, from string, concerns func(name stri
 		if err != nil {
 			return Answer{}, err
 		}
-		calls := differences(have, want, concerns, round == 0)
+		have, ourFeeds := have.cutFeeds()
+		want, theirFeeds := want.cutFeeds()
+		calls := append(differences(have, want, concerns.search, round == 0),
+			feedDifferences(ourFeeds, theirFeeds, concerns.feeds)...)
 		if len(calls) == 0 {
 			return Answer{Unchanged: round == 0}, nil
 		}
@@ -141,7 +158,7 @@ func (d *Definer) copy(ctx context.Context, from string, concerns func(name stri
 			return refusing(refusal), err
 		}
 	}
-	return Answer{}, errors.New("the indexes keep changing")
+	return Answer{}, errors.New("the definitions keep changing")
 }
 
 // differences returns the calls that make have equal to want in the names concerned, in the indexes that those are

@@ -29,11 +29,15 @@ var Type = &datatype.Type{Containers: []engine.Container{{
 		Summary: "Manages change feeds.", Complexity: "Depends on the subcommand.",
 	},
 	Subs: []engine.Command{
-		admin("feed|create name [PREFIX prefixes(count prefix...)] [DB db] [OLD] [NOVALUES] "+alterable, -3,
-			command.DenyOOM, feedCreate, "Creates a feed of the changes of some keys."),
-		admin("feed|alter name [former(OLD | NOOLD)] "+alterable, -4, 0, feedAlter, "Changes the options of a feed."),
-		admin("feed|drop name", 3, 0, feedDrop, "Removes a feed with its records and groups."),
-		admin("feed|scan name", 3, 0, feedScan, "Adds a record for each key that exists, while writes go on."),
+		everywhere(admin("feed|create name [PREFIX prefixes(count prefix...)] [DB db] [OLD] [NOVALUES] "+alterable, -3,
+			command.DenyOOM, feedCreate, "Creates a feed of the changes of some keys.")),
+		everywhere(admin("feed|alter name [former(OLD | NOOLD)] "+alterable, -4, 0, feedAlter,
+			"Changes the options of a feed.")),
+		everywhere(admin("feed|drop name", 3, 0, feedDrop, "Removes a feed with its records and groups.")),
+		everywhere(admin("feed|scan name", 3, 0, feedScan, "Adds a record for each key that exists, while writes go on.")),
+		admin("feed|_apply name scan-request [option...]", -4, 0, feedApply,
+			"Internal: gives one shard the definition of a feed that another has."),
+		admin("feed|_oom", 2, 0, feedOOM, "Internal: replaces a change of a feed for which maxmemory has no room."),
 		{Spec: spec("feed|list", 2, command.ReadOnly, "Returns the names of all feeds."), Run: feedList},
 		{Spec: spec("feed|info name", 3, command.ReadOnly, "Returns a feed's options, streams and groups."), Run: feedInfo},
 		getCommand(),
@@ -87,6 +91,12 @@ func admin(syntax string, arity int, flags command.Flags, run func(*engine.Tx, *
 	}}
 }
 
+// everywhere marks a command that covers all shards.
+func everywhere(c engine.Command) engine.Command {
+	c.AllShards = true
+	return c
+}
+
 var (
 	errNotAlone = errors.New("ERR Command not allowed inside a transaction")
 	errOOM      = errors.New(command.ErrOOM)
@@ -107,80 +117,100 @@ func find(state *engine.State, name []byte) (*Set, *feed, error) {
 	return nil, nil, errors.New(errNoFeed(string(name)))
 }
 
-// planCreate returns the definition that the arguments of FEED CREATE make.
-func planCreate(state *engine.State, args [][]byte) (definition, error) {
-	d, err := newDefinition(args[2])
-	if err == nil {
-		d, err = d.with(args[3:], len(state.DBs))
-	}
-	switch s := Of(&state.Data); {
-	case err != nil:
+// parseDefinition returns the definition that a name and the options of FEED CREATE make.
+func parseDefinition(state *engine.State, name []byte, options [][]byte) (definition, error) {
+	d, err := newDefinition(name)
+	if err != nil {
 		return d, err
-	case s.named(d.Name) != nil:
-		return d, fmt.Errorf("BUSYFEED feed %s exists already", d.Name)
-	case len(s.all()) == feedsMax:
-		return d, fmt.Errorf("ERR a cluster has up to %d feeds", feedsMax)
+	}
+	return d.with(options, len(state.DBs))
+}
+
+func feedCreate(tx *engine.Tx, c *command.Call, r command.Reply) error {
+	d, err := parseDefinition(tx.State, c.Args[2], c.Args[3:])
+	switch f := Of(&tx.State.Data).named(d.Name); {
+	case err != nil:
+		return err
+	case f == nil:
+		return add(tx, d, r)
+	case slices.Equal(f.options(), d.options()): // changefeed.ChangeIsDone recognizes this text.
+		return fmt.Errorf("BUSYFEED feed %s exists already", d.Name)
+	}
+	return fmt.Errorf("BUSYFEED feed %s exists already with other options", d.Name)
+}
+
+// add creates a feed whose name is free.
+func add(tx *engine.Tx, d definition, r command.Reply) error {
+	state := tx.State
+	if len(Of(&state.Data).all()) == feedsMax {
+		return fmt.Errorf("ERR a cluster has up to %d feeds", feedsMax)
 	}
 	name := changefeed.StreamName(d.Name, shardOf(state.Slots))
 	for db := range state.DBs {
 		if it := state.At(engine.DBKey{DB: db, Key: name}); it != nil && !it.Expired(state.Now) {
-			return d, fmt.Errorf("ERR database %d has a key %s, which the feed's stream would hide", db, name)
+			return fmt.Errorf("ERR database %d has a key %s, which the feed's stream would hide", db, name)
 		}
-	}
-	return d, nil
-}
-
-// planAlter returns the feed of FEED ALTER, and its new definition.
-func planAlter(state *engine.State, args [][]byte) (*feed, definition, error) {
-	_, f, err := find(state, args[2])
-	if err != nil {
-		return nil, definition{}, err
-	}
-	d, err := f.with(args[3:], len(state.DBs))
-	if err == nil && d.scope() != f.scope() {
-		err = errors.New("ERR PREFIX, DB and NOVALUES cannot change, because consumers would not notice; create another feed")
-	}
-	return f, d, err
-}
-
-// Growth returns by how many bytes a call would raise the memory that is set aside for feeds.
-func Growth(state *engine.State, c *command.Call) int64 {
-	switch c.Spec.Name {
-	case "feed|create":
-		if d, err := planCreate(state, c.Args); err == nil {
-			return d.MaxBytes
-		}
-	case "feed|alter":
-		if f, d, err := planAlter(state, c.Args); err == nil {
-			return d.MaxBytes - f.MaxBytes
-		}
-	}
-	return 0
-}
-
-func feedCreate(tx *engine.Tx, c *command.Call, r command.Reply) error {
-	d, err := planCreate(tx.State, c.Args)
-	if err != nil {
-		return err
 	}
 	if !tx.ReserveLazily(int(d.MaxBytes), r) {
 		return errOOM
 	}
-	create(tx.State, d)
+	create(state, d)
 	return nil
 }
 
 func feedAlter(tx *engine.Tx, c *command.Call, r command.Reply) error {
-	f, d, err := planAlter(tx.State, c.Args)
+	s, f, err := find(tx.State, c.Args[2])
 	if err != nil {
 		return err
 	}
-	if !tx.ReserveLazily(int(d.MaxBytes-f.MaxBytes), r) {
+	d, err := f.with(c.Args[3:], len(tx.State.DBs))
+	switch {
+	case err != nil:
+		return err
+	case d.scope() != f.scope():
+		return errors.New("ERR PREFIX, DB and NOVALUES cannot change, because consumers would not notice; create another feed")
+	case !tx.ReserveLazily(int(d.MaxBytes-f.MaxBytes), r):
 		return errOOM
 	}
-	Of(&tx.State.Data).redefine(tx, f, d)
+	s.redefine(tx, f, d)
 	return nil
 }
+
+// feedApply gives this shard the definition that another one has. It may be repeated.
+func feedApply(tx *engine.Tx, c *command.Call, r command.Reply) error {
+	d, err := parseDefinition(tx.State, c.Args[2], c.Args[4:])
+	if err != nil {
+		return err
+	}
+	request, ok := command.ParseInt(c.Args[3])
+	if !ok || request < 0 || request > math.MaxInt64/2 {
+		return errors.New("ERR the request of a scan must be a time or 0")
+	}
+	s := Of(&tx.State.Data)
+	f := s.named(d.Name)
+	if f != nil && f.scope() != d.scope() { // This shard has missed a FEED DROP.
+		s.drop(tx, f)
+		f = nil
+	}
+	if f == nil {
+		if st := tx.State.Slots; st != nil && st.Owned.Empty() {
+			// A new shard has no keys to scan, and will scan those that arrive only if their source has not.
+			d.ScanRequest = request
+		}
+		if err := add(tx, d, r); err != nil {
+			return err
+		}
+		s, f, _ = find(tx.State, c.Args[2])
+	} else if !tx.ReserveLazily(int(d.MaxBytes-f.MaxBytes), r) {
+		return errOOM
+	}
+	d.ScanRequest = request
+	s.redefine(tx, f, d)
+	return nil
+}
+
+// feedOOM stands in the log for a call that Directory.RefuseOversized has refused.
+func feedOOM(*engine.Tx, *command.Call, command.Reply) error { return errOOM }
 
 func feedScan(tx *engine.Tx, c *command.Call, _ command.Reply) error {
 	s, f, err := find(tx.State, c.Args[2])
@@ -195,8 +225,8 @@ func feedScan(tx *engine.Tx, c *command.Call, _ command.Reply) error {
 
 // redefine gives a feed another definition of the same scope. A new ScanRequest starts a scan.
 func (s *Set) redefine(tx *engine.Tx, f *feed, d definition) {
-	scans := d.ScanRequest != f.ScanRequest
-	f.definition = d
+	scans := d.ScanRequest != f.ScanRequest && d.ScanRequest != 0
+	f.definition, s.directory = d, nil
 	w := s.open(tx, f)
 	w.fit()
 	if scans {

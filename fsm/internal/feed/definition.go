@@ -31,6 +31,8 @@ const (
 	scanRateMax     = 100_000_000
 
 	allDatabases = -1
+	// anyDatabases stands for the number of databases where that is unknown.
+	anyDatabases = math.MaxInt32
 )
 
 // definition is what FEED CREATE and ALTER say. It is the same in all shards.
@@ -87,6 +89,33 @@ func newDefinition(name []byte) (definition, error) {
 	return definition{
 		Name: string(name), DB: allDatabases, Whole: wholeDefault, MaxBytes: maxBytesDefault, ScanRate: scanRateDefault,
 	}, nil
+}
+
+// options returns the arguments that turn a new definition into this one, except for its ScanRequest.
+func (d *definition) options() []string {
+	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	words := []string{
+		"WHOLE", number(d.Whole), "MAXBYTES", number(d.MaxBytes), "MAXAGE", number(d.MaxAge), "SCANRATE", number(d.ScanRate),
+	}
+	if len(d.Prefixes) > 0 {
+		words = append(words, "PREFIX", strconv.Itoa(len(d.Prefixes)))
+	}
+	for _, prefix := range d.Prefixes {
+		words = append(words, string(prefix))
+	}
+	if d.DB != allDatabases {
+		words = append(words, "DB", strconv.Itoa(d.DB))
+	}
+	if d.NoValues {
+		words = append(words, "NOVALUES")
+	}
+	if d.Old {
+		words = append(words, "OLD")
+	}
+	if d.Refuses {
+		words = append(words, "ONFULL", "REFUSE")
+	}
+	return words
 }
 
 // with returns the definition with some options applied.

@@ -45,6 +45,7 @@ func changesOnlyGroups(spec *command.Spec) bool { return spec.Group == "stream" 
 func Extend() {
 	for name := range readerCommands {
 		cmd := engine.CommandOf(engine.Table.Get(name))
+		engine.Table.Get(name).ReadsFeeds = true
 		run := cmd.Run
 		cmd.Run = func(tx *engine.Tx, c *command.Call, r command.Reply) {
 			if changefeed.Mentioned(c.Args) && tx.HasLevel(engine.LevelFeeds) && !tx.Imports {
@@ -131,11 +132,21 @@ func (s *Set) misuse(tx *engine.Tx, c *command.Call) string {
 	}
 	refs, _ := c.Spec.FindKeys(c.Args)
 	for _, ref := range refs {
-		if f := s.withStream(c.Args[ref.Pos]); f != nil && !exists(tx, c.Args[ref.Pos]) {
+		if f := s.withStreamAnywhere(tx.State, c.Args[ref.Pos]); f != nil && !exists(tx, c.Args[ref.Pos]) {
 			return fmt.Sprintf("ERR '%s' does not work on the stream of feed %s, which can only be read", c.Spec.Name, f.Name)
 		}
 	}
 	return ""
+}
+
+// withStreamAnywhere returns the feed whose stream in any shard has a name, or nil. Other commands than readers arrive at
+// the shard that owns the name's slot.
+func (s *Set) withStreamAnywhere(state *engine.State, key []byte) *feed {
+	name, _, ok := changefeed.ParseStreamName(string(key))
+	if f := s.named(name); ok && f != nil && slices.Contains(s.streamNames(state, f), string(key)) {
+		return f
+	}
+	return s.withStream(key)
 }
 
 func (s *Set) checkReader(tx *engine.Tx, c *command.Call, at, count int) string {

@@ -18,6 +18,8 @@ type Set struct {
 	streams *store.Keyspace
 	// shard ends the names of the streams. See shardOf.
 	shard string
+	// directory caches the result of Directory.
+	directory *Directory
 
 	// The other fields only serve the running unit.
 	unit    unit
@@ -86,6 +88,7 @@ func (s *Set) stream(f *feed) *store.Stream { return s.item(f).Big().Obj.(*store
 
 // put stores the stream of a feed under its present name.
 func (s *Set) put(d *engine.Data, gen uint32, f *feed, st *store.Stream) {
+	s.directory = nil
 	f.key = changefeed.StreamName(f.Name, s.shard)
 	f.hash = d.Hash.Sum(store.UnsafeBytes(f.key))
 	s.streams.Put(f.hash, store.NewBigItem(f.key, store.Value{Obj: st}, 0, gen))
@@ -113,6 +116,7 @@ func create(state *engine.State, d definition) *feed {
 // drop removes a feed and answers its blocked readers.
 func (s *Set) drop(tx *engine.Tx, f *feed) {
 	s.feeds = slices.DeleteFunc(s.feeds, func(other *feed) bool { return other == f })
+	s.directory = nil
 	s.streams.Remove(f.hash, f.key, tx.State.Gen)
 	if len(s.feeds) == 0 {
 		tx.State.Feeds = nil

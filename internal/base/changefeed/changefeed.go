@@ -9,6 +9,8 @@ const (
 	StreamPrefix = "__feed__:"
 	// Level is the cluster level that introduced feeds.
 	Level = 12
+	// Apply is the subcommand of FEED by which a shard copies the definition of another.
+	Apply = "_APPLY"
 )
 
 // StreamName returns the name of a feed's stream. shard is empty in a cluster without other shards.
@@ -61,6 +63,12 @@ const (
 	CodeFull   = "FEEDFULL" // a write was refused because a group is too far behind
 	CodeNoFeed = "NOFEED"   // no feed has that name
 )
+
+// ChangeIsDone reports whether an error is what a subcommand of FEED gets when it is repeated.
+func ChangeIsDone(subcommand, errText string) bool {
+	return strings.EqualFold(subcommand, "drop") && strings.HasPrefix(errText, CodeNoFeed) ||
+		strings.HasPrefix(errText, "BUSYFEED") && strings.HasSuffix(errText, "exists already")
+}
 
 // Details is the value, in JSON, of the records that are not about one key.
 type Details struct {

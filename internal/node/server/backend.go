@@ -249,6 +249,9 @@ func (b *backend) Restoring() resp.RestoreInfo {
 // shards.
 func (b *backend) Sharded() bool { return b.s.wasSharded && b.replaying() || b.Machine.Slots() != nil }
 
+// FeedStream is an optional part of a resp.Backend, by which it routes the streams of feeds.
+func (b *backend) FeedStream(feed string) string { return b.FeedDirectory().Stream(feed) }
+
 func (b *backend) RoutingTable() *slots.RoutingTable { return b.s.shards.RoutingTable() }
 func (b *backend) ShardsChanged() <-chan struct{}    { return b.s.shards.Changed() }
 func (b *backend) Throttled(slot int) bool           { return b.s.shards.Throttled(slot) }

@@ -25,8 +25,11 @@ func (r *Router) redirect(s *session.Session, spec *command.Spec, args [][]byte)
 		return r.redirectWrite(s, spec, args)
 	}
 	key, ok := firstKey(spec, args)
+	_, readsFeed := r.asFeedCall(spec, args)
 	switch {
 	case !ok: // Keyless commands, such as SCAN and PUBLISH, run locally.
+		return ""
+	case readsFeed && !s.Redirects: // A follower's feed may be behind, but is never wrong.
 		return ""
 	case r.roles.Cluster:
 		return r.movedToLeader(slots.Of(key))
@@ -44,6 +47,9 @@ func (r *Router) redirectWrite(s *session.Session, spec *command.Spec, args [][]
 	case elected: // It is about to serve, or has just begun to, so there is no other node to look for.
 		return role.ErrNoLeader
 	case r.roles.ClusterMode(), !s.Redirects && r.roles.RedirectsWrites():
+		if call, ok := r.asFeedCall(spec, args); ok && r.backend.Sharded() {
+			return askText(call.slot, r.roles.LeaderAddr())
+		}
 		if key, ok := firstKey(spec, args); ok {
 			return r.movedToLeader(slots.Of(key))
 		}

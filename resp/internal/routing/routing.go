@@ -34,13 +34,15 @@ type Router struct {
 	SlotUse slotuse.Recorder
 
 	backend Backend
+	feeds   Feeds // nil if the backend has none
 	roles   *role.View
 	cfg     *config.Config
 }
 
 // New returns the Router of a node.
 func New(b Backend, roles *role.View, cfg *config.Config) *Router {
-	return &Router{backend: b, roles: roles, cfg: cfg}
+	feeds, _ := b.(Feeds)
+	return &Router{backend: b, feeds: feeds, roles: roles, cfg: cfg}
 }
 
 // Route is what the leader of a shard has found out about a command with keys that it may execute. It is zero
@@ -77,15 +79,18 @@ func (r *Router) Check(s *session.Session, spec *command.Spec, args [][]byte) (_
 }
 
 // SlotOf returns the slot by which a command is routed. That of EXEC is the slot of the whole transaction.
-func SlotOf(s *session.Session, spec *command.Spec, args [][]byte) int {
+func (r *Router) SlotOf(s *session.Session, spec *command.Spec, args [][]byte) int {
 	switch spec.Name {
 	case "exec":
 		slot := command.NoSlot
 		for _, q := range s.Txn.Calls {
-			slot = command.JoinSlots(slot, SlotOf(s, q.Spec, q.Args))
+			slot = command.JoinSlots(slot, r.SlotOf(s, q.Spec, q.Args))
 		}
 		return slot
 	case "sunsubscribe": // As in Redis 8, a client may always end its own subscriptions.
+		return command.NoSlot
+	}
+	if _, ok := r.asFeedCall(spec, args); ok {
 		return command.NoSlot
 	}
 	return spec.Slot(args)
@@ -96,7 +101,7 @@ func (r *Router) IsRoutingError(text string) bool {
 	switch wire.ErrorCode(text) {
 	case "CROSSSLOT":
 		return true
-	case "MOVED", "TRYAGAIN", "CLUSTERDOWN":
+	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN":
 		return r.backend.Sharded()
 	}
 	return false
@@ -123,7 +128,7 @@ func (r *Router) checkUnsharded(s *session.Session, spec *command.Spec, args [][
 		s.UsedKeys = true
 		r.SlotUse.UsesKeys(s.Addr)
 	}
-	if !mayCrossSlots(s, spec, args) || SlotOf(s, spec, args) != command.CrossSlot {
+	if !mayCrossSlots(s, spec, args) || r.SlotOf(s, spec, args) != command.CrossSlot {
 		return ""
 	}
 	if !s.CrossSlotCounted {

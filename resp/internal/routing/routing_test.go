@@ -40,6 +40,9 @@ var (
 		"del":  {Name: "del", Flags: command.Write, Keys: allKeys},
 		"mget": {Name: "mget", Flags: command.ReadOnly, Keys: allKeys},
 		"exec": {Name: "exec"},
+
+		"xack":  {Name: "xack", Flags: command.Write, Keys: allKeys, ReadsFeeds: true},
+		"xread": {Name: "xread", Flags: command.ReadOnly, Keys: allKeys, ReadsFeeds: true},
 	}
 )
 

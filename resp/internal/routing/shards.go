@@ -26,7 +26,10 @@ const (
 
 // route is Check on a node of a shard.
 func (r *Router) route(s *session.Session, spec *command.Spec, args [][]byte) (_ Route, errText string) {
-	b, slot := r.backend, SlotOf(s, spec, args)
+	if call, ok := r.asFeedCall(spec, args); ok {
+		return Route{}, r.routeFeedCall(spec, call)
+	}
+	b, slot := r.backend, r.SlotOf(s, spec, args)
 	switch {
 	case slot == command.CrossSlot:
 		return Route{}, command.ErrCrossSlot
@@ -34,6 +37,11 @@ func (r *Router) route(s *session.Session, spec *command.Spec, args [][]byte) (_
 		return Route{}, checkClusterDB(spec, args)
 	case slot == command.NoSlot:
 		return Route{}, r.checkMessaging(spec)
+	}
+	if spec.ReadsFeeds {
+		if text := r.routeUnknownFeed(s, spec, args, slot); text != "" {
+			return Route{}, text
+		}
 	}
 	if !b.Leading() {
 		// A node that has begun to lead in the meantime must not redirect the client to itself.
