@@ -135,7 +135,23 @@ func (n *Node) commitTermStart(l *leaderTerm) error {
 			return err
 		}
 	}
+	if err := n.breakFeedsAfterLoss(); err != nil {
+		return err
+	}
 	return n.capacity.SyncBudget() // The first client may already be greedy.
+}
+
+// breakFeedsAfterLoss gives consumers a gap if the cluster continues from old copies, for they may have read records
+// that are lost. A witness cannot tell whether there are feeds.
+func (n *Node) breakFeedsAfterLoss() error {
+	if n.machine.Level() < fsm.LevelFeeds || n.machine.FeedDirectory() == nil && !n.cfg.Witness {
+		return nil
+	}
+	lost, err := n.rollback.Load().MayHaveLostWrites()
+	if !lost {
+		return err
+	}
+	return n.applyJSON(fsm.EntryFeeds, fsm.FeedStep{Break: true})
 }
 
 // stepDown ends a term, if there is one and it has not ended yet.
