@@ -172,7 +172,8 @@ func removeShardCommand(o *shardadmin.Operation) *cobra.Command {
 		Use:   "remove-shard SHARD",
 		Short: "Move a shard's slots away and remove it",
 		Long: `Move a shard's slots to the shards that have the fewest, and remove it from the cluster. Its nodes can then
-be stopped. Empty their data directories before you use them again.` + migrationHelp + `
+be stopped. Empty their data directories before you use them again. The removal waits until the consumer
+groups of the shard's change feeds have acknowledged all records.` + migrationHelp + `
 
 If all nodes of the shard are lost for good, --lose-its-data removes it without its keys, and the shard at
 --addr takes over the empty slots. If even one data directory is left, use "redoubt cluster recover" instead.` + shardHelp,
@@ -180,6 +181,7 @@ If all nodes of the shard are lost for good, --lose-its-data removes it without 
 		Args:    cobra.ExactArgs(1),
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
+	cmd.Flags().BoolVar(&o.Force, "force", false, "do not wait for the consumer groups of the shard's change feeds")
 	return moveSlots(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Remove(ctx, args[0], *dead) })
 }
 

@@ -72,6 +72,30 @@ func TestUnshard(t *testing.T) {
 	testenv.Contains(t, runCluster(t, "add-shard", third.resp, "--yes", "--addr", second.resp), "has 2 shards")
 }
 
+func TestShardCommandsWithFeeds(t *testing.T) {
+	testenv.FullOnly(t, "TestFeedAcrossMoves of package integration")
+	t.Parallel()
+	first, second := newNode(t, "n1").start(t, "--bootstrap"), newNode(t, "n1").start(t, "--bootstrap")
+	line := func(words string) []string { return strings.Fields(words + " --yes --addr " + first.resp) }
+	first.awaitReply("OK", "FEED", "CREATE", "f", "MAXBYTES", "16mb")
+	first.expect("OK", "XGROUP", "CREATE", "__feed__:f", "g", "$")
+	second.awaitReply("OK", "FEED", "CREATE", "own", "MAXBYTES", "1mb")
+	runClusterFails(t, "it has change feeds", line("add-shard "+second.resp)...)
+	second.expect("OK", "FEED", "DROP", "own")
+	second.expect("OK", "CONFIG", "SET", "maxmemory", "8mb")
+	runClusterFails(t, "no room for the cluster's change feeds", line("add-shard "+second.resp)...)
+	second.expect("OK", "CONFIG", "SET", "maxmemory", "0")
+	testenv.Contains(t, runCluster(t, line("add-shard "+second.resp)...), "THE PLAIN STREAM NAMES END")
+
+	first.expect("OK", "FEED", "_APPLY", "halfway", "0")
+	runClusterFails(t, "lacks the feed halfway", line("rebalance --ignore-differences")...)
+	second.expect("OK", "FEED", "CREATE", "halfway")
+	runClusterFails(t, `group "g" has not acknowledged`, line("remove-shard "+first.resp+" --patience 2s")...)
+	testenv.Contains(t, runCluster(t, line("remove-shard "+first.resp+" --force")...), "Removed shard")
+	testenv.Contains(t, runCluster(t, "unshard", "--yes", "--addr", second.resp), "plain names back")
+	second.expect("OK", "XGROUP", "CREATE", "__feed__:f", "g", "$")
+}
+
 // TestShardCommandsWithFailures kills the node through which a rebalance runs, and puts a shard back from a copy.
 func TestShardCommandsWithFailures(t *testing.T) {
 	testenv.FullOnly(t, "TestShardCommands")

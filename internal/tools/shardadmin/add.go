@@ -76,6 +76,9 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		o.printf(firstShardNotice)
 		o.describeClients(ctx, clusterclient.FindShard(st, st.Self))
 	}
+	if err := o.describeFeeds(ctx, st, chosen); err != nil {
+		return "", err
+	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}

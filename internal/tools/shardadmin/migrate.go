@@ -39,6 +39,9 @@ func (o *Operation) reshard(ctx context.Context, v *survey, next layout) (string
 	if err := o.checkNothingStays(ctx, moves); err != nil {
 		return "", err
 	}
+	if err := o.checkFeeds(ctx, moves); err != nil {
+		return "", err
+	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}

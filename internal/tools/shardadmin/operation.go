@@ -16,12 +16,16 @@ type Operation struct {
 	Yes, DryRun bool
 	// IgnoreDifferences lets slots move to a shard that lacks users or functions of their source.
 	IgnoreDifferences bool
+	// Force removes a shard although consumer groups have not acknowledged all records of its feeds.
+	Force bool
 	// Patience is how long to wait for a shard that is unavailable or makes no progress.
 	Patience time.Duration
 	// Plan is filled in by the operation.
 	Plan Plan
 	// reached is set once a failure to connect is more likely a failover than a wrong address.
 	reached bool
+	// feedsForbidden is set once the operator has been told that they may not list the feeds.
+	feedsForbidden bool
 }
 
 // Plan has the ids of the shards to add, remove, fence or unfence, and what is to be moved or canceled.

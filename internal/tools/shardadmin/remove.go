@@ -30,6 +30,11 @@ func (o *Operation) remove(ctx context.Context, id string) (string, error) {
 	if err := o.evacuate(ctx, id); err != nil {
 		return "", err
 	}
+	if !o.Force {
+		if err := o.awaitConsumers(ctx, id); err != nil {
+			return "", err
+		}
+	}
 	_, err := o.awaitStatus(ctx, func(st *slots.Status) error {
 		switch s := clusterclient.FindShard(st, id); {
 		case s == nil:

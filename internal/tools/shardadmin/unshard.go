@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
 const unshardNotice = `The cluster will have no shards again:
@@ -24,7 +25,14 @@ func (o *Operation) Unshard(ctx context.Context) (string, error) {
 		return "", fmt.Errorf(`the cluster has %d shards; remove all but one with remove-shard`, len(st.Shards))
 	}
 	o.Plan.Shards = []string{st.Self}
+	feeds, err := o.feedsOf(ctx, st.Self)
+	if err != nil {
+		return "", err
+	}
 	o.printf(unshardNotice)
+	if len(feeds) > 0 {
+		o.printf("  - The streams of feeds get their plain names back, such as %s.", changefeed.StreamName(feeds[0], ""))
+	}
 	if err := o.confirm("yes"); err != nil {
 		return "", err
 	}
