@@ -207,8 +207,10 @@ type logCoverage map[string]bool
 func (seen logCoverage) add(m *Machine, data []byte, o entryOutcome) {
 	h, _, _ := DecodeEntry(data)
 	seen["the entry "+h.Kind.String()] = true
-	if calls := recordedCalls(data); len(calls) == 1 && len(o.replies) > 0 && !o.replies[0].IsError() {
-		seen["the command "+calls[0].Spec.Name] = true
+	if calls := recordedCalls(data); len(calls) == 1 && len(o.replies) > 0 && calls[0].Spec != nil {
+		if name := calls[0].Spec.Name; !o.replies[0].IsError() || name == "feed|_oom" { // That one only ever fails.
+			seen["the command "+name] = true
+		}
 	}
 	if o.digest != "" {
 		for it := range m.core.DBs[0].Each {
