@@ -88,9 +88,11 @@ func TestShardCommandsWithFeeds(t *testing.T) {
 	testenv.Contains(t, runCluster(t, line("add-shard "+second.resp)...), "THE PLAIN STREAM NAMES END")
 
 	first.expect("OK", "FEED", "_APPLY", "halfway", "0")
-	runClusterFails(t, "lacks the feed halfway", line("rebalance --ignore-differences")...)
+	_, refusal, _ := run(t, line("cluster rebalance --ignore-differences")...)
+	testenv.Contains(t, refusal, "nothing was changed", "lacks the feed halfway")
 	second.expect("OK", "FEED", "CREATE", "halfway")
-	runClusterFails(t, `group "g" has not acknowledged`, line("remove-shard "+first.resp+" --patience 2s")...)
+	_, refusal, _ = run(t, line("cluster remove-shard "+first.resp+" --patience 2s")...)
+	testenv.Contains(t, refusal, `group "g" has not acknowledged 1 record`, "--force")
 	testenv.Contains(t, runCluster(t, line("remove-shard "+first.resp+" --force")...), "Removed shard")
 	testenv.Contains(t, runCluster(t, "unshard", "--yes", "--addr", second.resp), "plain names back")
 	second.expect("OK", "XGROUP", "CREATE", "__feed__:f", "g", "$")
