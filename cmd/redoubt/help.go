@@ -23,7 +23,7 @@ var commandGroups = map[string][]group{
 	"redoubt": {
 		{"Run", "dev server"},
 		{"Manage a running cluster", "cluster top reset-admin"},
-		{"Move data", "import export backup restore archive"},
+		{"Move data", "import export backup restore archive feed"},
 		{"Other commands", "cert inspect version completion help"},
 	},
 	"redoubt cluster": {

@@ -38,7 +38,7 @@ func root() *cobra.Command {
 		cmd.AddCommand(more())
 	}
 	return withSubcommands(cmd, serverCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
-		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), certCommand(), inspectCommand(),
+		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), feedCommand(), certCommand(), inspectCommand(),
 		versionCommand())
 }
 

@@ -25,10 +25,14 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if f.Scan != nil {
 		scanned = f.Scan.Keys
 	}
+	shard := "" // Unlike the name of the stream, it stays when the other shards have gone.
+	if tx.State.Slots != nil {
+		shard = tx.State.Slots.Shard
+	}
 	replyMap(r,
 		"name", f.Name, "prefixes", prefixes, "db", int64(f.DB), "values", !f.NoValues, "old", f.Old, "whole", f.Whole,
 		"maxbytes", f.MaxBytes, "maxage", f.MaxAge, "onfull", onFull, "scanrate", f.ScanRate,
-		"streams", s.streamNames(tx.State, f), "stream", f.key, "length", status.Records, "bytes", status.Bytes,
+		"streams", s.streamNames(tx.State, f), "stream", f.key, "shard", shard, "length", status.Records, "bytes", status.Bytes,
 		"records-added", status.Added, "dropped-id", f.Horizon, "last-id", st.Last,
 		"history-seconds", status.HistoryMillis/1000, "scanning", status.Scanning, "scanned-keys", scanned,
 		"refusing", status.Refusing, "groups", status.Groups)

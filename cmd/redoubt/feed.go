@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/feedtail"
+	"github.com/redoubtdb/redoubt/internal/tools/feedtail/follow"
+)
+
+func feedCommand() *cobra.Command {
+	return withSubcommands(&cobra.Command{Use: "feed", Short: "Read a change feed"}, feedTailCommand())
+}
+
+func feedTailCommand() *cobra.Command {
+	var (
+		a          = new(clusterclient.Admin)
+		c          follow.Config
+		resumeFile string
+	)
+	cmd := &cobra.Command{
+		Use:   "tail NAME",
+		Short: "Print the records of a feed as lines of JSON",
+		Long: `Print the records of a feed that FEED CREATE has made, one JSON object a line. It follows all shards, keeps the
+order of each key, and waits through failovers. If it has missed records, it ends with FEEDGAP and status 1.
+
+A line has id, shard and the fields of the record, without those that are empty. Collections, documents, patches and
+extra are embedded as JSON. A key or string that is not UTF-8, and the DUMP of a filter or sketch, is in key_base64,
+value_base64 or old_base64 instead.
+
+The position is saved after its lines have been written, so a run that was killed may repeat some. Lines that still
+wait in a pipe count as written.`,
+		Example: `  redoubt feed tail orders --from end | jq -r 'select(.op == "del") | .key'
+  redoubt feed tail orders --from scan --resume orders.position >> orders.jsonl`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return errors.New("feed tail takes the name of one feed; FEED LIST shows them")
+			}
+			if c.Start != follow.Oldest && c.Start != follow.End && c.Start != follow.Scan {
+				return errors.New("--from takes oldest, end or scan")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			// A signal lets the batch that is being printed reach the file of --resume. A second one does not wait.
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			context.AfterFunc(ctx, stop)
+			c.Addrs, c.Options, c.Feed = a.Given(), a.Options, args[0]
+			c.Warn = func(err error) { cmd.PrintErrln("redoubt: still trying:", terminal.ErrorText(err)) }
+			err := feedtail.Run(ctx, c, resumeFile, cmd.OutOrStdout())
+			if err == nil || errors.Is(err, context.Cause(ctx)) && !c.UntilCaughtUp {
+				return nil
+			}
+			return fmt.Errorf("feed tail: %w", err)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar((*string)(&c.Start), "from", string(follow.Oldest),
+		"`place` to start without a saved position: oldest, end, or scan, which also prints the keys that exist")
+	f.StringVar(&resumeFile, "resume", "", "`file` that keeps the position; it is created if it does not exist")
+	f.BoolVar(&c.UntilCaughtUp, "until-caught-up", false, "exit after the records that exist now, and those of a running scan")
+	return connect(cmd, a)
+}

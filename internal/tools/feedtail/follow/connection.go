@@ -1,0 +1,239 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+const (
+	batchRecords    = 1000
+	blockMillis     = 1000 // how long a read waits, and so how soon a new shard is noticed
+	learnedAddrsMax = 256
+)
+
+// unavailable is a failure that may pass.
+type unavailable struct{ error }
+
+// noFeed is the reply of a shard that lacks the feed.
+type noFeed struct{ error }
+
+// nodes has the addresses that the connections of one Run share. Learning them needs no special permission.
+type nodes struct {
+	feed    string
+	options clusterclient.Options
+	given   []string
+
+	mu      sync.Mutex
+	learned []string // the newest first; empty until a node has answered
+}
+
+func (n *nodes) learn(addr string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	others := slices.DeleteFunc(n.learned, func(other string) bool { return other == addr })
+	n.learned = slices.Insert(others[:min(len(others), learnedAddrsMax-1)], 0, addr)
+}
+
+// next returns an address that has not been tried, or "", and whether any node has ever answered.
+func (n *nodes) next(tried map[string]bool) (addr string, reached bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, addr := range slices.Concat(n.learned, n.given) {
+		if !tried[addr] {
+			return addr, len(n.learned) > 0
+		}
+	}
+	return "", len(n.learned) > 0
+}
+
+// connection is a stream at the leader of a shard. A follower has the same records, but one that is cut off would keep
+// its readers waiting.
+type connection struct {
+	*nodes
+	shard string
+
+	conn    *respclient.Conn // nil until the first call
+	unwatch func() bool
+	latest  map[string]string // the reply to FEED INFO
+}
+
+func (c *connection) close() {
+	if c.conn != nil {
+		c.unwatch()
+		_ = c.conn.Close() // Nothing was left to send.
+		c.conn = nil
+	}
+}
+
+// do sends a command, and tells the errors that may pass from the others.
+func (c *connection) do(args ...string) (respclient.Value, error) {
+	v, err := c.conn.Do(args...)
+	if err != nil {
+		return v, unavailable{err}
+	}
+	if !v.IsError() {
+		return v, nil
+	}
+	switch code, text, _ := strings.Cut(v.Str, " "); code {
+	case changefeed.CodeGap:
+		return v, fmt.Errorf("%w %s", ErrGap, text)
+	case "ASK", "MOVED":
+		_, addr, _ := strings.Cut(text, " ")
+		colon := strings.LastIndexByte(addr, ':') // An IPv6 address comes without brackets.
+		c.learn(net.JoinHostPort(strings.Trim(addr[:max(colon, 0)], "[]"), addr[colon+1:]))
+	case "ERR", "NOAUTH", "NOPERM":
+		return v, clusterclient.NodeError(v)
+	case changefeed.CodeNoFeed:
+		// Only FEED INFO tells that a feed is gone. A stream may have been renamed.
+		if args[0] == "FEED" {
+			return v, noFeed{errors.New(v.Str)}
+		}
+	}
+	return v, unavailable{errors.New(v.Str)}
+}
+
+// connect tries the nodes, and those that they name, until one leads the shard.
+func (c *connection) connect(ctx context.Context) error {
+	failure := errors.New("no address was given")
+	for tried := map[string]bool{}; c.conn == nil; {
+		addr, reached := c.next(tried)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case addr == "" && reached:
+			return unavailable{failure}
+		case addr == "": // A wrong address is more likely than a failure that will pass.
+			return failure
+		}
+		tried[addr] = true
+		err := c.tryNode(ctx, addr)
+		if err == nil {
+			break
+		}
+		c.close()
+		passing, ok := errors.AsType[unavailable](err)
+		if !ok {
+			return err
+		}
+		failure = fmt.Errorf("node at %s: %w", addr, passing.error)
+	}
+	return nil
+}
+
+func (c *connection) tryNode(ctx context.Context, addr string) error {
+	conn, err := clusterclient.Dial(ctx, addr, c.options)
+	if _, refused := errors.AsType[clusterclient.LoginError](err); refused && strings.Contains(err.Error(), "WRONGPASS") {
+		return err
+	}
+	if err != nil {
+		return unavailable{err}
+	}
+	c.conn, c.unwatch = conn, context.AfterFunc(ctx, func() { _ = conn.Close() })
+	hello, err := c.do("HELLO", "2")
+	if _, passing := errors.AsType[unavailable](err); passing {
+		return unavailable{c.options.DiagnoseNoReply(ctx, addr, err)}
+	}
+	if err != nil {
+		return err
+	}
+	c.learn(addr)
+	c.learnPeers()
+	if hello.Fields()["role"] != "master" {
+		return unavailable{clusterclient.ErrNoLeader}
+	}
+	if c.shard == "" {
+		return nil
+	}
+	// Another shard replies with ASK, and so with the next address to try.
+	if v, err := c.do("XLEN", changefeed.StreamName(c.feed, c.shard)); strings.HasPrefix(v.Str, "ASK") {
+		return err
+	}
+	in, err := c.info(ctx)
+	if err == nil && in.shard != c.shard {
+		return unavailable{errors.New("it does not know shard " + c.shard)}
+	}
+	return err
+}
+
+// learnPeers notes the other nodes of this one's shard, and last its leader. A port without Sentinel names none.
+func (c *connection) learnPeers() {
+	masters, _ := c.do("SENTINEL", "MASTERS")
+	for _, master := range masters.Elems {
+		peers, _ := c.do("SENTINEL", "SENTINELS", master.Fields()["name"])
+		for _, node := range append(peers.Elems, master) {
+			c.learn(net.JoinHostPort(node.Fields()["ip"], node.Fields()["port"]))
+		}
+	}
+}
+
+func (c *connection) info(ctx context.Context) (in info, err error) {
+	if err := c.connect(ctx); err != nil {
+		return in, err
+	}
+	v, err := c.do("FEED", "INFO", c.feed)
+	if err != nil {
+		return in, err
+	}
+	f := v.Fields()
+	c.latest = f
+	in = info{shard: f["shard"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1"}
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Str == "streams" {
+			for _, name := range v.Elems[i+1].Strings() {
+				_, shard, _ := changefeed.ParseStreamName(name)
+				in.shards = append(in.shards, cmp.Or(shard, in.shard))
+			}
+		}
+	}
+	err = cmp.Or(in.dropped.UnmarshalText([]byte(f["dropped-id"])), in.last.UnmarshalText([]byte(f["last-id"])))
+	return in, err
+}
+
+func (c *connection) scan(ctx context.Context) error {
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	_, err := c.do("FEED", "SCAN", c.feed)
+	return err
+}
+
+func (c *connection) read(after ID, wait bool) (records []Record, err error) {
+	options := []string{"XREAD", "COUNT", strconv.Itoa(batchRecords)}
+	if wait {
+		options = append(options, "BLOCK", strconv.Itoa(blockMillis))
+	}
+	for {
+		v, err := c.do(append(options, "STREAMS", c.latest["stream"], after.String())...)
+		if err != nil || len(v.Elems) == 0 {
+			return nil, err
+		}
+		if len(v.Elems[0].Elems) != 2 {
+			return nil, respclient.ErrProtocol
+		}
+		for _, entry := range v.Elems[0].Elems[1].Elems {
+			r, err := parseRecord(entry)
+			if err != nil {
+				return nil, err
+			}
+			r.Shard, r.NoValues = c.latest["shard"], c.latest["values"] == "0"
+			records = append(records, r)
+		}
+		if len(records) == 0 || records[len(records)-1].Left == 0 {
+			return records, nil
+		}
+		// COUNT has split a unit, so fetch just the rest of it.
+		last := records[len(records)-1]
+		options, after = []string{"XREAD", "COUNT", strconv.FormatInt(last.Left, 10)}, last.ID
+	}
+}
