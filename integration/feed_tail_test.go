@@ -24,9 +24,11 @@ type feedTail struct {
 	command []string
 }
 
+var addTailUser = []string{"ACL", "SETUSER", "tail", "on", ">secret", "+xread", "+xlen", "+feed|info", "~__feed__:f*", "%R~n:*"}
+
 func startFeedTail(t *testing.T, c *testcluster.Cluster) *feedTail {
 	c.Do("FEED", "CREATE", "f", "PREFIX", "1", "n:")
-	c.Do("ACL", "SETUSER", "tail", "on", ">secret", "+xread", "+xlen", "+feed|info", "~__feed__:f*", "%R~n:*")
+	c.Do(addTailUser...)
 	dir := t.TempDir()
 	command := []string{
 		testcluster.Binary(t), "feed", "tail", "f", "--addr", strings.Join(c.Addrs(), ","), "--user", "tail",
@@ -167,6 +169,8 @@ func TestFeedTailOnShards(t *testing.T) {
 	first.Await("the tail prints", func() bool { return len(tail.counters(false)) > 0 })
 
 	second := s.Add(testcluster.Start(t, options))
+	first.Await("the new shard refuses the tail", func() bool { return strings.Contains(tail.Log(), "still trying") })
+	second.Do(addTailUser...)
 	w.addrs.Store(new(s.Addrs()))
 	low, high := testcluster.EvenSlots(0, 2), testcluster.EvenSlots(1, 2)
 	s.Move(first, second, high)

@@ -133,11 +133,8 @@ func (c *connection) connect(ctx context.Context) error {
 
 func (c *connection) tryNode(ctx context.Context, addr string) error {
 	conn, err := clusterclient.Dial(ctx, addr, c.options)
-	if _, refused := errors.AsType[clusterclient.LoginError](err); refused && strings.Contains(err.Error(), "WRONGPASS") {
-		return err
-	}
 	if err != nil {
-		return unavailable{err}
+		return unavailable{err} // Even a refused login may pass, because a new shard gets its users later.
 	}
 	c.conn, c.unwatch = conn, context.AfterFunc(ctx, func() { _ = conn.Close() })
 	hello, err := c.do("HELLO", "2")
