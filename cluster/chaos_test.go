@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/simload"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
+	"github.com/redoubtdb/redoubt/internal/testkit/feedcheck"
 	"github.com/redoubtdb/redoubt/internal/testkit/workloads"
 )
 
@@ -38,6 +39,7 @@ type chaos struct {
 	steady bool // only faults that must not cause an election
 	clocks bool // a majority of the clocks is always correct
 	small  bool // only lack of disk space triggers compaction
+	feed   feedcheck.Options
 }
 
 func drawChaos(seed uint64) chaos {
@@ -63,6 +65,11 @@ func drawChaos(seed uint64) chaos {
 		c.lists = append(c.lists, simtest.AllClocks)
 	}
 	c.small = !c.steady && rng.IntN(4) == 0
+	c.feed.Definition = feedcheck.Draw(rng.IntN, "64kb", "256kb")
+	if c.small {
+		c.feed.Definition += " MAXBYTES 64kb"
+	}
+	c.feed.Delay = time.Duration(rng.IntN(2)) * chaosTime() / 4
 	for i := range c.lists {
 		c.lists[i] = slices.DeleteFunc(slices.Clone(c.lists[i]), func(f simtest.Fault) bool {
 			return skippedFaults[f.Name] || c.small && f.Name == "large entries" // their values would not fit
@@ -102,6 +109,7 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 	var w *workload
 	var q *queues
 	var typed *workloads.Client
+	var feed *feedcheck.Feed
 	simtest.RunSeed(t, c.seed, opts, func(s *simtest.Sim) {
 		defer func() { violations, counts = len(s.Violations()), s.Counts() }()
 		s.Start(c.nodes)
@@ -112,6 +120,8 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 		w = startWorkload(s, 5, simtest.Strong, simtest.Strong, simtest.Lease, simtest.Follower)
 		q = startQueues(w, 3)
 		typed = startTypes(w, cmp.Or(c.EntryBytes, chaosEntryBytes), publisher)
+		var finishFeed func()
+		feed, finishFeed = startFeed(w, c.feed)
 		if c.clocks {
 			w.wg.Go(w.checkExpiry)
 		}
@@ -128,21 +138,24 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 		w.check()
 		q.check()
 		checkTypes(w, typed)
+		finishFeed()
 		archived = b.audit(s)
 		s.WaitLogTime()
 		s.WaitConverged()
 	})
 	operations = w.history.Len() + w.journaled + len(q.made) + typed.Counts.Operations + publisher.Logged + publisher.Unlogged
+	operations += feed.Counts().Writes + feed.Counts().Records
 	if why := w.history.Verdict(); why != "" {
 		violations++
 		t.Error(why)
 	}
-	t.Logf("%d voters, %s, steady %v, small disks %v: %s\n%s\ntypes: %+v; messages: %d logged, %d not\n%s\n%s\n%s",
-		c.nodes, c.Setting, c.steady, c.small, w, q, typed.Counts, publisher.Logged, publisher.Unlogged, counts, archived, &faults)
+	t.Logf("%d voters, %s, steady %v, small disks %v: %s\n%s\ntypes: %+v; messages: %d logged, %d not\nfeed with %s: %+v\n%s\n%s\n%s",
+		c.nodes, c.Setting, c.steady, c.small, w, q, typed.Counts, publisher.Logged, publisher.Unlogged,
+		c.feed.Definition, feed.Counts(), counts, archived, &faults)
 }
 
-// chaosDiskBytes is more than twice the data of a run, and much less than its log.
-const chaosDiskBytes = 256 << 10
+// chaosDiskBytes is more than twice the data of a run with its feed, and much less than its log.
+const chaosDiskBytes = 384 << 10
 
 // chaosEntryBytes leaves room for the entries that cannot be split, such as the record of a member.
 const chaosEntryBytes = 2 << 10

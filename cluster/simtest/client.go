@@ -158,6 +158,11 @@ const readTimeout = 5 * time.Second
 
 // Read runs a read command the way a client connection does. Any goroutine may call it.
 func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
+	return m.ReadCall(how, Call(words...))
+}
+
+// ReadCall is Read for any database.
+func (m *Member) ReadCall(how Consistency, call command.Call) ([]string, error) {
 	p := m.process()
 	if p == nil {
 		return nil, ErrDown
@@ -171,7 +176,7 @@ func (m *Member) Read(how Consistency, words ...string) ([]string, error) {
 		if how == Strong || how == Lease {
 			o.Clock, o.LeaderClock = p.node.LogTime(), true
 		}
-		ok := p.node.Machine().View([]command.Call{Call(words...)}, o, r)
+		ok := p.node.Machine().View([]command.Call{call}, o, r)
 		if p.killed() {
 			return nil, ErrDown
 		}

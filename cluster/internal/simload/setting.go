@@ -1,5 +1,5 @@
 // Package simload has what the random simulations of one shard and of several share: the setting that a seed draws, the
-// workloads for every type and for PUBLISH, and the line that sums up a run. Only tests import it.
+// workloads for every type, PUBLISH and feeds, and the line that sums up a run. Only tests import it.
 package simload
 
 import (

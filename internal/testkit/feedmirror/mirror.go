@@ -21,6 +21,9 @@ type Mirror struct {
 	// AddToFilter, if set, returns the DUMP of a Bloom filter after some items have been added. Without it, a filter
 	// that has been patched is only checked for having the items.
 	AddToFilter func(dump string, items []string) string
+	// MayLackKeys ignores a patch, ttl or del of an absent key at any time. A consumer that starts late on several shards
+	// needs it, because slots may move on before they have been scanned.
+	MayLackKeys bool
 
 	values  map[Key]*value
 	stale   map[Key]bool
@@ -137,7 +140,7 @@ func (m *Mirror) apply(r Record, at *position) error {
 	case m.isFetchedAfter(key, r):
 		return nil
 	}
-	unknown := m.stale[key] || m.values[key] == nil && at.lacksKeys
+	unknown := m.stale[key] || m.values[key] == nil && (at.lacksKeys || m.MayLackKeys)
 	if !unknown {
 		err = checkOld(r, x, m.values[key])
 	}

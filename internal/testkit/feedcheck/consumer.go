@@ -1,0 +1,224 @@
+package feedcheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
+)
+
+const (
+	// A consumer is killed within lifetimeMax, and stays down for up to one of the downtimes.
+	lifetimeMax   = 15 * time.Second
+	shortDowntime = 300 * time.Millisecond
+	longDowntime  = 6 * time.Second
+)
+
+// consumer follows all streams into one mirror, which it saves together with its cursors after each record.
+type consumer struct {
+	*Feed
+	number int
+	group  string // empty for XREAD
+	conn   Conn
+
+	// cursors is nil while the consumer has to start over.
+	cursors []*cursor
+	mirror  *feedmirror.Mirror
+	// latest is the epoch and ID of the last record of each slot.
+	latest    map[int]version
+	stretches []*stretch
+	// dying makes the consumer stop somewhere in its next batch, which it then does not acknowledge.
+	dying bool
+	// mayRewind is set once the group may be moved back at any time, by a command of unknown outcome.
+	mayRewind bool
+}
+
+// cursor is a consumer's position in one stream.
+type cursor struct {
+	stream string
+	// at is the saved ID, and last that of the last record that was applied. Only a control makes them differ.
+	at, last string
+	epoch    uint64
+	// acked is an ID up to which the group has acknowledged everything.
+	acked string
+	// noted is the stream's last ID at a time when the first positions in all streams had been chosen.
+	noted string
+}
+
+type version struct {
+	epoch uint64
+	id    string
+}
+
+func (c *consumer) violation(format string, args ...any) {
+	c.o.Violation("the feed's consumer with %s: %s", [...]string{"XREAD", "XREADGROUP"}[c.number], fmt.Sprintf(format, args...))
+}
+
+func (c *consumer) run(ctx context.Context) {
+	c.conn = c.o.Connect()
+	for ctx.Err() == nil {
+		for end := time.Now().Add(c.upTo(lifetimeMax)); time.Now().Before(end) && ctx.Err() == nil; {
+			if !c.step() {
+				c.pause(ctx, c.o.Pause)
+			}
+		}
+		c.dying = true
+		c.step()
+		c.dying = false
+		c.count(&c.counts.Kills)
+		c.pause(ctx, []time.Duration{shortDowntime, shortDowntime, longDowntime}[c.o.Rand(3)])
+	}
+}
+
+// step takes one batch from each stream, and reports whether more is likely to be waiting.
+func (c *consumer) step() (busy bool) {
+	streams := c.conn.Streams()
+	if len(streams) == 0 {
+		return false
+	}
+	if !slices.EqualFunc(streams, c.cursors, func(name string, at *cursor) bool { return name == at.stream }) {
+		return c.startOver(streams)
+	}
+	for _, at := range c.cursors {
+		busy = c.consume(at) || busy
+		if c.cursors == nil {
+			return false
+		}
+	}
+	if !busy {
+		c.fetchStale()
+	}
+	return busy
+}
+
+// startOver notes the last IDs, begins empty and asks for a scan. It reports whether all of that has worked.
+func (c *consumer) startOver(streams []string) bool {
+	c.cursors = nil
+	var cursors []*cursor
+	for _, stream := range streams {
+		info, ok := c.info(stream)
+		at := &cursor{stream: stream, at: info["last-id"], last: info["last-id"]}
+		if !ok || c.group != "" && !c.position(at) {
+			return false
+		}
+		cursors = append(cursors, at)
+	}
+	for _, at := range cursors {
+		info, ok := c.info(at.stream)
+		if !ok {
+			return false
+		}
+		at.noted = info["last-id"]
+	}
+	owed := c.journal.begun()
+	if !c.conn.Everywhere("FEED", "SCAN", Name) {
+		return false
+	}
+	c.cursors, c.mirror, c.latest = cursors, feedmirror.New(), map[int]version{}
+	c.mirror.Restart()
+	c.mirror.MayLackKeys = len(streams) > 1
+	c.beginStretch(owed)
+	return true
+}
+
+// consume applies the next batch of a stream as far as it can, and reports whether that was a full one.
+func (c *consumer) consume(at *cursor) (full bool) {
+	batch := c.read(at)
+	if c.dying {
+		batch = batch[:c.o.Rand(len(batch)+1)]
+	}
+	done := 0
+	for ; done < len(batch); done++ {
+		r := batch[done]
+		if c.group != "" && feedmirror.CompareIDs(r.ID, at.at) <= 0 {
+			continue // It was saved, but not acknowledged.
+		}
+		if !c.mayApply(at, r) {
+			break
+		}
+		c.apply(at, r)
+	}
+	if c.group != "" && !c.dying && done > 0 {
+		c.acknowledge(at, batch[:done])
+	}
+	return done >= batchMax
+}
+
+// mayApply keeps the order of keys that move between shards.
+func (c *consumer) mayApply(at *cursor, r feedmirror.Record) bool {
+	switch r.Op {
+	case changefeed.OpSlotsOut:
+		// The first positions are not from one moment. If the target's is past this move, nothing would make its
+		// records wait for those of the source.
+		if feedmirror.CompareIDs(r.ID, at.noted) <= 0 {
+			c.cursors = nil
+			return false
+		}
+	case changefeed.OpSlotsIn:
+		move, _ := r.Details() // The mirror reports an error.
+		return move.After == "" || slices.ContainsFunc(c.cursors, func(source *cursor) bool {
+			return source.stream == changefeed.StreamName(Name, move.Shard) && feedmirror.CompareIDs(source.at, move.After) >= 0
+		})
+	}
+	return true
+}
+
+func (c *consumer) apply(at *cursor, r feedmirror.Record) {
+	at.at, at.epoch = r.ID, r.Epoch
+	if c.o.Hides != nil && c.o.Hides(c.number, r) {
+		return
+	}
+	for _, err := range []error{c.ledger.add(r, at.last), c.mirror.Apply(r), c.checkOrder(r)} {
+		if err != nil {
+			c.violation("%s: %v", r.Stream, err)
+		}
+	}
+	at.last = r.ID
+	c.audit(r)
+	c.count(&c.counts.Records)
+	if r.Op == changefeed.OpSlotsIn {
+		c.count(&c.counts.Moves)
+	}
+}
+
+func (c *consumer) checkOrder(r feedmirror.Record) error {
+	if r.Key == "" {
+		return nil
+	}
+	slot := slots.Of([]byte(r.Key))
+	before := c.latest[slot]
+	c.latest[slot] = version{r.Epoch, r.ID}
+	if cmp.Or(cmp.Compare(r.Epoch, before.epoch), feedmirror.CompareIDs(r.ID, before.id)) <= 0 {
+		return fmt.Errorf("%v of epoch %d comes after %s of epoch %d in its slot", r, r.Epoch, before.id, before.epoch)
+	}
+	return nil
+}
+
+// fetchStale asks each shard for the values that records have left out.
+func (c *consumer) fetchStale() {
+	for _, key := range c.mirror.Stale() {
+		if c.o.Fetches != nil && !c.o.Fetches(key.Name) {
+			continue
+		}
+		for _, at := range c.cursors {
+			reply, ok := c.conn.Do(Request{Stream: at.stream, DB: key.DB, Words: []string{"FEED", "GET", Name, key.Name}})
+			if ok && !reply.IsError() {
+				r, err := feedmirror.Parse(reply)
+				r.Stream = at.stream
+				// After a move that the consumer has not read yet, records of another stream may precede the value.
+				if err == nil && (r.Epoch == at.epoch || r.ID == at.at) {
+					err = c.mirror.ApplyFetched(r)
+					c.count(&c.counts.Fetched)
+				}
+				if err != nil {
+					c.violation("FEED GET: %v", err)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package feedcheck
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
+)
+
+// batchMax is the COUNT of a read. It splits units.
+const batchMax = 200
+
+func (c *consumer) do(at *cursor, words ...string) (respclient.Value, bool) {
+	return c.conn.Do(Request{Stream: at.stream, Words: words})
+}
+
+// info returns the reply to FEED INFO at the shard of a stream.
+func (c *consumer) info(stream string) (map[string]string, bool) {
+	reply, ok := c.conn.Do(Request{Stream: stream, Words: []string{"FEED", "INFO", Name}})
+	info := reply.Fields()
+	return info, ok && info["stream"] == stream
+}
+
+// position creates the group at the cursor, or moves it there.
+func (c *consumer) position(at *cursor) bool {
+	reply, ok := c.do(at, "XGROUP", "CREATE", at.stream, c.group, at.at)
+	if ok && strings.HasPrefix(reply.Str, "BUSYGROUP ") {
+		reply, ok = c.do(at, "XGROUP", "SETID", at.stream, c.group, at.at)
+	}
+	c.mayRewind = c.mayRewind || !ok || strings.HasPrefix(reply.Str, "UNKNOWN ")
+	return ok && !reply.IsError()
+}
+
+// read returns the next records. Those of a group are its oldest pending ones, and not the reply to ">": a read whose
+// outcome was unknown may have taken earlier records at any time since.
+func (c *consumer) read(at *cursor) []feedmirror.Record {
+	options := []string{"COUNT", strconv.Itoa(batchMax), "STREAMS", at.stream}
+	if c.o.Blocks && c.o.Rand(2) == 0 {
+		options = append([]string{"BLOCK", "10"}, options...)
+	}
+	if c.group == "" {
+		words := slices.Concat([]string{"XREAD"}, options, []string{at.at})
+		reply, _ := c.conn.Do(Request{Stream: at.stream, Stale: true, Words: words})
+		return c.parse(at, reply)
+	}
+	reply, _ := c.do(at, slices.Concat([]string{"XREADGROUP", "GROUP", c.group, "one"}, options, []string{">"})...)
+	if fresh := c.parse(at, reply); len(fresh) == 0 && (reply.IsError() || c.o.Rand(4) != 0) {
+		return nil
+	}
+	reply, _ = c.do(at, "XREADGROUP", "GROUP", c.group, "one", "COUNT", strconv.Itoa(2*batchMax), "STREAMS", at.stream, "0")
+	return c.parse(at, reply)
+}
+
+// parse returns the records in a reply about one stream. After FEEDGAP the consumer has to start over.
+func (c *consumer) parse(at *cursor, reply respclient.Value) (records []feedmirror.Record) {
+	code, _, _ := strings.Cut(reply.Str, " ")
+	if code == changefeed.CodeGap || code == "NOGROUP" { // A recovery may lose the creation of a group.
+		c.checkGap(at, reply.Str)
+	}
+	if reply.Kind == respclient.Array && len(reply.Elems) == 1 { // RESP2 has a pair where RESP3 has a map.
+		reply = reply.Elems[0]
+	}
+	if len(reply.Elems) != 2 {
+		return nil
+	}
+	for _, entry := range reply.Elems[1].Elems {
+		r, err := feedmirror.Parse(entry)
+		if err != nil {
+			c.violation("%v", err)
+			c.cursors = nil
+			return nil
+		}
+		r.Stream = at.stream
+		records = append(records, r)
+	}
+	return records
+}
+
+// checkGap requires a cause for an error that makes the consumer start over.
+func (c *consumer) checkGap(at *cursor, text string) {
+	c.cursors = nil
+	c.count(&c.counts.Gaps)
+	needed := at.at
+	if c.group != "" {
+		needed = at.acked
+	}
+	info, ok := c.info(at.stream)
+	dropped := feedmirror.CompareIDs(needed, info["dropped-id"]) < 0 && strings.HasPrefix(text, changefeed.CodeGap)
+	if ok && !dropped && !followsRecovery(at.at) && !followsRecovery(info["last-id"]) {
+		c.violation("at %s it got %q without a cause: %v", needed, text, info)
+	}
+}
+
+// followsRecovery reports whether an ID has an era, which is in the millions of its sequence number (docs/adr/0059).
+func followsRecovery(id string) bool {
+	_, sequence, _ := strings.Cut(id, "-")
+	return len(sequence) > 6
+}
+
+func (c *consumer) acknowledge(at *cursor, records []feedmirror.Record) {
+	words := []string{"XACK", at.stream, c.group}
+	for _, r := range records {
+		words = append(words, r.ID)
+	}
+	if reply, ok := c.do(at, words...); ok && !reply.IsError() && !c.mayRewind {
+		at.acked = words[len(words)-1]
+	}
+}
