@@ -39,6 +39,11 @@ var controls = []control{
 		faults: []string{"partition-clients", "kill9-leader", "pause-leader"}, workloads: []string{"counter", "append"},
 		sabotage: func(o *workload.Options) { o.RetryUnknown = true },
 	},
+	{
+		name: "drop-record", minutes: 0.3, // The consumers of the feed miss one record without an error.
+		faults: []string{"transfer"}, workloads: []string{"feed", "counter"},
+		sabotage: func(o *workload.Options) { o.DropRecord = true },
+	},
 }
 
 func controlNames() []string {

@@ -181,8 +181,9 @@ func (r *run) finish(ctx context.Context) {
 			cancel()
 		}
 		began := time.Now()
-		r.reports = append(r.reports, w.Check())
-		r.logf("checked %s (%s)", w.Name(), time.Since(began).Round(time.Millisecond))
+		report := w.Check()
+		r.reports = append(r.reports, report)
+		r.logf("checked %s (%s) %s", w.Name(), time.Since(began).Round(time.Millisecond), report.Details)
 	}
 	r.checkExits(r.shards.Exits())
 	r.checkLogs()

@@ -2,6 +2,7 @@ package workload_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,6 +51,16 @@ func drive(t *testing.T, o workload.Options, name string, runFor time.Duration) 
 	t.Logf("%d operations: %d acked, %d refused, %d unknown, %d reads; %d acks kept; judged the rest in %s",
 		r.Operations, r.Acked, r.Refused, r.Unknown, r.Reads, len(r.Acks), time.Since(start))
 	return r
+}
+
+// TestDroppedRecordIsFound is a negative control in which the consumers of a feed miss one record.
+func TestDroppedRecordIsFound(t *testing.T) {
+	testenv.FullOnly(t, "TestHarnessFindsDroppedRecords in package cluster")
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
+	r := drive(t, workload.Options{Nodes: c.Addrs, Seed: 1, DropRecord: true}, "feed", 2*runFor)
+	if found := strings.Join(r.Violations, "\n"); !strings.Contains(found, "lacks the acknowledged write") {
+		t.Errorf("found only %q in %s", found, r.Details)
+	}
 }
 
 // TestStaleReadsAreFound is a negative control in which clients treat reads from any node as linearizable.

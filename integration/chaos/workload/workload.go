@@ -37,6 +37,8 @@ type Options struct {
 	RetryUnknown bool
 	// StaleReads is a negative control that makes clients send linearizable reads to any node.
 	StaleReads bool
+	// DropRecord is a negative control that hides one record from each consumer of the feed.
+	DropRecord bool
 }
 
 // Workload is a set of clients and a checker for their history. Call Run, Final and Check in that order. Final may be
@@ -64,6 +66,8 @@ type Report struct {
 	Undecided int
 	// Acks holds the sorted times of acknowledged writes, at most one per millisecond.
 	Acks []time.Time
+	// Details, if not empty, says what else the workload has done.
+	Details string
 }
 
 // makers are the workloads by name, in the order of Names.
@@ -81,6 +85,7 @@ var makers = []struct {
 	{"queue", newQueue},
 	{"types", newTypes},
 	{"publish", newPublish},
+	{"feed", newFeed},
 }
 
 // Names lists the workloads.
