@@ -48,6 +48,8 @@ type cursor struct {
 	acked string
 	// noted is the stream's last ID at a time when the first positions in all streams had been chosen.
 	noted string
+	// seams has the IDs on both sides of each recovery that the consumer has read across without an error.
+	seams [][2]string
 }
 
 type version struct {
@@ -161,19 +163,21 @@ func (c *consumer) mayApply(at *cursor, r feedmirror.Record) bool {
 		}
 	case changefeed.OpSlotsIn:
 		move, _ := r.Details() // The mirror reports an error.
-		return move.After == "" || slices.ContainsFunc(c.cursors, func(source *cursor) bool {
-			return source.stream == changefeed.StreamName(Name, move.Shard) && feedmirror.CompareIDs(source.at, move.After) >= 0
-		})
+		source := c.cursorOf(move.Shard)
+		return move.After == "" || source != nil && feedmirror.CompareIDs(source.at, move.After) >= 0
 	}
 	return true
 }
 
 func (c *consumer) apply(at *cursor, r feedmirror.Record) {
+	if eraOf(r.ID) != eraOf(at.at) {
+		at.seams = append(at.seams, [2]string{at.at, r.ID})
+	}
 	at.at, at.epoch = r.ID, r.Epoch
 	if c.o.Hides != nil && c.o.Hides(c.number, r) {
 		return
 	}
-	for _, err := range []error{c.ledger.add(r, at.last), c.mirror.Apply(r), c.checkOrder(r)} {
+	for _, err := range []error{c.ledger.add(r, at.last), c.mirror.Apply(r), c.checkOrder(r), c.checkMove(r)} {
 		if err != nil {
 			c.violation("%s: %v", r.Stream, err)
 		}
@@ -195,6 +199,30 @@ func (c *consumer) checkOrder(r feedmirror.Record) error {
 	c.latest[slot] = version{r.Epoch, r.ID}
 	if cmp.Or(cmp.Compare(r.Epoch, before.epoch), feedmirror.CompareIDs(r.ID, before.id)) <= 0 {
 		return fmt.Errorf("%v of epoch %d comes after %s of epoch %d in its slot", r, r.Epoch, before.id, before.epoch)
+	}
+	return nil
+}
+
+// checkMove requires that the consumer has read the source's records up to a slots-in, and not merely passed their IDs.
+func (c *consumer) checkMove(r feedmirror.Record) error {
+	if r.Op != changefeed.OpSlotsIn {
+		return nil
+	}
+	move, _ := r.Details() // The mirror reports an error.
+	hidesMove := func(seam [2]string) bool {
+		return feedmirror.CompareIDs(seam[0], move.After) < 0 && feedmirror.CompareIDs(move.After, seam[1]) < 0
+	}
+	if source := c.cursorOf(move.Shard); source != nil && slices.ContainsFunc(source.seams, hidesMove) {
+		return fmt.Errorf("%v follows records that the source has lost, and no error has said so", r)
+	}
+	return nil
+}
+
+func (c *consumer) cursorOf(shard string) *cursor {
+	for _, at := range c.cursors {
+		if at.stream == changefeed.StreamName(Name, shard) {
+			return at
+		}
 	}
 	return nil
 }

@@ -11,7 +11,8 @@
 //   - an acknowledged write that is missing, repeated or out of order between two gaps or flushes, and a refused one
 //     that is there;
 //   - accounts that do not balance at "left 0";
-//   - a key whose epoch and ID do not rise, although the consumer waits at slots-in;
+//   - a key whose epoch and ID do not rise, although the consumer waits at slots-in, and a slots-in after records
+//     that a recovery has taken from the consumer in silence;
 //   - FEEDGAP from a feed that has neither dropped the reader's records nor been through a recovery.
 //
 // Call Run beside the other workloads, and Finish once they have stopped and the cluster is healed.

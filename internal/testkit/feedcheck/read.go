@@ -89,15 +89,16 @@ func (c *consumer) checkGap(at *cursor, text string) {
 	}
 	info, ok := c.info(at.stream)
 	dropped := feedmirror.CompareIDs(needed, info["dropped-id"]) < 0 && strings.HasPrefix(text, changefeed.CodeGap)
-	if ok && !dropped && !followsRecovery(at.at) && !followsRecovery(info["last-id"]) {
+	if ok && !dropped && eraOf(at.at) == 0 && eraOf(info["last-id"]) == 0 {
 		c.violation("at %s it got %q without a cause: %v", needed, text, info)
 	}
 }
 
-// followsRecovery reports whether an ID has an era, which is in the millions of its sequence number (docs/adr/0059).
-func followsRecovery(id string) bool {
+// eraOf returns the era of an ID, which is 0 before the first recovery (docs/adr/0059).
+func eraOf(id string) int64 {
 	_, sequence, _ := strings.Cut(id, "-")
-	return len(sequence) > 6
+	n, _ := strconv.ParseInt(sequence, 10, 64) // The server has written it.
+	return n / 1_000_000
 }
 
 func (c *consumer) acknowledge(at *cursor, records []feedmirror.Record) {
