@@ -65,10 +65,11 @@ func drawChaos(seed uint64) chaos {
 		c.lists = append(c.lists, simtest.AllClocks)
 	}
 	c.small = !c.steady && rng.IntN(4) == 0
-	c.feed.Definition = feedcheck.Draw(rng.IntN, "64kb", "256kb")
+	feedBytes := "256kb"
 	if c.small {
-		c.feed.Definition += " MAXBYTES 64kb"
+		feedBytes = "64kb"
 	}
+	c.feed.Definition = feedcheck.Draw(rng.IntN, "64kb", feedBytes)
 	c.feed.Delay = time.Duration(rng.IntN(2)) * chaosTime() / 4
 	for i := range c.lists {
 		c.lists[i] = slices.DeleteFunc(slices.Clone(c.lists[i]), func(f simtest.Fault) bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/simload"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedcheck"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedmirror"
@@ -17,13 +18,22 @@ import (
 func startFeed(w *workload, o feedcheck.Options) (_ *feedcheck.Feed, finish func()) {
 	o.Prefix, o.Databases, o.Pause, o.Rand, o.Violation = "fed:", []int{0}, 300*time.Millisecond, w.s.Rand, w.s.Violation
 	o.Connect = func() feedcheck.Conn {
-		return simload.FeedConn{Writes: typedConn{w}.Write, Shards: func() map[string]*simtest.Sim {
+		return simload.FeedConn{Writes: w.runScript, Shards: func() map[string]*simtest.Sim {
 			return map[string]*simtest.Sim{changefeed.StreamName(feedcheck.Name, ""): w.s}
 		}}
 	}
 	f, stop, finish := simload.StartFeed(o)
 	w.s.OnClose(stop)
 	return f, finish
+}
+
+// runScript counts OOM as a refusal. A script gets that at its first write while the disks are nearly full.
+func (w *workload) runScript(words ...string) command.Outcome {
+	got := w.member().Write(words...)
+	if got.Outcome == command.Applied && (strings.HasPrefix(got.Replies[0], "-OOM ") || typedConn{w}.failed(words, got.Replies)) {
+		return command.Refused
+	}
+	return got.Outcome
 }
 
 // One record is hidden from both consumers, as if the feed had dropped it, or from one.
