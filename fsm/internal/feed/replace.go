@@ -55,6 +55,13 @@ func (w *writer) endEra() {
 		w.Ended = append(slices.Clone(w.Ended[max(len(w.Ended)+1-endedMax, 0):]), w.stream.Last)
 	}
 	w.Era = max(w.Era+1, uint64(w.tx.State.Now/1000))
+	if w.set.shard != "" {
+		// A flush of this shard's slots is not enough. What is lost may be the last changes of slots that another shard
+		// has now, or the slots-in that made readers wait for their former owner. So every reader gets a gap, and needs an
+		// ID of the new era from which to start again, even if no record follows.
+		w.Ended = nil
+		w.stream.Last = w.nextID(w.stream.Last, w.tx.State.Now)
+	}
 	w.Broken = nil
 	for g := range w.stream.Groups.Scan {
 		w.Broken = append(w.Broken, []byte(g.Name))
