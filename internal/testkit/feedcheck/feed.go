@@ -1,6 +1,6 @@
-// Package feedcheck is the workload for change feeds that the simulations and the chaos runs share. It defines a feed of
-// all keys, whatever else writes them, and follows it as docs/FEEDS.md says: one consumer with XREAD at any node, and
-// one with XREADGROUP. Both are killed now and then, resume from the ID that they have saved with their data, and start
+// Package feedcheck is the workload for change feeds that the simulations and the chaos runs share. It defines a feed
+// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: one consumer with XREAD at any node, and one
+// with XREADGROUP. Both are killed now and then, resume from the ID that they have saved with their data, and start
 // over after FEEDGAP. A writer of its own numbers its writes, each of which also moves money between two accounts.
 //
 // These are violations:
