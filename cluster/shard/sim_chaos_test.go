@@ -42,6 +42,7 @@ func (s *scene) runChaos(setting simload.Setting) {
 		loads = append(loads, s.startWorkload(q, 2, s.history))
 	}
 	checkTypes := s.startTypes(cmp.Or(setting.EntryBytes, chaosEntryBytes))
+	checkFeed := s.startFeed()
 	wait := s.background(func() { op.run(duration) })
 	s.InjectFaults(duration, s.drawFaults(setting)...)
 	wait()
@@ -51,6 +52,7 @@ func (s *scene) runChaos(setting simload.Setting) {
 		w.check()
 	}
 	s.fixture.check()
+	checkFeed()
 	for _, each := range s.All() {
 		each.WaitConverged()
 	}

@@ -126,12 +126,14 @@ var cutFaults = map[string]func(s *scene){
 // underLoad runs f while clients work on a moving slot and on another one, heals the cluster and checks all data.
 func (s *scene) underLoad(f func()) {
 	s.T.Helper()
+	checkFeed := s.startFeed()
 	onMoving, onStaying := s.startWorkload(moving, 4, s.history), s.startWorkload(staying, 1, s.history)
 	f()
 	s.heal()
 	onMoving.check()
 	onStaying.check()
 	s.fixture.check()
+	checkFeed()
 	for _, each := range s.All() {
 		each.WaitConverged()
 	}

@@ -31,6 +31,11 @@ func TestSimRewind(t *testing.T) {
 }
 
 func (r rewind) run(s *scene, p cutPoint) {
+	checkFeed := func() {}
+	if !r.putBack { // Shards that are put back may never notice it, and then neither can a feed.
+		checkFeed = s.startFeed()
+	}
+	s.feedLags.Store(s.Rand(2) == 0)
 	before := s.startWorkload(moving, 3, s.NewHistory())
 	accepted := s.migrateUntil(p)
 	images := r.copyDisks(s)
@@ -63,6 +68,7 @@ func (r rewind) run(s *scene, p cutPoint) {
 	}
 	after := s.startWorkload(moving, 3, s.history)
 	s.heal()
+	s.feedLags.Store(false)
 	if safeAtTarget || safeAtSource {
 		before.check()
 	}
@@ -76,6 +82,7 @@ func (r rewind) run(s *scene, p cutPoint) {
 	s.moveAgain()
 	after.check()
 	s.fixture.check(lost...)
+	checkFeed()
 }
 
 // copyDisks copies the disks of the shards that will go back. The copies of two shards are from different moments.
@@ -109,10 +116,11 @@ func TestSimRestore(t *testing.T) {
 
 func (s *scene) restoreAt(p cutPoint, on *simtest.Shard) {
 	node, cl, newer := on.WaitLeader().Node(), newSlotClient(s.Shards), quarterTags[moving]+"newer"
+	checkFeed := s.startFeed()
 	var backup bytes.Buffer
 	writeErr := node.WriteBackup(&backup)
 	cl.must(0, "SET", newer, "v")
-	s.startWorkload(moving, 2, s.NewHistory())
+	before := s.startWorkload(moving, 2, s.NewHistory())
 	accepted := s.migrateUntil(p)
 	on.WaitFor("the shard to accept a restore", time.Minute, func() bool {
 		_, err := node.Restore(fsm.RestoreStep{Op: fsm.RestoreBegin, ID: 1, Bytes: int64(backup.Len())}, nil)
@@ -139,4 +147,6 @@ func (s *scene) restoreAt(p cutPoint, on *simtest.Shard) {
 	} else {
 		s.fixture.check()
 	}
+	before.end()
+	checkFeed()
 }

@@ -57,6 +57,7 @@ func TestSimFarSiteKeepsMovedKeys(t *testing.T) {
 		for _, behind := range testenv.Size([]string{"target"}, []string{"target", "source"}) {
 			eachSeed(t, behind+"/"+step, 1, func(t *testing.T, seed uint64) {
 				runSites(t, seed, func(s *scene) {
+					checkFeed := s.startFeed()
 					accepted := s.migrateUntil(cutPoint{step, true})
 					map[string]*simtest.Shard{"target": s.target, "source": s.source}[behind].Member(farNode).Crash()
 					accepted()
@@ -67,6 +68,7 @@ func TestSimFarSiteKeepsMovedKeys(t *testing.T) {
 					}
 					s.recoverFarSite()
 					s.fixture.check()
+					checkFeed()
 				})
 			})
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,6 +71,8 @@ type scene struct {
 	history    *simtest.History
 	workloads  int
 	operations int // of the clients that have been checked
+	// feedLags keeps the feed's consumers from reading.
+	feedLags atomic.Bool
 }
 
 const staying, moving = 0, 3

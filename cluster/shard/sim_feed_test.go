@@ -1,0 +1,121 @@
+package shard_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/simload"
+	"github.com/redoubtdb/redoubt/cluster/simtest"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/feedcheck"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// startFeed runs a feed of all keys, and gives its consumers time to get past their first scan. The function that it
+// returns stops and checks them.
+func (s *scene) startFeed() (check func()) {
+	feed, stop, finish := simload.StartFeed(feedcheck.Options{
+		Definition: feedcheck.Draw(s.Rand, "64kb", "256kb"), Prefix: quarterTags[moving] + "fed:", Databases: []int{0, fixtureDB},
+		Pause: 200 * time.Millisecond, Rand: s.Rand, Violation: s.Violation,
+		Connect: func() feedcheck.Conn {
+			return feedConn{simload.FeedConn{Shards: s.feedStreams, Writes: typedConn{newSlotClient(s.Shards)}.Write}, s}
+		},
+	})
+	s.OnClose(stop)
+	time.Sleep(s.Between(0, 2*time.Second))
+	return func() {
+		finish()
+		counts := feed.Counts()
+		s.T.Logf("%q: %+v", feed.CreateCommand(), counts)
+		s.operations += counts.Writes + counts.Records
+	}
+}
+
+// feedStreams lists the scene's source and target even while a rewind hides their states. A list that changed would
+// make the consumers start over by themselves.
+func (s *scene) feedStreams() map[string]*simtest.Sim {
+	if s.target == nil {
+		return map[string]*simtest.Sim{changefeed.StreamName(feedcheck.Name, ""): s.source.Sim}
+	}
+	streams := map[string]*simtest.Sim{}
+	for _, each := range s.All() {
+		if state := each.State(); state != nil && !state.Removed || state == nil && (each == s.source || each == s.target) {
+			streams[changefeed.StreamName(feedcheck.Name, each.ID)] = each.Sim
+		}
+	}
+	return streams
+}
+
+// feedConn changes the feed as the server does, through one node.
+type feedConn struct {
+	simload.FeedConn
+	s *scene
+}
+
+func (c feedConn) Do(r feedcheck.Request) (respclient.Value, bool) {
+	if c.s.feedLags.Load() {
+		return respclient.Value{}, false
+	}
+	return c.FeedConn.Do(r)
+}
+
+func (c feedConn) Everywhere(words ...string) bool {
+	if c.s.target == nil {
+		return c.FeedConn.Everywhere(words...)
+	}
+	manager := newSlotClient(c.s.Shards).at.Manager()
+	if manager == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	refusal := manager.ChangeIndexes(ctx, 0, simtest.Call(words...).Args)
+	return refusal == "" || changefeed.ChangeIsDone(words[1], refusal)
+}
+
+// A cluster without other shards goes back to an earlier state. Its consumers may have seen what is lost, or not.
+func TestSimFeedFollowsLosses(t *testing.T) {
+	testenv.FullOnly(t, "TestSimRewind")
+	for name, prepare := range map[string]func(s *scene) (goBack func()){
+		"recover": func(s *scene) func() {
+			image := s.source.CopyDisks()
+			return func() { s.source.Recover(image, s.source.Members()[s.Rand(3)]) }
+		},
+		"restore": func(s *scene) func() {
+			node := s.source.WaitLeader().Node()
+			var backup bytes.Buffer
+			id := node.Restoring().Restored + 1
+			testenv.Must(s.T, node.WriteBackup(&backup))
+			return func() {
+				_, beginErr := node.Restore(fsm.RestoreStep{Op: fsm.RestoreBegin, ID: id, Bytes: int64(backup.Len())}, nil)
+				_, partErr := node.Restore(fsm.RestoreStep{Op: fsm.RestorePart, ID: id}, backup.Bytes())
+				_, endErr := node.Restore(fsm.RestoreStep{Op: fsm.RestoreEnd, ID: id}, nil)
+				testenv.Must(s.T, errors.Join(beginErr, partErr, endErr))
+			}
+		},
+	} {
+		eachSeed(t, name, 3, func(t *testing.T, seed uint64) {
+			simtest.RunShards(t, seed, simOptions(seed), func(c *simtest.Shards) {
+				s := &scene{Shards: c, source: c.NewShard(3)}
+				writeFixture(c)
+				checkFeed := s.startFeed()
+				for range 2 {
+					goBack := prepare(s)
+					s.feedLags.Store(s.Rand(2) == 0)
+					s.source.MustWrite("SET", "lost", "v")
+					time.Sleep(s.Between(0, time.Second))
+					goBack()
+					s.heal()
+					s.feedLags.Store(false)
+					time.Sleep(s.Between(0, 2*time.Second))
+				}
+				checkFeed()
+			})
+		})
+	}
+}
