@@ -139,8 +139,8 @@ func (s *Set) misuse(tx *engine.Tx, c *command.Call) string {
 	return ""
 }
 
-// withStreamAnywhere returns the feed whose stream in any shard has a name, or nil. Other commands than readers arrive at
-// the shard that owns the name's slot.
+// withStreamAnywhere returns the feed whose stream in any shard has a name, or nil. Commands that are no readers
+// arrive at the shard that owns the name's slot.
 func (s *Set) withStreamAnywhere(state *engine.State, key []byte) *feed {
 	name, _, ok := changefeed.ParseStreamName(string(key))
 	if f := s.named(name); ok && f != nil && slices.Contains(s.streamNames(state, f), string(key)) {
