@@ -37,7 +37,10 @@ extra are embedded as JSON. A key or string that is not UTF-8, and the DUMP of a
 value_base64 or old_base64 instead.
 
 The position is saved after its lines have been written, so a run that was killed may repeat some. Lines that still
-wait in a pipe count as written.`,
+wait in a pipe count as written. It uses no consumer group, so neither scans nor remove-shard wait for it.
+
+Its user needs +xread +xlen +feed|info, the streams and the feed's keys, as in ~__feed__:orders* %R~order:*.
+--from scan also needs +feed|scan.`,
 		Example: `  redoubt feed tail orders --from end | jq -r 'select(.op == "del") | .key'
   redoubt feed tail orders --from scan --resume orders.position >> orders.jsonl`,
 		Args: func(_ *cobra.Command, args []string) error {
