@@ -2,6 +2,7 @@ package shard_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"testing"
@@ -16,11 +17,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// startFeed runs a feed of all keys, and gives its consumers time to get past their first scan. The function that it
-// returns stops and checks them.
+// startFeed runs a feed of all keys, and waits so that its first scan may be over. The function that it returns stops
+// and checks them.
 func (s *scene) startFeed() (check func()) {
+	s.feedDefinition = cmp.Or(s.feedDefinition, feedcheck.Draw(s.Rand, "64kb", "256kb"))
 	feed, stop, finish := simload.StartFeed(feedcheck.Options{
-		Definition: feedcheck.Draw(s.Rand, "64kb", "256kb"), Prefix: quarterTags[moving] + "fed:", Databases: []int{0, fixtureDB},
+		Definition: s.feedDefinition, Prefix: quarterTags[moving] + "fed:", Databases: []int{0, fixtureDB},
 		Pause: 200 * time.Millisecond, Rand: s.Rand, Violation: s.Violation,
 		Connect: func() feedcheck.Conn {
 			return feedConn{simload.FeedConn{Shards: s.feedStreams, Writes: typedConn{newSlotClient(s.Shards)}.Write}, s}

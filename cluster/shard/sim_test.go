@@ -71,6 +71,8 @@ type scene struct {
 	history    *simtest.History
 	workloads  int
 	operations int // of the clients that have been checked
+	// feedDefinition is drawn once, since the feed outlives its consumers.
+	feedDefinition string
 	// feedLags keeps the feed's consumers from reading.
 	feedLags atomic.Bool
 }

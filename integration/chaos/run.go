@@ -185,6 +185,11 @@ func (r *run) finish(ctx context.Context) {
 		r.reports = append(r.reports, report)
 		r.logf("checked %s (%s) %s", w.Name(), time.Since(began).Round(time.Millisecond), report.Details)
 	}
+	if !r.broken {
+		if err := r.shards.CheckKeys(ctx); err != nil {
+			r.problem("%v", err)
+		}
+	}
 	r.checkExits(r.shards.Exits())
 	r.checkLogs()
 }

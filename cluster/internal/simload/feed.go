@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/feedcheck"
 )
@@ -54,7 +54,7 @@ func (c FeedConn) Do(r feedcheck.Request) (respclient.Value, bool) {
 func (c FeedConn) Everywhere(words ...string) bool {
 	for _, stream := range c.Streams() {
 		reply, ok := c.Do(feedcheck.Request{Stream: stream, Words: words})
-		if !ok || reply.IsError() && !strings.HasPrefix(reply.Str, "BUSYFEED ") {
+		if !ok || reply.IsError() && !changefeed.ChangeIsDone(words[1], reply.Str) {
 			return false
 		}
 	}

@@ -94,19 +94,28 @@ func checkIdle(st *slots.Status, recovered bool) error {
 }
 
 // Check checks the final state, after the clients and Migrate have stopped. The replicas of each shard must be equal.
-// Each slot must have one owner, which alone has its keys and to which all nodes redirect.
+// Each slot must have one owner, to which all nodes redirect.
 func (s *Shards) Check(ctx context.Context) error {
 	var errs []error
 	if s.sharded() {
 		if err := s.awaitIdle(ctx); err != nil {
 			return err
 		}
-		errs = append(errs, s.each(ctx, (*Cluster).checkKeys), retry(ctx, AwaitTimeout, "all nodes lead to the cargo", func() error {
+		errs = append(errs, retry(ctx, AwaitTimeout, "all nodes lead to the cargo", func() error {
 			return s.checkCargo(ctx)
 		}))
 	}
 	errs = append(errs, s.each(ctx, (*Cluster).CheckDigests))
 	return errors.Join(append(errs, s.each(ctx, (*Cluster).checkArchive))...)
+}
+
+// CheckKeys follows Check, and requires that each key is only at its owner. No feed may be left, because its memory
+// belongs to no slot.
+func (s *Shards) CheckKeys(ctx context.Context) error {
+	if !s.sharded() {
+		return nil
+	}
+	return s.each(ctx, (*Cluster).checkKeys)
 }
 
 // owner returns the cluster that has a key's slot in the final status, or nil.

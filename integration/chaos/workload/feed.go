@@ -43,9 +43,7 @@ func newFeed(r *run) Workload {
 		Definition: feedcheck.Draw(w.intN, "1mb", "16mb"), Delay: time.Duration(w.intN(2)) * feedDelay,
 		Prefix: r.prefix, Databases: []int{0}, Pause: feedPause, Blocks: true, Rand: w.intN,
 		Fetches: func(key string) bool { return !strings.Contains(key, "chaos:filler") }, // Some faults write huge values.
-		Connect: func() feedcheck.Conn {
-			return &feedConn{typedConn: typedConn{w.newClient()}, w: w, clients: map[feedRoute]*client{}}
-		},
+		Connect: w.connect,
 		Violation: func(format string, args ...any) {
 			w.addViolations(fmt.Sprintf("at %s: ", time.Duration(w.now())) + fmt.Sprintf(format, args...))
 		},
@@ -68,6 +66,10 @@ func (w *feed) intN(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.rand.IntN(n)
+}
+
+func (w *feed) connect() feedcheck.Conn {
+	return &feedConn{typedConn: typedConn{w.newClient()}, w: w, clients: map[feedRoute]*client{}}
 }
 
 // newClient returns a client with the long timeout, since a batch of records can be large.
@@ -96,7 +98,16 @@ func (w *feed) Run(ctx context.Context) {
 func (w *feed) Final(ctx context.Context) error {
 	defer w.closeClients()
 	w.ctx = ctx
-	return w.feed.Finish(ctx)
+	if err := w.feed.Finish(ctx); err != nil {
+		return err
+	}
+	// The last check of shards accounts for every byte, and so shows that the feed has left none.
+	for conn := w.connect(); !conn.Everywhere("FEED", "DROP", feedcheck.Name); {
+		if !sleep(ctx, finalPause) {
+			return fmt.Errorf("the feed cannot be dropped: %w", context.Cause(ctx))
+		}
+	}
+	return nil
 }
 
 // Check implements Workload.
@@ -134,7 +145,7 @@ func (f *feedConn) Streams() []string {
 
 func (f *feedConn) Everywhere(words ...string) bool {
 	v, ok := f.send(f.client, words)
-	return ok && (!v.IsError() || strings.HasPrefix(v.Str, "BUSYFEED "))
+	return ok && (!v.IsError() || changefeed.ChangeIsDone(words[1], v.Str))
 }
 
 // Do sends a stale read to any node and follows ASK. For all else it looks for the leader of the stream's shard.

@@ -48,7 +48,7 @@ type Conn interface {
 	Streams() []string
 	// Do returns the reply, which may be an error, or false if none has come.
 	Do(r Request) (respclient.Value, bool)
-	// Everywhere sends FEED CREATE or FEED SCAN, and reports whether all shards have it now.
+	// Everywhere sends a change of the feed, and reports whether all shards have it now.
 	Everywhere(words ...string) bool
 	// Write sends a write to the shard of the keys with Options.Prefix.
 	Write(words ...string) command.Outcome
@@ -139,7 +139,7 @@ func (f *Feed) Run(ctx context.Context) {
 	}
 }
 
-// CreateCommand is for a shard that is added later.
+// CreateCommand returns the command that defines the feed.
 func (f *Feed) CreateCommand() []string {
 	return strings.Fields("FEED CREATE " + Name + " " + f.o.Definition)
 }
