@@ -265,7 +265,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	a.n.roster.Restored(a.m.Index(), a.m.Cluster().Members)
-	a.n.disk.Snapshots.Record(r.bytes, a.m.Memory(), a.n.logs.AppendedBytes())
+	a.n.disk.Snapshots.Record(r.bytes, a.m.HeldMemory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
 	a.n.proposer.stateReplaced(errStateReplaced)
 	a.n.blocked.StateReplaced(errStateReplaced)

@@ -32,7 +32,6 @@ func (h dataHost) ConfigurationIndex() uint64   { return h.logs.ConfigurationInd
 func (h dataHost) ConfigurationChanges() uint64 { return h.logs.ConfigurationChanges() }
 func (h dataHost) AppendedBytes() uint64        { return h.logs.AppendedBytes() }
 func (h dataHost) MeanEntryBytes() uint64       { return h.logs.MeanEntryBytes() }
-func (h dataHost) DataSize() (int64, uint64)    { return h.machine.Memory(), h.logs.AppendedBytes() }
 
 func (h dataHost) RespAddr() string             { return h.Self().RespAddr }
 func (h dataHost) AwaitDisk(bytes int) error    { return h.disk.AwaitCredit(bytes) }
@@ -165,4 +164,11 @@ func (h pacerHost) LogBytes() int64 {
 		return s.LogBytes()
 	}
 	return 0
+}
+
+// DataSize counts the records of feeds as logged, because a snapshot grows by them although they are not in the log.
+func (h dataHost) DataSize() (int64, uint64) {
+	held := h.machine.HeldMemory()
+	records := max(h.machine.FeedMemory()-(h.machine.Memory()-held), 0)
+	return held, h.logs.AppendedBytes() + uint64(records)
 }

@@ -256,7 +256,7 @@ func (h raftHost) ClockSpread() time.Duration {
 
 func (h raftHost) LocalStatus(detail bool) NodeStatus {
 	st := h.Status()
-	st.Site = h.siteReport()
+	st.Site, st.Feeds = h.siteReport(), h.machine.FeedStatus(st.ClockMillis)
 	if h.cfg.SharedSettings != nil {
 		st.Settings = h.cfg.SharedSettings()
 	}

@@ -19,9 +19,9 @@ func (m *Machine) LoadBackup(id uint64) error {
 	return err
 }
 
-// PrepareBackup decodes the staged backup of restore id, checks that this cluster can use it, and returns what Memory
-// will be afterwards, with the indexes if a member has a memory limit. It keeps the keys if they fit beside the present
-// ones, so that the switch takes no time. Concurrent callers share one decoding, which does not lock the machine.
+// PrepareBackup decodes the staged backup of restore id, checks that this cluster can use it, and returns its share of
+// Memory, with the indexes if a member has a memory limit. It keeps the keys if they fit beside the present ones, so
+// that the switch takes no time. Concurrent callers share one decoding, which does not lock the machine.
 func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 	b := m.completeBackup(id)
 	if b == nil {
@@ -66,7 +66,7 @@ func (m *Machine) completeBackup(id uint64) *restore.Backup[state] {
 	}
 	load := func(src io.Reader) (state, error) { return loadParts(parts, src, &loader{into: into}) }
 	measure := func(src io.Reader) (state, error) {
-		free := max(PeakCapacity(m.resources.MemoryLimit)-m.Memory(), valueBytesMin)
+		free := max(PeakCapacity(m.resources.MemoryLimit)-m.HeldMemory(), valueBytesMin)
 		if m.resources.MemoryLimit == 0 {
 			free = 0
 		}

@@ -93,7 +93,8 @@ func (m *Machine) bounds() (out engine.Bounds) {
 	if m.core.Indexes != nil {
 		out.Indexes = b.Indexes
 	}
-	inUse := min(b.InUse, m.core.DBs[0].Total.Bytes+out.Indexes)
+	_, records := m.feeds().Memory()
+	inUse := min(b.InUse, m.core.DBs[0].Total.Bytes+out.Indexes+records)
 	out.Machine = max(b.Machine-inUse, b.Machine/machineShareMin)
 	return out
 }

@@ -57,7 +57,8 @@ type Machine struct {
 
 	// The other fields may be read without the lock. usage and importing are published at the end of each batch.
 	usage struct {
-		bytes, keys, volatile atomic.Int64 // only bytes includes hidden keys
+		bytes, held, reserved atomic.Int64 // see Memory, HeldMemory and FeedMemory; they include hidden keys
+		keys, volatile        atomic.Int64
 		feeds                 atomic.Pointer[feed.Directory]
 	}
 	importing  atomic.Pointer[Import]
@@ -142,17 +143,25 @@ func (m *Machine) Databases() int {
 
 // publish updates what readers see without the lock. The caller holds it for writing.
 func (m *Machine) publish() {
-	all := m.core.DBs[0].Total
-	m.usage.bytes.Store(all.Bytes + m.core.FeedBytes() + m.search.Publish(&m.core))
+	all, indexes := m.core.DBs[0].Total, m.search.Publish(&m.core)
+	reserved, held := m.feeds().Memory()
+	m.usage.bytes.Store(all.Bytes + indexes + reserved)
+	m.usage.held.Store(all.Bytes + indexes + held)
+	m.usage.reserved.Store(reserved)
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
 	m.usage.feeds.Store(m.feeds().Directory())
 	m.importing.Store(m.cluster.currentImport())
 }
 
-// Memory returns the estimated size of the dataset with its search indexes, which is what maxmemory limits. It takes no
-// lock.
+// Memory returns what maxmemory limits: the estimated size of the keys and indexes, and FeedMemory. It takes no lock.
 func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
+
+// FeedMemory returns the part of Memory that is set aside for change feeds. It takes no lock.
+func (m *Machine) FeedMemory() int64 { return m.usage.reserved.Load() }
+
+// HeldMemory is Memory without the room that the feeds have yet to fill, which is in no heap or file. It takes no lock.
+func (m *Machine) HeldMemory() int64 { return MemoryBase + m.usage.held.Load() }
 
 // IndexMemory returns the part of Memory that this node's search indexes take. It takes no lock.
 func (m *Machine) IndexMemory() int64 {
@@ -173,11 +182,11 @@ func (m *Machine) PlannedMemory() int64 {
 
 // WithIndexes returns what keys of the given size take together with their share of the indexes. It takes no lock.
 func (m *Machine) WithIndexes(bytes int64) int64 {
-	data := m.Memory() - m.IndexMemory() - MemoryBase
+	data := m.Memory() - m.IndexMemory() - m.FeedMemory() - MemoryBase
 	if data <= 0 {
 		return bytes
 	}
-	return int64(float64(bytes) * max(float64(m.PlannedMemory()-MemoryBase)/float64(data), 1))
+	return int64(float64(bytes) * max(float64(m.PlannedMemory()-m.FeedMemory()-MemoryBase)/float64(data), 1))
 }
 
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no

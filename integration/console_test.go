@@ -92,6 +92,14 @@ func TestConsole(t *testing.T) {
 	p.Await("the index shows its failure", `indexesDue === Infinity || (indexesDue = 0, refreshIndexes());
 		document.querySelector("#index-rows .chip.warn") && document.querySelector("#index-rows button").innerText === "priced:1"`)
 	awaitShown(p, "index-rows", markup)
+	c.Do("FEED", "CREATE", "orders", "PREFIX", "1", "order:", "MAXBYTES", "64kb")
+	c.Do("XGROUP", "CREATE", "__feed__:orders", markup+"\xff", "$")
+	for range 10 {
+		c.Do("SET", "order:1", fmt.Sprintf("%4000d", 1))
+	}
+	awaitShown(p, "feed-rows", `"`+markup+`\xff"`+"\tfar behind\t10")
+	awaitShown(p, "alert", `Group "`+markup+`\xff" of feed orders is`)
+	c.Do("FEED", "DROP", "orders")
 	c.Do("JSON.SET", "doc:1", "$", `{"id":9007199254740993,"a":{"b":{"c":"`+markup+`"}}}`)
 	p.Eval(`document.getElementById("key-name").value = "doc:*"; document.querySelector("#key-form button").click()`)
 	awaitShown(p, "key-list", "1 key matches.")

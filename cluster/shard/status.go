@@ -81,9 +81,9 @@ func (m *Manager) localStatus() slots.ShardStatus {
 	}
 	st := slots.ShardStatus{
 		ShardInfo: *m.describe(&s.Report), Memory: m.machine.Memory(), MaxMemory: m.node.MaxMemory(),
-		IndexMemory: m.machine.IndexMemory(),
-		Busy:        migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
-		Migrations:  slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
+		IndexMemory: m.machine.IndexMemory(), FeedMemory: m.machine.FeedMemory(),
+		Busy:       migrating(s) || s.Import != nil || len(s.Releases) > 0 || !s.Garbage.Empty() || s.Fenced || !s.Joined,
+		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
 	st.FarSiteLacks, st.AwaitsFarSite = m.checkFarSite(m.machine.Slots())
 	st.EvictsAnyKey = m.machine.EvictsAnyKey()

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
@@ -37,6 +38,7 @@ CONTACT is the time since the node heard from the leader, APPLIED its applied lo
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
 known value and its age. If the nodes have zones, a second table says what the loss of each would cost.
 Settings that act on the whole cluster when their node leads are listed if the nodes differ in them.
+Change feeds are listed with how far each of their groups is behind.
 Any problems are listed below the table, with advice.
 
 The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
@@ -106,8 +108,38 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(printZones(w, st.Zones), printArchive(w, st.Archive), printDifferences(w, st.Differences),
-		printProblems(w, st))
+	return cmp.Or(printZones(w, st.Zones), printFeeds(w, st.Feeds), printArchive(w, st.Archive),
+		printDifferences(w, st.Differences), printProblems(w, st))
+}
+
+// printFeeds prints a line for each group, and one for a feed that has none.
+func printFeeds(w io.Writer, feeds []changefeed.Status) error {
+	if len(feeds) == 0 {
+		return nil
+	}
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "\nFEED\tRECORDS\tHOLDS\tGROUP\tUNREAD\tPENDING\tBEHIND")
+	for _, f := range feeds {
+		name, holds := f.Name, terminal.FormatBytes(f.Bytes)+" of "+terminal.FormatBytes(f.MaxBytes)
+		if f.Scanning {
+			name += ",scanning"
+		}
+		if f.Refusing {
+			name += ",REFUSING"
+		}
+		if len(f.Groups) == 0 {
+			terminal.PrintText(t, "%s\t%d\t%s\t-\t-\t-\t-\n", name, f.Records, holds)
+		}
+		for _, g := range f.Groups {
+			age := (time.Duration(g.BehindMillis) * time.Millisecond).Round(time.Second)
+			behind := fmt.Sprintf("%s, %s", terminal.FormatBytes(g.BehindBytes), age)
+			if g.Gap {
+				behind = "GAP"
+			}
+			terminal.PrintText(t, "%s\t%d\t%s\t%s\t%d\t%d\t%s\n", name, f.Records, holds, g.Name, g.Unread, g.Pending, behind)
+		}
+	}
+	return t.Flush()
 }
 
 func printZones(w io.Writer, zones []cluster.ZoneStatus) error {

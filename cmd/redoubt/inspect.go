@@ -131,7 +131,7 @@ func printSnapshots(w io.Writer, all []inspect.Snapshot) error {
 		for _, l := range s.State.Largest {
 			fmt.Fprintf(t, "  %d\t%s\t%d\t%s\t\n", l.DB, l.Type, l.Bytes, inspect.ShortText(l.Key))
 		}
-		if err := t.Flush(); err != nil {
+		if err := cmp.Or(t.Flush(), printFeeds(w, s.State.Feeds)); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)

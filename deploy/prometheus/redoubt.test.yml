@@ -346,3 +346,30 @@ tests:
           - exp_labels: {severity: warning, instance: n1}
             exp_annotations: {summary: "n1 could not index some documents, so searches miss them"}
       - {eval_time: 20m, alertname: RedoubtDocumentsNotIndexed}
+  - name: a feed's groups fall behind, by the leader's account
+    interval: 1m
+    input_series:
+      - {series: 'redoubt_feed_group_slow{instance="n1", feed="orders", group="sql"}', values: "0 0 1x8"}
+      - {series: 'redoubt_feed_group_gap{instance="n1", feed="orders", group="old"}', values: "0 0 1x8"}
+      - {series: 'redoubt_feed_group_gap{instance="n2", feed="orders", group="mended"}', values: "1x10"}
+      - {series: 'redoubt_feed_refusing{instance="n1", feed="orders"}', values: "0 0 1x8"}
+      - {series: 'redoubt_raft_leader{instance="n1"}', values: "1x10"}
+      - {series: 'redoubt_raft_leader{instance="n2"}', values: "0x10"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: RedoubtFeedGap}
+      - {eval_time: 2m, alertname: RedoubtFeedGroupSlow}
+      - eval_time: 4m
+        alertname: RedoubtFeedGroupSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, feed: orders, group: sql}
+            exp_annotations: {summary: "group sql is far behind feed orders"}
+      - eval_time: 2m
+        alertname: RedoubtFeedGap
+        exp_alerts:
+          - exp_labels: {severity: critical, feed: orders, group: old}
+            exp_annotations: {summary: "group old has missed records of feed orders"}
+      - eval_time: 2m
+        alertname: RedoubtFeedRefusesWrites
+        exp_alerts:
+          - exp_labels: {severity: critical, feed: orders}
+            exp_annotations: {summary: "writes to the keys of feed orders are refused, because a group is too far behind"}

@@ -63,8 +63,9 @@ type ShardStatus struct {
 	Keys      int64 `json:"keys"`
 	Memory    int64 `json:"memory_bytes"`
 	MaxMemory int64 `json:"max_memory_bytes,omitempty"`
-	// IndexMemory is the part of Memory that search indexes take.
+	// IndexMemory is the part of Memory that search indexes take, and FeedMemory the part set aside for change feeds.
 	IndexMemory int64 `json:"index_memory,omitempty"`
+	FeedMemory  int64 `json:"feed_memory,omitempty"`
 	// EvictsAnyKey is set if the shard has one of the allkeys policies.
 	EvictsAnyKey bool `json:"evicts_any_key,omitempty"`
 	// Time is the shard's time in Unix milliseconds, or 0 if it is unknown. TimeOffset is by how many milliseconds it

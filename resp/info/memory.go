@@ -14,7 +14,12 @@ import (
 type Dataset struct {
 	Used, Empty int64
 	Budget      int64 // what the members' memory limits allow Used to be, or 0
+	// Feeds is the part of Used that is set aside for change feeds, and Unfilled what they have yet to fill of it.
+	Feeds, Unfilled int64
 }
+
+// held is what the resident set is compared with. Monitoring takes a resident set below it for swapping.
+func (d Dataset) held() int64 { return d.Used - d.Unfilled }
 
 // Scripts feeds INFO memory and FUNCTION STATS. Logged is set while a script runs inside a log entry.
 type Scripts struct {
@@ -28,7 +33,7 @@ type Scripts struct {
 // Memory is a sample of the dataset and the heap, in bytes.
 type Memory struct {
 	Dataset
-	dataset, peak int64 // Used minus Empty, and the highest sample of Used
+	dataset, peak int64 // Used minus Empty and Feeds, and the highest sample of Used
 	heap          heapStats
 }
 
@@ -44,7 +49,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	human("used_memory_rss", rss)
 	human("used_memory_peak", m.peak)
 	t.Field("used_memory_peak_perc", percent(m.Used, m.peak))
-	t.Field("used_memory_overhead", m.Empty)
+	t.Field("used_memory_overhead", m.Empty+m.Feeds)
 	t.Field("used_memory_startup", m.Empty)
 	t.Field("used_memory_dataset", m.dataset)
 	t.Field("used_memory_dataset_perc", percent(m.dataset, m.Used-m.Empty))
@@ -62,11 +67,12 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.Field("allocator_rss_bytes", h.resident-h.active)
 	t.Field("rss_overhead_ratio", ratio(rss, h.resident))
 	t.Field("rss_overhead_bytes", rss-h.resident)
-	t.Field("mem_fragmentation_ratio", ratio(rss, m.Used))
-	t.Field("mem_fragmentation_bytes", rss-m.Used)
+	t.Field("mem_fragmentation_ratio", ratio(rss, m.held()))
+	t.Field("mem_fragmentation_bytes", rss-m.held())
 	t.zeros("mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers", "mem_clients_slaves")
 	t.Field("mem_clients_normal", clients)
 	t.zeros("mem_cluster_links", "mem_aof_buffer")
+	t.Field("mem_feeds", m.Feeds)
 	t.Field("mem_allocator", "go")
 	t.zeros("active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects")
 }
@@ -99,14 +105,15 @@ func (m Memory) WriteStats(w *wire.Writer, clients, keys int64) {
 		{"peak.allocated", m.peak}, {"total.allocated", m.Used}, {"startup.allocated", m.Empty},
 		{"replication.backlog", int64(0)}, {"clients.slaves", int64(0)}, {"clients.normal", clients},
 		{"cluster.links", int64(0)}, {"aof.buffer", int64(0)}, {"lua.caches", int64(0)}, {"functions.caches", int64(0)},
-		{"overhead.total", m.Empty}, {"keys.count", keys}, {"keys.bytes-per-key", m.dataset / max(keys, 1)},
+		{"feeds.reserved", m.Feeds},
+		{"overhead.total", m.Empty + m.Feeds}, {"keys.count", keys}, {"keys.bytes-per-key", m.dataset / max(keys, 1)},
 		{"dataset.bytes", m.dataset}, {"dataset.percentage", 100 * quotient(m.dataset, m.Used-m.Empty)},
 		{"peak.percentage", 100 * quotient(m.Used, m.peak)},
 		{"allocator.allocated", h.used}, {"allocator.active", h.active}, {"allocator.resident", h.resident},
 		{"allocator-fragmentation.ratio", quotient(h.active, h.used)}, {"allocator-fragmentation.bytes", h.active - h.used},
 		{"allocator-rss.ratio", quotient(h.resident, h.active)}, {"allocator-rss.bytes", h.resident - h.active},
 		{"rss-overhead.ratio", quotient(rss, h.resident)}, {"rss-overhead.bytes", rss - h.resident},
-		{"fragmentation", quotient(rss, m.Used)}, {"fragmentation.bytes", rss - m.Used},
+		{"fragmentation", quotient(rss, m.held())}, {"fragmentation.bytes", rss - m.held()},
 	}
 	w.Map(len(fields))
 	for _, f := range fields {

@@ -55,5 +55,5 @@ func (s *Sampler) SampleMemory(d Dataset) Memory {
 	defer s.mu.Unlock()
 	s.peakHeap, s.peakData = max(s.peakHeap, size(0)), max(s.peakData, d.Used)
 	heap := heapStats{used: size(0), active: size(0) + size(1), resident: size(2) - size(3), peak: s.peakHeap}
-	return Memory{Dataset: d, dataset: d.Used - d.Empty, peak: s.peakData, heap: heap}
+	return Memory{Dataset: d, dataset: d.Used - d.Empty - d.Feeds, peak: s.peakData, heap: heap}
 }

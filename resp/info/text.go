@@ -33,12 +33,13 @@ func (t *Text) Field(name string, value any) {
 }
 
 // flag writes a boolean field as 0 or 1.
-func (t *Text) flag(name string, is bool) {
-	n := 0
+func (t *Text) flag(name string, is bool) { t.Field(name, bit(is)) }
+
+func bit(is bool) int {
 	if is {
-		n = 1
+		return 1
 	}
-	t.Field(name, n)
+	return 0
 }
 
 // zeros writes fields of Redis that do not apply to this server.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
 // StateUnreachable is the State of a member that has not responded.
@@ -85,6 +86,8 @@ type NodeStatus struct {
 	Site *SiteReport `json:"site,omitempty"`
 	// Settings is likewise set only there. It has those that act on the whole cluster while the node leads, by name.
 	Settings map[string]Setting `json:"settings,omitempty"`
+	// Feeds is likewise set only there.
+	Feeds []changefeed.Status `json:"feeds,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
 	Dashboard json.RawMessage `json:"picture,omitempty"`
 }
@@ -163,6 +166,8 @@ type ClusterStatus struct {
 	Problems []string `json:"problems,omitempty"`
 	// Archive is the status of the archive, or nil if no member has one.
 	Archive *upload.Status `json:"archive,omitempty"`
+	// Feeds describes the change feeds, as the most advanced member has them.
+	Feeds []changefeed.Status `json:"feeds,omitempty"`
 	// Differences lists the settings in which the members differ, of those that act on the cluster when their node
 	// leads.
 	Differences []SettingDifference `json:"setting_differences,omitempty"`

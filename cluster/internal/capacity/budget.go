@@ -84,7 +84,7 @@ func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 	if machine := l.smallestMachine(); machine > 0 && (limit == 0 || machine < limit) {
 		b.Machine = machine - machine/kernelShare
 		// The size of the data counts padding and shared parts, and the heap has more than the data.
-		b.InUse = follow(old.InUse, min(memory, l.liveHeap()), b.Machine/stepShare)
+		b.InUse = follow(old.InUse, min(l.machine.HeldMemory(), l.liveHeap()), b.Machine/stepShare)
 	}
 	if bound := cmp.Or(b.Peak, b.Machine); bound > 0 {
 		b.Indexes = follow(old.Indexes, l.machine.IndexMemory(), bound/stepShare)

@@ -117,10 +117,15 @@ func (l *Limits) CheckRestore(memory int64, dropFirst bool) error {
 	return nil
 }
 
-// CheckBackup accepts any backup that is no larger than the data that the members hold now.
+// CheckBackup accepts any backup that is no larger than the data that the members hold now. Change feeds outlast a
+// restore, so their memory is not free for it.
 func (l *Limits) CheckBackup(memory int64) error {
-	if memory <= l.machine.Memory() {
+	feeds := l.machine.FeedMemory()
+	if memory+feeds <= l.machine.Memory() {
 		return nil
+	}
+	if feeds > 0 {
+		return l.Check("the backup and the change feeds", memory+feeds)
 	}
 	return l.Check("the backup", memory)
 }

@@ -116,3 +116,14 @@ func TestMachineMemoryBoundsOnlyCommands(t *testing.T) {
 			l.CheckRestore(10*machine, false), l.Check("it", 10*machine)))
 	}
 }
+
+func TestFeedsLeaveLessRoomForABackup(t *testing.T) {
+	h := &host{Node: parttest.New(t, fsm.LevelNewest)}
+	l, room := New(h, h.Machine, 200*mebibyte, h.Log), fsm.Capacity(200*mebibyte)
+	create := [][]byte{[]byte("FEED"), []byte("CREATE"), []byte("f")}
+	testenv.Must(t, h.Append(fsm.EntryCalls, command.AppendCall(nil, 0, create)))
+	testenv.Must(t, l.CheckBackup(room-65*mebibyte))
+	if err := l.CheckBackup(room - 63*mebibyte); !errors.Is(err, ErrNoMemory) {
+		t.Errorf("a backup that fits only without the feed: %v", err)
+	}
+}

@@ -102,7 +102,7 @@ func (c *Compactor) Stats() Stats {
 // Capture returns the applied state for raft.FSM's Snapshot. No entry may be applied meanwhile.
 func (c *Compactor) Capture() raft.FSMSnapshot {
 	s := &snapshot{
-		c: c, s: c.cfg.Machine.Snapshot(), memory: c.cfg.Machine.Memory(), logged: c.cfg.Raft.AppendedBytes(),
+		c: c, s: c.cfg.Machine.Snapshot(), memory: c.cfg.Machine.HeldMemory(), logged: c.cfg.Raft.AppendedBytes(),
 		firm: c.givenUp.Load() || c.cfg.Disk.Tight(),
 	}
 	if s.firm {

@@ -95,7 +95,7 @@ func (t *trigger) check(bytes int64) {
 	}
 	t.reload(trailing, Stagger(thresholdFor(t.cfg.SnapshotThreshold, uint64(size)/mean), t.cfg.Self))
 	goal := int64(Stagger(uint64(max(logBytesGoal, size)), t.cfg.Self))
-	loading := t.bulk.observe(t.cfg.Clock.Now(), int64(t.cfg.Raft.AppendedBytes()), t.cfg.Machine.Memory())
+	loading := t.bulk.observe(t.cfg.Clock.Now(), int64(t.cfg.Raft.AppendedBytes()), t.cfg.Machine.HeldMemory())
 	if loading && budget > bulkGrowthMax*goal {
 		goal *= bulkGrowthMax
 	}

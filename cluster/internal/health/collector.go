@@ -163,6 +163,7 @@ func (c *Collector) buildClusterStatus(
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
 	c.evaluateHealth(&out, answers)
 	evaluateArchive(&out, answers)
+	evaluateFeeds(&out, answers)
 	evaluateSettings(&out, answers)
 	evaluateZones(&out, answers)
 	if g := c.discovered.Load(); g != nil && len(servers) == 0 {

@@ -1,23 +1,58 @@
 package feed
 
 import (
+	"fmt"
+	"hash/fnv"
+
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
 
-// Status describes all feeds at a time in Unix milliseconds.
+const (
+	// shownNameBytesMax is how much of a group's name is shown to operators. With it the status of the most
+	// groups that there can be still fits into one message between nodes.
+	shownNameBytesMax = 48
+	// scanPatienceMillis is how far a group may be behind during a scan, which keeps even a fast one at half of MAXBYTES.
+	scanPatienceMillis = 60_000
+)
+
+// Status describes all feeds to operators, at a time in Unix milliseconds. No logged command may reply with it, because
+// what is printable depends on the release of Go.
 func (s *Set) Status(now int64) (all []changefeed.Status) {
 	for _, f := range s.all() {
-		all = append(all, s.status(f, now))
+		status := s.status(f, now)
+		for i, g := range status.Groups {
+			status.Groups[i].Name = shownName(g.Name)
+		}
+		all = append(all, status)
 	}
 	return all
+}
+
+// shownName makes a name printable and short. Different names must stay different, since they are labels of metrics.
+func shownName(name string) string {
+	if len(name) > shownNameBytesMax {
+		sum := fnv.New64a()
+		sum.Write(store.UnsafeBytes(name))
+		name = fmt.Sprintf("%s...%016x", name[:shownNameBytesMax], sum.Sum64())
+	}
+	return splitargs.Readable(name)
+}
+
+// Memory returns the bytes that are set aside for the feeds, and how many of those they hold.
+func (s *Set) Memory() (reserved, held int64) {
+	if s == nil {
+		return 0, 0
+	}
+	return s.Bytes(), s.streams.Bytes
 }
 
 func (s *Set) status(f *feed, now int64) changefeed.Status {
 	st := s.stream(f)
 	out := changefeed.Status{
-		Name: f.Name, Records: int64(st.Size()), Bytes: f.size, MaxBytes: f.MaxBytes, Added: st.Added,
+		Name: f.Name, Stream: f.key, Records: int64(st.Size()), Bytes: f.size, MaxBytes: f.MaxBytes, Added: st.Added,
 		Scanning: f.Scan != nil, Refusing: s.blockingGroup(f) != nil,
 	}
 	if st.Size() > 0 {
@@ -50,5 +85,16 @@ func (f *feed) groupStatus(st *store.Stream, g *store.Group, now int64) changefe
 			break
 		}
 	}
+	out.Slow = !out.Gap && f.isSlow(out)
 	return out
+}
+
+func (f *feed) isSlow(g changefeed.GroupStatus) bool {
+	switch {
+	case f.MaxAge != 0 && g.BehindMillis > f.MaxAge*1000/2:
+		return true
+	case f.Scan != nil && g.BehindMillis <= scanPatienceMillis:
+		return false
+	}
+	return g.BehindBytes > f.MaxBytes/2
 }

@@ -81,7 +81,8 @@ type Details struct {
 
 // Status describes a feed in one shard.
 type Status struct {
-	Name string `json:"name"`
+	Name   string `json:"name"`
+	Stream string `json:"stream"`
 	// Records and Bytes are what it holds now. Added counts all records since it was created.
 	Records  int64 `json:"records"`
 	Bytes    int64 `json:"bytes"`
@@ -97,6 +98,7 @@ type Status struct {
 
 // GroupStatus describes a consumer group of a feed.
 type GroupStatus struct {
+	// Name is printable, except in FEED INFO. A name that is not is quoted as in redis-cli, and a long one is shortened.
 	Name string `json:"name"`
 	// Unread counts the kept records that the group has not been given, and Pending those it has not acknowledged.
 	Unread  int64 `json:"unread"`
@@ -104,6 +106,8 @@ type GroupStatus struct {
 	// BehindBytes is the size of the records from the oldest of those on, and BehindMillis is the age of that one.
 	BehindBytes  int64 `json:"behind_bytes"`
 	BehindMillis int64 `json:"behind_ms"`
+	// Slow is set if the group has no gap yet, but has used up half of MAXBYTES or MAXAGE.
+	Slow bool `json:"slow,omitempty"`
 	// Gap is set if the group has lost records, and gets CodeGap.
 	Gap bool `json:"gap,omitempty"`
 }

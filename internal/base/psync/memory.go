@@ -14,7 +14,8 @@ func DataBytes(info string) (bytes int64) {
 		switch name {
 		case "used_memory":
 			bytes += n
-		case "used_memory_startup", "mem_replication_backlog", "mem_clients_slaves", "mem_clients_normal", "mem_aof_buffer":
+		case "used_memory_startup", "mem_replication_backlog", "mem_clients_slaves", "mem_clients_normal", "mem_aof_buffer",
+			"mem_feeds":
 			bytes -= n
 		}
 	}

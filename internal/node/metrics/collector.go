@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -26,6 +27,7 @@ type Sources struct {
 	Disk     func() []storage.Timing
 	Zones    func() []cluster.ZoneStatus
 	Indexes  func() command.IndexStats
+	Feeds    func() []changefeed.Status
 	// Ready reports that the node serves clients.
 	Ready func() bool
 	// Shard and RoutingTable return nil in a cluster without other shards.
@@ -46,17 +48,18 @@ type snapshot struct {
 	table    *slots.RoutingTable
 	zones    []cluster.ZoneStatus
 	indexes  command.IndexStats
+	feeds    []changefeed.Status
 }
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
 		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable(),
-		s.Zones(), s.Indexes(),
+		s.Zones(), s.Indexes(), s.Feeds(),
 	}
 }
 
 var (
-	nodeFamilies = slices.Concat(families, searchFamilies, archiveFamilies, zoneFamilies)
+	nodeFamilies = slices.Concat(families, searchFamilies, feedFamilies, archiveFamilies, zoneFamilies)
 	allFamilies  = slices.Concat(nodeFamilies, shardFamilies)
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -41,6 +42,11 @@ func testSources() Sources {
 		Indexes: func() command.IndexStats {
 			return command.IndexStats{Indexes: 5, Building: 1, Refused: 2, Docs: 70, Failures: 3, Bytes: 900}
 		},
+		Feeds: func() []changefeed.Status {
+			return []changefeed.Status{{Name: "orders", Added: 12, Refusing: true, Groups: []changefeed.GroupStatus{
+				{Name: "sql", BehindMillis: 1500, Slow: true}, {Name: "lost", Gap: true},
+			}}}
+		},
 		Ready:        func() bool { return true },
 		Shard:        func() *slots.State { return nil },
 		RoutingTable: func() *slots.RoutingTable { return nil },
@@ -68,6 +74,8 @@ func TestScrape(t *testing.T) {
 	got := scrape(t, testSources())
 	for _, line := range []string{
 		`redoubt_info{cluster="",node="n1",version=""} 1`,
+		`redoubt_feed_records_total{feed="orders"} 12`, `redoubt_feed_group_gap{feed="orders",group="lost"} 1`,
+		`redoubt_feed_group_behind_seconds{feed="orders",group="sql"} 1.5`,
 		`redoubt_zone_loss_seconds{zone_name="a"} 0.045`,
 		`redoubt_zone_loss_stops_writes{zone_name="a"} 1`,
 		`redoubt_command_seconds_bucket{command="get",le="0.000131072"} 4`,

@@ -177,7 +177,11 @@ func (b *backend) KeyCounters() stats.KeyCounters {
 func (b *backend) Export() (replication.Export, error) { return b.Node.Export() }
 
 func (b *backend) MemoryInfo() info.Dataset {
-	return info.Dataset{Used: b.Machine.Memory(), Empty: fsm.MemoryBase, Budget: b.Machine.Budget().Data}
+	used := b.Machine.Memory()
+	return info.Dataset{
+		Used: used, Empty: fsm.MemoryBase, Budget: b.Machine.Budget().Data,
+		Feeds: b.Machine.FeedMemory(), Unfilled: max(used-b.Machine.HeldMemory(), 0),
+	}
 }
 
 func (b *backend) Shutdown() {

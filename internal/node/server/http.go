@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"
 	"github.com/redoubtdb/redoubt/internal/node/metrics"
@@ -26,6 +27,7 @@ func (s *server) startHTTP(keys *certreload.Reloader) error {
 		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.CheckResult,
 		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable, Zones: s.node.Zones,
 		Indexes: func() command.IndexStats { return s.node.Machine().IndexStats(0) }, // Time 0 closes no cursor.
+		Feeds:   func() []changefeed.Status { return s.node.Machine().FeedStatus(s.clock.Now().UnixMilli()) },
 		Ready:   func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)
 	if err != nil {

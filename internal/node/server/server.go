@@ -152,12 +152,12 @@ func (s *server) endAfter(cause error) error {
 	return cause
 }
 
-// dataBytes returns the size of the dataset, or 0 if s is nil.
+// dataBytes returns the heap that the dataset takes, or 0 if s is nil.
 func (s *server) dataBytes() uint64 {
 	if s == nil {
 		return 0
 	}
-	return uint64(s.node.Machine().Memory())
+	return uint64(s.node.Machine().HeldMemory())
 }
 
 // startGracePeriod is how long a stop signal waits for a start in progress.

@@ -111,6 +111,8 @@ func (im *importer) printServer(c *sourceConn) {
 		im.ui.Printf("database %d: %d keys", db, n)
 	}
 	used, _ := strconv.ParseInt(c.info["used_memory"], 10, 64)
+	feeds, _ := strconv.ParseInt(c.info["mem_feeds"], 10, 64) // Only Redoubt has them, and they are not copied.
+	used -= feeds
 	took := time.Duration(max(float64(keys)/copyKeysPerSecond, float64(used)/copyBytesPerSecond) * float64(time.Second))
 	im.ui.Printf("%d keys in %s of memory; the first copy takes about %s", keys, terminal.FormatBytes(used), max(took, time.Second).Round(time.Second))
 }

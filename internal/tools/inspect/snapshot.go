@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
 // Snapshot is the printed form of a snapshot.
@@ -33,6 +34,8 @@ type keySummary struct {
 	Largest   []largeKey `json:"largest"`
 	// Slots is nil in a cluster without other shards.
 	Slots *slots.State `json:"slots,omitempty"`
+	// Feeds are as of LogTime.
+	Feeds []changefeed.Status `json:"feeds,omitempty"`
 }
 
 // keyCount sums up the keys of one type in one database. Bytes is the estimate of MEMORY USAGE.
@@ -89,7 +92,7 @@ func readState(path string) (*fsm.Machine, error) {
 }
 
 func countKeys(m *fsm.Machine, largest int) *keySummary {
-	t := &keySummary{ClusterID: m.Cluster().ID, LogTime: time.UnixMilli(m.Now()).UTC(), Slots: m.Slots()}
+	t := &keySummary{ClusterID: m.Cluster().ID, LogTime: time.UnixMilli(m.Now()).UTC(), Slots: m.Slots(), Feeds: m.FeedStatus(0)}
 	type group struct {
 		db  int
 		typ string

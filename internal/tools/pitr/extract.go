@@ -306,7 +306,7 @@ func (x *extraction) replay(ctx context.Context, c *cut) (m *fsm.Machine, err er
 	if m, c.at, err = r.Replay(ctx, c.timeline, c.to, x.replayOptions(c)); err != nil {
 		return nil, inShard(x.cluster, c.shard.ID, err)
 	}
-	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.Memory()
+	c.state, c.defined, x.lastBytes = m.Slots(), m.Definitions(), m.HeldMemory()
 	return m, nil
 }
 

@@ -39,7 +39,7 @@ func (b *frozen) Export() (replication.Export, error)         { return b.Machine
 func (b *frozen) Shutdown()                                   { b.shutdown() }
 
 func (b *frozen) MemoryInfo() info.Dataset {
-	return info.Dataset{Used: b.Memory(), Empty: fsm.MemoryBase}
+	return info.Dataset{Used: b.Memory(), Empty: fsm.MemoryBase, Feeds: b.FeedMemory(), Unfilled: b.Memory() - b.HeldMemory()}
 }
 
 func (b *frozen) KeyspaceInfo() (out []info.Keyspace) {

@@ -146,7 +146,7 @@ func (v *survey) needs(s *slots.ShardStatus, moves []Move) (bytes int64, exceeds
 	used := s.Memory
 	if s.Busy { // Memory includes a partial copy, or keys that are about to be deleted.
 		_, used = v.usage.sum(s.Owned)
-		used = v.withIndexes(s.Shard, used)
+		used = v.withIndexes(s.Shard, used) + s.FeedMemory
 	}
 	return used + more, more > 0 && s.MaxMemory > 0 && used+more > s.MaxMemory
 }

@@ -121,6 +121,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not index some documents, so searches miss them"
+      # All nodes have the feeds, but a follower's may be out of date. The maximum keeps an alert through a failover.
+      - alert: RedoubtFeedGroupSlow
+        expr: max by (job, shard, feed, group) (redoubt_feed_group_slow and on (job, instance) redoubt_raft_leader == 1) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "group {{ $labels.group }} is far behind feed {{ $labels.feed }}"
+      - alert: RedoubtFeedGap
+        expr: max by (job, shard, feed, group) (redoubt_feed_group_gap and on (job, instance) redoubt_raft_leader == 1) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "group {{ $labels.group }} has missed records of feed {{ $labels.feed }}"
+      - alert: RedoubtFeedRefusesWrites
+        expr: max by (job, shard, feed) (redoubt_feed_refusing and on (job, instance) redoubt_raft_leader == 1) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "writes to the keys of feed {{ $labels.feed }} are refused, because a group is too far behind"
       - alert: RedoubtClientsNearlyFull
         expr: redoubt_clients / redoubt_clients_max > 0.9
         for: 2m

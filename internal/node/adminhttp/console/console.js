@@ -150,6 +150,7 @@ function show(st) {
   if (at) showWork(pictures, at);
   showArchive(st.archive);
   showZones(st.zones || []);
+  showFeeds(st.feeds || []);
   showSlow(members);
   const user = sessionStorage.getItem("user"); // empty where no password was needed
   showConnect(members, user);

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -104,6 +105,10 @@ func (r *Reporter) text(to reader, words []string) string {
 	if indexes, ok := b.(indexer); ok {
 		section("Search", byDefault, func() { t.Search(indexes.IndexStats(r.Now().UnixMilli())) })
 	}
+	// As with the archive, a cluster without feeds shows the section only to those who name it.
+	if feeds, ok := b.(feeder); ok && (has("feeds") || b.MemoryInfo().Feeds > 0) {
+		section("Feeds", byDefault, func() { t.Feeds(feeds.FeedStatus(r.Now().UnixMilli())) })
+	}
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
 	section("Errorstats", byDefault, func() { t.ErrorStats(r.Counters) })
 	section("Latencystats", onRequest, func() { t.LatencyStats(r.Counters, r.Config) })
@@ -135,4 +140,9 @@ func (r *Reporter) text(to reader, words []string) string {
 // indexer is an optional part of a Backend; see fsm.Machine.IndexStats.
 type indexer interface {
 	IndexStats(clock int64) command.IndexStats
+}
+
+// feeder is another; see fsm.Machine.FeedStatus. It takes the same lock as KeyspaceInfo and NodeInfo.
+type feeder interface {
+	FeedStatus(clock int64) []changefeed.Status
 }
