@@ -21,6 +21,9 @@
 // The mode "restore" writes each of -keys six times, and measures the time and peak memory of "redoubt restore
 // --archive" into a new cluster. Several numbers of keys show how these grow.
 //
+// The mode "feed" compares SET with and without a change feed, and measures the delay of its blocked readers, and the
+// latency of writes during its scan of -keys (feed.go).
+//
 // The mode "sites" compares SET with and without a standby that is 40 ms away, and measures its lag, and the pause of
 // writes while "cluster switch-zone" moves the cluster between two such sites.
 //
