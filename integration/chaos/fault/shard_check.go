@@ -166,7 +166,8 @@ func CheckNothingHidden(node string, do func(...string) (respclient.Value, error
 	used, usedErr := strconv.ParseInt(fields["used_memory"], 10, 64)
 	explained, emptyErr := strconv.ParseInt(fields["used_memory_startup"], 10, 64)
 	indexes, _ := strconv.ParseInt(fields["search_used_memory_indexes"], 10, 64) // Older builds have none.
-	explained += indexes
+	feeds, _ := strconv.ParseInt(fields["mem_feeds"], 10, 64)
+	explained += indexes + feeds
 	for _, u := range usage {
 		explained += u.Bytes
 	}
