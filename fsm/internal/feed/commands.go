@@ -15,9 +15,10 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
+const group cmdutil.Group = "feed"
+
 const (
-	group cmdutil.Group = "feed"
-	since               = "7.0.0"
+	since = "7.0.0"
 	// alterable are the options of both CREATE and ALTER.
 	alterable = "[WHOLE size] [MAXBYTES size] [MAXAGE seconds] [ONFULL policy(DROP | REFUSE)] [SCANRATE count]"
 )
@@ -99,7 +100,8 @@ func everywhere(c engine.Command) engine.Command {
 
 var (
 	errNotAlone = errors.New("ERR Command not allowed inside a transaction")
-	errOOM      = errors.New(command.ErrOOM)
+	//lint:ignore ST1005 Clients know these words from Redis.
+	errOOM = errors.New(command.ErrOOM)
 )
 
 func getCommand() engine.Command {

@@ -149,6 +149,7 @@ func (d *definition) cutPrefixes(args [][]byte) (rest [][]byte, err error) {
 		count, ok = command.ParseInt(args[0])
 	}
 	if !ok || count < 1 || count >= int64(len(args)) {
+		//lint:ignore ST1005 The colon belongs to the example.
 		return nil, errors.New("ERR PREFIX needs a count and then that many prefixes, as in PREFIX 1 order:")
 	}
 	added, tooLong := args[1:1+count], func(prefix []byte) bool { return len(prefix) > prefixBytesMax }
