@@ -326,6 +326,9 @@ func xsetid(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("ERR The entries_added specified in XSETID is smaller than the target stream length")
 		return
 	}
+	if o.id.Compare(s.Last) < 0 { // The first ID of a patch no longer tells which entries have been trimmed.
+		tx.Patch(c.Args[1]).Lose()
+	}
 	s = engine.Writable(tx, s, store.NewStream)
 	s.Last = o.id
 	if o.added != -1 {

@@ -22,14 +22,8 @@ func position(g *store.Group) stream.ID {
 	return g.LastDelivered
 }
 
-func (f *feed) isBroken(g *store.Group) bool {
-	return slices.ContainsFunc(f.Broken, func(name []byte) bool { return string(name) == g.Name })
-}
-
 // hasGap reports whether a group has lost records that it had not acknowledged.
-func (f *feed) hasGap(g *store.Group) bool {
-	return position(g).Compare(f.Horizon) < 0 || f.isBroken(g)
-}
+func (f *feed) hasGap(g *store.Group) bool { return position(g).Compare(f.Horizon) < 0 }
 
 // slowestGroup returns the group that is furthest behind, or nil. Waiting for one with a gap would save nothing.
 func (f *feed) slowestGroup(st *store.Stream) (slowest *store.Group) {

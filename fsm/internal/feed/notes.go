@@ -82,9 +82,11 @@ type unit struct {
 
 // allowance bounds the memory of a unit's notes by the size of the feeds.
 type allowance struct {
-	keyBytes, detailBytes int64
-	// overflowed has the feeds that lack a note because keyBytes ran out.
+	// keyBytes is what the keys have taken of each feed. overflowed has the feeds that lack a note for that reason.
+	keyBytes   [feedsMax]int64
 	overflowed feedMask
+	// detailBytes is what is left for patches and former values.
+	detailBytes int64
 }
 
 const (
@@ -266,17 +268,24 @@ func (u *unit) find(at engine.DBKey) *note {
 	return nil
 }
 
-// newNote adds a note, unless the unit has changed more keys than all feeds together can take.
+// newNote adds a note for the feeds that can take another key in this unit, or returns nil if none can.
 func (s *Set) newNote(db int, key string, feeds feedMask) *note {
 	u := &s.unit
 	if len(u.notes) == 0 && u.overflowed == 0 {
-		u.allowance = s.newAllowance()
+		s.renewAllowance()
 	}
-	if u.keyBytes < bareBytes(key) {
-		u.overflowed |= feeds
+	for i, f := range s.feeds {
+		if feeds&(1<<i) == 0 {
+			continue
+		}
+		u.keyBytes[i] += bareBytes(key)
+		if u.keyBytes[i] > f.MaxBytes/keysShare {
+			u.overflowed |= 1 << i
+		}
+	}
+	if feeds&^u.overflowed == 0 {
 		return nil
 	}
-	u.keyBytes -= bareBytes(key)
 	n := u.push()
 	n.keyBuffer = append(n.keyBuffer[:0], key...)
 	n.DBKey, n.feeds = engine.DBKey{DB: db, Key: store.UnsafeString(n.keyBuffer)}, feeds
@@ -292,12 +301,13 @@ func (s *Set) newNote(db int, key string, feeds feedMask) *note {
 	return n
 }
 
-func (s *Set) newAllowance() (a allowance) {
-	for _, f := range s.feeds {
-		a.keyBytes += f.MaxBytes / keysShare
-		a.detailBytes += f.MaxBytes / valuesShare
+func (s *Set) renewAllowance() {
+	a := &s.unit.allowance
+	a.detailBytes = 0
+	for i, f := range s.feeds {
+		a.keyBytes[i] = 0
+		a.detailBytes += f.valuesRoom(0)
 	}
-	return a
 }
 
 // push appends an empty note.

@@ -264,9 +264,6 @@ func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r
 			s.forgetLost(tx, f, name)
 		}
 	})
-	if !outcome.failed && (positions || c.Spec.Name == "xgroup|destroy") {
-		f.Broken = slices.DeleteFunc(slices.Clone(f.Broken), func(other []byte) bool { return bytes.Equal(other, name) })
-	}
 }
 
 // forgetLost removes the pending entries of a group whose records have been dropped.

@@ -14,6 +14,8 @@ const (
 	// takes more than half, they are skipped.
 	valuesShare = 4
 	keysShare   = 2
+	// valuesBytesMax limits those values in a large feed too, because all writes wait while they are encoded.
+	valuesBytesMax = 64 << 20
 	// rewriteBytesMax limits a value that is repeated because a command without patches has modified it. Adding one
 	// item to a large sketch must not cost every node a copy of it.
 	rewriteBytesMax = 64 << 10
@@ -26,6 +28,9 @@ func withNodes(bytes int) int64 { return int64(bytes + bytes/8) }
 
 // bareBytes is what a record without values counts for.
 func bareBytes(key string) int64 { return withNodes(recordBytesMax + len(key)) }
+
+// valuesRoom returns what the values of a unit may take, if its records take that many bytes without them.
+func (f *feed) valuesRoom(bare int64) int64 { return min(f.MaxBytes/valuesShare-bare, valuesBytesMax) }
 
 // EndUnit implements engine.Feeds.
 func (s *Set) EndUnit(tx *engine.Tx) {
@@ -81,12 +86,12 @@ func (w *writer) appendUnit(u *unit, bit feedMask) {
 			bare += bareBytes(n.Key)
 		}
 	}
-	if u.overflowed&bit != 0 || bare > w.MaxBytes/keysShare {
+	if u.overflowed&bit != 0 {
 		w.skip()
 		w.beginScan(causeGap)
 		return
 	}
-	room, refilledBy := w.MaxBytes/valuesShare-bare, ""
+	room, refilledBy := w.valuesRoom(bare), ""
 	for _, n := range u.notes {
 		if n.op == "" || n.feeds&bit == 0 {
 			continue

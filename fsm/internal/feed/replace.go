@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -62,9 +64,9 @@ func (w *writer) endEra() {
 		w.Ended = nil
 		w.stream.Last = w.nextID(w.stream.Last, w.tx.State.Now)
 	}
-	w.Broken = nil
-	for g := range w.stream.Groups.Scan {
-		w.Broken = append(w.Broken, []byte(g.Name))
+	for _, g := range w.stream.Groups.Items() { // A group before the horizon has a gap until it is positioned.
+		g = w.stream.WritableGroup(g)
+		g.LastDelivered, g.EntriesRead = stream.ID{}, store.ReadUnknown
 	}
 }
 

@@ -186,7 +186,7 @@ func (s *scanStep) write(it *store.Item) {
 	w := s.writer
 	s.visits -= scanVisits - 1
 	s.scan.Keys++
-	r := wholeRecord(w.tx, &w.set.encoder, w.feed, it, valueLimit(w.MaxBytes/valuesShare-bareBytes(it.Key())))
+	r := wholeRecord(w.tx, &w.set.encoder, w.feed, it, valueLimit(w.valuesRoom(bareBytes(it.Key()))))
 	r.db, r.cause = s.scan.DB, causeScan
 	w.append(&r)
 }

@@ -38,9 +38,7 @@ type feed struct {
 	// Era is part of every new ID. Ended has the last ID of each earlier era that a reader can still continue.
 	Era   uint64      `json:"era,omitempty"`
 	Ended []stream.ID `json:"ended,omitempty"`
-	// Broken names the groups that were reading when an era ended, and have not been positioned since.
-	Broken [][]byte `json:"broken,omitempty"`
-	Scan   *scan    `json:"scan,omitempty"`
+	Scan  *scan       `json:"scan,omitempty"`
 
 	// key and hash locate the stream in Set.streams.
 	key  string
@@ -115,6 +113,10 @@ func create(state *engine.State, d definition) *feed {
 
 // drop removes a feed and answers its blocked readers.
 func (s *Set) drop(tx *engine.Tx, f *feed) {
+	// A feed's IDs may be a millisecond ahead of log time, which can stand still. The next feed must not repeat them.
+	if last := int64(s.stream(f).Last.Ms); last > tx.State.Now {
+		tx.State.Now, tx.Now, tx.Clock = last, last, last
+	}
 	s.feeds = slices.DeleteFunc(s.feeds, func(other *feed) bool { return other == f })
 	s.directory = nil
 	s.streams.Remove(f.hash, f.key, tx.State.Gen)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
+	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -77,13 +78,13 @@ func (s *Set) loadPart(d *engine.Data, part []byte) bool {
 	}
 	s.put(d, 0, f, st)
 	f.size = sizeOf(st)
-	seen := 0
-	for node := range st.Log.Nodes() {
-		seen++
-		if seen > len(f.nodes.starts) {
-			f.nodes.starts = append(f.nodes.starts, nodeStart{node.Base, f.nodes.end})
-			f.nodes.end += int64(len(node.Names) + len(node.Packed) + nodeBytes)
-		}
+	var from stream.ID
+	if n := len(f.nodes.starts); n > 0 {
+		from, _ = f.nodes.starts[n-1].base.Next()
+	}
+	for node := range st.Log.NodesFrom(from) {
+		f.nodes.starts = append(f.nodes.starts, nodeStart{node.Base, f.nodes.end})
+		f.nodes.end += int64(len(node.Names) + len(node.Packed) + nodeBytes)
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
 // borrowedKeysMax is the most keys that are copied one by one. For more, copying everything is quicker.
@@ -28,7 +29,15 @@ type plannedKey struct {
 }
 
 // NewPlan finds the keys of the calls.
-func NewPlan(s *engine.State, calls []command.Call) (plan Plan) {
+func NewPlan(s *engine.State, calls []command.Call) Plan {
+	plan := planKeys(s, calls)
+	if s.Feeds != nil && slices.ContainsFunc(calls, func(c command.Call) bool { return changefeed.Mentioned(c.Args) }) {
+		plan.Bytes += s.Feeds.Keyspace().Bytes
+	}
+	return plan
+}
+
+func planKeys(s *engine.State, calls []command.Call) (plan Plan) {
 	everything := Plan{Everything: true, Bytes: s.DBs[0].Total.Bytes}
 	for i := range calls {
 		c := &calls[i]

@@ -75,7 +75,7 @@ func LoadBlocked(s *engine.Data, payload []byte) error {
 	s.Blocked.Last = d.Uvarint()
 	for before := uint64(0); len(d.Rest) > 0 && !d.Bad; {
 		e := readBlockedCall(&d)
-		hasDB := e.DB < len(s.DBs) || e.DB == engine.FeedDB && s.Feeds != nil
+		hasDB := e.DB < len(s.DBs) || e.DB == engine.FeedDB && hasFeeds(s, e.Keys)
 		d.Bad = d.Bad || e.ID <= before || e.ID > s.Blocked.Last || !hasDB ||
 			engine.Table.Lookup(e.Args) == nil
 		if !d.Bad {
@@ -87,6 +87,14 @@ func LoadBlocked(s *engine.Data, payload []byte) error {
 		return Corrupt("waiting malformed")
 	}
 	return nil
+}
+
+// hasFeeds reports whether all names are those of the streams of feeds, and there is at least one.
+func hasFeeds(s *engine.Data, names []string) bool {
+	return s.Feeds != nil && len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool {
+		key := store.UnsafeBytes(name)
+		return s.Feeds.Keyspace().Get(s.Hash.Sum(key), key) == nil
+	})
 }
 
 func readBlockedCall(d *store.Decoder) *engine.BlockedCall {

@@ -284,8 +284,11 @@ func (l *Log) Count(from, to ID, limit int) int {
 }
 
 // Nodes iterates over the nodes, for a snapshot.
-func (l *Log) Nodes() iter.Seq[*Node] {
-	return func(yield func(*Node) bool) { l.ascend(ID{}, yield) }
+func (l *Log) Nodes() iter.Seq[*Node] { return l.NodesFrom(ID{}) }
+
+// NodesFrom iterates over the nodes whose Base is at least from.
+func (l *Log) NodesFrom(from ID) iter.Seq[*Node] {
+	return func(yield func(*Node) bool) { l.ascend(from, yield) }
 }
 
 // Resize calls f on every node so that it can set Bytes. The log must not share nodes with a copy.

@@ -13,7 +13,7 @@ type Patch struct {
 	Members []string
 	Splices []Splice
 	Ranges  []Range
-	// Lost is set once the changes have outgrown Room. The other fields are then incomplete.
+	// Lost is set by Lose, and once the changes have outgrown Room. The other fields are then incomplete.
 	Lost bool
 	// Room is how many more bytes the patches of the unit may take together.
 	Room *int64
@@ -38,6 +38,13 @@ func (p *Patch) takes(bytes int) bool {
 	*p.Room -= int64(bytes) + elementBytes
 	p.Lost = *p.Room < 0
 	return !p.Lost
+}
+
+// Lose reports a change that no patch can describe, so that the whole value is repeated.
+func (p *Patch) Lose() {
+	if p != nil {
+		p.Lost = true
+	}
 }
 
 // Member reports that an element may have been added, changed or removed.
