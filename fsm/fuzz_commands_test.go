@@ -151,6 +151,8 @@ type fleet struct {
 	answered  map[string]bool
 	clients   [2]*fuzzClients         // for leader and holder
 	rename    func(key []byte) []byte // if not nil, it changes the keys of each call
+	applied   func()                  // if not nil, it is called after each entry
+	noFeeds   bool                    // keeps programs from creating feeds
 }
 
 func newFleet(t testing.TB, v *vocabulary) *fleet {
@@ -274,6 +276,9 @@ func (fl *fleet) evict() {
 // call chooses a call, skipping any LCS that would take seconds.
 func (fl *fleet) call(p *program) command.Call {
 	c := p.call(fl.v, fl.now)
+	if c.Spec != nil && fl.noFeeds && c.Spec.Group == "feed" {
+		return command.Call{}
+	}
 	if c.Spec != nil && fl.rename != nil {
 		refs, _ := c.Spec.FindKeys(c.Args)
 		for _, ref := range refs {
@@ -367,6 +372,9 @@ func (fl *fleet) apply(k EntryKind, body []byte, units ...int) []respclient.Valu
 		}
 	}
 	fl.checkServed()
+	if fl.applied != nil {
+		fl.applied()
+	}
 	return first
 }
 

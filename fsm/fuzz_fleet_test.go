@@ -185,7 +185,7 @@ func (fl *fleet) checkServed() {
 // clusterEntry applies a random entry that is not a client's command.
 func (fl *fleet) clusterEntry(p *program) {
 	id := string('a' + rune(p.below(3)))
-	switch p.below(6) {
+	switch p.below(8) {
 	case 0:
 		fl.apply(EntryMember, toJSON(fl.t, Member{ID: id, RespAddr: p.bytes(3), Drained: p.below(2) == 1}))
 	case 1:
@@ -196,6 +196,13 @@ func (fl *fleet) clusterEntry(p *program) {
 		fl.apply(EntryInit, toJSON(fl.t, Genesis{ClusterID: id, Databases: 1 + p.below(20)}))
 	case 4, 5: // small ids are likely to belong to calls that have blocked
 		fl.apply(EntryUnblock, AppendUnblock(nil, uint64(p.below(10)), command.UnblockReason(1+p.below(3))))
+	case 6:
+		fl.apply(EntryFeeds, toJSON(fl.t, FeedStep{Keys: p.below(4), Break: p.below(8) == 1}))
+	case 7: // Chance alone would rarely create a feed and a group before it uses them.
+		if !fl.noFeeds {
+			fl.do(feedCalls[0])
+			fl.do(feedCalls[1])
+		}
 	}
 }
 
@@ -298,7 +305,7 @@ func inconsistency(ks *store.Keyspace) string {
 
 // neverSucceeds lists the commands that always fail here, and XGROUP DELCONSUMER, for which random programs never keep
 // a group long enough. The stream scripts cover it.
-var neverSucceeds = map[string]bool{"script|kill": true, "function|kill": true, "xgroup|delconsumer": true}
+var neverSucceeds = map[string]bool{"script|kill": true, "function|kill": true, "feed|_oom": true, "xgroup|delconsumer": true}
 
 // unanswered lists the commands that never succeeded.
 func unanswered(answered map[string]bool) (none []string) {

@@ -68,6 +68,40 @@ type scriptCall struct {
 
 const vocabularyWordMax = 64 // bytes; longer words are longWords
 
+// feedCalls are in no behaviour script, because Redis has no feeds to compare them with.
+var feedCalls = strings.Split(strings.ReplaceAll(`FEED CREATE f MAXBYTES 64kb WHOLE 8
+	XGROUP CREATE # g 0
+	FEED CREATE other PREFIX 2 a b DB 0 OLD MAXAGE 1 ONFULL REFUSE SCANRATE 5 MAXBYTES 100kb
+	FEED CREATE names NOVALUES MAXBYTES 64kb
+	MSET a 1 b 2 c 3
+	FEED ALTER f OLD ONFULL REFUSE MAXBYTES 80kb
+	FEED SCAN f
+	FEED _APPLY other 7 MAXBYTES 64kb
+	FEED GET f a
+	FEED INFO f
+	FEED LIST
+	FEED HELP
+	XREADGROUP GROUP g c COUNT 2 STREAMS # >
+	XREADGROUP GROUP g d BLOCK 0 NOACK STREAMS # >
+	XREADGROUP GROUP g c BLOCK 0 CLAIM 10 STREAMS # >
+	XREADGROUP GROUP g c STREAMS # 0
+	XREAD COUNT 2 STREAMS # __feed__:other 0 1700000000005-0
+	XRANGE # - +
+	XREVRANGE # + (1700000000002-0
+	XPENDING # g - + 10
+	XAUTOCLAIM # g d 0 0
+	XCLAIM # g c 0 1700000000003-1 FORCE
+	XNACK # g FAIL IDS 1 1700000000003-1
+	XACK # g 1700000000003-1 1700000000003-2
+	XINFO STREAM # FULL
+	XGROUP DELCONSUMER # g d
+	XGROUP SETID # g $
+	XGROUP SETID # g 0
+	XGROUP DESTROY # g
+	XADD # * op put
+	FEED ALTER f NOOLD ONFULL DROP MAXBYTES 64kb MAXAGE 1
+	FEED DROP f`, "#", fedStream), "\n")
+
 var loadVocabulary = sync.OnceValues(func() (*vocabulary, error) {
 	scripts, err := replytest.Load("testdata/script")
 	if err != nil {
@@ -78,6 +112,9 @@ var loadVocabulary = sync.OnceValues(func() (*vocabulary, error) {
 		if _, err := s.Run((*vocabularyTarget)(v)); err != nil {
 			return nil, err
 		}
+	}
+	for _, line := range feedCalls {
+		_, _ = (*vocabularyTarget)(v).Do(strings.Fields(line)...) // It never fails.
 	}
 	for name, calls := range v.calls {
 		v.names = append(v.names, name)
@@ -191,7 +228,9 @@ func (p *program) change(v *vocabulary, spec *command.Spec, args []string, now i
 	}
 	if refs, err := spec.FindKeys(words(args...)); err == nil {
 		for _, ref := range refs {
-			args[ref.Pos] = fuzzKeys[p.below(len(fuzzKeys))]
+			if key := fuzzKeys[p.below(len(fuzzKeys))]; args[ref.Pos] != fedStream {
+				args[ref.Pos] = key
+			}
 		}
 	}
 	fixed := strings.Count(spec.Name, "|") + 1 // the name

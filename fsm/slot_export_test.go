@@ -229,6 +229,7 @@ func (x *transfer) forbidNotices() {
 func moveDuring(t *testing.T, v *vocabulary, data []byte, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 17))
 	fl := newFleet(t, v)
+	fl.noFeeds = true // The target would lack them.
 	fl.note("seed %d", seed)
 	tag := "{go}"
 	fl.rename = func(key []byte) []byte { return append([]byte(tag), key...) }

@@ -48,8 +48,8 @@ func (m *Mirror) CompareKey(key Key, do Do, now int64) error {
 	if got != nil && want != nil && len(got.added) > 0 && r.filterHas(got.added) {
 		got.bytes = want.bytes
 	}
-	if a, b := got.String(), want.String(); a != b {
-		same := 0
+	if !got.equals(want) {
+		a, b, same := got.String(), want.String(), 0
 		for same < min(len(a), len(b)) && a[same] == b[same] {
 			same++
 		}
@@ -66,7 +66,9 @@ func (v *value) at(now int64) *value {
 		return nil
 	}
 	c := *v
-	c.members, c.deadlines = maps.Clone(v.members), maps.Clone(v.deadlines)
+	if len(v.deadlines) > 0 {
+		c.members, c.deadlines = maps.Clone(v.members), maps.Clone(v.deadlines)
+	}
 	for field, deadline := range v.deadlines {
 		if deadline <= now {
 			c.remove([]string{field})

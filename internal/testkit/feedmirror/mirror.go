@@ -171,7 +171,9 @@ func (m *Mirror) applyMark(r Record, at *position) error {
 		// These flushes leave keys behind, which a scan brings.
 		at.lacksKeys = at.lacksKeys || slices.Contains([]string{"restore", "import", "recovery", "swapdb"}, r.Cause)
 	case "scan-begin":
-		at.scanning = true
+		at.scanning, at.lacksKeys = true, at.lacksKeys || r.Cause == "move"
+	case "slots-in": // The scan may have to bring what the source's has not.
+		at.lacksKeys = at.lacksKeys || at.scanning
 	case "scan-end":
 		at.lacksKeys, at.scanning = at.lacksKeys && !at.scanning, false
 	}
@@ -235,7 +237,7 @@ func checkOld(r Record, x extra, v *value) error {
 		return nil
 	}
 	old, err := decode(cmp.Or(x.OldType, r.Type), r.Old, x.OldBase64)
-	if err == nil && old.contents() != v.contents() {
+	if err == nil && !old.holdsSame(v) {
 		return fmt.Errorf("the former value was %.200s", v)
 	}
 	return err

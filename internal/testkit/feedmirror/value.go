@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -34,7 +35,17 @@ func newValue(kind string) *value {
 	return &value{kind: kind, members: map[string]string{}, deadlines: map[string]int64{}}
 }
 
-// contents is equal for equal values, whatever their deadlines.
+// holdsSame compares two values without their deadlines.
+func (v *value) holdsSame(w *value) bool {
+	return v.kind == w.kind && v.bytes == w.bytes && maps.Equal(v.members, w.members) && slices.Equal(v.list, w.list) &&
+		slices.EqualFunc(v.entries, w.entries, slices.Equal) && (v.kind != typeJSON || v.contents() == w.contents())
+}
+
+// equals takes nil for an absent key.
+func (v *value) equals(w *value) bool {
+	return v == w || v != nil && w != nil && v.holdsSame(w) && v.expires == w.expires && maps.Equal(v.deadlines, w.deadlines)
+}
+
 func (v *value) contents() string {
 	switch v.kind {
 	case "hash", "zset", "set":
