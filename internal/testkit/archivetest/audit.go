@@ -1,6 +1,7 @@
 package archivetest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
 
@@ -117,7 +119,9 @@ func (r *replays) all(within archive.Range) error {
 		before := p.Machine.Memory()
 		e, _ := p.Peek()
 		err = p.Step()
-		if p.Machine.Memory() != before && len(e.Units()) > 0 {
+		// A consumer of a feed makes up for a dropped XREADGROUP or XACK with later commands.
+		consumes := bytes.Contains(e.Units(), []byte(changefeed.StreamPrefix))
+		if p.Machine.Memory() != before && len(e.Units()) > 0 && !consumes {
 			changes = append(changes, e.Index)
 		}
 	}
