@@ -144,6 +144,7 @@ type pipeline struct {
 	appended    chan struct{} // signals that the log has grown
 	idle        atomic.Bool   // the follower has been sent the whole log, and that it is committed
 	heartbeatOK atomic.Bool   // the last heartbeat since the pipeline was opened has succeeded
+	emptyInARow int           // Raft's messages since the last one with entries; only AppendEntries uses it
 
 	sendLock chan struct{}             // a lock that orders sends and guards last
 	last     raft.AppendEntriesRequest // last is an empty message that follows on from the last one sent.
@@ -165,13 +166,30 @@ func (p *pipeline) AppendEntries(
 		return err
 	})
 	p.idle.Store(err == nil && len(req.Entries) == 0 && req.LeaderCommitIndex >= req.PrevLogEntry)
-	if p.idle.Load() {
+	p.emptyInARow++
+	if len(req.Entries) > 0 {
+		p.emptyInARow = 0
+	}
+	switch {
+	case err != nil:
+	case p.idle.Load() && !p.all.awake.Load():
 		p.keepaliveWhileIdle(req.Term, req.PrevLogEntry)
-	} else if err == nil && p.mayRest(req.Entries) {
+	case p.emptyInARow > emptyUnpacedMax:
+		time.Sleep(emptyPause)
+	case p.mayRest(req.Entries):
 		p.follower.Rest(p.all.stopping)
 	}
 	return f, err
 }
+
+// During a leadership transfer Raft sends message after message, without a pause, until the target has acknowledged
+// the last entry (v1.7.3, leadershipTransfer). Those messages are empty, and an empty one waits for no response. The
+// loop would take a core for a round trip, or until the transfer times out, so it is paced here. Ordinary replication
+// sends so many empty messages in a row only while a commit is overdue.
+const (
+	emptyUnpacedMax = 3
+	emptyPause      = time.Millisecond
+)
 
 // restBytesMax is the size of a message beyond which its bytes cost more than its sync, so that batching gains little.
 const restBytesMax = 256 << 10

@@ -152,3 +152,27 @@ func TestTransferWakesIdlePipelines(t *testing.T) {
 		}
 	})
 }
+
+// Raft repeats an empty message until the target of a transfer has acknowledged the last entry. It may go on with that
+// after a closing node has stopped waiting for the transfer.
+func TestTransferDoesNotSpin(t *testing.T) {
+	for name, c := range map[string]struct {
+		awake  bool
+		commit uint64
+	}{"committed": {true, 5}, "not committed": {true, 4}, "abandoned": {false, 4}} {
+		synctest.Test(t, func(t *testing.T) {
+			const roundTrip, messagesMax = 80 * time.Millisecond, 100
+			ps := &pipelines{idleSleep: func() time.Duration { return time.Hour }}
+			inner := &recordingPipeline{}
+			p := ps.open("f", inner, logtail.New(raft.NewInmemStore(), logtail.Hooks{}))
+			ps.keepAwake(c.awake)
+			for began := time.Now(); time.Since(began) < roundTrip; {
+				_, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5, LeaderCommitIndex: c.commit}, nil)
+				testenv.Must(t, err)
+				if len(inner.sent) > messagesMax {
+					t.Fatalf("%s: %d messages in %v", name, len(inner.sent), time.Since(began))
+				}
+			}
+		})
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -71,8 +72,20 @@ func movesAfter(b beginning) (all []string) {
 	return all
 }
 
+// realTimeMax is far more than any scenario takes. A goroutine that spins keeps virtual time from passing, so no timeout
+// inside the bubble would end it.
+const realTimeMax = 5 * time.Minute
+
+// abort ends the process with all stacks, because nothing else can stop a bubble.
+func (s Scenario) abort() {
+	debug.SetTraceback("all")
+	panic(fmt.Sprintf("REDOUBT_SIM_SCENARIO=%s has not ended after %v of real time", s, realTimeMax))
+}
+
 // Run runs the scenario. The same scenario may take another course each time (docs/adr/0009).
 func (s Scenario) Run(t *testing.T) Result {
+	watchdog := time.AfterFunc(realTimeMax, s.abort)
+	defer watchdog.Stop()
 	root, err := os.MkdirTemp("/dev/shm", "redoubt-") // Syncs cost nothing there.
 	if err != nil {
 		root = t.TempDir()
