@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -201,7 +202,7 @@ func (c *conn) forwardNow(args [][]byte) {
 	c.srv.backend.Propose(p)
 	<-p.Done
 	if p.Outcome != command.Applied {
-		c.w.Error(writes.OutcomeText(p.Outcome, p.Err))
+		c.w.Error(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err)))
 		return
 	}
 	c.LastIndex = p.Index
@@ -248,7 +249,7 @@ func (c *conn) publishInExec(spec *command.Spec, args [][]byte) {
 	p.AddCall(c.DB, args)
 	c.relayProposal(p)
 	if p.Outcome != command.Applied {
-		c.w.Error(writes.OutcomeText(p.Outcome, p.Err))
+		c.w.Error(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err)))
 		return
 	}
 	c.replyRelayed(spec, args, p.Index)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // At the standalone port every node is a master without replicas, whoever leads (docs/adr/0058). Its clients are never
@@ -21,6 +22,15 @@ func (v *View) For(s *session.Session) *View {
 		return &v.standaloneView
 	}
 	return v
+}
+
+// Refusal words the error reply to a failed proposal for a client's port. Clients take a server that says READONLY for a
+// replica, and some then stop writing to it, so the standalone port does not say that.
+func Refusal(s *session.Session, text string) string {
+	if s.Standalone() && wire.ErrorCode(text) == "READONLY" {
+		return ErrNoLeader
+	}
+	return text
 }
 
 // Master reports whether this node presents itself as a master. None does during an import, when the source is the

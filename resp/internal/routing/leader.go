@@ -6,7 +6,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
-	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // A follower redirects clients to the leader in cluster mode, after CLIENT CAPA redirect, or with follower-writes
@@ -62,7 +61,7 @@ func (r *Router) redirectWrite(s *session.Session, spec *command.Spec, args [][]
 // RedirectRefused turns READONLY into a redirection, for a write that was refused after a loss of leadership.
 func (r *Router) RedirectRefused(s *session.Session, text string, spec *command.Spec, args [][]byte) string {
 	if s.Standalone() {
-		return refusedByMaster(text)
+		return role.Refusal(s, text)
 	}
 	if text == command.ErrReadOnly {
 		return r.redirectWrite(s, spec, args)
@@ -73,21 +72,12 @@ func (r *Router) RedirectRefused(s *session.Session, text string, spec *command.
 // RedirectExec redirects a refused transaction by its first write.
 func (r *Router) RedirectExec(s *session.Session, text string, queue []transaction.Call) string {
 	if s.Standalone() {
-		return refusedByMaster(text)
+		return role.Refusal(s, text)
 	}
 	for _, q := range queue {
 		if q.Spec.Is(command.Write) || q.Spec.MayLog() && r.backend.Sharded() && q.Spec.Slot(q.Args) >= 0 {
 			return r.RedirectRefused(s, text, q.Spec, q.Args)
 		}
-	}
-	return text
-}
-
-// refusedByMaster rewords a refusal for the standalone port. Clients take a server that says READONLY for a replica,
-// and some then stop writing to it.
-func refusedByMaster(text string) string {
-	if wire.ErrorCode(text) == "READONLY" {
-		return role.ErrNoLeader
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -57,7 +58,7 @@ func (e Env) applyRules(name string, rules []string, d acl.Defaults) (*acl.User,
 // replyChange replies to an ACL change, after applying it to the open connections.
 func (e Env) replyChange(w *wire.Writer, errText string, reply func()) {
 	if errText != "" {
-		w.Error(errText)
+		w.Error(role.Refusal(e.Session, errText))
 		return
 	}
 	e.Client.EnforceACL()

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/migrate"
@@ -82,7 +83,7 @@ func (e Env) run(w *wire.Writer, args [][]byte) {
 // before it is proposed, and that could not be undone if a watched key had changed.
 const ErrInMulti = "ERR MIGRATE is not supported inside a transaction"
 
-// errCut wraps a redirection once keys have been sent, because a bare one would claim that nothing was done.
+// errCut wraps a redirection or refusal once keys have been sent, because a bare one would claim that nothing was done.
 const errCut = "ERR the target has the keys, but they could not all be deleted here: "
 
 // noKey is a status and not an error, as in Redis, because the key may just have expired.
@@ -167,6 +168,8 @@ func (e Env) removeSent(sent []migrate.Key, watches []command.Watch) (changed []
 		e.Client.Propose(p)
 		<-p.Done
 		switch {
+		case p.Outcome == command.Refused:
+			return nil, errCut + role.Refusal(e.Session, writes.OutcomeText(p.Outcome, p.Err))
 		case p.Outcome != command.Applied:
 			return nil, writes.OutcomeText(p.Outcome, p.Err)
 		case e.Router.IsRoutingError(reply.Err):
