@@ -170,6 +170,22 @@ func TestSmallDisks(t *testing.T) {
 	})
 }
 
+// While memory grows faster than the log, a snapshot seems to free nothing. It must be tried before writes are refused.
+func TestSmallDisksWithDataThatShrinkOnDisk(t *testing.T) {
+	const disk, value = 2 << 20, 16 << 10
+	runCluster(t, 3, simtest.Options{DiskBytes: disk}, func(t testing.TB, s *simtest.Sim) {
+		for i := range 2 * disk / value {
+			if i%(disk/value) == 0 { // before the first snapshot, and after it
+				s.MustWrite("SETRANGE", fmt.Sprint("zeros", i), fmt.Sprint(disk), "x")
+			}
+			if w := s.WaitLeader().Write("SET", "k", strings.Repeat("v", value)); w.Outcome != command.Applied {
+				t.Fatalf("after %d bytes on disks of %d: %v %v", i*value, disk, w.Outcome, w.Err)
+			}
+		}
+		s.WaitConverged()
+	})
+}
+
 // A restarted follower whose log leaves no space for the leader's snapshot compacts that log itself.
 func TestRestartWithFullLog(t *testing.T) {
 	const disk, value, keys = 8 << 20, 32 << 10, 32 // the data take 1 MiB, and then 2

@@ -117,7 +117,15 @@ func (t *trigger) dueOnSmallDisk(size, log, spare int64) bool {
 	next := s.NextSnapshotSize()
 	free, total := s.Space()
 	least := min(snapshotGainMin, int64(total/snapshotGainDiskShare))
-	if log+size-next < max(next/snapshotGainShare, least) || free < uint64(next) {
+	gain, fits := log+size-next, free >= uint64(next)
+	if s.Low() || spare <= next/snapshotGainShare {
+		// Writes are refused, or about to be, because of an estimate that can be far too high: indexes and runs of zeros
+		// take memory but little disk. Only a snapshot corrects it, so one is tried whenever the log has grown enough.
+		// One that may not fit is tried only once, because the node declines entries meanwhile.
+		gain = max(gain, log)
+		fits = fits || t.backoff == 0 && free > uint64(size)
+	}
+	if gain < max(next/snapshotGainShare, least) || !fits {
 		return false
 	}
 	return log >= spare || s.TakeCompactionRequest()
