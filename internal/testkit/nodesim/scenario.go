@@ -72,8 +72,8 @@ func movesAfter(b beginning) (all []string) {
 	return all
 }
 
-// realTimeMax is far more than any scenario takes. A goroutine that spins keeps virtual time from passing, so no timeout
-// inside the bubble would end it.
+// realTimeMax is far more than any scenario takes. A goroutine that spins keeps virtual time from passing, so no
+// timeout inside the bubble would end it.
 const realTimeMax = 5 * time.Minute
 
 // abort ends the process with all stacks, because nothing else can stop a bubble.

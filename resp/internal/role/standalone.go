@@ -24,8 +24,8 @@ func (v *View) For(s *session.Session) *View {
 	return v
 }
 
-// Refusal words the error reply to a failed proposal for a client's port. Clients take a server that says READONLY for a
-// replica, and some then stop writing to it, so the standalone port does not say that.
+// Refusal words the error reply to a failed proposal for a client's port. Clients take a server that says READONLY for
+// a replica, and some then stop writing to it, so the standalone port does not say that.
 func Refusal(s *session.Session, text string) string {
 	if s.Standalone() && wire.ErrorCode(text) == "READONLY" {
 		return ErrNoLeader
