@@ -39,14 +39,19 @@ type tree[V listpack.Value] struct {
 var lastTreeID atomic.Uint64
 
 type subtree[V listpack.Value] struct {
-	low   key // separates it from the previous child; unused in a first child
 	count int
 	*node[V]
 }
 
+// branch is a subtree below the root.
+type branch[V listpack.Value] struct {
+	low key // separates it from the previous child; unused in a first child
+	subtree[V]
+}
+
 type node[V listpack.Value] struct {
 	owner    uint64
-	children []subtree[V] // nil in a leaf
+	children []branch[V] // nil in a leaf
 	leaf[V]
 }
 
@@ -115,8 +120,8 @@ func (n *node[V]) ascend(from key, yield func(string, V) bool) bool {
 func (t *tree[V]) modify(k key, change func(*leaf[V])) {
 	t.descend(t.id, k, change)
 	if t.width() >= splitAt {
-		left, right := t.split()
-		t.node = &node[V]{owner: t.id, children: []subtree[V]{left, right}}
+		left, right := t.split(key{})
+		t.node = &node[V]{owner: t.id, children: []branch[V]{left, right}}
 	}
 	for len(t.children) == 1 {
 		t.node = t.children[0].node
@@ -137,7 +142,7 @@ func (s *subtree[V]) descend(owner uint64, k key, change func(*leaf[V])) (added 
 	s.count += added
 	switch {
 	case child.width() >= splitAt:
-		left, right := child.split()
+		left, right := child.split(child.low)
 		s.children = slices.Replace(s.children, i, i+1, left, right)
 	case child.count == 0:
 		s.children = slices.Delete(s.children, i, i+1)
@@ -153,8 +158,9 @@ func (s *subtree[V]) unshare(owner uint64) {
 	}
 }
 
-func (s *subtree[V]) split() (left, right subtree[V]) {
-	left.low, left.node, right.node = s.low, &node[V]{owner: s.owner}, &node[V]{owner: s.owner}
+// split returns the halves of a subtree whose separator is low.
+func (s *subtree[V]) split(low key) (left, right branch[V]) {
+	left.low, left.node, right.node = low, &node[V]{owner: s.owner}, &node[V]{owner: s.owner}
 	half := s.width() / 2
 	if s.children != nil {
 		left.children, right.children = slices.Clone(s.children[:half]), slices.Clone(s.children[half:])

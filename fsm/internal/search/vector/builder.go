@@ -99,7 +99,7 @@ func (b *builder) diverse(candidates []candidate, most int) []uint32 {
 func (b *builder) setLinks(id uint32, layer int, links []uint32) {
 	n := b.nodes.Edit(b.gen, id)
 	if layer == 0 {
-		n.base = links
+		n.base = linkListOf(links)
 		return
 	}
 	n.more = &extra{n.more.state, slices.Clone(n.more.upper)}
@@ -111,7 +111,12 @@ func (b *builder) linkBack(from, to uint32, layer int) {
 	if layer == 0 {
 		most *= 2
 	}
-	links := slices.Concat(n.links(layer), []uint32{to})
+	links := n.links(layer)
+	if len(links) < cap(links) { // Every list that is left behind makes a hole among the living ones.
+		links = append(links, to)
+	} else {
+		links = slices.Concat(links, []uint32{to}) // Unlike append, it does not double the capacity.
+	}
 	if len(links) > most {
 		candidates := make([]candidate, len(links))
 		for i, id := range links {

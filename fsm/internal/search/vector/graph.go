@@ -23,15 +23,29 @@ type graph struct {
 	changes int
 }
 
-// A node fills one cache line.
+// A node must be smaller than 64 bytes. A page of them then fits into the allocator's class of 4 KiB, of which a span
+// has only two. Linking replaces pages all the time, and in the next class the survivors keep twice their size in use.
 type node struct {
 	// code is that of the vector, which saves a cache miss for each distance.
 	code   code
 	vector *Vector
-	// The lists of neighbours are immutable. The few nodes that are in further layers have upper.
-	base []uint32
+	// A list of neighbours is only ever appended to, so copies of the graph can share it. The few nodes that are in
+	// further layers have upper.
+	base linkList
 	more *extra
 }
+
+// linkList is a slice in two words.
+type linkList struct {
+	first           *uint32
+	count, capacity uint32
+}
+
+func linkListOf(ids []uint32) linkList {
+	return linkList{unsafe.SliceData(ids), uint32(len(ids)), uint32(cap(ids))}
+}
+
+func (l linkList) ids() []uint32 { return unsafe.Slice(l.first, l.capacity)[:l.count] }
 
 // extra is what most nodes do not need. It is immutable.
 type extra struct {
@@ -65,7 +79,7 @@ func (n *node) top() int { return len(n.extra().upper) }
 
 func (n *node) links(layer int) []uint32 {
 	if layer == 0 {
-		return n.base
+		return n.base.ids()
 	}
 	return n.more.upper[layer-1]
 }
@@ -146,7 +160,7 @@ func (g *graph) search(w *walk, q *node, start candidate, layer, ef int) []candi
 	bound := float32(math.Inf(1))
 	reach := func(c candidate, n *node) {
 		w.frontier.push(candidate{-c.distance, c.id})
-		vecmath.Prefetch(unsafe.SliceData(n.base), 4*len(n.base))
+		vecmath.Prefetch(n.base.first, 4*int(n.base.count))
 		if w.accept(n) {
 			w.found.keepNearest(c, ef)
 			if len(w.found) == ef {
@@ -185,6 +199,7 @@ func (g *graph) collectFresh(w *walk, links []uint32) {
 		if w.visit(id) {
 			n := g.nodes.At(id)
 			vecmath.Prefetch(n, 1)
+			vecmath.Prefetch(&n.more, 1) // Most nodes lie across two cache lines.
 			w.fresh = append(w.fresh, neighbour{id, n})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"unsafe"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cow"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -307,5 +308,11 @@ func TestDecode(t *testing.T) {
 	}
 	if CheckFinite([]float32{fromFloat16(0x7e00)}) == nil || CheckFinite([]float32{Narrow(1e300)}) == nil {
 		t.Error("NaN or an infinity passed")
+	}
+}
+
+func TestNodeIsSmall(t *testing.T) {
+	if size := unsafe.Sizeof(node{}); size >= 64 {
+		t.Errorf("a node takes %d bytes; see its comment", size)
 	}
 }
