@@ -184,7 +184,9 @@ func (c *connection) info(ctx context.Context) (in info, err error) {
 	}
 	f := v.Fields()
 	c.latest = f
-	in = info{shard: f["shard"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1"}
+	in = info{
+		shard: f["shard"], epoch: f["epoch"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1",
+	}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Str == "streams" {
 			for _, name := range v.Elems[i+1].Strings() {

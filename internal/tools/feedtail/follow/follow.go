@@ -93,6 +93,7 @@ type stream interface {
 type info struct {
 	shard  string
 	shards []string
+	epoch  string // changes when the shard gains slots
 	// The records that are kept follow dropped, and end with last. If complete is set, none was ever dropped.
 	dropped, last      ID
 	complete, scanning bool
@@ -152,12 +153,12 @@ func (f *follower) begin(ctx context.Context) error {
 
 // choosePosition carries out Start.
 func (f *follower) choosePosition(ctx context.Context, shards []string) error {
+	infos, err := f.awaitCut(ctx, shards)
+	if err != nil {
+		return err
+	}
 	f.position.After = map[string]ID{}
-	for _, shard := range shards {
-		in, err := f.awaitInfo(ctx, shard)
-		if err != nil {
-			return err
-		}
+	for shard, in := range infos {
 		f.position.After[shard] = in.last
 		if f.Start == Oldest {
 			f.position.After[shard] = ID{}
@@ -170,6 +171,25 @@ func (f *follower) choosePosition(ctx context.Context, shards []string) error {
 		return nil
 	}
 	return f.retry(ctx, "", func(s stream) error { return s.scan(ctx) })
+}
+
+// awaitCut returns infos whose last IDs have no move between them. A position after a slots-in but before its slots-out
+// would let the source's old records follow the target's new ones. So it asks twice, until no shard has gained slots.
+func (f *follower) awaitCut(ctx context.Context, shards []string) (map[string]info, error) {
+	infos := map[string]info{}
+	for moved := true; moved; {
+		moved = false
+		for _, shard := range shards {
+			in, err := f.awaitInfo(ctx, shard)
+			if err != nil {
+				return nil, err
+			}
+			earlier, asked := infos[shard]
+			moved = moved || !asked || earlier.epoch != in.epoch
+			infos[shard] = in
+		}
+	}
+	return infos, nil
 }
 
 // inherit hands the position of a cluster without shards to the shard that this cluster has become. That one has kept

@@ -1,12 +1,14 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -162,6 +164,43 @@ func TestNothingIsDeliveredAfterAFailure(t *testing.T) {
 		})
 		if !errors.Is(err, full) || failures != 1 {
 			t.Errorf("ended with %v after %d failures", err, failures)
+		}
+	})
+}
+
+// movingShard is a shard whose slots arrive or leave when b is first asked, which is after a was.
+type movingShard struct {
+	fakeShard
+	moved *atomic.Bool
+}
+
+func (s *movingShard) info(ctx context.Context) (info, error) {
+	if s.name == "b" {
+		s.moved.Store(true)
+	}
+	if !s.moved.Load() {
+		return info{shard: s.name, shards: s.shards, last: ID{Millis: 1}}, nil
+	}
+	return s.fakeShard.info(ctx)
+}
+
+func TestFirstPositionHasNoMoveInBetween(t *testing.T) {
+	var moved atomic.Bool
+	names := []string{"a", "b"}
+	all := map[string][]Record{"a": records("1:x 2:x 3:out"), "b": records("4:a@3 5:x")}
+	c := Config{Start: End, UntilCaughtUp: true, Deliver: func(records []Record, _ Position) error {
+		if len(records) > 0 {
+			t.Errorf("delivered %+v, which the target has overwritten", records)
+		}
+		return nil
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		err := run(t.Context(), c, func(shard string) stream {
+			shard = cmp.Or(shard, "a")
+			return &movingShard{fakeShard{name: shard, shards: names, records: all[shard]}, &moved}
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
 	})
 }
