@@ -104,6 +104,8 @@ func TestRollback(t *testing.T) {
 func TestUpgradeOfChartAlone(t *testing.T) {
 	r := newRelease(t)
 	r.helm("install db " + filepath.Join(tools, "released", "chart") + " --set image.tag=released,nodes=1")
+	// A node answers before its pod is ready. An upgrade then would replace the StatefulSet and lose its revisions.
+	r.awaitHealthy(1)
 	r.awaitOK("db-0", "SET", "k", "kept")
 	r.upgrade("podSecurityContext.supplementalGroups={7}")
 	r.awaitHealthy(1)
