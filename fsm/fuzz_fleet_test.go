@@ -197,7 +197,8 @@ func (fl *fleet) clusterEntry(p *program) {
 	case 4, 5: // small ids are likely to belong to calls that have blocked
 		fl.apply(EntryUnblock, AppendUnblock(nil, uint64(p.below(10)), command.UnblockReason(1+p.below(3))))
 	case 6:
-		fl.apply(EntryFeeds, toJSON(fl.t, FeedStep{Keys: p.below(4), Break: p.below(8) == 1}))
+		// In a shard, a break would give every reader a gap, and so end the comparison across a move.
+		fl.apply(EntryFeeds, toJSON(fl.t, FeedStep{Keys: p.below(4), Break: p.below(8) == 1 && fl.leader.Slots() == nil}))
 	case 7: // Chance alone would rarely create a feed and a group before it uses them.
 		if !fl.noFeeds {
 			fl.do(feedCalls[0])
@@ -304,8 +305,12 @@ func inconsistency(ks *store.Keyspace) string {
 }
 
 // neverSucceeds lists the commands that always fail here, and XGROUP DELCONSUMER, for which random programs never keep
-// a group long enough. The stream scripts cover it.
-var neverSucceeds = map[string]bool{"script|kill": true, "function|kill": true, "feed|_oom": true, "xgroup|delconsumer": true}
+// a group long enough. The stream scripts cover it. No script has a good call of the search commands here, whose
+// replies are local to a node; search_test.go and search_hybrid_test.go cover those.
+var neverSucceeds = map[string]bool{
+	"script|kill": true, "function|kill": true, "xgroup|delconsumer": true,
+	"ft.info": true, "ft.hybrid": true, "ft.cursor|read": true, "ft.cursor|del": true,
+}
 
 // unanswered lists the commands that never succeeded.
 func unanswered(answered map[string]bool) (none []string) {

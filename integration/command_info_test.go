@@ -27,6 +27,9 @@ func TestCommandTable(t *testing.T) {
 				if spec.Module != "" {
 					t.Skipf("of the module %s", spec.Module)
 				}
+				if spec.Group == "feed" {
+					t.Skip("Redis has no feeds")
+				}
 				if replytest.Newer(spec.Since, version) {
 					t.Skipf("of Redis %s, the server is %s", spec.Since, version)
 				}

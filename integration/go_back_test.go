@@ -112,7 +112,7 @@ func TestRestoreAfterADisaster(t *testing.T) {
 
 	testenv.Contains(t, mustRun(t, "archive", "status", url), "encrypted", "(current, 1 base)", "from 20")
 	testenv.Contains(t, mustRun(t, "archive", "verify", url, "--identity", keyFile), ": whole")
-	mustFail(t, "--identity", "archive", "verify", url)
+	testenv.Contains(t, mustRun(t, "archive", "verify", url), "only checksums were verified", "--identity")
 	moment := []string{"--identity", keyFile, "--before", position}
 
 	addr, log := testcluster.FreeAddr(t), filepath.Join(t.TempDir(), "serve.log")

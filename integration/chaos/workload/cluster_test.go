@@ -3,11 +3,13 @@ package workload_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -67,6 +69,7 @@ func TestDroppedRecordIsFound(t *testing.T) {
 func TestStaleReadsAreFound(t *testing.T) {
 	testenv.FullOnly(t, "TestRegister and TestCounter")
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
+	defer makeLag(t.Context(), c.Followers()[0])()
 	for _, name := range []string{"register", "counter", "types"} {
 		t.Run(name, func(t *testing.T) {
 			r := drive(t, workload.Options{Nodes: c.Addrs, Clients: 8, Seed: 1, StaleReads: true}, name, runFor)
@@ -76,5 +79,23 @@ func TestStaleReadsAreFound(t *testing.T) {
 				t.Log(r.Violations[0])
 			}
 		})
+	}
+}
+
+// makeLag keeps pausing a follower, so that reads reach it before the entries that it has missed. At a low rate they
+// would otherwise never be stale.
+func makeLag(ctx context.Context, n *testcluster.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var done sync.WaitGroup
+	done.Go(func() {
+		for tick.Sleep(ctx, 20*time.Millisecond) {
+			n.Pause()
+			tick.Sleep(ctx, 150*time.Millisecond)
+			n.Continue()
+		}
+	})
+	return func() {
+		cancel()
+		done.Wait()
 	}
 }
