@@ -34,6 +34,13 @@ func TestAwaitRestore(t *testing.T) {
 			for _, line := range []string{"PING", "GET k", "SET k new", "DBSIZE", "FLUSHALL", "EVAL return 0", "CLUSTER SLOTS"} {
 				testenv.Contains(t, n.ask(strings.Fields(line)...), "LOADING the cluster waits")
 			}
+			testenv.Contains(t, n.ask("FEED", "CREATE", "f"), "LOADING the cluster waits")
+			// Shards join before the restore, and add-shard asks for these.
+			for _, line := range []string{"FUNCTION LIST", "FT._LIST", "FEED LIST"} {
+				if reply := n.ask(strings.Fields(line)...); strings.Contains(reply, "LOADING") {
+					t.Errorf("%s: %s", line, reply)
+				}
+			}
 			restore := append([]string{"restore", file, "--addr", n.resp, "--if-awaited", "--patience", "1m"}, flags...)
 			succeed(t, restore...)
 			n.expect("old", "GET", "k")

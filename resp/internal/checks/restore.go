@@ -18,8 +18,9 @@ func refusedBeforeRestore(s *session.Session, spec *command.Spec) bool {
 	switch {
 	case !spec.InFSM() && family != "cluster" && (family != "ping" || s.Sentinel()):
 		return false
-	case !spec.Is(command.Write) && (family == "function" || strings.HasPrefix(family, "ft._")):
-		return false // Shards join before the restore, and compare their functions and indexes for that.
+	case spec.Name == "feed|list",
+		!spec.Is(command.Write) && (family == "function" || strings.HasPrefix(family, "ft._")):
+		return false // Shards join before the restore, and compare their functions, indexes and feeds for that.
 	}
 	s.Shared.Mu.Lock()
 	defer s.Shared.Mu.Unlock()
