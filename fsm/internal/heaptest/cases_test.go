@@ -1,6 +1,10 @@
 package heaptest
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
 
 // measuredCase is some calls, and the data that they work on. Both are scripts, in which
 //
@@ -16,6 +20,8 @@ type measuredCase struct {
 	only, sample string
 	// uncounted is what the case takes beyond the estimates, for a reason that bounds it. See despite.
 	uncounted int64
+	// fails is the first error among the replies, for calls that never succeed.
+	fails string
 }
 
 // on returns a case for each line of calls.
@@ -50,7 +56,7 @@ func typed(group, setup, lines string) []measuredCase {
 
 func cases() (all []measuredCase) {
 	for _, group := range [][][]measuredCase{
-		stringCases(), collectionCases(), streamCases(), moduleCases(), sketchCases(), indexCases(),
+		stringCases(), collectionCases(), streamCases(), moduleCases(), sketchCases(), indexCases(), feedCases(),
 	} {
 		for _, cases := range group {
 			all = append(all, cases...)
@@ -377,5 +383,22 @@ func indexCases() [][]measuredCase {
 		on("trietype0", "", `
 			«FT.SUGADD k# § 1;»
 			«FT.SUGADD k Word# 1 PAYLOAD §;»«100×FT.SUGDEL k Word#;»`),
+	}
+}
+
+func feedCases() [][]measuredCase {
+	// The writes change one key, so that nearly all the memory is that of the records.
+	const writes = "«SET k §;»"
+	return [][]measuredCase{
+		on("feed", "", `
+			FEED CREATE f OLD WHOLE 1mb MAXBYTES 16mb;`+writes+`
+			FEED _APPLY f 0 WHOLE 1mb MAXBYTES 2mb;`+writes),
+		on("feed", "FEED CREATE f WHOLE 1mb MAXBYTES 16mb;"+writes, `
+			`+writes+`
+			FEED ALTER f MAXBYTES 64kb
+			FEED DROP f`),
+		// With a group, a scan does not wait for the clock.
+		on("feed", "MSET «k# § »;FEED CREATE f WHOLE 1mb MAXBYTES 16mb;XGROUP CREATE __feed__:f g $", "FEED SCAN f"),
+		{{group: "feed", calls: "FEED _OOM", only: "tiny", fails: command.ErrOOM}},
 	}
 }

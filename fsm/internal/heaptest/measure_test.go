@@ -158,11 +158,14 @@ func (n *node) read(call ...string) []byte {
 	return []byte(got[0].Str)
 }
 
-// apply applies an entry, builds the indexes, and returns the first error among the replies.
+// apply applies an entry, builds the indexes, advances the scans, and returns the first error among the replies.
 func (n *node) apply(data []byte) string {
 	f := &failures{Reply: command.Discard}
 	testenv.Must(n.t, n.Apply(n.Index()+1, data, []fsm.Target{{Units: 1 << 30, Reply: f}}))
 	for n.BuildIndexes() {
+	}
+	for n.FeedsDue(0) {
+		n.put(fsm.EntryFeeds, fsm.FeedStep{Keys: 1000})
 	}
 	return f.first
 }
@@ -173,10 +176,10 @@ func (n *node) forget() {
 	n.apply(data)
 }
 
-// counted returns what the machine has accounted for.
+// counted returns what the machine has accounted for, without the room that its feeds have yet to fill.
 func (n *node) counted() int64 {
 	code := n.ScriptStats()
-	return n.Memory() + int64(code.ScriptBytes+code.FunctionBytes+code.CompiledBytes)
+	return n.HeldMemory() + int64(code.ScriptBytes+code.FunctionBytes+code.CompiledBytes)
 }
 
 func metric(name string) int64 {
@@ -257,9 +260,10 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	const ample = 1 << 30
 	tr := prepare(t, c, s)
 	data, indexes := tr.counted(), tr.IndexMemory()
+	unfilled := tr.Memory() - tr.HeldMemory()
 	peak, failure := tr.run(ample, allocatedBy)
-	if failure != "" {
-		t.Fatal(failure)
+	if failure != c.fails {
+		t.Fatalf("the first error is %q, not %q", failure, c.fails)
 	}
 	tr.data = nil
 	tr.forget()
@@ -270,6 +274,8 @@ func measure(t *testing.T, c measuredCase, s shape) {
 	}
 	// An index refuses no write. Its growth is bounded by the node, as TestIndexesStayWithinTheNode shows.
 	granted := tr.charged + c.uncounted + max(data, counted)/workingShare + max(tr.IndexMemory()-indexes, 0)
+	// A feed has paid for its records in advance.
+	granted += min(max(counted-data, 0), unfilled)
 	if tr.IndexMemory() > 0 {
 		checkEstimate(t, tr.node, c.uncounted)
 	}
