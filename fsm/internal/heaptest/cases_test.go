@@ -362,6 +362,8 @@ func indexCases() [][]measuredCase {
 		// The restore tool does not see the deadlines of fields. The leader's own check does.
 		despite(12<<20, indexed(create+"f NUMERIC", "«HSETEX k# EX 100 FIELDS 1 f #;»")),
 		indexed(create+"f VECTOR FLAT"+vector+"260", "«3000×HSET k# f «260×aaaa»;»"),
+		// Unlike those, these vectors are short enough for the index to share their elements with the hashes.
+		indexed(create+"f VECTOR FLAT"+vector+"260", "«3000×HSET k# f «260×AAAA»;»"),
 		indexed(json+"$.f AS f VECTOR HNSW"+vector+"2", `«5000×JSON.SET k# $ {"f":[#,1000]};»`),
 		indexed(json+"$[*] AS f NUMERIC", "«200×JSON.SET k# $ [«1000×#,»0];»"),
 		indexed("«200×FT.CREATE i# ON JSON SCHEMA «50×$.a.b[#] AS f# NUMERIC $.t# AS t# TEXT »;»", "SET k 1"),
@@ -380,8 +382,11 @@ func indexCases() [][]measuredCase {
 		in("tiny", on("index", create+"f TEXT", `
 			FT.SYNUPDATE i g «20000×w# »;«2000×FT._SYNUPDATE i g# a# b#;»
 			FT.DICTADD d «40000×w# »;«2000×FT._DICTADD e w#;»FT.DICTDEL d «20000×w# »;FT._DICTDEL e w1`)),
+		// A suggestion has at most 255 characters.
+		in("tiny", on("trietype0", "", `
+			«FT.SUGADD k# # 1;»
+			«10000×FT.SUGADD k #«250×x» 1;»`)),
 		on("trietype0", "", `
-			«FT.SUGADD k# § 1;»
 			«FT.SUGADD k Word# 1 PAYLOAD §;»«100×FT.SUGDEL k Word#;»`),
 	}
 }

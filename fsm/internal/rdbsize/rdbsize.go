@@ -28,6 +28,9 @@ func Measure(src io.Reader, base, now int64, valueBytesMax int) (int64, error) {
 		case rec.Op == rdb.Aux && string(rec.Name) == indexes.Field && len(rec.Value) > 0:
 			defined, _ = defined.Load(rec.Value[1:]) // The restore reports a malformed one.
 			estimate = live.NewEstimate(defined)
+		case rec.Op == rdb.Aux && string(rec.Name) == indexes.VocabularyField && len(rec.Value) > 0:
+			defined, _ = defined.LoadVocabulary(rec.Value[1:])
+			estimate = live.NewEstimate(defined)
 		case rec.Op == rdb.Database:
 			db = rec.DB
 		case rec.Op == rdb.Key:

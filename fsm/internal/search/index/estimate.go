@@ -110,7 +110,8 @@ func (e *Estimator) addField(f *schema.Field, c *schema.Content) {
 		}
 	case schema.Vector:
 		addPlace[[]uint32](e, f)
-		e.bytes += int64(vectorBytes(f, c))
+		each := f.Vector.VectorBytes(f.Vector.WouldShare(c.Elements, c.Blob))
+		e.bytes += int64(each) * int64(len(c.Elements)/f.Vector.Dim)
 	default:
 		addPlace[uint64](e, f)
 		e.bytes += (numberBytes+8)*int64(len(c.Numbers)) - 8

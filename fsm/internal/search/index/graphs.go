@@ -8,12 +8,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/search/vector"
 )
 
-// vectorBytes estimates the memory for the vectors that a document has in a field.
-func vectorBytes(f *schema.Field, c *schema.Content) int {
-	shared := f.Vector.Shares() && c.Blob != ""
-	return f.Vector.VectorBytes(shared) * (len(c.Elements) / f.Vector.Dim)
-}
-
 // HasJob reports whether NextJob would return one.
 func (ix *Index) HasJob() bool {
 	return slices.ContainsFunc(ix.fields, func(f field) bool { return f.vectors != nil && f.vectors.HasWork() })

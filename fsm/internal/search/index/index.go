@@ -186,10 +186,11 @@ func (ix *Index) setField(id uint32, def *schema.Field, c *schema.Content) {
 		ix.room.take(numberBytes * len(c.Numbers))
 		f.numbers.set(ix.gen, id, c.Numbers)
 	case f.vectors != nil:
-		ix.room.take(vectorBytes(def, c))
 		var vectors []*vector.Vector
 		for elements := range slices.Chunk(c.Elements, def.Vector.Dim) {
-			vectors = append(vectors, def.Vector.NewSharing(elements, c.Blob))
+			v := def.Vector.NewSharing(elements, c.Blob)
+			ix.room.take(def.Vector.VectorBytes(v.Shared()))
+			vectors = append(vectors, v)
 		}
 		f.vectors.Set(ix.gen, id, vectors)
 	}

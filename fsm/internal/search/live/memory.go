@@ -114,9 +114,10 @@ type estimated struct {
 // NewEstimate returns an estimate for no keys. Its indexes cover all keys, as they do after a restore.
 func NewEstimate(c *catalog.Catalog) *Estimate {
 	e := &Estimate{vocabulary: int64(c.VocabularyBytes())}
-	for _, d := range c.ForBackup().Definitions() {
+	for _, d := range c.Definitions() {
 		if s, err := ParseSchema(d.Args); err == nil {
-			e.indexes = append(e.indexes, estimated{d, s, e.sum.For(s)})
+			allKeys := &catalog.Definition{Name: d.Name, Args: d.Args}
+			e.indexes = append(e.indexes, estimated{allKeys, s, e.sum.For(s)})
 		}
 	}
 	return e

@@ -172,8 +172,8 @@ const longDimMin = 64
 
 func (p *Params) coded() bool { return p.HNSW && p.Dim >= longDimMin }
 
-// Shares reports whether the vectors of hashes are normally shared instead of copied.
-func (p *Params) Shares() bool { return p.Type == Float32 && p.Dim >= longDimMin }
+// shares reports whether the vectors of hashes are normally shared instead of copied.
+func (p *Params) shares() bool { return p.Type == Float32 && p.Dim >= longDimMin }
 
 func (p *Params) elements(v *Vector) []float32 { return unsafe.Slice(v.exact.Load(), p.Dim) }
 
@@ -183,6 +183,24 @@ func (p *Params) New(elements []float32) *Vector { return p.NewSharing(elements,
 // Shared elements are not scaled to length 1, so their products must be far from overflowing and from vanishing.
 const sharedLengthMin, sharedLengthMax = 1e-15, 1e15
 
+// shareable returns the elements of a blob if a vector of that length can refer to them, or else nil.
+func (p *Params) shareable(blob string, length float64) []float32 {
+	scaled := p.Metric == Cosine && length > 0
+	if !p.shares() || scaled && (length <= sharedLengthMin || length >= sharedLengthMax) {
+		return nil
+	}
+	return p.inPlace(unsafe.Slice(unsafe.StringData(blob), len(blob)))
+}
+
+// WouldShare reports whether NewSharing would refer to the blob.
+func (p *Params) WouldShare(elements []float32, blob string) bool {
+	length, _ := measure(elements)
+	return p.shareable(blob, length) != nil
+}
+
+// Shared reports whether the vector refers to a blob.
+func (v *Vector) Shared() bool { return v.shared }
+
 // NewSharing is New for the elements of a blob. The vector refers to the blob instead of copying it if it can.
 func (p *Params) NewSharing(elements []float32, blob string) *Vector {
 	v := &Vector{factor: 1}
@@ -191,8 +209,8 @@ func (p *Params) NewSharing(elements []float32, blob string) *Vector {
 	if p.Metric == Cosine && length > 0 {
 		toPoint = 1 / length
 	}
-	exact := p.inPlace(unsafe.Slice(unsafe.StringData(blob), len(blob)))
-	v.shared = exact != nil && p.Shares() && (toPoint == 1 || sharedLengthMin < length && length < sharedLengthMax)
+	exact := p.shareable(blob, length)
+	v.shared = exact != nil
 	if v.shared {
 		v.factor = float32(toPoint)
 	} else {
