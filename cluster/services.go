@@ -143,7 +143,7 @@ func (n *Node) startServices() {
 		p.Handle(peerrpc.MethodArchive, n.archiver.HandleStatus)
 		n.life.Go(n.archiver.Run)
 	}
-	driver := feeds.Driver{Host: dataHost{n}, Machine: n.machine}
+	driver := feeds.Driver{Host: dataHost{n}, Machine: n.machine, Pacer: pacerHost{n}}
 	n.everyTick(driver.DueSoon, driver.Cycle)
 	inherited := n.raft.LastIndex()
 	n.life.Go(func() { n.indexer.Run(inherited) })

@@ -21,7 +21,7 @@ const (
 	// feedCostKeys is how many keys SET is compared on. -keys sizes the scan.
 	feedCostKeys = 100_000
 	// feedScanMax ends the measurement of a scan that is still going on.
-	feedScanMax = 75 * time.Second
+	feedScanMax = 5 * time.Minute
 )
 
 // feed measures what a change feed over all keys costs, how soon its readers have a write, and how its scan delays

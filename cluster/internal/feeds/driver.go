@@ -4,16 +4,21 @@ package feeds
 
 import (
 	"encoding/json"
+	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
 // An entry scans busyKeys while clients write, so that it hardly delays them, and up to idleKeys otherwise.
 const (
-	busyKeys = 128
+	busyKeys = 256
 	idleKeys = 2048
 )
+
+// cycleMax ends a Cycle, and so renews its pacer. No scan is urgent, so none should use up the pacer's allowance.
+const cycleMax = 30 * time.Second
 
 // Host is the node that drives the feeds.
 type Host interface {
@@ -29,6 +34,7 @@ type Host interface {
 type Driver struct {
 	Host    Host
 	Machine *fsm.Machine
+	Pacer   pacer.Host
 }
 
 // DueSoon reports whether Cycle will have work before an idle node would call it.
@@ -36,9 +42,14 @@ func (d Driver) DueSoon() bool {
 	return d.Host.Leading() && d.Machine.FeedsDue(d.Host.LogTime()+tick.Idle.Milliseconds())
 }
 
-// Cycle logs entries until none is due. It has one in flight at a time, so a scan slows down as writes do.
+// Cycle logs entries until none is due. A scan costs every node and the consumers too, so it pauses after each entry
+// for a multiple of the time that took, and for longer while writes are strained.
 func (d Driver) Cycle() {
-	for keys := busyKeys; d.Host.Leading(); {
+	if !d.Host.Leading() || !d.Machine.FeedsDue(d.Host.LogTime()) {
+		return
+	}
+	pace, began := pacer.New(d.Pacer, pacer.Awaited), d.Pacer.Now()
+	for keys := busyKeys; d.Host.Leading() && d.Pacer.Now().Sub(began) < cycleMax; pace.Yield() {
 		stamp, before := d.Host.LogTime(), d.Machine.Index()
 		if !d.Machine.FeedsDue(stamp) {
 			return
