@@ -308,7 +308,7 @@ func inconsistency(ks *store.Keyspace) string {
 // a group long enough. The stream scripts cover it. No script has a good call of the search commands here, whose
 // replies are local to a node; search_test.go and search_hybrid_test.go cover those.
 var neverSucceeds = map[string]bool{
-	"script|kill": true, "function|kill": true, "xgroup|delconsumer": true,
+	"script|kill": true, "function|kill": true, "feed|_oom": true, "xgroup|delconsumer": true,
 	"ft.info": true, "ft.hybrid": true, "ft.cursor|read": true, "ft.cursor|del": true,
 }
 
