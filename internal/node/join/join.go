@@ -41,6 +41,7 @@ func (m *Member) Start() {
 	case m.hadState:
 		m.log.Info("this node has state, so it does not join again; the join addresses are used only to find a leader")
 		run = m.rediscover
+		m.running.Go(func() { m.watchSuccessor(ctx, addrs) })
 	default:
 		return // The node has just bootstrapped.
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -57,9 +58,14 @@ func (m *Member) announceTo(a statusResult) {
 		m.log.Warn("a join address belongs to another cluster", "addr", addr, "cluster", st.ClusterID)
 		return
 	}
+	m.log.Info("no known leader; contacting a member found at a join address", "addr", addr, "member", st.NodeID)
+	m.call(st)
+}
+
+// call announces this node on the peer port of the node that has sent a status.
+func (m *Member) call(st *cluster.ClusterStatus) {
 	for _, peer := range st.Members {
 		if peer.ID == st.NodeID && peer.ID != m.cfg.NodeID {
-			m.log.Info("no known leader; contacting a member found at a join address", "addr", addr, "member", peer.ID, "raft", peer.RaftAddr)
 			m.node.AnnounceTo(peer.RaftAddr)
 		}
 	}

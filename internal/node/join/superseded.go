@@ -10,11 +10,16 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
-// successorProbeTimeout is how long a starting node waits for its peers to report their cluster generation.
-const successorProbeTimeout = 500 * time.Millisecond
+const (
+	// successorProbeTimeout is how long a starting node waits for its peers to report their cluster generation.
+	successorProbeTimeout = 500 * time.Millisecond
+	// successorWatchPeriod is well below the time for which a status shows a conflict.
+	successorWatchPeriod = 3 * time.Second
+)
 
 // checkIdentity refuses a directory that holds an interrupted recovery, is a copy of another node's, has entries that
 // the cluster has lost, or belongs to a cluster that was recovered without it.
@@ -64,6 +69,22 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 		return err
 	default:
 		return nil
+	}
+}
+
+// watchSuccessor keeps calling a recovered cluster at the join addresses while this node's own may be running beside it.
+// That cluster stops calling this node once it has removed it, and the status would then no longer tell of the two.
+func (m *Member) watchSuccessor(ctx context.Context, addrs []string) {
+	for tick.Wait(ctx, successorWatchPeriod) {
+		own := m.dir.Identity()
+		if own.NotSuccessor == "" && m.memberCount() != 1 {
+			continue
+		}
+		for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, addrs))) {
+			if a.err == nil && cluster.Supersedes(a.st.ClusterID, own.ClusterID) {
+				m.call(a.st) // The reply is only a hint. The handshake tells the node.
+			}
+		}
 	}
 }
 

@@ -122,6 +122,7 @@ func TestFaultsFound(t *testing.T) {
 		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1",
 		"a node that has applied nothing passes as healthy": "expected/false/grow-and-shrink:first/false/1/false/545347",
 		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1",
+		"a removed node forgets the recovered cluster":      "grown/true/recover:follower,put-back-in-outage:first,remove:first/true/7/true/401520",
 		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
