@@ -42,9 +42,10 @@ func (v *View) Drain(ctx context.Context, closeClients CloseClients) {
 		return
 	}
 	defer v.holdWrites.Store(false)
-	for known := time.Duration(0); known < leaderSpreadTime && v.stillForwards(ctx, drainPollPeriod); {
-		if leader := v.backend.LeaderAddr(); leader != "" && leader != v.OwnAddr() {
-			known += drainPollPeriod
+	// On a busy machine a poll takes many times its period, so the clock counts.
+	for unknownAt := time.Now(); time.Since(unknownAt) < leaderSpreadTime && v.stillForwards(ctx, drainPollPeriod); {
+		if leader := v.backend.LeaderAddr(); leader == "" || leader == v.OwnAddr() {
+			unknownAt = time.Now()
 		}
 	}
 	for v.quiesceWrites(ctx); !v.backend.Leading(); {

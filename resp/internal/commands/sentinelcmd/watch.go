@@ -49,33 +49,44 @@ const (
 // PublishEvents publishes Sentinel events until ctx ends.
 func (w *Watcher) PublishEvents(ctx context.Context) {
 	var seen *topology.View
-	leader, last, looked := "", "", time.Time{} // last keeps its value while there is no leader.
+	leader, looked := "", time.Time{}
 	for {
-		if is := w.Roles.LeaderAddr(); is != "" && is != last {
-			if last != "" && !tick.Sleep(ctx, role.SettleTime) {
-				return
-			}
-			last = is
-		}
-		if now := time.Now(); now.Sub(looked) >= topologyPollPeriod || w.Roles.LeaderAddr() != leader {
+		if time.Since(looked) >= topologyPollPeriod || w.Roles.LeaderAddr() != leader {
 			if !w.Node.Leading() {
 				w.Node.ProbeReplicas()
 			}
-			if is := w.Roles.LeaderAddr(); is != leader {
-				w.Log.Info("the leader has changed", "leader", is, "previous", leader)
-				leader = is
+			t, is := settledTopology(ctx, w.Roles, seen)
+			if t == nil {
+				return
 			}
-			looked = now
-			t := w.Roles.Topology()
+			if is != leader {
+				w.Log.Info("the leader has changed", "leader", is, "previous", leader)
+			}
 			for _, e := range sentinel.Events(w.Config.String(masterNameSetting), seen, t) {
 				w.publishEvent(e[0], e[1])
 			}
-			seen = t
+			seen, leader, looked = t, is, time.Now()
 		}
 		busy := hasSubscribers(w.Events.Hub) || hasSubscribers(w.Events.SentinelHub)
 		if !tick.Wait(ctx, tick.Period(busy)) {
 			return
 		}
+	}
+}
+
+// settledTopology returns a view whose master is that of seen, or has been the master for role.SettleTime. It also
+// returns the leader's address as of just before that view. The view is nil if ctx has ended.
+func settledTopology(ctx context.Context, roles Roles, seen *topology.View) (_ *topology.View, leader string) {
+	for {
+		leader = roles.LeaderAddr()
+		t := roles.Topology()
+		if !sentinel.Switched(seen, t) {
+			return t, leader
+		}
+		if !tick.Sleep(ctx, role.SettleTime) {
+			return nil, ""
+		}
+		seen = t
 	}
 }
 
