@@ -24,6 +24,7 @@ const errorCodeBytesMax = 31
 // written, and the output buffer bounds those that wait for the client.
 type Writer struct {
 	buf    []byte
+	small  []byte // the buffer that a large reply has outgrown, for use after it
 	shared sharedString
 	proto  int
 	modern bool      // see SetModern
@@ -108,7 +109,7 @@ func (w *Writer) Bytes() []byte {
 func (w *Writer) Len() int { return len(w.buf) }
 
 // Cap is the number of bytes of memory held for replies.
-func (w *Writer) Cap() int { return cap(w.buf) + cap(w.spare) }
+func (w *Writer) Cap() int { return cap(w.buf) + cap(w.small) + cap(w.spare) }
 
 // Detach passes ownership of Bytes to the caller. Reset must follow.
 func (w *Writer) Detach() { w.buf = nil }
@@ -129,7 +130,10 @@ func (w *Writer) Truncate(n int) {
 // above 1 KiB after a number of small replies. The protocol stays.
 func (w *Writer) Reset() {
 	shrink := w.Cap() > idleBufferBytes && w.unused.due(len(w.buf))
-	w.buf = bufpool.Reset(w.buf)
+	if w.buf = bufpool.Reset(w.buf); w.buf == nil {
+		w.buf = w.small
+	}
+	w.small = nil
 	if shrink {
 		w.buf = nil
 	}

@@ -23,3 +23,18 @@ func TestHugeReplyIsTheSameWithAndWithoutItsSize(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeRepliesReuseTheBufferThatTheyOutgrow(t *testing.T) {
+	w := NewWriter()
+	reply := func() {
+		for range 10_000 {
+			w.BulkString("an element")
+		}
+		w.Reset()
+	}
+	reply()
+	// The pool may drop its buffers, which then costs two allocations.
+	if allocs := testing.AllocsPerRun(20, reply); allocs > 3 {
+		t.Errorf("a reply takes %v allocations", allocs)
+	}
+}

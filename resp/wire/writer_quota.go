@@ -51,14 +51,21 @@ func (w *Writer) EndBounded() (overflowed bool) {
 
 // room prepares for an element of n bytes. If it returns false, the element must be dropped.
 func (w *Writer) room(n int) bool {
-	return len(w.buf)+n+slackBytes <= max(cap(w.buf), bufpool.KeepBytes) || w.grow(n+slackBytes)
+	return len(w.buf)+n+slackBytes <= max(cap(w.buf), bufpool.KeepBytes/2) || w.grow(n+slackBytes)
 }
 
 func (w *Writer) grow(n int) bool {
+	if len(w.buf)+n <= bufpool.KeepBytes { // append might overshoot the size that can be kept.
+		w.buf = append(make([]byte, 0, bufpool.KeepBytes), w.buf...)
+		return true
+	}
 	if w.Quota != nil && !w.claim(len(w.buf)+n) {
 		w.copyShared()
 		w.buf, w.overflowed = w.buf[:w.began.bytes], true
 		return false
+	}
+	if cap(w.buf) <= bufpool.KeepBytes {
+		w.small = w.buf
 	}
 	if len(w.buf)+n > hugeBufferBytes {
 		w.buf = growHuge(w.buf, n)

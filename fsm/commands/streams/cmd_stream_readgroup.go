@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"slices"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
@@ -194,6 +196,7 @@ func claimIdle(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, r
 // readUndelivered delivers the entries after the group's last-delivered ID.
 func readUndelivered(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, read *groupRead) {
 	from, _ := g.LastDelivered.Next() // cannot overflow, because a newer entry exists
+	read.entries = slices.Grow(read.entries, s.Log.Count(from, stream.Max, o.count-len(read.entries)))
 	for e := range s.Log.Range(from, stream.Max) {
 		read.entries = append(read.entries, e)
 		if tx.HasLevel(engine.LevelRedis8) {

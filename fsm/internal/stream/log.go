@@ -52,8 +52,8 @@ func (l *Log) Copy() Log {
 	return c
 }
 
-// A log of longLogNodes nodes allocates its next one whole. Growing it step by step would make five times its size of
-// garbage, and the spare room no longer matters.
+// A log of longLogNodes nodes allocates its next one whole, a little larger than the last. Growing it step by step would
+// make five times its size of garbage, and the spare room no longer matters.
 const longLogNodes = 16
 
 // Append copies an entry to the end. id must exceed all existing IDs, and fields alternates names and values.
@@ -67,7 +67,7 @@ func (l *Log) Append(id ID, fields [][]byte) {
 		l.closeTail()
 		l.tail = newNode(id, fields)
 		if l.nodes.Len() >= longLogNodes && filled > nodeBytesMax/2 {
-			l.tail.Packed = make([]byte, 0, nodeBytesMax)
+			l.tail.Packed = make([]byte, 0, min(filled+filled/16, nodeBytesMax))
 		}
 		l.bytes += len(l.tail.Names)
 	}
@@ -110,10 +110,16 @@ func (l *Log) nodeOf(id ID) (n *Node) {
 // ascend visits the nodes with Base >= from in ascending order.
 func (l *Log) ascend(from ID, f func(n *Node) bool) {
 	more := true
-	l.nodes.Ascend(&Node{Base: from}, func(n *Node) bool {
+	visit := func(n *Node) bool {
 		more = f(n)
 		return more
-	})
+	}
+	switch { // A search allocates its key, so the two ends do without.
+	case from.IsZero():
+		l.nodes.Scan(visit)
+	case l.tail.Used == 0 || from.Compare(l.tail.Base) < 0:
+		l.nodes.Ascend(&Node{Base: from}, visit)
+	}
 	if more && l.tail.Used > 0 && l.tail.Base.Compare(from) >= 0 {
 		f(&l.tail)
 	}
@@ -203,18 +209,26 @@ func (l *Log) Delete(id ID) bool {
 
 // First returns the entry with the lowest ID.
 func (l *Log) First() (e Entry, ok bool) {
-	for e := range l.Range(ID{}, Max) {
-		return e, true
-	}
-	return e, false
+	l.ascend(ID{}, func(n *Node) bool {
+		n.all(func(first Entry, _, _ int) bool {
+			e, ok = first, true
+			return false
+		})
+		return !ok
+	})
+	return e, ok
 }
 
 // Last returns the entry with the highest ID.
 func (l *Log) Last() (e Entry, ok bool) {
-	for e := range l.Backward(ID{}, Max) {
-		return e, true
-	}
-	return e, false
+	l.descend(Max, func(n *Node) bool {
+		n.all(func(later Entry, _, _ int) bool {
+			e, ok = later, true
+			return true
+		})
+		return !ok
+	})
+	return e, ok
 }
 
 // Range iterates over the entries in [from, to]. The log must not be modified during the iteration.

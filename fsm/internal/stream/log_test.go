@@ -265,3 +265,21 @@ func TestIDNeighbours(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// XREADGROUP asks for both ends of the log, and for the first one with each entry that it delivers.
+func TestEndsAreFoundWithoutAllocating(t *testing.T) {
+	l := NewLog()
+	for i := range uint64(1000) {
+		l.Append(ID{Ms: i + 1}, [][]byte{[]byte("f"), []byte("v")})
+	}
+	allocs := testing.AllocsPerRun(10, func() {
+		first, _ := l.First()
+		last, _ := l.Last()
+		if first.ID.Ms != 1 || last.ID.Ms != 1000 {
+			t.Fatal(first.ID, last.ID)
+		}
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations", allocs)
+	}
+}
