@@ -140,14 +140,17 @@ func TestFeedTail(t *testing.T) {
 	tail.Term()
 
 	// A scan prints what exists, and a unit that is larger than a batch is printed whole.
-	scan := func() (string, error) {
-		out, err := exec.Command(tail.command[0], "feed", "tail", "f", "--addr", c.Leader().RespAddr, "--from", "scan",
+	from := func(start string) (string, error) {
+		out, err := exec.Command(tail.command[0], "feed", "tail", "f", "--addr", c.Leader().RespAddr, "--from", start,
 			"--until-caught-up").CombinedOutput()
 		return string(out), err
 	}
 	c.Do("EVAL", "for i = 1, 1500 do redis.call('SET', 'n:' .. i, 1) end", "0")
-	if out, err := scan(); err != nil || strings.Count(out, `"cause":"scan"`) != 1500+len(counterKeys)+2 {
+	if out, err := from("scan"); err != nil || strings.Count(out, `"cause":"scan"`) != 1500+len(counterKeys)+2 {
 		t.Errorf("the scan ends with %v after %d lines: %.300s", err, strings.Count(out, "\n"), out)
+	}
+	if out, err := from("end"); err != nil || out != "" {
+		t.Errorf("from the end, the tail prints %.300s and ends with %v", out, err)
 	}
 
 	c.Do("FEED", "ALTER", "f", "MAXBYTES", "64kb")

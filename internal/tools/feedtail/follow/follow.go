@@ -181,6 +181,10 @@ func (f *follower) awaitCut(ctx context.Context, shards []string) (map[string]in
 		moved = false
 		for _, shard := range shards {
 			in, err := f.awaitInfo(ctx, shard)
+			if errors.Is(err, errRemoved) { // Others have gained its slots, so their epochs tell.
+				delete(infos, shard)
+				continue
+			}
 			if err != nil {
 				return nil, err
 			}
@@ -198,6 +202,9 @@ func (f *follower) inherit(ctx context.Context, after ID, shards []string) error
 	heirs := map[string]ID{}
 	for _, shard := range shards {
 		in, err := f.awaitInfo(ctx, shard)
+		if errors.Is(err, errRemoved) {
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -257,12 +264,22 @@ func (f *follower) deliver(ctx context.Context, records []Record, change func(af
 	return nil
 }
 
+// awaitInfo is for a shard without a reader. It fails with errRemoved if the shard is silent and no longer listed.
 func (f *follower) awaitInfo(ctx context.Context, shard string) (in info, err error) {
 	err = f.retry(ctx, shard, func(s stream) (err error) {
-		in, err = s.info(ctx)
+		if in, err = s.info(ctx); err != nil && shard != "" && f.isUnlisted(ctx, shard) {
+			return errRemoved
+		}
 		return err
 	})
 	return in, err
+}
+
+func (f *follower) isUnlisted(ctx context.Context, shard string) bool {
+	s := f.open("")
+	defer s.close()
+	in, err := s.info(ctx)
+	return err == nil && !slices.Contains(in.shards, shard)
 }
 
 var errRemoved = errors.New("the shard was removed")

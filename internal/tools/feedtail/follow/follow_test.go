@@ -204,3 +204,26 @@ func TestFirstPositionHasNoMoveInBetween(t *testing.T) {
 		}
 	})
 }
+
+func TestShardIsRemovedBeforeTheFirstPosition(t *testing.T) {
+	var got Position
+	c := Config{Start: End, UntilCaughtUp: true, Deliver: func(_ []Record, p Position) error {
+		got = p
+		return nil
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var removed atomic.Bool
+		err := run(ctx, c, func(shard string) stream {
+			listed := []string{"a"}
+			if !removed.Swap(true) {
+				listed = append(listed, "b")
+			}
+			return &fakeShard{name: cmp.Or(shard, "a"), shards: listed, records: records("4:b@3 5:x"), down: shard == "b"}
+		})
+		if want := map[string]ID{"a": {Millis: 5}}; err != nil || !maps.Equal(got.After, want) {
+			t.Fatalf("it ends at %v with %v", got.After, err)
+		}
+	})
+}
