@@ -45,6 +45,8 @@ type event struct {
 
 // events happen in this order to the same servers. Those that leave data behind come last.
 var events = []event{
+	// The time before an event is often too short for a garbage collection. This row has some.
+	{name: "no event", run: func(s *system) { s.pause(15 * s.cell) }},
 	{name: "snapshots on all nodes", run: func(s *system) { s.save("BGSAVE", s.members()...) }},
 	{name: "snapshot on the leader", run: func(s *system) { s.save("BGSAVE", s.members()[0]) }},
 	{name: "backup", run: (*system).backUp},
