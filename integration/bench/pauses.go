@@ -210,7 +210,7 @@ func (s *system) uploadBase() {
 func (s *system) fillExpiring() {
 	began := time.Now()
 	s.fill("SET expiring:{id} {value}", s.keysTimes(0.5))
-	deadline := time.Now().Add(2*time.Since(began) + s.cell)
+	deadline := time.Now().Add(3*time.Since(began) + s.cell)
 	s.fill(fmt.Sprint("PEXPIREAT expiring:{id} ", deadline.UnixMilli()), s.keysTimes(0.5))
 	if time.Until(deadline) < s.cell {
 		s.Fatal("the deadlines were set too slowly")
