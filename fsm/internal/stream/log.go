@@ -52,7 +52,7 @@ func (l *Log) Copy() Log {
 	return c
 }
 
-// A log of longLogNodes nodes allocates its next one whole, a little larger than the last. Growing it step by step would
+// A log of longLogNodes nodes allocates its next one whole, a bit larger than the last. Growing it step by step would
 // make five times its size of garbage, and the spare room no longer matters.
 const longLogNodes = 16
 

@@ -72,7 +72,7 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 	}
 }
 
-// watchSuccessor keeps calling a recovered cluster at the join addresses while this node's own may be running beside it.
+// watchSuccessor keeps calling a recovered cluster at the join addresses while this node's own may run beside it.
 // That cluster stops calling this node once it has removed it, and the status would then no longer tell of the two.
 func (m *Member) watchSuccessor(ctx context.Context, addrs []string) {
 	for tick.Wait(ctx, successorWatchPeriod) {
