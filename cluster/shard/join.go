@@ -119,12 +119,21 @@ func (m *Manager) handleJoin(ctx context.Context, req request[invitation]) (stri
 	// Wait until the other shards know this one. A shard that is down delays only the first import.
 	m.await(ctx, catchUpTimeout, func() bool { return m.machine.Slots().Joined })
 	// The inviter's log has this shard now, so every later change of a search index or a feed comes here too.
-	if s := m.machine.Slots(); s != nil && s.Owned.Empty() && s.Shard != s.Cluster {
-		if err := m.indexes.Adopt(ctx, in.Report.Shard); err != nil {
-			return "", transient{fmt.Errorf("copy the search indexes and feeds: %w", err)}
-		}
+	if err := m.adoptIfEmpty(ctx, in.Report.Shard); err != nil {
+		return "", err
 	}
 	return self, nil
+}
+
+// adoptIfEmpty gives an added shard that has no slots the search indexes and feeds of the cluster. It may be repeated.
+func (m *Manager) adoptIfEmpty(ctx context.Context, from string) error {
+	if s := m.machine.Slots(); s == nil || !s.Owned.Empty() || s.Shard == s.Cluster {
+		return nil
+	}
+	if err := m.indexes.Adopt(ctx, from); err != nil {
+		return transient{fmt.Errorf("copy the search indexes and feeds: %w", err)}
+	}
+	return nil
 }
 
 func (m *Manager) checkInvitation(in *invitation) error {

@@ -142,6 +142,11 @@ func (v *mover) begin(ctx context.Context, migration *slots.Migration) (*slots.M
 	if err != nil {
 		return nil, fmt.Errorf("the source does not answer: %w", err)
 	}
+	if migration.Attempts > 0 { // The last one may have lacked a feed, because this shard's addition was interrupted.
+		if err := v.m.adoptIfEmpty(ctx, migration.Source); err != nil {
+			v.m.log.Warn("failed to complete the definitions before a move", "err", err)
+		}
+	}
 	err = v.m.node.ApplySlots(slots.Step{Op: slots.OpBegin, Migration: migration.ID, Report: source}, nil)
 	if errors.Is(err, slots.ErrNotOwner) {
 		return nil, v.fail(migration.ID, err)

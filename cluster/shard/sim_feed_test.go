@@ -121,3 +121,17 @@ func TestSimFeedFollowsLosses(t *testing.T) {
 		})
 	}
 }
+
+// An addition that is interrupted after the join leaves the new shard without feeds, as this one is.
+func TestSimEmptyShardFetchesTheFeedsThatItLacks(t *testing.T) {
+	runScene(t, 1, simOptions(1), func(s *scene) {
+		joining := s.NewShard(1)
+		s.Admin(addFirstNode(joining))
+		s.WaitSettled()
+		for _, old := range []*simtest.Shard{s.source, s.target} {
+			old.MustWrite("FEED", "CREATE", "f")
+		}
+		s.Migrate(s.ownerOf(moving), joining, quarter(moving))
+		s.fixture.check()
+	})
+}
