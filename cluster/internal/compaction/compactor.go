@@ -72,6 +72,8 @@ type Config struct {
 type Compactor struct {
 	cfg    Config
 	newest atomic.Uint64 // see Index
+	// seen counts the snapshots that have become the newest. Its index does not tell, because two may have the same.
+	seen atomic.Uint64
 	// givenUp is set from a snapshot that the node had no memory for until one has been written.
 	givenUp atomic.Bool
 
@@ -91,6 +93,11 @@ func New(cfg Config) *Compactor { return &Compactor{cfg: cfg} }
 
 // Index returns the index of the newest snapshot, or 0.
 func (c *Compactor) Index() uint64 { return c.newest.Load() }
+
+func (c *Compactor) noteNewest(index uint64) {
+	c.newest.Store(index)
+	c.seen.Add(1)
+}
 
 // Stats returns the current figures.
 func (c *Compactor) Stats() Stats {
@@ -193,13 +200,13 @@ func (c *Compactor) Snapshot() error {
 
 // Track returns the store to give to Raft, so that Index knows its snapshots.
 func (c *Compactor) Track(s raft.SnapshotStore) raft.SnapshotStore {
-	return trackedSnapshots{s, &c.newest}
+	return trackedSnapshots{s, c}
 }
 
 // trackedSnapshots records the index of the newest snapshot, which Raft only exposes through its slow Stats method.
 type trackedSnapshots struct {
 	raft.SnapshotStore
-	newest *atomic.Uint64
+	c *Compactor
 }
 
 // Create implements raft.SnapshotStore.
@@ -210,29 +217,29 @@ func (s trackedSnapshots) Create(version raft.SnapshotVersion, index, term uint6
 	if err != nil {
 		return nil, err
 	}
-	return trackedSink{sink, index, s.newest}, nil
+	return trackedSink{sink, index, s.c}, nil
 }
 
 // Open implements raft.SnapshotStore. Raft opens the newest snapshot at startup and to send it.
 func (s trackedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
-	if err == nil && meta.Index > s.newest.Load() {
-		s.newest.Store(meta.Index)
+	if err == nil && meta.Index > s.c.Index() {
+		s.c.noteNewest(meta.Index)
 	}
 	return meta, r, err
 }
 
 type trackedSink struct {
 	raft.SnapshotSink
-	index  uint64
-	newest *atomic.Uint64
+	index uint64
+	c     *Compactor
 }
 
 // Close implements raft.SnapshotSink.
 func (s trackedSink) Close() error {
 	err := s.SnapshotSink.Close()
 	if err == nil {
-		s.newest.Store(s.index)
+		s.c.noteNewest(s.index)
 	}
 	return err
 }

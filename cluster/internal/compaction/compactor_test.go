@@ -22,6 +22,7 @@ type host struct {
 	logBytes, snapshots atomic.Int64
 	trailing            atomic.Uint64
 	failure             error
+	prunings            int
 }
 
 func (h *host) TakeSnapshot() error                   { h.snapshots.Add(1); return h.failure }
@@ -33,6 +34,7 @@ func (h *host) Retention() (uint64, uint64)           { return h.trailing.Load()
 func (h *host) SetRetention(trailing, _ uint64) error { h.trailing.Store(trailing); return nil }
 func (h *host) Log() raft.LogStore                    { return h.store }
 func (h *host) Stable() raft.StableStore              { return h.store }
+func (h *host) DropOldSnapshots()                     { h.prunings++ }
 func (h *host) LogBytes() int64                       { return h.logBytes.Load() }
 
 func newCompactor(t *testing.T) (*Compactor, *host) {
@@ -69,6 +71,24 @@ func TestSnapshotIsRecorded(t *testing.T) {
 	testenv.Must(t, c.Capture().Persist(sink))
 	if size, _ := c.cfg.Disk.Snapshots.Newest(); size == 0 || c.Index() != h.LastIndex() || c.Stats().Count != 1 {
 		t.Errorf("%d bytes at index %d: %+v", size, c.Index(), c.Stats())
+	}
+}
+
+// Two snapshots leave a small disk no room for a third, so the node could never free space again.
+func TestSmallDiskKeepsOneSnapshot(t *testing.T) {
+	c, h := newCompactor(t)
+	c.cfg.Disk.SetTight(true)
+	testenv.Must(t, h.store.DeleteRange(1, 1000)) // A leader's snapshot empties the log.
+	store, tr := c.Track(raft.NewInmemSnapshotStore()), trigger{Compactor: c}
+	for i, index := range []uint64{2000, 2000, 3000} {
+		sink, err := store.Create(1, index, 1, raft.Configuration{}, 0, nil)
+		testenv.Must(t, err)
+		testenv.Must(t, sink.Close())
+		tr.check(0)
+		tr.check(0)
+		if h.prunings != i+1 {
+			t.Fatalf("%d prunings after %d snapshots", h.prunings, i+1)
+		}
 	}
 }
 

@@ -55,7 +55,7 @@ type trigger struct {
 	*Compactor
 	bulk         bulkLoad
 	backlogBytes int64         // the log's size when space became tight; 0 after the next snapshot
-	dropped      uint64        // index of the newest snapshot when the older ones were dropped
+	dropped      uint64        // the value of seen when the older snapshots were last dropped
 	backoff      time.Duration // the delay after the last failed snapshot
 	failedAt     time.Time
 	applied      uint64 // the index that saveApplied last persisted
@@ -68,6 +68,9 @@ func thresholdFor(setting, entries uint64) uint64 {
 }
 
 func (t *trigger) check(bytes int64) {
+	if t.cfg.Disk.Tight() || t.cfg.Disk.Low() { // This comes first, because a leader's snapshot leaves an empty log.
+		t.pruneSnapshots()
+	}
 	first, err1 := t.cfg.Storage.Log().FirstIndex()
 	last, err2 := t.cfg.Storage.Log().LastIndex()
 	if err1 != nil || err2 != nil || last <= first {
@@ -86,7 +89,6 @@ func (t *trigger) check(bytes int64) {
 	trailing := max(trailingBytesGoal/mean, trailingMin)
 	if tight {
 		trailing = uint64(2*budget/trailingShare) / max(mean, t.cfg.Raft.MeanEntryBytes())
-		t.pruneSnapshots()
 		t.saveApplied()
 	}
 	trailing = min(trailing, t.cfg.TrailingLogs)
@@ -149,9 +151,9 @@ func (t *trigger) snapshot() {
 
 // pruneSnapshots frees the space of all but the newest snapshot, which is the only one that a restart needs.
 func (t *trigger) pruneSnapshots() {
-	index := t.Index()
-	if s, ok := t.cfg.Storage.(capability.SnapshotPruner); ok && t.dropped != index {
-		t.dropped = index
+	seen := t.seen.Load()
+	if s, ok := t.cfg.Storage.(capability.SnapshotPruner); ok && t.dropped != seen {
+		t.dropped = seen
 		s.DropOldSnapshots()
 	}
 }
