@@ -21,7 +21,7 @@ func Events(name string, before, now *topology.View) (events [][2]string) {
 	old, master := before.Master, now.Master
 	at := " @ " + name + " " + hostAndPort(master)
 	replica := func(n *topology.Node) string { return "slave " + n.Addr() + " " + hostAndPort(n) + at }
-	switched := Switched(before, now)
+	switched := old.Addr() != master.Addr()
 	if switched {
 		emit(SwitchMaster, "%s %s %s", name, hostAndPort(old), hostAndPort(master))
 	} else {
@@ -55,11 +55,6 @@ func Events(name string, before, now *topology.View) (events [][2]string) {
 		}
 	}
 	return events
-}
-
-// Switched reports whether two views have different masters. before may be nil.
-func Switched(before, now *topology.View) bool {
-	return before != nil && before.Master != nil && now.Master != nil && before.Master.Addr() != now.Master.Addr()
 }
 
 func sign(on bool) string {

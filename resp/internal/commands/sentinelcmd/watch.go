@@ -80,7 +80,7 @@ func settledTopology(ctx context.Context, roles Roles, seen *topology.View) (_ *
 	for {
 		leader = roles.LeaderAddr()
 		t := roles.Topology()
-		if !sentinel.Switched(seen, t) {
+		if seen == nil || seen.Master == nil || t.Master == nil || seen.Master.Addr() == t.Master.Addr() {
 			return t, leader
 		}
 		if !tick.Sleep(ctx, role.SettleTime) {
