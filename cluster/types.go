@@ -19,6 +19,9 @@ type (
 	StopStage = api.StopStage
 )
 
+// StateUnreachable is the State of a member that has not responded.
+const StateUnreachable = api.StateUnreachable
+
 // The stages of a stop.
 const (
 	StopWaiting = api.StopWaiting // the node keeps running, because the cluster needs it

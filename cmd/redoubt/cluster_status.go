@@ -209,7 +209,7 @@ func printProblems(w io.Writer, st *cluster.ClusterStatus) error {
 func progressColumns(m cluster.MemberStatus) (contact, applied, lag string) {
 	applied, lag = strconv.FormatUint(m.AppliedIndex, 10), strconv.FormatUint(m.Lag, 10)
 	switch {
-	case m.State != "unreachable":
+	case m.State != cluster.StateUnreachable:
 		return lastContact(m), applied, lag
 	case m.StaleMillis == 0:
 		return "-", "-", "-"

@@ -226,7 +226,7 @@ func printTopOverview(w io.Writer, o *clusteradmin.Overview, width int) error {
 	var members []cluster.MemberStatus
 	for _, s := range o.Shards {
 		if s.Status == nil {
-			members = append(members, cluster.MemberStatus{ID: clusteradmin.NodeName(s.Shard, "*"), State: "unreachable"})
+			members = append(members, cluster.MemberStatus{ID: clusteradmin.NodeName(s.Shard, "*"), State: cluster.StateUnreachable})
 			continue
 		}
 		for _, m := range s.Status.Members {

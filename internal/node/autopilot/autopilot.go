@@ -61,7 +61,7 @@ func (p *Pilot) removeSurplus(ctx context.Context, size int, before map[string]t
 	st, silent := p.Node.ClusterStatus(ctx), make(map[string]time.Time)
 	for _, m := range slices.Backward(surplus(&st, size)) {
 		gone := false
-		if m.State == "unreachable" {
+		if m.State == cluster.StateUnreachable {
 			silent[m.ID] = cmp.Or(before[m.ID], time.Now())
 			gone = time.Since(silent[m.ID]) >= goneAfter
 		}

@@ -68,7 +68,7 @@ func (r *record) changes(now time.Time, st cluster.ClusterStatus) (events []even
 // next returns the member's new state and the events that describe the change.
 func (was member) next(now time.Time, m cluster.MemberStatus) (is member, events []event) {
 	is = was
-	is.Unreachable, is.Voter, is.Drained = m.State == "unreachable", m.Voter, m.Drained
+	is.Unreachable, is.Voter, is.Drained = m.State == cluster.StateUnreachable, m.Voter, m.Drained
 	if !is.Unreachable { // An unreachable member keeps its last known conditions.
 		is.Started, is.Failed, is.DiskShort, is.Diverged = m.StartedMillis, m.State == "failed", m.DiskLow, len(m.Diverged) > 0
 	}

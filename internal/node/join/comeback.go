@@ -77,7 +77,7 @@ func checkObsolete(own cluster.NodeStatus, st *cluster.ClusterStatus) error {
 	switch m, in := st.Member(own.ID); {
 	case own.ClusterID != "" && own.ClusterID != st.ClusterID:
 		return fmt.Errorf("join names cluster %s, but the data belong to cluster %s", st.ClusterID, own.ClusterID)
-	case in && m.State != "unreachable":
+	case in && m.State != cluster.StateUnreachable:
 		return fmt.Errorf("node %s runs elsewhere, at %s", own.ID, m.RespAddr)
 	case leader.AppliedIndex < own.CommitIndex:
 		return errors.New("the node's log is longer than the leader's: was the cluster put back from a copy?")

@@ -85,7 +85,7 @@ func (j *Joiner) leaveCluster(ctx context.Context, id string, addrs []string) er
 				return fmt.Errorf("the node at %s is in cluster %s, but this node's data belongs to cluster %s", addr, st.ClusterID, own)
 			case !in:
 				return nil
-			case m.State != "unreachable":
+			case m.State != cluster.StateUnreachable:
 				return fmt.Errorf("node %s runs elsewhere, at %s", id, m.RespAddr)
 			case m.Standby && !m.Voter && fsm.Level(st.Level) >= fsm.LevelZones:
 				return nil // The join replaces the member, and so the node stays a standby.

@@ -91,7 +91,7 @@ func toldSettings(n *node) error { return n.settingsErr }
 func toldUser(n *node) error     { return cmp.Or(n.userErr, n.settingsErr) }
 
 func answered(n *node) error {
-	if n.State == "unreachable" {
+	if n.State == cluster.StateUnreachable {
 		return errSilent
 	}
 	return nil

@@ -107,7 +107,7 @@ func (s *survey) addShard(id string, st *cluster.ClusterStatus) {
 }
 
 func (n *node) ask(ctx context.Context, a *clusterclient.Admin) {
-	if n.State == "unreachable" {
+	if n.State == cluster.StateUnreachable {
 		n.infoErr, n.settingsErr, n.userErr = errSilent, errSilent, errSilent
 		return
 	}

@@ -28,7 +28,7 @@ func PlanDiscard(ctx context.Context, a *clusterclient.Admin, node string, paths
 	switch {
 	case !in:
 		return nil, fmt.Errorf("the node at %s knows no member %s", a.Addr, node)
-	case m.State == "unreachable":
+	case m.State == cluster.StateUnreachable:
 		return nil, fmt.Errorf("node %s does not answer", node)
 	case len(m.Kept) == 0:
 		return nil, fmt.Errorf("node %s keeps no former data", node)

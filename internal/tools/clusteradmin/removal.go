@@ -45,7 +45,7 @@ func planRemoval(st *cluster.ClusterStatus, id string) (*Removal, error) {
 			continue
 		}
 		r.Voters++
-		if m.State != "unreachable" {
+		if m.State != cluster.StateUnreachable {
 			r.Reachable++
 		}
 		if !m.Witness {

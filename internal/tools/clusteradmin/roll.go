@@ -188,7 +188,7 @@ func (r *roller) rollNode(ctx context.Context, id string) error {
 	_, err = r.await(ctx, func(st *cluster.ClusterStatus) string {
 		now, _ := st.Member(id)
 		up := time.Now().Add(-time.Duration(now.UptimeSeconds) * time.Second)
-		if now.State != "unreachable" && up.Sub(began) < uptimeMin*time.Second/2 {
+		if now.State != cluster.StateUnreachable && up.Sub(began) < uptimeMin*time.Second/2 {
 			return id + " was not restarted"
 		}
 		return cmp.Or(unhealthyReason(st), coldReason(st))

@@ -57,7 +57,7 @@ func SwitchSteps(st *cluster.ClusterStatus, zone string) (steps []Step, err erro
 	// Those that are down go first, which makes every later majority easier to reach.
 	for _, down := range []bool{true, false} {
 		for _, m := range others {
-			if down == (m.State == "unreachable") {
+			if down == (m.State == cluster.StateUnreachable) {
 				steps = append(steps, Step{cluster.OpDemote, m.ID})
 			}
 		}
@@ -70,7 +70,7 @@ func SwitchSteps(st *cluster.ClusterStatus, zone string) (steps []Step, err erro
 
 func unfitToVote(m cluster.MemberStatus) string {
 	switch {
-	case m.State == "unreachable":
+	case m.State == cluster.StateUnreachable:
 		return "does not answer"
 	case m.State != "leader" && m.State != "follower" || m.Parked != nil || m.OldCopy != "" || m.DiskLow:
 		return "is not well (" + StateText(m) + ")"

@@ -290,7 +290,7 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 	member := Member{ID: m.ID, Zone: m.Zone, Voter: m.Voter, RespAddr: m.RespAddr, witness: m.Witness}
 	addr, view := v.of(clusterID, m.ID)
 	if view == nil {
-		if m.State != "unreachable" {
+		if m.State != cluster.StateUnreachable {
 			return member, fmt.Errorf("node %s runs, but this command cannot reach it at %s", m.ID, m.RespAddr)
 		}
 		return member, nil
