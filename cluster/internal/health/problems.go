@@ -55,7 +55,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 			continue
 		}
 		voters++
-		if m.State != api.StateUnreachable && m.State != "failed" && m.OldCopy == "" {
+		if m.CanVote() {
 			up++
 		}
 		if !m.Witness {

@@ -1,0 +1,11 @@
+package api
+
+// CanVote reports whether the member counts toward a majority at the moment. The status, "redoubt cluster recover" and
+// whatever else asks if a majority is left all count by it, so that they cannot contradict each other. A new reason why
+// a member that answers does not help belongs here.
+func (m MemberStatus) CanVote() bool {
+	runs := m.State != StateUnreachable && m.State != "failed"
+	// An old copy may have forgotten a vote or an acknowledgement, so it gives neither until it has caught up.
+	remembers := m.OldCopy == ""
+	return m.Voter && runs && remembers
+}
