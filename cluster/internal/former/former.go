@@ -1,5 +1,5 @@
-// Package former decides whether a cluster holds every write of a data directory that one of its nodes has left behind.
-// Only then may that directory be deleted. The package has no state and does no I/O of its own.
+// Package former decides whether a cluster holds every write of a node's former data: the directory that the node left
+// behind when it started over. Only then may they be deleted. The package has no state and does no I/O of its own.
 //
 // An index proves nothing, because a node that was put back from a copy, or recovered, uses the same indexes and even
 // the same terms for other entries. What identifies a term is the checksum of one of its commands, which has a time and
@@ -73,20 +73,40 @@ func CheckHeld(d Directory, c Cluster) error {
 	}
 	sameTerm := slices.ContainsFunc(shared, func(m rollback.Mark) bool { return m.Term == last.Term })
 	end := endOfTerm(c.Marks, last.Term)
-	switch there := c.MarkAt(last.Index); {
+	there := c.MarkAt(last.Index)
+	// The end of a snapshot has no checksum, and the cluster's log may no longer have the entry.
+	canCompare := last.Sum != 0 && there.Position == last.Position
+	switch {
 	case !sameTerm && damage != nil:
 		return fmt.Errorf("it is too damaged to tell which writes it has: %w", damage)
 	case !sameTerm:
 		return fmt.Errorf("it has writes of term %d, up to entry %d, which are not known to be in the cluster's history",
 			last.Term, last.Index)
-	case last.Sum != 0 && there.Position == last.Position && there.Sum != last.Sum:
+	case canCompare && there.Sum != last.Sum:
 		return fmt.Errorf("its entry %d differs from the cluster's", last.Index)
-	case last.Index <= end:
+	case last.Index <= end: // One leader wrote this term in both logs, and the cluster's part of it is no shorter.
 		return nil
-	case d.ClusterID == c.ID && !d.Forked && c.Retired(d.Instance) && d.Committed > 0 && max(d.Committed, d.SnapshotIndex) <= end:
+	case neverAcknowledgedAfter(end, d, c):
 		return nil
 	}
 	return errors.Join(fmt.Errorf("it may have acknowledged writes after entry %d that the cluster lacks", end), damage)
+}
+
+// neverAcknowledgedAfter reports whether the directory's entries after end, which the cluster lacks, are the uncommitted
+// tail that Raft overwrites after any change of leader. Each condition rules out a way in which they could have been
+// committed all the same.
+func neverAcknowledgedAfter(end uint64, d Directory, c Cluster) bool {
+	// A recovery goes on from a survivor's log, which may lack committed entries. It gives the cluster a new id.
+	sameGeneration := d.ClusterID == c.ID
+	// A node that has stopped at a fork has seen that the cluster lacks committed entries.
+	sawNoFork := !d.Forked
+	// A cluster that was put back to a time before the directory joined has never had it as a member, or removed it.
+	removed := c.Retired(d.Instance)
+	// Without its commit index, the directory cannot testify that the tail was uncommitted.
+	knowsCommitIndex := d.Committed > 0
+	// A snapshot holds only committed entries, and may be newer than the saved commit index.
+	tailUncommitted := max(d.Committed, d.SnapshotIndex) <= end
+	return sameGeneration && sawNoFork && removed && knowsCommitIndex && tailUncommitted
 }
 
 // compare returns the directory's last write, and the commands that it has in common with the cluster.
@@ -114,6 +134,7 @@ func compare(d Directory, c Cluster) (last rollback.Mark, shared []rollback.Mark
 			last = m
 		}
 	})
+	// The outline has only one command of each term, but the cluster's log may still have this very write.
 	ours[last] = last.Sum != 0 && c.MarkAt(last.Index) == last
 	note(last)
 	return last, shared, damage
