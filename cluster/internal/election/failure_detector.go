@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -129,7 +130,8 @@ func (d *failureDetector) checkLeader() (again time.Duration, gone bool) {
 	limit := d.cfg.Profile.Suspicion
 	closedBy := d.closedBy.Load()
 	silence := time.Since(d.start) - time.Duration(d.lastContact.Load())
-	if (closedBy == nil || *closedBy != string(d.watched.ID)) && silence < limit {
+	disconnected := closedBy != nil && *closedBy == string(d.watched.ID)
+	if !disconnected && silence < limit {
 		d.hungFor = 0
 		return limit - silence, false
 	}
@@ -197,7 +199,7 @@ func (d *failureDetector) rank() (count int) {
 		if s.Suffrage != raft.Voter || id == own || s.ID == d.watched.ID {
 			continue
 		}
-		if r := d.host.LeaderRank(id); r < ownRank || r == ownRank && id < own {
+		if cmp.Or(cmp.Compare(d.host.LeaderRank(id), ownRank), cmp.Compare(id, own)) < 0 {
 			count++
 		}
 	}

@@ -85,19 +85,35 @@ func (v *Voter) InterceptVote(rpc raft.RPC, req *raft.RequestVoteRequest) raft.R
 		adapted.ID = nil // Raft then skips its check of the configuration, and still records the vote by name.
 	}
 	rpc.Command = &adapted
-	given, to := make(chan raft.RPCResponse, 1), rpc.RespChan
+	to := rpc.RespChan
+	given := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = given
 	v.cfg.Life.Go(func() {
 		select {
-		case a := <-given:
-			if vote, ok := a.Response.(*raft.RequestVoteResponse); !ok || !vote.Granted ||
-				v.awaitPromise() && v.host.AwaitVerified(serverid.Name(req.ID)) {
-				to <- a
-			}
+		case answer := <-given:
+			v.sendVote(answer, serverid.Name(req.ID), to)
 		case <-v.cfg.Life.Closing():
 		}
 	})
 	return rpc
+}
+
+// sendVote passes Raft's answer on to a candidate. A refusal goes at once. A granted vote blocks twice, and is dropped
+// if either wait fails, which the candidate takes for a lost message.
+func (v *Voter) sendVote(answer raft.RPCResponse, candidate string, to chan<- raft.RPCResponse) {
+	if vote, ok := answer.Response.(*raft.RequestVoteResponse); !ok || !vote.Granted {
+		to <- answer
+		return
+	}
+	// The old leader may serve reads by its lease until this node's promise has expired.
+	if !v.awaitPromise() {
+		return
+	}
+	// A copy of a member must not be elected beside the original.
+	if !v.host.AwaitVerified(candidate) {
+		return
+	}
+	to <- answer
 }
 
 // missedPromotion reports whether a candidate is no voter in this node's configuration but has a newer log, which may
@@ -125,11 +141,15 @@ func (v *Voter) AnswerPreVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) boo
 	if granted && serverid.Name(req.ID) < v.cfg.ID {
 		v.detector.yield()
 	}
-	if !v.detector.leaderGone() && !(promoted && v.cfg.Raft.Leadership().ID == "") {
+	// Raft would refuse in two cases in which it should not: it still follows a dead leader, or it has no leader and
+	// takes the candidate for a non-voter.
+	followsDeadLeader := v.detector.leaderGone()
+	mistakesCandidate := promoted && v.cfg.Raft.Leadership().ID == ""
+	if !followsDeadLeader && !mistakesCandidate {
 		return false
 	}
-	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: v.cfg.Header(), Term: req.Term, Granted: granted &&
-		v.promise.remaining() <= 0}, nil)
+	promiseExpired := v.promise.remaining() <= 0
+	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: v.cfg.Header(), Term: req.Term, Granted: granted && promiseExpired}, nil)
 	return true
 }
 
@@ -145,7 +165,10 @@ func (v *Voter) wouldElect(req *raft.RequestPreVoteRequest) bool {
 func (v *Voter) PrepareRequest(args *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error) {
 	req := *args
 	req.LeadershipTransfer = args.LeadershipTransfer && v.transferTerm.Load() == args.Term
-	if !req.LeadershipTransfer && !v.awaitPromise() {
+	if req.LeadershipTransfer { // The leader has given up its lease.
+		return &req, nil
+	}
+	if !v.awaitPromise() {
 		return nil, command.ErrClosed
 	}
 	return &req, nil
