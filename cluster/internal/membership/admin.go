@@ -143,7 +143,11 @@ func (m *Manager) recordMember(rec fsm.Member) error {
 	if serverid.IsPlain(m.serverID(s.ID)) { // The node has offered an id that was not taken.
 		rec.ServerID = ""
 	}
-	rec.Drained, rec.Standby = old.Drained, old.Standby || !known && s.Suffrage != raft.Voter && m.joinsAsStandby(rec)
+	// Only its first record can make a node a standby, and only before it votes. From then on an operator decides.
+	joining := !known && s.Suffrage != raft.Voter
+	newStandby := joining && m.joinsAsStandby(rec)
+	rec.Standby = old.Standby || newStandby
+	rec.Drained = old.Drained
 	if rec = rec.At(m.cfg.State.Level()); rec == old {
 		return nil
 	}
@@ -280,7 +284,8 @@ func (m *Manager) checkQuorumWithout(ctx context.Context, id string) error {
 		}
 		voters++
 		seen, ok := m.cfg.Probes.Get(string(s.ID))
-		if string(s.ID) == m.cfg.Self.ID || ok && !seen.At.Before(asked) {
+		justAnswered := ok && !seen.At.Before(asked)
+		if string(s.ID) == m.cfg.Self.ID || justAnswered {
 			alive++
 		}
 	}

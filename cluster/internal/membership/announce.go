@@ -128,8 +128,9 @@ func (r *reconciler) handleError(a announceResult) {
 		return
 	}
 	now := r.cfg.Clock.Now()
-	if !errors.Is(a.err, transport.ErrRefused) || errors.Is(a.err, transport.ErrStarting) ||
-		!r.refusalLoggedAt.IsZero() && now.Sub(r.refusalLoggedAt) < refusalLogPeriod {
+	refused := errors.Is(a.err, transport.ErrRefused) && !errors.Is(a.err, transport.ErrStarting)
+	justLogged := !r.refusalLoggedAt.IsZero() && now.Sub(r.refusalLoggedAt) < refusalLogPeriod
+	if !refused || justLogged {
 		r.cfg.Logger.Debug("failed to announce this node's address", "to", a.addr, "err", a.err)
 		return
 	}
@@ -189,23 +190,35 @@ func (m *Manager) HandleAnnounce(peer transport.Identity, body []byte) ([]byte, 
 	}
 	in := m.isServer(a.Member)
 	// The process at a node's address counts as the original, so a copy must not get to change that address.
-	if known := m.cfg.Book.Addr(peer.NodeID); in && known != "" && known != a.Member.RaftAddr &&
-		!m.cfg.Admission.IsOriginal(peer) {
-		return nil, clones.ErrOtherProcess
+	known := m.cfg.Book.Addr(peer.NodeID)
+	if moves := in && known != "" && known != a.Member.RaftAddr; moves {
+		if !m.cfg.Admission.IsOriginal(peer) { // This blocks.
+			return nil, clones.ErrOtherProcess
+		}
 	}
 	if in {
 		m.cfg.Book.SetAnnounced(a.Member.ID, a.Member.RaftAddr, a.Stamp)
 	}
-	if m.host.Leading() && (in || m.joinLost(a)) {
+	if belongs := in || m.joinLost(a); belongs && m.host.Leading() {
 		if err := m.admitAnnounced(a); err != nil {
 			return nil, err
 		}
 	}
-	// Only a leader confirmed by a quorum can be sure that a node is not a member, and only after the member record is
-	// gone: an uncommitted removal may still be rolled back.
-	rec, _ := m.cfg.State.Member(a.Member.ID)
-	gone := !m.isServer(a.Member) && rec.Instance != a.Member.Instance && m.host.Leading() && m.host.ConfirmRead() == nil
+	gone := m.confirmNotMember(a.Member)
 	return json.Marshal(announceResponse{Book: m.cfg.Book.State(), NotMember: gone})
+}
+
+// confirmNotMember reports whether it is certain that a data directory is not a member. It may wait for a quorum.
+func (m *Manager) confirmNotMember(node fsm.Member) bool {
+	// While the member record is there, the removal may be uncommitted, and may still be rolled back.
+	if rec, _ := m.cfg.State.Member(node.ID); m.isServer(node) || rec.Instance == node.Instance {
+		return false
+	}
+	// Only a leader that a quorum confirms knows all members.
+	if !m.host.Leading() {
+		return false
+	}
+	return m.host.ConfirmRead() == nil
 }
 
 func (m *Manager) admitAnnounced(a announcement) error {

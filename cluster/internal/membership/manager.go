@@ -200,8 +200,11 @@ func (m *Manager) Unlock() { <-m.lock }
 
 // IsWitness reports whether a member serves no clients.
 func (m *Manager) IsWitness(id string) bool {
-	rec, ok := m.cfg.State.Member(id)
-	return ok && rec.Witness || id == m.cfg.Self.ID && m.cfg.Self.Witness
+	if id == m.cfg.Self.ID && m.cfg.Self.Witness { // This node knows it before its record is logged.
+		return true
+	}
+	rec, _ := m.cfg.State.Member(id)
+	return rec.Witness
 }
 
 // serverID returns the id by which Raft knows the member of a name.

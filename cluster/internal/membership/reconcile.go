@@ -265,8 +265,9 @@ func (r *reconciler) removeDeadServers(servers []raft.Server) {
 			r.cfg.Logger.Warn("a node is unreachable", "member", id, "raft_addr", s.Address)
 		}
 		r.outages[id] = down
-		if r.cfg.DeadAfter == 0 || silent < r.cfg.DeadAfter || s.Suffrage == raft.Voter && voters <= r.cfg.VotersMin ||
-			r.isStandbyZone(rec.Zone) {
+		dead := r.cfg.DeadAfter != 0 && silent >= r.cfg.DeadAfter
+		voterNeeded := s.Suffrage == raft.Voter && voters <= r.cfg.VotersMin
+		if !dead || voterNeeded || r.isStandbyZone(rec.Zone) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), api.AdminTimeout)

@@ -33,7 +33,9 @@ func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	if !known { // Its leader has died before it could log the record.
 		old.Standby = rec.Standby
 	}
-	if old.Instance == "" || old.Instance == rec.Instance || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {
+	otherData := old.Instance != "" && old.Instance != rec.Instance
+	// The leader itself is evidently not lost. addNonvoter refuses a node with other data that may not replace the member.
+	if !otherData || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {
 		return m.addNonvoter(ctx, rec)
 	}
 	if err := m.checkSuccessor(ctx, rec, old); err != nil {
@@ -57,12 +59,17 @@ func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 // mayReplace records a request for a member's place, and reports whether it has stood for long enough. There is no
 // wait for a standby that this leader has never heard from, such as one of a site that was lost.
 func (m *Manager) mayReplace(rec, old fsm.Member) bool {
-	c, now := m.claims[rec.ID], claim{rec.Instance, m.cfg.Raft.CurrentTerm(), m.cfg.Clock.Now()}
+	c := m.claims[rec.ID]
+	now := claim{rec.Instance, m.cfg.Raft.CurrentTerm(), m.cfg.Clock.Now()}
 	seen, answered := m.cfg.Probes.Get(rec.ID)
 	if s, _ := m.cfg.Raft.Server(rec.ID); old.Standby && s.Suffrage != raft.Voter && !answered {
 		return true
 	}
-	if c.instance != now.instance || c.term != now.term || answered && !seen.At.Before(c.at) {
+	// The wait begins again for another claimant, after a time in which another node may have led and heard from the
+	// member, and whenever the member answers.
+	sameClaim := c.instance == now.instance && c.term == now.term
+	answeredSince := answered && !seen.At.Before(c.at)
+	if !sameClaim || answeredSince {
 		m.claims[rec.ID] = now
 		return false
 	}

@@ -122,10 +122,15 @@ func (rd *Indexer) onlyVoter() bool {
 
 // nextRoundLocked returns the reads of the round to begin, or nil if none is waiting or too many rounds are in flight.
 func (rd *Indexer) nextRoundLocked() (reads []waiter) {
-	if len(rd.next) == 0 || rd.running >= roundsInflight || rd.running > 0 && rd.cfg.Probes.NetworkDelay() == 0 {
+	limit := roundsInflight
+	if rd.cfg.Probes.NetworkDelay() == 0 { // On a fast network, larger batches save more than overlapping rounds do.
+		limit = 1
+	}
+	if len(rd.next) == 0 || rd.running >= limit {
 		return nil
 	}
-	reads, rd.next = rd.next, nil
+	reads = rd.next
+	rd.next = nil
 	rd.running++
 	return reads
 }
@@ -182,10 +187,16 @@ func (rd *Indexer) LeaseHolds(term api.Term) bool {
 func (rd *Indexer) ExtendLease(term api.Term, config uint64, until time.Duration) {
 	rd.leaseMu.Lock()
 	defer rd.leaseMu.Unlock()
-	// Promises made in an earlier term, or by the voters of an earlier configuration, are void.
-	newer := config > rd.leaseConfig || config == rd.leaseConfig && until > rd.lease
-	if newer && !rd.leaseSuspended && rd.cfg.Host.Term() == term {
-		rd.lease, rd.leaseConfig = until, config
+	// Promises made in an earlier term are void, and so are those that a transfer is about to override.
+	if rd.leaseSuspended || rd.cfg.Host.Term() != term {
+		return
+	}
+	// The voters of a later configuration replace the lease, even by a shorter one. Those of the same one only extend it.
+	replaces := config > rd.leaseConfig
+	extends := config == rd.leaseConfig && until > rd.lease
+	if replaces || extends {
+		rd.lease = until
+		rd.leaseConfig = config
 	}
 }
 

@@ -23,8 +23,11 @@ func (g *Guard) MayFollow(leader string, term uint64) bool {
 // checked reports whether a node that is not behind has heard enough to deal with a member. One that has started empty
 // knows nobody to ask.
 func (g *Guard) checked(id string) bool {
-	return g.trusted.Load() || g.cfg.Log.Last.Index == 0 ||
-		g.peers[id].heard && g.all(g.log.Members, func(_ peer, tried bool) bool { return tried })
+	if startedEmpty := g.cfg.Log.Last.Index == 0; startedEmpty || g.trusted.Load() {
+		return true
+	}
+	triedAll := g.all(g.log.Members, func(_ peer, tried bool) bool { return tried })
+	return g.peers[id].heard && triedAll
 }
 
 // Ballot is a request for a vote.
@@ -43,9 +46,9 @@ func (g *Guard) MayVote(with string, b Ballot) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.state.Behind != "" {
-		// The forgotten votes were for terms that some voter has reached.
-		best := g.admitted.best
-		return best != nil && b.Last.Compare(*best) >= 0 && (b.PreVote || b.Term > g.admitted.term)
+		// The forgotten votes were for terms that some voter has reached. A pre-vote binds nobody.
+		noSecondVote := b.PreVote || b.Term > g.admitted.term
+		return g.admitted.acceptsLog(b.Last) && noSecondVote
 	}
 	age := time.Since(g.started)
 	if age >= startingPatience*g.cfg.ElectionTimeout {
@@ -58,7 +61,8 @@ func (g *Guard) MayVote(with string, b Ballot) bool {
 			return b.Last.Compare(p.report.Committed.Position) >= 0
 		}
 		// Nodes that are started together come up a moment apart, and the last one may be the one that remembers.
-		return g.trusted.Load() || p.heard || !p.starting && age >= g.cfg.ElectionTimeout/2
+		staysDown := !p.starting && age >= g.cfg.ElectionTimeout/2
+		return g.trusted.Load() || p.heard || staysDown
 	})
 }
 
@@ -103,8 +107,10 @@ func (g *Guard) allVotersReported(best Log) bool {
 		return g.cfg.AwaitsOthers == nil || !g.cfg.AwaitsOthers()
 	}
 	return len(best.Voters) > 0 && !slices.ContainsFunc(best.Voters, func(id string) bool {
+		// Another data directory of the voter's name cannot speak for it.
 		r := g.peers[id].report
-		return id != g.cfg.ID && (r == nil || best.knowsOtherwise(id, r.Instance))
+		reported := r != nil && !best.knowsOtherwise(id, r.Instance)
+		return id != g.cfg.ID && !reported
 	})
 }
 
@@ -112,7 +118,7 @@ func (g *Guard) allVotersReported(best Log) bool {
 func (g *Guard) MayLeadAlone() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.state.Behind == "" || g.admitted.best != nil && g.log.Last.Compare(*g.admitted.best) >= 0
+	return g.state.Behind == "" || g.admitted.acceptsLog(g.log.Last)
 }
 
 func (g *Guard) giveNotice(behind int, bestID string, best Log) {
@@ -157,7 +163,13 @@ func (g *Guard) Recover(confirm func() (Position, bool), catchUp func(index uint
 	// A node that is behind confirms no leader unless it may follow it, so this quorum does not depend on its past.
 	// The end of the log matters, not the commit index: the leader may still count a forgotten acknowledgement.
 	end, ok := confirm()
-	if ok && g.ifStill(behind, func() { g.follow(end.Term) }) && catchUp(end.Index) {
+	if !ok {
+		return
+	}
+	if !g.ifStill(behind, func() { g.follow(end.Term) }) {
+		return
+	}
+	if catchUp(end.Index) {
 		g.ifStill(behind, g.trust)
 	}
 }

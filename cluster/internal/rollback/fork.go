@@ -251,7 +251,9 @@ func (r *Monitor) checkSnapshot(req *raft.InstallSnapshotRequest) error {
 		return err
 	}
 	// A node that cannot dial the leader still gets its reports.
-	if theirs := r.lastReport(id); err == nil || theirs.Term >= req.Term && theirs.Committed.Index >= req.LastLogIndex {
+	theirs := r.lastReport(id)
+	coversSnapshot := theirs.Term >= req.Term && theirs.Committed.Index >= req.LastLogIndex
+	if err == nil || coversSnapshot {
 		r.history.Note(req.LastLogIndex, theirs.History...)
 		r.save(false)
 		return nil

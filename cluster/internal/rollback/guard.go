@@ -60,6 +60,9 @@ type admission struct {
 	best *Position // after a roll call it may vote, in later terms, for a log that is at least as up to date
 }
 
+// acceptsLog reports whether a roll call has found no log that is more up to date than one that ends at last.
+func (a admission) acceptsLog(last Position) bool { return a.best != nil && last.Compare(*a.best) >= 0 }
+
 // New returns the Guard of a starting node.
 func New(cfg Config) *Guard {
 	g := &Guard{
@@ -190,7 +193,8 @@ const peersMax = 256
 
 func (g *Guard) record(id string, p peer) {
 	old, known := g.peers[id]
-	if g.trusted.Load() || !known && len(g.peers) >= peersMax {
+	noRoom := !known && len(g.peers) >= peersMax
+	if g.trusted.Load() || noRoom {
 		return
 	}
 	g.peers[id] = p

@@ -14,9 +14,14 @@ type Mark struct {
 
 // conflicts reports whether two entries cannot be in one log. It relies on terms never falling within a log.
 func (m Mark) conflicts(k Mark) bool {
-	return m.Index > 0 && k.Index > 0 &&
-		(k.Index <= m.Index && k.Term > m.Term || k.Index >= m.Index && k.Term < m.Term ||
-			k.Index == m.Index && k.Sum != 0 && m.Sum != 0 && k.Sum != m.Sum)
+	if m.Index == 0 || k.Index == 0 { // The zero Mark stands for an entry that is not known.
+		return false
+	}
+	laterTermTooEarly := k.Index <= m.Index && k.Term > m.Term
+	earlierTermTooLate := k.Index >= m.Index && k.Term < m.Term
+	bothSummed := k.Sum != 0 && m.Sum != 0
+	otherCommand := k.Index == m.Index && bothSummed && k.Sum != m.Sum
+	return laterTermTooEarly || earlierTermTooLate || otherCommand
 }
 
 // contradict reports whether an entry of one list cannot be in one log with an entry of the other.
@@ -78,7 +83,10 @@ func (h *History) newest() (m Mark) {
 func (h *History) Extend(last Mark, snapshot func() Position, at func(index uint64) Mark) {
 	for {
 		from := h.newest()
-		isNew := func(m Mark) bool { return m.Term > from.Term || from.Sum == 0 && m.Sum != 0 }
+		isNew := func(m Mark) bool {
+			firstCommand := from.Sum == 0 && m.Sum != 0 // of a term that is noted without one so far
+			return m.Term > from.Term || firstCommand
+		}
 		if last.Index <= from.Index || !isNew(last) {
 			return
 		}

@@ -350,7 +350,9 @@ func (r *Monitor) save(all bool) {
 	if !slices.Equal(history, r.saved.history) {
 		differs, urgent = true, true
 	}
-	if due := all || urgent && !r.saved.failed || time.Since(r.saved.at) >= progressSavePeriod; !due || !differs {
+	cannotWait := urgent && !r.saved.failed // A disk that has just failed is not asked again at once.
+	due := all || cannotWait || time.Since(r.saved.at) >= progressSavePeriod
+	if !due || !differs {
 		return
 	}
 	err := r.cfg.Store.SaveProgress(savedProgress{state, history})
