@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"unsafe"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // The "applying" file is mapped into memory, so that the node can note every entry that it applies without a system
@@ -36,11 +38,11 @@ type ApplyMark struct {
 // ApplyMark returns the directory's word, or nil if its file system cannot provide one.
 func (d *Dir) ApplyMark() *ApplyMark { return d.log.applyMark }
 
-func openApplyMark(path string, logEnd uint64, boot string) (*ApplyMark, error) {
+func openApplyMark(path dirfd.Path, logEnd uint64, boot string) (*ApplyMark, error) {
 	if boot == "" {
 		return nil, errors.New("the system does not identify its boots")
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := path.OpenFile(os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -55,13 +57,13 @@ func openApplyMark(path string, logEnd uint64, boot string) (*ApplyMark, error) 
 		m.page, err = syscall.Mmap(int(f.Fd()), 0, applyMarkBytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
 	}
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(path), f.Close()) // A word that is not kept up must not be found later.
+		return nil, errors.Join(err, path.Remove(), f.Close()) // A word that is not kept up must not be found later.
 	}
 	if logEnd <= m.at(applyMarkLogEnd).Load() {
 		m.left = m.at(applyMarkWord).Load()
 	}
 	if err := errors.Join(m.Store(m.left), m.store(applyMarkLogEnd, logEnd)); err != nil {
-		return nil, errors.Join(err, os.Remove(path), m.close())
+		return nil, errors.Join(err, path.Remove(), m.close())
 	}
 	return m, nil
 }

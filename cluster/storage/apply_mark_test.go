@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 func TestApplyMarkSurvivesOnlyWithTheCache(t *testing.T) {
@@ -18,7 +20,7 @@ func TestApplyMarkSurvivesOnlyWithTheCache(t *testing.T) {
 		"the page is older":     {8, "boot", 0},
 	} {
 		path := filepath.Join(t.TempDir(), applyMarkName)
-		m, err := openApplyMark(path, 3, "boot")
+		m, err := openApplyMark(dirfd.ByName(path), 3, "boot")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -26,7 +28,7 @@ func TestApplyMarkSurvivesOnlyWithTheCache(t *testing.T) {
 		_ = m.Store(42)
 		for range 2 { // A tool may open the directory before the node does.
 			_ = m.close()
-			if m, err = openApplyMark(path, tc.logEnd, tc.boot); err != nil || m.Load() != tc.want {
+			if m, err = openApplyMark(dirfd.ByName(path), tc.logEnd, tc.boot); err != nil || m.Load() != tc.want {
 				t.Fatalf("%s: %d, %v", name, m.Load(), err)
 			}
 		}
@@ -36,7 +38,7 @@ func TestApplyMarkSurvivesOnlyWithTheCache(t *testing.T) {
 
 func TestApplyMarkReportsAFault(t *testing.T) {
 	path := filepath.Join(t.TempDir(), applyMarkName)
-	m, err := openApplyMark(path, 0, "boot")
+	m, err := openApplyMark(dirfd.ByName(path), 0, "boot")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +49,7 @@ func TestApplyMarkReportsAFault(t *testing.T) {
 }
 
 func BenchmarkApplyMark(b *testing.B) {
-	m, err := openApplyMark(filepath.Join(b.TempDir(), applyMarkName), 0, "boot")
+	m, err := openApplyMark(dirfd.ByName(b.TempDir()).Join(applyMarkName), 0, "boot")
 	if err != nil {
 		b.Fatal(err)
 	}

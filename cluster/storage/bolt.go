@@ -7,13 +7,16 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // openBolt verifies the pages of a raft-boltdb file and opens it. A missing file is created under a temporary name and
 // renamed, because bbolt cannot open a partly created one. Set allowTornMeta only if the caller can detect a lost last
 // transaction by other means.
-func openBolt(path string, opts bbolt.Options, allowTornMeta bool) (*raftboltdb.BoltStore, error) {
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+func openBolt(path dirfd.Path, opts bbolt.Options, allowTornMeta bool) (*raftboltdb.BoltStore, error) {
+	if _, err := path.Stat(); errors.Is(err, fs.ErrNotExist) {
 		if err := createBolt(path, opts); err != nil {
 			return nil, err
 		}
@@ -24,31 +27,52 @@ func openBolt(path string, opts bbolt.Options, allowTornMeta bool) (*raftboltdb.
 	if err := rewriteBoltMetas(path, allowTornMeta); err != nil {
 		return nil, err
 	}
+	path.RequireSame()
 	return newBoltStore(path, opts)
 }
 
-func openBoltReadOnly(path string, allowTornMeta bool) (*raftboltdb.BoltStore, error) {
+func openBoltReadOnly(path dirfd.Path, allowTornMeta bool) (*raftboltdb.BoltStore, error) {
 	if err := checkBolt(path, allowTornMeta); err != nil {
 		return nil, classify(path, err)
 	}
 	return newBoltStore(path, bbolt.Options{ReadOnly: true, FreelistType: bbolt.FreelistMapType})
 }
 
-func newBoltStore(path string, opts bbolt.Options) (store *raftboltdb.BoltStore, err error) {
+func newBoltStore(path dirfd.Path, opts bbolt.Options) (store *raftboltdb.BoltStore, err error) {
 	opts.Timeout = boltLockTimeout
 	err = recoverPanic(func() error {
-		store, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &opts})
+		store, err = raftboltdb.New(boltOptions(path, opts))
 		return err
 	})
 	return store, classify(path, err)
 }
 
-func createBolt(path string, opts bbolt.Options) error {
-	tmp := path + tmpSuffix
-	if err := os.RemoveAll(tmp); err != nil {
+// boltOptions keeps bbolt from opening its file by name.
+func boltOptions(path dirfd.Path, opts bbolt.Options) raftboltdb.Options {
+	opts.OpenFile = func(_ string, flag int, perm fs.FileMode) (*os.File, error) { return path.OpenFile(flag, perm) }
+	return raftboltdb.Options{Path: path.String(), BoltOptions: &opts}
+}
+
+// checkBolt verifies the page structure of a bbolt file, which must not be open for writing.
+func checkBolt(path dirfd.Path, allowTornMeta bool) error {
+	f, err := path.Open()
+	if err != nil {
 		return err
 	}
-	store, err := raftboltdb.New(raftboltdb.Options{Path: tmp, BoltOptions: &opts})
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return boltcheck.Pages(f, st.Size(), allowTornMeta)
+}
+
+func createBolt(path dirfd.Path, opts bbolt.Options) error {
+	tmp := path.WithSuffix(tmpSuffix)
+	if err := tmp.RemoveAll(); err != nil {
+		return err
+	}
+	store, err := raftboltdb.New(boltOptions(tmp, opts))
 	if err != nil {
 		return err
 	}

@@ -4,22 +4,23 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // cacheName is the folder of the files that only save time. Nothing in it is synced, so readers must check what they
 // find. An operator may delete it at any moment.
 const cacheName = "cache"
 
-func (d *Dir) cachePath(name string) string { return filepath.Join(d.opts.Path, cacheName, name) }
+func (d *Dir) cachePath(name string) dirfd.Path { return d.File(cacheName).Join(name) }
 
 // WriteCache replaces a file of the cache with what write produces. Like a snapshot, it leaves the log's reserve free.
 func (d *Dir) WriteCache(name string, write func(io.Writer) error) error {
 	if err := d.guard.err(); err != nil {
 		return err
 	}
-	if err := os.Mkdir(d.cachePath(""), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+	if err := d.File(cacheName).Mkdir(); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
 	tmp := d.cachePath(name + tmpSuffix)
@@ -29,9 +30,9 @@ func (d *Dir) WriteCache(name string, write func(io.Writer) error) error {
 	}
 	err = write(io.NewOffsetWriter(scratchFile{f, d.snaps}, 0))
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(tmp))
+		return errors.Join(err, tmp.Remove())
 	}
-	return os.Rename(tmp, d.cachePath(name))
+	return tmp.Rename(d.cachePath(name))
 }
 
 // OpenCache opens a file of the cache.
@@ -45,10 +46,10 @@ func (d *Dir) OpenCache(name string) (io.ReadCloser, error) {
 
 // PruneCache removes all files of the cache but those named. It must not run beside WriteCache.
 func (d *Dir) PruneCache(keep []string) {
-	files, _ := os.ReadDir(d.cachePath("")) // Most directories have no cache.
+	files, _ := d.File(cacheName).ReadDir() // Most directories have no cache.
 	for _, f := range files {
 		if !slices.Contains(keep, f.Name()) {
-			_ = os.Remove(d.cachePath(f.Name())) // The next call tries again.
+			_ = d.cachePath(f.Name()).Remove() // The next call tries again.
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
-	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // castagnoli selects CRC32C, which amd64 and arm64 compute in hardware.
@@ -67,7 +68,7 @@ func decodeChecksummed(data []byte, kind string, version int, v any) error {
 }
 
 // readChecksummed decodes a checksummed file. It returns fs.ErrNotExist if it is missing, ErrDamaged if it is corrupt.
-func readChecksummed(path, kind string, version int, v any) error {
+func readChecksummed(path dirfd.Path, kind string, version int, v any) error {
 	data, err := readBounded(path, checksummedBytesMax)
 	if err != nil {
 		return err
@@ -75,7 +76,7 @@ func readChecksummed(path, kind string, version int, v any) error {
 	return decodeError(path, decodeChecksummed(data, kind, version, v))
 }
 
-func readBounded(path string, bytesMax int64) ([]byte, error) {
+func readBounded(path dirfd.Path, bytesMax int64) ([]byte, error) {
 	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func readBounded(path string, bytesMax int64) ([]byte, error) {
 	return data, nil
 }
 
-func writeChecksummed(path, kind string, version int, v any) error {
+func writeChecksummed(path dirfd.Path, kind string, version int, v any) error {
 	data, err := encodeChecksummed(kind, version, v)
 	if err != nil {
 		return err
@@ -100,15 +101,15 @@ func writeChecksummed(path, kind string, version int, v any) error {
 }
 
 // writeAtomic replaces a file so that a crash leaves the old one or the new one.
-func writeAtomic(path string, data []byte) error {
-	tmp := path + tmpSuffix
+func writeAtomic(path dirfd.Path, data []byte) error {
+	tmp := path.WithSuffix(tmpSuffix)
 	if err := writeSynced(tmp, data); err != nil {
 		return err
 	}
 	return renameDurably(tmp, path)
 }
 
-func writeSynced(path string, data []byte) error {
+func writeSynced(path dirfd.Path, data []byte) error {
 	f, err := openFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY)
 	if err != nil {
 		return err
@@ -120,15 +121,15 @@ func writeSynced(path string, data []byte) error {
 }
 
 // renameDurably renames an already synced file or directory and syncs the parent directory.
-func renameDurably(tmp, path string) error {
-	if err := os.Rename(tmp, path); err != nil {
+func renameDurably(tmp, path dirfd.Path) error {
+	if err := tmp.Rename(path); err != nil {
 		return err
 	}
-	return syncPath(filepath.Dir(path))
+	return syncPath(path.Dir())
 }
 
 // syncPath forces a file or a directory to disk.
-func syncPath(path string) error {
+func syncPath(path dirfd.Path) error {
 	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return err

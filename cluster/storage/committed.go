@@ -5,7 +5,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"os"
-	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // The "committed" file holds the highest index that the node knew to be committed. A restarted node refuses to
@@ -29,7 +30,7 @@ func (d *Dir) SaveCommitted(index uint64) error {
 	b := binary.LittleEndian.AppendUint32([]byte(committedMagic), committedVersion)
 	b = binary.LittleEndian.AppendUint64(b, index)
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	f, err := os.OpenFile(filepath.Join(d.opts.Path, committedName), os.O_CREATE|os.O_WRONLY, 0o600)
+	f, err := d.File(committedName).OpenFile(os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
@@ -38,12 +39,12 @@ func (d *Dir) SaveCommitted(index uint64) error {
 }
 
 // Committed returns the last index recorded by SaveCommitted, or 0 if it is unknown.
-func (d *Dir) Committed() uint64 { return readCommitted(filepath.Join(d.opts.Path, committedName)) }
+func (d *Dir) Committed() uint64 { return readCommitted(d.File(committedName)) }
 
 // Committed returns the last index recorded by SaveCommitted, or 0 if it is unknown.
 func (v *View) Committed() uint64 { return readCommitted(v.file(committedName)) }
 
-func readCommitted(path string) uint64 {
+func readCommitted(path dirfd.Path) uint64 {
 	b, err := readBounded(path, committedBytes)
 	if err != nil || len(b) != committedBytes || string(b[:4]) != committedMagic ||
 		binary.LittleEndian.Uint32(b[4:]) != committedVersion ||

@@ -5,6 +5,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // An operation that finds no free file descriptor waits for one before it fails the directory. Unlike a failed sync, a
@@ -30,6 +32,6 @@ func retryOpen[F any](open func() (F, error)) (F, error) {
 }
 
 // openFile is os.OpenFile with retries. A new file is readable only by its owner.
-func openFile(path string, flag int) (*os.File, error) {
-	return retryOpen(func() (*os.File, error) { return os.OpenFile(path, flag, 0o600) })
+func openFile(path dirfd.Path, flag int) (*os.File, error) {
+	return retryOpen(func() (*os.File, error) { return path.OpenFile(flag, 0o600) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -22,6 +23,7 @@ const (
 type Dir struct {
 	opts   Options
 	guard  *guard
+	root   *dirfd.Root // the way to every file; opts.Path may lead elsewhere by now
 	lock   *os.File
 	stable *stableStore
 	log    *logStore
@@ -29,19 +31,19 @@ type Dir struct {
 	fsync  atomic.Uint32 // the FsyncMode
 
 	inMemory bool
+	moved    atomic.Pointer[error] // see Misplaced
 
 	idMu sync.Mutex // guards id and serializes its writes; acquired after stableStore.mu
 	id   Identity
 
-	stop      chan struct{} // closed by Close to stop syncLoop
-	stopped   chan struct{} // closed when syncLoop returns
+	stop      chan struct{}  // closed by Close to stop the loops
+	loops     sync.WaitGroup // syncLoop and watchPlace
 	closeOnce sync.Once
 	closeErr  error
 }
 
 // syncLoop syncs asynchronous appends and the mark once a second, unless the mode is FsyncNo.
 func (d *Dir) syncLoop() {
-	defer close(d.stopped)
 	for {
 		select {
 		case <-d.stop:
@@ -79,7 +81,7 @@ func (d *Dir) Stable() raft.StableStore { return d.stable }
 // Snapshots returns raft's snapshot store.
 func (d *Dir) Snapshots() raft.SnapshotStore { return d.snaps }
 
-// Path returns the path of the directory.
+// Path returns the path at which the directory was opened. It is for messages, since it may lead elsewhere by now.
 func (d *Dir) Path() string { return d.opts.Path }
 
 // Err returns the error that failed the directory, which wraps ErrFailed, or nil.
@@ -94,7 +96,7 @@ func (d *Dir) Stalled() (op string, since time.Duration, ok bool) { return d.gua
 func (d *Dir) Close() error {
 	d.closeOnce.Do(func() {
 		close(d.stop)
-		<-d.stopped
+		d.loops.Wait()
 		failed := d.guard.failure() != nil
 		d.guard.closed.Store(true)
 		d.closeErr = d.closeAll(failed)
@@ -112,7 +114,7 @@ func (d *Dir) closeAll(failed bool) error {
 	if d.stable != nil {
 		err = errors.Join(err, d.stable.close())
 	}
-	return errors.Join(err, d.lock.Close())
+	return errors.Join(err, d.lock.Close(), d.root.Close())
 }
 
 // LogSyncMemory is what LogSync returns for a directory on a memory-backed file system, where nothing is durable.
@@ -127,8 +129,8 @@ func (d *Dir) LogSync() string {
 }
 
 // inMemory reports whether path is on a memory-backed file system.
-func inMemory(path string) bool {
+func inMemory(path dirfd.Path) bool {
 	const tmpfs, ramfs = 0x01021994, 0x858458f6 // statfs(2)
 	var st syscall.Statfs_t
-	return syscall.Statfs(path, &st) == nil && (uint32(st.Type) == tmpfs || uint32(st.Type) == ramfs)
+	return path.Statfs(&st) == nil && (uint32(st.Type) == tmpfs || uint32(st.Type) == ramfs)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -79,7 +80,7 @@ func TestIdentityErrors(t *testing.T) {
 	wantRefused(t, other, ErrLogStoreChanged)
 
 	path := filepath.Join(o.Path, identityName)
-	testenv.Must(t, writeChecksummed(path, identityKind, identityVersion+1, &Identity{NodeID: "n1"}))
+	testenv.Must(t, writeChecksummed(dirfd.ByName(path), identityKind, identityVersion+1, &Identity{NodeID: "n1"}))
 	wantRefused(t, o, ErrVersion)
 	testenv.Must(t, os.WriteFile(path, nil, 0o600))
 	if err := wantRefused(t, o, ErrDamaged); !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), rejoinAdvice) {

@@ -4,26 +4,32 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // ErrDiskSizeUnknown means that a file system does not report its size. Some network and FUSE file systems do not.
 var ErrDiskSizeUnknown = errors.New("the file system does not report its size")
 
 // DiskSpace returns the available and total bytes of the data directory's file system.
-func (d *Dir) DiskSpace() (free, total uint64, err error) { return DiskSpace(d.opts.Path) }
+func (d *Dir) DiskSpace() (free, total uint64, err error) { return diskSpace(d.root.Path()) }
 
 // DiskSpace returns the available and total bytes of the file system that holds path. If path does not exist yet, its
 // nearest existing ancestor is used.
 func DiskSpace(path string) (free, total uint64, err error) {
-	var st syscall.Statfs_t
-	err = syscall.Statfs(path, &st)
+	free, total, err = diskSpace(dirfd.ByName(path))
 	for p := filepath.Clean(path); errors.Is(err, fs.ErrNotExist) && p != filepath.Dir(p); {
 		p = filepath.Dir(p)
-		err = syscall.Statfs(p, &st)
+		free, total, err = diskSpace(dirfd.ByName(p))
 	}
+	return free, total, err
+}
+
+func diskSpace(path dirfd.Path) (free, total uint64, err error) {
+	var st syscall.Statfs_t
+	err = path.Statfs(&st)
 	if err == nil {
 		free, total, err = diskSpaceOf(&st)
 	}
@@ -52,53 +58,40 @@ func (d *Dir) LogStats() (LogStats, error) {
 	if err != nil {
 		return LogStats{}, err
 	}
-	n, err := diskBytes(filepath.Join(d.opts.Path, logName))
+	n, err := diskBytes(d.File(logName))
 	return LogStats{FirstIndex: first, LastIndex: last, DiskBytes: n}, err
 }
 
-func diskBytes(dir string) (int64, error) {
-	entries, err := os.ReadDir(dir)
+// diskBytes returns the disk usage of a folder, without the former data in it.
+func diskBytes(dir dirfd.Path) (int64, error) {
+	entries, err := dir.ReadDir()
 	if err != nil {
 		return 0, err
 	}
 	var n int64
 	for _, e := range entries {
-		info, err := e.Info()
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // the segment was deleted concurrently
+		info, err := dir.Join(e.Name()).Lstat()
+		n += info.DiskBytes
+		isFormer := e.Name() == quarantineName || isKept(e.Name())
+		if err == nil && info.IsDir && !isFormer && e.Name() != "lost+found" { // Only root may read lost+found.
+			var below int64
+			below, err = diskBytes(dir.Join(e.Name()))
+			n += below
 		}
-		if err != nil {
+		if ignoreMissing(err) != nil { // The node may delete a file at any time.
 			return 0, err
-		}
-		if st, ok := info.Sys().(*syscall.Stat_t); ok {
-			n += st.Blocks * 512
 		}
 	}
 	return n, nil
 }
 
 // DiskUsage returns the disk usage of a data directory in bytes, without the former data in it.
-func DiskUsage(path string) (n int64, err error) {
-	err = filepath.WalkDir(path, func(p string, e fs.DirEntry, err error) error {
-		switch {
-		case err != nil || !e.IsDir():
-			return err
-		case p != path && (e.Name() == quarantineName || isKept(e.Name())):
-			return fs.SkipDir
-		case e.Name() == "lost+found": // Only root may read it.
-			return fs.SkipDir
-		}
-		own, err := diskBytes(p)
-		n += own
-		return err
-	})
-	return n, err
-}
+func DiskUsage(path string) (n int64, err error) { return diskBytes(dirfd.ByName(path)) }
 
 // Usage returns the bytes that the log and the snapshots take on the disk.
 func (d *Dir) Usage() (log, snapshots int64, err error) {
-	if log, err = diskBytes(filepath.Join(d.opts.Path, logName)); err == nil {
-		snapshots, err = DiskUsage(filepath.Join(d.opts.Path, snapshotsName))
+	if log, err = diskBytes(d.File(logName)); err == nil {
+		snapshots, err = diskBytes(d.File(snapshotsName))
 	}
 	return log, snapshots, err
 }

@@ -31,9 +31,12 @@
 //     which would abort the orderly shutdown that OnFailure starts.
 //   - The one exception is a snapshot that runs out of disk space. It is removed, and the directory remains usable
 //     (docs/adr/0010).
+//   - Every file is reached through the open directory, never by its path. Within two seconds after the path has come
+//     to lead to another directory, or a file that the next start needs was deleted, the directory fails with
+//     ErrDisplaced (docs/adr/0060).
 //   - The methods of Dir and of its stores may be called from any goroutine. A snapshot sink belongs to one goroutine.
-//   - Shut raft down before closing the directory. Close waits for the sync goroutine and for writes in progress, so
-//     it hangs if the disk does.
+//   - Shut raft down before closing the directory. Close waits for its goroutines and for writes in progress, so it
+//     hangs if the disk does.
 //
 // Two faults go undetected: corruption that makes bbolt's page tree circular while the process runs, and the loss of
 // the last second of writes when power fails on a disk that lies about fsync. A snapshot's metadata is trusted once its

@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"os"
 	"sync"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // The high-water mark records the highest log index known to be durable. Both log stores treat a damaged or missing
@@ -97,8 +99,8 @@ type highWaterMark struct {
 }
 
 // openMark opens the mark file and creates it if it is missing.
-func openMark(path string) (*highWaterMark, error) {
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+func openMark(path dirfd.Path) (*highWaterMark, error) {
+	if _, err := path.Stat(); errors.Is(err, os.ErrNotExist) {
 		b := make([]byte, markFileBytes)
 		copy(b, markSlot{seq: 2}.encode())
 		copy(b[markSlotStep:], markSlot{seq: 1}.encode())
@@ -110,14 +112,15 @@ func openMark(path string) (*highWaterMark, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	f, err := path.OpenFile(os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
+	path.RequireSame()
 	return &highWaterMark{f: f, cur: cur}, nil
 }
 
-func readMark(path string) (markSlot, error) {
+func readMark(path dirfd.Path) (markSlot, error) {
 	b, err := readBounded(path, markFileBytes)
 	if err != nil {
 		return markSlot{}, err

@@ -25,6 +25,9 @@ var (
 	ErrVersion = errors.New("format is too new for this version of Redoubt")
 	// ErrFailed means that a write or sync has failed. It is returned together with the first cause.
 	ErrFailed = errors.New("storage has failed")
+	// ErrDisplaced means that the open directory's path leads to another directory, or that its files were deleted. It
+	// is returned together with ErrFailed.
+	ErrDisplaced = errors.New("the data directory was swapped or deleted under the running node")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("storage is closed")
 	// ErrEntryTooBig means that an entry exceeds EntryBytesMax. Nothing was written, and the directory remains usable.
@@ -42,20 +45,20 @@ func IsDiskFull(err error) bool {
 
 const rejoinAdvice = "start the node with --rejoin, which sets its files aside and copies the cluster's data (docs/DISASTER.md)"
 
-// damaged wraps cause in ErrDamaged, adding the file's name and the advice to rejoin.
-func damaged(file string, cause error) error {
+// damaged wraps cause in ErrDamaged, adding the file's name and the advice to rejoin. file is a path or a text.
+func damaged(file any, cause error) error {
 	if errors.Is(cause, ErrDamaged) || errors.Is(cause, ErrVersion) {
 		return cause
 	}
 	return fmt.Errorf("%w: %s: %w; %s", ErrDamaged, file, cause, rejoinAdvice)
 }
 
-func damagedf(file, format string, args ...any) error {
+func damagedf(file any, format string, args ...any) error {
 	return damaged(file, fmt.Errorf(format, args...))
 }
 
 // decodeError attributes a decoding error to a file. Every error other than ErrVersion counts as damage.
-func decodeError(file string, err error) error {
+func decodeError(file any, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -67,7 +70,7 @@ func decodeError(file string, err error) error {
 
 // classify passes I/O errors (an errno) through and reports all others as damage. A missing file counts as damage too,
 // because callers use it only for files that must exist.
-func classify(file string, err error) error {
+func classify(file any, err error) error {
 	var errno syscall.Errno
 	if err == nil || errors.As(err, &errno) && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -75,7 +78,7 @@ func classify(file string, err error) error {
 	return damaged(file, err)
 }
 
-func missingIsDamage(path string, err error) error {
+func missingIsDamage(path any, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return damagedf(path, "is missing")
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/reaper"
 )
 
@@ -39,6 +40,7 @@ const watchSlots = 16
 
 // guard is shared by all stores of a directory. It latches the first failure and tracks the writes in progress.
 type guard struct {
+	root       *dirfd.Root // set by Open before the first write
 	logger     *slog.Logger
 	onFailure  func(error)
 	stallLimit time.Duration
@@ -88,15 +90,22 @@ func (g *guard) fail(o op, err error) error {
 	if errors.Is(err, ErrFailed) {
 		return err
 	}
-	wrapped := fmt.Errorf("%w: %s: %w", ErrFailed, o, err)
-	if !g.firstErr.CompareAndSwap(nil, &wrapped) {
+	if why := displacement(g.root); why != nil { // An operation may meet that before watchPlace does.
+		return g.displace(why)
+	}
+	return g.latch(fmt.Errorf("%w: %s: %w", ErrFailed, o, err))
+}
+
+// latch records and reports err if it is the first failure, and returns the first.
+func (g *guard) latch(err error) error {
+	if !g.firstErr.CompareAndSwap(nil, &err) {
 		return g.failure()
 	}
-	g.logger.Error("storage has failed; the node must stop", "op", o.String(), "err", err)
+	g.logger.Error("storage has failed; the node must stop", "err", err)
 	if g.onFailure != nil && g.opened.Load() {
-		go g.onFailure(wrapped) // Close does not wait for it, so that the callback may close the directory.
+		go g.onFailure(err) // Close does not wait for it, so that the callback may close the directory.
 	}
-	return wrapped
+	return err
 }
 
 // write runs fn as a tracked write. An error or a panic fails the directory.

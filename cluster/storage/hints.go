@@ -2,7 +2,8 @@ package storage
 
 import (
 	"encoding/json"
-	"path/filepath"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // These checksummed files are optional. The name of each is also its kind.
@@ -16,10 +17,10 @@ const (
 
 // LoadBook decodes the address book into v. It leaves v unchanged if none was saved. The caller may continue without
 // the book after ErrDamaged or ErrVersion, both of which name the file.
-func (d *Dir) LoadBook(v any) error { return ReadBook(d.opts.Path, v) }
+func (d *Dir) LoadBook(v any) error { return readHint(d.root.Path(), bookName, v) }
 
 // ReadBook decodes the address book of the directory at path into v. It works even if Open would refuse the directory.
-func ReadBook(path string, v any) error { return readHint(path, bookName, v) }
+func ReadBook(path string, v any) error { return readHint(dirfd.ByName(path), bookName, v) }
 
 // SaveBook replaces the saved addresses of the other nodes. Calls must not overlap.
 func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, v) }
@@ -27,7 +28,7 @@ func (d *Dir) SaveBook(v any) error { return d.saveHint(bookName, v) }
 // LoadShards returns the saved routing table, or nil. The caller may continue without it after an error.
 func (d *Dir) LoadShards() ([]byte, error) {
 	var book json.RawMessage
-	err := readHint(d.opts.Path, shardsName, &book)
+	err := readHint(d.root.Path(), shardsName, &book)
 	if string(book) == "null" {
 		book = nil
 	}
@@ -38,14 +39,14 @@ func (d *Dir) LoadShards() ([]byte, error) {
 func (d *Dir) SaveShards(book []byte) error { return d.saveHint(shardsName, json.RawMessage(book)) }
 
 // LoadHistory decodes the console's history into v. It leaves v unchanged if none was saved.
-func (d *Dir) LoadHistory(v any) error { return readHint(d.opts.Path, historyName, v) }
+func (d *Dir) LoadHistory(v any) error { return readHint(d.root.Path(), historyName, v) }
 
 // SaveHistory replaces the console's charts and events. Calls must not overlap.
 func (d *Dir) SaveHistory(v any) error { return d.saveHint(historyName, v) }
 
 // LoadProgress decodes what the node remembers of the members' progress into v. It leaves v unchanged if none was
 // saved.
-func (d *Dir) LoadProgress(v any) error { return readHint(d.opts.Path, progressName, v) }
+func (d *Dir) LoadProgress(v any) error { return readHint(d.root.Path(), progressName, v) }
 
 // SaveProgress replaces that memory. Calls must not overlap.
 func (d *Dir) SaveProgress(v any) error { return d.saveHint(progressName, v) }
@@ -56,9 +57,9 @@ func (d *Dir) saveHint(name string, v any) error {
 	if err := d.guard.err(); err != nil {
 		return err
 	}
-	return writeChecksummed(filepath.Join(d.opts.Path, name), name, hintVersion, v)
+	return writeChecksummed(d.File(name), name, hintVersion, v)
 }
 
-func readHint(dir, name string, v any) error {
-	return ignoreMissing(readChecksummed(filepath.Join(dir, name), name, hintVersion, v))
+func readHint(dir dirfd.Path, name string, v any) error {
+	return ignoreMissing(readChecksummed(dir.Join(name), name, hintVersion, v))
 }

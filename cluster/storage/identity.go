@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 const (
@@ -61,8 +63,7 @@ type Identity struct {
 func (id Identity) RaftID() raft.ServerID { return raft.ServerID(cmp.Or(id.ServerID, id.NodeID)) }
 
 // loadIdentity reads the identity or creates one. The caller must hold the directory's lock.
-func loadIdentity(o Options) (Identity, error) {
-	path := filepath.Join(o.Path, identityName)
+func loadIdentity(path dirfd.Path, o Options) (Identity, error) {
 	var id Identity
 	err := readChecksummed(path, identityKind, identityVersion, &id)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,7 +82,7 @@ func loadIdentity(o Options) (Identity, error) {
 	return id, nil
 }
 
-func newIdentity(path string, o Options) (Identity, error) {
+func newIdentity(path dirfd.Path, o Options) (Identity, error) {
 	if o.NodeID == "" {
 		return Identity{}, fmt.Errorf("storage: a new directory (%s) needs a node id", o.Path)
 	}
@@ -96,8 +97,8 @@ func newIdentity(path string, o Options) (Identity, error) {
 
 // checkForeign refuses a directory that has files but no identity. It runs before locking, so that no lock file is left
 // in an unrelated directory.
-func checkForeign(dir string, others []string) error {
-	entries, err := os.ReadDir(dir)
+func checkForeign(dir dirfd.Path, others []string) error {
+	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func checkForeign(dir string, others []string) error {
 			return nil
 		case lockName, quarantineName, "lost+found":
 		default:
-			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isKept(name) && !isOther(dir, name, others) {
+			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isKept(name) && !isOther(dir.String(), name, others) {
 				foreign = name
 			}
 		}
@@ -252,7 +253,7 @@ func (d *Dir) updateIdentity(change func(*Identity)) error {
 		return nil
 	}
 	err := d.guard.write(opIdentity, func() error {
-		return writeChecksummed(filepath.Join(d.opts.Path, identityName), identityKind, identityVersion, &next)
+		return writeChecksummed(d.File(identityName), identityKind, identityVersion, &next)
 	})
 	if err == nil {
 		d.id = next

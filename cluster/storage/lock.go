@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"syscall"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 const lockName = "LOCK"
 
 // takeLock locks the directory until the returned file is closed, also against a second Open in this process. The lock
 // file is never removed, because two processes could then lock different files of the same name.
-func takeLock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o600)
+func takeLock(dir dirfd.Path) (*os.File, error) {
+	f, err := dir.Join(lockName).OpenFile(os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // logStore adds checksums, the guard against failing disks and the high-water mark to raft-wal or raft-boltdb. It
@@ -21,7 +23,7 @@ type logStore struct {
 	closeRaw    func() error
 	flush       func() error // syncs asynchronous appends
 	setRawAsync func(bool)   // switches the raw store's sync mode
-	path        string       // for error messages
+	path        dirfd.Path   // for error messages
 	mustSync    func(*raft.Log) bool
 	monotonic   bool
 	async       atomic.Bool // appends return before they are synced; written under mu

@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/segment"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -235,7 +237,7 @@ func TestTornTailBolt(t *testing.T) {
 		wantEntries(t, mustOpen(t, to), 1, 5, 1)
 	}
 	// A meta page that is torn at any byte undoes the transaction, which is damage if it was acknowledged.
-	at := page * int(lastBoltTxID(t, intact)%2)
+	at := page * int(lastBoltTxID(intact, page)%2)
 	differs := 0
 	for cut := at + boltPageHead; cut < at+boltPageHead+boltMetaBytes; cut += testenv.Size(12, 1) {
 		torn := bytes.Clone(intact)
@@ -255,12 +257,12 @@ func TestTornTailBolt(t *testing.T) {
 	wantRefused(t, to, ErrDamaged)
 }
 
+const boltPageHead, boltMetaBytes = 16, 64
+
 // lastBoltTxID returns the id of a file's last transaction. Transaction n writes meta page n%2.
-func lastBoltTxID(t *testing.T, file []byte) uint64 {
-	t.Helper()
-	m, err := newestBoltMeta(bytes.NewReader(file), false)
-	testenv.Must(t, err)
-	return m.txid
+func lastBoltTxID(file []byte, page int) uint64 {
+	const at = boltPageHead + 48
+	return max(binary.NativeEndian.Uint64(file[at:]), binary.NativeEndian.Uint64(file[page+at:]))
 }
 
 func TestEverySec(t *testing.T) {
@@ -327,7 +329,7 @@ func flipEntry(t *testing.T, path string, index uint64) {
 
 // Lowering the mark invalidates a raise whose generation was read earlier.
 func TestMarkRaiseAfterLower(t *testing.T) {
-	m, err := openMark(filepath.Join(tempDir(t), "m"))
+	m, err := openMark(dirfd.ByName(tempDir(t)).Join("m"))
 	testenv.Must(t, err)
 	defer m.close()
 	_, gen := m.get()
@@ -393,7 +395,7 @@ func FuzzMark(f *testing.F) {
 func FuzzBoltPages(f *testing.F) {
 	path := filepath.Join(f.TempDir(), stableName)
 	g := newGuard(testOptions("x", LogBoltDB))
-	s, err := openStable(filepath.Dir(path), g)
+	s, err := openStable(dirfd.ByName(path), g)
 	testenv.Must(f, err)
 	s.setHasState = func() error { return nil }
 	testenv.Must(f, s.SetUint64([]byte(keyCurrentTerm), 4))
@@ -409,6 +411,6 @@ func FuzzBoltPages(f *testing.F) {
 			b = bytes.Clone(b)
 			binary.LittleEndian.PutUint16(b[at:], v)
 		}
-		_ = checkBoltPages(bytes.NewReader(b), int64(len(b)), len(b)%2 == 0) // must terminate without a panic
+		_ = boltcheck.Pages(bytes.NewReader(b), int64(len(b)), len(b)%2 == 0) // must terminate without a panic
 	})
 }

@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
-// Open opens or creates a data directory, verifies it, and starts its sync goroutine. Errors wrap either a sentinel of
+// Open opens or creates a data directory, verifies it, and starts its goroutines. Errors wrap either a sentinel of
 // this package or an error of the file system (see IsDiskFull).
 func Open(opts Options) (*Dir, error) {
 	if err := opts.validate(); err != nil {
@@ -19,33 +21,39 @@ func Open(opts Options) (*Dir, error) {
 	}
 	guard := newGuard(opts)
 	defer guard.progress.watch(opts.Logger, opts.openTick)()
-	guard.progress.step(opts.Path)
+	guard.progress.step(dirfd.ByName(opts.Path))
 	if err := MakeDir(opts.Path); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
+	root, err := dirfd.Open(opts.Path)
+	if err != nil {
+		return nil, fmt.Errorf("open data directory: %w", err)
+	}
+	guard.root = root
 	if opts.SegmentBytes == 0 {
 		opts.SegmentBytes = segmentBytesDefault
-		if _, total, err := DiskSpace(opts.Path); err == nil {
+		if _, total, err := diskSpace(root.Path()); err == nil {
 			opts.SegmentBytes = segmentBytesFor(total)
 		}
 	}
-	if err := checkForeign(opts.Path, opts.IgnoredFiles); err != nil {
-		return nil, err
+	if err := checkForeign(root.Path(), opts.IgnoredFiles); err != nil {
+		return nil, errors.Join(err, root.Close())
 	}
-	guard.progress.step(filepath.Join(opts.Path, lockName))
-	lock, err := takeLock(opts.Path)
+	guard.progress.step(root.Path().Join(lockName))
+	lock, err := takeLock(root.Path())
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, root.Close())
 	}
-	d := &Dir{opts: opts, guard: guard, lock: lock, stop: make(chan struct{}), stopped: make(chan struct{})}
+	d := &Dir{opts: opts, guard: guard, root: root, lock: lock, stop: make(chan struct{})}
 	d.fsync.Store(uint32(opts.Fsync))
-	d.inMemory = inMemory(opts.Path)
+	d.inMemory = inMemory(root.Path())
 	if err := d.open(); err != nil {
 		d.guard.closed.Store(true)
 		return nil, errors.Join(fmt.Errorf("open data directory %s: %w", opts.Path, err), d.closeAll(true))
 	}
 	d.guard.opened.Store(true)
-	go d.syncLoop() // Close waits for d.stopped.
+	d.loops.Go(d.syncLoop)
+	d.loops.Go(d.watchPlace)
 	return d, nil
 }
 
@@ -58,7 +66,7 @@ func MakeDir(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
-	err := syncPath(filepath.Dir(filepath.Clean(path)))
+	err := syncPath(dirfd.ByName(filepath.Clean(path)).Dir())
 	if errors.Is(err, fs.ErrPermission) {
 		return nil // an unreadable parent cannot be synced, but the kernel will write it back soon
 	}
@@ -67,17 +75,21 @@ func MakeDir(path string) error {
 
 // open opens the stores. If it fails, the caller must release those already opened with closeAll.
 func (d *Dir) open() error {
-	d.guard.progress.step(d.opts.Path)
-	if err := removeTemporary(d.opts.Path); err != nil {
+	d.guard.progress.step(d.root.Path())
+	if err := d.File(lockName).Anchor(); err != nil {
 		return err
 	}
-	d.guard.progress.step(filepath.Join(d.opts.Path, identityName))
+	if err := removeTemporary(d.root.Path()); err != nil {
+		return err
+	}
+	d.guard.progress.step(d.File(identityName))
 	var err error
-	if d.id, err = loadIdentity(d.opts); err != nil {
+	if d.id, err = loadIdentity(d.File(identityName), d.opts); err != nil {
 		return err
 	}
+	d.File(identityName).Require()
 	var snap snapshotPoint
-	if d.snaps, snap, err = openSnapshots(d.opts, d.guard); err != nil {
+	if d.snaps, snap, err = openSnapshots(d.File(snapshotsName), d.opts, d.guard); err != nil {
 		return err
 	}
 	if err := d.openStable(snap); err != nil {
@@ -86,22 +98,22 @@ func (d *Dir) open() error {
 	if err := d.openLog(snap); err != nil {
 		return err
 	}
-	d.guard.progress.step(d.opts.Path)
-	if err := syncPath(d.opts.Path); err != nil {
+	d.guard.progress.step(d.root.Path())
+	if err := syncPath(d.root.Path()); err != nil {
 		return err
 	}
 	return d.guard.failure() // raft-wal only logs some errors, but the guard has seen them
 }
 
 // removeTemporary removes the files left by atomic writes that a crash interrupted.
-func removeTemporary(dir string) error {
-	entries, err := os.ReadDir(dir)
+func removeTemporary(dir dirfd.Path) error {
+	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if e.Type().IsRegular() && strings.HasSuffix(e.Name(), tmpSuffix) {
-			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
+			if err := dir.Join(e.Name()).Remove(); err != nil {
 				return err
 			}
 		}
@@ -111,21 +123,21 @@ func removeTemporary(dir string) error {
 
 // mustExist reports a missing file as damage once the node has state. All files are created before that point, so a
 // missing one was lost, and the libraries would silently recreate it empty.
-func (d *Dir) mustExist(path string) error {
+func (d *Dir) mustExist(path dirfd.Path) error {
 	if !d.id.HasState {
 		return nil
 	}
-	_, err := os.Stat(path)
+	_, err := path.Stat()
 	return missingIsDamage(path, err)
 }
 
 func (d *Dir) openStable(snap snapshotPoint) error {
-	path := filepath.Join(d.opts.Path, stableName)
+	path := d.File(stableName)
 	d.guard.progress.step(path)
 	if err := d.mustExist(path); err != nil {
 		return err
 	}
-	s, err := openStable(d.opts.Path, d.guard)
+	s, err := openStable(path, d.guard)
 	if err != nil {
 		return err
 	}
@@ -144,19 +156,22 @@ func (d *Dir) openStable(snap snapshotPoint) error {
 }
 
 func (d *Dir) openLog(snap snapshotPoint) error {
-	dir := filepath.Join(d.opts.Path, logName)
+	dir := d.File(logName)
 	table := walMetaName
 	if d.opts.LogStore == LogBoltDB {
 		table = logBoltName
 	}
-	markPath := filepath.Join(d.opts.Path, markName)
+	markPath := d.File(markName)
 	d.guard.progress.step(markPath)
-	for _, path := range []string{markPath, filepath.Join(dir, table)} {
+	for _, path := range []dirfd.Path{markPath, dir.Join(table)} {
 		if err := d.mustExist(path); err != nil {
 			return err
 		}
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := dir.EnsureDir(); err != nil {
+		return err
+	}
+	if err := dir.Anchor(); err != nil {
 		return err
 	}
 	if err := removeTemporary(dir); err != nil {
@@ -172,6 +187,9 @@ func (d *Dir) openLog(snap snapshotPoint) error {
 	d.guard.progress.step(dir)
 	if err := d.openRawLog(s, dir); err != nil {
 		return errors.Join(err, s.mark.close())
+	}
+	if d.opts.LogStore == LogWAL {
+		dir.Join(walMetaName).Require()
 	}
 	if d.opts.WrapLog != nil {
 		s.raw = d.opts.WrapLog(s.raw)
@@ -198,15 +216,15 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last = last
-	if s.applyMark, err = openApplyMark(filepath.Join(d.opts.Path, applyMarkName), last, bootID()); err != nil {
+	if s.applyMark, err = openApplyMark(d.File(applyMarkName), last, bootID()); err != nil {
 		d.opts.Logger.Warn("this node will not notice a log entry that kills it", "err", err)
 	}
 	return s.mark.reset(last, s.async.Load())
 }
 
-func (d *Dir) openRawLog(s *logStore, dir string) error {
+func (d *Dir) openRawLog(s *logStore, dir dirfd.Path) error {
 	if d.opts.LogStore == LogBoltDB {
-		s.path = filepath.Join(dir, logBoltName)
+		s.path = dir.Join(logBoltName)
 		b, err := openBolt(s.path, bbolt.Options{FreelistType: bbolt.FreelistMapType}, true)
 		if err != nil {
 			return err

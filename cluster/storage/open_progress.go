@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // openProgressInterval is how long a step of Open may take before it is logged, and how often the warning repeats.
@@ -18,10 +20,10 @@ type openProgress struct {
 }
 
 // step records that Open starts to work on path.
-func (o *openProgress) step(path string) {
+func (o *openProgress) step(path dirfd.Path) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.path, o.since = path, time.Now()
+	o.path, o.since = path.String(), time.Now()
 }
 
 func (o *openProgress) current() (path string, since time.Time) {

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // A node that starts over moves its files into a folder of its data directory, which is only a rename. The folder's
@@ -31,17 +32,23 @@ func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
 // in others (Options.IgnoredFiles) stay. It deletes nothing. The identity moves last, so its location shows whether an
 // interrupted call had finished.
 func Quarantine(path string, others ...string) (err error) {
-	lock, err := takeLock(path)
+	root, err := dirfd.Open(path)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	dir := root.Path()
+	lock, err := takeLock(dir)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	quarantine := nextQuarantine(path)
-	if err := os.MkdirAll(quarantine, 0o700); err != nil {
+	quarantine := nextQuarantine(dir)
+	if err := quarantine.EnsureDir(); err != nil {
 		return err
 	}
-	move := func(name string) error { return os.Rename(filepath.Join(path, name), filepath.Join(quarantine, name)) }
-	entries, err := os.ReadDir(path)
+	move := func(name string) error { return dir.Join(name).Rename(quarantine.Join(name)) }
+	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
 	}
@@ -57,60 +64,83 @@ func Quarantine(path string, others ...string) (err error) {
 			}
 		}
 	}
-	if err := errors.Join(syncPath(quarantine), syncPath(path)); err != nil {
+	if err := errors.Join(syncPath(quarantine), syncPath(dir)); err != nil {
 		return err
 	}
 	if err := move(identityName); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("set aside: %w", err)
 	}
-	return errors.Join(syncPath(quarantine), syncPath(path))
+	return errors.Join(syncPath(quarantine), syncPath(dir))
 }
 
 // nextQuarantine returns the first folder for a quarantine that does not hold a complete one.
-func nextQuarantine(path string) string {
-	folder := filepath.Join(path, quarantineName)
-	for n := 2; exists(filepath.Join(folder, identityName)); n++ {
-		folder = filepath.Join(path, fmt.Sprint(uncheckedPrefix, n))
+func nextQuarantine(dir dirfd.Path) dirfd.Path {
+	folder := dir.Join(quarantineName)
+	for n := 2; folder.Join(identityName).Exists(); n++ {
+		folder = dir.Join(fmt.Sprint(uncheckedPrefix, n))
 	}
 	return folder
 }
 
 // QuarantineInterrupted reports whether a call of Quarantine has moved the log away, and not yet the identity.
 func QuarantineInterrupted(path string) bool {
-	return exists(filepath.Join(nextQuarantine(path), logName)) && !exists(filepath.Join(path, logName)) &&
-		exists(filepath.Join(path, identityName))
+	dir := dirfd.ByName(path)
+	return nextQuarantine(dir).Join(logName).Exists() && !dir.Join(logName).Exists() && dir.Join(identityName).Exists()
 }
 
 // QuarantinePath returns the path of the quarantine, or "" if there is none.
 func QuarantinePath(path string) string {
-	if quarantine := filepath.Join(path, quarantineName); exists(quarantine) {
+	if quarantine := filepath.Join(path, quarantineName); dirfd.ByName(quarantine).Exists() {
 		return quarantine
 	}
 	return ""
 }
 
 // RemoveQuarantine deletes the quarantine.
-func RemoveQuarantine(path string) error { return Former{filepath.Join(path, quarantineName)}.Delete() }
+func RemoveQuarantine(path string) error {
+	return Former{Path: filepath.Join(path, quarantineName)}.Delete()
+}
 
 // KeepQuarantine ends the quarantine without deleting its files, and returns their new path. instance is that of the
 // quarantined identity.
 func KeepQuarantine(path, instance string) (string, error) {
-	kept, err := Former{filepath.Join(path, quarantineName)}.Keep(instance, "")
+	kept, err := Former{Path: filepath.Join(path, quarantineName)}.Keep(instance, "")
 	return kept.Path, err
 }
 
 // Former is a folder with the former data of a node. The tools read it like a data directory.
-type Former struct{ Path string }
+type Former struct {
+	Path string
+	in   *Dir // if it is set, the folder is found in this directory, wherever Path leads
+}
+
+func (f Former) folder() dirfd.Path {
+	if f.in == nil {
+		return dirfd.ByName(f.Path)
+	}
+	return f.in.File(filepath.Base(f.Path))
+}
+
+// OpenView is the function of that name for the folder.
+func (f Former) OpenView() (*View, error) { return openView(f.folder()) }
+
+// DiskUsage returns the bytes that the folder takes on the disk.
+func (f Former) DiskUsage() (int64, error) { return diskBytes(f.folder()) }
 
 // ListFormer returns the former data in a data directory. It completes a deletion that was interrupted.
-func ListFormer(path string) (all []Former, err error) {
-	entries, err := os.ReadDir(path)
+func ListFormer(path string) (all []Former, err error) { return listFormer(dirfd.ByName(path), nil) }
+
+// ListFormer is the function of that name for an open directory.
+func (d *Dir) ListFormer() ([]Former, error) { return listFormer(d.root.Path(), d) }
+
+func listFormer(dir dirfd.Path, in *Dir) (all []Former, err error) {
+	entries, err := dir.ReadDir()
 	for _, e := range entries {
-		switch folder := filepath.Join(path, e.Name()); {
+		switch folder := dir.Join(e.Name()); {
 		case e.Name() == deletingName:
-			err = cmp.Or(err, os.RemoveAll(folder))
+			err = cmp.Or(err, folder.RemoveAll())
 		case e.IsDir() && (e.Name() == quarantineName || isKept(e.Name())):
-			all = append(all, Former{folder})
+			all = append(all, Former{folder.String(), in})
 		}
 	}
 	return all, err
@@ -125,7 +155,7 @@ func (f Former) Kept() bool {
 // WhyKept returns the reason that Keep was given, or "".
 func (f Former) WhyKept() string {
 	const bytesMax = 4 << 10
-	why, _ := readBounded(filepath.Join(f.Path, whyKeptName), bytesMax)
+	why, _ := readBounded(f.folder().Join(whyKeptName), bytesMax)
 	return strings.TrimSpace(string(why))
 }
 
@@ -134,24 +164,24 @@ func (f Former) WhyKept() string {
 func (f Former) Keep(instance, why string) (Former, error) {
 	if why != "" {
 		// A full disk must not prevent the renaming.
-		_ = os.WriteFile(filepath.Join(f.Path, whyKeptName), []byte(why+"\n"), 0o600)
+		_ = writeSynced(f.folder().Join(whyKeptName), []byte(why+"\n"))
 	}
 	name := filepath.Join(filepath.Dir(f.Path), keptPrefix+cmp.Or(instance, "unknown"))
-	kept := Former{name}
-	for n := 2; exists(kept.Path); n++ {
+	kept := Former{name, f.in}
+	for n := 2; kept.folder().Exists(); n++ {
 		kept.Path = fmt.Sprint(name, "-", n)
 	}
-	return kept, renameDurably(f.Path, kept.Path)
+	return kept, renameDurably(f.folder(), kept.folder())
 }
 
 // Delete deletes the folder. It is renamed first, so that a crash leaves nothing that could pass for damaged data.
 func (f Former) Delete() error {
-	deleting := filepath.Join(filepath.Dir(f.Path), deletingName)
-	if err := os.RemoveAll(deleting); err != nil {
+	deleting := f.folder().Dir().Join(deletingName)
+	if err := deleting.RemoveAll(); err != nil {
 		return err
 	}
-	if err := renameDurably(f.Path, deleting); err != nil {
+	if err := renameDurably(f.folder(), deleting); err != nil {
 		return ignoreMissing(err)
 	}
-	return os.RemoveAll(deleting)
+	return deleting.RemoveAll()
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"io"
 	"os"
+
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/boltcheck"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // After a failed sync, Linux marks the pages clean but keeps them cached. The next process reads them as if they were
@@ -21,8 +24,8 @@ import (
 // rewriteFile replaces a file with one of the same size that holds its first n bytes followed by zeros. Rewriting in
 // place is not enough. If the first write to a preallocated extent failed, ext4 keeps the extent marked unwritten, and
 // it reads as zeros after a power loss even though a second write and sync succeeded.
-func rewriteFile(path string, n int64) error {
-	old, err := os.Open(path)
+func rewriteFile(path dirfd.Path, n int64) error {
+	old, err := path.Open()
 	if err != nil {
 		return err
 	}
@@ -31,8 +34,8 @@ func rewriteFile(path string, n int64) error {
 	if err != nil {
 		return err
 	}
-	tmp := path + tmpSuffix
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, st.Mode().Perm())
+	tmp := path.WithSuffix(tmpSuffix)
+	f, err := tmp.OpenFile(os.O_CREATE|os.O_TRUNC|os.O_WRONLY, st.Mode().Perm())
 	if err != nil {
 		return err
 	}
@@ -46,17 +49,17 @@ func rewriteFile(path string, n int64) error {
 // rewriteBoltMetas rewrites the meta pages of a bbolt file. Doing so in place is safe because they were first written
 // when the file was created. It evicts the other pages from the cache, so that bbolt does not reuse cached pages whose
 // first write failed.
-func rewriteBoltMetas(path string, allowTornMeta bool) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
+func rewriteBoltMetas(path dirfd.Path, allowTornMeta bool) error {
+	f, err := path.OpenFile(os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	m, err := newestBoltMeta(f, allowTornMeta)
+	size, err := boltcheck.MetaBytes(f, allowTornMeta)
 	if err != nil {
 		return err
 	}
-	metas := make([]byte, 2*m.pageSize)
+	metas := make([]byte, size)
 	if _, err := f.ReadAt(metas, 0); err != nil {
 		return err
 	}

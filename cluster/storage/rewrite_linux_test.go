@@ -108,7 +108,7 @@ func TestFailedSyncOnDisk(t *testing.T) {
 		// The log's meta page needs no case, because bbolt writes it on every open.
 		"the meta page of the term": {LogWAL, func(disk *thinDisk, d *Dir) {
 			path := filepath.Join(d.Path(), stableName)
-			disk.fail(path, int64(lastBoltTxID(t, mustRead(t, path))+1)%2)
+			disk.fail(path, int64(lastBoltTxID(mustRead(t, path), os.Getpagesize())+1)%2)
 		}, func(d *Dir) error { return d.Stable().SetUint64([]byte(keyCurrentTerm), 2) }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/rand"
 	"errors"
 	"io"
 	"os"
@@ -15,11 +16,12 @@ type ScratchFile = interface {
 // Scratch creates a file without a name in the directory. Its space is freed when it is garbage collected or the
 // process ends. It is never synced, and its errors do not fail the directory.
 func (d *Dir) Scratch() (ScratchFile, error) {
-	f, err := os.CreateTemp(d.opts.Path, "scratch-*"+tmpSuffix) // Open removes it after a crash at this point.
+	path := d.File("scratch-" + rand.Text() + tmpSuffix) // Open removes it after a crash at this point.
+	f, err := path.OpenFile(os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Remove(f.Name()); err != nil {
+	if err := path.Remove(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return scratchFile{f, d.snaps}, nil

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
 
@@ -45,35 +45,38 @@ type snapshotPoint struct{ index, term uint64 }
 // one. It is removed only when enough newer snapshots are intact.
 type snapshotStore struct {
 	guard   *guard
-	dir     string
+	dir     dirfd.Path
 	reserve uint64 // bytes that a snapshot must leave free
 	logger  *slog.Logger
 
 	mu             sync.Mutex // guards the fields below and serializes renames and removals
 	bad            map[string]error
-	pendingRemoval map[string]struct{} // paths that could not be removed yet
+	pendingRemoval map[dirfd.Path]struct{} // paths that could not be removed yet
 
-	removeAll func(path string) error // os.RemoveAll; tests replace it
+	removeAll func(dirfd.Path) error // Path.RemoveAll; tests replace it
 }
 
 // openSnapshots removes incomplete snapshots and finds the newest intact one.
-func openSnapshots(o Options, g *guard) (*snapshotStore, snapshotPoint, error) {
+func openSnapshots(dir dirfd.Path, o Options, g *guard) (*snapshotStore, snapshotPoint, error) {
 	s := &snapshotStore{
-		guard: g, dir: filepath.Join(o.Path, snapshotsName), reserve: o.SnapshotReserveBytes, logger: o.Logger,
-		bad: make(map[string]error), pendingRemoval: make(map[string]struct{}), removeAll: os.RemoveAll,
+		guard: g, dir: dir, reserve: o.SnapshotReserveBytes, logger: o.Logger,
+		bad: make(map[string]error), pendingRemoval: make(map[dirfd.Path]struct{}), removeAll: dirfd.Path.RemoveAll,
 	}
 	g.progress.step(s.dir)
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := s.dir.EnsureDir(); err != nil {
 		return nil, snapshotPoint{}, err
 	}
-	entries, err := os.ReadDir(s.dir)
+	if err := s.dir.Anchor(); err != nil {
+		return nil, snapshotPoint{}, err
+	}
+	entries, err := s.dir.ReadDir()
 	if err != nil {
 		return nil, snapshotPoint{}, err
 	}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), tmpSuffix) {
 			s.logger.Info("snapshot: removing an incomplete snapshot left by a crash", "name", e.Name())
-			s.discardLocked(filepath.Join(s.dir, e.Name()))
+			s.discardLocked(s.dir.Join(e.Name()))
 		}
 	}
 	if err := syncPath(s.dir); err != nil {
@@ -91,9 +94,10 @@ func (s *snapshotStore) newest() (snapshotPoint, error) {
 		return snapshotPoint{}, err
 	}
 	for _, m := range metas {
-		s.guard.progress.step(filepath.Join(s.dir, m.ID))
+		s.guard.progress.step(s.dir.Join(m.ID))
 		_, f, err := s.openState(m.ID)
 		if err == nil {
+			s.require(m.ID)
 			return snapshotPoint{index: m.Index, term: m.Term}, f.Close()
 		}
 		if !errors.Is(err, ErrDamaged) {
@@ -103,12 +107,19 @@ func (s *snapshotStore) newest() (snapshotPoint, error) {
 	return snapshotPoint{}, nil
 }
 
+// require has the directory fail if someone deletes this snapshot, which the next start needs. Older ones may go.
+func (s *snapshotStore) require(id string) {
+	s.dir.Release()
+	s.dir.Join(id, snapshotMetaName).Require()
+	s.dir.Join(id, snapshotStateName).Require()
+}
+
 // checkReserve fails if writing the given number of bytes would use the space reserved for the log.
 func (s *snapshotStore) checkReserve(bytes int) error {
 	if s.reserve == 0 {
 		return nil
 	}
-	free, total, err := DiskSpace(s.dir)
+	free, total, err := diskSpace(s.dir)
 	reserve := min(s.reserve, total/snapshotReserveShare)
 	if err != nil || free >= reserve+uint64(bytes) {
 		return nil // if the free space is unknown, let the write find out
@@ -144,7 +155,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // namesLocked lists the snapshots on disk, newest first.
 func (s *snapshotStore) namesLocked() ([]string, error) {
-	entries, err := retryOpen(func() ([]os.DirEntry, error) { return os.ReadDir(s.dir) })
+	entries, err := retryOpen(s.dir.ReadDir)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +170,7 @@ func (s *snapshotStore) namesLocked() ([]string, error) {
 }
 
 func (s *snapshotStore) readMeta(name string) (snapshotMeta, error) {
-	path := filepath.Join(s.dir, name, snapshotMetaName)
+	path := s.dir.Join(name, snapshotMetaName)
 	var m snapshotMeta
 	err := missingIsDamage(path, readChecksummed(path, snapshotMetaKind, snapshotMetaVersion, &m))
 	if err == nil && (m.Raft.ID != name || m.Raft.Version < raft.SnapshotVersionMin || m.Raft.Version > raft.SnapshotVersionMax) {
@@ -170,7 +181,8 @@ func (s *snapshotStore) readMeta(name string) (snapshotMeta, error) {
 
 func (s *snapshotStore) reportLocked(name string, err error) {
 	s.bad[name] = err
-	s.logger.Error("snapshot: skipping a damaged snapshot", "id", name, "path", filepath.Join(s.dir, name), "err", err)
+	s.dir.Join(name).Release() // An operator may take it away.
+	s.logger.Error("snapshot: skipping a damaged snapshot", "id", name, "path", s.dir.Join(name).String(), "err", err)
 }
 
 type stateReader struct {
@@ -192,13 +204,13 @@ func (s *snapshotStore) openState(id string) (snapshotMeta, *os.File, error) {
 	if !snapshotID.MatchString(id) {
 		return snapshotMeta{}, nil, fmt.Errorf("snapshot %q: %w", id, fs.ErrNotExist)
 	}
-	if _, err := os.Stat(filepath.Join(s.dir, id)); err != nil {
+	if _, err := s.dir.Join(id).Stat(); err != nil {
 		return snapshotMeta{}, nil, err
 	}
 	m, err := s.readMeta(id)
 	var f *os.File
 	if err == nil {
-		f, err = openVerified(filepath.Join(s.dir, id, snapshotStateName), m)
+		f, err = openVerified(s.dir.Join(id, snapshotStateName), m)
 	}
 	if errors.Is(err, ErrDamaged) || errors.Is(err, ErrVersion) {
 		s.mu.Lock()
@@ -210,7 +222,7 @@ func (s *snapshotStore) openState(id string) (snapshotMeta, *os.File, error) {
 	return m, f, err
 }
 
-func openVerified(path string, m snapshotMeta) (*os.File, error) {
+func openVerified(path dirfd.Path, m snapshotMeta) (*os.File, error) {
 	f, err := openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, classify(path, err)
@@ -269,19 +281,19 @@ func (s *snapshotStore) reapLocked(retain int) {
 
 // removeLocked renames a snapshot before deleting it, so that a partly deleted one is never listed.
 func (s *snapshotStore) removeLocked(name string) {
-	path := filepath.Join(s.dir, name)
-	if err := os.Rename(path, path+tmpSuffix); err != nil {
+	path := s.dir.Join(name)
+	if err := path.Rename(path.WithSuffix(tmpSuffix)); err != nil {
 		s.logger.Warn("snapshot: cannot remove an old snapshot; will retry after the next snapshot", "id", name, "err", err)
 		return
 	}
 	delete(s.bad, name)
-	s.discardLocked(path + tmpSuffix)
+	s.discardLocked(path.WithSuffix(tmpSuffix))
 }
 
 // discardLocked deletes a temporary snapshot directory. An error does not fail the storage, because nothing depends on
 // the removal, and NFS and FUSE refuse it while a file inside is open. The next snapshot or Open retries it.
-func (s *snapshotStore) discardLocked(path string) {
-	err := s.guard.reaper.Around(filepath.Join(path, snapshotStateName), func() error {
+func (s *snapshotStore) discardLocked(path dirfd.Path) {
+	err := s.guard.reaper.Around(path.Join(snapshotStateName), func() error {
 		return cmp.Or(s.removeAll(path), syncPath(s.dir))
 	})
 	if err == nil {
@@ -289,10 +301,10 @@ func (s *snapshotStore) discardLocked(path string) {
 		return
 	}
 	s.pendingRemoval[path] = struct{}{}
-	s.logger.Warn("snapshot: cannot remove unused files; will retry after the next snapshot", "path", path, "err", err)
+	s.logger.Warn("snapshot: cannot remove unused files; will retry after the next snapshot", "path", path.String(), "err", err)
 }
 
-func (s *snapshotStore) discard(path string) {
+func (s *snapshotStore) discard(path dirfd.Path) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.discardLocked(path)

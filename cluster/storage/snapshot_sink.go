@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // snapshotSeqMax bounds the search for a free name among snapshots with the same index and term.
@@ -19,7 +19,7 @@ const snapshotSeqMax = 999_999
 // first call of Close or Cancel has an effect.
 type snapshotSink struct {
 	store *snapshotStore
-	dir   string // temporary
+	dir   dirfd.Path // temporary
 	meta  snapshotMeta
 	f     *os.File
 	buf   *bufio.Writer
@@ -42,7 +42,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 		Version: version, Index: index, Term: term, Configuration: conf.Clone(), ConfigurationIndex: confIndex,
 	}
 	if err := s.guard.writeAllowENOSPC(opSnapshotWrite, k.begin); err != nil {
-		if k.dir != "" { // begin created it
+		if k.dir != (dirfd.Path{}) { // begin created it
 			s.discard(k.dir)
 		}
 		return nil, err
@@ -56,21 +56,21 @@ func (k *snapshotSink) begin() error {
 	m := &k.meta.Raft
 	for seq := 0; ; seq++ {
 		m.ID = fmt.Sprintf("%020d-%020d-%06d", m.Index, m.Term, seq)
-		k.dir = filepath.Join(k.store.dir, m.ID+tmpSuffix)
-		if _, err := os.Stat(strings.TrimSuffix(k.dir, tmpSuffix)); err == nil && seq < snapshotSeqMax {
+		k.dir = k.store.dir.Join(m.ID + tmpSuffix)
+		if k.store.dir.Join(m.ID).Exists() && seq < snapshotSeqMax {
 			continue
 		}
-		err := os.Mkdir(k.dir, 0o700)
+		err := k.dir.Mkdir()
 		if errors.Is(err, os.ErrExist) && seq < snapshotSeqMax {
 			continue
 		}
 		if err != nil {
-			k.dir = "" // this sink did not create it and must not remove it
+			k.dir = dirfd.Path{} // this sink did not create it and must not remove it
 			return err
 		}
 		break
 	}
-	f, err := openFile(filepath.Join(k.dir, snapshotStateName), os.O_CREATE|os.O_EXCL|os.O_WRONLY)
+	f, err := openFile(k.dir.Join(snapshotStateName), os.O_CREATE|os.O_EXCL|os.O_WRONLY)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (k *snapshotSink) finish() error {
 	if err != nil {
 		return err
 	}
-	if err := writeSynced(filepath.Join(k.dir, snapshotMetaName), data); err != nil {
+	if err := writeSynced(k.dir.Join(snapshotMetaName), data); err != nil {
 		return err
 	}
 	if err := syncPath(k.dir); err != nil {
@@ -148,9 +148,10 @@ func (k *snapshotSink) finish() error {
 	}
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
-	if err := renameDurably(k.dir, strings.TrimSuffix(k.dir, tmpSuffix)); err != nil {
+	if err := renameDurably(k.dir, k.store.dir.Join(k.ID())); err != nil {
 		return err
 	}
+	k.store.require(k.ID())
 	k.store.reapLocked(snapshotsRetained)
 	return nil
 }

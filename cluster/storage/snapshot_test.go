@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -122,7 +123,7 @@ func TestSnapshotOfNewerVersion(t *testing.T) {
 	setTerm(t, d, 1)
 	id := snapshot(t, d, 1, 1, []byte("x"))
 	path := filepath.Join(o.Path, snapshotsName, id, snapshotMetaName)
-	testenv.Must(t, writeChecksummed(path, snapshotMetaKind, snapshotMetaVersion+1, &snapshotMeta{Raft: raft.SnapshotMeta{ID: id}}))
+	testenv.Must(t, writeChecksummed(dirfd.ByName(path), snapshotMetaKind, snapshotMetaVersion+1, &snapshotMeta{Raft: raft.SnapshotMeta{ID: id}}))
 	if list, err := d.Snapshots().List(); err != nil || len(list) != 0 {
 		t.Fatalf("list %+v, %v", list, err)
 	}
@@ -151,7 +152,7 @@ func TestSnapshotRemovalIsRetried(t *testing.T) {
 	t.Parallel()
 	d := mustOpen(t, testOptions(tempDir(t), LogWAL))
 	setTerm(t, d, 1)
-	d.snaps.removeAll = func(string) error { return &fs.PathError{Op: "unlinkat", Path: ".nfs01", Err: syscall.EBUSY} }
+	d.snaps.removeAll = func(dirfd.Path) error { return &fs.PathError{Op: "unlinkat", Path: ".nfs01", Err: syscall.EBUSY} }
 	var kept []string
 	for i := range uint64(5) {
 		kept = append(kept, snapshot(t, d, i+1, 1, []byte("x")))
@@ -165,9 +166,9 @@ func TestSnapshotRemovalIsRetried(t *testing.T) {
 	if len(list) != 2 || list[0].ID != kept[4] || list[1].ID != kept[3] || len(d.snaps.bad) != 0 {
 		t.Errorf("snapshots %+v, damaged %+v", list, d.snaps.bad)
 	}
-	d.snaps.removeAll = os.RemoveAll
+	d.snaps.removeAll = dirfd.Path.RemoveAll
 	snapshot(t, d, 10, 1, []byte("x"))
-	if left, err := os.ReadDir(d.snaps.dir); err != nil || len(left) != 2 {
+	if left, err := d.snaps.dir.ReadDir(); err != nil || len(left) != 2 {
 		t.Errorf("left %v, %v", left, err)
 	}
 }

@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"sync"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 const (
@@ -44,7 +45,7 @@ type stableValue struct {
 // is safe because raft grants the vote only after the second call returns.
 type stableStore struct {
 	guard       *guard
-	path        string
+	path        dirfd.Path
 	setHasState func() error // persists Identity.HasState before the first nonzero term is acknowledged
 	db          *raftboltdb.BoltStore
 
@@ -54,8 +55,7 @@ type stableStore struct {
 	hasState        bool   // setHasState has succeeded
 }
 
-func openStable(dir string, g *guard) (*stableStore, error) {
-	path := filepath.Join(dir, stableName)
+func openStable(path dirfd.Path, g *guard) (*stableStore, error) {
 	// A free list that is not stored cannot be corrupted, and rebuilding it at each open is cheap for so small a file.
 	db, err := openBolt(path, bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}, false)
 	if err != nil {

@@ -27,6 +27,18 @@ func datasync(f *os.File) error {
 	return nil
 }
 
+// preallocate gives a new file its size, and reserves the space if the file system can.
+func preallocate(f *os.File, size int64) error {
+	switch err := unix.Fallocate(int(f.Fd()), 0, 0, size); err {
+	case nil:
+		return nil
+	case unix.ENOTSUP, unix.EINTR: // Some file systems are interrupted at every attempt.
+		return f.Truncate(size)
+	default:
+		return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
+	}
+}
+
 // dropPages evicts the first n bytes of a synced file from the page cache, or all if n is 0. It ignores errors, since a
 // kernel may lack fadvise.
 func dropPages(f *os.File, n int64) { _ = unix.Fadvise(int(f.Fd()), 0, n, unix.FADV_DONTNEED) }

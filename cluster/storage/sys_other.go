@@ -9,6 +9,8 @@ import (
 
 func datasync(f *os.File) error { return f.Sync() }
 
+func preallocate(f *os.File, size int64) error { return f.Truncate(size) }
+
 func dropPages(*os.File, int64) {}
 
 func startWriteback(*os.File) {}

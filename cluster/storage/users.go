@@ -4,7 +4,7 @@ package storage
 const usersName = "users"
 
 // LoadUsers decodes the record of the node's configured users into v. It leaves v unchanged if none was saved.
-func (d *Dir) LoadUsers(v any) error { return readHint(d.opts.Path, usersName, v) }
+func (d *Dir) LoadUsers(v any) error { return readHint(d.root.Path(), usersName, v) }
 
 // SaveUsers replaces the record of the node's configured users. Calls must not overlap.
 func (d *Dir) SaveUsers(v any) error { return d.saveHint(usersName, v) }

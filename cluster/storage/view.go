@@ -5,43 +5,48 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"syscall"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // View gives read-only access to the data directory of a stopped node, and keeps a node from starting there. It does
 // not repair the effects of a crash. A damaged part yields ErrDamaged, and the other parts remain readable. A View
 // belongs to one goroutine.
 type View struct {
-	path string
+	path dirfd.Path
 	lock *os.File // nil for a copy without a lock file
 	live bool     // see OpenLiveView
 }
 
 // OpenLiveView returns a View that takes no lock, so a node may run on path. That node may remove a file at any time,
 // so a read that fails is worth repeating. Only the entries up to Committed are sure to stay.
-func OpenLiveView(path string) (*View, error) {
-	entries, err := os.ReadDir(path)
+func OpenLiveView(path string) (*View, error) { return openLiveView(dirfd.ByName(path)) }
+
+func openLiveView(path dirfd.Path) (*View, error) {
+	entries, err := path.ReadDir()
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == identityName || e.Name() == stableName }) {
+	if !slices.ContainsFunc(entries, func(e dirfd.Entry) bool { return e.Name() == identityName || e.Name() == stableName }) {
 		return nil, fmt.Errorf("%w: %s holds neither %s nor %s", ErrForeign, path, identityName, stableName)
 	}
 	return &View{path: path, live: true}, nil
 }
 
 // OpenView returns ErrLocked if a node is running on path, and ErrForeign if path is not a data directory.
-func OpenView(path string) (*View, error) {
-	v, err := OpenLiveView(path)
+func OpenView(path string) (*View, error) { return openView(dirfd.ByName(path)) }
+
+func openView(path dirfd.Path) (*View, error) {
+	v, err := openLiveView(path)
 	if err != nil {
 		return nil, err
 	}
 	v.live = false
-	v.lock, err = os.Open(filepath.Join(path, lockName))
+	v.lock, err = v.file(lockName).Open()
 	if errors.Is(err, fs.ErrNotExist) {
 		return v, nil
 	}
@@ -66,9 +71,7 @@ func (v *View) Close() error {
 	return v.lock.Close()
 }
 
-func (v *View) file(name ...string) string {
-	return filepath.Join(append([]string{v.path}, name...)...)
-}
+func (v *View) file(name ...string) dirfd.Path { return v.path.Join(name...) }
 
 // Identity reads the directory's identity.
 func (v *View) Identity() (id Identity, err error) {
@@ -86,14 +89,14 @@ func (v *View) DurableIndex() (index uint64, async bool, err error) {
 
 // Book decodes the address book into book. It leaves book unchanged if none was saved.
 func (v *View) Book(book any) error {
-	return ReadBook(v.path, book)
+	return readHint(v.path, bookName, book)
 }
 
 // Progress decodes what the node remembered of the members' progress. It leaves v unchanged if none was saved.
 func (v *View) Progress(progress any) error { return readHint(v.path, progressName, progress) }
 
 // HasShards reports whether the node has saved a book of shards.
-func (v *View) HasShards() bool { return exists(v.file(shardsName)) }
+func (v *View) HasShards() bool { return v.file(shardsName).Exists() }
 
 // Shards decodes the book of shards into book. It leaves book unchanged if none was saved.
 func (v *View) Shards(book any) error { return readHint(v.path, shardsName, book) }
@@ -130,12 +133,13 @@ func (v *View) Snapshots() ([]SnapshotFile, error) {
 	}
 	var out []SnapshotFile
 	for _, name := range names {
-		f := SnapshotFile{Path: filepath.Join(s.dir, name, snapshotStateName)}
+		path := s.dir.Join(name, snapshotStateName)
+		f := SnapshotFile{Path: path.String()}
 		m, err := s.readMeta(name)
 		f.Err = err
 		if err == nil {
 			f.Meta = m.Raft
-			state, err := openVerified(f.Path, m)
+			state, err := openVerified(path, m)
 			f.Err = err
 			if err == nil {
 				_ = state.Close()

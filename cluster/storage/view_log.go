@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // LogEntry is a log entry and its location on disk. Offset is -1 for raft-boltdb.
@@ -29,9 +30,9 @@ func (v *View) Log(from uint64, each func(LogEntry) bool) error {
 		return err
 	}
 	w := &logScanner{from: from, each: each}
-	if bolt := v.file(logName, logBoltName); exists(bolt) && v.live {
+	if bolt := v.file(logName, logBoltName); bolt.Exists() && v.live {
 		err = w.scanBoltCopy(bolt)
-	} else if exists(bolt) {
+	} else if bolt.Exists() {
 		err = w.scanBolt(bolt)
 	} else {
 		err = w.scanWAL(v.file(logName))
@@ -43,11 +44,6 @@ func (v *View) Log(from uint64, each func(LogEntry) bool) error {
 		return damagedf(w.position(), "the log ends at entry %d here, but entry %d was durable", w.last, durable)
 	}
 	return err
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // logScanner holds the state of one call of View.Log.
@@ -76,8 +72,8 @@ func (w *logScanner) emit(index uint64, l *raft.Log) (bool, error) {
 
 // scanBoltCopy reads a copy, because a running node keeps the file locked. If the node writes meanwhile, the copy may
 // be damaged, which the checks of its pages and entries show.
-func (w *logScanner) scanBoltCopy(path string) error {
-	src, err := os.Open(path)
+func (w *logScanner) scanBoltCopy(path dirfd.Path) error {
+	src, err := path.Open()
 	if err != nil {
 		return err
 	}
@@ -91,11 +87,11 @@ func (w *logScanner) scanBoltCopy(path string) error {
 	if err = errors.Join(err, dst.Close()); err != nil {
 		return err
 	}
-	return w.scanBolt(dst.Name())
+	return w.scanBolt(dirfd.ByName(dst.Name()))
 }
 
-func (w *logScanner) scanBolt(path string) error {
-	w.file, w.offset = path, -1
+func (w *logScanner) scanBolt(path dirfd.Path) error {
+	w.file, w.offset = path.String(), -1
 	db, err := openBoltReadOnly(path, true)
 	if err != nil {
 		return err
@@ -117,9 +113,9 @@ func (w *logScanner) scanBolt(path string) error {
 }
 
 // scanWAL reads raft-wal's segments, whose format is described in wal_repair.go.
-func (w *logScanner) scanWAL(dir string) error {
-	path := filepath.Join(dir, walMetaName)
-	w.file = path
+func (w *logScanner) scanWAL(dir dirfd.Path) error {
+	path := dir.Join(walMetaName)
+	w.file = path.String()
 	var table types.PersistentState
 	if err := readChecksummed(path, walMetaKind, walMetaVersion, &table); err != nil {
 		return missingIsDamage(path, err)
@@ -131,7 +127,7 @@ func (w *logScanner) scanWAL(dir string) error {
 			w.last = s.MaxIndex
 			continue
 		}
-		if err := w.scanSegment(filepath.Join(dir, segment.FileName(*s)), s); err != nil {
+		if err := w.scanSegment(dir.Join(segment.FileName(*s)), s); err != nil {
 			return err
 		}
 		switch {
@@ -144,9 +140,9 @@ func (w *logScanner) scanWAL(dir string) error {
 	return nil
 }
 
-func (w *logScanner) scanSegment(path string, s *types.SegmentInfo) error {
-	w.file, w.offset = path, 0
-	f, err := os.Open(path)
+func (w *logScanner) scanSegment(path dirfd.Path, s *types.SegmentInfo) error {
+	w.file, w.offset = path.String(), 0
+	f, err := path.Open()
 	if err != nil {
 		return classify(path, err)
 	}

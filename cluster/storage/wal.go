@@ -6,18 +6,17 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"reflect"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 const (
@@ -28,8 +27,8 @@ const (
 
 // openWAL opens raft-wal on our file layer and segment table. raft-wal panics on some corruption, which is reported as
 // ErrDamaged.
-func openWAL(dir string, o Options, g *guard) (w *walLog, files *walFiles, err error) {
-	fsys := types.VFS(walfs.New())
+func openWAL(dir dirfd.Path, o Options, g *guard) (w *walLog, files *walFiles, err error) {
+	fsys := types.VFS(segmentFiles{dir})
 	if o.walFS != nil {
 		fsys = o.walFS(fsys)
 	}
@@ -38,9 +37,9 @@ func openWAL(dir string, o Options, g *guard) (w *walLog, files *walFiles, err e
 	}
 	w = new(walLog)
 	err = recoverPanic(func() error {
-		w.WAL, err = wal.Open(dir,
+		w.WAL, err = wal.Open(dir.String(),
 			wal.WithSegmentSize(o.SegmentBytes),
-			wal.WithSegmentFiler(walSegments{segment.NewFiler(dir, files), w}),
+			wal.WithSegmentFiler(walSegments{segment.NewFiler(dir.String(), files), w}),
 			wal.WithMetaStore(&walMeta{files: files}),
 			wal.WithLogger(walLogger(o.Logger)))
 		return err
@@ -71,7 +70,7 @@ func (w walWarnings) Accept(_ string, level hclog.Level, msg string, args ...any
 // of its background rotation. In async mode it defers the sync of each append to the next flush.
 type walFiles struct {
 	types.VFS
-	dir          string
+	dir          dirfd.Path
 	guard        *guard
 	segmentBytes int64
 
@@ -104,7 +103,7 @@ func (v *walFiles) check(o op, err error) error {
 }
 
 func (v *walFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := retryOpen(func() (types.WritableFile, error) { return v.VFS.Create(dir, name, size) })
+	f, err := v.VFS.Create(dir, name, size)
 	if err != nil {
 		return nil, v.check(opLogMeta, err)
 	}
@@ -120,20 +119,11 @@ func (v *walFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 }
 
 func (v *walFiles) Delete(dir, name string) error {
-	remove := func() error { return v.finishDirSync(v.VFS.Delete(dir, name)) }
-	if err := v.guard.reaper.Around(filepath.Join(dir, name), remove); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	remove := func() error { return v.VFS.Delete(dir, name) }
+	if err := v.guard.reaper.Around(v.dir.Join(name), remove); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return v.check(opLogTruncate, err)
 	}
 	return nil
-}
-
-// finishDirSync syncs the directory if err says that raft-wal could not open it. raft-wal does that as the last step of
-// a deletion and of a segment's first sync, and would skip it if the call were repeated.
-func (v *walFiles) finishDirSync(err error) error {
-	if outOfDescriptors(err) {
-		return syncPath(v.dir)
-	}
-	return err
 }
 
 // setAsync sets whether future syncs are deferred. Those already deferred still need a flush.
@@ -206,13 +196,11 @@ func (f *walFile) Sync() error {
 	return f.files.check(opLogSync, f.syncAppend())
 }
 
-func (f *walFile) syncFile() error { return f.files.finishDirSync(f.WritableFile.Sync()) }
-
-// syncAppend uses datasync, except for a segment's first sync, in which raft-wal also syncs the directory.
+// syncAppend uses datasync, except for a segment's first sync, which also syncs the directory.
 func (f *walFile) syncAppend() error {
 	file := f.osFile()
 	if !f.synced || file == nil {
-		err := f.syncFile()
+		err := f.WritableFile.Sync()
 		f.synced = err == nil
 		return err
 	}
@@ -229,11 +217,10 @@ const largeAppendBytes = 256 << 10
 
 // osFile returns the underlying file, or nil on a simulated file system.
 func (f *walFile) osFile() *os.File {
-	if created, ok := f.WritableFile.(*walfs.File); ok {
-		return &created.File
+	if file, ok := f.WritableFile.(*segmentFile); ok {
+		return file.File
 	}
-	file, _ := f.WritableFile.(*os.File)
-	return file
+	return nil
 }
 
 // deferSync queues the file for the next flush if the log is in async mode, and reports whether it did.
@@ -252,7 +239,7 @@ func (f *walFile) syncNow() error {
 	if f.closed {
 		return nil // Close has synced it
 	}
-	return f.files.check(opLogSync, f.syncFile())
+	return f.files.check(opLogSync, f.WritableFile.Sync())
 }
 
 func (f *walFile) Close() error {
@@ -268,7 +255,7 @@ func (f *walFile) Close() error {
 	f.closed = true
 	var err error
 	if dirty {
-		err = f.files.check(opLogSync, f.syncFile())
+		err = f.files.check(opLogSync, f.WritableFile.Sync())
 	}
 	return errors.Join(err, f.WritableFile.Close())
 }
@@ -277,7 +264,7 @@ func (f *walFile) Close() error {
 // and opens empty after a lost write. walMeta also keeps the table from getting ahead of unsynced segments.
 type walMeta struct{ files *walFiles }
 
-func (m *walMeta) path() string { return filepath.Join(m.files.dir, walMetaName) }
+func (m *walMeta) path() dirfd.Path { return m.files.dir.Join(walMetaName) }
 
 // Load treats a missing table as a new log. Dir.mustExist has already ruled out that it was lost.
 func (m *walMeta) Load(string) (types.PersistentState, error) {

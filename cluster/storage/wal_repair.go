@@ -7,13 +7,13 @@ import (
 	"hash/crc32"
 	"io"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"time"
 
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // raft-wal v0.4.2 finds the end of its newest segment as we do below, but fails to repair two effects of a crash:
@@ -50,8 +50,8 @@ type walTail struct {
 
 // repairTail repairs the newest segment. If entries up to durable are missing, it changes nothing and leaves it to
 // checkLog to report the damage.
-func repairTail(dir string, durable uint64, segmentBytes int, logger *slog.Logger) error {
-	path := filepath.Join(dir, walMetaName)
+func repairTail(dir dirfd.Path, durable uint64, segmentBytes int, logger *slog.Logger) error {
+	path := dir.Join(walMetaName)
 	var table types.PersistentState
 	if err := readChecksummed(path, walMetaKind, walMetaVersion, &table); err != nil || len(table.Segments) == 0 {
 		return ignoreMissing(err) // a new log
@@ -60,8 +60,8 @@ func repairTail(dir string, durable uint64, segmentBytes int, logger *slog.Logge
 	if !newest.SealTime.IsZero() {
 		return nil
 	}
-	name := filepath.Join(dir, segment.FileName(*newest))
-	f, err := os.Open(name)
+	name := dir.Join(segment.FileName(*newest))
+	f, err := name.Open()
 	if err != nil {
 		return ignoreMissing(err) // a crash preceded its creation, and raft-wal will create it
 	}
@@ -79,7 +79,7 @@ func repairTail(dir string, durable uint64, segmentBytes int, logger *slog.Logge
 		return err
 	}
 	if torn > 0 {
-		logger.Warn("log: removing an unacknowledged append torn by a crash", "file", name, "bytes", torn)
+		logger.Warn("log: removing an unacknowledged append torn by a crash", "file", name.String(), "bytes", torn)
 	}
 	if torn > 0 || last > durable {
 		if err := rewriteFile(name, tail.end); err != nil {
@@ -89,7 +89,7 @@ func repairTail(dir string, durable uint64, segmentBytes int, logger *slog.Logge
 	if tail.index == 0 {
 		return nil
 	}
-	logger.Info("log: completing a segment rotation interrupted by a crash", "segment", name)
+	logger.Info("log: completing a segment rotation interrupted by a crash", "segment", name.String())
 	now := time.Now()
 	newest.SealTime, newest.MaxIndex, newest.IndexStart = now, last, uint64(tail.index)
 	table.Segments = append(table.Segments, types.SegmentInfo{

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -68,7 +69,7 @@ func sealingEntry(t *testing.T) uint64 {
 	d := mustOpen(t, o)
 	defer mustClose(t, d)
 	var table types.PersistentState
-	testenv.Must(t, readChecksummed(filepath.Join(o.Path, logName, walMetaName), walMetaKind, walMetaVersion, &table))
+	testenv.Must(t, readChecksummed(dirfd.ByName(o.Path).Join(logName, walMetaName), walMetaKind, walMetaVersion, &table))
 	if len(table.Segments) < 2 {
 		t.Fatal("60 entries do not fill a segment")
 	}
@@ -87,7 +88,7 @@ func (r *tornRecord) restore(t *testing.T, tail []byte, acked bool) {
 
 func raiseMark(t *testing.T, path string, index uint64) {
 	t.Helper()
-	m, err := openMark(filepath.Join(path, markName))
+	m, err := openMark(dirfd.ByName(path).Join(markName))
 	testenv.Must(t, err)
 	_, gen := m.get()
 	testenv.Must(t, m.raise(index, gen))

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // Reaper frees one file at a time. The zero value is ready, and safe for concurrent use.
@@ -29,7 +31,7 @@ const (
 
 // Around calls remove, which must delete the file at path durably if it succeeds. Otherwise a power cut could bring
 // back a file that has been cut short.
-func (r *Reaper) Around(path string, remove func() error) error {
+func (r *Reaper) Around(path dirfd.Path, remove func() error) error {
 	f := openToReap(path)
 	if f == nil {
 		return remove()
@@ -42,12 +44,12 @@ func (r *Reaper) Around(path string, remove func() error) error {
 }
 
 // openToReap returns nil unless freeing a file slowly is possible and worth it.
-func openToReap(path string) *os.File {
-	info, err := os.Stat(path)
-	if err != nil || info.Size() <= 4*stepBytes || !suitsDisk(path) {
+func openToReap(path dirfd.Path) *os.File {
+	info, err := path.Stat()
+	if err != nil || info.Size <= 4*stepBytes || !suitsDisk(path) {
 		return nil
 	}
-	f, _ := os.OpenFile(path, os.O_WRONLY, 0)
+	f, _ := path.OpenFile(os.O_WRONLY, 0)
 	return f
 }
 

@@ -2,8 +2,11 @@ package reaper
 
 import (
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // With less than a freeShare of the disk free, or less than freeBytesMin, the node may be waiting for the space.
@@ -14,9 +17,9 @@ const (
 
 // suitsDisk reports whether the file system of a path has room, and is known to keep a deleted file without a name
 // while it is open. NFS and FUSE give it another name instead.
-func suitsDisk(path string) bool {
-	var st unix.Statfs_t
-	if unix.Statfs(path, &st) != nil || st.Bavail < st.Blocks/freeShare || st.Bavail*uint64(st.Bsize) < freeBytesMin {
+func suitsDisk(path dirfd.Path) bool {
+	var st syscall.Statfs_t
+	if path.Statfs(&st) != nil || st.Bavail < st.Blocks/freeShare || st.Bavail*uint64(st.Bsize) < freeBytesMin {
 		return false
 	}
 	switch uint32(st.Type) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -32,7 +33,7 @@ func TestShrinksOnlyWhatNobodyCanRead(t *testing.T) {
 		new(Reaper).shrink(f)
 		info, err := f.Stat()
 		testenv.Must(t, err)
-		if whole := info.Size() == size; keep != nil && !whole || keep == nil && whole && suitsDisk(filepath.Dir(path)) {
+		if whole := info.Size() == size; keep != nil && !whole || keep == nil && whole && suitsDisk(dirfd.ByName(path).Dir()) {
 			t.Errorf("with %s the file has %d of %d bytes", name, info.Size(), size)
 		}
 	}
@@ -43,7 +44,7 @@ func TestLeavesAFileThatWasNotDeleted(t *testing.T) {
 	testenv.Must(t, os.WriteFile(path, nil, 0o600))
 	testenv.Must(t, os.Truncate(path, 8*stepBytes))
 	var r Reaper
-	if err := r.Around(path, func() error { return failure }); err != failure || len(r.queue) != 0 {
+	if err := r.Around(dirfd.ByName(path), func() error { return failure }); err != failure || len(r.queue) != 0 {
 		t.Errorf("%v, and %d files are being freed", err, len(r.queue))
 	}
 }

@@ -2,8 +2,12 @@
 
 package reaper
 
-import "os"
+import (
+	"os"
 
-func suitsDisk(string) bool { return false }
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+)
+
+func suitsDisk(dirfd.Path) bool { return false }
 
 func isLastReference(*os.File) bool { return false }

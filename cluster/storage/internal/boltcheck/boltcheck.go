@@ -1,4 +1,14 @@
-package storage
+// Package boltcheck verifies the pages of a bbolt file.
+//
+// bbolt verifies only its two meta pages. It silently falls back to the older one, which undoes the last transaction,
+// and it trusts every other page. A flipped bit can make it read outside its memory map or recurse forever, neither of
+// which recover can stop, or reuse a live page. We therefore walk the file before bbolt sees it. Both meta pages must
+// be intact. Every other page must lie inside the file, be referenced once, be of the kind its parent expects, contain
+// its elements, and not be on the free list. Values are covered by their own checksums.
+//
+// The log may have one torn meta page (allowTornMeta), because the mark shows whether its last transaction was
+// acknowledged. There is no such record for a term or a vote, so the stable store needs both.
+package boltcheck
 
 import (
 	"encoding/binary"
@@ -9,14 +19,6 @@ import (
 	"os"
 )
 
-// bbolt verifies only its two meta pages. It silently falls back to the older one, which undoes the last transaction,
-// and it trusts every other page. A flipped bit can make it read outside its memory map or recurse forever, neither of
-// which recover can stop, or reuse a live page. We therefore walk the file before bbolt sees it. Both meta pages must
-// be intact. Every other page must lie inside the file, be referenced once, be of the kind its parent expects, contain
-// its elements, and not be on the free list. Values are covered by their own checksums.
-//
-// The log may have one torn meta page (allowTornMeta), because the mark shows whether its last transaction was
-// acknowledged. There is no such record for a term or a vote, so the stable store needs both.
 const (
 	boltMagic        = 0xED0CDAED
 	boltVersion      = 2
@@ -50,21 +52,14 @@ type boltMetaPage struct {
 	txid                 uint64
 }
 
-// checkBolt verifies the page structure of a bbolt file, which must not be open for writing.
-func checkBolt(path string, allowTornMeta bool) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	st, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return checkBoltPages(f, st.Size(), allowTornMeta)
+// MetaBytes returns the length of the two meta pages, with which the file begins.
+func MetaBytes(r io.ReaderAt, allowTornMeta bool) (int, error) {
+	m, err := newestBoltMeta(r, allowTornMeta)
+	return 2 * int(m.pageSize), err
 }
 
-func checkBoltPages(r io.ReaderAt, size int64, allowTornMeta bool) error {
+// Pages verifies the page structure of a file of size bytes, which must not be open for writing.
+func Pages(r io.ReaderAt, size int64, allowTornMeta bool) error {
 	m, err := newestBoltMeta(r, allowTornMeta)
 	if err != nil {
 		return err
