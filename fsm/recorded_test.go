@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"runtime"
 	"strconv"
 	"strings"
@@ -28,7 +29,8 @@ type recording struct{ first, last Level }
 // releasedRecordings were made by the code of their releases, and never change. A release that has a new level adds a
 // line here, which freezes the file that was rewritten up to then.
 var releasedRecordings = []recording{
-	{LevelFirst, LevelDocuments}, // 0.3.0
+	{LevelFirst, LevelDocuments},     // 0.3.0
+	{LevelServerIDs, LevelServerIDs}, // 0.4.0
 }
 
 // unreleasedRecording covers the levels that may still change. It is empty if first is above last.
@@ -221,8 +223,8 @@ func (seen logCoverage) add(m *Machine, data []byte, o entryOutcome) {
 
 func (seen logCoverage) check(t *testing.T) {
 	var all []string
-	for kind := range EntryKind(len(entryKindNames)) {
-		if kind.known() {
+	for kind := range EntryKind(math.MaxUint8) {
+		if kind.Known() {
 			all = append(all, "the entry "+kind.String())
 		}
 	}

@@ -202,15 +202,16 @@ func isWrite(e archive.Entry) bool {
 		return false
 	}
 	switch h.Kind {
-	case fsm.EntryTick, fsm.EntryExpire, fsm.EntryCompare, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget,
-		fsm.EntryLevel, fsm.EntryBudget, fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid, fsm.EntryFeeds:
+	case fsm.EntryInit, fsm.EntryRecover: // A timeline begins with these, so a restore needs them.
+		return true
+	case fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid: // Clients wait for these, but no key changes.
 		return false
 	case fsm.EntryImport:
 		return len(e.Units()) > 0
 	case fsm.EntryCalls, fsm.EntryCallsOOM, fsm.EntryForwarded:
 		return !onlyMessages(e.Units())
 	}
-	return true
+	return !h.Kind.IsBookkeeping()
 }
 
 // onlyMessages reports whether all units publish, as those of Redis's Sentinels do every two seconds.
