@@ -70,17 +70,17 @@ func TestAsynq(t *testing.T) {
 	}
 	awaitTasks(ctx, t, inspector, asynq.TaskStateArchived, endless, hopeless)
 	awaitTasks(ctx, t, inspector, asynq.TaskStateCompleted, append(first, delayed, flaky)...)
+	want := []string{"high", "plain", "flaky", "delayed", "endless", "flaky", "flaky", "hopeless", "hopeless", "low", "mail of 3"}
 	var ran []string
-	for len(ran) == 0 || !slices.Contains(ran, "mail of 3") {
+	for len(ran) < len(want) {
 		select {
 		case kind := <-order:
 			ran = append(ran, kind)
 		case <-ctx.Done():
-			t.Fatalf("the group was not put together: %v", ran)
+			t.Fatalf("only these tasks ran: %v", ran)
 		}
 	}
 	slices.Sort(ran[3:])
-	want := []string{"high", "plain", "flaky", "delayed", "endless", "flaky", "flaky", "hopeless", "hopeless", "low", "mail of 3"}
 	if !slices.Equal(ran, want) {
 		t.Errorf("tasks ran in this order: %v", ran)
 	}
