@@ -384,3 +384,27 @@ func TestScriptMemoryWithoutBudget(t *testing.T) {
 		}
 	}
 }
+
+// The parts of a large write are held outside the keys, and take their room from every other command.
+func TestStagedWritesCountAgainstTheBudget(t *testing.T) {
+	m := withRoom(t, 8<<20)
+	apply := func(args [][]byte) respclient.Value {
+		return applyUnit(t, m, command.AppendCall(nil, 0, args))
+	}
+	if v := apply(StageCall("large", make([]byte, 1900<<10), 0, 10)); v.IsError() {
+		t.Fatal(v.Str)
+	}
+	// The first size that does not fit beside the staged write is searched for, so that the test needs no estimate of its own.
+	fits := func(kibibytes int) bool {
+		v := call(t, m, "EVAL", "return #string.rep('x', ARGV[1] * 1024)", "0", strconv.Itoa(kibibytes))
+		return !v.IsError()
+	}
+	size := 256
+	for fits(size) {
+		size += 64
+	}
+	apply(UnstageCall("large"))
+	if !fits(size) {
+		t.Errorf("a string of %d KiB is refused with and without the staged write", size)
+	}
+}
