@@ -62,8 +62,11 @@ const (
 	// LevelFeeds has change feeds.
 	LevelFeeds Level = engine.LevelFeeds
 
+	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
+	levelUnreleased Level = 13
+
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(LevelServerIDs, levelNewestCommand)
+	LevelNewest = max(levelUnreleased, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.
