@@ -250,7 +250,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
-	r := restoreReader{Reader: rc, n: a.n}
+	r := restoreReader{Reader: a.n.health.Progress.Load(rc), n: a.n}
 	if err := a.m.Restore(&r); err != nil {
 		err = fmt.Errorf("restore snapshot: %w", err)
 		if a.m.Loading() { // The old keys have made room, so only a restart can bring them back.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"time"
 
@@ -67,6 +68,10 @@ func (h raftHost) Forked(id string) bool         { return h.rollback.Load().Fork
 func (h raftHost) Flush() error                  { return h.logs.Flush() }
 func (h raftHost) CheckSpace(rpc raft.RPC) error { return h.disk.CheckRPC(rpc) }
 func (h raftHost) StateIndex() (uint64, bool)    { return h.machine.Index(), h.applier.err() == nil }
+
+func (h raftHost) Receive(snapshot io.Reader, size int64) io.Reader {
+	return h.health.Progress.Receive(snapshot, size)
+}
 
 func (h raftHost) Replay(req *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest {
 	return compaction.ReplayRequest(h.cfg.Storage, req, h.raft.CurrentTerm(), h.raft.CommitIndex())
@@ -245,6 +250,7 @@ func (h raftHost) OnRemoved() {
 // For package health.
 
 func (h raftHost) Sharded() bool                       { return h.machine.Slots() != nil }
+func (h raftHost) MemoryBottleneck() string            { return h.capacity.Bottleneck() }
 func (h raftHost) TimeAhead(t time.Time) time.Duration { return h.clock.Ahead(t) }
 
 func (h raftHost) ClockSpread() time.Duration {

@@ -102,6 +102,7 @@ func (n *Node) startRaftParts() {
 	c, monitor := &n.cfg, n.rollback.Load()
 	c.Peers.Handle(peerrpc.MethodProgress, monitor.HandleReport)
 	c.Peers.Handle(peerrpc.MethodStatus, n.health.HandleStatus)
+	c.Peers.Handle(peerrpc.MethodClusterStatus, n.health.HandleClusterStatus)
 	c.Peers.Handle(peerrpc.MethodAnnounce, n.members.HandleAnnounce)
 	c.Peers.Handle(peerrpc.MethodAdmin, n.members.HandleAdmin)
 	c.Peers.Handle(peerrpc.MethodRemoved, n.members.HandleRemoved)
@@ -113,6 +114,7 @@ func (n *Node) startRaftParts() {
 	}
 	n.life.Go(n.voter.Run)
 	n.life.Go(n.members.Run)
+	n.life.Go(n.health.Progress.Run)
 	steward := zones.NewSteward(raftHost{n}, n.log)
 	n.life.Go(func() { n.life.Every(func() time.Duration { return tick.Idle }, steward.Check) })
 	if c.SaveBook != nil {

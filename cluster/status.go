@@ -51,6 +51,11 @@ func (n *Node) Status() NodeStatus {
 	if loading := n.cfg.Directory.Loading; loading != nil {
 		st.Loading = st.State == "follower" && loading()
 	}
+	st.Stuck = n.stuck()
+	st.TellsStuck = true
+	st.Witness = n.cfg.Witness
+	// Nodes and tools of older builds know nothing of Stuck, but call no node healthy that is loading.
+	st.Loading = st.Loading || st.Stuck != nil || n.health.Progress.Receiving()
 	if indexing := n.cfg.Directory.Indexing; indexing != nil {
 		st.Indexing = indexing()
 	}

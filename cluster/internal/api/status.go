@@ -64,8 +64,13 @@ type NodeStatus struct {
 	// a recent start of so many voters from old copies that writes may be lost.
 	OldCopy  string `json:"old_copy,omitempty"`
 	Rollback string `json:"rollback,omitempty"`
-	// Loading is set while a follower has not caught up since its start. Older nodes omit it.
+	// Loading is set while a follower has not caught up since its start, gets a snapshot or is stuck. Older nodes omit
+	// it.
 	Loading bool `json:"loading,omitempty"`
+	// Stuck is nil unless the node is. Older nodes omit it, TellsStuck and Witness.
+	Stuck      *Stuck `json:"stuck,omitempty"`
+	TellsStuck bool   `json:"tells_stuck,omitempty"`
+	Witness    bool   `json:"witness,omitempty"`
 	// Indexing is set while the node builds its search indexes after its start, so that searches wait or are slow.
 	Indexing bool `json:"indexing,omitempty"`
 	// Conflicts are the current signs that another cluster serves in this one's place.
@@ -129,6 +134,9 @@ type MemberStatus struct {
 	// StartedMillis and DiskFreeBytes are those of NodeStatus.
 	StartedMillis int64  `json:"started_ms,omitempty"`
 	DiskFreeBytes uint64 `json:"disk_free_bytes,omitempty"`
+	// Stuck is nil unless the node is. NeedsSnapshot is set while the leader no longer has the entries that it lacks.
+	Stuck         *Stuck `json:"stuck,omitempty"`
+	NeedsSnapshot bool   `json:"needs_snapshot,omitempty"`
 	// Problems explains to an operator why the node is unhealthy.
 	Problems []string `json:"problems,omitempty"`
 	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.
@@ -160,7 +168,7 @@ type ClusterStatus struct {
 	Members   []MemberStatus `json:"members"`
 	// Level is the cluster's current fsm.Level.
 	Level uint32 `json:"level"`
-	// CanLose is how many more voters may fail before writes are refused.
+	// CanLose is how many more voters may fail before writes are refused. It counts only those that keep up.
 	CanLose int `json:"can_lose"`
 	// Problems lists those of the cluster as a whole.
 	Problems []string `json:"problems,omitempty"`

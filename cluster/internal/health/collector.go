@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/conflict"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/progress"
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
@@ -26,6 +27,7 @@ import (
 
 // Host is the node that is asked.
 type Host interface {
+	progress.Host
 	// LocalStatus returns the node's own status, with its dashboard data if detail is set.
 	LocalStatus(detail bool) api.NodeStatus
 	// Sharded reports whether the cluster is a shard of a larger one.
@@ -35,6 +37,8 @@ type Host interface {
 	TimeAhead(t time.Time) time.Duration
 	// ClockSpread is how far apart the closest majority of clocks is, or zero if that is unknown.
 	ClockSpread() time.Duration
+	// MemoryBottleneck names the members that hold the memory budget below what the others allow, or returns "".
+	MemoryBottleneck() string
 }
 
 // State is the applied log. *fsm.Machine implements it.
@@ -67,6 +71,7 @@ type Config struct {
 // Collector builds the status of the cluster.
 type Collector struct {
 	Conflicts conflict.Board
+	Progress  *progress.Watcher
 
 	cfg        Config
 	host       Host
@@ -74,9 +79,10 @@ type Collector struct {
 	stopping   atomic.Value // an api.StopStage
 }
 
-// New returns a collector. Its owner registers HandleStatus with the transport.
+// New returns a collector. Its owner registers the handlers with the transport, and runs Progress.
 func New(cfg Config, host Host) *Collector {
-	return &Collector{Conflicts: conflict.Board{Logger: cfg.Logger}, cfg: cfg, host: host}
+	watcher := progress.New(progress.Config{Raft: cfg.Raft, RPC: cfg.RPC, Life: cfg.Life, Logger: cfg.Logger}, host)
+	return &Collector{Conflicts: conflict.Board{Logger: cfg.Logger}, Progress: watcher, cfg: cfg, host: host}
 }
 
 // SetDiscovered sets the other waiting nodes that the status lists while this node has no cluster.
@@ -99,9 +105,23 @@ func (c *Collector) HandleStatus(_ transport.Identity, req []byte) ([]byte, erro
 // Collect asks every member for its status, and for its dashboard data if detail is set. Those that do not respond in
 // time are shown as unreachable, with their last known progress.
 func (c *Collector) Collect(ctx context.Context, detail bool) api.ClusterStatus {
+	own := c.host.LocalStatus(detail)
+	if !catchesUp(own) || len(c.cfg.Raft.Servers()) == 0 {
+		return c.ownView(ctx, own, detail)
+	}
+	// Both are asked for at once, so that a leader that is silent leaves time for the other.
+	fallback := make(chan api.ClusterStatus, 1)
+	c.cfg.Life.Go(func() { fallback <- c.ownView(ctx, own, detail) })
+	if st, ok := c.leaderView(ctx, detail); ok {
+		return st
+	}
+	return <-fallback
+}
+
+// ownView returns the status of the members that this node knows. own is its own.
+func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool) api.ClusterStatus {
 	ctx, cancel := context.WithTimeout(ctx, api.StatusTimeout(c.cfg.Profile))
 	defer cancel()
-	own := c.host.LocalStatus(detail)
 	var want any
 	if detail {
 		want = true
@@ -148,11 +168,15 @@ func (c *Collector) buildClusterStatus(
 			newest = max(newest, a.AppliedIndex)
 		}
 	}
+	leader := answerOf(out.LeaderID, answers)
 	for i, s := range servers {
 		m := c.memberStatus(s, answers[i])
 		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
 		if m.State == api.StateUnreachable && m.StaleMillis == 0 {
 			m.Lag = 0
+		}
+		if answers[i] != nil {
+			c.evaluateProgress(&m, answers[i], leader)
 		}
 		if m.ID == out.LeaderID {
 			m.Role = "leader"
@@ -190,6 +214,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.RespAddr, m.RaftAddr, m.DiskLow, m.UptimeSeconds = a.RespAddr, a.RaftAddr, a.DiskLow, a.UptimeSeconds
 		m.Parked, m.Stopping = a.Parked, a.Stopping
 		m.Loading, m.Indexing, m.Conflicts, m.Kept = a.Loading, a.Indexing, a.Conflicts, a.Kept
+		m.Stuck = a.Stuck
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync

@@ -20,6 +20,11 @@ func (cluster) Sharded() bool                     { return false }
 func (cluster) LogTimeAhead() time.Duration       { return 0 }
 func (cluster) TimeAhead(time.Time) time.Duration { return 0 }
 func (cluster) ClockSpread() time.Duration        { return 0 }
+func (cluster) MemoryBottleneck() string          { return "" }
+func (c cluster) Applied() uint64                 { return c["n1"].AppliedIndex }
+func (cluster) Removed() bool                     { return false }
+func (cluster) ReplacingData() bool               { return false }
+func (cluster) Obstacle() string                  { return "" }
 func (cluster) RecordApplied(string, uint64)      {}
 
 func (cluster) LastKnown(string) (uint64, time.Time, bool) { return 0, time.Time{}, false }
@@ -42,10 +47,16 @@ func TestProblems(t *testing.T) {
 		"behind":  {func(st *api.NodeStatus) { st.AppliedIndex = 0 }, 1, "it is 5000 entries behind", ""},
 		"an old copy": {func(st *api.NodeStatus) { st.OldCopy = "why" }, 0, "it runs on an old copy",
 			"one more failure"},
+		"stuck": {func(st *api.NodeStatus) { st.Stuck = &api.Stuck{Millis: 6000, Cause: "why"} }, 0,
+			"it is stuck, and has applied nothing for 6s while others have: why", "one more failure"},
+		"low on disk":      {func(st *api.NodeStatus) { st.DiskLow, st.TakesEntries = true, true }, 1, "its disk", ""},
+		"takes no entries": {func(st *api.NodeStatus) { st.DiskLow = true }, 0, "its disk", "one more failure"},
+		"needs a snapshot": {func(st *api.NodeStatus) { st.AppliedIndex, st.LastIndex = 4980, 4980 }, 0,
+			"it is 20 entries behind, and catches up through a snapshot", "one more failure"},
 	} {
 		nodes := cluster{}
 		for id, state := range map[string]string{"n1": "leader", "n2": "follower", "n3": "follower"} {
-			nodes[id] = api.NodeStatus{ID: id, State: state, LeaderID: "n1", AppliedIndex: 5000}
+			nodes[id] = api.NodeStatus{ID: id, State: state, LeaderID: "n1", AppliedIndex: 5000, FirstIndex: 4990, LastIndex: 5000}
 		}
 		if n3 := nodes["n3"]; c.n3 != nil {
 			c.n3(&n3)

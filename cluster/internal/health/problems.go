@@ -18,7 +18,7 @@ const SingleNodeWarning = "one node has the only copy of the data: add two more 
 
 // TwoVotersWarning is the warning for a cluster of two voters.
 const TwoVotersWarning = "two voting nodes keep two copies of the data, but while either is down the other " +
-	"refuses writes: add a third node, or a witness on any small machine (--witness)"
+	"refuses writes: add a third node, or a witness (--witness), which needs as much memory and disk as they do"
 
 // healthyLagMax is how many entries a healthy node may trail the most advanced one. Some slack is needed because nodes
 // respond at different moments.
@@ -43,7 +43,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	for _, m := range out.Members {
 		newest = max(newest, m.Level)
 	}
-	voters, up, serving := 0, 0, 0
+	var voters, up, keepingUp, serving int
 	for i := range out.Members {
 		m := &out.Members[i]
 		m.Problems = c.problemsOf(m, clocks)
@@ -57,18 +57,23 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 		voters++
 		if m.CanVote() {
 			up++
+			if keepsUp(m, answerOf(m.ID, answers)) {
+				keepingUp++
+			}
 		}
 		if !m.Witness {
 			serving++
 		}
 	}
 	out.Level = uint32(c.cfg.State.Level())
-	out.CanLose = max(0, up-out.Quorum)
+	out.CanLose = max(0, keepingUp-out.Quorum)
 	report := func(format string, a ...any) { out.Problems = append(out.Problems, fmt.Sprintf(format, a...)) }
 	parkedLeader := func(m api.MemberStatus) bool { return m.ID == out.LeaderID && m.Parked != nil }
 	switch {
 	case voters == 0:
 		return // not in a cluster
+	case up < out.Quorum && outdated(out):
+		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
 	case up < out.Quorum:
 		report("%d of %d voters answer, and writes need %d: start the others, or see docs/DISASTER.md", up, voters,
 			out.Quorum)
@@ -77,12 +82,20 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 			poison.OpVoidEntry)
 	case out.LeaderID == "":
 		report("there is no leader at the moment")
+	case keepingUp < out.Quorum:
+		report("only %d of %d voters keep up with the log, and writes need %d", keepingUp, voters, out.Quorum)
 	case len(out.Members) == 1:
 		report("%s", SingleNodeWarning)
 	case voters == 2:
 		report("%s", TwoVotersWarning)
 	case up == out.Quorum && voters > 1:
 		report("one more failure would stop writes: %d of %d voters answer, and writes need %d", up, voters, out.Quorum)
+	case keepingUp == out.Quorum && voters > 1:
+		report("one more failure would stop writes: %d of %d voters keep up with the log, and writes need %d", keepingUp,
+			voters, out.Quorum)
+	}
+	if bottleneck := c.host.MemoryBottleneck(); bottleneck != "" {
+		report("%s", bottleneck)
 	}
 	if spread := c.host.ClockSpread(); spread > logclock.Tolerance {
 		report("the clocks of its voters are %s apart, and no majority agrees on the time",
@@ -139,7 +152,12 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		report("it runs on an old copy of its data (%s): it has no vote until it has caught up, which takes a "+
 			"majority without it, or all voters", m.OldCopy)
 	}
-	if m.Lag > healthyLagMax {
+	switch {
+	case m.Stuck != nil:
+		report("%s", m.Stuck)
+	case m.NeedsSnapshot:
+		report("it is %d entries behind, and catches up through a snapshot", m.Lag)
+	case m.Lag > healthyLagMax:
 		report("it is %d entries behind", m.Lag)
 	}
 	if m.Loading && len(out) == 0 {

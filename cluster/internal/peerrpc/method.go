@@ -20,4 +20,6 @@ const (
 	MethodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
 	MethodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
 	MethodArchive   = 50 // from the leader: JSON upload.Status -> nothing
+
+	MethodClusterStatus = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
 )

@@ -53,6 +53,8 @@ type Host interface {
 	Flush() error
 	// CheckSpace refuses a message that does not fit on the disk.
 	CheckSpace(rpc raft.RPC) error
+	// Receive returns the reader through which Raft is to read a snapshot that it installs.
+	Receive(snapshot io.Reader, size int64) io.Reader
 	// StateIndex returns the state machine's index. intact is false once an entry could not be applied.
 	StateIndex() (index uint64, intact bool)
 	// Replay returns a message that makes Raft apply what an earlier process had applied, or nil if there is nothing.
@@ -169,6 +171,8 @@ func (f *Filter) handle(rpc raft.RPC) {
 	switch req := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		capCommitIndex(req)
+	case *raft.InstallSnapshotRequest:
+		rpc.Reader = f.host.Receive(rpc.Reader, req.Size)
 	case *raft.TimeoutNowRequest:
 		if err := f.cfg.Votes.CheckTransfer(req); err != nil {
 			rpc.Respond(nil, err)

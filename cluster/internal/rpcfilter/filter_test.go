@@ -2,6 +2,7 @@ package rpcfilter
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -21,12 +22,13 @@ type host struct {
 	applied uint64
 }
 
-func (host) Screen(any) error             { return nil }
-func (host) Admitted() bool               { return false }
-func (host) Flush() error                 { return nil }
-func (host) CheckSpace(raft.RPC) error    { return nil }
-func (h host) StateIndex() (uint64, bool) { return h.applied, true }
-func (host) RecordContact(string)         {}
+func (host) Screen(any) error                       { return nil }
+func (host) Admitted() bool                         { return false }
+func (host) Flush() error                           { return nil }
+func (host) CheckSpace(raft.RPC) error              { return nil }
+func (host) Receive(r io.Reader, _ int64) io.Reader { return r }
+func (h host) StateIndex() (uint64, bool)           { return h.applied, true }
+func (host) RecordContact(string)                   {}
 
 func newFilter(r *parttest.Raft, h host) *Filter {
 	return New(Config{

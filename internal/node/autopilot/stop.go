@@ -111,7 +111,7 @@ func holdFor(st *cluster.ClusterStatus, size int) hold {
 func isUp(m cluster.MemberStatus) bool {
 	follows := m.State == "follower" && m.LastContactMillis >= 0 && m.LastContactMillis <= silenceMax.Milliseconds()
 	return m.Voter && (m.State == "leader" || follows) && m.Lag <= lagEntriesMax &&
-		m.OldCopy == "" && m.Parked == nil && !m.DiskLow
+		m.OldCopy == "" && m.Parked == nil && !m.DiskLow && m.Stuck == nil && !m.NeedsSnapshot
 }
 
 // handOver gives leadership to a node that stays. A pod that is being deleted no longer learns of a new cluster-size.

@@ -67,6 +67,8 @@ var families = []family{
 	scalar("redoubt_disk_free_bytes", Gauge, "free space on the disk of the data directory", func(p *snapshot) float64 { return float64(p.status.DiskFreeBytes) }),
 	scalar("redoubt_parked", Gauge, "1 while the node applies nothing because it has died twice in one log entry",
 		func(p *snapshot) float64 { return boolValue(p.status.Parked != nil) }),
+	scalar("redoubt_stuck", Gauge, "1 while the node lacks what others have applied, and has not advanced for 5 seconds",
+		func(p *snapshot) float64 { return boolValue(p.status.Stuck != nil) }),
 	scalar("redoubt_old_copy", Gauge, "1 while the node has no vote because its data went back in time, and for an hour if a majority's did",
 		func(p *snapshot) float64 { return boolValue(p.status.OldCopy != "" || p.status.Rollback != "") }),
 	scalar("redoubt_kept_bytes", Gauge, "size of the node's former data that may have writes which the cluster lacks", keptBytes),

@@ -67,6 +67,7 @@ func (s *server) health() adminhttp.Health {
 	h := adminhttp.Health{Leader: s.node.Leading(), Fenced: shard != nil && shard.Fenced}
 	h.Indexing = s.awaitsIndexes(h.Leader)
 	up, _ := s.node.LinkUp()
+	stuck := s.node.StuckAlone()
 	switch {
 	case state == "failed" || state == "shutdown":
 		h.Failed = "the node has failed: its log says why"
@@ -74,6 +75,8 @@ func (s *server) health() adminhttp.Health {
 		h.Waiting = "the node is stopping"
 	case shard != nil && shard.Removed:
 		h.Waiting = "the node's shard was removed from its cluster"
+	case stuck != nil:
+		h.Waiting = "the node is stuck: " + stuck.Cause
 	case h.Leader:
 	case s.cfg.Bool("witness"):
 		h.Waiting = "the node is a witness: it votes, and serves no clients"

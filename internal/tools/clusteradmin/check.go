@@ -23,7 +23,8 @@ type Check struct {
 
 const checkInterval = 500 * time.Millisecond
 
-// Run waits until all nodes are healthy and a write at a.Addr is acknowledged. It returns the overview that passed.
+// Run waits until all nodes are healthy and a write at a.Addr is acknowledged, after which no node stands still. It
+// returns the overview that passed.
 func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, error) {
 	for deadline := time.Now().Add(c.Patience); ; {
 		o, err := FetchOverview(ctx, a)
@@ -35,6 +36,9 @@ func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 		}
 		if err == nil {
 			err = tryWrite(ctx, a)
+		}
+		if err == nil {
+			err = awaitAdvance(ctx, a)
 		}
 		if err == nil || time.Now().After(deadline) || !tick.Sleep(ctx, checkInterval) {
 			return o, err
@@ -58,13 +62,19 @@ func (c Check) judge(o *Overview) error {
 		if s.Status != nil {
 			why = c.whyUnhealthy(s.Status)
 		}
-		if why != "" && s.Shard != "" {
-			return fmt.Errorf("shard %.8s: %s", s.Shard, why)
-		} else if why != "" {
-			return errors.New(why)
+		if why != "" {
+			return inShard(s.Shard, why)
 		}
 	}
 	return nil
+}
+
+// inShard returns a reason as an error that names its shard, if there is one.
+func inShard(shard, why string) error {
+	if shard == "" {
+		return errors.New(why)
+	}
+	return fmt.Errorf("shard %.8s: %s", shard, why)
 }
 
 // Accepts reports whether the status of one shard is healthy.

@@ -51,19 +51,27 @@ func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...strin
 		}
 	}
 	wg.Wait()
-	o.ShardWarnings = farSiteGaps(o.Shards)
+	o.ShardWarnings = o.farSiteGaps()
 	return o, nil
 }
 
-func farSiteGaps(shards []ShardOverview) (warnings []string) {
+// statuses returns the status of each shard that has answered, by its id, which is empty without shards.
+func (o *Overview) statuses() map[string]*cluster.ClusterStatus {
+	if !o.Sharded {
+		return map[string]*cluster.ClusterStatus{"": o.ClusterStatus}
+	}
 	statuses := make(map[string]*cluster.ClusterStatus)
-	for _, s := range shards {
+	for _, s := range o.Shards {
 		if s.Status != nil {
 			statuses[s.Shard] = s.Status
 		}
 	}
-	gaps := shardadmin.FarSiteGaps(statuses)
-	for _, s := range shards {
+	return statuses
+}
+
+func (o *Overview) farSiteGaps() (warnings []string) {
+	gaps := shardadmin.FarSiteGaps(o.statuses())
+	for _, s := range o.Shards {
 		warnings = append(warnings, gaps[s.Shard]...)
 	}
 	return warnings
@@ -102,6 +110,9 @@ func StateText(m cluster.MemberStatus) string {
 	}
 	if m.Parked != nil {
 		s += ",PARKED"
+	}
+	if m.Stuck != nil {
+		s += ",STUCK"
 	}
 	if m.DiskLow {
 		s += ",disk full"

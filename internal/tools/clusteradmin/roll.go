@@ -138,7 +138,7 @@ func rollOrder(st *cluster.ClusterStatus) []string {
 func unhealthyReason(st *cluster.ClusterStatus) string {
 	for _, m := range st.Members {
 		serves := m.State == "leader" || m.State == "follower"
-		hasData := !m.Loading && m.OldCopy == "" && m.Lag <= rollLagMax
+		hasData := !m.Loading && m.Stuck == nil && m.OldCopy == "" && m.Lag <= rollLagMax
 		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()
 		if !serves || !hasData || !inTouch || m.DiskLow || !m.Voter && !m.Standby {
 			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), cmp.Or(strings.Join(m.Problems, "; "), fmt.Sprintf("%d entries behind", m.Lag)))
@@ -165,11 +165,13 @@ const rollLagMax = 1024
 func (r *roller) rollNode(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Patience)
 	defer cancel()
+	var first *cluster.ClusterStatus
 	before, err := r.await(ctx, func(st *cluster.ClusterStatus) string {
+		first = cmp.Or(first, st)
 		if m, _ := st.Member(id); m.UptimeSeconds < uptimeMin {
 			return id + " has just been started"
 		}
-		return cmp.Or(unhealthyReason(st), coldReason(st))
+		return cmp.Or(unhealthyReason(st), coldReason(st), laggard(first, st))
 	})
 	if err != nil {
 		return err

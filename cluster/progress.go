@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+)
+
+// StuckAfter is how long a member may stay behind another one without advancing before the status calls it stuck.
+const StuckAfter = api.StuckAfter
+
+// Stuck describes such a member.
+type Stuck = api.Stuck
+
+// StuckFor returns how long this node has lacked an entry that another member has applied, without advancing. It is 0
+// for a node that is up to date, applies entries however slowly, or gets a snapshot. The time counts from at most a
+// second after the entry went missing, and shows a second later. It never blocks.
+func (n *Node) StuckFor() time.Duration { return n.health.Progress.Stall().For }
+
+// StuckAlone returns why clients are better off at another member, or nil. That is so if this node is stuck, and one
+// that serves clients answers and is further. The furthest of those never gets a reason, so a fault that all share
+// leaves at least one node for a load balancer. It never blocks.
+func (n *Node) StuckAlone() *Stuck {
+	if !n.health.Progress.Stall().OthersServe {
+		return nil
+	}
+	return n.stuck()
+}
+
+// stuck returns nil unless the node is stuck.
+func (n *Node) stuck() *Stuck {
+	stall := n.health.Progress.Stall()
+	if stall.For < StuckAfter {
+		return nil
+	}
+	return &Stuck{Millis: stall.For.Milliseconds(), Cause: stall.Cause}
+}
+
+// For package progress.
+
+func (h raftHost) ReplacingData() bool { return h.machine.Loading() }
+
+func (h raftHost) Obstacle() string {
+	op, waiting, writing := h.cfg.Storage.Stalled()
+	switch {
+	case h.applier.guard.Parked() != nil:
+		return api.CauseParked
+	case h.applier.applying.Load():
+		return fmt.Sprintf("it does not finish applying what follows entry %d", h.applier.index())
+	case writing && waiting > time.Second:
+		return "its disk has not finished " + op
+	case h.disk.Critical():
+		return api.CauseDiskFull
+	}
+	return ""
+}
