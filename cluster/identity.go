@@ -28,6 +28,8 @@ type Directory struct {
 	YieldsTo func(ctx context.Context, clusterID string) bool
 	// Kept fills the field of NodeStatus of that name.
 	Kept func() []KeptData
+	// Misplaced returns, without blocking, why a restart would not find the directory as it is, or nil.
+	Misplaced func() error
 	// Loading reports, without blocking, that the node has not caught up since its start.
 	Loading func() bool
 	// Indexing reports, without blocking, that its search indexes have not been complete since then.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -9,6 +10,9 @@ import (
 // vote promise. The probe is itself a contact, so the contact age is zero, or the amount by which the promise falls
 // short.
 func (n *Node) handleProbe(peer transport.Identity, req, dst []byte) ([]byte, error) {
+	if n.Failed() != nil {
+		return nil, command.ErrFailed // It may stay alive for long, and must confirm no read and count as no voter.
+	}
 	before := n.view.Leadership()
 	p := probe.Response{Term: before.Term, ContactAge: probe.NoContact}
 	if !n.roster.Admitted() || !n.rollback.Load().Guard().MayFollow(peer.NodeID, before.Term) {

@@ -30,8 +30,9 @@ type Dir struct {
 	snaps  *snapshotStore
 	fsync  atomic.Uint32 // the FsyncMode
 
-	inMemory bool
-	moved    atomic.Pointer[error] // see Misplaced
+	inMemory  bool
+	misplaced atomic.Pointer[error] // see Misplaced
+	placeMu   sync.Mutex            // serializes the changes of misplaced
 
 	idMu sync.Mutex // guards id and serializes its writes; acquired after stableStore.mu
 	id   Identity

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -17,77 +18,68 @@ const (
 	placeStrikes = 4
 )
 
-// watchPlace fails the directory once it is displaced.
+// watchPlace keeps Misplaced up to date until the directory fails or is closed.
 func (d *Dir) watchPlace() {
-	for strikes := 0; d.guard.failure() == nil; {
+	for strikes := 0; ; {
 		select {
 		case <-d.stop:
 			return
 		case <-tick.After(placePeriod):
 		}
-		strikes = d.checkPlace(strikes)
+		if d.guard.failure() != nil {
+			return
+		}
+		why := cmp.Or(d.root.CheckFiles(), d.root.CheckName())
+		strikes++
+		if why == nil {
+			strikes = 0
+		}
+		if why == nil || strikes >= placeStrikes || errors.Is(why, dirfd.ErrLost) {
+			d.setMisplaced(why)
+		}
 	}
 }
 
-// checkPlace takes and returns the number of checks in a row that have found the name wrong.
-func (d *Dir) checkPlace(strikes int) int {
-	if err := d.root.CheckFiles(); err != nil {
-		_ = d.guard.displace(err)
-		return 0
-	}
-	err := d.root.CheckName()
+// setMisplaced records the result of a check, and fails the directory unless that is nil or it was only moved.
+func (d *Dir) setMisplaced(why error) {
+	d.placeMu.Lock()
+	defer d.placeMu.Unlock()
+	was := d.Misplaced()
 	switch {
-	case err == nil:
-		d.moved.Store(nil)
-		return 0
-	case strikes+1 < placeStrikes:
-	case errors.Is(err, dirfd.ErrElsewhere):
-		_ = d.guard.displace(err)
-	case d.moved.Swap(&err) == nil:
-		d.opts.Logger.Error("the data directory was moved; the node goes on in it, but would not find it after a restart", "err", err)
+	case errors.Is(was, ErrDisplaced): // That is final.
+	case why == nil:
+		d.misplaced.Store(nil)
+	case errors.Is(why, dirfd.ErrMoved):
+		why = fmt.Errorf("the data directory was moved: %w", why)
+		d.misplaced.Store(&why)
+		if was == nil {
+			d.opts.Logger.Error("a restart would not find this node's data", "err", why)
+		}
+	default:
+		why = fmt.Errorf("%w: %w", ErrDisplaced, why)
+		d.misplaced.Store(&why)
+		_ = d.guard.latch(fmt.Errorf("%w: %w", ErrFailed, why))
 	}
-	return strikes + 1
-}
-
-// displace fails the directory because it is no longer the one at its path.
-func (g *guard) displace(why error) error {
-	return g.latch(fmt.Errorf("%w: %w: %w", ErrFailed, ErrDisplaced, why))
-}
-
-// displacement returns why the directory is displaced at this moment, or nil.
-func displacement(root *dirfd.Root) error {
-	if err := root.CheckFiles(); err != nil {
-		return err
-	}
-	if err := root.CheckName(); errors.Is(err, dirfd.ErrElsewhere) {
-		return err
-	}
-	return nil
 }
 
 // Misplaced returns why a restart would not find this directory as it is, or nil. With ErrDisplaced the directory has
 // failed. Otherwise it was only moved, and works. Misplaced does not touch the disk, and may be two seconds behind.
 func (d *Dir) Misplaced() error {
-	if failure := d.guard.failure(); errors.Is(failure, ErrDisplaced) {
-		return failure
-	}
-	if moved := d.moved.Load(); moved != nil {
-		return *moved
+	if why := d.misplaced.Load(); why != nil {
+		return *why
 	}
 	return nil
 }
 
-// CheckPlace is Misplaced as of this moment. Call it before a step that closes the directory and goes on by its path.
+// CheckPlace is Misplaced as of this moment. Call it before any step that closes the directory and goes on by its path.
+// After a failure it tells whether the cause may have been that the directory is gone.
 func (d *Dir) CheckPlace() error {
-	if why := displacement(d.root); why != nil {
-		_ = d.guard.displace(why)
-		return fmt.Errorf("%w: %w", ErrDisplaced, why)
-	}
-	if failure := d.guard.failure(); errors.Is(failure, ErrDisplaced) {
-		return failure
-	}
-	return d.root.CheckName()
+	d.setMisplaced(cmp.Or(d.root.CheckFiles(), d.root.CheckName()))
+	return d.Misplaced()
 }
 
 // File returns the way to a file in the directory that is not one of this package's.
 func (d *Dir) File(name string) dirfd.Path { return d.root.Path().Join(name) }
+
+// Former returns the folder of former data in this directory that has the last element of path as its name.
+func (d *Dir) Former(path string) Former { return Former{Path: path, in: d} }

@@ -114,7 +114,8 @@ func TestChangesNothingInSwappedContents(t *testing.T) {
 				swapped = path
 			}
 			before := contents(t, swapped)
-			wantIs(t, changeEverything(d), ErrDisplaced)
+			wantIs(t, changeEverything(d), ErrFailed)
+			wantIs(t, d.CheckPlace(), ErrDisplaced)
 			if !maps.Equal(before, contents(t, swapped)) {
 				t.Error("the newcomer was changed")
 			}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/reaper"
 )
 
@@ -40,7 +39,6 @@ const watchSlots = 16
 
 // guard is shared by all stores of a directory. It latches the first failure and tracks the writes in progress.
 type guard struct {
-	root       *dirfd.Root // set by Open before the first write
 	logger     *slog.Logger
 	onFailure  func(error)
 	stallLimit time.Duration
@@ -89,9 +87,6 @@ func (g *guard) fail(o op, err error) error {
 	}
 	if errors.Is(err, ErrFailed) {
 		return err
-	}
-	if why := displacement(g.root); why != nil { // An operation may meet that before watchPlace does.
-		return g.displace(why)
 	}
 	return g.latch(fmt.Errorf("%w: %s: %w", ErrFailed, o, err))
 }

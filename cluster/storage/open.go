@@ -29,7 +29,6 @@ func Open(opts Options) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
-	guard.root = root
 	if opts.SegmentBytes == 0 {
 		opts.SegmentBytes = segmentBytesDefault
 		if _, total, err := diskSpace(root.Path()); err == nil {

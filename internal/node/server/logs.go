@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
 // logs holds the process's loggers, which share one destination and one level setting. The file is unbuffered and stays
@@ -32,14 +34,11 @@ func openLogs(cfg *config.Config) (*logs, error) {
 	if path := cfg.String("logfile"); strings.EqualFold(path, "stdout") { // Old Redis configurations use this value.
 		out = os.Stdout
 	} else if path != "" {
-		dir, err1 := filepath.Abs(cfg.String("dir"))
-		file, err2 := filepath.Abs(path)
-		if err1 == nil && err2 == nil && filepath.Dir(file) == dir {
-			if err := storage.MakeDir(cfg.String("dir")); err != nil {
-				return nil, fmt.Errorf("logfile: %w", err)
-			}
+		at, err := logPath(cfg.String("dir"), path)
+		if err != nil {
+			return nil, fmt.Errorf("logfile: %w", err)
 		}
-		l.file = &logFile{path: path}
+		l.file = &logFile{path: at}
 		if err := l.file.open(); err != nil {
 			return nil, fmt.Errorf("logfile: %w", err)
 		}
@@ -56,16 +55,35 @@ func openLogs(cfg *config.Config) (*logs, error) {
 	return l, nil
 }
 
+// logPath returns the way to the log file. One in the data directory stays there, like the node's other files, when
+// another directory takes that one's place. The directory then remains open until the process exits.
+func logPath(dir, path string) (dirfd.Path, error) {
+	absoluteDir, dirErr := filepath.Abs(dir)
+	absolute, fileErr := filepath.Abs(path)
+	name, err := filepath.Rel(absoluteDir, absolute)
+	if errors.Join(dirErr, fileErr, err) != nil || !filepath.IsLocal(name) {
+		return dirfd.ByName(path), nil
+	}
+	if err := storage.MakeDir(dir); err != nil {
+		return dirfd.Path{}, err
+	}
+	root, err := dirfd.Open(dir)
+	if err != nil {
+		return dirfd.Path{}, err
+	}
+	return root.Path().Join(name), nil
+}
+
 // logFile reopens its path when the file has been renamed or removed, because logrotate's configuration for Redis sends
 // no signal. It keeps the old file if the new one cannot be opened.
 type logFile struct {
-	path string
+	path dirfd.Path
 	mu   sync.Mutex // guards file
 	file *os.File
 }
 
 func (l *logFile) open() error {
-	f, err := os.OpenFile(l.path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
+	f, err := l.path.OpenFile(os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}
@@ -80,9 +98,7 @@ func (l *logFile) open() error {
 func (l *logFile) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	named, err1 := os.Stat(l.path)
-	own, err2 := l.file.Stat()
-	if err1 != nil || err2 != nil || !os.SameFile(named, own) {
+	if !l.path.Is(l.file) {
 		_ = l.open()
 	}
 	return l.file.Write(p)

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -70,9 +72,9 @@ func AwaitAdmin(ctx context.Context, dir string) error {
 
 // watchAdminFile executes the requests of "redoubt reset-admin".
 func (s *server) watchAdminFile(ctx context.Context) {
-	path := filepath.Join(s.dir.Path(), adminFileName)
+	path := s.dir.File(adminFileName)
 	for tick.Wait(ctx, adminFilePeriod) {
-		info, err := os.Lstat(path)
+		info, err := path.Lstat()
 		if err != nil {
 			continue
 		}
@@ -84,11 +86,16 @@ func (s *server) watchAdminFile(ctx context.Context) {
 	}
 }
 
-func (s *server) consumeAdminFile(ctx context.Context, path string, info fs.FileInfo) (name string, err error) {
-	if !info.Mode().IsRegular() || info.Size() > adminFileBytesMax {
+func (s *server) consumeAdminFile(ctx context.Context, path dirfd.Path, info dirfd.Info) (name string, err error) {
+	if !info.IsRegular || info.Size > adminFileBytesMax {
 		return "", fmt.Errorf("%s was not written by redoubt reset-admin: remove it", path)
 	}
-	text, err := os.ReadFile(path)
+	f, err := path.Open()
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(f)
 	if err != nil {
 		return "", err
 	}
@@ -96,5 +103,5 @@ func (s *server) consumeAdminFile(ctx context.Context, path string, info fs.File
 	if err := s.resp.MakeAdministrator(ctx, name, hash); err != nil {
 		return "", err
 	}
-	return name, os.Remove(path)
+	return name, path.Remove()
 }
