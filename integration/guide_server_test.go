@@ -106,6 +106,11 @@ func (s *guideServer) run(command string) string {
 		s.supervised = true
 		s.start()
 		return ""
+	case command == "sudo systemctl restart redoubt":
+		terminate(s.node.Process, s.exited)
+		s.node = nil
+		s.start()
+		return ""
 	case command == "sudo systemctl kill --signal=KILL redoubt":
 		_ = s.node.Process.Kill() // fails if it has ended
 		<-s.exited

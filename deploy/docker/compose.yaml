@@ -22,26 +22,27 @@ x-node: &node
     REDOUBT_MASTERAUTH: ${REDOUBT_PASSWORD}
     REDOUBT_PASSWORD: ${REDOUBT_PASSWORD}
 
+# With bootstrap-expect, the nodes begin a cluster only when all three are empty. One that has lost its volume joins.
 services:
   n1:
     <<: *node
     hostname: n1
     command: [server, --node-id, n1, --data-dir, /data, --bind, "*", --raft-addr, "0.0.0.0:7379", --raft-advertise, "n1:7379",
-      --bootstrap, --join, "n2:6379,n3:6379"]
+      --bootstrap-expect, "3", --join, "n1:6379,n2:6379,n3:6379"]
     ports: ["127.0.0.1:6379:6379"]
     volumes: ["n1:/data"]
   n2:
     <<: *node
     hostname: n2
     command: [server, --node-id, n2, --data-dir, /data, --bind, "*", --raft-addr, "0.0.0.0:7379", --raft-advertise, "n2:7379",
-      --join, "n1:6379,n3:6379"]
+      --bootstrap-expect, "3", --join, "n1:6379,n2:6379,n3:6379"]
     ports: ["127.0.0.1:6380:6379"]
     volumes: ["n2:/data"]
   n3:
     <<: *node
     hostname: n3
     command: [server, --node-id, n3, --data-dir, /data, --bind, "*", --raft-addr, "0.0.0.0:7379", --raft-advertise, "n3:7379",
-      --join, "n1:6379,n2:6379"]
+      --bootstrap-expect, "3", --join, "n1:6379,n2:6379,n3:6379"]
     ports: ["127.0.0.1:6381:6379"]
     volumes: ["n3:/data"]
 

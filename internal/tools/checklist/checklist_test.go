@@ -85,6 +85,8 @@ func TestItems(t *testing.T) {
 		{"settings=failed", func() { n.settings["raft-profile"] = "wan" }},
 		{"settings=failed", func() { sh.status.Differences = []cluster.SettingDifference{{Name: "requirepass"}} }},
 		{"settings=failed", func() { n.IgnoredSettings = []string{"aclfile"} }},
+		{"bootstrap=warning", func() { n.settings["bootstrap"] = "yes" }},
+		{"bootstrap=warning", func() { n.settings["bootstrap-force"] = "yes" }},
 		{"durability=failed", func() { n.LogSync = "everysec" }},
 		{"durability=failed", func() { n.LogSync = "memory" }},
 		{"durability=unknown", func() { n.LogSync = "" }},

@@ -28,6 +28,7 @@ var items = []item{
 	{"zones", "the loss of any one zone stops no write", checkZones},
 	{"version", "all nodes run one version, and its upgrade is final", checkVersion},
 	{"settings", "the nodes agree in the settings that must be the same", eachShard(checkSettings)},
+	{"bootstrap", "no node would begin an empty cluster if it lost its data", eachNode(toldSettings, checkBootstrap)},
 	{"durability", "every node syncs a write to a disk before it counts", eachNode(answered, checkDurability)},
 	{"consistency", "the leader's reads are current, and the nodes compare their data", eachNode(toldSettings, checkConsistency)},
 	{"memory", "the data have a limit and are below 90 % of it", eachNode(toldInfo, checkMemory)},
@@ -215,6 +216,16 @@ func checkSettings(s *shard, f *findings) {
 		for _, text := range n.IgnoredSettings {
 			f.add(Failed, "%s", text)
 		}
+	}
+}
+
+func checkBootstrap(n *node, f *findings) {
+	if n.settings["bootstrap"] == "yes" {
+		f.add(Warning, "with bootstrap, it begins an empty cluster if it starts without its data while the others are down; "+
+			"replace bootstrap by join with the other nodes' addresses, and restart it")
+	}
+	if n.settings["bootstrap-force"] == "yes" {
+		f.add(Warning, "with bootstrap-force, it may begin an empty cluster even while this one calls it; remove that, and restart it")
 	}
 }
 

@@ -126,7 +126,7 @@ func (n *node) ask(ctx context.Context, a *clusterclient.Admin) {
 // ownSettings are those that the items read, beside sharedSettings. CONFIG GET * would bring the passwords too.
 var ownSettings = []string{
 	"port", "tls-auth-clients", "node-allow-insecure", "http-port", "http-bind", "http-tls", "enable-debug-command",
-	"standalone-port", "read-consistency", "compare-interval",
+	"standalone-port", "read-consistency", "compare-interval", "bootstrap", "bootstrap-force",
 }
 
 // sharedSettings returns the settings that must be the same on all nodes of a shard, without the secret ones.
