@@ -39,7 +39,8 @@ func planRemoval(st *cluster.ClusterStatus, id string) (*Removal, error) {
 	if !found {
 		return nil, fmt.Errorf("no such node: %s", id)
 	}
-	r, serving := &Removal{Node: id, Leads: id == st.LeaderID}, 0
+	r := &Removal{Node: id, Leads: id == st.LeaderID}
+	var serving, votes int
 	for _, m := range st.Members {
 		if !m.Voter || m.ID == id {
 			continue
@@ -48,12 +49,15 @@ func planRemoval(st *cluster.ClusterStatus, id string) (*Removal, error) {
 		if m.State != cluster.StateUnreachable {
 			r.Reachable++
 		}
+		if m.CanVote() {
+			votes++
+		}
 		if !m.Witness {
 			serving++
 		}
 	}
 	r.Quorum = r.Voters/2 + 1
-	r.CanLose = max(0, r.Reachable-r.Quorum)
+	r.CanLose = max(0, votes-r.Quorum)
 	switch {
 	case !leaving.Voter: // The majority stays what it is.
 	case r.Voters == 0:
