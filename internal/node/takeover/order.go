@@ -73,6 +73,10 @@ func (o *Order) Execute(opts storage.Options, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
+	table, _ := d.LoadShards() // A damaged table leaves only the log to tell that this is a shard.
+	if entries, err = clusterclient.FenceRecovery(entries, table); err != nil {
+		return err
+	}
 	return d.Recover(o.To, term, entries)
 }
 
