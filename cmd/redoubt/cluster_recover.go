@@ -145,6 +145,9 @@ func runRecovery(ctx context.Context, p *recovery.Plan, o recovery.Options, ui *
 		ui.Printf("Nothing was changed by this command: the cluster has got a leader in the meantime.")
 	}
 	ui.Printf("%s leads the cluster %s", clusteradmin.NodeName(p.Shard, terminal.Sanitize(p.Leader)), p.ClusterID)
+	if p.AwaitsServer {
+		ui.Printf("It is a witness, so clients are served once another node has joined it.")
+	}
 	return nil
 }
 

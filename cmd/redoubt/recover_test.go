@@ -52,6 +52,62 @@ func TestRecover(t *testing.T) {
 	}
 }
 
+// A member that is put back from a copy answers, but has no vote, so with a third one lost no majority is left.
+func TestRecoverBesideOldCopy(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3)
+	n1, n2 := nodes[0], nodes[1]
+	n1.awaitReply("OK", "SET", "k", "v")
+	nodes[2].signal(syscall.SIGKILL)
+	n2.signal(syscall.SIGKILL)
+	n2.start(t, "--old-copy", "--join", n1.resp+","+nodes[2].resp)
+	awaitRecoverable(t, n1)
+	n1.stop()
+	testenv.Contains(t, runCluster(t, "recover", n1.dir, "--dry-run"), "but cannot vote")
+	n1.start(t)
+	awaitRecoverable(t, n1)
+	runCluster(t, "recover", "--addr", n1.resp, "--yes")
+	n1.awaitCluster("both vote", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 && len(st.Members) == 2 })
+	n2.awaitReply("v", "GET", "k")
+}
+
+// An old copy that has the most must not go on waiting for the lost members.
+func TestRecoverFromOldCopy(t *testing.T) {
+	testenv.FullOnly(t, "TestRecoverBesideOldCopy")
+	t.Parallel()
+	nodes := startCluster(t, 2)
+	n1, n2 := nodes[0], nodes[1]
+	n1.awaitReply("OK", "SET", "k", "v")
+	n1.signal(syscall.SIGKILL)
+	n2.signal(syscall.SIGKILL)
+	n2.start(t, "--old-copy", "--join", n1.resp)
+	runCluster(t, "recover", "--addr", n2.resp, "--yes", "--patience", "30s")
+	n2.awaitReply("v", "GET", "k")
+}
+
+func TestRecoverFromWitness(t *testing.T) {
+	testenv.FullOnly(t, "TestDecideWithoutZone")
+	t.Parallel()
+	n1 := startCluster(t, 1)[0]
+	witness := newNode(t, "w").start(t, "--witness", "--join", n1.resp)
+	n1.awaitCluster("the witness votes", func(st *cluster.ClusterStatus) bool { return voters(st) == 2 })
+	n1.awaitReply("OK", "SET", "k", "v")
+	n1.signal(syscall.SIGKILL)
+	awaitRecoverable(t, witness)
+	testenv.Contains(t, runCluster(t, "recover", "--addr", witness.resp, "--yes"), "w leads the cluster", "It is a witness")
+	n2 := newNode(t, "n2").start(t, "--join", witness.resp)
+	n2.awaitReply("OK", "SET", "other", "v")
+	n2.awaitReply("v", "GET", "k")
+}
+
+func awaitRecoverable(t *testing.T, n *node) {
+	t.Helper()
+	n.await("recover has a plan", func() bool {
+		_, _, code := run(t, "cluster", "recover", "--addr", n.resp, "--dry-run")
+		return code == 0
+	})
+}
+
 // TestRecoverRunningNodes loses one of two voters, and recovers the other one and a standby by several commands at once.
 func TestRecoverRunningNodes(t *testing.T) {
 	t.Parallel()

@@ -83,12 +83,12 @@ func refuseClients(cfg *config.Config, log *slog.Logger, want uint64) (end func(
 	return r.Close
 }
 
-// reexec execs the program with the same arguments and process id. That discards everything of the failed node,
-// including stuck goroutines. It returns only on failure.
-func reexec() error {
+// reexec execs the program with the same process id, and the same arguments followed by more. That discards everything
+// of the failed node, including stuck goroutines. It returns only on failure.
+func reexec(more ...string) error {
 	exe, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	return syscall.Exec(exe, os.Args, os.Environ())
+	return syscall.Exec(exe, append(os.Args, more...), os.Environ())
 }

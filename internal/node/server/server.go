@@ -72,6 +72,8 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	switch err = p.serve(); {
 	case storage.IsDiskFull(err):
 		return awaitDiskSpace(cfg, logs, signals, err)
+	case errors.Is(err, errOldCopyTookOver):
+		return fmt.Errorf("%w, but could not: %w", err, reexec("--old-copy=no"))
 	case errors.Is(err, ErrRestart):
 		return fmt.Errorf("%w, but could not: %w", err, reexec())
 	}

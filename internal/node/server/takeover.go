@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
@@ -15,6 +16,10 @@ func (s *server) takeoverOp(op string, args []string) error {
 	}
 	return err
 }
+
+// errOldCopyTookOver restarts a survivor without old-copy. With that setting a sole voter waits for the other nodes in
+// join, which the operator has just given up.
+var errOldCopyTookOver = fmt.Errorf("%w without old-copy", ErrRestart)
 
 // restartFor stops the node, executes an order, and returns ErrRestart. After a failed order the node starts all the
 // same, because its data may be the only copy.
@@ -31,6 +36,8 @@ func (s *server) restartFor(order *takeover.Order) error {
 	}
 	if err != nil {
 		s.log.Error("the recovery of this node has failed", "err", err)
+	} else if order.Survivor == id.NodeID && s.cfg.Bool("old-copy") {
+		return errOldCopyTookOver
 	}
 	return ErrRestart
 }

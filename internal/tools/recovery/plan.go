@@ -46,6 +46,8 @@ type Plan struct {
 	LastMillis int64  `json:"last_time_ms,omitempty"`
 	// Leader is set once the recovery is done.
 	Leader string `json:"leader,omitempty"`
+	// AwaitsServer is then set if only witnesses are left, so that no client is served until another node has joined.
+	AwaitsServer bool `json:"awaits_server,omitempty"`
 	// Overtaken is set if another recovery came first, so that this one has changed nothing.
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Unrecoverable says why the zone cannot take over this shard, and Intact is set if it has outlived the lost site.
@@ -70,6 +72,8 @@ type Member struct {
 	Voter    bool            `json:"voter"`
 	RespAddr string          `json:"resp_addr"`
 	Log      *cluster.LogEnd `json:"log,omitempty"`
+	// CanVote is set if it answers and counts toward a majority.
+	CanVote bool `json:"can_vote"`
 
 	witness bool
 	older   bool // its version knows no ballots
@@ -89,7 +93,26 @@ func PlanZone(ctx context.Context, a *clusterclient.Admin, o Options) ([]*Plan, 
 	if err != nil {
 		return nil, err
 	}
-	plans := c.plans(a)
+	plans, err := examineAll(ctx, c.plans(a), o)
+	if err != nil || c.cluster != "" || !plans[0].TakesOver() {
+		return plans, err
+	}
+	// The nodes know of no other shard, but they may all have been away since before the first was added.
+	tick.Sleep(ctx, reminderTime)
+	if c, err = takeCensus(ctx, a); err != nil {
+		return nil, err
+	}
+	if c.cluster != "" {
+		return examineAll(ctx, c.plans(a), o)
+	}
+	return plans, c.checkHeard(plans[0].Members)
+}
+
+// reminderTime is how long the nodes of other shards may take to tell a node that it is a shard's, after they have lost
+// their leaders or it has started (cluster/shard/remind.go).
+const reminderTime = 2 * time.Second
+
+func examineAll(ctx context.Context, plans []*Plan, o Options) ([]*Plan, error) {
 	errs := make([]error, len(plans))
 	var examined sync.WaitGroup
 	for i, p := range plans {
@@ -186,6 +209,13 @@ func (v views) of(clusterID, id string) (addr string, _ *cluster.ClusterStatus) 
 	return "", nil
 }
 
+// canVote judges a member by what it says of itself. Whether it is a voter goes by the newest configuration instead,
+// which the member may not have yet.
+func canVote(self cluster.MemberStatus, voter bool) bool {
+	self.Voter = voter
+	return self.CanVote()
+}
+
 func own(st *cluster.ClusterStatus) cluster.MemberStatus {
 	m, _ := st.Member(st.NodeID)
 	return m
@@ -274,7 +304,7 @@ func (p *Plan) decide(v views, zone string) error {
 		if err != nil {
 			return err
 		}
-		if member.Voter && member.Log != nil {
+		if member.CanVote {
 			voters = append(voters, m.ID)
 		}
 		p.Members = append(p.Members, member)
@@ -303,6 +333,7 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 		return member, fmt.Errorf("node %s %w", m.ID, errRecentLeader)
 	}
 	member.Zone, member.RespAddr, member.Log, member.older = self.Zone, addr, self.Log, !knowsBallots(self)
+	member.CanVote = canVote(self, m.Voter)
 	return member, nil
 }
 
@@ -311,17 +342,19 @@ func errOlder(id string) error {
 		"stop it, and run redoubt cluster recover on its data directory", id)
 }
 
+// chooseSurvivor takes the member that has the most. That may be a witness, which has the data like any other node and
+// leads until one has joined that serves clients.
 func (p *Plan) chooseSurvivor(zone string) error {
-	if !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }) {
-		if zone == "" {
-			return errors.New("no member answers that could serve clients")
-		}
-		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients", zone)}
-	}
 	best := slices.MaxFunc(p.Members, func(a, b Member) int {
 		return cmp.Or(compareLogs(a.Log, b.Log), cmp.Compare(a.suitsToLead(zone), b.suitsToLead(zone)))
 	})
-	if zone == "" && best.older {
+	switch {
+	case best.Log == nil:
+		return errUnrecoverable{errors.New("no member answers")}
+	case zone != "" && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.servesIn(zone) }):
+		return errUnrecoverable{fmt.Errorf("no node of zone %s answers that could serve clients; node %s has the data, "+
+			"so run redoubt cluster recover --addr %s without --zone", zone, best.ID, best.RespAddr)}
+	case zone == "" && best.older:
 		return errOlder(best.ID)
 	}
 	p.Survivor, p.LastIndex, p.LastMillis = best.ID, best.Log.Index, best.Log.TimeMillis
@@ -338,7 +371,7 @@ func (m Member) suitsToLead(zone string) int {
 	switch {
 	case !m.servesIn(zone):
 		return 0
-	case !m.Voter:
+	case !m.CanVote:
 		return 1
 	}
 	return 2

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm"
 )
 
 func TestDecide(t *testing.T) {
@@ -48,6 +49,44 @@ func TestDecide(t *testing.T) {
 		err := p.decide(v, "b")
 		if got := fmt.Sprint("survivor ", p.Survivor, err); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", running, got)
+		}
+	}
+}
+
+// TestDecideWithoutZone has three voters, of which n3 is lost.
+func TestDecideWithoutZone(t *testing.T) {
+	lose := func(m *cluster.MemberStatus) { m.State, m.Log = cluster.StateUnreachable, nil }
+	for name, c := range map[string]struct {
+		change func(n1, n2 *cluster.MemberStatus)
+		want   string
+	}{
+		"both vote":         {func(_, _ *cluster.MemberStatus) {}, "n1 and n2 answer, a majority"},
+		"one has failed":    {func(n1, _ *cluster.MemberStatus) { n1.State = "failed" }, "survivor n2<nil>"},
+		"an old copy":       {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why" }, "survivor n2<nil>"},
+		"it has the most":   {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why"; n1.Log.Index++ }, "survivor n1<nil>"},
+		"a witness is left": {func(n1, n2 *cluster.MemberStatus) { lose(n1); n2.Witness = true }, "survivor n2<nil>"},
+		"a witness votes":   {func(_, n2 *cluster.MemberStatus) { n2.Witness = true }, "a majority"},
+	} {
+		all := cluster.ClusterStatus{ClusterID: "c", Quorum: 2}
+		for _, id := range []string{"n1", "n2", "n3"} {
+			all.Members = append(all.Members, cluster.MemberStatus{
+				ID: id, Voter: true, State: "follower", LastContactMillis: -1, Level: uint32(fsm.LevelServerIDs),
+				Log: &cluster.LogEnd{Term: 2, Index: 9},
+			})
+		}
+		lose(&all.Members[2])
+		c.change(&all.Members[0], &all.Members[1])
+		v := make(views)
+		for _, m := range all.Members {
+			if st := all; m.Log != nil {
+				st.NodeID = m.ID
+				v[m.ID] = &st
+			}
+		}
+		p := new(Plan)
+		err := p.decide(v, "")
+		if got := fmt.Sprintf("survivor %s%v", p.Survivor, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s", name, got)
 		}
 	}
 }

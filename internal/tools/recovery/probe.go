@@ -21,8 +21,10 @@ const probeTimeout = 5 * time.Second
 
 // probeResult is the result of probing a member.
 type probeResult struct {
-	alive       bool   // it runs and, as far as is known, is in this cluster
-	clusterID   string // empty if unknown
+	alive     bool   // it runs and, as far as is known, is in this cluster
+	clusterID string // empty if unknown
+	// status is what a member that is alive says of itself. It is zero if it does not tell, and so hides no vote.
+	status      cluster.MemberStatus
 	term, index uint64
 	text        string
 	promisesAt  string // its client address, if its version makes promises to recoveries
@@ -46,7 +48,7 @@ func probeMembers(ctx context.Context, a *clusterclient.Admin, s *Survivor) {
 
 // checkSafety records a problem if the recovery would split the cluster or abandon data that another member has.
 func (s *Survivor) checkSafety(found []probeResult) {
-	var alive []string
+	var votes []string
 	for i, p := range found {
 		m := &s.Members[i]
 		if m.ID == s.NodeID {
@@ -66,8 +68,8 @@ func (s *Survivor) checkSafety(found []probeResult) {
 		case p.alive && p.term > s.Term, p.alive && p.index > s.LastIndex:
 			s.addProblem("%s has more than this directory (term %d, last entry %d): recover from its directory", m.ID, p.term, p.index)
 		}
-		if p.alive && m.Voter {
-			alive = append(alive, m.ID)
+		if p.alive && canVote(p.status, m.Voter) {
+			votes = append(votes, m.ID)
 		}
 	}
 	quorum := s.voters()/2 + 1
@@ -78,10 +80,10 @@ func (s *Survivor) checkSafety(found []probeResult) {
 		// The node could start by itself, but its directory may be an old copy, and only a recovery fences it.
 	case s.voters() == 1 && len(s.Members) == 1 && !s.interrupted:
 		s.addProblem("node %s is the only node of its cluster and needs no recovery; just start it", s.NodeID)
-	case len(alive) >= quorum:
-		s.addProblem("%s answer, a majority of the %d voters: the cluster is not lost; start this node", strings.Join(alive, " and "), s.voters())
-	case s.self.Suffrage == raft.Voter && len(alive)+1 >= quorum:
-		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(alive, " and "), s.voters())
+	case len(votes) >= quorum:
+		s.addProblem("%s answer, a majority of the %d voters: the cluster is not lost; start this node", strings.Join(votes, " and "), s.voters())
+	case canVote(cluster.MemberStatus{OldCopy: s.oldCopy}, s.self.Suffrage == raft.Voter) && len(votes)+1 >= quorum:
+		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(votes, " and "), s.voters())
 	}
 }
 
@@ -119,7 +121,7 @@ func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clus
 	case st.ClusterID != clusterID && !cluster.Supersedes(clusterID, st.ClusterID):
 		return probeResult{clusterID: st.ClusterID, text: "running in cluster " + st.ClusterID}, true
 	}
-	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term}
+	p = probeResult{alive: true, clusterID: st.ClusterID, term: st.Term, status: own(st)}
 	if knowsBallots(own(st)) {
 		p.promisesAt = addr
 	}
@@ -127,5 +129,8 @@ func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clus
 		p.index, _ = strconv.ParseUint(info["raft_last_index"], 10, 64)
 	}
 	p.text = fmt.Sprintf("running, term %d, last entry %d", p.term, p.index)
+	if p.status.Voter && !p.status.CanVote() {
+		p.text += ", but cannot vote"
+	}
 	return p, true
 }

@@ -177,7 +177,12 @@ func (p *Plan) awaitVoters(ctx context.Context, o Options, ui *terminal.UI) (lea
 	if err != nil {
 		return "", err
 	}
+	serves := func(m cluster.MemberStatus) bool { return !m.Witness }
+	p.AwaitsServer = !slices.ContainsFunc(st.Members, serves)
 	i := slices.IndexFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Voter && m.Standby })
+	if i < 0 && !slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Voter && serves(m) }) {
+		i = slices.IndexFunc(st.Members, serves) // A witness has taken over, and only a standby can relieve it.
+	}
 	switch {
 	case i < 0 || p.Overtaken:
 		return st.LeaderID, nil
@@ -189,8 +194,8 @@ func (p *Plan) awaitVoters(ctx context.Context, o Options, ui *terminal.UI) (lea
 	})
 }
 
-// settleStandby takes the vote from a standby that has taken over, or ends its being a standby if no other node can
-// lead. It returns the leader.
+// settleStandby makes a standby an ordinary voter if no other node can lead, and otherwise takes away the vote that it
+// has got by taking over. It returns the leader.
 func (p *Plan) settleStandby(ctx context.Context, st *cluster.ClusterStatus, id string) (leader string, _ error) {
 	op := cluster.OpPromote
 	if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return !m.Standby && !m.Witness && !m.Drained }) {

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -125,6 +126,16 @@ func (c *census) logEnd(addr string) *slots.LogEnd {
 		return nil
 	}
 	return c.logEnds[addr]
+}
+
+// checkHeard fails if a member runs and has not listed the shards, because it may be the only one that knows of any.
+func (c *census) checkHeard(members []Member) error {
+	for _, m := range members {
+		if _, heard := c.logEnds[m.RespAddr]; m.Log != nil && !heard {
+			return fmt.Errorf("node %s runs, but has not said which shards it knows: run the command again", m.ID)
+		}
+	}
+	return nil
 }
 
 // plans returns a plan for each shard, yet to be examined.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -28,6 +29,16 @@ func TestJudge(t *testing.T) {
 		if p := plans[1]; (err != nil) != c.fails || (p.Unrecoverable != "") != c.unrecoverable || p.Intact != c.isIntact {
 			t.Errorf("case %d: %v, %+v", i, err, p)
 		}
+	}
+}
+
+func TestEveryMemberMustListItsShards(t *testing.T) {
+	c := &census{logEnds: map[string]*slots.LogEnd{"heard:1": nil}}
+	members := []Member{{ID: "b1", RespAddr: "heard:1", Log: new(cluster.LogEnd)}, {ID: "b2", RespAddr: "silent:1"}}
+	testenv.Must(t, c.checkHeard(members))
+	members[1].Log = new(cluster.LogEnd)
+	if c.checkHeard(members) == nil {
+		t.Error("b2 runs, and was passed over")
 	}
 }
 

@@ -44,6 +44,7 @@ type Survivor struct {
 	Problems    []string     `json:"problems"`
 	self        *raft.Server // this node in the configuration, or nil if it is not a member
 	interrupted bool         // an earlier recovery did not finish
+	oldCopy     string       // see cluster.NodeStatus
 	book        cluster.BookState
 	running     []participant // the other members that answer, and can promise themselves to this recovery
 	admin       *clusterclient.Admin
@@ -101,6 +102,12 @@ func (s *Survivor) read(v *storage.View) error {
 	}
 	if err := v.Book(&s.book); err != nil && !errors.Is(err, storage.ErrDamaged) {
 		return err // Only a damaged address book is tolerated.
+	}
+	var progress struct {
+		Behind string `json:"behind"`
+	}
+	if v.Progress(&progress) == nil { // The node itself does without a damaged file, too.
+		s.oldCopy = progress.Behind
 	}
 	snaps, err := v.Snapshots()
 	if err != nil {
@@ -202,6 +209,10 @@ func (s *Survivor) Recover(ctx context.Context, force bool) (clusterID string, e
 	s.self.ID = d.Identity().RaftID() // The configuration may name its former self.
 	entries, err := cluster.RecoveryEntries(s.LastIndex, t.Term, max(now.UnixMilli(), s.LastStamp), t.To, *s.self)
 	if err != nil {
+		return "", err
+	}
+	table, _ := d.LoadShards() // A damaged table leaves only the log to tell that this is a shard.
+	if entries, err = clusterclient.FenceRecovery(entries, table); err != nil {
 		return "", err
 	}
 	return t.To, d.Recover(t.To, t.Term, entries)
