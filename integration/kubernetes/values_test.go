@@ -101,16 +101,64 @@ func TestNumbers(t *testing.T) {
 func TestFailedInstallIsCorrected(t *testing.T) {
 	r := newRelease(t)
 	r.helmFails("INSTALLATION FAILED", "install db "+chart+" --wait --timeout 5s --set storage.className=none,image.tag=missing")
+	r.kubectl("wait --for=create pvc/data-db-0 pvc/data-db-1 pvc/data-db-2 --timeout=" + awaitLimit.String())
+
+	// No hook deletes the claims of the wrong class, since they could be bound by the time that it runs.
+	pending := r.claimIDs()
+	deleteSet, deleteClaims := "delete statefulset db --cascade=foreground", "delete pvc data-db-0 data-db-1 data-db-2"
+	r.refused(deleteSet, "storage.size=5Gi")
+	r.refused(deleteClaims, "storage.className=zonal", "force=true")
+	if now := r.claimIDs(); now != pending {
+		t.Errorf("the pending claims were %s, and are %s", pending, now)
+	}
+	r.kubectl(deleteSet)
+	r.kubectl(deleteClaims)
 	r.helm(upgradeLine + " --set storage.className=zonal,force=true")
 	r.kubectl("wait --for=create pvc/data-db-0 pvc/data-db-1 pvc/data-db-2 --timeout=" + awaitLimit.String())
 	r.kubectl("wait --for=jsonpath={.status.phase}=Bound pvc --all --timeout=" + awaitLimit.String())
-	claims := r.kubectl("get pvc -o jsonpath={..metadata.uid}")
+	claims := r.claimIDs()
+	const policy = `{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenDeleted":%q}}}`
+	r.kubectl("patch statefulset db -p", fmt.Sprintf(policy, "Delete"))
+	r.refused("whose claims would go with it", "image.tag=1")
+	r.kubectl("patch statefulset db -p", fmt.Sprintf(policy, "Retain"))
+	r.await("the claims have no owner", func() error {
+		owners := r.kubectl("get pvc -o jsonpath={..metadata.ownerReferences}")
+		return expect(owners == "", "they have %s", owners)
+	})
 	r.helm(upgradeLine + " --wait --set image.tag=1,storage.size=5Gi")
 	r.awaitHealthy(3)
-	if now := r.kubectl("get pvc -o jsonpath={..metadata.uid}"); now != claims {
+	if now := r.claimIDs(); now != claims {
 		t.Errorf("the bound claims were %s, and are %s", claims, now)
 	}
 	r.helm("test db")
+}
+
+func (r *release) claimIDs() string {
+	r.Helper()
+	return r.kubectl("get pvc -o jsonpath={..metadata.uid}")
+}
+
+// A shard that is no member may have been written to, and while it is down nobody can tell.
+func TestSilentShardKeepsItsClaims(t *testing.T) {
+	r := newRelease(t)
+	r.install("nodes=1")
+	r.awaitHealthy(1)
+	for _, host := range r.hosts {
+		r.cordon(host, true)
+	}
+	r.helm(upgradeLine + " --no-hooks --set shards=2")
+	r.kubectl("delete job --all --cascade=foreground") // It would add the shard.
+	for _, host := range r.hosts {
+		r.cordon(host, false)
+	}
+	r.awaitOK("db-shard2-0", "SET", "stray", "v")
+	claims := r.claimIDs()
+	r.kubectl("scale statefulset db-shard2 --replicas=0")
+	r.kubectl("wait --for=delete pod/db-shard2-0 --timeout=" + awaitLimit.String())
+	r.upgrade("shards=1")
+	if now := r.claimIDs(); now != claims {
+		t.Errorf("the claims were %s, and are %s", claims, now)
+	}
 }
 
 // An application has two clusters, beside a Service of its own with the release's name.

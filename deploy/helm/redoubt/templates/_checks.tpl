@@ -82,20 +82,35 @@ creates it again on the same claims.
     {{- fail (printf "the storage of a StatefulSet cannot change. Resize its claims, run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and repeat this upgrade" $namespace $name) }}
   {{- end }}
 
-  {{- /* Claims of a wrong class never get a volume. They go only if none has one, and first of all, before that can change. */}}
+  {{- /*
+  Claims of a wrong class or size never get a volume, and would keep the new pods pending too. No hook may delete them:
+  it runs some time after this look, when they may be bound and hold writes.
+  */}}
   {{- $unbound := list }}{{ $bound := false }}
   {{- if $otherStorage }}
     {{- range (lookup "v1" "PersistentVolumeClaim" $namespace "").items }}
       {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}
-        {{- $unbound = append $unbound . }}{{ $bound = or $bound (not (empty .spec.volumeName)) }}
+        {{- $unbound = append $unbound .metadata.name }}{{ $bound = or $bound (not (empty .spec.volumeName)) }}
       {{- end }}
     {{- end }}
   {{- end }}
   {{- if and $unbound (not $bound) }}
-    {{- include "redoubt.deletedStatefulSet" (list -2 $name) }}
-    {{- range $unbound }}{{ include "redoubt.deletedClaim" (list -1 .) }}{{ end }}
-  {{- else if and (not $ready) (or $otherStorage (and $live.spec.replicas (or $otherPods $halfway))) }}
+    {{- include "redoubt.checkKeepsClaims" $live }}
+    {{- $claimNames := join " " $unbound }}{{ $kubectl := print "kubectl -n " $namespace }}
+    {{- fail (printf "the storage of a StatefulSet cannot change, and this chart does not delete its claims. Run \"%s delete statefulset %s --cascade=foreground\". If \"%s get pvc %s\" then shows all as Pending, they hold no data: run \"%s delete pvc %s\". Then repeat this upgrade" $kubectl $name $kubectl $claimNames $kubectl $claimNames) }}
+  {{- end }}
+
+  {{- $stuck := and $live.spec.replicas (or $otherPods $halfway) }}
+  {{- if and (not $ready) (or $otherStorage $stuck) }}
+    {{- include "redoubt.checkKeepsClaims" $live }}
     {{- include "redoubt.deletedStatefulSet" (list 2 $name) }}
   {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Refuses to delete a StatefulSet, given as it is installed, that somebody has set to take its claims with it. */ -}}
+{{- define "redoubt.checkKeepsClaims" -}}
+{{- if eq (dig "spec" "persistentVolumeClaimRetentionPolicy" "whenDeleted" "" .) "Delete" }}
+  {{- fail (printf "this upgrade deletes the StatefulSet %s, whose claims would go with it. Set its persistentVolumeClaimRetentionPolicy.whenDeleted to Retain, and repeat this upgrade" .metadata.name) }}
 {{- end }}
 {{- end }}

@@ -4,12 +4,20 @@ that delete the shards' objects. So an upgrade without hooks deletes nothing.
 */ -}}
 {{- $namespace := .Release.Namespace }}
 {{- $surplus := dict }}{{/* the names of the StatefulSets by their component label */}}
+{{- $running := list }}{{/* the names of those that have a node that runs */}}
 {{- range (lookup "apps/v1" "StatefulSet" $namespace "").items }}
   {{- $labels := .metadata.labels | default dict }}
   {{- $component := get $labels "app.kubernetes.io/component" }}
   {{- if and (eq (get $labels "app.kubernetes.io/name") "redoubt-shard") (eq (get $labels "app.kubernetes.io/instance") (include "redoubt.instance" $)) }}
     {{- if gt (trimPrefix "shard" $component | int) (include "redoubt.shards" $ | int) }}
       {{- $_ := set $surplus $component .metadata.name }}
+      {{- $name := .metadata.name }}
+      {{- range until (int .spec.replicas) }}
+        {{- range dig "status" "containerStatuses" list (lookup "v1" "Pod" $namespace (printf "%s-%d" $name .)) }}
+          {{- if hasKey (.state | default dict) "running" }}{{ $running = append $running $name | uniq }}{{ end }}
+        {{- end }}
+      {{- end }}
+      {{- if not (has $name $running) }}{{ include "redoubt.checkKeepsClaims" . }}{{ end }}
     {{- end }}
   {{- end }}
 {{- end }}
@@ -52,9 +60,12 @@ spec: {clusterIP: None}
 spec: {podSelector: {matchLabels: {redoubt/deleted: {{ . }}}}}
   {{- end }}
 {{- end }}
-{{- /* The volumes hold no keys by then, and a removed shard's cannot serve a new one. */}}
+{{- /*
+The Job has seen that the volumes hold no keys, and a removed shard's cannot serve a new one. But it lets a shard pass
+that is no member and does not answer, so the claims of one that does not run stay.
+*/}}
 {{- range $claim := (lookup "v1" "PersistentVolumeClaim" $namespace "").items }}
-  {{- range $names }}
+  {{- range $running }}
     {{- if regexMatch (printf "^data-%s-[0-9]+$" .) $claim.metadata.name }}
       {{- include "redoubt.deletedClaim" (list 3 $claim) }}
     {{- end }}
