@@ -48,6 +48,11 @@ func (n *Node) Status() NodeStatus {
 	if kept := n.cfg.Directory.Kept; kept != nil {
 		st.Kept = kept()
 	}
+	if misplaced := n.cfg.Directory.Misplaced; misplaced != nil {
+		if why := misplaced(); why != nil {
+			st.Misplaced = why.Error()
+		}
+	}
 	if loading := n.cfg.Directory.Loading; loading != nil {
 		st.Loading = st.State == "follower" && loading()
 	}

@@ -71,6 +71,9 @@ type NodeStatus struct {
 	Stuck      *Stuck `json:"stuck,omitempty"`
 	TellsStuck bool   `json:"tells_stuck,omitempty"`
 	Witness    bool   `json:"witness,omitempty"`
+	// Misplaced, if not empty, says why a restart would not find the node's data directory as it is. If the State is
+	// "failed", the node stays alive with its data in memory. Older nodes omit it.
+	Misplaced string `json:"misplaced,omitempty"`
 	// Indexing is set while the node builds its search indexes after its start, so that searches wait or are slow.
 	Indexing bool `json:"indexing,omitempty"`
 	// Conflicts are the current signs that another cluster serves in this one's place.
@@ -137,6 +140,8 @@ type MemberStatus struct {
 	// Stuck is nil unless the node is. NeedsSnapshot is set while the leader no longer has the entries that it lacks.
 	Stuck         *Stuck `json:"stuck,omitempty"`
 	NeedsSnapshot bool   `json:"needs_snapshot,omitempty"`
+	// Misplaced is that of NodeStatus.
+	Misplaced string `json:"misplaced,omitempty"`
 	// Problems explains to an operator why the node is unhealthy.
 	Problems []string `json:"problems,omitempty"`
 	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.

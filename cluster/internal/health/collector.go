@@ -151,7 +151,7 @@ func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool
 		if errors.Is(failures[i], transport.ErrOtherInstance) {
 			m := &out.Members[slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.ID == string(s.ID) })]
 			m.Problems = append(m.Problems, "a node of its name runs on another data directory, which has no vote; if the "+
-				"member's volume is only missing, put it back")
+				"member's volume is only missing, stop that node, mount the volume, and then start the node again")
 		}
 	}
 	return out
@@ -186,6 +186,7 @@ func (c *Collector) buildClusterStatus(
 	out.Quorum = api.CountVoters(servers)/2 + 1
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
 	c.evaluateHealth(&out, answers)
+	evaluateMisplaced(&out, answers)
 	evaluateArchive(&out, answers)
 	evaluateFeeds(&out, answers)
 	evaluateSettings(&out, answers)

@@ -69,6 +69,8 @@ func (s *server) health() adminhttp.Health {
 	up, _ := s.node.LinkUp()
 	stuck := s.node.StuckAlone()
 	switch {
+	case state == "failed" && s.dir.Misplaced() != nil: // A restart would destroy what may be the only copy of the data.
+		h.Waiting = "the node's data directory was swapped, moved or deleted"
 	case state == "failed" || state == "shutdown":
 		h.Failed = "the node has failed: its log says why"
 	case s.stopping.Load():

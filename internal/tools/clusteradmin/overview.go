@@ -114,6 +114,9 @@ func StateText(m cluster.MemberStatus) string {
 	if m.Stuck != nil {
 		s += ",STUCK"
 	}
+	if m.Misplaced != "" {
+		s += ",DIRECTORY MISPLACED"
+	}
 	if m.DiskLow {
 		s += ",disk full"
 	}

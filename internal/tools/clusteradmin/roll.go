@@ -61,6 +61,12 @@ func (r *Restart) Run(ctx context.Context, a *clusterclient.Admin) error {
 
 // rollers returns a roller for each shard that is to be restarted.
 func (r *Restart) rollers(ctx context.Context, a *clusterclient.Admin) (rollers []*roller, err error) {
+	// Nodes that keep their data in memory only have no leader, and the lack of one would invite a restart by hand.
+	if st, err := a.Status(ctx, a.Addr); err == nil {
+		if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" }) {
+			return nil, errors.New("nothing was restarted: " + unhealthyReason(st))
+		}
+	}
 	own, err := a.AwaitLeader(ctx)
 	if err != nil || !own.Sharded && r.OnlyShard == "" {
 		return []*roller{{Restart: r, Admin: a, last: own}}, err
@@ -137,6 +143,9 @@ func rollOrder(st *cluster.ClusterStatus) []string {
 // an upgrade and do not count.
 func unhealthyReason(st *cluster.ClusterStatus) string {
 	for _, m := range st.Members {
+		if m.Misplaced != "" {
+			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), strings.Join(m.Problems, "; "))
+		}
 		serves := m.State == "leader" || m.State == "follower"
 		hasData := !m.Loading && m.Stuck == nil && m.OldCopy == "" && m.Lag <= rollLagMax
 		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()
