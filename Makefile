@@ -183,6 +183,12 @@ sim-nodes: ## whole nodes and their operator: SIM_PERCENT of all kills and pairs
 	GOGC=400 REDOUBT_SIM_PERCENT=$(SIM_PERCENT) REDOUBT_SIM_RUNS=$(SIM_SEEDS) \
 	bin/sim-nodes.test -test.timeout $(SIM_LIMIT) -test.run '^Test(SingleMoves|PairsOfMoves|Sequences)$$'
 
+# The packages whose decisions keep writes safe. For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld
+MUTATED ?= $(addprefix ./cluster/internal/,former membership election rollback readindex)
+.PHONY: mutate
+mutate: ## one-line faults in the MUTATED packages, each of which their short tests must notice
+	$(GO) run ./internal/testkit/mutate -run '$(RUN)' $(MUTATED)
+
 FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
 	REDOUBT_FLIPS=$(FLIPS) $(GO) test -count=1 -v -timeout $(TEST_LIMIT) -run 'BitFlips|Torn' ./cluster/storage

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+func TestSurvivorsAreFound(t *testing.T) {
+	testenv.FullOnly(t, "it links a test binary, and make mutate is no part of make test")
+	var out strings.Builder
+	err := check(&out, "./testdata/example", regexp.MustCompile(""))
+	const want = `example.go:9: survived: held: last <= end => right+1
+example.go:15: survived: first: err => zero
+example.go:20: not reached: sign: n == 0 => false
+example.go:20: not reached: sign: n == 0 => true
+./testdata/example: 9 mutants, 4 killed, 1 explained, 4 unexplained
+`
+	if out.String() != want {
+		t.Errorf("got:\n%swant:\n%s", &out, want)
+	}
+	for _, complaint := range []string{"kill each survivor", "no mutant: held: gone"} {
+		if !strings.Contains(fmt.Sprint(err), complaint) {
+			t.Errorf("%q is not in: %v", complaint, err)
+		}
+	}
+}
+
+func TestSurvivorNeedsAReason(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "survivors.txt")
+	testenv.Must(t, os.WriteFile(path, []byte("# why\nf: a => true\n\nf: b => true\n"), 0o600))
+	if _, err := readSurvivors(path); !strings.Contains(fmt.Sprint(err), "no reason for f: b") {
+		t.Error(err)
+	}
+}
