@@ -13,14 +13,22 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 )
 
-// logOf builds a log from words such as "2a:www.", which is term 2 of leader a: its start, three writes and a tick.
+// logOf builds a log from words such as "2a:www.", which is term 2 of leader a: its start, three writes and a tick. A
+// dash is an entry of Raft's own, and a question mark a tick that is cut short.
 func logOf(text string) (entries []*raft.Log) {
-	kinds := map[rune]fsm.EntryKind{'s': fsm.EntryTermStart, 'w': fsm.EntryCalls, '.': fsm.EntryTick}
+	kinds := map[rune]fsm.EntryKind{'s': fsm.EntryTermStart, 'w': fsm.EntryCalls, '.': fsm.EntryTick, '?': fsm.EntryTick}
 	for _, word := range strings.Fields(text) {
 		for _, kind := range "s" + word[3:] {
 			index := uint64(len(entries) + 1)
 			data := fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: kinds[kind], Seed: uint64(word[1])<<32 | index})
-			entries = append(entries, &raft.Log{Index: index, Term: uint64(word[0] - '0'), Type: raft.LogCommand, Data: data})
+			e := &raft.Log{Index: index, Term: uint64(word[0] - '0'), Type: raft.LogCommand, Data: data}
+			switch kind {
+			case '-':
+				e.Type = raft.LogNoop
+			case '?':
+				e.Data = data[:len(data)-1]
+			}
+			entries = append(entries, e)
 		}
 	}
 	return entries
@@ -38,22 +46,68 @@ func outline(entries []*raft.Log) (marks []rollback.Mark) {
 	return marks
 }
 
+// progressOf returns a Directory.LoadProgress that has the marks.
+func progressOf(saved []rollback.Mark) func(v any) error {
+	return func(v any) error {
+		encoded, _ := json.Marshal(map[string]any{"terms": saved})
+		return json.Unmarshal(encoded, v)
+	}
+}
+
+func committed(index uint64) func(*Directory) { return func(d *Directory) { d.Committed = index } }
+
+// snapshotOf gives a directory a snapshot of a log, and leaves its own entries alone.
+func snapshotOf(text string) func(*Directory) {
+	return func(d *Directory) {
+		entries := logOf(text)
+		last := entries[len(entries)-1]
+		d.SnapshotIndex = last.Index
+		d.SnapshotTerm = last.Term
+		d.LoadProgress = progressOf(outline(entries))
+	}
+}
+
+func both(first, second func(*Directory)) func(*Directory) {
+	return func(d *Directory) {
+		first(d)
+		second(d)
+	}
+}
+
 func TestCheckHeld(t *testing.T) {
 	damage := errors.New("checksum")
 	for name, tc := range map[string]struct {
 		old, cluster string
 		snapshot     bool // the old log is compacted
 		damaged      bool
+		logged       bool // the cluster still has its log
+		forgotten    int  // how many of the cluster's oldest marks are gone
 		edit         func(*Directory)
 		want         string // a part of the reason to keep it
 	}{
 		"a prefix":                      {old: "2a:www", cluster: "2a:wwww 3b:w"},
 		"a snapshot of a prefix":        {old: "2a:www", cluster: "2a:www 3b:w", snapshot: true},
 		"no write at all":               {old: "2x:..", cluster: "2a:w"},
-		"only bookkeeping after a fork": {old: "2a:w 3x:..", cluster: "2a:w 3b:www"},
+		"only bookkeeping after a fork": {old: "2a:w 3x:.-.", cluster: "2a:w 3b:www"},
 		"an overwritten tail":           {old: "2a:www", cluster: "2a:w 3b:w"},
 		"damaged within a known term":   {old: "2a:w", cluster: "2a:ww", damaged: true},
 
+		"the same log":                  {old: "2a:ww", cluster: "2a:ww", logged: true},
+		"a snapshot of the same log":    {old: "2a:ww", cluster: "2a:ww", snapshot: true, logged: true},
+		"the write is in the log":       {old: "2a:ww", cluster: "2a:www", logged: true, forgotten: 2},
+		"a later entry in common":       {old: "2a:w 3b:.", cluster: "2a:w 3b:w", forgotten: 2},
+		"committed to the term's end":   {old: "2a:www", cluster: "2a:w 3b:w", edit: committed(2)},
+		"a committed prefix":            {old: "2a:ww", cluster: "2a:ww 3b:w", edit: func(d *Directory) { d.ClusterID = "old" }},
+		"overwritten in the log":        {old: "2a:ww", cluster: "2a:w 3b:w", logged: true},
+		"a stale log before a snapshot": {old: "1x:ww", cluster: "2a:www", edit: snapshotOf("2a:ww")},
+
+		"one write beyond the term":         {old: "2a:w", cluster: "2a: 3b:w", edit: committed(2), want: "after entry 1"},
+		"another write at the same place":   {old: "2a:w 2x:w", cluster: "2a:w 2b:ww", logged: true, want: "entry 4 differs"},
+		"a snapshot of another history":     {old: "2x:ww", cluster: "2a:ww", snapshot: true, want: "term 2"},
+		"one write after a snapshot":        {old: "2a:ww", cluster: "2a:w 3b:w", edit: both(snapshotOf("2a:w"), committed(3)), want: "after entry 2"},
+		"a snapshot's end and no command":   {old: "2x:w", cluster: "2a:-", snapshot: true, logged: true, want: "term 2"},
+		"damaged after a committed tail":    {old: "2a:w", cluster: "2a:w", damaged: true, edit: committed(3), want: "checksum"},
+		"an entry that cannot be decoded":   {old: "2a:w 3x:?", cluster: "2a:w 3b:w", want: "term 3"},
 		"a higher index of another history": {old: "2a:w 3x:w", cluster: "2a:w 3b:wwwww", want: "term 3"},
 		"a term that the cluster never had": {old: "2a:w 3x:w", cluster: "2a:w 4b:wwwww", want: "term 3"},
 		"a snapshot beyond the term":        {old: "2a:www", cluster: "2a:w 3b:www", snapshot: true, want: "after entry 2"},
@@ -66,14 +120,10 @@ func TestCheckHeld(t *testing.T) {
 	} {
 		old := logOf(tc.old)
 		last := old[len(old)-1]
-		d := Directory{ClusterID: "c", Instance: "retired", Term: last.Term, Committed: 1}
-		var saved []rollback.Mark
+		d := Directory{ClusterID: "c", Instance: "retired", Term: last.Term, Committed: 1, LoadProgress: progressOf(nil)}
 		if tc.snapshot {
-			d.SnapshotIndex, d.SnapshotTerm, saved, old = last.Index, last.Term, outline(old), nil
-		}
-		d.LoadProgress = func(v any) error {
-			encoded, _ := json.Marshal(map[string]any{"terms": saved})
-			return json.Unmarshal(encoded, v)
+			snapshotOf(tc.old)(&d)
+			old = nil
 		}
 		d.Entries = func(each func(*raft.Log)) error {
 			for _, e := range old {
@@ -87,12 +137,27 @@ func TestCheckHeld(t *testing.T) {
 		if tc.edit != nil {
 			tc.edit(&d)
 		}
+		entries := logOf(tc.cluster)
+		markAt := func(index uint64) rollback.Mark {
+			if !tc.logged || index == 0 || index > uint64(len(entries)) {
+				return rollback.Mark{}
+			}
+			return rollback.MarkOf(entries[index-1])
+		}
 		err := CheckHeld(d, Cluster{
-			ID: "c", Marks: outline(logOf(tc.cluster)), MarkAt: func(uint64) rollback.Mark { return rollback.Mark{} },
+			ID: "c", Marks: outline(entries)[tc.forgotten:], MarkAt: markAt,
 			Retired: func(instance string) bool { return instance == "retired" },
 		})
 		if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// A node notes the leader's marks before it installs a snapshot, so its own last entry may follow later ones.
+func TestEndOfTermIsItsHighestMark(t *testing.T) {
+	marks := append(outline(logOf("2a:www")), outline(logOf("2a:w"))...)
+	if end := endOfTerm(marks, 2); end != 4 {
+		t.Errorf("it ends at %d", end)
 	}
 }
