@@ -39,14 +39,18 @@ type reconciler struct {
 	inflight map[string]bool
 }
 
-// Run keeps addresses current, promotes nodes that have caught up, moves leadership off drained nodes and
-// detects this node's removal. It returns when the node closes.
-func (m *Manager) Run() {
-	r := &reconciler{
+func (m *Manager) newReconciler() *reconciler {
+	return &reconciler{
 		Manager: m, caughtUpAt: make(map[string]time.Time), outages: make(map[string]outage),
 		results: make(chan announceResult, announcementsMax), inflight: make(map[string]bool),
 		stamp: m.cfg.Book.SetSelf(m.cfg.Self.ID, m.cfg.Self.RaftAddr, m.cfg.Clock.Now().UnixMilli()),
 	}
+}
+
+// Run keeps addresses current, promotes nodes that have caught up, moves leadership off drained nodes and
+// detects this node's removal. It returns when the node closes.
+func (m *Manager) Run() {
+	r := m.newReconciler()
 	for {
 		r.syncBook()
 		if !m.removed.Load() {
