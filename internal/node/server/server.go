@@ -139,6 +139,10 @@ func (p *process) serve() error {
 
 // endAfter stops a node that cannot go on. Some causes are followed by work on the closed data directory and a restart.
 func (s *server) endAfter(cause error) error {
+	if misplaced := s.checkPlace(); misplaced != nil {
+		s.holdData(cause, misplaced)
+		return nil
+	}
 	if order, ok := errors.AsType[*takeover.Order](cause); ok {
 		return s.restartFor(order)
 	}

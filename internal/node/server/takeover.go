@@ -10,6 +10,9 @@ import (
 
 // takeoverOp runs an operation of "redoubt cluster recover" on this running node.
 func (s *server) takeoverOp(op string, args []string) error {
+	if err := s.dir.Misplaced(); err != nil {
+		return fmt.Errorf("this node cannot take part, because it would have to restart: %w", err)
+	}
 	order, err := s.takeover.Admin(s.node, op, args)
 	if order != nil {
 		s.fail(order)
