@@ -146,7 +146,8 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 
 # The levels come first, because they are compiled into the rest.
 .PHONY: rewrite
-rewrite: test-deps ## regenerate the levels of commands, the reference pages, the replies in the scripts and the unreleased level's recording
+rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of commands, the reference pages, the replies in the scripts and the unreleased level's recording
+	$(GO) generate ./fsm
 	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
 	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
 	$(GO) test -vet=off ./cmd/redoubt -run TestCopiesOfTheVersion -rewrite

@@ -20,20 +20,23 @@ type Target struct {
 	OnBlocked func(waiter uint64)
 }
 
-// Batch applies several entries under one acquisition of the lock, from Machine.Begin to End.
-type Batch struct{ m *Machine }
+// machineBatch implements Batch.
+type machineBatch struct{ m *machine }
 
 // Begin locks the machine for applying.
-func (m *Machine) Begin() Batch { m.mu.Lock(); return Batch{m} }
+func (m *machine) Begin() machineBatch {
+	m.mu.Lock()
+	return machineBatch{m}
+}
 
 // End unlocks the machine.
-func (b Batch) End() {
+func (b machineBatch) End() {
 	b.m.publish()
 	b.m.mu.Unlock()
 }
 
 // Skip advances the applied index past an entry that changes nothing here, such as a Raft configuration change.
-func (b Batch) Skip(index uint64) {
+func (b machineBatch) Skip(index uint64) {
 	b.m.core.Index = index
 	b.m.core.Pops.Forget() // A member that has seen a pop may have been removed.
 }
@@ -41,7 +44,7 @@ func (b Batch) Skip(index uint64) {
 // Apply decodes one entry and applies it, unless it is void. Just before that it calls targetsOf, if not nil, to learn
 // who on this node receives the replies. After an error (ErrEntryVersion, ErrEntryCorrupt, ErrLevel) the node must
 // stop.
-func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Target) error {
+func (b machineBatch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Target) error {
 	h, body, err := DecodeEntry(data)
 	if err != nil {
 		return b.m.fail(index, err)
@@ -64,7 +67,7 @@ func (b Batch) Apply(index uint64, data []byte, targetsOf func(EntryHeader) []Ta
 
 // void reports whether an entry must be skipped because it was forwarded in an earlier term. Thanks to this rule, a
 // follower that sees a new term start in the log knows that its unapplied writes will never be applied.
-func (m *Machine) void(h EntryHeader, body []byte) bool {
+func (m *machine) void(h EntryHeader, body []byte) bool {
 	if h.Kind != EntryForwarded {
 		return false
 	}
@@ -72,13 +75,13 @@ func (m *Machine) void(h EntryHeader, body []byte) bool {
 	return err == nil && term != m.cluster.terms[0].Term
 }
 
-func (m *Machine) fail(index uint64, err error) error {
+func (m *machine) fail(index uint64, err error) error {
 	m.failed = true
 	m.exports.Fail(err)
 	return fmt.Errorf("apply index %d: %w", index, err)
 }
 
-func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
+func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
 	m.core.Index = index
 	m.core.Now = max(m.core.Now, h.Time)
 	m.expirePops(h.Kind)
@@ -124,13 +127,13 @@ func (m *Machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 }
 
 // Apply applies one entry in a batch of its own.
-func (m *Machine) Apply(index uint64, data []byte, targets []Target) error {
+func (m *machine) Apply(index uint64, data []byte, targets []Target) error {
 	b := m.Begin()
 	defer b.End()
 	return b.Apply(index, data, func(EntryHeader) []Target { return targets })
 }
 
-func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) error {
+func (m *machine) applyForwarded(body []byte, h EntryHeader, targets []Target) error {
 	_, denyOOM, units, err := SplitForwarded(body)
 	if err != nil {
 		return err
@@ -142,7 +145,7 @@ func (m *Machine) applyForwarded(body []byte, h EntryHeader, targets []Target) e
 	return m.applyUnits(units, h, targets)
 }
 
-func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error {
+func (m *machine) applyUnits(body []byte, h EntryHeader, targets []Target) error {
 	m.reader.Reset(&m.core, body)
 	tx := &m.writeTx
 	tx.Begin(&m.core, h.Seed)
@@ -195,28 +198,28 @@ func (m *Machine) applyUnits(body []byte, h EntryHeader, targets []Target) error
 }
 
 // serveReadyKeys feeds the changes of the last unit, and retries the blocked calls and reads that wait for them.
-func (m *Machine) serveReadyKeys(tx *engine.Tx) {
+func (m *machine) serveReadyKeys(tx *engine.Tx) {
 	tx.AppendRecords()
 	m.core.ServeBlocked(tx)
 	m.serveReads()
 }
 
 // serveReads retries the blocked reads whose keys have changed.
-func (m *Machine) serveReads() {
+func (m *machine) serveReads() {
 	if m.core.BlockedReads.Any() {
 		m.core.BlockedReads.Serve(m.retryRead)
 	}
 }
 
 // runUnit executes one call or one transaction from the log. Its effects are propagated as one transaction.
-func (m *Machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error {
+func (m *machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	m.core.Propagation.Begin()
 	err := m.runCalls(tx, u, r)
 	m.core.Propagation.End()
 	return err
 }
 
-func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
+func (m *machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) error {
 	tx.Blocked = false
 	if units.Refuse(tx, u, lookupLogged, r) {
 		return nil
@@ -240,7 +243,7 @@ func (m *Machine) runCalls(tx *engine.Tx, u *command.Unit, r command.Reply) erro
 // runCall executes one call from the log. An unknown command is fatal: the proposer knew it, so continuing would
 // diverge. A missing database is only the client's error, since the client may have selected it before its node learned
 // the number of databases.
-func (m *Machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error {
+func (m *machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error {
 	tx.Caller = nil
 	tx.Answers, c.Args = command.CutAnswers(c.Args)
 	if user, args, named := acl.CutUser(c.Args); named {

@@ -17,7 +17,7 @@ type BackupMeta = backup.Meta
 // WriteBackup writes the snapshot in the format of package backup. The caller describes the node in by; the cluster id,
 // index, slots and key count are filled in here. Members, terms, users, blocked calls and restore progress are left
 // out, because they belong to this cluster at this time.
-func (s *Snapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
+func (s *machineSnapshot) WriteBackup(dst io.Writer, by BackupMeta) error {
 	s, err := s.Visible()
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ type backupWriter struct {
 }
 
 // beginBackup writes everything that precedes the keys.
-func (s *Snapshot) beginBackup(dst io.Writer, by BackupMeta) (backupWriter, error) {
+func (s *machineSnapshot) beginBackup(dst io.Writer, by BackupMeta) (backupWriter, error) {
 	state, err := json.Marshal(snapshotMeta{
 		Version: snapshotVersion, Index: s.meta.Index, Time: s.meta.Time, Seq: s.meta.Seq, ClusterID: s.meta.ClusterID,
 		Databases: s.meta.Databases, HashKey0: s.meta.HashKey0, HashKey1: s.meta.HashKey1,

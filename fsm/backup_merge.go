@@ -55,7 +55,7 @@ func MergeBackups(dst io.Writer, parts []*BackupReader) (BackupMeta, error) {
 
 // mergeHeads returns a snapshot without keys that has the scripts, libraries and indexes of all parts. Where they
 // conflict it takes the first, and saves the other libraries in meta.
-func mergeHeads(parts []*BackupReader, meta *BackupMeta) *Snapshot {
+func mergeHeads(parts []*BackupReader, meta *BackupMeta) *machineSnapshot {
 	first := &parts[0].l.s
 	head := snapshotMeta{
 		Index: meta.Index, Seq: uint64(meta.Keys), ClusterID: meta.ClusterID, HashKey0: first.Hash.K0, HashKey1: first.Hash.K1,
@@ -78,7 +78,7 @@ func mergeHeads(parts []*BackupReader, meta *BackupMeta) *Snapshot {
 			seen[lib.Code] = true
 		}
 	}
-	return &Snapshot{meta: head, scripts: scripts.Order, libs: functions.Libs, indexes: defined}
+	return &machineSnapshot{meta: head, scripts: scripts.Order, libs: functions.Libs, indexes: defined}
 }
 
 // BackupShare receives the keys of some slots, with all scripts and libraries, as a backup of its own.

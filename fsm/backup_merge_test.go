@@ -23,10 +23,10 @@ func openBackups(t *testing.T, files ...[]byte) (parts []*BackupReader) {
 	return parts
 }
 
-func loadBackup(t *testing.T, file []byte) *Machine {
+func loadBackup(t *testing.T, file []byte) *machine {
 	t.Helper()
 	testenv.Must(t, backup.Check(bytes.NewReader(file), int64(len(file)), nil))
-	m := New()
+	m := newMachine()
 	testenv.Must(t, m.Restore(bytes.NewReader(file)))
 	return m
 }
@@ -53,7 +53,7 @@ func TestSplitAndMergeBackups(t *testing.T) {
 	var low, high, merged bytes.Buffer
 	shares := []BackupShare{{Slots: slots.Range(0, 7999), To: &low}, {Slots: slots.Range(8000, slots.Count-1), To: &high}}
 	testenv.Must(t, openBackups(t, whole)[0].Split(shares))
-	backupAs := func(m *Machine, owned *slots.Set) []byte {
+	backupAs := func(m *machine, owned *slots.Set) []byte {
 		var b bytes.Buffer
 		testenv.Must(t, m.Snapshot().WriteBackup(&b, BackupMeta{Cluster: "c", Slots: owned}))
 		return b.Bytes()

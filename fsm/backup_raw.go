@@ -96,7 +96,7 @@ type rawKeyWriter struct {
 	file backupWriter
 }
 
-func newRawKeyWriter(dst io.Writer, head *Snapshot, meta BackupMeta) (*rawKeyWriter, error) {
+func newRawKeyWriter(dst io.Writer, head *machineSnapshot, meta BackupMeta) (*rawKeyWriter, error) {
 	w, err := head.beginBackup(dst, meta)
 	return &rawKeyWriter{snapfile.NewRawWriter(w.Writer), w}, err
 }

@@ -59,14 +59,14 @@ type RestoreStep struct {
 func AppendRestore(dst []byte, s RestoreStep) ([]byte, error) { return appendStep(dst, s) }
 
 // Restoring returns the restore in progress and the last completed one. Either may be nil.
-func (m *Machine) Restoring() (*Restoring, *Restored) {
+func (m *machine) Restoring() (*Restoring, *Restored) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.restoring.current, m.restoring.last
 }
 
 // Unused reports that no key has ever changed, and that no restore has taken effect.
-func (m *Machine) Unused() bool {
+func (m *machine) Unused() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.Seq == 0 && m.restoring.last == nil
@@ -74,7 +74,7 @@ func (m *Machine) Unused() bool {
 
 // CheckRestore returns the reason why this shard cannot restore a backup now. A restore replaces the hidden keys too,
 // so none of them may be needed. It takes no lock.
-func (m *Machine) CheckRestore() error {
+func (m *machine) CheckRestore() error {
 	switch s := m.Slots(); {
 	case s == nil:
 	case s.Fenced:
@@ -85,12 +85,12 @@ func (m *Machine) CheckRestore() error {
 	return nil
 }
 
-func (m *Machine) dropRestore() {
+func (m *machine) dropRestore() {
 	m.backups.Reset()
 	m.restoring.current, m.restoring.parts = nil, spool.Spool{}
 }
 
-func (m *Machine) applyRestore(index uint64, body []byte) error {
+func (m *machine) applyRestore(index uint64, body []byte) error {
 	var s RestoreStep
 	part, err := cutStep(body, &s)
 	if err != nil {
@@ -130,7 +130,7 @@ func (m *Machine) applyRestore(index uint64, body []byte) error {
 
 // replaceData swaps in the staged backup. The leader has decoded it successfully before proposing this, so a node that
 // fails here has a faulty disk or runs a different build, and must stop rather than diverge.
-func (m *Machine) replaceData(index, id uint64) error {
+func (m *machine) replaceData(index, id uint64) error {
 	s, err := m.loadBackup(id)
 	if errors.Is(err, spool.ErrRead) {
 		return fmt.Errorf("the backup of a restore: %w; a restart takes it from the log again", err)
@@ -158,7 +158,7 @@ func (m *Machine) replaceData(index, id uint64) error {
 }
 
 // checkDatabases rejects a backup that has keys in databases that this cluster lacks.
-func (m *Machine) checkDatabases(s *state) error {
+func (m *machine) checkDatabases(s *state) error {
 	for db := len(m.core.DBs); db < len(s.DBs); db++ {
 		if s.DBs[db].Keys > 0 {
 			return fmt.Errorf("database %d has keys, the cluster has %d databases (databases)", db, len(m.core.DBs))
@@ -169,7 +169,7 @@ func (m *Machine) checkDatabases(s *state) error {
 
 const fieldRestoring = "redoubt-restoring"
 
-func (r *restoreState) snapshot(s *Snapshot) {
+func (r *restoreState) snapshot(s *machineSnapshot) {
 	s.parts = r.parts
 	s.meta.Restoring, s.meta.Restored = r.current, r.last
 	if r.current != nil || r.last != nil {
@@ -177,7 +177,7 @@ func (r *restoreState) snapshot(s *Snapshot) {
 	}
 }
 
-func (s *Snapshot) writeRestoring(w *rdb.Writer) error {
+func (s *machineSnapshot) writeRestoring(w *rdb.Writer) error {
 	field := []byte{0}
 	return s.parts.Each(func(part []byte) error {
 		field = append(field[:1], part...)

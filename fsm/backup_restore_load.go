@@ -14,7 +14,7 @@ import (
 var ErrNotRestoring = restore.ErrNotRestoring
 
 // LoadBackup is PrepareBackup without the size.
-func (m *Machine) LoadBackup(id uint64) error {
+func (m *machine) LoadBackup(id uint64) error {
 	_, err := m.PrepareBackup(id)
 	return err
 }
@@ -22,7 +22,7 @@ func (m *Machine) LoadBackup(id uint64) error {
 // PrepareBackup decodes the staged backup of restore id, checks that this cluster can use it, and returns its share of
 // Memory, with the indexes if a member has a memory limit. It keeps the keys if they fit beside the present ones, so
 // that the switch takes no time. Concurrent callers share one decoding, which does not lock the machine.
-func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
+func (m *machine) PrepareBackup(id uint64) (memory int64, err error) {
 	b := m.completeBackup(id)
 	if b == nil {
 		return 0, ErrNotRestoring
@@ -57,7 +57,7 @@ func (m *Machine) PrepareBackup(id uint64) (memory int64, err error) {
 }
 
 // completeBackup returns the backup of restore id, or nil. A shard owns the same slots throughout a restore.
-func (m *Machine) completeBackup(id uint64) *restore.Backup[state] {
+func (m *machine) completeBackup(id uint64) *restore.Backup[state] {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	current, parts, into := m.restoring.current, m.restoring.parts, m.core.Slots
@@ -84,7 +84,7 @@ const valueBytesMin = 1 << 20
 
 // loadBackup returns the keys of the staged backup for the entry that swaps them in. The caller holds the lock. Under a
 // memory limit, unless they were preloaded, the old keys go first, and the lock is released while the new ones load.
-func (m *Machine) loadBackup(id uint64) (state, error) {
+func (m *machine) loadBackup(id uint64) (state, error) {
 	if b := m.backups.Preloaded(id); b != nil {
 		return b.Load()
 	}

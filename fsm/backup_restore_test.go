@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-func backupOf(t testing.TB, m *Machine) []byte {
+func backupOf(t testing.TB, m *machine) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	testenv.Must(t, m.Snapshot().WriteBackup(&b, BackupMeta{NodeID: "n1", Term: 3, Version: "v", TimeMilli: testTime}))
@@ -21,7 +21,7 @@ func backupOf(t testing.TB, m *Machine) []byte {
 }
 
 // backedUpState serializes what a backup must preserve: keys with their metadata, scripts and libraries.
-func backedUpState(t testing.TB, m *Machine) string {
+func backedUpState(t testing.TB, m *machine) string {
 	t.Helper()
 	s := m.Snapshot()
 	s.meta = snapshotMeta{Seq: s.meta.Seq, HashKey0: s.meta.HashKey0, HashKey1: s.meta.HashKey1}
@@ -30,7 +30,7 @@ func backedUpState(t testing.TB, m *Machine) string {
 }
 
 // otherCluster returns a machine of another cluster with data of every type.
-func otherCluster(t testing.TB) *Machine {
+func otherCluster(t testing.TB) *machine {
 	t.Helper()
 	m := sample(t)
 	for i, words := range []string{
@@ -194,7 +194,7 @@ func TestCorruptBackupIsNotReportedAsNewer(t *testing.T) {
 
 // A backup with keys in a database that the cluster lacks is rejected.
 func TestRestoreDatabases(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, rawEntry(EntryInit, testTime, `{"cluster_id":"c","databases":64}`))
 	r := newReplicas(t)
 	stageBackup(t, r, 1, backupOf(t, m))
@@ -218,7 +218,7 @@ func TestBackupFile(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	again := New()
+	again := newMachine()
 	if err := again.Restore(bytes.NewReader(file)); err != nil || backedUpState(t, again) != backedUpState(t, m) {
 		t.Errorf("it is not read as a snapshot with the same data: %v", err)
 	}

@@ -32,8 +32,8 @@ func benchEntries(args func(key string) []string) [][]byte {
 func benchValue(size int) string { return string(bytes.Repeat([]byte("v"), size)) }
 
 // filled returns a machine on which the command from args has run for every key.
-func filled(b *testing.B, args func(key string) []string) *Machine {
-	m := New()
+func filled(b *testing.B, args func(key string) []string) *machine {
+	m := newMachine()
 	m.setLevel(LevelNewest) // as a new cluster does
 	for i, e := range benchEntries(args) {
 		mustApply(b, m, uint64(i+1), e)
@@ -46,7 +46,7 @@ func benchApply(b *testing.B, fill, args func(key string) []string) {
 	benchEntriesOn(b, filled(b, fill), benchEntries(args))
 }
 
-func benchEntriesOn(b *testing.B, m *Machine, entries [][]byte) {
+func benchEntriesOn(b *testing.B, m *machine, entries [][]byte) {
 	index := m.Index()
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -71,11 +71,11 @@ func BenchmarkSet(b *testing.B) {
 func BenchmarkSetNew(b *testing.B) {
 	entries := benchEntries(setOf(100))
 	b.ReportAllocs()
-	m := New()
+	m := newMachine()
 	for n := 0; n < b.N; n += benchCalls {
 		at := n / benchCalls % len(entries)
 		if at == 0 {
-			m = New()
+			m = newMachine()
 		}
 		mustApply(b, m, uint64(at+1), entries[at])
 	}
@@ -170,7 +170,7 @@ func BenchmarkRestore(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for n := 0; n < b.N; n += benchKeys {
-		testenv.Must(b, New().Restore(bytes.NewReader(data)))
+		testenv.Must(b, newMachine().Restore(bytes.NewReader(data)))
 	}
 }
 

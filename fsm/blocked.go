@@ -27,28 +27,28 @@ func CheckUnblock(body []byte) error {
 
 // SetBlockedClients sets the receiver of replies to blocked calls; by default they are discarded. Call it before the
 // first entry is applied.
-func (m *Machine) SetBlockedClients(w engine.BlockedClients) {
+func (m *machine) SetBlockedClients(w engine.BlockedClients) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Clients = w
 }
 
 // BlockedCount returns the number of blocked calls.
-func (m *Machine) BlockedCount() int {
+func (m *machine) BlockedCount() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.Blocked.Waiters.Len()
 }
 
 // IsBlocked reports whether a call is still blocked.
-func (m *Machine) IsBlocked(waiter uint64) bool {
+func (m *machine) IsBlocked(waiter uint64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	_, exists := m.core.Blocked.Waiters.Get(waiter)
 	return exists
 }
 
-func (m *Machine) applyUnblock(body []byte, seed uint64) error {
+func (m *machine) applyUnblock(body []byte, seed uint64) error {
 	if err := CheckUnblock(body); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (m *Machine) applyUnblock(body []byte, seed uint64) error {
 	return nil
 }
 
-func (m *Machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
+func (m *machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
 	tx := m.readTx(k.Options)
 	tx.Attempt, tx.CountsHits, tx.Ready = engine.AttemptRetry, false, key
 	m.readCall(&tx, &k.Call, k.Reply)
@@ -74,7 +74,7 @@ func (m *Machine) retryRead(k *engine.BlockedRead, key string) (answered bool) {
 // ViewBlocking executes a read that may block. If it does not block, answered is nil and ok has the same meaning as for
 // View. Otherwise answered is closed once the reply has been written to r, and leave cancels the wait. leave returns
 // false if the call was already answered; after it returns, r is no longer written to.
-func (m *Machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command.Reply) (answered <-chan struct{}, leave func() bool, ok bool) {
+func (m *machine) ViewBlocking(c *command.Call, o command.ReadOptions, r command.Reply) (answered <-chan struct{}, leave func() bool, ok bool) {
 	m.mu.RLock()
 	rd := m.beginRead(o)
 	defer rd.end()

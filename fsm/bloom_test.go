@@ -29,7 +29,7 @@ func bloomHeader(layers uint32, size uint64) string {
 	return string(b)
 }
 
-func hasAllItems(t *testing.T, m *Machine, key string, n int) {
+func hasAllItems(t *testing.T, m *machine, key string, n int) {
 	t.Helper()
 	got := call(t, m, strings.Fields("BF.MEXISTS "+key+numbered(n, "#"))...)
 	if text := replytest.Render(got); len(got.Elems) != n || strings.Contains(text, "0") {

@@ -27,14 +27,14 @@ type Budget struct {
 }
 
 // Budget returns the budget that is in force. It takes no lock.
-func (m *Machine) Budget() Budget {
+func (m *machine) Budget() Budget {
 	if b := m.budget.Load(); b != nil {
 		return *b
 	}
 	return Budget{}
 }
 
-func (m *Machine) applyBudget(b Budget) error {
+func (m *machine) applyBudget(b Budget) error {
 	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse) < 0 {
 		return ErrEntryCorrupt
 	}
@@ -45,7 +45,7 @@ func (m *Machine) applyBudget(b Budget) error {
 	return nil
 }
 
-func (m *Machine) setBudget(b Budget) {
+func (m *machine) setBudget(b Budget) {
 	m.cluster.budget = b
 	m.budget.Store(&b)
 	m.limitIndexes()
@@ -61,7 +61,7 @@ const (
 
 // eviction returns this node's eviction settings with the budget applied. Keys are evicted only if the operator has
 // set maxmemory, as in Redis.
-func (m *Machine) eviction() engine.Eviction {
+func (m *machine) eviction() engine.Eviction {
 	e := *m.core.Eviction.Load()
 	switch most := m.Budget().Data; {
 	case most == 0:
@@ -74,7 +74,7 @@ func (m *Machine) eviction() engine.Eviction {
 }
 
 // memoryLimit returns what the budget leaves for keys and commands, or 0 if there is no budget.
-func (m *Machine) memoryLimit() int64 {
+func (m *machine) memoryLimit() int64 {
 	peak := m.cluster.budget.Peak
 	if peak == 0 {
 		return 0
@@ -88,7 +88,7 @@ func (m *Machine) memoryLimit() int64 {
 const machineShareMin = 8
 
 // bounds returns the rest of the budget. The leader's figures lag, so they count only while the data can explain them.
-func (m *Machine) bounds() (out engine.Bounds) {
+func (m *machine) bounds() (out engine.Bounds) {
 	b := &m.cluster.budget
 	if m.core.Indexes != nil {
 		out.Indexes = b.Indexes
@@ -100,13 +100,13 @@ func (m *Machine) bounds() (out engine.Bounds) {
 }
 
 // limitEntry subjects the calls of an entry to the budget.
-func (m *Machine) limitEntry(tx *engine.Tx) {
+func (m *machine) limitEntry(tx *engine.Tx) {
 	tx.LimitMemory(m.memoryLimit(), nil)
 	tx.SetBounds(m.bounds())
 }
 
 // limitRead subjects a read to the budget. It decides nothing for other nodes, so this node's own indexes count.
-func (m *Machine) limitRead(tx *engine.Tx) {
+func (m *machine) limitRead(tx *engine.Tx) {
 	b := m.bounds()
 	b.Indexes = m.search.Bytes()
 	tx.LimitMemory(m.memoryLimit(), &m.readBytes)
@@ -114,7 +114,7 @@ func (m *Machine) limitRead(tx *engine.Tx) {
 }
 
 // runTxn executes the calls of a transaction that has been admitted.
-func (m *Machine) runTxn(tx *engine.Tx, calls []command.Call, r command.Reply) error {
+func (m *machine) runTxn(tx *engine.Tx, calls []command.Call, r command.Reply) error {
 	undoable := units.UndoablePrefix(tx, calls)
 	rewinder, _ := r.(command.Rewinder)
 	if undoable > 0 {

@@ -10,13 +10,13 @@ import (
 )
 
 // atLevel returns an empty machine of a cluster at a level.
-func atLevel(t testing.TB, l Level) *Machine {
-	m := New()
+func atLevel(t testing.TB, l Level) *machine {
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 16, Level: l})))
 	return m
 }
 
-func setBudget(t testing.TB, m *Machine, b Budget) {
+func setBudget(t testing.TB, m *machine, b Budget) {
 	applyNext(t, m, rawEntry(EntryBudget, testTime, toJSON(t, b)))
 }
 

@@ -26,8 +26,8 @@ func budgetEntry(t testing.TB, peak int64) []byte {
 }
 
 // withRoom returns a machine whose data may grow by room bytes.
-func withRoom(t testing.TB, room int64, setup ...string) *Machine {
-	m := New()
+func withRoom(t testing.TB, room int64, setup ...string) *machine {
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, DatabasesDefault)))
 	for _, line := range setup {
 		if v := call(t, m, strings.Fields(line)...); v.IsError() {
@@ -50,7 +50,7 @@ func numbered(n int, pattern string) string {
 }
 
 // dataOf returns the keys and libraries of a machine, without the versions that a rollback uses up.
-func dataOf(t testing.TB, m *Machine) string {
+func dataOf(t testing.TB, m *machine) string {
 	var b bytes.Buffer
 	s, w := m.Snapshot(), rdb.NewWriter(&b)
 	for _, l := range s.libs {
@@ -371,7 +371,7 @@ func TestScriptMemoryWithoutBudget(t *testing.T) {
 		return due`
 	const exceed = `redis.call('set', 'half', 1) return redis.call('mget', 's', 's')[1][1]`
 	for level, want := range map[Level][2]string{LevelCompat: {"0", "index"}, LevelGuards: {"600", "nothing stays"}} {
-		m := New()
+		m := newMachine()
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: level})))
 		execute(t, m, "RPUSH a"+numbered(600, strings.Repeat("x", 1000)))
 		execute(t, m, "SETRANGE s 600000 x")

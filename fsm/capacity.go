@@ -34,7 +34,7 @@ type Resources struct {
 type ScratchFile = spool.File
 
 // SetResources must be called before the first entry or snapshot.
-func (m *Machine) SetResources(r Resources) {
+func (m *machine) SetResources(r Resources) {
 	m.resources = r
 	m.search.Limit(r.MemoryLimit)
 	m.limitIndexes()
@@ -60,17 +60,17 @@ func PeakCapacity(limit int64) int64 { return limit / 100 * peakPercent }
 
 // Loading reports that the old keys have been dropped and the new ones are not loaded yet. It stays true if loading
 // fails, after which the node must stop. It takes no lock.
-func (m *Machine) Loading() bool { return m.loading.Load() }
+func (m *machine) Loading() bool { return m.loading.Load() }
 
 // holdsMuch reports whether the keys take a share of a known memory limit that matters. The caller holds the lock.
-func (m *Machine) holdsMuch() bool {
+func (m *machine) holdsMuch() bool {
 	limit := m.resources.MemoryLimit
 	return limit > 0 && m.core.DBs[0].Total.Bytes > limit/negligibleShare
 }
 
 // beginLoading drops the keys. Reads and snapshots fail until endLoading. The caller holds the lock. Not every node
 // calls it, so it must drop nothing that a restore keeps.
-func (m *Machine) beginLoading() {
+func (m *machine) beginLoading() {
 	if m.holdsMuch() {
 		m.snapshots.Release()
 	}
@@ -83,14 +83,14 @@ func (m *Machine) beginLoading() {
 }
 
 // endLoading follows the replacement of the keys, whether or not they were dropped first. The caller holds the lock.
-func (m *Machine) endLoading() {
+func (m *machine) endLoading() {
 	if m.loading.Swap(false) {
 		m.failed = false
 	}
 }
 
 // readRefusal is the reply to reads while failed is set.
-func (m *Machine) readRefusal() string {
+func (m *machine) readRefusal() string {
 	if m.Loading() {
 		return "LOADING Redis is loading the dataset in memory"
 	}

@@ -18,9 +18,9 @@ import (
 )
 
 // limitedMachine returns a machine with keys of 1000 bytes each.
-func limitedMachine(t *testing.T, r Resources, prefix string, keys int) *Machine {
+func limitedMachine(t *testing.T, r Resources, prefix string, keys int) *machine {
 	t.Helper()
-	m := New()
+	m := newMachine()
 	m.SetResources(r)
 	mustApply(t, m, 1, rawEntry(EntryInit, testTime, `{"cluster_id":"c","databases":16}`))
 	for i := range keys {
@@ -29,14 +29,14 @@ func limitedMachine(t *testing.T, r Resources, prefix string, keys int) *Machine
 	return m
 }
 
-func applyRestoreStep(t *testing.T, m *Machine, s RestoreStep, part []byte) error {
+func applyRestoreStep(t *testing.T, m *machine, s RestoreStep, part []byte) error {
 	t.Helper()
 	body, err := AppendRestore(nil, s)
 	testenv.Must(t, err)
 	return m.Apply(m.Index()+1, rawEntry(EntryRestore, testTime, string(body)+string(part)), nil)
 }
 
-func stageOn(t *testing.T, m *Machine, file []byte) {
+func stageOn(t *testing.T, m *machine, file []byte) {
 	t.Helper()
 	testenv.Must(t, applyRestoreStep(t, m, RestoreStep{Op: RestoreBegin, ID: 1, Bytes: int64(len(file))}, nil))
 	for at, size := 0, 64<<10; at < len(file); at += size {
@@ -66,7 +66,7 @@ func scratchOf(t *testing.T, limit int64) (Resources, *watchedFile) {
 
 // watchKeys returns a function that reports whether the machine's present keys have been freed, but for the group that
 // the writer of a snapshot may hold.
-func watchKeys(m *Machine) (freed func() bool) {
+func watchKeys(m *machine) (freed func() bool) {
 	var items []weak.Pointer[store.Item]
 	for it := range m.core.DBs[0].Each {
 		items = append(items, weak.Make(it))
@@ -84,7 +84,7 @@ func watchKeys(m *Machine) (freed func() bool) {
 }
 
 // stalledBackup starts a backup whose client reads nothing until finish is called.
-func stalledBackup(m *Machine) (finish func() error) {
+func stalledBackup(m *machine) (finish func() error) {
 	from, to := io.Pipe()
 	s := m.Snapshot()
 	go func() { _ = to.CloseWithError(s.WriteBackup(to, BackupMeta{})) }()
@@ -93,7 +93,7 @@ func stalledBackup(m *Machine) (finish func() error) {
 }
 
 // wantLoading checks that a machine shows nothing while it has no keys.
-func wantLoading(t *testing.T, m *Machine) {
+func wantLoading(t *testing.T, m *machine) {
 	t.Helper()
 	if got := viewCall(m, "GET", "old0").Text(); !m.Loading() || !strings.Contains(got, "LOADING") {
 		t.Errorf("a read gets %.20q", got)

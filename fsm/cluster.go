@@ -141,7 +141,7 @@ type Cluster struct {
 	LeadID          string
 }
 
-func (m *Machine) applyCluster(k EntryKind, index uint64, body []byte) error {
+func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	c := &m.cluster
 	switch k {
 	case EntryInit:
@@ -177,7 +177,7 @@ func applyJSON[T any](body []byte, apply func(T) error) error {
 	return apply(v)
 }
 
-func (m *Machine) beginTerm(index uint64, l TermStart) {
+func (m *machine) beginTerm(index uint64, l TermStart) {
 	c := &m.cluster
 	if c.terms[0].Term == l.Term && c.terms[0].NodeID == l.NodeID {
 		return // the leader repeated an entry that it thought was lost
@@ -213,7 +213,7 @@ func (c *clusterState) noteVoterZone(mem Member) {
 
 // IsLostZone reports whether a recovery has taken the votes from a zone. Nodes that join there are standbys, even if
 // the zone's former members have been removed.
-func (m *Machine) IsLostZone(zone string) bool {
+func (m *machine) IsLostZone(zone string) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return slices.Contains(m.cluster.lostZones, zone)
@@ -242,14 +242,14 @@ func (c *clusterState) retire(instance string) {
 }
 
 // Retired reports whether the data directory with this instance id has been removed or replaced.
-func (m *Machine) Retired(instance string) bool {
+func (m *machine) Retired(instance string) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return slices.Contains(m.cluster.retired, instance)
 }
 
 // applyGenesis initializes the cluster. Successive leaders may both propose a genesis, so only the first counts.
-func (m *Machine) applyGenesis(g Genesis) error {
+func (m *machine) applyGenesis(g Genesis) error {
 	if m.cluster.ID != "" || g.ClusterID == "" || g.Databases < 1 || g.Databases > DatabasesMax {
 		return nil
 	}
@@ -266,7 +266,7 @@ func (m *Machine) applyGenesis(g Genesis) error {
 }
 
 // Cluster returns the cluster's replicated metadata.
-func (m *Machine) Cluster() Cluster {
+func (m *machine) Cluster() Cluster {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	c := &m.cluster
@@ -288,7 +288,7 @@ func (c *clusterState) sortedMembers() []Member {
 }
 
 // Member returns the metadata of one node.
-func (m *Machine) Member(id string) (Member, bool) {
+func (m *machine) Member(id string) (Member, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	mem, ok := m.cluster.members[id]

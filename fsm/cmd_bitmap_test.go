@@ -13,12 +13,12 @@ import (
 
 // Changing a bit of a long string that a snapshot shares copies only a few chunks.
 func TestSetBitCopiesFewChunks(t *testing.T) {
-	m := New()
+	m := newMachine()
 	call(t, m, "SETBIT", "k", strconv.Itoa(64<<20), "1")
 	call(t, m, "BITOP", "NOT", "k", "k")
 	const changes = 50
 	for _, line := range []string{"SETBIT k %d 0", "BITFIELD k SET u16 %d 0 INCRBY i64 %[1]d 5"} {
-		var held *Snapshot
+		var held *machineSnapshot
 		var used uint64
 		for i := range changes {
 			held = m.Snapshot()
@@ -38,7 +38,7 @@ func TestSetBitCopiesFewChunks(t *testing.T) {
 
 // Bit commands work at the very end of a string of maximum length, and reject offsets beyond it.
 func TestBitCommandsAtMaxLength(t *testing.T) {
-	m := New()
+	m := newMachine()
 	for _, tc := range []struct{ line, want string }{
 		{"SETBIT k 4294967295 1", "(integer) 0"},
 		{"STRLEN k", "(integer) 536870912"},
@@ -83,7 +83,7 @@ func TestEventsOfBitsAndHLLs(t *testing.T) {
 		{"PFADD k x", "PFDEBUG TODENSE k", ""},
 		{"PFADD k x", "PFCOUNT k", ""},
 	} {
-		m := New()
+		m := newMachine()
 		execute(t, m, tc.before)
 		emitted := recordEvents(m, command.EventString|command.EventGeneric)
 		execute(t, m, tc.line)
@@ -102,7 +102,7 @@ func TestWatchIgnoresEncodingChange(t *testing.T) {
 		"PFADD k x":                    "PFADD k x",
 		"SET k HYLL\x01" + emptySparse: "PFADD k",
 	} {
-		m := New()
+		m := newMachine()
 		execute(t, m, before)
 		m.Snapshot()
 		w := m.Watch(0, words("k"), 0)

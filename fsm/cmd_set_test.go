@@ -10,7 +10,7 @@ import (
 )
 
 // saddMany adds 1000 members to the key s.
-func saddMany(t *testing.T, m *Machine) (members []string) {
+func saddMany(t *testing.T, m *machine) (members []string) {
 	call := []string{"SADD", "s"}
 	for i := range 1000 {
 		members = append(members, "m"+strconv.Itoa(i))
@@ -21,7 +21,7 @@ func saddMany(t *testing.T, m *Machine) (members []string) {
 
 // SSCAN returns every member, in pages of the requested size.
 func TestSScanPages(t *testing.T) {
-	m := New()
+	m := newMachine()
 	members := saddMany(t, m)
 	seen, pages, cursor := map[string]bool{}, 0, "0"
 	for pages == 0 || cursor != "0" {
@@ -39,7 +39,7 @@ func TestSScanPages(t *testing.T) {
 
 // SRANDMEMBER is roughly uniform, and a positive count returns distinct members.
 func TestRandomMembers(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"SADD", "s", "a", "b", "c", "d", "1", "2", "3", "4"}))
 	chosen := map[string]int{}
 	for range 500 {
@@ -71,7 +71,7 @@ func TestRandomMembers(t *testing.T) {
 }
 
 func TestPopTakesEachOnce(t *testing.T) {
-	m := New()
+	m := newMachine()
 	members := saddMany(t, m)
 	var popped []string
 	for _, count := range []string{"1", "700", "0", "250", "40", "100"} {

@@ -33,7 +33,7 @@ func TestCommandsOfStringsRefuseOtherTypes(t *testing.T) {
 		"LCS a k":  "(error) ERR The specified keys must contain string values",
 		"EXISTS k": "(integer) 1", "TYPE k": "unknown", "SET k v": "OK", "SET k v XX": "OK", "MSET k v": "OK",
 	} {
-		m := New()
+		m := newMachine()
 		tx := &m.writeTx
 		tx.Begin(&m.core, 1)
 		tx.SelectDB(0)
@@ -79,7 +79,7 @@ func TestWatchSeesWhatCommandsDo(t *testing.T) {
 		{"SET x v", "FLUSHDB", ran},
 		{"SET x v", "SETNX k v", aborted},
 	} {
-		m := New()
+		m := newMachine()
 		execute(t, m, tc.before)
 		w := m.Watch(0, words("k"), 0)
 		call(t, m, strings.Split(tc.between, " ")...) // a trailing space makes an empty argument
@@ -97,7 +97,7 @@ func TestWatchOfAStaleKey(t *testing.T) {
 		clock int64
 		holds bool
 	}{{0, false}, {deadline - 1, false}, {deadline, true}} {
-		m := New()
+		m := newMachine()
 		execute(t, m, "SET k v PXAT "+strconv.FormatInt(deadline, 10))
 		w := m.Watch(0, words("k"), tc.clock)
 		applyNext(t, m, rawEntry(EntryTick, deadline, ""))
@@ -113,7 +113,7 @@ func TestWatchOfAStaleKey(t *testing.T) {
 
 // Other keys are added and deleted between the pages.
 func TestScanSeesEveryKeyThatStays(t *testing.T) {
-	m := New()
+	m := newMachine()
 	m.core.Hash = store.HashKey{K0: 1, K1: 2}
 	for i := range 500 {
 		execute(t, m, fmt.Sprintf("SET stay:%d v", i))
@@ -141,7 +141,7 @@ func TestScanSeesEveryKeyThatStays(t *testing.T) {
 
 // Keys with the same hash must be returned in one page, because a cursor cannot point between them.
 func TestScanKeepsAHashTogether(t *testing.T) {
-	m := New()
+	m := newMachine()
 	ks := m.core.DBs[0]
 	for i := range 20 {
 		ks.Put(uint64(5+i%2*4), store.NewItem(strconv.Itoa(i), store.RawValue("v"), 0, 0))
@@ -157,7 +157,7 @@ func TestScanKeepsAHashTogether(t *testing.T) {
 
 // A read on the leader is void if it meets a key that has expired by the clock but not in log time.
 func TestLeaderReadNeedsTick(t *testing.T) {
-	m := New()
+	m := newMachine()
 	execute(t, m, "SET k v PX 1000")
 	execute(t, m, "SET stays v")
 	for _, tc := range []struct {

@@ -12,7 +12,7 @@ import (
 type localReply struct{ command.Reply }
 
 func TestCounters(t *testing.T) {
-	m := New()
+	m := newMachine()
 	txn := func(reply command.Reply, lines ...string) {
 		var calls []command.Call
 		for _, line := range lines {

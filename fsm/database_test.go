@@ -10,7 +10,7 @@ import (
 // A client can select a database before its node knows how many the cluster has. Neither a logged call nor a WATCH in a
 // missing database may stop a node.
 func TestMissingDatabase(t *testing.T) {
-	m := New()
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, 0, genesis(t, 4)))
 	watches := m.Watch(10, words("k"), 0)
 	if len(watches) != 1 || m.WatchesHold(watches) {

@@ -9,12 +9,12 @@ var errReload = errors.New("the state that was read back from a snapshot differs
 
 // Reload implements DEBUG RELOAD. It restores an in-memory snapshot into a scratch machine and checks that this machine
 // writes the same snapshot. The live state is not replaced.
-func (m *Machine) Reload() error {
+func (m *machine) Reload() error {
 	var written, again bytes.Buffer
 	if _, err := m.Snapshot().WriteTo(&written); err != nil {
 		return err
 	}
-	other := New()
+	other := newMachine()
 	if err := other.Restore(bytes.NewReader(written.Bytes())); err != nil {
 		return err
 	}

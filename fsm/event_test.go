@@ -42,7 +42,7 @@ type eventCase struct{ line, want string }
 // testEvents executes the steps on one machine, one after the other.
 func testEvents(t *testing.T, classes command.EventClass, steps []eventCase) {
 	t.Helper()
-	m := New()
+	m := newMachine()
 	m.setLevel(LevelNewest)
 	emitted := recordEvents(m, classes)
 	for _, s := range steps {
@@ -55,7 +55,7 @@ func testEvents(t *testing.T, classes command.EventClass, steps []eventCase) {
 }
 
 // recordEvents collects the name and key of each event of the given classes.
-func recordEvents(m *Machine, classes command.EventClass) *[]string {
+func recordEvents(m *machine, classes command.EventClass) *[]string {
 	var emitted []string
 	m.OnEvents(classes, func(_ uint64, events []command.Event) {
 		for _, e := range events {
@@ -195,7 +195,7 @@ func TestTrackingEvents(t *testing.T) {
 
 // Restoring a snapshot invalidates all keys, and a View reports each read command.
 func TestTrackingOfSnapshotsAndViews(t *testing.T) {
-	m := New()
+	m := newMachine()
 	emitted := 0
 	m.OnEvents(command.EventTracking, func(_ uint64, events []command.Event) {
 		for _, e := range events {
@@ -207,7 +207,7 @@ func TestTrackingOfSnapshotsAndViews(t *testing.T) {
 	if err := m.Restore(strings.NewReader("no snapshot")); err == nil || emitted != 0 {
 		t.Fatalf("%v, notified %d times", err, emitted)
 	}
-	if err := m.Restore(bytes.NewReader(snapshotOf(t, New()))); err != nil || emitted != 1 {
+	if err := m.Restore(bytes.NewReader(snapshotOf(t, newMachine()))); err != nil || emitted != 1 {
 		t.Fatalf("%v, notified %d times", err, emitted)
 	}
 	var read []string

@@ -18,14 +18,14 @@ func PolicyByName(name string) (engine.EvictionPolicy, bool) {
 }
 
 // SetEviction changes this node's eviction settings.
-func (m *Machine) SetEviction(e engine.Eviction) { m.core.Eviction.Store(&e) }
+func (m *machine) SetEviction(e engine.Eviction) { m.core.Eviction.Store(&e) }
 
 // MemoryBase is the number of bytes accounted to an empty machine.
 const MemoryBase = engine.CreationBuckets * 8
 
 // EvictionCandidates returns the body of an EntryEvict with enough keys to get below the limit, or some hundreds.
 // It is empty if there is nothing to evict. clock is the leader's time in milliseconds.
-func (m *Machine) EvictionCandidates(clock int64, seed uint64) []byte {
+func (m *machine) EvictionCandidates(clock int64, seed uint64) []byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	e := m.eviction()
@@ -49,7 +49,7 @@ func EachVictim(body []byte, f func(db, version uint64, key []byte) bool) error 
 	return nil
 }
 
-func (m *Machine) applyEvict(body []byte, seed uint64) error {
+func (m *machine) applyEvict(body []byte, seed uint64) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
 	m.feeds().SetCause(feed.CauseEvicted)

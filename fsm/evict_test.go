@@ -35,7 +35,7 @@ func (r *replicas) setEviction(e engine.Eviction) {
 }
 
 // countKeys counts the keys of database 0 that have the prefix.
-func countKeys(m *Machine, prefix string) (n int) {
+func countKeys(m *machine, prefix string) (n int) {
 	for it := range m.core.DBs[0].Each {
 		n += int(engine.BoolInt(strings.HasPrefix(it.Key(), prefix)))
 	}
@@ -185,7 +185,7 @@ func TestCallsWithoutMemory(t *testing.T) {
 
 // The LFU counter grows logarithmically and decays over time.
 func TestLFUCounter(t *testing.T) {
-	m := New()
+	m := newMachine()
 	m.SetEviction(engine.Eviction{Limit: 1 << 40, Policy: engine.EvictLFU, LFULogFactor: 10, LFUDecay: 1})
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"SET", "k", "v"}))
 	now := int64(testTime)

@@ -73,7 +73,7 @@ func TestPanicOfARead(t *testing.T) {
 	for name, half := range halfReplies {
 		t.Run(name, func(t *testing.T) {
 			replaceExecutor(t, "strlen", func(_ *engine.Tx, _ *command.Call, r command.Reply) { half(r); panic("on purpose") })
-			m := New()
+			m := newMachine()
 			calls := []command.Call{callOf("GET", "k"), callOf("STRLEN", "k"), callOf("EXISTS", "k")}
 			rec := &replytest.Recorder{Proto: 3}
 			if !m.View(calls, command.ReadOptions{}, rec) || !m.ViewTxn(nil, calls, command.ReadOptions{}, rec) {

@@ -7,7 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-func (m *Machine) applyExpire(body []byte) error {
+func (m *machine) applyExpire(body []byte) error {
 	if len(body) != 4 {
 		return ErrEntryCorrupt
 	}
@@ -41,7 +41,7 @@ func (m *Machine) applyExpire(body []byte) error {
 
 // CountDue counts, up to limit, the work for an EntryExpire at time clock (milliseconds): expired keys, expired hash
 // fields, and blocked XREADGROUP CLAIM calls that can be served.
-func (m *Machine) CountDue(clock int64, limit int) int {
+func (m *machine) CountDue(clock int64, limit int) int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	n := 0
@@ -69,7 +69,7 @@ func (m *Machine) CountDue(clock int64, limit int) int {
 }
 
 // NeedsTick reports whether a key or field may have expired by clock (milliseconds) but not yet in log time.
-func (m *Machine) NeedsTick(clock int64) bool {
+func (m *machine) NeedsTick(clock int64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for _, ks := range m.core.DBs {

@@ -20,7 +20,7 @@ var ErrFenced = errors.New("the shard does not know which slots it owns until th
 
 // Visible returns the snapshot as it may leave the cluster, without hidden keys, the slot state and a staged backup. It
 // fails for a fenced shard, whose export would look complete but be empty.
-func (s *Snapshot) Visible() (*Snapshot, error) {
+func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	if s.slots != nil && s.slots.Fenced {
 		return nil, ErrFenced
 	}
@@ -36,7 +36,7 @@ func (s *Snapshot) Visible() (*Snapshot, error) {
 }
 
 // omitted counts the keys of a database that the snapshot leaves out.
-func (s *Snapshot) omitted(ks *store.Keyspace) (keys, volatile int) {
+func (s *machineSnapshot) omitted(ks *store.Keyspace) (keys, volatile int) {
 	if !s.visibleOnly {
 		return 0, 0
 	}
@@ -44,7 +44,7 @@ func (s *Snapshot) omitted(ks *store.Keyspace) (keys, volatile int) {
 }
 
 // WriteRDB writes the keys and function libraries as a plain dump.rdb. It works on a snapshot and blocks no writes.
-func (m *Machine) WriteRDB(dst io.Writer) error {
+func (m *machine) WriteRDB(dst io.Writer) error {
 	s, err := m.Snapshot().Visible()
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ type Extracted struct{ Keys, Expiring, Lapsed int }
 
 // WriteExtract writes a part of the state as a backup. It is for offline tools: it needs no memory for a copy, because
 // it changes the keys in place, and the machine is of no use afterwards.
-func (m *Machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extracted, err error) {
+func (m *machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extracted, err error) {
 	m.mu.Lock()
 	m.failed, m.core.Slots = true, nil
 	if e.Slots != nil {
@@ -53,7 +53,7 @@ func (m *Machine) WriteExtract(dst io.Writer, e Extract, by BackupMeta) (n Extra
 type Definitions = extract.Definitions
 
 // Definitions returns those of the present state.
-func (m *Machine) Definitions() Definitions {
+func (m *machine) Definitions() Definitions {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return extract.Define(m.users.All, m.functions.Libs, m.core.Indexes)

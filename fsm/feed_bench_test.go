@@ -24,7 +24,7 @@ func BenchmarkFeed(b *testing.B) {
 		{"hash-above-whole", "", hashOf(500), hashOf(1)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			m := New()
+			m := newMachine()
 			m.setLevel(LevelNewest)
 			call(b, m, c.fill("key")...)
 			call(b, m, strings.Fields("FEED CREATE f "+c.options)...)

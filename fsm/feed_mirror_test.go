@@ -44,7 +44,7 @@ type consumer struct {
 func newConsumer(t testing.TB, feed string) *consumer {
 	c := &consumer{Mirror: feedmirror.New(), feed: feed, last: map[string]string{}}
 	c.AddToFilter = func(dump string, items []string) string {
-		m := New()
+		m := newMachine()
 		applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
 		call(t, m, "RESTORE", "k", "0", dump)
 		call(t, m, append([]string{"BF.MADD", "k"}, items...)...)
@@ -54,7 +54,7 @@ func newConsumer(t testing.TB, feed string) *consumer {
 }
 
 // physical runs reads that also see what has expired, because a feed reports that only when it is removed.
-func physical(m *Machine, db int) feedmirror.Do {
+func physical(m *machine, db int) feedmirror.Do {
 	return func(args ...string) respclient.Value {
 		defer func(now int64) { m.core.Now = now }(m.core.Now)
 		m.core.Now = 0
@@ -67,13 +67,13 @@ func physical(m *Machine, db int) feedmirror.Do {
 }
 
 // head returns the name of the feed's stream at a machine, and its last ID.
-func (c *consumer) head(m *Machine) (stream, last string) {
+func (c *consumer) head(m *machine) (stream, last string) {
 	info := viewCall(m, "FEED", "INFO", c.feed).Fields()
 	return info["stream"], info["last-id"]
 }
 
 // restart begins empty at the end of the streams.
-func (c *consumer) restart(machines ...*Machine) {
+func (c *consumer) restart(machines ...*machine) {
 	c.Restart()
 	c.needsScan = true
 	for _, m := range machines {
@@ -83,7 +83,7 @@ func (c *consumer) restart(machines ...*Machine) {
 }
 
 // read applies the next records, and reports whether they were the last.
-func (c *consumer) read(m *Machine) (done bool, err error) {
+func (c *consumer) read(m *machine) (done bool, err error) {
 	stream, last := c.head(m)
 	if c.last[stream] == "" {
 		c.last[stream] = "0"
@@ -106,7 +106,7 @@ func (c *consumer) read(m *Machine) (done bool, err error) {
 	return c.last[stream] == last, nil
 }
 
-func (c *consumer) apply(m *Machine, stream string, entry respclient.Value) error {
+func (c *consumer) apply(m *machine, stream string, entry respclient.Value) error {
 	r, err := feedmirror.Parse(entry)
 	r.Stream, c.last[stream] = stream, r.ID
 	if err != nil || c.seen != nil && !c.seen(r) {
@@ -121,7 +121,7 @@ func (c *consumer) apply(m *Machine, stream string, entry respclient.Value) erro
 }
 
 // check reads on, and compares the mirror with the data if it should equal them.
-func (c *consumer) check(m *Machine) error {
+func (c *consumer) check(m *machine) error {
 	done, err := c.read(m)
 	for db := 0; err == nil && done && c.Complete() && db < len(m.core.DBs); db++ {
 		err = c.Compare(db, physical(m, db), 0)
@@ -394,7 +394,7 @@ func (ff *fedFleet) end() {
 	}
 	ff.finish()
 	for _, name := range []string{"small", "f"} { // This covers the index of bytes, which a snapshot does not have.
-		ff.compareViews(false, func(m *Machine, r command.Reply) bool {
+		ff.compareViews(false, func(m *machine, r command.Reply) bool {
 			return m.View(callsOf("FEED INFO "+name), command.ReadOptions{}, r)
 		})
 	}

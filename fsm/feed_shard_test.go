@@ -21,7 +21,7 @@ func (x *transfer) doAtTarget(line string) {
 }
 
 // checkShards reads the streams of some shards in the given order, and compares each key with its owner's.
-func (c *consumer) checkShards(shards ...*Machine) error {
+func (c *consumer) checkShards(shards ...*machine) error {
 	for _, m := range shards {
 		if _, err := c.read(m); err != nil {
 			return err

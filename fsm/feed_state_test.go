@@ -229,7 +229,7 @@ func TestFeedInDamagedSnapshot(t *testing.T) {
 			damaged := bytes.Clone(whole)
 			at := from + rng.IntN(len(whole)-from)
 			damaged[at] = []byte{0, 1, 0xff, '-', '9', '0', damaged[at] + 1, damaged[at] - 1}[rng.IntN(8)]
-			m := New()
+			m := newMachine()
 			if err := m.Restore(bytes.NewReader(rdbtest.Sum(damaged))); errors.Is(err, ErrSnapshotCorrupt) || errors.Is(err, ErrSnapshotVersion) {
 				continue
 			} else if err != nil {

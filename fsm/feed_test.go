@@ -15,14 +15,14 @@ import (
 // fed is a machine with a feed f, and a reader of it.
 type fed struct {
 	t    *testing.T
-	m    *Machine
+	m    *machine
 	last string // the ID up to which it has read
 }
 
 const fedStream = "__feed__:f"
 
 func newFed(t *testing.T, options string) *fed {
-	f := &fed{t: t, m: New(), last: "0"}
+	f := &fed{t: t, m: newMachine(), last: "0"}
 	applyNext(t, f.m, rawEntry(EntryInit, testTime, genesis(t, 2)))
 	f.expect("FEED CREATE f "+options, "OK")
 	return f

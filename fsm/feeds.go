@@ -12,49 +12,49 @@ import (
 // FeedStep is the body of EntryFeeds.
 type FeedStep = feed.Step
 
-func (m *Machine) feeds() *feed.Set { return feed.Of(&m.core.Data) }
+func (m *machine) feeds() *feed.Set { return feed.Of(&m.core.Data) }
 
 // beginTx returns the Tx for work that no call has asked for.
-func (m *Machine) beginTx() *engine.Tx {
+func (m *machine) beginTx() *engine.Tx {
 	m.writeTx.Begin(&m.core, 0)
 	m.limitEntry(&m.writeTx)
 	return &m.writeTx
 }
 
 // serveFeedReaders follows every entry, since most kinds can append records.
-func (m *Machine) serveFeedReaders() {
+func (m *machine) serveFeedReaders() {
 	if m.core.Feeds != nil {
 		m.serveReadyKeys(m.beginTx())
 	}
 }
 
 // holdsScans reports whether an import is copying, after which the scans would have to start over.
-func (m *Machine) holdsScans() bool {
+func (m *machine) holdsScans() bool {
 	im := m.cluster.currentImport()
 	return im != nil && !im.Synced
 }
 
-func (m *Machine) applyFeedStep(step FeedStep) error {
+func (m *machine) applyFeedStep(step FeedStep) error {
 	m.feeds().Apply(m.beginTx(), step, m.holdsScans())
 	return nil
 }
 
 // FeedsDue reports whether an EntryFeeds at time clock, in milliseconds, would continue a scan or drop old records.
-func (m *Machine) FeedsDue(clock int64) bool {
+func (m *machine) FeedsDue(clock int64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.feeds().Due(&m.core, max(clock, m.core.Now), m.holdsScans())
 }
 
 // FeedStatus describes the change feeds at time clock, in milliseconds.
-func (m *Machine) FeedStatus(clock int64) []changefeed.Status {
+func (m *machine) FeedStatus(clock int64) []changefeed.Status {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.feeds().Status(max(clock, m.core.Now))
 }
 
 // FeedDirectory returns the definitions of the feeds. It takes no lock.
-func (m *Machine) FeedDirectory() *feed.Directory { return m.usage.feeds.Load() }
+func (m *machine) FeedDirectory() *feed.Directory { return m.usage.feeds.Load() }
 
 // FeedRoom returns how much memory a feed may still set aside without evicting keys. It takes no lock.
-func (m *Machine) FeedRoom() int64 { return cmp.Or(m.eviction().Limit, math.MaxInt64) - m.Memory() }
+func (m *machine) FeedRoom() int64 { return cmp.Or(m.eviction().Limit, math.MaxInt64) - m.Memory() }

@@ -134,18 +134,18 @@ func runProgram(t testing.TB, v *vocabulary, data []byte) *fleet {
 type fleet struct {
 	t      testing.TB
 	v      *vocabulary
-	leader *Machine
-	holder *Machine
+	leader *machine
+	holder *machine
 	// follower gets no targets: it writes its replies to command.Discard.
-	follower *Machine
+	follower *machine
 	// shared makes follower take a snapshot before each entry, so that it copies whatever the others change in place.
 	shared    bool
 	log       [][]byte
 	now       int64
 	watches   []command.Watch
-	held      *Snapshot // taken from holder
-	heldBytes []byte    // its encoding at the time it was taken
-	base      []byte    // a snapshot of the leader after baseLen entries
+	held      *machineSnapshot // taken from holder
+	heldBytes []byte           // its encoding at the time it was taken
+	base      []byte           // a snapshot of the leader after baseLen entries
 	baseLen   int
 	trace     []string // printed on failure
 	answered  map[string]bool
@@ -156,7 +156,7 @@ type fleet struct {
 }
 
 func newFleet(t testing.TB, v *vocabulary) *fleet {
-	fl := &fleet{t: t, v: v, leader: New(), holder: New(), follower: New(), shared: true, now: testTime, answered: map[string]bool{}}
+	fl := &fleet{t: t, v: v, leader: newMachine(), holder: newMachine(), follower: newMachine(), shared: true, now: testTime, answered: map[string]bool{}}
 	for i, m := range fl.replicas()[:2] {
 		fl.clients[i] = &fuzzClients{blocked: map[uint64]*replytest.Recorder{}}
 		m.SetBlockedClients(fl.clients[i])

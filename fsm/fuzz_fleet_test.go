@@ -13,7 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 )
 
-func (fl *fleet) replicas() []*Machine { return []*Machine{fl.leader, fl.holder, fl.follower} }
+func (fl *fleet) replicas() []*machine { return []*machine{fl.leader, fl.holder, fl.follower} }
 
 // view runs the same read on all replicas.
 func (fl *fleet) view(p *program) {
@@ -22,7 +22,7 @@ func (fl *fleet) view(p *program) {
 	if p.below(4) == 0 {
 		calls := fl.txn(p, readOnly)
 		fl.note("  read EXEC, %d watches, %+v", len(fl.watches), o)
-		fl.compareViews(false, func(m *Machine, r command.Reply) bool { return m.ViewTxn(fl.watches, calls, o, r) })
+		fl.compareViews(false, func(m *machine, r command.Reply) bool { return m.ViewTxn(fl.watches, calls, o, r) })
 		fl.watches = nil
 		return
 	}
@@ -32,7 +32,7 @@ func (fl *fleet) view(p *program) {
 	}
 	fl.note("  read %s, %+v", quotedCall(&c), o)
 	local := nodeLocal[c.Spec.Name]
-	got := fl.compareViews(local, func(m *Machine, r command.Reply) bool { return m.View([]command.Call{c}, o, r) })
+	got := fl.compareViews(local, func(m *machine, r command.Reply) bool { return m.View([]command.Call{c}, o, r) })
 	if got != nil && !got.IsError() {
 		fl.answered[c.Spec.Name] = true
 	}
@@ -40,7 +40,7 @@ func (fl *fleet) view(p *program) {
 
 // compareViews checks that all replicas give the same reply and returns it, or nil if the read is void. For a
 // node-local command only the reply types must match.
-func (fl *fleet) compareViews(local bool, view func(m *Machine, r command.Reply) bool) (first *respclient.Value) {
+func (fl *fleet) compareViews(local bool, view func(m *machine, r command.Reply) bool) (first *respclient.Value) {
 	fl.t.Helper()
 	for i, m := range fl.replicas() {
 		rec := &replytest.Recorder{Proto: 3}
@@ -123,7 +123,7 @@ func (fl *fleet) snapshot(p *program) {
 	case 1:
 		fl.note("the follower is restored")
 		b := snapshotBytes(fl.t, fl.holder.Snapshot())
-		fl.follower, fl.shared = New(), !fl.shared
+		fl.follower, fl.shared = newMachine(), !fl.shared
 		fl.restore(fl.follower, b)
 	case 2:
 		fl.note("a snapshot is kept for the end")
@@ -131,7 +131,7 @@ func (fl *fleet) snapshot(p *program) {
 	}
 }
 
-func (fl *fleet) restore(m *Machine, b []byte) {
+func (fl *fleet) restore(m *machine, b []byte) {
 	fl.t.Helper()
 	if err := m.Restore(bytes.NewReader(b)); err != nil {
 		fl.fatal("restore: %v", err)
@@ -211,13 +211,13 @@ func (fl *fleet) clusterEntry(p *program) {
 func (fl *fleet) finish() {
 	fl.t.Helper()
 	fl.checkHeld()
-	replayed := New()
+	replayed := newMachine()
 	fl.replay(replayed, 0)
-	remade := New() // loading recomputes the memory accounting from scratch
+	remade := newMachine() // loading recomputes the memory accounting from scratch
 	fl.restore(remade, snapshotOf(fl.t, fl.leader))
 	all := append(fl.replicas(), replayed, remade)
 	if fl.base != nil {
-		later := New()
+		later := newMachine()
 		fl.restore(later, fl.base)
 		fl.replay(later, fl.baseLen)
 		all = append(all, later)
@@ -246,7 +246,7 @@ func (fl *fleet) finish() {
 	}
 }
 
-func (fl *fleet) replay(m *Machine, from int) {
+func (fl *fleet) replay(m *machine, from int) {
 	fl.t.Helper()
 	for i, data := range fl.log[from:] {
 		if err := m.Apply(uint64(from+i+1), bytes.Clone(data), nil); err != nil {

@@ -26,7 +26,7 @@ func FuzzHLL(f *testing.F) {
 	f.Add("HYLL\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x80"+strings.Repeat("\x01", 12288), "x y z")
 	f.Add("HYLL\x00", "x")
 	f.Add("12", "x")
-	m := New()
+	m := newMachine()
 	f.Fuzz(func(t *testing.T, s, elements string) {
 		defer watchdog()()
 		call(t, m, "DEL", "to")
@@ -50,7 +50,7 @@ func FuzzHLL(f *testing.F) {
 }
 
 // hllCall runs a call and fails the test on an unexpected error.
-func hllCall(t *testing.T, m *Machine, args ...string) respclient.Value {
+func hllCall(t *testing.T, m *machine, args ...string) respclient.Value {
 	t.Helper()
 	v := call(t, m, args...)
 	known := map[string]bool{

@@ -37,7 +37,7 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte{1})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer watchdog()()
-		a, b := New(), New()
+		a, b := newMachine(), newMachine()
 		errA, errB := a.Apply(1, data, nil), b.Apply(1, data, nil)
 		if (errA == nil) != (errB == nil) {
 			t.Fatalf("%v here, %v there", errA, errB)

@@ -140,7 +140,7 @@ func (m *hashModel) compare() error {
 }
 
 // presentFields lists the fields of a hash with values and deadlines, as a reader finds them.
-func presentFields(m *Machine, key string) (out []string) {
+func presentFields(m *machine, key string) (out []string) {
 	tx := m.readTx(command.ReadOptions{})
 	tx.SelectDB(0)
 	it := tx.Peek([]byte(key))
@@ -169,8 +169,8 @@ func TestExpiredFieldIsLeftAlone(t *testing.T) {
 		"HGETDEL h FIELDS 1 f", "HDEL h f", "HGETEX h PX 5 FIELDS 1 f", "HGETEX h PXAT 1 FIELDS 1 f", "HGETEX h PERSIST FIELDS 1 f",
 		"HPERSIST h FIELDS 1 f", "HPEXPIREAT h 1 FIELDS 1 f", "HSETEX h FXX FIELDS 1 f v",
 	} {
-		plain, shared := New(), New()
-		for _, m := range []*Machine{plain, shared} {
+		plain, shared := newMachine(), newMachine()
+		for _, m := range []*machine{plain, shared} {
 			applyNext(t, m, entryOf(testTime, 0, strings.Fields("HSET h f v g w"), strings.Fields("HPEXPIRE h 10 FIELDS 1 f")))
 			if m == shared {
 				m.Snapshot()
@@ -217,7 +217,7 @@ func TestDueFields(t *testing.T) {
 // A read on the leader is void if it depends on a field that has expired by the clock but not in log time. Reads of
 // other fields succeed.
 func TestReadsWaitForFields(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"HSET", "h", "f", "v", "g", "w"}, []string{"HPEXPIRE", "h", "10", "FIELDS", "1", "f"},
 		[]string{"HSET", "whole", "f", "v"}, []string{"HPEXPIRE", "whole", "10", "FIELDS", "1", "f"}))
 	late := func(words string, strict bool, clock int64) bool {
@@ -245,7 +245,7 @@ func TestReadsWaitForFields(t *testing.T) {
 
 // A field that expires after WATCH aborts EXEC. One that had already expired does not.
 func TestWatchesOfFields(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"HSET", "h", "f", "v", "g", "w"}, []string{"HPEXPIRE", "h", "10", "FIELDS", "1", "f"}))
 	before, ahead := m.Watch(0, words("h"), 0), m.Watch(0, words("h"), testTime+10)
 	if !m.WatchesHold(before) || m.WatchesHold(ahead) {

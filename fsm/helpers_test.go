@@ -34,15 +34,15 @@ func rawEntry[B string | []byte](k EntryKind, now int64, body B) []byte {
 	return append(AppendEntryHeader(nil, EntryHeader{Kind: k, Time: now, Seed: 1}), body...)
 }
 
-func applyNext(t testing.TB, m *Machine, data []byte) {
+func applyNext(t testing.TB, m *machine, data []byte) {
 	t.Helper()
 	mustApply(t, m, m.Index()+1, data)
 }
 
 // itemOf returns an item of database 0, expired or not.
-func itemOf(m *Machine, key string) *store.Item { return m.core.At(engine.DBKey{Key: key}) }
+func itemOf(m *machine, key string) *store.Item { return m.core.At(engine.DBKey{Key: key}) }
 
-func snapshotBytes(t testing.TB, s *Snapshot) []byte {
+func snapshotBytes(t testing.TB, s *machineSnapshot) []byte {
 	var b bytes.Buffer
 	_, err := s.WriteTo(&b)
 	testenv.Must(t, err)
@@ -50,9 +50,9 @@ func snapshotBytes(t testing.TB, s *Snapshot) []byte {
 }
 
 // restored returns a new machine that has loaded the snapshot.
-func restored(t testing.TB, snapshot []byte) *Machine {
+func restored(t testing.TB, snapshot []byte) *machine {
 	t.Helper()
-	m := New()
+	m := newMachine()
 	testenv.Must(t, m.Restore(bytes.NewReader(snapshot)))
 	return m
 }
@@ -110,29 +110,29 @@ func entryOf(now int64, db int, calls ...[]string) []byte {
 	return data
 }
 
-func mustApply(t testing.TB, m *Machine, index uint64, data []byte) {
+func mustApply(t testing.TB, m *machine, index uint64, data []byte) {
 	if err := m.Apply(index, data, nil); err != nil {
 		t.Helper() // only here, because benchmarks would measure it
 		t.Fatal(err)
 	}
 }
 
-func snapshotOf(t testing.TB, m *Machine) []byte { return snapshotBytes(t, m.Snapshot()) }
+func snapshotOf(t testing.TB, m *machine) []byte { return snapshotBytes(t, m.Snapshot()) }
 
 // execute applies one command line in database 0 and returns the rendered reply.
-func execute(t *testing.T, m *Machine, line string) string {
+func execute(t *testing.T, m *machine, line string) string {
 	t.Helper()
 	return replytest.Render(call(t, m, strings.Fields(line)...))
 }
 
 // call applies one command in database 0 and returns its reply.
-func call(t testing.TB, m *Machine, args ...string) respclient.Value {
+func call(t testing.TB, m *machine, args ...string) respclient.Value {
 	t.Helper()
 	return applyUnit(t, m, command.AppendCall(nil, 0, words(args...)))
 }
 
 // applyUnit applies an entry of one unit, with a seed that depends on the index, and returns its reply.
-func applyUnit(t testing.TB, m *Machine, unit []byte) respclient.Value {
+func applyUnit(t testing.TB, m *machine, unit []byte) respclient.Value {
 	t.Helper()
 	data := AppendEntryHeader(nil, EntryHeader{Kind: EntryCalls, Time: testTime, Seed: m.Index() * 7919})
 	rec := &replytest.Recorder{}
@@ -145,7 +145,7 @@ func applyUnit(t testing.TB, m *Machine, unit []byte) respclient.Value {
 }
 
 // viewCall runs a call in a View.
-func viewCall(m *Machine, args ...string) respclient.Value {
+func viewCall(m *machine, args ...string) respclient.Value {
 	rec := &replytest.Recorder{}
 	m.View([]command.Call{callOf(args...)}, command.ReadOptions{Clock: testTime}, rec)
 	vs, _ := rec.Take()

@@ -98,7 +98,7 @@ func Importable(args [][]byte, at Level) bool {
 	return engine.Executable(&c) && c.Spec.Level <= uint32(at)
 }
 
-func (m *Machine) applyImport(index uint64, body []byte, seed uint64) error {
+func (m *machine) applyImport(index uint64, body []byte, seed uint64) error {
 	var s ImportStep
 	units, err := cutStep(body, &s)
 	if err != nil {
@@ -131,11 +131,11 @@ func (m *Machine) applyImport(index uint64, body []byte, seed uint64) error {
 	return err
 }
 
-func (m *Machine) hasData() bool {
+func (m *machine) hasData() bool {
 	return m.core.DBs[0].Total.Keys > 0 || len(m.functions.Libs) > 0 || m.core.Indexes != nil
 }
 
-func (m *Machine) applyImported(im *Import, units []byte, seed uint64, flush bool) error {
+func (m *machine) applyImported(im *Import, units []byte, seed uint64, flush bool) error {
 	tx := &m.writeTx
 	tx.Begin(&m.core, seed)
 	tx.Now, tx.Imports = 0, true

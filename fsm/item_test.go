@@ -92,7 +92,7 @@ func TestItemIsOneAllocation(t *testing.T) {
 
 // Strings read from an item stay valid after the item is replaced and the garbage collector has run.
 func TestReadsSurviveTheirItem(t *testing.T) {
-	m := New()
+	m := newMachine()
 	key, old := []byte("key"), strings.Repeat("old", 30)
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"SET", "key", old}))
 	it := m.core.DBs[0].Get(m.core.Hash.Sum(key), key)

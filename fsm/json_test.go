@@ -34,8 +34,8 @@ func largeDocument(n int) string {
 		`],"a\"\\":[null,[` + list(n/2, `"#"`) + `],{"s":"` + strings.Repeat("x", n) + `"}],"last":true}`
 }
 
-func foundedAt(t testing.TB, level Level) *Machine {
-	m := New()
+func foundedAt(t testing.TB, level Level) *machine {
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: level})))
 	return m
 }
@@ -237,7 +237,7 @@ func TestLargeJSONIsImportedInParts(t *testing.T) {
 }
 
 // importRepeating imports a file in parts of a limited size, and sends each twice that may be repeated.
-func importRepeating(t *testing.T, file []byte, unitBytesMax int) *Machine {
+func importRepeating(t *testing.T, file []byte, unitBytesMax int) *machine {
 	var calls []redisimport.Call
 	testenv.Must(t, importFile(file, redisimport.Options{RestoreBytesMax: 1000, Temp: "temp"},
 		func(c *redisimport.Call) error {

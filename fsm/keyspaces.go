@@ -12,7 +12,7 @@ type Keyspace struct {
 const ttlSample = 100
 
 // Keyspaces returns the counts of the non-empty databases in ascending order.
-func (m *Machine) Keyspaces() []Keyspace {
+func (m *machine) Keyspaces() []Keyspace {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	var out []Keyspace
@@ -50,7 +50,7 @@ type KeyInfo struct {
 
 // ForEachKey calls each for every key, including hidden keys and expired keys that have not been removed yet. It holds
 // the lock throughout, so it is meant for offline tools.
-func (m *Machine) ForEachKey(each func(KeyInfo)) {
+func (m *machine) ForEachKey(each func(KeyInfo)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	for db, ks := range m.core.DBs {

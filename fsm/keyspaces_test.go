@@ -6,7 +6,7 @@ import (
 )
 
 func TestForEachKey(t *testing.T) {
-	m := New()
+	m := newMachine()
 	for _, line := range []string{"HSET h f v", "PEXPIREAT h 99999999999999", "MOVE h 3", "SET s v", "RPUSH l a b"} {
 		execute(t, m, line)
 	}

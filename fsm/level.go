@@ -90,19 +90,19 @@ func (known Level) Check(cluster Level) error {
 
 // SetMaxLevel sets the highest level that the machine accepts, so that tests can imitate other builds. The default is
 // LevelNewest. It must be called before the first entry is applied.
-func (m *Machine) SetMaxLevel(l Level) { m.maxLevel = l }
+func (m *machine) SetMaxLevel(l Level) { m.maxLevel = l }
 
 // Level returns the cluster's current level. It takes no lock.
-func (m *Machine) Level() Level { return Level(m.agreed.level.Load()) }
+func (m *machine) Level() Level { return Level(m.agreed.level.Load()) }
 
 // RedisVersion returns the version that was chosen for the cluster, as REDIS_VERSION_NUM, or 0. It takes no lock.
-func (m *Machine) RedisVersion() uint32 { return m.agreed.redisVersion.Load() }
+func (m *machine) RedisVersion() uint32 { return m.agreed.redisVersion.Load() }
 
 // AppendLevel appends the body of an EntryLevel.
 func AppendLevel(dst []byte, l Level) []byte { return binary.LittleEndian.AppendUint32(dst, uint32(l)) }
 
 // applyLevel raises the level. It never lowers it, so a late or repeated entry is harmless.
-func (m *Machine) applyLevel(body []byte) error {
+func (m *machine) applyLevel(body []byte) error {
 	if len(body) != 4 && len(body) != 8 {
 		return ErrEntryCorrupt
 	}
@@ -117,7 +117,7 @@ func (m *Machine) applyLevel(body []byte) error {
 	return nil
 }
 
-func (m *Machine) setLevel(l Level) {
+func (m *machine) setLevel(l Level) {
 	m.cluster.Level, m.core.Level, m.core.Sizes = l, uint32(l), l.sizeRule()
 	m.core.RedisVersion = redisversion.Version(m.cluster.redisVersion)
 	m.agreed.redisVersion.Store(m.cluster.redisVersion)

@@ -22,8 +22,8 @@ func withLevel(t *testing.T, name string, l Level) {
 	spec.Level = uint32(l)
 }
 
-func machineAt(t *testing.T, known Level) *Machine {
-	m := New()
+func machineAt(t *testing.T, known Level) *machine {
+	m := newMachine()
 	m.SetMaxLevel(known)
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
 	return m
@@ -35,15 +35,15 @@ func levelEntry(l Level) []byte { return rawEntry(EntryLevel, testTime, AppendLe
 func TestLevelGatesCommands(t *testing.T) {
 	withLevel(t, "append", levelNext)
 	m, call := machineAt(t, levelNext), entryOf(testTime, 0, []string{"EVAL", "redis.pcall('APPEND', 'k', 'x')", "0"})
-	length := func(m *Machine) int64 { return m.usage.keys.Load() }
+	length := func(m *machine) int64 { return m.usage.keys.Load() }
 	mustApply(t, m, 2, call)
 	if length(m) != 0 {
 		t.Error("a script calls what the cluster's level does not have")
 	}
-	r := New()
+	r := newMachine()
 	r.SetMaxLevel(levelNext)
 	testenv.Must(t, r.Restore(bytes.NewReader(snapshotOf(t, m))))
-	for _, m := range []*Machine{m, r} {
+	for _, m := range []*machine{m, r} {
 		mustApply(t, m, 3, levelEntry(levelNext))
 		mustApply(t, m, 4, levelEntry(LevelNewest)) // a late entry from an earlier leader
 		mustApply(t, m, 5, call)

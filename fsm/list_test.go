@@ -54,7 +54,7 @@ func TestWatchSeesWhatListCommandsDo(t *testing.T) {
 		"LMOVE k other LEFT LEFT": true, "LMOVE other k LEFT LEFT": false, "RPOPLPUSH x k": true, "RPUSHX other x": false,
 		"LMPOP 2 other k LEFT": true, "LMPOP 2 x k LEFT": false,
 	} {
-		m := New()
+		m := newMachine()
 		execute(t, m, "RPUSH k a b")
 		execute(t, m, "RPUSH x a b")
 		w := m.Watch(0, words("k"), 0)
@@ -68,7 +68,7 @@ func TestWatchSeesWhatListCommandsDo(t *testing.T) {
 // Equal lists have the same RDB encoding and MEMORY USAGE, however they were built.
 func TestListEncodingIgnoresHistory(t *testing.T) {
 	const n = 2000
-	pushed, inserted := New(), New()
+	pushed, inserted := newMachine(), newMachine()
 	for i := range n {
 		execute(t, pushed, fmt.Sprint("RPUSH l ", n-i))
 	}
@@ -77,7 +77,7 @@ func TestListEncodingIgnoresHistory(t *testing.T) {
 	for i := 2; i < n; i++ { // insert after the head, so that chunks are split
 		execute(t, inserted, fmt.Sprint("LINSERT l BEFORE ", i-1, " ", i))
 	}
-	encoded := func(m *Machine) string {
+	encoded := func(m *machine) string {
 		it := itemOf(m, "l")
 		return string(encodeRDB(it.Value().Obj.(*store.List)))
 	}

@@ -11,7 +11,7 @@ import (
 // The listener is called at the end of each entry that has events, before the reply to a PUBLISH from this node, and
 // when a snapshot replaces the state. Reads also emit EventMiss and EventCall, concurrently and on their own
 // goroutines. The listener must not block, call the machine or retain the slice.
-func (m *Machine) OnEvents(classes command.EventClass, listen func(index uint64, events []command.Event)) {
+func (m *machine) OnEvents(classes command.EventClass, listen func(index uint64, events []command.Event)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Events.Wanted, m.core.Events.Listen = classes, listen
@@ -22,7 +22,7 @@ func (m *Machine) OnEvents(classes command.EventClass, listen func(index uint64,
 // The listener gets the commands of each entry in log order on the applying goroutine, under the machine's lock. It
 // must not block, call the machine or retain the slice. A nil stream means that replicas need a full resynchronization.
 // After every Snapshot the stream starts with SELECT, so a replica can continue from that snapshot.
-func (m *Machine) OnPropagate(listen func(index uint64, stream []byte)) {
+func (m *machine) OnPropagate(listen func(index uint64, stream []byte)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := &m.core.Propagation
@@ -31,11 +31,11 @@ func (m *Machine) OnPropagate(listen func(index uint64, stream []byte)) {
 }
 
 // Propagates reports whether OnPropagate has set a listener. It takes no lock.
-func (m *Machine) Propagates() bool { return m.propagates.Load() }
+func (m *machine) Propagates() bool { return m.propagates.Load() }
 
 // SetReplicaModules sets a function that reports whether the listener of OnPropagate may get the values of modules'
 // types, such as JSON documents. By default it gets a nil stream instead. takes is called under the machine's lock.
-func (m *Machine) SetReplicaModules(takes func() bool) {
+func (m *machine) SetReplicaModules(takes func() bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Propagation.TakesModules = takes

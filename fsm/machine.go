@@ -28,9 +28,8 @@ const (
 	StringBytesMax = store.StringBytesMax
 )
 
-// Machine is the state machine of one node. All methods may be called from any goroutine; Apply and Restore from one
-// at a time.
-type Machine struct {
+// machine implements Machine.
+type machine struct {
 	// mu guards the fields down to exports. Apply, Restore and Snapshot hold it for writing, View for reading.
 	mu   sync.RWMutex
 	core engine.State
@@ -69,7 +68,7 @@ type Machine struct {
 	// readBytes is the working memory of the reads in progress.
 	readBytes atomic.Int64
 	// checkpoint holds the snapshot of the last EntryCompare until TakeCheckpoint collects it.
-	checkpoint  atomic.Pointer[Snapshot]
+	checkpoint  atomic.Pointer[machineSnapshot]
 	counters    engine.AtomicCounters
 	scriptStats scriptStats
 	// compiler caches compiled scripts and does its own locking.
@@ -100,9 +99,8 @@ type catalog struct {
 	formerSlots *slots.State
 }
 
-// New returns an empty machine.
-func New() *Machine {
-	m := &Machine{maxLevel: LevelNewest}
+func newMachine() *machine {
+	m := &machine{maxLevel: LevelNewest}
 	s := newState()
 	m.core.Data, m.catalog, m.core.Clients, m.core.Owner = s.Data, s.catalog, engine.NoClients{}, m
 	m.exports = slotmove.NewExports(&m.core, &m.mu)
@@ -121,28 +119,28 @@ func newState() state {
 }
 
 // Index returns the last applied log index.
-func (m *Machine) Index() uint64 {
+func (m *machine) Index() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.Index
 }
 
 // Now returns the log time in milliseconds since 1970.
-func (m *Machine) Now() int64 {
+func (m *machine) Now() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.Now
 }
 
 // Databases returns how many databases the cluster has.
-func (m *Machine) Databases() int {
+func (m *machine) Databases() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return len(m.core.DBs)
 }
 
 // publish updates what readers see without the lock. The caller holds it for writing.
-func (m *Machine) publish() {
+func (m *machine) publish() {
 	all, indexes := m.core.DBs[0].Total, m.search.Publish(&m.core)
 	reserved, held := m.feeds().Memory()
 	m.usage.bytes.Store(all.Bytes + indexes + reserved)
@@ -155,16 +153,16 @@ func (m *Machine) publish() {
 }
 
 // Memory returns what maxmemory limits: the estimated size of the keys and indexes, and FeedMemory. It takes no lock.
-func (m *Machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
+func (m *machine) Memory() int64 { return MemoryBase + m.usage.bytes.Load() }
 
 // FeedMemory returns the part of Memory that is set aside for change feeds. It takes no lock.
-func (m *Machine) FeedMemory() int64 { return m.usage.reserved.Load() }
+func (m *machine) FeedMemory() int64 { return m.usage.reserved.Load() }
 
 // HeldMemory is Memory without the room that the feeds have yet to fill, which is in no heap or file. It takes no lock.
-func (m *Machine) HeldMemory() int64 { return MemoryBase + m.usage.held.Load() }
+func (m *machine) HeldMemory() int64 { return MemoryBase + m.usage.held.Load() }
 
 // IndexMemory returns the part of Memory that this node's search indexes take. It takes no lock.
-func (m *Machine) IndexMemory() int64 {
+func (m *machine) IndexMemory() int64 {
 	if sum := m.search.LastSummary(); sum != nil {
 		return sum.Bytes
 	}
@@ -173,7 +171,7 @@ func (m *Machine) IndexMemory() int64 {
 
 // PlannedMemory is Memory plus the indexes that this node has given up. A plan to bring more data must leave room for
 // those. It takes no lock.
-func (m *Machine) PlannedMemory() int64 {
+func (m *machine) PlannedMemory() int64 {
 	if sum := m.search.LastSummary(); sum != nil {
 		return m.Memory() + sum.Forgone
 	}
@@ -181,7 +179,7 @@ func (m *Machine) PlannedMemory() int64 {
 }
 
 // WithIndexes returns what keys of the given size take together with their share of the indexes. It takes no lock.
-func (m *Machine) WithIndexes(bytes int64) int64 {
+func (m *machine) WithIndexes(bytes int64) int64 {
 	data := m.Memory() - m.IndexMemory() - m.FeedMemory() - MemoryBase
 	if data <= 0 {
 		return bytes
@@ -191,7 +189,7 @@ func (m *Machine) WithIndexes(bytes int64) int64 {
 
 // OverMaxmemory reports whether the dataset exceeds maxmemory and whether the policy can evict any key. It takes no
 // lock.
-func (m *Machine) OverMaxmemory() (over, evictable bool) {
+func (m *machine) OverMaxmemory() (over, evictable bool) {
 	e := m.eviction()
 	if e.Limit == 0 || m.Memory() <= e.Limit || m.Import() != nil { // An import must not lose keys.
 		return false, false
@@ -206,13 +204,13 @@ func (m *Machine) OverMaxmemory() (over, evictable bool) {
 }
 
 // Slots returns this shard's slot state, or nil in a cluster without other shards. It takes no lock.
-func (m *Machine) Slots() *slots.State { return m.slotState.current.Load() }
+func (m *machine) Slots() *slots.State { return m.slotState.current.Load() }
 
 // FormerSlots returns the last slot state of a cluster that is no longer a shard, or nil. It takes no lock.
-func (m *Machine) FormerSlots() *slots.State { return m.slotState.former.Load() }
+func (m *machine) FormerSlots() *slots.State { return m.slotState.former.Load() }
 
 // Libraries returns the code of each function library by its name.
-func (m *Machine) Libraries() map[string]string {
+func (m *machine) Libraries() map[string]string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.functions.Sources()
@@ -223,10 +221,10 @@ func (c *clusterState) currentImport() *Import { return c.terms[0].Import }
 
 // Import returns the import that was running at the end of the last batch, or nil. The result is immutable. It takes no
 // lock.
-func (m *Machine) Import() *Import { return m.importing.Load() }
+func (m *machine) Import() *Import { return m.importing.Load() }
 
 // TakeCheckpoint returns and clears the snapshot taken at the last EntryCompare. It returns nil if there is none.
-func (m *Machine) TakeCheckpoint() *Snapshot {
+func (m *machine) TakeCheckpoint() *machineSnapshot {
 	if m.checkpoint.Load() == nil { // avoids a write in the common case
 		return nil
 	}
@@ -234,7 +232,7 @@ func (m *Machine) TakeCheckpoint() *Snapshot {
 }
 
 // TakePanic returns and clears the description of the last executor panic, or returns "".
-func (m *Machine) TakePanic() string {
+func (m *machine) TakePanic() string {
 	if p := m.core.LastPanic.Swap(nil); p != nil {
 		return *p
 	}
@@ -242,10 +240,10 @@ func (m *Machine) TakePanic() string {
 }
 
 // Counters returns this node's keyspace statistics. It takes no lock.
-func (m *Machine) Counters() engine.Counters {
+func (m *machine) Counters() engine.Counters {
 	c := &m.counters
 	return engine.Counters{Hits: c.Hits.Load(), Misses: c.Misses.Load(), Expired: c.Expired.Load(), Evicted: c.Evicted.Load()}
 }
 
 // machineOf gives the ACL executors access to the machine.
-func machineOf(tx *engine.Tx) *Machine { return tx.State.Owner.(*Machine) }
+func machineOf(tx *engine.Tx) *machine { return tx.State.Owner.(*machine) }

@@ -49,7 +49,7 @@ func TestMemoryAccountingMatchesHeap(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := New()
+			m := newMachine()
 			for bucket := range engine.CreationBuckets { // this table is accounted in MemoryBase
 				m.core.Created.Set(bucket, 1)
 			}

@@ -7,7 +7,7 @@ import (
 
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and
 // scripts PUBLISH, provided that OnEvents has asked for messages. It runs under the machine's lock and must not block.
-func (m *Machine) OnPublish(listen func(channel, message string)) {
+func (m *machine) OnPublish(listen func(channel, message string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Events.Forward = listen
@@ -30,7 +30,7 @@ func EachMessage(body []byte, each func(channel, message []byte)) error {
 	return nil
 }
 
-func (m *Machine) applyMessages(body []byte) error {
+func (m *machine) applyMessages(body []byte) error {
 	return EachMessage(body, func(channel, message []byte) {
 		if e := &m.core.Events; e.Wanted&command.EventMessage != 0 {
 			e.Queue(command.Event{Class: command.EventMessage, Remote: true, Key: string(channel), Message: string(message)})

@@ -28,7 +28,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 	for _, p := range programs {
 		fl := runProgram(t, all, p)
 		m := newMirror(t)
-		source := New()
+		source := newMachine()
 		source.OnPropagate(m.execute)
 		source.SetReplicaModules(func() bool { return true })
 		for i, data := range fl.log {
@@ -54,7 +54,7 @@ func (fl *fleet) timeOf(i int) int64 {
 // mirror plays a Redis replica by applying the stream as an import.
 type mirror struct {
 	t   testing.TB
-	m   *Machine
+	m   *machine
 	db  int
 	now int64
 	// acked is set if a trim with ACKED may have run. It is propagated as XDEL, which raises the highest deleted ID.
@@ -63,7 +63,7 @@ type mirror struct {
 }
 
 func newMirror(t testing.TB) *mirror {
-	m := &mirror{t: t, m: New(), now: testTime}
+	m := &mirror{t: t, m: newMachine(), now: testTime}
 	m.apply(EntryInit, toJSON(t, Genesis{
 		ClusterID: "mirror", HashKey0: 5, HashKey1: 6, Databases: max(fuzzDBs, 16), Level: LevelNewest,
 	}))
@@ -149,7 +149,7 @@ func nextCommand(t testing.TB, b []byte) (args [][]byte, rest []byte) {
 }
 
 // differs describes a difference from source, ignoring what Redis 7.0 cannot represent, or returns "".
-func (m *mirror) differs(source *Machine) string {
+func (m *mirror) differs(source *machine) string {
 	for db := range source.core.DBs {
 		want, got := renderKeys(source.core.DBs[db]), renderKeys(m.m.core.DBs[db])
 		for key, v := range want {
@@ -165,7 +165,7 @@ func (m *mirror) differs(source *Machine) string {
 			return fmt.Sprintf("database %d: %.100q is in the mirror alone: %.1000q", db, key, v)
 		}
 	}
-	libs := func(m *Machine) (out []string) {
+	libs := func(m *machine) (out []string) {
 		for _, l := range m.functions.Libs {
 			out = append(out, l.Code)
 		}

@@ -12,8 +12,8 @@ import (
 
 // effectsOf returns a machine and a string that receives the commands propagated by its last entry, joined by " | ".
 // RESTORE payloads are shown as "...".
-func effectsOf(t *testing.T) (*Machine, *string) {
-	m, emitted := New(), new(string)
+func effectsOf(t *testing.T) (*machine, *string) {
+	m, emitted := newMachine(), new(string)
 	m.OnPropagate(func(_ uint64, stream []byte) {
 		var lines []string
 		for len(stream) > 0 {
@@ -139,7 +139,7 @@ func TestPropagateExpiry(t *testing.T) {
 
 // A panic in a rule does not affect the reply, and forces replicas to resynchronize.
 func TestPropagationPanic(t *testing.T) {
-	m := New()
+	m := newMachine()
 	begun := 0
 	m.OnPropagate(func(_ uint64, stream []byte) {
 		if stream == nil {
@@ -161,7 +161,7 @@ func TestPropagationPanic(t *testing.T) {
 
 // Restoring a snapshot forces replicas to resynchronize.
 func TestPropagateAfterRestore(t *testing.T) {
-	m := New()
+	m := newMachine()
 	execute(t, m, "SET k v")
 	file := snapshotOf(t, m)
 	begun := 0

@@ -40,7 +40,7 @@ func mayBeginWithPublish(body []byte) bool {
 //
 // It returns the applied index. If other shards or Redis replicas must get the messages too, it does nothing and
 // returns false.
-func (m *Machine) Publish(claim func() []*command.Proposal) (index uint64, ok bool) {
+func (m *machine) Publish(claim func() []*command.Proposal) (index uint64, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	events := &m.core.Events

@@ -17,7 +17,7 @@ type PutBack struct {
 
 // NewPutBack returns the reversal of the last pop of the client whose replies go to r. call inserts the elements, and
 // its first argument is the key. ok is false if the pop has been seen on this node.
-func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack, ok bool) {
+func (m *machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	key := call[1]
@@ -36,7 +36,7 @@ func (m *Machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 // PopUnseen reports whether the last pop at a key is that of the entry at index, and no client of this node can have
 // seen it. If after is not 0 it must also be the applied index. The answer then stays true until the next entry is
 // applied, because reads of the key are void meanwhile.
-func (m *Machine) PopUnseen(key []byte, index, after uint64) bool {
+func (m *machine) PopUnseen(key []byte, index, after uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	pop := m.core.UnseenPop(key)
@@ -57,7 +57,7 @@ func AppendPutBack(body []byte, after uint64, units []byte) []byte {
 	return append(binary.LittleEndian.AppendUint64(body, after), units...)
 }
 
-func (m *Machine) applyPutBack(index uint64, body []byte, h EntryHeader) error {
+func (m *machine) applyPutBack(index uint64, body []byte, h EntryHeader) error {
 	if len(body) < putBackHeaderBytes {
 		return ErrEntryCorrupt
 	}
@@ -69,7 +69,7 @@ func (m *Machine) applyPutBack(index uint64, body []byte, h EntryHeader) error {
 }
 
 // expirePops forgets the pops that are too old, or that an entry of this kind may affect other than by a call.
-func (m *Machine) expirePops(kind EntryKind) {
+func (m *machine) expirePops(kind EntryKind) {
 	switch kind {
 	case EntryEvict, EntryImport, EntryRestore, EntrySlots, EntryTermStart:
 		m.core.Pops.Forget()

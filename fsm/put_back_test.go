@@ -12,9 +12,9 @@ import (
 const popDeadline = "1700000600000"
 
 // popped returns a machine on which BLPOP has just emptied the list q, which had a deadline, and the pop's reversal.
-func popped(t *testing.T, prepare func(*Machine)) (m *Machine, p PutBack, ok bool) {
+func popped(t *testing.T, prepare func(*machine)) (m *machine, p PutBack, ok bool) {
 	t.Helper()
-	m = New()
+	m = newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 2)))
 	execute(t, m, "SET other v")
 	execute(t, m, "RPUSH q x")
@@ -33,19 +33,19 @@ func popped(t *testing.T, prepare func(*Machine)) (m *Machine, p PutBack, ok boo
 }
 
 func TestWhatSeesAPop(t *testing.T) {
-	read := func(line string) func(*Machine) { return func(m *Machine) { viewCall(m, strings.Fields(line)...) } }
-	logged := func(lines ...string) func(*Machine) {
+	read := func(line string) func(*machine) { return func(m *machine) { viewCall(m, strings.Fields(line)...) } }
+	logged := func(lines ...string) func(*machine) {
 		body, _ := encodeCalls(lines...)
-		return func(m *Machine) { applyNext(t, m, rawEntry(EntryCalls, testTime, body)) }
+		return func(m *machine) { applyNext(t, m, rawEntry(EntryCalls, testTime, body)) }
 	}
-	waitsAnd := func(then func(*Machine)) func(*Machine) {
-		return func(m *Machine) { logged("BLPOP q second 0")(m); then(m) }
+	waitsAnd := func(then func(*machine)) func(*machine) {
+		return func(m *machine) { logged("BLPOP q second 0")(m); then(m) }
 	}
-	unblocked := func(how command.UnblockReason) func(*Machine) {
-		return func(m *Machine) { applyNext(t, m, rawEntry(EntryUnblock, testTime, AppendUnblock(nil, 1, how))) }
+	unblocked := func(how command.UnblockReason) func(*machine) {
+		return func(m *machine) { applyNext(t, m, rawEntry(EntryUnblock, testTime, AppendUnblock(nil, 1, how))) }
 	}
 	for name, tc := range map[string]struct {
-		then func(*Machine)
+		then func(*machine)
 		seen bool
 	}{
 		"a read of another key":       {read("GET other"), false},
@@ -68,14 +68,14 @@ func TestWhatSeesAPop(t *testing.T) {
 		"FLUSHDB":                     {logged("FLUSHDB"), true},
 		"SWAPDB":                      {logged("SWAPDB 0 1"), true},
 		"a script's undeclared key":   {logged("EVAL return(redis.call('llen','q')) 0"), true},
-		"WATCH":                       {func(m *Machine) { m.Watch(0, words("q"), 0) }, true},
-		"a snapshot":                  {func(m *Machine) { m.Snapshot() }, true},
-		"eviction":                    {func(m *Machine) { applyNext(t, m, rawEntry(EntryEvict, testTime, "")) }, true},
-		"a new term": {func(m *Machine) {
+		"WATCH":                       {func(m *machine) { m.Watch(0, words("q"), 0) }, true},
+		"a snapshot":                  {func(m *machine) { m.Snapshot() }, true},
+		"eviction":                    {func(m *machine) { applyNext(t, m, rawEntry(EntryEvict, testTime, "")) }, true},
+		"a new term": {func(m *machine) {
 			applyNext(t, m, rawEntry(EntryTermStart, testTime, toJSON(t, TermStart{Term: 2, NodeID: "n"})))
 		}, true},
-		"a change of members": {func(m *Machine) { b := m.Begin(); b.Skip(m.core.Index + 1); b.End() }, true},
-		"a long time":         {func(m *Machine) { applyNext(t, m, rawEntry(EntryTick, testTime+60_000, "")) }, true},
+		"a change of members": {func(m *machine) { b := m.Begin(); b.Skip(m.core.Index + 1); b.End() }, true},
+		"a long time":         {func(m *machine) { applyNext(t, m, rawEntry(EntryTick, testTime+60_000, "")) }, true},
 	} {
 		m, p, _ := popped(t, nil)
 		tc.then(m)
@@ -86,9 +86,9 @@ func TestWhatSeesAPop(t *testing.T) {
 }
 
 func TestAnnouncedPopIsSeen(t *testing.T) {
-	for name, listen := range map[string]func(*Machine){
-		"keyspace events": func(m *Machine) { m.OnEvents(command.EventList, func(uint64, []command.Event) {}) },
-		"a Redis replica": func(m *Machine) { m.OnPropagate(func(uint64, []byte) {}) },
+	for name, listen := range map[string]func(*machine){
+		"keyspace events": func(m *machine) { m.OnEvents(command.EventList, func(uint64, []command.Event) {}) },
+		"a Redis replica": func(m *machine) { m.OnPropagate(func(uint64, []byte) {}) },
 	} {
 		if _, _, ok := popped(t, listen); ok {
 			t.Errorf("a pop can be put back in spite of %s", name)
@@ -124,7 +124,7 @@ func TestPutBackFencesReads(t *testing.T) {
 // A long read goes on to further keys on its copy of the state.
 func TestReadOnCopySeesPop(t *testing.T) {
 	for _, fenced := range []bool{false, true} {
-		m, p, _ := popped(t, func(m *Machine) { execute(t, m, "SETRANGE blob 20000000 x") })
+		m, p, _ := popped(t, func(m *machine) { execute(t, m, "SETRANGE blob 20000000 x") })
 		if fenced {
 			m.PopUnseen(p.Key, p.Index, m.Index())
 		}

@@ -184,7 +184,7 @@ func recordValues(rec *logRecorder) {
 }
 
 func recordRestore(rec *logRecorder) {
-	source := &logRecorder{logPlayer: logPlayer{rec.t, New(), LevelNewest}, t: rec.t, now: testTime, probed: map[string]bool{}}
+	source := &logRecorder{logPlayer: logPlayer{rec.t, newMachine(), LevelNewest}, t: rec.t, now: testTime, probed: map[string]bool{}}
 	source.begin(LevelNewest)
 	for _, line := range []string{"SET s v", "RPUSH l a b", "SADD t a", "HSET h f v", "ZADD z 1 a", "XADD x * f v"} {
 		source.must(line)

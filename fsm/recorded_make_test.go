@@ -18,7 +18,7 @@ import (
 // recordChapters logs the behaviour scripts and recordedCases, and notes the outcomes at each level of r.
 func recordChapters(t *testing.T, r recording) (chapters []chapter) {
 	record := func(name string, write func(*logRecorder)) {
-		rec := &logRecorder{logPlayer: logPlayer{t, New(), LevelNewest}, t: t, now: testTime, probed: map[string]bool{}}
+		rec := &logRecorder{logPlayer: logPlayer{t, newMachine(), LevelNewest}, t: t, now: testTime, probed: map[string]bool{}}
 		write(rec)
 		rec.compare()
 		chapters = append(chapters, rec.chapter(name, r))
@@ -60,7 +60,7 @@ func (rec *logRecorder) chapter(name string, r recording) chapter {
 		c.entries = append(c.entries, recordedEntry{data, map[Level]uint32{}})
 	}
 	for level := r.first; level <= r.last; level++ {
-		p := logPlayer{rec.t, New(), level}
+		p := logPlayer{rec.t, newMachine(), level}
 		for i, e := range c.entries {
 			if level < rec.from[i] {
 				p.skip()

@@ -93,7 +93,7 @@ func (c *chapter) check(t *testing.T, level Level, seen logCoverage) {
 	if level >= unreleasedRecording.first {
 		advice = "if the change is intended, run " + rewriteRecording
 	}
-	p := &logPlayer{t: t, m: New(), level: level}
+	p := &logPlayer{t: t, m: newMachine(), level: level}
 	for i, e := range c.entries {
 		want, applies := e.sums[level]
 		if !applies {
@@ -114,7 +114,7 @@ func (c *chapter) check(t *testing.T, level Level, seen logCoverage) {
 // logPlayer applies the entries of a chapter as a cluster of one level would have logged them.
 type logPlayer struct {
 	t     testing.TB
-	m     *Machine
+	m     *machine
 	level Level
 }
 
@@ -206,7 +206,7 @@ func describeEntry(data []byte) string {
 // logCoverage has the kinds of entries that were applied, the commands that succeeded, and the types in digests.
 type logCoverage map[string]bool
 
-func (seen logCoverage) add(m *Machine, data []byte, o entryOutcome) {
+func (seen logCoverage) add(m *machine, data []byte, o entryOutcome) {
 	h, _, _ := DecodeEntry(data)
 	seen["the entry "+h.Kind.String()] = true
 	if calls := recordedCalls(data); len(calls) == 1 && len(o.replies) > 0 && calls[0].Spec != nil {

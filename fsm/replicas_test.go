@@ -18,20 +18,20 @@ import (
 // Any disagreement between them fails the test.
 type replicas struct {
 	t            testing.TB
-	m            [3]*Machine
+	m            [3]*machine
 	index        uint64
 	now          int64
-	proto        int       // RESP version of the replies to entries
-	fewSnapshots bool      // take and restore snapshots only every tenth entry
-	waiter       uint64    // id of the last call that blocked
-	held         *Snapshot // held by replica 1
-	heldBytes    []byte    // its encoding at the time it was taken
+	proto        int              // RESP version of the replies to entries
+	fewSnapshots bool             // take and restore snapshots only every tenth entry
+	waiter       uint64           // id of the last call that blocked
+	held         *machineSnapshot // held by replica 1
+	heldBytes    []byte           // its encoding at the time it was taken
 }
 
 const restoreEvery = 5 // entries
 
 func newReplicas(t testing.TB) *replicas {
-	r := &replicas{t: t, m: [3]*Machine{New(), New(), New()}, now: testTime, proto: 3}
+	r := &replicas{t: t, m: [3]*machine{newMachine(), newMachine(), newMachine()}, now: testTime, proto: 3}
 	r.apply(EntryInit, genesis(t, DatabasesDefault))
 	return r
 }

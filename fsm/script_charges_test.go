@@ -44,7 +44,7 @@ func TestScriptChargesOfReleasedLevel(t *testing.T) {
 			`redis.call('setrange', KEYS[1], 40000, 'x') return #redis.call('get', KEYS[1]) + #redis.call('time')`},
 	} {
 		passes := func(steps, bytes int) bool {
-			m := New()
+			m := newMachine()
 			applyNext(t, m, rawEntry(EntryInit, testTime, released))
 			script.Limits.Steps, script.Limits.Bytes = int64(steps), int64(bytes)
 			return !strings.HasPrefix(call(t, m, "EVAL", c.source, "1", "key", "arg").Str, "ERR")

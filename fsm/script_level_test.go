@@ -24,7 +24,7 @@ func TestScriptTimeSurvivesSnapshots(t *testing.T) {
 }
 
 func TestEntryHeaderCarriesMicroseconds(t *testing.T) {
-	m := New()
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
 	h := EntryHeader{Kind: EntryCalls, Seed: 1<<64 - 1}
 	h.SetTime(testTime*1000 + 1987)
@@ -52,7 +52,7 @@ func TestScriptsAreEvictedAlike(t *testing.T) {
 
 // Below LevelGuards scripts must see what a node of an older build shows them.
 func TestScriptsBeforeAnswers(t *testing.T) {
-	m := New()
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelCompat})))
 	for i := range 501 {
 		if got := call(t, m, "EVAL", "return redis.call('time')[2] % 1000 -- "+strconv.Itoa(i), "0"); got.Int != 0 {

@@ -28,7 +28,7 @@ func TestScriptMathFollowsTheLevel(t *testing.T) {
 		}
 	}
 	for i, level := range []Level{LevelDocuments - 1, LevelDocuments} {
-		m := New()
+		m := newMachine()
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: level})))
 		for expression, functions := range cases {
 			source := "local x = ARGV[1] / 41 redis.call('set', 'k', string.format('%.17g', " + expression + "))"

@@ -11,7 +11,7 @@ import (
 )
 
 // tryAsRead runs a call as a read of the leader.
-func tryAsRead(m *Machine, s *command.ScriptReads, args ...string) (text string, ok bool) {
+func tryAsRead(m *machine, s *command.ScriptReads, args ...string) (text string, ok bool) {
 	rec := &replytest.Recorder{}
 	ok = m.View([]command.Call{callOf(args...)}, command.ReadOptions{Clock: testTime, Scripts: s}, rec)
 	vs, _ := rec.Take()

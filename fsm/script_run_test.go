@@ -59,7 +59,7 @@ func TestScriptsAreDeterministic(t *testing.T) {
 }
 
 // fingerprint fingerprints the state, except what a rollback leaves behind: the cached script and raised counters.
-func fingerprint(m *Machine) string {
+func fingerprint(m *machine) string {
 	defer func(gen uint32) { m.core.Gen = gen }(m.core.Gen) // drop the snapshot, so that later writes happen in place
 	s := m.Snapshot()
 	s.meta.Seq, s.meta.Time, s.created, s.scripts = 0, 0, nil, nil

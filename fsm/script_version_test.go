@@ -28,7 +28,7 @@ func TestScriptsSeeTheLoggedVersion(t *testing.T) {
 }
 
 func TestScriptsOfNewerServers(t *testing.T) {
-	r, old := newReplicas(t), New()
+	r, old := newReplicas(t), newMachine()
 	applyNext(t, old, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelDocuments})))
 	for _, tc := range []struct{ source, want, before string }{
 		{"return redis.REDIS_VERSION", "8.4.0", "7.0.15"},

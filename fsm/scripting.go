@@ -30,7 +30,7 @@ type scriptStats struct {
 }
 
 // ScriptStats returns the script statistics. It does not take the machine's lock.
-func (m *Machine) ScriptStats() ScriptStats {
+func (m *machine) ScriptStats() ScriptStats {
 	f := &m.scriptStats
 	return ScriptStats{
 		Scripts: int(f.scripts.Load()), ScriptBytes: int(f.scriptBytes.Load()),
@@ -40,7 +40,7 @@ func (m *Machine) ScriptStats() ScriptStats {
 }
 
 // runScripting executes a scripting command and updates the statistics.
-func (m *Machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) {
+func (m *machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) {
 	m.scriptStats.logged.Store(c.Spec.RunsScript())
 	engine.Run(tx, c, r)
 	m.scriptStats.logged.Store(false)
@@ -53,7 +53,7 @@ func (m *Machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) 
 	}
 }
 
-func (m *Machine) countScripts() {
+func (m *machine) countScripts() {
 	f := &m.scriptStats
 	f.scripts.Store(int64(m.scripts.Len()))
 	f.scriptBytes.Store(int64(m.scripts.Bytes))
@@ -63,6 +63,6 @@ func (m *Machine) countScripts() {
 }
 
 // ScriptState implements script.Owner. Only executors may call it: they run under the lock.
-func (m *Machine) ScriptState() script.State {
+func (m *machine) ScriptState() script.State {
 	return script.State{Cache: &m.scripts, Functions: &m.functions, Compiler: &m.compiler}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // limitIndexes sets what the data and the indexes of this node may take together.
-func (m *Machine) limitIndexes() {
+func (m *machine) limitIndexes() {
 	s, b := &m.search, m.cluster.budget
 	switch limit, machine := m.resources.MemoryLimit, m.resources.MachineMemory; {
 	case limit > 0: // A high maxmemory raises it, as it does the budget.
@@ -26,17 +26,17 @@ func (m *Machine) limitIndexes() {
 // OnIndexWork registers the function that is told when BuildIndexes has something to do. It is called under the lock
 // and must not block. Until the first BuildIndexes, entries leave all indexing to that, so that a node which replays
 // its log is not slowed down. Afterwards they leave to it what would hold up a batch for long.
-func (m *Machine) OnIndexWork(wake func()) {
+func (m *machine) OnIndexWork(wake func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.search.OnWork, m.search.Paused, m.search.StepsMax = wake, true, live.BatchStepsMax
 }
 
 // SetIndexHost names the node that paces BuildIndexes and keeps saved graphs. It must be called before that.
-func (m *Machine) SetIndexHost(h indexwork.Host) { m.search.Host = h }
+func (m *machine) SetIndexHost(h indexwork.Host) { m.search.Host = h }
 
 // IndexGraphs returns the graphs of vectors as they are now.
-func (m *Machine) IndexGraphs() []indexwork.Graph {
+func (m *machine) IndexGraphs() []indexwork.Graph {
 	if m.search.LastSummary() == nil {
 		return nil
 	}
@@ -47,7 +47,7 @@ func (m *Machine) IndexGraphs() []indexwork.Graph {
 
 // BuildIndexes does one job of the work that indexes need beside writes, nearly all of it without the
 // lock. It returns false if there was none. It may be called from one goroutine at a time.
-func (m *Machine) BuildIndexes() bool {
+func (m *machine) BuildIndexes() bool {
 	m.mu.Lock()
 	m.search.Paused = false
 	job := m.search.NextJob(&m.core)
@@ -65,12 +65,12 @@ func (m *Machine) BuildIndexes() bool {
 
 // IndexStats describes this node's indexes, and closes the cursors that have expired by clock, in Unix milliseconds. It
 // does not take the machine's lock.
-func (m *Machine) IndexStats(clock int64) command.IndexStats { return m.search.Stats(clock) }
+func (m *machine) IndexStats(clock int64) command.IndexStats { return m.search.Stats(clock) }
 
 // IndexRoom returns by how many bytes the queues of the indexes may grow before they are full, which is negative if
 // they are beyond that. stalls grows while a transaction or a script waits for a queue to become empty. Like
 // IndexLoad, it takes no lock.
-func (m *Machine) IndexRoom() (bytes int64, stalls uint64) {
+func (m *machine) IndexRoom() (bytes int64, stalls uint64) {
 	bytes = live.QueuedBytesMax
 	if b := m.search.LastBacklog(); b != nil {
 		bytes -= b.Bytes
@@ -80,19 +80,19 @@ func (m *Machine) IndexRoom() (bytes int64, stalls uint64) {
 
 // IndexLoad looks at the units of a proposal. It returns the bytes that they may add to the queues of the indexes, or 0
 // if those are few. crowded says that they write to an index whose own queue is full, however small they are.
-func (m *Machine) IndexLoad(body []byte) (bytes int64, crowded bool) {
+func (m *machine) IndexLoad(body []byte) (bytes int64, crowded bool) {
 	return ft.Load(m.search.LastBacklog(), body)
 }
 
 // IndexCommands returns the commands that define the search indexes and their aliases.
-func (m *Machine) IndexCommands() [][]string {
+func (m *machine) IndexCommands() [][]string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.Indexes.Commands()
 }
 
 // HasIndex reports whether an index is defined by exactly these arguments of FT.CREATE, the first being its name.
-func (m *Machine) HasIndex(args [][]byte) bool {
+func (m *machine) HasIndex(args [][]byte) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	d := m.core.Indexes.Named(string(args[0]))
@@ -101,7 +101,7 @@ func (m *Machine) HasIndex(args [][]byte) bool {
 
 // CheckIndexChange returns the error that a change of an index, as it would be logged, would get for lack of
 // permissions, or "". It changes nothing.
-func (m *Machine) CheckIndexChange(logged [][]byte) (refusal string) {
+func (m *machine) CheckIndexChange(logged [][]byte) (refusal string) {
 	user, args, named := acl.CutUser(logged)
 	if !named {
 		return ""

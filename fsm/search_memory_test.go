@@ -9,7 +9,7 @@ import (
 )
 
 // withCapacity returns a machine whose data and indexes may take that many bytes together.
-func withCapacity(t *testing.T, bytes int64, setup ...string) *Machine {
+func withCapacity(t *testing.T, bytes int64, setup ...string) *machine {
 	m := withRoom(t, 0)
 	m.SetResources(Resources{MemoryLimit: 2 * bytes})
 	applyLines(t, m, setup...)
@@ -17,7 +17,7 @@ func withCapacity(t *testing.T, bytes int64, setup ...string) *Machine {
 }
 
 // applyLines applies one entry, and builds the indexes.
-func applyLines(t *testing.T, m *Machine, lines ...string) {
+func applyLines(t *testing.T, m *machine, lines ...string) {
 	body, _ := encodeCalls(lines...)
 	applyNext(t, m, rawEntry(EntryCalls, testTime, body))
 	for m.BuildIndexes() {

@@ -45,7 +45,7 @@ func blobOf(v ...float32) string {
 // searchModel writes at random, and compares searches with a scan of the keys.
 type searchModel struct {
 	*testing.T
-	m   *Machine
+	m   *machine
 	rnd *rand.Rand
 	now int64
 	job *live.Job

@@ -11,7 +11,7 @@ import (
 )
 
 // withJobs returns a machine that queues what takes more than stepsMax, after the given commands and all their jobs.
-func withJobs(t *testing.T, stepsMax int, lines ...string) *Machine {
+func withJobs(t *testing.T, stepsMax int, lines ...string) *machine {
 	m := withRoom(t, 0)
 	m.OnIndexWork(nil)
 	m.search.StepsMax = stepsMax
@@ -22,7 +22,7 @@ func withJobs(t *testing.T, stepsMax int, lines ...string) *Machine {
 	return m
 }
 
-func runJobs(m *Machine) {
+func runJobs(m *machine) {
 	for m.BuildIndexes() {
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 // searchedShards are machines that stand for shards. Each has a third of the documents, which are large.
 type searchedShards struct {
-	whole *Machine
-	parts [3]*Machine
+	whole *machine
+	parts [3]*machine
 	// rounds and bytes are what the latest search has taken.
 	rounds, bytes int
 }

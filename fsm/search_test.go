@@ -23,7 +23,7 @@ const searchedIndex = "FT.CREATE i PREFIX 1 d SCHEMA n NUMERIC g TAG t TEXT v VE
 	"DISTANCE_METRIC L2"
 
 // searched returns a machine with the index i over the documents that keep accepts, of 0 to n-1.
-func searched(t testing.TB, n int, keep func(int) bool) *Machine {
+func searched(t testing.TB, n int, keep func(int) bool) *machine {
 	m := withRoom(t, 0, searchedIndex)
 	var calls [][]string
 	for i := range n {
@@ -39,7 +39,7 @@ func searched(t testing.TB, n int, keep func(int) bool) *Machine {
 }
 
 // viewWith returns the reply of a read, and whether that is valid.
-func viewWith(m *Machine, o command.ReadOptions, args ...string) (respclient.Value, bool) {
+func viewWith(m *machine, o command.ReadOptions, args ...string) (respclient.Value, bool) {
 	rec := &replytest.Recorder{}
 	o.Clock = max(o.Clock, testTime)
 	if !m.View([]command.Call{callOf(args...)}, o, rec) {
@@ -49,7 +49,7 @@ func viewWith(m *Machine, o command.ReadOptions, args ...string) (respclient.Val
 	return vs[0], true
 }
 
-func wantView(t *testing.T, m *Machine, line, want string) {
+func wantView(t *testing.T, m *machine, line, want string) {
 	t.Helper()
 	if got := replytest.Render(viewCall(m, strings.Fields(line)...)); !strings.Contains(got, want) {
 		t.Errorf("%.100s: got %.200s, want %s", line, got, want)
@@ -73,7 +73,7 @@ func TestSearchWaitsForTheWholeIndex(t *testing.T) {
 		t.Errorf("%+v beside %d bytes of keys make %d", stats, bare, built.Memory())
 	}
 	// Nodes agree, however far each has got.
-	for _, m := range []*Machine{m, built} {
+	for _, m := range []*machine{m, built} {
 		txn := []command.Call{callOf("FT.SEARCH", "i", "*"), callOf("SPOP", "none"), callOf("FT.DROPINDEX", "i", "DD")}
 		applyUnit(t, m, command.AppendTxn(nil, nil, txn))
 	}

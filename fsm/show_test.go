@@ -13,19 +13,19 @@ func TestBeforeShow(t *testing.T) {
 		return &command.Call{Spec: lookupLogged(args), Args: args}
 	}
 	for name, tc := range map[string]struct {
-		watch func(m *Machine)
+		watch func(m *machine)
 		shows bool
 	}{
-		"nobody":  {func(*Machine) {}, false},
-		"replica": {func(m *Machine) { m.core.Propagation.Listen = func(uint64, []byte) {} }, true},
-		"subscriber": {func(m *Machine) {
+		"nobody":  {func(*machine) {}, false},
+		"replica": {func(m *machine) { m.core.Propagation.Listen = func(uint64, []byte) {} }, true},
+		"subscriber": {func(m *machine) {
 			m.core.Events.Wanted, m.core.Events.Listen = command.EventMessage, func(uint64, []command.Event) {}
 		}, true},
-		"reader": {func(m *Machine) {
+		"reader": {func(m *machine) {
 			m.ViewBlocking(call("XREAD BLOCK 0 STREAMS s 0"), command.ReadOptions{}, command.Discard)
 		}, true},
 	} {
-		m, shown := New(), false
+		m, shown := newMachine(), false
 		m.SetBeforeShow(func() { shown = true })
 		tc.watch(m)
 		p := command.NewProposal(command.Discard)

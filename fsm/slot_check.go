@@ -13,7 +13,7 @@ import (
 // Whether a command is refused depends on the log alone. Only the text of the error is local to the node.
 
 // slotError returns the error for a result of command.Spec.Slot that this shard does not serve, or "".
-func (m *Machine) slotError(s *slots.State, slot int) string {
+func (m *machine) slotError(s *slots.State, slot int) string {
 	switch {
 	case slot == command.CrossSlot:
 		return command.ErrCrossSlot
@@ -32,7 +32,7 @@ func (m *Machine) slotError(s *slots.State, slot int) string {
 }
 
 // admitCall reports whether this shard serves a call. If not, it replies with the error.
-func (m *Machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
+func (m *machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
 	text := m.slotError(tx.State.Slots, units.Slot(tx.State, c.Spec, c.Args))
 	if text != "" {
 		engine.RejectCall(r, text)
@@ -43,7 +43,7 @@ func (m *Machine) admitCall(tx *engine.Tx, c *command.Call, r command.Reply) boo
 // admitTxn reports whether this shard serves all calls of a transaction. If not, it replies with the error. A watched
 // key whose slot has left aborts the transaction instead, because after a redirection clients would repeat it without
 // the WATCH.
-func (m *Machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply) bool {
+func (m *machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply) bool {
 	slot, flushes := units.TxnSlot(tx.State, calls, lookupLogged)
 	text := m.slotError(tx.State.Slots, slot)
 	if flushes && text == "" {
@@ -56,7 +56,7 @@ func (m *Machine) admitTxn(tx *engine.Tx, calls []command.Call, r command.Reply)
 }
 
 // redirectBlocked answers the blocked calls and reads that this shard no longer serves.
-func (m *Machine) redirectBlocked() {
+func (m *machine) redirectBlocked() {
 	m.core.RejectBlocked(func(e *engine.BlockedCall) string {
 		return m.slotError(m.core.Slots, units.Slot(&m.core, engine.Table.Lookup(e.Args), e.Args))
 	})

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -15,7 +14,7 @@ const SlotBacklogBytesMax = 512 << 20
 const slotBacklogShare = 8
 
 // SlotBacklogLimit returns the backlog at which an export of this node fails. It takes no lock.
-func (m *Machine) SlotBacklogLimit() int {
+func (m *machine) SlotBacklogLimit() int {
 	if limit := m.resources.MemoryLimit; limit > 0 {
 		return int(min(limit/slotBacklogShare, SlotBacklogBytesMax))
 	}
@@ -23,7 +22,7 @@ func (m *Machine) SlotBacklogLimit() int {
 }
 
 // ExportSlots starts the export of a move whose slots this shard could release now. The caller must close it.
-func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
+func (m *machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, err := m.nextSlots(slots.Step{Op: slots.OpRelease, Move: &move})
@@ -39,7 +38,14 @@ func (m *Machine) ExportSlots(move slots.Move) (*SlotExport, error) {
 
 // SlotExport produces the batches of a move at its source: a copy of the slots, and then their changes up to the
 // release. Next must be called by one goroutine at a time; the other methods by any.
-type SlotExport struct{ export *slotmove.Export }
+type SlotExport struct {
+	// export is a *slotmove.Export. The interface hides its containers from the compiler, as the handles do.
+	export interface {
+		Next(goalBytes int) (slots.Batch, []byte, error)
+		Backlog() int
+		Close()
+	}
+}
 
 // Next returns the next batch, with about goalBytes of data. It does not wait for changes, so the data may be empty.
 // The batch that has a Release is the last. After an error the move must be abandoned.

@@ -24,9 +24,9 @@ const stayTag = "{stay}"
 // transfer moves slots between two machines, as the leaders of two shards would.
 type transfer struct {
 	t              testing.TB
-	source, target *Machine
+	source, target *machine
 	// follower, unless nil, applies the target's log too, but is snapshotted or restored before each batch.
-	follower *Machine
+	follower *machine
 	// logSource applies an EntrySlots at the source.
 	logSource func(body []byte)
 	onTarget  func(entry []byte) // if not nil, sees the target's log
@@ -39,7 +39,7 @@ type transfer struct {
 
 // newTransfer returns an empty source and a target that has begun the move and whose clock is an hour behind.
 func newTransfer(t testing.TB) *transfer {
-	x := &transfer{t: t, source: New(), fatal: t.Fatalf, skew: -3_600_000}
+	x := &transfer{t: t, source: newMachine(), fatal: t.Fatalf, skew: -3_600_000}
 	x.logSource = func(body []byte) { applyNext(t, x.source, rawEntry(EntrySlots, testTime, body)) }
 	applyNext(t, x.source, rawEntry(EntryInit, testTime, genesis(t, fuzzDBs)))
 	x.connect()
@@ -47,7 +47,7 @@ func newTransfer(t testing.TB) *transfer {
 }
 
 func (x *transfer) connect() {
-	x.target, x.follower = New(), New()
+	x.target, x.follower = newMachine(), newMachine()
 	x.logTarget(EntryInit, toJSON(x.t, Genesis{ClusterID: "target", HashKey0: 3, HashKey1: 4, Databases: fuzzDBs, Level: LevelNewest}))
 	x.atSource(slots.Step{Op: slots.OpFound})
 	x.atTarget(slots.Step{Op: slots.OpJoin, Report: &x.source.Slots().Report}, nil)
@@ -158,7 +158,7 @@ func (x *transfer) finish(goal int) {
 }
 
 // expiryEvents counts the events that expiry gives in some slots from now on.
-func expiryEvents(m *Machine, set slots.Set) map[string]int {
+func expiryEvents(m *machine, set slots.Set) map[string]int {
 	counts := map[string]int{}
 	m.OnEvents(command.EventExpired|command.EventHash|command.EventGeneric, func(_ uint64, events []command.Event) {
 		for _, e := range events {
@@ -170,7 +170,7 @@ func expiryEvents(m *Machine, set slots.Set) map[string]int {
 	return counts
 }
 
-func (x *transfer) compare(source *Machine) {
+func (x *transfer) compare(source *machine) {
 	want, got := exactValues(source, x.move.Slots), exactValues(x.target, slots.All())
 	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got)) {
 		if want[key] != got[key] {
@@ -187,7 +187,7 @@ func (x *transfer) compareReplicas() {
 }
 
 // exactValues returns the size of each key of some slots, and all that a snapshot has of it except its version.
-func exactValues(m *Machine, set slots.Set) map[engine.DBKey]string {
+func exactValues(m *machine, set slots.Set) map[engine.DBKey]string {
 	values := map[engine.DBKey]string{}
 	for db, ks := range m.core.DBs {
 		for it := range ks.Each {

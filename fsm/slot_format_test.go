@@ -61,10 +61,10 @@ func TestShardFormats(t *testing.T) {
 }
 
 // replayShard applies a recorded log, and checks that starting from the snapshot leads to the same state.
-func replayShard(t *testing.T, name string) (m *Machine, events string) {
+func replayShard(t *testing.T, name string) (m *machine, events string) {
 	log := testenv.ReadFile(t, name+".log")
 	snapshot := testenv.ReadFile(t, name+".rdb")
-	m, resumed := New(), restored(t, snapshot)
+	m, resumed := newMachine(), restored(t, snapshot)
 	m.OnEvents(^command.EventClass(0), func(_ uint64, all []command.Event) {
 		for _, e := range all {
 			events += e.Key + "=" + e.Message + " "
@@ -86,7 +86,7 @@ func replayShard(t *testing.T, name string) (m *Machine, events string) {
 
 func recordMove(t *testing.T, dir string) {
 	files := map[string][]byte{}
-	x := &transfer{t: t, source: New(), fatal: t.Fatalf}
+	x := &transfer{t: t, source: newMachine(), fatal: t.Fatalf}
 	atSource := func(entry []byte) {
 		files["source.log"] = fmt.Appendf(files["source.log"], "%+q\n", entry)
 		applyNext(t, x.source, entry)

@@ -15,7 +15,7 @@ import (
 // mockPeer takes a shard through the slot protocol by making up the reports of a second shard.
 type mockPeer struct {
 	t       testing.TB
-	shard   *Machine
+	shard   *machine
 	log     func(k EntryKind, body []byte, units ...int) []respclient.Value
 	version uint64
 	peers   map[string]slots.Peer // for its reports
@@ -31,8 +31,8 @@ func foundedReplicas(t testing.TB) (*replicas, *mockPeer) {
 func peerOf(r *replicas) *mockPeer { return &mockPeer{t: r.t, shard: r.m[0], log: r.apply} }
 
 // foundedMachine returns a single machine that owns all slots, and its peer.
-func foundedMachine(t testing.TB) (*Machine, *mockPeer) {
-	m := New()
+func foundedMachine(t testing.TB) (*machine, *mockPeer) {
+	m := newMachine()
 	p := &mockPeer{t: t, shard: m, log: func(k EntryKind, body []byte, _ ...int) []respclient.Value {
 		applyNext(t, m, rawEntry(k, testTime, body))
 		return nil
@@ -129,7 +129,7 @@ func (p *mockPeer) endReturn() {
 }
 
 // plant stores a key in database 0 as the copy of a move would.
-func plant(m *Machine, key string, deadline int64) {
+func plant(m *machine, key string, deadline int64) {
 	m.core.DBs[0].Put(m.core.Hash.Sum([]byte(key)), store.NewItem(key, store.RawValue("planted"), deadline, m.core.Gen))
 }
 

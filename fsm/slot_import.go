@@ -7,21 +7,21 @@ import (
 )
 
 // StagedBytes returns the size of the pieces of a move that wait for their last one.
-func (m *Machine) StagedBytes() int {
+func (m *machine) StagedBytes() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.staged.Bytes()
 }
 
 // dropStaleRecords frees what an import that has ended left staged.
-func (m *Machine) dropStaleRecords() {
+func (m *machine) dropStaleRecords() {
 	if s := m.core.Slots; s == nil || s.Import == nil {
 		m.staged = slotmove.Pieces{}
 	}
 }
 
 // importBatch applies the data of a batch to the hidden keys of the move.
-func (m *Machine) importBatch(step *slots.Step, data []byte) error {
+func (m *machine) importBatch(step *slots.Step, data []byte) error {
 	if err := m.feeds().CheckHandover(step.Batch.Feeds); err != nil {
 		return err
 	}

@@ -227,7 +227,7 @@ func TestSlotExportFails(t *testing.T) {
 
 func TestSlotExportIsRefused(t *testing.T) {
 	x := newTransfer(t)
-	if _, err := New().ExportSlots(x.move); err == nil {
+	if _, err := newMachine().ExportSlots(x.move); err == nil {
 		t.Error("a cluster without other shards exports slots")
 	}
 	for range slotmove.ExportsMax {

@@ -20,18 +20,18 @@ type indexCursor struct {
 }
 
 // NeedsSweep reports whether a slots.OpSweep has work to do: garbage to delete, or keys to index by slot.
-func (m *Machine) NeedsSweep() bool {
+func (m *machine) NeedsSweep() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.needsSweep()
 }
 
-func (m *Machine) needsSweep() bool {
+func (m *machine) needsSweep() bool {
 	return m.core.Slots != nil && (m.indexing != nil || !m.core.Slots.Garbage.Empty())
 }
 
 // sweep does the work of one slots.OpSweep, and returns the slots of the garbage that have no keys left.
-func (m *Machine) sweep() (emptied slots.Set) {
+func (m *machine) sweep() (emptied slots.Set) {
 	if m.indexing != nil {
 		m.advanceIndex()
 		return emptied
@@ -49,7 +49,7 @@ func (m *Machine) sweep() (emptied slots.Set) {
 	return garbage.Minus(left)
 }
 
-func (m *Machine) advanceIndex() {
+func (m *machine) advanceIndex() {
 	budget := sweepIndexKeys
 	for at := *m.indexing; at.DB < len(m.core.DBs); at = (indexCursor{DB: at.DB + 1}) {
 		next, keys, done := m.core.DBs[at.DB].IndexSlots(at.Hash, budget)
@@ -64,7 +64,7 @@ func (m *Machine) advanceIndex() {
 
 // SlotUsage returns the sizes of the slots of a set that are not empty, in order. Hidden keys count too, but keys that
 // are not indexed by slot do not.
-func (m *Machine) SlotUsage(set slots.Set) []slots.Usage {
+func (m *machine) SlotUsage(set slots.Set) []slots.Usage {
 	usage := make([]slots.Usage, slots.Count)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -82,7 +82,7 @@ func (m *Machine) SlotUsage(set slots.Set) []slots.Usage {
 
 // KeysInSlot returns up to limit keys of an owned slot, and how many it has. As in Redis, expired keys count until they
 // are removed. ok is false unless keys are indexed by slot.
-func (m *Machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool) {
+func (m *machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if ok = m.core.Slots != nil && m.indexing == nil; !ok || db >= len(m.core.DBs) || !m.core.Slots.Owns(slot) {
@@ -102,7 +102,7 @@ func (m *Machine) KeysInSlot(db, slot, limit int) (keys []string, count int, ok 
 }
 
 // EvictsAnyKey reports whether this node has one of the allkeys policies. It takes no lock.
-func (m *Machine) EvictsAnyKey() bool {
+func (m *machine) EvictsAnyKey() bool {
 	policy := m.core.Eviction.Load().Policy
 	return policy != 0 && !policy.Volatile()
 }

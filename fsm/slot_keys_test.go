@@ -187,7 +187,7 @@ func BenchmarkShard(b *testing.B) {
 	for name, entries := range map[string][][]byte{"overwrite": set, "insert and delete": slices.Concat(del, set)} {
 		for _, sharded := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/sharded=%t", name, sharded), func(b *testing.B) {
-				m := New()
+				m := newMachine()
 				if sharded {
 					m, _ = foundedMachine(b)
 				}

@@ -22,7 +22,7 @@ type slotState struct {
 
 // OnSlots sets the listener for changes of Slots. It is called under the machine's lock, before any client gets a reply
 // that depends on the change. It must not block, and may call no method of the machine but Slots.
-func (m *Machine) OnSlots(listen func()) {
+func (m *machine) OnSlots(listen func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.slotState.listen = listen
@@ -30,7 +30,7 @@ func (m *Machine) OnSlots(listen func()) {
 
 // SetRouter sets the source of the addresses in MOVED replies. ownerAddr returns "" if it knows no other shard that
 // owns the slot. It is called under the machine's lock.
-func (m *Machine) SetRouter(ownerAddr func(slot int) string) {
+func (m *machine) SetRouter(ownerAddr func(slot int) string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.slotState.ownerAddr = ownerAddr
@@ -40,7 +40,7 @@ func (m *Machine) SetRouter(ownerAddr func(slot int) string) {
 func AppendSlots(dst []byte, step slots.Step) ([]byte, error) { return appendStep(dst, step) }
 
 // CheckSlots reports whether a step would change the state now, or why it would be refused.
-func (m *Machine) CheckSlots(step slots.Step) (changes bool, err error) {
+func (m *machine) CheckSlots(step slots.Step) (changes bool, err error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	next, err := m.nextSlots(step)
@@ -48,10 +48,10 @@ func (m *Machine) CheckSlots(step slots.Step) (changes bool, err error) {
 }
 
 // lastSlots returns the state that the next step is applied to.
-func (m *Machine) lastSlots() *slots.State { return cmp.Or(m.core.Slots, m.formerSlots) }
+func (m *machine) lastSlots() *slots.State { return cmp.Or(m.core.Slots, m.formerSlots) }
 
 // nextSlots returns the state after a step, which is the current one if the step is refused or changes nothing.
-func (m *Machine) nextSlots(step slots.Step) (*slots.State, error) {
+func (m *machine) nextSlots(step slots.Step) (*slots.State, error) {
 	last := m.lastSlots()
 	next, err := last.Apply(slots.ShardID(m.cluster.ID), m.core.Now, step)
 	if next != last {
@@ -63,7 +63,7 @@ func (m *Machine) nextSlots(step slots.Step) (*slots.State, error) {
 }
 
 // checkOp returns the reason why the data do not allow a step that the protocol does.
-func (m *Machine) checkOp(op slots.Op) error {
+func (m *machine) checkOp(op slots.Op) error {
 	switch {
 	case m.cluster.ID == "":
 		return errors.New("the cluster is not initialized yet")
@@ -82,7 +82,7 @@ func (m *Machine) checkOp(op slots.Op) error {
 	return nil
 }
 
-func (m *Machine) applySlots(body []byte) error {
+func (m *machine) applySlots(body []byte) error {
 	var step slots.Step
 	data, err := cutStep(body, &step)
 	if err != nil {
@@ -91,7 +91,7 @@ func (m *Machine) applySlots(body []byte) error {
 	return m.applyStep(step, data)
 }
 
-func (m *Machine) applyStep(step slots.Step, data []byte) error {
+func (m *machine) applyStep(step slots.Step, data []byte) error {
 	if step.Op == slots.OpSweep && m.needsSweep() {
 		step.Slots = m.sweep()
 	}
@@ -125,7 +125,7 @@ func (m *Machine) applyStep(step slots.Step, data []byte) error {
 }
 
 // unshard makes the only shard a plain cluster. It serves the same keys as before, so watches and blocked calls go on.
-func (m *Machine) unshard(last *slots.State) {
+func (m *machine) unshard(last *slots.State) {
 	for _, ks := range m.core.DBs {
 		ks.DropSlotIndex()
 	}
@@ -135,7 +135,7 @@ func (m *Machine) unshard(last *slots.State) {
 }
 
 // changeOwnership moves to a state that serves other slots than the current one, or to the first state.
-func (m *Machine) changeOwnership(next *slots.State) {
+func (m *machine) changeOwnership(next *slots.State) {
 	// Only a fence comes during a restore or a live import, and it cannot wait for them.
 	m.dropRestore()
 	m.cluster.terms[0].Import = nil
@@ -170,7 +170,7 @@ func setOwned(dbs []*store.Keyspace, s *slots.State) {
 }
 
 // setSlots publishes a state.
-func (m *Machine) setSlots(next *slots.State) {
+func (m *machine) setSlots(next *slots.State) {
 	m.core.Slots = next
 	m.slotState.former.Store(m.formerSlots)
 	m.slotState.current.Store(next)

@@ -14,7 +14,7 @@ func TestFirstSlotStateRaisesTheLevel(t *testing.T) {
 	found, err := AppendSlots(nil, slots.Step{Op: slots.OpFound})
 	testenv.Must(t, err)
 	for known, want := range map[Level]error{LevelCommands: ErrLevel, LevelShards: nil} {
-		m := New()
+		m := newMachine()
 		m.SetMaxLevel(known)
 		applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "test", Databases: 1, Level: LevelCommands})))
 		applyNext(t, m, rawEntry(EntryRecover, testTime, toJSON(t, Recovery{ClusterID: "test.2.1", Incarnation: 1})))
@@ -51,7 +51,7 @@ func TestOnlyAnIdleEmptyClusterJoins(t *testing.T) {
 }
 
 func TestShardRestoresOnlyItsSlots(t *testing.T) {
-	source := New()
+	source := newMachine()
 	execute(t, source, "MSET a 1 b 2")
 	r, p := foundedReplicas(t)
 	refused := func() {

@@ -32,7 +32,7 @@ func TestUnshardKeepsWatchesAndSnapshots(t *testing.T) {
 	r.answers("MSET a 2 b 2", "OK")
 	r.agree()
 
-	loaded := New()
+	loaded := newMachine()
 	testenv.Must(t, loaded.Restore(bytes.NewReader(snapshotOf(t, r.m[0]))))
 	if loaded.Slots() != nil || loaded.FormerSlots() == nil || !bytes.Equal(snapshotOf(t, loaded), snapshotOf(t, r.m[0])) {
 		t.Errorf("a snapshot gives the state %+v, and the former one %+v", loaded.Slots(), loaded.FormerSlots())

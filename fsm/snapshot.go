@@ -100,9 +100,8 @@ type snapshotMeta struct {
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
 }
 
-// Snapshot is a copy-on-write view of the state at one log index. Any goroutine may write it out while the machine
-// keeps applying entries.
-type Snapshot struct {
+// machineSnapshot implements Snapshot.
+type machineSnapshot struct {
 	meta          snapshotMeta
 	dbs           []*store.Keyspace // their items must be read through keys
 	keys          *snapfile.Keys
@@ -126,17 +125,17 @@ type Snapshot struct {
 }
 
 // Snapshot captures the current state. It holds the lock for microseconds, regardless of the size of the dataset.
-func (m *Machine) Snapshot() *Snapshot {
+func (m *machine) Snapshot() *machineSnapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.snapshotLocked()
 }
 
-func (m *Machine) snapshotLocked() *Snapshot {
+func (m *machine) snapshotLocked() *machineSnapshot {
 	m.core.Pops.SeeAll() // The snapshot may be for a backup or an export.
 	m.core.Gen = store.NextGeneration(m.core.Gen)
 	m.core.Propagation.DB = engine.DBUnknown
-	s := &Snapshot{
+	s := &machineSnapshot{
 		meta: snapshotMeta{
 			Version: snapshotVersion, Index: m.core.Index, Time: m.core.Now, Seq: m.core.Seq,
 			ClusterID: m.cluster.ID, Databases: m.cluster.Databases, Level: m.cluster.Level, RedisVersion: m.cluster.redisVersion,
@@ -164,14 +163,14 @@ func (m *Machine) snapshotLocked() *Snapshot {
 }
 
 // Index returns the last log index that the snapshot includes.
-func (s *Snapshot) Index() uint64 { return s.meta.Index }
+func (s *machineSnapshot) Index() uint64 { return s.meta.Index }
 
 // Keep stops the node from giving the snapshot up when overwritten values leave it too little memory. The caller must
 // hold back the writes instead. It is called before the next entry is applied.
-func (s *Snapshot) Keep() { s.keys.Keep() }
+func (s *machineSnapshot) Keep() { s.keys.Keep() }
 
 // Keys counts the keys of all databases, including expired keys that have not been removed yet.
-func (s *Snapshot) Keys() int {
+func (s *machineSnapshot) Keys() int {
 	n := 0
 	for _, ks := range s.dbs {
 		hidden, _ := s.omitted(ks)
@@ -182,25 +181,25 @@ func (s *Snapshot) Keys() int {
 
 // HasModuleValues reports whether there is a search index, or a key of a type that Redis has in a module, so that Redis
 // 7.0 cannot hold all of the snapshot.
-func (s *Snapshot) HasModuleValues() bool {
+func (s *machineSnapshot) HasModuleValues() bool {
 	return s.indexes != nil || slices.ContainsFunc(s.dbs, func(ks *store.Keyspace) bool { return ks.ModuleKeys > 0 })
 }
 
 // Digest returns a hash of the replicated state. It is equal on replicas that have applied the same log.
-func (m *Machine) Digest() string {
+func (m *machine) Digest() string {
 	_, sum := m.DigestAt()
 	return sum
 }
 
 // DigestAt returns the digest together with its log index. It reads every key, but from a snapshot, so writes continue.
-func (m *Machine) DigestAt() (index uint64, sum string) {
+func (m *machine) DigestAt() (index uint64, sum string) {
 	s := m.Snapshot()
 	return s.Index(), s.Digest(func(w io.Writer) io.Writer { return w })
 }
 
 // Digest hashes the snapshot. through wraps the hash's writer, so that the caller can throttle the work. The result is
 // empty if the snapshot could not be read to its end.
-func (s *Snapshot) Digest(through func(io.Writer) io.Writer) string {
+func (s *machineSnapshot) Digest(through func(io.Writer) io.Writer) string {
 	of := *s
 	of.meta.Index = 0 // Raft's own entries may be counted differently after a restore
 	h := sha1.New()   //nolint:gosec // see import
@@ -211,7 +210,7 @@ func (s *Snapshot) Digest(through func(io.Writer) io.Writer) string {
 }
 
 // WriteTo writes the snapshot. It implements io.WriterTo.
-func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
+func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	head := s.meta
 	if s.slots != nil && !s.visibleOnly {
 		head.Version, head.Slots = snapshotVersionShards, s.slots
@@ -250,7 +249,7 @@ func (s *Snapshot) WriteTo(dst io.Writer) (int64, error) {
 	return w.Close()
 }
 
-func (s *Snapshot) writeKeys(w *rdb.Writer) {
+func (s *machineSnapshot) writeKeys(w *rdb.Writer) {
 	for i, ks := range s.dbs {
 		if hidden, volatile := s.omitted(ks); ks.Keys > hidden {
 			w.Database(i, ks.Keys-hidden, s.expires[i]-volatile)
@@ -269,7 +268,7 @@ func writeScripts(w *rdb.Writer, field string, scripts []*script.CachedScript) {
 }
 
 // writeCode writes scripts and libraries. It includes each library's registered functions, so that loading runs no Lua.
-func (s *Snapshot) writeCode(w *rdb.Writer) {
+func (s *machineSnapshot) writeCode(w *rdb.Writer) {
 	writeScripts(w, fieldScripts, s.scripts)
 	writeScripts(w, fieldEvaluated, s.evictable)
 	a := snapfile.NewField(w, fieldFunctions)
@@ -282,7 +281,7 @@ func (s *Snapshot) writeCode(w *rdb.Writer) {
 
 // shareKeys registers the databases of a new snapshot. One that is taken while the machine is loading has no valid
 // keys.
-func (m *Machine) shareKeys(dbs []*store.Keyspace) *snapfile.Keys {
+func (m *machine) shareKeys(dbs []*store.Keyspace) *snapfile.Keys {
 	k := snapfile.Share(dbs)
 	k.ReleaseIfScarce()
 	if m.Loading() {

@@ -29,7 +29,7 @@ var (
 
 // Restore replaces the whole state with that of a snapshot. After an error the state is unchanged, unless Loading
 // reports that the old keys have already made room.
-func (m *Machine) Restore(r io.Reader) error {
+func (m *machine) Restore(r io.Reader) error {
 	s, err := (&loader{resources: m.resources, accept: m.acceptSnapshot}).run(r)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (m *Machine) Restore(r io.Reader) error {
 }
 
 // acceptSnapshot makes room for a snapshot whose first record has been read, unless this build cannot use it.
-func (m *Machine) acceptSnapshot(s *state) error {
+func (m *machine) acceptSnapshot(s *state) error {
 	if err := m.maxLevel.Check(s.cluster.Level); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (m *Machine) acceptSnapshot(s *state) error {
 }
 
 // afterReplace resets derived state and notifies listeners after the dataset has been replaced.
-func (m *Machine) afterReplace() {
+func (m *machine) afterReplace() {
 	m.endLoading()
 	m.backups.Reset()
 	m.scriptStats.version.Add(1)

@@ -16,8 +16,8 @@ import (
 )
 
 // sample is a machine with a little of everything that a snapshot carries.
-func sample(t testing.TB) *Machine {
-	m := New()
+func sample(t testing.TB) *machine {
+	m := newMachine()
 	mustApply(t, m, 1, rawEntry(EntryInit, testTime, `{"cluster_id":"c1","hash_key_0":7,"hash_key_1":9,"databases":16}`))
 	mustApply(t, m, 2, rawEntry(EntryMember, testTime, `{"id":"n1","raft_addr":"a:1","resp_addr":"a:2","instance":"i","version":"v"}`))
 	mustApply(t, m, 3, rawEntry(EntryTermStart, testTime, `{"term":3,"node_id":"n1"}`))
@@ -71,7 +71,7 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 		bad := bytes.Clone(data)
 		i, bit := rng.IntN(len(bad)), rng.IntN(8)
 		bad[i] ^= 1 << bit
-		err := New().Restore(bytes.NewReader(bad))
+		err := newMachine().Restore(bytes.NewReader(bad))
 		if !errors.Is(err, ErrSnapshotCorrupt) && !errors.Is(err, ErrSnapshotVersion) {
 			t.Fatalf("bit %d of byte %d flipped: %v", bit, i, err)
 		}
@@ -97,9 +97,9 @@ func TestTruncatedSnapshot(t *testing.T) {
 
 func FuzzRestore(f *testing.F) {
 	f.Add(snapshotOf(f, sample(f)))
-	f.Add(snapshotOf(f, New()))
+	f.Add(snapshotOf(f, newMachine()))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if err := New().Restore(bytes.NewReader(data)); err != nil && !errors.Is(err, ErrSnapshotCorrupt) && !errors.Is(err, ErrSnapshotVersion) {
+		if err := newMachine().Restore(bytes.NewReader(data)); err != nil && !errors.Is(err, ErrSnapshotCorrupt) && !errors.Is(err, ErrSnapshotVersion) {
 			t.Fatal(err)
 		}
 	})
@@ -107,16 +107,16 @@ func FuzzRestore(f *testing.F) {
 
 // FuzzRestoreSummed gets past the checksum by embedding the fuzzer's bytes in an empty snapshot and recomputing it.
 func FuzzRestoreSummed(f *testing.F) {
-	empty := snapshotOf(f, New())
+	empty := snapshotOf(f, newMachine())
 	empty = empty[:len(empty)-9] // strip the EOF marker and checksum
-	for _, m := range []*Machine{sample(f), sampleOfEveryType(f)} {
+	for _, m := range []*machine{sample(f), sampleOfEveryType(f)} {
 		whole := snapshotOf(f, m)
 		f.Add(whole[bytes.Index(whole, []byte(fieldCreated))-2 : len(whole)-9])
 	}
 	f.Add([]byte("\xfe\x00\xfb\x01\x00\xfa\x0credoubt-keys\x02\x00\x02\x00\x01a\x01b"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		defer watchdog()()
-		m := New()
+		m := newMachine()
 		err := m.Restore(bytes.NewReader(rdbtest.Sum(append(append(bytes.Clone(empty), data...), 0xFF))))
 		if err != nil {
 			if !errors.Is(err, ErrSnapshotCorrupt) && !errors.Is(err, ErrSnapshotVersion) {
@@ -125,7 +125,7 @@ func FuzzRestoreSummed(f *testing.F) {
 			return
 		}
 		// Any accepted state must survive another round trip.
-		again := New()
+		again := newMachine()
 		if err := again.Restore(bytes.NewReader(snapshotOf(t, m))); err != nil || again.Digest() != m.Digest() {
 			t.Fatalf("what was restored does not come back the same: %v", err)
 		}
@@ -165,8 +165,8 @@ func FuzzUnits(f *testing.F) {
 }
 
 // withKeys returns a machine with n string keys, where n is a multiple of 100.
-func withKeys(t testing.TB, n int) *Machine {
-	m := New()
+func withKeys(t testing.TB, n int) *machine {
+	m := newMachine()
 	for i := 0; i < n; i += 100 {
 		calls := make([][]string, 100)
 		for j := range calls {
@@ -212,7 +212,7 @@ func BenchmarkSnapshot(b *testing.B) {
 
 // State that exceeds one AUX field continues in further fields.
 func TestLongAuxFieldsRoundTrip(t *testing.T) {
-	m := New()
+	m := newMachine()
 	apply := func(calls ...[]string) { applyNext(t, m, entryOf(testTime, 0, calls...)) }
 	for i := range 20000 {
 		field := fmt.Sprint(i)
@@ -235,8 +235,8 @@ func TestLongAuxFieldsRoundTrip(t *testing.T) {
 }
 
 // sampleOfEveryType is a machine with keys of every type in every form, scripts, functions and calls that wait.
-func sampleOfEveryType(t testing.TB) *Machine {
-	m := New()
+func sampleOfEveryType(t testing.TB) *machine {
+	m := newMachine()
 	apply := func(data []byte) { applyNext(t, m, data) }
 	apply(rawEntry(EntryInit, testTime, `{"cluster_id":"old","hash_key_0":3,"hash_key_1":4,"databases":16}`))
 	apply(rawEntry(EntryMember, testTime, `{"id":"n1","raft_addr":"a:1","resp_addr":"a:2","instance":"i","version":"v"}`))

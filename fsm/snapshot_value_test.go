@@ -34,7 +34,7 @@ func sparseStrings() map[string]string {
 // Sparse strings survive a snapshot, whose bytes are the same for flat, chunked and restored strings.
 func TestSparseStringsRoundTrip(t *testing.T) {
 	for name, text := range sparseStrings() {
-		whole, chunked := New(), New()
+		whole, chunked := newMachine(), newMachine()
 		mustApply(t, whole, 1, entryOf(testTime, 0, []string{"SET", "k", text}))
 		mustApply(t, chunked, 1, entryOf(testTime, 0, []string{"SET", "k", text}))
 		it := itemOf(chunked, "k")
@@ -63,7 +63,7 @@ func TestSparseStringsRoundTrip(t *testing.T) {
 
 // A string of maximum length with one non-zero byte takes about 1% of its length on disk, and one chunk when restored.
 func TestSparseStringSnapshotSize(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"SETRANGE", "k", "536870911", "x"}))
 	data := snapshotOf(t, m)
 	if len(data) > StringBytesMax/80 { // LZF needs 3 bytes for 264 zeros
@@ -118,7 +118,7 @@ func TestRandomHoles(t *testing.T) {
 
 // LCS rejects long strings before it copies them.
 func TestLCSOfLongStringsIsRefusedAtOnce(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(testTime, 0, []string{"SETRANGE", "k", "67108864", "x"}))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

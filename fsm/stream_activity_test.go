@@ -9,7 +9,7 @@ import (
 )
 
 // activity lists the consumers of group g of stream s, with their seen and active times relative to base.
-func activity(m *Machine, base int64) (text string) {
+func activity(m *machine, base int64) (text string) {
 	for c := range itemOf(m, "s").Value().Obj.(*store.Stream).Group([]byte("g")).Consumers() {
 		text += fmt.Sprint(c.Name, " ", c.Seen > base, " ", c.Active > base, " ", c.Active < 0, ";")
 	}
@@ -26,7 +26,7 @@ func TestPollingKeepsAConsumerSeen(t *testing.T) {
 	r.run("XREADGROUP", "GROUP", "g", "old", "STREAMS", "s", ">")
 	r.run("XAUTOCLAIM", "s", "g", "new", "60000", "0")
 	const want = "new true false true;old true false false;"
-	for _, m := range []*Machine{r.m[0], restored(t, snapshotBytes(t, r.m[0].Snapshot()))} {
+	for _, m := range []*machine{r.m[0], restored(t, snapshotBytes(t, r.m[0].Snapshot()))} {
 		if got := activity(m, base); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -40,7 +40,7 @@ func TestPollingKeepsAConsumerSeen(t *testing.T) {
 
 // Until the upgrade is final, a node must do what those of the older build do.
 func TestRedis8WaitsForItsLevel(t *testing.T) {
-	m := New()
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, toJSON(t, Genesis{ClusterID: "c", Databases: 1, Level: LevelDocuments})))
 	call(t, m, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
 	call(t, m, "XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")

@@ -73,7 +73,7 @@ func TestWatchSeesEntriesOnly(t *testing.T) {
 		"XADD s 4-1 a 1": false, "XDEL s 1-1": false, "XTRIM s MAXLEN 1": false, "XTRIM s MAXLEN 0": false, "DEL s": false,
 	} {
 		for _, snapshot := range []bool{false, true} {
-			m := New()
+			m := newMachine()
 			for _, b := range before {
 				execute(t, m, b)
 			}
@@ -133,7 +133,7 @@ func TestStreamEvents(t *testing.T) {
 // A stream and its copy are independent, whether or not they have the same generation.
 func TestStreamCopyIsIndependent(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
-		m := New()
+		m := newMachine()
 		for _, line := range []string{"XADD s 1-1 a 1", "XADD s 2-1 a 2", "XGROUP CREATE s g 0", "XGROUP CREATE s h 0",
 			"XREADGROUP GROUP g c STREAMS s >"} {
 			execute(t, m, line)
@@ -162,7 +162,7 @@ func TestStreamCopyIsIndependent(t *testing.T) {
 
 // Commands must not panic on a corrupted stream that the decoder accepted.
 func TestDamagedStreams(t *testing.T) {
-	m := New()
+	m := newMachine()
 	for _, line := range []string{"XADD s 1-1 a 1", "XADD s 1-2 a 2", "XADD s 2-1 b 2 c 3", "XGROUP CREATE s g 0", "XGROUP CREATE s h 0",
 		"XREADGROUP GROUP g c COUNT 2 STREAMS s >", "XREADGROUP GROUP g d STREAMS s >", "XDEL s 1-2"} {
 		execute(t, m, line)
@@ -181,7 +181,7 @@ func TestDamagedStreams(t *testing.T) {
 			bad = bad[:rng.IntN(len(bad))]
 		}
 		if v, err := decodeRDB(bad, store.ByRedisRules); err == nil {
-			m := New()
+			m := newMachine()
 			tx := &m.writeTx
 			tx.Begin(&m.core, 1)
 			tx.SelectDB(0)

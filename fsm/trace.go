@@ -14,7 +14,7 @@ type ChangedKey = trace.ChangedKey
 // Trace applies an entry as Apply does, and passes its effects to show, in order. units are the entry's encoded units,
 // if it has any. An effect is valid until show returns. Trace is for offline tools: it replaces the listener of
 // OnEvents, and show runs under the machine's lock.
-func (m *Machine) Trace(index uint64, data, units []byte, show func(*Effect)) error {
+func (m *machine) Trace(index uint64, data, units []byte, show func(*Effect)) error {
 	b := m.Begin()
 	defer b.End()
 	t := trace.Tracer{Show: show}

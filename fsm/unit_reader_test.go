@@ -26,7 +26,7 @@ func TestPrefetchChangesNothing(t *testing.T) {
 		body = command.AppendCall(body, db, words("DBSIZE"))
 	}
 	filling := command.AppendCall(nil, 0, words(fill...))
-	plain, prefetching := New(), New()
+	plain, prefetching := newMachine(), newMachine()
 	applyNext(t, plain, rawEntry(EntryInit, testTime, genesis(t, 2)))
 	applyNext(t, plain, append(rawEntry(EntryCalls, testTime, filling), body...))
 	applyNext(t, prefetching, rawEntry(EntryInit, testTime, genesis(t, 2)))

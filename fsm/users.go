@@ -59,7 +59,7 @@ func execDelUser(tx *engine.Tx, c *command.Call, r command.Reply) {
 	r.Int(deleted)
 }
 
-func (m *Machine) changeUsers(all *acl.Users, name string) {
+func (m *machine) changeUsers(all *acl.Users, name string) {
 	all.Changed = m.core.Index
 	m.users.Update(all, name)
 	m.notifyUsers()
@@ -67,14 +67,14 @@ func (m *Machine) changeUsers(all *acl.Users, name string) {
 
 // OnUsers sets the listener for ACL users, replacing any previous one. It is called immediately, and then on the
 // applying goroutine after every change, before that change is acknowledged. It must not block or call the machine.
-func (m *Machine) OnUsers(listen func(*acl.Users)) {
+func (m *machine) OnUsers(listen func(*acl.Users)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.listenUsers = listen
 	m.notifyUsers()
 }
 
-func (m *Machine) notifyUsers() {
+func (m *machine) notifyUsers() {
 	if m.listenUsers != nil {
 		m.listenUsers(m.users.All)
 	}

@@ -48,7 +48,7 @@ func TestUsersInTheLog(t *testing.T) {
 
 // A script in a View runs with its user's permissions.
 func TestReadsOfAUser(t *testing.T) {
-	m := New()
+	m := newMachine()
 	mustApply(t, m, 1, entryOf(1, 0, []string{"SET", "b", "1"}, []string{acl.CallSet, "alice", "resetchannels", "on", "~a", "+@all"}))
 	call := callOf("EVAL_RO", `return redis.call("get", "b")`, "0")
 	for user, want := range map[string]string{"": "1", "alice": "ERR The user", "nobody": "ERR The user"} {
@@ -61,7 +61,7 @@ func TestReadsOfAUser(t *testing.T) {
 }
 
 func TestUsersInSnapshots(t *testing.T) {
-	m := New()
+	m := newMachine()
 	plain := snapshotOf(t, m)
 	if bytes.Contains(plain, []byte(aclstate.Field)) {
 		t.Error("there are no users to write, and an older version does not know the field")

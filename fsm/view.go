@@ -10,7 +10,7 @@ import (
 // View executes read commands between two entries. It returns false if the read is void, because log time must advance
 // first, a script cannot run as a read, or a long read was refused a copy. The caller must then discard what was
 // written to r.
-func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
+func (m *machine) View(calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	if !o.NoWait {
 		m.mu.RLock()
 	} else if !m.mu.TryRLock() {
@@ -39,7 +39,7 @@ func (m *Machine) View(calls []command.Call, o command.ReadOptions, r command.Re
 }
 
 // endRead reports whether the replies are valid. Only then does it publish the read's counters and events.
-func (m *Machine) endRead(tx *engine.Tx) bool {
+func (m *machine) endRead(tx *engine.Tx) bool {
 	if s := tx.Searches; s != nil && s.Undo != nil {
 		ft.EndReads(s, tx.Abandoned())
 	}
@@ -54,7 +54,7 @@ func (m *Machine) endRead(tx *engine.Tx) bool {
 // runPipelinedReads executes the pipelined reads that follow the given number of units, starting at index next, and
 // returns the index of the first remaining read. The entry was stamped after the reads arrived, so they never need a
 // tick.
-func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, done int, r command.Reply) int {
+func (m *machine) runPipelinedReads(reads *command.PipelinedReads, next, done int, r command.Reply) int {
 	for ; next < len(reads.Calls) && reads.Calls[next].Units <= done; next++ {
 		m.runPipelinedRead(reads, &reads.Calls[next].Call, r)
 	}
@@ -63,7 +63,7 @@ func (m *Machine) runPipelinedReads(reads *command.PipelinedReads, next, done in
 
 // ViewTxn executes a read-only transaction atomically, after checking its watches. Like View, it returns false if the
 // read is void.
-func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
+func (m *machine) ViewTxn(watches []command.Watch, calls []command.Call, o command.ReadOptions, r command.Reply) bool {
 	m.mu.RLock()
 	rd := m.beginRead(o)
 	defer rd.end()
@@ -96,7 +96,7 @@ func (m *Machine) ViewTxn(watches []command.Watch, calls []command.Call, o comma
 	return rd.finish()
 }
 
-func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
+func (m *machine) readTx(o command.ReadOptions) engine.Tx {
 	tx := engine.Tx{
 		State: &m.core, Now: m.core.Now, Clock: max(o.Clock, m.core.Now), LeaderClock: o.LeaderClock,
 		Eviction: m.core.Eviction.Load(), LFURand: o.Seed, NoTouch: o.NoTouch, Micros: o.Micros,
@@ -110,7 +110,7 @@ func (m *Machine) readTx(o command.ReadOptions) engine.Tx {
 }
 
 // readCall executes one read. tx may be on a copy, so it must not use what the lock guards.
-func (m *Machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
+func (m *machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if s := tx.State.Slots; s != nil && s != c.Routed && !m.admitCall(tx, c, r) {
 		return
 	}
@@ -129,7 +129,7 @@ func (m *Machine) readCall(tx *engine.Tx, c *command.Call, r command.Reply) {
 // Watch returns the state of each key, for EXEC to compare. clock is the leader's time, or 0 on a follower. A key that
 // has expired by then counts as absent even if log time lags, because the entry of the following EXEC cannot be stamped
 // earlier.
-func (m *Machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
+func (m *machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	ws := make([]command.Watch, len(keys))
@@ -141,7 +141,7 @@ func (m *Machine) Watch(db int, keys [][]byte, clock int64) []command.Watch {
 }
 
 // WatchesHold reports whether watched keys are unchanged in the applied state.
-func (m *Machine) WatchesHold(ws []command.Watch) bool {
+func (m *machine) WatchesHold(ws []command.Watch) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.core.WatchesHold(ws)

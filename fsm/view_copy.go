@@ -30,7 +30,7 @@ const (
 // reading is a read in progress, from beginRead to end.
 type reading struct {
 	tx     engine.Tx
-	m      *Machine
+	m      *machine
 	copies command.CopyLimiter
 	// left holds the current call and those after it.
 	left []command.Call
@@ -44,7 +44,7 @@ type reading struct {
 var readings = sync.Pool{New: func() any { return new(reading) }}
 
 // beginRead takes over the read lock, which the caller holds.
-func (m *Machine) beginRead(o command.ReadOptions) *reading {
+func (m *machine) beginRead(o command.ReadOptions) *reading {
 	rd := readings.Get().(*reading)
 	packed := rd.tx.Packed
 	rd.tx, rd.m, rd.copies = m.readTx(o), m, o.Copies
@@ -87,7 +87,7 @@ func (rd *reading) finish() bool {
 }
 
 // leaveCopy points a Tx back at the machine's state. It needs no lock.
-func (m *Machine) leaveCopy(tx *engine.Tx) {
+func (m *machine) leaveCopy(tx *engine.Tx) {
 	if p := tx.State.LastPanic.Load(); p != nil {
 		m.core.LastPanic.Store(p)
 	}
@@ -161,7 +161,7 @@ func (rd *reading) trackLeft() {
 }
 
 // copyState carries out a plan. The caller holds the lock, at least for reading.
-func (m *Machine) copyState(plan readcopy.Plan) *engine.State {
+func (m *machine) copyState(plan readcopy.Plan) *engine.State {
 	m.copyMu.Lock()
 	defer m.copyMu.Unlock()
 	state := plan.Copy(&m.core)
@@ -185,7 +185,7 @@ func (p postponer) OverLimit() { p.meter.Void = true }
 
 // runPipelinedRead executes a pipelined read. If it is long, it leaves a placeholder and a copy of the state instead,
 // from which the connection gets the reply once the entry is applied.
-func (m *Machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Call, r command.Reply) {
+func (m *machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Call, r command.Reply) {
 	tx := &m.pipelinedTx
 	packed := tx.Packed
 	*tx = m.readTx(reads.Options)
@@ -207,7 +207,7 @@ func (m *Machine) runPipelinedRead(reads *command.PipelinedReads, c *command.Cal
 	*tx = engine.Tx{Packed: tx.Packed}
 }
 
-func (m *Machine) postpone(c command.Call, o command.ReadOptions, steps int) command.PostponedRead {
+func (m *machine) postpone(c command.Call, o command.ReadOptions, steps int) command.PostponedRead {
 	plan, tx := readcopy.NewPlan(&m.core, []command.Call{c}), m.readTx(o)
 	tx.State = m.copyState(plan)
 	return command.PostponedRead{

@@ -28,8 +28,8 @@ func (l *limiter) AllowCopy(read command.LongRead) bool {
 }
 
 // largeMachine has a value of each type that is just large enough to make reading it long.
-func largeMachine(t *testing.T) *Machine {
-	m := New()
+func largeMachine(t *testing.T) *machine {
+	m := newMachine()
 	applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 2)))
 	var calls [][]string
 	each := func(n int, line string) {
@@ -134,7 +134,7 @@ func supervised(copies command.CopyLimiter) command.ReadOptions {
 	return command.ReadOptions{Copies: copies, Scripts: scripts}
 }
 
-func viewAll(m *Machine, calls []command.Call, o command.ReadOptions) (replies []respclient.Value, ok bool) {
+func viewAll(m *machine, calls []command.Call, o command.ReadOptions) (replies []respclient.Value, ok bool) {
 	var r replytest.Recorder
 	ok = m.View(calls, o, &r)
 	replies, _ = r.Take()
@@ -143,7 +143,7 @@ func viewAll(m *Machine, calls []command.Call, o command.ReadOptions) (replies [
 
 // writeDuringCopy returns a limiter that starts to apply an entry when it is first asked, and a function that waits for
 // that entry.
-func writeDuringCopy(t *testing.T, m *Machine, entry []byte) (l *limiter, await func()) {
+func writeDuringCopy(t *testing.T, m *machine, entry []byte) (l *limiter, await func()) {
 	l, index, applied := new(limiter), m.Index()+1, make(chan error, 1)
 	l.allow = func(command.LongRead) bool {
 		if len(l.asked) == 1 {

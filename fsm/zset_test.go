@@ -87,7 +87,7 @@ func TestRandomZset(t *testing.T) {
 
 // ZRANDMEMBER is roughly uniform.
 func TestZrandmember(t *testing.T) {
-	m := New()
+	m := newMachine()
 	execute(t, m, "ZADD z 1 a 2 b 3 c 4 d")
 	chosen := map[string]int{}
 	for _, line := range []string{"ZRANDMEMBER z -4000", "ZRANDMEMBER z -4000 WITHSCORES"} {

@@ -63,9 +63,9 @@ func (s *Cache) add(sha, source string) bool {
 	return true
 }
 
-// evaluated caches the script of an EVAL, if there is room. The scripts of an import stay, because its source relies
-// on them.
-func (s *Cache) evaluated(tx *engine.Tx, sha, source string) {
+// cacheEvaluated caches the script of an EVAL, if there is room. The scripts of an import stay, because its source
+// relies on them.
+func cacheEvaluated(tx *engine.Tx, s *Cache, sha, source string) {
 	if !tx.HasLevel(engine.LevelGuards) || tx.Imports {
 		s.add(sha, source)
 		return
@@ -89,8 +89,8 @@ func (s *Cache) addEvictable(sha, source string) bool {
 	return true
 }
 
-// admits reports whether evaluated would cache a new script.
-func (s *Cache) admits(tx *engine.Tx, bytes int) bool {
+// cacheAdmits reports whether cacheEvaluated would cache a new script.
+func cacheAdmits(tx *engine.Tx, s *Cache, bytes int) bool {
 	return s.hasRoom(bytes) && (len(s.Order) < scriptsMax || tx.HasLevel(engine.LevelGuards))
 }
 

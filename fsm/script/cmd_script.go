@@ -92,7 +92,7 @@ func eval(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	if tx.Write {
-		stateOf(tx).Cache.evaluated(tx, sha, s.source) // the script runs even if the cache is full
+		cacheEvaluated(tx, stateOf(tx).Cache, sha, s.source) // the script runs even if the cache is full
 	} else {
 		requestLoad(tx, sha, s.source)
 	}
@@ -227,7 +227,7 @@ var CacheCommand = engine.Command{
 	Spec: command.Spec{Name: command.CallCacheScript, Arity: 2, Flags: command.NoScript, Group: "scripting"},
 	Run: func(tx *engine.Tx, c *command.Call, r command.Reply) {
 		if tx.Write {
-			stateOf(tx).Cache.evaluated(tx, SHA(c.Args[1]), string(c.Args[1]))
+			cacheEvaluated(tx, stateOf(tx).Cache, SHA(c.Args[1]), string(c.Args[1]))
 		}
 		r.Simple("OK")
 	},

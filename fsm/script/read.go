@@ -77,7 +77,7 @@ func onlyInspects(tx *engine.Tx, source string) bool {
 
 // requestLoad asks the node to add a script to the replicated cache, if it is missing there and would fit.
 func requestLoad(tx *engine.Tx, sha, source string) {
-	if s := stateOf(tx).Cache; tx.Scripts != nil && s.bySHA[sha] == nil && s.admits(tx, len(source)) {
+	if s := stateOf(tx).Cache; tx.Scripts != nil && s.bySHA[sha] == nil && cacheAdmits(tx, s, len(source)) {
 		tx.Scripts.Unloaded = append(tx.Scripts.Unloaded, source)
 	}
 }

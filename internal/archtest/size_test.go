@@ -25,7 +25,7 @@ var releasedStructs = []string{
 var largeStructs = map[string]int{
 	"cluster.Node":                          60,
 	"cluster/simtest/internal/simdisk.Disk": 31,
-	"fsm.Machine":                           36,
+	"fsm.machine":                           36,
 	"integration/bench.faultyPair":          31,
 	"resp.conn":                             58,
 	"resp/internal/session.Session":         32,
@@ -35,7 +35,9 @@ var largeStructs = map[string]int{
 func TestPackagesStaySmall(t *testing.T) {
 	lines := make(map[string]int)
 	for _, f := range sources(t, ".") {
-		lines[f.dir] += f.set.File(f.tree.Pos()).LineCount()
+		if !ast.IsGenerated(f.tree) {
+			lines[f.dir] += f.set.File(f.tree.Pos()).LineCount()
+		}
 	}
 	for dir, n := range lines {
 		if n > packageLinesMax {
