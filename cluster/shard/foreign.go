@@ -27,10 +27,11 @@ func (m *Manager) probeNodes(ctx context.Context, shard string) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for pause := probePeriod / 2; tick.Sleep(ctx, pause); pause = probePeriod {
+		own := gossip{Infos: []*slots.ShardInfo{m.dir.info(m.node.ShardID())}} // It tells an empty node whom to ask.
 		for _, to := range targetsOf(m.dir.info(shard)) {
 			to.NodeID = "" // Clients would be served by a node of any name.
 			calls.Go(func() {
-				_, err := m.askNode(ctx, shardRequest{shard, methodGossip, gossip{}, nil}, to)
+				_, err := m.askNode(ctx, shardRequest{shard, methodGossip, own, nil}, to)
 				if err == nil || isWrongShard(err) {
 					m.dir.markForeign(shard, to.Addr, err != nil)
 				}

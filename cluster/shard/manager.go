@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Config configures a Manager.
@@ -32,6 +33,9 @@ type Config struct {
 	// Search runs this shard's part of a search, after a read has been confirmed. refusal is an error reply, and after
 	// err the call may be repeated. If it is nil, searches of all shards fail.
 	Search func(ctx context.Context, args [][]byte) (share command.SearchShare, refusal string, err error)
+	// OnVacancy, if set, is told each time that another shard looks for a missing one at this node, while the node is in
+	// no cluster. Calls may overlap.
+	OnVacancy func(caller transport.Identity, v Vacancy)
 }
 
 // Manager runs a node's part in a cluster of shards.

@@ -31,6 +31,7 @@ const (
 	methodOrder    = transport.ShardMethodMin + 14 // the same, for all shards; to the one that orders the changes
 	methodCatalog  = transport.ShardMethodMin + 15 // nothing -> allshards.Catalog
 	methodNotice   = transport.ShardMethodMin + 16 // allshards.Notice -> nothing
+	methodRemoved  = transport.ShardMethodMin + 17 // a shard's id -> whether it was removed; from an empty node
 )
 
 func (m *Manager) registerHandlers() {
@@ -50,6 +51,7 @@ func (m *Manager) registerHandlers() {
 		methodOrder:    serve(m, m.onConfirmedLeader, m.handleOrder),
 		methodCatalog:  serve(m, m.onConfirmedLeader, m.handleCatalog),
 		methodNotice:   serve(m, m.onLeader, m.handleNotice),
+		methodRemoved:  serve(m, onAnyNode, m.handleRemoved),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
@@ -121,6 +123,9 @@ func serve[In, Out any](m *Manager, admit func(transport.Identity) error, h func
 			if self != "" && m.machine.Slots() == nil && m.node.Leading() {
 				m.node.NoteConflict(fmt.Sprintf("other shards expect shard %s at this cluster's addresses; it was begun "+
 					"on empty directories, and has none of that shard's keys", req.To))
+			}
+			if self == "" && m.cfg.OnVacancy != nil {
+				m.noteVacancy(peer, req.Cluster, req.To, req.Body)
 			}
 			return nil, errWrongShard
 		}
