@@ -43,7 +43,7 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 				return fmt.Errorf("check: %w", err)
 			}
 			format, warnings := "the cluster is healthy", []any{}
-			for _, problem := range slices.Concat(o.Problems, o.ShardWarnings) {
+			for _, problem := range slices.Concat(o.Problems, o.ShardWarnings, o.FormerData()) {
 				format += "\nwarning: %s"
 				warnings = append(warnings, problem)
 			}
