@@ -43,7 +43,8 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
 	connectionFlags(a, cmd.PersistentFlags())
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
-	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a))
+	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a),
+		abandonCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

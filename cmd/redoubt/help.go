@@ -32,7 +32,7 @@ var commandGroups = map[string][]group{
 		{"Maintain", "transfer-leader drain undrain roll snapshot switch-zone"},
 		{"Change the shards", "add-shard rebalance move-slots cancel-migration remove-shard retire-shards unshard " +
 			"copy-users-and-functions"},
-		{"Repair after a disaster", "recover discard retry-entry void-entry fence-shard unfence-shard"},
+		{"Repair after a disaster", "recover abandon discard retry-entry void-entry fence-shard unfence-shard"},
 	},
 }
 

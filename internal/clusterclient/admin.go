@@ -27,6 +27,11 @@ const (
 // arguments are their paths.
 const OpDiscard = "discard"
 
+// OpAbandon is the operation of REDOUBT ADMIN with which the node that gets it gives up the cluster whose id is the
+// first argument. An empty node stops waiting for that cluster. A member of it needs the id of a later generation as
+// the second argument, and stops.
+const OpAbandon = "abandon"
+
 // Admin operates a cluster through the node at Addr. It belongs to one goroutine.
 type Admin struct {
 	Addr    string

@@ -6,7 +6,7 @@
 //
 // A node that meets a later generation of its cluster ends in one of two states, and saves which:
 //
-//   - Superseded, if its own cluster has no quorum, or if the operator has pointed it at the new one. It stops, and can
+//   - Superseded, if its own cluster has no quorum, or if an operator has abandoned that cluster. It stops, and can
 //     only rejoin.
 //   - In conflict, if its own cluster has a quorum. Then the recovery may have been a mistake, which must not stop a
 //     working cluster. It goes on serving, and reports the other cluster until an operator has stopped one of them.

@@ -101,7 +101,8 @@ func (t *Tracker) handleSuccessor(peer transport.Identity) {
 		t.noteConflict(peer)
 	}
 	now, last := int64(t.cfg.Clock.Elapsed()), t.successorSeenAt.Load()
-	if last != 0 && now-last < int64(successorCheckPeriod) || !t.successorSeenAt.CompareAndSwap(last, now) {
+	checkedLately := last != 0 && now-last < int64(successorCheckPeriod)
+	if checkedLately || !t.successorSeenAt.CompareAndSwap(last, now) {
 		return
 	}
 	t.cfg.Life.Go(func() { t.stopIfSuperseded(peer) })
@@ -111,20 +112,24 @@ func (t *Tracker) handleSuccessor(peer transport.Identity) {
 // lost member may have been ahead of the survivor. But if this cluster has a quorum now, the recovery was a mistake and
 // must not stop it. That verdict is persisted, because at the next contact all of its nodes may have just restarted.
 func (t *Tracker) stopIfSuperseded(peer transport.Identity) {
-	if t.yieldsTo(peer.ClusterID) || !t.isNotSuccessor(peer.ClusterID) && !t.awaitQuorum() {
+	if t.yieldsTo(peer.ClusterID) || !t.wentOnBeside(peer.ClusterID) {
 		if !lifecycle.IsClosed(t.cfg.Life.Closing()) {
 			t.host.Fail(&SupersededError{By: peer.ClusterID})
 		}
 		return
 	}
-	if old := t.notSuccessor.Swap(&peer.ClusterID); (old == nil || *old != peer.ClusterID) &&
-		t.cfg.SaveNotSuccessor != nil {
+	old := t.notSuccessor.Swap(&peer.ClusterID)
+	isNews := old == nil || *old != peer.ClusterID
+	if isNews && t.cfg.SaveNotSuccessor != nil {
 		if err := t.cfg.SaveNotSuccessor(peer.ClusterID); err != nil {
 			t.cfg.Logger.Warn("failed to record that the recovered cluster does not supersede this one", "err", err)
 		}
 	}
 	t.noteConflict(peer)
 }
+
+// wentOnBeside reports whether this cluster has had a quorum since it met a recovered one. It may wait for seconds.
+func (t *Tracker) wentOnBeside(id string) bool { return t.isNotSuccessor(id) || t.awaitQuorum() }
 
 func (t *Tracker) isNotSuccessor(id string) bool {
 	refuted := t.notSuccessor.Load()
@@ -138,8 +143,8 @@ func (t *Tracker) yieldsTo(id string) bool {
 }
 
 func (t *Tracker) noteConflict(peer transport.Identity) {
-	t.host.NoteConflict(fmt.Sprintf("node %s was recovered into a cluster of its own, %s, while this one went on; stop one "+
-		"of them", peer.NodeID, peer.ClusterID))
+	t.host.NoteConflict(fmt.Sprintf("node %s was recovered into a cluster of its own, %s, while this one went on; stop that "+
+		"cluster, or end this one with redoubt cluster abandon", peer.NodeID, peer.ClusterID))
 }
 
 // successorTimeout is the minimum time that a cluster gets to elect a leader before it counts as lost.

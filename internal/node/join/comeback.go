@@ -16,7 +16,7 @@ import (
 // A node that was removed comes back as a new member if its settings say that the cluster wants it
 // (docs/MEMBERSHIP.md). Otherwise a removal is final, and survives a reboot of the machine.
 
-// ErrComeback ends a node that is to start again as a new member, after Joiner.SetAside.
+// ErrComeback ends a node that is to start again as a new member, after Joiner.StartOver.
 var ErrComeback = errors.New("this node was removed from its cluster, and joins it again as a new member")
 
 const (
@@ -35,7 +35,9 @@ func (m *Member) AwaitComeback(ctx context.Context, loading func() bool) bool {
 			continue
 		}
 		always := m.cfg.Size() > 0 || time.Since(time.Unix(m.replacedAt.Load(), 0)) < formerSelfPeriod
-		if !always && (m.cfg.Expect == 0 || !loading()) {
+		// Under bootstrap-expect, a removal while the node runs is final. One that it learns of at its start is not.
+		ifRoom := m.cfg.Expect > 0 && loading()
+		if !always && !ifRoom {
 			continue
 		}
 		err := m.checkComeback(ctx, always)
@@ -102,13 +104,12 @@ func (m *Member) AwaitPlainID(ctx context.Context) error {
 	return nil
 }
 
-// SetAside quarantines the data of a node that is no member any more, such as one that has ended with ErrComeback.
-func (j *Joiner) SetAside() error {
+// StartOver turns the files of a node that is no member any more into former data, so that it starts empty.
+func (j *Joiner) StartOver() error {
 	if err := storage.Quarantine(j.cfg.Dir, j.cfg.IgnoredFiles...); err != nil {
 		return fmt.Errorf("rejoin: %w", err)
 	}
-	j.log.Warn("this node's data is set aside until it has copied the cluster's",
-		"in", storage.QuarantinePath(j.cfg.Dir))
+	j.log.Warn("this node's data is set aside until it has copied the cluster's", "in", j.formerPath())
 	return nil
 }
 

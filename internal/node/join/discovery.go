@@ -11,13 +11,11 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
-	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
-	"github.com/redoubtdb/redoubt/transport"
 )
 
 // Nodes started with the same bootstrap-expect N and join settings form a cluster by themselves. One bootstraps and the
-// others join it as usual. A node does not bootstrap if it finds an existing cluster or is called by one, if it cannot
+// others join it as usual. A node does not bootstrap if it finds an existing cluster or has heard of one, if it cannot
 // reach every join address, or if it finds other than N nodes, so two sides of a partition cannot both do so. The node
 // with the lowest id bootstraps once a majority reports having found the same nodes. If it crashes meanwhile, it
 // restarts either with state, and leads, or without, and discovers again.
@@ -32,7 +30,7 @@ const (
 type discovery struct {
 	cluster     string              // an address of a node that is in a cluster
 	clusterID   string              // of that node
-	expected    *expectedError      // set if a cluster calls one of the nodes without a cluster
+	expected    []*expectedError    // the nodes without a cluster that one has called
 	found       map[string][]string // nodes without a cluster, and the ids that each has found
 	unreachable []string            // addresses that did not answer
 }
@@ -51,8 +49,10 @@ func (m *Member) discover(ctx context.Context, named []string) {
 		if errors.As(err, new(*expectedError)) {
 			level = slog.LevelError
 		}
-		if err != nil && (level > loggedLevel || time.Since(logged) > discoveryLogPeriod) {
-			logged, loggedLevel = time.Now(), level
+		worthLogging := level > loggedLevel || time.Since(logged) > discoveryLogPeriod
+		if err != nil && worthLogging {
+			logged = time.Now()
+			loggedLevel = level
 			m.log.Log(ctx, level, "no cluster yet", "reason", err)
 		}
 		if !tick.Sleep(ctx, discoveryInterval) {
@@ -73,12 +73,10 @@ func (m *Member) formCluster(ctx context.Context, g discovery, listened time.Dur
 	self := m.cfg.NodeID
 	m.node.SetDiscovered(g.ids(self))
 	if err := m.checkNotExpected(g); err != nil {
-		// Only a handshake shows a call, so a caller that is still interested has to connect again.
-		m.peers.Drop(func(transport.Identity) bool { return true })
 		return err
 	}
-	if former := storage.QuarantinePath(m.dir.Path()); former != "" {
-		return fmt.Errorf("this node has set its data aside in %s to join its cluster again, so it begins no other", former)
+	if former := m.formerPath(); former != "" {
+		return fmt.Errorf("this node has former data in %s and is to join its cluster again, so it begins no other", former)
 	}
 	if err := g.shouldBootstrap(self, m.cfg.Expect); err != nil && !m.waitsToBootstrap {
 		return err
@@ -121,7 +119,7 @@ func (g discovery) ids(self string) []string {
 	return ids
 }
 
-// discoverOnce asks all join addresses for their status.
+// discoverOnce asks all join addresses for their status, and remembers the clusters among them.
 func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 	g := discovery{found: make(map[string][]string)}
 	for a := range m.queryStatuses(ctx, m.resolve(ctx, named)) {
@@ -129,13 +127,14 @@ func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 		case a.err != nil:
 			g.unreachable = append(g.unreachable, a.addr)
 		case len(a.st.Members) > 0:
-			if _, led := a.st.Leader(); led || g.cluster == "" { // A removed node cannot pass a join on.
+			m.remember(caller{Cluster: a.st.ClusterID, Node: a.st.NodeID}) // It may be stopped before this node has joined.
+			if _, led := a.st.Leader(); led || g.cluster == "" {           // A removed node cannot pass a join on.
 				g.cluster, g.clusterID = a.addr, a.st.ClusterID
 			}
 		case a.st.NodeID != m.cfg.NodeID:
 			g.found[a.st.NodeID] = a.st.Discovered
 			if a.st.CalledBy != "" {
-				g.expected = &expectedError{a.st.NodeID, a.st.CalledBy}
+				g.expected = append(g.expected, &expectedError{a.st.NodeID, a.st.CalledBy})
 			}
 		}
 	}

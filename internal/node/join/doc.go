@@ -3,15 +3,16 @@
 // nodes at their client ports, because those are the addresses that operators configure.
 //
 // docs/MEMBERSHIP.md tells the life of a member, and docs/adr/0055 has the table of what a node decides from what it
-// has and hears. Three rules hold throughout:
+// has and hears. Four rules hold throughout:
 //
-//   - A node begins no cluster next to one that it can detect, so a failed join never leads to a bootstrap.
-//   - Data are set aside only if they hold no write, or if a cluster that has a leader does without them.
-//   - What was set aside is deleted only with proof that the cluster holds its writes, or at an operator's command.
+//   - A node begins no cluster once it has heard of one, so a failed join never leads to a bootstrap.
+//   - A node starts over only if its data hold no write, or if a cluster that has a leader does without them.
+//   - Its former data are deleted only with proof that the cluster holds their writes, or at an operator's command.
+//   - No setting makes a cluster that has a leader give way to a recovered one. That takes an operator's command.
 //
-// For example, a node with rejoin finds its log damaged. It has the leader remove it, moves its files aside, and starts
-// again empty, with a new instance and so a new server id. It joins and copies the data. Then it compares the old files
-// with the cluster's history, and deletes them, or names them in the status.
+// For example, a node with rejoin finds its log damaged. It has the leader remove it, moves its files into a folder,
+// and starts again empty, with a new instance and so a new server id. It joins and copies the data. Then it compares
+// the former data with the cluster's history, and deletes them, or names them in the status.
 //
 // The server calls the package from one goroutine, in the order of its startup:
 //
@@ -20,7 +21,7 @@
 //	the peer port is open          Member.Check
 //	the Raft node is open          Member.Attach
 //	clients are served             Member.Start, whose goroutines Member.Close stops and waits for
-//	the node has stopped           Joiner.SetAside, if Member.AwaitComeback has returned true
+//	the node has stopped           Joiner.StartOver, if Member.AwaitComeback has returned true
 //
 // Any goroutine may call the other methods of Member.
 package join

@@ -47,7 +47,8 @@ func (m *Member) TendFormerData(ctx context.Context) {
 		if len(unchecked) > 0 {
 			period = rejoinPollInterval
 		}
-		if len(unchecked) == 0 && len(m.Kept()) == 0 || !tick.Sleep(ctx, period) {
+		noneLeft := len(unchecked) == 0 && len(m.Kept()) == 0
+		if noneLeft || !tick.Sleep(ctx, period) {
 			return
 		}
 	}
@@ -67,7 +68,7 @@ func (m *Member) check(ctx context.Context, folder storage.Former) {
 		return
 	}
 	if err := m.former.dispose(folder, d.Instance, doubt); err != nil {
-		m.log.Warn("this node has caught up, but its old data could not be removed or renamed", "err", err)
+		m.log.Warn("this node has caught up, but its former data could not be removed or renamed", "err", err)
 		tick.Sleep(ctx, catchUpTimeout)
 	} else if doubt == nil {
 		m.log.Info("this node has caught up: removed its old data")

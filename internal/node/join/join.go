@@ -21,11 +21,14 @@ const (
 // Start starts the goroutine that brings this node into the configured cluster, retrying until it succeeds. A failed
 // join never leads to a bootstrap. A node with state is already a member, and uses the addresses only to find peers
 // that have moved.
-func (m *Member) Start() {
+func (m *Member) Start(shards Shards) {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
 	if m.awaitsOthers.Load() {
 		m.running.Go(func() { m.hearOthers(ctx) })
+	}
+	if !m.knowsItsCluster() {
+		m.running.Go(func() { m.watchVacancies(ctx, shards) })
 	}
 	addrs := m.joinAddrs()
 	if len(addrs) == 0 && m.cfg.Expect != 1 && !m.waitsToBootstrap {

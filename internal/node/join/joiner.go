@@ -21,7 +21,7 @@ import (
 type Config struct {
 	NodeID       string
 	Dir          string   // the data directory
-	IgnoredFiles []string // the operator's files, which stay in Dir when the data is set aside
+	IgnoredFiles []string // the operator's files, which do not become former data
 	FreeBytesMin uint64   // the disk space that a node needs besides its data
 
 	Addrs     []string // client addresses of other nodes; a host name stands for all its addresses
@@ -53,17 +53,22 @@ type finder struct {
 // New returns a Joiner. It starts nothing.
 func New(cfg Config) *Joiner { return &Joiner{&finder{cfg: cfg, log: cfg.Logger}} }
 
+// formerPath returns the folder of the former data that the node has left to start over, or "". It is gone once the
+// node has caught up and has deleted or kept them.
+func (f *finder) formerPath() string { return storage.QuarantinePath(f.cfg.Dir) }
+
 // Member is a node with an open data directory, on its way into a cluster or already there.
 type Member struct {
 	*finder
 	dir      *storage.Dir
-	hadState bool                 // the data directory had Raft state when it was opened
-	respAddr string               // this node's client address; set by Check
-	peers    *transport.Transport // set by Check
-	node     *cluster.Node        // set by Attach
+	hadState bool          // the data directory had Raft state when it was opened
+	respAddr string        // this node's client address; set by Check
+	node     *cluster.Node // set by Attach
 
 	successors chan transport.Identity // holds the first member of a later generation that NotePeer has seen
-	lastCall   atomic.Pointer[call]    // see NoteCall
+	// metSuccessor is set by Check if the node goes on although it has met a later generation.
+	metSuccessor bool
+	callers      *callers
 	// waitsToBootstrap is set by Check if only a call keeps the node from creating the cluster that it was told to.
 	waitsToBootstrap bool
 	awaitsOthers     atomic.Bool // see AwaitsOthers
@@ -83,18 +88,21 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 	if err := checkIdentity(dir); err != nil {
 		return nil, err
 	}
+	callers, err := loadCallers(dir.Stable())
+	if err != nil {
+		return nil, err
+	}
 	m := &Member{
-		finder: j.finder, dir: dir, stop: func() {},
+		finder: j.finder, dir: dir, callers: callers, stop: func() {},
 		former: formerData{dir: dir.Path(), log: j.log}, successors: make(chan transport.Identity, 1),
 	}
 	if dir.Identity().HasState {
-		var err error
 		if m.hadState, err = cluster.HasState(dir.Log(), dir.Stable(), dir.Snapshots()); err != nil {
 			return nil, err
 		}
 	}
 	// Only new ids are validated, so an existing node keeps working.
-	if !m.hadState && storage.QuarantinePath(dir.Path()) == "" {
+	if !m.hadState && j.formerPath() == "" {
 		if err := cluster.CheckID(j.cfg.NodeID); err != nil {
 			return nil, fmt.Errorf("node-id %w", err)
 		}
@@ -105,7 +113,8 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 			return nil, err
 		}
 	}
-	m.awaitsOthers.Store(m.hadState && j.cfg.OldCopy && (len(j.cfg.Addrs) > 0 || j.wantedSize() > 1))
+	settingsTellOfOthers := len(j.cfg.Addrs) > 0 || j.wantedSize() > 1
+	m.awaitsOthers.Store(m.hadState && j.cfg.OldCopy && settingsTellOfOthers)
 	m.former.list()
 	if m.hadState && j.cfg.Bootstrap {
 		j.log.Info("this node has state: bootstrap is ignored")
@@ -127,7 +136,7 @@ func (m *Member) NotePeer(peer transport.Identity) {
 // Check asks the other nodes whether Raft may start, and reports whether it should bootstrap a cluster. respAddr is
 // this node's client address.
 func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
-	m.peers, m.respAddr = peers, respAddr
+	m.respAddr = respAddr
 	if m.hadState {
 		return false, m.checkSuccessor(peers, book)
 	}
@@ -137,13 +146,13 @@ func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, re
 // Attach supplies the Raft node, which Start, Join and TendFormerData need.
 func (m *Member) Attach(node *cluster.Node) { m.node = node }
 
-// Close stops the goroutine of Start and waits for it. It may be called more than once.
+// Close stops the goroutines of Start and waits for them. It may be called more than once.
 func (m *Member) Close() {
 	m.stop()
 	m.running.Wait()
 }
 
-// StoredIdentity returns the identity of a data directory, or of the data quarantined in it. It returns the zero value
+// StoredIdentity returns the identity of a data directory, or of the former data in it. It returns the zero value
 // if there is none.
 func StoredIdentity(dir string) (id storage.Identity, err error) {
 	err = storage.WithView(cmp.Or(storage.QuarantinePath(dir), dir), func(v *storage.View) (err error) {

@@ -47,7 +47,9 @@ func (m *Member) checkAlone(ctx context.Context) error {
 			return fmt.Errorf("there is no answer from %s", a.addr)
 		}
 		otherVoter := slices.ContainsFunc(a.st.Members, func(o cluster.MemberStatus) bool { return o.Voter && o.ID != own.NodeID })
-		if a.st.ClusterID == own.ClusterID && otherVoter || cluster.Supersedes(a.st.ClusterID, own.ClusterID) {
+		hasGrown := a.st.ClusterID == own.ClusterID && otherVoter
+		wasRecovered := cluster.Supersedes(a.st.ClusterID, own.ClusterID)
+		if hasGrown || wasRecovered {
 			return fmt.Errorf("node %s knows a later state of this cluster", a.st.NodeID)
 		}
 		answered[a.st.NodeID] = true

@@ -28,9 +28,9 @@ func FixableByRejoin(err error) bool {
 		errors.As(err, &superseded) || errors.As(err, &fork)
 }
 
-// Rejoin quarantines the node's data, which failed to open with cause. It first makes sure that the cluster does not
-// need it: there is a leader, so a majority without this node has every acknowledged write, and the node is no longer a
-// member.
+// Rejoin starts over with a node whose data failed to open with cause. It first makes sure that the cluster does not
+// need them: there is a leader, so a majority without this node has every acknowledged write, and the node is no longer
+// a member.
 func (j *Joiner) Rejoin(cause error) error {
 	id, dir := j.cfg.NodeID, j.cfg.Dir
 	addrs := j.joinAddrs()
@@ -45,7 +45,7 @@ func (j *Joiner) Rejoin(cause error) error {
 	if err := j.leaveCluster(ctx, id, addrs); err != nil {
 		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)
 	}
-	return j.SetAside()
+	return j.StartOver()
 }
 
 // checkRejoinSpace requires space for a second copy of the data, because the old files stay until the node catches up.
@@ -113,13 +113,12 @@ func (j *Joiner) ownCluster() string {
 
 // joinAddrs returns the configured join addresses. A rejoining node without any uses its old address book.
 func (f *finder) joinAddrs() []string {
-	addrs := f.cfg.Addrs
-	dir := f.cfg.Dir
-	if len(addrs) > 0 || !f.cfg.Rejoin && storage.QuarantinePath(dir) == "" {
-		return addrs
+	rejoins := f.cfg.Rejoin || f.formerPath() != ""
+	if len(f.cfg.Addrs) > 0 || !rejoins {
+		return f.cfg.Addrs
 	}
 	var book cluster.BookState
-	if err := storage.ReadBook(cmp.Or(storage.QuarantinePath(dir), dir), &book); err != nil {
+	if err := storage.ReadBook(cmp.Or(f.formerPath(), f.cfg.Dir), &book); err != nil {
 		f.log.Warn("failed to read the address book", "err", err)
 	}
 	return f.peerRespAddrs(book)

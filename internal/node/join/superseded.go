@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -60,8 +59,11 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 	asked.Wait()
 	select {
 	case peer := <-m.successors:
+		// A cluster that has had a leader beside the recovered one may have acknowledged writes since, so no setting
+		// ends it. That takes GiveWay.
 		wentOn := m.dir.Identity().NotSuccessor == peer.ClusterID || m.clusterHasLeader(book)
-		if wentOn && !m.YieldsTo(context.Background(), peer.ClusterID) {
+		if wentOn {
+			m.metSuccessor = true
 			return nil // Once running, the node reports that there are two clusters.
 		}
 		err := &cluster.SupersededError{By: peer.ClusterID}
@@ -77,7 +79,8 @@ func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.Addres
 func (m *Member) watchSuccessor(ctx context.Context, addrs []string) {
 	for tick.Wait(ctx, successorWatchPeriod) {
 		own := m.dir.Identity()
-		if own.NotSuccessor == "" && m.memberCount() != 1 {
+		mayRunBeside := m.metSuccessor || own.NotSuccessor != "" || m.memberCount() == 1
+		if !mayRunBeside {
 			continue
 		}
 		for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, addrs))) {
@@ -88,24 +91,21 @@ func (m *Member) watchSuccessor(ctx context.Context, addrs []string) {
 	}
 }
 
-// YieldsTo implements cluster.Directory.YieldsTo. The setting rejoin may stay on for ever, so it says nothing by
-// itself. The operator has chosen the recovered cluster if join also names that cluster's nodes, and no others.
-func (m *Member) YieldsTo(ctx context.Context, clusterID string) bool {
-	if !m.cfg.Rejoin {
-		return false
+// GiveWay records that an operator abandons this node's cluster, which may have a leader, for a later generation of it.
+// The node must then stop with the returned cause.
+func (m *Member) GiveWay(abandoned, successor string) (*cluster.SupersededError, error) {
+	own := m.dir.Identity().ClusterID
+	if own != abandoned {
+		return nil, fmt.Errorf("node %s is not in cluster %s", m.cfg.NodeID, abandoned)
 	}
-	var recovered *cluster.ClusterStatus
-	var rest []string
-	for a := range m.queryStatuses(ctx, m.withoutSelf(m.resolve(ctx, m.cfg.Addrs))) {
-		if a.err != nil || a.st.ClusterID != clusterID {
-			rest = append(rest, a.addr)
-		} else if _, led := a.st.Leader(); led {
-			recovered = a.st
-		}
+	if !cluster.Supersedes(successor, own) {
+		return nil, fmt.Errorf("cluster %s was not recovered from cluster %s", successor, own)
 	}
-	return recovered != nil && !slices.ContainsFunc(rest, func(addr string) bool {
-		return !slices.ContainsFunc(recovered.Members, func(m cluster.MemberStatus) bool { return m.Voter && m.RespAddr == addr })
-	})
+	if err := m.dir.SetSuperseded(successor); err != nil {
+		return nil, err
+	}
+	m.log.Warn("an operator has abandoned this node's cluster", "cluster", own, "for", successor)
+	return &cluster.SupersededError{By: successor}, nil
 }
 
 // clusterHasLeader reports whether this node's own cluster still has a leader, which means that it never lost quorum.

@@ -14,7 +14,7 @@ import (
 // or a second member. A node with data stays where it is; see warnOtherCluster.
 func (j *Joiner) LeaveUnusedCluster() error {
 	dir := j.cfg.Dir
-	if len(j.cfg.Addrs) == 0 || storage.QuarantinePath(dir) != "" {
+	if len(j.cfg.Addrs) == 0 || j.formerPath() != "" {
 		return nil
 	}
 	id, err := StoredIdentity(dir)

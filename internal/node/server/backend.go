@@ -124,6 +124,8 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 		return b.Node.RequestArchiveBase()
 	case clusterclient.OpDiscard:
 		return b.s.member.Discard(args)
+	case clusterclient.OpAbandon:
+		return b.s.abandon(args)
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
 	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,

@@ -72,7 +72,7 @@ type server struct {
 func (p *process) start() (*server, error) {
 	joiner := p.newJoiner()
 	if storage.QuarantineInterrupted(p.cfg.String("dir")) {
-		if err := joiner.SetAside(); err != nil {
+		if err := joiner.StartOver(); err != nil {
 			return nil, err
 		}
 	}
@@ -188,7 +188,7 @@ func (s *server) startNode() error {
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
 		CurrentSecret: func() []byte { return []byte(s.cfg.String("masterauth")) },
 		Self:          s.identity,
-		Verify:        s.verify, OnShardCall: s.member.NoteCall, Logger: s.log, Network: s.sim.Network,
+		Verify:        s.verify, OnShardCall: s.member.NoteShardCall, Logger: s.log, Network: s.sim.Network,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
@@ -241,7 +241,7 @@ func (s *server) startNode() error {
 	s.spawn(func(ctx context.Context) { s.syncUsers(ctx, users != nil) })
 	s.log.Info("ready to accept connections", "node", s.cfg.String("node-id"), "resp", s.respAddr(), "raft", s.transport.Addr())
 	s.logFsync()
-	s.member.Start()
+	s.member.Start(s.shards)
 	return nil
 }
 
@@ -314,7 +314,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{
-			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers, YieldsTo: s.member.YieldsTo,
+			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers,
 			Kept: s.member.Kept, Loading: s.warmUp.loading.Load, Indexing: s.indexing,
 		},
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
@@ -376,6 +376,6 @@ func (s *server) startShards() {
 	s.wasSharded = len(saved) > 0 || err != nil
 	s.shards = shard.Start(shard.Config{
 		Node: s.node, Peers: s.transport, Logger: s.log, Saved: saved, Save: s.dir.SaveShards, Users: s.resp.UserLines,
-		Search: s.resp.ShareSearch,
+		Search: s.resp.ShareSearch, OnVacancy: s.member.NoteVacancy,
 	})
 }

@@ -28,10 +28,10 @@ func (s *server) watchServerID(ctx context.Context) {
 	}
 }
 
-// comeBack sets the data of a stopped node aside, so that it starts again with an empty directory.
+// comeBack turns the files of a stopped node into former data, so that it starts again with an empty directory.
 func (s *server) comeBack() error {
 	s.log.Warn(join.ErrComeback.Error())
-	if err := s.newJoiner().SetAside(); err != nil {
+	if err := s.newJoiner().StartOver(); err != nil {
 		return err
 	}
 	return ErrRestart

@@ -196,12 +196,26 @@ func (o takeover) make(w *world, m *machine) {
 		time.Sleep(8 * time.Second)
 		w.board.isolate()
 		time.Sleep(8 * time.Second)
+		w.abandonFor(far, near)
 		w.kill(near...)
 	}
 	w.rejoinAt(far[0], near)
 	w.startInAnyOrder(near)
 	w.settle()
 	w.checkStandbys(near)
+}
+
+// abandonFor runs "redoubt cluster abandon" at each old machine that still runs in the cluster from before a takeover.
+func (w *world) abandonFor(recovered, old []*machine) {
+	for _, m := range old {
+		for _, successor := range recovered {
+			p, err := clusteradmin.PlanAbandonment(w.ctx, w.admin(m), m.volume.identity().ClusterID, successor.respAddr())
+			if err == nil {
+				w.notef("abandon at %s: %v", m, p.Run(w.ctx))
+				break
+			}
+		}
+	}
 }
 
 // rebuildThenTakeOver rebuilds the lost site before anybody thinks of the other one.

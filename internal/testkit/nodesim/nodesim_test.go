@@ -117,7 +117,7 @@ func TestFaultsFound(t *testing.T) {
 		"the writes that a recovery lacks are deleted":      "grown/true/recover-lagging:follower/false/0/false/1",
 		"empty nodes are never replaced":                    "expected/false/recover-own-zone:follower/false/0/false/1",
 		"a rebuilt site begins a second cluster":            "sites/false/rebuild-then-takeover:standby/false/0/false/1",
-		"a site that has run for a moment ignores rejoin":   "sites/false/takeover-early-boot:standby/false/0/false/1",
+		"a site that has run for a moment never comes back": "sites/false/takeover-early-boot:standby/false/0/false/1",
 		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1",
 		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1",
 		"a node that has applied nothing passes as healthy": "expected/false/grow-and-shrink:first/false/1/false/545347",
