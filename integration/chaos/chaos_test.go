@@ -79,8 +79,9 @@ func TestShardedRun(t *testing.T) {
 
 func TestOperatorRun(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
-	out, code := chaos(t, "-once", "-rate", "50", "-faults", "clone,rejoin,comeback,recover,switch-zone", "-o", t.TempDir())
-	if code != 0 || !strings.Contains(out, " operations; 5 faults") {
+	const faults = "clone,rejoin,comeback,recover,recover-beside-empty,recover-by-mistake,switch-zone"
+	out, code := chaos(t, "-once", "-rate", "50", "-faults", faults, "-o", t.TempDir())
+	if code != 0 || !strings.Contains(out, " operations; 7 faults") {
 		t.Errorf("exit status %d\n%s", code, out)
 	}
 }

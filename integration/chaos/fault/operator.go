@@ -27,6 +27,8 @@ var operatorKinds = []*Kind{
 	move("comeback", comeback),
 	move("resize", resize),
 	move("recover", recoverFromOne),
+	move("recover-beside-empty", recoverBesideEmptyNodes),
+	move("recover-by-mistake", recoverByMistake),
 	move("switch-zone", switchZone),
 	move("recover-zone", recoverZone),
 	{Name: "restart-all", inject: restartAll},

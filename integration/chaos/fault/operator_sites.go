@@ -41,18 +41,23 @@ func recoverFromOne(ctx context.Context, f *Fault) (string, error) {
 	}
 	what := "from " + survivor.ID
 	survivor.Kill9()
-	c.recovered = true
-	if err := survivor.command(ctx, "cluster", "recover", survivor.dir, "--yes"); err != nil {
-		return what, finding(err)
-	}
-	if err := survivor.Launch(); err != nil {
+	if err := c.recoverStopped(ctx, survivor); err != nil {
 		return what, err
-	}
-	if err := await(ctx, AwaitTimeout, "the survivor leads", func() bool { return c.Leader(ctx) == survivor }); err != nil {
-		return what, finding(err)
 	}
 	returned, err := f.bringBack(ctx, others(c.Nodes(), survivor))
 	return what + returned, err
+}
+
+// recoverStopped recovers the cluster from a stopped node, starts that, and waits until it leads.
+func (c *Cluster) recoverStopped(ctx context.Context, survivor *Node) error {
+	c.recovered = true
+	if err := survivor.command(ctx, "cluster", "recover", survivor.dir, "--yes"); err != nil {
+		return finding(err)
+	}
+	if err := survivor.Launch(); err != nil {
+		return err
+	}
+	return finding(await(ctx, AwaitTimeout, "the survivor leads", func() bool { return c.Leader(ctx) == survivor }))
 }
 
 // bringBack starts the nodes that a recovery has left out, with or without their disks, as the manual says. Some are

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 )
 
@@ -116,16 +115,9 @@ func earlyCopy(ctx context.Context, f *Fault) (string, error) {
 // clone starts a copy of a running node at other addresses. The original stays up, because a member that cannot reach
 // it cannot tell the two apart (docs/adr/0036).
 func clone(ctx context.Context, f *Fault) (string, error) {
-	c := f.c
-	original, number := c.shuffled(f.r)[0], int(c.shards.created.Add(1))
-	twin := &Node{ID: original.ID, c: c, netns: "n" + strconv.Itoa(number), flags: c.joinFlags(original), zone: original.zone}
-	twin.dir = filepath.Join(c.o.Dir, twin.netns+".clone")
-	var err error
-	if twin.ip, twin.RespAddr, twin.RaftAddr, err = c.net.add(twin.netns, number); err != nil {
-		return original.ID, err
-	}
-	f.onEnd(func() error { return errors.Join(twin.wipe(), c.net.remove(twin.netns)) })
-	if err := original.copyTo(twin.dir); err != nil {
+	original := f.c.shuffled(f.r)[0]
+	twin, err := f.copyElsewhere(original)
+	if err != nil {
 		return original.ID, err
 	}
 	f.pause(ctx, 2*time.Second)
