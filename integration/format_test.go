@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -60,6 +61,9 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // and:
 //
 //	archive.tar.gz  what both shards have archived; see TestOldArchivesGoOn
+//
+// format-4 has the same files as format-3 from the release with level 12, with sketches, the newer search features and
+// a change feed that has a group with a pending record.
 //
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration -run TestOldFormats -make-format N.
@@ -129,6 +133,32 @@ func TestOldArchivesGoOn(t *testing.T) {
 		}
 		if got := restore("--before", position).Do("JSON.GET", "doc:2", "$.upgraded").Str; got != "[true]" {
 			t.Errorf("%s: the write after the upgrade is restored as %q", file, got)
+		}
+	}
+}
+
+// TestOldFeedsGoOn checks that a group of a released build's feed keeps its pending record and its position, and gets
+// the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
+func TestOldFeedsGoOn(t *testing.T) {
+	t.Parallel()
+	c := startFromDirectory(t, "testdata/format-4/data.tgz")
+	c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
+	c.Do("SET", "order:3", "upgraded")
+	for _, read := range []struct{ from, want string }{
+		{"0", "put order:1"},
+		{">", "put order:2, put order:2, del order:1, put order:3"},
+	} {
+		reply := c.Do("XREADGROUP", "GROUP", "copy", "alice", "STREAMS", "__feed__:orders", read.from)
+		var got []string
+		for _, record := range reply.Elems[0].Elems[1].Elems {
+			fields := map[string]string{}
+			for pair := range slices.Chunk(record.Elems[1].Elems, 2) {
+				fields[pair[0].Str] = pair[1].Str
+			}
+			got = append(got, fields["op"]+" "+fields["key"])
+		}
+		if strings.Join(got, ", ") != read.want {
+			t.Errorf("from %s the group reads %q, want %s", read.from, got, read.want)
 		}
 	}
 }
@@ -242,6 +272,7 @@ func writeShard(t *testing.T, dir string) {
 	first, n := source.Nodes[0], c.Nodes[0]
 	awaitArchive(t, first)
 	awaitArchive(t, n)
+	source.Do("XGROUP", "DESTROY", "__feed__:orders", "copy") // remove-shard would wait for this group to read.
 	mustRun(t, "cluster", "add-shard", n.RespAddr, "--addr", first.RespAddr, "--yes")
 	mustRun(t, "cluster", "rebalance", "--addr", first.RespAddr, "--yes")
 	c.Do("SAVE")
