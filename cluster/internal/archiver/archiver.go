@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"reflect"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,8 @@ type Archiver struct {
 	// trustedFrom is the index below which the log may have entries that were never committed.
 	trustedFrom atomic.Uint64
 	applyTime   atomic.Int64
+	// found has, by member, the id of the last run whose sign of life that member has found.
+	found sync.Map
 }
 
 // New returns an Archiver.
@@ -141,6 +144,9 @@ func (a *Archiver) Run() {
 	var sentAt time.Time
 	a.cfg.Group.Every(func() time.Duration { return time.Second }, func() {
 		a.cfg.Host.Announce(upload.Announcement(&a.cfg.Archive))
+		if run := a.Status().Evidence.Run; a.foundByAll(run) {
+			a.FoundByAll(run)
+		}
 		s := a.Status()
 		s.Lag, s.LastWriteAge = 0, 0 // The others work them out.
 		if !a.cfg.Host.Leading() || reflect.DeepEqual(s, sent) && time.Since(sentAt) < upload.ReportPeriod {
@@ -150,11 +156,28 @@ func (a *Archiver) Run() {
 		body, _ := json.Marshal(s) // It has only numbers and strings.
 		deadline := a.cfg.RPC.Now().Add(peerrpc.Timeout)
 		for peer := range api.Others(a.cfg.Host.Servers(), a.cfg.RPC.Self) {
-			// A member without an archive does not know the method.
 			a.cfg.RPC.Go(a.cfg.RPC.Target(peer), peerrpc.MethodArchive, body, deadline,
-				func([]byte, transport.Identity, error) {})
+				func(run []byte, _ transport.Identity, err error) {
+					if err == nil { // A member without an archive does not know the method.
+						a.found.Store(peer.ID, string(run))
+					}
+				})
 		}
 	})
+}
+
+// foundByAll reports whether this node leads, and every other member that may lead has found a sign of life of a run.
+func (a *Archiver) foundByAll(run string) bool {
+	if run == "" || !a.cfg.Host.Leading() {
+		return false
+	}
+	for peer := range api.Others(a.cfg.Host.Servers(), a.cfg.RPC.Self) {
+		member, _ := a.cfg.Machine.Member(string(peer.ID))
+		if found, _ := a.found.Load(peer.ID); found != run && !member.Witness {
+			return false
+		}
+	}
+	return true
 }
 
 // HandleStatus serves peerrpc.MethodArchive.
@@ -164,7 +187,7 @@ func (a *Archiver) HandleStatus(_ transport.Identity, req []byte) ([]byte, error
 		return nil, peerrpc.ErrMalformed
 	}
 	a.Heard(s)
-	return nil, nil
+	return []byte(a.FoundRun()), nil
 }
 
 // source implements upload.Node.

@@ -19,7 +19,7 @@ const (
 	MethodPopUnseen = 25 // from the leader: JSON putback.Question -> JSON true or false
 	MethodParked    = 43 // an operation on a parked entry: JSON parkedRequest -> JSON parkedResponse
 	MethodProgress  = 20 // what members remember of each other: JSON rollback.Report -> the same
-	MethodArchive   = 50 // from the leader: JSON upload.Status -> nothing
+	MethodArchive   = 50 // from the leader: JSON upload.Status -> the id of the last run whose sign was found
 
 	MethodClusterStatus = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
 )

@@ -451,6 +451,39 @@ func TestNodesHaveFoldersOfTheirOwn(t *testing.T) {
 	})
 }
 
+// Neither time, nor a change of role, nor a sign of its own ends a node's warning. Only the word of the others does.
+func TestWarningOfAFolderOfItsOwnLasts(t *testing.T) {
+	inWorld(t, func(w *world, n *archivetest.Node) {
+		first := w.lead(n)
+		write(n, 3*time.Second)
+		settle()
+		w.store = &s3test.Memory{}
+		next := w.uploader(n)
+		go next.Follow(w.Context())
+		next.Heard(first.Status())
+		first.stop()
+		warns := func(after time.Duration) {
+			w.Helper()
+			time.Sleep(after)
+			testenv.Contains(w, next.Status().Problem(), "all nodes must see the same folder")
+		}
+		l := w.leadWith(next, n.Elect())
+		warns(time.Hour)
+		l.stop()
+		warns(20 * time.Second)
+		l = w.leadWith(next, n.Elect())
+		l.FoundByAll(first.Status().Evidence.Run)
+		warns(time.Hour)
+
+		beside := w.uploader(n)
+		go beside.Follow(w.Context())
+		beside.Heard(l.Status())
+		settle()
+		l.FoundByAll(beside.FoundRun())
+		w.healthy(l)
+	})
+}
+
 func TestLeaderHasNoArchive(t *testing.T) {
 	inWorld(t, func(w *world, n *archivetest.Node) {
 		follower := w.uploader(n)

@@ -31,15 +31,11 @@ type keeper struct {
 	others  predecessors
 
 	// These belong to the goroutine of Lead.
-	runs int
-	seen findings
-	// shortfall is a warning if the archive lacked what the previous leader had reported. It lasts for one period from
-	// began, by when the followers have looked for themselves.
-	shortfall string
-	began     time.Time
-	running   bool      // a round of the current run is in progress
-	roundAt   time.Time // when the last round ended
-	again     bool      // its listing was of no use
+	runs    int
+	seen    findings
+	running bool      // a round of the current run is in progress
+	roundAt time.Time // when the last round ended
+	again   bool      // its listing was of no use
 }
 
 func newKeeper(u *Uploader) *keeper {
@@ -53,8 +49,7 @@ func (k *keeper) begin(head *archive.Run, s *archive.Shard) {
 	k.watch.own[head.ID] = true
 	if k.runs == 1 {
 		k.watch.began, k.scrub, k.seen.waiting = head.Began, newScrub(head.ID), true
-		k.began = time.Now()
-		k.watch.look(s, k.began)
+		k.watch.look(s, time.Now())
 	}
 	k.updateDamage(s)
 	k.seen.listErr = nil

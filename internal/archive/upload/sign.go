@@ -95,15 +95,38 @@ const (
 	missPause = 2 * time.Second
 )
 
+// These say that the nodes do not see the same archive, as a follower and as a leader have found.
+const (
+	notShared         = "does not find what the leader has uploaded: all nodes must see the same folder or bucket"
+	notSharedAsLeader = "the leader has not found what an earlier one had uploaded: all nodes must see the same folder " +
+		"or bucket"
+)
+
+// FoundRun returns the id of the last run of another leader whose sign this node has found, or "".
+func (u *Uploader) FoundRun() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.found.Run
+}
+
+// FoundByAll tells a leader that FoundRun has returned run on every other member that may lead.
+func (u *Uploader) FoundByAll(run string) {
+	u.update(func(s *Status) {
+		if u.leading > 0 && run == s.Evidence.Run {
+			u.unseen = ""
+		}
+	})
+}
+
 // Follow looks for each sign of life of which a leader has told this node, until ctx ends. So a folder that the nodes
 // do not share, or credentials that only some have, show before this node has to lead.
 func (u *Uploader) Follow(ctx context.Context) {
-	var found Evidence // the last one whose sign was there
 	for misses := 0; ctx.Err() == nil; sleep(ctx, time.Second) {
 		u.mu.Lock()
-		told, leading := u.status.Evidence, u.leading > 0
+		told, found := u.told, u.found
 		u.mu.Unlock()
-		if leading || told.Signed == 0 || told.Run == found.Run && told.Signed == found.Signed {
+		known := told.Run == found.Run && told.Signed == found.Signed
+		if told.Signed == 0 || known {
 			continue
 		}
 		id, _ := u.node.IDs()
@@ -112,7 +135,8 @@ func (u *Uploader) Follow(ctx context.Context) {
 		}
 		unseen := u.lookFor(ctx, slots.ShardID(id), told)
 		if unseen == "" {
-			found, misses = told, 0
+			misses = 0
+			u.update(func(*Status) { u.found = told })
 			u.setUnseen("")
 			continue
 		}
@@ -135,7 +159,7 @@ func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) str
 		return fmt.Sprintf("cannot read the archive, so nothing would be archived while it leads: %v", err)
 	}
 	if !slices.ContainsFunc(notes.Signs, func(s archive.Sign) bool { return s.At >= told.Signed }) {
-		return "does not find what the leader has uploaded: all nodes must see the same folder or bucket"
+		return notShared
 	}
 	return ""
 }

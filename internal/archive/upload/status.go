@@ -180,6 +180,9 @@ func (u *Uploader) Status() Status {
 	}
 	if u.leading > 0 {
 		s.Evidence.BaseAsked = u.demand.asked > u.demand.answered
+		if u.unseen != "" {
+			s.Warning = strings.TrimSuffix(notSharedAsLeader+"; also, "+s.Warning, "; also, ")
+		}
 	} else if u.unseen != "" {
 		s.Evidence.Unseen, s.Warning = u.unseen, cmp.Or(s.Warning, "this node "+u.unseen)
 	}
@@ -203,6 +206,7 @@ func (u *Uploader) Heard(leader Status) {
 	u.update(func(s *Status) {
 		if u.leading == 0 && leader.URL == u.cfg.URL {
 			*s, u.heardAt = leader, time.Now()
+			u.told = leader.Evidence
 		}
 	})
 }
@@ -252,9 +256,6 @@ func (r *run) report(err error) {
 	warnings := r.keeper.seen.describe(&s)
 	if len(r.keeper.seen.predecessors) > 0 && !r.node.HasRestored() {
 		s.Notes = append(s.Notes, r.keeper.seen.predecessors...)
-	}
-	if r.keeper.shortfall != "" && time.Since(r.keeper.began) < period(s.Settings.Retention) {
-		warnings = append(warnings, r.keeper.shortfall)
 	}
 	if r.signs.err != nil && r.putError == nil {
 		warnings = append(warnings, r.signs.err.Error())
