@@ -73,8 +73,9 @@ func (c *comparison) object(old, now types.Object) {
 		return
 	}
 	c.sameType(name, old.Type(), now.Type())
-	// Constants that name the newest level or format are meant to grow.
-	if o, ok := old.(*types.Const); ok && !strings.HasSuffix(name, "Newest") && !strings.HasSuffix(name, "Version") {
+	// Constants that name the newest level or format are meant to grow, and the advice in a warning may be corrected.
+	mayChange := strings.HasSuffix(name, "Newest") || strings.HasSuffix(name, "Version") || strings.HasSuffix(name, "Warning")
+	if o, ok := old.(*types.Const); ok && !mayChange {
 		if n := now.(*types.Const); o.Val().Kind() != n.Val().Kind() || constant.Compare(o.Val(), token.NEQ, n.Val()) {
 			c.report(name, "value changed from %s to %s", o.Val(), n.Val())
 		}
