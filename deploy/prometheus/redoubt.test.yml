@@ -275,6 +275,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: m1, zone_name: near}
             exp_annotations: {summary: "zone near has writes that have reached no other zone for more than 10 s"}
+  - name: a node is stuck
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_stuck{job="redoubt", instance="n1"}', values: "1x80"}
+      - {series: 'redoubt_stuck{job="redoubt", instance="n2"}', values: "0x80"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RedoubtStuck
+        exp_alerts:
+          - exp_labels: {severity: critical, job: redoubt, instance: n1}
+            exp_annotations: {summary: "n1 does not apply what the other nodes have applied; see redoubt cluster status"}
   - name: a disk is slow
     interval: 15s
     input_series:

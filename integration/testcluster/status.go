@@ -25,6 +25,7 @@ type Status struct {
 	Term      uint64   `json:"term"`
 	Quorum    int      `json:"quorum"`
 	Members   []Member `json:"members"`
+	CanLose   int      `json:"can_lose"`
 }
 
 // Member is one node in a Status.
@@ -39,6 +40,7 @@ type Member struct {
 	Applied  uint64   `json:"applied_index"`
 	OldCopy  string   `json:"old_copy"`
 	Parked   any      `json:"parked"`
+	Stuck    any      `json:"stuck"`
 	Problems []string `json:"problems"`
 }
 

@@ -57,6 +57,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }}{{ with $labels.shard }} of shard {{ . }}{{ end }} is {{ $value }} log entries behind the leader"
+      - alert: RedoubtStuck
+        expr: redoubt_stuck == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not apply what the other nodes have applied; see redoubt cluster status"
       - alert: RedoubtSlowDisk
         expr: histogram_quantile(0.99, sum by (job, shard, instance, le) (rate(redoubt_disk_write_seconds_bucket{op="log append"}[5m]))) > 0.1
         for: 5m

@@ -93,7 +93,7 @@ function makeCard(id, own) {
 const reachable = (m) => m.state === "leader" || m.state === "follower";
 
 function stateOf(m) {
-  const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.disk_short && "disk full", m.disk_slow && "disk slow"].filter(Boolean);
+  const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.stuck && "stuck", m.disk_short && "disk full", m.disk_slow && "disk slow"].filter(Boolean);
   // A standby or a witness is what the operator has chosen. A drain is meant to end.
   const amiss = m.problems?.length || m.drained || m.disk_short || m.disk_slow || !m.voter && !m.standby;
   const kind = !reachable(m) || m.differs ? "bad" : amiss ? "warn" : "good";
