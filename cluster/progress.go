@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // StuckAfter is how long a member may stay behind another one without advancing before the status calls it stuck.
@@ -40,6 +41,18 @@ func (n *Node) stuck() *Stuck {
 // For package progress.
 
 func (h raftHost) ReplacingData() bool { return h.machine.Loading() }
+
+// arrivalCounter is a transport on which a request arrives bit by bit. A simulated one delivers it whole.
+type arrivalCounter interface{ ArrivingBytes() int64 }
+
+var _ arrivalCounter = (*transport.RaftTransport)(nil)
+
+func (h raftHost) ArrivingBytes() int64 {
+	if t, ok := h.cfg.Transport.(arrivalCounter); ok {
+		return t.ArrivingBytes()
+	}
+	return 0
+}
 
 func (h raftHost) Obstacle() string {
 	op, waiting, writing := h.cfg.Storage.Stalled()

@@ -36,10 +36,12 @@ func (r *RaftTransport) serveAppends(s *stream) {
 	r.inboundStreams.add(s.peer.NodeID, 1)
 	defer r.inboundStreams.add(s.peer.NodeID, -1)
 	defer s.Close()
-	in, out := newAppendReader(s.Conn), &appendWriter{}
+	conn := &arrivalReader{Reader: s.Conn, total: &r.arriving}
+	in, out := newAppendReader(conn), &appendWriter{}
 	var err error
 	for err == nil {
 		err = r.serveAppend(s, in, out)
+		conn.reset()
 	}
 	if !isNetworkError(err) {
 		s.t.cfg.Logger.Warn("closed an append stream", "peer", s.peer.NodeID, "err", err)

@@ -50,6 +50,7 @@ type RaftTransport struct {
 
 	pool           streamPool
 	inboundStreams streamCounter
+	arriving       atomic.Int64 // see ArrivingBytes
 	installs       installs
 	consumer       chan raft.RPC
 	handler        func(raft.RPC) // valid once handlerSet is closed

@@ -133,10 +133,13 @@ func TestRecoverRunningNodes(t *testing.T) {
 	commands.Wait()
 	st := n3.awaitCluster("the standby follows", func(st *cluster.ClusterStatus) bool {
 		m, _ := st.Member("n3")
-		return st.LeaderID == "n1" && m.State == "follower" && m.Standby
+		// Until the standby has come to the new cluster, it may still describe the lost one, which n1 has led too.
+		_, led := st.Leader()
+		recovered := led && strings.Contains(st.ClusterID, ".2.")
+		return recovered && m.State == "follower" && m.Standby && !m.Loading
 	})
 	all := strings.Join(outputs, "\n")
-	if len(st.Members) != 2 || voters(st) != 1 || !strings.Contains(st.ClusterID, ".2.") || strings.Count(all, "takes over") > 1 {
+	if len(st.Members) != 2 || voters(st) != 1 || st.LeaderID != "n1" || strings.Count(all, "takes over") > 1 {
 		t.Errorf("%+v\n%s", st, all)
 	}
 	testenv.Contains(t, all, "n1 leads the cluster "+st.ClusterID)

@@ -22,6 +22,7 @@ func (cluster) TimeAhead(time.Time) time.Duration { return 0 }
 func (cluster) ClockSpread() time.Duration        { return 0 }
 func (cluster) MemoryBottleneck() string          { return "" }
 func (c cluster) Applied() uint64                 { return c["n1"].AppliedIndex }
+func (cluster) ArrivingBytes() int64              { return 0 }
 func (cluster) Removed() bool                     { return false }
 func (cluster) ReplacingData() bool               { return false }
 func (cluster) Obstacle() string                  { return "" }

@@ -1,8 +1,8 @@
 // Package progress finds out whether a node is stuck (docs/adr/0062).
 //
 // There is one rule: a node is stuck if another member has applied more than it has, and it does not advance. To
-// advance is to apply an entry, or to receive or load more of a snapshot. The member that has come furthest is
-// therefore never stuck, whatever all of them suffer from, and one missing entry is enough on an idle cluster.
+// advance is to apply an entry, or to receive more of a large message or a snapshot. The member that has come furthest
+// is therefore never stuck, whatever all of them suffer from, and one missing entry is enough on an idle cluster.
 //
 // The node asks the others once a second, because a leader that cannot send it entries does not tell it what it lacks
 // either. It uses only calls that every build answers, and also keeps track of the others for the sake of those builds
@@ -41,6 +41,8 @@ type Host interface {
 	Removed() bool
 	// ReplacingData reports whether the state machine is loading new data in place of its old ones.
 	ReplacingData() bool
+	// ArrivingBytes returns how much has come of the leader's messages that the node has not answered yet.
+	ArrivingBytes() int64
 	// Obstacle returns what on this node keeps it from storing or applying entries, or "".
 	Obstacle() string
 }
@@ -63,7 +65,10 @@ type Watcher struct {
 	mu       sync.Mutex
 	own      standstill
 	transfer transfer
-	peers    map[string]standstill // by name; only those that have answered in the last round
+	// arrived is the most of a message that has come since the node last applied something. Only more counts as
+	// progress, because a message that never gets through is sent again and again.
+	arrived int64
+	peers   map[string]standstill // by name; only those that have answered in the last round
 	// cause is set once another member has confirmed the own standstill.
 	cause string
 	// othersServe is set if a member that serves clients has confirmed it in the last round.
@@ -180,6 +185,10 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 		furthest = max(furthest, index)
 	}
 	replacing := w.host.ReplacingData()
+	var arriving int64
+	if w.host.Obstacle() == "" { // Otherwise the message will be of no use.
+		arriving = w.host.ArrivingBytes()
+	}
 	now := time.Now()
 
 	w.mu.Lock()
@@ -190,9 +199,13 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 	}
 	w.peers = peers
 	settling := applied == w.transfer.applied && now.Before(w.transfer.busyUntil)
-	if applied != w.own.applied || replacing || settling {
+	if applied != w.own.applied {
+		w.arrived = 0
+	}
+	if applied != w.own.applied || arriving > w.arrived || replacing || settling {
 		w.advancedLocked()
 	}
+	w.arrived = max(w.arrived, arriving)
 	if w.cause != "" { // The entries are still missing, even if no member that has them answers any more.
 		return true
 	}

@@ -20,14 +20,16 @@ import (
 // world is n1, which is watched, and the peers that answer it. The test runs the rounds, so nothing needs a lock.
 type world struct {
 	*Watcher
-	applied uint64
-	peers   map[string]*api.NodeStatus // CommitIndex is what a probe reports as applied
+	applied  uint64
+	arriving int64
+	peers    map[string]*api.NodeStatus // CommitIndex is what a probe reports as applied
 }
 
-func (w *world) Applied() uint64     { return w.applied }
-func (w *world) Removed() bool       { return false }
-func (w *world) ReplacingData() bool { return false }
-func (w *world) Obstacle() string    { return "" }
+func (w *world) Applied() uint64      { return w.applied }
+func (w *world) ArrivingBytes() int64 { return w.arriving }
+func (w *world) Removed() bool        { return false }
+func (w *world) ReplacingData() bool  { return false }
+func (w *world) Obstacle() string     { return "" }
 
 func (w *world) answer(to transport.Target, method byte, _ []byte) ([]byte, error) {
 	st := w.peers[to.NodeID]
@@ -74,6 +76,8 @@ func TestWhoIsStuck(t *testing.T) {
 		"lacks one entry":           {func(w *world) { w.applied = 999 }, true, true},
 		"is up to date":             {func(w *world) { w.applied = 1000 }, false, false},
 		"advances slowly":           {func(w *world) { w.applied++ }, false, false},
+		"gets a large message":      {func(w *world) { w.arriving += 100 }, false, false},
+		"never gets all of it":      {func(w *world) { w.arriving = (w.arriving + 100) % 300 }, true, true},
 		"all hang in one entry":     {func(w *world) { w.peers["n2"].AppliedIndex = 1 }, false, false},
 		"only a witness is further": {func(w *world) { w.peers["n2"].Witness = true }, true, false},
 	} {
