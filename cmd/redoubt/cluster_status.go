@@ -32,7 +32,8 @@ has caught up.
 
 STATE is reported by the node itself (leader, follower, candidate, joining, removed or failed), or is
 "unreachable". It may be followed by "drained" (will not lead), "standby" (will not vote), "witness" (serves
-no clients), "disk full" (refuses writes) or "DIFFERS" (failed the last consistency check).
+no clients), "STUCK" (applies nothing while others do), "disk full" (refuses writes) or "DIFFERS" (failed the
+last consistency check).
 
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last

@@ -12,7 +12,7 @@ import (
 type Removal struct {
 	Node  string `json:"node"`
 	Leads bool   `json:"leads"`
-	// Voters would remain, of which Reachable answer now and Quorum are a majority.
+	// Voters would remain, of which Reachable answer now and are not stuck, and Quorum are a majority.
 	Voters    int `json:"voters"`
 	Reachable int `json:"reachable"`
 	Quorum    int `json:"quorum"`
@@ -46,7 +46,7 @@ func planRemoval(st *cluster.ClusterStatus, id string) (*Removal, error) {
 			continue
 		}
 		r.Voters++
-		if m.State != cluster.StateUnreachable {
+		if m.State != cluster.StateUnreachable && m.Stuck == nil {
 			r.Reachable++
 		}
 		if m.CanVote() {
