@@ -33,6 +33,7 @@ func (d *Dir) watchPlace() {
 		strikes++
 		if why == nil {
 			strikes = 0
+			d.snaps.checkPresent()
 		}
 		if why == nil || strikes >= placeStrikes || errors.Is(why, dirfd.ErrLost) {
 			d.setMisplaced(why)

@@ -127,7 +127,7 @@ func TestNoticesWhatTheNextStartWouldMiss(t *testing.T) {
 	t.Parallel()
 	for pattern, needed := range map[string]bool{
 		".": true, "..": true, lockName: true, identityName: true, stableName: true, markName: true, "log/meta": true,
-		"log/*01-*.wal": true, "log/log.db": true, "snapshots/*20-*/state": true, "snapshots/*20-*/meta": true,
+		"log/*01-*.wal": true, "log/log.db": true, "snapshots/*20-*/state": false, "snapshots/*20-*/meta": false,
 		"snapshots/*10-*": false, committedName: false, bookName: false, cacheName: false, applyMarkName: false,
 	} {
 		runInBubble(t, pattern, func(t *testing.T) {

@@ -15,6 +15,7 @@
 //	DIR/log/            raft-wal segments and their checksummed table "meta", or raft-boltdb's log.db
 //	DIR/cache/          files that only save time; may be missing or damaged
 //	DIR/snapshots/      one directory per snapshot: "meta" (checksummed) and "state" (the state machine's bytes)
+//	DIR/damaged/        the last damaged snapshot and file of the log, for inspection (optional)
 //	DIR/before-rejoin/  the previous contents, kept until a rejoining node has the cluster's data
 //	DIR/lost-writes-*/  the same, if they hold committed entries that the cluster has lost; never removed
 //
@@ -29,8 +30,8 @@
 //     write returns ErrFailed, which wraps the first cause. Nothing is retried, because after a failed fsync the
 //     kernel may report success for data that it has dropped. Reads keep working: raft panics on a failed read,
 //     which would abort the orderly shutdown that OnFailure starts.
-//   - The one exception is a snapshot that runs out of disk space. It is removed, and the directory remains usable
-//     (docs/adr/0010).
+//   - There are two exceptions. A snapshot that runs out of disk space is removed (docs/adr/0010), and a damaged entry
+//     that the node can do without counts as compacted (docs/adr/0061).
 //   - Every file is reached through the open directory, never by its path. Within two seconds after the path has come
 //     to lead to another directory, or a file that the next start needs was deleted, the directory fails with
 //     ErrDisplaced (docs/adr/0060).

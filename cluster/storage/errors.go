@@ -50,7 +50,22 @@ func damaged(file any, cause error) error {
 	if errors.Is(cause, ErrDamaged) || errors.Is(cause, ErrVersion) {
 		return cause
 	}
-	return fmt.Errorf("%w: %s: %w; %s", ErrDamaged, file, cause, rejoinAdvice)
+	return damageError{fmt.Errorf("%w: %s: %w; %s", ErrDamaged, file, cause, rejoinAdvice), cause}
+}
+
+type damageError struct {
+	error
+	cause error
+}
+
+func (e damageError) Unwrap() error { return e.error }
+
+// causeOf returns an error without the file and the advice that damaged has added. A running node needs other advice.
+func causeOf(err error) error {
+	if damage, ok := errors.AsType[damageError](err); ok {
+		return damage.cause
+	}
+	return err
 }
 
 func damagedf(file any, format string, args ...any) error {

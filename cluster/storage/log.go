@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
@@ -26,12 +27,13 @@ type logStore struct {
 	path        dirfd.Path   // for error messages
 	mustSync    func(*raft.Log) bool
 	monotonic   bool
-	async       atomic.Bool // appends return before they are synced; written under mu
+	async       atomic.Bool   // appends return before they are synced; written under mu
+	last        atomic.Uint64 // index of the last entry, or 0 if the log is empty; written under mu
+	wal         *walLog       // nil for raft-boltdb
 	mark        *highWaterMark
 	applyMark   *ApplyMark // may be nil
 
-	mu   sync.Mutex // serializes writes and guards the fields below
-	last uint64     // index of the last entry, or 0 if the log is empty
+	mu sync.Mutex // serializes writes and guards the fields below
 	// These buffers hold the copied entries of one append. They can be reused because both stores encode entries before
 	// they return.
 	logs []raft.Log
@@ -64,8 +66,13 @@ func logBounds(s raft.LogStore) (first, last uint64, err error) {
 }
 
 // GetLog reads and verifies an entry. It returns raft.ErrLogNotFound if it is absent and ErrDamaged if it is corrupt.
+// A corrupt entry that the node can do without counts as absent.
 func (s *logStore) GetLog(index uint64, out *raft.Log) error {
 	l, err := s.read(index)
+	corrupt := readback.IsDamage(err) && !errors.Is(err, raft.ErrLogNotFound)
+	if corrupt && s.guard.report(s.describe().EntryDamage(index, err)) {
+		return raft.ErrLogNotFound
+	}
 	if err != nil {
 		return s.readError(err)
 	}
@@ -148,7 +155,7 @@ func (s *logStore) appendLocked(logs []*raft.Log) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.path, err) // bbolt's errors name no file
 	}
-	s.last = logs[len(logs)-1].Index
+	s.last.Store(logs[len(logs)-1].Index)
 	if s.async.Load() {
 		if !slices.ContainsFunc(logs, s.mustSync) {
 			return nil // syncTick raises the mark after the next sync
@@ -158,7 +165,7 @@ func (s *logStore) appendLocked(logs []*raft.Log) error {
 		}
 	}
 	_, gen := s.mark.get()
-	return s.mark.raise(s.last, gen)
+	return s.mark.raise(s.last.Load(), gen)
 }
 
 // mustSync selects the entries that force a sync in every mode. Membership changes are rare, and if a power loss took
@@ -223,7 +230,7 @@ func (s *logStore) deleteLocked(lo, hi uint64) error {
 		if err := s.mark.lower(end); err != nil {
 			return err
 		}
-		s.last = end
+		s.last.Store(end)
 	}
 	if err := s.raw.DeleteRange(lo, hi); err != nil {
 		return fmt.Errorf("%s: %w", s.path, err)
@@ -245,7 +252,7 @@ func (s *logStore) setAsync(async bool) error {
 			return err
 		}
 	}
-	if err := s.mark.reset(s.last, async); err != nil {
+	if err := s.mark.reset(s.last.Load(), async); err != nil {
 		return err
 	}
 	s.async.Store(async)
@@ -256,7 +263,7 @@ func (s *logStore) setAsync(async bool) error {
 func (s *logStore) syncTick() error {
 	if s.async.Load() {
 		s.mu.Lock()
-		last := s.last
+		last := s.last.Load()
 		_, gen := s.mark.get()
 		s.mu.Unlock()
 		if err := s.flush(); err != nil {
@@ -275,9 +282,9 @@ func (s *logStore) close(failed bool) error {
 	defer s.mu.Unlock()
 	var err error
 	if !failed {
-		if err = s.flush(); err == nil && s.last > 0 {
+		if err = s.flush(); err == nil && s.last.Load() > 0 {
 			_, gen := s.mark.get()
-			err = s.mark.raise(s.last, gen)
+			err = s.mark.raise(s.last.Load(), gen)
 		}
 		if err == nil {
 			err = s.mark.sync()

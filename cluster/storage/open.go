@@ -207,6 +207,9 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 	if err != nil {
 		return err
 	}
+	if err := d.snaps.checkFallback(max(last, snap.index)); err != nil {
+		return err
+	}
 	if s.async.Load() {
 		if err := s.flush(); err != nil {
 			return err
@@ -214,7 +217,7 @@ func (d *Dir) verifyLog(snap snapshotPoint) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last = last
+	s.last.Store(last)
 	if s.applyMark, err = openApplyMark(d.File(applyMarkName), last, bootID()); err != nil {
 		d.opts.Logger.Warn("this node will not notice a log entry that kills it", "err", err)
 	}
@@ -243,5 +246,6 @@ func (d *Dir) openRawLog(s *logStore, dir dirfd.Path) error {
 		return err
 	}
 	s.raw, s.closeRaw, s.flush, s.setRawAsync, s.monotonic = w, w.Close, files.flush, files.setAsync, true
+	s.wal = w
 	return nil
 }

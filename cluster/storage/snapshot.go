@@ -12,11 +12,14 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/readback"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
@@ -42,7 +45,7 @@ type snapshotMeta struct {
 type snapshotPoint struct{ index, term uint64 }
 
 // snapshotStore implements raft.SnapshotStore. A damaged snapshot is logged once and skipped in favor of the previous
-// one. It is removed only when enough newer snapshots are intact.
+// one. It is removed when the node has replaced it, or when enough newer snapshots are intact.
 type snapshotStore struct {
 	guard   *guard
 	dir     dirfd.Path
@@ -50,6 +53,7 @@ type snapshotStore struct {
 	logger  *slog.Logger
 
 	mu             sync.Mutex // guards the fields below and serializes renames and removals
+	current        string     // the newest snapshot that was loaded or written, or ""
 	bad            map[string]error
 	pendingRemoval map[dirfd.Path]struct{} // paths that could not be removed yet
 
@@ -97,7 +101,7 @@ func (s *snapshotStore) newest() (snapshotPoint, error) {
 		s.guard.progress.step(s.dir.Join(m.ID))
 		_, f, err := s.openState(m.ID)
 		if err == nil {
-			s.require(m.ID)
+			s.current = m.ID
 			return snapshotPoint{index: m.Index, term: m.Term}, f.Close()
 		}
 		if !errors.Is(err, ErrDamaged) {
@@ -107,11 +111,42 @@ func (s *snapshotStore) newest() (snapshotPoint, error) {
 	return snapshotPoint{}, nil
 }
 
-// require has the directory fail if someone deletes this snapshot, which the next start needs. Older ones may go.
-func (s *snapshotStore) require(id string) {
-	s.dir.Release()
-	s.dir.Join(id, snapshotMetaName).Require()
-	s.dir.Join(id, snapshotStateName).Require()
+// snapshotIndexOf returns the index in the name of a snapshot, or 0 for "".
+func snapshotIndexOf(name string) uint64 {
+	digits, _, _ := strings.Cut(name, "-")
+	index, _ := strconv.ParseUint(digits, 10, 64)
+	return index
+}
+
+// checkFallback fails if a damaged snapshot held more than the previous one and the log do, which end at an index. The
+// node would start without entries that it has acknowledged.
+func (s *snapshotStore) checkFallback(end uint64) error {
+	for name, err := range s.bad {
+		if snapshotIndexOf(name) > end {
+			return fmt.Errorf("the log and the other snapshots end at entry %d: %w", end, err)
+		}
+	}
+	return nil
+}
+
+// currentName returns the snapshot that the next start needs, or "" if there is none or it is known to be damaged.
+func (s *snapshotStore) currentName() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bad[s.current] != nil {
+		return ""
+	}
+	return s.current
+}
+
+// checkPresent reports it as damage if someone has deleted that snapshot.
+func (s *snapshotStore) checkPresent() {
+	name := s.currentName()
+	for _, file := range []string{snapshotMetaName, snapshotStateName} {
+		if _, err := s.dir.Join(name, file).Stat(); name != "" && errors.Is(err, fs.ErrNotExist) {
+			s.markBad(name, damagedf(s.dir.Join(name), "its file %s is missing", file))
+		}
+	}
 }
 
 // checkReserve fails if writing the given number of bytes would use the space reserved for the log.
@@ -179,10 +214,27 @@ func (s *snapshotStore) readMeta(name string) (snapshotMeta, error) {
 	return m, err
 }
 
+// markBad reports a snapshot whose read has failed, unless that was because the store has removed it.
+func (s *snapshotStore) markBad(name string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	removed := name != s.current && !s.dir.Join(name).Exists()
+	if s.bad[name] == nil && !removed {
+		s.reportLocked(name, err)
+	}
+}
+
 func (s *snapshotStore) reportLocked(name string, err error) {
 	s.bad[name] = err
-	s.dir.Join(name).Release() // An operator may take it away.
-	s.logger.Error("snapshot: skipping a damaged snapshot", "id", name, "path", s.dir.Join(name).String(), "err", err)
+	s.logger.Error("snapshot: skipping a damaged snapshot", "id", name, "path", s.dir.Join(name).String(), "err", causeOf(err))
+	s.announceLocked(name)
+}
+
+// announceLocked tells the node of a bad snapshot, unless a newer build could read it.
+func (s *snapshotStore) announceLocked(name string) {
+	if err := causeOf(s.bad[name]); !errors.Is(err, ErrVersion) {
+		s.guard.report(capability.Damage{Kind: capability.DamagedSnapshot, Path: s.dir.Join(name).String(), Cause: err.Error()})
+	}
 }
 
 type stateReader struct {
@@ -212,12 +264,8 @@ func (s *snapshotStore) openState(id string) (snapshotMeta, *os.File, error) {
 	if err == nil {
 		f, err = openVerified(s.dir.Join(id, snapshotStateName), m)
 	}
-	if errors.Is(err, ErrDamaged) || errors.Is(err, ErrVersion) {
-		s.mu.Lock()
-		if s.bad[id] == nil {
-			s.reportLocked(id, err)
-		}
-		s.mu.Unlock()
+	if readback.IsDamage(err) {
+		s.markBad(id, err)
 	}
 	return m, f, err
 }

@@ -57,7 +57,8 @@ func (k *snapshotSink) begin() error {
 	for seq := 0; ; seq++ {
 		m.ID = fmt.Sprintf("%020d-%020d-%06d", m.Index, m.Term, seq)
 		k.dir = k.store.dir.Join(m.ID + tmpSuffix)
-		if k.store.dir.Join(m.ID).Exists() && seq < snapshotSeqMax {
+		taken := k.store.dir.Join(m.ID).Exists() || m.ID == k.store.current || k.store.bad[m.ID] != nil
+		if taken && seq < snapshotSeqMax {
 			continue
 		}
 		err := k.dir.Mkdir()
@@ -151,7 +152,7 @@ func (k *snapshotSink) finish() error {
 	if err := renameDurably(k.dir, k.store.dir.Join(k.ID())); err != nil {
 		return err
 	}
-	k.store.require(k.ID())
+	k.store.current = max(k.store.current, k.ID())
 	k.store.reapLocked(snapshotsRetained)
 	return nil
 }

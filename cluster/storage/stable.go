@@ -93,6 +93,16 @@ func (s *stableStore) load() error {
 	return nil
 }
 
+// check reads the file as Open would.
+func (s *stableStore) check() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := checkBolt(s.path, false); err != nil {
+		return err
+	}
+	return (&stableStore{db: s.db, values: make(map[string][]byte)}).load()
+}
+
 // term returns the current term, or 0 if there is none yet.
 func (s *stableStore) term() uint64 {
 	v, _ := s.GetUint64([]byte(keyCurrentTerm))

@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
@@ -112,7 +112,7 @@ func (w *logScanner) scanBolt(path dirfd.Path) error {
 	return classify(path, errors.Join(err, recoverPanic(db.Close)))
 }
 
-// scanWAL reads raft-wal's segments, whose format is described in wal_repair.go.
+// scanWAL reads raft-wal's segments, whose format is described in package walformat.
 func (w *logScanner) scanWAL(dir dirfd.Path) error {
 	path := dir.Join(walMetaName)
 	w.file = path.String()
@@ -149,22 +149,22 @@ func (w *logScanner) scanSegment(path dirfd.Path, s *types.SegmentInfo) error {
 	defer f.Close()
 	end := int64(-1) // end of the last complete batch, if the segment is not sealed
 	if s.SealTime.IsZero() {
-		tail, err := scanTail(f)
+		tail, err := walformat.ScanTail(f)
 		if err != nil {
 			return err
 		}
-		end = tail.end
+		end = tail.End
 	}
-	w.offset = walHeaderBytes
+	w.offset = walformat.HeaderBytes
 	for index := s.BaseIndex; s.SealTime.IsZero() || index <= s.MaxIndex; {
 		if end >= 0 && w.offset >= end {
 			return nil
 		}
-		typ, payload, next, err := readWALFrame(f, w.offset)
+		typ, payload, next, err := walformat.ReadFrame(f, w.offset)
 		if err != nil {
 			return damaged(w.position(), err)
 		}
-		if typ == walFrameEntry {
+		if typ == walformat.FrameEntry {
 			more, err := w.decodeEntry(index, payload, index >= s.MinIndex)
 			if err != nil || !more {
 				return err
@@ -190,28 +190,4 @@ func (w *logScanner) decodeEntry(index uint64, payload []byte, live bool) (more 
 		return false, damaged(w.position(), err)
 	}
 	return more, nil
-}
-
-// readWALFrame reads the frame at off. It also returns the offset of the next frame.
-func readWALFrame(f io.ReaderAt, off int64) (typ byte, payload []byte, next int64, err error) {
-	var head [walFrameBytes]byte
-	if _, err := f.ReadAt(head[:], off); err != nil {
-		return 0, nil, 0, err
-	}
-	size := int64(binary.LittleEndian.Uint32(head[4:]))
-	switch typ = head[0]; typ {
-	case walFrameCommit:
-		return typ, nil, off + walFrameBytes, nil
-	case walFrameEntry, walFrameIndex:
-	default:
-		return 0, nil, 0, fmt.Errorf("a frame of type %d", typ)
-	}
-	if size > segment.MaxEntrySize {
-		return 0, nil, 0, fmt.Errorf("a frame of %d bytes", size)
-	}
-	payload = make([]byte, size)
-	if _, err := f.ReadAt(payload, off+walFrameBytes); err != nil {
-		return 0, nil, 0, fmt.Errorf("a frame of %d bytes: %w", size, err)
-	}
-	return typ, payload, nextWALFrame(off, size), nil
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -35,7 +36,7 @@ func openWAL(dir dirfd.Path, o Options, g *guard) (w *walLog, files *walFiles, e
 	files = &walFiles{
 		VFS: fsys, dir: dir, guard: g, segmentBytes: int64(o.SegmentBytes), async: o.Fsync != FsyncAlways, dirty: make(map[*walFile]struct{}),
 	}
-	w = new(walLog)
+	w = &walLog{files: files}
 	err = recoverPanic(func() error {
 		w.WAL, err = wal.Open(dir.String(),
 			wal.WithSegmentSize(o.SegmentBytes),
@@ -73,6 +74,8 @@ type walFiles struct {
 	dir          dirfd.Path
 	guard        *guard
 	segmentBytes int64
+
+	table atomic.Pointer[types.PersistentState] // the segment table that was last loaded or written
 
 	flushing sync.Mutex // held by flush
 
@@ -270,6 +273,7 @@ func (m *walMeta) path() dirfd.Path { return m.files.dir.Join(walMetaName) }
 func (m *walMeta) Load(string) (types.PersistentState, error) {
 	var s types.PersistentState
 	err := readChecksummed(m.path(), walMetaKind, walMetaVersion, &s)
+	m.files.table.Store(&s)
 	return s, ignoreMissing(err)
 }
 
@@ -281,7 +285,11 @@ func (m *walMeta) CommitState(s types.PersistentState) error {
 	if err := m.files.flush(); err != nil {
 		return err
 	}
-	return m.files.check(opLogMeta, writeChecksummed(m.path(), walMetaKind, walMetaVersion, &s))
+	err := writeChecksummed(m.path(), walMetaKind, walMetaVersion, &s)
+	if err == nil {
+		m.files.table.Store(&s)
+	}
+	return m.files.check(opLogMeta, err)
 }
 
 var errWALStable = errors.New("the log store holds no stable values")
@@ -298,6 +306,8 @@ func (m *walMeta) Close() error { return nil }
 // buffers when they reach the segment. The bytes on disk are the same.
 type walLog struct {
 	*wal.WAL
+	files     *walFiles
+	sealNext  atomic.Bool // the next append ends its segment, which is damaged
 	appending []*raft.Log // the entries of the running StoreLogs
 }
 
@@ -368,6 +378,11 @@ func (s walSegment) Append(entries []types.LogEntry) error {
 	}
 	if err := s.SegmentWriter.Append(entries); err != nil {
 		return err
+	}
+	if s.log.sealNext.Swap(false) {
+		if _, err := s.ForceSeal(); err != nil { // raft-wal then begins a new segment, as if this one were full.
+			return err
+		}
 	}
 	if sealed, _, _ := s.Sealed(); sealed {
 		dropCommitBuffer(s.SegmentWriter)

@@ -2,9 +2,7 @@ package storage
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io"
 	"log/slog"
 	"time"
@@ -13,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
 
@@ -24,29 +23,9 @@ import (
 //     them, and the next start may parse the rest as frames, even as an index.
 //
 // After a failed sync the tail may also exist only in the page cache (rewrite.go). Before raft-wal opens the log, we
-// therefore rewrite the newest segment up to its last complete batch and, if it is sealed, update the table. The format
-// is raft-wal's (segment/format.go), a 32-byte header followed by frames:
-//
-//	0      1          4             8
-//	type   reserved   length | CRC  payload, padded to 8 bytes
-//
-// A commit frame has no payload; its CRC32C is that of all bytes since the commit frame before it.
-const (
-	walHeaderBytes = 32
-	walFrameBytes  = 8
-	walFrameEntry  = 1
-	walFrameIndex  = 2
-	walFrameCommit = 3
+// therefore rewrite the newest segment up to its last complete batch and, if it is sealed, update the table.
 
-	walReadBytes = 256 << 10 // buffer size of usedAfter
-)
-
-// walTail describes the complete batches of a segment.
-type walTail struct {
-	entries uint64
-	end     int64 // offset after the last complete batch, or 0 if there is none
-	index   int64 // offset of the index's payload, or 0 if the segment is not sealed
-}
+const walReadBytes = 256 << 10 // buffer size of usedAfter
 
 // repairTail repairs the newest segment. If entries up to durable are missing, it changes nothing and leaves it to
 // checkLog to report the damage.
@@ -66,15 +45,15 @@ func repairTail(dir dirfd.Path, durable uint64, segmentBytes int, logger *slog.L
 		return ignoreMissing(err) // a crash preceded its creation, and raft-wal will create it
 	}
 	defer f.Close()
-	tail, err := scanTail(f)
+	tail, err := walformat.ScanTail(f)
 	if err != nil {
 		return err
 	}
-	last := newest.BaseIndex + tail.entries - 1
+	last := newest.BaseIndex + tail.Entries - 1
 	if last < durable {
 		return nil
 	}
-	torn, err := usedAfter(f, tail.end)
+	torn, err := usedAfter(f, tail.End)
 	if err != nil {
 		return err
 	}
@@ -82,76 +61,22 @@ func repairTail(dir dirfd.Path, durable uint64, segmentBytes int, logger *slog.L
 		logger.Warn("log: removing an unacknowledged append torn by a crash", "file", name.String(), "bytes", torn)
 	}
 	if torn > 0 || last > durable {
-		if err := rewriteFile(name, tail.end); err != nil {
+		if err := rewriteFile(name, tail.End); err != nil {
 			return err
 		}
 	}
-	if tail.index == 0 {
+	if tail.Index == 0 {
 		return nil
 	}
 	logger.Info("log: completing a segment rotation interrupted by a crash", "segment", name.String())
 	now := time.Now()
-	newest.SealTime, newest.MaxIndex, newest.IndexStart = now, last, uint64(tail.index)
+	newest.SealTime, newest.MaxIndex, newest.IndexStart = now, last, uint64(tail.Index)
 	table.Segments = append(table.Segments, types.SegmentInfo{
 		ID: table.NextSegmentID, BaseIndex: last + 1, MinIndex: last + 1, SizeLimit: uint32(segmentBytes),
 		Codec: wal.CodecBinaryV1, CreateTime: now,
 	})
 	table.NextSegmentID++
 	return writeChecksummed(path, walMetaKind, walMetaVersion, &table)
-}
-
-// scanTail reads a segment up to the first invalid frame. Only the last commit can be torn, so earlier batches are not
-// verified here. Their entries have checksums of their own.
-func scanTail(f io.ReaderAt) (walTail, error) {
-	var last, before walTail // at the last commit and the one before it
-	var at walTail           // at the current frame
-	var want uint32          // checksum in the last commit frame
-	var frame [walFrameBytes]byte
-	for off := int64(walHeaderBytes); ; {
-		if _, err := f.ReadAt(frame[:], off); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return walTail{}, err
-		}
-		value := binary.LittleEndian.Uint32(frame[4:])
-		size := int64(0)
-		switch frame[0] {
-		case walFrameEntry:
-			at.entries++
-			size = int64(value)
-		case walFrameIndex:
-			at.index = off + walFrameBytes
-			size = int64(value)
-		case walFrameCommit:
-			at.end = off + walFrameBytes
-			before, last, want = last, at, value
-		default:
-			return lastValidCommit(f, before, last, at, want)
-		}
-		off = nextWALFrame(off, size)
-	}
-	return lastValidCommit(f, before, last, at, want)
-}
-
-// nextWALFrame returns the offset after the frame at off, whose payload has size bytes before padding.
-func nextWALFrame(off, size int64) int64 {
-	return off + walFrameBytes + (size+walFrameBytes-1)/walFrameBytes*walFrameBytes
-}
-
-// lastValidCommit applies raft-wal's rule: the last commit is valid if entries follow it or if its checksum matches.
-func lastValidCommit(f io.ReaderAt, before, last, at walTail, want uint32) (walTail, error) {
-	if last.end == 0 || last.entries < at.entries {
-		return last, nil
-	}
-	sum := crc32.New(castagnoli)
-	n := last.end - walFrameBytes - before.end
-	if _, err := io.Copy(sum, io.NewSectionReader(f, before.end, n)); err != nil {
-		return walTail{}, err
-	}
-	if sum.Sum32() == want {
-		return last, nil
-	}
-	return before, nil
 }
 
 // usedAfter returns the number of bytes after from, not counting the file's trailing zeros.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -103,9 +104,9 @@ func (r *tornRecord) cuts(cut int, rnd *rand.Rand) map[string][]byte {
 		garbage[i] = byte(rnd.Uint32())
 	}
 	// Add stale frames of an earlier torn batch, including an index.
-	frame := (cut + 2*walFrameBytes - 1) / walFrameBytes * walFrameBytes
-	framed := append(bytes.Clone(zeroed), make([]byte, 4*walFrameBytes)...)
-	copy(framed[frame:], []byte{walFrameEntry, 0, 0, 0, 8, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, walFrameIndex, 0, 0, 0, 8, 0, 0, 0})
+	frame := (cut + 2*walformat.FrameBytes - 1) / walformat.FrameBytes * walformat.FrameBytes
+	framed := append(bytes.Clone(zeroed), make([]byte, 4*walformat.FrameBytes)...)
+	copy(framed[frame:], []byte{walformat.FrameEntry, 0, 0, 0, 8, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, walformat.FrameIndex, 0, 0, 0, 8, 0, 0, 0})
 	return map[string][]byte{"cut off": r.segment[:cut], "zeroed": zeroed, "garbage": garbage, "old frames": framed}
 }
 

@@ -217,6 +217,14 @@ func (p Path) Rename(to Path) error {
 	return p.change("rename", func(dir int) error { return unix.Renameat(dir, p.name, dir, to.name) })
 }
 
+// Link is os.Link. Both paths must be of one Root.
+func (p Path) Link(to Path) error {
+	if p.root != to.root {
+		return &os.LinkError{Op: "link", Old: p.String(), New: to.String(), Err: unix.EXDEV}
+	}
+	return p.change("link", func(dir int) error { return unix.Linkat(dir, p.name, dir, to.name, 0) })
+}
+
 // Remove deletes a file.
 func (p Path) Remove() error { return p.unlink(0) }
 
