@@ -72,6 +72,9 @@ func (h archiveHost) AwaitApplied(index uint64) (<-chan struct{}, func()) {
 func (h archiveHost) AppliedEntry(index uint64) (*raft.Log, error) {
 	l := new(raft.Log)
 	if err := h.logs.GetLog(index, l); err != nil {
+		if h.scrubber.Hides(index) { // Taken for compacted, it would leave a gap that another leader can avoid.
+			return nil, fmt.Errorf("the log of node %s is damaged, and entry %d cannot be read", h.cfg.NodeID, index)
+		}
 		return nil, err
 	}
 	return h.applier.guard.AsApplied(l), nil

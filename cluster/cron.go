@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
@@ -24,8 +25,8 @@ func (n *Node) cron() {
 func (n *Node) writesInflight() bool { return n.proposer.InflightBytes() > 0 }
 
 // checkHangs detects hangs, so it must never wait for Raft or the disk.
-func (n *Node) checkHangs() {
-	n.watchdog.Check()
+func (n *Node) checkHangs(dog *watchdog.Watchdog) {
+	dog.Check()
 	n.slowDisk.Check()
 	n.proposer.expireLate()
 	if _, err := n.updateBrake(); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/cluster/internal/roster"
+	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
@@ -100,7 +101,8 @@ func Open(cfg Config) (*Node, error) {
 	n.life.Go(n.logs.Run)
 	n.life.Go(n.proposer.run)
 	n.life.Go(n.watchLeadership)
-	n.everyTick(n.writesInflight, n.checkHangs)
+	dog := watchdog.New(cfg.StallLimit, raftHost{n})
+	n.everyTick(n.writesInflight, func() { n.checkHangs(dog) })
 	n.everyTick(n.expirer.DueSoon, n.cron)
 	n.everyTick(n.applier.guard.Busy, n.applier.guard.Watch)
 	return n, nil
@@ -148,7 +150,8 @@ func (n *Node) startRaft() (err error) {
 	if n.mayNeedBrake() {
 		n.voter.Brake.Preset(rc)
 	}
-	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), n.stable, n.compactor.Track(s.Snapshots()), n.replication)
+	snapshots := n.scrubber.Guard(n.compactor.Track(s.Snapshots()))
+	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), n.stable, snapshots, n.replication)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

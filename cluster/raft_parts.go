@@ -18,7 +18,6 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/roster"
 	"github.com/redoubtdb/redoubt/cluster/internal/rpcfilter"
 	"github.com/redoubtdb/redoubt/cluster/internal/transfer"
-	"github.com/redoubtdb/redoubt/cluster/internal/watchdog"
 	"github.com/redoubtdb/redoubt/cluster/internal/zones"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
@@ -35,7 +34,6 @@ type raftParts struct {
 	generations *generation.Tracker
 	rollback    atomic.Pointer[rollback.Monitor] // nil until Raft has loaded its state
 	parking     *poison.Parking
-	watchdog    *watchdog.Watchdog
 	transfers   *transfer.Coordinator
 	members     *membership.Manager
 	health      *health.Collector
@@ -66,7 +64,6 @@ func (n *Node) newRaftParts() {
 		Profile: c.Profile, NotSuccessor: c.NotSuccessor, SaveNotSuccessor: c.SaveNotSuccessor, YieldsTo: c.Directory.YieldsTo,
 		Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
-	n.watchdog = watchdog.New(c.StallLimit, h)
 	n.transfers = transfer.New(transfer.Config{
 		ID: c.NodeID, Profile: c.Profile, Member: n.machine.Member, TransferTo: h.transferTo,
 		Raft: n.view, Replication: h, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,

@@ -24,6 +24,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/putback"
 	"github.com/redoubtdb/redoubt/cluster/internal/readindex"
 	"github.com/redoubtdb/redoubt/cluster/internal/restore"
+	"github.com/redoubtdb/redoubt/cluster/internal/scrub"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
@@ -38,6 +39,7 @@ type services struct {
 	peerDisks *diskpeers.Table
 	slowDisk  *disklatency.Watcher
 	compactor *compaction.Compactor
+	scrubber  *scrub.Scrubber
 	checker   *consistency.Checker
 	importer  *liveimport.Importer
 	exporter  *export.Exporter
@@ -103,6 +105,7 @@ func (n *Node) newServices() {
 		Group: n.life, Log: n.log, SnapshotThreshold: c.SnapshotThreshold, TrailingLogs: c.TrailingLogs,
 		Held: n.archiver.Trailing,
 	})
+	n.scrubber = n.newScrubber()
 	n.checker = consistency.New(consistency.Config{
 		Host: h, Machine: m, Pacer: pace, RPC: n.rpc, Clock: c.Clock, Group: n.life, Log: n.log,
 		Version: c.Version, Interval: c.CompareInterval, OnDigest: n.archiveDigests(),
@@ -139,6 +142,7 @@ func (n *Node) startServices() {
 	} {
 		n.life.Go(run)
 	}
+	n.scrubber.Start()
 	if n.archiver != nil {
 		p.Handle(peerrpc.MethodArchive, n.archiver.HandleStatus)
 		n.life.Go(n.archiver.Run)

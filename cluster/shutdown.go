@@ -53,6 +53,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 			n.log.Warn("leadership transfer before shutdown failed", "err", err)
 		}
 	}
+	n.scrubber.AwaitRepairs(ctx)
 	n.proposer.close(command.ErrClosed)
 	n.drainInflight(ctx)
 	return n.Close()

@@ -64,6 +64,7 @@ func (n *Node) Status() NodeStatus {
 	if indexing := n.cfg.Directory.Indexing; indexing != nil {
 		st.Indexing = indexing()
 	}
+	st.Damaged, st.DamageFound = n.scrubber.Status()
 	st.Archive = n.ArchiveStatus()
 	latency := n.slowDisk.Report()
 	st.DiskSlow, st.DiskStallMillis = latency.Slow, latency.Longest.Milliseconds()

@@ -286,6 +286,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, instance: n1}
             exp_annotations: {summary: "n1 does not apply what the other nodes have applied; see redoubt cluster status"}
+  - name: two nodes find damage, and one cannot repair it
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_files_damaged{instance="n1"}', values: "0x4 1x75"}
+      - {series: 'redoubt_files_damaged{instance="n2"}', values: "0x4 1 0x74"}
+      - {series: 'redoubt_damaged_files_total{instance="n2"}', values: "0x4 1x75"}
+      - {series: 'redoubt_damaged_files_total{instance="n3"}', values: "0x80"}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RedoubtFilesDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "n1 depends on a damaged file and may not start again; see redoubt cluster status"}
+      - eval_time: 10m
+        alertname: RedoubtDamageFound
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n2}
+            exp_annotations: {summary: "n2 has found a damaged file; check its disk"}
   - name: a disk is slow
     interval: 15s
     input_series:

@@ -80,6 +80,10 @@ type NodeStatus struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Kept lists the node's former data directories that only an operator may delete.
 	Kept []KeptData `json:"kept,omitempty"`
+	// Damaged describes the damaged files that the node still depends on. DamageFound counts those that the process has
+	// found, repaired or not.
+	Damaged     []string `json:"damaged,omitempty"`
+	DamageFound uint64   `json:"damage_found,omitempty"`
 	// Certificates are the TLS certificates that the node uses, the earliest to expire first.
 	Certificates []Certificate `json:"certificates,omitempty"`
 	// IgnoredSettings explains to an operator what the node was started with that is not in effect.
@@ -153,6 +157,8 @@ type MemberStatus struct {
 	Loading   bool       `json:"loading,omitempty"`
 	Conflicts []string   `json:"conflicts,omitempty"`
 	Kept      []KeptData `json:"kept,omitempty"`
+	// Damaged is that of NodeStatus. A node that has any might not start again.
+	Damaged []string `json:"damaged,omitempty"`
 	// Certificates and IgnoredSettings are those of NodeStatus.
 	Certificates    []Certificate `json:"certificates,omitempty"`
 	IgnoredSettings []string      `json:"ignored_settings,omitempty"`

@@ -74,6 +74,8 @@ type Compactor struct {
 	newest atomic.Uint64 // see Index
 	// seen counts the snapshots that have become the newest. Its index does not tell, because two may have the same.
 	seen atomic.Uint64
+	// loaded describes the newest snapshot that Raft has opened without having written it, as it does at its start.
+	loaded atomic.Pointer[raft.SnapshotMeta]
 	// givenUp is set from a snapshot that the node had no memory for until one has been written.
 	givenUp atomic.Bool
 
@@ -225,6 +227,7 @@ func (s trackedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err == nil && meta.Index > s.c.Index() {
 		s.c.noteNewest(meta.Index)
+		s.c.loaded.Store(meta)
 	}
 	return meta, r, err
 }

@@ -216,6 +216,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		m.Parked, m.Stopping = a.Parked, a.Stopping
 		m.Loading, m.Indexing, m.Conflicts, m.Kept = a.Loading, a.Indexing, a.Conflicts, a.Kept
 		m.Stuck = a.Stuck
+		m.Damaged = a.Damaged
 		m.Level = a.Level // an older leader may have left it out of the log
 		m.Certificates, m.IgnoredSettings = a.Certificates, a.IgnoredSettings
 		m.Diverged, m.Dashboard, m.LogSync = a.Diverged, a.Dashboard, a.LogSync

@@ -188,6 +188,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		report("it keeps %s of former data in %s, because %s; see docs/DISASTER.md, and then run redoubt cluster discard %s",
 			terminal.FormatBytes(k.Bytes), k.Path, k.Why, terminal.ShellQuote(m.ID))
 	}
+	out = append(out, m.Damaged...)
 	out = append(out, m.Conflicts...)
 	out = append(out, certificateProblems(m.Certificates)...)
 	return append(out, m.IgnoredSettings...)

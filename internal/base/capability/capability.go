@@ -23,6 +23,7 @@ type Storage[Mark any] interface {
 	ApplyMarker[Mark]
 	Cacher
 	CommitKeeper
+	FileChecker
 	LogSizer
 	LogSyncer
 	Prober

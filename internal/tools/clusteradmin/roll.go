@@ -149,7 +149,8 @@ func unhealthyReason(st *cluster.ClusterStatus) string {
 		serves := m.State == "leader" || m.State == "follower"
 		hasData := !m.Loading && m.Stuck == nil && m.OldCopy == "" && m.Lag <= rollLagMax
 		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()
-		if !serves || !hasData || !inTouch || m.DiskLow || !m.Voter && !m.Standby {
+		restartable := len(m.Damaged) == 0
+		if !restartable || !serves || !hasData || !inTouch || m.DiskLow || !m.Voter && !m.Standby {
 			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), cmp.Or(strings.Join(m.Problems, "; "), fmt.Sprintf("%d entries behind", m.Lag)))
 		}
 	}

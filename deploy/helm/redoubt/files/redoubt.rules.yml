@@ -99,6 +99,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ $labels.instance }} is so slow that the node avoids leading"
+      - alert: RedoubtFilesDamaged
+        expr: redoubt_files_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} depends on a damaged file and may not start again; see redoubt cluster status"
+      - alert: RedoubtDamageFound
+        expr: increase(redoubt_damaged_files_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged file; check its disk"
       - alert: RedoubtDiskFull
         expr: redoubt_disk_short == 1
         labels: {severity: critical}
