@@ -58,7 +58,7 @@ func (r *run) adopt(s *archive.Shard, from *archive.Timeline) {
 	head := r.writer.Run
 	if told := r.Status().To; told.Index != 0 && r.keeper.runs == 1 &&
 		(len(s.Timelines) == 0 || s.Timelines[0].End.Time < told.Time) {
-		r.update(func(*Status) { r.unseen = notShared })
+		r.update(func(*Status) { r.sharing.unseen = notShared })
 		r.log.Error("the archive lacks what the previous leader has uploaded", "reported", told.String())
 	}
 	r.reach.bytes, r.reach.lastWrite, r.reach.brokenAt = s.Bytes, head.Join.Time, head.Began

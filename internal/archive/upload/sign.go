@@ -95,6 +95,15 @@ const (
 	missPause = 2 * time.Second
 )
 
+// sharing is what a node knows about whether it sees the same archive as the others.
+type sharing struct {
+	// unseen is that of Evidence. If it is notShared, it outlasts a change of role, and ends only on evidence: when this
+	// node finds the sign of another leader, or all the others find its own.
+	unseen string
+	// told is the evidence of the last other leader since this node has led. found is the last whose sign was there.
+	told, found Evidence
+}
+
 // These say that the nodes do not see the same archive, as a follower and as a leader have found.
 const (
 	notShared         = "does not find what the leader has uploaded: all nodes must see the same folder or bucket"
@@ -106,14 +115,14 @@ const (
 func (u *Uploader) FoundRun() string {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.found.Run
+	return u.sharing.found.Run
 }
 
 // FoundByAll tells a leader that FoundRun has returned run on every other member that may lead.
 func (u *Uploader) FoundByAll(run string) {
 	u.update(func(s *Status) {
 		if u.leading > 0 && run == s.Evidence.Run {
-			u.unseen = ""
+			u.sharing.unseen = ""
 		}
 	})
 }
@@ -123,7 +132,7 @@ func (u *Uploader) FoundByAll(run string) {
 func (u *Uploader) Follow(ctx context.Context) {
 	for misses := 0; ctx.Err() == nil; sleep(ctx, time.Second) {
 		u.mu.Lock()
-		told, found := u.told, u.found
+		told, found := u.sharing.told, u.sharing.found
 		u.mu.Unlock()
 		known := told.Run == found.Run && told.Signed == found.Signed
 		if told.Signed == 0 || known {
@@ -136,7 +145,7 @@ func (u *Uploader) Follow(ctx context.Context) {
 		unseen := u.lookFor(ctx, slots.ShardID(id), told)
 		if unseen == "" {
 			misses = 0
-			u.update(func(*Status) { u.found = told })
+			u.update(func(*Status) { u.sharing.found = told })
 			u.setUnseen("")
 			continue
 		}
@@ -170,8 +179,8 @@ func (u *Uploader) setUnseen(why string) {
 	if u.leading > 0 {
 		return
 	}
-	if u.unseen == "" && why != "" {
+	if u.sharing.unseen == "" && why != "" {
 		u.log.Error("this node "+why, "url", u.cfg.URL)
 	}
-	u.unseen = why
+	u.sharing.unseen = why
 }

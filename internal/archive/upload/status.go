@@ -180,11 +180,11 @@ func (u *Uploader) Status() Status {
 	}
 	if u.leading > 0 {
 		s.Evidence.BaseAsked = u.demand.asked > u.demand.answered
-		if u.unseen != "" {
+		if u.sharing.unseen != "" {
 			s.Warning = strings.TrimSuffix(notSharedAsLeader+"; also, "+s.Warning, "; also, ")
 		}
-	} else if u.unseen != "" {
-		s.Evidence.Unseen, s.Warning = u.unseen, cmp.Or(s.Warning, "this node "+u.unseen)
+	} else if u.sharing.unseen != "" {
+		s.Evidence.Unseen, s.Warning = u.sharing.unseen, cmp.Or(s.Warning, "this node "+u.sharing.unseen)
 	}
 	u.mu.Unlock()
 	s.URL = u.cfg.URL
@@ -206,7 +206,7 @@ func (u *Uploader) Heard(leader Status) {
 	u.update(func(s *Status) {
 		if u.leading == 0 && leader.URL == u.cfg.URL {
 			*s, u.heardAt = leader, time.Now()
-			u.told = leader.Evidence
+			u.sharing.told = leader.Evidence
 		}
 	})
 }

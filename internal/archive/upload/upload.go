@@ -79,11 +79,7 @@ type Uploader struct {
 	logEnd  uint64    // at the last call of Trailing
 	digest  archive.Digest
 	demand  demand
-	// unseen is that of Evidence. If it is notShared, it outlasts a change of role, and ends only on evidence: when this
-	// node finds the sign of another leader, or all the others find its own.
-	unseen string
-	// told is the evidence of the last other leader since this node has led. found is the last whose sign was there.
-	told, found Evidence
+	sharing sharing
 }
 
 // New returns an uploader. It sends no request before Lead or Follow.
@@ -100,9 +96,9 @@ func (u *Uploader) Lead(ctx context.Context, term uint64) {
 	u.update(func(s *Status) {
 		u.leading++
 		s.State = Starting
-		u.told = Evidence{}
-		if u.unseen != notShared { // A leader that cannot read the archive reports that by itself.
-			u.unseen = ""
+		u.sharing.told = Evidence{}
+		if u.sharing.unseen != notShared { // A leader that cannot read the archive reports that by itself.
+			u.sharing.unseen = ""
 		}
 	})
 	defer u.update(func(*Status) { u.leading, u.heardAt = u.leading-1, time.Now() })
