@@ -62,6 +62,7 @@ func TestDecideWithoutZone(t *testing.T) {
 	}{
 		"both vote":         {func(_, _ *cluster.MemberStatus) {}, "n1 and n2 answer, a majority"},
 		"one has failed":    {func(n1, _ *cluster.MemberStatus) { n1.State = "failed" }, "survivor n2<nil>"},
+		"it is misplaced":   {func(n1, _ *cluster.MemberStatus) { n1.State = "failed"; n1.Misplaced = "why" }, "n1 cannot restart"},
 		"an old copy":       {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why" }, "survivor n2<nil>"},
 		"it has the most":   {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why"; n1.Log.Index++ }, "survivor n1<nil>"},
 		"a witness is left": {func(n1, n2 *cluster.MemberStatus) { lose(n1); n2.Witness = true }, "survivor n2<nil>"},
