@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,5 +228,58 @@ func TestZoneRecoveryFindsAllShards(t *testing.T) {
 	}
 	if got := shards[0].Do("INCR", "k"); got.Int != 2 {
 		t.Errorf("k: %v", got)
+	}
+}
+
+// All that is left of the first shard has been away since before there were shards, and no shard has a leader to tell it.
+func TestZoneRecoveryAtNodeThatKnowsNoShards(t *testing.T) {
+	testenv.FullOnly(t, "TestFenceRecovery")
+	t.Parallel()
+	var shards []*testcluster.Cluster
+	for range 2 {
+		flags := []string{"--zone", "a"}
+		c := testcluster.Start(t, testcluster.Options{
+			Nodes: 1, Prepare: func(n *testcluster.Node) { n.Flags = append(n.Flags, flags...) },
+		})
+		flags = []string{"--zone", "b", "--standby"}
+		c.Join(c.Nodes[0])
+		awaitSites(c, c.Nodes[:1], c.Nodes[1:])
+		shards = append(shards, c)
+	}
+	first, second, behind := shards[0], shards[1], shards[0].Nodes[1]
+	keys := []string{"a", "b"} // The rebalance moves one of them.
+	for _, key := range keys {
+		first.Do("SET", key, "1")
+	}
+	behind.AwaitCaughtUp()
+	behind.Kill9()
+	for _, command := range [][]string{{"add-shard", second.Nodes[0].RespAddr, "--yes"}, {"rebalance", "--yes"}} {
+		if _, _, ok := clusterTool(t, first.Nodes[0], command...); !ok {
+			t.FailNow()
+		}
+	}
+	if v, _ := second.Nodes[0].Try("GET", keys[0]); v.Str != "1" { // The error is MOVED.
+		slices.Reverse(keys)
+	}
+	moved, kept := keys[0], keys[1]
+	second.Do("SET", moved, "2")
+	second.Nodes[1].AwaitCaughtUp()
+	first.Nodes[0].Kill9()
+	second.Nodes[0].Kill9()
+	behind.Restart()
+	behind.AwaitUp()
+
+	out, _, ok := clusterTool(t, behind, "recover", "--zone", "b", "--yes")
+	if !ok || strings.Count(out, "leads the cluster") != 2 {
+		t.Fatal("the two shards are not recovered")
+	}
+	if got, _ := behind.Try("GET", moved); got.Str == "1" {
+		t.Error("the first shard serves a key that it had given away")
+	}
+	if got := second.Do("INCR", moved); got.Int != 3 {
+		t.Errorf("%s: %v", moved, got)
+	}
+	if got := first.Do("INCR", kept); got.Int != 2 {
+		t.Errorf("%s: %v", kept, got)
 	}
 }

@@ -84,6 +84,7 @@ func Start(cfg Config) *Manager {
 	m.searches.Outgoing.BytesMax, m.incoming.BytesMax = m.largeSharesMax, m.largeSharesMax
 	m.registerHandlers()
 	m.wg.Go(m.run)
+	m.wg.Go(m.remindLoop)
 	if cfg.Save != nil {
 		m.wg.Go(m.saveLoop)
 	}

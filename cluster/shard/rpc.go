@@ -32,6 +32,7 @@ const (
 	methodCatalog  = transport.ShardMethodMin + 15 // nothing -> allshards.Catalog
 	methodNotice   = transport.ShardMethodMin + 16 // allshards.Notice -> nothing
 	methodRemoved  = transport.ShardMethodMin + 17 // a shard's id -> whether it was removed; from an empty node
+	methodRemind   = transport.ShardMethodMin + 18 // gossip -> nothing
 )
 
 func (m *Manager) registerHandlers() {
@@ -52,6 +53,7 @@ func (m *Manager) registerHandlers() {
 		methodCatalog:  serve(m, m.onConfirmedLeader, m.handleCatalog),
 		methodNotice:   serve(m, m.onLeader, m.handleNotice),
 		methodRemoved:  serve(m, onAnyNode, m.handleRemoved),
+		methodRemind:   serve(m, onAnyNode, m.handleRemind),
 	}
 	for method, h := range m.handlers {
 		m.cfg.Peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) { return h(m.ctx, peer, req) })
