@@ -11,9 +11,9 @@ import (
 )
 
 // A node that has been away since before its cluster became a shard takes that cluster for a plain one. If it is then
-// recovered, it serves all slots. Its own leader would have told it, but that may be lost, and so may the leaders of all
-// other shards. So whoever has reason to expect a recovery reminds the nodes of the other shards that they are shards.
-// They save that in their routing table, where the recovery finds it (docs/adr/0056).
+// recovered, it serves all slots. Its own leader would have told it, but that may be lost, and so may the leaders of
+// all other shards. So whoever has reason to expect a recovery reminds the nodes of the other shards that they are
+// shards. They save that in their routing table, where the recovery finds it (docs/adr/0056).
 
 // remindAfter is how long a node goes without a leader before it reminds others. Most elections take less.
 const remindAfter = time.Second
