@@ -1,7 +1,7 @@
 #!/bin/sh
 # Prints the value of REDOUBT_KUBERNETES: a directory with Kubernetes, etcd and Helm in bin, and with the chart and
-# the program of earlier releases under their commits, the last one also as released. Unless that variable is set, it
-# installs them from conda-forge into .cache.
+# the program of earlier releases under their commits. Unless that variable is set, it installs them
+# from conda-forge into .cache.
 # Without micromamba it prints nothing, and the tests say that they cannot run.
 set -eu
 cd "$(dirname "$0")/.."
@@ -20,7 +20,7 @@ fi
 
 sources=$(mktemp -d)
 trap 'rm -rf "$sources"' EXIT
-for release in a509fec5 ea32338d; do
+for release in a509fec5 ea32338d ce302ccd; do
 	[ ! -x "$prefix/$release/redoubt" ] || continue
 	git cat-file -e "$release^{commit}" 2>/dev/null || {
 		echo "kubernetes-tools: this clone lacks the commit $release; run git fetch --unshallow" >&2
@@ -32,5 +32,4 @@ for release in a509fec5 ea32338d; do
 	cp -R "$source/deploy/helm/redoubt/." "$prefix/$release/chart"
 	CGO_ENABLED=0 go build -C "$source" -o "$prefix/$release/redoubt" ./cmd/redoubt
 done
-ln -sfn "$release" "$prefix/released"
 echo "$prefix"

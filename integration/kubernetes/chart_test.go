@@ -38,7 +38,7 @@ func TestInstall(t *testing.T) {
 	r.refused("replicas", "replicas=5")
 	r.refused("/nodes", "nodes=three")
 	r.refused("maxmemroy", "config=maxmemroy 1gb")
-	r.refused("unknown flag", "image.tag=released")
+	r.refused("unknown flag", "image.tag="+release030)
 	r.upgrade() // Otherwise helm test takes the image of the revision that has failed.
 	kept()
 	l.finish()

@@ -79,16 +79,36 @@ func TestLargerVolume(t *testing.T) {
 	l.finish()
 }
 
-func (r *release) installLastRelease(values string) {
+// The commits of earlier releases, as scripts/kubernetes-tools.sh names their directories.
+const (
+	release030 = "ea32338d"
+	release040 = "ce302ccd"
+)
+
+func (r *release) installEarlier(commit, values string) {
 	r.Helper()
-	r.helm("install db " + filepath.Join(tools, "released", "chart") + " --set image.tag=released," + values)
+	r.helm("install db " + filepath.Join(tools, commit, "chart") + " --set image.tag=" + commit + "," + values)
 	r.awaitHealthy(3)
+}
+
+// The last release is upgraded, rolled back and upgraded for good, under writes.
+func TestUpgradeFromLastRelease(t *testing.T) {
+	r := newRelease(t)
+	r.installEarlier(release040, "password=one")
+	l := r.startLedger(false)
+	r.upgrade("image.tag=1", "allowRollback=true")
+	r.awaitHealthy(3)
+	r.helm("rollback db 1")
+	r.awaitHealthy(3)
+	r.upgrade("image.tag=1")
+	r.awaitHealthy(3)
+	l.finish()
 }
 
 // Under --reuse-values the release has none of the values that this chart has added.
 func TestRollback(t *testing.T) {
 	r := newRelease(t)
-	r.installLastRelease("password=84629173")
+	r.installEarlier(release030, "password=84629173")
 	l := r.startLedger(false)
 	l.startTransactions()
 	r.upgrade("image.tag=1", "allowRollback=true")
@@ -103,7 +123,7 @@ func TestRollback(t *testing.T) {
 // Helm go back with kubectl.
 func TestUpgradeOfChartAlone(t *testing.T) {
 	r := newRelease(t)
-	r.helm("install db " + filepath.Join(tools, "released", "chart") + " --set image.tag=released,nodes=1")
+	r.helm("install db " + filepath.Join(tools, release040, "chart") + " --set nodes=1,image.tag=" + release040)
 	// A node answers before its pod is ready. An upgrade then would replace the StatefulSet and lose its revisions.
 	r.awaitHealthy(1)
 	r.awaitOK("db-0", "SET", "k", "kept")
@@ -119,7 +139,7 @@ func TestUpgradeOfChartAlone(t *testing.T) {
 // Without --reuse-values the release gets this chart's defaults.
 func TestRollbackTooLate(t *testing.T) {
 	r := newRelease(t)
-	r.installLastRelease("networkPolicy=true")
+	r.installEarlier(release030, "networkPolicy=true")
 	l := r.startLedger(false)
 	l.startTransactions()
 	r.helm("upgrade db " + chart + " --set image.tag=1,networkPolicy=true")
