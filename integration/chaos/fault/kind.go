@@ -81,7 +81,10 @@ type Kind struct {
 func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault { return &Fault{kind: k, c: c, r: r} }
 
 // kinds lists every kind except "mixed", which is composed from them.
-var kinds = slices.Concat(processKinds, networkKinds, clusterKinds, operatorKinds, diskKinds, stuckKinds, greedyKinds, clockKinds, shardKinds)
+var kinds = slices.Concat(
+	processKinds, networkKinds, clusterKinds, operatorKinds, diskKinds, damageKinds, stuckKinds, greedyKinds, clockKinds,
+	shardKinds,
+)
 
 // Kinds lists the names of all kinds.
 func Kinds() []string {
