@@ -135,6 +135,12 @@ func (h dataHost) TermOf(index uint64) uint64 {
 	return 0
 }
 
+// exportPacerHost lets backups go on after Raft has stopped, until the node is closed. The memory of a node that has
+// failed may be the only copy of the data.
+type exportPacerHost struct{ pacerHost }
+
+func (h exportPacerHost) Stopped() bool { return lifecycle.IsClosed(h.n.life.Closing()) }
+
 // pacerHost adapts a Node to pacer.Host.
 type pacerHost struct{ n *Node }
 

@@ -115,7 +115,7 @@ func (n *Node) newServices() {
 		EntryBytesMax: c.EntryBytesMax, SourceAuth: c.SourceAuth, SourceTLS: c.SourceTLS,
 	})
 	n.exporter = export.New(export.Config{
-		Host: h, Machine: m, Pacer: pace, Clock: c.Clock, Self: c.NodeID, Version: c.Version,
+		Host: h, Machine: m, Pacer: exportPacerHost{pacerHost{n}}, Clock: c.Clock, Self: c.NodeID, Version: c.Version,
 	})
 	n.restorer = restore.New(restore.Config{Host: h, Machine: m, Capacity: n.capacity, Group: n.life, Log: n.log})
 	n.replicas = followers.New(followers.Config{
