@@ -57,7 +57,7 @@ func (n *Node) Status() NodeStatus {
 		st.Loading = st.State == "follower" && loading()
 	}
 	st.Stuck = n.stuck()
-	st.TellsStuck = true
+	st.TellsStuck = st.Stuck != nil || n.health.Progress.Informed()
 	st.Witness = n.cfg.Witness
 	// Nodes and tools of older builds know nothing of Stuck, but call no node healthy that is loading.
 	st.Loading = st.Loading || st.Stuck != nil || n.health.Progress.Receiving()

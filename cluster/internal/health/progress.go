@@ -17,7 +17,7 @@ func answerOf(id string, answers []*api.NodeStatus) *api.NodeStatus {
 // evaluateProgress completes a member's row with what takes more than its own response a. leader may be nil.
 func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeStatus) {
 	m.NeedsSnapshot = leader != nil && api.NeedsSnapshot(a.LastIndex, leader)
-	// An older build does not tell whether a snapshot arrives, so it is not called stuck while it needs one.
+	// A member that does not judge itself may be receiving a snapshot, so it is not called stuck while it needs one.
 	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot {
 		if d := c.Progress.PeerStall(m.ID, m.AppliedIndex); d >= api.StuckAfter {
 			m.Stuck = &api.Stuck{Millis: d.Milliseconds(), Cause: causeOf(a)}
@@ -27,7 +27,7 @@ func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeSta
 	m.Loading = m.Loading || m.Stuck != nil || m.NeedsSnapshot
 }
 
-// causeOf returns why a node of an older build is stuck, as far as its status shows that.
+// causeOf returns why a node that does not judge itself is stuck, as far as its status shows that.
 func causeOf(a *api.NodeStatus) string {
 	switch {
 	case a.Parked != nil:
@@ -35,7 +35,7 @@ func causeOf(a *api.NodeStatus) string {
 	case refusesEntries(a):
 		return api.CauseDiskFull
 	}
-	return "its build does not tell why; see its log, and the leader's"
+	return "it does not tell why; see its log, the leader's, and the network between them"
 }
 
 // refusesEntries asks for DiskLow too, because the oldest builds never set TakesEntries.

@@ -17,7 +17,8 @@ func (w *Watcher) confirm(servers []raft.Server, probed map[string]uint64, appli
 	further := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return probed[string(s.ID)] <= applied })
 	var confirmed, othersServe bool
 	var leader *api.NodeStatus
-	for _, body := range w.askAll(further, peerrpc.MethodStatus, nil) {
+	answers := w.askAll(further, peerrpc.MethodStatus, nil)
+	for _, body := range answers {
 		var st api.NodeStatus
 		if json.Unmarshal(body, &st) != nil || st.AppliedIndex <= applied {
 			continue
@@ -33,6 +34,7 @@ func (w *Watcher) confirm(servers []raft.Server, probed map[string]uint64, appli
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.othersServe = othersServe
+	w.uninformed = len(answers) == 0
 	switch {
 	case w.own.since.IsZero(): // A snapshot has begun to arrive meanwhile.
 	case confirmed || w.cause != "":

@@ -73,6 +73,8 @@ type Watcher struct {
 	cause string
 	// othersServe is set if a member that serves clients has confirmed it in the last round.
 	othersServe bool
+	// uninformed is set while the node does not advance, and gets no answer that says whether it should.
+	uninformed bool
 }
 
 // standstill is how far a node has come, and since when it has stayed there while another member was further.
@@ -114,6 +116,14 @@ func (w *Watcher) Stall() Stall {
 		return Stall{}
 	}
 	return Stall{For: time.Since(w.own.since), Cause: w.cause, OthersServe: w.othersServe}
+}
+
+// Informed reports whether Stall can be trusted. A link that loses a leader's entries may lose the answers to this node's
+// questions too, and only the others can then tell that it is stuck.
+func (w *Watcher) Informed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !w.uninformed
 }
 
 // PeerStall returns how long another member has been seen to stay behind, if it has still not got past an index. This
@@ -202,8 +212,11 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 	if applied != w.own.applied {
 		w.arrived = 0
 	}
-	if applied != w.own.applied || arriving > w.arrived || replacing || settling {
+	switch {
+	case applied != w.own.applied || arriving > w.arrived || replacing || settling:
 		w.advancedLocked()
+	case applied >= furthest: // Otherwise confirm decides.
+		w.uninformed = len(probed) == 0
 	}
 	w.arrived = max(w.arrived, arriving)
 	if w.cause != "" { // The entries are still missing, even if no member that has them answers any more.
@@ -217,6 +230,7 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 func (w *Watcher) advancedLocked() {
 	w.own.since = time.Time{}
 	w.cause = ""
+	w.uninformed = false
 }
 
 // logChange logs when the node gets stuck, and when it advances again.

@@ -23,6 +23,8 @@ type world struct {
 	applied  uint64
 	arriving int64
 	peers    map[string]*api.NodeStatus // CommitIndex is what a probe reports as applied
+	// narrow loses the answers that are larger than a probe's.
+	narrow bool
 }
 
 func (w *world) Applied() uint64      { return w.applied }
@@ -38,6 +40,8 @@ func (w *world) answer(to transport.Target, method byte, _ []byte) ([]byte, erro
 		return nil, errors.New("connection refused")
 	case method == peerrpc.MethodProbe:
 		return probe.Response{Applied: st.CommitIndex}.Append(nil), nil
+	case w.narrow:
+		return nil, errors.New("timed out")
 	}
 	return json.Marshal(st)
 }
@@ -100,6 +104,26 @@ func TestStallEndsOnlyByAdvancing(t *testing.T) {
 			t.Errorf("it has advanced: %+v", stall)
 		}
 	})
+}
+
+func TestNodeWithoutAnswersDoesNotJudgeItself(t *testing.T) {
+	for name, c := range map[string]struct {
+		step     func(w *world)
+		informed bool
+	}{
+		"all answer":                 {func(*world) {}, true},
+		"nobody answers":             {func(w *world) { clear(w.peers) }, false},
+		"only probes are answered":   {func(w *world) { w.narrow = true }, false},
+		"it advances all the same":   {func(w *world) { clear(w.peers); w.applied++ }, true},
+		"a probe finds none further": {func(w *world) { w.narrow = true; w.applied = 1000 }, true},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.run(func() { c.step(w) })
+			if w.Informed() != c.informed {
+				t.Errorf("%s: Informed is %t", name, w.Informed())
+			}
+		})
+	}
 }
 
 func TestSnapshotIsProgressUnlessItKeepsFailing(t *testing.T) {
