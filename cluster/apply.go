@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 )
 
 // applier adapts the state machine to raft.FSM. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine.
@@ -54,6 +55,9 @@ func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
+	if s, ok := a.n.cfg.Storage.(capability.ApplyDelayer); ok {
+		s.DelayApply()
+	}
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
 	return a.applyCommitted(logs)

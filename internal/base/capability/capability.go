@@ -40,6 +40,9 @@ type Storage[Mark any] interface {
 // ApplyMarker has a word of memory that outlives the process, in which a node notes the entry that it applies.
 type ApplyMarker[Mark any] interface{ ApplyProgress() Mark }
 
+// ApplyDelayer can keep a node from applying entries, which no real storage does. Simulations stall a node with it.
+type ApplyDelayer interface{ DelayApply() }
+
 // CommitKeeper knows an index that was committed before the process started.
 type CommitKeeper interface{ Committed() uint64 }
 

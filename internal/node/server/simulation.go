@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
 )
@@ -23,8 +24,34 @@ type Simulation struct {
 	// SegmentBytes and WrapLog are those of storage.Options.
 	SegmentBytes int
 	WrapLog      func(raft.LogStore) raft.LogStore
+	// DiskSpace returns the free and total bytes that the node finds on its disk.
+	DiskSpace func() (free, total uint64)
+	// BeforeApply is called before the node applies entries, and holds no lock. It may block.
+	BeforeApply func()
 	// OnStarted is called once the node serves clients.
 	OnStarted func(*cluster.Node)
+}
+
+// storage returns a data directory as the node is to see it. Outside of simulations that is the directory itself.
+func (sim Simulation) storage(dir storageAdapter) cluster.Storage {
+	if sim.DiskSpace == nil {
+		return dir
+	}
+	return simulatedStorage{dir, sim}
+}
+
+type simulatedStorage struct {
+	storageAdapter
+	sim Simulation
+}
+
+var _ capability.ApplyDelayer = simulatedStorage{}
+
+func (s simulatedStorage) DelayApply() { s.sim.BeforeApply() }
+
+func (s simulatedStorage) DiskSpace() (free, total uint64, err error) {
+	free, total = s.sim.DiskSpace()
+	return free, total, nil
 }
 
 // Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again.

@@ -310,7 +310,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		WriteTimeout: s.cfg.Live("write-timeout-ms").Duration, SnapshotThreshold: uint64(s.cfg.Int("snapshot-threshold")),
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
 		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft}),
-		Peers:     s.transport, Storage: storageAdapter{s.dir}, Clock: &s.clock, Book: book,
+		Peers:     s.transport, Storage: s.sim.storage(storageAdapter{s.dir}), Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{
