@@ -13,7 +13,7 @@ import (
 type beginning struct {
 	name  string
 	build func(*world)
-	// sampled keeps a costly beginning out of the pairs of moves, and out of most kills.
+	// sampled keeps a beginning out of most pairs of moves and most kills, because it is costly or much like another.
 	sampled bool
 	// special leaves only the moves that need this beginning.
 	special bool
@@ -21,7 +21,11 @@ type beginning struct {
 
 var beginnings = []beginning{
 	{name: "grown", build: func(w *world) { w.grow(w.addShard()) }},
-	{name: "expected", build: func(w *world) { w.expect(w.addShard()) }},
+	{name: "chart", build: func(w *world) { w.beginAlike(w.addShard(), chartSettings) }},
+	{name: "package", build: (*world).beginPackage},
+	{name: "guide", build: func(w *world) { w.beginGuide("no") }, sampled: true},
+	{name: "compose", build: func(w *world) { w.beginAlike(w.addPlainShard(), composeSettings) }, sampled: true},
+	{name: "witness", build: func(w *world) { w.beginGuide("yes") }, sampled: true},
 	{name: "recovered", build: (*world).beginRecovered},
 	{name: "upgraded", build: func(w *world) { w.upgrade("yes") }},
 	{name: "upgrading", build: func(w *world) { w.upgrade("no") }},
@@ -32,7 +36,7 @@ var beginnings = []beginning{
 
 // addShard adds three machines that are off.
 func (w *world) addShard() *shard {
-	s := new(shard)
+	s := &shard{held: make(keySet)}
 	w.shards = append(w.shards, s)
 	for range 3 {
 		s.main = append(s.main, w.addMachine(s, "cluster-size", "3"))
@@ -61,16 +65,6 @@ func (w *world) grow(s *shard) {
 	w.keepCopies(first)
 	w.start(s.main[1:]...)
 	w.formed()
-}
-
-// expect starts three nodes with the same settings, as the Helm chart does.
-func (w *world) expect(s *shard) {
-	w.set("bootstrap-expect", "3", s.main...)
-	w.set("rejoin", "yes", s.main...)
-	w.start(s.main...)
-	w.formed()
-	w.keepCopies(s.main...)
-	w.snapshot(s.main...)
 }
 
 func (w *world) beginRecovered() {
@@ -104,7 +98,7 @@ func (w *world) upgrade(finalize string) {
 func (w *world) beginSites() {
 	s := w.addShard()
 	w.set("zone", "a", s.main...)
-	w.expect(s)
+	w.beginAlike(s, chartSettings)
 	for range 3 {
 		s.far = append(s.far, w.addMachine(s, "zone", "b", "standby", "yes", "join", addresses(s.main...)))
 	}

@@ -8,48 +8,33 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
-)
-
-// beyondHelp is a situation in which no design can keep every acknowledged write in service. docs/DISASTER.md has the
-// same list. Even then the product must delete no last copy, and must say what has happened.
-type beyondHelp string
-
-const (
-	// The survivor of a recovery lacked the write, or the old cluster took it while it could not reach the new one.
-	recoveredWithout beyondHelp = "a recovery went without it"
-	// So many voters were put back from copies, or lost, that the intact ones were no majority.
-	majorityPutBack beyondHelp = "a majority was put back"
-	// A copy in which a node is the only voter was started, and nothing told the node that there are others.
-	soleVoterPutBack beyondHelp = "a sole voter was put back"
-	// Empty nodes were told to begin a cluster, and no node that knew of the old one could reach them.
-	nobodyCalled beyondHelp = "nobody called the empty nodes"
 )
 
 // ledger is what the clients were promised.
 type ledger struct {
 	keysMade int
 	acked    []*write
+	// refused has the error of each write that was surely not applied, by its key.
+	refused map[string]string
 	// destroyed has the keys whose last copy the operator has thrown away.
-	destroyed map[string]bool
-	// survivors has the keys on the survivor of each recovery, by the id of the cluster that it made.
-	survivors map[string]map[string]bool
+	destroyed  keySet
+	recoveries []recovered
 	// farSiteHad has keys that no takeover by the far site may lose.
-	farSiteHad map[string]bool
+	farSiteHad keySet
 	// mistake is a machine that was recovered although its cluster is alive. Its writes are taken in vain.
 	mistake *machine
 	// spare is a shard that clients must not use yet.
 	spare *shard
-	// excuse, once set, allows any loss of service or of writes.
-	excuse beyondHelp
+	// reasons are those of all excuses so far, and excused has the keys that the ended ones have cost.
+	reasons []beyondHelp
+	excused keySet
+	// epoch grows whenever an excuse begins or ends.
+	epoch int
 }
 
-func (w *world) excuseLocked(why beyondHelp) {
-	if w.ledger.excuse == "" {
-		w.notef("beyond help: %s", why)
-		w.ledger.excuse = why
-	}
+func newLedger() ledger {
+	return ledger{refused: make(map[string]string), destroyed: make(keySet), farSiteHad: make(keySet), excused: make(keySet)}
 }
 
 // acknowledge records a write, and checks that no two nodes take writes for one cluster. before is the newest write at
@@ -58,22 +43,30 @@ func (w *world) acknowledge(wr *write, n *cluster.Node, before *write) {
 	state, voters := n.Machine().Cluster(), n.Voters()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if wr.forwarded { // The node has applied the write, but may have been far behind when it got it.
+		wr.clusterID = state.ID
+	}
 	if wr.machine == w.ledger.mistake && wr.clusterID != before.clusterID {
 		return
 	}
 	w.ledger.acked = append(w.ledger.acked, wr)
 	s := wr.machine.shard
-	switch {
-	case state.LeadTerm != wr.term: // It is unknown in which term the write was taken.
+	switch lead := s.leaderLocked(); {
+	case wr.forwarded || state.LeadTerm != wr.term: // It is unknown who took the write, or in which term.
 		return
 	case before == nil || cluster.Supersedes(wr.clusterID, before.clusterID):
+	case s.excuse != nil: // Terms say nothing while there are two histories, so one leader is followed while it lasts.
+		if lead != nil && lead != wr.machine {
+			return
+		}
 	case cluster.Supersedes(before.clusterID, wr.clusterID): // See recoveredWithout, and checkOneCluster.
 		return
 	case wr.clusterID != before.clusterID:
-		if !w.couldBeCalledLocked(wr) {
-			w.excuseLocked(nobodyCalled)
+		if wr.machine.volume.calls >= callsToRemember || w.isCalledLocked(wr.machine, wr.clusterID) {
+			w.twoLeadersLocked(wr, before)
+		} else {
+			w.excuseLocked(s, nobodyCalled, nil)
 		}
-		w.twoLeadersLocked(wr, before)
 	case wr.term < before.term, wr.term == before.term && wr.machine != before.machine:
 		w.twoLeadersLocked(wr, before)
 		return
@@ -93,26 +86,8 @@ func instancesOf(voters map[string]bool, members []fsm.Member) map[string]string
 }
 
 func (w *world) twoLeadersLocked(wr, before *write) {
-	if w.ledger.excuse == "" {
-		w.violatef("two leaders: %s took a write in term %d of cluster %s, after %s took one in term %d of cluster %s",
-			wr.machine, wr.term, wr.clusterID, before.machine, before.term, before.clusterID)
-	}
-}
-
-// couldBeCalledLocked reports whether a node of another cluster has been running within reach since before the cluster
-// of a write began.
-func (w *world) couldBeCalledLocked(wr *write) bool {
-	const formsWithin = 5 * time.Second
-	return slices.ContainsFunc(w.machines, func(m *machine) bool {
-		n := m.nodeLocked()
-		if n == nil || n.Removed() || !w.board.reaches(m, wr.machine) {
-			return false
-		}
-		_, lists := n.Voters()[wr.machine.String()]
-		id := m.volume.identity().ClusterID
-		return id != "" && id != wr.clusterID && (lists || m.shard != wr.machine.shard) &&
-			time.Since(m.process.started) > formsWithin
-	})
+	w.violatef("two leaders: %s took a write in term %d of cluster %s, after %s took one in term %d of cluster %s",
+		wr.machine, wr.term, wr.clusterID, before.machine, before.term, before.clusterID)
 }
 
 // noteCaughtUp ends the time in which a volume counts as an old copy.
@@ -127,7 +102,7 @@ func (w *world) noteCaughtUp(m *machine, n *cluster.Node) {
 		st.AppliedIndex >= newest.index && time.Since(newest.at) < time.Second {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if m.nodeLocked() == n {
+		if m.nodeLocked() == n && m.process.volume == m.volume {
 			m.volume.rewound = false
 		}
 	}
@@ -149,7 +124,7 @@ func (w *world) mostAreIntactLocked(s *shard, voters map[string]string, onlyIfOn
 	for _, m := range w.machines {
 		id := m.volume.identity()
 		named := m.settings["node-id"] == "" || m.settings["node-id"] == id.NodeID
-		if m.shard == s && named && !m.volume.rewound && id.ClusterID == s.newest.clusterID &&
+		if m.shard == s && named && !m.volume.rewound && !m.volume.isDamaged() && id.ClusterID == s.newest.clusterID &&
 			voters[id.NodeID] == id.Instance && (m.on || !onlyIfOn) {
 			intact[id.NodeID] = true
 		}
@@ -158,8 +133,8 @@ func (w *world) mostAreIntactLocked(s *shard, voters map[string]string, onlyIfOn
 }
 
 // keysOnDisksLocked returns the keys on all volumes but the copies that the operator may put back.
-func (w *world) keysOnDisksLocked() map[string]bool {
-	keys := make(map[string]bool)
+func (w *world) keysOnDisksLocked() keySet {
+	keys := make(keySet)
 	volumes := slices.Clone(w.shelf)
 	for _, m := range w.machines {
 		volumes = append(append(volumes, m.volume), m.unmounted...)
@@ -172,120 +147,67 @@ func (w *world) keysOnDisksLocked() map[string]bool {
 
 // replaceVolume gives a machine that is off another volume, and throws the old one away.
 func (w *world) replaceVolume(m *machine, with *volume) {
-	w.stopTheWorld(func() {
-		had := make(map[string]bool)
-		m.volume.addKeys(had)
-		m.volume = with
-		left := w.keysOnDisksLocked()
-		for key := range had {
-			w.ledger.destroyed[key] = w.ledger.destroyed[key] || !left[key]
-		}
-	})
-}
-
-// watchHealth asks one node after the other for the verdict of "redoubt cluster check", and verifies it.
-func (w *world) watchHealth() {
-	const period = 1700 * time.Millisecond
-	for i := 0; tick.Sleep(w.ctx, period); i++ {
-		w.mu.Lock()
-		m := w.machines[i%len(w.machines)]
-		w.mu.Unlock()
-		w.checkHealthClaim(m)
-	}
-}
-
-// checkHealthClaim requires that "healthy" is said only if each member runs on the directory that the leader has
-// recorded, and has the writes that were acknowledged a while ago.
-func (w *world) checkHealthClaim(asked *machine) {
-	const lagMax = 3 * time.Second
-	w.mu.Lock()
-	s, excused := asked.shard, w.ledger.excuse != ""
-	nodes := make(map[string]*cluster.Node)
-	for _, m := range w.machines {
-		nodes[m.respAddr()] = m.nodeLocked()
-	}
-	var settled *write
-	for _, wr := range w.ledger.acked {
-		if wr.machine.shard == s && wr.clusterID == s.newest.clusterID && time.Since(wr.at) > lagMax {
-			settled = wr
-		}
-	}
-	w.mu.Unlock()
-	if nodes[asked.respAddr()] == nil || settled == nil || excused {
-		return
-	}
-	st, err := w.admin(asked).Status(w.ctx, asked.respAddr())
-	if err != nil || st.ClusterID != settled.clusterID || !(clusteradmin.Check{}).Accepts(st) {
-		return
-	}
-	lead, led := st.Leader()
-	if !led || nodes[lead.RespAddr] == nil {
-		return
-	}
-	for _, member := range st.Members {
-		n := nodes[member.RespAddr]
-		rec, recorded := nodes[lead.RespAddr].Machine().Member(member.ID)
-		if n == nil || !recorded {
-			continue // It has changed since.
-		}
-		if rec.Instance != n.Self().Instance || n.Machine().Index() < settled.index {
-			w.violatef("false health: %s says healthy, but %s runs on instance %.6s, not %.6s, or is at entry %d, not %d",
-				asked, member.ID, n.Self().Instance, rec.Instance, n.Machine().Index(), settled.index)
-		}
-	}
+	w.stopTheWorld(func() { w.destroyLocked(func() { m.volume = with }) })
 }
 
 // serviceLimit is how long a cluster may take to serve again, or to repair itself.
 const serviceLimit = 90 * time.Second
 
-// finish ends the faults, and checks the outcome.
+// finish ends the faults, and checks the outcome. If the cluster is not healthy, the operator follows the manual.
 func (w *world) finish(mustHeal bool) {
 	w.board.isolate()
 	healthy := w.settle()
 	w.mu.Lock()
-	excused := w.ledger.excuse != ""
-	mustHeal = mustHeal && !excused && w.needsPerson == ""
+	excused := w.anyExcuseLocked()
+	// Without cluster-size, a node that was removed or that names no other node waits for the operator.
+	byItself := mustHeal && !excused && w.needsPerson == "" && w.machines[0].settings["cluster-size"] != ""
 	w.mu.Unlock()
-	if mustHeal && !healthy && !w.await(serviceLimit, w.healthy) {
+	if byItself && !healthy && !w.await(serviceLimit, w.healthy) {
 		w.violatef("no repair: the cluster has not become healthy by itself")
 	}
-	time.Sleep(2 * time.Second) // Nodes that have caught up decide about their former data.
-	served, serves := make(map[string]bool), true
 	for _, s := range w.shards {
-		serves = w.readShard(s, served) && serves
+		w.restoreService(s)
 	}
-	w.checkOneCluster()
-	w.checkWrites(served, serves)
+	w.checkOutcome()
+	if !healthy && !w.healthy() {
+		w.repairAll()
+		w.checkOutcome()
+	}
+	w.challengeOnce()
 }
 
-// readShard adds the keys that a shard serves, and reports whether it does. It has to if a majority is intact.
-func (w *world) readShard(s *shard, served map[string]bool) bool {
+// restoreService requires that a shard serves by itself if a majority is intact, and else recovers it.
+func (w *world) restoreService(s *shard) {
 	var owed bool
-	w.stopTheWorld(func() { owed = w.ledger.excuse == "" && w.majorityIntactLocked(s, true) })
-	limit := time.Duration(0)
-	if owed {
-		limit = serviceLimit
-	}
-	serves := w.await(limit, func() bool {
-		lead, asked := w.leader(s), time.Now()
-		if lead == nil {
-			return false
-		}
-		keys, err := w.readKeys(lead)
-		for _, key := range keys {
-			served[key] = true
-		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, wr := range w.ledger.acked {
-			served[wr.key] = served[wr.key] || err == nil && !wr.at.Before(asked)
-		}
-		return err == nil
-	})
-	if owed && !serves {
+	w.stopTheWorld(func() { owed = !w.anyExcuseLocked() && w.majorityIntactLocked(s, true) })
+	serves := func() bool { return w.leader(s) != nil }
+	if owed && !w.await(serviceLimit, serves) {
 		w.violatef("no service: a majority of %v is intact, but nobody leads", slices.Sorted(maps.Keys(s.voters)))
 	}
-	return serves
+	if !w.await(settleLimit, func() bool { return w.someoneLeads(s) }) {
+		w.recoverQuorum(s)
+		w.settle()
+	}
+}
+
+// repairAll requires that the manual's steps make a cluster healthy of which any member is left. Those for shards, which
+// may have to be given up, are not taken.
+func (w *world) repairAll() {
+	for _, s := range w.shards {
+		w.repair(s)
+	}
+	s := w.shards[0]
+	if w.settle() || len(w.shards) > 1 || len(w.runningSurvivors(s)) == 0 || w.await(serviceLimit, w.healthy) {
+		return
+	}
+	_, err := (clusteradmin.Check{}).Run(w.ctx, w.admin(w.runningSurvivors(s)[0]))
+	w.violatef("no repair by the manual: the cluster is not healthy after its steps: %v", err)
+}
+
+func (w *world) checkOutcome() {
+	time.Sleep(2 * time.Second) // Nodes that have caught up decide about their former data.
+	w.checkOneCluster()
+	w.checkWrites()
 }
 
 // checkOneCluster requires that the cluster that a recovery has replaced is gone, once the operator has done all that
@@ -296,7 +218,7 @@ func (w *world) checkOneCluster() {
 	for _, wr := range w.ledger.acked {
 		s := wr.machine.shard
 		if time.Since(wr.at) < time.Second && wr.clusterID != s.newest.clusterID && s.leaderLocked() != nil &&
-			w.ledger.excuse == "" && w.needsPerson == "" {
+			s.excuse == nil && w.needsPerson == "" {
 			w.violatef("two clusters: %s still takes writes beside %s", wr.machine, s.newest.machine)
 			return
 		}
@@ -304,19 +226,26 @@ func (w *world) checkOneCluster() {
 }
 
 // checkWrites looks for every acknowledged write: in service if there is one, and in any case on some disk.
-func (w *world) checkWrites(served map[string]bool, serves bool) {
+func (w *world) checkWrites() {
+	asked := time.Now()
+	served, serves := w.readCluster()
+	if len(w.shards) > 1 { // The keys of a slot that moves between two reads are in neither.
+		again, _ := w.readCluster()
+		maps.Copy(served, again)
+	}
 	var lost, deleted []string
 	var holders []*machine
 	w.stopTheWorld(func() {
-		onDisk, aside := w.keysOnDisksLocked(), make(map[string]bool)
-		for _, wr := range w.ledger.acked {
-			if served[wr.key] || w.ledger.destroyed[wr.key] || time.Since(wr.at) < time.Second {
+		w.noteHeldLocked()
+		onDisk, aside := w.keysOnDisksLocked(), make(keySet)
+		for _, wr := range w.missingLocked(served, asked) {
+			if w.ledger.destroyed[wr.key] {
 				continue
 			}
 			aside[wr.key] = true
 			if !onDisk[wr.key] {
 				deleted = append(deleted, wr.key)
-			} else if serves && w.ledger.excuse == "" && !w.recoveredWithoutLocked(wr) {
+			} else if serves && !w.isExcusedLocked(wr) {
 				lost = append(lost, wr.key)
 			}
 		}
@@ -335,25 +264,14 @@ func (w *world) checkWrites(served map[string]bool, serves bool) {
 	}
 }
 
-// recoveredWithoutLocked reports whether the survivor of a later generation than the write's did not have it.
-func (w *world) recoveredWithoutLocked(wr *write) bool {
-	for id, had := range w.ledger.survivors {
-		if id != wr.clusterID && !cluster.Supersedes(wr.clusterID, id) && !had[wr.key] && !w.ledger.farSiteHad[wr.key] {
-			w.notef("%s is beyond help: %s", wr.key, recoveredWithout)
-			return true
-		}
-	}
-	return false
-}
-
 // holdersLocked returns the machines that are on and have one of the keys.
-func (w *world) holdersLocked(keys map[string]bool) (holders []*machine) {
+func (w *world) holdersLocked(keys keySet) (holders []*machine) {
 	for _, m := range w.machines {
-		has := make(map[string]bool)
+		has := make(keySet)
 		if m.on && len(keys) > 0 {
 			m.volume.addKeys(has)
 		}
-		if slices.ContainsFunc(slices.Collect(maps.Keys(has)), func(key string) bool { return keys[key] }) {
+		if len(has.and(keys)) > 0 {
 			holders = append(holders, m)
 		}
 	}
@@ -381,7 +299,7 @@ func (w *world) neverMeets(m *machine) bool {
 			return rec.RespAddr == to.respAddr()
 		})
 	}
-	return w.ledger.excuse == nobodyCalled && !slices.ContainsFunc(w.machines, func(o *machine) bool {
+	return slices.Contains(w.ledger.reasons, nobodyCalled) && !slices.ContainsFunc(w.machines, func(o *machine) bool {
 		foreign := o.on && o.volume.identity().ClusterID != m.volume.identity().ClusterID
 		return foreign && (calls(m, o) || calls(o, m))
 	})

@@ -27,6 +27,7 @@ type machine struct {
 	volume   *volume
 	on       bool     // the operator wants it to run
 	process  *process // nil while none runs
+	diskFull atomic.Bool
 
 	earlier   []*volume // copies of its volume, oldest first
 	unmounted []*volume // volumes that the operator has replaced by mistake
@@ -51,6 +52,29 @@ type process struct {
 	started time.Time
 	node    atomic.Pointer[cluster.Node] // nil until it serves clients
 	gone    chan struct{}                // closed once its machine has taken the volume back
+
+	volume *volume // the one that it has opened
+	// deleted is set if that volume was deleted. newcomerDigest is that of a volume that was mounted in its place.
+	deleted        bool
+	newcomerDigest string
+	// stalled keeps the node from applying entries, and waitsToApply is set once that has held one back.
+	stalled, waitsToApply atomic.Bool
+}
+
+func (p *process) beforeApply() {
+	for p.stalled.Load() && !p.host.isDead() {
+		p.waitsToApply.Store(true)
+		time.Sleep(pollPeriod)
+	}
+	p.waitsToApply.Store(false)
+}
+
+func (m *machine) diskSpace() (free, total uint64) {
+	const diskBytes = 1 << 30
+	if m.diskFull.Load() {
+		return 0, diskBytes
+	}
+	return diskBytes, diskBytes
 }
 
 const (
@@ -96,14 +120,16 @@ func (w *world) superviseLocked(m *machine) {
 	w.notef("%s starts with %s", m, strings.Join(args, " "))
 	path := m.volume.path
 	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
-		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=0")
+		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
+	p.volume = m.volume
 	m.process = p
 	sim := server.Simulation{
 		Network: p.host, Logger: slog.New(&processLog{w: w, m: m, p: p}), Signals: p.signals,
 		SegmentBytes: segmentBytes, OnStarted: func(n *cluster.Node) { p.node.Store(n) },
-		WrapLog: func(s raft.LogStore) raft.LogStore { return watchedLog{s, w, m, p} },
+		WrapLog:   func(s raft.LogStore) raft.LogStore { return watchedLog{s, w, m, p} },
+		DiskSpace: m.diskSpace, BeforeApply: p.beforeApply,
 	}
 	w.running.Go(func() {
 		err := sim.Run(args)
@@ -125,7 +151,14 @@ func (w *world) bury(m *machine, p *process, cause error) {
 			return
 		}
 		w.notef("%s has ended: %v", m, cause)
-		m.process, m.volume = nil, w.copyOf(m.volume)
+		if p.newcomerDigest != "" && p.newcomerDigest != m.volume.digest() {
+			w.violatef("changed another directory: %s has written into the one that was mounted while it ran", m)
+		}
+		if p.volume != m.volume && !p.deleted {
+			p.volume.path = w.copyOf(p.volume).path
+		}
+		m.process = nil
+		m.volume = w.copyOf(m.volume)
 		delay := restartDelay
 		if errors.Is(cause, server.ErrRestart) {
 			delay = time.Millisecond

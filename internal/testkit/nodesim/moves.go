@@ -52,15 +52,31 @@ var moves = []move{
 	{name: "swap", make: swap(false), roles: theFirst},
 	{name: "swap-with-names", make: swap(true), roles: theFirst},
 	{name: "rejoin", make: (*world).damageAndRejoin, roles: anyNode},
+	{name: "mount-late", make: (*world).mountLate, roles: both},
+	{name: "unmount-running", make: (*world).unmountRunning, roles: theFirst},
+	{name: "swap-running", make: (*world).swapRunning, roles: both},
+	{name: "delete-running", make: (*world).deleteRunning, roles: both},
+	{name: "delete-all-running", make: (*world).deleteAllRunning, roles: theFirst},
+	{name: "fill-disk", make: (*world).fillDisk, roles: both},
+	{name: "fill-all-disks", make: (*world).fillAllDisks, roles: theFirst},
+	{name: "store-nothing", make: (*world).storeNothing, roles: another},
+	{name: "apply-nothing", make: (*world).applyNothing, roles: both},
+	{name: "damage-snapshot", make: damage{snapshot: true}.make, roles: another},
+	{name: "damage-entry", make: damage{}.make, roles: another},
+	{name: "damage-needed-snapshot", make: damage{snapshot: true, needed: true}.make, roles: theFirst},
+	{name: "damage-needed-entry", make: damage{needed: true}.make, roles: theFirst},
 	{name: "remove", make: (*world).remove, roles: both},
 	{name: "grow-and-shrink", make: (*world).growAndShrink, roles: theFirst},
 	{name: "shrink-and-grow", make: (*world).shrinkAndGrow, roles: theFirst},
 	{name: "restart-all", make: (*world).restartAll, roles: theFirst},
 	{name: "recover", make: func(w *world, m *machine) { w.recoverFrom(m, true) }, roles: both},
 	{name: "recover-running", make: (*world).recoverRunning, roles: both},
-	{name: "recover-own-zone", make: (*world).recoverOwnZone, roles: another, needs: "expected"},
+	{name: "recover-beside-empty", make: (*world).recoverBesideEmpty, roles: both},
+	{name: "recover-beside-old-copy", make: (*world).recoverBesideOldCopy, roles: theFirst},
+	{name: "recover-own-zone", make: (*world).recoverOwnZone, roles: another, needs: "chart"},
 	{name: "recover-lagging", make: (*world).recoverLagging, roles: another},
 	{name: "recover-cut-off", make: (*world).recoverCutOff, roles: another},
+	{name: "recover-cut-off-again", make: (*world).recoverCutOffAgain, roles: theFirst},
 	{name: "switch-zone", make: (*world).switchZone, roles: farNode, needs: "sites"},
 	{name: "takeover", make: takeover{}.make, roles: farNode, needs: "sites"},
 	{name: "takeover-twice", make: takeover{byAll: true}.make, roles: farNode, needs: "sites"},
@@ -119,7 +135,7 @@ func (w *world) growAndShrink(m *machine) {
 	w.resize(s, "5")
 	var added []*machine
 	for range 2 {
-		added = append(added, w.addMachine(s, "cluster-size", "5", "join", m.settings["join"], "zone", m.settings["zone"],
+		added = append(added, w.addMachine(s, "cluster-size", "5", "join", addresses(s.main...), "zone", m.settings["zone"],
 			"auto-finalize-upgrade", m.settings["auto-finalize-upgrade"]))
 	}
 	w.start(added...)

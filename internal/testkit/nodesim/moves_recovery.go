@@ -18,8 +18,9 @@ import (
 func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 	others := without(w.machinesOn(survivor.shard), survivor)
 	w.kill(others...)
-	time.Sleep(time.Second)
+	w.pause()
 	w.stop(survivor)
+	w.pause()
 	if w.recoverDirectory(survivor, false) {
 		w.rejoinAt(survivor, others)
 		if loseOne && len(others) > 0 {
@@ -27,25 +28,35 @@ func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 		}
 	}
 	w.start(survivor)
-	time.Sleep(time.Second)
+	w.pause()
 	w.startInAnyOrder(others)
 }
 
 // recoverRunning recovers beside a survivor that keeps running, while the others come back empty, as in Kubernetes.
 func (w *world) recoverRunning(survivor *machine) {
 	w.emptyAllBut(survivor)
-	for range 3 {
-		o := recovery.Options{NoArchive: true, Patience: settleLimit}
-		p, err := recovery.PlanMajority(w.ctx, w.admin(survivor), o)
-		if err == nil {
-			err = w.runPlan(p, o)
-		}
-		w.notef("recover at %s: %v", survivor, err)
-		if err == nil {
-			return
-		}
-		time.Sleep(restartDelay)
-	}
+	w.recoverQuorum(survivor.shard)
+}
+
+// recoverBesideEmpty stops the survivor to recover it, while the others run empty.
+func (w *world) recoverBesideEmpty(survivor *machine) {
+	w.emptyAllBut(survivor)
+	w.pause()
+	w.recoverStopped(survivor.shard)
+}
+
+// recoverBesideOldCopy loses one voter for good, while another is put back from a copy and so has no vote.
+func (w *world) recoverBesideOldCopy(survivor *machine) {
+	others := without(survivor.shard.main, survivor)
+	copied, lost := others[0], others[1]
+	w.kill(others...)
+	w.rewind(copied, newestCopy, true)
+	w.replaceVolume(lost, w.newVolume())
+	w.start(copied)
+	time.Sleep(restartDelay)
+	w.recoverQuorum(survivor.shard)
+	w.rejoinAt(survivor, []*machine{lost})
+	w.start(lost)
 }
 
 // recoverOwnZone does the same by the survivor's zone, where each node has one of its own.
@@ -83,20 +94,36 @@ func (w *world) recoverCutOff(m *machine) {
 	w.board.isolate(m)
 	time.Sleep(3 * time.Second)
 	w.stop(m)
-	w.stopTheWorld(func() { w.ledger.mistake = m })
+	w.stopTheWorld(func() {
+		w.ledger.mistake = m
+		// The others may lack a quorum when they meet it, and other shards take it for the true one.
+		killsOne := w.steps != nil && w.steps.kill.Step != 0
+		if killsOne || len(w.shards) > 1 {
+			w.excuseLocked(m.shard, recoveredWithout, m.volume.keys())
+		}
+	})
 	recovered := w.recoverDirectory(m, true)
 	w.start(m)
 	time.Sleep(3 * time.Second)
 	w.board.isolate()
 	time.Sleep(8 * time.Second)
+	w.pause()
 	if recovered {
 		w.lose(m)
 	}
 	w.stopTheWorld(func() { w.ledger.mistake = nil })
-	// The others may have lacked a quorum when they met it, and other shards take it for the true one.
-	if w.steps != nil && w.steps.kill.Step != 0 || len(w.shards) > 1 {
-		w.stopTheWorld(func() { w.excuseLocked(recoveredWithout) })
+}
+
+// recoverCutOffAgain makes that mistake while the others still have the settings of an earlier recovery from this node.
+func (w *world) recoverCutOffAgain(m *machine) {
+	others := without(w.machinesOn(m.shard), m)
+	w.rejoinAt(m, others)
+	for _, other := range others {
+		w.stop(other)
+		w.start(other)
+		w.settle()
 	}
+	w.recoverCutOff(m)
 }
 
 // recoverDirectory runs "redoubt cluster recover DIR" for a machine that is off, and reports whether it was accepted.
@@ -119,17 +146,10 @@ func (w *world) recoverDirectory(m *machine, force bool) bool {
 	w.stopTheWorld(func() {
 		m.volume.rewound = false
 		if w.ledger.mistake != m {
-			w.ledger.survivors[id] = make(map[string]bool)
-			addKeysOfDirectory(m.volume.path, w.ledger.survivors[id])
+			w.noteRecoveryLocked(m.shard, id, m.volume.keys())
 		}
 	})
 	return true
-}
-
-// rejoinAt gives nodes the settings that the manual names after a recovery.
-func (w *world) rejoinAt(survivor *machine, others []*machine) {
-	w.set("rejoin", "yes", others...)
-	w.set("join", survivor.respAddr(), others...)
 }
 
 // sites returns the machines of the site that votes, those of the other site, and that site's zone.
@@ -168,11 +188,12 @@ func (o takeover) make(w *world, m *machine) {
 	time.Sleep(time.Second)
 	w.kill(near...)
 	w.board.isolate()
-	time.Sleep(3 * time.Second)
+	time.Sleep(2 * time.Second)
+	w.pause()
 	if o.byAll {
 		var operators sync.WaitGroup
 		for _, at := range far {
-			operators.Go(func() { w.recoverZone(at, zone) })
+			operators.Go(func() { _ = w.recoverZone(at, zone) })
 		}
 		operators.Wait()
 	}
@@ -199,6 +220,7 @@ func (o takeover) make(w *world, m *machine) {
 		w.abandonFor(far, near)
 		w.kill(near...)
 	}
+	w.pause()
 	w.rejoinAt(far[0], near)
 	w.startInAnyOrder(near)
 	w.settle()
@@ -228,8 +250,10 @@ func (w *world) rebuildThenTakeOver(m *machine) {
 	}
 	time.Sleep(3 * time.Second)
 	w.start(near...)
-	time.Sleep(8 * time.Second)
+	time.Sleep(7 * time.Second)
+	w.pause()
 	w.recoverZoneUntilDone(far, zone)
+	w.pause()
 	w.kill(near...)
 	w.rejoinAt(far[0], near)
 	w.start(near...)
@@ -256,7 +280,7 @@ func (w *world) takeOverAfterMove(behind *machine) {
 // recoverZoneUntilDone repeats the command, as its messages advise, and reports whether the zone leads.
 func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
 	for range 3 {
-		if w.recoverZone(far[0], zone) {
+		if w.recoverZone(far[0], zone) == nil {
 			return true
 		}
 		time.Sleep(restartDelay)
@@ -268,8 +292,8 @@ func (w *world) recoverZoneUntilDone(far []*machine, zone string) bool {
 	return slices.Contains(far, w.leader(far[0].shard))
 }
 
-// recoverZone runs "redoubt cluster recover --zone" at a machine, and reports whether it succeeded.
-func (w *world) recoverZone(at *machine, zone string) bool {
+// recoverZone runs "redoubt cluster recover --zone" at a machine.
+func (w *world) recoverZone(at *machine, zone string) error {
 	o := recovery.Options{Zone: zone, NoArchive: true, Patience: settleLimit}
 	plans, err := recovery.PlanZone(w.ctx, w.admin(at), o)
 	for _, p := range plans {
@@ -278,23 +302,25 @@ func (w *world) recoverZone(at *machine, zone string) bool {
 		}
 	}
 	w.notef("recover --zone %s at %s: %v", zone, at, err)
-	return err == nil
+	return err
 }
 
 // runPlan runs a recovery, and notes what its survivor had.
 func (w *world) runPlan(p *recovery.Plan, o recovery.Options) error {
-	had := make(map[string]bool)
+	var s *shard
+	var had keySet
 	w.stopTheWorld(func() {
 		for _, m := range w.machines {
 			if m.settings["node-id"] == p.Survivor && m.on {
-				addKeysOfDirectory(m.volume.path, had)
+				s = m.shard
+				had = m.volume.keys()
 			}
 		}
 	})
 	from := p.ClusterID
 	err := p.Run(w.ctx, o, terminal.Discard())
-	if p.ClusterID != from && !p.Overtaken {
-		w.stopTheWorld(func() { w.ledger.survivors[p.ClusterID] = had })
+	if s != nil && p.ClusterID != from && !p.Overtaken {
+		w.stopTheWorld(func() { w.noteRecoveryLocked(s, p.ClusterID, had) })
 	}
 	if len(w.shards) > 1 {
 		w.excuseHealth("the survivor may have lost the keys of slots that it had received")
@@ -308,7 +334,7 @@ func (w *world) checkStandbys(returned []*machine) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range returned {
-		if _, votes := m.shard.voters[m.String()]; votes && w.ledger.excuse == "" && w.needsPerson == "" {
+		if _, votes := m.shard.voters[m.String()]; votes && m.shard.excuse == nil && w.needsPerson == "" {
 			w.violatef("no standby: %s votes again after the other site took over", m)
 		}
 	}

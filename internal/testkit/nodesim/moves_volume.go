@@ -70,27 +70,46 @@ func (w *world) missTwo(m *machine) {
 // A copyChoice picks one of count copies, of which the first is the oldest.
 type copyChoice func(w *world, count int) int
 
-func oldest(*world, int) int          { return 0 }
-func anyCopy(w *world, count int) int { return w.random.IntN(count) }
+func oldest(*world, int) int             { return 0 }
+func newestCopy(_ *world, count int) int { return count - 1 }
+func anyCopy(w *world, count int) int    { return w.random.IntN(count) }
 
 // rewind gives a machine that is off one of its earlier volumes.
 func (w *world) rewind(m *machine, choose copyChoice, flagged bool) {
 	v := w.copyOf(m.earlier[choose(w, len(m.earlier))])
 	v.rewound, v.flagged = true, flagged
 	w.replaceVolume(m, v)
-	w.stopTheWorld(func() {
+	w.stopTheWorld(func() { w.noteRewoundLocked(m) })
+}
+
+// noteRewoundLocked records what may follow from the old copy that a machine has been given.
+func (w *world) noteRewoundLocked(m *machine) {
+	v := m.volume
+	switch {
+	case !v.flagged && v.isSoleVoter():
+		w.excuseLocked(m.shard, soleVoterPutBack, w.keysOfAllCopiesLocked(m.shard))
+	case !w.majorityIntactLocked(m.shard, false):
+		w.excuseLocked(m.shard, majorityPutBack, w.keysOfAllCopiesLocked(m.shard))
+	}
+	if id := v.identity(); id.ClusterID != m.shard.newest.clusterID && m.settings["rejoin"] == "" {
+		w.needsPerson = "a copy from before a recovery needs --rejoin"
+	} else if id.Instance != m.shard.voters[id.NodeID] && m.settings["cluster-size"] == "" {
+		w.needsPerson = "a copy of a removed node stays out"
+	}
+}
+
+// keysOfAllCopiesLocked returns the keys that each old copy in a shard has, of which there must be one.
+func (w *world) keysOfAllCopiesLocked(s *shard) (common keySet) {
+	for _, m := range w.machines {
 		switch {
-		case !flagged && v.isSoleVoter():
-			w.excuseLocked(soleVoterPutBack)
-		case !w.majorityIntactLocked(m.shard, false):
-			w.excuseLocked(majorityPutBack)
+		case m.shard != s || !m.volume.rewound:
+		case common == nil:
+			common = m.volume.keys()
+		default:
+			common = common.and(m.volume.keys())
 		}
-		if id := v.identity(); id.ClusterID != m.shard.newest.clusterID && m.settings["rejoin"] == "" {
-			w.needsPerson = "a copy from before a recovery needs --rejoin"
-		} else if id.Instance != m.shard.voters[id.NodeID] && m.settings["cluster-size"] == "" {
-			w.needsPerson = "a copy of a removed node stays out"
-		}
-	})
+	}
+	return common
 }
 
 // isSoleVoter reports whether the last configuration on the volume has a single voter.
@@ -138,7 +157,7 @@ func (w *world) putBackMajority(m *machine) {
 	w.kill(all...)
 	others := without(m.shard.main, m)
 	for _, other := range others {
-		w.rewind(other, func(_ *world, count int) int { return count - 1 }, false)
+		w.rewind(other, newestCopy, false)
 	}
 	w.start(others...)
 	time.Sleep(15 * time.Second)
@@ -148,13 +167,13 @@ func (w *world) putBackMajority(m *machine) {
 
 // clone starts a copy of a running node on another machine, and switches that off again later.
 func (w *world) clone(m *machine) {
-	twin := w.addMachine(m.shard, "node-id", m.String(), "join", m.settings["join"], "cluster-size", m.settings["cluster-size"],
+	twin := w.addMachine(m.shard, "node-id", m.String(), "join", m.settings["join"], "witness", m.settings["witness"], "cluster-size", m.settings["cluster-size"],
 		"zone", m.settings["zone"], "auto-finalize-upgrade", m.settings["auto-finalize-upgrade"])
 	w.stopTheWorld(func() {
 		twin.volume = w.copyOf(m.volume)
 		twin.volume.rewound = true
 		if m.volume.isSoleVoter() {
-			w.excuseLocked(soleVoterPutBack)
+			w.excuseLocked(m.shard, soleVoterPutBack, twin.volume.keys())
 		}
 	})
 	time.Sleep(2 * time.Second)

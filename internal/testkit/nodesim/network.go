@@ -24,7 +24,11 @@ type switchboard struct {
 	listeners map[string]*listener
 	conns     map[*conn]bool
 	isolated  []*machine // these reach only each other and the operator
+	narrow    *machine   // gets no large writes from other machines
 }
+
+// packetBytesMax is more than a heartbeat or a handshake takes.
+const packetBytesMax = 1400
 
 // host is one process's access to the network.
 type host struct {
@@ -43,6 +47,25 @@ func (b *switchboard) isolate(machines ...*machine) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.isolated = machines
+	b.breakLossyLocked()
+}
+
+// dropLargeWrites makes the links to a machine swallow what exceeds one packet, and with it the rest of that connection's
+// stream. Nil ends that.
+func (b *switchboard) dropLargeWrites(m *machine) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.narrow = m
+	b.breakLossyLocked()
+}
+
+func (b *switchboard) dropsLargeWrites(m *machine) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.narrow == m
+}
+
+func (b *switchboard) breakLossyLocked() {
 	for c := range b.conns {
 		if c.lossy {
 			c.closeLocked()
@@ -182,7 +205,7 @@ type conn struct {
 	inbox    []segment
 	deadline time.Time // of reads
 	closed   bool
-	lossy    bool // a partition has swallowed some of what this end sent
+	lossy    bool // the network has swallowed some of what this end sent
 }
 
 // segment is the data of one write, or the end of the stream if it has none.
@@ -200,7 +223,9 @@ func (c *conn) wake() {
 
 func (c *conn) sendLocked(data []byte) {
 	b := c.host.board
-	if b.cutLocked(c.host, c.peer.host) {
+	onNarrowLink := b.narrow != nil && c.peer.host.machine == b.narrow && c.host.machine != nil
+	tooLarge := onNarrowLink && len(data) > packetBytesMax
+	if tooLarge || b.cutLocked(c.host, c.peer.host) {
 		c.lossy = true
 		return
 	}

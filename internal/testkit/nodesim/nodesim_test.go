@@ -96,7 +96,7 @@ func share(t *testing.T, perMilleOtherwise int) func() bool {
 func TestScenario(t *testing.T) {
 	text := os.Getenv("REDOUBT_SIM_SCENARIO")
 	if text == "" {
-		text = "expected/true/restart-all:first/false/0/false/1"
+		text = "chart/true/restart-all:first/false/0/false/1/1"
 	}
 	s, err := Parse(text)
 	testenv.Must(t, err)
@@ -109,21 +109,32 @@ func TestScenario(t *testing.T) {
 // TestFaultsFound keeps a scenario for each fault that the simulation has found.
 func TestFaultsFound(t *testing.T) {
 	for fault, text := range map[string]string{
-		"an old copy of the first node evicts the majority": "upgraded/false/put-back-in-outage-flagged:first/false/0/false/1",
-		"the majority believes a sole old copy":             "grown/false/put-back-in-outage:first/false/0/false/1",
-		"a fork within one term goes unnoticed":             "upgrading/false/put-back-oldest:first/false/0/false/1",
-		"replaced directories elect a leader":               "grown/false/miss-two:follower/false/0/false/1",
-		"a replaced directory stays out for ever":           "expected/false/miss:follower/false/0/false/1",
-		"the writes that a recovery lacks are deleted":      "grown/true/recover-lagging:follower/false/0/false/1",
-		"empty nodes are never replaced":                    "expected/false/recover-own-zone:follower/false/0/false/1",
-		"a rebuilt site begins a second cluster":            "sites/false/rebuild-then-takeover:standby/false/0/false/1",
-		"a site that has run for a moment never comes back": "sites/false/takeover-early-boot:standby/false/0/false/1",
-		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1",
-		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1",
-		"a node that has applied nothing passes as healthy": "expected/false/grow-and-shrink:first/false/1/false/545347",
-		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1",
-		"a removed node forgets the recovered cluster":      "grown/true/recover:follower,put-back-in-outage:first,remove:first/true/7/true/401520",
-		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1",
+		"an old copy of the first node evicts the majority": "upgraded/false/put-back-in-outage-flagged:first/false/0/false/1/1",
+		"the majority believes a sole old copy":             "grown/false/put-back-in-outage:first/false/0/false/1/1",
+		"a fork within one term goes unnoticed":             "upgrading/false/put-back-oldest:first/false/0/false/1/1",
+		"replaced directories elect a leader":               "grown/false/miss-two:follower/false/0/false/1/1",
+		"a replaced directory stays out for ever":           "chart/false/miss:follower/false/0/false/1/1",
+		"the writes that a recovery lacks are deleted":      "grown/true/recover-lagging:follower/false/0/false/1/1",
+		"empty nodes are never replaced":                    "chart/false/recover-own-zone:follower/false/0/false/1/1",
+		"a rebuilt site begins a second cluster":            "sites/false/rebuild-then-takeover:standby/false/0/false/1/1",
+		"a site that has run for a moment never comes back": "sites/false/takeover-early-boot:standby/false/0/false/1/1",
+		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1/1",
+		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1/1",
+		"a node that has applied nothing passes as healthy": "chart/false/grow-and-shrink:first/false/1/false/545347/1",
+		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1/1",
+		"a removed node forgets the recovered cluster":      "grown/true/recover:follower,put-back-in-outage:first,remove:first/true/7/true/401520/1",
+		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1/1",
+
+		"a volume that is mounted late is written to":       "grown/false/mount-late:follower/false/0/false/1/1",
+		"deleted directories acknowledge writes":            "chart/false/delete-all-running:first/false/0/false/1/1",
+		"an empty node forgets that it was called":          "package/false/recover-beside-empty:follower/false/0/false/1/40",
+		"a leftover rejoin stops a serving majority":        "grown/false/recover-cut-off-again:first/false/0/false/1/1",
+		"a follower that gets no entries is healthy":        "grown/false/store-nothing:follower/false/0/false/1/1",
+		"a follower that applies nothing is healthy":        "chart/false/apply-nothing:follower/false/0/false/1/1",
+		"recover counts an old copy as a vote":              "guide/false/recover-beside-old-copy:first/false/0/false/1/1",
+		"recover refuses a witness":                         "witness/false/recover-running:follower/false/0/false/1/1",
+		"a damaged snapshot keeps a new node from its data": "grown/true/damage-needed-snapshot:first/false/0/false/1/1",
+		"a damaged entry keeps a new node from its data":    "grown/false/damage-needed-entry:first/false/0/false/1/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
@@ -143,18 +154,49 @@ func TestReplacedNodeDoesNotElectItself(t *testing.T) {
 	}
 }
 
-// The checks must notice an operator who destroys data behind their back.
-func TestChecksNoticeALoss(t *testing.T) {
-	moves = append(moves, move{name: "sabotage", make: func(w *world, m *machine) {
+// Each check must notice a fault that the scenario does not admit to.
+func TestChecksNoticeSabotage(t *testing.T) {
+	putBackAll := func(w *world, m *machine) {
 		w.kill(m.shard.main...)
 		for _, m := range m.shard.main {
-			m.volume = m.earlier[0]
+			m.volume = w.copyOf(m.earlier[0])
 		}
 		w.start(m.shard.main...)
-	}})
-	defer func() { moves = moves[:len(moves)-1] }()
-	r := Scenario{Beginning: "expected", Moves: []string{"sabotage:first"}}.Run(t)
-	testenv.Contains(t, strings.Join(r.Violations, "\n"), "deleted: ")
+	}
+	for name, c := range map[string]struct {
+		sabotage  func(*world, *machine)
+		violation string
+	}{
+		"all nodes go back in time": {putBackAll, "deleted: "},
+		"they do so again after an excuse has ended": {func(w *world, m *machine) {
+			w.putBackMajority(m.shard.main[2])
+			w.settle()
+			for _, m := range m.shard.main {
+				m.earlier = nil
+			}
+			w.keepCopies(m.shard.main...)
+			w.writeKeys(w.leader(m.shard), 1)
+			for _, m := range m.shard.main {
+				w.stopTheWorld(func() { w.shelf = append(w.shelf, w.copyOf(m.volume)) })
+			}
+			putBackAll(w, m)
+		}, "lost: "},
+		"a write is repeated": {func(w *world, m *machine) {
+			_, _ = w.admin(m).Do(w.ctx, m.respAddr(), "INCR", w.newestWrite(m.shard).key)
+		}, "applied twice: "},
+		"the other nodes cannot start again": {func(w *world, m *machine) {
+			w.set("no-such-setting", "yes", without(m.shard.main, m)...)
+			w.challenge(m.shard, m.shard.main)
+			w.set("no-such-setting", "", m.shard.main...)
+		}, "not tolerated: "},
+	} {
+		t.Run(name, func(t *testing.T) {
+			moves = append(moves, move{name: "sabotage", make: c.sabotage})
+			defer func() { moves = moves[:len(moves)-1] }()
+			r := Scenario{Beginning: "chart", Moves: []string{"sabotage:first"}}.Run(t)
+			testenv.Contains(t, strings.Join(r.Violations, "\n"), c.violation)
+		})
+	}
 }
 
 // TestSingleMoves makes every move after every beginning, and then again with a kill at each of its steps.
@@ -165,7 +207,7 @@ func TestSingleMoves(t *testing.T) {
 		for _, m := range movesAfter(b) {
 			for _, snapshot := range []bool{false, true} {
 				y.start(func() {
-					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6)}
+					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6), PauseSeconds: randomPause()}
 					for _, kill := range y.run(s).Kills {
 						s.Kill = kill
 						if chosen() && (!b.sampled || rand.IntN(8) == 0) {
@@ -213,5 +255,10 @@ func TestSequences(t *testing.T) {
 }
 
 func randomScenario(beginning string) Scenario {
-	return Scenario{Beginning: beginning, Snapshot: rand.IntN(2) == 0, Hasty: rand.IntN(2) == 0, Seed: rand.Uint64N(1e6)}
+	return Scenario{
+		Beginning: beginning, Snapshot: rand.IntN(2) == 0, Hasty: rand.IntN(2) == 0, Seed: rand.Uint64N(1e6), PauseSeconds: randomPause(),
+	}
 }
+
+// randomPause is that of a script, of a quick person, or longer than the product's timeouts.
+func randomPause() (seconds int) { return []int{1, 8, 45}[rand.IntN(3)] }

@@ -26,6 +26,8 @@ type Scenario struct {
 	Hasty bool
 	Kill  Kill
 	Seed  uint64
+	// PauseSeconds is how long the operator takes between two steps of the manual.
+	PauseSeconds int
 }
 
 // Kill kills the machine of the last move, or the leader, at one of that move's steps. They are counted from 1.
@@ -38,15 +40,15 @@ type Kill struct {
 
 // String returns the form that Parse reads.
 func (s Scenario) String() string {
-	return fmt.Sprintf("%s/%t/%s/%t/%d/%t/%d",
-		s.Beginning, s.Snapshot, strings.Join(s.Moves, ","), s.Hasty, s.Kill.Step, s.Kill.Leader, s.Seed)
+	return fmt.Sprintf("%s/%t/%s/%t/%d/%t/%d/%d",
+		s.Beginning, s.Snapshot, strings.Join(s.Moves, ","), s.Hasty, s.Kill.Step, s.Kill.Leader, s.Seed, s.PauseSeconds)
 }
 
 // Parse reads the form in which a failure names its scenario.
 func Parse(text string) (s Scenario, err error) {
 	var names string
 	_, err = fmt.Sscan(strings.ReplaceAll(text, "/", " "),
-		&s.Beginning, &s.Snapshot, &names, &s.Hasty, &s.Kill.Step, &s.Kill.Leader, &s.Seed)
+		&s.Beginning, &s.Snapshot, &names, &s.Hasty, &s.Kill.Step, &s.Kill.Leader, &s.Seed, &s.PauseSeconds)
 	s.Moves = strings.Split(names, ",")
 	return s, err
 }
@@ -96,15 +98,13 @@ func (s Scenario) Run(t *testing.T) Result {
 	stopCatching()
 	w := &world{root: root, hasSnapshot: s.Snapshot, undisturbed: len(s.Moves) == 1 && s.Kill.Step == 0}
 	w.random = rand.New(rand.NewPCG(s.Seed, 1))
-	w.ledger = ledger{
-		destroyed: make(map[string]bool), farSiteHad: make(map[string]bool), survivors: make(map[string]map[string]bool),
-	}
+	w.ledger = newLedger()
 	var r Result
 	synctest.Test(t, func(*testing.T) { r.Kills = w.play(s) })
-	if why := w.history.Verdict(); why != "" && w.ledger.excuse == "" {
+	if why := w.history.Verdict(); why != "" {
 		w.violations = append(w.violations, "not linearizable: "+why)
 	}
-	r.Violations, r.Trace, r.BeyondHelp = w.violations, w.trace, w.ledger.excuse != ""
+	r.Violations, r.Trace, r.BeyondHelp = w.violations, w.trace, len(w.ledger.reasons) > 0
 	r.Operations = len(w.ledger.acked) + w.history.Len()
 	return r
 }
@@ -112,6 +112,7 @@ func (s Scenario) Run(t *testing.T) Result {
 func (w *world) play(s Scenario) (kills []Kill) {
 	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // after the recorded volumes were written
 	w.began, w.turn = time.Now(), make(chan struct{}, 1)
+	w.pauseLength = time.Second // The beginning is not what is tested.
 	w.history = registers.New(w.began, nil)
 	w.board = &switchboard{
 		random: rand.New(rand.NewPCG(s.Seed, 2)), listeners: make(map[string]*listener), conns: make(map[*conn]bool),
@@ -129,6 +130,7 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	if len(w.violations) > 0 {
 		return nil
 	}
+	w.pauseLength = time.Duration(s.PauseSeconds) * time.Second
 	w.running.Go(w.watchHealth)
 	for i, text := range s.Moves {
 		// A copy that is younger than the members' reports of each other cannot be told from the original.
@@ -139,8 +141,8 @@ func (w *world) play(s Scenario) (kills []Kill) {
 		}
 		last := i == len(s.Moves)-1
 		w.makeMove(text, last, s.Kill)
-		if !last && !s.Hasty {
-			w.settle()
+		if !last && !s.Hasty && w.settle() && w.random.IntN(4) == 0 {
+			w.challengeOnce()
 		}
 	}
 	w.settle()

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"io/fs"
@@ -21,20 +22,69 @@ type volume struct {
 	rewound bool
 	// flagged has the operator pass --old-copy for as long as the volume is rewound.
 	flagged bool
+	// damaged is set if a byte was changed. The node may have replaced that file since.
+	damaged bool
+	// calls counts the moments at which a cluster was calling the node while it was empty.
+	calls int
 }
 
+func (w *world) newPath() string { return filepath.Join(w.root, fmt.Sprint(w.volumesMade.Add(1))) }
+
 func (w *world) newVolume() *volume {
-	path := filepath.Join(w.root, fmt.Sprint(w.volumesMade.Add(1)))
+	path := w.newPath()
 	w.must(os.Mkdir(path, 0o700))
 	return &volume{path: path}
 }
 
 // copyOf copies a volume. If a process uses it, the caller must have stopped the world.
 func (w *world) copyOf(v *volume) *volume {
-	c := w.newVolume()
-	c.rewound, c.flagged = v.rewound, v.flagged
+	c := *v
+	c.path = w.newVolume().path
 	w.must(os.CopyFS(c.path, os.DirFS(v.path)))
-	return c
+	return &c
+}
+
+// moveVolume renames a volume, which stands in for a mount. Open files stay with it.
+func (w *world) moveVolume(v *volume, path string) {
+	w.must(os.Rename(v.path, path))
+	v.path = path
+}
+
+func (w *world) deleteVolume(v *volume, onlyContents bool) {
+	doomed := []string{v.path}
+	if onlyContents {
+		doomed, _ = filepath.Glob(filepath.Join(v.path, "*")) // The pattern is valid.
+	}
+	for _, path := range doomed {
+		w.must(os.RemoveAll(path))
+	}
+}
+
+// digest changes with the name or the contents of any file.
+func (v *volume) digest() string {
+	sum := sha256.New()
+	_ = fs.WalkDir(os.DirFS(v.path), ".", func(name string, _ fs.DirEntry, _ error) error {
+		data, _ := os.ReadFile(filepath.Join(v.path, name)) // A folder has only its name.
+		fmt.Fprintf(sum, "%q %d ", name, len(data))
+		sum.Write(data)
+		return nil
+	})
+	return string(sum.Sum(nil))
+}
+
+// isDamaged reports whether the log or the newest snapshot is. If a process uses the volume, the world must be stopped.
+func (v *volume) isDamaged() bool {
+	if !v.damaged {
+		return false
+	}
+	view, err := storage.OpenLiveView(v.path)
+	if err != nil {
+		return false
+	}
+	if snapshots, _ := view.Snapshots(); len(snapshots) > 0 && snapshots[0].Err != nil {
+		return true
+	}
+	return view.Log(0, func(storage.LogEntry) bool { return true }) != nil
 }
 
 // identity is the zero value if the volume is empty or damaged.
@@ -48,8 +98,35 @@ func (v *volume) identity() (id storage.Identity) {
 // keyPattern matches the keys of the clients, which snapshots and log entries hold uncompressed.
 var keyPattern = regexp.MustCompile(`w:\d{5}`)
 
+// keySet is a set of the clients' keys.
+type keySet map[string]bool
+
+func (s keySet) addFrom(data []byte) {
+	for _, key := range keyPattern.FindAll(data, -1) {
+		s[string(key)] = true
+	}
+}
+
+// and returns the keys that are in both sets.
+func (s keySet) and(other keySet) keySet {
+	both := make(keySet)
+	for key := range s {
+		if other[key] {
+			both[key] = true
+		}
+	}
+	return both
+}
+
+// keys returns those with which a node would start on the volume.
+func (v *volume) keys() keySet {
+	keys := make(keySet)
+	addKeysOfDirectory(v.path, keys)
+	return keys
+}
+
 // addKeys adds the keys that the tools can read from the volume, including the data that its node has set aside.
-func (v *volume) addKeys(keys map[string]bool) {
+func (v *volume) addKeys(keys keySet) {
 	_ = fs.WalkDir(os.DirFS(v.path), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && e.IsDir() {
 			addKeysOfDirectory(filepath.Join(v.path, name), keys)
@@ -58,22 +135,17 @@ func (v *volume) addKeys(keys map[string]bool) {
 	})
 }
 
-func addKeysOfDirectory(path string, keys map[string]bool) {
+func addKeysOfDirectory(path string, keys keySet) {
 	view, err := storage.OpenLiveView(path)
 	if err != nil {
 		return
 	}
-	add := func(data []byte) {
-		for _, key := range keyPattern.FindAll(data, -1) {
-			keys[string(key)] = true
-		}
-	}
 	// What is damaged holds nothing, so errors do not matter.
-	_ = view.Log(0, func(e storage.LogEntry) bool { add(e.Data); return true })
+	_ = view.Log(0, func(e storage.LogEntry) bool { keys.addFrom(e.Data); return true })
 	snapshots, _ := view.Snapshots()
 	for _, s := range snapshots {
 		data, _ := os.ReadFile(s.Path)
-		add(data)
+		keys.addFrom(data)
 	}
 }
 

@@ -32,6 +32,7 @@ type world struct {
 	hasSnapshot bool
 	// undisturbed is set if the scenario has one move and no kill. Then the operator's commands must succeed.
 	undisturbed bool
+	pauseLength time.Duration
 	// afterBeginning, if set, runs just before the first move.
 	afterBeginning func()
 
@@ -39,6 +40,7 @@ type world struct {
 	machines []*machine
 	shelf    []*volume // what the operator has taken out and not thrown away, apart from machine.unmounted
 	ledger   ledger
+	faults   []*fault
 	steps    *steps // nil unless the last move is under way
 	// needsPerson says why the cluster may not become healthy again by itself, or is empty.
 	needsPerson string
@@ -55,6 +57,13 @@ type shard struct {
 	// newest is the acknowledged write of the latest leader, and voters has that leader's instance of each voter.
 	newest *write
 	voters map[string]string
+	// held has the keys that were seen on its volumes. In a cluster of shards, other shards may have taken their writes.
+	held keySet
+	// excuse is nil unless the shard is beyond help, and excusedUntil is when that last ended.
+	excuse       *excuse
+	excusedUntil time.Time
+	// catchesUpBy is when a node whose fault has ended must be up to date, or else be called unhealthy.
+	catchesUpBy time.Time
 }
 
 func (s *shard) all() []*machine { return slices.Concat(s.main, s.far) }
@@ -111,6 +120,7 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 	}
 	w.machines = append(w.machines, m)
 	w.running.Go(func() { w.runClient(m) })
+	w.running.Go(func() { w.runFollowerClient(m) })
 	return m
 }
 
@@ -152,7 +162,7 @@ func (s *shard) leaderLocked() *machine {
 func (w *world) healthy() bool {
 	for _, s := range w.shards {
 		lead := w.leader(s)
-		if lead == nil || !w.allAreMembers(s, lead) {
+		if lead == nil || len(w.outsiders(lead)) > 0 {
 			return false
 		}
 		if _, err := (clusteradmin.Check{}).Run(w.ctx, w.admin(lead)); err != nil {
@@ -162,19 +172,14 @@ func (w *world) healthy() bool {
 	return true
 }
 
-func (w *world) allAreMembers(s *shard, lead *machine) bool {
-	leader := w.nodeOf(lead)
-	for _, m := range w.machinesOn(s) {
-		n := w.nodeOf(m)
-		if leader == nil || n == nil {
-			return false
-		}
-		rec, _ := leader.Machine().Member(n.ID())
-		if rec.Instance != n.Self().Instance {
-			return false
-		}
+// isMember reports whether a machine's node is a member of the cluster that the node on another machine is in.
+func (w *world) isMember(m, other *machine) bool {
+	n, judge := w.nodeOf(m), w.nodeOf(other)
+	if n == nil || judge == nil {
+		return false
 	}
-	return true
+	rec, _ := judge.Machine().Member(n.ID())
+	return rec.Instance == n.Self().Instance && n.Status().ClusterID == judge.Status().ClusterID
 }
 
 func (w *world) machinesOn(s *shard) []*machine {
@@ -189,14 +194,11 @@ const settleLimit = 30 * time.Second
 // settle gives the cluster time to repair itself, and reports whether it has.
 func (w *world) settle() bool {
 	time.Sleep(pollPeriod)
-	return w.await(settleLimit, w.healthy)
-}
-
-// excuseHealth records that the cluster need not become healthy by itself.
-func (w *world) excuseHealth(why string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.needsPerson = why
+	if !w.await(settleLimit, w.healthy) {
+		return false
+	}
+	w.endExcuses()
+	return true
 }
 
 // steps counts the steps of a move, and kills a node at one of them.
@@ -208,6 +210,19 @@ type steps struct {
 	killed bool
 	kills  []Kill    // the ones that are worth trying
 	last   time.Time // of the newest step
+}
+
+// suspendSteps keeps steps from being counted, and so from killing, until resume is called.
+func (w *world) suspendSteps() (resume func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	suspended := w.steps
+	w.steps = nil
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.steps = suspended
+	}
 }
 
 // step is called when a node does something new. Only the steps of the mover and of leaders count.

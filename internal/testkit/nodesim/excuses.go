@@ -1,0 +1,188 @@
+package nodesim
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+)
+
+// beyondHelp is a situation in which no design can keep every acknowledged write in service. docs/DISASTER.md has the
+// same list. Even then the product must delete no last copy, and must say what has happened.
+type beyondHelp string
+
+const (
+	// The survivor of a recovery lacked the write, or the old cluster took it while it could not reach the new one.
+	recoveredWithout beyondHelp = "a recovery went without it"
+	// So many voters were put back from copies, or lost, that the intact ones were no majority.
+	majorityPutBack beyondHelp = "a majority was put back"
+	// A copy in which a node is the only voter was started, and nothing told the node that there are others.
+	soleVoterPutBack beyondHelp = "a sole voter was put back"
+	// Empty nodes were told to begin a cluster, and no node that knew of the old one had ever reached them.
+	nobodyCalled beyondHelp = "nobody called the empty nodes"
+)
+
+// excuse is the time in which one shard is beyond help and may have two histories. It ends once the cluster is healthy.
+// The writes that are missing then stay excused, and everything else is checked again.
+type excuse struct {
+	// common has the keys that all those histories have, which no outcome may lose.
+	common keySet
+}
+
+// excuseLocked declares a shard beyond help. common has the keys of the history that may replace the present one.
+func (w *world) excuseLocked(s *shard, why beyondHelp, common keySet) {
+	w.notef("beyond help: %s", why)
+	if s.excuse != nil {
+		common = common.and(s.excuse.common)
+	}
+	s.excuse = &excuse{common: common}
+	w.ledger.epoch++
+	w.ledger.reasons = append(w.ledger.reasons, why)
+}
+
+func (w *world) anyExcuseLocked() bool {
+	return slices.ContainsFunc(w.shards, func(s *shard) bool { return s.excuse != nil })
+}
+
+// endExcuses must be called while the cluster is healthy.
+func (w *world) endExcuses() {
+	w.mu.Lock()
+	w.needsPerson = ""
+	excused := w.anyExcuseLocked()
+	w.mu.Unlock()
+	if !excused {
+		return
+	}
+	asked := time.Now()
+	served, serves := w.readCluster()
+	if !serves {
+		return
+	}
+	w.stopTheWorld(func() {
+		w.noteHeldLocked()
+		for _, wr := range w.missingLocked(served, asked) {
+			w.ledger.excused[wr.key] = w.isExcusedLocked(wr)
+		}
+		for _, s := range w.shards {
+			if s.excuse != nil {
+				s.excuse = nil
+				s.excusedUntil = time.Now()
+			}
+		}
+		w.ledger.epoch++
+	})
+	w.notef("the cluster is healthy, so nothing more is excused")
+}
+
+// missingLocked returns the writes that were acknowledged before a moment and are not among the keys.
+func (w *world) missingLocked(keys keySet, moment time.Time) (missing []*write) {
+	for _, wr := range w.ledger.acked {
+		if wr.at.Before(moment) && !keys[wr.key] {
+			missing = append(missing, wr)
+		}
+	}
+	return missing
+}
+
+// noteHeldLocked brings shard.held up to date. The world must be stopped.
+func (w *world) noteHeldLocked() {
+	if len(w.shards) == 1 {
+		return
+	}
+	for _, m := range w.machines {
+		m.volume.addKeys(m.shard.held)
+	}
+}
+
+// isExcusedLocked reports whether the cluster may serve without a write.
+func (w *world) isExcusedLocked(wr *write) bool {
+	if w.ledger.excused[wr.key] {
+		return true
+	}
+	for _, s := range w.shards {
+		touches := wr.machine.shard == s || s.held[wr.key]
+		if touches && s.excuse != nil && !s.excuse.common[wr.key] {
+			return true
+		}
+	}
+	return !w.ledger.farSiteHad[wr.key] && slices.ContainsFunc(w.ledger.recoveries, func(r recovered) bool { return r.lacks(wr) })
+}
+
+// recovered is a recovery that has taken place.
+type recovered struct {
+	shard     *shard
+	clusterID string // the one that it has made
+	had       keySet // the keys on its survivor
+	held      keySet // shard.held at that time
+}
+
+// noteRecoveryLocked records a recovery from a survivor that had some keys. The world must be stopped.
+func (w *world) noteRecoveryLocked(s *shard, clusterID string, had keySet) {
+	w.noteHeldLocked()
+	w.ledger.recoveries = append(w.ledger.recoveries, recovered{s, clusterID, had, maps.Clone(s.held)})
+}
+
+// lacks reports whether a write belongs to a history that the recovery has replaced, and its survivor did not have it.
+func (r recovered) lacks(wr *write) bool {
+	replaced := r.held[wr.key] // It came from another shard with its slot.
+	if wr.machine.shard == r.shard {
+		replaced = cluster.Supersedes(r.clusterID, wr.clusterID)
+	}
+	return replaced && !r.had[wr.key]
+}
+
+// destroyLocked runs an act of the operator that throws data away, and records the keys whose last copy goes with them.
+// The world must be stopped.
+func (w *world) destroyLocked(act func()) {
+	w.noteHeldLocked()
+	had := w.keysOnDisksLocked()
+	act()
+	left := w.keysOnDisksLocked()
+	for key := range had {
+		if !left[key] {
+			w.ledger.destroyed[key] = true
+		}
+	}
+}
+
+// callsToRemember is how often an empty node must be found within reach of a caller before it has surely been called.
+const callsToRemember = int(3 * time.Second / clientPeriod)
+
+// noteCall counts the moments at which a cluster is calling an empty node. Such a node has no excuse for beginning
+// another cluster, however long ago that was.
+func (w *world) noteCall(m *machine, n *cluster.Node) {
+	clusterID := n.Machine().Cluster().ID
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch newest := m.shard.newest; {
+	case newest == nil || m.nodeLocked() != n || m.volume != m.process.volume:
+	case clusterID == newest.clusterID:
+		m.volume.calls = 0
+	case clusterID == "" && w.isCalledLocked(m, ""):
+		m.volume.calls++
+	}
+}
+
+// isCalledLocked reports whether a node of another cluster than the given one counts on a machine, and has been running
+// for long enough to call it.
+func (w *world) isCalledLocked(called *machine, clusterID string) bool {
+	const formsWithin = 5 * time.Second
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		n := m.nodeLocked()
+		if n == nil || n.Removed() || !w.board.reaches(m, called) || time.Since(m.process.started) <= formsWithin {
+			return false
+		}
+		_, lists := n.Voters()[called.String()]
+		leadsAnotherShard := m.shard != called.shard && n.Leading()
+		id := m.volume.identity().ClusterID
+		return id != "" && id != clusterID && (lists || leadsAnotherShard)
+	})
+}
+
+// excuseHealth records that the cluster need not become healthy by itself. That ends when it is healthy.
+func (w *world) excuseHealth(why string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.needsPerson = why
+}

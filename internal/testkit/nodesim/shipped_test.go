@@ -1,0 +1,56 @@
+package nodesim
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// The beginnings must follow when the settings change with which we tell users to form a cluster.
+func TestSettingsAreTheShippedOnes(t *testing.T) {
+	confLine := regexp.MustCompile(`(?m)^ *((?:bootstrap|join|rejoin|follower-writes)\b.*)$`)
+	sedCommand := regexp.MustCompile(`sed -i 's/[^/]*/(join [^/]*)/'`)
+	flag := regexp.MustCompile(`--((?:bootstrap[\w-]*|rejoin|cluster-size|join)(?:, "[^"]*")?)`)
+	join := func(numbers []int) string {
+		line := "join"
+		for _, number := range numbers {
+			line += fmt.Sprintf(" 10.0.0.%d:6379", number)
+		}
+		return line
+	}
+	compose := []string{`join, "n1:6379,n2:6379,n3:6379"`}
+	for name, value := range composeSettings {
+		compose = append(compose, fmt.Sprintf("%s, %q", name, value))
+	}
+	chart := []string{"join redoubt-nodes.default.svc.cluster.local:6379"}
+	for name, value := range chartSettings {
+		chart = append(chart, name+" "+value)
+	}
+	for _, file := range []struct {
+		path    string
+		pattern *regexp.Regexp
+		want    []string
+	}{
+		{"deploy/package/redoubt.conf", confLine, []string{"bootstrap yes"}},
+		{"docs/GETTING_STARTED.md", confLine, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
+		{"docs/GETTING_STARTED.md", sedCommand, []string{join(guideJoins[0]), join(guideJoins[1])}},
+		{"deploy/docker/compose.yaml", flag, slices.Repeat(compose, 3)},
+		{"deploy/kubernetes/redoubt.yaml", confLine, chart},
+	} {
+		text, err := os.ReadFile("../../../" + file.path)
+		testenv.Must(t, err)
+		var got []string
+		for _, match := range file.pattern.FindAllStringSubmatch(string(text), -1) {
+			got = append(got, match[1])
+		}
+		slices.Sort(got)
+		slices.Sort(file.want)
+		if !slices.Equal(got, file.want) {
+			t.Errorf("%s has the settings %q, but the simulation runs %q", file.path, got, file.want)
+		}
+	}
+}
