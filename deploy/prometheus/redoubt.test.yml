@@ -315,6 +315,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1}
             exp_annotations: {summary: "the disk of n1 is so slow that the node avoids leading"}
+  - name: one node's data directory is deleted
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_data_directory_misplaced{instance="n1"}', values: "0x3 1x8"}
+      - {series: 'redoubt_data_directory_misplaced{instance="n2"}', values: "0x12"}
+    alert_rule_test:
+      - {eval_time: 30s, alertname: RedoubtDirectoryMisplaced}
+      - eval_time: 2m
+        alertname: RedoubtDirectoryMisplaced
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1}
+            exp_annotations: {summary: "the data directory of n1 was swapped, moved or deleted; do not restart it yet"}
+
   - name: one node runs on an old copy, ignores its users and has a certificate that has expired
     interval: 15s
     input_series:

@@ -21,7 +21,7 @@ import (
 
 // formerData are the folders into which the node has moved its data when it started over.
 type formerData struct {
-	dir string
+	dir *storage.Dir
 	log *slog.Logger
 
 	mu   sync.Mutex // held while the folders are read or changed
@@ -96,7 +96,7 @@ func (f *formerData) dispose(folder storage.Former, instance string, doubt error
 func (f *formerData) list() (unchecked []storage.Former) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all, err := storage.ListFormer(f.dir)
+	all, err := f.dir.ListFormer()
 	if err != nil {
 		f.log.Warn("failed to look for this node's former data", "err", err)
 	}
@@ -107,7 +107,7 @@ func (f *formerData) list() (unchecked []storage.Former) {
 			continue
 		}
 		path, _ := filepath.Abs(folder.Path)
-		size, _ := storage.DiskUsage(folder.Path) // What cannot be measured is still named.
+		size, _ := folder.DiskUsage() // What cannot be measured is still named.
 		why := cmp.Or(folder.WhyKept(), "it may have writes that the cluster lacks")
 		kept = append(kept, cluster.KeptData{Path: cmp.Or(path, folder.Path), Bytes: size, Why: why})
 	}
@@ -127,7 +127,7 @@ func (m *Member) Discard(paths []string) error {
 		if !slices.ContainsFunc(m.Kept(), func(k cluster.KeptData) bool { return k.Path == path }) {
 			return fmt.Errorf("node %s keeps no data in %s", m.cfg.NodeID, path)
 		}
-		if err := m.former.dispose(storage.Former{Path: path}, "", nil); err != nil {
+		if err := m.former.dispose(m.dir.Former(path), "", nil); err != nil {
 			return err
 		}
 		m.log.Warn("deleted former data at an operator's command", "in", path)
@@ -138,7 +138,7 @@ func (m *Member) Discard(paths []string) error {
 // readFormer returns as much as can be read of a folder. What cannot be read is left out, which only weakens the proof,
 // or counts as damage to the log if it could hide a write.
 func readFormer(folder storage.Former) (d cluster.FormerDirectory, closeView func()) {
-	v, err := storage.OpenView(folder.Path)
+	v, err := folder.OpenView()
 	if err != nil {
 		d.LoadProgress = func(any) error { return err }
 		d.Entries = func(func(*raft.Log)) error { return err }

@@ -94,7 +94,7 @@ func (j *Joiner) Open(dir *storage.Dir) (*Member, error) {
 	}
 	m := &Member{
 		finder: j.finder, dir: dir, callers: callers, stop: func() {},
-		former: formerData{dir: dir.Path(), log: j.log}, successors: make(chan transport.Identity, 1),
+		former: formerData{dir: dir, log: j.log}, successors: make(chan transport.Identity, 1),
 	}
 	if dir.Identity().HasState {
 		if m.hadState, err = cluster.HasState(dir.Log(), dir.Stable(), dir.Snapshots()); err != nil {

@@ -69,6 +69,8 @@ var families = []family{
 		func(p *snapshot) float64 { return boolValue(p.status.Parked != nil) }),
 	scalar("redoubt_stuck", Gauge, "1 while the node lacks what others have applied, and has not advanced for 5 seconds",
 		func(p *snapshot) float64 { return boolValue(p.status.Stuck != nil) }),
+	scalar("redoubt_data_directory_misplaced", Gauge, "1 if the data directory was swapped, moved or deleted under the running node",
+		func(p *snapshot) float64 { return boolValue(p.status.Misplaced != "") }),
 	scalar("redoubt_old_copy", Gauge, "1 while the node has no vote because its data went back in time, and for an hour if a majority's did",
 		func(p *snapshot) float64 { return boolValue(p.status.OldCopy != "" || p.status.Rollback != "") }),
 	scalar("redoubt_kept_bytes", Gauge, "size of the node's former data that may have writes which the cluster lacks", keptBytes),

@@ -315,7 +315,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{
 			ServerID: s.dir.Identity().ServerID, AwaitsOthers: s.member.AwaitsOthers,
-			Kept: s.member.Kept, Loading: s.warmUp.loading.Load, Indexing: s.indexing,
+			Kept: s.member.Kept, Loading: s.warmUp.loading.Load, Indexing: s.indexing, Misplaced: s.dir.Misplaced,
 		},
 		NotSuccessor: s.dir.Identity().NotSuccessor, SaveNotSuccessor: s.dir.SetNotSuccessor,
 		SaveBook: func(b cluster.BookState) error { return s.dir.SaveBook(b) }, Logger: s.log, RaftLogger: s.logs.raft,

@@ -75,6 +75,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has died twice in one log entry; redoubt cluster status names it"
+      - alert: RedoubtDirectoryMisplaced
+        expr: redoubt_data_directory_misplaced == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "the data directory of {{ $labels.instance }} was swapped, moved or deleted; do not restart it yet"
       - alert: RedoubtOldCopy
         expr: redoubt_old_copy == 1
         for: 1m
