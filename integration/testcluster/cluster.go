@@ -255,7 +255,7 @@ func (c *Cluster) Leader() *Node {
 		for _, n := range c.Up() {
 			info := n.Fields("raft")
 			switch info["raft_state"] {
-			case "removed", "joining":
+			case "removed", "joining", "failed":
 				continue
 			case "leader":
 				serves = info["raft_leader_id"] == n.ID
