@@ -61,9 +61,9 @@ func (f *finder) formerPath() string { return storage.QuarantinePath(f.cfg.Dir) 
 type Member struct {
 	*finder
 	dir      *storage.Dir
-	hadState bool          // the data directory had Raft state when it was opened
-	respAddr string        // this node's client address; set by Check
-	node     *cluster.Node // set by Attach
+	hadState bool   // the data directory had Raft state when it was opened
+	respAddr string // this node's client address; set by Check
+	node     Node   // set by Attach
 
 	successors chan transport.Identity // holds the first member of a later generation that NotePeer has seen
 	// metSuccessor is set by Check if the node goes on although it has met a later generation.
@@ -135,7 +135,7 @@ func (m *Member) NotePeer(peer transport.Identity) {
 
 // Check asks the other nodes whether Raft may start, and reports whether it should bootstrap a cluster. respAddr is
 // this node's client address.
-func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
+func (m *Member) Check(peers Peers, book *cluster.AddressBook, respAddr string) (bootstrap bool, err error) {
 	m.respAddr = respAddr
 	if m.hadState {
 		return false, m.checkSuccessor(peers, book)
@@ -144,7 +144,7 @@ func (m *Member) Check(peers *transport.Transport, book *cluster.AddressBook, re
 }
 
 // Attach supplies the Raft node, which Start, Join and TendFormerData need.
-func (m *Member) Attach(node *cluster.Node) { m.node = node }
+func (m *Member) Attach(node Node) { m.node = node }
 
 // Close stops the goroutines of Start and waits for them. It may be called more than once.
 func (m *Member) Close() {

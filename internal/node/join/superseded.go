@@ -39,7 +39,7 @@ func checkIdentity(dir *storage.Dir) error {
 
 // checkSuccessor finds out, before Raft starts, whether the cluster was recovered while this node was down. Several
 // such nodes could otherwise elect a leader and run the old cluster next to the new one.
-func (m *Member) checkSuccessor(peers *transport.Transport, book *cluster.AddressBook) error {
+func (m *Member) checkSuccessor(peers Peers, book *cluster.AddressBook) error {
 	ctx, cancel := context.WithTimeout(context.Background(), successorProbeTimeout)
 	defer cancel()
 	var asked sync.WaitGroup

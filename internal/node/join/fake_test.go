@@ -1,0 +1,284 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// Like otherAddr, these are never dialed.
+const (
+	ownAddr   = "127.0.0.1:1"
+	thirdAddr = "127.0.0.1:3"
+)
+
+// scene is the node n1 on a real data directory, with a fake Raft node and fake other nodes. A test sets its fields
+// before anything runs, and later only through edit.
+type scene struct {
+	*Member
+	t   *testing.T
+	cfg Config
+	dir *storage.Dir
+	log strings.Builder
+
+	mu     sync.Mutex
+	others otherNodes
+	// admin answers the commands that are not for the status.
+	admin func(op string) (respclient.Value, error)
+	acts  []string // what the node has done, apart from asking for statuses
+
+	voters, size          int
+	leader                string
+	removed, needsPlainID bool
+	status                cluster.NodeStatus
+	readErr, doubt        error
+	machine               *fsm.Machine
+}
+
+// A setup prepares a scene, before the member is opened.
+type setup func(*scene)
+
+func given(setups ...setup) []setup { return setups }
+
+// play runs a test in virtual time, on a scene whose member is open.
+func play(t *testing.T, name string, setups []setup, test func(*scene)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScene(t, setups)
+			testenv.Must(t, s.open())
+			test(s)
+		})
+	})
+}
+
+func newScene(t *testing.T, setups []setup) *scene {
+	s := &scene{t: t, others: otherNodes{}, status: cluster.NodeStatus{ID: "n1"}, machine: fsm.New()}
+	s.admin = func(string) (respclient.Value, error) { return respclient.Value{}, nil }
+	s.cfg = Config{
+		NodeID: "n1", Dir: t.TempDir(), Size: func() int { return s.size }, Ask: s.ask,
+		Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
+	}
+	s.dir = openDir(t, s.cfg.Dir)
+	for _, prepare := range setups {
+		prepare(s)
+	}
+	return s
+}
+
+func (s *scene) open() (err error) {
+	s.Member, err = New(s.cfg).Open(s.dir)
+	if err == nil {
+		s.respAddr = ownAddr
+		s.Attach(fakeNode{s})
+		s.t.Cleanup(s.Close)
+	}
+	return err
+}
+
+// closed closes the data directory, and returns what takes the steps that need that.
+func (s *scene) closed() *Joiner {
+	testenv.Must(s.t, s.dir.Close())
+	return New(s.cfg)
+}
+
+func (s *scene) edit(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+func (s *scene) ask(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if words[1] == "STATUS" {
+		return s.others.ask(ctx, addr, name)
+	}
+	s.acts = append(s.acts, words[2]+" at "+addr[len(addr)-1:])
+	if s.others[addr] == nil {
+		return respclient.Value{}, errors.New("connection refused")
+	}
+	return s.admin(words[2])
+}
+
+// run lets the member's goroutines run for d, after it has checked whether it bootstraps.
+func (s *scene) run(d time.Duration) {
+	if !s.hadState && s.checkBootstrap() {
+		testenv.Must(s.t, s.node.Bootstrap())
+	}
+	s.Start(removedShard("lost"))
+	time.Sleep(d)
+	synctest.Wait()
+	s.Close()
+}
+
+// limit returns a context that ends after d.
+func (s *scene) limit(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(s.t.Context(), d)
+	s.t.Cleanup(cancel)
+	return ctx
+}
+
+func (s *scene) wantActs(want string) {
+	s.t.Helper()
+	if got := strings.Join(s.acts, "; "); got != want {
+		s.t.Errorf("the node has done %q, want %q", got, want)
+	}
+}
+
+func (s *scene) wantLogged(text string, times int) {
+	s.t.Helper()
+	if got := strings.Count(s.log.String(), text); got != times {
+		s.t.Errorf("%q is logged %d times, want %d:\n%s", text, got, times, &s.log)
+	}
+}
+
+// fakeNode is the scene as a Node.
+type fakeNode struct{ s *scene }
+
+func read[T any](n fakeNode, field *T) T {
+	n.s.mu.Lock()
+	defer n.s.mu.Unlock()
+	return *field
+}
+
+func (n fakeNode) act(text string) { n.s.edit(func() { n.s.acts = append(n.s.acts, text) }) }
+
+func (n fakeNode) Self() fsm.Member                          { return fsm.Member{ID: "n1"} }
+func (n fakeNode) Status() cluster.NodeStatus                { return read(n, &n.s.status) }
+func (n fakeNode) Suffrage() (voters, nonVoters int)         { return read(n, &n.s.voters), 0 }
+func (n fakeNode) Leader() (id, respAddr string)             { return read(n, &n.s.leader), "" }
+func (n fakeNode) Removed() bool                             { return read(n, &n.s.removed) }
+func (n fakeNode) NeedsPlainID() bool                        { return read(n, &n.s.needsPlainID) }
+func (n fakeNode) Machine() *fsm.Machine                     { return n.s.machine }
+func (n fakeNode) SetDiscovered([]string)                    {}
+func (n fakeNode) AnnounceTo(addr string)                    { n.act("announce to " + addr) }
+func (n fakeNode) ConfirmFollowerRead(context.Context) error { return read(n, &n.s.readErr) }
+
+func (n fakeNode) Bootstrap() error {
+	n.act("bootstrap")
+	n.s.edit(func() { n.s.voters = 1 })
+	return nil
+}
+
+func (n fakeNode) CheckHeld(_ context.Context, d cluster.FormerDirectory) error {
+	n.act(fmt.Sprintf("check term %d", d.Term))
+	return read(n, &n.s.doubt)
+}
+
+func configured(change func(*Config)) setup { return func(s *scene) { change(&s.cfg) } }
+func joins(addrs ...string) setup           { return func(s *scene) { s.cfg.Addrs = addrs } }
+func expects(nodes int) setup               { return func(s *scene) { s.cfg.Expect = nodes } }
+func sized(nodes int) setup                 { return func(s *scene) { s.size = nodes } }
+func bootstraps(s *scene)                   { s.cfg.Bootstrap = true }
+func rejoins(s *scene)                      { s.cfg.Rejoin = true }
+
+// answers puts a node at an address, and names that in join.
+func answers(addr string, st *cluster.ClusterStatus) setup {
+	return func(s *scene) {
+		s.others[addr] = st
+		s.cfg.Addrs = append(s.cfg.Addrs, addr)
+	}
+}
+
+// silent names an address in join at which nothing answers.
+func silent(addr string) setup { return answers(addr, nil) }
+
+// inBook puts a node at an address that only the address book has.
+func inBook(id, addr string, st *cluster.ClusterStatus) setup {
+	return func(s *scene) {
+		s.others[addr] = st
+		book := s.book()
+		book.Set("n1", "own")
+		book.SyncWithLog("n1", []fsm.Member{
+			{ID: "n1", RaftAddr: "own", RespAddr: ownAddr}, {ID: id, RaftAddr: "peer of " + id, RespAddr: addr},
+			{ID: "witness", RaftAddr: "peer of the witness"},
+		}, 1)
+		testenv.Must(s.t, s.dir.SaveBook(book.State()))
+	}
+}
+
+func (s *scene) book() *cluster.AddressBook {
+	var saved cluster.BookState
+	testenv.Must(s.t, s.dir.LoadBook(&saved))
+	book := cluster.NewAddressBook()
+	book.Load("n1", saved)
+	return book
+}
+
+// memberOf gives the node the state of a member of cluster "ours", which has so many voters.
+func memberOf(voters int, entries ...*raft.Log) setup {
+	return func(s *scene) {
+		s.voters = voters
+		s.status.ClusterID = "ours"
+		testenv.Must(s.t, s.dir.SetClusterID("ours"))
+		testenv.Must(s.t, s.dir.Stable().SetUint64([]byte("CurrentTerm"), 2))
+		for i, e := range entries {
+			stored := *e
+			stored.Index = uint64(i + 1)
+			stored.Term = 2
+			testenv.Must(s.t, s.dir.Log().StoreLog(&stored))
+		}
+	}
+}
+
+// startedOver turns the node's data into former data.
+func startedOver(s *scene) {
+	testenv.Must(s.t, s.closed().StartOver())
+	s.voters = 0
+	s.dir = openDir(s.t, s.cfg.Dir)
+}
+
+// damage flips a bit at the end of a file of the data directory.
+func damage(t *testing.T, path ...string) {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(path...))
+	testenv.Must(t, err)
+	data[len(data)-1] ^= 1
+	testenv.WriteFile(t, filepath.Join(path...), data)
+}
+
+// with returns a status that has further members.
+func with(st *cluster.ClusterStatus, members ...cluster.MemberStatus) *cluster.ClusterStatus {
+	changed := *st
+	changed.Members = append(slices.Clone(st.Members), members...)
+	return &changed
+}
+
+// leaderless returns the status of a node that knows no leader.
+func leaderless(node, clusterID string) *cluster.ClusterStatus {
+	members := []cluster.MemberStatus{{ID: node, State: "follower", Voter: true, RaftAddr: "peer of " + node}}
+	return &cluster.ClusterStatus{NodeID: node, ClusterID: clusterID, Members: members}
+}
+
+// The ways in which a cluster may list n1.
+var (
+	lostSelf    = cluster.MemberStatus{ID: "n1", State: cluster.StateUnreachable, Voter: true}
+	runningSelf = cluster.MemberStatus{ID: "n1", State: "follower", Voter: true}
+)
+
+// answerFirst delays the answers from all other addresses.
+func (s *scene) answerFirst(first string) {
+	s.finder.cfg.Ask = func(ctx context.Context, addr, name string, words ...string) (respclient.Value, error) {
+		if addr != first {
+			time.Sleep(time.Millisecond)
+		}
+		return s.ask(ctx, addr, name, words...)
+	}
+}
