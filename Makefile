@@ -185,7 +185,7 @@ sim-nodes: ## whole nodes and their operator: SIM_PERCENT of all kills and pairs
 	bin/sim-nodes.test -test.timeout $(SIM_LIMIT) -test.run '^Test(SingleMoves|PairsOfMoves|Sequences)$$'
 
 # The packages whose decisions keep writes safe. For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld
-MUTATED ?= $(addprefix ./cluster/internal/,former membership election rollback readindex)
+MUTATED ?= $(addprefix ./cluster/internal/,former membership election rollback readindex) ./internal/node/join
 .PHONY: mutate
 mutate: ## one-line faults in the MUTATED packages, each of which their short tests must notice
 	$(GO) run ./internal/testkit/mutate -run '$(RUN)' $(MUTATED)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSurvivorsAreFound(t *testing.T) {
-	testenv.FullOnly(t, "it links a test binary, and make mutate is no part of make test")
+	testenv.FullOnly(t, "TestSurvivorNeedsAReason")
 	var out strings.Builder
 	err := check(&out, "./testdata/example", regexp.MustCompile(""))
 	const want = `example.go:9: survived: held: last <= end => right+1
