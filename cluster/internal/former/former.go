@@ -92,9 +92,9 @@ func CheckHeld(d Directory, c Cluster) error {
 	return errors.Join(fmt.Errorf("it may have acknowledged writes after entry %d that the cluster lacks", end), damage)
 }
 
-// neverAcknowledgedAfter reports whether the directory's entries after end, which the cluster lacks, are the uncommitted
-// tail that Raft overwrites after any change of leader. Each condition rules out a way in which they could have been
-// committed all the same.
+// neverAcknowledgedAfter reports whether the directory's entries after end, which the cluster lacks, are the
+// uncommitted tail that Raft overwrites after any change of leader. Each condition rules out a way in which they could
+// have been committed all the same.
 func neverAcknowledgedAfter(end uint64, d Directory, c Cluster) bool {
 	// A recovery goes on from a survivor's log, which may lack committed entries. It gives the cluster a new id.
 	sameGeneration := d.ClusterID == c.ID
@@ -149,17 +149,11 @@ func endOfTerm(marks []rollback.Mark, term uint64) (index uint64) {
 	return index
 }
 
-// bookkeeping are the kinds of entries that a cluster logs by itself, and that no client waits for.
-var bookkeeping = []fsm.EntryKind{
-	fsm.EntryInit, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryForget, fsm.EntryLevel, fsm.EntryTick, fsm.EntryCompare,
-	fsm.EntryBudget, fsm.EntryExpire, fsm.EntryRecover, fsm.EntryFeeds,
-}
-
 // MayWrite reports whether an entry may hold something that was acknowledged to a client. An unknown one may.
 func MayWrite(e *raft.Log) bool {
 	if e.Type != raft.LogCommand {
 		return false
 	}
 	h, _, err := fsm.DecodeEntry(e.Data)
-	return err != nil || !slices.Contains(bookkeeping, h.Kind)
+	return err != nil || !h.Kind.IsBookkeeping()
 }
