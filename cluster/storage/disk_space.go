@@ -72,7 +72,7 @@ func diskBytes(dir dirfd.Path) (int64, error) {
 	for _, e := range entries {
 		info, err := dir.Join(e.Name()).Lstat()
 		n += info.DiskBytes
-		isFormer := e.Name() == quarantineName || isKept(e.Name())
+		isFormer := e.Name() == formerName || isKept(e.Name())
 		if err == nil && info.IsDir && !isFormer && e.Name() != "lost+found" { // Only root may read lost+found.
 			var below int64
 			below, err = diskBytes(dir.Join(e.Name()))

@@ -76,7 +76,7 @@ func TestStaysInTheDirectoryThatItOpened(t *testing.T) {
 	for _, kind := range kinds {
 		runInBubble(t, kind, func(t *testing.T) {
 			d, path := openUsed(t, kind)
-			testenv.Must(t, os.Mkdir(filepath.Join(path, quarantineName), 0o700))
+			testenv.Must(t, os.Mkdir(filepath.Join(path, formerName), 0o700))
 			testenv.Must(t, d.WriteCache("old", func(io.Writer) error { return nil }))
 			newcomer := copyTree(t, path)
 			testenv.Must(t, errors.Join(os.Rename(path, path+".hidden"), os.Rename(newcomer, path)))

@@ -107,7 +107,7 @@ func checkForeign(dir dirfd.Path, others []string) error {
 		switch name := e.Name(); name {
 		case identityName:
 			return nil
-		case lockName, quarantineName, "lost+found":
+		case lockName, formerName, "lost+found":
 		default:
 			if !strings.HasPrefix(name, identityName+tmpSuffix) && !isKept(name) && !isOther(dir.String(), name, others) {
 				foreign = name

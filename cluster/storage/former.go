@@ -12,13 +12,14 @@ import (
 )
 
 // A node that starts over moves its files into a folder of its data directory, which is only a rename. The folder's
-// name says what is to become of them. Older builds leave everything with keptPrefix alone.
+// name says what is to become of these former data. Older builds leave everything with keptPrefix alone. The exported
+// functions call the folder a quarantine, and keep their names for the programs that use them.
 const (
-	// quarantineName waits for the proof that the cluster holds its writes.
-	quarantineName = "before-rejoin"
+	// formerName waits for the proof that the cluster holds its writes.
+	formerName = "before-rejoin"
 	// keptPrefix and an instance name a folder for which there was no proof. Only an operator deletes it.
 	keptPrefix = "lost-writes-"
-	// uncheckedPrefix and a number name a further quarantine, of a node that had to start over again.
+	// uncheckedPrefix and a number name further former data, of a node that had to start over again.
 	uncheckedPrefix = keptPrefix + "unchecked-"
 	// deletingName is a folder whose deletion has begun.
 	deletingName = keptPrefix + "deleting"
@@ -28,7 +29,7 @@ const (
 
 func isKept(name string) bool { return strings.HasPrefix(name, keptPrefix) }
 
-// Quarantine moves the contents of an unused data directory into quarantine, so that it opens as a new one. The files
+// Quarantine turns the contents of an unused data directory into former data, so that it opens as a new one. The files
 // in others (Options.IgnoredFiles) stay. It deletes nothing. The identity moves last, so its location shows whether an
 // interrupted call had finished.
 func Quarantine(path string, others ...string) (err error) {
@@ -43,11 +44,11 @@ func Quarantine(path string, others ...string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	quarantine := nextQuarantine(dir)
-	if err := quarantine.EnsureDir(); err != nil {
+	former := nextFormerFolder(dir)
+	if err := former.EnsureDir(); err != nil {
 		return err
 	}
-	move := func(name string) error { return dir.Join(name).Rename(quarantine.Join(name)) }
+	move := func(name string) error { return dir.Join(name).Rename(former.Join(name)) }
 	entries, err := dir.ReadDir()
 	if err != nil {
 		return err
@@ -57,25 +58,25 @@ func Quarantine(path string, others ...string) (err error) {
 			continue
 		}
 		switch e.Name() {
-		case lockName, quarantineName, identityName, "lost+found":
+		case lockName, formerName, identityName, "lost+found":
 		default:
 			if err := move(e.Name()); err != nil {
 				return fmt.Errorf("set aside: %w", err)
 			}
 		}
 	}
-	if err := errors.Join(syncPath(quarantine), syncPath(dir)); err != nil {
+	if err := errors.Join(syncPath(former), syncPath(dir)); err != nil {
 		return err
 	}
 	if err := move(identityName); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("set aside: %w", err)
 	}
-	return errors.Join(syncPath(quarantine), syncPath(dir))
+	return errors.Join(syncPath(former), syncPath(dir))
 }
 
-// nextQuarantine returns the first folder for a quarantine that does not hold a complete one.
-func nextQuarantine(dir dirfd.Path) dirfd.Path {
-	folder := dir.Join(quarantineName)
+// nextFormerFolder returns the first folder for former data that a call of Quarantine has not completed.
+func nextFormerFolder(dir dirfd.Path) dirfd.Path {
+	folder := dir.Join(formerName)
 	for n := 2; folder.Join(identityName).Exists(); n++ {
 		folder = dir.Join(fmt.Sprint(uncheckedPrefix, n))
 	}
@@ -85,26 +86,26 @@ func nextQuarantine(dir dirfd.Path) dirfd.Path {
 // QuarantineInterrupted reports whether a call of Quarantine has moved the log away, and not yet the identity.
 func QuarantineInterrupted(path string) bool {
 	dir := dirfd.ByName(path)
-	return nextQuarantine(dir).Join(logName).Exists() && !dir.Join(logName).Exists() && dir.Join(identityName).Exists()
+	return nextFormerFolder(dir).Join(logName).Exists() && !dir.Join(logName).Exists() && dir.Join(identityName).Exists()
 }
 
-// QuarantinePath returns the path of the quarantine, or "" if there is none.
+// QuarantinePath returns the path of the former data that wait for their proof, or "" if there are none.
 func QuarantinePath(path string) string {
-	if quarantine := filepath.Join(path, quarantineName); dirfd.ByName(quarantine).Exists() {
-		return quarantine
+	if former := filepath.Join(path, formerName); dirfd.ByName(former).Exists() {
+		return former
 	}
 	return ""
 }
 
-// RemoveQuarantine deletes the quarantine.
+// RemoveQuarantine deletes the former data that wait for their proof.
 func RemoveQuarantine(path string) error {
-	return Former{Path: filepath.Join(path, quarantineName)}.Delete()
+	return Former{Path: filepath.Join(path, formerName)}.Delete()
 }
 
-// KeepQuarantine ends the quarantine without deleting its files, and returns their new path. instance is that of the
-// quarantined identity.
+// KeepQuarantine leaves those former data to the operator, and returns their new path. instance is that of their
+// identity.
 func KeepQuarantine(path, instance string) (string, error) {
-	kept, err := Former{Path: filepath.Join(path, quarantineName)}.Keep(instance, "")
+	kept, err := Former{Path: filepath.Join(path, formerName)}.Keep(instance, "")
 	return kept.Path, err
 }
 
@@ -139,7 +140,7 @@ func listFormer(dir dirfd.Path, in *Dir) (all []Former, err error) {
 		switch folder := dir.Join(e.Name()); {
 		case e.Name() == deletingName:
 			err = cmp.Or(err, folder.RemoveAll())
-		case e.IsDir() && (e.Name() == quarantineName || isKept(e.Name())):
+		case e.IsDir() && (e.Name() == formerName || isKept(e.Name())):
 			all = append(all, Former{folder.String(), in})
 		}
 	}

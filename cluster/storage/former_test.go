@@ -69,11 +69,11 @@ func TestInterruptedQuarantine(t *testing.T) {
 	d := mustOpen(t, o)
 	fill(t, d, 1, 20, 3)
 	mustClose(t, d)
-	testenv.Must(t, os.Mkdir(filepath.Join(o.Path, quarantineName), 0o700))
+	testenv.Must(t, os.Mkdir(filepath.Join(o.Path, formerName), 0o700))
 	if QuarantineInterrupted(o.Path) {
 		t.Error("nothing has moved yet")
 	}
-	testenv.Must(t, os.Rename(filepath.Join(o.Path, logName), filepath.Join(o.Path, quarantineName, logName)))
+	testenv.Must(t, os.Rename(filepath.Join(o.Path, logName), filepath.Join(o.Path, formerName, logName)))
 	if !QuarantineInterrupted(o.Path) {
 		t.Error("the log has moved")
 	}
