@@ -19,6 +19,7 @@ var diskKinds = []*Kind{
 	{Name: "fsync-delay", needs: needsStrace, inject: syncFault(oneOf(theLeader, anyOne, all), syncDelay)},
 	{Name: "slow-leader-disk", needs: needsStrace, inject: slowLeaderDisk},
 	{Name: "fsync-hang", MayStopNodes: true, Duration: hangLasts, needs: needsStrace, inject: syncFault(leaderMostly, syncHang)},
+	{Name: "late-volume", Alone: true, inject: lateVolume(oneOf(anyOne, theLeader, aMajority, all))},
 	{Name: "power-cut", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(oneOf(anyOne, theLeader, aMajority, all))},
 	{Name: "power-cut-all", MayStopNodes: true, needs: needsPowerCut, inject: powerCut(all)},
 }
