@@ -153,7 +153,7 @@ func (w *world) replaceVolume(m *machine, with *volume) {
 // serviceLimit is how long a cluster may take to serve again, or to repair itself.
 const serviceLimit = 90 * time.Second
 
-// finish ends the faults, and checks the outcome. If the cluster is not healthy, the operator follows the manual.
+// finish ends the faults, and checks the outcome. If a majority is lost, the operator first recovers it.
 func (w *world) finish(mustHeal bool) {
 	w.board.isolate()
 	healthy := w.settle()
@@ -169,11 +169,6 @@ func (w *world) finish(mustHeal bool) {
 		w.restoreService(s)
 	}
 	w.checkOutcome()
-	if !healthy && !w.healthy() {
-		w.repairAll()
-		w.checkOutcome()
-	}
-	w.challengeOnce()
 }
 
 // restoreService requires that a shard serves by itself if a majority is intact, and else recovers it.
@@ -184,15 +179,28 @@ func (w *world) restoreService(s *shard) {
 	if owed && !w.await(serviceLimit, serves) {
 		w.violatef("no service: a majority of %v is intact, but nobody leads", slices.Sorted(maps.Keys(s.voters)))
 	}
-	if !w.await(settleLimit, func() bool { return w.someoneLeads(s) }) {
+	if !w.await(2*restartDelay, func() bool { return w.someoneLeads(s) }) && w.hasData(s) {
 		w.recoverQuorum(s)
 		w.settle()
 	}
 }
 
+// hasData reports whether a machine of the shard that is on has been in a cluster with its volume.
+func (w *world) hasData(s *shard) (has bool) {
+	on := w.machinesOn(s)
+	w.stopTheWorld(func() {
+		has = slices.ContainsFunc(on, func(m *machine) bool { return m.volume.identity().HasState })
+	})
+	return has
+}
+
 // repairAll requires that the manual's steps make a cluster healthy of which any member is left. Those for shards, which
 // may have to be given up, are not taken.
 func (w *world) repairAll() {
+	if w.healthy() {
+		return
+	}
+	defer w.checkOutcome()
 	for _, s := range w.shards {
 		w.repair(s)
 	}

@@ -60,12 +60,15 @@ func (w *world) recoverQuorum(s *shard) {
 		w.recoverStopped(s)
 		return
 	}
-	w.backUp(survivors[0])
+	_, _ = w.backUp(survivors[0]) // One that was restarted makes none.
+	uncalled := w.stopUncalled(s)
+	defer w.start(uncalled...)
 	w.pause()
 	var err error
 	for range 4 { // "If the command is interrupted, run it again."
 		if err = w.recoverBeside(survivors[0]); err == nil || w.someoneLeads(s) {
 			w.pause()
+			w.rejoinAt(survivors[0], uncalled)
 			w.rejoinOthers(survivors[0])
 			return
 		}
@@ -73,6 +76,17 @@ func (w *world) recoverQuorum(s *shard) {
 	}
 	w.violatef("no recovery: nobody leads, and recover --addr at %s says: %v", survivors[0], err)
 	w.recoverStopped(s)
+}
+
+// stopUncalled stops the empty nodes whose status does not say that they begin no cluster, and returns their machines.
+func (w *world) stopUncalled(s *shard) (stopped []*machine) {
+	for _, m := range w.machinesOn(s) {
+		if st, err := w.admin(m).Status(w.ctx, m.respAddr()); err == nil && len(st.Members) == 0 && st.CalledBy == "" {
+			w.stop(m)
+			stopped = append(stopped, m)
+		}
+	}
+	return stopped
 }
 
 // recoverBeside runs "redoubt cluster recover --addr" at a survivor, with its zone if only standbys run.
@@ -97,9 +111,9 @@ func (w *world) votes(m *machine) bool {
 	return n != nil && n.Voters()[n.ID()]
 }
 
-// recoverStopped follows "If the survivor is stopped". Nodes that run empty stay.
+// recoverStopped follows "If the survivor is stopped". Empty nodes that have been called stay.
 func (w *world) recoverStopped(s *shard) {
-	var stopped []*machine
+	stopped := w.stopUncalled(s)
 	for _, m := range w.machinesOn(s) {
 		if n := w.nodeOf(m); n == nil || n.Status().ClusterID != "" {
 			w.stop(m)

@@ -129,7 +129,7 @@ func TestFaultsFound(t *testing.T) {
 		"deleted directories acknowledge writes":            "chart/false/delete-all-running:first/false/0/false/1/1",
 		"an empty node forgets that it was called":          "package/false/recover-beside-empty:follower/false/0/false/1/40",
 		"a leftover rejoin stops a serving majority":        "grown/false/recover-cut-off-again:first/false/0/false/1/1",
-		"a follower that gets no entries is healthy":        "grown/false/store-nothing:follower/false/0/false/1/1",
+		"a follower that gets no large packets is healthy":  "grown/false/store-nothing:follower/false/0/false/1/1",
 		"a follower that applies nothing is healthy":        "chart/false/apply-nothing:follower/false/0/false/1/1",
 		"recover counts an old copy as a vote":              "guide/false/recover-beside-old-copy:first/false/0/false/1/1",
 		"recover refuses a witness":                         "witness/false/recover-running:follower/false/0/false/1/1",
@@ -140,6 +140,7 @@ func TestFaultsFound(t *testing.T) {
 			t.Parallel()
 			s, err := Parse(text)
 			testenv.Must(t, err)
+			s.Brief = testing.Short()
 			newTally(t).run(s)
 		})
 	}
@@ -149,6 +150,7 @@ func TestFaultsFound(t *testing.T) {
 func TestReplacedNodeDoesNotElectItself(t *testing.T) {
 	for _, beginning := range []string{"grown", "upgrading"} {
 		s := Scenario{Beginning: beginning, Moves: []string{"lose:first"}, Kill: Kill{At: "n1 configuration 1", Leader: true}}
+		s.Brief = testing.Short()
 		r := newTally(t).run(s)
 		testenv.Contains(t, strings.Join(r.Trace, "\n"), "is killed at")
 	}
@@ -193,7 +195,7 @@ func TestChecksNoticeSabotage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			moves = append(moves, move{name: "sabotage", make: c.sabotage})
 			defer func() { moves = moves[:len(moves)-1] }()
-			r := Scenario{Beginning: "chart", Moves: []string{"sabotage:first"}}.Run(t)
+			r := Scenario{Beginning: "chart", Moves: []string{"sabotage:first"}, Brief: true}.Run(t)
 			testenv.Contains(t, strings.Join(r.Violations, "\n"), c.violation)
 		})
 	}

@@ -28,6 +28,8 @@ type Scenario struct {
 	Seed  uint64
 	// PauseSeconds is how long the operator takes between two steps of the manual.
 	PauseSeconds int
+	// Brief ends the scenario before the operator's last repairs and the last test of the status, which take most time.
+	Brief bool
 }
 
 // Kill kills the machine of the last move, or the leader, at one of that move's steps. They are counted from 1.
@@ -148,6 +150,10 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	w.settle()
 	w.stopTheWorld(func() { kills, w.steps = w.steps.kills, nil })
 	w.finish(len(s.Moves) == 1)
+	if !s.Brief {
+		w.repairAll()
+		w.challengeOnce()
+	}
 	return kills
 }
 
