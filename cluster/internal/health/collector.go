@@ -205,6 +205,9 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 		State:             api.StateUnreachable,
 		LastContactMillis: -1,
 	}
+	if serverID, ok := c.cfg.Raft.ServerID(id); ok {
+		m.ServerID = string(serverID)
+	}
 	if mem, ok := c.cfg.State.Member(id); ok {
 		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version
 		m.Witness, m.Level, m.Zone = mem.Witness, uint32(mem.Level), mem.Zone

@@ -216,6 +216,12 @@ func canVote(self cluster.MemberStatus, voter bool) bool {
 	return self.CanVote()
 }
 
+// isOtherDirectory reports whether a node that answers under a member's name runs on a directory that the member has
+// replaced. Nobody asks it for a vote, so the member counts as silent.
+func isOtherDirectory(self cluster.MemberStatus, serverID string) bool {
+	return self.ServerID != "" && serverID != "" && self.ServerID != serverID
+}
+
 func own(st *cluster.ClusterStatus) cluster.MemberStatus {
 	m, _ := st.Member(st.NodeID)
 	return m
@@ -332,6 +338,9 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 		return member, nil
 	}
 	self := own(view)
+	if isOtherDirectory(self, m.ServerID) {
+		return member, nil
+	}
 	if self.Log == nil {
 		return member, errOlder(m.ID)
 	}

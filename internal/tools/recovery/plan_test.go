@@ -92,6 +92,30 @@ func TestDecideWithoutZone(t *testing.T) {
 	}
 }
 
+// n2 was replaced while its volume was missing, and now runs on that volume again.
+func TestReplacedDirectoryHasNoVote(t *testing.T) {
+	view := func(asked, n2ServerID string, index uint64) *cluster.ClusterStatus {
+		st := &cluster.ClusterStatus{NodeID: asked, ClusterID: "c", Quorum: 2}
+		for id, serverID := range map[string]string{"n1": "n1#a", "n2": n2ServerID} {
+			m := cluster.MemberStatus{ID: id, ServerID: serverID, Voter: true, State: cluster.StateUnreachable, LastContactMillis: -1}
+			if id == asked {
+				m.State = "follower"
+				m.Level = uint32(fsm.LevelServerIDs)
+				m.Log = &cluster.LogEnd{Term: 2, Index: index}
+			}
+			st.Members = append(st.Members, m)
+		}
+		return st
+	}
+	for serverID, want := range map[string]string{"n2#new": "a majority", "n2#old": "survivor n1<nil>", "": "a majority"} {
+		p := new(Plan)
+		err := p.decide(views{"n1": view("n1", "n2#new", 20), "n2": view("n2", serverID, 10)}, "")
+		if got := fmt.Sprintf("survivor %s%v", p.Survivor, err); !strings.Contains(got, want) {
+			t.Errorf("n2 answers as %q: %s", serverID, got)
+		}
+	}
+}
+
 func TestOverlap(t *testing.T) {
 	end := &cluster.LogEnd{Committed: 10, Index: 15}
 	for _, c := range []struct {

@@ -58,6 +58,7 @@ type lostMember struct {
 	RespAddr string `json:"resp_addr"`
 	Now      string `json:"now"`
 
+	serverID             string
 	raftAddrs, respAddrs []string // addresses to probe
 }
 
@@ -165,7 +166,7 @@ func (s *Survivor) setMembers(c raft.Configuration, clients map[string]string) {
 		}
 		known := s.book.Nodes[id]
 		s.Members = append(s.Members, lostMember{
-			ID: id, Voter: server.Suffrage == raft.Voter,
+			ID: id, Voter: server.Suffrage == raft.Voter, serverID: string(server.ID),
 			RaftAddr: cmp.Or(known.Addr, string(server.Address)), RespAddr: cmp.Or(clients[id], known.Resp),
 			raftAddrs: []string{known.Addr, string(server.Address)}, respAddrs: []string{clients[id], known.Resp},
 		})
