@@ -85,8 +85,10 @@ func (w *world) rewind(m *machine, choose copyChoice, flagged bool) {
 // noteRewoundLocked records what may follow from the old copy that a machine has been given.
 func (w *world) noteRewoundLocked(m *machine) {
 	v := m.volume
+	namesOthers := m.settings["join"] != "" || m.settings["cluster-size"] == "3"
+	warned := v.flagged && namesOthers
 	switch {
-	case !v.flagged && v.isSoleVoter():
+	case !warned && v.isSoleVoter():
 		w.excuseLocked(m.shard, soleVoterPutBack, w.keysOfAllCopiesLocked(m.shard))
 	case !w.majorityIntactLocked(m.shard, false):
 		w.excuseLocked(m.shard, majorityPutBack, w.keysOfAllCopiesLocked(m.shard))

@@ -132,6 +132,7 @@ func TestFaultsFound(t *testing.T) {
 		"a follower that gets no large packets is healthy":  "grown/false/store-nothing:follower/false/0/false/1/1",
 		"a follower that applies nothing is healthy":        "chart/false/apply-nothing:follower/false/0/false/1/1",
 		"recover counts an old copy as a vote":              "guide/false/recover-beside-old-copy:first/false/0/false/1/1",
+		"recover counts replaced directories as votes":      "package/false/miss-two:follower/false/0/false/1/1",
 		"recover refuses a witness":                         "witness/false/recover-running:follower/false/0/false/1/1",
 		"a damaged snapshot keeps a new node from its data": "grown/true/damage-needed-snapshot:first/false/0/false/1/1",
 		"a damaged entry keeps a new node from its data":    "grown/false/damage-needed-entry:first/false/0/false/1/1",

@@ -52,6 +52,10 @@ func Parse(text string) (s Scenario, err error) {
 	_, err = fmt.Sscan(strings.ReplaceAll(text, "/", " "),
 		&s.Beginning, &s.Snapshot, &names, &s.Hasty, &s.Kill.Step, &s.Kill.Leader, &s.Seed, &s.PauseSeconds)
 	s.Moves = strings.Split(names, ",")
+	i := slices.IndexFunc(beginnings, func(b beginning) bool { return b.name == s.Beginning })
+	if err == nil && i < 0 {
+		err = fmt.Errorf("there is no beginning %q", s.Beginning)
+	}
 	return s, err
 }
 
