@@ -67,7 +67,8 @@ type NodeStatus struct {
 	// Loading is set while a follower has not caught up since its start, gets a snapshot or is stuck. Older nodes omit
 	// it.
 	Loading bool `json:"loading,omitempty"`
-	// Stuck is nil unless the node is. Without TellsStuck the node cannot judge that. Older nodes omit both, and Witness.
+	// Stuck is nil unless the node is. Without TellsStuck the node cannot judge that. Older nodes omit both, and
+	// Witness.
 	Stuck      *Stuck `json:"stuck,omitempty"`
 	TellsStuck bool   `json:"tells_stuck,omitempty"`
 	Witness    bool   `json:"witness,omitempty"`

@@ -118,8 +118,8 @@ func (w *Watcher) Stall() Stall {
 	return Stall{For: time.Since(w.own.since), Cause: w.cause, OthersServe: w.othersServe}
 }
 
-// Informed reports whether Stall can be trusted. A link that loses a leader's entries may lose the answers to this node's
-// questions too, and only the others can then tell that it is stuck.
+// Informed reports whether Stall can be trusted. A link that loses a leader's entries may lose the answers to this
+// node's questions too, and only the others can then tell that it is stuck.
 func (w *Watcher) Informed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -194,8 +194,8 @@ func (w *world) hasData(s *shard) (has bool) {
 	return has
 }
 
-// repairAll requires that the manual's steps make a cluster healthy of which any member is left. Those for shards, which
-// may have to be given up, are not taken.
+// repairAll requires that the manual's steps make a cluster healthy of which any member is left. Those for shards,
+// which may have to be given up, are not taken.
 func (w *world) repairAll() {
 	if w.healthy() {
 		return

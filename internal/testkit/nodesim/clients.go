@@ -45,8 +45,8 @@ func (w *world) runClient(m *machine) {
 	}
 }
 
-// runFollowerClient uses a machine whenever its node does not lead. The node forwards the writes or refuses them, as its
-// settings say, and its reads must be linearizable.
+// runFollowerClient uses a machine whenever its node does not lead. The node forwards the writes or refuses them, as
+// its settings say, and its reads must be linearizable.
 func (w *world) runFollowerClient(m *machine) {
 	for tick.Wait(w.ctx, followerPeriod) {
 		if n := w.nodeOf(m); n != nil && !n.Leading() && w.newestWrite(m.shard) != nil {
@@ -195,8 +195,8 @@ func (w *world) readCluster() (served keySet, serves bool) {
 	return served, serves
 }
 
-// readShard adds the keys that a shard serves, and reports whether it does. Each must have been written once, by a write
-// that was not refused.
+// readShard adds the keys that a shard serves, and reports whether it does. Each must have been written once, by a
+// write that was not refused.
 func (w *world) readShard(s *shard, served keySet) bool {
 	lead := w.leader(s)
 	if lead == nil {

@@ -55,8 +55,8 @@ func (w *world) faultsOf(s *shard) (overdue []*fault, young bool) {
 	return overdue, young
 }
 
-// endure lets a shard's faults last until they must have been noticed, and takes the status at its word. It returns when
-// the operator has had time to look.
+// endure lets a shard's faults last until they must have been noticed, and takes the status at its word. It returns
+// when the operator has had time to look.
 func (w *world) endure(s *shard) {
 	for _, young := w.faultsOf(s); young; _, young = w.faultsOf(s) {
 		time.Sleep(time.Second)
@@ -196,8 +196,8 @@ func (w *world) challenge(s *shard, victims []*machine) {
 	w.settle()
 }
 
-// claimsTolerance reports whether a shard passes "redoubt cluster check" and says that a voter may fail. It is not asked
-// about faults that it has had no time to notice.
+// claimsTolerance reports whether a shard passes "redoubt cluster check" and says that a voter may fail. It is not
+// asked about faults that it has had no time to notice.
 func (w *world) claimsTolerance(s *shard) bool {
 	_, young := w.faultsOf(s)
 	w.mu.Lock()

@@ -171,7 +171,8 @@ func (w *world) allowCatchingUp(s *shard) {
 	s.catchesUpBy = time.Now().Add(noticeStuck)
 }
 
-// storeNothing lets a follower hear the leader's heartbeats but not its entries, as a link does that drops large packets.
+// storeNothing lets a follower hear the leader's heartbeats but not its entries, as a link does that drops large
+// packets.
 func (w *world) storeNothing(m *machine) {
 	lead := w.leader(m.shard)
 	if lead == nil || lead == m {

@@ -50,8 +50,8 @@ func (b *switchboard) isolate(machines ...*machine) {
 	b.breakLossyLocked()
 }
 
-// dropLargeWrites makes the links to a machine swallow what exceeds one packet, and with it the rest of that connection's
-// stream. Nil ends that.
+// dropLargeWrites makes the links to a machine swallow what exceeds one packet, and with it the rest of that
+// connection's stream. Nil ends that.
 func (b *switchboard) dropLargeWrites(m *machine) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

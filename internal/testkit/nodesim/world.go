@@ -57,7 +57,8 @@ type shard struct {
 	// newest is the acknowledged write of the latest leader, and voters has that leader's instance of each voter.
 	newest *write
 	voters map[string]string
-	// held has the keys that were seen on its volumes. In a cluster of shards, other shards may have taken their writes.
+	// held has the keys that were seen on its volumes. In a cluster of shards, other shards may have taken their
+	// writes.
 	held keySet
 	// excuse is nil unless the shard is beyond help, and excusedUntil is when that last ended.
 	excuse       *excuse
