@@ -65,6 +65,9 @@ type Proposal struct {
 	ForwardAfterTransfer bool
 	// Since is when the proposal was submitted.
 	Since time.Time
+	// Timeout, if not 0, replaces the node's write timeout. The submitter then also decides about further attempts: the
+	// node refuses the proposal where it would otherwise send it to the next leader.
+	Timeout time.Duration
 	// Forwarded is set if the proposal was forwarded, whatever the outcome.
 	Forwarded bool
 	// Sender identifies the follower that forwarded the proposal, if any. Such a proposal gets an entry of its own.
@@ -114,6 +117,7 @@ func (p *Proposal) Reset() {
 	p.Reads.Calls, p.Reads.Postponed = p.Reads.Calls[:0], nil
 	p.MayBlock, p.Waiter, p.Forward, p.ForwardAfterTransfer, p.Forwarded, p.Since = false, 0, false, false, false, time.Time{}
 	p.Asks = false
+	p.Timeout = 0
 	p.Unblock.Store(0)
 	p.Served.Store(false)
 }
