@@ -8,7 +8,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/generic"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
-	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/script"
@@ -20,7 +19,6 @@ func init() {
 	}
 	engine.AddCommands(generic.Commands, script.Commands)
 	engine.AddContainers(slices.Concat(generic.Containers, script.Containers))
-	feed.Extend()
 	for level, names := range commandLevels {
 		for _, name := range unicode15.Fields(names) {
 			if spec := engine.Table.Get(name); spec != nil {

@@ -142,7 +142,7 @@ type Spec struct {
 
 	// AllShards is set if the node that gets the command has it carried out on every shard.
 	AllShards bool
-	// ReadsFeeds is set if the command works on the streams of change feeds. Package fsm sets it.
+	// ReadsFeeds is set if the command works on the streams of change feeds.
 	ReadsFeeds bool
 
 	singleKey bool // caches hasSingleKey for Slot

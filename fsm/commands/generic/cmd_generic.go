@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -18,18 +19,18 @@ var genericCommands = []engine.Command{
 		Keys: engine.ManyKeys(1, command.RM|command.Delete), Tips: engine.TipsSum,
 		Summary: "Removes keys. Memory is freed in the background, as with `DEL`.", Complexity: "O(N) for N keys",
 	}, Run: del, Propagate: engine.Verbatim},
-	{Spec: command.Spec{
+	feed.Readable(engine.Command{Spec: command.Spec{
 		Syntax: "exists key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO), Tips: engine.TipsSum,
 		Summary: "Counts the given keys that exist.", Complexity: "O(N) for N keys",
-	}, Run: exists},
+	}, Run: exists}),
 	{Spec: command.Spec{
 		Syntax: "touch key...", Arity: -2, Flags: command.ReadOnly | command.Fast, Group: "generic", Since: "3.2.1",
 		Keys: engine.ManyKeys(1, command.RO), Tips: engine.TipsSum,
 		Summary: "Counts the given keys that exist and updates their access time.", Complexity: "O(N) for N keys",
 	}, Run: touch},
-	group.Read("type key", 2, "1.0.0", command.Fast, 0, typeOf,
-		"Returns the type of a key's value.", "O(1)"),
+	feed.Readable(group.Read("type key", 2, "1.0.0", command.Fast, 0, typeOf,
+		"Returns the type of a key's value.", "O(1)")),
 	{Spec: command.Spec{
 		Syntax: "rename key newkey", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Update)},

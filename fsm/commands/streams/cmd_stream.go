@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -30,8 +31,8 @@ var streamCommands = []engine.Command{
 	group.Write("xsetid key last-id [ENTRIESADDED entries_added]@7.0.0 [MAXDELETEDID max_deleted_entry_id]@7.0.0",
 		-3, "5.0.0", command.DenyOOM|command.Fast, command.Update, xsetid,
 		"Sets the last ID of a stream. For internal use.", "O(1)").WithPropagation(engine.Verbatim),
-	group.Read("xlen key", 2, "5.0.0", command.Fast, 0, xlen,
-		"Counts the entries of a stream.", "O(1)"),
+	feed.Readable(group.Read("xlen key", 2, "5.0.0", command.Fast, 0, xlen,
+		"Counts the entries of a stream.", "O(1)")),
 }
 
 // xaddOptions holds the options of XADD. XTRIM uses only the trimming options.

@@ -6,22 +6,23 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 var streamClaimCommands = []engine.Command{
-	group.Write("xclaim key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] "+
+	feed.Readable(group.Write("xclaim key group consumer min-idle-time id... [IDLE ms] [TIME unix-time-milliseconds] "+
 		"[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]",
 		-6, "5.0.0", command.Fast, command.Update, xclaim,
 		"Transfers pending entries of a group to another consumer.", "O(log N) for each of them, for N that are pending", engine.TipsVaries...).
-		WithPropagation(engine.AlreadyPropagated).Amplifying(),
-	group.Write("xautoclaim key group consumer min-idle-time start [COUNT count] [JUSTID]",
+		WithPropagation(engine.AlreadyPropagated).Amplifying()),
+	feed.Readable(group.Write("xautoclaim key group consumer min-idle-time start [COUNT count] [JUSTID]",
 		-6, "6.2.0", command.Fast, command.Delete, xautoclaim,
 		"Transfers idle pending entries of a group to another consumer.",
 		"O(log N) for each that is looked at, for N that are pending", engine.TipsVaries...).
-		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated).Amplifying(),
+		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated).Amplifying()),
 }
 
 // claim holds the arguments and the result that XCLAIM and XAUTOCLAIM share.

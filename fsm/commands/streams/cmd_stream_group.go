@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -28,10 +29,10 @@ var xgroupCommands = []engine.Command{
 }
 
 func xgroupCommand(syntax string, arity int, since string, more command.Flags, use command.KeyFlags, run engine.Executor, summary, complexity string) engine.Command {
-	return engine.Command{Spec: command.Spec{
+	return feed.Readable(engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.Write | more, Group: "stream", Since: since,
 		Keys: []command.KeySpec{engine.KeyAt(2, command.RW|use)}, Summary: summary, Complexity: complexity,
-	}, Run: run}
+	}, Run: run})
 }
 
 var xgroupHelpLines = []string{

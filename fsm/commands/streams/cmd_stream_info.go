@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -20,11 +21,11 @@ var xinfoCommands = []engine.Command{
 }
 
 func xinfoCommand(syntax string, arity int, tips []string, run engine.Executor, summary string) engine.Command {
-	return engine.Command{Spec: command.Spec{
+	return feed.Readable(engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: arity, Flags: command.ReadOnly, Group: "stream", Since: "5.0.0",
 		Keys: []command.KeySpec{engine.KeyAt(2, command.RO|command.Access)}, Tips: tips, Summary: summary,
 		Complexity: "O(N) for N that are listed",
-	}, Run: run}
+	}, Run: run})
 }
 
 var xinfoHelpLines = []string{

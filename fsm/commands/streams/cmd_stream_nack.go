@@ -6,15 +6,16 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 var streamNackCommands = []engine.Command{
-	group.Write("xnack key group mode(SILENT | FAIL | FATAL) IDS ids(numids id...) [RETRYCOUNT count] [FORCE]",
+	feed.Readable(group.Write("xnack key group mode(SILENT | FAIL | FATAL) IDS ids(numids id...) [RETRYCOUNT count] [FORCE]",
 		-7, "8.8.0", command.Fast, command.Update, xnack,
 		"Releases pending entries of a group, so that any consumer can claim them at once.",
-		"O(log N) for each of them, for N that are pending").WithPropagation(engine.AlreadyPropagated).Amplifying(),
+		"O(log N) for each of them, for N that are pending").WithPropagation(engine.AlreadyPropagated).Amplifying()),
 }
 
 // deliveriesFatal is the delivery count with which XNACK FATAL marks an entry as unprocessable.

@@ -6,12 +6,13 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 var streamPendingCommands = []engine.Command{
-	{Spec: command.Spec{
+	feed.Readable(engine.Command{Spec: command.Spec{
 		Syntax: "xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] " +
 			"[CLAIM min-idle-time:integer]@8.4.0 [NOACK] STREAMS streams(key... id...)",
 		Arity: -7, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
@@ -19,14 +20,14 @@ var streamPendingCommands = []engine.Command{
 		Timeout:    blockOption,
 		Summary:    "Returns new entries of streams, or pending ones, to a consumer of a group.",
 		Complexity: "O(log N + M) a stream of N entries, M of which are returned",
-	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated, Amplifies: true},
-	group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
+	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated, Amplifies: true}),
+	feed.Readable(group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
 		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending").
-		WithPropagation(engine.Verbatim),
-	group.Read("xpending key group filters[[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
+		WithPropagation(engine.Verbatim)),
+	feed.Readable(group.Read("xpending key group filters[[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
 		-3, "5.0.0", 0, command.Access, xpending,
 		"Returns which entries are pending in a group.", "O(log N + M) for N pending entries, M of which are returned; O(C) for C consumers where none are", engine.TipsVaries...).
-		WithCost(cmdutil.PerElement(pendingSteps)),
+		WithCost(cmdutil.PerElement(pendingSteps))),
 }
 
 func xack(tx *engine.Tx, c *command.Call, r command.Reply) {

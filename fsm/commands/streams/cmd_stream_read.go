@@ -6,22 +6,23 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 var streamReadCommands = []engine.Command{
-	group.Read("xrange key start end [COUNT count]", -4, "5.0.0", 0, command.Access, xrange,
-		"Returns the entries of a stream from one ID to another.", "O(log N + M) for N entries, M of which are returned"),
-	group.Read("xrevrange key end start [COUNT count]", -4, "5.0.0", 0, command.Access, xrevrange,
-		"Returns the entries of a stream from one ID to another, the last one first.", "O(log N + M) for N entries, M of which are returned"),
-	{Spec: command.Spec{
+	feed.Readable(group.Read("xrange key start end [COUNT count]", -4, "5.0.0", 0, command.Access, xrange,
+		"Returns the entries of a stream from one ID to another.", "O(log N + M) for N entries, M of which are returned")),
+	feed.Readable(group.Read("xrevrange key end start [COUNT count]", -4, "5.0.0", 0, command.Access, xrevrange,
+		"Returns the entries of a stream from one ID to another, the last one first.", "O(log N + M) for N entries, M of which are returned")),
+	feed.Readable(engine.Command{Spec: command.Spec{
 		Syntax: "xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)",
 		Arity:  -4, Flags: command.ReadOnly | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(1), KeysFunc: findStreamKeys, Timeout: blockOption,
 		Summary: "Returns the entries of streams after the given IDs.", Complexity: "O(log N + M) a stream of N entries, M of which are returned",
-	}, Run: xread},
+	}, Run: xread}),
 }
 
 // findStreamKeys returns the keys of XREAD and XREADGROUP. It must parse the options instead of searching for the

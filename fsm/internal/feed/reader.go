@@ -21,45 +21,29 @@ type reading struct {
 	at, count int
 }
 
-// readerCommands are the commands that work on the stream of a feed. Each may have a check that returns an error.
-var readerCommands = map[string]func(reading) string{
-	"xread": reading.checkRead, "xreadgroup": reading.checkGroupRead,
-	"xclaim": reading.checkClaim, "xautoclaim": reading.checkClaim,
-	"xrange": func(r reading) string { return r.checkRange(r.args[2]) }, "xlen": nil,
-	"xrevrange": func(r reading) string { return r.checkRange(r.args[3]) }, "xpending": nil,
-	"xgroup|create": reading.checkCreate, "xgroup|setid": reading.checkSetID, "xgroup|destroy": nil,
-	"xgroup|createconsumer": nil, "xgroup|delconsumer": nil, "xack": nil, "xnack": nil,
-	"xinfo|stream": nil, "xinfo|groups": nil, "xinfo|consumers": nil, "type": nil, "exists": nil,
-}
-
-func isReader(spec *command.Spec) bool {
-	_, listed := readerCommands[spec.Name]
-	return listed
+// Readable returns a row of the command table whose command also works on the streams of feeds. A call that names one
+// passes the checks of this file, and then the command's own executor runs in the keyspace of the feeds. Every other
+// call goes straight to that executor.
+func Readable(cmd engine.Command) engine.Command {
+	run := cmd.Run
+	cmd.ReadsFeeds = true
+	cmd.Run = func(tx *engine.Tx, c *command.Call, r command.Reply) {
+		// To the source of an import such a name is an ordinary key.
+		if changefeed.Mentioned(c.Args) && tx.HasLevel(engine.LevelFeeds) && !tx.Imports {
+			Of(&tx.State.Data).read(tx, c, run, r)
+		} else {
+			run(tx, c, r)
+		}
+	}
+	return cmd
 }
 
 // changesOnlyGroups reports whether a write command leaves the entries of its stream alone.
-func changesOnlyGroups(spec *command.Spec) bool { return spec.Group == "stream" && isReader(spec) }
-
-// Extend makes the reader commands of engine.Table work on the streams of feeds. It is called once, during package
-// initialization.
-func Extend() {
-	for name := range readerCommands {
-		cmd := engine.CommandOf(engine.Table.Get(name))
-		engine.Table.Get(name).ReadsFeeds = true
-		run := cmd.Run
-		cmd.Run = func(tx *engine.Tx, c *command.Call, r command.Reply) {
-			if changefeed.Mentioned(c.Args) && tx.HasLevel(engine.LevelFeeds) && !tx.Imports {
-				Of(&tx.State.Data).read(tx, c, run, r)
-			} else {
-				run(tx, c, r)
-			}
-		}
-	}
-}
+func changesOnlyGroups(spec *command.Spec) bool { return spec.Group == "stream" && spec.ReadsFeeds }
 
 // Reads reports whether a call works on the streams of feeds, which are in no database and no slot.
 func (s *Set) Reads(spec *command.Spec, args [][]byte) bool {
-	if s == nil || !changefeed.Mentioned(args) || !isReader(spec) {
+	if s == nil || !changefeed.Mentioned(args) || !spec.ReadsFeeds {
 		return false
 	}
 	refs, _ := spec.FindKeys(args)
@@ -127,7 +111,7 @@ func (s *Set) errNoStream(key string) string {
 // misuse returns an error if a command other than a reader's names the stream of a feed. A key of that name, which a
 // restore or an import may have brought, stays within reach.
 func (s *Set) misuse(tx *engine.Tx, c *command.Call) string {
-	if !changefeed.Mentioned(c.Args) || tx.Imports || isReader(c.Spec) || c.Spec.RunsScript() {
+	if !changefeed.Mentioned(c.Args) || tx.Imports || c.Spec.ReadsFeeds || c.Spec.RunsScript() {
 		return ""
 	}
 	refs, _ := c.Spec.FindKeys(c.Args)
@@ -156,8 +140,26 @@ func (s *Set) checkReader(tx *engine.Tx, c *command.Call, at, count int) string 
 	if !retried && c.Spec.Group == "stream" && !f.isReadableBy(tx) {
 		return "NOPERM this user may not read all keys of feed " + f.Name
 	}
-	if check := readerCommands[c.Spec.Name]; check != nil {
-		return check(reading{f, s.stream(f), c.Args, at, count})
+	return reading{f, s.stream(f), c.Args, at, count}.checkPosition(c.Spec.Name)
+}
+
+// checkPosition returns an error if a command would pass over records that the feed no longer has.
+func (r reading) checkPosition(name string) string {
+	switch name {
+	case "xread":
+		return r.checkRead()
+	case "xrange":
+		return r.checkRange(r.args[2])
+	case "xrevrange":
+		return r.checkRange(r.args[3])
+	case "xreadgroup":
+		return r.checkGroupRead()
+	case "xclaim", "xautoclaim":
+		return r.checkClaim()
+	case "xgroup|create":
+		return r.checkCreate()
+	case "xgroup|setid":
+		return r.checkSetID()
 	}
 	return ""
 }
