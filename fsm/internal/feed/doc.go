@@ -1,12 +1,36 @@
-// Package feed implements change feeds (docs/adr/0059, docs/FEEDS.md). Everything here is replicated state or a
-// function of it, and runs under the machine's lock.
+// Package feed implements change feeds (docs/adr/0059, docs/FEEDS.md). A feed is a definition, which says what keys it
+// covers, and a stream with a record of every change of those keys. It promises that a reader gets every record after
+// its position, or an error.
 //
-// A feed is a definition and a stream. The streams live in a keyspace of their own, where the ordinary executors of the
-// stream commands read them, behind the checks of reader.go.
+// # From a write to its records
 //
-// The engine announces each change of a key, and the Set keeps one note for each key of the running unit (notes.go). At
-// the end of the unit the notes become records (records.go), which drop the oldest ones to make room (log.go).
+// A unit is what the state machine applies as one step that no client sees half done: a command, a transaction, a
+// script, a blocked call that is served, an expiry or an eviction. The engine announces each change of a key before it
+// makes it, so no command can be forgotten. The Set collects those announcements in one note for each key: whether the
+// key existed, how it changes, and which parts (notes.go). At the end of the unit each note becomes at most one record,
+// with the net result and the value of that moment (records.go). A script that is rolled back only loses its notes.
+// Records are appended in the log entry of their write, so all nodes have the same ones under the same IDs.
 //
-// Two invariants make a gap impossible to miss. Every record after a feed's horizon is in its stream. And an ID has the
-// era in which it was made, which ends whenever the cluster may have lost the end of its log.
+// Records about keys that have not changed come from a scan, which the leader advances in small entries (scan.go).
+// Other records say that all keys were replaced (replace.go), or that slots have moved (shards.go).
+//
+// # Why a reader cannot miss a record
+//
+// A position is the ID of the last record that a reader has dealt with. A record can be missed in two ways.
+//
+// The feed drops its oldest records to stay within MAXBYTES and MAXAGE (log.go). Its horizon is the last ID that it has
+// dropped, and every record after the horizon is in the stream. A position before the horizon therefore has a gap.
+//
+// A recovery may lose the end of the log, with records that a reader has seen. Time does not tell the lost history from
+// the one that replaces it. So an ID also names its era, which is a period in which no entry was lost. The feed keeps
+// the last surviving ID of each earlier era, and a position beyond that has a gap too.
+//
+// The streams live in a keyspace of their own, where no flush, eviction or move reaches them. The ordinary executors of
+// the stream commands read them there, after the checks of reader.go. Readable marks those commands in their tables.
+//
+// # Contract
+//
+// Everything here is replicated state or a function of it, so a change to any byte of a record, or to the reply of a
+// logged command, needs a new level. All functions run under the machine's lock, except those of Directory, which is
+// immutable. The package starts no goroutine and reads no clock.
 package feed

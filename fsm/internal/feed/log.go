@@ -19,9 +19,11 @@ const (
 	nodeBytes = 160
 )
 
+// eraOf returns the era in which an ID was made. It is the upper part of the sequence number.
 func eraOf(id stream.ID) uint64 { return id.Seq / eraSequences }
 
-// nextID returns the ID that follows last at log time now.
+// nextID returns the ID that follows last at log time now. If a millisecond has no ID of this era left, it borrows the
+// next one, because a higher sequence number would belong to another era.
 func (f *feed) nextID(last stream.ID, now int64) stream.ID {
 	first := stream.ID{Ms: max(uint64(now), last.Ms), Seq: f.Era * eraSequences}
 	switch {
@@ -101,6 +103,7 @@ type writer struct {
 	epoch  uint64
 }
 
+// open copies whatever a snapshot still shares of a feed's stream, so that the writer may change it.
 func (s *Set) open(tx *engine.Tx, f *feed) writer {
 	w := writer{feed: f, set: s, tx: tx, item: s.item(f), epoch: epochOf(tx.State.Slots)}
 	w.stream = engine.Writable(tx, w.item.Big().Obj.(*store.Stream), store.NewStream)
@@ -127,6 +130,7 @@ func (s *Set) each(tx *engine.Tx, change func(w *writer)) {
 	}
 }
 
+// append adds a record, and drops old ones if the feed is then too large.
 func (w *writer) append(r *record) {
 	id := w.nextID(w.stream.Last, w.tx.State.Now)
 	w.stream.Add(id, w.set.fields.of(r, w.epoch))
@@ -171,6 +175,7 @@ func (w *writer) trim() {
 	w.stream.Log.Trim(stream.Trim{ByID: true, MinID: first})
 	w.nodes.starts = w.nodes.starts[len(w.nodes.starts)-w.stream.Log.NodeCount():]
 	w.size = sizeOf(w.stream)
+	// A reader whose era ended before the horizon has a gap in any case.
 	for len(w.Ended) > 0 && w.Ended[0].Compare(w.Horizon) < 0 {
 		w.Ended = w.Ended[1:]
 	}

@@ -39,7 +39,8 @@ type note struct {
 	changes engine.Change
 	cause   string
 	patch   patch.Patch
-	// reportedBy is the last call that has asked for the patch. unreported is set if one has edited the value without.
+	// reportedBy is one more than the number of the last call that has asked for the patch, or 0. unreported is set if a
+	// call has edited the value without asking, so that the patch is incomplete.
 	reportedBy uint64
 	unreported bool
 
@@ -80,7 +81,7 @@ type unit struct {
 	muted      bool // see Set.BeginCopy
 }
 
-// allowance bounds the memory of a unit's notes by the size of the feeds.
+// allowance bounds the memory of a unit's notes by the size of the feeds. What a feed could not hold is not worth noting.
 type allowance struct {
 	// keyBytes is what the keys have taken of each feed. overflowed has the feeds that lack a note for that reason.
 	keyBytes   [feedsMax]int64
@@ -125,6 +126,7 @@ func (s *Set) BeginCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
 	return true
 }
 
+// keepingOld returns the feeds whose records have the former value.
 func (s *Set) keepingOld() (feeds feedMask) {
 	for i, f := range s.feeds {
 		if f.Old {
@@ -143,7 +145,8 @@ func (s *Set) covering(db int, key string) (feeds feedMask) {
 	return feeds
 }
 
-// Changing implements engine.Feeds.
+// Changing implements engine.Feeds. An expiry closes the notes, so that a value which the same unit then gives the key
+// gets a record of its own, and consumers still learn that the former one expired.
 func (s *Set) Changing(tx *engine.Tx, key string, how engine.Change) {
 	u, n := &s.unit, s.noteOf(tx, key)
 	if n != nil && how == engine.ChangeSet && n.holdsExpired(tx) { // SET replaces a key without looking it up.
@@ -181,6 +184,7 @@ func (s *Set) Patch(tx *engine.Tx, key string) *patch.Patch {
 	return &n.patch
 }
 
+// isReplaced reports whether the value owes nothing to one that consumers have, so that no patch can describe it.
 func (n *note) isReplaced() bool {
 	return !n.before.exists || n.changes&(engine.ChangeSet|engine.ChangeDelete) != 0
 }
@@ -217,6 +221,7 @@ func (s *Set) Rollback() {
 	u.allowance = u.saved.allowance
 }
 
+// closeNotes makes further changes go into new notes.
 func (u *unit) closeNotes() {
 	u.open, u.index = len(u.notes), nil
 	u.closed = u.open > 0
@@ -301,6 +306,7 @@ func (s *Set) newNote(db int, key string, feeds feedMask) *note {
 	return n
 }
 
+// renewAllowance runs at a unit's first note, so that units which touch no feed pay nothing for it.
 func (s *Set) renewAllowance() {
 	a := &s.unit.allowance
 	a.detailBytes = 0

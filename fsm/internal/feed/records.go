@@ -86,7 +86,7 @@ func (w *writer) appendUnit(u *unit, bit feedMask) {
 			bare += bareBytes(n.Key)
 		}
 	}
-	if u.overflowed&bit != 0 {
+	if u.overflowed&bit != 0 { // Some keys have no note, and a part of a unit must not pass for all of it.
 		w.skip()
 		w.beginScan(causeGap)
 		return
@@ -135,7 +135,8 @@ func (w *writer) appendNote(n *note, left int, room int64) int64 {
 	return withNodes(value.Size() + len(r.old))
 }
 
-// encodeChange chooses between put, patch and stale.
+// encodeChange chooses between put, patch and stale. A put is easiest for consumers, so a patch is only for a value
+// above WHOLE. A record is stale if neither fits into limit bytes.
 func (w *writer) encodeChange(n *note, limit int) (op string, _ encode.Value) {
 	e, whole := &w.set.encoder, min(int(w.Whole), limit)
 	isDocument := n.before.document.Kind() != jsonval.None

@@ -112,6 +112,7 @@ func (f *feed) tooOld(st *store.Stream, now int64) stream.ID {
 	return id
 }
 
+// mayScan reports whether a scan may take its next step. A fenced shard does not know yet which keys are its own.
 func (f *feed) mayScan(state *engine.State, st *store.Stream, now int64) bool {
 	if f.Scan == nil || state.Slots != nil && state.Slots.Fenced {
 		return false

@@ -90,6 +90,7 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 	})
 }
 
+// rename gives the streams the names of a shard. Readers that wait on a former name would never wake, so they get an error.
 func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {
@@ -103,6 +104,7 @@ func (s *Set) rename(tx *engine.Tx, shard string) {
 	tx.State.BlockedReads.SignalAll()
 }
 
+// loseSlots tells consumers that this stream has no further records of some slots.
 func (w *writer) loseSlots(lost slots.Set, step *slots.Step) {
 	if lost.Empty() {
 		return
@@ -115,6 +117,7 @@ func (w *writer) loseSlots(lost slots.Set, step *slots.Step) {
 	w.mark(changefeed.OpSlotsOut, cause, w.DB, 0, details)
 }
 
+// gainSlots tells consumers that the records of some slots are in this stream from now on.
 func (w *writer) gainSlots(gained slots.Set, step *slots.Step) {
 	if gained.Empty() {
 		return
