@@ -79,14 +79,14 @@ lint-when-idle:
 test-full: SHORT :=
 # Alone, test-kubernetes fails if it can run nothing. Here its tests are counted among the skipped ones.
 test-full: KUBERNETES_FLAGS := -may-skip
-test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration conformance-quick test-kubernetes ## make test, the long way
+test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration applications conformance-quick test-kubernetes ## make test, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
 	$(GO) test -short -timeout $(TEST_LIMIT) $(UNIT)
 
 test-deps: ## install what the tests need beside Go, or say what is missing
-	scripts/test-deps.sh
+	scripts/test-deps.sh $(if $(SHORT),,--applications)
 
 lint: fmt-check vet staticcheck ## formatting, vet and staticcheck
 
@@ -198,6 +198,14 @@ integration: test-deps ## whole clusters of real processes, and the comparison w
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
 	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel 6 $(INTEGRATION)
+
+# For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
+APPS_FLAGS ?=
+.PHONY: applications
+applications: SHORT :=
+applications: test-deps ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 6 minutes
+	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
+	$(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps $(APPS_FLAGS)
 
 # For instance: make test-kubernetes RUN=TestScale
 RUN ?= .

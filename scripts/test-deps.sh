@@ -4,7 +4,13 @@
 # (clients of the server), HAProxy (a way to connect), and Chromium (for the console). As root on Debian or Ubuntu, and in CI where
 # sudo asks for no password, it installs them with apt-get; else it says what is missing.
 # It asks nothing, and starts no service. Root also gets what cuts power and links in the chaos tests.
+# With --applications it adds what only the full run of integration/apps needs: Sidekiq, its Node.js packages, and the
+# current releases of the Python libraries from conda-forge. Without micromamba, the run leaves those releases out.
 set -eu
+cd "$(dirname "$0")/.."
+
+applications=
+[ "${1:-}" != --applications ] || applications=yes
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
@@ -20,6 +26,7 @@ have haproxy || missing="$missing haproxy"
 have chromium || have chromium-browser || have google-chrome || missing="$missing chromium"
 /usr/bin/python3 -c 'import redis' 2>/dev/null || missing="$missing python3-redis"
 /usr/bin/python3 -c 'import celery, rq' 2>/dev/null || missing="$missing python3-celery python3-rq"
+[ -z "$applications" ] || have sidekiq || missing="$missing ruby-sidekiq"
 
 as=
 if [ "$(id -u)" != 0 ] && [ -n "${CI:-}" ] && have sudo && sudo -n true 2>/dev/null; then
@@ -70,6 +77,19 @@ if [ -n "$missing" ]; then
 	# shellcheck disable=SC2086 # a list of words
 	apt install --no-install-recommends $missing || give_up "apt-get could not install them"
 	disable_redis
+fi
+
+if [ -n "$applications" ]; then
+	programs=integration/apps/programs
+	if ! cmp -s $programs/package-lock.json $programs/node_modules/.installed; then
+		(cd $programs && npm ci --ignore-scripts --omit=optional --no-audit --no-fund)
+		cp $programs/package-lock.json $programs/node_modules/.installed
+	fi
+	python=$PWD/.cache/python-clients
+	[ -x "$python/bin/celery" ] ||
+		micromamba create --quiet --yes --prefix "$python" --override-channels --channel conda-forge \
+			python=3.12 celery=5.6.3 rq=2.4.1 redis-py=7.4.0 ||
+		echo "test-deps: cannot install the current Celery, RQ and redis-py with micromamba" >&2
 fi
 
 version=$(redis-server --version)

@@ -37,9 +37,7 @@ func Execute(t T, name, log string, command ...string) *Process {
 	p := &Process{Name: name, t: t, log: log, command: command}
 	t.Cleanup(func() {
 		if p.Running() {
-			// SIGKILL for the process group: redis-server ignores SIGTERM while a child of its rewrites the AOF.
-			_ = syscall.Kill(-p.Pid(), syscall.SIGKILL)
-			p.Wait()
+			p.KillGroup() // redis-server ignores SIGTERM while a child of its rewrites the AOF.
 		}
 		if t.Failed() {
 			t.Logf("log of %s:\n%s", name, p.logTail())
@@ -127,6 +125,13 @@ type Exit struct {
 func (p *Process) Kill9() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
+	p.Wait()
+}
+
+// KillGroup is like Kill9, but also kills the children of the process.
+func (p *Process) KillGroup() {
+	p.t.Helper()
+	_ = syscall.Kill(-p.Pid(), syscall.SIGKILL) // They may all have ended just now.
 	p.Wait()
 }
 

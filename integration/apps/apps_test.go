@@ -1,0 +1,70 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const root = "../.."
+
+func TestMain(m *testing.M) {
+	if slices.Contains(os.Args, goRedisArgument) {
+		countWithGoRedis()
+	}
+	os.Exit(m.Run())
+}
+
+func TestScanErrors(t *testing.T) {
+	const replies = "+OK\r\n$9\r\n\r\n-no\r\n-x\r\n$-1\r\n-LOADING wait\r\n*2\r\n:-1\r\n-OOM full\r\n$0\r\n\r\n-UNKNOWN\r\n-cut"
+	var got []string
+	scanErrors(strings.NewReader(replies), func(reply string) { got = append(got, reply) })
+	if want := []string{"LOADING wait", "OOM full", "UNKNOWN"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// TestLedgerBlamesTheFaultInWhichAJobWasSent also checks that a call without a known outcome loses nothing.
+func TestLedgerBlamesTheFaultInWhichAJobWasSent(t *testing.T) {
+	l := newLedger()
+	play := func(events string) *cell {
+		l.current = newCell()
+		for line := range strings.SplitSeq(events, ", ") {
+			testenv.Must(t, l.record(parseEvent(line)))
+		}
+		return l.current
+	}
+	first := play("send late, ok late 1, send lost, send twice, done twice, send failed, fail failed a b, send open")
+	second := play("ok lost 1, done late, done twice, done early, send early, ok early 1, miscount sockets 1 of 3")
+	if owed := l.owed(); owed != 1 {
+		t.Errorf("%d jobs are owed, want 1", owed)
+	}
+	l.close()
+	for c, want := range map[*cell]string{first: "failed 1, lost 1, twice 1", second: "miscount 1"} {
+		if c.String() != want {
+			t.Errorf("got %q, want %q", c, want)
+		}
+	}
+}
+
+// TestShortRun takes the applications that Debian's Python runs, and go-redis, through an outage.
+func TestShortRun(t *testing.T) {
+	t.Parallel()
+	o, err := parseOptions([]string{
+		"-root", root, "-binary", testcluster.Binary(t), "-dir", t.TempDir(),
+		"-systems", "lan", "-faults", "frozen-majority-3s", "-apps", "celery-5.2,rq-1,go-redis,redis-py-4",
+	})
+	testenv.Must(t, err)
+	if len(o.leftOut) > 0 {
+		testenv.Skipf(t, "%s", o.leftOut)
+	}
+	r := runSystem(t, o, "lan")
+	var report strings.Builder
+	o.verbose = true
+	printReport(&report, o, []results{r})
+	t.Log("\n" + report.String())
+}

@@ -1,0 +1,32 @@
+// Command apps checks what applications notice of a fault. Real job queues, Socket.IO and plain counters run together
+// at their default settings behind one address, while the faults follow each other. The systems under test are a
+// cluster of three in each Raft profile, and as the control one Redis that is frozen or restarted for as long.
+//
+//	make applications
+//	make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps celery-5.2,go-redis"
+//
+// It prints what each application suffered in each fault, and fails if a cluster has a count that promises.go does not
+// explain. As root on Linux each system runs in namespaces of its own. Otherwise the faults that need them are left out.
+//
+// # Programs
+//
+// The applications are in the directory programs. A producer has several lanes, each of which sends a job, waits for
+// the call to return, and pauses. A program gets these variables:
+//
+//	APP_NAME      the name of its queue or hash
+//	APP_ADDR      the server, as host:port
+//	APP_LANES     the number of lanes
+//	APP_PAUSE_MS  the pause of a lane between two calls
+//	APP_EVENTS    the file to which it appends one line for each event
+//
+// These are the events:
+//
+//	send JOB            a call begins
+//	ok JOB MS           it has succeeded after so many milliseconds
+//	fail JOB TEXT       it has raised an error
+//	done JOB            a worker has done the job
+//	miscount WHAT TEXT  a count of workers or sockets was wrong, without an error
+//
+// A counter has no worker. It increments the field JOB of its hash, which is read at the end. Error replies are counted
+// on the wire, because libraries hide those that they retry.
+package main

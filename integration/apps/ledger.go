@@ -1,0 +1,114 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// measure is something that an application can suffer.
+type measure string
+
+const (
+	exits     measure = "exit"     // a worker or producer has ended
+	hangs     measure = "hang"     // it runs, but does not resume its work
+	replies   measure = "error"    // an error reply, whether or not the library shows it
+	failures  measure = "failed"   // a call has raised an error
+	lost      measure = "lost"     // a job whose call succeeded was never done
+	doubled   measure = "twice"    // a job was done more than once
+	miscounts measure = "miscount" // see the event of that name
+)
+
+var measures = []measure{exits, hangs, replies, failures, lost, doubled, miscounts}
+
+// cell is what one application has suffered in one fault.
+type cell struct {
+	// Seen describes each occurrence.
+	Seen map[measure][]string
+	// Calls counts the calls that succeeded, and SlowestMillis is the duration of the slowest.
+	Calls, SlowestMillis int
+}
+
+func newCell() *cell { return &cell{Seen: map[measure][]string{}} }
+
+func (c *cell) add(m measure, descriptions ...string) { c.Seen[m] = append(c.Seen[m], descriptions...) }
+
+// job is the fate of one call.
+type job struct {
+	cell         *cell // in which it was sent
+	acknowledged bool
+	done         int
+}
+
+// ledger turns the events of one application into cells.
+type ledger struct {
+	current *cell
+	jobs    map[string]*job
+}
+
+func newLedger() *ledger { return &ledger{current: newCell(), jobs: map[string]*job{}} }
+
+// job returns a job, which belongs to the current cell if it is new. Each process has its own file of events, so the
+// worker's may be read first.
+func (l *ledger) job(name string) *job {
+	if l.jobs[name] == nil {
+		l.jobs[name] = &job{cell: l.current}
+	}
+	return l.jobs[name]
+}
+
+// event is a line that a program has reported.
+type event struct{ kind, subject, text string }
+
+func parseEvent(line string) event {
+	kind, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+	subject, text, _ := strings.Cut(rest, " ")
+	return event{kind, subject, text}
+}
+
+func (l *ledger) record(e event) error {
+	switch e.kind {
+	case "send":
+		l.job(e.subject)
+	case "ok":
+		millis, err := strconv.Atoi(e.text)
+		if err != nil {
+			return err
+		}
+		j := l.job(e.subject)
+		j.acknowledged = true
+		j.cell.Calls++
+		j.cell.SlowestMillis = max(j.cell.SlowestMillis, millis)
+	case "fail":
+		l.job(e.subject).cell.add(failures, e.text)
+	case "done":
+		l.job(e.subject).done++
+	case "miscount":
+		l.current.add(miscounts, e.subject+" "+e.text)
+	default:
+		return fmt.Errorf("unknown event %v", e)
+	}
+	return nil
+}
+
+// owed counts the jobs of earlier cells that were acknowledged and are not done yet.
+func (l *ledger) owed() (count int) {
+	for _, j := range l.jobs {
+		if j.cell != l.current && j.acknowledged && j.done == 0 {
+			count++
+		}
+	}
+	return count
+}
+
+// close enters the lost and the doubled jobs into the cells in which they were sent.
+func (l *ledger) close() {
+	for name, j := range l.jobs {
+		if j.acknowledged && j.done == 0 {
+			j.cell.add(lost, name)
+		}
+		if j.done > 1 {
+			j.cell.add(doubled, fmt.Sprintf("%s, %d times", name, j.done))
+		}
+	}
+}

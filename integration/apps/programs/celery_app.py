@@ -1,0 +1,25 @@
+"""A Celery worker or producer at the default settings."""
+
+import os
+import sys
+
+from celery import Celery
+
+from report import NAME, URL, produce, report
+
+app = Celery(broker=URL)
+app.conf.task_default_queue = NAME
+app.conf.control_exchange = NAME  # Two versions of Celery share the server.
+
+
+@app.task(name="job")
+def job(name):
+    report("done", name)
+
+
+if sys.argv[1] == "work":
+    # The default concurrency is the number of cores, and the default name is the same for all workers of a host.
+    app.worker_main(["--quiet", "worker", "--concurrency=1", f"--hostname={os.getpid()}"])
+else:
+    app.finalize()
+    produce(lambda lane: job.delay)

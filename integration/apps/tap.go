@@ -1,0 +1,102 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+)
+
+// tap relays the connections of one application unchanged, and collects the error replies that it sees.
+type tap struct {
+	addr string
+
+	mu      sync.Mutex
+	replies []string
+}
+
+// startTap starts a tap in front of a server. It runs until t ends.
+func startTap(t testcluster.T, server string) *tap {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	p := &tap{addr: l.Addr().String()}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			wg.Go(func() { p.relay(ctx, client, server) })
+		}
+	})
+	t.Cleanup(func() {
+		cancel()
+		_ = l.Close()
+		wg.Wait()
+	})
+	return p
+}
+
+// relay returns when either side has closed its connection, and closes the other.
+func (p *tap) relay(ctx context.Context, client net.Conn, addr string) {
+	defer client.Close()
+	server, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		_, _ = io.Copy(server, client)
+		_ = server.Close()
+	})
+	scanErrors(io.TeeReader(server, client), p.note)
+	_ = client.Close()
+	wg.Wait()
+}
+
+func (p *tap) note(reply string) {
+	// Libraries provoke these on a healthy server, to learn what it has.
+	if strings.HasPrefix(reply, "NOSCRIPT") || strings.HasPrefix(reply, "ERR unknown") {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.replies = append(p.replies, reply)
+}
+
+// take returns the error replies since its last call.
+func (p *tap) take() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	replies := p.replies
+	p.replies = nil
+	return replies
+}
+
+// scanErrors reads replies until their end, and calls found for each error, also inside an array.
+func scanErrors(replies io.Reader, found func(string)) {
+	r := bufio.NewReader(replies)
+	for {
+		line, err := r.ReadString('\n')
+		if err != nil {
+			return
+		}
+		text := strings.TrimSpace(line[1:])
+		switch line[0] {
+		case '-':
+			found(text)
+		case '$', '=':
+			if size, err := strconv.Atoi(text); err == nil && size >= 0 {
+				_, _ = r.Discard(size + len("\r\n")) // The next read meets the same error.
+			}
+		}
+	}
+}
