@@ -189,8 +189,8 @@ func (d *deployment) finish(server string, ended time.Time) {
 	d.close()
 }
 
-// awaitLateJobs waits until all jobs are done. After the deadline it gives up once newer jobs have overtaken the missing
-// ones. Queues are first in, first out, so those are in none.
+// awaitLateJobs waits until all jobs are done. After the deadline it gives up once newer jobs have overtaken the
+// missing ones. Queues are first in, first out, so those are in none.
 func (d *deployment) awaitLateJobs(deadline time.Time) {
 	testcluster.Await(d.t, d.name+" has done its backlog", func() bool {
 		overtaken := len(d.idle()) == 0 && d.freshDone > 2*lanes

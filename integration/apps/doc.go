@@ -6,7 +6,7 @@
 //	make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps celery-5.2,go-redis"
 //
 // It prints what each application suffered in each fault, and fails if a cluster has a count that promises.go does not
-// explain. As root on Linux each system runs in namespaces of its own. Otherwise the faults that need them are left out.
+// explain. As root on Linux each system has its own namespaces. Otherwise the faults that need them are left out.
 //
 // # Programs
 //
