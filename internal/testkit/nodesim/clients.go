@@ -198,8 +198,9 @@ func (w *world) readCluster() (served keySet, serves bool) {
 // readShard adds the keys that a shard serves, and reports whether it does. Each must have been written once, by a
 // write that was not refused.
 func (w *world) readShard(s *shard, served keySet) bool {
+	const idleMax = 5 * time.Second // A fenced shard has a leader, but takes no writes and lists no keys.
 	lead := w.leader(s)
-	if lead == nil {
+	if lead == nil || time.Since(w.newestWrite(s).at) > idleMax {
 		return false
 	}
 	c, _ := w.dial(lead)
