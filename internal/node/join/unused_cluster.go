@@ -2,7 +2,6 @@ package join
 
 import (
 	"context"
-	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -54,10 +53,7 @@ func isBookkeeping(e *storage.LogEntry) bool {
 		return len(storage.DecodeConfiguration(e.Data).Servers) == 1
 	case raft.LogCommand:
 		h, _, err := fsm.DecodeEntry(e.Data)
-		return err == nil && slices.Contains([]fsm.EntryKind{
-			fsm.EntryInit, fsm.EntryTermStart, fsm.EntryMember, fsm.EntryLevel, fsm.EntryTick, fsm.EntryCompare,
-			fsm.EntryBudget,
-		}, h.Kind)
+		return err == nil && h.Kind.IsBookkeeping()
 	}
 	return true // Raft's other entries carry no data.
 }
