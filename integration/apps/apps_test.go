@@ -28,23 +28,23 @@ func TestScanErrors(t *testing.T) {
 	}
 }
 
-// TestLedgerBlamesTheFaultInWhichAJobWasSent also checks that a call without a known outcome loses nothing.
-func TestLedgerBlamesTheFaultInWhichAJobWasSent(t *testing.T) {
+// TestLedgerBlamesTheFaultThatMetAJob also checks that a call without a known outcome loses nothing.
+func TestLedgerBlamesTheFaultThatMetAJob(t *testing.T) {
 	l := newLedger()
 	play := func(events string) *cell {
-		l.current = newCell()
+		l.turnPage(true)
 		for line := range strings.SplitSeq(events, ", ") {
 			testenv.Must(t, l.record(parseEvent(line)))
 		}
 		return l.current
 	}
-	first := play("send late, ok late 1, send lost, send twice, done twice, send failed, fail failed a b, send open")
-	second := play("ok lost 1, done late, done twice, done early, send early, ok early 1, miscount sockets 1 of 3")
+	first := play("ok late 1, ok lost 1, ok twice 1, done twice, fail failed a b, ok queued 1, send open, send never")
+	second := play("ok open 1, done late, done twice, done early, send early, ok early 1, miscount sockets 1 of 3")
 	if owed := l.owed(); owed != 1 {
 		t.Errorf("%d jobs are owed, want 1", owed)
 	}
 	l.close()
-	for c, want := range map[*cell]string{first: "failed 1, lost 1, twice 1", second: "miscount 1"} {
+	for c, want := range map[*cell]string{first: "failed 1, lost 1, twice 1", second: "lost 2, miscount 1"} {
 		if c.String() != want {
 			t.Errorf("got %q, want %q", c, want)
 		}

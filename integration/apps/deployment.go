@@ -21,10 +21,8 @@ type deployment struct {
 	t         testcluster.T
 	tap       *tap
 	processes []*process
-	// fresh has the jobs that were sent since expectProgress, and open the calls that have not returned.
-	fresh, open map[string]bool
-	// freshDone counts the fresh jobs that are done.
-	freshDone int
+	// oldJobs is the number of jobs that had been sent when expectProgress was last called.
+	oldJobs int
 }
 
 // process is a producer or a worker.
@@ -38,10 +36,7 @@ type process struct {
 }
 
 func deploy(t testcluster.T, a application, dir, server string) *deployment {
-	d := &deployment{
-		application: a, ledger: newLedger(), t: t, tap: startTap(t, server),
-		fresh: map[string]bool{}, open: map[string]bool{},
-	}
+	d := &deployment{application: a, ledger: newLedger(), t: t, tap: startTap(t, server)}
 	d.start(dir, a.name+"-producer", a.producer).isProducer = true
 	for i, command := range a.workers {
 		d.start(dir, fmt.Sprintf("%s-worker%d", a.name, i+1), command)
@@ -80,45 +75,31 @@ func (d *deployment) collect() {
 			e := parseEvent(p.partial)
 			p.partial = ""
 			must(d.t, d.record(e))
-			d.trackProgress(p, e)
+			p.progressed = p.progressed || e.kind == d.proofOfProgress(p)
 		}
 	}
 }
 
-func (d *deployment) trackProgress(p *process, e event) {
-	switch e.kind {
-	case "send":
-		d.fresh[e.subject] = true
-		d.open[e.subject] = true
-	case "ok", "fail":
-		delete(d.open, e.subject)
-	case "done":
-		if d.fresh[e.subject] {
-			d.freshDone++
-		}
-	}
+// proofOfProgress returns the event that shows that a process works.
+func (d *deployment) proofOfProgress(p *process) string {
 	// Socket.IO's only process is both producer and worker, and its calls cannot fail.
-	proof := "done"
-	if p.isProducer && (d.isCounter || len(d.workers) > 0) {
-		proof = "ok"
+	doesJobs := !p.isProducer || (!d.isCounter && len(d.workers) == 0)
+	if doesJobs {
+		return "done"
 	}
-	if e.kind == proof {
-		p.progressed = true
-	}
+	return "ok"
 }
 
 // beginCell makes all that happens from now on count towards a new cell.
 func (d *deployment) beginCell() *cell {
 	d.collect()
-	d.current = newCell()
-	return d.current
+	return d.turnPage(!d.isCounter)
 }
 
 // expectProgress forgets what the processes have achieved so far.
 func (d *deployment) expectProgress() {
 	d.collect()
-	clear(d.fresh)
-	d.freshDone = 0
+	d.oldJobs = len(d.jobs)
 	for _, p := range d.processes {
 		p.progressed = false
 	}
@@ -132,21 +113,12 @@ func (d *deployment) idle() (idle []*process) {
 			d.current.add(exits, p.Name+": "+lastError(p.Log()))
 			d.restart(p)
 		}
-		waitsForReply := p.isProducer && d.hasOldCall()
+		waitsForReply := p.isProducer && d.hasOpenCall(d.oldJobs)
 		if !p.progressed || waitsForReply {
 			idle = append(idle, p)
 		}
 	}
 	return idle
-}
-
-func (d *deployment) hasOldCall() bool {
-	for name := range d.open {
-		if !d.fresh[name] {
-			return true
-		}
-	}
-	return false
 }
 
 // restartHung replaces the processes that have not resumed their work.
@@ -161,7 +133,7 @@ func (d *deployment) restartHung() {
 func (d *deployment) restart(p *process) {
 	d.collect()
 	if p.isProducer {
-		clear(d.open)
+		d.abandonCalls()
 	}
 	p.progressed = false
 	p.Relaunch()
@@ -190,10 +162,10 @@ func (d *deployment) finish(server string, ended time.Time) {
 }
 
 // awaitLateJobs waits until all jobs are done. After the deadline it gives up once newer jobs have overtaken the
-// missing ones. Queues are first in, first out, so those are in none.
+// missing ones.
 func (d *deployment) awaitLateJobs(deadline time.Time) {
 	testcluster.Await(d.t, d.name+" has done its backlog", func() bool {
-		overtaken := len(d.idle()) == 0 && d.freshDone > 2*lanes
+		overtaken := len(d.idle()) == 0 && d.newestDone > d.oldJobs+lanes
 		return d.owed() == 0 || (overtaken && time.Now().After(deadline))
 	})
 }

@@ -35,7 +35,9 @@ func (c *cell) add(m measure, descriptions ...string) { c.Seen[m] = append(c.See
 
 // job is the fate of one call.
 type job struct {
-	cell         *cell // in which it was sent
+	cell         *cell // in which it was last under way
+	number       int   // counts the application's jobs, from 1
+	returned     bool
 	acknowledged bool
 	done         int
 }
@@ -44,6 +46,9 @@ type job struct {
 type ledger struct {
 	current *cell
 	jobs    map[string]*job
+	// newestDone is the highest number of a job that is done. Queues are first in, first out, so the older jobs have
+	// left theirs.
+	newestDone int
 }
 
 func newLedger() *ledger { return &ledger{current: newCell(), jobs: map[string]*job{}} }
@@ -52,7 +57,7 @@ func newLedger() *ledger { return &ledger{current: newCell(), jobs: map[string]*
 // worker's may be read first.
 func (l *ledger) job(name string) *job {
 	if l.jobs[name] == nil {
-		l.jobs[name] = &job{cell: l.current}
+		l.jobs[name] = &job{cell: l.current, number: len(l.jobs) + 1}
 	}
 	return l.jobs[name]
 }
@@ -76,19 +81,55 @@ func (l *ledger) record(e event) error {
 			return err
 		}
 		j := l.job(e.subject)
+		j.returned = true
 		j.acknowledged = true
 		j.cell.Calls++
 		j.cell.SlowestMillis = max(j.cell.SlowestMillis, millis)
 	case "fail":
-		l.job(e.subject).cell.add(failures, e.text)
+		j := l.job(e.subject)
+		j.returned = true
+		j.cell.add(failures, e.text)
 	case "done":
-		l.job(e.subject).done++
+		j := l.job(e.subject)
+		j.done++
+		l.newestDone = max(l.newestDone, j.number)
 	case "miscount":
 		l.current.add(miscounts, e.subject+" "+e.text)
 	default:
 		return fmt.Errorf("unknown event %v", e)
 	}
 	return nil
+}
+
+// turnPage begins a new cell. The jobs that are still under way move to it, since its fault is the one that meets them.
+// If the jobs have no queue, they are under way until their calls return.
+func (l *ledger) turnPage(queued bool) *cell {
+	next := newCell()
+	for _, j := range l.jobs {
+		inQueue := queued && j.acknowledged && j.number > l.newestDone
+		if inQueue || !j.returned {
+			j.cell = next
+		}
+	}
+	l.current = next
+	return next
+}
+
+// abandonCalls notes that the producer has ended, so that its open calls will never return.
+func (l *ledger) abandonCalls() {
+	for _, j := range l.jobs {
+		j.returned = true
+	}
+}
+
+// hasOpenCall reports whether the call for a job with at most this number has not returned.
+func (l *ledger) hasOpenCall(upTo int) bool {
+	for _, j := range l.jobs {
+		if j.number <= upTo && !j.returned {
+			return true
+		}
+	}
+	return false
 }
 
 // owed counts the jobs of earlier cells that were acknowledged and are not done yet.
@@ -101,7 +142,7 @@ func (l *ledger) owed() (count int) {
 	return count
 }
 
-// close enters the lost and the doubled jobs into the cells in which they were sent.
+// close enters the lost and the doubled jobs into their cells.
 func (l *ledger) close() {
 	for name, j := range l.jobs {
 		if j.acknowledged && j.done == 0 {

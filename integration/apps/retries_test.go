@@ -84,12 +84,11 @@ func reactions(t *testing.T, a application) (row []string) {
 	redis := startControl(t, options{redis: "redis-server", dir: t.TempDir()})
 	f := &falsifier{server: redis.addr(), attempts: map[int][]time.Time{}}
 	a.pause = 100 * time.Millisecond
-	d := deploy(t, a, t.TempDir(), testenv.Serve(t, f.relay))
+	deploy(t, a, t.TempDir(), testenv.Serve(t, f.relay))
 	for n, mishap := range mishaps {
 		var reaction string
 		testcluster.Await(t, "the library reacts to "+mishap, func() bool {
-			d.collect()
-			reaction = f.reaction(n, d.open[fmt.Sprintf("job-%d-0-%d", d.processes[0].Pid(), n)])
+			reaction = f.reaction(n)
 			return reaction != ""
 		})
 		row = append(row, reaction)
@@ -106,7 +105,7 @@ type falsifier struct {
 }
 
 // reaction describes what has followed the first attempt at a job, or returns "" if it is too early to tell.
-func (f *falsifier) reaction(n int, callIsOpen bool) string {
+func (f *falsifier) reaction(n int) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	attempts, nextJob := f.attempts[n], f.attempts[n+1]
@@ -121,7 +120,7 @@ func (f *falsifier) reaction(n int, callIsOpen bool) string {
 		return "retry" + after(attempts[1])
 	case len(nextJob) > 0:
 		return "error" + after(nextJob[0])
-	case len(attempts) == 1 && callIsOpen && time.Since(attempts[0]) > patience:
+	case len(attempts) == 1 && time.Since(attempts[0]) > patience:
 		return "waits"
 	}
 	return ""
