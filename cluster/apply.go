@@ -254,6 +254,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
+	if skipping := a.n.cfg.OnSnapshotLoad; skipping != nil {
+		skipping()
+	}
 	r := restoreReader{Reader: a.n.health.Progress.Load(rc), n: a.n}
 	if err := a.m.Restore(&r); err != nil {
 		err = fmt.Errorf("restore snapshot: %w", err)

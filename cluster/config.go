@@ -178,6 +178,9 @@ type Config struct {
 	// HasSubscribers reports, without blocking, whether this node's clients may be subscribed to a channel or pattern.
 	// If it is nil they may, and every message is logged.
 	HasSubscribers func() bool
+	// OnSnapshotLoad is called before the node loads a snapshot, and thus skips the messages of the entries in it. No
+	// entry is applied before it returns. Optional.
+	OnSnapshotLoad func()
 	// Dashboard returns this node's dashboard data for ClusterDetail. Optional.
 	Dashboard func() (json.RawMessage, error)
 	// Certificates and IgnoredSettings fill the fields of NodeStatus of those names. Both are optional.

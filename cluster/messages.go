@@ -9,6 +9,24 @@ import (
 	"github.com/redoubtdb/redoubt/transport"
 )
 
+// Lagging returns why subscribers and caches cannot rely on this node to apply what the cluster commits, or "". It
+// never blocks.
+func (n *Node) Lagging() string {
+	switch progress := n.health.Progress; {
+	case n.Failed() != nil:
+		return "it has failed"
+	case n.Removed():
+		return "it was removed from its cluster"
+	case progress.Receiving():
+		return "it gets a snapshot"
+	case n.StuckFor() >= StuckAfter:
+		return "it is stuck"
+	case progress.CutOffFor() >= StuckAfter:
+		return "it reaches neither a leader nor a majority"
+	}
+	return ""
+}
+
 // ApplyMessages logs, on the leader, the body of an EntryMessages that another shard has sent.
 func (n *Node) ApplyMessages(body []byte) (command.Outcome, error) {
 	if err := fsm.EachMessage(body, func(_, _ []byte) {}); err != nil { // never log an entry that cannot be applied

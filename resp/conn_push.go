@@ -60,6 +60,12 @@ func (c *conn) CloseOnOverflow() {
 	go c.closeSlowClient(outputLimitText) // The caller may hold locks. Close waits for the connection instead.
 }
 
+// Dismiss implements events.Listener.
+func (c *conn) Dismiss() {
+	c.pushes.Seal()
+	c.closeWhenAnswered()
+}
+
 // takePushes appends queued pushes to the replies until the Writer holds goal bytes.
 func (c *conn) takePushes(goal int) { c.writePushes(c.w, goal) }
 

@@ -228,7 +228,7 @@ func (c *conn) relay() {
 		c.takePushes(noLimit) // The client's own messages precede the replies.
 	}
 	for i := range c.pending {
-		c.replyRelayed(c.pending[i].spec, c.pending[i].args, c.prop.Index)
+		c.replyRelayed(c.pending[i].spec, c.pending[i].args)
 		c.w.EndCall()
 	}
 }
@@ -252,16 +252,16 @@ func (c *conn) publishInExec(spec *command.Spec, args [][]byte) {
 		c.w.Error(role.Refusal(&c.Session, writes.OutcomeText(p.Outcome, p.Err)))
 		return
 	}
-	c.replyRelayed(spec, args, p.Index)
+	c.replyRelayed(spec, args)
 }
 
 // replyRelayed replies to a relayed message whose entry was applied. The state machine's own reply is not available.
-func (c *conn) replyRelayed(spec *command.Spec, args [][]byte, index uint64) {
+func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 	if slot := spec.Slot(args); slot >= 0 && !c.srv.backend.Slots().Owns(slot) {
 		c.w.Error("UNKNOWN the message may or may not have been published: its slot has just left this shard")
 		return
 	}
-	c.w.Int(int64(c.srv.events.RelayedReceivers(spec, string(args[1]), index)))
+	c.w.Int(int64(c.srv.events.Hub.Count(spec, string(args[1]))))
 }
 
 // propose submits writes of this client.

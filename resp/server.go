@@ -154,7 +154,7 @@ func NewServer(o Options) *Server {
 	})
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
-	s.events = events.NewRouter(s.backend, s.cfg, peers.HandleHello)
+	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
@@ -212,6 +212,7 @@ func (s *Server) Serve() {
 	s.life.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
 	s.life.wg.Go(s.watchSlots)
 	s.life.wg.Go(s.cron)
+	s.life.wg.Go(func() { s.events.Watch(s.ctx) })
 	if s.cfg.Int("standalone-port") != 0 || s.cfg.Int("tls-standalone-port") != 0 {
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
 	}

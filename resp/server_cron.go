@@ -43,3 +43,7 @@ func (s *Server) Dashboard() info.Dashboard { return s.reporter.Dashboard() }
 
 // HasSubscribers reports whether a client may be subscribed to a channel or a pattern. It does not block.
 func (s *Server) HasSubscribers() bool { return !s.events.Hub.Idle() }
+
+// DismissListeners must be called before the backend skips messages. It closes the subscribers and the clients with
+// caches, and logs why. It does not block.
+func (s *Server) DismissListeners(why string) { s.events.DismissListeners(why) }

@@ -8,8 +8,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
-	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
 )
 
 // Shards is the node's part in a cluster of several shards (docs/adr/0040). Sharded, Slots, RoutingTable and Throttled
@@ -61,24 +59,12 @@ func (s *Server) watchSlots() {
 			}
 			s.events.EndShardSubscriptions()
 			s.closeClients((*session.Session).Standalone) // Those that only listen would not learn of role.ErrSharded.
-			if st.Removed {
-				s.closeSubscribers()
-			}
 		}
 		select {
 		case <-changed:
 		case <-s.ctx.Done():
 			return
 		}
-	}
-}
-
-// closeSubscribers makes the subscribers of a removed shard connect to another.
-func (s *Server) closeSubscribers() {
-	subscribers := map[*conn]bool{}
-	s.events.Hub.Each(func(c output.Receiver, _ pubsub.Kind, _ string) { subscribers[c.(*conn)] = true })
-	for c := range subscribers {
-		c.closeAfterReplyIf(nil)
 	}
 }
 

@@ -68,6 +68,7 @@ type PushQueue struct {
 	head      int       // index of the next push in queue
 	overSince time.Time // when the soft limit was exceeded, or zero
 	closed    bool
+	sealed    bool
 }
 
 // Put adds a push. If first is set, the caller must wake the owner. ok is false, once, when the queue plus the bytes
@@ -75,7 +76,7 @@ type PushQueue struct {
 func (q *PushQueue) Put(p Push, ahead int64, limit config.OutputLimit, now time.Time) (first, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed {
+	if q.closed || q.sealed {
 		return false, true
 	}
 	q.queue = append(q.queue, p)
@@ -136,6 +137,13 @@ func (q *PushQueue) closeLocked() {
 	q.closed, q.queue, q.head = true, nil, 0
 	q.Bytes.Grow(-q.Bytes.Load())
 	q.Waiting.Store(false)
+}
+
+// Seal discards all later pushes. The queued ones stay.
+func (q *PushQueue) Seal() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.sealed = true
 }
 
 // Close discards the queued pushes and all later ones.

@@ -44,6 +44,7 @@ type Client struct {
 	Bcast, OptIn, OptOut, noloop bool
 	broken                       bool // an invalidation was lost because redirect has closed
 	ended                        bool
+	hasRead                      bool                // a key has been tracked for it
 	keys                         map[string]struct{} // keys that it may have cached
 	prefixes                     map[string]struct{}
 	prefixBytes                  int
@@ -184,6 +185,7 @@ func (t *Table) track(client *Client, key []byte) {
 	if _, found := client.keys[string(key)]; found || client.ended {
 		return
 	}
+	client.hasRead = true
 	name := string(key)
 	h := t.keys[name]
 	h.add(client)
@@ -275,6 +277,22 @@ func (t *Table) InvalidateAll(client *Client) {
 	defer t.mu.Unlock()
 	d := t.delivery()
 	t.send(&d, client, &output.Invalidation{})
+}
+
+// EachDependent calls f for the connections that rely on invalidations, and for those that get them on their behalf. It
+// leaves out one that has only turned tracking on, as libraries do for their connections to Sentinels too. f must not
+// call the Table.
+func (t *Table) EachDependent(f func(Conn)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, client := range t.clients {
+		if client.redirect != nil {
+			f(client.redirect)
+		}
+		if client.hasRead || client.Bcast || client.redirect != nil {
+			f(client.c)
+		}
+	}
 }
 
 // send queues an invalidation for a connection, or for the one that it redirects them to.

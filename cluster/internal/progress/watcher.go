@@ -59,8 +59,9 @@ type Config struct {
 type Watcher struct {
 	cfg  Config
 	host Host
-	// logged is set if the log says that the node is stuck. It belongs to Run.
-	logged bool
+	// logged is set if the log says that the node is stuck, and lastRound is when a round last ended. They belong to Run.
+	logged    bool
+	lastRound time.Time
 
 	mu       sync.Mutex
 	own      standstill
@@ -75,6 +76,8 @@ type Watcher struct {
 	othersServe bool
 	// uninformed is set while the node does not advance, and gets no answer that says whether it should.
 	uninformed bool
+	// cutOff is the result of CutOffFor as of the last round.
+	cutOff time.Duration
 }
 
 // standstill is how far a node has come, and since when it has stayed there while another member was further.
@@ -154,6 +157,8 @@ func (w *Watcher) round() {
 	if w.record(probed, applied) {
 		w.confirm(servers, probed, applied)
 	}
+	w.recordContact(servers, probed, applied, time.Since(w.lastRound))
+	w.lastRound = time.Now()
 	w.logChange()
 }
 
@@ -231,6 +236,7 @@ func (w *Watcher) advancedLocked() {
 	w.own.since = time.Time{}
 	w.cause = ""
 	w.uninformed = false
+	w.cutOff = 0
 }
 
 // logChange logs when the node gets stuck, and when it advances again.

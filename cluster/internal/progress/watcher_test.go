@@ -154,3 +154,35 @@ func TestPeerStall(t *testing.T) {
 		}
 	})
 }
+
+func TestWhoIsCutOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		step   func(w *world)
+		cutOff bool
+	}{
+		"hears nobody":               {func(w *world) { clear(w.peers) }, true},
+		"hears nobody, but advances": {func(w *world) { clear(w.peers); w.applied++ }, false},
+		"hears a majority":           {func(w *world) { delete(w.peers, "n2") }, false},
+		"gets only small answers":    {func(w *world) { w.narrow = true }, true},
+		"knows that it is stuck":     {func(*world) {}, false},
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.run(func() { c.step(w) })
+			if d := w.CutOffFor(); (d >= api.StuckAfter) != c.cutOff {
+				t.Errorf("%s: cut off for %s", name, d)
+			}
+		})
+	}
+}
+
+func TestFrozenProcessIsNotCutOff(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.run(func() {})
+		time.Sleep(time.Minute)
+		clear(w.peers) // The calls that were in flight have timed out.
+		w.round()
+		if d := w.CutOffFor(); d >= api.StuckAfter {
+			t.Errorf("cut off for %s after one round", d)
+		}
+	})
+}

@@ -207,6 +207,15 @@ func (b *backend) Loading() bool {
 // replaying reports that the node has not caught up with its cluster since it started.
 func (b *backend) replaying() bool { return b.s.warmUp.loading.Load() && !b.Node.Leading() }
 
+// Lagging is an optional part of a resp.Backend. A node that is still catching up would deliver messages that are older
+// than their subscriptions, and one that has not joined yet none at all.
+func (b *backend) Lagging() string {
+	if b.replaying() {
+		return "it has not caught up since its start"
+	}
+	return b.Node.Lagging()
+}
+
 func (b *backend) Importing() bool { return b.Machine.Import() != nil }
 
 func (b *backend) ImportInfo() (info.Import, bool) {

@@ -337,6 +337,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		RedisVersion:   func() string { return s.cfg.String("redis-version") },
 		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
 		HasSubscribers: func() bool { return s.resp.HasSubscribers() },
+		OnSnapshotLoad: func() { s.resp.DismissListeners("it loads a snapshot") },
 		Dashboard:      func() (json.RawMessage, error) { return json.Marshal(s.resp.Dashboard()) },
 	}
 }

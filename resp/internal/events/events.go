@@ -6,6 +6,7 @@
 package events
 
 import (
+	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
@@ -40,8 +41,9 @@ type Router struct {
 	backend Backend
 	cfg     *config.Config
 	onHello func(message string)
-	// dropped is the index of the last entry with a message that the node dropped while it was catching up.
-	dropped atomic.Uint64
+	log     *slog.Logger
+	// lastWarning is the cause that was logged when listeners were last dismissed.
+	lastWarning atomic.Value
 
 	mu      sync.Mutex         // orders the calls of OnEvents, and guards classes
 	classes command.EventClass // the classes currently subscribed to
@@ -52,8 +54,8 @@ type Router struct {
 const trackedKeysSetting = "tracking-table-max-keys"
 
 // NewRouter returns a Router that gets no events before Start. onHello gets the hello messages of Sentinels.
-func NewRouter(b Backend, cfg *config.Config, onHello func(message string)) *Router {
-	r := &Router{Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub), backend: b, cfg: cfg, onHello: onHello}
+func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(message string)) *Router {
+	r := &Router{Hub: new(pubsub.Hub), SentinelHub: new(pubsub.Hub), backend: b, cfg: cfg, log: log, onHello: onHello}
 	r.Tracker, r.Monitors.cfg = tracking.NewTable(cfg.Live(trackedKeysSetting), r.Delivery), cfg
 	return r
 }
@@ -108,10 +110,8 @@ func (r *Router) Subscribe() {
 	}
 }
 
-// Route is the listener for fsm.Machine.OnEvents. A node that is still catching up drops messages and keyspace events,
-// because they predate its clients.
-func (r *Router) Route(index uint64, happened []command.Event) {
-	loading := r.backend.Loading()
+// Route is the listener for fsm.Machine.OnEvents.
+func (r *Router) Route(_ uint64, happened []command.Event) {
 	d := r.Delivery()
 	tracked := false
 	batch := r.Hub.Begin(&d)
@@ -123,16 +123,8 @@ func (r *Router) Route(index uint64, happened []command.Event) {
 			r.Tracker.HandleEvent(&d, e)
 		case e.Class == command.EventCall:
 			r.Monitors.feed(e.Call.DB, "lua", e.Call.Args)
-		case loading:
-			if e.Class&command.EventMessages != 0 {
-				r.Receivers = 0
-				r.dropped.Store(index)
-			}
 		case e.Class == command.EventMessage:
-			if e.Key == sentinel.HelloChannel {
-				r.onHello(e.Message)
-			}
-			r.Receivers = batch.Publish(e.Key, e.Message, nil)
+			r.Receivers = r.publish(batch, e)
 		case e.Class == command.EventShardMessage:
 			r.Receivers = batch.PublishShard(e.Key, e.Message)
 		case batch.HasSubscribers():
@@ -144,12 +136,15 @@ func (r *Router) Route(index uint64, happened []command.Event) {
 	}
 }
 
-// RelayedReceivers returns how many clients of this node have received a message that the entry at index published.
-func (r *Router) RelayedReceivers(spec *command.Spec, channel string, index uint64) int {
-	if index <= r.dropped.Load() {
-		return 0
+// publish delivers a message, and counts its receivers.
+func (r *Router) publish(batch pubsub.Batch, e *command.Event) (receivers int) {
+	if e.Key == sentinel.HelloChannel {
+		if r.backend.Loading() { // It is old, and Sentinels may subscribe to it while the node catches up.
+			return 0
+		}
+		r.onHello(e.Message)
 	}
-	return r.Hub.Count(spec, channel)
+	return batch.Publish(e.Key, e.Message, nil)
 }
 
 // notifyKeyspaceEvent publishes an event on its keyspace and keyevent channels.

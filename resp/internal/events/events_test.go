@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -9,26 +10,51 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
+	"github.com/redoubtdb/redoubt/resp/sentinel"
 )
 
 // machine remembers what the Router has subscribed to.
 type machine struct {
-	Backend
 	classes command.EventClass
 	loading bool
+	// lagsUntil is when it stops lagging.
+	lagsUntil time.Time
 }
 
 func (m *machine) OnEvents(classes command.EventClass, _ func(uint64, []command.Event)) {
 	m.classes = classes
 }
-func (m *machine) Loading() bool { return m.loading }
+func (m *machine) Loading() bool       { return m.loading }
+func (m *machine) Slots() *slots.State { return nil }
 
-type client struct{ got []string }
+func (m *machine) Lagging() string {
+	if time.Now().Before(m.lagsUntil) {
+		return "it is stuck"
+	}
+	return ""
+}
+
+func newRouter(m *machine, cfg *config.Config) *Router {
+	return NewRouter(m, cfg, slog.New(slog.DiscardHandler), func(string) {})
+}
+
+type client struct {
+	id        int64
+	got       []string
+	dismissed bool
+}
+
+func (c *client) ID() int64                     { return c.id }
+func (c *client) Closed() bool                  { return false }
+func (c *client) AcceptsInvalidation(bool) bool { return true }
+func (c *client) TracksReads() bool             { return true }
+func (c *client) Dismiss()                      { c.dismissed = true }
 
 func (c *client) Receive(p output.Push, _ config.OutputLimit, _ time.Time) {
 	c.got = append(c.got, p.Channel+" "+p.Text)
@@ -36,9 +62,9 @@ func (c *client) Receive(p output.Push, _ config.OutputLimit, _ time.Time) {
 
 func (c *client) CloseOnOverflow() { c.got = append(c.got, "closed") }
 
-func TestSubscribersGetEventsOnceTheNodeHasCaughtUp(t *testing.T) {
+func TestLoadingNodeDropsOnlyHellos(t *testing.T) {
 	m, cfg, c := &machine{loading: true}, config.New(), new(client)
-	r := NewRouter(m, cfg, nil)
+	r := newRouter(m, cfg)
 	r.Start()
 	testenv.Must(t, cfg.Set([][2]string{{"notify-keyspace-events", "K$"}}, true))
 	if m.classes != command.EventMessages|command.EventString {
@@ -46,25 +72,22 @@ func TestSubscribersGetEventsOnceTheNodeHasCaughtUp(t *testing.T) {
 	}
 	subs := pubsub.Subscriptions{Hub: r.Hub, Client: c}
 	subs.Add(pubsub.Pattern, "*")
-	happened := []command.Event{
+	hello := command.Event{Class: command.EventMessage, Key: sentinel.HelloChannel}
+	r.Route(1, []command.Event{
 		{Class: command.EventString, DB: 2, Key: "k", Name: "set"},
-		{Class: command.EventMessage, Key: "news", Message: "hello"},
-	}
-	r.Route(1, happened)
+		hello,
+		{Class: command.EventMessage, Key: "news", Message: "today"},
+	})
 	m.loading = false
-	r.Route(2, happened)
-	if want := []string{"__keyspace@2__:k set", "news hello"}; !slices.Equal(c.got, want) || r.Receivers != 1 {
+	r.Route(2, []command.Event{hello})
+	if want := []string{"__keyspace@2__:k set", "news today", "__sentinel__:hello "}; !slices.Equal(c.got, want) || r.Receivers != 1 {
 		t.Errorf("got %q, %d receivers", c.got, r.Receivers)
-	}
-	publish := &command.Spec{Name: "publish"}
-	if dropped, delivered := r.RelayedReceivers(publish, "news", 1), r.RelayedReceivers(publish, "news", 2); dropped != 0 || delivered != 1 {
-		t.Errorf("a publisher is told of %d receivers of the dropped message, and %d of the other", dropped, delivered)
 	}
 }
 
 func TestMonitorsSeeCommandsButNoSecrets(t *testing.T) {
 	m, c, s := new(machine), new(client), &session.Session{Addr: &net.TCPAddr{Port: 7}}
-	r := NewRouter(m, config.New(), nil)
+	r := newRouter(m, config.New())
 	show := func(line string, flags command.Flags) {
 		r.Monitors.Show(s, 1, &command.Spec{Flags: flags}, bytes.Fields([]byte(line)))
 	}

@@ -25,6 +25,9 @@ type Env struct {
 type Client interface {
 	// TakePushes appends the messages that are queued for the client to its replies.
 	TakePushes()
+	// SendAll sends the earlier replies, and reports whether the connection is still open.
+	SendAll() bool
+	events.Listener
 }
 
 // Commands is the family's table.
@@ -100,6 +103,15 @@ func (e Env) ssubscribe(w *wire.Writer, args [][]byte) {
 }
 
 func (e Env) subscribeTo(w *wire.Writer, kind string, k pubsub.Kind, names [][]byte) {
+	switch {
+	case e.Events.Admits(e.Session, k, names):
+	case e.Session.Executing: // A transaction cannot wait, and needs a reply for each command.
+		e.Client.Dismiss()
+	case !e.Client.SendAll() || !e.Events.AwaitAdmission(e.Session):
+		// Redis never refuses a subscription for its own state, so libraries try again only on a new connection.
+		e.Session.Quit = true
+		return
+	}
 	for _, name := range names {
 		if !e.Session.Subs.Add(k, string(name)) {
 			w.Error("ERR this connection's subscriptions would exceed their size limit")

@@ -3,21 +3,27 @@ package pubsubcmd
 import (
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/output"
-	"github.com/redoubtdb/redoubt/resp/pubsub"
 )
 
 type client struct {
 	output.Receiver
+	Client
 }
 
 func (*client) TakePushes() {}
 
+type backend struct{ events.Backend }
+
+func (backend) Slots() *slots.State { return nil }
+
 func TestSubscriptions(t *testing.T) {
 	c := &client{}
-	e := Env{Session: cmdtest.Session(t, 1), Events: &events.Router{Hub: new(pubsub.Hub)}, Client: c}
+	e := Env{Session: cmdtest.Session(t, 1), Events: events.NewRouter(backend{}, config.New(), nil, nil), Client: c}
 	e.Session.Subs.Hub, e.Session.Subs.Client = e.Events.Hub, c
 	cmdtest.Run(t, Commands, e, `
 		UNSUBSCRIBE => *3 $11 unsubscribe $-1 :0
