@@ -42,6 +42,7 @@ type Member struct {
 	book               cluster.BookState
 	placement          cluster.Placement // of the last start
 	diesOn             string            // see DieOn
+	onSnapshotLoad     func()            // see OnSnapshotLoad
 	applyDelay         atomic.Int64      // see SlowApplier
 	retired            bool              // never started again; guarded by lifecycle
 }
@@ -69,6 +70,9 @@ func (m *Member) Node() *cluster.Node {
 }
 
 func (m *Member) process() *process { return load(&m.mu, &m.proc) }
+
+// OnSnapshotLoad sets the function that the member's nodes call as cluster.Config.OnSnapshotLoad.
+func (m *Member) OnSnapshotLoad(f func()) { store(&m.mu, &m.onSnapshotLoad, f) }
 
 // Disk returns the member's disk, which a crash replaces.
 func (m *Member) Disk() *Disk { return load(&m.mu, &m.disk) }
@@ -207,6 +211,11 @@ func (p *process) config() cluster.Config {
 		Storage: p.disk, Clock: m.Clock, Book: p.book,
 		Entropy: s.entropy, OnFatal: p.onFatal, Logger: log, RaftLogger: raftLog,
 		OnLeadership: func(leading bool) { s.trace.add("%s leads: %v", m.ID, leading) },
+		OnSnapshotLoad: func() {
+			if f := load(&m.mu, &m.onSnapshotLoad); f != nil {
+				f()
+			}
+		},
 		// Tests hold writes up for longer than the default to see how Raft ends them. TestWriteTimeout tests the
 		// timeout.
 		WriteTimeout: func() time.Duration { return 10 * time.Second },

@@ -17,7 +17,8 @@ import (
 // subscriber, so that messages may bypass the log (docs/adr/0018). In the others random nodes have one.
 //
 // Besides what workloads.CheckMessages requires, a subscriber hears every acknowledged message that its node has come
-// past without a snapshot, and its node has by then applied what the publisher wrote before.
+// past, and its node has by then applied what the publisher wrote before. A node may leave a message out only if it has
+// first told its server to close the subscribers.
 type Publisher struct {
 	// Hides is a control: nodes deny that they have subscribers.
 	Hides bool
@@ -47,17 +48,24 @@ type subscriber struct {
 	mu      sync.Mutex
 	heard   []string
 	heardAt map[string]uint64 // the node's applied index
-	skipped bool              // a snapshot has replaced the state
+	// closedAt is the node's applied index when it had the subscriber closed, or nil.
+	closedAt *uint64
+}
+
+func (sub *subscriber) close() {
+	index := sub.node.Machine().Index()
+	sub.mu.Lock()
+	defer sub.mu.Unlock()
+	if sub.closedAt == nil {
+		sub.closedAt = &index
+	}
 }
 
 func (sub *subscriber) listen(index uint64, events []command.Event) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	for _, e := range events {
-		switch {
-		case e.Class == command.EventFlush:
-			sub.skipped = true
-		case e.Key == sub.channel:
+		if e.Key == sub.channel && sub.closedAt == nil {
 			sub.heard = append(sub.heard, e.Message)
 			sub.heardAt[e.Message] = index
 		}
@@ -111,7 +119,8 @@ func (p *Publisher) subscribe(s *simtest.Sim, channel string) (subscribers []*su
 	for _, m := range s.Members() {
 		if n := m.Node(); n != nil && (m == leader || anywhere && s.Rand(2) == 0) {
 			sub := &subscriber{member: m, node: n, channel: channel, heardAt: map[string]uint64{}}
-			n.Machine().OnEvents(command.EventMessage|command.EventFlush, sub.listen)
+			m.OnSnapshotLoad(sub.close)
+			n.Machine().OnEvents(command.EventMessage, sub.listen)
 			subscribers, ids = append(subscribers, sub), append(ids, m.ID)
 		}
 	}
@@ -142,9 +151,12 @@ func (sub *subscriber) check(messages []sent) (violations []string) {
 	alive := sub.member.Node() == sub.node
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
+	if sub.closedAt != nil {
+		applied = *sub.closedAt
+	}
 	var published []workloads.Message
 	for _, m := range messages {
-		m.Owed = m.Outcome == command.Applied && alive && !sub.skipped && applied >= m.index
+		m.Owed = m.Outcome == command.Applied && alive && applied >= m.index
 		published = append(published, m.Message)
 		if at, heard := sub.heardAt[m.Text]; heard && at < m.after {
 			violations = append(violations, fmt.Sprintf("message %s was heard at entry %d, before the write in %d", m.Text, at, m.after))

@@ -4,16 +4,29 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/workloads"
 )
 
-const messagesPerRound = 16
+const (
+	messagesPerRound = 16
+	// One in longRoundEvery rounds has a subscriber at every node, and lasts for longer than most faults.
+	longRoundEvery       = 50
+	messagesPerLongRound = 400
+	longRoundPause       = 20 * time.Millisecond
+	// A subscriber waits for its last message while its node answers so many PINGs, one after each pingPause. That is
+	// several times what a node takes to find that it is stuck.
+	pingsMax  = 1500
+	pingPause = 20 * time.Millisecond
+)
 
 // publish sends messages in rounds, each to a channel of its own. In half of the rounds only the leader has a
 // subscriber, so that messages may bypass the log (docs/adr/0018). That needs a single client. In the other rounds two
-// random nodes have one. See workloads.CheckMessages.
+// random nodes have one, or all. Besides what workloads.CheckMessages requires, a subscriber hears every acknowledged
+// message unless it is closed, and never one that follows a gap.
 type publish struct{ *run }
 
 func newPublish(r *run) Workload {
@@ -38,7 +51,11 @@ func (w publish) Run(ctx context.Context) {
 			if nodes := w.o.Nodes(); !leaderOnly {
 				addrs = append(addrs, nodes[c.rng.IntN(len(nodes))])
 			}
-			w.round(c, w.key(round), addrs)
+			if c.rng.IntN(longRoundEvery) == 0 {
+				w.round(c, w.key(round), w.o.Nodes(), messagesPerLongRound, longRoundPause)
+				continue
+			}
+			w.round(c, w.key(round), addrs, messagesPerRound, 0)
 		}
 	})
 }
@@ -48,8 +65,8 @@ func answersAsMaster(conn *respclient.Conn) bool {
 	return err == nil && isMaster(v)
 }
 
-// round subscribes at some nodes, of which the first is the client's, publishes and checks.
-func (w publish) round(c *client, channel string, addrs []string) {
+// round subscribes at some nodes, publishes and checks.
+func (w publish) round(c *client, channel string, addrs []string, messages int, pause time.Duration) {
 	subscribers := map[string]*respclient.Conn{}
 	for _, addr := range slices.Compact(addrs) {
 		conn, err := c.dial(c.ctx, c.portOf(addr), shortTimeout)
@@ -62,26 +79,43 @@ func (w publish) round(c *client, channel string, addrs []string) {
 		}
 	}
 	var published []workloads.Message
-	var counted []string // for each message, the node that has replied that it had a receiver
-	for len(published) < messagesPerRound && c.begin() {
+	for len(published) < messages && sleep(c.ctx, pause) && c.begin() {
 		text := strconv.Itoa(len(published))
-		receivers, outcome, _ := c.write("PUBLISH", channel, text)
+		_, outcome, _ := c.write("PUBLISH", channel, text)
 		published = append(published, workloads.Message{Text: text, Outcome: outcomes[outcome]})
-		counted = append(counted, "")
-		if receivers.Int > 0 {
-			counted[len(counted)-1] = c.addr
-		}
 	}
 	for addr, conn := range subscribers {
-		heard, complete := drain(conn)
-		w.countRead(complete)
-		for i := range published {
-			published[i].Owed = complete && counted[i] == addr
+		heard, open, waited := awaitLast(c.ctx, conn, published)
+		w.countRead(open)
+		passed := waited
+		for i, m := range slices.Backward(published) {
+			acknowledged := m.Outcome == command.Applied
+			published[i].Owed = acknowledged && passed
+			passed = passed || slices.Contains(heard, m.Text)
 		}
 		for _, v := range workloads.CheckMessages(published, heard) {
 			w.addViolations(channel + " at " + addr + ": " + v)
 		}
 	}
+}
+
+// awaitLast returns a subscriber's messages once it has heard the last acknowledged one. It gives up when ctx ends, when
+// the connection is no longer open, or when it has waited for as long as a node may take.
+func awaitLast(ctx context.Context, conn *respclient.Conn, published []workloads.Message) (heard []string, open, waited bool) {
+	last := ""
+	for _, m := range published {
+		if m.Outcome == command.Applied {
+			last = m.Text
+		}
+	}
+	for range pingsMax {
+		more, open := drain(conn)
+		heard = append(heard, more...)
+		if !open || last == "" || slices.Contains(heard, last) || !sleep(ctx, pingPause) {
+			return heard, open, false
+		}
+	}
+	return heard, true, true
 }
 
 // drain returns a subscriber's messages. complete is set if they are all that its node had queued.
