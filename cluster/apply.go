@@ -55,9 +55,6 @@ func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
-	if s, ok := a.n.cfg.Storage.(capability.ApplyDelayer); ok {
-		s.DelayApply()
-	}
 	a.turn <- struct{}{}
 	defer func() { <-a.turn }()
 	return a.applyCommitted(logs)
@@ -104,6 +101,9 @@ func (a *applier) nextEntries(logs []*raft.Log) ([]*raft.Log, error) {
 func (a *applier) applyAll(logs []*raft.Log) {
 	a.applying.Store(true)
 	defer a.applying.Store(false)
+	if s, ok := a.n.cfg.Storage.(capability.ApplyDelayer); ok {
+		s.DelayApply()
+	}
 	last := logs[len(logs)-1].Index
 	batch := a.m.Begin()
 	began := a.n.archiver.Applying()
