@@ -178,8 +178,10 @@ func (r *reconciler) repair(servers []raft.Server) error {
 	if err := r.host.Maintain(servers); err != nil {
 		return err
 	}
-	for _, s := range servers {
-		if err := r.repairServer(s); err != nil { // one server's failure must not hold up the others
+	for _, listed := range servers {
+		// The repair of one server may have changed another's address or vote, which must not be put back.
+		s, _ := r.cfg.Raft.Server(string(listed.ID)) // One that is gone has no record, and is skipped.
+		if err := r.repairServer(s); err != nil {    // one server's failure must not hold up the others
 			r.cfg.Logger.Debug("membership reconciliation failed", "member", s.ID, "err", err)
 		}
 	}

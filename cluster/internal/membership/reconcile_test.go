@@ -40,6 +40,8 @@ func TestWhatTheLeaderRepairs(t *testing.T) {
 		"no record, no repair":     {given(unrecorded("n2"), nonvoter("n2")), 2 * time.Second, ""},
 		"it has another's address": {given(ownMove, leaderLast), 0,
 			"record n1 at n2; record n2 at unknown (n2); voter n2 at unknown (n2); voter n1 at n2"},
+		"the other is moved once": {given(ownMove), 0,
+			"record n1 at n2; record n2 at unknown (n2); voter n2 at unknown (n2); voter n1 at n2"},
 		"it has no configuration": {given(unconfigured("n1"), unconfigured("n2"), unconfigured("n3")), 0, ""},
 		"it was removed":          {given(unrecorded("n1"), func(n *node) { n.removed.Store(true) }), 0, ""},
 
