@@ -38,7 +38,9 @@ type consumer struct {
 	// count limits how many records it reads at a time. Only a slow consumer may get a gap.
 	count     int
 	needsScan bool
-	seen      func(r feedmirror.Record) (keep bool)
+	// pages is set if it uses FEED READ, whose positions are then in last.
+	pages bool
+	seen  func(r feedmirror.Record) (keep bool)
 }
 
 func newConsumer(t testing.TB, feed string) *consumer {
@@ -75,15 +77,21 @@ func (c *consumer) head(m *machine) (stream, last string) {
 // restart begins empty at the end of the streams.
 func (c *consumer) restart(machines ...*machine) {
 	c.Restart()
-	c.needsScan = true
+	c.needsScan = !c.pages
 	for _, m := range machines {
 		stream, last := c.head(m)
 		c.last[stream] = last
+		if c.pages {
+			c.last[stream] += "/scan"
+		}
 	}
 }
 
 // read applies the next records, and reports whether they were the last.
 func (c *consumer) read(m *machine) (done bool, err error) {
+	if c.pages {
+		return c.readBatch(m)
+	}
 	stream, last := c.head(m)
 	if c.last[stream] == "" {
 		c.last[stream] = "0"
@@ -108,6 +116,9 @@ func (c *consumer) read(m *machine) (done bool, err error) {
 
 func (c *consumer) apply(m *machine, stream string, entry respclient.Value) error {
 	r, err := feedmirror.Parse(entry)
+	if after := c.last[stream]; err == nil && after != "0" && !r.Follows(after, "") {
+		return fmt.Errorf("%v names %s as its predecessor, not %s", r, r.Prev, after)
+	}
 	r.Stream, c.last[stream] = stream, r.ID
 	if err != nil || c.seen != nil && !c.seen(r) {
 		return err
@@ -161,6 +172,8 @@ func newFedFleet(t testing.TB, v *vocabulary, seed uint64, seen map[string]bool)
 	slow.restart(ff.leader)
 	slow.needsScan = false
 	ff.do("FEED SCAN small")
+	ff.consumers = append(ff.consumers, newPager(t, "patches", 1+int(seed%3), ff.leader))
+	ff.consumers = append(ff.consumers, newPager(t, "small", slow.count, ff.leader))
 	ff.do("FEED CREATE f MAXBYTES 64kb") // for the vocabulary, which may drop it
 	ff.do("XGROUP CREATE " + fedStream + " g 0")
 	ff.budgeted = ff.rng.IntN(2) == 0

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -133,8 +134,9 @@ func TestFeedMirrorsMoves(t *testing.T) {
 		ff.do(createPatches)
 		x.doAtTarget(createPatches)
 		c := newConsumer(t, "f")
+		pager := newPager(t, "f", 1000, x.source, x.target)
 		check := func() {
-			if err := c.checkShards(x.source, x.target); err != nil {
+			if err := errors.Join(c.checkShards(x.source, x.target), pager.checkShards(x.source, x.target)); err != nil {
 				ff.fatal("%v", err)
 			}
 		}
@@ -149,6 +151,7 @@ func TestFeedMirrorsMoves(t *testing.T) {
 			}
 			if n == scanning && seed%3 > 0 {
 				c.restart(x.source, x.target)
+				pager.restart(x.source, x.target)
 				ff.do("FEED SCAN f")
 				x.doAtTarget("FEED SCAN f")
 			}

@@ -224,8 +224,8 @@ func TestFeedScanWaitsForItsGroup(t *testing.T) {
 	f.do("XGROUP CREATE "+fedStream+" g $", "FEED SCAN f")
 	var all []string
 	for rounds := 0; !slices.Contains(all, "scan-end"); rounds++ {
-		for f.m.FeedsDue(testTime) {
-			f.step(testTime, FeedStep{Keys: 10})
+		for f.m.FeedsDue(f.m.core.Now + 10_000) { // SCANRATE is no limit.
+			f.step(f.m.core.Now+10_000, FeedStep{Keys: 10})
 		}
 		f.m = restored(t, snapshotOf(t, f.m))
 		got := call(t, f.m, "XREADGROUP", "GROUP", "g", "c", "NOACK", "STREAMS", fedStream, ">")

@@ -131,6 +131,16 @@ func recordFeedLimits(rec *logRecorder) {
 		rec.compare()
 	}
 	rec.must("FEED INFO f")
+
+	rec.must("FEED ALTER f ORDERED g")
+	rec.must("XGROUP SETID __feed__:f g $")
+	for range 3 {
+		rec.must("INCR n")
+		rec.must("XREADGROUP GROUP g c COUNT 2 STREAMS __feed__:f >")
+	}
+	rec.compare()
+	rec.must("XGROUP SETID __feed__:f g $")
+	rec.do("XGROUP SETID __feed__:f g 9900000000000-0")
 }
 
 func recordFeedOfShard(rec *logRecorder) {

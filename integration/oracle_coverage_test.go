@@ -17,7 +17,7 @@ var notCompared = map[string]string{
 		blmovem sdiffcard sunioncard`,
 
 	"no other server has feeds": `feed feed|_apply feed|_oom feed|alter feed|create feed|drop
-		feed|get feed|help feed|info feed|list feed|scan`,
+		feed|get feed|help feed|info feed|list feed|read feed|scan`,
 
 	"no server that the tests can install has RedisJSON": `
 		json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear json.debug

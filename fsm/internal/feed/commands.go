@@ -10,8 +10,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
-	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
-	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -20,7 +18,8 @@ const group cmdutil.Group = "feed"
 const (
 	since = "7.0.0"
 	// alterable are the options of both CREATE and ALTER.
-	alterable = "[WHOLE size] [MAXBYTES size] [MAXAGE seconds] [ONFULL policy(DROP | REFUSE)] [SCANRATE count]"
+	alterable = "[WHOLE size] [MAXBYTES size] [MAXAGE seconds] [ONFULL policy(DROP | REFUSE)] [SCANRATE count] " +
+		"[ORDERED ordered-group] [UNORDERED unordered-group]"
 )
 
 // Type has the command FEED.
@@ -42,6 +41,7 @@ var Type = &datatype.Type{Containers: []engine.Container{{
 		{Spec: spec("feed|list", 2, command.ReadOnly, "Returns the names of all feeds."), Run: feedList},
 		{Spec: spec("feed|info name", 3, command.ReadOnly, "Returns a feed's options, streams and groups."), Run: feedInfo},
 		getCommand(),
+		readCommand(),
 		group.Help("feed|help", since, cmdutil.ReplyLines(helpLines)),
 	},
 }}}
@@ -50,14 +50,16 @@ var helpLines = []string{
 	"FEED <subcommand> [<arg> ...]. The subcommands are:",
 	"CREATE <name> [PREFIX <count> <prefix> ...] [DB <db>] [OLD] [NOVALUES] [<option> ...]",
 	"    Feeds every change of those keys to the stream __feed__:<name>, which XREAD and XREADGROUP read. OLD adds the",
-	"    former value. The options are WHOLE <size>, MAXBYTES <size>, MAXAGE <seconds>, ONFULL DROP|REFUSE and",
-	"    SCANRATE <keys a second>.",
+	"    former value. The options are WHOLE <size>, MAXBYTES <size>, MAXAGE <seconds>, ONFULL DROP|REFUSE,",
+	"    SCANRATE <keys a second>, and ORDERED or UNORDERED <group>. An ordered group gets unacknowledged records again.",
 	"ALTER <name> [OLD|NOOLD] [<option> ...]",
 	"    Changes options.",
 	"DROP <name>",
 	"    Removes a feed with its records and groups.",
 	"SCAN <name>",
 	"    Adds a record for each key that exists, between the records scan-begin and scan-end.",
+	"READ <stream> <position> [COUNT <count>] [BLOCK <milliseconds>]",
+	"    Returns the next position, whether the reader has all keys, and the next records. Start at $/scan.",
 	"GET <name> <key>",
 	"    Returns a record with the whole value of a key, and the ID at which it has that value.",
 	"INFO <name>",
@@ -104,13 +106,6 @@ var (
 	errOOM = errors.New(command.ErrOOM)
 )
 
-func getCommand() engine.Command {
-	s := spec("feed|get name key", 4, command.ReadOnly|command.NoScript|command.NoMulti,
-		"Returns a record with the whole value of a key.")
-	s.Keys, s.Complexity = []command.KeySpec{engine.KeyAt(3, command.RO|command.Access)}, "O(N) for a value of N bytes"
-	return engine.Command{Spec: s, Run: feedGet}
-}
-
 func find(state *engine.State, name []byte) (*Set, *feed, error) {
 	s := Of(&state.Data)
 	if f := s.named(string(name)); f != nil {
@@ -125,7 +120,7 @@ func parseDefinition(state *engine.State, name []byte, options [][]byte) (defini
 	if err != nil {
 		return d, err
 	}
-	return d.with(options, len(state.DBs))
+	return d.with(options, len(state.DBs), state.Level)
 }
 
 func feedCreate(tx *engine.Tx, c *command.Call, r command.Reply) error {
@@ -165,7 +160,7 @@ func feedAlter(tx *engine.Tx, c *command.Call, r command.Reply) error {
 	if err != nil {
 		return err
 	}
-	d, err := f.with(c.Args[3:], len(tx.State.DBs))
+	d, err := f.with(c.Args[3:], len(tx.State.DBs), tx.State.Level)
 	switch {
 	case err != nil:
 		return err
@@ -267,42 +262,4 @@ func (s *Set) streamNames(state *engine.State, f *feed) []string {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// encodedShare is how many times its size a value may take while it is encoded.
-const encodedShare = 4
-
-// feedGet replies like XRANGE with one entry. Every later change of the key has a record after its ID.
-func feedGet(tx *engine.Tx, c *command.Call, r command.Reply) {
-	s, f, err := find(tx.State, c.Args[2])
-	key := c.Args[3]
-	if err == nil && !f.covers(tx.DB, store.UnsafeString(key)) {
-		err = fmt.Errorf("ERR feed %s does not cover that key in database %d", f.Name, tx.DB)
-	}
-	if err != nil {
-		r.Error(err.Error())
-		return
-	}
-	// A long read releases the lock, after which the feed may change.
-	id, epoch, copied := s.stream(f).Last, epochOf(tx.State.Slots), *f
-	rec := record{op: changefeed.OpDel, key: store.UnsafeString(key)}
-	if it := tx.Keyspace.Get(tx.HashOf(key), key); it != nil { // An expired key counts until its record is written.
-		size := int(it.CountedSize())
-		if !tx.AffordBytes(encodedShare*size) || !tx.Borrow(encodedShare*size, r) {
-			return
-		}
-		rec = wholeRecord(tx, new(encode.Encoder), &copied, it, min(store.StringBytesMax, math.MaxInt32))
-	}
-	if rec.op == changefeed.OpStale {
-		r.Error("ERR the value takes more than 512 MiB in a record")
-		return
-	}
-	rec.db, rec.cause = tx.DB, "get"
-	fields := new(recordFields).of(&rec, epoch)
-	r.Array(2)
-	r.BulkString(id.String())
-	r.Array(len(fields))
-	for _, field := range fields {
-		r.Bulk(field)
-	}
 }

@@ -31,8 +31,9 @@ const (
 	scanRateMax     = 100_000_000
 
 	allDatabases = -1
-	// anyDatabases stands for the number of databases where that is unknown.
+	// These stand for the number of databases and the cluster's level where those are unknown.
 	anyDatabases = math.MaxInt32
+	anyLevel     = math.MaxUint32
 )
 
 // definition is what FEED CREATE and ALTER say. It is the same in all shards.
@@ -52,6 +53,8 @@ type definition struct {
 	// ScanRequest identifies the latest FEED SCAN, or is 0. By it the target of a move knows whether the source has
 	// scanned the slots for the same request.
 	ScanRequest int64 `json:"scan_request,omitempty"`
+	// Ordered has the sorted names of the groups with one reader, whether they exist or not. See ordered.go.
+	Ordered [][]byte `json:"ordered,omitempty"`
 }
 
 func (d *definition) coversDB(db int) bool { return d.DB == allDatabases || d.DB == db }
@@ -115,15 +118,30 @@ func (d *definition) options() []string {
 	if d.Refuses {
 		words = append(words, "ONFULL", "REFUSE")
 	}
+	for _, group := range d.Ordered {
+		words = append(words, "ORDERED", string(group))
+	}
 	return words
 }
 
+// optionLevels has the options that came after feeds did. Below its level an option is unknown, as in older builds.
+var optionLevels = map[string]uint32{"ORDERED": LevelPositions, "UNORDERED": LevelPositions}
+
+func errUnknownOption(option string) error {
+	return fmt.Errorf("ERR unknown option %s; FEED HELP lists them", unicode15.Quote([]byte(option), 40))
+}
+
 // with returns the definition with some options applied.
-func (d definition) with(args [][]byte, databases int) (_ definition, err error) {
+func (d definition) with(args [][]byte, databases int, level uint32) (_ definition, err error) {
 	for len(args) > 0 && err == nil {
 		option := unicode15.ToUpper(string(args[0]))
 		args = args[1:]
+		if level < optionLevels[option] {
+			return d, errUnknownOption(option)
+		}
 		switch option {
+		case "ORDERED", "UNORDERED":
+			args, err = d.cutOrdered(option, args)
 		case "OLD", "NOOLD":
 			d.Old = option == "OLD"
 		case "NOVALUES":
@@ -137,7 +155,7 @@ func (d definition) with(args [][]byte, databases int) (_ definition, err error)
 			err = d.set(option, args[0], databases)
 			args = args[1:]
 		default:
-			err = fmt.Errorf("ERR unknown option %s; FEED HELP lists them", unicode15.Quote([]byte(option), 40))
+			err = errUnknownOption(option)
 		}
 	}
 	return d, err

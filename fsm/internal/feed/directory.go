@@ -81,7 +81,7 @@ func (d *Directory) Growth(args [][]byte) int64 {
 		return 0
 	}
 	if err == nil {
-		next, err = next.with(options, anyDatabases)
+		next, err = next.with(options, anyDatabases, anyLevel)
 	}
 	if err != nil { // The executor names the fault.
 		return 0

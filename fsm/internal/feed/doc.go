@@ -16,7 +16,7 @@
 //
 // # Why a reader cannot miss a record
 //
-// A position is the ID of the last record that a reader has dealt with. A record can be missed in two ways.
+// A position is the ID of the last record that a reader has dealt with. A record can be missed in four ways.
 //
 // The feed drops its oldest records to stay within MAXBYTES and MAXAGE (log.go). Its horizon is the last ID that it has
 // dropped, and every record after the horizon is in the stream. A position before the horizon therefore has a gap.
@@ -24,6 +24,12 @@
 // A recovery may lose the end of the log, with records that a reader has seen. Time does not tell the lost history from
 // the one that replaces it. So an ID also names its era, which is a period in which no entry was lost. The feed keeps
 // the last surviving ID of each earlier era, and a position beyond that has a gap too.
+//
+// A position may be from another cluster or from the future (position.go). Each stream has an identity, and each record
+// names it and its own predecessor. FEED READ checks the identity itself, and gives each reader a scan of its own
+// (read.go).
+//
+// The reply to XREADGROUP may be lost. An ordered group then gets the same records again (ordered.go).
 //
 // The streams live in a keyspace of their own, where no flush, eviction or move reaches them. The ordinary executors of
 // the stream commands read them there, after the checks of reader.go. Readable marks those commands in their tables.

@@ -19,6 +19,10 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 	for i, prefix := range f.Prefixes {
 		prefixes[i] = string(prefix)
 	}
+	ordered := make([]string, len(f.Ordered))
+	for i, group := range f.Ordered {
+		ordered[i] = string(group)
+	}
 	if f.Refuses {
 		onFull = "refuse"
 	}
@@ -29,14 +33,19 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if tx.State.Slots != nil {
 		shard = tx.State.Slots.Shard
 	}
-	replyMap(r,
+	pairs := []any{
 		"name", f.Name, "prefixes", prefixes, "db", int64(f.DB), "values", !f.NoValues, "old", f.Old, "whole", f.Whole,
 		"maxbytes", f.MaxBytes, "maxage", f.MaxAge, "onfull", onFull, "scanrate", f.ScanRate,
 		"streams", s.streamNames(tx.State, f), "stream", f.key, "shard", shard,
 		"epoch", int64(epochOf(tx.State.Slots)), "length", status.Records, "bytes", status.Bytes,
 		"records-added", status.Added, "dropped-id", f.Horizon, "last-id", st.Last,
-		"history-seconds", status.HistoryMillis/1000, "scanning", status.Scanning, "scanned-keys", scanned,
-		"refusing", status.Refusing, "groups", status.Groups)
+		"history-seconds", status.HistoryMillis / 1000, "scanning", status.Scanning, "scanned-keys", scanned,
+		"refusing", status.Refusing, "groups", status.Groups,
+	}
+	if tx.HasLevel(LevelPositions) {
+		pairs = append(pairs, "identity", f.Identity, "ordered", ordered)
+	}
+	replyMap(r, pairs...)
 }
 
 // replyMap replies with names and values. Flags are integers in both protocols, as in XINFO.

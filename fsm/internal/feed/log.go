@@ -69,26 +69,41 @@ type record struct {
 	db, left             int
 	expires              int64
 	value, old, extra    []byte
+	// prev is the last ID of the stream before this record, or zero for a record that is in no stream.
+	prev stream.ID
 }
 
-var fieldNames = [...]string{"op", "db", "key", "type", "value", "old", "expires", "cause", "left", "epoch", "extra"}
+var fieldNames = [...]string{
+	"op", "db", "key", "type", "value", "old", "expires", "cause", "left", "epoch", "extra", "prev", "feed",
+}
+
+// firstFields is how many of those a record has below LevelPositions.
+const firstFields = 11
 
 // recordFields lays a record out for the stream without allocating.
 type recordFields struct {
 	list    [2 * len(fieldNames)][]byte
 	numbers [4][20]byte
+	prev    [41]byte
 }
 
 // of returns the names and values of a record's fields. They are valid until the next call.
-func (l *recordFields) of(r *record, epoch uint64) [][]byte {
+func (l *recordFields) of(r *record, epoch uint64, identity string) [][]byte {
+	var prev []byte
+	if !r.prev.IsZero() {
+		prev = r.prev.AppendTo(l.prev[:0])
+	}
 	values := [len(fieldNames)][]byte{
 		store.UnsafeBytes(r.op), strconv.AppendInt(l.numbers[0][:0], int64(r.db), 10), store.UnsafeBytes(r.key),
 		store.UnsafeBytes(r.kind), r.value, r.old, strconv.AppendInt(l.numbers[1][:0], r.expires, 10),
 		store.UnsafeBytes(r.cause), strconv.AppendInt(l.numbers[2][:0], int64(r.left), 10),
-		strconv.AppendUint(l.numbers[3][:0], epoch, 10), r.extra,
+		strconv.AppendUint(l.numbers[3][:0], epoch, 10), r.extra, prev, store.UnsafeBytes(identity),
 	}
 	for i := range values {
 		l.list[2*i], l.list[2*i+1] = store.UnsafeBytes(fieldNames[i]), values[i]
+	}
+	if identity == "" {
+		return l.list[:2*firstFields]
 	}
 	return l.list[:]
 }
@@ -105,6 +120,7 @@ type writer struct {
 
 // open copies whatever a snapshot still shares of a feed's stream, so that the writer may change it.
 func (s *Set) open(tx *engine.Tx, f *feed) writer {
+	f.identify(tx.State)
 	w := writer{feed: f, set: s, tx: tx, item: s.item(f), epoch: epochOf(tx.State.Slots)}
 	w.stream = engine.Writable(tx, w.item.Big().Obj.(*store.Stream), store.NewStream)
 	if w.item.Gen != tx.State.Gen {
@@ -133,7 +149,8 @@ func (s *Set) each(tx *engine.Tx, change func(w *writer)) {
 // append adds a record, and drops old ones if the feed is then too large.
 func (w *writer) append(r *record) {
 	id := w.nextID(w.stream.Last, w.tx.State.Now)
-	w.stream.Add(id, w.set.fields.of(r, w.epoch))
+	r.prev = w.stream.Last
+	w.stream.Add(id, w.set.fields.of(r, w.epoch, w.Identity))
 	if w.stream.Log.NodeCount() > len(w.nodes.starts) {
 		w.nodes.starts = append(w.nodes.starts, nodeStart{id, w.nodes.end})
 	}

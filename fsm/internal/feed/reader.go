@@ -16,6 +16,7 @@ import (
 // reading is a call on the stream of a feed, which is the argument at. The call has count such arguments.
 type reading struct {
 	*feed
+	tx        *engine.Tx
 	stream    *store.Stream
 	args      [][]byte
 	at, count int
@@ -71,7 +72,14 @@ func (s *Set) read(tx *engine.Tx, c *command.Call, run engine.Executor, r comman
 		s.changeGroup(tx, c, run, r)
 		return
 	}
-	tx.InFeeds(func() { run(tx, c, r) })
+	tx.InFeeds(func() {
+		if c.Spec.Name == "xreadgroup" {
+			for _, ref := range refs {
+				s.rewindIfOrdered(s.reading(tx, c, ref.Pos, len(refs)))
+			}
+		}
+		run(tx, c, r)
+	})
 }
 
 // checkOrdinary returns an error if a call that is not on feeds alone names one, or what it takes for one. A consumer
@@ -140,7 +148,12 @@ func (s *Set) checkReader(tx *engine.Tx, c *command.Call, at, count int) string 
 	if !retried && c.Spec.Group == "stream" && !f.isReadableBy(tx) {
 		return "NOPERM this user may not read all keys of feed " + f.Name
 	}
-	return reading{f, s.stream(f), c.Args, at, count}.checkPosition(c.Spec.Name)
+	return s.reading(tx, c, at, count).checkPosition(c.Spec.Name)
+}
+
+func (s *Set) reading(tx *engine.Tx, c *command.Call, at, count int) reading {
+	f := s.withStream(c.Args[at])
+	return reading{f, tx, s.stream(f), c.Args, at, count}
 }
 
 // checkPosition returns an error if a command would pass over records that the feed no longer has.
@@ -174,20 +187,6 @@ func (f *feed) isReadableBy(tx *engine.Tx) bool {
 	return !slices.ContainsFunc(f.Prefixes, func(p []byte) bool { return !tx.Caller.MayReadPrefix(string(p), f.DB) })
 }
 
-// checkAfter returns an error unless the feed has everything that follows the ID in arg. 0 means the oldest record.
-func (r reading) checkAfter(arg []byte) string {
-	id, ok := stream.ParseID(arg, 0)
-	switch {
-	case !ok || id.IsZero():
-		return ""
-	case id.Compare(r.Horizon) < 0:
-		return r.errGap("has dropped records after " + id.String())
-	case bytes.IndexByte(arg, '-') >= 0 && r.isLost(id): // A time alone has no era.
-		return r.errGap("has lost " + id.String() + " in a recovery")
-	}
-	return ""
-}
-
 // isLost reports whether an ID is from the part of an earlier era that did not survive.
 func (f *feed) isLost(id stream.ID) bool {
 	survived := func(last stream.ID) bool { return eraOf(last) == eraOf(id) && id.Compare(last) <= 0 }
@@ -213,26 +212,19 @@ func (r reading) checkRange(arg []byte) string {
 	if id, ok := stream.ParseID(arg, 0); ok && id == r.Horizon && r.stream.Added > int64(r.stream.Size()) {
 		return r.errGap("has dropped " + id.String())
 	}
-	return r.checkAfter(arg)
-}
-
-func (r reading) checkGroupRead() string {
-	var name []byte
-	for i := 1; i+2 < r.at && !command.IsWord(r.args[i], "streams"); i++ {
-		if command.IsWord(r.args[i], "group") {
-			name = r.args[i+1]
-			i += 2
-		}
-	}
-	return r.checkGroup(name)
+	return r.checkKept(arg) // A range of time may well be in the future.
 }
 
 // checkClaim keeps a claim from discarding the pending entries whose records are gone.
 func (r reading) checkClaim() string { return r.checkGroup(r.args[2]) }
 
 func (r reading) checkGroup(name []byte) string {
-	if g := r.stream.Group(name); g != nil && r.hasGap(g) {
+	switch g := r.stream.Group(name); {
+	case g == nil:
+	case r.hasGap(g):
 		return r.errGap("has lost records of group " + unicode15.Quote(name, 64) + ", which needs XGROUP SETID")
+	case r.isAhead(g.LastDelivered):
+		return r.errAhead(g.LastDelivered)
 	}
 	return ""
 }
@@ -259,22 +251,36 @@ func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r
 			call.Args[4] = f.Horizon.AppendTo(nil)
 		}
 	}
+	// The executor may change the group in place.
+	var delivered stream.ID
+	hadGap := false
+	if g := s.stream(f).Group(name); g != nil {
+		delivered = g.LastDelivered
+		hadGap = f.hasGap(g)
+	}
 	outcome := errorWatcher{Reply: r}
 	tx.InFeeds(func() {
 		run(tx, &call, &outcome)
-		if positions && !outcome.failed {
-			s.forgetLost(tx, f, name)
+		if !positions || outcome.failed {
+			return
+		}
+		// Pending records from before a hole would bring back values whose later changes the group never gets.
+		skips := s.stream(f).Group(name).LastDelivered.Compare(delivered) > 0
+		if tx.HasLevel(LevelPositions) && (hadGap || skips) {
+			s.forgetPending(tx, f, name, stream.Max)
+		} else {
+			s.forgetPending(tx, f, name, f.Horizon)
 		}
 	})
 }
 
-// forgetLost removes the pending entries of a group whose records have been dropped.
-func (s *Set) forgetLost(tx *engine.Tx, f *feed, name []byte) {
+// forgetPending removes the pending entries of a group up to an ID.
+func (s *Set) forgetPending(tx *engine.Tx, f *feed, name []byte, last stream.ID) {
 	st := engine.Writable(tx, s.stream(f), store.NewStream)
 	g := st.WritableGroup(st.Group(name))
 	var lost []stream.ID
 	for p := range g.Pending(stream.ID{}) {
-		if p.ID.Compare(f.Horizon) > 0 {
+		if p.ID.Compare(last) > 0 {
 			break
 		}
 		lost = append(lost, p.ID)

@@ -25,10 +25,16 @@ func (s *Set) Restored(tx *engine.Tx) {
 func (s *Set) BeginCopy(tx *engine.Tx) {
 	s.each(tx, func(w *writer) {
 		s.unit.muted = true
-		if at := w.Scan; at == nil || at.Cause != causeImport || at.Begin != w.stream.Last || at.DB != 0 || at.Hash != 0 {
+		if !w.awaitsCopy() || w.Scan.Begin != w.stream.Last {
 			w.startOver(causeImport)
 		}
 	})
+}
+
+// awaitsCopy reports whether an import's copy may still be changing keys without records. Its scan starts only after that.
+func (f *feed) awaitsCopy() bool {
+	at := f.Scan
+	return at != nil && at.Cause == causeImport && at.DB == 0 && at.Hash == 0
 }
 
 // EndCopy must be called before the entry ends.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -22,14 +23,14 @@ type scan struct {
 	// Slots, if not nil, limits this pass. Later has the slots that have arrived since, and need a further pass.
 	Slots *slots.Set `json:"slots,omitempty"`
 	Later *slots.Set `json:"later,omitempty"`
-	// NotBefore is the log time, in microseconds, until which a scan without a group waits.
+	// NotBefore is the log time, in microseconds, until which it waits because of SCANRATE.
 	NotBefore int64 `json:"not_before_us,omitempty"`
 }
 
 const (
 	// scanBehindShare is the fraction of MaxBytes that a group may be behind for the scan to go on.
 	scanBehindShare = 2
-	// Without a group, a scan takes at least scanTurnoverMicros to write MaxBytes. It makes up for scanBurstMicros of
+	// A scan takes at least scanTurnoverMicros to write MaxBytes. It makes up for scanBurstMicros of
 	// delay, because the leader looks only now and then.
 	scanTurnoverMicros = 4_000_000
 	scanBurstMicros    = 250_000
@@ -57,12 +58,20 @@ func (w *writer) scanSlots(cause string, set slots.Set) {
 		w.Scan = &scan{Begin: w.stream.Last, Cause: cause, Slots: &set}
 		return
 	}
-	next := *w.Scan
+	w.Scan = w.Scan.with(set)
+}
+
+// with returns a scan that also covers some slots, in a further pass. at may be nil.
+func (at *scan) with(set slots.Set) *scan {
+	if at == nil {
+		return &scan{Slots: &set}
+	}
+	next := *at
 	if next.Later != nil {
 		set = set.Union(*next.Later)
 	}
 	next.Later = &set
-	w.Scan = &next
+	return &next
 }
 
 // Step is the body of the entries by which the leader advances the feeds.
@@ -73,10 +82,13 @@ type Step struct {
 	Break bool `json:"break,omitempty"`
 }
 
-// Due reports whether a Step at log time now would drop old records or, unless holdScans is set, continue a scan.
+// Due reports whether a Step at log time now would drop old records, give a stream its identity or, unless holdScans is set, continue a scan.
 func (s *Set) Due(state *engine.State, now int64, holdScans bool) bool {
 	for _, f := range s.all() {
 		st := s.stream(f)
+		if f.lacksIdentity(state) {
+			return true
+		}
 		if !holdScans && f.mayScan(state, st, now) {
 			return true
 		}
@@ -117,77 +129,99 @@ func (f *feed) mayScan(state *engine.State, st *store.Stream, now int64) bool {
 	if f.Scan == nil || state.Slots != nil && state.Slots.Fenced {
 		return false
 	}
-	if slowest, exists := f.slowest(st); exists {
-		return f.bytesAfter(st, slowest) < f.MaxBytes/scanBehindShare
+	if f.keepsScanRate(state, st) && now*1000 < f.Scan.NotBefore {
+		return false
 	}
-	return now*1000 >= f.Scan.NotBefore
+	if state.Level >= LevelPositions && f.awaitsCopy() {
+		return true // FEED READ waits for this first step, and must not depend on a group.
+	}
+	slowest, exists := f.slowest(st)
+	return !exists || f.bytesAfter(st, slowest) < f.MaxBytes/scanBehindShare
+}
+
+// keepsScanRate reports whether SCANRATE applies. It protects the readers without a group, which the feed cannot see.
+// Below LevelPositions a group sets the pace instead.
+func (f *feed) keepsScanRate(state *engine.State, st *store.Stream) bool {
+	return state.Level >= LevelPositions || f.slowestGroup(st) == nil
 }
 
 // continueScan writes about that many records.
 func (w *writer) continueScan(keys int) {
-	next, dbs := *w.Scan, w.tx.State.DBs
+	next, state := *w.Scan, w.tx.State
 	from, keysBefore := w.nodes.end, next.Keys
-	_, paced := w.slowest(w.stream)
-	step := scanStep{
-		writer: w, scan: &next, visits: keys * scanVisits, keys: math.MaxInt64,
-		end: from + min(w.MaxBytes/scanStepShare, scanStepBytesMax),
+	keepsRate := w.keepsScanRate(state, w.stream)
+	visits, keysMax := keys*scanVisits, int64(math.MaxInt64)
+	if keepsRate {
+		keysMax = next.Keys + max(w.ScanRate*scanBurstMicros/1e6, 1)
 	}
-	if !paced {
-		step.keys = next.Keys + max(w.ScanRate*scanBurstMicros/1e6, 1)
-	}
-	for next.DB < len(dbs) && (!w.coversDB(next.DB) || step.finish(dbs[next.DB])) {
-		next.DB, next.Hash = next.DB+1, 0
-	}
-	if !paced {
+	end := from + min(w.MaxBytes/scanStepShare, scanStepBytesMax)
+	isFull := func() bool { return visits <= 0 || next.Keys >= keysMax || w.nodes.end >= end }
+	done := next.walk(w.feed, state.DBs, isFull, func(db int, it *store.Item, wanted bool) {
+		if !wanted {
+			visits--
+			return
+		}
+		visits -= scanVisits
+		next.Keys++
+		r := scannedRecord(w.tx, &w.set.encoder, w.feed, db, it, math.MaxInt)
+		w.append(&r)
+	})
+	if keepsRate {
 		micros := max((next.Keys-keysBefore)*1e6/w.ScanRate, (w.nodes.end-from)*scanTurnoverMicros/w.MaxBytes)
-		next.NotBefore = max(next.NotBefore, w.tx.State.Now*1000-scanBurstMicros) + micros
+		next.NotBefore = max(next.NotBefore, state.Now*1000-scanBurstMicros) + micros
 	}
 	w.Scan = &next
-	switch {
-	case next.DB < len(dbs):
-	case next.Later != nil:
-		next.DB, next.Slots, next.Later = 0, next.Later, nil
-	default:
+	if done {
 		w.Scan = nil
-		w.mark(changefeed.OpScanEnd, next.Cause, w.DB, 0, changefeed.Details{Slots: ownedText(w.tx.State.Slots)})
+		w.mark(changefeed.OpScanEnd, next.Cause, w.DB, 0, changefeed.Details{Slots: ownedText(state.Slots)})
 	}
 }
 
-// scanStep is the work of one entry on one scan.
-type scanStep struct {
-	writer *writer
-	scan   *scan
-	// The step ends when visits are used up, scan.Keys has reached keys, or the feed's nodeIndex has reached end.
-	visits    int
-	keys, end int64
-}
+// visitor is shown each key that a scan passes. wanted says whether the key belongs to the scan.
+type visitor func(db int, it *store.Item, wanted bool)
 
-// finish scans a database from the cursor on, and reports whether it has reached the end. Keys whose hashes collide are
-// written in one step, because the cursor cannot point between them.
-func (s *scanStep) finish(ks *store.Keyspace) (done bool) {
-	w, at := s.writer, s.scan
-	done = true
-	ks.Ascend(at.Hash, func(hash uint64, it *store.Item) bool {
-		if hash != at.Hash && (s.visits <= 0 || at.Keys >= s.keys || w.nodes.end >= s.end) {
-			at.Hash, done = hash, false
+// walk moves the cursor on until isFull is true or a pass ends, and reports whether the scan is done.
+func (at *scan) walk(f *feed, dbs []*store.Keyspace, isFull func() bool, visit visitor) (done bool) {
+	for at.DB < len(dbs) {
+		if f.coversDB(at.DB) && !at.walkDatabase(f, dbs[at.DB], isFull, visit) {
 			return false
 		}
+		at.DB++
+		at.Hash = 0
+	}
+	if at.Later == nil {
+		return true
+	}
+	at.DB = 0
+	at.Slots = at.Later
+	at.Later = nil
+	return false
+}
+
+// walkDatabase reports whether it has reached the end. Keys whose hashes collide are visited together, because the cursor
+// cannot point between them.
+func (at *scan) walkDatabase(f *feed, ks *store.Keyspace, isFull func() bool, visit visitor) (done bool) {
+	done = true
+	ks.Ascend(at.Hash, func(hash uint64, it *store.Item) bool {
+		stops := hash != at.Hash && isFull()
 		at.Hash = hash
-		s.visits--
-		key := it.Key()
-		if w.covers(at.DB, key) && !ks.Hides(key) && (at.Slots == nil || at.Slots.Has(slots.Of(store.UnsafeBytes(key)))) {
-			s.write(it)
+		if stops {
+			done = false
+			return false
 		}
+		key := it.Key()
+		inPass := at.Slots == nil || at.Slots.Has(slots.Of(store.UnsafeBytes(key)))
+		visit(at.DB, it, inPass && f.covers(at.DB, key) && !ks.Hides(key))
 		return true
 	})
 	return done
 }
 
-func (s *scanStep) write(it *store.Item) {
-	w := s.writer
-	s.visits -= scanVisits - 1
-	s.scan.Keys++
-	r := wholeRecord(w.tx, &w.set.encoder, w.feed, it, valueLimit(w.valuesRoom(bareBytes(it.Key()))))
-	r.db, r.cause = s.scan.DB, causeScan
-	w.append(&r)
+// scannedRecord returns the record of a key that a scan has found. It is stale if the value has more than limit bytes,
+// or is too large for the feed.
+func scannedRecord(tx *engine.Tx, e *encode.Encoder, f *feed, db int, it *store.Item, limit int) record {
+	r := wholeRecord(tx, e, f, it, min(limit, valueLimit(f.valuesRoom(bareBytes(it.Key())))))
+	r.db = db
+	r.cause = causeScan
+	return r
 }

@@ -39,6 +39,9 @@ type feed struct {
 	Era   uint64      `json:"era,omitempty"`
 	Ended []stream.ID `json:"ended,omitempty"`
 	Scan  *scan       `json:"scan,omitempty"`
+	// Identity tells the stream from those of other shards and clusters, and from a dropped one of its name. It is empty
+	// below LevelPositions.
+	Identity string `json:"identity,omitempty"`
 
 	// key and hash locate the stream in Set.streams.
 	key  string
@@ -106,6 +109,7 @@ func create(state *engine.State, d definition) *feed {
 	f, st := &feed{definition: d, Horizon: stream.ID{Ms: uint64(state.Now) + 1}}, store.NewStream(state.Gen)
 	st.Last = f.Horizon
 	s.put(&state.Data, state.Gen, f, st)
+	f.identify(state)
 	s.feeds = append(s.feeds, f)
 	slices.SortStableFunc(s.feeds, func(a, b *feed) int { return strings.Compare(a.Name, b.Name) })
 	return f

@@ -44,7 +44,7 @@ func planKeys(s *engine.State, calls []command.Call) (plan Plan) {
 		if len(c.Args) == 0 || c.DB >= len(s.DBs) {
 			continue
 		}
-		if !c.Spec.NamesAllKeys() {
+		if !c.Spec.NamesAllKeys() || c.Spec.Name == "feed|read" { // That one names a stream, and may return any key.
 			return everything
 		}
 		refs, err := c.Spec.FindKeys(c.Args)

@@ -27,7 +27,7 @@ type Mirror struct {
 
 	values  map[Key]*value
 	stale   map[Key]bool
-	fetched map[Key]Record // The records of the key up to this one's ID are skipped.
+	fetched map[Key]Record // the replies of FEED GET whose IDs the mirror has yet to reach
 	streams map[string]*position
 	// startsLate says that the streams begin on data that exist.
 	startsLate bool
@@ -36,6 +36,8 @@ type Mirror struct {
 // position is what the mirror knows of one stream.
 type position struct {
 	last Record
+	// reached is the ID of last, or a later one if FEED READ has passed over records.
+	reached string
 	// lacksKeys holds until a scan that has begun within the mirror's sight has ended.
 	lacksKeys, scanning bool
 }
@@ -71,40 +73,100 @@ func (m *Mirror) Keys() []Key {
 }
 
 // Stale returns the keys whose value must be fetched with FEED GET, in order.
-func (m *Mirror) Stale() []Key { return sorted(slices.Collect(maps.Keys(m.stale))) }
+func (m *Mirror) Stale() []Key {
+	isFetched := func(key Key) bool { return m.fetched[key].ID != "" }
+	return slices.DeleteFunc(sorted(slices.Collect(maps.Keys(m.stale))), isFetched)
+}
 
 func sorted(keys []Key) []Key {
 	slices.SortFunc(keys, func(a, b Key) int { return cmp.Or(cmp.Compare(a.DB, b.DB), cmp.Compare(a.Name, b.Name)) })
 	return keys
 }
 
+func (m *Mirror) positionIn(stream string) *position {
+	if m.streams[stream] == nil {
+		m.streams[stream] = &position{lacksKeys: m.startsLate}
+	}
+	return m.streams[stream]
+}
+
 // Apply takes the next record of a stream. An error means that the feed has broken a promise.
 func (m *Mirror) Apply(r Record) error {
-	at := m.streams[r.Stream]
-	if at == nil {
-		at = &position{lacksKeys: m.startsLate}
-		m.streams[r.Stream] = at
+	at := m.positionIn(r.Stream)
+	if r.Op == "flush" { // After a recovery, what was fetched may be from the lost history.
+		maps.DeleteFunc(m.fetched, func(_ Key, got Record) bool { return got.Stream == r.Stream })
 	}
-	err := errors.Join(follows(r, at.last), m.apply(r, at))
+	err := m.applyDue(r.Stream, func(id string) bool { return CompareIDs(id, r.ID) < 0 })
+	err = errors.Join(err, follows(r, at.last), m.apply(r, at))
 	at.last = r
-	if err != nil {
+	if err = errors.Join(err, m.reach(r.Stream, r.ID)); err != nil {
 		return fmt.Errorf("record %v: %w", r, err)
 	}
 	return nil
 }
 
-// ApplyFetched takes the reply of FEED GET. The records of that key up to its ID are skipped from then on.
+// ApplyFetched takes the reply of FEED GET. That is the key's state at its ID, so it waits until the mirror has come so
+// far in its stream, and is void if the mirror is further.
 func (m *Mirror) ApplyFetched(r Record) error {
-	key := Key{r.DB, r.Key}
-	m.fetched[key] = r
-	x, err := extraOf(r)
-	if err == nil {
-		err = m.change(key, r, x, true)
+	reached := m.positionIn(r.Stream).reached
+	if CompareIDs(r.ID, reached) < 0 {
+		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("fetched record %v: %w", r, err)
+	m.fetched[Key{r.DB, r.Key}] = r
+	return m.reach(r.Stream, reached)
+}
+
+func (m *Mirror) reach(stream, id string) error {
+	m.positionIn(stream).reached = id
+	return m.applyDue(stream, func(fetched string) bool { return CompareIDs(fetched, id) <= 0 })
+}
+
+func (m *Mirror) applyDue(stream string, isDue func(id string) bool) error {
+	for key, r := range m.fetched {
+		if r.Stream != stream || !isDue(r.ID) {
+			continue
+		}
+		delete(m.fetched, key)
+		if err := m.replace(r); err != nil {
+			return fmt.Errorf("fetched record %v: %w", r, err)
+		}
 	}
 	return nil
+}
+
+// replace applies a record that says all about its key.
+func (m *Mirror) replace(r Record) error {
+	x, err := extraOf(r)
+	if err != nil {
+		return err
+	}
+	return m.change(Key{r.DB, r.Key}, r, x, true)
+}
+
+// ApplyBatch takes a reply of FEED READ.
+func (m *Mirror) ApplyBatch(stream string, b Batch) error {
+	at := m.positionIn(stream)
+	for _, r := range b.Records {
+		r.Stream = stream
+		at.lacksKeys = at.lacksKeys || r.Op == "slots-in"
+		var err error
+		switch {
+		case r.Cause != "scan":
+			err = m.Apply(r)
+		case r.ID != b.ID() || at.last.Left > 0:
+			err = fmt.Errorf("the key of %v is not from the position %s", r, b.Position)
+		default:
+			err = errors.Join(m.reach(stream, r.ID), m.replace(r))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if at.last.Left > 0 {
+		return fmt.Errorf("a batch ends with %v", at.last)
+	}
+	at.lacksKeys = !b.Complete
+	return m.reach(stream, b.ID())
 }
 
 func follows(r, last Record) error {
@@ -137,19 +199,12 @@ func (m *Mirror) apply(r Record, at *position) error {
 		return err
 	case m.Covers != nil && !m.Covers(key):
 		return errors.New("the feed does not cover the key")
-	case m.isFetchedAfter(key, r):
-		return nil
 	}
 	unknown := m.stale[key] || m.values[key] == nil && (at.lacksKeys || m.MayLackKeys)
 	if !unknown {
 		err = checkOld(r, x, m.values[key])
 	}
 	return errors.Join(err, m.change(key, r, x, unknown))
-}
-
-func (m *Mirror) isFetchedAfter(key Key, r Record) bool {
-	got, ok := m.fetched[key]
-	return ok && got.Stream == r.Stream && CompareIDs(r.ID, got.ID) <= 0
 }
 
 func (m *Mirror) applyMark(r Record, at *position) error {
@@ -164,7 +219,7 @@ func (m *Mirror) applyMark(r Record, at *position) error {
 	switch r.Op {
 	case "flush":
 		for _, key := range m.Keys() {
-			if key.DB == r.DB && inSlots(key.Name) && !m.isFetchedAfter(key, r) {
+			if key.DB == r.DB && inSlots(key.Name) {
 				m.forget(key)
 			}
 		}

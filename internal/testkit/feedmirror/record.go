@@ -40,9 +40,14 @@ type Record struct {
 	Left       int
 	Epoch      uint64
 	Extra      string
+	// Prev and Feed are empty below level 13. Prev is also empty in a record that is in no stream.
+	Prev, Feed string
 }
 
-var fieldNames = []string{"op", "db", "key", "type", "value", "old", "expires", "cause", "left", "epoch", "extra"}
+var fieldNames = []string{"op", "db", "key", "type", "value", "old", "expires", "cause", "left", "epoch", "extra", "prev", "feed"}
+
+// firstFields is how many of those a record has below level 13.
+const firstFields = 11
 
 // Parse reads an entry of XREAD or XRANGE, or the reply of FEED GET.
 func Parse(entry respclient.Value) (Record, error) {
@@ -54,10 +59,15 @@ func Parse(entry respclient.Value) (Record, error) {
 		names, f = append(names, pair[0]), append(f, pair[1:]...)
 	}
 	r := Record{ID: entry.Elems[0].Str}
-	if !slices.Equal(names, fieldNames) || len(f) != len(names) {
+	known := slices.Equal(names, fieldNames) || slices.Equal(names, fieldNames[:firstFields])
+	if !known || len(f) != len(names) {
 		return r, fmt.Errorf("record %s has the fields %q", r.ID, names)
 	}
 	r.Op, r.Key, r.Type, r.Value, r.Old, r.Cause, r.Extra = f[0], f[2], f[3], f[4], f[5], f[7], f[10]
+	if len(f) > firstFields {
+		r.Prev = f[11]
+		r.Feed = f[12]
+	}
 	var errs [4]error
 	r.DB, errs[0] = strconv.Atoi(f[1])
 	r.Expires, errs[1] = strconv.ParseInt(f[6], 10, 64)
@@ -69,6 +79,14 @@ func Parse(entry respclient.Value) (Record, error) {
 func (r Record) String() string {
 	return fmt.Sprintf("%s %s db %d %.80q (%s) value %.200q old %.200q expires %d by %s, left %d %.200s",
 		r.ID, r.Op, r.DB, r.Key, r.Type, r.Value, r.Old, r.Expires, r.Cause, r.Left, r.Extra)
+}
+
+// Follows reports whether the record comes right after an ID in the stream of an identity, as far as it can tell.
+func (r Record) Follows(id, identity string) bool {
+	if r.Feed == "" {
+		return true
+	}
+	return r.Prev == id && (identity == "" || r.Feed == identity)
 }
 
 // Details is the value of a record that is not about one key.

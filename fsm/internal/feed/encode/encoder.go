@@ -27,6 +27,7 @@ func (v Value) Size() int { return len(v.Data) + len(v.Deadlines) }
 // Encoder reuses its buffers, so a result is valid until the next call. The zero value is ready.
 type Encoder struct {
 	out, deadlines writer
+	skipsDeadlines bool
 }
 
 // writer appends JSON up to a limit.
@@ -36,6 +37,9 @@ type writer struct {
 	base64 bool
 	// notText is set if a string was not UTF-8, and tooLarge if one did not fit. Either stops the writing.
 	notText, tooLarge bool
+	// measures is set if strings are only counted. measured is then what precedes buf.
+	measures bool
+	measured int
 }
 
 const retainBytesMax = 64 << 10 // a larger buffer is not used again
@@ -101,6 +105,8 @@ func (w *writer) name(s string) {
 
 func (w *writer) text(s string) {
 	switch {
+	case w.measures:
+		w.measure(s)
 	case !w.admits(len(s)):
 	case w.base64:
 		w.raw(`"`)

@@ -116,7 +116,7 @@ func (e *Encoder) fields(h *store.Hash, fields iter.Seq2[string, string]) {
 		if w.stopped() {
 			return
 		}
-		if at := h.Deadline(field); at != 0 {
+		if at := h.Deadline(field); at != 0 && !e.skipsDeadlines {
 			e.deadline(field, at)
 		}
 	}
