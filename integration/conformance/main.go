@@ -50,7 +50,8 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 		return err
 	}
 	defer log.Close()
-	r := &runner{suite: s, target: &servers{plain: o.baseline, dir: work, log: log, flags: o.serverArgs}, progress: progress}
+	target := &servers{plain: o.baseline, standalone: o.standalone, dir: work, log: log, flags: o.serverArgs}
+	r := &runner{suite: s, target: target, progress: progress}
 	path := filepath.Join(sourceDir, s.baselineOf(o.wide))
 	var base baseline
 	if !o.baseline {

@@ -23,10 +23,11 @@ var nodeFlags = []string{"--lose-acknowledged-writes", "--appendfsync", "no", "-
 
 // servers is a three-node cluster, or a single redis-server if plain is set.
 type servers struct {
-	plain bool
-	dir   string
-	log   io.Writer // receives the tails of the logs after a fault
-	flags []string  // extra flags for the nodes
+	plain      bool
+	standalone bool // the suite connects to a follower's standalone port
+	dir        string
+	log        io.Writer // receives the tails of the logs after a fault
+	flags      []string  // extra flags for the nodes
 
 	t         *testcluster.Program // nil while stopped
 	cluster   *testcluster.Cluster
@@ -43,7 +44,9 @@ func (s *servers) start(context.Context) error {
 			return
 		}
 		flags := slices.Concat(debugFlags, nodeFlags, s.flags)
-		s.cluster = testcluster.Start(s.t, testcluster.Options{Nodes: nodeCount, Unchecked: true, Flags: flags})
+		s.cluster = testcluster.Start(s.t, testcluster.Options{
+			Nodes: nodeCount, Unchecked: true, Flags: flags, StandalonePorts: s.standalone,
+		})
 		for _, n := range s.cluster.Nodes {
 			s.running = append(s.running, n.Process)
 		}
@@ -67,7 +70,12 @@ func (s *servers) addr(context.Context) (addr string, err error) {
 	if s.plain {
 		return s.redisAddr, nil
 	}
-	err = s.t.Do(func() { addr = s.cluster.Leader().RespAddr })
+	err = s.t.Do(func() {
+		addr = s.cluster.Leader().RespAddr
+		if s.standalone {
+			addr = s.cluster.Followers()[0].StandaloneAddr
+		}
+	})
 	return addr, err
 }
 

@@ -13,7 +13,7 @@ import (
 type target interface {
 	// start starts empty servers, after stopping any previous ones.
 	start(ctx context.Context) error
-	// addr returns the leader's address.
+	// addr returns the address that the suite connects to.
 	addr(ctx context.Context) (string, error)
 	// check verifies the servers' health. A crash or divergence is reported as errFault.
 	check(ctx context.Context) error
