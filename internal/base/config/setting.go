@@ -211,7 +211,7 @@ type ref struct {
 
 var (
 	table = slices.Concat(networkSettings, tlsSettings, serverSettings, dataSettings, redoubtSettings, httpSettings,
-		archiveSettings, siteSettings, compatSettings)
+		archiveSettings, siteSettings, compatSettings, redis8Settings)
 	byName = indexTable()
 	// names has every name and alias in alphabetical order: the order of CONFIG GET *.
 	names = slices.SortedFunc(maps.Values(byName), func(a, b ref) int { return strings.Compare(a.name, b.name) })

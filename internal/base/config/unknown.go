@@ -10,25 +10,21 @@ import (
 // are not validated.
 var ignoredDirectives = reasons(map[string]string{
 	whyRuntime: "active-defrag-cycle-us hash-max-zipmap-entries hash-max-zipmap-value list-max-ziplist-entries list-max-ziplist-value " +
-		"array-slice-size array-sparse-kmax array-sparse-kmin vm-enabled vm-max-memory vm-max-threads " +
-		"vm-page-size vm-pages vm-swap-file really-use-vm hash-seed key-memory-histograms",
-	whyAOF:  "aof-load-corrupt-tail-max-size",
-	whyRaft: "dual-channel-replication-enabled replica-full-sync-buffer-limit repl-mptcp",
+		"vm-enabled vm-max-memory vm-max-threads " +
+		"vm-page-size vm-pages vm-swap-file really-use-vm hash-seed",
+	whyRaft: "dual-channel-replication-enabled repl-mptcp",
 	whyNoBus: "cluster-announce-client-ipv4 cluster-announce-client-ipv6 cluster-announce-client-port " +
-		"cluster-announce-client-tls-port cluster-announce-human-nodename cluster-blacklist-ttl cluster-compatibility-sample-ratio " +
+		"cluster-announce-client-tls-port cluster-blacklist-ttl " +
 		"cluster-config-save-behavior cluster-databases cluster-manual-failover-timeout cluster-ping-interval " +
-		"cluster-slot-migration-handoff-max-lag-bytes cluster-slot-migration-log-max-len cluster-slot-migration-write-pause-timeout " +
+		"cluster-slot-migration-log-max-len " +
 		"slot-migration-max-failover-repl-bytes",
-	whyGoroutines: "events-per-io-thread io-threads-always-active glueoutputbuf lookahead max-new-connections-per-cycle " +
-		"max-new-tls-connections-per-cycle prefetch-batch-max-size",
-	whySocket: "mptcp rdma-bind rdma-completion-vector rdma-port rdma-rx-size unixsocketgroup",
-	whyCrash:  "hide-user-data-from-log debug-context enable-debug-assert",
-	"SLOWLOG entries have the limits of Redis 7":       "slowlog-entry-max-argc slowlog-entry-max-string-len",
+	whyGoroutines: "events-per-io-thread io-threads-always-active glueoutputbuf prefetch-batch-max-size",
+	whySocket:     "mptcp rdma-bind rdma-completion-vector rdma-port rdma-rx-size unixsocketgroup",
+	whyCrash:      "debug-context enable-debug-assert",
 	"certificates are reloaded when they change":       "tls-auto-reload-interval",
 	"the timestamp format of the log is fixed":         "log-timestamp-format",
-	"strings are compared byte by byte":                "locale-collate",
 	"redoubt import reads dumps of all versions":       "import-mode rdb-version-check",
-	"this feature is not supported":                    "gopher-enabled extended-redis-compatibility stream-idmp-duration stream-idmp-maxsize vset-force-single-threaded-execution",
+	"this feature is not supported":                    "gopher-enabled extended-redis-compatibility",
 	"scripts are always replicated by what they write": "lua-replicate-commands",
 	"it is only used by Redis's tests":                 "client-default-resp req-res-logfile",
 })
