@@ -29,10 +29,12 @@ func (m *machine) applyExpire(body []byte) error {
 			tx.AppendRecords()
 		}
 	}
+	fieldsMax := left
 	for i := range m.core.DBs {
 		tx.SelectDB(i)
 		left = tx.ExpireFields(left)
 	}
+	m.counters.ExpiredFields.Add(uint64(fieldsMax - left))
 	m.core.ServeClaims(tx)
 	m.serveReadyKeys(tx)
 	m.counters.Add(tx)

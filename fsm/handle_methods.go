@@ -221,6 +221,11 @@ func (m *Machine) FeedRoom() int64 { return m.hidden.(*machine).FeedRoom() }
 //go:noinline
 func (m *Machine) Keyspaces() []Keyspace { return m.hidden.(*machine).Keyspaces() }
 
+// BlockingKeys returns what INFO shows as total_blocking_keys and total_blocking_keys_on_nokey.
+//
+//go:noinline
+func (m *Machine) BlockingKeys() (keys, onDelete int) { return m.hidden.(*machine).BlockingKeys() }
+
 // ForEachKey calls each for every key, including hidden keys and expired keys that have not been removed yet. It holds
 // the lock throughout, so it is meant for offline tools.
 //

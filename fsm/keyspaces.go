@@ -37,6 +37,13 @@ func (m *machine) Keyspaces() []Keyspace {
 	return out
 }
 
+// BlockingKeys returns what INFO shows as total_blocking_keys and total_blocking_keys_on_nokey.
+func (m *machine) BlockingKeys() (keys, onDelete int) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.core.BlockingKeys()
+}
+
 // KeyInfo describes one key for ForEachKey.
 type KeyInfo struct {
 	DB   int

@@ -61,6 +61,10 @@ const (
 	LevelSketches Level = engine.LevelSketches
 	// LevelFeeds has change feeds.
 	LevelFeeds Level = engine.LevelFeeds
+	// LevelNewerPayloads lets RESTORE and FUNCTION RESTORE read the payloads of Redis 8.8 and Valkey 9.1.
+	LevelNewerPayloads Level = engine.LevelNewerPayloads
+	// LevelKeyLocking lets scripts and functions declare the flag allow-key-locking.
+	LevelKeyLocking Level = engine.LevelKeyLocking
 
 	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
 	levelUnreleased Level = 13

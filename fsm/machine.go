@@ -242,7 +242,10 @@ func (m *machine) TakePanic() string {
 // Counters returns this node's keyspace statistics. It takes no lock.
 func (m *machine) Counters() engine.Counters {
 	c := &m.counters
-	return engine.Counters{Hits: c.Hits.Load(), Misses: c.Misses.Load(), Expired: c.Expired.Load(), Evicted: c.Evicted.Load()}
+	return engine.Counters{
+		Hits: c.Hits.Load(), Misses: c.Misses.Load(), Expired: c.Expired.Load(), Evicted: c.Evicted.Load(),
+		ExpiredFields: c.ExpiredFields.Load(), EvictedScripts: c.EvictedScripts.Load(),
+	}
 }
 
 // machineOf gives the ACL executors access to the machine.

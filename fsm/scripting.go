@@ -55,6 +55,7 @@ func (m *machine) runScripting(tx *engine.Tx, c *command.Call, r command.Reply) 
 
 func (m *machine) countScripts() {
 	f := &m.scriptStats
+	m.counters.EvictedScripts.Add(m.scripts.TakeEvictions())
 	f.scripts.Store(int64(m.scripts.Len()))
 	f.scriptBytes.Store(int64(m.scripts.Bytes))
 	f.libraries.Store(int64(len(m.functions.Libs)))

@@ -17,6 +17,8 @@ const (
 	LevelRedis8         = redisversion.Level
 	LevelSearchFeatures = 12
 	LevelSearchFilters  = 12
+	LevelNewerPayloads  = 13
+	LevelKeyLocking     = 13
 	LevelFeeds          = changefeed.Level
 )
 

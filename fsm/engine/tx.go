@@ -409,10 +409,14 @@ type Counters struct {
 	Expired uint64
 	// Evicted counts the keys removed by eviction.
 	Evicted uint64
+	// ExpiredFields counts the hash fields removed by expiry, and EvictedScripts the scripts that left a full cache.
+	ExpiredFields, EvictedScripts uint64
 }
 
 // AtomicCounters are Counters that several goroutines add to.
-type AtomicCounters struct{ Hits, Misses, Expired, Evicted atomic.Uint64 }
+type AtomicCounters struct {
+	Hits, Misses, Expired, Evicted, ExpiredFields, EvictedScripts atomic.Uint64
+}
 
 // txCounters holds the counts of one Tx, so that atomic additions are paid per batch and not per key.
 type txCounters struct{ hits, misses, expired, Evicted uint64 }

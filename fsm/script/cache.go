@@ -22,6 +22,15 @@ type Cache struct {
 	Bytes, recentBytes int
 	// shared is set while a copy may be reading bySHA.
 	shared bool
+	// evictions counts for TakeEvictions, and is not replicated.
+	evictions uint64
+}
+
+// TakeEvictions returns how many scripts have made room for others since the last call.
+func (s *Cache) TakeEvictions() uint64 {
+	n := s.evictions
+	s.evictions = 0
+	return n
 }
 
 // Copy returns a read-only copy that other goroutines may use while s changes.
@@ -82,7 +91,7 @@ func (s *Cache) addEvictable(sha, source string) bool {
 		return false
 	}
 	if len(s.recent) == evictableMax {
-		s.evict(0)
+		s.evictOldest()
 	}
 	e := s.insert(sha, source)
 	s.recent, s.recentBytes = append(s.recent, e), s.recentBytes+len(source)
@@ -119,12 +128,17 @@ func (s *Cache) indexInRecent(sha string) int {
 // insert adds a script to bySHA, and evicts others until it fits.
 func (s *Cache) insert(sha, source string) *CachedScript {
 	for s.Bytes+len(source) > scriptCacheBytesMax {
-		s.evict(0)
+		s.evictOldest()
 	}
 	e := &CachedScript{source}
 	s.own()[sha] = e
 	s.Bytes += len(source)
 	return e
+}
+
+func (s *Cache) evictOldest() {
+	s.evict(0)
+	s.evictions++
 }
 
 // evict removes recent[i].
@@ -153,6 +167,11 @@ type compiled struct {
 	flags  scriptFlags
 }
 
+// validIn keeps a result from depending on what this node has compiled at another level.
+func (c *compiled) validIn(tx *engine.Tx) bool {
+	return c.flags&flagKeyLocking == 0 || tx.HasLevel(engine.LevelKeyLocking)
+}
+
 // Compiler is a node-local cache of compiled code. It is safe for concurrent use, and a miss only costs a compilation.
 type Compiler struct {
 	mu    sync.Mutex
@@ -163,12 +182,12 @@ type Compiler struct {
 const compiledBytesMax = 64 << 20
 
 // script returns the compiled script, compiling it if necessary.
-func (k *Compiler) script(sha string, text []byte) (c *compiled, errText string) {
-	if c = k.find(sha); c != nil {
+func (k *Compiler) script(tx *engine.Tx, sha string, text []byte) (c *compiled, errText string) {
+	if c = k.find(sha); c != nil && c.validIn(tx) {
 		return c, ""
 	}
 	source := string(text)
-	flags, rest, errText := parseShebang(source)
+	flags, rest, errText := parseShebang(tx, source)
 	if errText != "" {
 		return nil, errText
 	}

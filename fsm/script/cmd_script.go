@@ -86,7 +86,7 @@ func eval(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	sha := SHA(c.Args[1])
-	s, errText := stateOf(tx).Compiler.script(sha, c.Args[1])
+	s, errText := stateOf(tx).Compiler.script(tx, sha, c.Args[1])
 	if errText != "" {
 		r.Error(errText)
 		return
@@ -119,7 +119,7 @@ func evalsha(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(errNoScript)
 		return
 	}
-	s, errText := stateOf(tx).Compiler.script(sha, store.UnsafeBytes(source))
+	s, errText := stateOf(tx).Compiler.script(tx, sha, store.UnsafeBytes(source))
 	if errText != "" {
 		r.Error(errText)
 		return
@@ -211,7 +211,7 @@ func scriptLoad(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	sha := SHA(c.Args[2])
-	s, errText := stateOf(tx).Compiler.script(sha, c.Args[2])
+	s, errText := stateOf(tx).Compiler.script(tx, sha, c.Args[2])
 	switch {
 	case errText != "":
 		r.Error(errText)

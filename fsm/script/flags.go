@@ -19,6 +19,9 @@ const (
 	flagCrossSlot
 	// flagCompat marks a script without a shebang.
 	flagCompat
+	// flagKeyLocking lets Upstash run a script beside those on other keys. Here scripts that write run one at a time
+	// anyway, so it changes nothing, and functions do not keep it.
+	flagKeyLocking
 )
 
 // scriptFlagNames are in the order in which FUNCTION LIST prints them.
@@ -30,7 +33,11 @@ var scriptFlagNames = []struct {
 	{flagNoCluster, "no-cluster"}, {flagCrossSlot, "allow-cross-slot-keys"},
 }
 
-func flagByName(name string) scriptFlags {
+// flagByName returns 0 for a name that the cluster's level does not know.
+func flagByName(tx *engine.Tx, name string) scriptFlags {
+	if name == "allow-key-locking" && tx.HasLevel(engine.LevelKeyLocking) {
+		return flagKeyLocking
+	}
 	for _, f := range scriptFlagNames {
 		if f.name == name {
 			return f.flag
@@ -40,7 +47,7 @@ func flagByName(name string) scriptFlags {
 }
 
 // parseShebang parses the optional "#!lua flags=..." line. rest keeps that line's newline, to preserve line numbers.
-func parseShebang(source string) (flags scriptFlags, rest, errText string) {
+func parseShebang(tx *engine.Tx, source string) (flags scriptFlags, rest, errText string) {
 	if !strings.HasPrefix(source, "#!") {
 		return flagCompat, source, ""
 	}
@@ -58,7 +65,7 @@ func parseShebang(source string) (flags scriptFlags, rest, errText string) {
 			return 0, "", "ERR Unknown lua shebang option: " + w
 		}
 		for _, name := range strings.Split(list, ",") {
-			f := flagByName(name)
+			f := flagByName(tx, name)
 			if f == 0 && name != "" {
 				return 0, "", "ERR Unexpected flag in script shebang: " + name
 			}

@@ -106,10 +106,10 @@ func (reg *registration) setFlags(c *lua.Call, t *lua.Table) {
 	for i := 1; !t.GetInt(i).IsNil(); i++ {
 		c.State().Spend(1)
 		name, _ := t.GetInt(i).Str()
-		f := flagByName(name)
+		f := flagByName(runOf(c).tx, name)
 		if f == 0 {
 			raise(c, "ERR unknown flag given")
 		}
-		reg.f.flags |= f
+		reg.f.flags |= f &^ flagKeyLocking
 	}
 }

@@ -56,6 +56,7 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.Field("allocator_allocated", h.used)
 	t.Field("allocator_active", h.active)
 	t.Field("allocator_resident", h.resident)
+	t.zeros("allocator_muzzy") // The runtime returns memory at once, not lazily.
 	human("total_system_memory", sysinfo.TotalMemory())
 	t.scripts(scripts)
 	human("maxmemory", cfg.Bytes("maxmemory"))

@@ -46,7 +46,7 @@ func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	t.Field("rdb_last_bgsave_time_sec", took)
 	t.Field("rdb_current_bgsave_time_sec", -1)
 	t.Field("rdb_saves", n.Snapshots)
-	t.zeros("rdb_last_cow_size")
+	t.zeros("rdb_last_cow_size", "rdb_last_load_keys_expired") // Keys expire through the log, never while they load.
 	durable := n.LogSync != "memory"
 	t.flag("aof_enabled", durable)
 	t.flag("aof_rewrite_in_progress", s.AOF)
@@ -110,6 +110,8 @@ func (t *Text) Stats(st *stats.Counters, rates Rates, replIn int64, hub *pubsub.
 	t.Field("total_writes_processed", st.Writes.Load())
 	t.zeros("io_threaded_reads_processed", "io_threaded_writes_processed")
 	// Redis 7.0 does not have the following fields.
+	t.Field("expired_subkeys", keys.ExpiredFields)
+	t.Field("evicted_scripts", keys.EvictedScripts)
 	t.Field("protocol_errors", st.ProtocolErrors.Load())
 	t.Field("client_query_buffer_limit_disconnections", st.QueryLimit.Load())
 	t.Field("client_output_buffer_limit_disconnections", st.OutputLimit.Load())

@@ -67,6 +67,7 @@ func (s *Counters) KeyCounters() KeyCounters {
 	return KeyCounters{
 		Hits: now.Hits - base.Hits, Misses: now.Misses - base.Misses,
 		Expired: now.Expired - base.Expired, Evicted: now.Evicted - base.Evicted,
+		ExpiredFields: now.ExpiredFields - base.ExpiredFields, EvictedScripts: now.EvictedScripts - base.EvictedScripts,
 	}
 }
 
@@ -159,8 +160,9 @@ func (s *Counters) ErrorCounts() map[string]int64 {
 	return maps.Clone(s.byCode)
 }
 
-// KeyCounters are INFO's keyspace_hits, keyspace_misses, expired_keys and evicted_keys.
-type KeyCounters struct{ Hits, Misses, Expired, Evicted uint64 }
+// KeyCounters are INFO's keyspace_hits, keyspace_misses, expired_keys, evicted_keys, expired_subkeys and
+// evicted_scripts.
+type KeyCounters struct{ Hits, Misses, Expired, Evicted, ExpiredFields, EvictedScripts uint64 }
 
 // RecordScriptCall counts calls by scripts. They have no duration, because the state machine has no clock.
 func (s *Counters) RecordScriptCall(c *wire.ScriptCall) {

@@ -83,7 +83,14 @@ func (r *Reporter) text(to reader, words []string) string {
 			RunID: r.RunID, Started: r.Started, Now: r.Now(), RedisVersion: commands.RedisVersion(b),
 		}, r.Config)
 	})
-	section("Clients", byDefault|toSentinel, func() { t.Clients(r.Clients.Summary()) })
+	section("Clients", byDefault|toSentinel, func() {
+		t.Clients(r.Clients.Summary())
+		if waits, ok := b.(blocker); ok && !to.asSentinel {
+			keys, onDelete := waits.BlockingKeys()
+			t.Field("total_blocking_keys", keys)
+			t.Field("total_blocking_keys_on_nokey", onDelete)
+		}
+	})
 	section("Memory", byDefault, func() {
 		t.Memory(r.Memory(), r.Clients.Bytes(), b.ScriptStats(), r.Config)
 	})
@@ -140,6 +147,11 @@ func (r *Reporter) text(to reader, words []string) string {
 // indexer is an optional part of a Backend; see fsm.Machine.IndexStats.
 type indexer interface {
 	IndexStats(clock int64) command.IndexStats
+}
+
+// blocker is another; see fsm.Machine.BlockingKeys.
+type blocker interface {
+	BlockingKeys() (keys, onDelete int)
 }
 
 // feeder is another; see fsm.Machine.FeedStatus. It takes the same lock as KeyspaceInfo and NodeInfo.
