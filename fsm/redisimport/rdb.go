@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/redisrdb"
+	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 )
 
@@ -22,6 +23,9 @@ type File struct {
 	indexes fileIndexes
 	// Keys counts the imported keys. Expired and Empty count the expired keys and empty collections that were skipped.
 	Keys, Expired, Empty uint64
+	// HashesWithoutTTLs counts the hashes of a backup or export whose fields have TTLs, which only a restore reads.
+	HashesWithoutTTLs uint64
+	hasExtra          bool // the next key has state that RDB has no place for
 	// StreamDB is the database selected in the replication stream that follows, if the source is itself a replica.
 	StreamDB int
 
@@ -64,6 +68,7 @@ func (f *File) Next() (more bool, err error) {
 		return false, nil
 	case rdb.Aux:
 		f.indexes.takeAux(&rec)
+		f.hasExtra = f.hasExtra || string(rec.Name) == snapfile.FieldValue
 		if string(rec.Name) == "repl-stream-db" {
 			db, _ := strconv.Atoi(string(rec.Value))
 			f.StreamDB = max(db, 0)
@@ -73,6 +78,10 @@ func (f *File) Next() (more bool, err error) {
 	case rdb.Function:
 		err = f.function(rec.Value)
 	case rdb.Key:
+		if f.hasExtra && rec.Type.Kind() == rdb.KindHash {
+			f.HashesWithoutTTLs++
+		}
+		f.hasExtra = false
 		err = f.key(&rec)
 	}
 	return err == nil, err

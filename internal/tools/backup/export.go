@@ -27,10 +27,10 @@ func Export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path s
 		export = exportWithIndexes
 	}
 	if path == "-" {
-		return export(ctx, a, o, ui.Out, ui.Progress.Out)
+		return export(ctx, a, ui, o, ui.Out, ui.Progress.Out)
 	}
 	var summary bytes.Buffer
-	err := writeAtomically(ctx, path, func(ctx context.Context, w *syncedWriter) error { return export(ctx, a, o, w, &summary) })
+	err := writeAtomically(ctx, path, func(ctx context.Context, w *syncedWriter) error { return export(ctx, a, ui, o, w, &summary) })
 	if err == nil {
 		_, err = summary.WriteTo(ui.Out)
 	}
@@ -38,12 +38,12 @@ func Export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, path s
 }
 
 // exportWithIndexes is export for a Redis that has the module of search.
-func exportWithIndexes(ctx context.Context, a *clusterclient.Admin, o Options, dst, out io.Writer) error {
+func exportWithIndexes(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst, out io.Writer) error {
 	from, to := io.Pipe()
 	exported := make(chan struct{})
 	go func() {
 		defer close(exported)
-		_ = to.CloseWithError(export(ctx, a, o, to, out)) // The reader gets the error.
+		_ = to.CloseWithError(export(ctx, a, ui, o, to, out)) // The reader gets the error.
 	}()
 	indexes, err := redisimport.AddRedisIndexes(dst, from)
 	_ = from.Close()
@@ -55,48 +55,85 @@ func exportWithIndexes(ctx context.Context, a *clusterclient.Admin, o Options, d
 }
 
 // export writes the RDB file to dst and a summary to out.
-func export(ctx context.Context, a *clusterclient.Admin, o Options, dst, out io.Writer) error {
+func export(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, o Options, dst, out io.Writer) error {
 	start, written := time.Now(), &countingWriter{w: dst}
 	switch st, err := clusterclient.Shards(ctx, a); {
 	case err != nil:
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	case st.Cluster != "" && !o.ThisShard: // A backup is an RDB file too.
-		meta, err := fetchShards(ctx, a, false, written)
-		if err == nil {
-			fmt.Fprintf(out, "%d bytes in %s\n%s", written.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
-		}
-		return err
+		return exportShards(ctx, a, ui, written, out)
 	case st.Self == "" && !o.ThisShard: // The user may not ask for the shards, or the server is old.
 		if v, _ := a.Do(ctx, a.Addr, "HELLO"); slices.Contains(v.Strings(), "cluster") {
 			fmt.Fprintln(out, "warning: REDOUBT SHARDS is not available; if the cluster has several shards, this is only one of them")
 		}
 	}
-	index, keys, err := fetchRDB(ctx, a, written)
+	index, file, err := fetchRDB(ctx, a, written)
 	if err != nil {
 		return fmt.Errorf("export from %s: %w", a.Addr, err)
 	}
-	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", index, keys, written.n, time.Since(start).Round(10*time.Millisecond))
+	fmt.Fprintf(out, "log index %d: %d keys, %d bytes, in %s\n", index, file.Keys, written.n, time.Since(start).Round(10*time.Millisecond))
+	warnOfFieldTTLs(ui, file)
 	return nil
 }
 
+// exportShards is export for all shards of a cluster.
+func exportShards(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, dst *countingWriter, out io.Writer) error {
+	start := time.Now()
+	from, to := io.Pipe()
+	var file *redisimport.File
+	scanned := make(chan error, 1)
+	go func() {
+		var err error
+		file, err = scanRDB(from)
+		_ = from.CloseWithError(err) // The writer gets the error.
+		scanned <- err
+	}()
+	meta, err := fetchShards(ctx, a, false, io.MultiWriter(dst, to))
+	_ = to.CloseWithError(err) // The reader gets the error.
+	if err = cmp.Or(err, <-scanned); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d bytes in %s\n%s", dst.n, time.Since(start).Round(10*time.Millisecond), metaText(&meta))
+	warnOfFieldTTLs(ui, file)
+	return nil
+}
+
+// warnOfFieldTTLs tells of the hashes whose fields will stay for good, because the format of Redis 7.0 has no TTLs for
+// them.
+func warnOfFieldTTLs(ui *terminal.UI, file *redisimport.File) {
+	if n := file.HashesWithoutTTLs; n > 0 {
+		ui.Warnf("the TTLs of hash fields are dropped (keys affected: %d): these fields will not expire in a server that "+
+			"loads or imports this file; MIGRATE to Redis 7.4 or later keeps them", n)
+	}
+}
+
+// WarnOfLosses reads an export that was made in another way, and gives the warnings of Export.
+func WarnOfLosses(ui *terminal.UI, export io.Reader) error {
+	file, err := scanRDB(export)
+	if err == nil {
+		warnOfFieldTTLs(ui, file)
+	}
+	return err
+}
+
 // fetchRDB copies the node's RDB stream to dst and validates it on the way.
-func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index, keys uint64, err error) {
+func fetchRDB(ctx context.Context, a *clusterclient.Admin, dst io.Writer) (index uint64, file *redisimport.File, err error) {
 	c, err := clusterclient.Dial(ctx, a.Addr, a.Options)
 	if err != nil {
-		return 0, 0, err
+		return 0, nil, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	c.Timeout = clusterclient.ReplyTimeout
 	src, err := requestRDB(c)
 	if err != nil {
-		return 0, 0, err
+		return 0, nil, err
 	}
 	var head bytes.Buffer
 	if index, err = readLogIndex(io.TeeReader(src, &head)); err == nil {
-		keys, err = countKeys(io.TeeReader(io.MultiReader(&head, src), dst))
+		file, err = scanRDB(io.TeeReader(io.MultiReader(&head, src), dst))
 	}
-	return index, keys, err
+	return index, file, err
 }
 
 // requestRDB starts a diskless, RDB-only SYNC and returns its payload.
@@ -168,17 +205,17 @@ func readLogIndex(in io.Reader) (uint64, error) {
 	return state.Index, nil
 }
 
-// countKeys reads the whole file, verifies its checksum and returns the number of keys.
-func countKeys(in io.Reader) (uint64, error) {
+// scanRDB reads the whole file, verifies its checksum and returns it for its counts.
+func scanRDB(in io.Reader) (*redisimport.File, error) {
 	f, err := redisimport.OpenFile(in, redisimport.Options{RestoreBytesMax: redisimport.RestoreBytesDefault, Temp: redisimport.TempDefault}, func(*redisimport.Call) error { return nil })
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for more := true; more; {
 		if more, err = f.Next(); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	_, err = io.Copy(io.Discard, in)
-	return f.Keys, err
+	return f, err
 }

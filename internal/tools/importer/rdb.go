@@ -123,6 +123,9 @@ func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimp
 // report prints the summary of a file import.
 func (im *importer) report(out io.Writer, done *redisimport.File, took time.Duration) {
 	_ = im.checkUnsupported() // This only warns: without --skip-unsupported the import has already failed.
+	if n := done.HashesWithoutTTLs; n > 0 {
+		im.ui.Warnf("the TTLs of hash fields are dropped (keys affected: %d); redoubt restore keeps those of a backup", n)
+	}
 	if im.opts.DryRun {
 		fmt.Fprintf(out, "dry run, nothing was changed: %d keys would be sent", done.Keys)
 	} else {

@@ -257,6 +257,9 @@ func Export(
 	if err != nil {
 		return nil, err
 	}
+	if err := backup.WarnOfLosses(ui, e.reader()); err != nil {
+		return nil, err
+	}
 	ui.Printf("%s exported", terminal.Count(e.Plan.Keys, "key"))
 	return &Result{Plan: e.Plan, Written: e.Plan.Keys}, nil
 }
