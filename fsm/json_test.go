@@ -154,7 +154,7 @@ func TestJSONPayloads(t *testing.T) {
 		modulePayload(3, "12"):                            "12", // a string of RDB that is stored as an integer
 		modulePayload(4, "\xa1\x61a\xd8\x40\x42\x01\xff"): `{"a":[1,255]}`,
 		modulePayload(3, "{"):                             "Bad data format",
-		modulePayload(5, "1"):                             "Bad data format",
+		modulePayload(5, "1"):                             "Bad data format (not supported: a value of the module type ReJSON-RL)",
 	} {
 		got := call(t, m, "RESTORE", "r", "0", payload, "REPLACE")
 		if !got.IsError() {

@@ -2,8 +2,8 @@
 // or Writer belongs to one goroutine.
 //
 // A Writer produces version 10, with the same encodings as redis-server 7.0 and the same bytes wherever the value
-// determines them. A Reader accepts files from every version of Redis and Valkey, and payloads up to version 12. Both
-// stream collections element by element, so neither holds a second copy of a value.
+// determines them. A Reader accepts files and payloads from every version of Redis and Valkey. Both stream collections
+// element by element, so neither holds a second copy of a value.
 //
 //	file:    { "REDIS"  version, 4 digits | "VALKEY"  version, 3 digits }  { record }*  0xFF
 //	         sum u64 little endian, of all before it; from version 5 on
@@ -15,7 +15,7 @@
 //	         0xF3  classes length  { u32  module data }*            module metadata of the next key
 //	         { attribute }*  type u8  key text  value
 //	attribute: 0xFC  milliseconds i64 | 0xFD  seconds i32 | 0xF8  idle seconds length | 0xF9  frequency u8
-//	payload: { type u8  value | 0xF5  source text }  version u16  sum u64, all little endian
+//	payload: { [metadata as in 0xF3]  type u8  value | 0xF5  source text }  version u16  sum u64, all little endian
 //	length:  00nnnnnn | 01nnnnnn n u8 | 0x80 n u32 | 0x81 n u64, big endian | 11eeeeee: a special text encoding
 //	text:    length  bytes | 0xC0 i8 | 0xC1 i16 | 0xC2 i32 | 0xC3  compressed length  length  LZF bytes
 //

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Every node executes RESTORE, and some may run an older build, so it accepts only the types that all builds know. This
-// file converts the types of newer servers to those.
+// An import must work at every cluster level, and RESTORE accepts the types of newer servers only at the later ones.
+// This file converts those types to the ones that all builds know.
 
 // downgrade converts a value whose type is above typePayloadMax. It returns the new type byte followed by the new body.
 func downgrade(t Type, body []byte) []byte {
@@ -92,9 +92,6 @@ func DowngradePayload(payload []byte) []byte {
 	}
 	return appendFooter(slices.Clone(r.buf[r.at-1:]), VersionMax)
 }
-
-// valkeyVersionMin is the first RDB version that is specific to Valkey.
-const valkeyVersionMin = 80
 
 // emptyBytesMax exceeds the payload size of any empty collection. An empty ziplist is the largest.
 const emptyBytesMax = 64

@@ -53,6 +53,9 @@ func (r *Reader) Release() { r.buf, r.at, r.name, r.value = nil, 0, nil, nil }
 
 // Value reads the type byte of a payload.
 func (r *Reader) Value() (Type, error) {
+	if r.newer {
+		return r.newerValue()
+	}
 	r.typ = Type(r.byte())
 	if r.typ.Kind() == 0 || r.typ > typePayloadMax || r.typ == Module && !r.openModule() {
 		r.fail(ErrUnknown, "type or opcode %d", r.typ)

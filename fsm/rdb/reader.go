@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -30,7 +31,8 @@ type Reader struct {
 
 	module     ModuleID // of the current value
 	version    int
-	valkey     bool // a Valkey file, whose types differ from Redis's from 22 up
+	valkey     bool // written by Valkey, whose types differ from Redis's from 22 up
+	newer      bool // opened by OpenNewerPayload
 	typ        Type
 	recordName []byte    // backs Record.Name
 	name       []byte    // holds a field name or member while its value is read
@@ -108,7 +110,20 @@ func (r *Reader) Err() error { return r.err }
 func (r *Reader) Reject(why string) { r.corrupt("%s", why) }
 
 // Unsupported fails the reader with ErrUnsupported, for a valid value that is beyond the caller's limits.
-func (r *Reader) Unsupported(why string) { r.fail(ErrUnsupported, "%s", why) }
+// RESTORE replies with why, which a script can store, so a new wording needs a cluster level.
+func (r *Reader) Unsupported(why string) {
+	r.fail(lackingError{what: why}, "%s", why)
+}
+
+// Lacking describes the unsupported value at which the reader has failed. It is "" after any other error.
+func (r *Reader) Lacking() string {
+	if r.err == nil {
+		return ""
+	}
+	var lacking lackingError
+	errors.As(r.err, &lacking)
+	return lacking.what
+}
 
 // Type returns the type of the current value.
 func (r *Reader) Type() Type { return r.typ }

@@ -148,7 +148,7 @@ func (s skipper) ids(n uint64) { s.each(n, func() { s.fixed(8); s.fixed(8) }) }
 
 // producers skips the idempotency state after the groups.
 func (s skipper) producers() {
-	if s.typ != StreamProducers && s.typ != StreamReleased {
+	if !s.typ.hasProducers() {
 		return
 	}
 	s.lengths(2)

@@ -17,7 +17,7 @@ import (
 //	  producers length  { name text  length  { text  ID }* }*  length  length
 //
 // Released entries are pending without a consumer. Redis shows them under a consumer with an empty name, and the Reader
-// does the same. The last two lines are Producers, which Reader.Stream skips.
+// does the same. The last two lines are Producers, which Reader.Stream skips in a file.
 //
 // An ID is two lengths, or two big-endian u64 where 16 bytes are shown. Times are little-endian milliseconds. A node's
 // listpack starts with the master entry: the live and deleted entry counts, the number of field names, the names, and a
@@ -100,4 +100,6 @@ type Consumer struct {
 	Seen, Active int64 // milliseconds since 1970
 	PendingCount int   // used only for writing
 	Pending      iter.Seq[Pending]
+	// Released marks the stand-in that lists a group's released entries. Only the reader of OpenNewerPayload sets it.
+	Released bool
 }

@@ -143,7 +143,9 @@ func (r *Reader) groups(yield func(*Group) bool) {
 			r.corrupt("%d pending entries without a consumer", left)
 		}
 	}
-	skipper{r, 0}.producers()
+	if !r.newer { // Otherwise they are left for CheckProducers and ParseProducers.
+		skipper{r, 0}.producers()
+	}
 }
 
 // pendingClaim is an entry of a group's pending list, with a flag for whether a consumer has claimed it.
@@ -181,7 +183,7 @@ func (r *Reader) consumers(pending []pendingClaim, left *int, yield func(*Consum
 		return
 	}
 	if n := r.number(); n > 0 && r.err == nil {
-		yield(&Consumer{Pending: r.pendingOf(n, pending, left)})
+		yield(&Consumer{Pending: r.pendingOf(n, pending, left), Released: r.newer})
 	}
 }
 

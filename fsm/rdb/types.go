@@ -24,13 +24,24 @@ func (unsupportedError) Error() string { return "RDB has a value that there is n
 
 func (unsupportedError) Is(target error) bool { return target == ErrUnknown }
 
-// VersionMax is the highest payload version accepted (Redis 8.0), and VersionWritten is the version written (Redis
-// 7.0). Raising VersionMax needs a new cluster level (docs/adr/0028), because nodes must agree on what RESTORE rejects.
+// lackingError is an ErrUnsupported with the description for Reader.Lacking.
+type lackingError struct{ what string }
+
+func (lackingError) Error() string { return ErrUnsupported.Error() }
+
+func (lackingError) Unwrap() error { return ErrUnsupported }
+
+// VersionMax is the highest version that OpenPayload accepts (Redis 8.0), and VersionWritten is the version written
+// (Redis 7.0). Raising a limit needs a new cluster level (docs/adr/0028), because nodes must agree on what RESTORE
+// rejects.
 const (
 	VersionMax         = 12
 	VersionWritten     = 10
 	versionChecksum    = 5  // the first with a checksum
 	versionFieldExpiry = 12 // the first with hash field expiry
+	versionRedisMax    = 14 // Redis 8.8
+	valkeyVersionMin   = 80 // the first that is specific to Valkey
+	valkeyVersionMax   = 80 // Valkey 9.1
 )
 
 // TextBytesMax limits the length of a string after decompression. It is Redis's default proto-max-bulk-len.
@@ -73,7 +84,7 @@ const (
 	HashFieldsValkey Type = 0x80 | 22
 )
 
-// typePayloadMax is the highest type allowed in a payload. Higher ones are accepted only in files.
+// typePayloadMax is the highest type that OpenPayload allows.
 const typePayloadMax = HashFieldsPack
 
 // Kind is the data type of a value, regardless of its encoding.

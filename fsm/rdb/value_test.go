@@ -114,6 +114,7 @@ func check(t *testing.T, body []byte) {
 			_, err = r.Function()
 		}
 	}
+	checkNewer(t, body)
 	v, err := read(seal(body))
 	if err != nil {
 		if !errors.Is(err, rdb.ErrCorrupt) && !errors.Is(err, rdb.ErrUnknown) {
@@ -128,6 +129,21 @@ func check(t *testing.T, body []byte) {
 	}
 	if twice := write(again); !bytes.Equal(once, twice) && v.Written() != rdb.HashFields { // Its names may repeat.
 		t.Fatalf("it is written as\n%q, and then as\n%q", once, twice)
+	}
+}
+
+// checkNewer requires that the readers of Redis 8.8 and Valkey 9 fail only with a sentinel error.
+func checkNewer(t *testing.T, body []byte) {
+	for _, version := range []int{14, 80} {
+		var r rdb.Reader
+		r.OpenNewerPayload([]byte(rdbtest.Seal(body, version)))
+		if _, err := r.Value(); err == nil {
+			rdbtest.Read(&r)
+			r.CheckProducers(0)
+		}
+		if err := r.Err(); err != nil && !errors.Is(err, rdb.ErrCorrupt) && !errors.Is(err, rdb.ErrUnknown) {
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
@@ -16,11 +17,15 @@ func functionDump(tx *engine.Tx, _ *command.Call, r command.Reply) {
 	if !tx.Borrow(cmdutil.DumpFactor*stateOf(tx).Functions.Bytes, r) {
 		return
 	}
+	r.Bulk(dumpOf(stateOf(tx).Functions.Libs))
+}
+
+func dumpOf(libs []*Library) []byte {
 	w := rdb.NewPayload()
-	for _, l := range stateOf(tx).Functions.Libs {
+	for _, l := range libs {
 		w.Function(l.Code)
 	}
-	r.Bulk(w.Payload())
+	return w.Payload()
 }
 
 func functionRestore(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -44,14 +49,19 @@ func functionRestore(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(errText)
 		return
 	}
-	tx.Propagate(c.Args...)
+	args := c.Args
+	if tx.HasLevel(engine.LevelNewerPayloads) && tx.State.Propagation.Listen != nil {
+		args = slices.Clone(args)
+		args[2] = dumpOf(libs) // A Redis replica may be older than the server that made the dump.
+	}
+	tx.Propagate(args...)
 	r.Simple("OK")
 }
 
 // readDump loads the libraries of a dump.
 func readDump(tx *engine.Tx, dump []byte) (libs []*Library, errText string) {
-	in, ok := rdb.OpenPayload(dump)
-	if !ok {
+	in := new(rdb.Reader)
+	if !cmdutil.OpenPayload(tx, in, dump) {
 		return nil, cmdutil.ErrDumpChecksum
 	}
 	seen := map[string]bool{}

@@ -51,9 +51,12 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) Value {
 		if as.byRules() && h.Size() > most {
 			h.Grow()
 		}
-		if f.Deadline > FieldDeadlineMax {
+		switch tooLate := f.Deadline > FieldDeadlineMax; {
+		case tooLate && r.Newer() && r.Type() == rdb.HashFieldsValkey: // Valkey has no such limit.
+			r.Unsupported("a hash field that expires 2^46 milliseconds after 1970 or later")
+		case tooLate:
 			r.Reject("a deadline of a field is too late")
-		} else if f.Deadline != 0 {
+		case f.Deadline != 0:
 			h.SetDeadline(UnsafeString(f.Name), f.Deadline)
 		}
 		checkSize(r, h)

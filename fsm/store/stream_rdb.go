@@ -128,11 +128,12 @@ func readStream(r *rdb.Reader, gen uint32, _ SizeRule) Value {
 		if t.Old {
 			g.Read = s.entriesUpTo(stream.ID(g.Last))
 		}
-		if s.insertGroup(readGroup(r, g, gen)) {
+		if s.insertGroup(readGroup(r, g, gen, s.MemUsage())) {
 			r.Reject("a group is there twice")
 		}
 		checkSize(r, s)
 	}
+	r.CheckProducers(s.MemUsage())
 	return Value{Obj: s}
 }
 
@@ -162,9 +163,16 @@ func (s *Stream) loadNode(r *rdb.Reader, in *rdb.Node) bool {
 	return n.Count == in.Count && s.Log.Load(n)
 }
 
-func readGroup(r *rdb.Reader, in *rdb.Group, gen uint32) *Group {
+// readGroup reads a group of a stream that takes streamBytes so far.
+func readGroup(r *rdb.Reader, in *rdb.Group, gen uint32, streamBytes int) *Group {
 	g := &Group{gen: gen, Name: in.Name, LastDelivered: stream.ID(in.Last), EntriesRead: in.Read, Group: stream.NewGroup()}
 	for c := range in.Consumers {
+		if c.Released {
+			for p := range c.Pending {
+				g.Release(stream.ID(p.ID), p.Deliveries)
+			}
+			continue
+		}
 		active := c.Seen
 		if r.KeepsActiveTimes {
 			active = max(c.Active, stream.NeverActive)
@@ -174,6 +182,9 @@ func readGroup(r *rdb.Reader, in *rdb.Group, gen uint32) *Group {
 		}
 		for p := range c.Pending {
 			g.Put(stream.Pending{ID: stream.ID(p.ID), Consumer: c.Name, Delivered: p.Delivered, Deliveries: p.Deliveries})
+		}
+		if r.Newer() { // The names may be compressed, so one group can be far larger than the payload.
+			r.CheckValueBytes(streamBytes + g.memUsage())
 		}
 	}
 	return g

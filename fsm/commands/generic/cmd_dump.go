@@ -100,17 +100,19 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Value, ok bool) {
 	in := &tx.State.Payload
 	defer in.Release()
-	if len(payload) > 0 && rdb.Type(payload[0]) == rdb.Module && tx.HasLevel(engine.LevelSketches) {
+	ofModule := len(payload) > 0 && rdb.Type(payload[0]) == rdb.Module
+	newer := tx.HasLevel(engine.LevelNewerPayloads)
+	if ofModule && !newer && tx.HasLevel(engine.LevelSketches) {
 		// A module's encoding has a version of its own, so that of the server which made the payload does not matter.
 		payload = rdb.DowngradePayload(payload)
 	}
-	if !in.OpenPayload(payload) {
+	if !cmdutil.OpenPayload(tx, in, payload) {
 		r.Error(cmdutil.ErrDumpChecksum)
 		return v, false
 	}
 	tx.LimitPayload(in)
 	in.KeepsActiveTimes = tx.HasLevel(engine.LevelRedis8)
-	if rdb.Type(payload[0]) == rdb.Module {
+	if ofModule || newer && rdb.Type(payload[0]).Kind() == 0 { // Metadata may precede a module's value.
 		in.KnowsModule = store.KnowsModuleAt(tx.State.Level)
 	}
 	if _, err := in.Value(); err == nil {
@@ -119,6 +121,9 @@ func decodePayload(tx *engine.Tx, payload []byte, r command.Reply) (v store.Valu
 	switch err := in.Err(); {
 	case errors.Is(err, rdb.ErrValueTooLarge):
 		tx.Refuse(r)
+		return v, false
+	case newer && in.Lacking() != "": // Tools look for Redis's text, so that comes first.
+		r.Error(errDumpFormat + " (not supported: " + in.Lacking() + ")")
 		return v, false
 	case err != nil:
 		r.Error(errDumpFormat)

@@ -70,7 +70,7 @@ var differences = map[string]string{
 	"geosearch":      "with BYPOLYGON of Valkey 9",
 	"geosearchstore": "with BYPOLYGON of Valkey 9",
 	"migrate":        "not inside MULTI or a script",
-	"eval": "as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; in a script that writes, INFO, PUBSUB and " +
+	"eval": "as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; Upstash's flag allow-key-locking is ignored, also in functions; in a script that writes, INFO, PUBSUB and " +
 		"PUBLISH's count describe the moment before it ran",
 	"fcall":               "as EVAL; a library's local variables last for one call",
 	"script|load":         "loads on all nodes of the shard, also at a follower",
@@ -90,7 +90,7 @@ var differences = map[string]string{
 	"hpexpireat":          byLogTime,
 	"hsetex":              byLogTime + "; with NX and XX of Valkey 9",
 	"hscan":               "with NOVALUES of Redis 7.4",
-	"info":                "replication fields are derived from Raft; adds the section `raft` and the field `redoubt_version`",
+	"info":                "replication fields are derived from Raft; total_blocking_keys includes the blocking pops of all nodes; has no fields of an event loop or an expiry cycle; adds the section `raft` and the field `redoubt_version`",
 	"lastsave":            "time of this node's latest Raft snapshot",
 	"latency|doctor":      ownText,
 	"lolwut":              ownText,
@@ -111,7 +111,7 @@ var differences = map[string]string{
 	"psync":               "for external replicas of any node; each node has its own stream: docs/MIGRATION.md",
 	"replconf":            "`rdb-filter-only` takes `functions` or the empty text",
 	"replicaof":           "a transfer of leadership to a member, joining a cluster, or the import of a Redis: docs/MIGRATION.md",
-	"restore":             "accepts payloads up to RDB version 12, and those of modules' types from any version",
+	"restore":             "accepts the payloads of Redis up to 8.8 and Valkey up to 9.1, and names a type that it cannot read",
 	"role":                "derived from Raft, but `master` on every node at the standalone port; offsets are log indexes",
 	"save":                "takes a Raft snapshot and waits for it",
 	"scan":                "cursors stay valid across restarts and failover",

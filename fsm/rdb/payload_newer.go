@@ -1,0 +1,49 @@
+package rdb
+
+import "strconv"
+
+// OpenNewerPayload is OpenPayload for the payloads of every Redis up to 8.8 and Valkey up to 9.1, with all their types.
+// It refuses later versions, which may give a type another meaning.
+func (r *Reader) OpenNewerPayload(b []byte) bool {
+	body, version, ok := splitPayload(b)
+	if !ok || !checksumValid(b) {
+		return false
+	}
+	valkey := version >= valkeyVersionMin
+	*r = Reader{input: input{buf: body, short: r.short}, version: version, valkey: valkey, newer: true}
+	if _, ofModule := PayloadModule(body); ofModule {
+		return true // A module's encoding has a version of its own, so that of the server does not matter.
+	}
+	if valkey {
+		return version <= valkeyVersionMax
+	}
+	return version <= versionRedisMax
+}
+
+// Newer reports whether r was opened by OpenNewerPayload. What a decoder has learnt since the cluster level of that
+// method may apply only then.
+func (r *Reader) Newer() bool { return r.newer }
+
+// newerValue is Value for OpenNewerPayload.
+func (r *Reader) newerValue() (Type, error) {
+	op := r.byte()
+	if op == opKeyMeta && !r.valkey {
+		r.skipKeyMeta()
+		op = r.byte()
+	}
+	r.typ = r.typeOf(op)
+	switch {
+	case r.typ == array:
+		r.Unsupported("an array")
+	case r.typ.unsupported() && !r.openModule():
+		if r.typ == Module {
+			skipper{r, 0}.moduleData() // Damage must not be taken for an unknown module.
+		}
+		r.Unsupported("a value of the module type " + r.module.Name())
+	case r.typ == typeUnknown && r.version > VersionMax:
+		r.Unsupported("a value of type " + strconv.Itoa(int(op)))
+	case r.typ == typeUnknown:
+		r.corrupt("type %d, which version %d does not have", op, r.version)
+	}
+	return r.typ, r.err
+}
