@@ -144,7 +144,7 @@ func TestWaitEndsOnDisconnect(t *testing.T) {
 
 // omittedInfoFields lists the INFO fields of Redis that describe internals that Redoubt does not have.
 var omittedInfoFields = map[string]bool{
-	"gcc_version": true, "rdb_last_load_keys_expired": true, "rdb_last_load_keys_loaded": true,
+	"gcc_version": true, "rdb_last_load_keys_loaded": true,
 	"expired_time_cap_reached_count": true, "expire_cycle_cpu_milliseconds": true, "reply_buffer_shrinks": true, "reply_buffer_expands": true,
 }
 
