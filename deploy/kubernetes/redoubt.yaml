@@ -106,7 +106,7 @@ metadata:
     app.kubernetes.io/name: redoubt
     app.kubernetes.io/version: 0.5.0
   annotations:
-    checksum/pod: 7c2706fa3bbe5e28d746d6b1e3e242425dcee41dc55f0d04c54e78b15bd77962
+    checksum/pod: c766525b6314657608be89ea4047ecfe4e96a8ab1ffab3357b2138755482fc15
     redoubt/chart: redoubt
 spec:
   serviceName: redoubt-nodes

@@ -33,6 +33,9 @@ service:
   type: ClusterIP
   port: 6379
   standalonePort: 6390
+  # ClientIP sends all connections of a client to one pod, as CLIENT TRACKING with REDIRECT needs. It also takes
+  # sessionAffinityConfig.
+  sessionAffinity: ""
   labels: {}
   annotations: {}
 

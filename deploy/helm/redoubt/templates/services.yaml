@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Service
 {{ include "redoubt.metadata" (dict "context" . "labels" $service.labels "annotations" $service.annotations) }}
 spec:
-  {{- range $key, $value := pick $service "type" "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" }}
+  {{- range $key, $value := pick $service "type" "loadBalancerClass" "loadBalancerSourceRanges" "externalTrafficPolicy" "sessionAffinity" "sessionAffinityConfig" }}
   {{- if $value }}
   {{ $key }}: {{ toJson $value }}
   {{- end }}
