@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -23,9 +24,10 @@ type clusterState struct {
 	members   map[string]Member
 	retired   []string // instances of former members, oldest first, at most retiredMax
 	// lostZones are the zones that a recovery has left without a voter, until a member there is promoted.
-	lostZones    []string
-	terms        [2]termStart // the current term and the previous one
-	redisVersion uint32       // see Machine.RedisVersion
+	lostZones      []string
+	terms          [2]termStart // the current term and the previous one
+	redisVersion   uint32       // see Machine.RedisVersion
+	keyspaceEvents command.KeyspaceEvents
 }
 
 // termStart records where a leader's term begins in the log. Its field names are JSON keys in snapshots.

@@ -216,6 +216,14 @@ func (m *Machine) FeedDirectory() *feed.Directory { return m.hidden.(*machine).F
 //go:noinline
 func (m *Machine) FeedRoom() int64 { return m.hidden.(*machine).FeedRoom() }
 
+// OnKeyspaceEvents sets the listener for the cluster's notify-keyspace-events. It is called like that of OnUsers, and
+// returns the classes that the listener of OnEvents is to get beside its own, from the next command on.
+//
+//go:noinline
+func (m *Machine) OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass) {
+	m.hidden.(*machine).OnKeyspaceEvents(listen)
+}
+
 // Keyspaces returns the counts of the non-empty databases in ascending order.
 //
 //go:noinline

@@ -1,9 +1,17 @@
 package fsm
 
 import (
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 )
+
+// listeners are those of OnUsers and OnKeyspaceEvents, with the classes of events that OnEvents and the latter want.
+type listeners struct {
+	users                      func(*acl.Users)
+	keyspaceEvents             func(command.KeyspaceEvents) command.EventClass
+	ownClasses, clusterClasses command.EventClass
+}
 
 // OnEvents sets the listener for the given event classes, replacing any previous one.
 //
@@ -14,7 +22,9 @@ import (
 func (m *machine) OnEvents(classes command.EventClass, listen func(index uint64, events []command.Event)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.core.Events.Wanted, m.core.Events.Listen = classes, listen
+	m.listeners.ownClasses = classes
+	m.core.Events.Wanted = classes | m.listeners.clusterClasses
+	m.core.Events.Listen = listen
 }
 
 // OnPropagate sets the listener for the replication stream, or removes it if listen is nil.

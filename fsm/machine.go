@@ -4,7 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
@@ -42,14 +41,13 @@ type machine struct {
 	// writeTx is reused by every entry, and pipelinedTx by its reads, to avoid allocations.
 	writeTx, pipelinedTx engine.Tx
 	maxLevel             Level // the highest level that this build supports
-	// listenUsers is set by OnUsers.
-	listenUsers func(*acl.Users)
-	resources   Resources // immutable
-	snapshots   snapfile.Live
-	backups     restore.Cache[state]
-	slotState   slotState
-	search      live.Published
-	exports     slotmove.Exports
+	listeners            listeners
+	resources            Resources // immutable
+	snapshots            snapfile.Live
+	backups              restore.Cache[state]
+	slotState            slotState
+	search               live.Published
+	exports              slotmove.Exports
 
 	// copyMu is taken after mu. It orders the reads that copy the state, because a copy raises the generations.
 	copyMu sync.Mutex

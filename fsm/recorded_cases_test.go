@@ -92,6 +92,7 @@ func recordInternalCalls(rec *logRecorder) {
 		log(LevelFirst, acl.As("app", words("EVAL", "return redis.call('INCR', ARGV[1])", "0", key)))
 	}
 	log(LevelGuards, words(command.CallCacheScript, "return 1"))
+	log(LevelKeyspaceEvents, words(command.CallKeyspaceEvents, "gxE"))
 
 	large := command.AppendCall(nil, 0, words("SET", "large", strings.Repeat("0123456789", 30)))
 	log(LevelGuards, StageCall("dropped", large, 0, 100))

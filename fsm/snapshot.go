@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
@@ -59,6 +60,7 @@ const (
 	snapshotVersionGuards  = 8  // adds the state of LevelGuards
 	snapshotVersionModules = 9  // adds the values of modules' types, and the definitions of search indexes
 	snapshotVersionFeeds   = 10 // adds change feeds
+	snapshotVersionLevel13 = 11 // adds the state of level 13
 
 	fieldState     = "redoubt-state"
 	fieldCreated   = "redoubt-born"
@@ -98,6 +100,8 @@ type snapshotMeta struct {
 	Indexing *indexCursor `json:"indexing,omitempty"`
 	// FormerSlots is only set in a cluster that is no longer a shard.
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
+	// KeyspaceEvents is only set once a client has set notify-keyspace-events for the whole cluster.
+	KeyspaceEvents command.KeyspaceEvents `json:"keyspace_events,omitzero"`
 }
 
 // machineSnapshot implements Snapshot.
@@ -142,6 +146,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 			HashKey0: m.core.Hash.K0, HashKey1: m.core.Hash.K1, Base: m.core.VersionBase, Indexing: m.indexing,
 			Members: m.cluster.sortedMembers(), Retired: slices.Clone(m.cluster.retired), Leads: m.cluster.terms,
 			Budget: m.cluster.budget, FormerSlots: m.formerSlots, LostZones: slices.Clone(m.cluster.lostZones),
+			KeyspaceEvents: m.cluster.keyspaceEvents,
 		},
 		created:       m.core.Created.Clone(),
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
@@ -226,6 +231,9 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	}
 	if s.feeds != nil {
 		head.Version = snapshotVersionFeeds
+	}
+	if head.KeyspaceEvents.Index != 0 {
+		head.Version = snapshotVersionLevel13
 	}
 	meta, err := json.Marshal(head)
 	if err != nil {

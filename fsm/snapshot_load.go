@@ -77,6 +77,7 @@ func (m *machine) afterReplace() {
 	m.core.BlockedReads.SignalAll()
 	m.serveReads()
 	m.notifyUsers()
+	m.notifyKeyspaceEvents()
 	m.core.Events.QueueFlush(nil)
 	m.core.Propagation.Failed = m.core.Propagation.Listen != nil // replicas need a full resynchronization
 }
@@ -271,7 +272,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	if meta.Databases < 1 || meta.Databases > DatabasesMax {
 		return snapfile.Corrupt("meta: %d databases", meta.Databases)
 	}
-	if meta.Version > snapshotVersionFeeds {
+	if meta.Version > snapshotVersionLevel13 {
 		return fmt.Errorf("%w: version %d", ErrSnapshotVersion, meta.Version)
 	}
 	l.s = newState()
@@ -281,7 +282,7 @@ func (l *loader) loadMeta(payload []byte) error {
 	l.s.cluster = clusterState{
 		ID: meta.ClusterID, Databases: meta.Databases, Level: meta.Level,
 		members: map[string]Member{}, retired: meta.Retired, terms: meta.Leads, budget: meta.Budget,
-		lostZones: meta.LostZones, redisVersion: meta.RedisVersion,
+		lostZones: meta.LostZones, redisVersion: meta.RedisVersion, keyspaceEvents: meta.KeyspaceEvents,
 	}
 	for _, mem := range meta.Members {
 		l.s.cluster.members[mem.ID] = mem

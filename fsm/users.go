@@ -70,12 +70,12 @@ func (m *machine) changeUsers(all *acl.Users, name string) {
 func (m *machine) OnUsers(listen func(*acl.Users)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.listenUsers = listen
+	m.listeners.users = listen
 	m.notifyUsers()
 }
 
 func (m *machine) notifyUsers() {
-	if m.listenUsers != nil {
-		m.listenUsers(m.users.All)
+	if m.listeners.users != nil {
+		m.listeners.users(m.users.All)
 	}
 }
