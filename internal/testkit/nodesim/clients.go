@@ -40,26 +40,30 @@ func (w *world) runClient(m *machine) {
 		w.noteCall(m, n)
 		if n.Leading() && !w.isSpare(m.shard) {
 			w.writeKeys(m, 1)
-			w.useRegister(m, n, round%2 == 1)
+			w.useRegister(m, m.respAddr(), n, round%2 == 1)
 		}
 	}
 }
 
 // runFollowerClient uses a machine whenever its node does not lead. The node forwards the writes or refuses them, as
-// its settings say, and its reads must be linearizable.
+// its settings and the port say, and its reads must be linearizable.
 func (w *world) runFollowerClient(m *machine) {
-	for tick.Wait(w.ctx, followerPeriod) {
+	ports := []string{m.respAddr(), m.standaloneAddr()}
+	for round := 0; tick.Wait(w.ctx, followerPeriod); round++ {
 		if n := w.nodeOf(m); n != nil && !n.Leading() && w.newestWrite(m.shard) != nil {
-			w.writeKeys(m, 1)
-			w.useRegister(m, n, false)
+			addr := ports[round%len(ports)]
+			w.writeKeysAt(m, addr, 1)
+			w.useRegister(m, addr, n, false)
 		}
 	}
 }
 
 // dial connects to a machine, and returns the node that answers. The connection is nil if there is none.
-func (w *world) dial(m *machine) (*respclient.Conn, *cluster.Node) {
+func (w *world) dial(m *machine) (*respclient.Conn, *cluster.Node) { return w.dialAt(m, m.respAddr()) }
+
+func (w *world) dialAt(m *machine, addr string) (*respclient.Conn, *cluster.Node) {
 	n := w.nodeOf(m)
-	c, err := clusterclient.Dial(w.ctx, m.respAddr(), w.admin(m).Options)
+	c, err := clusterclient.Dial(w.ctx, addr, w.admin(m).Options)
 	if err != nil {
 		return nil, nil
 	}
@@ -75,8 +79,10 @@ func isUnknown(reply respclient.Value, err error) bool {
 }
 
 // writeKeys writes up to count new keys, and stops at the first failure.
-func (w *world) writeKeys(m *machine, count int) {
-	c, n := w.dial(m)
+func (w *world) writeKeys(m *machine, count int) { w.writeKeysAt(m, m.respAddr(), count) }
+
+func (w *world) writeKeysAt(m *machine, addr string, count int) {
+	c, n := w.dialAt(m, addr)
 	if c == nil {
 		return
 	}
@@ -160,9 +166,9 @@ func (w *world) historyAt(m *machine, n *cluster.Node) string {
 }
 
 // useRegister reads or writes a register. Each history has its own.
-func (w *world) useRegister(m *machine, n *cluster.Node, writes bool) {
+func (w *world) useRegister(m *machine, addr string, n *cluster.Node, writes bool) {
 	const period = 20 * time.Second // Short histories are cheap to check.
-	c, answers := w.dial(m)
+	c, answers := w.dialAt(m, addr)
 	if c == nil {
 		return
 	}

@@ -37,6 +37,9 @@ func (m *machine) String() string   { return fmt.Sprint("n", m.number) }
 func (m *machine) respAddr() string { return fmt.Sprint("127.0.0.1:", 20000+m.number) }
 func (m *machine) raftAddr() string { return fmt.Sprint("127.0.0.1:", 20100+m.number) }
 
+func (m *machine) standalonePort() int    { return 20200 + m.number }
+func (m *machine) standaloneAddr() string { return fmt.Sprint("127.0.0.1:", m.standalonePort()) }
+
 func addresses(machines ...*machine) string {
 	var all []string
 	for _, m := range machines {
@@ -120,7 +123,7 @@ func (w *world) superviseLocked(m *machine) {
 	w.notef("%s starts with %s", m, strings.Join(args, " "))
 	path := m.volume.path
 	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
-		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
+		fmt.Sprint("--standalone-port=", m.standalonePort()), "--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
 	p.volume = m.volume

@@ -111,7 +111,7 @@ func (s Scenario) Run(t *testing.T) Result {
 		w.violations = append(w.violations, "not linearizable: "+why)
 	}
 	r.Violations, r.Trace, r.BeyondHelp = w.violations, w.trace, len(w.ledger.reasons) > 0
-	r.Operations = len(w.ledger.acked) + w.history.Len()
+	r.Operations = len(w.ledger.acked) + w.history.Len() + len(w.application.jobs)
 	return r
 }
 
@@ -138,6 +138,7 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	}
 	w.pauseLength = time.Duration(s.PauseSeconds) * time.Second
 	w.running.Go(w.watchHealth)
+	w.running.Go(w.runProducer)
 	for i, text := range s.Moves {
 		// A copy that is younger than the members' reports of each other cannot be told from the original.
 		w.keepCopies(w.machines...)

@@ -36,12 +36,13 @@ type world struct {
 	// afterBeginning, if set, runs just before the first move.
 	afterBeginning func()
 
-	mu       sync.Mutex
-	machines []*machine
-	shelf    []*volume // what the operator has taken out and not thrown away, apart from machine.unmounted
-	ledger   ledger
-	faults   []*fault
-	steps    *steps // nil unless the last move is under way
+	mu          sync.Mutex
+	machines    []*machine
+	shelf       []*volume // what the operator has taken out and not thrown away, apart from machine.unmounted
+	ledger      ledger
+	application application
+	faults      []*fault
+	steps       *steps // nil unless the last move is under way
 	// needsPerson says why the cluster may not become healthy again by itself, or is empty.
 	needsPerson string
 
@@ -122,6 +123,8 @@ func (w *world) addMachine(s *shard, settings ...string) *machine {
 	w.machines = append(w.machines, m)
 	w.running.Go(func() { w.runClient(m) })
 	w.running.Go(func() { w.runFollowerClient(m) })
+	w.running.Go(func() { w.runWorker(m) })
+	w.running.Go(func() { w.runListener(m) })
 	return m
 }
 
