@@ -39,7 +39,8 @@ func stuckFollower(ctx context.Context, f *Fault) (string, error) {
 	return victim.ID, nil
 }
 
-// callsStuck returns nil if the node's status calls a member stuck, and leaves it out of the failures that it tolerates.
+// callsStuck returns nil if the node's status calls a member stuck, and leaves it out of the failures that it
+// tolerates.
 func (n *Node) callsStuck(id string) error {
 	st, err := n.status()
 	if err != nil {
