@@ -15,7 +15,7 @@ func (n *Node) AskLeader(ctx context.Context, questions []byte) ([]byte, error) 
 	deadline := n.cfg.Clock.Now().Add(n.forwardTimeout())
 	for !n.Leading() {
 		if leader, known := n.rpc.Leader(); known {
-			if answers, _, err := n.rpc.CallUntil(ctx, deadline, leader, peerrpc.MethodAsk, questions); err == nil {
+			if answers, err := n.rpc.CallLeaderUntil(ctx, deadline, leader, peerrpc.MethodAsk, questions); err == nil {
 				return answers, nil
 			}
 		}

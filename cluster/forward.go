@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -77,32 +78,54 @@ func (n *Node) forward(entry *inflightEntry, units []byte) {
 	// The first retries are quick, because a leadership transfer takes only milliseconds.
 	for wait := time.Millisecond; ; wait = min(wait+time.Millisecond, forward.Retry) {
 		if n.Leading() {
-			pr.proposeLocally(entry)
+			pr.dissolve(entry, command.ErrNotLeader)
 			return
 		}
 		result := n.forwardOnce(entry, units)
-		if result.Outcome == command.Refused {
-			if !result.Retryable || !n.cfg.Clock.Now().Before(deadline) {
-				pr.abort(entry.serial, command.Refused, result.Err)
-				return
-			}
-			if !lifecycle.Sleep(wait, entry.forward.claimed, nil) {
-				return
-			}
-			continue
+		refused := result.Outcome == command.Refused
+		switch {
+		case !refused && !pr.awaitVoid(entry, result.Outcome):
+			return
+		case !refused:
+			result.Err = command.ErrNotLeader
+		case !result.Retryable || !n.cfg.Clock.Now().Before(deadline):
+			pr.abort(entry.serial, command.Refused, result.Err)
+			return
 		}
-		if result.Outcome == command.Applied {
-			pr.markCommitted(entry)
+		if entry.ownTimeouts {
+			pr.dissolve(entry, result.Err)
+			return
 		}
-		select { // the entry will either be applied here or be voided by a later term
-		case <-entry.forward.void:
-		case <-entry.forward.claimed:
+		if refused && !lifecycle.Sleep(wait, entry.forward.claimed, nil) {
 			return
 		}
 	}
 }
 
+// awaitVoid waits for the fate of an entry that a leader may have logged. It returns true if a later term has begun
+// without the entry, and false if the entry was applied here or has timed out.
+func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bool {
+	pr.mu.Lock()
+	entry.committed = reported == command.Applied
+	pr.mu.Unlock()
+	select {
+	case <-entry.forward.void:
+		return true
+	case <-entry.forward.claimed:
+		return false
+	}
+}
+
+var errNotApplying = fmt.Errorf("%w: this node has stopped applying the log", command.ErrNotStarted)
+
 func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
+	switch { // A write that is sent in these cases is likely to end as unknown, while a refused one can go elsewhere.
+	case !entry.ownTimeouts:
+	case n.voter.LeaderGone():
+		return forward.Refuse(command.ErrLeaderUnknown, true)
+	case n.stoppedApplying():
+		return forward.Refuse(errNotApplying, true)
+	}
 	leader, known := n.rpc.Leader()
 	term := n.raft.CurrentTerm()
 	if !known && n.raft.State() == raft.Leader { // This node is elected, but does not serve yet.
@@ -191,11 +214,19 @@ func (pr *proposer) beginAttempt(entry *inflightEntry, term uint64) (attempt, ol
 	return pr.attempts, oldest
 }
 
-// proposeLocally requeues the proposals of an entry that no leader has accepted, now that this node leads.
-func (pr *proposer) proposeLocally(entry *inflightEntry) {
+// dissolve gives up an entry that no leader has logged. Its proposals are queued again, except those whose submitters
+// decide about that.
+func (pr *proposer) dissolve(entry *inflightEntry, why error) {
 	if pr.claim(entry.serial) == nil {
 		return
 	}
 	<-pr.tokens
-	pr.n.Propose(entry.proposals...)
+	for _, p := range entry.proposals {
+		if p.Timeout == 0 {
+			pr.n.Propose(p)
+		} else {
+			p.Finish(command.Refused, 0, why)
+		}
+	}
+	pr.Wake()
 }

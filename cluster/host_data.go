@@ -37,6 +37,7 @@ func (h dataHost) RespAddr() string             { return h.Self().RespAddr }
 func (h dataHost) AwaitDisk(bytes int) error    { return h.disk.AwaitCredit(bytes) }
 func (h dataHost) NodeOf(origin uint64) string  { return h.proposer.dedup.NodeOf(origin) }
 func (h dataHost) IsBlocked(waiter uint64) bool { return h.machine.IsBlocked(waiter) }
+func (h dataHost) StoppedApplying() bool        { return h.stoppedApplying() }
 func (h dataHost) NotifyCommit()                { h.replication.Hurry(); h.notifyCommit("") }
 
 func (h dataHost) Append(kind fsm.EntryKind, body []byte) error {

@@ -38,6 +38,9 @@ func (n *Node) stuck() *Stuck {
 	return &Stuck{Millis: stall.For.Milliseconds(), Cause: stall.Cause}
 }
 
+// stoppedApplying reports that a follower cannot tell its clients what becomes of their writes. It never blocks.
+func (n *Node) stoppedApplying() bool { return n.disk.Critical() || n.stuck() != nil }
+
 // For package progress.
 
 func (h raftHost) ReplacingData() bool { return h.machine.Loading() }

@@ -72,12 +72,13 @@ type entryFuture struct {
 
 // inflightEntry is an entry that was submitted to Raft or to the leader. The goroutine that claims it must complete it.
 type inflightEntry struct {
-	serial     uint64
+	serial uint64
+	// Until the entry is claimed, proposals and targets correspond, and a proposal that has timed out is nil.
 	proposals  []*command.Proposal
 	targets    []fsm.Target
 	sentAt     time.Time
 	bytes      int
-	proposedAt time.Time     // when its oldest proposal arrived; WriteTimeout counts from here
+	proposedAt time.Time     // when its oldest proposal arrived
 	forward    *forwardState // set if the entry is forwarded to the leader
 	// fromFollower is set if the entry carries a follower's origin. The applier does not recognize it, so Raft's future
 	// completes it.
@@ -85,6 +86,8 @@ type inflightEntry struct {
 	// onlyMessages is set if the entry may bypass the log. That is decided when the entry is built, because from then
 	// on a timeout may give the proposals back to their connections.
 	onlyMessages bool
+	// ownTimeouts is set if one of the proposals has a Timeout, so that its submitter decides about another attempt.
+	ownTimeouts bool
 	// lostTerm is the term in which this node logged the entry, once it has lost that leadership. committed is set once
 	// the leader has applied a forwarded entry. Both are guarded by proposer.mu.
 	lostTerm  uint64
@@ -282,6 +285,7 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	for i, p := range entry.proposals {
 		p.Forwarded = entry.forward != nil
 		entry.onlyMessages = entry.onlyMessages && fsm.OnlyPublishes(p)
+		entry.ownTimeouts = entry.ownTimeouts || p.Timeout != 0
 		if p.Since.Before(entry.proposedAt) {
 			entry.proposedAt = p.Since
 		}
@@ -291,7 +295,8 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 		}
 		if p.MayBlock {
 			entry.targets[i].OnBlocked = func(waiter uint64) {
-				entry.proposals[i] = nil // Package blocked completes it from now on
+				// Package blocked completes it from now on.
+				entry.proposals = slices.DeleteFunc(entry.proposals, func(q *command.Proposal) bool { return q == p })
 				pr.n.blocked.Add(waiter, p)
 			}
 		}
@@ -337,6 +342,7 @@ func (pr *proposer) claim(serial uint64) *inflightEntry {
 	delete(pr.inflight, serial)
 	if entry != nil {
 		pr.bytesInflight -= entry.bytes
+		entry.proposals = slices.DeleteFunc(entry.proposals, func(p *command.Proposal) bool { return p == nil })
 	}
 	if entry != nil && entry.forward != nil {
 		close(entry.forward.claimed)
@@ -353,9 +359,7 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 	pr.delay.completed(len(entry.proposals), len(pr.queue), now.Sub(entry.sentAt), now)
 	pr.mu.Unlock()
 	for _, p := range entry.proposals {
-		if p != nil {
-			p.Finish(o, index, err)
-		}
+		p.Finish(o, index, err)
 	}
 	<-pr.tokens
 	if pr.hasQueued() || pr.idle() { // The proposer has an entry to flush, or a commit index to send.
@@ -406,7 +410,8 @@ func (pr *proposer) requeue(entry *inflightEntry) {
 	defer pr.mu.Unlock()
 	var again []*command.Proposal
 	entry.proposals = slices.DeleteFunc(entry.proposals, func(p *command.Proposal) bool {
-		requeue := (p.Forward || p.ForwardAfterTransfer) && pr.closed == nil && (pr.leading || pr.mayForward(p))
+		wanted := p.Timeout == 0 && (p.Forward || p.ForwardAfterTransfer)
+		requeue := wanted && pr.closed == nil && (pr.leading || pr.mayForward(p))
 		if requeue {
 			again = append(again, p)
 			pr.queueBytes += len(p.Body)

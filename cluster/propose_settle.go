@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -30,6 +32,8 @@ func (pr *proposer) settleLost(serial uint64) {
 // termBegan voids the entries of earlier terms that are still in flight. All entries before the new term must already
 // be applied or claimed.
 func (pr *proposer) termBegan(term uint64) {
+	// The clients of what has been queued through a change of leader may have given up meanwhile.
+	pr.RefuseQueued(command.ErrNotLeader, func(p *command.Proposal) bool { return p.Timeout == 0 })
 	var void []uint64
 	pr.mu.Lock()
 	pr.appliedTerm = term
@@ -62,13 +66,6 @@ func (pr *proposer) stateReplaced(err error) {
 	}
 }
 
-// markCommitted records that the leader has applied a forwarded entry, which now waits for this node alone.
-func (pr *proposer) markCommitted(entry *inflightEntry) {
-	pr.mu.Lock()
-	defer pr.mu.Unlock()
-	entry.committed = true
-}
-
 // writeTimer tells whether writes have been waiting for the cluster, which is what Config.WriteTimeout limits, or for
 // this node's own work. It belongs to the watchdog's goroutine.
 type writeTimer struct {
@@ -91,12 +88,7 @@ func (pr *proposer) expireLate() {
 		pr.restartTimeouts(now)
 	}
 	*t = writeTimer{now, n.commitIndex()}
-	pr.mu.Lock()
-	from := pr.timeoutFrom
-	pr.mu.Unlock()
-	if limit := now.Add(-n.cfg.WriteTimeout()); from.Before(limit) {
-		pr.expireBefore(limit, command.ErrWriteTimeout)
-	}
+	pr.expireAt(now, command.ErrWriteTimeout)
 }
 
 // restartTimeouts gives all current proposals the whole write timeout again.
@@ -111,23 +103,43 @@ const commitRateMin = 4 << 20
 
 var errNotStartedWithoutLeader = fmt.Errorf("%w: %w", command.ErrNotStarted, command.ErrLeaderUnknown)
 
-// expireBefore times out proposals that arrived before t. Those in flight become unknown, and queued ones are refused.
-func (pr *proposer) expireBefore(t time.Time, err error) {
+// expireAll ends all proposals, as expireAt does.
+func (pr *proposer) expireAll(err error) {
+	const never = 100 * 365 * 24 * time.Hour
+	pr.expireAt(pr.n.cfg.Clock.Now().Add(never), err)
+}
+
+// expireAt ends the proposals whose timeout is over at now. Those in flight become unknown. Queued ones are refused.
+func (pr *proposer) expireAt(now time.Time, err error) {
+	timeout := pr.n.cfg.WriteTimeout()
 	pr.mu.Lock()
-	var late []uint64
+	late := func(p *command.Proposal, extra time.Duration) bool {
+		limit := now.Add(-cmp.Or(p.Timeout, timeout))
+		return pr.timeoutFrom.Before(limit) && p.Since.Add(extra).Before(limit)
+	}
+	var unknown []*command.Proposal
+	var abandoned []uint64
 	for serial, entry := range pr.inflight {
 		extra := time.Duration(entry.bytes/commitRateMin) * time.Second
 		if entry.committed {
 			// It may take as long as this node's disk may, but it never arrives if the node is cut off.
 			extra += pr.n.cfg.StallLimit
 		}
-		if entry.proposedAt.Add(extra).Before(t) {
-			late = append(late, serial)
+		if !slices.ContainsFunc(entry.proposals, func(p *command.Proposal) bool { return p != nil && !late(p, extra) }) {
+			abandoned = append(abandoned, serial)
+			continue
+		}
+		for i, p := range entry.proposals {
+			if p != nil && late(p, extra) {
+				unknown = append(unknown, p)
+				entry.proposals[i] = nil
+				entry.targets[i] = fsm.Target{Units: p.Units, Reply: command.Discard}
+			}
 		}
 	}
 	var waiting []*command.Proposal
-	if slices.ContainsFunc(pr.queue, func(p *command.Proposal) bool { return p.Since.Before(t) }) {
-		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !p.Since.Before(t) })
+	if slices.ContainsFunc(pr.queue, func(p *command.Proposal) bool { return late(p, 0) }) {
+		waiting = pr.filterQueueLocked(func(p *command.Proposal) bool { return !late(p, 0) })
 	}
 	why := command.ErrNotStarted
 	if len(waiting) > 0 && !pr.leading && pr.n.view.Leadership().ID == "" {
@@ -135,7 +147,10 @@ func (pr *proposer) expireBefore(t time.Time, err error) {
 	}
 	pr.mu.Unlock()
 	refuseAll(waiting, why)
-	for _, serial := range late {
+	for _, p := range unknown {
+		p.Finish(command.Unknown, 0, err)
+	}
+	for _, serial := range abandoned {
 		pr.abort(serial, command.Unknown, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
@@ -19,6 +20,7 @@ func idleProposer() (*Node, *proposer) {
 		life:    lifecycle.New(),
 	}
 	n.cfg.Entropy = func() uint64 { serial++; return serial }
+	n.cfg.WriteTimeout = func() time.Duration { return time.Second }
 	n.origin = 7
 	n.proposer = newProposer(n)
 	n.newPathParts()
@@ -170,12 +172,35 @@ func TestProposerTimeout(t *testing.T) {
 	n.Propose(p)
 	entry, _ := pr.nextEntry()
 	pr.tokens <- struct{}{}
-	pr.expireBefore(entry.proposedAt, command.ErrWriteTimeout)
+	deadline := entry.proposedAt.Add(n.cfg.WriteTimeout())
+	pr.expireAt(deadline, command.ErrWriteTimeout)
 	if hasEnded(p) {
 		t.Error("ended at its deadline, not after")
 	}
-	pr.expireBefore(entry.proposedAt.Add(1), command.ErrWriteTimeout)
+	pr.expireAt(deadline.Add(1), command.ErrWriteTimeout)
 	if !hasEnded(p) || p.Outcome != command.Unknown || !errors.Is(p.Err, command.ErrWriteTimeout) {
 		t.Errorf("outcome %d, %v", p.Outcome, p.Err)
+	}
+}
+
+// Clients of different ports share entries, and each waits for its own time.
+func TestProposalsOfAnEntryTimeOutApart(t *testing.T) {
+	n, pr := idleProposer()
+	pr.start()
+	hasty, patient := proposalOf(10), proposalOf(10)
+	hasty.Reply, patient.Timeout = &errorReply{Reply: command.Discard}, time.Minute
+	n.Propose(hasty, patient)
+	entry, _ := pr.nextEntry()
+	pr.tokens <- struct{}{}
+	pr.expireAt(entry.proposedAt.Add(time.Minute), command.ErrWriteTimeout)
+	if !hasEnded(hasty) || hasty.Outcome != command.Unknown || hasEnded(patient) {
+		t.Fatalf("outcomes %d and %d", hasty.Outcome, patient.Outcome)
+	}
+	if to := entry.targets[0]; to.Reply == hasty.Reply || to.Units != 1 {
+		t.Errorf("the entry would still write to a client that has its answer: %+v", to)
+	}
+	pr.finish(pr.claim(entry.serial), command.Applied, 9, nil)
+	if hasEnded(hasty) || !hasEnded(patient) || patient.Outcome != command.Applied {
+		t.Errorf("outcomes %d and %d", hasty.Outcome, patient.Outcome)
 	}
 }

@@ -44,8 +44,8 @@ type raftParts struct {
 func (n *Node) newRaftParts() {
 	c, h := &n.cfg, raftHost{n}
 	n.voter = election.New(election.Config{
-		Reload: n.reloadRaft,
-		ID:     c.NodeID, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
+		Reload: n.reloadRaft, WriteTimeout: c.WriteTimeout,
+		ID: c.NodeID, Profile: c.Profile, Header: n.rpcHeader, Stopping: n.stopping,
 		Raft: n.view, RPC: n.rpc, Life: n.life, Logger: n.log,
 	}, h)
 	n.filter = rpcfilter.New(rpcfilter.Config{

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -38,7 +37,7 @@ func (n *Node) Close() error {
 		n.closeErr = errors.Join(err, n.stopRaft().Error())
 		n.logs.Stop()
 		n.life.Close()
-		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), command.ErrClosed)
+		n.proposer.expireAll(command.ErrClosed)
 		n.blocked.FailAll(command.ErrClosed)
 	})
 	n.life.Wait()
@@ -88,7 +87,7 @@ func (n *Node) fatal(err error) {
 		n.log.Error("this node stops", "err", err)
 		n.logs.Fail(err)
 		n.proposer.close(command.ErrFailed)
-		n.proposer.expireBefore(n.cfg.Clock.Now().Add(time.Hour), err)
+		n.proposer.expireAll(err)
 		n.blocked.FailAll(err)
 		close(n.failing)
 		n.cfg.OnFatal(err)

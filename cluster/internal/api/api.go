@@ -9,7 +9,7 @@ import "time"
 // Raft's own timeouts (Heartbeat, Election, LeaderLease) are generous so that a slow leader is not deposed. The failure
 // detector replaces a dead one sooner.
 type Profile struct {
-	Heartbeat   time.Duration // a leader that is silent this long is replaced, even if its host is up
+	Heartbeat   time.Duration // the longest that a silent leader is spared because its host is up
 	Election    time.Duration // a candidate retries after one to two times this; at least Heartbeat
 	LeaderLease time.Duration // a leader that reaches no majority for this long steps down; at most Heartbeat
 	// Suspicion is how long the leader may be silent before a follower checks its host, and the timeout of that check.

@@ -11,6 +11,7 @@
 package blocked
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -41,6 +42,8 @@ type Host interface {
 	NodeOf(origin uint64) string
 	// IsBlocked reports whether a call waits in the applied state.
 	IsBlocked(waiter uint64) bool
+	// StoppedApplying reports that the node would not learn of an element that the log gives to one of its clients.
+	StoppedApplying() bool
 }
 
 // Config configures Calls. All fields are required.
@@ -276,11 +279,12 @@ const unblockFlushTimeout = 100 * time.Millisecond
 // leader again.
 func (b *Calls) retry(batch []unblockRequest, err error) {
 	batch = slices.DeleteFunc(batch, func(u unblockRequest) bool { return !b.cfg.Host.IsBlocked(u.waiter) })
-	oldest := b.cfg.Clock.Now().Add(-forward.Timeout(b.cfg.WriteTimeout()))
+	now := b.cfg.Clock.Now()
 	var lost []*command.Proposal
 	b.mu.Lock()
 	for _, u := range batch {
-		if prop := b.byWaiter[u.waiter]; prop != nil && u.since.Before(oldest) {
+		prop := b.byWaiter[u.waiter]
+		if prop != nil && now.Sub(u.since) > cmp.Or(prop.Timeout, forward.Timeout(b.cfg.WriteTimeout())) {
 			delete(b.byWaiter, u.waiter)
 			lost = append(lost, prop)
 		}

@@ -21,6 +21,7 @@ type host struct {
 
 func (*host) NodeOf(uint64) string  { return "n2" }
 func (*host) IsBlocked(uint64) bool { return true }
+func (*host) StoppedApplying() bool { return false }
 
 func (h *host) Submit(_ fsm.EntryKind, body []byte) func() (uint64, error) {
 	h.logged <- body

@@ -143,13 +143,16 @@ func (b *Calls) pollPresence(term api.Term, origin uint64, deadline time.Time) (
 }
 
 // HandlePresence holds a poll for presencePeriod. It responds early if the poll is for another process or the node
-// closes.
+// closes. A node that has stopped applying the log reports itself absent, so that jobs go to other nodes' workers.
 func (b *Calls) HandlePresence(_ transport.Identity, req []byte) ([]byte, error) {
 	if len(req) != 8 {
 		return nil, peerrpc.ErrMalformed
 	}
 	own := b.cfg.Origin
 	if binary.LittleEndian.Uint64(req) == own && !b.cfg.Group.Sleep(context.Background(), b.presencePeriod()) {
+		own = 0
+	}
+	if b.cfg.Host.StoppedApplying() {
 		own = 0
 	}
 	return binary.LittleEndian.AppendUint64(nil, own), nil

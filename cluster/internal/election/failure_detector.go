@@ -20,7 +20,7 @@ import (
 //   - When the leader's last connection closes, or it has been silent for Profile.Suspicion, the follower tests
 //     whether anything listens at its address (Host.CheckListening).
 //   - If nothing does, or the host does not respond, the leader is dead or partitioned away.
-//   - Otherwise the process is busy or hung, and gets Profile.Heartbeat to recover. That time is counted in checks
+//   - Otherwise the process is busy or hung, and gets a grace period to recover. That time is counted in checks
 //     performed, because it may be the local process that was stalled.
 //
 // Once the leader is gone, the follower runs a pre-vote and makes Raft campaign if it would win. Followers take turns
@@ -140,13 +140,16 @@ func (d *failureDetector) checkLeader() (again time.Duration, gone bool) {
 	if !known {
 		return limit / retryDivisor, false
 	}
-	err := d.host.CheckListening(leader.Addr, limit)
+	grace, began := d.gracePeriod(), time.Now()
+	err := d.host.CheckListening(leader.Addr, min(limit, grace))
 	switch {
 	case d.lastContact.Load() != contact || d.cfg.Raft.Leadership() != d.watched:
 		return 0, false
 	case err == nil:
-		if d.hungFor += limit / retryDivisor; d.hungFor < d.cfg.Profile.Heartbeat {
-			return limit / retryDivisor, false
+		pause := limit / retryDivisor
+		d.hungFor += pause + min(time.Since(began), pause) // A check takes a round trip, which is long between sites.
+		if d.hungFor < grace {
+			return pause, false
 		}
 		err = fmt.Errorf("its host is up, but it has been silent for %s", silence.Round(time.Millisecond))
 	}
@@ -155,6 +158,18 @@ func (d *failureDetector) checkLeader() (again time.Duration, gone bool) {
 	d.gone.Store(&lost)
 	d.since = time.Now()
 	return 0, true
+}
+
+// silenceDefault is how long a leader may be silent in all, unless the write timeout is long. It leaves a second for
+// the election and a commit before a write at the standalone port times out.
+const silenceDefault = 1500 * time.Millisecond
+
+// gracePeriod returns how long a leader that is under suspicion may stay silent. An operator who lets writes wait for
+// longer expects stalls, so the leader then gets half of that time too, up to Raft's own timeout.
+func (d *failureDetector) gracePeriod() time.Duration {
+	p := d.cfg.Profile
+	silence := max(silenceDefault, d.cfg.WriteTimeout()/2)
+	return min(max(silence-p.Suspicion, p.Suspicion/2), p.Heartbeat)
 }
 
 // yield postpones this node's campaign because another candidate is about to win.

@@ -48,6 +48,7 @@ func newNode(t *testing.T) *node {
 	n.Voter = New(Config{
 		ID: "n2", Profile: parttest.Profile, Header: func() raft.RPCHeader { return raft.RPCHeader{} }, Reload: n.reload,
 		Stopping: life.Closing(), Raft: &raftview.View{Raft: n}, RPC: n.Client("n2", nil), Life: life, Logger: parttest.Logger,
+		WriteTimeout: func() time.Duration { return time.Hour },
 	}, n)
 	return n
 }

@@ -54,6 +54,8 @@ type Host interface {
 type Config struct {
 	ID      string
 	Profile api.Profile
+	// WriteTimeout is that of cluster.Config. It decides how long a leader may hang.
+	WriteTimeout func() time.Duration
 	// Header returns the header of this node's Raft messages.
 	Header func() raft.RPCHeader
 	// Reload changes Raft's settings.
@@ -100,6 +102,9 @@ func (v *Voter) RecordContact(id string) { v.detector.recordContact(id) }
 
 // Disconnected must be called when the last inbound connection from a node closes.
 func (v *Voter) Disconnected(id string) { v.detector.disconnected(id) }
+
+// LeaderGone reports whether the leader that Raft still follows has been found dead.
+func (v *Voter) LeaderGone() bool { return v.detector.leaderGone() }
 
 // AssumeLeaderGone makes the failure detector take the current leader for dead. Tests use it to show that a wrong
 // verdict does no harm.

@@ -44,6 +44,7 @@ func follower(t *testing.T, id string, h host) *Voter {
 	return New(Config{
 		ID: id, Profile: parttest.Profile, Header: func() raft.RPCHeader { return raft.RPCHeader{} },
 		Stopping: life.Closing(), Raft: r.View(), RPC: r.Client(id, nil), Life: life, Logger: parttest.Logger,
+		WriteTimeout: func() time.Duration { return time.Hour },
 	}, h)
 }
 

@@ -89,9 +89,16 @@ const leaderCheckPeriod = 50 * time.Millisecond
 // CallLeader is Call for a target that Leader returned. It gives up with ErrLeaderReplaced once another node leads,
 // because a leader that is frozen or cut off leaves the call unanswered for much longer than an election takes.
 func (c *Client) CallLeader(ctx context.Context, leader transport.Target, method byte, req []byte) ([]byte, error) {
+	return c.CallLeaderUntil(ctx, c.deadline(ctx), leader, method, req)
+}
+
+// CallLeaderUntil is CallLeader with a deadline by the node's clock.
+func (c *Client) CallLeaderUntil(ctx context.Context, deadline time.Time, leader transport.Target, method byte,
+	req []byte,
+) ([]byte, error) {
 	checks := time.NewTicker(leaderCheckPeriod)
 	defer checks.Stop()
-	resp, _, err := c.call(ctx, c.deadline(ctx), leader, method, req, checks.C)
+	resp, _, err := c.call(ctx, deadline, leader, method, req, checks.C)
 	return resp, err
 }
 

@@ -149,6 +149,22 @@ func (c *Config) JoinAddrs() []string {
 	return addrs
 }
 
+// writeTimeout is the one setting for which it matters whether the default was chosen.
+const writeTimeout = "write-timeout-ms"
+
+var writeTimeoutIndex = byName[writeTimeout].index
+
+// StandaloneWriteTimeout returns how long a write may take at the standalone port. That is write-timeout-ms if it was
+// set, to whatever value. The default there outlasts the replacement of a leader that hangs. It is still below 3 s,
+// after which Sidekiq and Redisson send a write again.
+func (c *Config) StandaloneWriteTimeout() time.Duration {
+	v := c.cells[writeTimeoutIndex].val.Load()
+	if v == parsedDefaults[writeTimeoutIndex] {
+		return 2700 * time.Millisecond
+	}
+	return time.Duration(v.num) * time.Millisecond
+}
+
 // Live is a handle to a numeric setting for hot paths. Each read is one atomic load. The zero value is not usable.
 type Live struct {
 	num    *atomic.Int64

@@ -66,7 +66,8 @@ func rewritten(path string, data []byte, vals []*value) ([]byte, error) {
 		}
 		same := true
 		for i, v := range l.vals {
-			if v.text != vals[i].text {
+			choiceLost := i == writeTimeoutIndex && v == parsedDefaults[i] && vals[i] != v
+			if v.text != vals[i].text || choiceLost {
 				same, atEnd[i] = false, true
 			}
 		}

@@ -58,7 +58,7 @@ var redoubtSettings = []*Setting{
 	memory("proposal-queue-bytes", defaults.QueueBytesMax, proposalBytesMin, proposalBytesMax, "maximum total size of writes waiting for a log entry").needsRestart(),
 	memory("disk-reserve-bytes", defaults.DiskReserve, 0, diskReserveBytesMax,
 		"free disk space below which the node refuses writes and transfers leadership; 0 disables it").needsRestart(),
-	integer("write-timeout-ms", defaults.WriteTimeout.Milliseconds(), 1, writeTimeoutMsMax, "ms", "maximum wait for a write before replying, with UNKNOWN if necessary; most clients resend after 2 s or more"),
+	integer("write-timeout-ms", defaults.WriteTimeout.Milliseconds(), 1, writeTimeoutMsMax, "ms", "maximum wait for a write before replying, with UNKNOWN if necessary; unless it is set, the standalone port waits 2700 ms"),
 	boolean("node-tls", false, "use TLS between nodes, with the files of the tls-* settings").optionalValue().needsRestart().clusterWide(),
 	boolean("node-allow-insecure", false, "allow peer connections from other machines without masterauth or TLS").optionalValue().needsRestart(),
 	integer("handover-timeout-ms", 5000, 1, handoverTimeoutMsMax, "ms", "timeout of a leadership transfer"),
