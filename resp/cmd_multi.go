@@ -59,7 +59,9 @@ func watch(c *conn, w *wire.Writer, args [][]byte) {
 	if c.Standalone() && !c.srv.backend.Leading() {
 		// A follower catches up first, or a write that was acknowledged before WATCH would abort the transaction. If it
 		// cannot, it watches older versions, which is safe. An error is not: EXEC may be on its way already.
-		_, _ = c.confirm()
+		if _, err := c.confirm(); err != nil {
+			c.outage.Word(reads.ErrorText(err)) // What follows must not wait as long again.
+		}
 	}
 	commands.ReplyOK(w, c.Txn.Watch(c.srv.backend, c.srv.limits, c.DB, args[1:]))
 }
@@ -118,13 +120,19 @@ func exec(c *conn, w *wire.Writer, _ [][]byte) {
 	switch {
 	case !wait(c.Ctx):
 		c.Quit = true // The client was killed while paused.
-	case t.writes && len(watches) > 0 && c.srv.backend.Leading() && transaction.Broken(c.srv.backend, watches):
+	case t.writes && c.watchIsBroken(watches):
 		w.NullArray() // The log would decide the same, so a contended key need not pay for a commit.
 	case t.writes:
 		c.execWrites(t, watches)
 	default:
 		c.execReads(t, watches)
 	}
+}
+
+// watchIsBroken reports whether this node already knows that a transaction must fail. A follower's state is a past one
+// of the leader's, and a key that has changed never gets its version back.
+func (c *conn) watchIsBroken(watches []command.Watch) bool {
+	return len(watches) > 0 && (c.srv.backend.Leading() || c.Standalone()) && transaction.Broken(c.srv.backend, watches)
 }
 
 // txn is the execution plan of a transaction. calls has an empty placeholder for each command in locals, which the
@@ -190,7 +198,7 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 	start, mark := time.Now(), c.w.Len()
 	calls, err := c.txnForLog(&t)
 	if err != nil {
-		c.w.Error(c.srv.router.RedirectExec(&c.Session, writes.OutcomeText(command.Refused, err), t.fsm))
+		c.failExec(t, writes.OutcomeText(command.Refused, err))
 		return
 	}
 	c.prop.AddTxn(watches, calls)
@@ -200,7 +208,7 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 		c.propose(c.prop)
 	}
 	<-c.prop.Done
-	c.inflow.End(c.prop.Outcome == command.Applied)
+	c.proposalOver()
 	c.w.SwitchAtMarks(nil)
 	c.Executing = false
 	if c.prop.Outcome == command.Applied {
@@ -208,9 +216,14 @@ func (c *conn) execWrites(t txn, watches []command.Watch) {
 		c.finishTxn(t, mark, time.Since(start))
 	} else {
 		c.dropReplies(mark)
-		c.w.Error(c.srv.router.RedirectExec(&c.Session, writes.OutcomeText(c.prop.Outcome, c.prop.Err), t.fsm))
+		c.failExec(t, writes.OutcomeText(c.prop.Outcome, c.prop.Err))
 	}
 	c.prop.Reset()
+}
+
+// failExec answers a transaction whose proposal has failed.
+func (c *conn) failExec(t txn, text string) {
+	c.w.Error(c.outage.Word(c.srv.router.RedirectExec(&c.Session, text, t.fsm)))
 }
 
 func (c *conn) execReads(t txn, watches []command.Watch) {
@@ -229,7 +242,7 @@ func (c *conn) execReads(t txn, watches []command.Watch) {
 		return
 	}
 	if err != nil {
-		c.w.Error(reads.ErrorText(err))
+		c.w.Error(c.outage.Word(reads.ErrorText(err)))
 		return
 	}
 	c.finishTxn(t, mark, time.Since(start))

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -28,6 +29,8 @@ func (v connView) EndBlocked()                           { v.endBlocked() }
 func (v connView) WakeBlocked()                          { v.wakeBlocked() }
 func (v connView) SendPushes()                           { v.sendPushesWhileBlocked() }
 func (v connView) Propose(p *command.Proposal)           { v.propose(p) }
+
+func (v connView) Failure(text string) string { return v.outage.Word(role.Refusal(&v.Session, text)) }
 
 func (v connView) ViewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
 	return v.viewWithRetry(leaderClock, view)

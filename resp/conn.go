@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
@@ -49,6 +50,8 @@ type conn struct {
 	route routing.Route
 	// heldInVain is when a command with more input behind it last gave up waiting for its slot, or zero.
 	heldInVain time.Time
+	// outage is nil unless the client came to the standalone port.
+	outage *outage.Client
 
 	// The current batch holds either writes, in prop and pending, or reads.
 	prop    *command.Proposal
@@ -60,9 +63,7 @@ type conn struct {
 	results  []wire.CallResult // scratch space of recordCalls
 	// scripts is the current read, if it runs scripts.
 	scripts *scripts.Read
-	// readsDone is how many reads the last View executed. shouldStop caches the method value replyBufferFull.
-	readsDone  int
-	shouldStop func(executed int) bool
+	run     readRun
 	// pipelinedReadsMax is how many reads may join the next batch of writes.
 	pipelinedReadsMax int
 	// copies and inflow are the connection's turns among long reads and among large writes.
@@ -106,7 +107,11 @@ func newConn(s *Server, nc net.Conn) *conn {
 	if c.Secure {
 		c.w.Redirect = s.roles.TLSAddr
 	}
-	c.prop, c.shouldStop = command.NewProposal(c.w), c.replyBufferFull
+	if c.Standalone() {
+		c.outage = outage.New(c.Ctx, outageConn{c}, s.cfg.StandaloneWriteTimeout)
+	}
+	c.prop = command.NewProposal(c.w)
+	c.run.shouldStop = c.replyBufferFull
 	c.resetSession()
 	return c
 }

@@ -110,6 +110,14 @@ func (c *conn) closeAfterReply() {
 	_ = c.sock.Conn.SetWriteDeadline(time.Now().Add(killTimeout))
 }
 
+// renewReplyDeadline gives a closing connection time for the reply to a command that may have waited for the log. A
+// client that misses the outcome of a write sends it again.
+func (c *conn) renewReplyDeadline() {
+	if c.Shared.Closing.Load() {
+		_ = c.sock.Conn.SetWriteDeadline(time.Now().Add(killTimeout))
+	}
+}
+
 func (c *conn) closeAfterReplyIf(self *conn) {
 	if c == self {
 		c.Quit = true
@@ -129,6 +137,16 @@ func (c *conn) closeWhenAnswered() {
 	if c.reading.Load() {
 		c.sock.WakeReader()
 	}
+}
+
+// closeNow closes a connection as soon as it has the outcome of its write in flight, for which it has to wait
+// anyway. Any goroutine may call it.
+func (c *conn) closeNow() {
+	if c.Shared.Replica.Load() || c.sock.Out.Active.Load() {
+		c.kill()
+		return
+	}
+	c.closeAfterReply()
 }
 
 // kill closes the socket immediately. Any goroutine may call it.

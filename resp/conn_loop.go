@@ -316,8 +316,9 @@ func (l *eventLoop) dispatch(c *conn) {
 	case c.prop.Units > 0:
 		c.monitorScripts()
 		c.prop.Ended = c.ev.ended
-		c.allowForwarding(c.prop)
-		l.proposals = append(l.proposals, c.prop)
+		if c.prepare(c.prop) {
+			l.proposals = append(l.proposals, c.prop)
+		}
 	case len(c.reads) > 0:
 		l.dispatchReads(c)
 	default:

@@ -31,12 +31,12 @@ func (c *conn) tryReads(leaderClock, noWait bool) bool {
 	if !c.tryView(leaderClock, noWait, c.reads) {
 		return false
 	}
-	for i := range c.reads[:c.readsDone] {
+	for i := range c.reads[:c.run.done] {
 		c.pending = append(c.pending, pendingCall{spec: c.reads[i].Spec, args: c.reads[i].Args})
 	}
 	c.recordCalls(time.Since(c.ev.since))
 	c.clearPending()
-	c.reads = slices.Delete(c.reads, 0, c.readsDone)
+	c.reads = slices.Delete(c.reads, 0, c.run.done)
 	return len(c.reads) == 0
 }
 

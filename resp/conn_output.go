@@ -13,11 +13,15 @@ import (
 // send writes the replies to the socket and queues what does not fit. It never blocks. It returns false if the
 // connection must be closed.
 func (c *conn) send() bool {
+	keepBytes, last := c.outage.Answering()
+	if last && keepBytes < c.w.Len() {
+		c.w.Truncate(keepBytes)
+	}
 	if c.w.Len() == 0 {
-		return true
+		return !last
 	}
 	c.publishBuffers() // CLIENT LIST must be current once the client has its reply.
-	return c.sendFrom(c.w)
+	return c.sendFrom(c.w) && !last
 }
 
 // pushesDue reports whether pushes should be sent now. While the client is behind they stay in the queue, where all

@@ -143,7 +143,7 @@ func (c *conn) flushWrites() {
 
 // endWrites completes the batch once its proposal has finished. mark is the offset of its first reply.
 func (c *conn) endWrites(start time.Time, mark int) {
-	c.inflow.End(c.prop.Outcome == command.Applied)
+	c.proposalOver()
 	if c.prop.Outcome == command.Applied {
 		c.runPostponedReads()
 		c.LastIndex, c.SawLeader = c.prop.Index, c.SawLeader || !c.relaying && !c.prop.Forwarded
@@ -153,10 +153,11 @@ func (c *conn) endWrites(start time.Time, mark int) {
 		text := writes.OutcomeText(c.prop.Outcome, c.prop.Err)
 		for i := range c.pending {
 			if c.pending[i].read {
-				c.w.Error(reads.ErrorText(c.prop.Err))
+				c.w.Error(c.outage.Word(reads.ErrorText(c.prop.Err)))
 			}
 			if c.pending[i].units > 0 {
-				c.w.Error(c.srv.router.RedirectRefused(&c.Session, text, c.pending[i].spec, c.pending[i].args))
+				refusal := c.srv.router.RedirectRefused(&c.Session, text, c.pending[i].spec, c.pending[i].args)
+				c.w.Error(c.outage.Word(refusal))
 			}
 			c.w.EndCall()
 		}
@@ -266,13 +267,16 @@ func (c *conn) replyRelayed(spec *command.Spec, args [][]byte) {
 
 // propose submits writes of this client.
 func (c *conn) propose(p *command.Proposal) {
-	c.allowForwarding(p)
-	c.srv.hangups.Propose(p)
+	if c.prepare(p) {
+		c.srv.hangups.Propose(p)
+	}
 }
 
-// allowForwarding says when a proposal may go to another leader. It always may just after a leadership transfer.
-func (c *conn) allowForwarding(p *command.Proposal) {
+// prepare says when a proposal may go to another leader: it always may just after a leadership transfer. It returns
+// false if it has refused the proposal.
+func (c *conn) prepare(p *command.Proposal) bool {
 	p.Forward, p.ForwardAfterTransfer = c.roles().Forwards(), true
+	return c.outage.Prepare(p)
 }
 
 // argsForLog returns the arguments that the log gets for a call of this client.

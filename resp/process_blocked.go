@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/hangup"
+	"github.com/redoubtdb/redoubt/resp/internal/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
@@ -90,6 +91,10 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 			return
 		}
 		c.w.Replied = nil
+		if c.Standalone() && (c.prop.Outcome == command.Unknown || outage.Passing(c.prop)) {
+			c.endInOutage(b)
+			return
+		}
 		refused := repeated && c.prop.Outcome == command.Refused
 		if !refused && !c.interrupted(b) {
 			c.endBlockedWrite(b)
@@ -105,6 +110,25 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 		c.prop.AddCall(c.DB, c.argsForLog(b.spec, b.args))
 		c.proposeBlocked(b)
 	}
+}
+
+// endInOutage ends a blocking write of the standalone port that the cluster has failed. Workers exit on an error reply,
+// so a call that has not run gets that of a timeout, and one that may have popped an element gets none.
+func (c *conn) endInOutage(b blockedWrite) {
+	asked := command.UnblockReason(c.prop.Unblock.Load())
+	unknown, why := c.prop.Outcome == command.Unknown, c.prop.Err
+	c.dropReplies(b.mark)
+	c.prop.Reset()
+	if unknown {
+		c.srv.log.Warn("closing a blocked client that may have been served", "client", c.Addr, "err", why)
+		c.Quit = true
+		c.clearPending()
+		return
+	}
+	if c.outage.Starved() || asked == command.UnblockGone {
+		c.Quit = true
+	}
+	c.endUnserved(b, asked)
 }
 
 // interrupted reports whether the log has ended the wait without an element, a timeout or CLIENT UNBLOCK.
@@ -197,7 +221,8 @@ func (c *conn) endBlocked() {
 }
 
 // awaitProposal waits for a blocking command's proposal, and asks the backend to unblock it when there is a reason. It
-// returns false if the connection is closing and the outcome is still unknown after killTimeout.
+// returns false if the outcome is still unknown killTimeout after the connection began to close or, at the standalone
+// port, long after the wait should have ended.
 func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
 	killed, asked := c.Ctx.Done(), command.UnblockReason(0)
 	var limit <-chan time.Time
@@ -226,6 +251,8 @@ func (c *conn) awaitProposal(over <-chan time.Time) (ended bool) {
 		c.srv.backend.Unblock(c.prop, how)
 		if how == command.UnblockGone {
 			limit = time.After(killTimeout)
+		} else if c.Standalone() {
+			limit = time.After(c.outage.BlockedTimeout())
 		}
 	}
 }
@@ -278,7 +305,7 @@ func (c *conn) readOrWait(call *command.Call) {
 	})
 	switch {
 	case err != nil:
-		c.w.Error(reads.ErrorText(err))
+		c.w.Error(c.outage.WordBlocking(reads.ErrorText(err)))
 		c.w.EndCall()
 	case answered != nil:
 		// The client counts as blocked only now that a write would reach it.

@@ -14,6 +14,7 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 	c.w.BeginCall()
 	handlers[spec](c, c.w, args)
 	c.w.EndCall()
+	c.renewReplyDeadline()
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
 	c.recordCalls(c.srv.now().Sub(start))
 	c.clearPending()
@@ -27,7 +28,7 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 func (c *conn) recordCalls(took time.Duration) {
 	c.results = c.w.TakeCalls(c.results[:0])
 	c.recordScriptCalls()
-	if len(c.pending) == 0 {
+	if len(c.pending) == 0 || c.outage.Silenced() {
 		return
 	}
 	each := took / time.Duration(len(c.pending))

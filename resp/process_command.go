@@ -125,6 +125,9 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 	if text == "" && c.route.Throttled {
 		text = c.throttle(spec, args)
 	}
+	if text != "" && c.Standalone() {
+		text = c.awaitData(spec, args, text)
+	}
 	if text == role.ErrNoLeader {
 		text = c.awaitLeader(spec, args)
 	}
@@ -269,7 +272,9 @@ func (c *conn) rejectCommand(spec *command.Spec, text string) {
 	} else if c.Txn.Open {
 		c.Txn.Dirty = true
 	}
-	c.srv.stats.RecordRejected(spec, wire.ErrorCode(text))
+	if !c.outage.Silenced() {
+		c.srv.stats.RecordRejected(spec, wire.ErrorCode(text))
+	}
 	mark := c.w.Len()
 	c.w.Error(text)
 	c.w.TakeCalls(nil) // counted above

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
+	"github.com/redoubtdb/redoubt/resp/internal/outage"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
@@ -15,6 +16,12 @@ import (
 // readRunMax is the most reads that run under one hold of the state machine's lock. Large replies end a run early and
 // are sent first, so that a pipeline of requests for large values needs little memory.
 const readRunMax = 32
+
+// readRun is the state of the reads that run under one hold of that lock.
+type readRun struct {
+	done       int                     // how many the last View executed
+	shouldStop func(executed int) bool // caches the method value replyBufferFull
+}
 
 // flushReads confirms and executes the batched reads.
 func (c *conn) flushReads() {
@@ -68,23 +75,23 @@ func (c *conn) executeReads(calls []command.Call, leaderClock bool, err error, s
 	}
 	if err != nil {
 		for range calls {
-			c.w.Error(reads.ErrorText(err))
+			c.w.Error(c.outage.Word(reads.ErrorText(err)))
 			c.w.EndCall()
 		}
-		c.readsDone = len(calls)
+		c.run.done = len(calls)
 	}
-	clear(c.pending[c.readsDone:])
-	c.pending = c.pending[:c.readsDone]
+	clear(c.pending[c.run.done:])
+	c.pending = c.pending[:c.run.done]
 	c.recordCalls(time.Since(start))
 	c.dropMuted(mark)
 	c.clearPending()
 	c.loadScripts(load)
-	return c.readsDone
+	return c.run.done
 }
 
-// viewUntilFull runs reads until the Writer is full, and sets readsDone.
+// viewUntilFull runs reads until the Writer is full, and sets run.done.
 func (c *conn) viewUntilFull(calls []command.Call, o command.ReadOptions) bool {
-	c.readsDone, o.ShouldStop = len(calls), c.shouldStop
+	c.run.done, o.ShouldStop = len(calls), c.run.shouldStop
 	c.searches.Alone = len(calls) == 1
 	return c.srv.backend.View(calls, o, c.w)
 }
@@ -93,7 +100,7 @@ func (c *conn) replyBufferFull(executed int) bool {
 	if c.w.Len() < batchBytesTarget {
 		return false
 	}
-	c.readsDone = executed
+	c.run.done = executed
 	return true
 }
 
@@ -168,16 +175,18 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			continue
 		}
 		if !leaderClock { // The next entry decides whether an element is put back at one of the keys.
-			if waited += time.Millisecond; waited > role.LeaderWaitTimeout || !tick.Sleep(c.Ctx, time.Millisecond) {
+			if waited += time.Millisecond; waited > c.leaderWait() || !tick.Sleep(c.Ctx, time.Millisecond) {
 				return command.ErrLeaderUnknown
 			}
 			continue
 		}
 		// A key has expired by the leader's clock but not in log time, so the log has to advance first. The retry keeps
 		// its clock reading. With a later one, a read of many keys could find newly expired keys forever.
-		if c.Standalone() && !c.srv.backend.Leading() {
-			c.advanceTimeAtLeader()
-			leaderClock, o.LeaderClock = false, false
+		if c.Standalone() {
+			if !c.srv.backend.Leading() || c.srv.backend.AdvanceTime() != nil {
+				c.advanceTimeAtLeader()
+				leaderClock, o.LeaderClock = false, false
+			}
 			continue
 		}
 		if err := c.srv.backend.AdvanceTime(); err != nil {
@@ -190,6 +199,14 @@ func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bo
 			o = c.readOptions(leaderClock)
 		}
 	}
+}
+
+// leaderWait returns how long a confirmed read waits for an entry, which takes an election if the leader has just died.
+func (c *conn) leaderWait() time.Duration {
+	if c.Standalone() {
+		return outage.ReadTimeoutMin
+	}
+	return role.LeaderWaitTimeout
 }
 
 // advanceTimeAtLeader brings log time up to the leader's clock with an empty transaction. If that fails, keys expire a
@@ -213,6 +230,3 @@ func (c *conn) tryView(leaderClock, noWait bool, calls []command.Call) bool {
 	c.dropReplies(mark)
 	return false
 }
-
-// confirm waits until the client's reads may be served.
-func (c *conn) confirm() (leaderClock bool, err error) { return c.srv.reads.Confirm(&c.Session) }

@@ -41,7 +41,8 @@ func (c *conn) flushAsking() {
 		}
 		start, mark := time.Now(), c.w.Len()
 		c.asking.lacking = nil
-		if err := c.rebuildBatch(left[:n], lacked); err != nil {
+		if err := c.askLeader(func() error { return c.rebuildBatch(left[:n], lacked) }); err != nil {
+			c.pending = append(c.pending[:0], left[:n]...) // It may have failed before it built anything.
 			c.prop.Finish(command.Refused, 0, err)
 		} else if c.awaitWindow() {
 			c.propose(c.prop)
@@ -93,9 +94,13 @@ func (c *conn) rebuildBatch(calls []pendingCall, lacked [][][]byte) (err error) 
 }
 
 // txnForLog returns the calls of a transaction as they are logged.
-func (c *conn) txnForLog(t *txn) ([]command.Call, error) {
+func (c *conn) txnForLog(t *txn) (calls []command.Call, err error) {
 	if t.scripts && c.srv.scripts.LogsAnswers() {
-		return c.srv.scripts.NewSheet(&c.Session).Txn(t.calls)
+		err = c.askLeader(func() (err error) {
+			calls, err = c.srv.scripts.NewSheet(&c.Session).Txn(t.calls)
+			return err
+		})
+		return calls, err
 	}
 	return c.srv.users.TxnForLog(&c.Session, t.calls), nil
 }

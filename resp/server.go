@@ -278,7 +278,7 @@ func (s *Server) Close(timeout time.Duration) {
 				}
 			})
 		case <-deadline:
-			s.forEachConn(func(c *conn) { c.kill() })
+			s.forEachConn((*conn).closeNow)
 		}
 	}
 	s.life.mu.Lock()

@@ -1,10 +1,14 @@
 package resp_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"io"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -20,8 +24,8 @@ func (deposedBackend) Leading() bool { return false }
 
 func (b deposedBackend) Relay(_ context.Context, p *command.Proposal) { b.Propose(p) }
 
-func TestStandalonePortNeverSaysReadOnly(t *testing.T) {
-	const noLeader = "CLUSTERDOWN the cluster has no leader at the moment; nothing was done"
+// startStandalone returns a server whose backend is wrapped, and a way to connect to its standalone port.
+func startStandalone(t *testing.T, wrap func(resp.Backend) resp.Backend) (*resptest.Server, func() *respclient.Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Must(t, err)
 	testenv.Must(t, l.Close())
@@ -31,21 +35,127 @@ func TestStandalonePortNeverSaysReadOnly(t *testing.T) {
 		write.AddCall(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 		o.Backend.Propose(write)
 		<-write.Done
-		o.Backend = deposedBackend{refusingBackend{o.Backend}}
-	}, "standalone-port "+port)
-	c, err := respclient.Dial(l.Addr().String())
-	testenv.Must(t, err)
-	defer c.Close()
+		o.Backend = wrap(o.Backend)
+	}, "standalone-port "+port, "write-timeout-ms 20")
+	return s, func() *respclient.Conn {
+		c, err := respclient.Dial(l.Addr().String())
+		testenv.Must(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+}
 
+func (deposedBackend) ConfirmRead() error { return command.ErrNotLeader }
+
+func (deposedBackend) Restore(string, uint64, int64, []byte) (command.Outcome, error) {
+	return command.Refused, command.ErrNotLeader
+}
+
+func TestStandalonePortNeverSaysReadOnly(t *testing.T) {
+	s, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return deposedBackend{refusingBackend{b}} })
 	for _, line := range []string{"SET k w", "ACL SETUSER u on", "SCRIPT LOAD return", "SCRIPT FLUSH", "PUBLISH c m"} {
-		if v, _ := c.Do(strings.Fields(line)...); v.Str != noLeader {
-			t.Errorf("%s: %q", line, v.Str)
+		if v, err := dial().Do(strings.Fields(line)...); !errors.Is(err, io.EOF) {
+			t.Errorf("%s: %q, %v", line, v.Str, err)
 		}
 	}
+	for _, line := range []string{"REDOUBT RESTORE STATUS", "REDOUBT RESTORE BEGIN 1 100"} {
+		v, _ := dial().Do(strings.Fields(line)...)
+		testenv.Contains(t, v.Str, "ERR restore: connect to the leader's main port")
+	}
 	host, targetPort, _ := net.SplitHostPort(resptest.Start(t).Addr)
-	v, _ := c.Do("MIGRATE", host, targetPort, "k", "0", "10000")
-	testenv.Contains(t, v.Str, "ERR the target has the keys", noLeader)
+	v, _ := dial().Do("MIGRATE", host, targetPort, "k", "0", "10000")
+	testenv.Contains(t, v.Str, "ERR the target has the keys", "CLUSTERDOWN")
 
 	v, _ = s.Dial(t).Do("ACL", "SETUSER", "u", "on")
 	testenv.Contains(t, v.Str, "READONLY") // The main port is a replica's.
+}
+
+// fickleBackend fails a proposal according to the names of its keys.
+type fickleBackend struct{ resp.Backend }
+
+func (b fickleBackend) Propose(ps ...*command.Proposal) {
+	for _, p := range ps {
+		has := func(key string) bool { return bytes.Contains(p.Body, []byte(key)) }
+		switch {
+		case has("unknown"):
+			p.Finish(command.Unknown, 0, command.ErrWriteTimeout)
+		case has("refused"):
+			p.Finish(command.Refused, 0, command.ErrLeaderUnknown)
+		default:
+			b.Backend.Propose(p)
+		}
+	}
+}
+
+func (fickleBackend) Unblock(p *command.Proposal, how command.UnblockReason) {
+	p.Unblock.Store(uint32(how))
+}
+
+func TestPipelinesInAnOutage(t *testing.T) {
+	// ECHO ends a batch, so the commands around it are proposed apart. n counts the writes that were applied.
+	for _, c := range []struct{ pipeline, replies, n string }{
+		{"INCR refused; ECHO x; INCR n", "closed", ""},
+		{"GET k; INCR refused; ECHO x; INCR n", "v closed", ""},
+		{"MULTI; INCR refused; EXEC; INCR n", "OK QUEUED closed", ""},
+		{"INCR n; ECHO x; INCR refused; ECHO y; INCR n", "1 x CLUSTERDOWN y CLUSTERDOWN", "1"},
+		{"INCR unknown; ECHO x; INCR n; MULTI; INCR n; EXEC", "UNKNOWN x CLUSTERDOWN OK QUEUED CLUSTERDOWN", ""},
+		{"MULTI; INCR unknown; EXEC", "OK QUEUED UNKNOWN", ""},
+		{"BLPOP refused 0.01; INCR n", "nil 1", "1"},
+		{"BLPOP unknown 0; INCR n", "closed", ""},
+	} {
+		_, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return fickleBackend{b} })
+		var raw []byte
+		lines := strings.Split(c.pipeline, "; ")
+		for _, line := range lines {
+			raw = respclient.AppendCommand(raw, strings.Fields(line)...)
+		}
+		conn := dial()
+		testenv.Must(t, conn.SendRaw(raw))
+		got := firstWords(conn, len(lines))
+		if n, _ := dial().Do("GET", "n"); got != c.replies || n.Str != c.n {
+			t.Errorf("%s: got %q, and n is %q", c.pipeline, got, n.Str)
+		}
+	}
+}
+
+// firstWords returns the first word of each of the next replies.
+func firstWords(c *respclient.Conn, replies int) string {
+	var words []string
+	for range replies {
+		v, err := c.Receive()
+		word, _, _ := strings.Cut(v.Text(), " ")
+		switch {
+		case err != nil:
+			return strings.Join(append(words, "closed"), " ")
+		case v.IsNull():
+			word = "nil"
+		}
+		words = append(words, word)
+	}
+	return strings.Join(words, " ")
+}
+
+// slowBackend ends a proposal as unknown when the test says so.
+type slowBackend struct {
+	resp.Backend
+	proposed chan *command.Proposal
+}
+
+func (b slowBackend) Propose(ps ...*command.Proposal) { b.proposed <- ps[0] }
+
+// A client that is closed without a reply sends its write again, so the reply must outlast the time for a shutdown.
+func TestUnknownOutlastsAShutdown(t *testing.T) {
+	t.Parallel()
+	proposed := make(chan *command.Proposal, 1)
+	s := resptest.StartWith(t, func(o *resp.Options) { o.Backend = slowBackend{o.Backend, proposed} })
+	c, idle := s.Dial(t), s.Dial(t)
+	testenv.Must(t, c.Send("INCR", "n"))
+	p := <-proposed
+	go s.Server.Close(0)
+	_, _ = idle.Receive()
+	time.Sleep(1200 * time.Millisecond) // No event tells that the deadline of a socket has passed.
+	p.Finish(command.Unknown, 0, command.ErrWriteTimeout)
+	if got := firstWords(c, 2); got != "UNKNOWN closed" {
+		t.Errorf("got %q", got)
+	}
 }

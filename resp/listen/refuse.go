@@ -5,10 +5,12 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 const (
@@ -21,6 +23,7 @@ const (
 // why.
 type RefusingServer struct {
 	listeners []net.Listener
+	cfg       *config.Config
 	text      string
 	slots     chan struct{}
 	wg        sync.WaitGroup
@@ -32,7 +35,7 @@ func Refuse(cfg *config.Config, t *tls.Config, log *slog.Logger, text string) (*
 	if err != nil {
 		return nil, err
 	}
-	r := &RefusingServer{listeners: listeners, text: text, slots: make(chan struct{}, refusingConnsMax)}
+	r := &RefusingServer{listeners: listeners, cfg: cfg, text: text, slots: make(chan struct{}, refusingConnsMax)}
 	for _, l := range listeners {
 		r.wg.Go(func() { r.accept(l, log) })
 	}
@@ -56,7 +59,12 @@ func (r *RefusingServer) answer(nc net.Conn) {
 	if _, err := nc.Read(make([]byte, refusingReadMax)); err != nil {
 		return
 	}
-	_, _ = io.WriteString(nc, "-"+r.text+"\r\n")
+	text := r.text
+	if session.PortAt(nc.LocalAddr(), r.cfg) == session.StandalonePort { // Workers survive no other code.
+		_, reason, _ := strings.Cut(text, " ")
+		text = "LOADING " + reason
+	}
+	_, _ = io.WriteString(nc, "-"+text+"\r\n")
 }
 
 // Close stops listening and waits for the open connections.

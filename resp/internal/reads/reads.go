@@ -78,7 +78,7 @@ func (c *Confirmer) Mode(s *session.Session) (m Mode, leaderClock bool) {
 func (c *Confirmer) Confirm(s *session.Session) (leaderClock bool, err error) {
 	var failed time.Time
 	for {
-		leaderClock, err = c.confirmOnce(s)
+		leaderClock, err = c.ConfirmOnce(s, time.Time{})
 		if err == nil || errors.Is(err, command.ErrClosed) || errors.Is(err, command.ErrFailed) {
 			return leaderClock, err
 		}
@@ -91,7 +91,8 @@ func (c *Confirmer) Confirm(s *session.Session) (leaderClock bool, err error) {
 	}
 }
 
-func (c *Confirmer) confirmOnce(s *session.Session) (leaderClock bool, err error) {
+// ConfirmOnce is one attempt of Confirm. A follower gives it up at the deadline, unless that is zero.
+func (c *Confirmer) ConfirmOnce(s *session.Session, deadline time.Time) (leaderClock bool, err error) {
 	mode, leaderClock := c.Mode(s)
 	switch b := c.backend; mode {
 	case Lease:
@@ -99,7 +100,10 @@ func (c *Confirmer) confirmOnce(s *session.Session) (leaderClock bool, err error
 	case Round:
 		err = b.ConfirmRead()
 	case Follower:
-		ctx, cancel := context.WithTimeout(s.Ctx, followerReadTimeout)
+		if deadline.IsZero() {
+			deadline = time.Now().Add(followerReadTimeout)
+		}
+		ctx, cancel := context.WithDeadline(s.Ctx, deadline)
 		defer cancel()
 		err = b.ConfirmFollowerRead(ctx)
 	}

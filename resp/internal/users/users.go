@@ -158,6 +158,19 @@ const usersTimeout = 5 * time.Second
 // Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
 // says why the change failed or has an unknown outcome.
 func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, index uint64) {
+	return r.ProposeBy(func(p *command.Proposal) {
+		if r.backend.Leading() {
+			r.backend.Propose(p)
+			return
+		}
+		ctx, cancel := context.WithTimeout(ctx, usersTimeout)
+		defer cancel()
+		r.backend.Relay(ctx, p)
+	}, calls...)
+}
+
+// ProposeBy is Propose for a caller that has its own way to the log.
+func (r *Registry) ProposeBy(submit func(*command.Proposal), calls ...[][]byte) (errText string, index uint64) {
 	// The state machine would refuse only the one user, after ACL LOAD has removed it.
 	loading := r.backend.Loading() // The node does not know the cluster's level yet.
 	if text := levelError(r.backend.Level(), calls); text != "" {
@@ -177,13 +190,7 @@ func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText stri
 		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", 0
 	}
 	p.AddTxn(nil, txn)
-	if r.backend.Leading() {
-		r.backend.Propose(p)
-	} else {
-		ctx, cancel := context.WithTimeout(ctx, usersTimeout)
-		defer cancel()
-		r.backend.Relay(ctx, p)
-	}
+	submit(p)
 	<-p.Done
 	if p.Outcome != command.Applied {
 		return writes.OutcomeText(p.Outcome, p.Err), 0

@@ -35,6 +35,9 @@ type Env struct {
 type Client interface {
 	// EnforceACL closes the connections that the current users no longer permit, this one after its reply.
 	EnforceACL()
+	Propose(p *command.Proposal)
+	// Failure returns the error reply of the client's port for a read or a proposal that has failed.
+	Failure(text string) string
 }
 
 // Commands is the family's table.

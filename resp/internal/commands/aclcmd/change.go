@@ -8,7 +8,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -33,11 +32,19 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 		w.Error(users.ErrLastAdmin)
 		return
 	}
-	errText, index := e.Users.Propose(e.Session.Ctx, acl.SetCall(name, d, rules))
+	errText, index := e.propose(acl.SetCall(name, d, rules))
 	if errText == "" && e.Users.Accounts().Users.Changed < index {
 		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
 	e.replyChange(w, errText, func() { w.Simple("OK") })
+}
+
+// propose logs a change of the users. At the standalone port it is a write like any other.
+func (e Env) propose(calls ...[][]byte) (errText string, index uint64) {
+	if e.Session.Standalone() {
+		return e.Users.ProposeBy(e.Client.Propose, calls...)
+	}
+	return e.Users.Propose(e.Session.Ctx, calls...)
 }
 
 // applyRules applies rules to a copy of a user, and returns the result and the rules to propose. If the default user
@@ -58,7 +65,7 @@ func (e Env) applyRules(name string, rules []string, d acl.Defaults) (*acl.User,
 // replyChange replies to an ACL change, after applying it to the open connections.
 func (e Env) replyChange(w *wire.Writer, errText string, reply func()) {
 	if errText != "" {
-		w.Error(role.Refusal(e.Session, errText))
+		w.Error(e.Client.Failure(errText))
 		return
 	}
 	e.Client.EnforceACL()
@@ -83,7 +90,7 @@ func (e Env) delUser(w *wire.Writer, args [][]byte) {
 	case e.Users.RemovesLastAdmin(names...):
 		errText = users.ErrLastAdmin
 	case len(names) > 0:
-		errText, _ = e.Users.Propose(e.Session.Ctx, acl.DeleteCall(names...))
+		errText, _ = e.propose(acl.DeleteCall(names...))
 	}
 	e.replyChange(w, errText, func() { w.Int(int64(len(names))) })
 }
@@ -107,7 +114,7 @@ func (e Env) load(w *wire.Writer, _ [][]byte) {
 		e.Log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
 	e.Users.Seed(e.Serving)
-	errText, _ := e.Users.Propose(e.Session.Ctx, loaded.Calls(e.Users.Accounts().Users)...)
+	errText, _ := e.propose(loaded.Calls(e.Users.Accounts().Users)...)
 	if errText == "" {
 		e.Users.OnFile(loaded)
 	}

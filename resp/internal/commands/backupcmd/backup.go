@@ -128,6 +128,18 @@ func (s *sender) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// errNeedsLeader takes the place of READONLY at the standalone port, where clients must not take a node for a replica.
+const errNeedsLeader = "ERR restore: connect to the leader's main port; nothing was done"
+
+// failureText returns the error reply for a step that was not applied.
+func (e Env) failureText(outcome command.Outcome, err error) string {
+	text := writes.OutcomeText(outcome, err)
+	if wire.ErrorCode(text) == "READONLY" && e.Session.Standalone() {
+		return errNeedsLeader
+	}
+	return text
+}
+
 // restore is REDOUBT RESTORE.
 func (e Env) restore(w *wire.Writer, args [][]byte) {
 	step, b := strings.ToLower(string(args[2])), e.Backend
@@ -161,7 +173,7 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 		part = args[5]
 	}
 	outcome, err := b.Restore(step, uint64(id), n, part)
-	switch text := writes.OutcomeText(outcome, err); {
+	switch text := e.failureText(outcome, err); {
 	case outcome == command.Applied:
 		w.Simple("OK")
 	case strings.HasPrefix(text, "CLUSTERDOWN"): // The cluster is up; the leader refused the step.
@@ -195,7 +207,7 @@ func (e Env) checkRestore(w *wire.Writer, args [][]byte) {
 // restoreStatus is a linearizable read, so a step that it does not show has not been applied and never will be.
 func (e Env) restoreStatus(w *wire.Writer) {
 	if err := e.Backend.ConfirmRead(); err != nil {
-		w.Error(writes.OutcomeText(command.Refused, err))
+		w.Error(e.failureText(command.Refused, err))
 		return
 	}
 	commands.ReplyJSON(w, e.Backend.Restoring())

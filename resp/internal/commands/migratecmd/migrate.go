@@ -34,6 +34,8 @@ type Client interface {
 	// ConfirmAndView confirms a read at the client's consistency level, and runs view until it returns true.
 	ConfirmAndView(view func(command.ReadOptions) bool) error
 	Propose(p *command.Proposal)
+	// Failure returns the error reply of the client's port for a read or a proposal that has failed.
+	Failure(text string) string
 }
 
 // Backend is the family's part of resp.Backend.
@@ -101,7 +103,7 @@ func (e Env) move(m *migrate.Request) (errText string) {
 		case round > 0 && e.Router.IsRoutingError(failure):
 			return errCut + failure
 		case failure != "":
-			return failure
+			return e.Client.Failure(failure)
 		case len(sent) == 0 && round == 0:
 			return noKey
 		case len(sent) == 0:
@@ -171,7 +173,7 @@ func (e Env) removeSent(sent []migrate.Key, watches []command.Watch) (changed []
 		case p.Outcome == command.Refused:
 			return nil, errCut + role.Refusal(e.Session, writes.OutcomeText(p.Outcome, p.Err))
 		case p.Outcome != command.Applied:
-			return nil, writes.OutcomeText(p.Outcome, p.Err)
+			return nil, e.Client.Failure(writes.OutcomeText(p.Outcome, p.Err))
 		case e.Router.IsRoutingError(reply.Err):
 			return nil, errCut + reply.Err
 		case reply.Nil: // The WATCH check failed.

@@ -44,3 +44,5 @@ func TestNothingToSend(t *testing.T) {
 		cmdtest.Run(t, Commands, e, "MIGRATE 127.0.0.1 0 k 0 10 => "+want)
 	}
 }
+
+func (*node) Failure(text string) string { return text }
