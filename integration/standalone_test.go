@@ -231,21 +231,6 @@ func TestStandalonePortFailover(t *testing.T) {
 	c.AwaitVoters(len(c.Nodes))
 }
 
-// Without a leader, a write is refused with a code that does not make clients take the node for a replica.
-func TestStandalonePortWithoutLeader(t *testing.T) {
-	testenv.FullOnly(t, "TestStandalonePortFailover")
-	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
-	last := c.Followers()[0]
-	c.Leader().Kill9()
-	c.Await("the node misses the leader", func() bool { return last.Info("raft", "raft_leader_id") == "" })
-	dialStandalone(t, last).expect("SET k v", "CLUSTERDOWN...")
-	dialStandalone(t, last).expect("GET k", "CLUSTERDOWN...")
-	c.LaunchAll()
-	c.AwaitVoters(len(c.Nodes))
-	dialStandalone(t, last).expect("GET k", "nil")
-}
-
 func TestStandalonePortOfShard(t *testing.T) {
 	t.Parallel()
 	o := testcluster.Options{Nodes: 1, StandalonePorts: true}

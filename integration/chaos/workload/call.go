@@ -59,6 +59,11 @@ func (c *client) exchange(cmds ...[]string) ([]respclient.Value, check.Span, err
 		}
 	}
 	s.Return = c.now()
+	if c.usesStandalonePort() {
+		if breach := breachOfStandaloneRules(cmds, out); breach != "" {
+			c.addViolations(c.name + ": " + breach)
+		}
+	}
 	if err != nil {
 		c.disconnect()
 	}

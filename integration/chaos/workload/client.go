@@ -69,10 +69,15 @@ func (r *run) dial(ctx context.Context, addr string, timeout time.Duration) (*re
 	return conn, nil
 }
 
-// portOf returns the address at which this client reaches a node. The seed shifts which clients use the standalone
-// port, so that workloads with one client get there too.
+// usesStandalonePort reports whether this client comes to the standalone port. The seed shifts which ones do, so that
+// workloads with one client get there too.
+func (c *client) usesStandalonePort() bool {
+	return c.o.Standalone != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
+}
+
+// portOf returns the address at which this client reaches a node.
 func (c *client) portOf(node string) string {
-	if c.o.Standalone != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0 {
+	if c.usesStandalonePort() {
 		return c.o.Standalone(node)
 	}
 	return node

@@ -1,0 +1,125 @@
+package integration
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// Every kind of command that is on its way to a leader which hangs gets its ordinary reply, at the default timeouts.
+func TestHungLeaderIsOnlyAPause(t *testing.T) {
+	for _, profile := range []string{"lan", "wan"} {
+		t.Run(profile, func(t *testing.T) {
+			// The default timeouts leave a second for an election, which a crowded test run may not.
+			testenv.FullOnly(t, "TestLeaderIsReplacedWithinTheStandaloneTimeout")
+			c := testcluster.Start(t, testcluster.Options{
+				Nodes: 3, StandalonePorts: true, DefaultTimeouts: true, Flags: []string{"--raft-profile", profile},
+			})
+			leader := c.Leader()
+			var checks []func()
+			var sends []func()
+			for _, n := range c.Followers() {
+				for _, call := range callsOfEveryKind(n.ID) {
+					client := dialStandalone(t, n)
+					client.expect("WAIT 0 0", "...")
+					sends = append(sends, func() { client.sendAll(call.lines) })
+					checks = append(checks, func() { client.nextAll(call.replies) })
+				}
+			}
+			leader.Pause()
+			for _, step := range append(sends, checks...) {
+				step()
+			}
+			leader.Continue()
+			c.AwaitVoters(len(c.Nodes))
+			for _, n := range c.Nodes {
+				if n != leader {
+					dialStandalone(t, n).expect("MGET n"+n.ID+" txn"+n.ID+" script"+n.ID, "1 1 1")
+				}
+			}
+		})
+	}
+}
+
+// callsOfEveryKind returns pipelines and their replies, both separated by semicolons. Their keys end in id.
+func callsOfEveryKind(id string) (calls []struct{ lines, replies string }) {
+	for lines, replies := range map[string]string{
+		"INCR n@":                                           "1",
+		"GET absent":                                        "nil",
+		"WATCH txn@; MULTI; INCR txn@; EXEC":                "OK; OK; QUEUED; 1",
+		"MULTI; EXISTS absent; EXEC":                        "OK; QUEUED; 0",
+		"SET waited@ v; WAIT 1 0":                           "OK; ...",
+		"PUBLISH news hello":                                "0",
+		"BRPOP absent 1":                                    "nil",
+		"RPUSH jobs@ job; BLPOP jobs@ 0":                    "1; jobs@ job",
+		"XREAD BLOCK 100 STREAMS absent $":                  "nil",
+		"ACL SETUSER user@ on":                              "OK",
+		"SCRIPT LOAD return(1)":                             "930269f31393d0be681588b6ab08dccee7d6bb67",
+		"EVAL return(redis.call('INCR',KEYS[1])) 1 script@": "1",
+		"EVAL redis.call('INFO');return(redis.call('INCR',KEYS[1])) 1 asked@": "1",
+	} {
+		calls = append(calls, struct{ lines, replies string }{
+			strings.ReplaceAll(lines, "@", id), strings.ReplaceAll(replies, "@", id),
+		})
+	}
+	return calls
+}
+
+func (c standaloneClient) sendAll(lines string) {
+	c.t.Helper()
+	for line := range strings.SplitSeq(lines, "; ") {
+		c.send(line)
+	}
+}
+
+func (c standaloneClient) nextAll(replies string) {
+	c.t.Helper()
+	for reply := range strings.SplitSeq(replies, "; ") {
+		c.next(reply)
+	}
+}
+
+// A client that has timed out sends its write again on a new connection, so the first one must not reach the next leader.
+func TestAbandonedWriteIsNotRepeated(t *testing.T) {
+	testenv.FullOnly(t, "TestVoidProposalGoesBackToItsSubmitter")
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
+	leader, n := c.Leader(), c.Followers()[0]
+	first, second := dialStandalone(t, n), dialStandalone(t, n)
+	leader.Pause()
+	first.send("INCR n")
+	testenv.Must(t, first.Close())
+	second.expect("INCR n", "1")
+	leader.Continue()
+	c.AwaitVoters(len(c.Nodes))
+	second.expect("GET n", "1")
+}
+
+// Without a leader, what has not run gets no error reply, and is never applied.
+func TestStandalonePortWithoutLeader(t *testing.T) {
+	testenv.FullOnly(t, "TestPipelinesInAnOutage")
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
+	last := c.Followers()[0]
+	c.Leader().Do("RPUSH", "jobs", "job")
+	c.Leader().Kill9()
+	c.Await("the node misses the leader", func() bool { return last.Info("raft", "raft_leader_id") == "" })
+	var closed []standaloneClient
+	for _, line := range []string{"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "ACL SETUSER u"} {
+		closed = append(closed, dialStandalone(t, last))
+		closed[len(closed)-1].send(line)
+	}
+	for seconds := range 2 {
+		dialStandalone(t, last).expect("BLPOP jobs "+strconv.Itoa(seconds), "nil")
+	}
+	for _, client := range closed {
+		client.expectClosed()
+	}
+	c.LaunchAll()
+	c.AwaitVoters(len(c.Nodes))
+	dialStandalone(t, last).expect("GET k", "nil")
+	dialStandalone(t, last).expect("LLEN jobs", "1")
+}
