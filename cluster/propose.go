@@ -112,7 +112,7 @@ func newProposer(n *Node) *proposer {
 func (n *Node) Propose(ps ...*command.Proposal) {
 	if n.Leading() { // The memory limit is not in the log, so the state machine cannot decide this.
 		for _, p := range ps {
-			p.Body = n.machine.FeedDirectory().RefuseOversized(p.Body, n.machine.FeedRoom)
+			n.feedRoom.Admit(p)
 		}
 	}
 	n.propose(n.indexGate.Filter(ps)...)

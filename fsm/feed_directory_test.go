@@ -41,13 +41,15 @@ func TestOversizedFeedsAreRefusedAlone(t *testing.T) {
 	var want []string
 	for _, c := range [][2]string{
 		{"SET feed v", ""},
+		{"FEED CREATE f", ""}, // It gets BUSYFEED.
 		{"FEED CREATE large MAXBYTES 4mb", "FEED _OOM"},
 		{"feed create a MAXBYTES 1mb", ""},
 		{"FEED ALTER a MAXBYTES 9mb", "FEED _OOM"},
 		{"FEED ALTER f MAXBYTES 2mb", ""},
 		{"FEED _APPLY b 0 MAXBYTES 2mb", "FEED _OOM"}, // The earlier calls have left 1mb.
-		{"FEED CREATE f", ""},                         // It gets BUSYFEED.
 		{"FEED ALTER f MAXBYTES 64kb", ""},
+		{"FEED DROP f", ""},
+		{"FEED CREATE f MAXBYTES 9mb", "FEED _OOM"},
 	} {
 		body = command.AppendCall(body, 0, splitWords(c[0]))
 		if c[1] == "" {
@@ -56,7 +58,8 @@ func TestOversizedFeedsAreRefusedAlone(t *testing.T) {
 		want = append(want, c[1])
 	}
 	var units command.UnitReader
-	units.Reset(f.m.FeedDirectory().RefuseOversized(body, func() int64 { return 3 << 20 }))
+	body, _ = f.m.FeedDirectory().RefuseOversized(body, 3<<20, nil)
+	units.Reset(body)
 	for _, line := range want {
 		if got := units.Next().Calls[0].Args; !reflect.DeepEqual(got, splitWords(line)) {
 			t.Errorf("got %q, want %s", got, line)
