@@ -75,7 +75,7 @@ func isOOM(v respclient.Value) bool { return v.IsError() && strings.HasPrefix(v.
 // constant. Their working memory is a small fraction of the data that they visit, and their replies are bounded as they
 // are written. A search asks the budget only as a read, because what it needs differs between nodes.
 const withinArguments = `
-	feed|_oom feed|drop feed|scan feed|list feed|info feed|read feed|help
+	feed|_inherit feed|_oom feed|drop feed|scan feed|list feed|info feed|read feed|help
 	set setnx setex psetex getset mset msetnx msetex append incr decr incrby decrby incrbyfloat increx getdel getex
 	delex delifeq get mget digest strlen getrange substr getbit bitcount bitpos bitfield_ro pfadd pfmerge pfdebug
 	pfcount pfselftest hset hsetnx hmset hincrby hincrbyfloat hexpire hpexpire hexpireat hpexpireat hsetex hdel

@@ -68,7 +68,7 @@ var commandLevels = [...]string{
 		tdigest.create tdigest.info tdigest.max tdigest.merge tdigest.min tdigest.quantile
 		tdigest.rank tdigest.reset tdigest.revrank tdigest.trimmed_mean topk._loadchunk topk.add
 		topk.count topk.incrby topk.info topk.list topk.query topk.reserve`,
-	13: `feed|read`,
+	13: `feed|_inherit feed|read`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

@@ -77,6 +77,8 @@ var feedCalls = strings.Split(strings.ReplaceAll(`FEED CREATE f MAXBYTES 64kb WH
 	FEED ALTER f OLD ONFULL REFUSE MAXBYTES 80kb
 	FEED SCAN f
 	FEED _APPLY other 7 MAXBYTES 64kb
+	FEED _INHERIT f inherited
+	XGROUP CREATE # inherited $
 	FEED GET f a
 	FEED INFO f
 	FEED LIST

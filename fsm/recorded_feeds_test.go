@@ -141,6 +141,11 @@ func recordFeedLimits(rec *logRecorder) {
 	rec.compare()
 	rec.must("XGROUP SETID __feed__:f g $")
 	rec.do("XGROUP SETID __feed__:f g 9900000000000-0")
+	rec.must("FEED _INHERIT f inherited")
+	rec.must("INCR n")
+	rec.compare()
+	rec.must("XGROUP CREATE __feed__:f inherited $")
+	rec.do("XGROUP CREATE __feed__:f inherited $")
 }
 
 func recordFeedOfShard(rec *logRecorder) {

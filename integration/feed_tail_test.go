@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -200,8 +201,18 @@ func TestFeedTailOnShards(t *testing.T) {
 	first.Stop()
 	w = startCounterWriter(t, s.Addrs())
 	w.awaitWrites()
+	positionFile := tail.command[len(tail.command)-1]
+	shardedPosition, err := os.ReadFile(positionFile)
+	testenv.Must(t, err)
 	s.Admin(slots.Request{Action: slots.ActionUnshard})
 	w.awaitWrites()
 	w.stop()
 	tail.await(false, func(string) *testcluster.Cluster { return second.Cluster })
+
+	// The position from before the unshard is still good.
+	tail.Term()
+	testenv.Must(t, os.WriteFile(positionFile, shardedPosition, 0o600))
+	tail.Relaunch()
+	second.Do("INCR", counterKeys[0])
+	tail.await(true, func(string) *testcluster.Cluster { return second.Cluster })
 }

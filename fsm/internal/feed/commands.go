@@ -37,6 +37,8 @@ var Type = &datatype.Type{Containers: []engine.Container{{
 		everywhere(admin("feed|scan name", 3, 0, feedScan, "Adds a record for each key that exists, while writes go on.")),
 		admin("feed|_apply name scan-request [option...]", -4, 0, feedApply,
 			"Internal: gives one shard the definition of a feed that another has."),
+		admin("feed|_inherit name group", 4, 0, feedInherit,
+			"Internal: gives one shard a group that another has."),
 		admin("feed|_oom", 2, 0, feedOOM, "Internal: replaces a change of a feed for which maxmemory has no room."),
 		{Spec: spec("feed|list", 2, command.ReadOnly, "Returns the names of all feeds."), Run: feedList},
 		{Spec: spec("feed|info name", 3, command.ReadOnly, "Returns a feed's options, streams and groups."), Run: feedInfo},

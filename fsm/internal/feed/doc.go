@@ -31,6 +31,8 @@
 //
 // The reply to XREADGROUP may be lost. An ordered group then gets the same records again (ordered.go).
 //
+// Slots may move to a shard whose stream lacks the reader's group. That shard inherits it first (inherit.go).
+//
 // The streams live in a keyspace of their own, where no flush, eviction or move reaches them. The ordinary executors of
 // the stream commands read them there, after the checks of reader.go. Readable marks those commands in their tables.
 //

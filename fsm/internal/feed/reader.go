@@ -69,7 +69,7 @@ func (s *Set) read(tx *engine.Tx, c *command.Call, run engine.Executor, r comman
 		}
 	}
 	if c.Spec.Parent != nil && c.Spec.Parent.Name == "xgroup" {
-		s.changeGroup(tx, c, run, r)
+		s.changeGroup(tx, c, s.claiming(c, run), r)
 		return
 	}
 	tx.InFeeds(func() {
@@ -243,13 +243,10 @@ func (r reading) checkSetID() string { return r.checkAfter(r.args[4]) }
 
 // changeGroup runs a subcommand of XGROUP. Positioning a group ends its gap.
 func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r command.Reply) {
-	f, name, call := s.withStream(c.Args[2]), c.Args[3], *c
+	f, name := s.withStream(c.Args[2]), c.Args[3]
 	positions := c.Spec.Name == "xgroup|create" || c.Spec.Name == "xgroup|setid"
-	if positions {
-		if id, ok := stream.ParseID(c.Args[4], 0); ok && id.IsZero() || string(c.Args[4]) == "-" {
-			call.Args = slices.Clone(c.Args)
-			call.Args[4] = f.Horizon.AppendTo(nil)
-		}
+	if positions && meansOldest(c.Args[4]) {
+		c = startingAt(c, f.Horizon)
 	}
 	// The executor may change the group in place.
 	var delivered stream.ID
@@ -260,7 +257,7 @@ func (s *Set) changeGroup(tx *engine.Tx, c *command.Call, run engine.Executor, r
 	}
 	outcome := errorWatcher{Reply: r}
 	tx.InFeeds(func() {
-		run(tx, &call, &outcome)
+		run(tx, c, &outcome)
 		if !positions || outcome.failed {
 			return
 		}

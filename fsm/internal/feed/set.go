@@ -42,6 +42,9 @@ type feed struct {
 	// Identity tells the stream from those of other shards and clusters, and from a dropped one of its name. It is empty
 	// below LevelPositions.
 	Identity string `json:"identity,omitempty"`
+	// FormerShard is what ended the stream's name until the cluster became one without shards again.
+	FormerShard string `json:"former_shard,omitempty"`
+	inheritance
 
 	// key and hash locate the stream in Set.streams.
 	key  string

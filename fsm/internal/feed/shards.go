@@ -40,13 +40,17 @@ type handover struct {
 	Last        string `json:"last"`
 	ScanRequest int64  `json:"scan_request,omitempty"`
 	Scanning    bool   `json:"scanning,omitempty"`
+	// Groups is nil if the source does not name them: it runs an older build, or the names are too long.
+	Groups [][]byte `json:"groups,omitzero"`
 }
 
 // Handover implements engine.Feeds.
 func (s *Set) Handover() string {
 	var all []handover
+	room := groupNamesBytesMax
 	for _, f := range s.feeds {
-		all = append(all, handover{f.Name, f.scope(), s.stream(f).Last.String(), f.ScanRequest, f.Scan != nil})
+		st := s.stream(f)
+		all = append(all, handover{f.Name, f.scope(), st.Last.String(), f.ScanRequest, f.Scan != nil, groupNames(st, &room)})
 	}
 	text, _ := json.Marshal(all) // Its strings are ASCII, and it cannot fail.
 	return string(text)
@@ -95,6 +99,9 @@ func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {
 		formerNames = append(formerNames, f.key)
+		if tx.HasLevel(levelInheritance) {
+			f.FormerShard = s.shard
+		}
 	}
 	s.shard = shard
 	s.rebuild(tx.State)
@@ -142,6 +149,7 @@ func (w *writer) receiveSlots(gained slots.Set, step *slots.Step) {
 	var source handover
 	if i := slices.IndexFunc(all, func(h handover) bool { return h.Name == w.Name }); i >= 0 {
 		source = all[i]
+		w.followGroups(source.Groups)
 	}
 	details := changefeed.Details{Slots: gained.String(), Shard: step.Move.Source, After: source.Last}
 	w.mark(changefeed.OpSlotsIn, causeMove, w.DB, 0, details)

@@ -401,6 +401,7 @@ func feedCases() [][]measuredCase {
 		on("feed", "FEED CREATE f WHOLE 1mb MAXBYTES 16mb;"+writes, `
 			`+writes+`
 			FEED ALTER f MAXBYTES 64kb
+			FEED _INHERIT f g
 			FEED DROP f`),
 		// With a group, a scan does not wait for the clock.
 		on("feed", "MSET «k# § »;FEED CREATE f WHOLE 1mb MAXBYTES 16mb;XGROUP CREATE __feed__:f g $", "FEED SCAN f"),

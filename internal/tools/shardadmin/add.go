@@ -91,6 +91,9 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 		}
 		first = false
 		o.printf("Added shard %s.", Name(c.shard.Shard))
+		if err := o.copyGroups(ctx, st.Self, c.shard.Shard, inheritGroup); err != nil {
+			o.printf("Warning: it gets the groups of the feeds only with its first slots: %v.", err)
+		}
 	}
 	return fmt.Sprintf(`The cluster has %d shards. Run "redoubt cluster rebalance" to spread the slots over them.`, len(st.Shards)), nil
 }

@@ -53,8 +53,8 @@ func (o *Operation) describeFeeds(ctx context.Context, st *slots.Status, chosen 
 			return fmt.Errorf("%s: its version has no change feeds, which this cluster uses", c.admin.Addr)
 		}
 	}
-	o.printf("\nEach new shard gets the feeds %s, with streams of its own that consumers must read too.\n"+
-		"Create their groups there before slots move.", strings.Join(feeds, ", "))
+	o.printf("\nEach new shard gets the feeds %s and their groups, with streams of its own that consumers must read too.",
+		strings.Join(feeds, ", "))
 	if st.Cluster == "" {
 		o.printf("Warning: THE PLAIN STREAM NAMES END. Consumers of %s get NOFEED, and continue with their IDs and groups at\n%s.",
 			changefeed.StreamName(feeds[0], ""), changefeed.StreamName(feeds[0], st.Self))

@@ -111,6 +111,9 @@ func (m *Move) add(other Move) {
 // migrate queues a migration unless its target has it already, and waits for its end. It returns the last state that
 // it saw. doneBytes is the progress of the plan before this migration.
 func (o *Operation) migrate(ctx context.Context, m Move, doneBytes int64) (last slots.Migration, err error) {
+	if err := o.copyGroups(ctx, m.Source, m.Target, o.createGroup); err != nil {
+		return last, err
+	}
 	_, err = o.awaitStatus(ctx, func(st *slots.Status) error {
 		if err := checkAnswers(st, m.Target); err != nil {
 			return err

@@ -184,8 +184,10 @@ func (c *connection) info(ctx context.Context) (in info, err error) {
 	}
 	f := v.Fields()
 	c.latest = f
+	// After an unshard the stream keeps its place in a Position.
+	shard := cmp.Or(f["shard"], f["former-shard"])
 	in = info{
-		shard: f["shard"], epoch: f["epoch"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1",
+		shard: shard, epoch: f["epoch"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1",
 	}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Str == "streams" {

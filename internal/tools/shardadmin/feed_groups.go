@@ -1,0 +1,116 @@
+package shardadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// The target of a move inherits the groups of the source's feeds by itself, but only if both shards are upgraded. The
+// tools therefore copy them before each move. They also do it for a new shard, whose stream consumers may read at once.
+
+// feedGroup is a consumer group that a shard lacks. stream is the name of the feed's stream in that shard.
+type feedGroup struct{ feed, stream, name string }
+
+// groupMaker gives a group to the shard that a leads. It may be repeated.
+type groupMaker func(ctx context.Context, a *clusterclient.Admin, g feedGroup) error
+
+// copyGroups gives the target those groups of the source's feeds that it lacks.
+func (o *Operation) copyGroups(ctx context.Context, source, target string, create groupMaker) error {
+	_, err := o.awaitStatus(ctx, func(st *slots.Status) error {
+		from, err := ledShard(st, source)
+		if err != nil {
+			return err
+		}
+		to, err := ledShard(st, target)
+		if err != nil {
+			return err
+		}
+		missing, err := o.missingGroups(ctx, o.ForShard(from), o.ForShard(to))
+		for i := 0; err == nil && i < len(missing); i++ {
+			err = create(ctx, o.ForShard(to), missing[i])
+		}
+		if hasCode(err, "NOPERM") {
+			o.printf("Warning: the groups of the feeds are not copied to shard %s: %v.", Name(target), err)
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
+func (o *Operation) missingGroups(ctx context.Context, source, target *clusterclient.Admin) (missing []feedGroup, _ error) {
+	feeds, err := o.listFeeds(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	for _, feed := range feeds {
+		_, wanted, err := groupsOf(ctx, source, feed)
+		if err != nil {
+			return nil, err
+		}
+		stream, present, err := groupsOf(ctx, target, feed)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range wanted {
+			if stream != "" && !slices.Contains(present, name) {
+				missing = append(missing, feedGroup{feed, stream, name})
+			}
+		}
+	}
+	return missing, nil
+}
+
+// groupsOf returns the stream and the groups of a feed at a leader, or nothing if that lacks the feed.
+func groupsOf(ctx context.Context, a *clusterclient.Admin, feed string) (stream string, groups []string, _ error) {
+	info, err := a.Do(ctx, a.Addr, "FEED", "INFO", feed)
+	if hasCode(err, changefeed.CodeNoFeed) {
+		return "", nil, nil
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("feed %s: %w", feed, err)
+	}
+	for _, group := range field(info, "groups").Elems {
+		groups = append(groups, field(group, "name").Str)
+	}
+	return field(info, "stream").Str, groups, nil
+}
+
+// inheritGroup makes a group that its consumer may still create. It fails at a shard that is not upgraded.
+func inheritGroup(ctx context.Context, a *clusterclient.Admin, g feedGroup) error {
+	_, err := a.Do(ctx, a.Addr, "FEED", "_INHERIT", g.feed, g.name)
+	if hasCode(err, "ERR") && !strings.Contains(err.Error(), "a feed has up to") {
+		return errNotUpgraded
+	}
+	return err
+}
+
+var errNotUpgraded = errors.New("not all its nodes are upgraded")
+
+// createGroup is inheritGroup, but makes an ordinary group at a shard that is not upgraded.
+func (o *Operation) createGroup(ctx context.Context, a *clusterclient.Admin, g feedGroup) error {
+	err := inheritGroup(ctx, a, g)
+	if !errors.Is(err, errNotUpgraded) {
+		return err
+	}
+	switch _, err := a.Do(ctx, a.Addr, "XGROUP", "CREATE", g.stream, g.name, "$"); {
+	case err == nil:
+		o.printf("Created the group %q of %s.", g.name, g.stream)
+	case !hasCode(err, "BUSYGROUP"):
+		return fmt.Errorf("create the group %q of %s: %w", g.name, g.stream, err)
+	}
+	return nil
+}
+
+// hasCode reports whether an error is a reply with that first word.
+func hasCode(err error, code string) bool {
+	refusal, ok := errors.AsType[*clusterclient.Refusal](err)
+	return ok && strings.HasPrefix(refusal.Text, code+" ")
+}
