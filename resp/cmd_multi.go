@@ -260,7 +260,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	}
 	executed := len(c.w.Marks()) == len(t.locals)
 	results := c.w.TakeCalls(nil)
-	c.recordScriptCalls()
+	c.recordScriptCalls("multi")
 	executed = executed && len(results) == len(t.fsm)
 	if executed {
 		for i, q := range t.fsm {

@@ -26,16 +26,28 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 		c.rejectCommand(spec, text)
 		return
 	}
-	if !c.fitsInBatch(size) {
+	if !c.fitsInBatch(spec, args, size) {
 		c.flushWrites()
 	}
 	c.addWrite(spec, args)
 }
 
+// feedPacer is an optional part of a Backend. A small write can give a change feed much to do while all clients wait.
+type feedPacer interface {
+	// FeedsAdmitToBatch reports whether a write may join a batch that has that many. It must be cheap.
+	FeedsAdmitToBatch(writes int, c command.Call) bool
+}
+
 // fitsInBatch reports whether a call of that size still fits into the current batch.
-func (c *conn) fitsInBatch(size int) bool {
-	return c.prop.Units == 0 ||
-		(len(c.prop.Body)+size <= min(batchBytesTarget, c.srv.limits.EntryBytesMax) && len(c.pending) < batchCallsMax)
+func (c *conn) fitsInBatch(spec *command.Spec, args [][]byte, size int) bool {
+	if c.prop.Units == 0 {
+		return true
+	}
+	if len(c.prop.Body)+size > min(batchBytesTarget, c.srv.limits.EntryBytesMax) || len(c.pending) >= batchCallsMax {
+		return false
+	}
+	feeds, paces := c.srv.backend.(feedPacer)
+	return !paces || feeds.FeedsAdmitToBatch(c.prop.Units, command.Call{Spec: spec, Args: args, DB: c.DB})
 }
 
 func (c *conn) addWrite(spec *command.Spec, args [][]byte) {

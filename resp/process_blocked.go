@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -300,6 +301,7 @@ func (c *conn) readOrWait(call *command.Call) {
 	var answered <-chan struct{}
 	var leave func() bool
 	err := c.confirmAndView(func(o command.ReadOptions) (ok bool) {
+		o.User = cmp.Or(o.User, c.srv.users.FeedWaiter(&c.Session, call.Spec, call.Args))
 		answered, leave, ok = c.srv.backend.ViewBlocking(call, o, c.w)
 		return ok
 	})

@@ -27,7 +27,7 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 // recordCalls enters the pending calls into the statistics, each with an equal share of took, and feeds monitors.
 func (c *conn) recordCalls(took time.Duration) {
 	c.results = c.w.TakeCalls(c.results[:0])
-	c.recordScriptCalls()
+	c.recordScriptCalls("toplevel")
 	if len(c.pending) == 0 || c.outage.Silenced() {
 		return
 	}
@@ -85,10 +85,15 @@ func (c *conn) dropMuted(mark int) {
 	}
 }
 
-// recordScriptCalls records the commands that scripts have called, and their ACL denials.
-func (c *conn) recordScriptCalls() {
+// recordScriptCalls records the commands that scripts have called, and the ACL denials of the state machine.
+// own is the context of the client's own calls in ACL LOG.
+func (c *conn) recordScriptCalls(own string) {
 	for _, d := range c.w.Denials() {
-		c.logDenial(d, c.Account.User.Name, "lua")
+		context := "lua"
+		if d.Unscripted {
+			context = own
+		}
+		c.logDenial(d, c.Account.User.Name, context)
 	}
 	c.w.TakeScriptCalls(func(call *wire.ScriptCall) {
 		if call.Spec != nil {

@@ -158,7 +158,7 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 		return false, nil
 	case act == actWrite:
 		size := writes.CallBytes(args)
-		if len(c.reads) > 0 || size > c.srv.limits.EntryBytesMax || !c.fitsInBatch(size) {
+		if len(c.reads) > 0 || size > c.srv.limits.EntryBytesMax || !c.fitsInBatch(spec, args, size) {
 			return false, nil
 		}
 		c.addWrite(spec, args)

@@ -97,7 +97,7 @@ func (s *Selector) checkDatabases(db int, spec *command.Spec, args [][]byte) Den
 	for _, pos := range databaseArgs(spec.Name, args) {
 		// The command itself refuses what is no number.
 		if n, ok := command.ParseInt(args[pos]); ok && n >= 0 && n <= math.MaxInt32 && !s.allowsDatabase(int(n)) {
-			return Denial{ByDatabase, string(args[pos]), pos}
+			return Denial{Reason: ByDatabase, Object: string(args[pos]), pos: pos}
 		}
 	}
 	switch {

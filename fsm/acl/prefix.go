@@ -20,14 +20,38 @@ func (r *Permissions) MayReadPrefix(prefix string, db int) bool {
 	return r.allowsPrefixIn(db, prefix, command.Access)
 }
 
+// MayReadPrefixWith is MayReadPrefix for a selector that also allows one of some commands.
+func (r *Permissions) MayReadPrefixWith(commands []string, prefix string, db int) bool {
+	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool {
+		return s.allowsOneOf(r.commands, commands) && s.allowsPrefix(db, prefix, command.Access)
+	})
+}
+
+// MayReadKeyWith is MayReadPrefixWith for one key.
+func (r *Permissions) MayReadKeyWith(commands []string, key []byte, db int) bool {
+	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool {
+		hasKey := s.AllKeys || s.allowsKey(key, command.Access)
+		return hasKey && s.allowsDatabase(db) && s.allowsOneOf(r.commands, commands)
+	})
+}
+
+func (s *compiledSelector) allowsOneOf(c *Commands, names []string) bool {
+	return s.all || slices.ContainsFunc(names, func(name string) bool {
+		at, known := c.index[name]
+		return known && s.has(at)
+	})
+}
+
 func (r *Permissions) allowsPrefixIn(db int, prefix string, f command.KeyFlags) bool {
+	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool { return s.allowsPrefix(db, prefix, f) })
+}
+
+func (s *compiledSelector) allowsPrefix(db int, prefix string, f command.KeyFlags) bool {
 	reads, writes := f&command.Access != 0, f&(command.Insert|command.Delete|command.Update) != 0
 	covers := func(p KeyPattern) bool {
 		return (p.Read || !reads) && (p.Write || !writes) && coversPrefix(p.Pattern, prefix)
 	}
-	return slices.ContainsFunc(r.selectors, func(s compiledSelector) bool {
-		return s.allowsDatabase(db) && (s.AllKeys || slices.ContainsFunc(s.Keys, covers))
-	})
+	return s.allowsDatabase(db) && (s.AllKeys || slices.ContainsFunc(s.Keys, covers))
 }
 
 // ReadPatterns returns the patterns of the indexed keys that the user may read, for a node that does not know it.

@@ -31,7 +31,9 @@ type Denial struct {
 	Reason Reason
 	// Object is the command's name, or the key, channel or database.
 	Object string
-	pos    int
+	// Unscripted is set for a DenialRecorder if the client has sent the call itself.
+	Unscripted bool
+	pos        int
 }
 
 // DenialRecorder is implemented by a command.Reply that records its client's denials for ACL LOG.
@@ -39,6 +41,7 @@ type DenialRecorder interface{ Denied(d Denial) }
 
 // Permissions are a user's compiled permissions. They are safe for concurrent use.
 type Permissions struct {
+	user      string
 	commands  *Commands
 	selectors []compiledSelector
 	unlimited bool
@@ -54,7 +57,7 @@ type compiledSelector struct {
 
 // Compile compiles a user's permissions.
 func (c *Commands) Compile(u *User) *Permissions {
-	r := &Permissions{commands: c}
+	r := &Permissions{user: u.Name, commands: c}
 	for i := range u.Selectors {
 		s := compiledSelector{&u.Selectors[i], c.compile(u.Selectors[i].Commands)}
 		r.selectors = append(r.selectors, s)
@@ -62,6 +65,9 @@ func (c *Commands) Compile(u *User) *Permissions {
 	}
 	return r
 }
+
+// User returns the name of the user.
+func (r *Permissions) User() string { return r.user }
 
 // Unrestricted reports whether the user may do everything, so that checks can be skipped.
 func (r *Permissions) Unrestricted() bool { return r.unlimited }
@@ -154,7 +160,7 @@ func (s *compiledSelector) check(c *Commands, k *callKeys) Denial {
 	if !s.AllKeys && k.spec.HasKeys() {
 		for _, ref := range k.keys() {
 			if key := k.args[ref.Pos]; !s.allowsKey(key, ref.Flags) {
-				return Denial{ByKey, string(key), ref.Pos}
+				return Denial{Reason: ByKey, Object: string(key), pos: ref.Pos}
 			}
 		}
 	}
@@ -164,7 +170,7 @@ func (s *compiledSelector) check(c *Commands, k *callKeys) Denial {
 	first, end, isPattern := channelsOf(k.spec.Name, len(k.args))
 	for i := first; i < end; i++ {
 		if !s.allowsChannel(string(k.args[i]), isPattern) {
-			return Denial{ByChannel, string(k.args[i]), i}
+			return Denial{Reason: ByChannel, Object: string(k.args[i]), pos: i}
 		}
 	}
 	return Denial{}

@@ -82,6 +82,9 @@ func RevokedText(d acl.Denial) string {
 // ArgsForLog returns the arguments to write to the log. Scripts, SORT, search and the readers of feeds carry their
 // user, because the state machine has to check what they access.
 func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]byte) [][]byte {
+	if user := r.FeedWaiter(s, spec, args); user != "" {
+		return acl.As(user, args)
+	}
 	if s.Rights == nil && r.renames == nil {
 		return args
 	}
