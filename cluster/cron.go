@@ -29,6 +29,7 @@ func (n *Node) checkHangs(dog *watchdog.Watchdog) {
 	dog.Check()
 	n.slowDisk.Check()
 	n.proposer.expireLate()
+	n.watchAbsence()
 	if _, err := n.updateBrake(); err != nil {
 		n.fatal(fmt.Errorf("%w: change Raft's timeouts: %w", command.ErrFailed, err))
 	}

@@ -116,14 +116,26 @@ func (pr *proposer) awaitVoid(entry *inflightEntry, reported command.Outcome) bo
 	}
 }
 
-var errNotApplying = fmt.Errorf("%w: this node has stopped applying the log", command.ErrNotStarted)
+var errNotApplying = fmt.Errorf("%w: this node is behind the log", command.ErrNotStarted)
+
+// watchAbsence finds out when a node that was frozen, or without a leader for longer than an election, has caught up.
+func (n *Node) watchAbsence() {
+	_, silence := n.LinkUp()
+	if checked := n.proposer.timer.absence.Tick(n.cfg.Clock.Now(), silence > 2*n.cfg.Profile.Heartbeat); checked != nil {
+		n.life.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), peerrpc.Timeout)
+			defer cancel()
+			checked(n.ConfirmFollowerRead(ctx) == nil)
+		})
+	}
+}
 
 func (n *Node) forwardOnce(entry *inflightEntry, units []byte) forward.Result {
 	switch { // A write that is sent in these cases is likely to end as unknown, while a refused one can go elsewhere.
 	case !entry.ownTimeouts:
 	case n.voter.LeaderGone():
 		return forward.Refuse(command.ErrLeaderUnknown, true)
-	case n.stoppedApplying():
+	case n.stoppedApplying(), n.proposer.timer.absence.MayLag(n.cfg.Clock.Now()):
 		return forward.Refuse(errNotApplying, true)
 	}
 	leader, known := n.rpc.Leader()

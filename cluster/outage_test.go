@@ -98,3 +98,30 @@ func TestFullFollowerSparesItsClients(t *testing.T) {
 		f.Disk().SetFree(spaceEnough)
 	})
 }
+
+// A node that comes back from afar takes no write that its snapshot would leave unknown.
+func TestReturningFollowerCatchesUpBeforeItForwards(t *testing.T) {
+	opts := simtest.Options{Tune: func(_ string, c *cluster.Config) { c.TrailingLogs = 1 }}
+	runCluster(t, 3, opts, func(t testing.TB, s *simtest.Sim) {
+		s.WaitConverged()
+		f := follower(s)
+		isolate(s, f)
+		fill(s, "other", 10)
+		if err := s.WaitLeader().Node().Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		f.Disk().Hang() // The node hears from the leader long before it has the snapshot.
+		time.AfterFunc(8*time.Second, f.Disk().Unhang)
+		s.Net.Heal()
+		var p *command.Proposal
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if p = incrOnce(f, time.Minute); p.Outcome != command.Refused {
+				break
+			}
+		}
+		if p.Outcome != command.Applied {
+			t.Errorf("outcome %d (%v)", p.Outcome, p.Err)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redoubtdb/redoubt/cluster/internal/absence"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -70,11 +71,9 @@ func (pr *proposer) stateReplaced(err error) {
 // this node's own work. It belongs to the watchdog's goroutine.
 type writeTimer struct {
 	lastTick time.Time
-	commit   uint64 // the commit index at lastTick
+	commit   uint64          // the commit index at lastTick
+	absence  absence.Tracker // Any goroutine may use this field.
 }
-
-// frozenGapMin is the gap between two ticks of the watchdog from which the process counts as having been frozen.
-const frozenGapMin = time.Second
 
 // expireLate times out the proposals that have waited too long. The timeout begins anew while this node is applying
 // entries that have been committed for a whole tick, as behind a long script, and after it was frozen, because its log
@@ -84,10 +83,11 @@ func (pr *proposer) expireLate() {
 	now := n.cfg.Clock.Now()
 	behind := n.applier.applying.Load() && n.applier.index() < t.commit
 	// After the clock was set back, timeoutFrom must not stay in the future.
-	if behind || now.Sub(t.lastTick) > frozenGapMin || now.Before(t.lastTick) {
+	if behind || now.Sub(t.lastTick) > absence.FrozenGapMin || now.Before(t.lastTick) {
 		pr.restartTimeouts(now)
 	}
-	*t = writeTimer{now, n.commitIndex()}
+	t.lastTick = now
+	t.commit = n.commitIndex()
 	pr.expireAt(now, command.ErrWriteTimeout)
 }
 
