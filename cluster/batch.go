@@ -47,66 +47,6 @@ func (pr *proposer) batchBytesMaxLocked() int {
 	return max(n.cfg.BatchBytesGoal, min(largeEntryBytes, n.cfg.EntryBytesMax))
 }
 
-// batchDelay decides how long to wait, after an entry completes, for its clients to send their next writes. See
-// shouldFlushLocked.
-type batchDelay struct {
-	several bool      // more than one proposal was completed or queued
-	at      time.Time // when the last entry completed
-	streak  int       // recent entries that immediately followed their predecessor
-	goal    int       // the number of proposals to wait for
-	until   time.Time // when the wait ends
-	misses  int       // consecutive waits that ended far short of the goal
-	skip    int       // entries for which waiting is skipped after misses
-	waiting bool
-}
-
-const (
-	batchWaitMax   = 2 * time.Millisecond
-	batchSkipMax   = 64
-	batchStreakMin = 8 // after this many back-to-back entries, another one is expected
-	batchStreakMax = 64
-)
-
-// completed plans the wait that follows an entry.
-func (r *batchDelay) completed(answered, queued int, took time.Duration, now time.Time) {
-	streak := 0
-	switch gap := now.Add(-took).Sub(r.at); {
-	case gap < took/2:
-		streak = min(r.streak+1, batchStreakMax)
-	case gap < batchWaitMax: // One late write halves the streak instead of resetting it.
-		streak = r.streak / 2
-	}
-	*r = batchDelay{
-		several: answered+queued > 1, at: now, streak: streak,
-		goal: (answered + queued) * 7 / 8, until: now.Add(min(2*took, batchWaitMax)), misses: r.misses, skip: r.skip,
-	}
-	if r.skip > 0 {
-		r.skip--
-		r.goal = 0
-	}
-}
-
-// remaining returns how much longer to wait, given the length of the queue.
-func (r *batchDelay) remaining(queued int, now time.Time) time.Duration {
-	if queued >= r.goal {
-		if r.waiting {
-			r.misses, r.waiting = 0, false
-		}
-		return 0
-	}
-	left := r.until.Sub(now)
-	if left > 0 {
-		r.waiting = true
-		return left
-	}
-	if r.waiting && queued < r.goal*3/4 {
-		r.misses++
-		r.skip = min(1<<min(r.misses, 16), batchSkipMax)
-	}
-	r.waiting = false
-	return 0
-}
-
 // shouldFlushLocked reports whether the queue should be sent now. If not, it arms the flush timer.
 //
 // While an entry is in flight, the queue waits for it, up to BatchDelayMax. When an entry has just completed, its
@@ -129,7 +69,7 @@ func (pr *proposer) shouldFlushLocked() bool {
 	case len(pr.inflight) > 0:
 		left = pr.n.cfg.BatchDelayMax - now.Sub(pr.oldest)
 	case rtt == 0:
-		left = pr.delay.remaining(len(pr.queue), now)
+		left = pr.delay.Remaining(len(pr.queue), now)
 	}
 	if left <= 0 {
 		return true
@@ -158,8 +98,7 @@ func (pr *proposer) idle() bool {
 	if !pr.leading || len(pr.inflight) > 0 || len(pr.queue) > 0 {
 		return false
 	}
-	r := &pr.delay
-	if left := r.until.Sub(pr.n.cfg.Clock.Now()); left > 0 && (r.several || r.streak >= batchStreakMin) {
+	if left := pr.delay.Expecting(pr.n.cfg.Clock.Now()); left > 0 {
 		pr.flushTimer.Reset(left)
 		return false
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/audience"
+	"github.com/redoubtdb/redoubt/cluster/internal/batching"
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
@@ -31,7 +32,7 @@ type proposer struct {
 	queueBytes  int
 	oldest      time.Time   // when the current batch began to fill
 	flushTimer  *time.Timer // wakes the proposer when the batch is due
-	delay       batchDelay
+	delay       batching.Delay
 	nextEntryAt time.Time                 // when the next entry is due, if the nodes are far apart
 	commitTime  time.Duration             // moving average of how long an entry is in flight
 	refusedAt   time.Time                 // when proposals that Raft refused were last requeued
@@ -356,7 +357,7 @@ func (pr *proposer) finish(entry *inflightEntry, o command.Outcome, index uint64
 	pr.strain.Record(now.Sub(entry.sentAt), now)
 	pr.mu.Lock()
 	pr.commitTime += (now.Sub(entry.sentAt) - pr.commitTime) / 8
-	pr.delay.completed(len(entry.proposals), len(pr.queue), now.Sub(entry.sentAt), now)
+	pr.delay.Completed(len(entry.proposals), len(pr.queue), now.Sub(entry.sentAt), now)
 	pr.mu.Unlock()
 	for _, p := range entry.proposals {
 		p.Finish(o, index, err)
