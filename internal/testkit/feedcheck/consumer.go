@@ -19,12 +19,21 @@ const (
 	longDowntime  = 6 * time.Second
 )
 
+// way is the command with which a consumer reads.
+type way int
+
+const (
+	byXRead way = iota
+	byGroup
+	byFeedRead
+)
+
 // consumer follows all streams into one mirror, which it saves together with its cursors after each record.
 type consumer struct {
 	*Feed
-	number int
-	group  string // empty for XREAD
-	conn   Conn
+	way   way
+	group string // empty unless the way is byGroup
+	conn  Conn
 
 	// cursors is nil while the consumer has to start over.
 	cursors []*cursor
@@ -43,11 +52,12 @@ type cursor struct {
 	stream string
 	// at is the saved ID, and last that of the last record that was applied. Only a control makes them differ.
 	at, last string
-	epoch    uint64
+	identity string
+	// position and complete are from the last reply of FEED READ.
+	position string
+	complete bool
 	// acked is an ID up to which the group has acknowledged everything.
 	acked string
-	// noted is the stream's last ID at a time when the first positions in all streams had been chosen.
-	noted string
 	// seams has the IDs on both sides of each recovery that the consumer has read across without an error.
 	seams [][2]string
 }
@@ -58,7 +68,7 @@ type version struct {
 }
 
 func (c *consumer) violation(format string, args ...any) {
-	c.o.Violation("the feed's consumer with %s: %s", [...]string{"XREAD", "XREADGROUP"}[c.number], fmt.Sprintf(format, args...))
+	c.o.Violation("the feed's consumer with %s: %s", [...]string{"XREAD", "XREADGROUP", "FEED READ"}[c.way], fmt.Sprintf(format, args...))
 }
 
 func (c *consumer) run(ctx context.Context) {
@@ -101,24 +111,17 @@ func (c *consumer) step() (busy bool) {
 // startOver notes the last IDs, begins empty and asks for a scan. It reports whether all of that has worked.
 func (c *consumer) startOver(streams []string) bool {
 	c.cursors = nil
-	var cursors []*cursor
-	for _, stream := range streams {
-		info, ok := c.info(stream)
-		at := &cursor{stream: stream, at: info["last-id"], last: info["last-id"]}
-		if !ok || c.group != "" && !c.position(at) {
-			return false
-		}
-		cursors = append(cursors, at)
+	cursors := c.findCut(streams)
+	if cursors == nil {
+		return false
 	}
 	for _, at := range cursors {
-		info, ok := c.info(at.stream)
-		if !ok {
+		if c.way == byGroup && !c.position(at) {
 			return false
 		}
-		at.noted = info["last-id"]
 	}
 	owed := c.journal.begun()
-	if !c.conn.Everywhere("FEED", "SCAN", Name) {
+	if c.way != byFeedRead && !c.conn.Everywhere("FEED", "SCAN", Name) {
 		return false
 	}
 	c.cursors, c.mirror, c.latest = cursors, feedmirror.New(), map[int]version{}
@@ -128,8 +131,33 @@ func (c *consumer) startOver(streams []string) bool {
 	return true
 }
 
+// findCut returns cursors at the ends of the streams with no move between them, or nil. If the target's were past a move
+// and the source's before it, nothing would make the target's records wait.
+func (c *consumer) findCut(streams []string) (cursors []*cursor) {
+	var epochs []string
+	for _, stream := range streams {
+		info, ok := c.info(stream)
+		if !ok {
+			return nil
+		}
+		epochs = append(epochs, info["epoch"])
+	}
+	for i, stream := range streams {
+		info, ok := c.info(stream)
+		if !ok || info["epoch"] != epochs[i] {
+			return nil
+		}
+		id := info["last-id"]
+		cursors = append(cursors, &cursor{stream: stream, at: id, last: id, identity: info["identity"], position: id + "/scan"})
+	}
+	return cursors
+}
+
 // consume applies the next batch of a stream as far as it can, and reports whether that was a full one.
 func (c *consumer) consume(at *cursor) (full bool) {
+	if c.way == byFeedRead {
+		return c.consumeBatch(at)
+	}
 	batch := c.read(at)
 	if c.dying {
 		batch = batch[:c.o.Rand(len(batch)+1)]
@@ -140,7 +168,10 @@ func (c *consumer) consume(at *cursor) (full bool) {
 		if c.group != "" && feedmirror.CompareIDs(r.ID, at.at) <= 0 {
 			continue // It was saved, but not acknowledged.
 		}
-		if !c.mayApply(at, r) {
+		if !c.checkPredecessor(at, r) {
+			return false
+		}
+		if !c.mayApply(r) {
 			break
 		}
 		c.apply(at, r)
@@ -151,38 +182,55 @@ func (c *consumer) consume(at *cursor) (full bool) {
 	return done >= batchMax
 }
 
-// mayApply keeps the order of keys that move between shards.
-func (c *consumer) mayApply(at *cursor, r feedmirror.Record) bool {
-	switch r.Op {
-	case changefeed.OpSlotsOut:
-		// The first positions are not from one moment. If the target's is past this move, nothing would make its
-		// records wait for those of the source.
-		if feedmirror.CompareIDs(r.ID, at.noted) <= 0 {
-			c.cursors = nil
-			return false
-		}
-	case changefeed.OpSlotsIn:
-		move, _ := r.Details() // The mirror reports an error.
-		source := c.cursorOf(move.Shard)
-		return move.After == "" || source != nil && feedmirror.CompareIDs(source.at, move.After) >= 0
+// checkPredecessor starts over if a record does not follow the saved ID. The manual's loop must never come to that, unless
+// an XGROUP SETID of unknown outcome has hidden the gap of a recovery.
+func (c *consumer) checkPredecessor(at *cursor, r feedmirror.Record) bool {
+	if r.Follows(at.at, at.identity) {
+		return true
 	}
-	return true
+	if !c.mayRewind {
+		c.violation("at %s of %s it got %v, which follows %s of %s", at.at, at.identity, r, r.Prev, r.Feed)
+	}
+	c.cursors = nil
+	return false
+}
+
+// mayApply keeps the order of keys that move between shards.
+func (c *consumer) mayApply(r feedmirror.Record) bool {
+	if r.Op != changefeed.OpSlotsIn {
+		return true
+	}
+	move, _ := r.Details() // The mirror reports an error.
+	source := c.cursorOf(move.Shard)
+	return move.After == "" || (source != nil && feedmirror.CompareIDs(source.at, move.After) >= 0)
+}
+
+func (at *cursor) advance(id string) {
+	if eraOf(id) != eraOf(at.at) {
+		at.seams = append(at.seams, [2]string{at.at, id})
+	}
+	at.at = id
 }
 
 func (c *consumer) apply(at *cursor, r feedmirror.Record) {
-	if eraOf(r.ID) != eraOf(at.at) {
-		at.seams = append(at.seams, [2]string{at.at, r.ID})
-	}
-	at.at, at.epoch = r.ID, r.Epoch
-	if c.o.Hides != nil && c.o.Hides(c.number, r) {
+	at.advance(r.ID)
+	if c.o.Hides != nil && c.o.Hides(int(c.way), r) {
 		return
 	}
-	for _, err := range []error{c.ledger.add(r, at.last), c.mirror.Apply(r), c.checkOrder(r), c.checkMove(r)} {
+	if err := c.mirror.Apply(r); err != nil {
+		c.violation("%s: %v", r.Stream, err)
+	}
+	c.checkRecord(r, at.last)
+	at.last = r.ID
+}
+
+// checkRecord makes the checks of a stream's record that need no mirror.
+func (c *consumer) checkRecord(r feedmirror.Record, after string) {
+	for _, err := range []error{c.ledger.add(r, after), c.checkOrder(r), c.checkMove(r)} {
 		if err != nil {
 			c.violation("%s: %v", r.Stream, err)
 		}
 	}
-	at.last = r.ID
 	c.audit(r)
 	c.count(&c.counts.Records)
 	if r.Op == changefeed.OpSlotsIn {
@@ -238,8 +286,7 @@ func (c *consumer) fetchStale() {
 			if ok && !reply.IsError() {
 				r, err := feedmirror.Parse(reply)
 				r.Stream = at.stream
-				// After a move that the consumer has not read yet, records of another stream may precede the value.
-				if err == nil && (r.Epoch == at.epoch || r.ID == at.at) {
+				if err == nil {
 					err = c.mirror.ApplyFetched(r)
 					c.count(&c.counts.Fetched)
 				}

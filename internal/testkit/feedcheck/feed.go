@@ -1,12 +1,14 @@
 // Package feedcheck is the workload for change feeds that the simulations and the chaos runs share. It defines a feed
-// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: one consumer with XREAD at any node, and one
-// with XREADGROUP. Both are killed now and then, resume from the ID that they have saved with their data, and start
-// over after FEEDGAP. A writer of its own numbers its writes, each of which also moves money between two accounts.
+// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: with XREAD and with FEED READ at any node, and
+// with XREADGROUP. The consumers lose replies and send their commands again, as libraries do. They are killed now and
+// then, resume from the position that they have saved with their data, and start over after FEEDGAP. A writer of its own
+// numbers its writes, each of which also moves money between two accounts.
 //
 // These are violations:
 //
 //   - a record that does not fit the consumer's mirror (package feedmirror), or a mirror that differs from the data in
 //     the end;
+//   - a record that names another predecessor than the last one that the consumer has got;
 //   - an ID under which two consumers find different records, or before which they do;
 //   - an acknowledged write that is missing, repeated or out of order between two gaps or flushes, and a refused one
 //     that is there;
@@ -32,6 +34,11 @@ import (
 
 // Name is the name of the feed.
 const Name = "all"
+
+const (
+	groupName     = "mirror"
+	orderedOption = "ORDERED " + groupName
+)
 
 // Request is a command for the shard that has a stream.
 type Request struct {
@@ -69,7 +76,8 @@ type Options struct {
 	Blocks bool
 	// Fetches, if set, says which stale keys the consumers get with FEED GET.
 	Fetches func(key string) bool
-	// Hides, if set, is a control. The consumer of that number never sees the records for which it is true.
+	// Hides, if set, is a control. The consumer with XREAD (0) or XREADGROUP (1) never sees the records for which it is
+	// true.
 	Hides func(consumer int, r feedmirror.Record) bool
 
 	// These must be safe for concurrent use. Rand returns a number in [0, n).
@@ -81,7 +89,7 @@ type Options struct {
 // Draw returns a Definition. Half of them have the small MAXBYTES, which a consumer that is down for long falls out of.
 func Draw(rand func(n int) int, small, large string) string {
 	pick := func(choices ...string) string { return choices[rand(len(choices))] }
-	return "MAXBYTES " + pick(small, large) + pick("", " OLD") + pick("", " WHOLE 0", " WHOLE 100") + pick("", "", " MAXAGE 3")
+	return pick("", orderedOption+" ") + "MAXBYTES " + pick(small, large) + pick("", " OLD") + pick("", " WHOLE 0", " WHOLE 100") + pick("", "", " MAXAGE 3")
 }
 
 // Counts says how much has been done. Records counts those that a consumer has applied, and Compared the keys that
@@ -102,9 +110,7 @@ type Feed struct {
 // New returns a workload that has sent nothing yet.
 func New(o Options) *Feed {
 	f := &Feed{o: o}
-	for number, group := range []string{"", "mirror"} {
-		f.consumers = append(f.consumers, &consumer{Feed: f, number: number, group: group})
-	}
+	f.consumers = []*consumer{{Feed: f, way: byXRead}, {Feed: f, way: byGroup, group: groupName}, {Feed: f, way: byFeedRead}}
 	return f
 }
 

@@ -74,7 +74,7 @@ func (f *Feed) compareUntilEqual(ctx context.Context, conn Conn) error {
 	return nil
 }
 
-// catchUp steps the consumers in turns, so that a scan that follows the group does not outrun the other one.
+// catchUp steps the consumers in turns, so that a scan does not outrun one of them.
 func (f *Feed) catchUp(ctx context.Context) error {
 	for {
 		busy := false
@@ -100,6 +100,9 @@ func (c *consumer) isBehind() bool {
 		}
 		c.consume(at)
 		if c.cursors == nil || feedmirror.CompareIDs(at.at, info["last-id"]) < 0 {
+			return true
+		}
+		if c.way == byFeedRead && !at.complete {
 			return true
 		}
 	}

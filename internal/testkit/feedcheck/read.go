@@ -14,7 +14,21 @@ import (
 const batchMax = 200
 
 func (c *consumer) do(at *cursor, words ...string) (respclient.Value, bool) {
-	return c.conn.Do(Request{Stream: at.stream, Words: words})
+	return c.send(Request{Stream: at.stream, Words: words})
+}
+
+// lostReplyShare is how rare it is that a reply is lost although the network has delivered it.
+const lostReplyShare = 10
+
+// send now and then loses a reply, and sends the command again without a word, as libraries do.
+func (c *consumer) send(r Request) (respclient.Value, bool) {
+	if c.o.Rand(lostReplyShare) == 0 {
+		reply, ok := c.conn.Do(r)
+		if !ok || reply.IsError() {
+			return reply, ok
+		}
+	}
+	return c.conn.Do(r)
 }
 
 // info returns the reply to FEED INFO at the shard of a stream.
@@ -34,8 +48,8 @@ func (c *consumer) position(at *cursor) bool {
 	return ok && !reply.IsError()
 }
 
-// read returns the next records. Those of a group are its oldest pending ones, and not the reply to ">": a read whose
-// outcome was unknown may have taken earlier records at any time since.
+// read returns the next records. In a group that is not ordered those are its oldest pending ones, and not the reply to
+// ">": a read whose reply was lost may have taken earlier records at any time since.
 func (c *consumer) read(at *cursor) []feedmirror.Record {
 	options := []string{"COUNT", strconv.Itoa(batchMax), "STREAMS", at.stream}
 	if c.o.Blocks && c.o.Rand(2) == 0 {
@@ -43,11 +57,15 @@ func (c *consumer) read(at *cursor) []feedmirror.Record {
 	}
 	if c.group == "" {
 		words := slices.Concat([]string{"XREAD"}, options, []string{at.at})
-		reply, _ := c.conn.Do(Request{Stream: at.stream, Stale: true, Words: words})
+		reply, _ := c.send(Request{Stream: at.stream, Stale: true, Words: words})
 		return c.parse(at, reply)
 	}
 	reply, _ := c.do(at, slices.Concat([]string{"XREADGROUP", "GROUP", c.group, "one"}, options, []string{">"})...)
-	if fresh := c.parse(at, reply); len(fresh) == 0 && (reply.IsError() || c.o.Rand(4) != 0) {
+	fresh := c.parse(at, reply)
+	if strings.Contains(c.o.Definition, orderedOption) {
+		return fresh
+	}
+	if len(fresh) == 0 && (reply.IsError() || c.o.Rand(4) != 0) {
 		return nil
 	}
 	reply, _ = c.do(at, "XREADGROUP", "GROUP", c.group, "one", "COUNT", strconv.Itoa(2*batchMax), "STREAMS", at.stream, "0")
