@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -37,18 +38,21 @@ extra are embedded as JSON. A key or string that is not UTF-8, and the DUMP of a
 value_base64 or old_base64 instead.
 
 The position is saved after its lines have been written, so a run that was killed may repeat some. Lines that still
-wait in a pipe count as written. It uses no consumer group, so neither scans nor remove-shard wait for it.
+wait in a pipe count as written. It uses no consumer group, so remove-shard does not wait for it.
+
+--from copy prints the keys that exist at its own pace, and resumes that too. --from scan starts a scan that all readers
+of the feed share, which does not wait for it.
 
 Its user needs +xread +xlen +feed|info, the streams and the feed's keys, as in ~__feed__:orders* %R~order:*.
---from scan also needs +feed|scan.`,
+--from copy also needs +feed|read, and --from scan +feed|scan.`,
 		Example: `  redoubt feed tail orders --from end | jq -r 'select(.op == "del") | .key'
-  redoubt feed tail orders --from scan --resume orders.position >> orders.jsonl`,
+  redoubt feed tail orders --from copy --resume orders.position >> orders.jsonl`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return errors.New("feed tail takes the name of one feed; FEED LIST shows them")
 			}
-			if c.Start != follow.Oldest && c.Start != follow.End && c.Start != follow.Scan {
-				return errors.New("--from takes oldest, end or scan")
+			if !slices.Contains([]follow.Start{follow.Oldest, follow.End, follow.Copy, follow.Scan}, c.Start) {
+				return errors.New("--from takes oldest, end, copy or scan")
 			}
 			return nil
 		},
@@ -68,7 +72,7 @@ Its user needs +xread +xlen +feed|info, the streams and the feed's keys, as in ~
 	}
 	f := cmd.Flags()
 	f.StringVar((*string)(&c.Start), "from", string(follow.Oldest),
-		"`place` to start without a saved position: oldest, end, or scan, which also prints the keys that exist")
+		"`place` to start without a saved position: oldest, end, or copy or scan, which also print the keys that exist")
 	f.StringVar(&resumeFile, "resume", "", "`file` that keeps the position; it is created if it does not exist")
 	f.BoolVar(&c.UntilCaughtUp, "until-caught-up", false, "exit after the records that exist now, and those of a running scan")
 	return connect(cmd, a)

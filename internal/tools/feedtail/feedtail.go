@@ -27,6 +27,9 @@ func Run(ctx context.Context, c follow.Config, resumeFile string, out io.Writer)
 			return err
 		}
 	}
+	if err := endTornLine(out); err != nil {
+		return fmt.Errorf("mend the last line of the output: %w", err)
+	}
 	c.Deliver = func(records []follow.Record, position follow.Position) error {
 		if err := printLines(out, records); err != nil || resumeFile == "" {
 			return err
@@ -41,17 +44,15 @@ func Run(ctx context.Context, c follow.Config, resumeFile string, out io.Writer)
 		return err
 	}
 	if resumeFile == "" {
-		return fmt.Errorf("%w. Records were missed: empty your copy, and start again with --from scan", err)
+		return fmt.Errorf("%w. Records were missed: empty your copy, and start again with --from scan or copy", err)
 	}
-	return fmt.Errorf("%w. Records were missed: empty your copy, delete %s, and start again with --from scan", err, resumeFile)
+	return fmt.Errorf("%w. Records were missed: empty your copy, delete %s, and start again with --from scan or copy", err, resumeFile)
 }
 
 // syncIfFile keeps a power cut from losing lines that the saved position has passed.
 func syncIfFile(out io.Writer) error {
-	if f, ok := out.(*os.File); ok {
-		if stat, err := f.Stat(); err == nil && stat.Mode().IsRegular() {
-			return f.Sync()
-		}
+	if f, _ := regularFile(out); f != nil {
+		return f.Sync()
 	}
 	return nil
 }

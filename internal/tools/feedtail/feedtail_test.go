@@ -1,6 +1,7 @@
 package feedtail
 
 import (
+	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -30,6 +31,28 @@ func TestLines(t *testing.T) {
 		testenv.Must(t, printLines(&out, []follow.Record{r}))
 		if got := out.String(); !strings.Contains(got, `"db":0,`+want+`,"expires":0`) || strings.Count(got, "\n") != 1 {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestTornLineIsEnded(t *testing.T) {
+	const whole = `{"id":"1-0"}` + "\n"
+	for was, want := range map[string]string{
+		"":                     "",
+		whole:                  whole,
+		`{"i`:                  "",
+		whole + `{"id":"2-0`:   whole,
+		whole + "\x00\x00\x00": whole,
+		whole + lineStart + strings.Repeat("x", 200_000): whole,
+		whole + "a note": whole + "a note\n",
+	} {
+		path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "out"), was)
+		out, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+		testenv.Must(t, err)
+		testenv.Must(t, endTornLine(out))
+		testenv.Must(t, out.Close())
+		if got := string(testenv.ReadFile(t, path)); got != want {
+			t.Errorf("%.40q has become %.40q, want %q", was, got, want)
 		}
 	}
 }

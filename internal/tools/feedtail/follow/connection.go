@@ -96,7 +96,7 @@ func (c *connection) do(args ...string) (respclient.Value, error) {
 		return v, clusterclient.NodeError(v)
 	case changefeed.CodeNoFeed:
 		// Only FEED INFO tells that a feed is gone. A stream may have been renamed.
-		if args[0] == "FEED" {
+		if args[0] == "FEED" && args[1] != "READ" {
 			return v, noFeed{errors.New(v.Str)}
 		}
 	}
@@ -188,6 +188,7 @@ func (c *connection) info(ctx context.Context) (in info, err error) {
 	shard := cmp.Or(f["shard"], f["former-shard"])
 	in = info{
 		shard: shard, epoch: f["epoch"], complete: f["records-added"] == f["length"], scanning: f["scanning"] == "1",
+		identity: f["identity"],
 	}
 	for i := 0; i+1 < len(v.Elems); i += 2 {
 		if v.Elems[i].Str == "streams" {
@@ -222,13 +223,8 @@ func (c *connection) read(after ID, wait bool) (records []Record, err error) {
 		if len(v.Elems[0].Elems) != 2 {
 			return nil, respclient.ErrProtocol
 		}
-		for _, entry := range v.Elems[0].Elems[1].Elems {
-			r, err := parseRecord(entry)
-			if err != nil {
-				return nil, err
-			}
-			r.Shard, r.NoValues = c.latest["shard"], c.latest["values"] == "0"
-			records = append(records, r)
+		if records, err = c.appendRecords(records, v.Elems[0].Elems[1].Elems); err != nil {
+			return nil, err
 		}
 		if len(records) == 0 || records[len(records)-1].Left == 0 {
 			return records, nil
@@ -237,4 +233,17 @@ func (c *connection) read(after ID, wait bool) (records []Record, err error) {
 		last := records[len(records)-1]
 		options, after = []string{"XREAD", "COUNT", strconv.FormatInt(last.Left, 10)}, last.ID
 	}
+}
+
+func (c *connection) appendRecords(records []Record, entries []respclient.Value) ([]Record, error) {
+	for _, entry := range entries {
+		r, err := parseRecord(entry)
+		if err != nil {
+			return nil, err
+		}
+		r.Shard = c.latest["shard"]
+		r.NoValues = c.latest["values"] == "0"
+		records = append(records, r)
+	}
+	return records, nil
 }

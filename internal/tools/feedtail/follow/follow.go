@@ -9,7 +9,7 @@
 // precedes slots-in, and waits until the source's has come that far. So the records of a key stay in order. Two shards
 // that swap slots cannot wait for each other, since each waits only for a record that was written before its own.
 //
-// Whenever records are missing, Run ends with ErrGap.
+// Whenever records are missing, or the Position is from another feed, Run ends with ErrGap.
 package follow
 
 import (
@@ -34,6 +34,7 @@ const (
 	Oldest Start = "oldest" // the oldest record that is kept
 	End    Start = "end"    // the next record
 	Scan   Start = "scan"   // the next record, after sending FEED SCAN
+	Copy   Start = "copy"   // the next record, with the keys that exist from FEED READ
 )
 
 // Config says what Run reads.
@@ -60,9 +61,24 @@ type Position struct {
 	After map[string]ID `json:"after"`
 	// Began is the newest ID at the first start. Shards that were removed before then are not missed.
 	Began ID `json:"began"`
+	// Identities has that of each shard's stream, once it is known.
+	Identities map[string]string `json:"identities,omitempty"`
+	// Cursors is empty unless the reader has started with a Copy. It has what follows the ID in each shard's position of
+	// FEED READ.
+	Cursors map[string]string `json:"cursors,omitempty"`
 }
 
-// ErrGap says that records were missed. The caller must forget its copy and its Position, and start with a Scan.
+// clone returns a copy whose maps can be written.
+func (p Position) clone() Position {
+	c := Position{After: map[string]ID{}, Began: p.Began, Identities: map[string]string{}, Cursors: map[string]string{}}
+	maps.Copy(c.After, p.After)
+	maps.Copy(c.Identities, p.Identities)
+	maps.Copy(c.Cursors, p.Cursors)
+	return c
+}
+
+// ErrGap says that records were missed. The caller must forget its copy and its Position, and start with a Copy or a
+// Scan.
 var ErrGap = errors.New(changefeed.CodeGap)
 
 var errCaughtUp = errors.New("caught up")
@@ -85,15 +101,18 @@ type stream interface {
 	info(ctx context.Context) (info, error)
 	// read returns the whole units that follow an ID. It may wait a moment for them. A call of info must precede it.
 	read(after ID, wait bool) ([]Record, error)
+	// readCopy is read with FEED READ. It also returns the next position.
+	readCopy(from bookmark) (next bookmark, _ []Record, _ error)
 	scan(ctx context.Context) error
 	close()
 }
 
 // info is what one shard says in FEED INFO.
 type info struct {
-	shard  string
-	shards []string
-	epoch  string // changes when the shard gains slots
+	shard    string
+	shards   []string
+	epoch    string // changes when the shard gains slots
+	identity string // empty before level 13
 	// The records that are kept follow dropped, and end with last. If complete is set, none was ever dropped.
 	dropped, last      ID
 	complete, scanning bool
@@ -117,7 +136,7 @@ func run(ctx context.Context, c Config, open func(string) stream) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	f := &follower{Config: c, open: open, stop: stop, running: map[string]*reader{}, moved: make(chan struct{})}
-	f.position = Position{After: maps.Clone(c.Resume.After), Began: c.Resume.Began}
+	f.position = c.Resume.clone()
 	if err := f.begin(ctx); err != nil {
 		stop(err)
 	}
@@ -157,9 +176,12 @@ func (f *follower) choosePosition(ctx context.Context, shards []string) error {
 	if err != nil {
 		return err
 	}
-	f.position.After = map[string]ID{}
 	for shard, in := range infos {
 		f.position.After[shard] = in.last
+		f.position.Identities[shard] = in.identity
+		if f.Start == Copy {
+			f.position.Cursors[shard] = firstCursor
+		}
 		if f.Start == Oldest {
 			f.position.After[shard] = ID{}
 		}
@@ -197,9 +219,12 @@ func (f *follower) awaitCut(ctx context.Context, shards []string) (map[string]in
 }
 
 // inherit hands the position of a cluster without shards to the shard that this cluster has become. That one has kept
-// its IDs, whereas the feeds of the others were created later.
+// its identity and its IDs, whereas the feeds of the others were created later.
 func (f *follower) inherit(ctx context.Context, after ID, shards []string) error {
-	heirs := map[string]ID{}
+	f.mu.Lock()
+	former := f.position.clone()
+	f.mu.Unlock()
+	heirs := Position{Began: former.Began}.clone()
 	for _, shard := range shards {
 		in, err := f.awaitInfo(ctx, shard)
 		if errors.Is(err, errRemoved) {
@@ -208,14 +233,19 @@ func (f *follower) inherit(ctx context.Context, after ID, shards []string) error
 		if err != nil {
 			return err
 		}
-		if after == (ID{}) || !after.Before(in.dropped) {
-			heirs[shard] = after
+		isOther := former.Identities[""] != "" && former.Identities[""] != in.identity
+		if isOther || (after != ID{} && after.Before(in.dropped)) {
+			continue
+		}
+		heirs.After[shard] = after
+		if cursor, copies := former.Cursors[""]; copies {
+			heirs.Cursors[shard] = cursor
 		}
 	}
-	if len(heirs) == 0 {
+	if len(heirs.After) == 0 {
 		return fmt.Errorf("%w the cluster has shards now, and none has the records after %s", ErrGap, after)
 	}
-	err := f.deliver(ctx, nil, func(map[string]ID) { f.position.After = heirs })
+	err := f.deliver(ctx, nil, func(p *Position) { *p = heirs })
 	if err == nil {
 		f.startReaders(ctx, shards)
 	}
@@ -246,16 +276,16 @@ func (f *follower) startReaders(ctx context.Context, shards []string) {
 }
 
 // deliver changes the position, and passes it on with the records that have led to it.
-func (f *follower) deliver(ctx context.Context, records []Record, change func(after map[string]ID)) error {
+func (f *follower) deliver(ctx context.Context, records []Record, change func(*Position)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if change != nil {
-		change(f.position.After)
+		change(&f.position)
 	}
-	if err := f.Deliver(records, Position{maps.Clone(f.position.After), f.position.Began}); err != nil {
+	if err := f.Deliver(records, f.position.clone()); err != nil {
 		f.stop(err) // With the lock held, so that no other reader passes on a position that includes these records.
 		return err
 	}

@@ -18,13 +18,14 @@ import (
 
 // fakeShard has records that do not change. Each read takes delay, and returns up to two.
 type fakeShard struct {
-	name    string
-	shards  []string
-	records []Record
-	created uint64 // the time of the feed's creation
-	dropped uint64 // the time of the last record that was dropped
-	delay   time.Duration
-	down    bool
+	name     string
+	shards   []string
+	records  []Record
+	created  uint64 // the time of the feed's creation
+	dropped  uint64 // the time of the last record that was dropped
+	delay    time.Duration
+	down     bool
+	identity string
 }
 
 func (s *fakeShard) info(ctx context.Context) (info, error) {
@@ -33,6 +34,7 @@ func (s *fakeShard) info(ctx context.Context) (info, error) {
 	}
 	in := info{shard: s.name, shards: s.shards, dropped: ID{Millis: max(s.created, s.dropped)}, complete: s.dropped == 0}
 	in.last = in.dropped
+	in.identity = s.identity
 	if len(s.records) > 0 {
 		in.last = s.records[len(s.records)-1].ID
 	}
@@ -49,6 +51,10 @@ func (s *fakeShard) read(after ID, wait bool) ([]Record, error) {
 	}
 	later := slices.DeleteFunc(slices.Clone(s.records), func(r Record) bool { return !after.Before(r.ID) })
 	return later[:min(len(later), 2)], nil
+}
+
+func (*fakeShard) readCopy(from bookmark) (bookmark, []Record, error) {
+	return from, nil, errors.ErrUnsupported
 }
 
 func (*fakeShard) scan(context.Context) error { return nil }
@@ -145,6 +151,30 @@ func TestOrder(t *testing.T) {
 					t.Errorf("delivered %q, want %q", got, c.want)
 				}
 			})
+		})
+	}
+}
+
+func TestPositionOfAnotherFeed(t *testing.T) {
+	for name, c := range map[string]struct {
+		identity string
+		after    uint64
+		gap      bool
+	}{
+		"the same feed":                       {identity: "here", after: 2},
+		"another identity":                    {identity: "there", after: 2, gap: true},
+		"another identity, and no record":     {identity: "there", after: 9, gap: true},
+		"no identity":                         {after: 2},
+		"no identity, and an ID of no record": {after: 3, gap: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &fakeShard{shards: []string{""}, identity: "here", records: records("2:x 4:x")}
+			s.records[1].Prev = s.records[0].ID
+			config := Config{UntilCaughtUp: true, Deliver: func([]Record, Position) error { return nil }}
+			config.Resume = Position{After: map[string]ID{"": {Millis: c.after}}, Identities: map[string]string{"": c.identity}}
+			if err := run(t.Context(), config, func(string) stream { return s }); errors.Is(err, ErrGap) != c.gap {
+				t.Errorf("%s: ended with %v", name, err)
+			}
 		})
 	}
 }

@@ -34,22 +34,53 @@ func (r *reader) follow(ctx context.Context, s stream) error {
 		if in.shard != r.shard {
 			return r.inherit(ctx, after, in.shards)
 		}
+		if err := r.checkIdentity(in); err != nil {
+			return err
+		}
 		r.startReaders(ctx, in.shards)
 		r.noteGoal(in)
 		if !after.Before(in.last) && !slices.Contains(in.shards, r.shard) {
 			return errRemoved
 		}
-		records, err := s.read(after, !after.Before(in.last))
-		if err == nil && len(records) == 0 && after.Before(in.last) { // Reading from the oldest has found none.
-			err = r.advance(ctx, nil, in.last)
-		}
-		if err == nil {
-			err = r.deliverInOrder(ctx, s, records)
+		if cursor, copies := r.cursor(); copies {
+			err = r.deliverCopy(ctx, s, bookmark{after, cursor})
+		} else {
+			err = r.deliverNext(ctx, s, after, in)
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// checkIdentity notes the identity of the shard's stream, and fails if the position is from another one.
+func (r *reader) checkIdentity(in info) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if known := r.position.Identities[r.shard]; known != "" && known != in.identity {
+		return fmt.Errorf("%w the position is from another cluster, or from a feed that was dropped", ErrGap)
+	}
+	r.position.Identities[r.shard] = in.identity
+	return nil
+}
+
+// deliverNext delivers the records of one XREAD.
+func (r *reader) deliverNext(ctx context.Context, s stream, after ID, in info) error {
+	isBehind := after.Before(in.last)
+	records, err := s.read(after, !isBehind)
+	if err != nil {
+		return err
+	}
+	if len(records) == 0 && isBehind { // Reading from the oldest has found none.
+		return r.advance(ctx, nil, in.last)
+	}
+	for _, record := range records {
+		if record.Prev != (ID{}) && after != (ID{}) && record.Prev != after {
+			return fmt.Errorf("%w record %s follows %s, but the position is %s", ErrGap, record.ID, record.Prev, after)
+		}
+		after = record.ID
+	}
+	return r.deliverInOrder(ctx, s, records)
 }
 
 // continueAfter returns the shard's position. A shard that is new is read from its first record.
@@ -67,20 +98,20 @@ func (r *reader) continueAfter(ctx context.Context, in info) (ID, error) {
 }
 
 func (r *reader) advance(ctx context.Context, records []Record, to ID) error {
-	return r.deliver(ctx, records, func(after map[string]ID) { after[r.shard] = to })
+	return r.deliver(ctx, records, func(p *Position) { p.After[r.shard] = to })
 }
 
 // noteGoal stops all readers if they have caught up. One that is early goes on, because another may wait for it.
 func (r *reader) noteGoal(in info) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if in.scanning {
+	if in.scanning && len(r.position.Cursors) == 0 { // A copy does not depend on shared scans.
 		r.goal = nil
 	} else if r.goal == nil {
 		r.goal = &in.last
 	}
 	for shard, other := range r.running {
-		if other.goal == nil || r.position.After[shard].Before(*other.goal) {
+		if other.goal == nil || r.position.After[shard].Before(*other.goal) || lacksKeys(r.position.Cursors[shard]) {
 			return
 		}
 	}

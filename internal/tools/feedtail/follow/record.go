@@ -36,7 +36,8 @@ func (id *ID) UnmarshalText(text []byte) error {
 
 // Record is one entry of a feed. docs/FEED_RECORDS.md describes the fields.
 type Record struct {
-	ID ID
+	// Prev is zero before level 13, and for a key that FEED READ has looked up.
+	ID, Prev ID
 	// Shard is empty in a cluster that has never had shards.
 	Shard                    string
 	Op, Key, Type, Cause     string
@@ -59,6 +60,9 @@ func parseRecord(entry respclient.Value) (r Record, err error) {
 	r = Record{
 		Op: f["op"], Key: f["key"], Type: f["type"], Cause: f["cause"], Value: f["value"], Old: f["old"], Extra: f["extra"],
 		DB: number("db"), Expires: number("expires"), Left: number("left"), Epoch: number("epoch"),
+	}
+	if f["prev"] != "" {
+		err = cmp.Or(err, r.Prev.UnmarshalText([]byte(f["prev"])))
 	}
 	err = cmp.Or(err, r.ID.UnmarshalText([]byte(entry.Elems[0].Str)))
 	return r, err
