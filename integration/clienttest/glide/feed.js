@@ -13,8 +13,9 @@ await readFeed(info.find(({ key }) => key === 'streams').value, {
   createGroup: (stream) => client.xgroupCreate(stream, 'glide', '$', { mkStream: true }),
   async read(stream) {
     const [{ value: records }] = await client.xreadgroup('glide', 'c', { [stream]: '>' }, { count: 7, block: 0 });
-    return Object.entries(records).map(([id, fields]) => [id, Object.fromEntries(fields).value]);
+    return Object.entries(records).map(([id, fields]) => [id, Object.fromEntries(fields)]);
   },
   ack: (stream, id) => client.xack(stream, 'glide', [id]),
+  feedRead: (words) => client.customCommand(words),
 });
 client.close();

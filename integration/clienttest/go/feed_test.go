@@ -12,8 +12,9 @@ import (
 )
 
 func TestGoRedisFeed(t *testing.T) {
-	ctx, rdb := connect(t, redis.Options{})
-	readFeed(ctx, t, rdb)
+	rdb := redis.NewClient(&redis.Options{Addr: os.Getenv("REDOUBT_ADDRS")})
+	defer rdb.Close()
+	readFeed(t.Context(), t, rdb)
 }
 
 func TestGoRedisFeedOnShards(t *testing.T) {
@@ -30,14 +31,28 @@ func readFeed(ctx context.Context, t *testing.T, rdb redis.UniversalClient) {
 	fmt.Println("READY")
 	for _, stream := range streams {
 		args := &redis.XReadGroupArgs{Group: "go-redis", Consumer: "c", Streams: []string{stream.(string), ">"}, Count: 7}
-		for n := 0; n < 20; {
+		for n, last := 0, ""; n < 20; {
 			for _, record := range ok[[]redis.XStream](t)(rdb.XReadGroup(ctx, args).Result())[0].Messages {
 				n++
-				if record.Values["value"] != strconv.Itoa(n) {
+				if record.Values["value"] != strconv.Itoa(n) || (n > 1 && record.Values["prev"] != last) {
 					t.Fatalf("record %d is %v", n, record)
 				}
+				last = record.ID
 				ok[int64](t)(rdb.XAck(ctx, stream.(string), "go-redis", record.ID).Result())
 			}
 		}
+		copyKeys(ctx, t, rdb, stream)
+	}
+}
+
+// copyKeys expects one key with the value 20.
+func copyKeys(ctx context.Context, t *testing.T, rdb redis.UniversalClient, stream any) {
+	var records []any
+	for reply := []any{"$/scan", int64(0)}; reply[1] == int64(0); {
+		reply = ok[[]any](t)(rdb.Do(ctx, "FEED", "READ", stream, reply[0]).Slice())
+		records = append(records, reply[2].([]any)...)
+	}
+	if len(records) != 1 || !strings.Contains(fmt.Sprint(records), " value 20 ") {
+		t.Fatalf("the copy is %v", records)
 	}
 }
