@@ -69,8 +69,8 @@ print(json.dumps(dict(sqlite3.connect(sys.argv[1]).execute("SELECT key, value FR
 	clear(want)
 	set("order:4", "after the failover")
 	awaitTable("after a failover and a flush")
-	if added := c.Do("XRANGE", "__feed__:orders", "-", "+"); strings.Count(fmt.Sprint(added), "scan-begin") != 1 {
-		t.Error("the program has started over without a gap")
+	if strings.Contains(program.Log(), "FEEDGAP") {
+		t.Errorf("the program has started over without a cause: %s", program.Log())
 	}
 
 	program.Pause()
