@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
@@ -34,7 +35,7 @@ func parseBookmark(text string, last stream.ID) (b bookmark, ok bool) {
 	switch {
 	case len(parts) == 1:
 		return b, ok
-	case len(parts) == 2 && strings.EqualFold(parts[1], "scan"):
+	case len(parts) == 2 && command.IsWord([]byte(parts[1]), "scan"):
 		b.scan = new(scan)
 		return b, ok
 	}

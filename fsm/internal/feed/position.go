@@ -9,7 +9,8 @@ import (
 )
 
 // LevelPositions lets readers check their positions: a stream has an identity, and a record names it and the record's
-// predecessor. It also has ordered groups, a SETID that leaves no hole after pending records, and SCANRATE beside groups.
+// predecessor. It also has ordered groups, a SETID that leaves no hole after pending records, and SCANRATE beside
+// groups.
 const LevelPositions = 13
 
 // aheadMillisMax is how far a position may be beyond log time. It allows for a reader that takes its start from a clock
@@ -56,8 +57,8 @@ func (r reading) checkKept(arg []byte) string {
 
 // isAhead reports whether an ID is from a time that has not come. Its reader would skip all records until then.
 //
-// A follower's log may be hours behind, so a read goes by the clock. A blocked read has only log time when it is retried,
-// and was checked when it began.
+// A follower's log may be hours behind, so a read goes by the clock. A blocked read has only log time when it is
+// retried, and was checked when it began.
 func (r reading) isAhead(id stream.ID) bool {
 	if !r.tx.HasLevel(LevelPositions) || r.tx.Attempt == engine.AttemptRetry {
 		return false
@@ -69,8 +70,8 @@ func (r reading) errAhead(id stream.ID) string {
 	return r.errGap("has not reached " + id.String() + ", which is more than a minute in the future")
 }
 
-// mayBeBehind reports whether an ID may be from an era whose beginning this follower has yet to apply. The ID is checked
-// again before any record after it is returned.
+// mayBeBehind reports whether an ID may be from an era whose beginning this follower has yet to apply. The ID is
+// checked again before any record after it is returned.
 func (r reading) mayBeBehind(id stream.ID) bool {
 	isCurrent := r.tx.Logged() || r.tx.LeaderClock
 	return !isCurrent && eraOf(id) > r.Era && id.Compare(r.stream.Last) > 0

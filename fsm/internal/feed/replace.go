@@ -31,7 +31,8 @@ func (s *Set) BeginCopy(tx *engine.Tx) {
 	})
 }
 
-// awaitsCopy reports whether an import's copy may still be changing keys without records. Its scan starts only after that.
+// awaitsCopy reports whether an import's copy may still be changing keys without records. Its scan starts only after
+// that.
 func (f *feed) awaitsCopy() bool {
 	at := f.Scan
 	return at != nil && at.Cause == causeImport && at.DB == 0 && at.Hash == 0

@@ -82,7 +82,8 @@ type Step struct {
 	Break bool `json:"break,omitempty"`
 }
 
-// Due reports whether a Step at log time now would drop old records, give a stream its identity or, unless holdScans is set, continue a scan.
+// Due reports whether a Step at log time now would drop old records, give a stream its identity or, unless holdScans is
+// set, continue a scan.
 func (s *Set) Due(state *engine.State, now int64, holdScans bool) bool {
 	for _, f := range s.all() {
 		st := s.stream(f)
@@ -198,8 +199,8 @@ func (at *scan) walk(f *feed, dbs []*store.Keyspace, isFull func() bool, visit v
 	return false
 }
 
-// walkDatabase reports whether it has reached the end. Keys whose hashes collide are visited together, because the cursor
-// cannot point between them.
+// walkDatabase reports whether it has reached the end. Keys whose hashes collide are visited together, because the
+// cursor cannot point between them.
 func (at *scan) walkDatabase(f *feed, ks *store.Keyspace, isFull func() bool, visit visitor) (done bool) {
 	done = true
 	ks.Ascend(at.Hash, func(hash uint64, it *store.Item) bool {

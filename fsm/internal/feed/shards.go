@@ -94,7 +94,8 @@ func (s *Set) ChangeSlots(tx *engine.Tx, next *slots.State, step *slots.Step) {
 	})
 }
 
-// rename gives the streams the names of a shard. Readers that wait on a former name would never wake, so they get an error.
+// rename gives the streams the names of a shard. Readers that wait on a former name would never wake, so they get an
+// error.
 func (s *Set) rename(tx *engine.Tx, shard string) {
 	var formerNames []string
 	for _, f := range s.feeds {

@@ -10,9 +10,9 @@ import (
 // lineStart begins every line.
 const lineStart = `{"id":"`
 
-// endTornLine makes a file end with a whole line. A full disk, a kill or a power cut may have left half of one, to which
-// the next would be appended. The position was not saved then, so that record is printed again, and the half can go.
-// What another program has written is kept, and only ended.
+// endTornLine makes a file end with a whole line. A full disk, a kill or a power cut may have left half of one, to
+// which the next would be appended. The position was not saved then, so that record is printed again, and the half can
+// go. What another program has written is kept, and only ended.
 func endTornLine(out io.Writer) error {
 	f, size := regularFile(out)
 	if f == nil || size == 0 {
