@@ -51,6 +51,34 @@ func TestLedgerBlamesTheFaultThatMetAJob(t *testing.T) {
 	}
 }
 
+func TestExceptionsAreNarrow(t *testing.T) {
+	for _, c := range []struct {
+		system, fault, app string
+		measure            measure
+		description        string
+		explained          bool
+	}{
+		{"lan", "cut-off-leader", "rq-1", replies, "UNKNOWN the write", true},
+		{"lan", "cut-off-leader", "rq-1", replies, "MISCONF no room", false},
+		{"lan", "cut-off-leader", "rq-1", popErrors, "UNKNOWN the write", false},
+		{"lan", "cut-off-leader", sparedNodes, replies, "UNKNOWN", false},
+		{"lan", "killed-leader", "rq-1", replies, "UNKNOWN the write", false},
+		{"lan", "killed-leader", "sidekiq", lost, "job", true},
+		{"lan-sheltered", "killed-leader", "sidekiq", lost, "job", false},
+		{"lan", "killed-leader", "bullmq", lost, "job", false},
+		{"lan", "killed-majority-3s", "go-redis", lost, "job", false},
+		{"lan", "rolling-restart", "go-redis", doubled, "job", false},
+		{"lan", "calm", "socket.io", miscounts, "1 of 3", false},
+	} {
+		faults, err := pick(c.fault, scenarios, func(s scenario) string { return s.name })
+		testenv.Must(t, err)
+		_, rest := finding{faults[0], c.app, c.measure, []string{c.description}}.explain(c.system)
+		if explained := len(rest) == 0; explained != c.explained {
+			t.Errorf("%+v: explained is %t", c, explained)
+		}
+	}
+}
+
 // TestShortRun takes the applications that Debian's Python runs, and go-redis, through an outage.
 func TestShortRun(t *testing.T) {
 	t.Parallel()
@@ -67,4 +95,7 @@ func TestShortRun(t *testing.T) {
 	o.verbose = true
 	printReport(&report, o, []results{r})
 	t.Log("\n" + report.String())
+	for _, err := range brokenPromises(o, "lan", r) {
+		t.Error(err)
+	}
 }

@@ -17,8 +17,8 @@ const (
 	// trailingLogs is small, so that a follower soon needs a snapshot. Only that fault takes one.
 	trailingLogs = 64
 	// The writes that leave a follower behind must exceed what the leader has in flight to it, and trailingLogs.
-	fillerWrites = 400
-	fillerBytes  = 40_000
+	fillerWrites = 100
+	fillerBytes  = 160_000
 )
 
 // cluster is three nodes behind a front.
@@ -26,9 +26,12 @@ type cluster struct {
 	t      testcluster.T
 	nodes  *fault.Cluster
 	listen string
+	// shelter is the only node behind the front, which no fault strikes. It is nil if the front has all nodes.
+	shelter *fault.Node
 }
 
-func startCluster(t testcluster.T, o options, profile string) *cluster {
+func startCluster(t testcluster.T, o options, system string) *cluster {
+	profile := strings.TrimSuffix(system, shelteredSuffix)
 	flags := []string{
 		"--raft-profile", profile, "--snapshot-threshold", "1000000", "--trailing-logs", strconv.Itoa(trailingLogs),
 	}
@@ -51,7 +54,12 @@ func startCluster(t testcluster.T, o options, profile string) *cluster {
 	for _, addr := range shards.Addrs() {
 		backends = append(backends, backend{addr, shards.StandaloneAddr(addr)})
 	}
-	c := &cluster{t: t, nodes: shards.First(), listen: fronts[o.front](t, o, backends)}
+	c := &cluster{t: t, nodes: shards.First()}
+	if isSheltered(system) {
+		c.shelter = c.nodes.Nodes()[2]
+		backends = backends[2:]
+	}
+	c.listen = fronts[o.front](t, o, backends)
 	awaitAnswer(t, c.listen)
 	return c
 }
@@ -93,15 +101,15 @@ func kill(n *fault.Node) error {
 
 // choose divides the nodes. A leader that is spared comes first.
 func (c *cluster) choose(v victims) (struck, spared []*fault.Node) {
-	leader := c.nodes.Leader(context.Background())
-	if leader == nil {
-		c.t.Fatal("no node leads")
-	}
+	leader := c.exposedLeader()
 	// Earlier faults have driven the clients from some nodes, so the follower with more of them is the victim.
 	followers := slices.DeleteFunc(c.nodes.Nodes(), func(n *fault.Node) bool { return n == leader })
 	slices.SortFunc(followers, func(a, b *fault.Node) int {
 		return cmp.Compare(c.number(b, "clients", "connected_clients"), c.number(a, "clients", "connected_clients"))
 	})
+	if followers[0] == c.shelter {
+		slices.Reverse(followers)
+	}
 	struck = map[victims][]*fault.Node{
 		theLeader:         {leader},
 		aFollower:         {followers[0]},
@@ -109,8 +117,23 @@ func (c *cluster) choose(v victims) (struck, spared []*fault.Node) {
 		bothFollowers:     followers,
 		everyNode:         {followers[0], leader, followers[1]},
 	}[v]
+	struck = slices.DeleteFunc(struck, func(n *fault.Node) bool { return n == c.shelter })
 	all := []*fault.Node{leader, followers[0], followers[1]}
 	return struck, slices.DeleteFunc(all, func(n *fault.Node) bool { return slices.Contains(struck, n) })
+}
+
+// exposedLeader returns the leader, after taking leadership away from the shelter.
+func (c *cluster) exposedLeader() (leader *fault.Node) {
+	testcluster.Await(c.t, "a node leads that faults may strike", func() bool {
+		leader = c.nodes.Leader(context.Background())
+		if leader != nil && leader == c.shelter {
+			_, _ = c.nodes.Nodes()[0].Do("REPLICAOF", "NO", "ONE") // The next poll shows whether it has worked.
+			c.settle()
+			return false
+		}
+		return leader != nil
+	})
+	return leader
 }
 
 // hold begins a fault on the nodes, and ends it when its time is over.

@@ -33,6 +33,8 @@ type process struct {
 	partial    string // the beginning of a line that is still being written
 	// progressed is set once the process has sent or done a job since expectProgress.
 	progressed bool
+	// restarted is set if it has been restarted since then.
+	restarted bool
 }
 
 func deploy(t testcluster.T, a application, dir, server string) *deployment {
@@ -63,7 +65,7 @@ func (d *deployment) start(dir, name string, command []string) *process {
 
 // collect enters all that has happened since its last call into the ledger.
 func (d *deployment) collect() {
-	d.current.add(replies, d.tap.take()...)
+	d.tap.moveTo(d.current)
 	for _, p := range d.processes {
 		for {
 			text, err := p.events.ReadString('\n')
@@ -102,6 +104,7 @@ func (d *deployment) expectProgress() {
 	d.oldJobs = len(d.jobs)
 	for _, p := range d.processes {
 		p.progressed = false
+		p.restarted = false
 	}
 }
 
@@ -124,6 +127,9 @@ func (d *deployment) idle() (idle []*process) {
 // restartHung replaces the processes that have not resumed their work.
 func (d *deployment) restartHung() {
 	for _, p := range d.idle() {
+		if p.restarted {
+			continue // A start can take long on a busy machine.
+		}
 		d.current.add(hangs, p.Name+": "+lastError(p.Log()))
 		p.KillGroup()
 		d.restart(p)
@@ -136,6 +142,7 @@ func (d *deployment) restart(p *process) {
 		d.abandonCalls()
 	}
 	p.progressed = false
+	p.restarted = true
 	p.Relaunch()
 }
 

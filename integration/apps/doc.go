@@ -5,8 +5,11 @@
 //	make applications
 //	make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps celery-5.2,go-redis"
 //
-// It prints what each application suffered in each fault, and fails if a cluster has a count that promises.go does not
-// explain. As root on Linux each system has its own namespaces. Otherwise the faults that need them are left out.
+// It prints what each application suffered in each fault, and fails if a cluster has a count that exceptions.go does
+// not explain. Nearly all exceptions concern the client's own node. So each profile also runs sheltered: the
+// applications use one node, the faults strike the others, and every count must be zero.
+//
+// As root on Linux each system has its own namespaces. Otherwise the faults that need them are left out.
 //
 // # Programs
 //

@@ -1,6 +1,9 @@
 package main
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // outage is how long a single node is away. It outlasts an election in either profile, the 5 s after which a stuck node
 // closes its connections, and the timeouts of go-redis and Sidekiq.
@@ -59,6 +62,20 @@ var scenarios = []scenario{
 }
 
 func (s scenario) needsNamespaces() bool { return s.harm == cutOff || s.harm == diskFull }
+
+func (s scenario) harms() bool { return s.harm != none }
+
+func (s scenario) kills() bool { return s.harm == killed }
+
+func (s scenario) losesMajority() bool { return !s.keepsMajority() }
+
+// stalls reports whether a node keeps its clients for a while, although it cannot learn what becomes of their writes.
+func (s scenario) stalls() bool {
+	return s.losesMajority() || slices.Contains([]harm{frozen, cutOff, diskFull, leftBehind}, s.harm)
+}
+
+// surprises reports whether a node can fail before it has answered what it has begun.
+func (s scenario) surprises() bool { return s.stalls() || s.kills() }
 
 // keepsMajority reports whether two nodes are healthy at all times.
 func (s scenario) keepsMajority() bool {

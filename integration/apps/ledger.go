@@ -10,16 +10,17 @@ import (
 type measure string
 
 const (
-	exits     measure = "exit"     // a worker or producer has ended
-	hangs     measure = "hang"     // it runs, but does not resume its work
-	replies   measure = "error"    // an error reply, whether or not the library shows it
-	failures  measure = "failed"   // a call has raised an error
-	lost      measure = "lost"     // a job whose call succeeded was never done
-	doubled   measure = "twice"    // a job was done more than once
-	miscounts measure = "miscount" // see the event of that name
+	exits     measure = "exit"      // a worker or producer has ended
+	hangs     measure = "hang"      // it runs, but does not resume its work
+	replies   measure = "error"     // an error reply, whether or not the library shows it
+	popErrors measure = "pop-error" // an error reply to a blocking pop, which is not counted among the others
+	failures  measure = "failed"    // a call has raised an error
+	lost      measure = "lost"      // a job whose call succeeded was never done
+	doubled   measure = "twice"     // a job was done more than once
+	miscounts measure = "miscount"  // see the event of that name
 )
 
-var measures = []measure{exits, hangs, replies, failures, lost, doubled, miscounts}
+var measures = []measure{exits, hangs, replies, popErrors, failures, lost, doubled, miscounts}
 
 // cell is what one application has suffered in one fault.
 type cell struct {

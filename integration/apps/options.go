@@ -26,11 +26,17 @@ type options struct {
 	leftOut []string
 }
 
-var systemNames = []string{controlName, "lan", "wan"}
+// A system is the control or a Raft profile. With shelteredSuffix, the applications use only one node, and the faults
+// strike the others, one at a time.
+var systemNames = []string{controlName, "lan", "wan", "lan" + shelteredSuffix, "wan" + shelteredSuffix}
+
+const shelteredSuffix = "-sheltered"
+
+func isSheltered(system string) bool { return strings.HasSuffix(system, shelteredSuffix) }
 
 func parseOptions(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("apps", flag.ContinueOnError)
-	systems := flags.String("systems", "", "the control and the Raft profiles to run, with commas (default all: redis,lan,wan)")
+	systems := flags.String("systems", "", "the systems, with commas (default "+strings.Join(systemNames, ",")+")")
 	faults := flags.String("faults", "", "the faults, with commas (default all)")
 	apps := flags.String("apps", "", "the applications, with commas (default all)")
 	root := flags.String("root", ".", "the top of the source tree")

@@ -3,21 +3,22 @@ package main
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
 
 // The promise is that every count of a cluster is zero. An exception says where it need not be, and why. The verdict
-// does not depend on the control's counts, which vary from run to run.
+// does not depend on the control's counts, which vary from run to run. No exception applies to a sheltered system.
 type exception struct {
 	measures []measure
 	// apps are the beginnings of the applications' names. None means all applications, but not the spared nodes.
 	apps   []string
 	faults func(scenario) bool
-	why    string
+	// only, if set, is a pattern that the description of an occurrence must match.
+	only string
+	why  string
 }
-
-var exceptions = []exception{}
 
 // finding is a count above zero.
 type finding struct {
@@ -40,23 +41,32 @@ func (r results) findings(o options) (all []finding) {
 	return all
 }
 
-func (e exception) covers(f finding) bool {
+func (e exception) covers(f finding, description string) bool {
 	named := slices.ContainsFunc(e.apps, func(prefix string) bool { return strings.HasPrefix(f.app, prefix) })
 	implied := len(e.apps) == 0 && f.app != sparedNodes
-	return (named || implied) && slices.Contains(e.measures, f.measure) && e.faults(f.fault)
+	inScope := (named || implied) && slices.Contains(e.measures, f.measure) && e.faults(f.fault)
+	return inScope && regexp.MustCompile(e.only).MatchString(description)
 }
 
-// explanation returns the index of the first exception that covers the finding, or -1.
-func (f finding) explanation() int {
-	return slices.IndexFunc(exceptions, func(e exception) bool { return e.covers(f) })
+// explain returns the indexes of the exceptions that cover the occurrences, and the occurrences that none covers.
+func (f finding) explain(system string) (used []int, unexplained []string) {
+	for _, description := range f.seen {
+		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.covers(f, description) })
+		if i < 0 || isSheltered(system) {
+			unexplained = append(unexplained, description)
+		} else if !slices.Contains(used, i) {
+			used = append(used, i)
+		}
+	}
+	return used, unexplained
 }
 
 // brokenPromises returns an error for each finding that no exception covers.
 func brokenPromises(o options, system string, r results) (errs []error) {
 	for _, f := range r.findings(o) {
-		if f.explanation() < 0 {
+		if _, rest := f.explain(system); len(rest) > 0 {
 			errs = append(errs, fmt.Errorf("%s %s %s: %s %d (%s)",
-				system, f.fault.name, f.app, f.measure, len(f.seen), condense(f.seen)[0]))
+				system, f.fault.name, f.app, f.measure, len(rest), condense(rest)[0]))
 		}
 	}
 	return errs
@@ -72,8 +82,11 @@ func printExplanations(out io.Writer, o options, all []results) {
 	for i, system := range o.systems {
 		for _, f := range all[i].findings(o) {
 			c := control[f.fault.name][f.app]
-			asOnRedis := c != nil && len(f.seen) <= len(c.Seen[f.measure])
-			if e := f.explanation(); e >= 0 && !asOnRedis {
+			if c != nil && len(f.seen) <= len(c.Seen[f.measure]) {
+				continue
+			}
+			used, _ := f.explain(system)
+			for _, e := range used {
 				worse[e] = append(worse[e], fmt.Sprintf("%s %s %s %s", system, f.fault.name, f.app, f.measure))
 			}
 		}

@@ -34,7 +34,7 @@ func printReport(out io.Writer, o options, all []results) {
 			for _, r := range all {
 				texts = append(texts, r[s.name][app].String())
 			}
-			if slices.ContainsFunc(texts, func(text string) bool { return text != nothing }) {
+			if slices.ContainsFunc(texts, func(text string) bool { return text != nothing && text != notRun }) {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", s.name, app, strings.Join(texts, "\t"))
 			}
 		}
@@ -70,13 +70,19 @@ func (r results) sum(app string) *cell {
 	return sum
 }
 
-// nothing stands for a cell without any count.
-const nothing = "-"
+// These stand for a cell without any count, and for one that is missing.
+const (
+	nothing = "-"
+	notRun  = "not run"
+)
 
 func (c *cell) String() string {
+	if c == nil {
+		return notRun
+	}
 	var counts []string
 	for _, m := range measures {
-		if c != nil && len(c.Seen[m]) > 0 {
+		if len(c.Seen[m]) > 0 {
 			counts = append(counts, fmt.Sprintf("%s %d", m, len(c.Seen[m])))
 		}
 	}
@@ -90,7 +96,7 @@ func printDetails(out io.Writer, o options, system string, r results) {
 	for _, s := range o.faults {
 		for _, app := range o.rowNames() {
 			c := r[s.name][app]
-			if c.String() == nothing {
+			if c == nil || c.String() == nothing {
 				continue
 			}
 			fmt.Fprintf(out, "%s %s %s (slowest call %d ms)\n", system, s.name, app, c.SlowestMillis)

@@ -43,6 +43,9 @@ func runSystem(t testcluster.T, o options, name string) results {
 	awaitStart(t, all)
 	r := results{}
 	for _, s := range o.faults {
+		if isSheltered(name) && !s.keepsMajority() {
+			continue
+		}
 		began := time.Now()
 		cells := map[string]*cell{sparedNodes: newCell()}
 		for _, d := range all {

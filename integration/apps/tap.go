@@ -5,9 +5,11 @@ import (
 	"context"
 	"io"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
@@ -17,14 +19,14 @@ type tap struct {
 	addr string
 
 	mu      sync.Mutex
-	replies []string
+	replies map[measure][]string
 }
 
 // startTap starts a tap in front of a server. It runs until t ends.
 func startTap(t testcluster.T, server string) *tap {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	p := &tap{addr: l.Addr().String()}
+	p := &tap{addr: l.Addr().String(), replies: map[measure][]string{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -53,32 +55,48 @@ func (p *tap) relay(ctx context.Context, client net.Conn, addr string) {
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	var wg sync.WaitGroup
+	var requests popWatcher
 	wg.Go(func() {
-		_, _ = io.Copy(server, client)
+		_, _ = io.Copy(server, io.TeeReader(client, &requests))
 		_ = server.Close()
 	})
-	scanErrors(io.TeeReader(server, client), p.note)
+	scanErrors(io.TeeReader(server, client), func(reply string) { p.note(reply, requests.pops.Load()) })
 	_ = client.Close()
 	wg.Wait()
 }
 
-func (p *tap) note(reply string) {
+var blockingPop = regexp.MustCompile(`(?i)^\*\d+\r\n\$\d+\r\n(BLPOP|BRPOP|BLMOVE|BZPOPMIN)\r\n`)
+
+// popWatcher knows whether the latest request is a blocking pop. Workers send those alone.
+type popWatcher struct{ pops atomic.Bool }
+
+func (w *popWatcher) Write(request []byte) (int, error) {
+	w.pops.Store(blockingPop.Match(request))
+	return len(request), nil
+}
+
+func (p *tap) note(reply string, toPop bool) {
 	// Libraries provoke these on a healthy server, to learn what it has.
 	if strings.HasPrefix(reply, "NOSCRIPT") || strings.HasPrefix(reply, "ERR unknown") {
 		return
 	}
+	kind := replies
+	if toPop {
+		kind = popErrors
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.replies = append(p.replies, reply)
+	p.replies[kind] = append(p.replies[kind], reply)
 }
 
-// take returns the error replies since its last call.
-func (p *tap) take() []string {
+// moveTo enters the error replies since its last call into a cell.
+func (p *tap) moveTo(c *cell) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	replies := p.replies
-	p.replies = nil
-	return replies
+	for kind, seen := range p.replies {
+		c.add(kind, seen...)
+	}
+	clear(p.replies)
 }
 
 // scanErrors reads replies until their end, and calls found for each error, also inside an array.

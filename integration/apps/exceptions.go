@@ -1,0 +1,73 @@
+package main
+
+// unknownWrite matches the reply to a write that may have been applied, and to the rest of its pipeline.
+const unknownWrite = `UNKNOWN|an earlier command of this connection has failed`
+
+// Nothing excuses an error reply to a blocking pop, an exit of Sidekiq or BullMQ, a lost job of BullMQ, a lost
+// increment, or an error from a spared node while there is a majority.
+var exceptions = []exception{
+	{
+		measures: []measure{replies}, faults: scenario.stalls, only: unknownWrite,
+		why: "A node that cannot learn the fate of a write in time answers UNKNOWN, and refuses the rest of the pipeline. " +
+			"If it waited longer or closed the connection, libraries would send the write again.",
+	},
+	{
+		measures: []measure{replies, exits}, apps: []string{"socket.io"}, faults: scenario.stalls, only: `CLUSTERDOWN`,
+		why: "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
+	},
+	{
+		measures: []measure{replies}, apps: []string{sparedNodes}, faults: scenario.losesMajority,
+		why: "Without a majority, the node that is left cannot settle a write either.",
+	},
+	{
+		measures: []measure{exits}, apps: []string{"celery", "rq", "socket.io"}, faults: scenario.stalls, only: unknownWrite,
+		why: "These programs end when one of their own writes gets UNKNOWN. A longer write-timeout-ms prevents it.",
+	},
+	{
+		measures: []measure{failures}, faults: scenario.harms,
+		why: "A call fails if it gets UNKNOWN, or if its connection is closed and its library does not try again.",
+	},
+	{
+		measures: []measure{exits}, apps: []string{"rq"}, faults: scenario.harms, only: `ConnectionError`,
+		why: "RQ ends if it loses its connection outside its wait for a job, as it does when Redis restarts.",
+	},
+	{
+		measures: []measure{exits}, apps: []string{"celery-5.2"}, faults: scenario.harms, only: `Set changed size`,
+		why: "Celery 5.2 sometimes crashes while it reconnects, as it does when Redis restarts.",
+	},
+	{
+		measures: []measure{hangs}, apps: []string{"celery-5.2"}, faults: scenario.harms,
+		why: "Celery 5.2 sometimes stops consuming after it has reconnected, as it does when Redis restarts.",
+	},
+	{
+		measures: []measure{lost}, apps: []string{"celery", "rq", "sidekiq"}, faults: scenario.surprises,
+		why: "These workers take a job by a pop. The other nodes serve it until they notice that the worker's node has " +
+			"failed, and the job is lost with that connection.",
+	},
+	{
+		measures: []measure{lost}, apps: []string{"rq"}, faults: scenario.harms,
+		why: "RQ does not run a job if it loses its connection just after the pop, as when Redis restarts.",
+	},
+	{
+		measures: []measure{lost}, apps: []string{"socket.io"}, faults: scenario.harms,
+		why: "A subscriber misses what is published while it reconnects or restarts. The other servers go on publishing, " +
+			"which they cannot while a single Redis is away.",
+	},
+	{
+		measures: []measure{miscounts}, apps: []string{"socket.io", "bullmq"}, faults: scenario.harms,
+		why: "A connection at a failed node is not counted until it has moved to another.",
+	},
+	{
+		measures: []measure{doubled}, apps: []string{"go-redis", "sidekiq"}, faults: scenario.stalls,
+		why: "These libraries send a write again after 5 s without a reply, as they do when Redis is frozen.",
+	},
+	{
+		measures: []measure{doubled}, apps: []string{"celery", "bullmq"}, faults: scenario.stalls,
+		why: "Celery sends a task again after UNKNOWN, and both run a job again if they could not record its end.",
+	},
+	{
+		measures: []measure{doubled}, faults: scenario.kills,
+		apps: []string{"celery", "rq-2", "sidekiq", "bullmq", "socket.io", "go-redis", "redis-py-7"},
+		why:  "These libraries send a write again if their own node dies before it has replied, as they do with Redis.",
+	},
+}
