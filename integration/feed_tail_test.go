@@ -212,7 +212,10 @@ func TestFeedTailOnShards(t *testing.T) {
 	// The position from before the unshard is still good.
 	tail.Term()
 	testenv.Must(t, os.WriteFile(positionFile, shardedPosition, 0o600))
-	tail.Relaunch()
-	second.Do("INCR", counterKeys[0])
-	tail.await(true, func(string) *testcluster.Cluster { return second.Cluster })
+	// The address that the tail was given is that of the removed shard.
+	out, err := exec.Command(tail.command[0], "feed", "tail", "f", "--addr", second.Leader().RespAddr, "--resume", positionFile,
+		"--until-caught-up").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), `"op":"put"`) {
+		t.Errorf("after the unshard the tail ends with %v: %.300s", err, out)
+	}
 }
