@@ -25,6 +25,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/statscmd"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 )
@@ -126,7 +127,7 @@ func clientEnv(c *conn) clientcmd.Env {
 	s := c.srv
 	return clientcmd.Env{
 		Client: clientOf(c), Owner: connView{c}, Clients: serverView{s}, Backend: s.backend, Users: s.users,
-		Events: s.events, Pauses: &s.pauses, Now: s.now,
+		Events: s.events, Pauses: &s.pauses, Now: s.now, IDs: s.life.ids, Members: members.Of(s.backend),
 	}
 }
 
@@ -143,7 +144,9 @@ func commandEnv(c *conn) commandcmd.Env { return commandcmd.Env{Table: c.srv.tab
 
 func configEnv(c *conn) configcmd.Env {
 	s := c.srv
-	return configcmd.Env{Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s}}
+	return configcmd.Env{
+		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
+	}
 }
 
 func connEnv(c *conn) conncmd.Env {
@@ -172,7 +175,10 @@ func migrateEnv(c *conn) migratecmd.Env {
 }
 
 func pubsubEnv(c *conn) pubsubcmd.Env {
-	return pubsubcmd.Env{Session: &c.Session, Client: connView{c}, Events: c.srv.events, Backend: c.srv.backend}
+	s := c.srv
+	return pubsubcmd.Env{
+		Session: &c.Session, Client: connView{c}, Events: s.events, Backend: s.backend, Members: members.Of(s.backend),
+	}
 }
 
 func replEnv(c *conn) replcmd.Env {

@@ -76,7 +76,8 @@ func (v serverView) All() (all []clientcmd.Client) {
 			all = append(all, clientOf(c))
 		}
 	})
-	slices.SortFunc(all, func(a, b clientcmd.Client) int { return cmp.Compare(a.Session.ID(), b.Session.ID()) })
+	age := func(c clientcmd.Client) int64 { return v.srv.life.ids.ClusterID(c.Session.ID()) }
+	slices.SortFunc(all, func(a, b clientcmd.Client) int { return cmp.Compare(age(a), age(b)) })
 	return all
 }
 

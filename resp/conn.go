@@ -83,13 +83,14 @@ type pendingCall struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
-	c.Init(s.life.nextID.Add(1), s.now())
+	c.Port = session.PortAt(nc.LocalAddr(), s.cfg)
+	c.Init(s.life.ids.Next(c.Standalone()), s.now())
 	c.Ctx, c.cancel = context.WithCancel(context.Background())
 	c.searches.Init(c.Ctx)
 	c.Addr, c.LAddr = nc.RemoteAddr(), nc.LocalAddr()
 	_, c.Secure = nc.(*tls.Conn)
 	_, c.InProcess = nc.(internalConn)
-	c.SawLeader, c.Port = s.roles.AppearsAsLeader(), session.PortAt(nc.LocalAddr(), s.cfg)
+	c.SawLeader = s.roles.AppearsAsLeader()
 	c.Shared.SawLeader.Store(c.SawLeader)
 	c.Subs.Hub, c.Subs.Client = s.events.Hub, c
 	if c.Sentinel() {

@@ -17,7 +17,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
+	"github.com/redoubtdb/redoubt/resp/internal/catchup"
 	"github.com/redoubtdb/redoubt/resp/internal/checks"
+	"github.com/redoubtdb/redoubt/resp/internal/clientid"
 	"github.com/redoubtdb/redoubt/resp/internal/clientmem"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
@@ -104,7 +106,7 @@ type lifeCycle struct {
 	tls       *tls.Config
 	network   network.Network
 	noLoops   bool
-	nextID    atomic.Int64
+	ids       *clientid.Source
 	rejecting chan struct{}      // semaphore of rejectConn
 	cancel    context.CancelFunc // ends Server.ctx
 	// closeDeadline is the deadline for all writes to clients once Close has begun.
@@ -132,7 +134,7 @@ func NewServer(o Options) *Server {
 	s.limits = writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)}
 	s.life = lifeCycle{
 		tls: o.TLS, network: o.Network, noLoops: o.NoEventLoops || o.Network != nil,
-		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax),
+		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), ids: clientid.NewSource(),
 	}
 	s.ctx, s.life.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
@@ -161,6 +163,7 @@ func NewServer(o Options) *Server {
 	s.users = users.New(users.Config{
 		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,
 		Logger: s.log, Now: s.now, Seed: o.Users, OnFile: o.OnUsersFile,
+		Barrier: catchup.New(s.ctx, s.backend),
 	})
 	s.roles, s.reads = role.NewView(s.backend, s.cfg, s.now), reads.NewConfirmer(s.backend, s.cfg)
 	s.router = routing.New(s.backend, s.roles, s.cfg)
@@ -207,7 +210,7 @@ func (s *Server) Serve() {
 		}
 	}
 	for _, l := range s.life.listeners {
-		s.life.wg.Go(func() { listen.Accept(l, s.log, s.admit) })
+		s.life.wg.Go(func() { listen.Accept(l, s.log, s.admitAt(l)) })
 	}
 	s.life.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
 	s.life.wg.Go(s.watchSlots)

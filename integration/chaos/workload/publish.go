@@ -74,6 +74,9 @@ func (w publish) round(c *client, channel string, addrs []string, messages int, 
 			continue
 		}
 		defer conn.Close()
+		if _, err := conn.Do("CLIENT", "SETNAME", channel); err != nil {
+			continue
+		}
 		if _, err := respclient.Check(conn.Do("SUBSCRIBE", channel)); err == nil {
 			subscribers[addr] = conn
 		}
@@ -84,6 +87,7 @@ func (w publish) round(c *client, channel string, addrs []string, messages int, 
 		_, outcome, _ := c.write("PUBLISH", channel, text)
 		published = append(published, workloads.Message{Text: text, Outcome: outcomes[outcome]})
 	}
+	w.askMembers(c, channel, len(addrs))
 	for addr, conn := range subscribers {
 		heard, open, waited := awaitLast(c.ctx, conn, published)
 		w.countRead(open)

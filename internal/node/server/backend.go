@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/rollcall"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
@@ -35,7 +36,8 @@ type backend struct {
 	*fsm.Machine
 	s *server
 	// used is set once the cluster was seen to have held a key or to have been restored, which stays true.
-	used atomic.Bool
+	used      atomic.Bool
+	rollCalls *rollcall.Caller
 }
 
 var _ resp.Backend = (*backend)(nil)

@@ -220,6 +220,7 @@ func (s *server) startNode() error {
 	backend.Node, backend.Machine = s.node, s.node.Machine()
 	s.member.Attach(s.node)
 	s.startShards()
+	backend.startRollCalls()
 	s.hookEviction()
 	s.hookFsync()
 	s.hookAnnounce()

@@ -109,20 +109,31 @@ func (q Request) AddSubscribers(leaders *command.Answers, hub *pubsub.Hub) {
 	if !leaders.Complete {
 		q.CensusNames = 0
 	}
-	own := q.Answer(hub, func([][]byte) []byte { return nil })
-	if leaders.Complete && !own.Complete { // Only the sums for the channels in the questions are known.
-		for _, of := range []command.Audience{command.OfChannel, command.OfShardChannel} {
-			asked := map[string]int{}
-			for name := range own.Subscribers[of] {
-				asked[name] = leaders.Subscribers[of][name]
-			}
-			leaders.Subscribers[of] = asked
-		}
-		leaders.Complete = false
+	AddCounts(leaders, q.Answer(hub, func([][]byte) []byte { return nil }))
+}
+
+// AddCounts adds the subscribers in more to those in sum. Both answer the same request, and both may be changed.
+func AddCounts(sum, more *command.Answers) {
+	if sum.Complete && !more.Complete {
+		narrow(sum, more)
+	} else if more.Complete && !sum.Complete {
+		narrow(more, sum)
 	}
-	for of, counts := range own.Subscribers {
+	for of, counts := range more.Subscribers {
 		for name, n := range counts {
-			leaders.Count(command.Audience(of), name, n)
+			sum.Count(command.Audience(of), name, n)
 		}
 	}
+}
+
+// narrow reduces a census to the channels that partial has, since only their sums can be known.
+func narrow(census, partial *command.Answers) {
+	for _, of := range []command.Audience{command.OfChannel, command.OfShardChannel} {
+		asked := map[string]int{}
+		for name := range partial.Subscribers[of] {
+			asked[name] = census.Subscribers[of][name]
+		}
+		census.Subscribers[of] = asked
+	}
+	census.Complete = false
 }

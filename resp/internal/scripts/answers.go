@@ -135,6 +135,7 @@ func (n *Node) answer(s *session.Session, q nodecall.Request) (*command.Answers,
 	if err != nil {
 		return nil, err
 	}
+	n.coverMembers(s, q, a)
 	for _, question := range denied {
 		a.SetReply(command.QuestionKey(question), errorReply(command.ErrScriptDenied))
 	}

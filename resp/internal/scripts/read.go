@@ -138,7 +138,7 @@ func (r *Read) Allows(spec *command.Spec, args [][]byte) bool {
 func (r *Read) Call(call command.Call, reply command.Reply) {
 	if r.asksLeader && !r.Running.Spec.Is(command.ReadOnly) {
 		r.Void = command.ScriptNeedsLog
-	} else if !asksBackend(call.Spec) {
+	} else if !asksBackend(call.Spec) && !r.asksMembers(call) {
 		wire.Replay(r.node.commands.Run(r.session, call), reply)
 	} else if encoded, ok := r.replies[callKey(call)]; ok {
 		wire.Replay(encoded, reply)
@@ -157,6 +157,16 @@ func asksBackend(spec *command.Spec) bool {
 		return false
 	}
 	return spec.Name != "cluster|keyslot"
+}
+
+// asksMembers reports whether a call waits for the other members, which it had better do without the lock. That is safe
+// under the lock too, so a script that has used up its restarts goes on there.
+func (r *Read) asksMembers(call command.Call) bool {
+	if !r.session.Standalone() || !isPubSub(call.Args) {
+		return false
+	}
+	_, answered := r.replies[callKey(call)]
+	return answered || len(r.replies) < scriptRestartsMax
 }
 
 func callKey(call command.Call) string { return fmt.Sprintf("%q", call.Args) }

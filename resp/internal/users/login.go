@@ -26,6 +26,26 @@ func (r *Registry) Logout(s *session.Session) {
 	s.SetUser(accounts, accounts.ByName[acl.DefaultName], !r.AuthRequired())
 }
 
+// CatchUp lets a client of the standalone port see all acknowledged changes of users and settings; see
+// catchup.Barrier.Wait. For another client it does nothing.
+func (r *Registry) CatchUp(s *session.Session) (behind bool) {
+	return s.Standalone() && r.Barrier.Wait(s.Ctx)
+}
+
+// loginRoundsMax is how often a login waits for a node that is behind its leader, each time for about a second.
+const loginRoundsMax = 4
+
+// PrepareLogin is CatchUp for AUTH. It returns false if the node stays behind, so that it could accept a password that
+// has been revoked, or refuse a new one.
+func (r *Registry) PrepareLogin(s *session.Session) bool {
+	for range loginRoundsMax {
+		if !r.CatchUp(s) {
+			return true
+		}
+	}
+	return false
+}
+
 // dummyUser stands in for an unknown user, so that a wrong name takes as long as a wrong password.
 var dummyUser = acl.New("", acl.Defaults{})
 
@@ -56,6 +76,9 @@ func (r *Registry) LoginByCertificate(s *session.Session, state tls.ConnectionSt
 
 // DelayFailure delays the reply to a wrong password. AUTH runs on its own goroutine, so no event loop is held up.
 func (r *Registry) DelayFailure(s *session.Session) {
+	if s.Standalone() {
+		r.Barrier.SlowDown()
+	}
 	host, _, _ := net.SplitHostPort(s.Addr.String())
 	wait, toLog := r.throttle.Failed(host, r.now())
 	if toLog > 0 {

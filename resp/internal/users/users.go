@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/catchup"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
@@ -38,6 +39,7 @@ type Backend interface {
 // Config configures a Registry. Seed, OnFile and Renames may be nil.
 type Config struct {
 	Backend       Backend
+	Barrier       *catchup.Barrier
 	Settings      *config.Config
 	Table         *command.Table
 	Renames       *rename.Map
@@ -54,6 +56,8 @@ type Config struct {
 type Registry struct {
 	Commands *acl.Commands
 	Log      auth.Log // ACL LOG
+	// Barrier brings the users up to date for the standalone port.
+	Barrier *catchup.Barrier
 	// OnFile is Config.OnFile, and never nil.
 	OnFile func(*acl.Users)
 
@@ -79,7 +83,7 @@ func New(c Config) *Registry {
 	r := &Registry{
 		Commands: acl.NewCommands(c.Table), OnFile: c.OnFile, backend: c.Backend, cfg: c.Settings, table: c.Table,
 		renames: c.Renames, entryBytesMax: c.EntryBytesMax, logger: c.Logger, now: c.Now, seed: c.Seed,
-		changed: make(chan struct{}, 1),
+		Barrier: c.Barrier, changed: make(chan struct{}, 1),
 	}
 	if r.OnFile == nil {
 		r.OnFile = func(*acl.Users) {}

@@ -46,22 +46,22 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{
 		sub("cat [categoryname]", -2, commands.Unscripted, "6.0.0", Env.cat,
 			"Lists the categories, or the commands of one."),
-		sub("deluser username...", -3, commands.AdminAnyTime, "6.0.0", Env.delUser,
+		sub("deluser username...", -3, commands.AdminAnyTime, "6.0.0", current(Env.delUser),
 			"Deletes users on all nodes, and ends their connections."),
-		sub("dryrun username command [arg...]", -4, commands.AdminAnyTime, "7.0.0", Env.dryRun,
+		sub("dryrun username command [arg...]", -4, commands.AdminAnyTime, "7.0.0", current(Env.dryRun),
 			"Checks whether a user may run a command."),
 		sub("genpass [bits]", -2, commands.Unscripted, "6.0.0", Env.genPass,
 			"Generates a random password, of 256 bits by default."),
-		sub("getuser username", 3, commands.AdminAnyTime, "6.0.0", Env.getUser, "Describes a user."),
+		sub("getuser username", 3, commands.AdminAnyTime, "6.0.0", current(Env.getUser), "Describes a user."),
 		commands.Help[Env]("server", "acl", "6.0.0").WithComplexity(linearInUsers),
-		sub("list", 2, commands.AdminAnyTime, "6.0.0", Env.list, "Lists all users with their rules."),
-		sub("load", 2, commands.AdminAnyTime, "6.0.0", Env.load,
+		sub("list", 2, commands.AdminAnyTime, "6.0.0", current(Env.list), "Lists all users with their rules."),
+		sub("load", 2, commands.AdminAnyTime, "6.0.0", current(Env.load),
 			"Replaces all users with those in this node's ACL file."),
 		sub("log operation[count | RESET]", -2, commands.AdminAnyTime, "6.0.0", Env.log, "Lists recent ACL denials."),
-		sub("save", 2, commands.AdminAnyTime, "6.0.0", Env.save, "Writes the users into this node's file."),
-		sub("setuser username [rule...]", -3, commands.AdminAnyTime, "6.0.0", Env.setUser,
+		sub("save", 2, commands.AdminAnyTime, "6.0.0", current(Env.save), "Writes the users into this node's file."),
+		sub("setuser username [rule...]", -3, commands.AdminAnyTime, "6.0.0", current(Env.setUser),
 			"Creates or modifies a user on all nodes."),
-		sub("users", 2, commands.AdminAnyTime, "6.0.0", Env.userNames, "Lists the names of all users."),
+		sub("users", 2, commands.AdminAnyTime, "6.0.0", current(Env.userNames), "Lists the names of all users."),
 		sub("whoami", 2, commands.Unscripted, "6.0.0", Env.whoAmI, "Returns the connection's user."),
 	},
 }}
@@ -71,6 +71,14 @@ const linearInUsers = "O(N) for N users or rules"
 func sub(syntax string, arity int, f command.Flags, since string, run commands.Handler[Env],
 	summary string) commands.Entry[Env] {
 	return commands.Server("acl|"+syntax, arity, f, since, run, summary).WithComplexity(linearInUsers)
+}
+
+// current makes a handler see, at the standalone port, the changes that were acknowledged at other nodes.
+func current(run commands.Handler[Env]) commands.Handler[Env] {
+	return func(e Env, w *wire.Writer, args [][]byte) {
+		e.Users.CatchUp(e.Session)
+		run(e, w, args)
+	}
 }
 
 func (e Env) cat(w *wire.Writer, args [][]byte) {

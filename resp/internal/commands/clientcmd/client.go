@@ -1,5 +1,5 @@
 // Package clientcmd is CLIENT, with the subcommands of Redis 7.0 and the newer ones that client libraries send. They
-// concern the clients of this node only.
+// concern the clients of this node, but at the standalone port LIST, KILL and UNBLOCK cover all members (ADR 58).
 package clientcmd
 
 import (
@@ -9,8 +9,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/clientid"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/pause"
 	"github.com/redoubtdb/redoubt/resp/tracking"
@@ -24,6 +26,8 @@ type Env struct {
 	// PublishCall updates the caller's session.Buffers, and includes the current command as Redis does.
 	Owner   interface{ PublishCall(args [][]byte) }
 	Clients Clients
+	IDs     *clientid.Source
+	Members members.Others
 	Backend Backend
 	Users   interface{ Accounts() *auth.Accounts }
 	Events  *events.Router
@@ -239,27 +243,42 @@ func (e Env) unblock(w *wire.Writer, args [][]byte) {
 		w.Error(commands.ErrUnknownArgs("CLIENT", args[1]))
 		return
 	}
-	how := uint32(session.UnblockTimeout)
-	if len(args) == 4 {
-		switch {
-		case command.IsWord(args[3], "error"):
-			how = session.UnblockError
-		case !command.IsWord(args[3], "timeout"):
-			w.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-			return
-		}
+	id, how, errText := parseUnblock(args[2:])
+	if errText != "" {
+		w.Error(errText)
+		return
 	}
-	id, ok := commands.ParseInt(w, args[2])
+	elsewhere := e.askOthers([]int64{id}, members.Question{Topic: members.UnblockClient, Args: args[2:]})
+	w.Int(e.unblockHere(id, how) + members.Total(elsewhere))
+}
+
+func parseUnblock(args [][]byte) (id int64, how uint32, errText string) {
+	switch {
+	case len(args) == 0:
+		return 0, 0, command.ErrSyntax
+	case len(args) == 1, command.IsWord(args[1], "timeout"):
+		how = session.UnblockTimeout
+	case command.IsWord(args[1], "error"):
+		how = session.UnblockError
+	default:
+		return 0, 0, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
+	}
+	id, ok := command.ParseInt(args[0])
 	if !ok {
-		return
+		return 0, 0, command.ErrNotInteger
 	}
-	if o, ok := e.Clients.Find(id); ok && o.Session.Shared.Blocked.Load() {
-		o.Session.Shared.Unblock.Store(how)
-		o.Conn.WakeBlocked()
-		w.Int(1)
-		return
+	return id, how, ""
+}
+
+// unblockHere returns 1 if id names a client of this node that was blocked, and otherwise 0.
+func (e Env) unblockHere(id int64, how uint32) int64 {
+	o, ok := e.find(id)
+	if !ok || !o.Session.Shared.Blocked.Load() {
+		return 0
 	}
-	w.Int(0)
+	o.Session.Shared.Unblock.Store(how)
+	o.Conn.WakeBlocked()
+	return 1
 }
 
 // capa handles Valkey 8's CLIENT CAPA. It ignores unknown capabilities.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/topology"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -47,7 +48,10 @@ func (e Env) parseFilter(args [][]byte, kill bool) (f filter, errText string) {
 				f.ids = ids
 			}
 			sorted := slices.Sorted(slices.Values(ids))
-			test = func(o Client) bool { _, found := slices.BinarySearch(sorted, o.Session.ID()); return found }
+			test = func(o Client) bool {
+				_, found := slices.BinarySearch(sorted, e.shownID(o.Session.ID()))
+				return found
+			}
 			args = args[1+len(ids):]
 		} else {
 			test, errText = e.parseTest(option, args[1])
@@ -182,7 +186,22 @@ func (e Env) kill(w *wire.Writer, args [][]byte) {
 		w.Error(errText)
 		return
 	}
-	killed := int64(0)
+	killed := e.killHere(f)
+	if !old || killed == 0 { // The old form means one client, and a proxy may use its address towards several nodes.
+		killed += members.Total(e.askOthers(f.ids, members.Question{Topic: members.KillClients, Args: options}))
+	}
+	switch {
+	case !old:
+		w.Int(killed)
+	case killed == 0:
+		w.Error("ERR No such client")
+	default:
+		w.Simple("OK")
+	}
+}
+
+// killHere closes the clients of this node that match, and counts them.
+func (e Env) killHere(f filter) (killed int64) {
 	for _, o := range e.Clients.All() {
 		if !f.matches(o) {
 			continue
@@ -194,12 +213,5 @@ func (e Env) kill(w *wire.Writer, args [][]byte) {
 			o.Conn.CloseAfterReply()
 		}
 	}
-	switch {
-	case !old:
-		w.Int(killed)
-	case killed == 0:
-		w.Error("ERR No such client")
-	default:
-		w.Simple("OK")
-	}
+	return killed
 }

@@ -1,12 +1,15 @@
 package clientcmd
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -58,26 +61,57 @@ func (e Env) list(w *wire.Writer, args [][]byte) {
 		w.Error(errText)
 		return
 	}
+	rows := e.listHere(f, w.Modern())
+	q := members.Question{Topic: members.ListClients, Args: args[2:], Modern: w.Modern()}
+	if elsewhere := e.askOthers(f.ids, q); len(elsewhere) > 0 {
+		rows = inOrder(append(rows, elsewhere...), f.ids)
+	}
+	var text strings.Builder
+	for _, row := range rows {
+		text.Write(row.Text)
+	}
+	w.Verbatim("txt", text.String())
+}
+
+// listHere returns the id and the line of each client of this node that matches.
+func (e Env) listHere(f filter, modern bool) (rows []members.Row) {
 	var candidates []Client
 	for _, id := range f.ids { // Redis 7.0 lists them in the order asked for
-		if o, ok := e.Clients.Find(id); ok {
+		if o, ok := e.find(id); ok {
 			candidates = append(candidates, o)
 		}
 	}
 	if f.ids == nil {
 		candidates = e.Clients.All()
 	}
-	var b []byte
 	now := e.Now()
 	for _, o := range candidates {
-		if f.matches(o) {
-			b = e.appendInfo(o, b, now)
-			if w.Modern() {
-				b = appendModernFields(o, b[:len(b)-1])
-			}
+		if !f.matches(o) {
+			continue
+		}
+		line := e.appendInfo(o, nil, now)
+		if modern {
+			line = appendModernFields(o, line[:len(line)-1])
+		}
+		rows = append(rows, members.Row{Key: strconv.AppendInt(nil, e.shownID(o.Session.ID()), 10), Text: line})
+	}
+	return rows
+}
+
+// inOrder arranges the rows of several nodes in the order of ids. Without any it sorts them by their cluster ids, which
+// all have the same number of digits.
+func inOrder(rows []members.Row, ids []int64) (ordered []members.Row) {
+	byKey := func(row members.Row, key []byte) int { return bytes.Compare(row.Key, key) }
+	slices.SortFunc(rows, func(a, b members.Row) int { return byKey(a, b.Key) })
+	if ids == nil {
+		return rows
+	}
+	for _, id := range ids {
+		if i, found := slices.BinarySearchFunc(rows, strconv.AppendInt(nil, id, 10), byKey); found {
+			ordered = append(ordered, rows[i])
 		}
 	}
-	w.Verbatim("txt", string(b))
+	return ordered
 }
 
 // appendInfo appends the connection's line of CLIENT LIST, with the fields of Redis 7.0 in their order and those of 7.2
@@ -91,7 +125,7 @@ func (e Env) appendInfo(o Client, b []byte, now time.Time) []byte {
 	number := func(field string, n int64) { text(field, strconv.FormatInt(n, 10)) }
 
 	socket := o.Conn.Socket()
-	number("id", o.Session.ID())
+	number("id", e.shownID(o.Session.ID()))
 	text("addr", o.Session.Addr.String())
 	text("laddr", o.Session.LAddr.String())
 	number("fd", socket.Descriptor)
@@ -129,7 +163,7 @@ func (e Env) appendInfo(o Client, b []byte, now time.Time) []byte {
 	}
 	text("cmd", cmd)
 	text("user", sh.User.Load().Name)
-	number("redir", redirect)
+	number("redir", e.shownID(redirect))
 	number("resp", sh.Proto.Load())
 	text("lib-name", libName)
 	text("lib-ver", libVer)

@@ -19,7 +19,7 @@ func (e Env) parseTracking(args [][]byte) (o tracking.Options, errText string) {
 			if !ok {
 				return o, command.ErrNotInteger
 			}
-			target, ok := e.Clients.Find(id)
+			target, ok := e.find(id) // Invalidations cannot go to a client of another node.
 			if !ok {
 				return o, "ERR The client ID you want redirect to does not exist"
 			}
@@ -81,7 +81,7 @@ func (e Env) trackingInfo(w *wire.Writer, _ [][]byte) {
 	w.BulkString("flags")
 	w.BulkSet(flags)
 	w.BulkString("redirect")
-	w.Int(redirect)
+	w.Int(e.shownID(redirect))
 	w.BulkString("prefixes")
 	w.BulkStrings(prefixes)
 }
@@ -110,5 +110,5 @@ func (e Env) getRedir(w *wire.Writer, _ [][]byte) {
 		w.Int(-1)
 		return
 	}
-	w.Int(e.Session.Tracking.RedirectID())
+	w.Int(e.shownID(e.Session.Tracking.RedirectID()))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -141,6 +142,10 @@ func (e Env) auth(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrSyntax)
 		return
 	}
+	if !e.Users.PrepareLogin(e.Session) {
+		w.Error(role.ErrLoading)
+		return
+	}
 	user := []byte("default")
 	pass := args[1]
 	if len(args) == 3 {
@@ -201,6 +206,7 @@ func (e Env) HelloProtocol(args [][]byte) int {
 		return 0
 	}
 	if o.auth {
+		e.Users.CatchUp(e.Session)
 		if _, a := e.Users.Credentials(o.user, o.pass); a == nil {
 			return 0
 		}
@@ -212,6 +218,11 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	o, errText := parseHello(args)
 	if errText != "" {
 		w.Error(errText)
+		return
+	}
+	// HelloProtocol has prepared the login of a transaction.
+	if o.auth && !e.Session.Executing && !e.Users.PrepareLogin(e.Session) {
+		w.Error(role.ErrLoading)
 		return
 	}
 	if o.auth && !e.Client.Login(args[0], o.user, o.pass) {
@@ -230,9 +241,9 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	if o.proto != 0 {
 		w.SetProtocol(o.proto)
 	}
-	role := "replica"
+	roleName := "replica"
 	if e.Roles.Master() {
-		role = "master"
+		roleName = "master"
 	}
 	n := 7
 	if e.Session.Sentinel() {
@@ -250,7 +261,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	w.Int(e.Session.ID())
 	w.StringField("mode", commands.Mode(e.Session.Sentinel(), e.Roles.ClusterMode()))
 	if !e.Session.Sentinel() {
-		w.StringField("role", role)
+		w.StringField("role", roleName)
 	}
 	w.BulkString("modules")
 	w.Array(0)

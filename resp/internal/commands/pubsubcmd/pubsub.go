@@ -1,6 +1,6 @@
-// Package pubsubcmd is the subscriptions and PUBSUB, which concern this node's clients only. PUBLISH and SPUBLISH
-// belong to the state machine. Shard channels are a separate namespace, and are routed like keys. PUBSUB only reads the
-// hub, so it is safe under the state machine's lock.
+// Package pubsubcmd is the subscriptions and PUBSUB, which covers this node's clients, or at the standalone port those
+// of all members. PUBLISH and SPUBLISH belong to the state machine. Shard channels are a separate namespace, and are
+// routed like keys. PUBSUB only reads hubs, so it is safe under the state machine's lock.
 package pubsubcmd
 
 import (
@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -18,6 +19,7 @@ type Env struct {
 	Session *session.Session
 	Events  *events.Router
 	Client  Client
+	Members members.Others
 	Backend interface{ Slots() *slots.State }
 }
 
@@ -45,7 +47,7 @@ var Commands = []commands.Entry[Env]{
 	subscriptionEntry("sunsubscribe [shardchannel...]", -1, "7.0.0", Env.sunsubscribe,
 		"Ends subscriptions to shard channels, or all of them.", "O(N) for N channels").WithKeys(shardChannels),
 	{
-		Spec: commands.Container("pubsub", "pubsub", "2.8.0", "Inspects this node's subscriptions."),
+		Spec: commands.Container("pubsub", "pubsub", "2.8.0", "Inspects subscriptions."),
 		Subs: []commands.Entry[Env]{
 			sub("channels [pattern]", -2, "2.8.0", channels(pubsub.Channel),
 				"Lists the channels that have subscribers.", "O(N) for N channels"),
@@ -139,29 +141,3 @@ func (e Env) unsubscribeFrom(w *wire.Writer, kind string, k pubsub.Kind, names [
 		e.Session.ConfirmSubscription(w, kind, nil, k)
 	}
 }
-
-func channels(k pubsub.Kind) commands.Handler[Env] {
-	return func(e Env, w *wire.Writer, args [][]byte) {
-		if len(args) > 3 {
-			w.Error(commands.ErrUnknownArgs("PUBSUB", args[1]))
-			return
-		}
-		var pattern []byte
-		if len(args) == 3 {
-			pattern = args[2]
-		}
-		w.BulkStrings(e.Events.Hub.Names(k, pattern))
-	}
-}
-
-func numSub(k pubsub.Kind) commands.Handler[Env] {
-	return func(e Env, w *wire.Writer, args [][]byte) {
-		w.Array(2 * (len(args) - 2))
-		for _, name := range args[2:] {
-			w.Bulk(name)
-			w.Int(int64(e.Events.Hub.Subscribers(k, string(name))))
-		}
-	}
-}
-
-func (e Env) numPat(w *wire.Writer, _ [][]byte) { w.Int(int64(e.Events.Hub.Len(pubsub.Pattern))) }

@@ -1,0 +1,46 @@
+package scripts
+
+import (
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+func isPubSub(question [][]byte) bool { return command.IsWord(question[0], "pubsub") }
+
+func noReply([][]byte) []byte { return nil }
+
+// coverMembers makes the answers about subscriptions those of all members, if a script calls PUBSUB at the standalone
+// port. A script that only publishes is not made to wait for them.
+func (n *Node) coverMembers(s *session.Session, q nodecall.Request, a *command.Answers) {
+	if !s.Standalone() || !slices.ContainsFunc(q.Questions, isPubSub) {
+		return
+	}
+	counts := q.Answer(n.hub, noReply)
+	question := members.Question{Topic: members.ScriptCounts, Args: [][]byte{q.Encode()}}
+	for _, row := range members.Of(n.backend).Ask(s, question) {
+		nodecall.AddCounts(counts, command.DecodeAnswers(row.Text))
+	}
+	a.Subscribers = counts.Subscribers
+	a.Complete = counts.Complete
+	for _, question := range q.Questions {
+		if isPubSub(question) && !nodecall.Counts(question) {
+			a.SetReply(command.QuestionKey(question), n.replyForScript(s, question))
+		}
+	}
+}
+
+// AnswerCounts answers members.ScriptCounts.
+func (n *Node) AnswerCounts(question members.Question) ([]members.Row, error) {
+	if len(question.Args) != 1 {
+		return nil, members.ErrMalformed
+	}
+	q, err := nodecall.DecodeRequest(question.Args[0])
+	if err != nil {
+		return nil, err
+	}
+	return []members.Row{{Text: q.Answer(n.hub, noReply).Encode()}}, nil
+}

@@ -1,0 +1,48 @@
+package resp
+
+import (
+	"net"
+
+	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+// AnswerMember answers a question about this node's clients, which another member asks for a client of its standalone
+// port. That member has checked the permissions.
+func (s *Server) AnswerMember(question []byte) ([]byte, error) {
+	caller := &conn{srv: s}
+	caller.Port = session.StandalonePort
+	return members.Answer(question, func(q members.Question) ([]members.Row, error) {
+		switch q.Topic {
+		case members.Names, members.Subscribers:
+			return pubsubcmd.Answer(s.events.Hub, q)
+		case members.ScriptCounts:
+			return s.scripts.AnswerCounts(q)
+		case members.ListClients, members.KillClients, members.UnblockClient:
+			return clientEnv(caller).Answer(q)
+		}
+		return nil, members.ErrMalformed
+	})
+}
+
+// arrivingMax is how many connections of a standalone port may wait for the node to catch up. Further ones stay in the
+// kernel's queue.
+const arrivingMax = 4096
+
+// admitAt returns the function that admits the connections of a listener. A new connection may be logged in without
+// AUTH, as the default user or by its certificate, so at a standalone port the node first catches up with the users.
+func (s *Server) admitAt(l net.Listener) func(net.Conn) {
+	if session.PortAt(l.Addr(), s.cfg) != session.StandalonePort {
+		return s.admit
+	}
+	arriving := make(chan struct{}, arrivingMax)
+	return func(nc net.Conn) {
+		arriving <- struct{}{}
+		s.life.wg.Go(func() {
+			s.users.Barrier.Wait(s.ctx)
+			s.admit(nc)
+			<-arriving
+		})
+	}
+}
