@@ -77,6 +77,14 @@ func TestShardedRun(t *testing.T) {
 	}
 }
 
+func TestEvictingRun(t *testing.T) {
+	testenv.FullOnly(t, "TestChaosOfACache of package cluster")
+	out, code := chaos(t, "-evict", "-minutes", "0.4", "-faults", "kill9-leader,pause-leader,transfer", "-o", t.TempDir())
+	if code != 0 || !regexp.MustCompile(`Evicted:[1-9]`).MatchString(out) {
+		t.Errorf("exit status %d\n%s", code, out)
+	}
+}
+
 func TestOperatorRun(t *testing.T) {
 	testenv.FullOnly(t, "TestShortRun")
 	const faults = "clone,rejoin,comeback,recover,recover-beside-empty,recover-by-mistake,switch-zone"

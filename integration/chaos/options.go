@@ -12,14 +12,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
+	"github.com/redoubtdb/redoubt/internal/testkit/writebehind"
 )
 
 // options are the settings of a run.
 type options struct {
 	minutes           float64
-	once              bool
+	once, evicts      bool
 	nodes, shards     int
 	faults, workloads []string
 	modes             []string
@@ -57,6 +59,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.IntVar(&o.rate, "rate", 0, "operations per second per workload; 0 for no limit")
 	fs.IntVar(&o.clients, "clients", 0, "concurrent clients per workload; 0 for the default")
 	fs.Int64Var(&o.memoryMiB, "memory", 400, "memory limit of each node in `MiB`; 0 for none")
+	fs.BoolVar(&o.evicts, "evict", false, "make the nodes a small cache that evicts; only the workload "+workload.WriteBehind+" runs")
 	fs.StringVar(&o.dir, "o", "", "`directory` for logs and histories (default: a temporary one, kept on failure)")
 	fs.StringVar(&o.binary, "binary", "", "redoubt binary to test instead of a fresh build")
 	fs.StringVar(&o.control, "control", "", "a negative control: "+strings.Join(controlNames(), ", "))
@@ -89,7 +92,24 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	if err := o.applyControl(set); err != nil {
 		return o, err
 	}
+	if o.evicts {
+		o.makeCache(set)
+	}
 	return o, o.complete()
+}
+
+// cacheFaults are the default of -evict. Many others write values that such a cache has no room for.
+var cacheFaults = []string{"kill9-leader", "kill9-one", "kill9-all", "pause-leader", "transfer", "partition-leader", "power-cut-all"}
+
+// makeCache carries out -evict. The policy spares the keys without a deadline, by which the faults probe the nodes.
+func (o *options) makeCache(set map[string]bool) {
+	limit := strconv.Itoa(fsm.MemoryBase + writebehind.MemoryBytes)
+	o.flags = append(slices.Clone(o.flags), "--maxmemory", limit, "--maxmemory-policy", "volatile-lru")
+	o.workloads = []string{workload.WriteBehind}
+	o.memoryMiB = 0 // A memory limit may bring a maxmemory of its own.
+	if !set["faults"] {
+		o.faults = cacheFaults
+	}
 }
 
 func (o *options) complete() error {

@@ -14,7 +14,7 @@ import (
 // violation, because a client could not know its outcome.
 var refusals = []string{
 	"READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "NOREPLICAS ", "LOADING ", "MASTERDOWN ", "OOM ", "MISCONF ", "MOVED ",
-	"EXECABORT ", "UNBLOCKED ",
+	"EXECABORT ", "FEEDFULL ", "UNBLOCKED ",
 	"NOAUTH ", "ERR max number of clients reached",
 }
 

@@ -27,8 +27,14 @@ const (
 
 // feed runs package feedcheck, whose feed covers the keys of all workloads.
 type feed struct {
-	*run
+	*feedClients
 	feed *feedcheck.Feed
+}
+
+// feedClients are the connections of a workload that has a feed.
+type feedClients struct {
+	*run
+	feedName string
 	// ctx is that of Run or Final.
 	ctx context.Context
 
@@ -37,16 +43,17 @@ type feed struct {
 	clients []*client
 }
 
+func newFeedClients(r *run, feedName string) *feedClients {
+	return &feedClients{run: r, feedName: feedName, rand: r.rng(0)}
+}
+
 func newFeed(r *run) Workload {
-	w := &feed{run: r, rand: r.rng(0)}
+	w := &feed{feedClients: newFeedClients(r, feedcheck.Name)}
 	o := feedcheck.Options{
 		Definition: feedcheck.Draw(w.intN, "1mb", "16mb"), Delay: time.Duration(w.intN(2)) * feedDelay,
 		Prefix: r.prefix, Databases: []int{0}, Pause: feedPause, Blocks: true, Rand: w.intN,
 		Fetches: func(key string) bool { return !strings.Contains(key, "chaos:filler") }, // Some faults write huge values.
-		Connect: w.connect,
-		Violation: func(format string, args ...any) {
-			w.addViolations(fmt.Sprintf("at %s: ", time.Duration(w.now())) + fmt.Sprintf(format, args...))
-		},
+		Connect: w.connect, Violation: w.violation,
 	}
 	if r.o.DropRecord {
 		var seen [2]int // by consumer
@@ -62,18 +69,22 @@ func newFeed(r *run) Workload {
 	return w
 }
 
-func (w *feed) intN(n int) int {
+func (w *feedClients) violation(format string, args ...any) {
+	w.addViolations(fmt.Sprintf("at %s: ", time.Duration(w.now())) + fmt.Sprintf(format, args...))
+}
+
+func (w *feedClients) intN(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.rand.IntN(n)
 }
 
-func (w *feed) connect() feedcheck.Conn {
+func (w *feedClients) connect() feedcheck.Conn {
 	return &feedConn{typedConn: typedConn{w.newClient()}, w: w, clients: map[feedRoute]*client{}}
 }
 
 // newClient returns a client with the long timeout, since a batch of records can be large.
-func (w *feed) newClient() *client {
+func (w *feedClients) newClient() *client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c := newClient(w.ctx, w.run, (len(w.clients)+1)*longTimeoutEvery-1)
@@ -81,7 +92,7 @@ func (w *feed) newClient() *client {
 	return c
 }
 
-func (w *feed) closeClients() {
+func (w *feedClients) closeClients() {
 	for _, c := range w.clients {
 		c.close()
 	}
@@ -101,10 +112,14 @@ func (w *feed) Final(ctx context.Context) error {
 	if err := w.feed.Finish(ctx); err != nil {
 		return err
 	}
-	// The last check of shards accounts for every byte, and so shows that the feed has left none.
-	for conn := w.connect(); !conn.Everywhere("FEED", "DROP", feedcheck.Name); {
-		if !sleep(ctx, finalPause) {
-			return fmt.Errorf("the feed cannot be dropped: %w", context.Cause(ctx))
+	return w.dropFeed()
+}
+
+// dropFeed lets the last check of shards, which accounts for every byte, show that the feed has left none.
+func (w *feedClients) dropFeed() error {
+	for conn := w.connect(); !conn.Everywhere("FEED", "DROP", w.feedName); {
+		if !sleep(w.ctx, finalPause) {
+			return fmt.Errorf("the feed cannot be dropped: %w", context.Cause(w.ctx))
 		}
 	}
 	return nil
@@ -120,7 +135,7 @@ func (w *feed) Check() Report {
 // feedConn implements feedcheck.Conn.
 type feedConn struct {
 	typedConn
-	w       *feed
+	w       *feedClients
 	streams []string
 	clients map[feedRoute]*client
 }
@@ -130,12 +145,12 @@ type feedRoute struct {
 	stale  bool
 }
 
-var feedInfo = []string{"FEED", "INFO", feedcheck.Name}
+func (f *feedConn) infoCommand() []string { return []string{"FEED", "INFO", f.w.feedName} }
 
 // Streams asks only once, because no shard is added or removed.
 func (f *feedConn) Streams() []string {
 	if f.streams == nil {
-		info, _ := f.send(f.client, feedInfo)
+		info, _ := f.send(f.client, f.infoCommand())
 		if i := slices.Index(info.Strings(), "streams"); i >= 0 {
 			f.streams = info.Elems[i+1].Strings()
 		}
@@ -165,7 +180,7 @@ func (f *feedConn) Do(r feedcheck.Request) (respclient.Value, bool) {
 			return c.isLeader(conn)
 		}
 		role, _ := conn.Do("ROLE")
-		info, _ := conn.Do(feedInfo...)
+		info, _ := conn.Do(f.infoCommand()...)
 		return isMaster(role) && info.Fields()["stream"] == r.Stream
 	}
 	if !c.connect(c.ctx, wanted) {

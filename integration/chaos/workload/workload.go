@@ -86,6 +86,7 @@ var makers = []struct {
 	{"types", newTypes},
 	{"publish", newPublish},
 	{"feed", newFeed},
+	{WriteBehind, newWriteBehind},
 }
 
 // Names lists the workloads.
