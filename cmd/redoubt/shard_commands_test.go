@@ -86,7 +86,7 @@ func TestShardCommandsWithFeeds(t *testing.T) {
 	runClusterFails(t, "no room for the cluster's change feeds", line("add-shard "+second.resp)...)
 	second.expect("OK", "CONFIG", "SET", "maxmemory", "0")
 	testenv.Contains(t, runCluster(t, line("add-shard "+second.resp)...), "THE PLAIN STREAM NAMES END")
-	testenv.Contains(t, runCluster(t, "status", "--json", "--addr", second.resp), `"groups"`)
+	testenv.Contains(t, second.ask("INFO", "feeds"), "groups=1")
 
 	first.expect("OK", "FEED", "_APPLY", "halfway", "0")
 	_, refusal, _ := run(t, line("cluster rebalance --ignore-differences")...)
