@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/audience"
 	"github.com/redoubtdb/redoubt/cluster/internal/batching"
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/feeds"
 	"github.com/redoubtdb/redoubt/cluster/internal/forward"
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/pacer"
@@ -59,6 +60,8 @@ type proposer struct {
 	tokens  chan struct{}    // a semaphore with one element per entry in flight
 	stagers chan struct{}    // a semaphore with one element per proposal that is being staged
 	futures chan entryFuture // for awaitFutures
+
+	feedRoom feeds.Room
 }
 
 // futuresMax limits the unresolved futures. They can outnumber the tokens, because an entry that times out releases its
@@ -103,6 +106,7 @@ func newProposer(n *Node) *proposer {
 		tokens:   make(chan struct{}, n.cfg.BatchInflight),
 		stagers:  make(chan struct{}, stagersMax),
 		futures:  make(chan entryFuture, futuresMax),
+		feedRoom: feeds.Room{Machine: n.machine, Now: n.cfg.Clock.Now},
 	}
 	pr.flushTimer = time.AfterFunc(time.Hour, pr.Wake) // It only signals, so it may fire after Close.
 	pr.flushTimer.Stop()
@@ -113,7 +117,7 @@ func newProposer(n *Node) *proposer {
 func (n *Node) Propose(ps ...*command.Proposal) {
 	if n.Leading() { // The memory limit is not in the log, so the state machine cannot decide this.
 		for _, p := range ps {
-			n.feedRoom.Admit(p)
+			n.proposer.feedRoom.Admit(p)
 		}
 	}
 	n.propose(n.indexGate.Filter(ps)...)

@@ -47,7 +47,6 @@ type services struct {
 	replicas  *followers.Set
 	indexer   *indexer.Indexer
 	indexGate *indexer.Gate
-	feedRoom  *feeds.Room
 	archiver  *archiver.Archiver // nil without an archive
 	putBacks  *putback.Service   // set by startServices
 }
@@ -69,7 +68,6 @@ func (n *Node) newPathParts() {
 	})
 	n.machine.SetBlockedClients(n.blocked)
 	n.indexGate = indexer.NewGate(n.machine, n.life, c.QueueBytesMax, func(p *command.Proposal) { n.propose(p) })
-	n.feedRoom = &feeds.Room{Machine: n.machine, Now: c.Clock.Now}
 	n.peerDisks = diskpeers.New(n.rpc, n.life)
 	disk := diskspace.Config{
 		Host: h, Writes: n.proposer, Peers: n.peerDisks, Self: c.NodeID, Clock: c.Clock, Group: n.life, Log: n.log,

@@ -8,11 +8,11 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// unknownPatience is how long memory stays promised to a proposal whose outcome is unknown, and which may yet be applied.
+// unknownPatience is how long memory stays promised to a proposal of unknown outcome, which may yet be applied.
 const unknownPatience = time.Minute
 
 // Room keeps the feeds within the leader's maxmemory, which the state machine does not know. The memory that a proposal
-// asks for is promised to it until it ends, so that several cannot each pass the check. Room is safe for concurrent use.
+// asks for is promised to it until it ends, so that several cannot each pass the check. Any goroutine may use it.
 type Room struct {
 	Machine *fsm.Machine
 	Now     func() time.Time
@@ -33,7 +33,7 @@ func (r *Room) Admit(p *command.Proposal) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// The machine publishes its memory before its directory. In this order a new feed may count twice, but never not at all.
+	// The machine publishes its memory before its directory. Read in this order, a new feed counts at least once.
 	directory := r.Machine.FeedDirectory()
 	body, promises := directory.RefuseOversized(p.Body, r.Machine.FeedRoom(), r.promisedLocked())
 	p.Body = body

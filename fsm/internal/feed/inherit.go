@@ -81,8 +81,8 @@ func (w *writer) followGroups(names [][]byte) {
 	w.inherit(names) // If there is no room for a group, its consumer gets an error when it creates it.
 }
 
-// dropOrphans removes the copies of groups that were destroyed while this shard waited for its first slots. Nobody would
-// read them, and under REFUSE they would stop all writes.
+// dropOrphans removes the copies of groups that were destroyed while this shard waited for its first slots. Nobody
+// would read them, and under REFUSE they would stop all writes.
 func (w *writer) dropOrphans(names [][]byte) {
 	for _, g := range w.stream.Groups.Items() {
 		if w.isUnclaimed(g) && g.LastDelivered == w.stream.Last && !hasName(names, g.Name) {

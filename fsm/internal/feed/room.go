@@ -7,9 +7,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// maxmemory is not in the log, so the leader decides whether a feed fits before it proposes the call. It must then count
-// the calls that it has let pass and that are not applied yet. These are described by promises: a map from the name of a
-// feed to the highest MAXBYTES that such a call asks for, which is 0 for FEED DROP.
+// maxmemory is not in the log, so the leader decides whether a feed fits before it proposes the call. It must then
+// count the calls that it has let pass and that are not applied yet. These are described by promises: a map from the
+// name of a feed to the highest MAXBYTES that such a call asks for, which is 0 for FEED DROP.
 
 // Growth returns by how many bytes a call would raise the memory that is set aside for feeds.
 func (d *Directory) Growth(args [][]byte) int64 {
