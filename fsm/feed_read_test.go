@@ -263,3 +263,14 @@ func TestFeedGetEqualsThePutAndNeedsNoWorkingMemory(t *testing.T) {
 		t.Error(v.Str)
 	}
 }
+
+// The first read moves both to a copy of the state, which must have more than the keys that they name.
+func TestFeedReadFindsKeysAfterALongRead(t *testing.T) {
+	f := newFed(t, "PREFIX 1 k")
+	f.do("RPUSH list "+strings.Repeat(strings.Repeat("e", 1000)+" ", 2000), "SET k v")
+	l := new(limiter)
+	got, _ := viewAll(f.m, callsOf("LRANGE list 0 -1", "FEED READ "+fedStream+" $/scan"), supervised(l))
+	if b, err := feedmirror.ParseBatch(got[1]); len(l.asked) == 0 || err != nil || len(b.Records) != 1 {
+		t.Errorf("after %d copies the reply is %+v, %v", len(l.asked), b, err)
+	}
+}
