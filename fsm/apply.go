@@ -120,6 +120,8 @@ func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Targ
 		return m.applySlots(body)
 	case EntryMessages:
 		return m.applyMessages(body)
+	case EntryMail:
+		return m.applyMail(body)
 	case EntryRestore:
 		return m.applyRestore(index, body)
 	}

@@ -46,6 +46,7 @@ const (
 	EntryVoid      = entry.Void
 	EntryPutBack   = entry.PutBack
 	EntryFeeds     = entry.Feeds
+	EntryMail      = entry.Mail
 )
 
 // Sentinel errors of Apply. Both stop the node: applying past them would let it diverge.

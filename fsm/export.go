@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // ErrSnapshotReleased means that a snapshot had to give up its keys before it was written.
@@ -30,6 +31,7 @@ func (s *machineSnapshot) Visible() (*machineSnapshot, error) {
 	v := *s
 	v.meta.Restoring, v.parts, v.staging = nil, spool.Spool{}, nil
 	v.visibleOnly, v.departures, v.meta.Indexing, v.staged = true, nil, nil, slotmove.Pieces{}
+	v.meta.Mail = shardmail.State{}
 	v.meta.ScriptTime, v.evictable = 0, nil
 	v.meta.FormerSlots = nil
 	return &v, nil

@@ -381,6 +381,27 @@ func (m *Machine) OnPublish(listen func(channel, message string)) {
 	m.hidden.(*machine).OnPublish(listen)
 }
 
+// OnMail is like OnPublish, whose listener it replaces. It also passes each message's serial number, which is 0 below
+// LevelMail.
+//
+//go:noinline
+func (m *Machine) OnMail(listen func(serial uint64, channel, message string)) {
+	m.hidden.(*machine).OnMail(listen)
+}
+
+// ViewMailSent calls f, under the machine's lock, with the serial number of the last message that was published in this
+// shard.
+//
+//go:noinline
+func (m *Machine) ViewMailSent(f func(serial uint64)) { m.hidden.(*machine).ViewMailSent(f) }
+
+// MailReceived returns the last message of another shard that this one has delivered.
+//
+//go:noinline
+func (m *Machine) MailReceived(shard string) MailPosition {
+	return m.hidden.(*machine).MailReceived(shard)
+}
+
 // Publish delivers messages to this node's listener without a log entry, between two entries (docs/adr/0018). It
 // changes no state. claim returns the proposals, for all of which OnlyPublishes holds; their replies are written.
 //

@@ -65,6 +65,8 @@ const (
 	LevelNewerPayloads Level = engine.LevelNewerPayloads
 	// LevelKeyLocking lets scripts and functions declare the flag allow-key-locking.
 	LevelKeyLocking Level = engine.LevelKeyLocking
+	// LevelMail numbers the messages between shards.
+	LevelMail Level = engine.LevelMail
 
 	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
 	levelUnreleased Level = 13

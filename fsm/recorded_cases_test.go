@@ -45,6 +45,7 @@ var recordedCases = []struct {
 	{"feeds and removals", withFeed(recordRemovals)},
 	{"feeds and blocked calls", withFeed(recordBlocked)},
 	{"feeds of a shard", recordFeedOfShard},
+	{"messages between shards", recordMail},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.

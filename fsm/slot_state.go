@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // slotState publishes the slot state to readers that take no lock.
@@ -131,6 +132,7 @@ func (m *machine) unshard(last *slots.State) {
 	}
 	m.exports.Fail(slotmove.ErrReplaced)
 	m.indexing, m.formerSlots = nil, last
+	m.core.Shard.Mail = shardmail.State{}
 	m.setSlots(nil)
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // A snapshot is an RDB file (fsm/rdb) that redis-server 7.0 can load. State that Redis has no format for is stored in
@@ -32,7 +33,7 @@ import (
 //
 //	redoubt-state      snapshotMeta in JSON; always the first record
 //	redoubt-born       { bucket uvarint  seq uvarint }*
-//	redoubt-departed   { slot uvarint  count uvarint }*; see engine.Data.Departures
+//	redoubt-departed   { slot uvarint  count uvarint }*; see engine.ShardCounters
 //	redoubt-feed       see internal/feed/snapshot.go, also for redoubt-feed-stream
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
@@ -98,6 +99,8 @@ type snapshotMeta struct {
 	// Slots and Indexing are only set in a shard.
 	Slots    *slots.State `json:"slots,omitempty"`
 	Indexing *indexCursor `json:"indexing,omitempty"`
+	// Mail is only set in a shard that has sent or received a message at LevelMail.
+	Mail shardmail.State `json:"mail,omitzero"`
 	// FormerSlots is only set in a cluster that is no longer a shard.
 	FormerSlots *slots.State `json:"former_slots,omitempty"`
 	// KeyspaceEvents is only set once a client has set notify-keyspace-events for the whole cluster.
@@ -152,11 +155,12 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
 		lastBlockedID: m.core.Blocked.Last, blocked: m.core.Blocked.Waiters.Copy(),
 		scripts: m.scripts.Order, libs: m.functions.Libs, users: m.users.All, expires: make([]int, len(m.core.DBs)),
-		slots: m.core.Slots, departures: m.core.Departures, staged: m.staged, staging: slices.Clone(m.staging),
+		slots: m.core.Slots, departures: m.core.Shard.Departures, staged: m.staged, staging: slices.Clone(m.staging),
 	}
 	for i, ks := range m.core.DBs {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
 	}
+	s.meta.Mail = m.core.Shard.Mail.Clone()
 	s.evictable = m.scripts.Evictable()
 	if m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime
@@ -232,7 +236,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.feeds != nil {
 		head.Version = snapshotVersionFeeds
 	}
-	if head.KeyspaceEvents.Index != 0 {
+	if head.KeyspaceEvents.Index != 0 || head.Mail.Sent != 0 || len(head.Mail.Received) > 0 {
 		head.Version = snapshotVersionLevel13
 	}
 	meta, err := json.Marshal(head)

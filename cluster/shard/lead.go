@@ -55,7 +55,8 @@ func (m *Manager) lead(ended <-chan struct{}) {
 	wg.Wait()
 }
 
-// runLinks writes this shard's ShardInfo, and runs a link for each other shard and syncFollower for each follower.
+// runLinks writes this shard's ShardInfo, and runs a link and sendMail for each other shard, and syncFollower for each
+// follower.
 func (m *Manager) runLinks(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -79,6 +80,7 @@ func (m *Manager) runLinks(ctx context.Context) {
 				trySignal(m.dir.contact(shard).wake)
 			}
 			links.reconcile(ctx, &wg, m.dir.others(m.node.ShardID()), func(ctx context.Context, shard string) {
+				wg.Go(func() { m.sendMail(ctx, shard) })
 				(&link{m: m, scheduler: scheduler, shard: shard}).run(ctx)
 			})
 		}

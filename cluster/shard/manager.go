@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/internal/allshards"
+	"github.com/redoubtdb/redoubt/cluster/internal/outbox"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -51,6 +52,7 @@ type Manager struct {
 
 	dir       *directory
 	mover     *mover
+	backlog   outbox.Backlog
 	publisher *publisher
 	writeIDs  recentIDs
 	farSite   farSite
@@ -80,6 +82,7 @@ func Start(cfg Config) *Manager {
 	m.machine.OnSlots(func() { m.dir.table() })
 	m.machine.SetRouter(m.ownerAddr)
 	m.mover, m.publisher = newMover(m), newPublisher(m)
+	m.machine.OnMail(m.published)
 	m.indexes = allshards.NewDefiner(leaders{m})
 	m.searches.Outgoing.BytesMax, m.incoming.BytesMax = m.largeSharesMax, m.largeSharesMax
 	m.registerHandlers()

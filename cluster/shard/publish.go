@@ -8,9 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -27,21 +25,21 @@ const (
 	publishHeaderBytes = 16
 )
 
-// publisher passes the messages of PUBLISH from this shard's leader to the other leaders, which log them for their own
-// subscribers. As in Redis Cluster, a message arrives at most once, and may be lost when a node fails.
+// publisher takes the place of sendMail while this shard or the receiving one is below fsm.LevelMail. Its messages have
+// no numbers. As in Redis Cluster, each arrives at most once, and may be lost without notice when a node fails.
 type publisher struct {
 	m       *Manager
 	senders sync.WaitGroup
 
 	mu       sync.Mutex
-	outboxes map[string]*outbox // nil after close
-	received map[string]receipt // the last request of each shard
+	outboxes map[string]*shardQueue // nil after close
+	received map[string]receipt     // the last request of each shard
 }
 
 type receipt struct{ outbox, serial uint64 }
 
-// outbox has the messages for one shard. A goroutine runs while it is not empty.
-type outbox struct {
+// shardQueue has the messages for one shard. A goroutine runs while it is not empty.
+type shardQueue struct {
 	receipt
 	messages [][]byte // shared with the other outboxes
 	bytes    int
@@ -50,8 +48,7 @@ type outbox struct {
 }
 
 func newPublisher(m *Manager) *publisher {
-	p := &publisher{m: m, outboxes: map[string]*outbox{}, received: map[string]receipt{}}
-	m.machine.OnPublish(p.enqueue)
+	p := &publisher{m: m, outboxes: map[string]*shardQueue{}, received: map[string]receipt{}}
 	m.cfg.Peers.Handle(methodPublish, p.handle)
 	return p
 }
@@ -64,21 +61,17 @@ func (p *publisher) close() {
 	p.senders.Wait()
 }
 
-// enqueue runs under the machine's lock. What a leader has queued is still sent after its term.
-func (p *publisher) enqueue(channel, text string) {
+// enqueue does not block. What a leader has queued is still sent after its term.
+func (p *publisher) enqueue(message []byte, shards ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.outboxes == nil || !p.m.node.Leading() {
+	if p.outboxes == nil {
 		return
 	}
-	message := fsm.AppendMessage(nil, channel, text)
-	for shard, peer := range p.m.machine.Slots().Peers {
-		if peer.Removed {
-			continue
-		}
+	for _, shard := range shards {
 		o := p.outboxes[shard]
 		if o == nil {
-			o = &outbox{receipt: receipt{outbox: rand.Uint64()}}
+			o = &shardQueue{receipt: receipt{outbox: rand.Uint64()}}
 			p.outboxes[shard] = o
 		}
 		if o.bytes >= outboxBytesMax {
@@ -93,7 +86,7 @@ func (p *publisher) enqueue(channel, text string) {
 	}
 }
 
-func (p *publisher) drain(ctx context.Context, shard string, o *outbox) {
+func (p *publisher) drain(ctx context.Context, shard string, o *shardQueue) {
 	for req := p.take(shard, o); req != nil; req = p.take(shard, o) {
 		if err := p.send(ctx, shard, req); err != nil {
 			p.m.log.Warn("published messages may not have reached another shard", "shard", shard, "err", err)
@@ -105,7 +98,7 @@ func (p *publisher) drain(ctx context.Context, shard string, o *outbox) {
 }
 
 // take returns the next request, or nil if the outbox is empty.
-func (p *publisher) take(shard string, o *outbox) []byte {
+func (p *publisher) take(shard string, o *shardQueue) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(o.messages) == 0 {
@@ -137,15 +130,12 @@ func (p *publisher) send(ctx context.Context, shard string, req []byte) error {
 
 // handle logs another shard's messages. It returns an error only if they are certainly not in the log.
 func (p *publisher) handle(peer transport.Identity, req []byte) ([]byte, error) {
-	shard, s := slots.ShardID(peer.ClusterID), p.m.machine.Slots()
-	if s == nil {
-		return nil, slots.ErrNotSharded
+	shard, err := p.m.messagesFrom(peer)
+	if err != nil {
+		return nil, err
 	}
-	if from, known := s.Peers[shard]; !known || from.Removed || len(req) < publishHeaderBytes {
-		return nil, errors.New("messages from an unknown shard")
-	}
-	if !p.m.node.Leading() {
-		return nil, command.ErrNotLeader
+	if len(req) < publishHeaderBytes {
+		return nil, errors.New("a malformed batch of messages")
 	}
 	r := receipt{binary.LittleEndian.Uint64(req), binary.LittleEndian.Uint64(req[8:])}
 	p.mu.Lock()

@@ -33,6 +33,7 @@ const (
 	methodNotice   = transport.ShardMethodMin + 16 // allshards.Notice -> nothing
 	methodRemoved  = transport.ShardMethodMin + 17 // a shard's id -> whether it was removed; from an empty node
 	methodRemind   = transport.ShardMethodMin + 18 // gossip -> nothing
+	methodMail     = transport.ShardMethodMin + 19 // not in JSON; see sendMail
 )
 
 func (m *Manager) registerHandlers() {
@@ -53,6 +54,7 @@ func (m *Manager) registerHandlers() {
 		methodCatalog:  serve(m, m.onConfirmedLeader, m.handleCatalog),
 		methodNotice:   serve(m, m.onLeader, m.handleNotice),
 		methodRemoved:  serve(m, onAnyNode, m.handleRemoved),
+		methodMail:     m.handleMail,
 		methodRemind:   serve(m, onAnyNode, m.handleRemind),
 	}
 	for method, h := range m.handlers {

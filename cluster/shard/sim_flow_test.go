@@ -20,12 +20,19 @@ type inbox struct {
 	messages map[string][]string
 }
 
+// gapMark stands for the news of a gap, among the messages of the channel "news".
+const gapMark = "gap"
+
 func subscribe(m *simtest.Member) *inbox {
 	in := &inbox{messages: map[string][]string{}}
-	m.Node().Machine().OnEvents(command.EventMessage, func(_ uint64, events []command.Event) {
+	m.Node().Machine().OnEvents(command.EventMessage|command.EventGap, func(_ uint64, events []command.Event) {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		for _, e := range events {
+			if e.Class == command.EventGap {
+				e.Key = "news"
+				e.Message = gapMark
+			}
 			in.messages[e.Key] = append(in.messages[e.Key], e.Message)
 		}
 	})
@@ -59,7 +66,6 @@ func TestSimPublish(t *testing.T) {
 				}
 			}
 			publish()
-			time.Sleep(time.Second) // Messages that the old leader still has queued could be overtaken by the new one's.
 			testenv.Must(c.T, shards[0].WaitLeader().Node().TransferLeadership(c.T.Context(), ""))
 			c.Net.SetDuplicates(0.5)
 			publish()

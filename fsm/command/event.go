@@ -33,9 +33,11 @@ const (
 	// EventOverwritten (o) and EventTypeChanged (c) are the keyspace events of Redis 8.2.
 	EventOverwritten
 	EventTypeChanged
+	// EventGap means that messages of another shard are lost. The listener gets it in a call of its own.
+	EventGap
 )
 
-// EventMessages, EventTracking and EventCall are the classes that are not keyspace events.
+// EventMessages, EventGap, EventTracking and EventCall are the classes that are not keyspace events.
 const (
 	EventMessages = EventMessage | EventShardMessage
 	EventTracking = EventChange | EventFlush | EventRead
@@ -51,7 +53,9 @@ type Event struct {
 	Key    string // the key, or the channel of a message
 	// Message is what was published, empty for other events.
 	Message string
-	Call    *Call // only set for EventCall
+	// Serial numbers a message for the other shards. It is 0 without shards, and below fsm.LevelMail.
+	Serial uint64
+	Call   *Call // only set for EventCall
 	// By is the Reply of the call that caused a tracking event, which lets a node recognize its own clients. It is nil
 	// if there was no call, as for an expired key.
 	By Reply

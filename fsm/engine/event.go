@@ -12,7 +12,7 @@ import (
 type events struct {
 	Wanted  command.EventClass // the classes that the listener subscribed to
 	Listen  func(index uint64, events []command.Event)
-	Forward func(channel, message string) // gets the messages for other shards
+	Forward func(serial uint64, channel, message string) // gets the messages for other shards
 	// BeforeShow, if set, is called before events or the stream of replicas leave the state machine.
 	BeforeShow func()
 	pending    []command.Event
@@ -139,7 +139,7 @@ func (m *State) DeliverEvents() {
 	if m.Slots != nil && e.Forward != nil {
 		for i := range e.pending {
 			if ev := &e.pending[i]; ev.Class == command.EventMessage && !ev.Remote {
-				e.Forward(ev.Key, ev.Message)
+				e.Forward(ev.Serial, ev.Key, ev.Message)
 			}
 		}
 	}

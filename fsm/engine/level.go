@@ -18,6 +18,7 @@ const (
 	LevelSearchFeatures = 12
 	LevelSearchFilters  = 12
 	LevelNewerPayloads  = 13
+	LevelMail           = 13
 	LevelKeyLocking     = 13
 	LevelFeeds          = changefeed.Level
 )

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // Data is the replicated state of keys and blocked calls.
@@ -29,13 +30,20 @@ type Data struct {
 	Blocked     BlockedCalls
 	// Slots says which slots this shard owns. It is nil in a cluster without other shards.
 	Slots *slots.State
-	// Departures counts, by slot, how often the shard has given it up. WATCH cannot see what another shard did
-	// meanwhile. The table may be nil, and is replaced on every change.
-	Departures *CreationTable
+	Shard ShardCounters
 	// Indexes are the definitions of the search indexes.
 	Indexes *catalog.Catalog
 	// Feeds is nil unless a change feed is defined.
 	Feeds Feeds
+}
+
+// ShardCounters count a shard's dealings with other shards. They change too often to be part of slots.State.
+type ShardCounters struct {
+	// Departures counts, by slot, how often the shard has given it up. WATCH cannot see what another shard did
+	// meanwhile. The table may be nil, and is replaced on every change.
+	Departures *CreationTable
+	// Mail counts the messages between this shard and the others. It is empty without shards.
+	Mail shardmail.State
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock

@@ -5,7 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 )
 
-// Messages go through the log although they change no state. That way all nodes deliver them in the same order, and
+// Messages go through the log although they change no key. That way all nodes deliver them in the same order, and
 // only after the publisher's earlier writes are visible. The other Pub/Sub commands are in package resp.
 var publishCommands = []engine.Command{
 	{Spec: command.Spec{
@@ -39,12 +39,17 @@ func publishTo(tx *engine.Tx, class command.EventClass, c *command.Call, r comma
 		return
 	}
 	tx.Propagate(c.Args...)
+	var serial uint64
+	if class == command.EventMessage && tx.State.Slots != nil && tx.State.Level >= engine.LevelMail {
+		tx.State.Shard.Mail.Sent++
+		serial = tx.State.Shard.Mail.Sent
+	}
 	e := &tx.State.Events
 	if e.Wanted&class == 0 {
 		r.Int(0)
 		return
 	}
-	e.Queue(command.Event{Class: class, DB: tx.DB, Key: string(c.Args[1]), Message: string(c.Args[2])})
+	e.Queue(command.Event{Class: class, DB: tx.DB, Key: string(c.Args[1]), Message: string(c.Args[2]), Serial: serial})
 	p, ok := r.(command.Publisher)
 	if !ok {
 		r.Int(0)

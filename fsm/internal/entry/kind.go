@@ -57,6 +57,8 @@ const (
 	PutBack Kind = 24
 	// Feeds advances the change feeds. The body is a FeedStep in JSON. It needs LevelFeeds.
 	Feeds Kind = 25
+	// Mail is like Messages, with a shardmail.Header in front. It needs LevelMail.
+	Mail Kind = 26
 )
 
 var kindNames = [...]string{
@@ -64,7 +66,7 @@ var kindNames = [...]string{
 	Forget: "forget", Unblock: "unblock", Evict: "evict", CallsOOM: "calls while memory is full",
 	Recover: "recover", Import: "import", Restore: "restore", Compare: "compare", Level: "level",
 	Forwarded: "forwarded calls", Slots: "slots", Messages: "messages", Budget: "budget", Void: "void",
-	PutBack: "put back", Feeds: "feeds",
+	PutBack: "put back", Feeds: "feeds", Mail: "mail",
 }
 
 // Known reports whether this build can apply the kind.

@@ -103,8 +103,8 @@ func (w publish) round(c *client, channel string, addrs []string, messages int, 
 	}
 }
 
-// awaitLast returns a subscriber's messages once it has heard the last acknowledged one. It gives up when ctx ends, when
-// the connection is no longer open, or when it has waited for as long as a node may take.
+// awaitLast returns a subscriber's messages once it has heard the last acknowledged one. It gives up when ctx ends,
+// when the connection is no longer open, or when it has waited for as long as a node may take.
 func awaitLast(ctx context.Context, conn *respclient.Conn, published []workloads.Message) (heard []string, open, waited bool) {
 	last := ""
 	for _, m := range published {

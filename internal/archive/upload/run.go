@@ -203,7 +203,7 @@ func isWrite(e archive.Entry) bool {
 	switch h.Kind {
 	case fsm.EntryInit, fsm.EntryRecover: // A timeline begins with these, so a restore needs them.
 		return true
-	case fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryVoid: // Clients wait for these, but no key changes.
+	case fsm.EntryUnblock, fsm.EntryMessages, fsm.EntryMail, fsm.EntryVoid: // Clients wait for these, but no key changes.
 		return false
 	case fsm.EntryImport:
 		return len(e.Units()) > 0

@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
+	"github.com/redoubtdb/redoubt/internal/base/shardmail"
 )
 
 // Limits on how much of an entry is shown.
@@ -113,6 +114,9 @@ func (e *Entry) command(data []byte) {
 		e.What = describeStep(body)
 	case fsm.EntryMessages:
 		e.messages(body)
+	case fsm.EntryMail:
+		_, messages, _ := shardmail.Cut(body)
+		e.messages(messages)
 	case fsm.EntryTick:
 	case fsm.EntryExpire:
 		if len(body) == 4 {

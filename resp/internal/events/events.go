@@ -97,7 +97,7 @@ func (r *Router) Subscribe() {
 	if !strings.ContainsAny(setting, "KE") {
 		classes = 0
 	}
-	classes |= command.EventMessages
+	classes |= command.EventMessages | command.EventGap
 	if r.Tracker.Active() {
 		classes |= command.EventTracking
 	}
@@ -112,6 +112,10 @@ func (r *Router) Subscribe() {
 
 // Route is the listener for fsm.Machine.OnEvents.
 func (r *Router) Route(_ uint64, happened []command.Event) {
+	if happened[0].Class == command.EventGap {
+		r.dismiss(r.subscribers(pubsub.Channel, pubsub.Pattern), "messages of another shard are lost")
+		return
+	}
 	d := r.Delivery()
 	tracked := false
 	batch := r.Hub.Begin(&d)

@@ -67,7 +67,7 @@ func TestLoadingNodeDropsOnlyHellos(t *testing.T) {
 	r := newRouter(m, cfg)
 	r.Start()
 	testenv.Must(t, cfg.Set([][2]string{{"notify-keyspace-events", "K$"}}, true))
-	if m.classes != command.EventMessages|command.EventString {
+	if m.classes != command.EventMessages|command.EventGap|command.EventString {
 		t.Errorf("subscribed to %b", m.classes)
 	}
 	subs := pubsub.Subscriptions{Hub: r.Hub, Client: c}

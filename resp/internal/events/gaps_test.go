@@ -76,3 +76,19 @@ func TestSubscriptionsWaitForTheNode(t *testing.T) {
 		}
 	})
 }
+
+func TestLostMessagesOfAnotherShardDismissWhoCouldHaveHeardThem(t *testing.T) {
+	r := newRouter(new(machine), config.New())
+	var clients [pubsub.Kinds]client
+	for k := range pubsub.Kinds {
+		clients[k].id = int64(k)
+		subs := pubsub.Subscriptions{Hub: r.Hub, Client: &clients[k]}
+		subs.Add(k, "news")
+	}
+	r.Route(1, []command.Event{{Class: command.EventGap}})
+	for k := range pubsub.Kinds {
+		if clients[k].dismissed == (k == pubsub.ShardChannel) {
+			t.Errorf("kind %d: dismissed is %t", k, clients[k].dismissed)
+		}
+	}
+}
