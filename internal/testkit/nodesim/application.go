@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -15,11 +16,15 @@ import (
 
 // An application runs behind a balancer: its producer sends numbered jobs and announces them, through the standalone
 // port of one machine after the other. Each machine has a worker that waits for jobs, and a listener that subscribes
-// to the announcements and tracks the key with the number of the last one. They keep their connections for as long as they can.
+// to the announcements and tracks the key with the number of the last one. They keep their connections for as long
+// as they can.
 
 // application is what the producer has done. world.mu guards it.
 type application struct {
 	jobs []*job
+	// spared has the machines that must have given no error reply since sparedSince.
+	spared      map[*machine]bool
+	sparedSince time.Time
 }
 
 type job struct {
@@ -80,6 +85,7 @@ func (w *world) produce(m *machine) {
 	w.application.jobs = append(w.application.jobs, j)
 	w.mu.Unlock()
 	reply, err := c.Do("EVAL", produceScript, "2", "jobs:"+history, "last:"+history, strconv.Itoa(number))
+	w.checkReply(m, j.sent, reply)
 	if isUnknown(reply, err) || w.historyAt(m, n) != history {
 		return
 	}
@@ -94,7 +100,7 @@ func (w *world) produce(m *machine) {
 	}
 }
 
-// runWorker takes jobs.
+// runWorker takes jobs. Workers die of any error but LOADING.
 func (w *world) runWorker(m *machine) {
 	for tick.Wait(w.ctx, followerPeriod) {
 		if c, n, history := w.dialApplication(m, m.standaloneAddr()); c != nil {
@@ -108,11 +114,21 @@ func (w *world) work(m *machine, n *cluster.Node, c *respclient.Conn, history st
 	for w.ctx.Err() == nil {
 		reply, err := c.Do("BLPOP", "jobs:"+history, "5")
 		switch words := reply.Strings(); {
-		case err != nil, reply.IsError(), w.historyAt(m, n) != history:
+		case err != nil, w.historyAt(m, n) != history:
+			return
+		case reply.IsError():
+			w.checkWorkerError(m, n, reply.Str)
 			return
 		case len(words) == 2:
 			w.takeJob(words[1])
 		}
+	}
+}
+
+func (w *world) checkWorkerError(m *machine, n *cluster.Node, text string) {
+	servesAtAll := n.Machine().Slots() == nil && !n.Self().Witness
+	if servesAtAll && !strings.HasPrefix(text, "LOADING") {
+		w.violatef("a worker dies: BLPOP at %s gets %q", m, text)
 	}
 }
 
@@ -213,5 +229,27 @@ func (s *subscription) expectHeard(before time.Time, when string) {
 		case s.invalidated.Before(j.sent):
 			s.w.violatef("a stale cache: the listener at %s is connected, but got no invalidation for job %d %s", s.m, number, when)
 		}
+	}
+}
+
+// checkReply requires that the death of one node, which the status has promised to tolerate, causes no error at the
+// standalone ports of the others.
+func (w *world) checkReply(m *machine, sent time.Time, reply respclient.Value) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if reply.IsError() && w.application.spared[m] && sent.After(w.application.sparedSince) {
+		w.violatef("an error for one death: a write at %s gets %q", m, reply.Str)
+	}
+}
+
+// expectNoErrors names the machines that checkReply applies to from now on.
+func (w *world) expectNoErrors(machines ...*machine) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.application.sparedSince = time.Now()
+	w.application.spared = map[*machine]bool{}
+	for _, m := range machines {
+		n := m.nodeLocked()
+		w.application.spared[m] = n != nil && !n.Self().Witness && n.Lagging() == ""
 	}
 }

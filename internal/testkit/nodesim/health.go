@@ -170,6 +170,10 @@ func (w *world) challenge(s *shard, victims []*machine) {
 	}
 	defer w.suspendSteps()() // The claim is about one failure.
 	w.notef("CHALLENGE: %v", victims)
+	if len(victims) == 1 {
+		w.expectNoErrors(without(w.machinesOn(s), victims[0])...)
+		defer w.expectNoErrors()
+	}
 	w.kill(victims...)
 	killed := time.Now()
 	if len(victims) > 1 {
