@@ -2,6 +2,8 @@ package integration
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -171,4 +173,71 @@ func TestStandaloneWithMembersDown(t *testing.T) {
 	late.expect("AUTH app secret", "OK")
 	followers[1].Restart()
 	leader.Restart()
+}
+
+const eventsSetting = "notify-keyspace-events"
+
+func expectEventsSetting(t *testing.T, n *testcluster.Node, want string) {
+	t.Helper()
+	dialStandalone(t, n).expect("CONFIG GET "+eventsSetting, strings.TrimSpace(eventsSetting+" "+want))
+}
+
+func TestStandaloneKeyspaceEvents(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true, Flags: []string{
+		"--" + eventsSetting, "Kl", "--trailing-logs", "1",
+	}})
+	followers := c.Followers()
+	a, listener := dialStandalone(t, followers[0]), dialStandalone(t, followers[1])
+	listener.expect("PSUBSCRIBE __key*", "psubscribe __key* 1")
+	for range 10 { // The value holds from its entry on, even if a follower applies both writes at once.
+		a.expect("CONFIG SET "+eventsSetting+" E$", "OK")
+		a.expect("SET k 1", "OK")
+		listener.next("pmessage __key* __keyevent@0__:set k")
+		a.expect("CONFIG SET "+eventsSetting+" Kg", "OK")
+		a.expect("SET k 2", "OK")
+		a.expect("LPUSH list 1", "...")
+		a.expect("DEL k", "1")
+		listener.next("pmessage __key* __keyspace@0__:k del")
+	}
+
+	a.expect("CONFIG SET timeout 77 "+eventsSetting+" ?", "ERR CONFIG SET failed...")
+	a.expect("CONFIG SET timeout x "+eventsSetting+" KEA", "ERR CONFIG SET failed...")
+	a.expect("CONFIG GET timeout", "timeout 0")
+	expectEventsSetting(t, followers[1], "gK")
+	a.expect("CONFIG SET timeout 77 "+eventsSetting+" Egx", "OK")
+	dialStandalone(t, followers[1]).expect("CONFIG GET timeout", "timeout 0")
+	expectEventsSetting(t, followers[1], "gxE")
+
+	dialMain(t, followers[1]).expect("CONFIG SET "+eventsSetting+" Kl", "OK")
+	expectEventsSetting(t, followers[1], "lK")
+	expectEventsSetting(t, followers[0], "gxE")
+
+	for _, n := range c.Nodes {
+		n.Do("SAVE")
+	}
+	followers[1].Kill9()
+	followers[1].Restart()
+	joined := c.Join(c.Leader())
+	joined.AwaitCaughtUp()
+	expectEventsSetting(t, followers[1], "gxE")
+	expectEventsSetting(t, joined, "gxE")
+
+	dialMain(t, c.Leader()).expect("CONFIG SET "+eventsSetting+" default", "OK")
+	for _, n := range c.Nodes {
+		expectEventsSetting(t, n, "lK")
+	}
+}
+
+func TestStandaloneKeyspaceEventsRewrite(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "redoubt.conf")
+	testenv.Must(t, os.WriteFile(file, []byte(eventsSetting+" Kl\n"), 0o600))
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1, StandalonePorts: true, Flags: []string{"--config", file}})
+	a := dialStandalone(t, c.Leader())
+	a.expect("CONFIG SET "+eventsSetting+" Ex", "OK")
+	a.expect("CONFIG REWRITE", "OK")
+	text, err := os.ReadFile(file)
+	testenv.Must(t, err)
+	testenv.Contains(t, string(text), "xE")
 }

@@ -146,6 +146,7 @@ func configEnv(c *conn) configcmd.Env {
 	s := c.srv
 	return configcmd.Env{
 		Session: &c.Session, Config: s.cfg, Log: s.log, Backend: s.backend, Stats: serverView{s},
+		Keyspace: &s.events.Keyspace, Members: members.Of(s.backend), Users: s.users, Client: connView{c},
 	}
 }
 

@@ -3,6 +3,7 @@ package resp
 import (
 	"net"
 
+	"github.com/redoubtdb/redoubt/resp/internal/commands/configcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -21,9 +22,16 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 			return s.scripts.AnswerCounts(q)
 		case members.ListClients, members.KillClients, members.UnblockClient:
 			return clientEnv(caller).Answer(q)
+		case members.KeyspaceEvents:
+			return nil, configEnv(caller).Answer(q)
 		}
 		return nil, members.ErrMalformed
 	})
+}
+
+// KeyspaceEvents returns the value of notify-keyspace-events that is in effect: the node's own, or the cluster's.
+func (s *Server) KeyspaceEvents() string {
+	return configcmd.KeyspaceInEffect(&s.events.Keyspace, s.cfg)
 }
 
 // arrivingMax is how many connections of a standalone port may wait for the node to catch up. Further ones stay in the

@@ -12,6 +12,7 @@ import (
 // sharedSettings returns the settings that the status compares between the members.
 func (s *server) sharedSettings() map[string]cluster.Setting {
 	plain, secret := s.cfg.Shared()
+	plain["notify-keyspace-events"] = s.resp.KeyspaceEvents()
 	// Until the first ACL command each node has the users of its own configuration.
 	secret["users"] = strings.Join(s.resp.UserLines(), "\n")
 	out := make(map[string]cluster.Setting, len(plain)+len(secret))

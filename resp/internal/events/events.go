@@ -8,7 +8,6 @@ package events
 import (
 	"log/slog"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -35,6 +34,7 @@ type Router struct {
 	Hub, SentinelHub *pubsub.Hub
 	Tracker          *tracking.Table
 	Monitors         Monitors
+	Keyspace         Keyspace
 	// Receivers is how many clients the last message went to. It belongs to the goroutine that applies the log.
 	Receivers int
 
@@ -47,8 +47,6 @@ type Router struct {
 
 	mu      sync.Mutex         // orders the calls of OnEvents, and guards classes
 	classes command.EventClass // the classes currently subscribed to
-	// keyspace and keyevent are K and E of notify-keyspace-events.
-	keyspace, keyevent atomic.Bool
 }
 
 const trackedKeysSetting = "tracking-table-max-keys"
@@ -63,7 +61,10 @@ func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(mes
 // Start subscribes to the backend, and follows the settings from then on.
 func (r *Router) Start() {
 	r.Subscribe()
-	r.cfg.OnChange("notify-keyspace-events", func(_, _ string) error { r.Subscribe(); return nil })
+	if b, ok := r.backend.(clusterBackend); ok {
+		b.OnKeyspaceEvents(r.Keyspace.FollowCluster)
+	}
+	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.Subscribe(); return nil })
 	r.cfg.OnChange(trackedKeysSetting, func(_, _ string) error { r.Tracker.Shrink(); return nil })
 }
 
@@ -72,32 +73,14 @@ func (r *Router) Delivery() output.Delivery {
 	return output.Delivery{Limit: r.cfg.OutputLimit(config.PubSubClient)}
 }
 
-// eventLetters are the classes of keyspace events as notify-keyspace-events names them.
-var eventLetters = map[rune]command.EventClass{
-	'g': command.EventGeneric, '$': command.EventString, 'l': command.EventList, 's': command.EventSet,
-	'h': command.EventHash, 'z': command.EventZset, 'x': command.EventExpired, 'e': command.EventEvicted,
-	't': command.EventStream, 'm': command.EventMiss, 'n': command.EventNew, 'd': command.EventModule,
-	'o': command.EventOverwritten, 'c': command.EventTypeChanged,
-	'A': command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
-		command.EventZset | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule,
-}
-
 // Subscribe subscribes to the events that are needed now: messages, the classes in notify-keyspace-events, key changes
 // while a client is tracking, and script calls while there is a monitor.
 func (r *Router) Subscribe() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	setting := r.cfg.EventLetters()
-	var classes command.EventClass
-	for _, letter := range setting {
-		classes |= eventLetters[letter]
-	}
-	r.keyspace.Store(strings.ContainsRune(setting, 'K'))
-	r.keyevent.Store(strings.ContainsRune(setting, 'E'))
-	if !strings.ContainsAny(setting, "KE") {
-		classes = 0
-	}
-	classes |= command.EventMessages | command.EventGap
+	own := newSelection(r.cfg.EventLetters())
+	r.Keyspace.own.Store(own)
+	classes := own.classes | command.EventMessages | command.EventGap
 	if r.Tracker.Active() {
 		classes |= command.EventTracking
 	}
@@ -153,11 +136,15 @@ func (r *Router) publish(batch pubsub.Batch, e *command.Event) (receivers int) {
 
 // notifyKeyspaceEvent publishes an event on its keyspace and keyevent channels.
 func (r *Router) notifyKeyspaceEvent(batch pubsub.Batch, e *command.Event) {
+	selected := r.Keyspace.inEffect()
+	if e.Class&selected.classes == 0 { // The state machine emits the classes of both values.
+		return
+	}
 	db := "@" + strconv.Itoa(e.DB) + "__:"
-	if r.keyspace.Load() {
+	if selected.keyspace {
 		batch.Publish("__keyspace"+db+e.Key, e.Name, nil)
 	}
-	if r.keyevent.Load() {
+	if selected.keyevent {
 		batch.Publish("__keyevent"+db+e.Name, e.Key, nil)
 	}
 }

@@ -1,25 +1,49 @@
-// Package configcmd is CONFIG. It reads and changes the settings of this node only. Nothing is replicated.
+// Package configcmd is CONFIG. It reads and changes the settings of this node, except that the standalone port sets
+// notify-keyspace-events for the whole cluster (ADR 58).
 package configcmd
 
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Env is what the handlers may use.
 type Env struct {
-	Session *session.Session
-	Config  *config.Config
-	Log     *slog.Logger
-	Backend interface{ Sharded() bool }
-	Stats   interface{ ResetStats() }
+	Session  *session.Session
+	Client   Client
+	Config   *config.Config
+	Log      *slog.Logger
+	Backend  Backend
+	Stats    interface{ ResetStats() }
+	Keyspace *events.Keyspace
+	Members  members.Others
+	Users    interface {
+		CatchUp(*session.Session) (behind bool)
+	}
+}
+
+// Backend is the family's part of resp.Backend.
+type Backend interface {
+	Sharded() bool
+	Loading() bool
+	Level() uint32
+}
+
+// Client is the caller's connection.
+type Client interface {
+	Propose(p *command.Proposal)
+	// Failure returns the error reply of the client's port for a proposal that has failed.
+	Failure(text string) string
 }
 
 // Commands is the family's table.
@@ -48,6 +72,10 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		if value, ok := shardSettings[strings.ToLower(p[0])]; ok && e.Backend.Sharded() {
 			pairs[i][1] = value
 		}
+		if isKeyspace(p) {
+			e.Users.CatchUp(e.Session)
+			pairs[i][1] = KeyspaceInEffect(e.Keyspace, e.Config)
+		}
 	}
 	w.StringMap(pairs)
 }
@@ -61,27 +89,44 @@ func (e Env) set(w *wire.Writer, args [][]byte) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, [2]string{string(args[i]), string(args[i+1])})
 	}
-	err := e.Config.Set(pairs, e.Session.Local())
-	var se *config.SetError
-	switch {
-	case errors.As(err, &se):
-		w.Error(se.Text)
-	case err != nil:
-		w.Error("ERR CONFIG SET failed - " + err.Error())
-	default:
-		for _, p := range pairs {
-			s, _ := config.Lookup(p[0]) // The client may have written the name in any case.
-			e.Log.Info("setting changed", "name", s.Name, "value", e.Config.LogText(s.Name), "client", e.Session.Addr)
-			if s.NoEffect != "" {
-				e.Log.Warn("the setting has no effect", "name", s.Name, "reason", s.NoEffect)
-			}
-		}
-		w.Simple("OK")
+	if i := e.clusterPair(pairs); i >= 0 {
+		commands.ReplyOK(w, e.setWithCluster(pairs, i))
+		return
 	}
+	commands.ReplyOK(w, e.setOwn(pairs))
+}
+
+// setOwn changes settings of this node.
+func (e Env) setOwn(pairs [][2]string) (errText string) {
+	if err := e.Config.Set(pairs, e.Session.Local()); err != nil {
+		return errorText(err)
+	}
+	if slices.ContainsFunc(pairs, isKeyspace) {
+		e.Keyspace.UseOwn()
+	}
+	for _, p := range pairs {
+		s, _ := config.Lookup(p[0]) // The client may have written the name in any case.
+		e.Log.Info("setting changed", "name", s.Name, "value", e.Config.LogText(s.Name), "client", e.Session.Addr)
+		if s.NoEffect != "" {
+			e.Log.Warn("the setting has no effect", "name", s.Name, "reason", s.NoEffect)
+		}
+	}
+	return ""
+}
+
+func errorText(err error) string {
+	if se, ok := errors.AsType[*config.SetError](err); ok {
+		return se.Text
+	}
+	return "ERR CONFIG SET failed - " + err.Error()
 }
 
 func (e Env) rewrite(w *wire.Writer, _ [][]byte) {
-	if err := e.Config.Rewrite(); err != nil {
+	err := e.adoptKeyspace()
+	if err == nil {
+		err = e.Config.Rewrite()
+	}
+	if err != nil {
 		e.Log.Warn("CONFIG REWRITE failed", "err", err)
 		w.Error(err.Error())
 		return

@@ -4,23 +4,86 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 type node struct {
-	sharded bool
-	resets  int
+	sharded  bool
+	resets   int
+	level    uint32
+	loading  bool
+	outcome  command.Outcome // of every proposal
+	keyspace events.Keyspace
+	index    uint64
 }
 
 func (n *node) Sharded() bool { return n.sharded }
 func (n *node) ResetStats()   { n.resets++ }
 
+func (n *node) Loading() bool                 { return n.loading }
+func (n *node) Level() uint32                 { return n.level }
+func (n *node) CatchUp(*session.Session) bool { return false }
+
+func (n *node) Failure(text string) string { return text }
+
+func (n *node) Propose(p *command.Proposal) {
+	if n.outcome != command.Applied {
+		p.Finish(n.outcome, 0, command.ErrLeaderUnknown)
+		return
+	}
+	var r command.UnitReader
+	r.Reset(p.Body)
+	n.index++
+	n.keyspace.FollowCluster(command.KeyspaceEvents{Letters: string(r.Next().Calls[0].Args[1]), Index: n.index})
+	p.Finish(command.Applied, n.index, nil)
+}
+
+func newEnv(t *testing.T, n *node) Env {
+	return Env{
+		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: n, Stats: n,
+		Keyspace: &n.keyspace, Users: n, Client: n,
+	}
+}
+
+func TestKeyspaceEventsOfTheCluster(t *testing.T) {
+	n := &node{level: command.LevelKeyspaceEvents - 1, loading: true, outcome: command.Applied}
+	e := newEnv(t, n)
+	e.Session.Port = session.StandalonePort
+	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events Kl => -LOADING...`)
+	n.loading = false
+	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events Kl => +OK`)
+	if n.index != 0 {
+		t.Fatal("an earlier build would stop at the entry")
+	}
+
+	n.level++
+	cmdtest.Run(t, Commands, e, `
+		CONFIG SET notify-keyspace-events E notify-keyspace-events K => -ERR CONFIG SET failed...
+		CONFIG SET Notify-Keyspace-Events KEAn timeout 5 => +OK
+		CONFIG GET notify-* => *2 $22 notify-keyspace-events $3 AKE`)
+	if letters, _ := n.keyspace.OfCluster(); letters != "AKEn" {
+		t.Errorf("the cluster has %q", letters)
+	}
+
+	n.outcome = command.Refused
+	cmdtest.Run(t, Commands, e, `
+		CONFIG SET timeout 6 notify-keyspace-events Ex => -READONLY...
+		CONFIG GET timeout => *2 $7 timeout $1 5`)
+
+	n.outcome = command.Applied
+	e.Session.Port = session.DataPort
+	cmdtest.Run(t, Commands, e, `CONFIG SET notify-keyspace-events Kl => +OK`)
+	n.keyspace.FollowCluster(command.KeyspaceEvents{Letters: "AKEn", Index: n.index}) // as a snapshot does
+	cmdtest.Run(t, Commands, e, `CONFIG GET notify-* => *2 $22 notify-keyspace-events $2 lK`)
+}
+
 func TestSettings(t *testing.T) {
 	n := &node{}
-	e := Env{
-		Session: cmdtest.Session(t, 1), Config: config.New(), Log: slog.New(slog.DiscardHandler), Backend: n, Stats: n,
-	}
+	e := newEnv(t, n)
 	cmdtest.Run(t, Commands, e, `
 		CONFIG SET TIMEOUT 6 Maxmemory-Policy noeviction => +OK
 		CONFIG SET timeout 7 => +OK

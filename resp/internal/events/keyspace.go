@@ -1,0 +1,83 @@
+package events
+
+import (
+	"cmp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// KeyspaceSetting is the setting that says which keyspace events are published. The standalone port sets it for the
+// whole cluster, and that value then takes the place of each node's own (ADR 58).
+const KeyspaceSetting = "notify-keyspace-events"
+
+// eventLetters are the classes of keyspace events as KeyspaceSetting names them.
+var eventLetters = map[rune]command.EventClass{
+	'g': command.EventGeneric, '$': command.EventString, 'l': command.EventList, 's': command.EventSet,
+	'h': command.EventHash, 'z': command.EventZset, 'x': command.EventExpired, 'e': command.EventEvicted,
+	't': command.EventStream, 'm': command.EventMiss, 'n': command.EventNew, 'd': command.EventModule,
+	'o': command.EventOverwritten, 'c': command.EventTypeChanged,
+	'A': command.EventGeneric | command.EventString | command.EventList | command.EventSet | command.EventHash |
+		command.EventZset | command.EventExpired | command.EventEvicted | command.EventStream | command.EventModule,
+}
+
+// selection is a value of KeyspaceSetting. It never changes.
+type selection struct {
+	letters            string
+	classes            command.EventClass
+	keyspace, keyevent bool // K and E
+}
+
+func newSelection(letters string) *selection {
+	s := &selection{letters: letters, keyspace: strings.Contains(letters, "K"), keyevent: strings.Contains(letters, "E")}
+	if s.keyspace || s.keyevent {
+		for _, letter := range letters {
+			s.classes |= eventLetters[letter]
+		}
+	}
+	return s
+}
+
+// Keyspace holds the node's own value of KeyspaceSetting and the cluster's. The zero value has neither.
+type Keyspace struct {
+	own     atomic.Pointer[selection]
+	cluster atomic.Pointer[selection] // nil while own is in effect
+	// index is that of the entry that set the cluster's value. The state machine's lock guards it.
+	index uint64
+}
+
+// clusterBackend is a Backend whose log can hold KeyspaceSetting. resp.Backend cannot require that, because programs
+// implement it.
+type clusterBackend interface {
+	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
+}
+
+// FollowCluster is the listener for fsm.Machine.OnKeyspaceEvents.
+func (k *Keyspace) FollowCluster(set command.KeyspaceEvents) command.EventClass {
+	if set.Index != k.index { // Otherwise a snapshot repeats the value, and must not undo UseOwn.
+		k.index = set.Index
+		if set.Index == 0 || set.Letters == command.OwnKeyspaceEvents {
+			k.UseOwn()
+		} else {
+			k.cluster.Store(newSelection(set.Letters))
+		}
+	}
+	if s := k.cluster.Load(); s != nil {
+		return s.classes
+	}
+	return 0
+}
+
+// UseOwn puts the node's own value into effect, until the node restarts or the cluster's is set again.
+func (k *Keyspace) UseOwn() { k.cluster.Store(nil) }
+
+// OfCluster returns the cluster's value, if that is in effect.
+func (k *Keyspace) OfCluster() (letters string, ok bool) {
+	if s := k.cluster.Load(); s != nil {
+		return s.letters, true
+	}
+	return "", false
+}
+
+func (k *Keyspace) inEffect() *selection { return cmp.Or(k.cluster.Load(), k.own.Load()) }
