@@ -58,7 +58,7 @@ func TestOversizedFeedsAreRefusedAlone(t *testing.T) {
 		want = append(want, c[1])
 	}
 	var units command.UnitReader
-	body, _ = f.m.FeedDirectory().RefuseOversized(body, 3<<20, nil)
+	body = f.m.FeedDirectory().RefuseOversized(body, func() int64 { return 3 << 20 })
 	units.Reset(body)
 	for _, line := range want {
 		if got := units.Next().Calls[0].Args; !reflect.DeepEqual(got, splitWords(line)) {

@@ -9,19 +9,16 @@ import (
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and
 // scripts PUBLISH, provided that OnEvents has asked for messages. It runs under the machine's lock and must not block.
 func (m *machine) OnPublish(listen func(channel, message string)) {
-	if listen == nil {
-		m.OnMail(nil)
-		return
-	}
-	m.OnMail(func(_ uint64, channel, message string) { listen(channel, message) })
-}
-
-// OnMail is like OnPublish, whose listener it replaces. It also passes each message's serial number, which is 0 below
-// LevelMail.
-func (m *machine) OnMail(listen func(serial uint64, channel, message string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.core.Events.Forward = listen
+}
+
+// OnMail is like OnPublish, and also passes each message's serial number, which is 0 below LevelMail.
+func (m *machine) OnMail(listen func(serial uint64, channel, message string)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.core.Events.ForwardMail = listen
 }
 
 // ViewMailSent calls f, under the machine's lock, with the serial number of the last message that was published in this
@@ -29,14 +26,14 @@ func (m *machine) OnMail(listen func(serial uint64, channel, message string)) {
 func (m *machine) ViewMailSent(f func(serial uint64)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	f(m.core.Shard.Mail.Sent)
+	f(m.core.Mail.Sent)
 }
 
 // MailReceived returns the last message of another shard that this one has delivered.
 func (m *machine) MailReceived(shard string) MailPosition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.core.Shard.Mail.Received[shard]
+	return m.core.Mail.Received[shard]
 }
 
 // MailPosition names a message of a shard, and MailHeader describes the messages of an EntryMail.
@@ -84,7 +81,7 @@ func (m *machine) applyMail(body []byte) error {
 	if err != nil || m.core.Slots == nil || m.cluster.Level < LevelMail {
 		return err
 	}
-	known, gap := m.core.Shard.Mail.Accept(h)
+	known, gap := m.core.Mail.Accept(h)
 	if e := &m.core.Events; gap && e.Wanted&command.EventGap != 0 {
 		e.Queue(command.Event{Class: command.EventGap})
 		m.core.DeliverEvents()

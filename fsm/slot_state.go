@@ -132,7 +132,7 @@ func (m *machine) unshard(last *slots.State) {
 	}
 	m.exports.Fail(slotmove.ErrReplaced)
 	m.indexing, m.formerSlots = nil, last
-	m.core.Shard.Mail = shardmail.State{}
+	m.core.Mail = shardmail.State{}
 	m.setSlots(nil)
 }
 

@@ -33,7 +33,7 @@ import (
 //
 //	redoubt-state      snapshotMeta in JSON; always the first record
 //	redoubt-born       { bucket uvarint  seq uvarint }*
-//	redoubt-departed   { slot uvarint  count uvarint }*; see engine.ShardCounters
+//	redoubt-departed   { slot uvarint  count uvarint }*; see engine.Data
 //	redoubt-feed       see internal/feed/snapshot.go, also for redoubt-feed-stream
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
@@ -155,12 +155,12 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 		dbs:           make([]*store.Keyspace, len(m.core.DBs)),
 		lastBlockedID: m.core.Blocked.Last, blocked: m.core.Blocked.Waiters.Copy(),
 		scripts: m.scripts.Order, libs: m.functions.Libs, users: m.users.All, expires: make([]int, len(m.core.DBs)),
-		slots: m.core.Slots, departures: m.core.Shard.Departures, staged: m.staged, staging: slices.Clone(m.staging),
+		slots: m.core.Slots, departures: m.core.Departures, staged: m.staged, staging: slices.Clone(m.staging),
 	}
 	for i, ks := range m.core.DBs {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
 	}
-	s.meta.Mail = m.core.Shard.Mail.Clone()
+	s.meta.Mail = m.core.Mail.Clone()
 	s.evictable = m.scripts.Evictable()
 	if m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime

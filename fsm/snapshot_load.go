@@ -182,8 +182,8 @@ func (l *loader) loadField(name string, val []byte) error {
 	case fieldCreated:
 		return snapfile.LoadTable(name, l.s.Created, val)
 	case fieldDeparted:
-		l.s.Shard.Departures = cmp.Or(l.s.Shard.Departures, new(engine.CreationTable))
-		return snapfile.LoadTable(name, l.s.Shard.Departures, val)
+		l.s.Departures = cmp.Or(l.s.Departures, new(engine.CreationTable))
+		return snapfile.LoadTable(name, l.s.Departures, val)
 	case snapfile.FieldBlocked:
 		return snapfile.LoadBlocked(&l.s.Data, val)
 	case fieldScripts:
@@ -300,7 +300,7 @@ func (l *loader) loadSlots(meta *snapshotMeta) error {
 		l.s.needsLevel = LevelShards
 	}
 	l.s.formerSlots = meta.FormerSlots
-	l.s.Shard.Mail = meta.Mail
+	l.s.Mail = meta.Mail
 	setOwned(l.s.DBs, cmp.Or(l.into, meta.Slots))
 	return nil
 }

@@ -10,9 +10,11 @@ import (
 // events buffers the current entry's events until they are delivered. Listeners are local to a node, so events must not
 // influence replicated state.
 type events struct {
-	Wanted  command.EventClass // the classes that the listener subscribed to
-	Listen  func(index uint64, events []command.Event)
-	Forward func(serial uint64, channel, message string) // gets the messages for other shards
+	Wanted command.EventClass // the classes that the listener subscribed to
+	Listen func(index uint64, events []command.Event)
+	// Forward gets the messages for other shards. So does ForwardMail, with their serial numbers.
+	Forward     func(channel, message string)
+	ForwardMail func(serial uint64, channel, message string)
 	// BeforeShow, if set, is called before events or the stream of replicas leave the state machine.
 	BeforeShow func()
 	pending    []command.Event
@@ -128,6 +130,22 @@ func (tx *Tx) DeliverReadEvents() {
 
 const eventsRetainMax = 1024 // a larger buffer is released after use
 
+// forwardMessages passes on what was published in this shard.
+func (e *events) forwardMessages() {
+	for i := range e.pending {
+		ev := &e.pending[i]
+		if ev.Class != command.EventMessage || ev.Remote {
+			continue
+		}
+		if e.Forward != nil {
+			e.Forward(ev.Key, ev.Message)
+		}
+		if e.ForwardMail != nil {
+			e.ForwardMail(ev.Serial, ev.Key, ev.Message)
+		}
+	}
+}
+
 // DeliverEvents delivers the events that the current entry has queued so far.
 func (m *State) DeliverEvents() {
 	e := &m.Events
@@ -136,12 +154,8 @@ func (m *State) DeliverEvents() {
 	}
 	m.Events.showing()
 	e.Listen(m.Index, e.pending)
-	if m.Slots != nil && e.Forward != nil {
-		for i := range e.pending {
-			if ev := &e.pending[i]; ev.Class == command.EventMessage && !ev.Remote {
-				e.Forward(ev.Serial, ev.Key, ev.Message)
-			}
-		}
+	if m.Slots != nil {
+		e.forwardMessages()
 	}
 	clear(e.pending)
 	if e.pending = e.pending[:0]; cap(e.pending) > eventsRetainMax {

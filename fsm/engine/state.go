@@ -30,20 +30,15 @@ type Data struct {
 	Blocked     BlockedCalls
 	// Slots says which slots this shard owns. It is nil in a cluster without other shards.
 	Slots *slots.State
-	Shard ShardCounters
-	// Indexes are the definitions of the search indexes.
-	Indexes *catalog.Catalog
-	// Feeds is nil unless a change feed is defined.
-	Feeds Feeds
-}
-
-// ShardCounters count a shard's dealings with other shards. They change too often to be part of slots.State.
-type ShardCounters struct {
 	// Departures counts, by slot, how often the shard has given it up. WATCH cannot see what another shard did
 	// meanwhile. The table may be nil, and is replaced on every change.
 	Departures *CreationTable
 	// Mail counts the messages between this shard and the others. It is empty without shards.
 	Mail shardmail.State
+	// Indexes are the definitions of the search indexes.
+	Indexes *catalog.Catalog
+	// Feeds is nil unless a change feed is defined.
+	Feeds Feeds
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock

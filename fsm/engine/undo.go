@@ -54,7 +54,7 @@ func (u *undoLog) Begin(tx *Tx) {
 	e := &m.Propagation
 	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.txCounters
 	u.indexes = m.Indexes
-	u.mailSent = m.Shard.Mail.Sent
+	u.mailSent = m.Mail.Sent
 	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
 	u.effectsDB, u.multiAt, u.commands, u.effectsFailed = e.DB, e.multiAt, e.commands, e.Failed
 	for _, j := range tx.State.Journals {
@@ -125,7 +125,7 @@ func (u *undoLog) Rollback(tx *Tx) {
 		m.DBs = u.dbs
 	}
 	*m.DBs[0].Total, m.Indexes = u.all, u.indexes
-	m.Shard.Mail.Sent = u.mailSent
+	m.Mail.Sent = u.mailSent
 	clear(m.Events.pending[u.events:])
 	m.Events.pending = m.Events.pending[:u.events]
 	m.Blocked.ready = m.Blocked.ready[:u.ready]

@@ -37,13 +37,13 @@ func (m *State) WatchState(db int, key []byte, now int64) (version, createdSeq u
 	if db >= len(m.DBs) {
 		return 0, 0
 	}
-	if m.Slots != nil || m.Shard.Departures != nil { // A watch may be older than the end of the shards.
+	if m.Slots != nil || m.Departures != nil { // A watch may be older than the end of the shards.
 		slot := slots.Of(key)
 		if !m.Slots.Owns(slot) {
 			return versionElsewhere, 0
 		}
-		if m.Shard.Departures != nil {
-			createdSeq = m.Shard.Departures.Get(slot)
+		if m.Departures != nil {
+			createdSeq = m.Departures.Get(slot)
 		}
 	}
 	if pop := m.Pops.at(key); pop != nil {
@@ -62,9 +62,9 @@ func (m *State) BreakWatches(lost slots.Set) {
 		m.VersionBase += m.Seq + 1
 		return
 	}
-	m.Shard.Departures = cmp.Or(m.Shard.Departures, new(CreationTable)).Clone()
+	m.Departures = cmp.Or(m.Departures, new(CreationTable)).Clone()
 	for slot := range lost.Slots() {
-		m.Shard.Departures.Set(slot, m.Shard.Departures.Get(slot)+1)
+		m.Departures.Set(slot, m.Departures.Get(slot)+1)
 	}
 }
 

@@ -35,7 +35,7 @@ func (r *Room) Admit(p *command.Proposal) {
 	defer r.mu.Unlock()
 	// The machine publishes its memory before its directory. Read in this order, a new feed counts at least once.
 	directory := r.Machine.FeedDirectory()
-	body, promises := directory.RefuseOversized(p.Body, r.Machine.FeedRoom(), r.promisedLocked())
+	body, promises := directory.Admit(p.Body, r.Machine.FeedRoom(), r.promisedLocked())
 	p.Body = body
 	if len(promises) == 0 {
 		return

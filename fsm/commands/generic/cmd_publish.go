@@ -41,8 +41,8 @@ func publishTo(tx *engine.Tx, class command.EventClass, c *command.Call, r comma
 	tx.Propagate(c.Args...)
 	var serial uint64
 	if class == command.EventMessage && tx.State.Slots != nil && tx.State.Level >= engine.LevelMail {
-		tx.State.Shard.Mail.Sent++
-		serial = tx.State.Shard.Mail.Sent
+		tx.State.Mail.Sent++
+		serial = tx.State.Mail.Sent
 	}
 	e := &tx.State.Events
 	if e.Wanted&class == 0 {

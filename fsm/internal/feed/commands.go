@@ -208,7 +208,7 @@ func feedApply(tx *engine.Tx, c *command.Call, r command.Reply) error {
 	return nil
 }
 
-// feedOOM stands in the log for a call that Directory.RefuseOversized has refused.
+// feedOOM stands in the log for a call that Directory.Admit has refused.
 func feedOOM(*engine.Tx, *command.Call, command.Reply) error { return errOOM }
 
 func feedScan(tx *engine.Tx, c *command.Call, _ command.Reply) error {

@@ -51,10 +51,10 @@ func (d *Directory) request(args [][]byte, promised map[string]int64) (name stri
 	return next.Name, next.MaxBytes
 }
 
-// RefuseOversized returns the body of a proposal in which the calls that do not fit into room are replaced by one that
+// Admit returns the body of a proposal in which the calls that do not fit into room are replaced by one that
 // replies OOM, and the promises for those that do. The other calls stay, because a follower forwards those of many
 // clients together.
-func (d *Directory) RefuseOversized(body []byte, room int64, earlier map[string]int64) (_ []byte, promises map[string]int64) {
+func (d *Directory) Admit(body []byte, room int64, earlier map[string]int64) (_ []byte, promises map[string]int64) {
 	promised := map[string]int64{}
 	maps.Copy(promised, earlier)
 	for name, size := range earlier { // The order does not matter to a sum.
@@ -88,6 +88,12 @@ func (d *Directory) RefuseOversized(body []byte, room int64, earlier map[string]
 		return body, promises
 	}
 	return out, promises
+}
+
+// RefuseOversized is Admit for a caller that has promised nothing. Programs reach it through fsm.Machine.FeedDirectory.
+func (d *Directory) RefuseOversized(body []byte, room func() int64) []byte {
+	body, _ = d.Admit(body, room(), nil)
+	return body
 }
 
 // MayChange spares other writes the decoding. It looks in the body of a proposal for the name FEED after its length.
