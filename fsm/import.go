@@ -1,12 +1,9 @@
 package fsm
 
 import (
-	"fmt"
-	"strconv"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/importstate"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
@@ -17,71 +14,16 @@ import (
 // During an import the source owns the data. Clients cannot write, and expired keys are not removed, because the source
 // may still change them and sends its own DEL. Readers see an expired key as absent, as on a Redis replica.
 
-// Import describes the running import.
-type Import struct {
-	ImportSource
-	ImportPosition
-	// ID is the log index at which the import began, Step counts its entries, and By identifies the proposer of the
-	// last one.
-	ID   uint64 `json:"id"`
-	Step uint64 `json:"step"`
-	By   uint64 `json:"by"`
-	// Failed counts the commands that returned an error here, and Failure describes the first. After a failure the data
-	// may differ from the source's.
-	Failed  uint64 `json:"failed,omitempty"`
-	Failure string `json:"failure,omitempty"`
-}
-
-// ImportSource says how to reach the source.
-type ImportSource struct {
-	Host string `json:"host"`
-	Port int    `json:"port"`
-	// User and Password are optional. The leader falls back to its masteruser and masterauth.
-	User     string `json:"user,omitempty"`
-	Password string `json:"password,omitempty"`
-	// TLS requires an encrypted connection to the source.
-	TLS bool `json:"tls,omitempty"`
-	// SkipUnsupported skips values of unsupported types, such as those of modules. It needs LevelSkips.
-	SkipUnsupported bool `json:"skip_unsupported,omitempty"`
-}
-
-// ImportPosition is the progress of an import.
-type ImportPosition struct {
-	// ReplID and Offset are the applied position in the source's replication stream. ReplID is empty at first.
-	ReplID string `json:"replid,omitempty"`
-	Offset int64  `json:"offset,omitempty"`
-	// DB is the database that the stream has selected.
-	DB int `json:"db,omitempty"`
-	// Synced is set once the full synchronization is complete. The data are not usable before that.
-	Synced bool `json:"synced,omitempty"`
-	// Skipped counts the skipped keys and writes, and FirstSkipped describes the first.
-	Skipped      uint64 `json:"skipped,omitempty"`
-	FirstSkipped string `json:"first_skipped,omitempty"`
-}
-
-// Skip records a skipped key or write.
-func (p *ImportPosition) Skip(db int, key []byte, what string) {
-	if p.Skipped++; p.Skipped == 1 {
-		p.FirstSkipped = fmt.Sprintf("database %d, key %s: %s", db, unicode15.Quote(key, 100), what)
-	}
-}
-
-// ImportStep is the header of an EntryImport's body. A step that does not match the current state is ignored.
-type ImportStep struct {
-	// Begin starts an import, provided that none is running, the cluster is not a shard, and the dataset is empty or
-	// Replace is set. Every later step must carry the import's current ID and Step.
-	Begin    *ImportSource  `json:"begin,omitempty"`
-	Replace  bool           `json:"replace,omitempty"`
-	ID       uint64         `json:"id,omitempty"`
-	Step     uint64         `json:"step,omitempty"`
-	By       uint64         `json:"by"`
-	Position ImportPosition `json:"position"`
-	// Source switches to a new source, such as a promoted replica of the old one. It needs LevelImports.
-	Source *ImportSource `json:"source,omitempty"`
-	// Flush removes all data before the commands run. End ends the import after them.
-	Flush bool `json:"flush,omitempty"`
-	End   bool `json:"end,omitempty"`
-}
+type (
+	// Import describes the running import.
+	Import = importstate.Import
+	// ImportSource says how to reach the source.
+	ImportSource = importstate.ImportSource
+	// ImportPosition is the progress of an import.
+	ImportPosition = importstate.ImportPosition
+	// ImportStep is the header of an EntryImport's body. A step that does not match the current state is ignored.
+	ImportStep = importstate.ImportStep
+)
 
 // AppendImport appends the header of an EntryImport's body: a uvarint length and JSON. The caller appends the units.
 func AppendImport(dst []byte, s *ImportStep) ([]byte, error) { return appendStep(dst, s) }
@@ -160,7 +102,7 @@ func (m *machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	}
 	m.reader.Reset(&m.core, units)
 	for u := m.reader.Next(&m.core); u != nil; u = m.reader.Next(&m.core) {
-		r := &importReply{Reply: command.Discard, im: im, call: &u.Calls[0], level: m.cluster.Level}
+		r := &importstate.Reply{Reply: command.Discard, Import: im, Call: &u.Calls[0], NamesCall: m.cluster.Level >= LevelImports}
 		if err := m.runUnit(tx, u, r); err != nil {
 			return err
 		}
@@ -170,33 +112,4 @@ func (m *machine) applyImported(im *Import, units []byte, seed uint64, flush boo
 	}
 	m.counters.Add(tx)
 	return corruptEntry(m.reader.Err())
-}
-
-// importReply records commands that succeeded on the source but fail here.
-type importReply struct {
-	command.Reply
-	im    *Import
-	call  *command.Call
-	level Level
-}
-
-const failureBytesMax = 256
-
-func (r *importReply) Error(text string) {
-	if r.im.Failed++; r.im.Failed > 1 {
-		return
-	}
-	r.im.Failure = text[:min(len(text), failureBytesMax)]
-	if r.level >= LevelImports {
-		r.im.Failure += " (" + describeCall(r.call) + ")"
-	}
-}
-
-// describeCall names a command and its first key.
-func describeCall(c *command.Call) string {
-	text := unicode15.ToUpper(c.Spec.Name)
-	if keys, err := c.Spec.FindKeys(c.Args); err == nil && len(keys) > 0 {
-		text += " of the key " + unicode15.Quote(c.Args[keys[0].Pos], 100)
-	}
-	return text + ", database " + strconv.Itoa(c.DB)
 }
