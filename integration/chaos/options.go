@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
 	"github.com/redoubtdb/redoubt/integration/chaos/workload"
 	"github.com/redoubtdb/redoubt/internal/testkit/writebehind"
@@ -101,9 +100,12 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 // cacheFaults are the default of -evict. Many others write values that such a cache has no room for.
 var cacheFaults = []string{"kill9-leader", "kill9-one", "kill9-all", "pause-leader", "transfer", "partition-leader", "power-cut-all"}
 
+// emptyNodeBytes is the used_memory of a node without keys.
+const emptyNodeBytes = 512 << 10
+
 // makeCache carries out -evict. The policy spares the keys without a deadline, by which the faults probe the nodes.
 func (o *options) makeCache(set map[string]bool) {
-	limit := strconv.Itoa(fsm.MemoryBase + writebehind.MemoryBytes)
+	limit := strconv.Itoa(emptyNodeBytes + writebehind.MemoryBytes)
 	o.flags = append(slices.Clone(o.flags), "--maxmemory", limit, "--maxmemory-policy", "volatile-lru")
 	o.workloads = []string{workload.WriteBehind}
 	o.memoryMiB = 0 // A memory limit may bring a maxmemory of its own.
