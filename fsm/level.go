@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 )
@@ -67,6 +68,8 @@ const (
 	LevelKeyLocking Level = engine.LevelKeyLocking
 	// LevelMail numbers the messages between shards.
 	LevelMail Level = engine.LevelMail
+	// LevelFeedPositions gives feeds an identity and ordered groups, and their records the ID of their predecessor.
+	LevelFeedPositions Level = feed.LevelPositions
 
 	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
 	levelUnreleased Level = 13
