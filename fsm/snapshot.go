@@ -239,6 +239,9 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if head.KeyspaceEvents.Index != 0 || head.Mail.Sent != 0 || len(head.Mail.Received) > 0 {
 		head.Version = snapshotVersionLevel13
 	}
+	if s.feeds != nil && head.Level >= LevelFeedPositions {
+		head.Version = snapshotVersionLevel13
+	}
 	meta, err := json.Marshal(head)
 	if err != nil {
 		return 0, fmt.Errorf("snapshot meta: %w", err)
