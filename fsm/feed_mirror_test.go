@@ -45,14 +45,28 @@ type consumer struct {
 
 func newConsumer(t testing.TB, feed string) *consumer {
 	c := &consumer{Mirror: feedmirror.New(), feed: feed, last: map[string]string{}}
+	c.Scratch = newScratch(t)
 	c.AddToFilter = func(dump string, items []string) string {
-		m := newMachine()
-		applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
-		call(t, m, "RESTORE", "k", "0", dump)
-		call(t, m, append([]string{"BF.MADD", "k"}, items...)...)
-		return viewCall(m, "DUMP", "k").Str
+		c.Scratch(0, "RESTORE", "k", "0", dump, "REPLACE")
+		c.Scratch(0, append([]string{"BF.MADD", "k"}, items...)...)
+		return c.Scratch(0, "DUMP", "k").Str
 	}
 	return c
+}
+
+// newScratch makes its machine at the first call, since most consumers need none.
+func newScratch(t testing.TB) feedmirror.Scratch {
+	var m *machine
+	return func(seed uint64, args ...string) respclient.Value {
+		if m == nil {
+			m = newMachine()
+			applyNext(t, m, rawEntry(EntryInit, testTime, genesis(t, 1)))
+		}
+		rec, header := &replytest.Recorder{}, AppendEntryHeader(nil, EntryHeader{Kind: EntryCalls, Time: testTime, Seed: seed})
+		testenv.Must(t, m.Apply(m.Index()+1, command.AppendCall(header, 0, words(args...)), []Target{{Units: 1, Reply: rec}}))
+		got, _ := rec.Take()
+		return got[0]
+	}
 }
 
 // physical runs reads that also see what has expired, because a feed reports that only when it is removed.
@@ -153,7 +167,7 @@ type fedFleet struct {
 func newFedFleet(t testing.TB, v *vocabulary, seed uint64, seen map[string]bool) *fedFleet {
 	stopScriptsEarly(t)
 	ff := &fedFleet{fleet: newFleet(t, v), rng: rand.New(rand.NewPCG(seed, 38)), seen: seen}
-	ff.follow("patches", "WHOLE 0 MAXBYTES 32mb").seen = func(r feedmirror.Record) bool {
+	ff.follow("patches", "WHOLE 0 MAXBYTES 32mb CALLS").seen = func(r feedmirror.Record) bool {
 		ff.note("      %v", r)
 		seen[r.Op], seen[r.Cause] = true, true
 		return true

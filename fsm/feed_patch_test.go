@@ -50,7 +50,7 @@ var needingNoPatch = map[string]string{
 		xgroup|destroy xgroup|setid xidmprecord xnack xreadgroup xsetid`,
 }
 
-// prefixesWithoutPatches start the commands that change no key, or one whose type has no patch.
+// prefixesWithoutPatches start the commands that change no key, or one whose type has patches only with CALLS.
 var prefixesWithoutPatches = strings.Fields("feed| function| ft. cf. cms. topk. tdigest.")
 
 // A command that forgot its patch would be correct, but would repeat large values or leave them stale.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
@@ -50,7 +51,23 @@ func (m *machine) FeedsDue(clock int64) bool {
 func (m *machine) FeedStatus(clock int64) []changefeed.Status {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.feeds().Status(max(clock, m.core.Now))
+	return m.feeds().Status(max(clock, m.core.Now), m.core.Level, m.permissionsOfExisting)
+}
+
+// permissionsOfExisting implements feed.Users.
+func (m *machine) permissionsOfExisting(name string) *acl.Permissions {
+	if m.users.All.Get(name) == nil {
+		return nil
+	}
+	return m.users.PermissionsOf(name)
+}
+
+// recheckFeedReaders follows a change of the users. A blocked XREADGROUP does not know its user, so it has to come
+// again.
+func (m *machine) recheckFeedReaders() {
+	if m.core.Feeds != nil && m.core.Level >= feed.LevelAccess {
+		m.core.UnblockFeedReaders()
+	}
 }
 
 // FeedDirectory returns the definitions of the feeds. It takes no lock.

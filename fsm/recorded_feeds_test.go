@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -141,11 +142,32 @@ func recordFeedLimits(rec *logRecorder) {
 	rec.compare()
 	rec.must("XGROUP SETID __feed__:f g $")
 	rec.do("XGROUP SETID __feed__:f g 9900000000000-0")
+	recordFeedBounds(rec)
 	rec.must("FEED _INHERIT f inherited")
 	rec.must("INCR n")
 	rec.compare()
 	rec.must("XGROUP CREATE __feed__:f inherited $")
 	rec.do("XGROUP CREATE __feed__:f inherited $")
+}
+
+func recordFeedBounds(rec *logRecorder) {
+	rec.must("FEED DROP f")
+	rec.must("FEED CREATE f WHOLE 0 CALLS MAXBYTES 1mb GROUPBYTES 256kb ONFULL REFUSE")
+	rec.must("XGROUP CREATE __feed__:f g $")
+	for _, line := range []string{"TOPK.RESERVE top 2", "TOPK.ADD top a b", "CF.ADD cf a", "CF.DEL cf a"} {
+		rec.must(line)
+	}
+	for _, keys := range []int{900, 4000} { // The second is refused.
+		rec.do("MSET", countedArgs("key# v", keys)...)
+	}
+	rec.must("XREADGROUP GROUP g c STREAMS __feed__:f >")
+	rec.do("XREADGROUP GROUP g c STREAMS __feed__:f >")
+	rec.do("FEED ALTER f MAXBYTES 64kb")
+	set := acl.SetCall("u", acl.Defaults{}, []string{"on", "~*", "+@stream", "+get"})
+	for _, args := range [][][]byte{set, acl.As("u", splitWords("XREADGROUP GROUP g c STREAMS __feed__:f 0"))} {
+		rec.log(LevelNewest, EntryCalls, command.AppendCall(nil, 0, args))
+	}
+	rec.must("FEED INFO f")
 }
 
 func recordFeedOfShard(rec *logRecorder) {

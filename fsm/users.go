@@ -63,6 +63,7 @@ func (m *machine) changeUsers(all *acl.Users, name string) {
 	all.Changed = m.core.Index
 	m.users.Update(all, name)
 	m.notifyUsers()
+	m.recheckFeedReaders()
 }
 
 // OnUsers sets the listener for ACL users, replacing any previous one. It is called immediately, and then on the

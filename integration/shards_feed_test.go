@@ -192,7 +192,7 @@ func TestFeedClientsOnShards(t *testing.T) {
 	for user, keys := range map[string]string{
 		"whole": "~__feed__:f:* %R~{a}* %R~{b}*", "part": "~__feed__:f:* %R~{b}*", "unnamed": "%R~{a}* %R~{b}*",
 	} {
-		expectText(t, leader, "ACL SETUSER "+user+" on nopass +@stream "+keys, "OK")
+		expectText(t, leader, "ACL SETUSER "+user+" on nopass +@stream +get "+keys, "OK")
 		c, want := dial(t, first.Leader().RespAddr), "NOPERM"
 		if user == "whole" {
 			want = "{b}" + user

@@ -20,9 +20,13 @@ type Feeds interface {
 	Copy() Feeds
 	// BeginCall precedes every call. It returns false if it has answered the call with an error.
 	BeginCall(tx *Tx, c *command.Call, r command.Reply) bool
-	// Refusal returns the error for a write to a key whose feed is full, or "". Refusing says if any feed is.
+	// UnitRefusal returns the error for the calls of a unit that a feed has no room for, or "". It precedes the unit.
+	// Refusal does the same for a further call within the unit. Neither is needed unless Refusing is true.
 	Refusing() bool
-	Refusal(c *command.Call) string
+	UnitRefusal(tx *Tx, calls []command.Call) string
+	Refusal(tx *Tx, c *command.Call) string
+	// Denies reports whether a feed would refuse a read to tx.Caller, which must not be nil.
+	Denies(tx *Tx, spec *command.Spec, args [][]byte) bool
 	// Changing precedes a change of a key in the selected database.
 	Changing(tx *Tx, key string, how Change)
 	Patch(tx *Tx, key string) *patch.Patch
@@ -70,6 +74,24 @@ func (tx *Tx) AppendRecords() {
 	if feeds := tx.State.Feeds; feeds != nil {
 		feeds.EndUnit(tx)
 	}
+}
+
+// FeedRefusal returns the error for a write that the running unit's calls do not name, if a feed has no room for it.
+func (tx *Tx) FeedRefusal(c *command.Call) string {
+	if feeds := tx.State.Feeds; feeds != nil && tx.Write && !tx.Imports && feeds.Refusing() {
+		return feeds.Refusal(tx, c)
+	}
+	return ""
+}
+
+// UnblockFeedReaders ends the calls that are blocked on feeds as a new term does. Their nodes then propose them again.
+func (m *State) UnblockFeedReaders() {
+	m.RejectBlocked(func(call *BlockedCall) string {
+		if call.DB == FeedDB {
+			return errUnblockedByRole
+		}
+		return ""
+	})
 }
 
 // FeedBytes returns the memory that is set aside for feeds.

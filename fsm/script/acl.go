@@ -20,11 +20,18 @@ func (run *scriptRun) aclError(spec *command.Spec, args [][]byte) string {
 	if d.Reason == acl.Allowed {
 		return ""
 	}
+	run.recordDenial(d)
+	return deniedTexts[d.Reason]
+}
+
+func (run *scriptRun) recordDenial(d acl.Denial) {
 	if w, ok := run.counter.(acl.DenialRecorder); ok {
 		w.Denied(d)
 	}
-	return deniedTexts[d.Reason]
 }
+
+// Denied implements acl.DenialRecorder, for the commands that check permissions themselves.
+func (r *luaReply) Denied(d acl.Denial) { r.st.Host.(*scriptRun).recordDenial(d) }
 
 // redisACLCheck implements redis.acl_check_cmd. For a command that scripts cannot call, it returns true only if the
 // user is unrestricted.
@@ -38,7 +45,16 @@ func redisACLCheck(c *lua.Call) {
 	if spec == nil && errText == "" {
 		raise(c, "ERR Invalid command passed to redis.acl_check_cmd()")
 	}
-	c.Push(lua.Bool(run.tx.Caller == nil || spec != nil && run.checkACL(spec, args).Reason == acl.Allowed))
+	c.Push(lua.Bool(run.tx.Caller == nil || (spec != nil && run.isAllowed(spec, args))))
+}
+
+// isAllowed reports whether a restricted user may make a call.
+func (run *scriptRun) isAllowed(spec *command.Spec, args [][]byte) bool {
+	tx := run.tx
+	if run.checkACL(spec, args).Reason != acl.Allowed {
+		return false
+	}
+	return tx.State.Feeds == nil || !tx.State.Feeds.Denies(tx, spec, args)
 }
 
 // checkACL delegates node-local commands to the node, because the state machine's ACL rules do not cover them.

@@ -60,10 +60,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
-	if feeds := tx.State.Feeds; feeds != nil && tx.Write && !tx.Imports && feeds.Refusing() {
-		if text := feeds.Refusal(&command.Call{Spec: spec, Args: args, DB: tx.DB}); text != "" {
-			c.Abort(text) // This rolls the script back, so it is not applied halfway.
-		}
+	run.current = command.Call{Spec: spec, Args: args, DB: tx.DB}
+	if text := tx.FeedRefusal(&run.current); text != "" {
+		c.Abort(text) // This rolls the script back, so it is not applied halfway.
 	}
 	run.checkBudget(c.State(), spec, args)
 	tx.CountsHits = run.countsHits && spec.Is(command.ReadOnly)
@@ -73,7 +72,6 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		tx.Script = nil
 	}
 	call, reply := &run.current, &run.reply
-	*call = command.Call{Spec: spec, Args: args, DB: tx.DB}
 	if spec.Is(command.ReadOnly) && spec.HasKeys() {
 		tx.TrackRead(call) // As in Redis 7.2, this covers keys that the script has not declared.
 	}

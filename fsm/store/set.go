@@ -180,6 +180,9 @@ const (
 	setMemberBytes = 50 // overhead per member of a big set
 )
 
+// MemberBytes returns the total length of the members of a big set.
+func (s *Set) MemberBytes() int { return s.memberBytes }
+
 func (s *Set) MemUsage() int {
 	if s.Members.Big() {
 		return setBytes + setMemberBytes*s.Members.Len() + s.memberBytes

@@ -13,13 +13,15 @@ func (t *Text) Feeds(feeds []changefeed.Status) {
 	t.Field("feeds", len(feeds))
 	for i, f := range feeds {
 		t.Field(fmt.Sprint("feed", i), fmt.Sprintf(
-			"name=%s,length=%d,bytes=%d,maxbytes=%d,records_added=%d,history_seconds=%d,scanning=%d,refusing=%d,groups=%d",
+			"name=%s,length=%d,bytes=%d,maxbytes=%d,records_added=%d,history_seconds=%d,scanning=%d,refusing=%d,groups=%d,"+
+				"group_bytes=%d,max_group_bytes=%d,denied_users=%d",
 			f.Name, f.Records, f.Bytes, f.MaxBytes, f.Added, f.HistoryMillis/1000, bit(f.Scanning), bit(f.Refusing),
-			len(f.Groups)))
+			len(f.Groups), f.GroupBytes, f.MaxGroupBytes, len(f.Denied)))
 		for j, g := range f.Groups {
 			t.Field(fmt.Sprint("feed", i, "_group", j), fmt.Sprintf(
-				"feed=%s,name=%s,unread=%d,pending=%d,behind_bytes=%d,behind_ms=%d,slow=%d,gap=%d",
-				f.Name, listValue(g.Name), g.Unread, g.Pending, g.BehindBytes, g.BehindMillis, bit(g.Slow), bit(g.Gap)))
+				"feed=%s,name=%s,unread=%d,pending=%d,behind_bytes=%d,behind_ms=%d,slow=%d,gap=%d,full=%d",
+				f.Name, listValue(g.Name), g.Unread, g.Pending, g.BehindBytes, g.BehindMillis, bit(g.Slow), bit(g.Gap),
+				bit(g.Full)))
 		}
 	}
 }

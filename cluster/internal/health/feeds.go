@@ -23,21 +23,42 @@ func evaluateFeeds(out *api.ClusterStatus, answers []*api.NodeStatus) {
 	if from == nil {
 		return
 	}
-	out.Feeds = from.Feeds
-	for _, f := range out.Feeds {
-		out.Problems = append(out.Problems, feedProblems(f)...)
+	out.Feeds = slices.Clone(from.Feeds)
+	for i := range out.Feeds {
+		f := &out.Feeds[i]
+		f.Denied = deniedReaders(f.Name, answers)
+		out.Problems = append(out.Problems, feedProblems(*f)...)
 	}
+}
+
+// deniedReaders gathers the users whom any node has refused a feed. Each node knows only of its own clients.
+func deniedReaders(feed string, answers []*api.NodeStatus) (users []string) {
+	for _, a := range answers {
+		if a == nil {
+			continue
+		}
+		for _, f := range a.Feeds {
+			if f.Name == feed {
+				users = append(users, f.Denied...)
+			}
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
 }
 
 // feedProblems names only the worst group of each kind, because a feed may have hundreds.
 func feedProblems(f changefeed.Status) (out []string) {
-	var lost, reading []changefeed.GroupStatus
+	var lost, reading, full []changefeed.GroupStatus
 	slow := 0
 	for _, g := range f.Groups {
 		if g.Gap {
 			lost = append(lost, g)
 		} else {
 			reading = append(reading, g)
+		}
+		if g.Full && !g.Gap {
+			full = append(full, g)
 		}
 		if g.Slow {
 			slow++
@@ -54,7 +75,24 @@ func feedProblems(f changefeed.Status) (out []string) {
 			"with XGROUP SETID and FEED SCAN (docs/FEEDS.md), or remove it with XGROUP DESTROY%s",
 			lost[0].Name, f.Name, changefeed.CodeGap, likewise(len(lost)-1)))
 	}
+	if len(full) > 0 {
+		out = append(out, fmt.Sprintf("group %s of feed %s has no room beside its %d pending entries, and gets %s: check that "+
+			"its consumer acknowledges, remove unused consumers, or raise GROUPBYTES with FEED ALTER%s",
+			full[0].Name, f.Name, full[0].Pending, changefeed.CodePending, likewise(len(full)-1)))
+	}
+	if len(f.Denied) > 0 {
+		out = append(out, deniedProblem(f))
+	}
 	return out
+}
+
+func deniedProblem(f changefeed.Status) string {
+	others := ""
+	if len(f.Denied) > 1 {
+		others = "; likewise " + terminal.Count(len(f.Denied)-1, "other user")
+	}
+	return fmt.Sprintf("user %s tries to read feed %s, and gets NOPERM: allow that user to read the feed's keys and their "+
+		"values (docs/FEEDS.md), or stop its consumer%s", f.Denied[0], f.Name, others)
 }
 
 func slowProblem(f changefeed.Status, g changefeed.GroupStatus) string {

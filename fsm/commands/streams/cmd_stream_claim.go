@@ -149,6 +149,9 @@ func xclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	forced := len(o.ids) * int(engine.BoolInt(o.force))
+	if !feed.AdmitConsumer(tx, o.key, g, o.consumer, forced, r) {
+		return
+	}
 	if !tx.Borrow(deliveryBytes*len(o.ids), r) || !tx.Reserve(g.GrowthBy(o.consumer, forced), r) {
 		return
 	}
@@ -223,7 +226,7 @@ func xautoclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	it, s, g, ok := findPending(tx, c, r)
-	if !ok {
+	if !ok || !feed.AdmitConsumer(tx, o.key, g, o.consumer, 0, r) {
 		return
 	}
 	// Each entry is collected twice, by the scan and by the transfer.

@@ -132,6 +132,9 @@ func xgroupCreate(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error("BUSYGROUP Consumer Group name already exists")
 		return
 	}
+	if !feed.AdmitGroup(tx, c.Args[2], c.Args[3], r) {
+		return
+	}
 	s = engine.Writable(tx, s, store.NewStream)
 	s.AddGroup(c.Args[3], last, o.read)
 	if it == nil {
@@ -196,6 +199,9 @@ func xgroupCreateConsumer(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	if _, exists := g.Consumer(string(c.Args[4])); exists {
 		r.Int(0)
+		return
+	}
+	if !feed.AdmitConsumer(tx, c.Args[2], g, c.Args[4], 0, r) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewStream)

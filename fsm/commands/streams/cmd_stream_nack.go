@@ -85,8 +85,14 @@ func xnack(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	o, ok := parseNack(c.Args[3:], r)
-	if !ok || o.force && !tx.Reserve(g.GrowthBy(nil, len(o.ids)), r) {
+	if !ok {
 		return
+	}
+	if o.force {
+		fits := feed.AdmitConsumer(tx, c.Args[1], g, nil, len(o.ids), r) && tx.Reserve(g.GrowthBy(nil, len(o.ids)), r)
+		if !fits {
+			return
+		}
 	}
 	released := o.ids[:0]
 	for _, id := range o.ids {

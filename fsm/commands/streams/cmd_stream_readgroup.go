@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -102,14 +103,19 @@ func parseGroupRead(tx *engine.Tx, o *readOptions, i int, r command.Reply) (read
 // deliveryBytes is the working memory for each entry that is delivered or claimed.
 const deliveryBytes = 192
 
-// reserveGroupReads asks the budget for the entries that the reads may deliver. The groups must exist.
+// reserveGroupReads asks the budget for the entries that the reads may deliver. A feed must have room for one of them,
+// and delivers as many as fit. The groups must exist.
 func reserveGroupReads(tx *engine.Tx, o *readOptions, reads []groupRead, r command.Reply) bool {
-	if !tx.MayRefuse() {
+	inFeeds := tx.DB == engine.FeedDB
+	if !tx.MayRefuse() && !inFeeds {
 		return true
 	}
 	for i := range reads {
 		s := tx.State.At(engine.DBKey{DB: tx.DB, Key: store.UnsafeString(reads[i].key)}).Big().Obj.(*store.Stream)
 		g := s.Group(o.group)
+		if inFeeds && !feed.AdmitConsumer(tx, reads[i].key, g, o.consumer, leastPending(tx, s, g, o, &reads[i]), r) {
+			return false
+		}
 		fresh, again := 0, 0
 		if from, more := g.LastDelivered.Next(); more && reads[i].undelivered {
 			fresh = s.Log.Count(from, stream.Max, o.count)
@@ -129,6 +135,27 @@ func reserveGroupReads(tx *engine.Tx, o *readOptions, reads []groupRead, r comma
 		}
 	}
 	return true
+}
+
+// leastPending returns 1 if the first entry that a read would deliver makes the group's pending entries more, or else
+// 0.
+func leastPending(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, read *groupRead) int {
+	from, more := g.LastDelivered.Next()
+	if !read.undelivered || o.noAck || !more {
+		return 0
+	}
+	if o.claim && engine.CanClaim(tx.State, s, g, tx.Now-o.minIdle) {
+		return 0
+	}
+	for first := range s.Log.Range(from, stream.Max) {
+		return int(engine.BoolInt(!isPending(g, first.ID)))
+	}
+	return 0
+}
+
+func isPending(g *store.Group, id stream.ID) bool {
+	_, found := g.Get(id)
+	return found
 }
 
 // serveGroup delivers the entries of one stream, if there are any. The group must exist.
@@ -197,7 +224,11 @@ func claimIdle(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, r
 func readUndelivered(tx *engine.Tx, s *store.Stream, g *store.Group, o *readOptions, read *groupRead) {
 	from, _ := g.LastDelivered.Next() // cannot overflow, because a newer entry exists
 	read.entries = slices.Grow(read.entries, s.Log.Count(from, stream.Max, o.count-len(read.entries)))
+	pendingMax := feed.PendingMax(tx, read.key, s, g)
 	for e := range s.Log.Range(from, stream.Max) {
+		if !o.noAck && g.Len() >= pendingMax && !isPending(g, e.ID) {
+			return
+		}
 		read.entries = append(read.entries, e)
 		if tx.HasLevel(engine.LevelRedis8) {
 			s.Advance(g, e.ID)

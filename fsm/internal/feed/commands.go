@@ -19,7 +19,7 @@ const (
 	since = "7.0.0"
 	// alterable are the options of both CREATE and ALTER.
 	alterable = "[WHOLE size] [MAXBYTES size] [MAXAGE seconds] [ONFULL policy(DROP | REFUSE)] [SCANRATE count] " +
-		"[ORDERED ordered-group] [UNORDERED unordered-group]"
+		"[ORDERED ordered-group] [UNORDERED unordered-group] [patches(CALLS | NOCALLS)] [GROUPBYTES group-size]"
 )
 
 // Type has the command FEED.
@@ -54,6 +54,8 @@ var helpLines = []string{
 	"    Feeds every change of those keys to the stream __feed__:<name>, which XREAD and XREADGROUP read. OLD adds the",
 	"    former value. The options are WHOLE <size>, MAXBYTES <size>, MAXAGE <seconds>, ONFULL DROP|REFUSE,",
 	"    SCANRATE <keys a second>, and ORDERED or UNORDERED <group>. An ordered group gets unacknowledged records again.",
+	"    GROUPBYTES <size> bounds the groups and their pending entries. CALLS or NOCALLS says whether the patch of a large",
+	"    sketch lists the commands that have changed it.",
 	"ALTER <name> [OLD|NOOLD] [<option> ...]",
 	"    Changes options.",
 	"DROP <name>",
@@ -170,6 +172,9 @@ func feedAlter(tx *engine.Tx, c *command.Call, r command.Reply) error {
 		return errors.New("ERR PREFIX, DB and NOVALUES cannot change, because consumers would not notice; create another feed")
 	case !tx.ReserveLazily(int(d.MaxBytes-f.MaxBytes), r):
 		return errOOM
+	}
+	if text := s.errShrinking(tx, f, d); text != "" {
+		return errors.New(text)
 	}
 	s.redefine(tx, f, d)
 	return nil

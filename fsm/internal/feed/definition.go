@@ -55,6 +55,10 @@ type definition struct {
 	ScanRequest int64 `json:"scan_request,omitempty"`
 	// Ordered has the sorted names of the groups with one reader, whether they exist or not. See ordered.go.
 	Ordered [][]byte `json:"ordered,omitempty"`
+	// Calls gives the values that have no other patch one of commands. See calls.go.
+	Calls bool `json:"calls,omitempty"`
+	// GroupBytes bounds the memory of the groups. It is 0 for the default. See pending.go.
+	GroupBytes int64 `json:"group_bytes,omitempty"`
 }
 
 func (d *definition) coversDB(db int) bool { return d.DB == allDatabases || d.DB == db }
@@ -118,6 +122,12 @@ func (d *definition) options() []string {
 	if d.Refuses {
 		words = append(words, "ONFULL", "REFUSE")
 	}
+	if d.Calls {
+		words = append(words, "CALLS")
+	}
+	if d.GroupBytes != 0 {
+		words = append(words, "GROUPBYTES", number(d.GroupBytes))
+	}
 	for _, group := range d.Ordered {
 		words = append(words, "ORDERED", string(group))
 	}
@@ -125,7 +135,10 @@ func (d *definition) options() []string {
 }
 
 // optionLevels has the options that came after feeds did. Below its level an option is unknown, as in older builds.
-var optionLevels = map[string]uint32{"ORDERED": LevelPositions, "UNORDERED": LevelPositions}
+var optionLevels = map[string]uint32{
+	"ORDERED": LevelPositions, "UNORDERED": LevelPositions,
+	"CALLS": LevelCalls, "NOCALLS": LevelCalls, "GROUPBYTES": LevelGroupBytes,
+}
 
 func errUnknownOption(option string) error {
 	return fmt.Errorf("ERR unknown option %s; FEED HELP lists them", unicode15.Quote([]byte(option), 40))
@@ -144,11 +157,13 @@ func (d definition) with(args [][]byte, databases int, level uint32) (_ definiti
 			args, err = d.cutOrdered(option, args)
 		case "OLD", "NOOLD":
 			d.Old = option == "OLD"
+		case "CALLS", "NOCALLS":
+			d.Calls = option == "CALLS"
 		case "NOVALUES":
 			d.NoValues = true
 		case "PREFIX":
 			args, err = d.cutPrefixes(args)
-		case "DB", "WHOLE", "MAXBYTES", "MAXAGE", "SCANRATE", "ONFULL":
+		case "DB", "WHOLE", "MAXBYTES", "GROUPBYTES", "MAXAGE", "SCANRATE", "ONFULL":
 			if len(args) == 0 {
 				return d, fmt.Errorf("ERR %s needs a value", option)
 			}
@@ -199,6 +214,8 @@ func (d *definition) set(option string, arg []byte, databases int) (err error) {
 		d.Whole = within(size, isSize, 0, wholeMax, "a size from 0 to 1mb")
 	case "MAXBYTES":
 		d.MaxBytes = within(size, isSize, maxBytesMin, maxBytesMax, "a size from 64kb to 16gb")
+	case "GROUPBYTES":
+		d.GroupBytes = within(size, isSize, groupBytesMin, maxBytesMax, "a size from 256kb to 16gb")
 	case "MAXAGE":
 		d.MaxAge = within(n, isInt, 0, maxAgeMax, "a number of seconds, or 0 for no limit")
 	case "SCANRATE":

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
@@ -10,7 +11,10 @@ import (
 // nil if there are no feeds.
 type Directory struct {
 	feeds []definition
-	shard string
+	// types has the types that each feed holds, and workBytes the sum of definition.workBytes.
+	types     []typeMask
+	workBytes int64
+	shard     string
 }
 
 // Directory returns the present definitions.
@@ -18,13 +22,22 @@ func (s *Set) Directory() *Directory {
 	if s == nil {
 		return nil
 	}
-	if s.directory == nil {
-		s.directory = &Directory{shard: s.shard}
-		for _, f := range s.feeds {
-			s.directory.feeds = append(s.directory.feeds, f.definition)
-		}
+	hasTypes := func(f *feed, types typeMask) bool { return f.types() == types }
+	if s.directory == nil || !slices.EqualFunc(s.feeds, s.directory.types, hasTypes) {
+		s.directory = s.describe()
 	}
 	return s.directory
+}
+
+// describe makes a directory. Unlike Directory it changes nothing, so reads may call it.
+func (s *Set) describe() *Directory {
+	d := &Directory{shard: s.shard}
+	for _, f := range s.feeds {
+		d.feeds = append(d.feeds, f.definition)
+		d.types = append(d.types, f.types())
+		d.workBytes += f.workBytes()
+	}
+	return d
 }
 
 func (d *Directory) all() []definition {

@@ -36,9 +36,15 @@
 // The streams live in a keyspace of their own, where no flush, eviction or move reaches them. The ordinary executors of
 // the stream commands read them there, after the checks of reader.go. Readable marks those commands in their tables.
 //
+// # What a feed may cost others
+//
+// The work of encoding values is limited for each batch of a client and each log entry (work.go). The memory of groups
+// is bounded (pending.go). With ONFULL REFUSE a write is refused before it would cost a group records (refuse.go). A
+// reader is shown only what its user could read with commands (access.go).
+//
 // # Contract
 //
-// Everything here is replicated state or a function of it, so a change to any byte of a record, or to the reply of a
-// logged command, needs a new level. All functions run under the machine's lock, except those of Directory, which is
-// immutable. The package starts no goroutine and reads no clock.
+// Everything here but deniedReaders is replicated state or a function of it, so a change to any byte of a record, or to
+// the reply of a logged command, needs a new level. All functions run under the machine's lock, except those of
+// Directory, which is immutable. The package starts no goroutine and reads no clock.
 package feed

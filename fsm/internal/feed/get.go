@@ -41,6 +41,9 @@ func feedGet(tx *engine.Tx, c *command.Call, r command.Reply) {
 	id, epoch, copied := s.stream(f).Last, epochOf(tx.State.Slots), *f
 	rec := record{op: changefeed.OpDel, db: tx.DB, key: store.UnsafeString(key), cause: "get"}
 	it := tx.Keyspace.Get(tx.HashOf(key), key) // An expired key counts until its record is written.
+	if !copied.mayGet(tx, key, it, r) {
+		return
+	}
 	if it != nil {
 		rec.op = changefeed.OpPut
 		rec.kind = it.Kind().String()

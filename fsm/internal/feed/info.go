@@ -45,6 +45,9 @@ func feedInfo(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if tx.HasLevel(LevelPositions) {
 		pairs = append(pairs, "identity", f.Identity, "ordered", ordered)
 	}
+	if tx.HasLevel(LevelGroupBytes) {
+		pairs = append(pairs, "calls", f.Calls, "groupbytes", status.MaxGroupBytes, "groups-bytes", status.GroupBytes)
+	}
 	if f.FormerShard != "" {
 		pairs = append(pairs, "former-shard", f.FormerShard)
 	}

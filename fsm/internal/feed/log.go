@@ -151,6 +151,7 @@ func (w *writer) append(r *record) {
 	id := w.nextID(w.stream.Last, w.tx.State.Now)
 	r.prev = w.stream.Last
 	w.stream.Add(id, w.set.fields.of(r, w.epoch, w.Identity))
+	w.noteTypes(id, r)
 	if w.stream.Log.NodeCount() > len(w.nodes.starts) {
 		w.nodes.starts = append(w.nodes.starts, nodeStart{id, w.nodes.end})
 	}

@@ -43,6 +43,8 @@ type note struct {
 	// call has edited the value without asking, so that the patch is incomplete.
 	reportedBy uint64
 	unreported bool
+	// unrepeatable is set if the patch lacks one of those calls even in a feed with CALLS.
+	unrepeatable bool
 
 	// op and item are the net result, at the end of the unit. op is empty if there is none.
 	op   string
@@ -74,6 +76,10 @@ type unit struct {
 		allowance
 	}
 
+	// promised is what the unit's own calls may take of each feed that refuses writes. See Set.UnitRefusal.
+	promised [feedsMax]int64
+	running  runningCall
+
 	call  uint64 // numbers the calls
 	cause string // of the current call's changes
 	// fixedCause, if set, replaces the names of commands until the unit ends.
@@ -81,7 +87,8 @@ type unit struct {
 	muted      bool // see Set.BeginCopy
 }
 
-// allowance bounds the memory of a unit's notes by the size of the feeds. What a feed could not hold is not worth noting.
+// allowance bounds the memory of a unit's notes by the size of the feeds. What a feed could not hold is not worth
+// noting.
 type allowance struct {
 	// keyBytes is what the keys have taken of each feed. overflowed has the feeds that lack a note for that reason.
 	keyBytes   [feedsMax]int64
@@ -106,7 +113,7 @@ func (s *Set) SetCause(cause string) {
 // BeginCall implements engine.Feeds. Executors modify collections before they announce that, so OLD takes the values of
 // the call's keys here.
 func (s *Set) BeginCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
-	if text := s.misuse(tx, c); text != "" {
+	if text := cmp.Or(s.misuse(tx, c), s.errServing(tx, c)); text != "" {
 		r.Error(text)
 		return false
 	}
@@ -115,6 +122,7 @@ func (s *Set) BeginCall(tx *engine.Tx, c *command.Call, r command.Reply) bool {
 	}
 	s.unit.call++
 	s.unit.cause = c.Spec.Name
+	s.watchCall(tx, c)
 	if old := s.keepingOld(); old != 0 && !changesOnlyGroups(c.Spec) {
 		refs, _ := c.Spec.FindKeys(c.Args) // Malformed arguments change nothing.
 		for _, ref := range refs {
@@ -166,6 +174,7 @@ func (s *Set) Changing(tx *engine.Tx, key string, how engine.Change) {
 		u.closeNotes()
 	case how == engine.ChangeEdit && n.reportedBy != u.call+1:
 		n.unreported = true
+		s.noteCall(n)
 	}
 }
 
@@ -337,7 +346,7 @@ func (s *Set) keepOld(tx *engine.Tx, n *note, it *store.Item) {
 	if limit < 0 {
 		return
 	}
-	if v, fits := s.encoder.Whole(it, int(min(limit, s.unit.detailBytes)), tx); fits {
+	if v, fits := s.encodeWhole(tx, it, int(min(limit, s.unit.detailBytes))); fits {
 		v.Data, v.Deadlines = bytes.Clone(v.Data), nil
 		n.before.value, n.before.hasValue = v, true
 		s.unit.detailBytes -= int64(v.Size())
@@ -376,6 +385,7 @@ func (n *note) absorb(later *note) {
 	n.changes |= later.changes
 	n.cause = cmp.Or(later.cause, n.cause)
 	n.unreported = n.unreported || later.unreported
+	n.unrepeatable = n.unrepeatable || later.unrepeatable
 	n.patch.Append(&later.patch)
 	later.changes = 0
 }

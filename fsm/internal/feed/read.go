@@ -16,9 +16,9 @@ import (
 )
 
 // FEED READ keeps a copy of the data exact without any state in the server. Each reader has a scan of its own, whose
-// cursor is in its bookmark. A call returns the records after the bookmark. If those reach the end of the stream, it adds
-// a page of the keys that exist. The page is from the very moment of the last record, so the reader needs no rule to
-// order the two. It never runs ahead of its reader, and takes no room in the feed.
+// cursor is in its bookmark. A call returns the records after the bookmark. If those reach the end of the stream, it
+// adds a page of the keys that exist. The page is from the very moment of the last record, so the reader needs no rule
+// to order the two. It never runs ahead of its reader, and takes no room in the feed.
 //
 // The reader therefore needs nothing of the scans that all readers share, and passes over their records.
 
@@ -95,6 +95,10 @@ type pagedKey struct {
 }
 
 func feedRead(tx *engine.Tx, c *command.Call, r command.Reply) {
+	s := Of(&tx.State.Data)
+	if f := s.withStream(c.Args[2]); f != nil && !s.mayRead(tx, c, f, 0, r) {
+		return
+	}
 	o, err := parseReadOptions(c.Args[4:])
 	var b *batch
 	if err == nil {
@@ -109,6 +113,9 @@ func feedRead(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if b.next.scan != nil && b.next.after == b.stream.Last && b.feed.showsKeys(tx.State) {
 		b.takePage(tx.State, max(o.count-len(b.records), 1))
 	}
+	if len(b.page) > 0 && !s.mayRead(tx, c, &b.feed, b.pageTypes(), r) {
+		return
+	}
 	switch next := b.next.String(); {
 	case next != string(c.Args[3]):
 		b.reply(tx, next, r)
@@ -119,7 +126,7 @@ func feedRead(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 }
 
-// beginBatch checks the reader and its position.
+// beginBatch checks the reader's position.
 func beginBatch(tx *engine.Tx, c *command.Call) (*batch, error) {
 	s := Of(&tx.State.Data)
 	f := s.withStream(c.Args[2])
@@ -130,8 +137,6 @@ func beginBatch(tx *engine.Tx, c *command.Call) (*batch, error) {
 		return nil, errors.New("ERR FEED READ takes the name of a stream, such as " + changefeed.StreamName("orders", ""))
 	case f == nil:
 		return nil, errors.New(s.errNoStream(string(c.Args[2])))
-	case !f.isReadableBy(tx):
-		return nil, errors.New("NOPERM this user may not read all keys of feed " + f.Name)
 	case f.Identity == "":
 		return nil, errors.New("TRYAGAIN the feed is being upgraded")
 	}
@@ -241,6 +246,14 @@ func (b *batch) takePage(state *engine.State, count int) {
 	if done {
 		b.next.scan = nil
 	}
+}
+
+// pageTypes returns the types of the values that the page shows.
+func (b *batch) pageTypes() (types typeMask) {
+	for _, key := range b.page {
+		types |= b.feed.typeShownOf(key.item)
+	}
+	return types
 }
 
 // reply writes the position, whether the reader has all keys now, and the records.

@@ -63,7 +63,10 @@ func (s *Set) read(tx *engine.Tx, c *command.Call, run engine.Executor, r comman
 		return
 	}
 	for _, ref := range refs {
-		if text := s.checkReader(tx, c, ref.Pos, len(refs)); text != "" {
+		if !s.mayRead(tx, c, s.withStream(c.Args[ref.Pos]), 0, r) {
+			return
+		}
+		if text := s.reading(tx, c, ref.Pos, len(refs)).checkPosition(c.Spec.Name); text != "" {
 			r.Error(text)
 			return
 		}
@@ -141,16 +144,6 @@ func (s *Set) withStreamAnywhere(state *engine.State, key []byte) *feed {
 	return s.withStream(key)
 }
 
-func (s *Set) checkReader(tx *engine.Tx, c *command.Call, at, count int) string {
-	f := s.withStream(c.Args[at])
-	// A blocked XREADGROUP was checked when it began, and does not know its user any more.
-	retried := tx.Write && (tx.Attempt == engine.AttemptRetry || tx.Attempt == engine.AttemptTimeout)
-	if !retried && c.Spec.Group == "stream" && !f.isReadableBy(tx) {
-		return "NOPERM this user may not read all keys of feed " + f.Name
-	}
-	return s.reading(tx, c, at, count).checkPosition(c.Spec.Name)
-}
-
 func (s *Set) reading(tx *engine.Tx, c *command.Call, at, count int) reading {
 	f := s.withStream(c.Args[at])
 	return reading{f, tx, s.stream(f), c.Args, at, count}
@@ -175,16 +168,6 @@ func (r reading) checkPosition(name string) string {
 		return r.checkSetID()
 	}
 	return ""
-}
-
-func (f *feed) isReadableBy(tx *engine.Tx) bool {
-	if tx.Caller == nil {
-		return true
-	}
-	if len(f.Prefixes) == 0 {
-		return tx.Caller.MayReadPrefix("", f.DB)
-	}
-	return !slices.ContainsFunc(f.Prefixes, func(p []byte) bool { return !tx.Caller.MayReadPrefix(string(p), f.DB) })
 }
 
 // isLost reports whether an ID is from the part of an earlier era that did not survive.

@@ -36,6 +36,8 @@ func (f *feed) valuesRoom(bare int64) int64 { return min(f.MaxBytes/valuesShare-
 func (s *Set) EndUnit(tx *engine.Tx) {
 	u := &s.unit
 	u.fixedCause = ""
+	u.running = runningCall{}
+	clear(u.promised[:])
 	if len(u.notes) == 0 && u.overflowed == 0 {
 		return
 	}
@@ -92,6 +94,9 @@ func (w *writer) appendUnit(u *unit, bit feedMask) {
 		return
 	}
 	room, refilledBy := w.valuesRoom(bare), ""
+	if protected, spare := w.set.spare(w.tx, w.feed); protected != nil {
+		room = min(room, spare-bare)
+	}
 	for _, n := range u.notes {
 		if n.op == "" || n.feeds&bit == 0 {
 			continue
@@ -138,21 +143,22 @@ func (w *writer) appendNote(n *note, left int, room int64) int64 {
 // encodeChange chooses between put, patch and stale. A put is easiest for consumers, so a patch is only for a value
 // above WHOLE. A record is stale if neither fits into limit bytes.
 func (w *writer) encodeChange(n *note, limit int) (op string, _ encode.Value) {
-	e, whole := &w.set.encoder, min(int(w.Whole), limit)
+	whole := min(int(w.Whole), limit)
 	isDocument := n.before.document.Kind() != jsonval.None
+	isRepeatable := w.Calls && !n.unrepeatable
 	switch {
 	case n.isReplaced() || n.patch.Lost || isEmpty(n.item):
-	case n.unreported && !isDocument:
+	case n.unreported && !isDocument && !isRepeatable:
 		limit = min(limit, max(whole, rewriteBytesMax))
 	default:
-		if v, fits := e.Whole(n.item, whole, w.tx); fits {
+		if v, fits := w.set.encodeWhole(w.tx, n.item, whole); fits {
 			return changefeed.OpPut, v
 		}
-		if v, fits := n.encodePatch(e, limit); fits {
+		if v, fits := n.encodePatch(&w.set.encoder, limit); fits {
 			return changefeed.OpPatch, v
 		}
 	}
-	if v, fits := e.Whole(n.item, limit, w.tx); fits {
+	if v, fits := w.set.encodeWhole(w.tx, n.item, limit); fits {
 		return changefeed.OpPut, v
 	}
 	return changefeed.OpStale, encode.Value{}

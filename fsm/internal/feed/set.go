@@ -20,6 +20,9 @@ type Set struct {
 	shard string
 	// directory caches the result of Directory.
 	directory *Directory
+	// denied is this node's own, and shared with the copies.
+	denied *deniedReaders
+	work   work
 
 	// The other fields only serve the running unit.
 	unit    unit
@@ -52,6 +55,7 @@ type feed struct {
 	// nodes indexes the stream by bytes. size is what the stream's entries count for against MaxBytes.
 	nodes nodeIndex
 	size  int64
+	held  heldTypes
 }
 
 // Of returns the feeds of a state, or nil.
@@ -99,7 +103,7 @@ func (s *Set) put(d *engine.Data, gen uint32, f *feed, st *store.Stream) {
 }
 
 func newSet(d *engine.Data) *Set {
-	return &Set{streams: store.NewKeyspace(&store.Usage{}), shard: shardOf(d.Slots)}
+	return &Set{streams: store.NewKeyspace(&store.Usage{}), shard: shardOf(d.Slots), denied: new(deniedReaders)}
 }
 
 // create adds a feed. Its IDs start in the next millisecond, so that they follow those of a dropped feed of that name.
@@ -165,7 +169,7 @@ func (s *Set) rebuild(state *engine.State) {
 func (s *Set) Keyspace() *store.Keyspace { return s.streams }
 
 // Bytes implements engine.Feeds. Groups and their pending entries come on top of MAXBYTES: if they pushed records out,
-// reading a backlog would cause a gap.
+// reading a backlog would cause a gap. GROUPBYTES bounds them.
 func (s *Set) Bytes() int64 {
 	bytes := s.streams.Bytes
 	for _, f := range s.feeds {
@@ -182,7 +186,7 @@ func (s *Set) Snapshot() *Set {
 	if s == nil {
 		return nil
 	}
-	c := &Set{streams: s.streams.Copy(), shard: s.shard}
+	c := &Set{streams: s.streams.Copy(), shard: s.shard, denied: s.denied}
 	for _, f := range s.feeds {
 		c.feeds = append(c.feeds, new(*f))
 	}

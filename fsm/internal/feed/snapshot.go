@@ -61,7 +61,7 @@ func (s *Set) loadFeed(d *engine.Data, text []byte) bool {
 
 func (f *feed) isValid(databases int) bool {
 	_, err := newDefinition([]byte(f.Name))
-	return err == nil && f.DB >= allDatabases && f.DB < databases && f.Whole >= 0 && f.ScanRate > 0 &&
+	return err == nil && f.DB >= allDatabases && f.DB < databases && f.Whole >= 0 && f.ScanRate > 0 && f.GroupBytes >= 0 &&
 		f.MaxBytes >= maxBytesMin && f.MaxBytes <= maxBytesMax && f.Era < math.MaxUint64/eraSequences &&
 		(f.Scan == nil || f.Scan.DB >= 0)
 }
@@ -82,6 +82,7 @@ func (s *Set) loadPart(d *engine.Data, part []byte) bool {
 	if n := len(f.nodes.starts); n > 0 {
 		from, _ = f.nodes.starts[n-1].base.Next()
 	}
+	f.loadTypes(st, from)
 	for node := range st.Log.NodesFrom(from) {
 		f.nodes.starts = append(f.nodes.starts, nodeStart{node.Base, f.nodes.end})
 		f.nodes.end += int64(len(node.Names) + len(node.Packed) + nodeBytes)

@@ -20,12 +20,14 @@ const (
 
 // Status describes all feeds to operators, at a time in Unix milliseconds. No logged command may reply with it, because
 // what is printable depends on the release of Go.
-func (s *Set) Status(now int64) (all []changefeed.Status) {
+func (s *Set) Status(now int64, level uint32, users Users) (all []changefeed.Status) {
 	for _, f := range s.all() {
 		status := s.status(f, now)
 		for i, g := range status.Groups {
 			status.Groups[i].Name = shownName(g.Name)
+			status.Groups[i].Full = g.Full && level >= LevelGroupBytes
 		}
+		status.Denied = s.denied.of(f, now, users)
 		all = append(all, status)
 	}
 	return all
@@ -54,6 +56,7 @@ func (s *Set) status(f *feed, now int64) changefeed.Status {
 	out := changefeed.Status{
 		Name: f.Name, Stream: f.key, Records: int64(st.Size()), Bytes: f.size, MaxBytes: f.MaxBytes, Added: st.Added,
 		Scanning: f.Scan != nil, Refusing: s.blockingGroup(f) != nil,
+		GroupBytes: int64(st.GroupBytes()), MaxGroupBytes: f.groupBytesMax(),
 	}
 	if st.Size() > 0 {
 		const scale = 1 << 10
@@ -73,6 +76,7 @@ func age(id stream.ID, now int64) int64 { return max(now-int64(id.Ms), 0) }
 func (f *feed) groupStatus(st *store.Stream, g *store.Group, now int64) changefeed.GroupStatus {
 	out := changefeed.GroupStatus{
 		Name: g.Name, Pending: int64(g.Len()), BehindBytes: f.bytesAfter(st, position(g)), Gap: f.hasGap(g),
+		Full: f.pendingRoom(st, g) == 0,
 	}
 	unread, known := st.Unread(g)
 	if next, more := g.LastDelivered.Next(); !known && more { // It has been positioned, and has not read since.

@@ -34,7 +34,7 @@ func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool
 	if (tx.OOM || !Fits(tx, u)) && NeedsMemory(u, lookup) {
 		text = command.ErrOOM
 	} else if feeds := tx.State.Feeds; feeds != nil && !tx.Imports && feeds.Refusing() {
-		text = feedRefusal(feeds, u, lookup)
+		text = feeds.UnitRefusal(tx, bareCalls(u, lookup))
 	}
 	switch {
 	case text == "":
@@ -47,13 +47,15 @@ func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool
 	return true
 }
 
-func feedRefusal(feeds engine.Feeds, u *command.Unit, lookup Lookup) (text string) {
-	for i := 0; i < len(u.Calls) && text == ""; i++ {
-		if c := bare(u.Calls[i], lookup); c.Spec != nil {
-			text = feeds.Refusal(&c)
+// bareCalls returns the calls of a unit that the state machine executes.
+func bareCalls(u *command.Unit, lookup Lookup) []command.Call {
+	calls := make([]command.Call, 0, len(u.Calls))
+	for _, c := range u.Calls {
+		if c = bare(c, lookup); c.Spec != nil {
+			calls = append(calls, c)
 		}
 	}
-	return text
+	return calls
 }
 
 // AbortTxn replaces the reply of a transaction that has run out of memory with an error. If r cannot take back what it

@@ -62,6 +62,8 @@ const (
 	CodeGap    = "FEEDGAP"  // the reader has missed records
 	CodeFull   = "FEEDFULL" // a write was refused because a group is too far behind
 	CodeNoFeed = "NOFEED"   // no feed has that name
+	// CodePending says that a group has no room for another pending entry or consumer.
+	CodePending = "FEEDPENDING"
 )
 
 // ChangeIsDone reports whether an error is what a subcommand of FEED gets when it is repeated.
@@ -94,6 +96,11 @@ type Status struct {
 	// Refusing is set while writes to the feed's keys are refused.
 	Refusing bool          `json:"refusing,omitempty"`
 	Groups   []GroupStatus `json:"groups,omitempty"`
+	// GroupBytes is the memory of the groups, with their consumers and pending entries. It is not part of Bytes.
+	GroupBytes    int64 `json:"group_bytes,omitempty"`
+	MaxGroupBytes int64 `json:"max_group_bytes,omitempty"`
+	// Denied has the printable names of the users who have lately been refused a read, and still lack the permission.
+	Denied []string `json:"denied,omitempty"`
 }
 
 // GroupStatus describes a consumer group of a feed.
@@ -110,4 +117,6 @@ type GroupStatus struct {
 	Slow bool `json:"slow,omitempty"`
 	// Gap is set if the group has lost records, and gets CodeGap.
 	Gap bool `json:"gap,omitempty"`
+	// Full is set if the group has no room for another pending entry, and gets CodePending.
+	Full bool `json:"full,omitempty"`
 }

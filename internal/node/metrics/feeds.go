@@ -37,6 +37,8 @@ var feedFamilies = []family{
 		func(f changefeed.Status) float64 { return boolValue(f.Scanning) }),
 	ofFeed("redoubt_feed_refusing", Gauge, "1 while writes to its keys get FEEDFULL",
 		func(f changefeed.Status) float64 { return boolValue(f.Refusing) }),
+	ofFeed("redoubt_feed_denied_users", Gauge, "users whom this node has lately refused a read of it",
+		func(f changefeed.Status) float64 { return float64(len(f.Denied)) }),
 
 	ofGroup("redoubt_feed_group_unread", "records that the group has not read",
 		func(g changefeed.GroupStatus) float64 { return float64(g.Unread) }),
@@ -50,4 +52,6 @@ var feedFamilies = []family{
 		func(g changefeed.GroupStatus) float64 { return boolValue(g.Slow) }),
 	ofGroup("redoubt_feed_group_gap", "1 if it has missed records, and gets FEEDGAP",
 		func(g changefeed.GroupStatus) float64 { return boolValue(g.Gap) }),
+	ofGroup("redoubt_feed_group_full", "1 while it has no room for pending entries, and gets FEEDPENDING",
+		func(g changefeed.GroupStatus) float64 { return boolValue(g.Full) }),
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
@@ -268,6 +269,16 @@ func (b *backend) Sharded() bool { return b.s.wasSharded && b.replaying() || b.M
 
 // FeedStream is an optional part of a resp.Backend, by which it routes the streams of feeds.
 func (b *backend) FeedStream(feed string) string { return b.FeedDirectory().Stream(feed) }
+
+// FeedDenial is an optional part of a resp.Backend, by which ACL DRYRUN knows who may read a feed.
+func (b *backend) FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial {
+	return b.FeedDirectory().Denial(user, uint32(b.Machine.Level()), c)
+}
+
+// FeedsAdmitToBatch is an optional part of a resp.Backend, by which it cuts a pipeline that gives feeds much work.
+func (b *backend) FeedsAdmitToBatch(writes int, c command.Call) bool {
+	return b.FeedDirectory().MayJoinBatch(writes, c)
+}
 
 func (b *backend) RoutingTable() *slots.RoutingTable { return b.s.shards.RoutingTable() }
 func (b *backend) ShardsChanged() <-chan struct{}    { return b.s.shards.Changed() }

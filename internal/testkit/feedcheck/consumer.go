@@ -124,15 +124,15 @@ func (c *consumer) startOver(streams []string) bool {
 	if c.way != byFeedRead && !c.conn.Everywhere("FEED", "SCAN", Name) {
 		return false
 	}
-	c.cursors, c.mirror, c.latest = cursors, feedmirror.New(), map[int]version{}
+	c.cursors, c.mirror, c.latest = cursors, newMirror(), map[int]version{}
 	c.mirror.Restart()
 	c.mirror.MayLackKeys = len(streams) > 1
 	c.beginStretch(owed)
 	return true
 }
 
-// findCut returns cursors at the ends of the streams with no move between them, or nil. If the target's were past a move
-// and the source's before it, nothing would make the target's records wait.
+// findCut returns cursors at the ends of the streams with no move between them, or nil. If the target's were past a
+// move and the source's before it, nothing would make the target's records wait.
 func (c *consumer) findCut(streams []string) (cursors []*cursor) {
 	var epochs []string
 	for _, stream := range streams {
@@ -182,8 +182,8 @@ func (c *consumer) consume(at *cursor) (full bool) {
 	return done >= batchMax
 }
 
-// checkPredecessor starts over if a record does not follow the saved ID. The manual's loop must never come to that, unless
-// an XGROUP SETID of unknown outcome has hidden the gap of a recovery.
+// checkPredecessor starts over if a record does not follow the saved ID. The manual's loop must never come to that,
+// unless an XGROUP SETID of unknown outcome has hidden the gap of a recovery.
 func (c *consumer) checkPredecessor(at *cursor, r feedmirror.Record) bool {
 	if r.Follows(at.at, at.identity) {
 		return true

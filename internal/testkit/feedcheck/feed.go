@@ -1,8 +1,8 @@
 // Package feedcheck is the workload for change feeds that the simulations and the chaos runs share. It defines a feed
-// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: with XREAD and with FEED READ at any node, and
-// with XREADGROUP. The consumers lose replies and send their commands again, as libraries do. They are killed now and
-// then, resume from the position that they have saved with their data, and start over after FEEDGAP. A writer of its own
-// numbers its writes, each of which also moves money between two accounts.
+// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: with XREAD and with FEED READ at any node,
+// and with XREADGROUP. The consumers lose replies and send their commands again, as libraries do. They are killed now
+// and then, resume from the position that they have saved with their data, and start over after FEEDGAP. A writer of
+// its own numbers its writes, each of which also moves money between two accounts.
 //
 // These are violations:
 //
@@ -89,7 +89,8 @@ type Options struct {
 // Draw returns a Definition. Half of them have the small MAXBYTES, which a consumer that is down for long falls out of.
 func Draw(rand func(n int) int, small, large string) string {
 	pick := func(choices ...string) string { return choices[rand(len(choices))] }
-	return pick("", orderedOption+" ") + "MAXBYTES " + pick(small, large) + pick("", " OLD") + pick("", " WHOLE 0", " WHOLE 100") + pick("", "", " MAXAGE 3")
+	return pick("", orderedOption+" ") + "MAXBYTES " + pick(small, large) + pick("", " OLD") +
+		pick("", " WHOLE 0", " WHOLE 0 CALLS", " WHOLE 100 CALLS") + pick("", "", " MAXAGE 3")
 }
 
 // Counts says how much has been done. Records counts those that a consumer has applied, and Compared the keys that

@@ -48,6 +48,9 @@ func (m *Mirror) CompareKey(key Key, do Do, now int64) error {
 	if got != nil && want != nil && len(got.added) > 0 && r.filterHas(got.added) {
 		got.bytes = want.bytes
 	}
+	if got != nil && want != nil && got.estimated && m.Scratch.summary(got.bytes) == m.Scratch.summary(want.bytes) {
+		got.bytes = want.bytes
+	}
 	if !got.equals(want) {
 		a, b, same := got.String(), want.String(), 0
 		for same < min(len(a), len(b)) && a[same] == b[same] {

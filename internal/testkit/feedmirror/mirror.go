@@ -21,6 +21,8 @@ type Mirror struct {
 	// AddToFilter, if set, returns the DUMP of a Bloom filter after some items have been added. Without it, a filter
 	// that has been patched is only checked for having the items.
 	AddToFilter func(dump string, items []string) string
+	// Scratch, if set, repeats the commands that patches list. Without it, such a patch makes its key stale.
+	Scratch Scratch
 	// MayLackKeys ignores a patch, ttl or del of an absent key at any time. A consumer that starts late on several shards
 	// needs it, because slots may move on before they have been scanned.
 	MayLackKeys bool
@@ -243,6 +245,9 @@ func (m *Mirror) forget(key Key) {
 // change applies the record of a key. unknown says that the mirror has a good reason to lack its value.
 func (m *Mirror) change(key Key, r Record, x extra, unknown bool) error {
 	v := m.values[key]
+	if hasCalls(r) && m.Scratch == nil {
+		r.Op = "stale"
+	}
 	switch r.Op {
 	case "put":
 		m.forget(key)
@@ -274,6 +279,9 @@ func (m *Mirror) change(key Key, r Record, x extra, unknown bool) error {
 	if r.Op != "patch" {
 		return nil
 	}
+	if hasCalls(r) {
+		return v.repeat(m.Scratch, r.Value, x)
+	}
 	err := v.patch(r.Value, x)
 	if len(v.added) > 0 && m.AddToFilter != nil {
 		v.bytes, v.added = m.AddToFilter(v.bytes, v.added), nil
@@ -288,7 +296,7 @@ func checkOld(r Record, x extra, v *value) error {
 		return nil
 	case (x.Old == "absent") != (v == nil):
 		return fmt.Errorf("the former value was %.200s", v)
-	case x.Old != "" || len(v.added) > 0:
+	case x.Old != "" || len(v.added) > 0 || v.estimated:
 		return nil
 	}
 	old, err := decode(cmp.Or(x.OldType, r.Type), r.Old, x.OldBase64)

@@ -13,8 +13,9 @@ import (
 
 // The replies of TYPE that are not the types' plain names.
 const (
-	typeJSON  = "ReJSON-RL"
-	typeBloom = "MBbloom--"
+	typeJSON   = "ReJSON-RL"
+	typeBloom  = "MBbloom--"
+	typeDigest = "TDIS-TYPE"
 )
 
 // value is the value of a key. Only the fields of its kind are set.
@@ -22,8 +23,11 @@ type value struct {
 	kind    string
 	expires int64
 
-	bytes     string            // of a string, or a DUMP
-	added     []string          // the items that a Bloom filter has got since bytes
+	bytes string   // of a string, or a DUMP
+	added []string // the items that a Bloom filter has got since bytes
+	// estimated is set for a t-digest on which calls were repeated. DUMP merges its centroids, so they differ from then
+	// on.
+	estimated bool
 	members   map[string]string // of a hash, a sorted set or a set
 	deadlines map[string]int64
 	list      []string

@@ -14,6 +14,9 @@ import (
 // Patch encodes the parts of an item that p names, as they are now, and reports whether that takes at most limit bytes.
 // It may reorder p.
 func (e *Encoder) Patch(it *store.Item, p *patch.Patch, limit int) (_ Value, fits bool) {
+	if len(p.Calls) > 0 {
+		return e.run(limit, func() { e.out.callsPatch(p.Calls) })
+	}
 	v := it.Value()
 	return e.run(limit, func() {
 		switch c := v.Obj.(type) {

@@ -10,12 +10,12 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
-// elementBytesMin is the least that an element takes in JSON: two quotes and a comma.
-const elementBytesMin = 3
-
 // Whole encodes the value of an item, and reports whether that takes at most limit bytes. Its work is bounded by limit,
 // not by the value. The result may alias the item.
 func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Value, fits bool) {
+	if LeastBytes(it) > limit {
+		return Value{}, false
+	}
 	v := it.Value()
 	c, isCollection := v.Obj.(store.Collection)
 	if !isCollection {
@@ -25,32 +25,15 @@ func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Valu
 		return e.run(limit, func() { e.out.document(root) })
 	}
 	if v.Kind().InModule() {
-		return dump(v, c, limit, rules)
+		return dump(v, limit, rules)
 	}
-	if c.Size() > limit/elementBytesMin || leastBytes(c) > limit {
-		return Value{}, false
-	}
-	return e.run(limit, func() { e.collection(c) })
-}
-
-// leastBytes returns a lower bound of a collection's size in JSON. It spares most changes of a large value the attempt.
-func leastBytes(c store.Collection) int {
-	switch c := c.(type) {
-	case *store.Hash:
-		if !c.Fields.Big() {
-			return c.Fields.ListpackBytes()
-		}
-		return c.Size() * 2 * elementBytesMin
-	case *store.List:
-		return c.Elems.Bytes() / 2
-	}
-	return 0
+	return e.run(limit, func() {
+		e.out.prepare(c)
+		e.collection(c)
+	})
 }
 
 func (e *Encoder) wholeString(v store.Value, limit int) (_ Value, fits bool) {
-	if v.Len() > limit {
-		return Value{}, false
-	}
 	if v.Enc != store.EncodingInt {
 		if s, flat := v.Flat(); flat {
 			return Value{Data: store.UnsafeBytes(s)}, true
@@ -60,10 +43,7 @@ func (e *Encoder) wholeString(v store.Value, limit int) (_ Value, fits bool) {
 }
 
 // dump encodes a filter or a sketch, which have no readable form, as the payload of DUMP.
-func dump(v store.Value, c store.Collection, limit int, rules store.LogRules) (_ Value, fits bool) {
-	if store.Bytes(c) > limit {
-		return Value{}, false
-	}
+func dump(v store.Value, limit int, rules store.LogRules) (_ Value, fits bool) {
 	w := rdb.NewPayload()
 	v.Dump(w, rules)
 	payload := w.Payload()

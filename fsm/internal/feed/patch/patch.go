@@ -13,6 +13,8 @@ type Patch struct {
 	Members []string
 	Splices []Splice
 	Ranges  []Range
+	// Calls are for a value that has no parts. The feed itself reports them.
+	Calls []Call
 	// Lost is set by Lose, and once the changes have outgrown Room. The other fields are then incomplete.
 	Lost bool
 	// Room is how many more bytes the patches of the unit may take together.
@@ -27,6 +29,15 @@ type Splice struct {
 
 // Range is the bytes [From, To) of a string.
 type Range struct{ From, To int }
+
+// Call is a command that has changed a value. Args are those after the key.
+type Call struct {
+	Name string
+	Args []string
+	// Seed is the state of the random numbers before the call. It matters only if Random is set.
+	Random bool
+	Seed   uint64
+}
 
 // elementBytes is about what a Patch takes for each change, besides its text.
 const elementBytes = 24
@@ -102,10 +113,24 @@ func (p *Patch) Compare(was string, now []byte) {
 	}
 }
 
+// Call reports a command, and gives it its arguments.
+func (p *Patch) Call(c Call, args [][]byte) {
+	for _, arg := range args {
+		if !p.takes(len(arg)) {
+			return
+		}
+		c.Args = append(c.Args, string(arg))
+	}
+	if p.takes(len(c.Name)) {
+		p.Calls = append(p.Calls, c)
+	}
+}
+
 // Append adds the changes that were made after those of p.
 func (p *Patch) Append(later *Patch) {
 	p.Members = append(p.Members, later.Members...)
 	p.Splices = append(p.Splices, later.Splices...)
 	p.Ranges = append(p.Ranges, later.Ranges...)
+	p.Calls = append(p.Calls, later.Calls...)
 	p.Lost = p.Lost || later.Lost
 }

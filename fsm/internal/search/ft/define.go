@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
@@ -170,6 +171,20 @@ func dropIndex(tx *engine.Tx, c *command.Call, r command.Reply) {
 	commit(tx, tx.State.Indexes.Without(d.Name), r, "FT._DROPINDEXIFX", [][]byte{[]byte(d.Name)})
 }
 
+// askFeeds fails if a change feed would refuse a DEL of some keys.
+func askFeeds(tx *engine.Tx, doomed []*store.Item) {
+	if tx.State.Feeds == nil || !tx.HasLevel(feed.LevelSpare) {
+		return
+	}
+	del := command.Call{Spec: engine.Table.Get("del"), Args: [][]byte{[]byte("del")}, DB: tx.DB}
+	for _, it := range doomed {
+		del.Args = append(del.Args, store.UnsafeBytes(it.Key()))
+	}
+	if text := tx.FeedRefusal(&del); text != "" {
+		panic(cmdargs.Error(text))
+	}
+}
+
 // deleteDocuments deletes what the complete index would have. It asks the keys and not the index, which some nodes may
 // still be building.
 func deleteDocuments(tx *engine.Tx, d *catalog.Definition, s *schema.Definition) {
@@ -194,6 +209,7 @@ func deleteDocuments(tx *engine.Tx, d *catalog.Definition, s *schema.Definition)
 		}
 	}
 	tx.Spend(keySteps*tx.Keyspace.Keys + documentSteps*len(doomed))
+	askFeeds(tx, doomed)
 	for _, it := range doomed {
 		key := []byte(it.Key())
 		tx.DeleteAndNotify(key, it)
