@@ -416,7 +416,8 @@ func (ff *fedFleet) end() {
 				c.needsScan = ff.do("FEED SCAN " + c.feed).IsError()
 			}
 		}
-		ff.now += 1000
+		// SCANRATE goes by log time, which a program may have moved far ahead.
+		ff.now = max(ff.now, ff.leader.core.Now) + 1000
 		ff.apply(EntryFeeds, toJSON(ff.t, FeedStep{Keys: 100}))
 	}
 	ff.finish()
