@@ -57,10 +57,10 @@ type heldTypes [typesMax]stream.ID
 func (f *feed) noteTypes(id stream.ID, r *record) {
 	hasValue := !f.NoValues && (r.op == changefeed.OpPut || r.op == changefeed.OpPatch)
 	if hasValue {
-		f.held.note(id, r.kind)
+		f.kept.held.note(id, r.kind)
 	}
 	if len(r.old) > 0 {
-		f.held.note(id, typeOfOld(r))
+		f.kept.held.note(id, typeOfOld(r))
 	}
 }
 
@@ -105,7 +105,7 @@ func (f *feed) loadTypes(st *store.Stream, from stream.ID) {
 
 // types returns the types of which the feed holds a value.
 func (f *feed) types() (held typeMask) {
-	for kind, last := range f.held {
+	for kind, last := range f.kept.held {
 		if last.Compare(f.Horizon) > 0 {
 			held |= 1 << kind
 		}

@@ -50,15 +50,15 @@ type nodeStart struct {
 // bytesAfter returns the size of the stream from the node on that has the record after id.
 func (f *feed) bytesAfter(st *store.Stream, id stream.ID) int64 {
 	next, _ := id.Next()
-	starts := f.nodes.starts
+	starts := f.kept.nodes.starts
 	later := sort.Search(len(starts), func(i int) bool { return starts[i].base.Compare(next) > 0 })
 	switch {
 	case id.Compare(st.Last) >= 0:
 		return 0
 	case later <= 1: // The first node may have been trimmed.
-		return f.size
+		return f.kept.size
 	}
-	return f.nodes.end - starts[later-1].offset
+	return f.kept.nodes.end - starts[later-1].offset
 }
 
 func sizeOf(st *store.Stream) int64 { return int64(st.Log.Bytes() + nodeBytes*st.Log.NodeCount()) }
@@ -152,12 +152,12 @@ func (w *writer) append(r *record) {
 	r.prev = w.stream.Last
 	w.stream.Add(id, w.set.fields.of(r, w.epoch, w.Identity))
 	w.noteTypes(id, r)
-	if w.stream.Log.NodeCount() > len(w.nodes.starts) {
-		w.nodes.starts = append(w.nodes.starts, nodeStart{id, w.nodes.end})
+	if w.stream.Log.NodeCount() > len(w.kept.nodes.starts) {
+		w.kept.nodes.starts = append(w.kept.nodes.starts, nodeStart{id, w.kept.nodes.end})
 	}
 	size := sizeOf(w.stream)
-	w.nodes.end += size - w.size
-	w.size = size
+	w.kept.nodes.end += size - w.kept.size
+	w.kept.size = size
 	w.fit()
 }
 
@@ -169,7 +169,7 @@ func (w *writer) mark(op, cause string, db, left int, details changefeed.Details
 
 // fit drops the oldest records until the feed is within MaxBytes. It drops whole nodes, which costs least.
 func (w *writer) fit() {
-	for w.size > w.MaxBytes {
+	for w.kept.size > w.MaxBytes {
 		for node := range w.stream.Log.Nodes() {
 			w.Horizon = node.Last
 			break
@@ -191,8 +191,8 @@ func (w *writer) dropThrough(id stream.ID) {
 func (w *writer) trim() {
 	first, _ := w.Horizon.Next()
 	w.stream.Log.Trim(stream.Trim{ByID: true, MinID: first})
-	w.nodes.starts = w.nodes.starts[len(w.nodes.starts)-w.stream.Log.NodeCount():]
-	w.size = sizeOf(w.stream)
+	w.kept.nodes.starts = w.kept.nodes.starts[len(w.kept.nodes.starts)-w.stream.Log.NodeCount():]
+	w.kept.size = sizeOf(w.stream)
 	// A reader whose era ended before the horizon has a gap in any case.
 	for len(w.Ended) > 0 && w.Ended[0].Compare(w.Horizon) < 0 {
 		w.Ended = w.Ended[1:]

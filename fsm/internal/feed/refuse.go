@@ -28,7 +28,7 @@ const spareMarginBytes = 1 << 10
 // blockingGroup returns the group for which the first rule refuses writes, or nil.
 func (s *Set) blockingGroup(f *feed) *store.Group {
 	full := f.MaxBytes - f.MaxBytes/valuesShare
-	if !f.Refuses || f.size < full {
+	if !f.Refuses || f.kept.size < full {
 		return nil
 	}
 	st := s.stream(f)

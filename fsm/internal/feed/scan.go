@@ -149,14 +149,14 @@ func (f *feed) keepsScanRate(state *engine.State, st *store.Stream) bool {
 // continueScan writes about that many records.
 func (w *writer) continueScan(keys int) {
 	next, state := *w.Scan, w.tx.State
-	from, keysBefore := w.nodes.end, next.Keys
+	from, keysBefore := w.kept.nodes.end, next.Keys
 	keepsRate := w.keepsScanRate(state, w.stream)
 	visits, keysMax := keys*scanVisits, int64(math.MaxInt64)
 	if keepsRate {
 		keysMax = next.Keys + max(w.ScanRate*scanBurstMicros/1e6, 1)
 	}
 	end := from + min(w.MaxBytes/scanStepShare, scanStepBytesMax)
-	isFull := func() bool { return visits <= 0 || next.Keys >= keysMax || w.nodes.end >= end }
+	isFull := func() bool { return visits <= 0 || next.Keys >= keysMax || w.kept.nodes.end >= end }
 	done := next.walk(w.feed, state.DBs, isFull, func(db int, it *store.Item, wanted bool) {
 		if !wanted {
 			visits--
@@ -168,7 +168,7 @@ func (w *writer) continueScan(keys int) {
 		w.append(&r)
 	})
 	if keepsRate {
-		micros := max((next.Keys-keysBefore)*1e6/w.ScanRate, (w.nodes.end-from)*scanTurnoverMicros/w.MaxBytes)
+		micros := max((next.Keys-keysBefore)*1e6/w.ScanRate, (w.kept.nodes.end-from)*scanTurnoverMicros/w.MaxBytes)
 		next.NotBefore = max(next.NotBefore, state.Now*1000-scanBurstMicros) + micros
 	}
 	w.Scan = &next

@@ -52,6 +52,11 @@ type feed struct {
 	// key and hash locate the stream in Set.streams.
 	key  string
 	hash uint64
+	kept summary
+}
+
+// summary is what a feed knows of its records without reading them. No snapshot has it.
+type summary struct {
 	// nodes indexes the stream by bytes. size is what the stream's entries count for against MaxBytes.
 	nodes nodeIndex
 	size  int64
@@ -173,7 +178,7 @@ func (s *Set) Keyspace() *store.Keyspace { return s.streams }
 func (s *Set) Bytes() int64 {
 	bytes := s.streams.Bytes
 	for _, f := range s.feeds {
-		bytes += f.MaxBytes - f.size
+		bytes += f.MaxBytes - f.kept.size
 	}
 	return bytes
 }

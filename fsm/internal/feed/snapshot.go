@@ -77,15 +77,15 @@ func (s *Set) loadPart(d *engine.Data, part []byte) bool {
 		return false
 	}
 	s.put(d, 0, f, st)
-	f.size = sizeOf(st)
+	f.kept.size = sizeOf(st)
 	var from stream.ID
-	if n := len(f.nodes.starts); n > 0 {
-		from, _ = f.nodes.starts[n-1].base.Next()
+	if n := len(f.kept.nodes.starts); n > 0 {
+		from, _ = f.kept.nodes.starts[n-1].base.Next()
 	}
 	f.loadTypes(st, from)
 	for node := range st.Log.NodesFrom(from) {
-		f.nodes.starts = append(f.nodes.starts, nodeStart{node.Base, f.nodes.end})
-		f.nodes.end += int64(len(node.Names) + len(node.Packed) + nodeBytes)
+		f.kept.nodes.starts = append(f.kept.nodes.starts, nodeStart{node.Base, f.kept.nodes.end})
+		f.kept.nodes.end += int64(len(node.Names) + len(node.Packed) + nodeBytes)
 	}
 	return true
 }

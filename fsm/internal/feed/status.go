@@ -54,13 +54,13 @@ func (s *Set) Memory() (reserved, held int64) {
 func (s *Set) status(f *feed, now int64) changefeed.Status {
 	st := s.stream(f)
 	out := changefeed.Status{
-		Name: f.Name, Stream: f.key, Records: int64(st.Size()), Bytes: f.size, MaxBytes: f.MaxBytes, Added: st.Added,
+		Name: f.Name, Stream: f.key, Records: int64(st.Size()), Bytes: f.kept.size, MaxBytes: f.MaxBytes, Added: st.Added,
 		Scanning: f.Scan != nil, Refusing: s.blockingGroup(f) != nil,
 		GroupBytes: int64(st.GroupBytes()), MaxGroupBytes: f.groupBytesMax(),
 	}
 	if st.Size() > 0 {
 		const scale = 1 << 10
-		out.HistoryMillis = age(st.First(), now) * min(f.MaxBytes*scale/f.size, 1<<24) / scale
+		out.HistoryMillis = age(st.First(), now) * min(f.MaxBytes*scale/f.kept.size, 1<<24) / scale
 	}
 	if f.MaxAge != 0 {
 		out.HistoryMillis = min(out.HistoryMillis, f.MaxAge*1000)
