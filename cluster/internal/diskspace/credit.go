@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
@@ -13,6 +14,9 @@ import (
 type Refusal struct {
 	err error
 	all bool
+	// scripts is set while they are better left to the next leader. Here a script would be logged, and fail with OOM at
+	// its first write that needs memory.
+	scripts bool
 }
 
 // Err returns the error that clients see, or nil if r is nil.
@@ -25,10 +29,32 @@ func (r *Refusal) Err() error {
 
 // ErrFor returns the error for a proposal's body, or nil if it is accepted. r may be nil.
 func (r *Refusal) ErrFor(body []byte) error {
-	if r == nil || !r.all && !fsm.NeedsMemory(body) {
+	if r == nil {
 		return nil
 	}
-	return r.err
+	refusedScript := r.scripts && runsScript(body)
+	if r.all || refusedScript || fsm.NeedsMemory(body) {
+		return r.err
+	}
+	return nil
+}
+
+// runsScript reports whether a proposal's body calls a script or a function that may write.
+func runsScript(body []byte) bool {
+	isScript := func(c command.Call) bool {
+		_, args, _ := acl.CutUser(c.Args)
+		return len(args) > 0 && slices.ContainsFunc([]string{"eval", "evalsha", "fcall"}, func(name string) bool {
+			return command.IsWord(args[0], name)
+		})
+	}
+	var r command.UnitReader
+	r.Reset(body)
+	for u := r.Next(); u != nil; u = r.Next() {
+		if slices.ContainsFunc(u.Calls, isScript) {
+			return true
+		}
+	}
+	return false
 }
 
 // Admit reports whether client writes of the given size may be logged now. If not, the next check wakes the queue.

@@ -13,15 +13,24 @@ import (
 // currentRefusal returns why client writes must be refused, or nil.
 func (d *Monitor) currentRefusal(leading bool) *Refusal {
 	if d.low.Load() {
-		return &Refusal{d.fullError(), d.critical.Load() || leading && d.checkQuorum(d.peerCritical) != nil}
+		nothingCommits := leading && d.checkQuorum(d.peerCritical) != nil
+		return &Refusal{
+			err: d.fullError(), all: d.critical.Load() || nothingCommits, scripts: leading && d.expectsSuccessor(),
+		}
 	}
 	if !leading {
 		return nil
 	}
 	if err := d.checkQuorum(d.peerLow); err != nil {
-		return &Refusal{err, d.checkQuorum(d.peerCritical) != nil}
+		return &Refusal{err: err, all: d.checkQuorum(d.peerCritical) != nil}
 	}
 	return nil
+}
+
+// expectsSuccessor reports whether space has just become low, and the other voters can go on without this one.
+func (d *Monitor) expectsSuccessor() bool {
+	lacksSpace := func(id string) bool { return id == d.cfg.Self || d.peerLow(id) }
+	return d.cfg.Clock.Now().Sub(d.lowSince) < successorWait && d.checkQuorum(lacksSpace) == nil
 }
 
 // checkQuorum returns an error unless the voters for which lack is false form a quorum.

@@ -41,6 +41,7 @@ const (
 
 	transferDelay  = 300 * time.Millisecond // lets peers notice first if all disks fill up together
 	transferPeriod = 2 * time.Second        // between attempts to transfer leadership
+	successorWait  = time.Second            // how long a leader refuses scripts too, while it expects to be replaced
 	warnPeriod     = 10 * time.Second       // between warnings about rejected entries
 	lowChecksMin   = 3                      // consecutive checks without space or a running snapshot
 	writeWaitMax   = 3 * time.Second        // how long client writes wait for a snapshot to free space
@@ -132,6 +133,7 @@ type Monitor struct {
 
 	// The remaining fields belong to the monitor's goroutine.
 	polledAt, transferredAt time.Time
+	lowSince                time.Time
 	lowChecks               int   // consecutive checks without enough space
 	written                 int64 // progress of the running snapshot at the last check
 }
@@ -182,6 +184,7 @@ func (d *Monitor) check() {
 	now, leading := d.cfg.Clock.Now(), d.cfg.Host.Leading()
 	d.grantCredit(int64(min(free, math.MaxInt64)), int64(min(reserve, math.MaxInt64)))
 	if d.updateAlarm(&d.low, d.lowWatermarks(free, reserve), "writes are refused") {
+		d.lowSince = now
 		d.transferredAt = now.Add(transferDelay - transferPeriod)
 	}
 	floor := Floor(reserve)

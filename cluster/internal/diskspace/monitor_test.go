@@ -88,6 +88,29 @@ func TestStagesOfAFullDisk(t *testing.T) {
 	})
 }
 
+// A script that a leader without space admits fails with OOM, although the next leader could run it.
+func TestLeaderLeavesScriptsToItsSuccessor(t *testing.T) {
+	for _, peersLow := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			d, h := start(t, peersLow)
+			time.Sleep(time.Second)
+			h.free.Store(reserve - 1)
+			testenv.Eventually(t, "space is low", d.Low)
+			synctest.Wait()
+			if h.refuses("EVAL") == peersLow {
+				t.Errorf("peers low %v: EVAL refused %v", peersLow, h.refuses("EVAL"))
+			}
+			if h.refuses("DEL") {
+				t.Errorf("peers low %v: DEL is refused", peersLow)
+			}
+			time.Sleep(2 * successorWait)
+			if h.refuses("EVAL") {
+				t.Errorf("peers low %v: EVAL is still refused, although no successor has taken over", peersLow)
+			}
+		})
+	}
+}
+
 func TestWritesNeedAQuorumWithSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, h := start(t, true)
