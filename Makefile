@@ -203,7 +203,7 @@ integration: test-deps ## whole clusters of real processes, and the comparison w
 APPS_FLAGS ?=
 .PHONY: applications
 applications: SHORT :=
-applications: test-deps ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 6 minutes
+applications: test-deps ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 7 minutes
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps $(APPS_FLAGS)
 

@@ -36,8 +36,8 @@ var exceptions = []exception{
 		why: "Celery 5.2 sometimes crashes while it reconnects, as it does when Redis restarts.",
 	},
 	{
-		measures: []measure{hangs}, apps: []string{"celery-5.2"}, faults: scenario.harms,
-		why: "Celery 5.2 sometimes stops consuming after it has reconnected, as it does when Redis restarts.",
+		measures: []measure{hangs}, apps: []string{"celery"}, faults: scenario.harms,
+		why: "Celery sometimes stops consuming after it has reconnected. Version 5.2 often does so when Redis restarts.",
 	},
 	{
 		measures: []measure{lost}, apps: []string{"celery", "rq", "sidekiq"}, faults: scenario.surprises,
