@@ -25,7 +25,7 @@ type feedTail struct {
 	command []string
 }
 
-var addTailUser = []string{"ACL", "SETUSER", "tail", "on", ">secret", "+xread", "+xlen", "+feed|info", "~__feed__:f*", "%R~n:*"}
+var addTailUser = []string{"ACL", "SETUSER", "tail", "on", ">secret", "+get", "+xread", "+xlen", "+feed|info", "~__feed__:f*", "%R~n:*"}
 
 func startFeedTail(t *testing.T, c *testcluster.Cluster) *feedTail {
 	c.Do("FEED", "CREATE", "f", "PREFIX", "1", "n:")
