@@ -190,7 +190,8 @@ func readRequest(c *respclient.Conn) (request [][]string, err error) {
 		command := v.Strings()
 		request = append(request, command)
 		inTransaction := strings.EqualFold(request[0][0], "MULTI") && !strings.EqualFold(command[0], "EXEC")
-		if !inTransaction && !strings.EqualFold(command[0], "SADD") {
+		beginsSidekiqPipeline := strings.EqualFold(command[0], "SADD") && command[1] == "queues"
+		if !inTransaction && !beginsSidekiqPipeline {
 			return request, nil
 		}
 	}
