@@ -197,7 +197,7 @@ func TestLongReadsHoldUpNoWriteAndSeeNone(t *testing.T) {
 }
 
 func TestEveryReadIsBoundedOrMetered(t *testing.T) {
-	known := append(strings.Fields(boundedReads), "dbsize", "randomkey") // These two have a test of their own.
+	known := append(strings.Fields(boundedReads), "dbsize", "randomkey", "feed|read") // These have tests of their own.
 	known = append(known, "ft._list", "ft.aliaslist", "ft._dump", "ft.info", "ft.cursor|read", "ft.cursor|del")
 	known = append(known, "ft.hybrid") // It runs on the meter of FT.SEARCH.
 	for _, c := range callsOf(longReads...) {

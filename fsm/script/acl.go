@@ -3,6 +3,7 @@ package script
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 )
 
@@ -54,7 +55,8 @@ func (run *scriptRun) isAllowed(spec *command.Spec, args [][]byte) bool {
 	if run.checkACL(spec, args).Reason != acl.Allowed {
 		return false
 	}
-	return tx.State.Feeds == nil || !tx.State.Feeds.Denies(tx, spec, args)
+	feeds, ok := tx.State.Feeds.(engine.FeedGuards)
+	return !ok || !feeds.Denies(tx, spec, args)
 }
 
 // checkACL delegates node-local commands to the node, because the state machine's ACL rules do not cover them.

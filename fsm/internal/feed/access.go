@@ -206,7 +206,7 @@ func deny(tx *engine.Tx, key, text string, r command.Reply) {
 	r.Error(text)
 }
 
-// Denies implements engine.Feeds.
+// Denies implements engine.FeedGuards.
 func (s *Set) Denies(tx *engine.Tx, spec *command.Spec, args [][]byte) bool {
 	if !tx.HasLevel(LevelAccess) || !spec.ReadsFeeds {
 		return false

@@ -58,10 +58,12 @@ func (s *Set) Refusing() bool {
 	return slices.ContainsFunc(s.feeds, protectsGroup) && s.unit.fixedCause != CausePutBack
 }
 
-// UnitRefusal implements engine.Feeds.
+var _ engine.FeedGuards = (*Set)(nil)
+
+// UnitRefusal implements engine.FeedGuards.
 func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
 	for i := range calls {
-		if text := s.errBehind(&calls[i]); text != "" {
+		if text := s.Refusal(&calls[i]); text != "" {
 			return text
 		}
 	}
@@ -70,17 +72,17 @@ func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
 	return text
 }
 
-// Refusal implements engine.Feeds.
-func (s *Set) Refusal(tx *engine.Tx, c *command.Call) string {
-	if text := s.errBehind(c); text != "" {
+// CallRefusal implements engine.FeedGuards.
+func (s *Set) CallRefusal(tx *engine.Tx, c *command.Call) string {
+	if text := s.Refusal(c); text != "" {
 		return text
 	}
 	_, text := s.roomFor(tx, []command.Call{*c})
 	return text
 }
 
-// errBehind applies the first rule.
-func (s *Set) errBehind(c *command.Call) string {
+// Refusal implements engine.Feeds. It applies the first rule.
+func (s *Set) Refusal(c *command.Call) string {
 	for _, f := range s.feeds {
 		if g := s.blockingGroup(f); g != nil && f.isWrittenBy(c) {
 			return fmt.Sprintf("%s nothing was written, because group %s of feed %s is too far behind",

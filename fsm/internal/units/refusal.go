@@ -34,7 +34,7 @@ func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool
 	if (tx.OOM || !Fits(tx, u)) && NeedsMemory(u, lookup) {
 		text = command.ErrOOM
 	} else if feeds := tx.State.Feeds; feeds != nil && !tx.Imports && feeds.Refusing() {
-		text = feeds.UnitRefusal(tx, bareCalls(u, lookup))
+		text = feeds.(engine.FeedGuards).UnitRefusal(tx, bareCalls(u, lookup))
 	}
 	switch {
 	case text == "":
