@@ -30,9 +30,9 @@ func blocks(spec *command.Spec, args [][]byte) bool {
 type blockedWrite struct {
 	spec   *command.Spec
 	args   [][]byte
-	millis int64 // the timeout, or 0
-	start  time.Time
-	mark   int // offset of the reply in the Writer
+	millis int64     // the timeout, or 0
+	start  time.Time // of the latest proposal
+	mark   int       // offset of the reply in the Writer
 }
 
 // blockWrite executes a blocking write. It gets a proposal to itself, because later replies have to wait for it. The
@@ -109,6 +109,7 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 			return
 		}
 		c.prop.AddCall(c.DB, c.argsForLog(b.spec, b.args))
+		b.start = time.Now()
 		c.proposeBlocked(b)
 	}
 }
@@ -149,7 +150,7 @@ func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
 	if !c.Shared.Disconnected() {
 		c.replyUnserved(how)
 	}
-	c.recordCalls(time.Since(b.start))
+	c.recordCalls(0)
 	c.dropMuted(b.mark)
 	c.clearPending()
 }
@@ -165,9 +166,13 @@ func (c *conn) replyUnserved(how command.UnblockReason) {
 	c.w.EndCall()
 }
 
-// endBlockedWrite completes a blocking write whose proposal has finished.
+// endBlockedWrite completes a blocking write whose proposal has finished. As in Redis, the statistics leave out
+// the time that a call was blocked, or idle workers would fill SLOWLOG.
 func (c *conn) endBlockedWrite(b blockedWrite) {
 	applied, waited := c.prop.Outcome == command.Applied, c.prop.Waiter != 0
+	if waited {
+		b.start = time.Now()
+	}
 	c.endWrites(b.start, b.mark)
 	if applied && c.Shared.HungUp.Load() {
 		c.rescuePop(b, waited)
@@ -286,8 +291,8 @@ func (c *conn) blockRead(spec *command.Spec, args [][]byte) {
 	call := command.Call{Spec: spec, Args: slices.Clone(args), DB: c.DB}
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args})
 	c.monitorPending()
-	c.readOrWait(&call)
-	c.recordCalls(time.Since(start))
+	blocked := c.readOrWait(&call)
+	c.recordCalls(time.Since(start) - blocked)
 	if c.Quit && c.Shared.Disconnected() {
 		c.w.Truncate(mark)
 	}
@@ -295,7 +300,8 @@ func (c *conn) blockRead(spec *command.Spec, args [][]byte) {
 	c.clearPending()
 }
 
-func (c *conn) readOrWait(call *command.Call) {
+// readOrWait answers a blocking read, and returns how long it was blocked.
+func (c *conn) readOrWait(call *command.Call) (blocked time.Duration) {
 	millis, _ := call.Spec.Timeout(call.Args)
 	over := blockTimer(millis)
 	var answered <-chan struct{}
@@ -311,10 +317,13 @@ func (c *conn) readOrWait(call *command.Call) {
 		c.w.EndCall()
 	case answered != nil:
 		// The client counts as blocked only now that a write would reach it.
+		since := time.Now()
 		c.beginBlocked(millis, nil)
 		defer c.endBlocked()
 		c.awaitAnswer(answered, leave, over)
+		return time.Since(since)
 	}
+	return 0
 }
 
 // awaitAnswer waits for the reply to a blocked read. If the wait ends early, it writes the reply itself.

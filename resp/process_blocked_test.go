@@ -46,6 +46,44 @@ func TestBlockedClientDisconnects(t *testing.T) {
 	})
 }
 
+// The time that a call is blocked is not part of its duration, whether it is served or times out.
+func TestSlowlogLeavesOutBlockedTime(t *testing.T) {
+	t.Parallel()
+	const wait = time.Second
+	s := resptest.Start(t, "slowlog-log-slower-than 0")
+	c := s.Dial(t)
+	var workers []*respclient.Conn
+	block := func(line string) {
+		worker := s.Dial(t)
+		send(t, worker, strings.Fields(line)...)
+		workers = append(workers, worker)
+	}
+	block("BLPOP q 0")
+	block("XREAD BLOCK 0 STREAMS s $")
+	awaitInfo(t, c, "blocked_clients:2")
+	block("XREAD BLOCK 1000 STREAMS none $")
+	text(t, c, "BLPOP", "none", "1")
+	text(t, c, "RPUSH", "q", "job")
+	text(t, c, "XADD", "s", "*", "a", "b")
+	for _, worker := range workers {
+		receive(t, worker)
+	}
+	logged := 0
+	for _, e := range elems(t, c, "SLOWLOG", "GET", "-1") {
+		name := e.Elems[3].Elems[0].Str
+		if name != "BLPOP" && name != "XREAD" {
+			continue
+		}
+		logged++
+		if took := time.Duration(e.Elems[2].Int) * time.Microsecond; took >= wait {
+			t.Errorf("%s is logged with %s, which includes its wait", name, took)
+		}
+	}
+	if logged != 4 {
+		t.Errorf("%d of 4 blocking calls are logged", logged)
+	}
+}
+
 // Close does not wait for blocked clients. If it did, this test would time out.
 func TestCloseWithBlockedClients(t *testing.T) {
 	t.Parallel()
