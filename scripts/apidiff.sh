@@ -1,10 +1,11 @@
 #!/bin/sh
 # Fails if a Go program that imports fsm, cluster, resp or transport of a release would no longer compile:
-# scripts/apidiff.sh [RELEASE...], by default all from 0.2.0 on. A release is a number such as 0.3.0, or a commit.
+# scripts/apidiff.sh [RELEASE...], by default the last one, which has passed this check against those before it.
+# A release is a number such as 0.3.0, or a commit.
 set -eu
 cd "$(dirname "$0")/.."
 
-[ $# -gt 0 ] || set -- 0.4.0 0.3.0 0.2.0
+[ $# -gt 0 ] || set -- 0.4.0
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
