@@ -245,7 +245,7 @@ func TestLateRoundAsksTheRest(t *testing.T) {
 		l.answer("n2=5")
 		time.Sleep(hedgeDelay - 1)
 		l.wantAsked("n3")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		l.wantAsked("n3 n4 n5")
 	})
 }
@@ -327,7 +327,7 @@ func TestWhichRoundSetsTheLease(t *testing.T) {
 			l.ExtendLease(l.term, c.config, now+c.until)
 			time.Sleep(c.want - 1)
 			held := l.LeaseHolds(l.term)
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			if !held || l.LeaseHolds(l.term) {
 				t.Errorf("%s: the lease does not end after %v", name, c.want)
 			}

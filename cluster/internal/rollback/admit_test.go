@@ -64,7 +64,7 @@ func TestWhenAnUncheckedNodeVotes(t *testing.T) {
 				if g.MayVote("b", ballot) {
 					t.Errorf("%s: it votes before %v", name, c.after)
 				}
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 			}
 			if !g.MayVote("b", ballot) || g.MayVote("d", ballot) != g.Trusted() {
 				t.Errorf("%s: after %v it does not deal with exactly those that it has heard", name, c.after)
