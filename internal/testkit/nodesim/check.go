@@ -8,6 +8,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -55,6 +56,8 @@ func (w *world) acknowledge(wr *write, n *cluster.Node, before *write) {
 	case wr.forwarded || state.LeadTerm != wr.term: // It is unknown who took the write, or in which term.
 		return
 	case before == nil || cluster.Supersedes(wr.clusterID, before.clusterID):
+	case s.excuse != nil && len(s.excuse.common) > 0 && w.beganUncalledLocked(wr, before):
+		w.excuseLocked(s, nobodyCalled, nil) // The new cluster shares no key with the histories of the first excuse.
 	case s.excuse != nil: // Terms say nothing while there are two histories, so one leader is followed while it lasts.
 		if lead != nil && lead != wr.machine {
 			return
@@ -62,7 +65,7 @@ func (w *world) acknowledge(wr *write, n *cluster.Node, before *write) {
 	case cluster.Supersedes(before.clusterID, wr.clusterID): // See recoveredWithout, and checkOneCluster.
 		return
 	case wr.clusterID != before.clusterID:
-		if wr.machine.volume.calls >= callsToRemember || w.isCalledLocked(wr.machine, wr.clusterID) {
+		if w.wasCalledLocked(wr) {
 			w.twoLeadersLocked(wr, before)
 		} else {
 			w.excuseLocked(s, nobodyCalled, nil)
@@ -72,6 +75,17 @@ func (w *world) acknowledge(wr *write, n *cluster.Node, before *write) {
 		return
 	}
 	s.newest, s.voters = wr, instancesOf(voters, state.Members)
+}
+
+// wasCalledLocked reports whether the node that took a write has had reason to know of another cluster.
+func (w *world) wasCalledLocked(wr *write) bool {
+	return wr.machine.volume.calls >= callsToRemember || w.isCalledLocked(wr.machine, wr.clusterID)
+}
+
+// beganUncalledLocked reports whether a write went to a cluster that is no generation of the earlier write's, and whose
+// node could not know of that one.
+func (w *world) beganUncalledLocked(wr, before *write) bool {
+	return slots.ShardID(wr.clusterID) != slots.ShardID(before.clusterID) && !w.wasCalledLocked(wr)
 }
 
 // instancesOf returns the instances of the voters, by name.

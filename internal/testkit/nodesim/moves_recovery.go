@@ -30,6 +30,26 @@ func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 	w.start(survivor)
 	w.pause()
 	w.startInAnyOrder(others)
+	if killsOne := w.steps != nil && w.steps.kill.Step != 0; killsOne {
+		w.endRival(survivor, others)
+	}
+}
+
+// endRival follows "Giving way to a recovered cluster" if the other nodes have elected a leader among themselves, as they
+// can while the survivor is down.
+func (w *world) endRival(survivor *machine, others []*machine) {
+	w.await(2*restartDelay, func() bool {
+		n := w.nodeOf(survivor)
+		return n != nil && n.Leading()
+	})
+	leadsOldCluster := func(m *machine) bool {
+		n, recovered := w.nodeOf(m), w.nodeOf(survivor)
+		bothLead := n != nil && recovered != nil && n.Leading() && recovered.Leading()
+		return bothLead && cluster.Supersedes(recovered.Status().ClusterID, n.Status().ClusterID)
+	}
+	if slices.ContainsFunc(others, leadsOldCluster) {
+		w.abandonFor([]*machine{survivor}, others)
+	}
 }
 
 // recoverRunning recovers beside a survivor that keeps running, while the others come back empty, as in Kubernetes.
