@@ -72,16 +72,22 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	switch err = p.serve(); {
 	case storage.IsDiskFull(err):
 		return awaitDiskSpace(cfg, logs, signals, err)
-	case errors.Is(err, errOldCopyTookOver):
-		return fmt.Errorf("%w, but could not: %w", err, reexec("--old-copy=no"))
 	case errors.Is(err, ErrRestart):
-		return fmt.Errorf("%w, but could not: %w", err, reexec())
+		return fmt.Errorf("%w, but could not: %w", err, reexec(RestartFlags(err)...))
 	}
 	return err
 }
 
 // ErrRestart ends a node that has changed its data directory, and is to run again as a new process.
 var ErrRestart = errors.New("the node is to start again")
+
+// RestartFlags returns the flags that a node adds to its earlier ones when it runs again after an ErrRestart.
+func RestartFlags(err error) []string {
+	if errors.Is(err, errOldCopyTookOver) {
+		return []string{"--old-copy=no"}
+	}
+	return nil
+}
 
 // process is what a node gets from the program that runs it.
 type process struct {

@@ -54,7 +54,8 @@ func (s simulatedStorage) DiskSpace() (free, total uint64, err error) {
 	return free, total, nil
 }
 
-// Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again.
+// Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again,
+// and add RestartFlags.
 func (sim Simulation) Run(args []string) error {
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	config.BindFlags(flags)

@@ -28,6 +28,8 @@ type machine struct {
 	on       bool     // the operator wants it to run
 	process  *process // nil while none runs
 	diskFull atomic.Bool
+	// restartFlags are those that the program has added when it restarted itself. Its supervisor does not know them.
+	restartFlags []string
 
 	earlier   []*volume // copies of its volume, oldest first
 	unmounted []*volume // volumes that the operator has replaced by mistake
@@ -120,6 +122,7 @@ func (w *world) superviseLocked(m *machine) {
 			args = append(args, "--"+name+"="+settings[name])
 		}
 	}
+	args = append(args, m.restartFlags...)
 	w.notef("%s starts with %s", m, strings.Join(args, " "))
 	path := m.volume.path
 	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
@@ -163,8 +166,11 @@ func (w *world) bury(m *machine, p *process, cause error) {
 		m.process = nil
 		m.volume = w.copyOf(m.volume)
 		delay := restartDelay
-		if errors.Is(cause, server.ErrRestart) {
+		if m.on && errors.Is(cause, server.ErrRestart) {
 			delay = time.Millisecond
+			m.restartFlags = append(m.restartFlags, server.RestartFlags(cause)...)
+		} else {
+			m.restartFlags = nil
 		}
 		time.AfterFunc(delay, func() {
 			w.mu.Lock()
@@ -190,6 +196,7 @@ func (w *world) switchOff(machines []*machine) map[*machine]*process {
 	running := make(map[*machine]*process)
 	for _, m := range machines {
 		m.on = false
+		m.restartFlags = nil
 		if m.process != nil {
 			running[m] = m.process
 		}

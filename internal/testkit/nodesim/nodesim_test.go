@@ -133,6 +133,7 @@ func TestFaultsFound(t *testing.T) {
 		"a follower that applies nothing is healthy":        "chart/false/apply-nothing:follower/false/0/false/1/1",
 		"recover counts an old copy as a vote":              "guide/false/recover-beside-old-copy:first/false/0/false/1/1",
 		"recover counts replaced directories as votes":      "package/false/miss-two:follower/false/0/false/1/1",
+		"a recovered old copy waits for the lost nodes":     "upgraded/false/miss:first,recover-beside-old-copy:first/true/0/false/241654/8",
 		"recover refuses a witness":                         "witness/false/recover-running:follower/false/0/false/1/1",
 		"a damaged snapshot keeps a new node from its data": "grown/true/damage-needed-snapshot:first/false/0/false/1/1",
 		"a damaged entry keeps a new node from its data":    "grown/false/damage-needed-entry:first/false/0/false/1/1",
