@@ -58,6 +58,9 @@ func (n *Node) Status() NodeStatus {
 	}
 	st.Stuck = n.stuck()
 	st.TellsStuck = st.Stuck != nil || n.health.Progress.Informed()
+	if !st.TellsStuck {
+		st.StillMillis = n.health.Progress.StillFor().Milliseconds()
+	}
 	st.Witness = n.cfg.Witness
 	// Nodes and tools of older builds know nothing of Stuck, but call no node healthy that is loading.
 	st.Loading = st.Loading || st.Stuck != nil || n.health.Progress.Receiving()

@@ -72,6 +72,8 @@ type NodeStatus struct {
 	Stuck      *Stuck `json:"stuck,omitempty"`
 	TellsStuck bool   `json:"tells_stuck,omitempty"`
 	Witness    bool   `json:"witness,omitempty"`
+	// StillMillis is how long a node that cannot judge whether it is stuck has not advanced. Older nodes omit it.
+	StillMillis int64 `json:"still_ms,omitempty"`
 	// Misplaced, if not empty, says why a restart would not find the node's data directory as it is. If the State is
 	// "failed", the node stays alive with its data in memory. Older nodes omit it.
 	Misplaced string `json:"misplaced,omitempty"`

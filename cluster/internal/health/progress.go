@@ -1,6 +1,8 @@
 package health
 
 import (
+	"time"
+
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 )
 
@@ -19,7 +21,9 @@ func (c *Collector) evaluateProgress(m *api.MemberStatus, a, leader *api.NodeSta
 	m.NeedsSnapshot = leader != nil && api.NeedsSnapshot(a.LastIndex, leader)
 	// A member that does not judge itself may be receiving a snapshot, so it is not called stuck while it needs one.
 	if !a.TellsStuck && m.Lag > 0 && !m.NeedsSnapshot {
-		if d := c.Progress.PeerStall(m.ID, m.AppliedIndex); d >= api.StuckAfter {
+		// This node may have watched it only for a moment, as after a restart, so the member's own count is taken too.
+		still := time.Duration(a.StillMillis) * time.Millisecond
+		if d := max(still, c.Progress.PeerStall(m.ID, m.AppliedIndex)); d >= api.StuckAfter {
 			m.Stuck = &api.Stuck{Millis: d.Milliseconds(), Cause: causeOf(a)}
 		}
 	}

@@ -66,6 +66,8 @@ type Watcher struct {
 	mu       sync.Mutex
 	own      standstill
 	transfer transfer
+	// advanced is when the node was last seen to advance, or when it started.
+	advanced time.Time
 	// arrived is the most of a message that has come since the node last applied something. Only more counts as
 	// progress, because a message that never gets through is sent again and again.
 	arrived int64
@@ -98,7 +100,7 @@ func (s standstill) next(applied, furthest uint64, now time.Time) standstill {
 }
 
 // New returns a watcher that calls its host only from Run and the methods that report.
-func New(cfg Config, host Host) *Watcher { return &Watcher{cfg: cfg, host: host} }
+func New(cfg Config, host Host) *Watcher { return &Watcher{cfg: cfg, host: host, advanced: time.Now()} }
 
 // Stall describes a node that does not advance.
 type Stall struct {
@@ -127,6 +129,17 @@ func (w *Watcher) Informed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.uninformed
+}
+
+// StillFor returns how long the node has not advanced, whether or not there was anything to apply.
+func (w *Watcher) StillFor() time.Duration {
+	applied := w.host.Applied()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if applied != w.own.applied {
+		return 0
+	}
+	return time.Since(w.advanced)
 }
 
 // PeerStall returns how long another member has been seen to stay behind, if it has still not got past an index. This
@@ -233,6 +246,7 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 }
 
 func (w *Watcher) advancedLocked() {
+	w.advanced = time.Now()
 	w.own.since = time.Time{}
 	w.cause = ""
 	w.uninformed = false

@@ -143,6 +143,23 @@ func TestSnapshotIsProgressUnlessItKeepsFailing(t *testing.T) {
 	})
 }
 
+func TestStillFor(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.run(func() { clear(w.peers) })
+		if d := w.StillFor(); d < api.StuckAfter {
+			t.Errorf("it has applied nothing, but is still for only %s", d)
+		}
+		w.applied++
+		if d := w.StillFor(); d != 0 {
+			t.Errorf("it has just applied an entry, but is still for %s", d)
+		}
+		w.run(func() { w.arriving += 100 })
+		if d := w.StillFor(); d != 0 {
+			t.Errorf("a large message arrives, but it is still for %s", d)
+		}
+	})
+}
+
 func TestPeerStall(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.run(func() {})
