@@ -32,6 +32,10 @@ func (w *world) addFaultLocked(m *machine, what string, noticeWithin time.Durati
 	w.faults = append(w.faults, &fault{m, what, time.Now().Add(noticeWithin), lasts})
 }
 
+func (w *world) forgetEndedFaultsLocked() {
+	w.faults = slices.DeleteFunc(w.faults, func(f *fault) bool { return !f.lasts() })
+}
+
 // faultsOf returns a shard's faults that must have been noticed, and whether it has others that need not be yet.
 func (w *world) faultsOf(s *shard) (overdue []*fault, young bool) {
 	w.mu.Lock()
@@ -41,7 +45,7 @@ func (w *world) faultsOf(s *shard) (overdue []*fault, young bool) {
 		return nil, false
 	}
 	w.stopTheWorld(func() {
-		w.faults = slices.DeleteFunc(w.faults, func(f *fault) bool { return !f.lasts() })
+		w.forgetEndedFaultsLocked()
 		for _, f := range w.faults {
 			switch {
 			case f.machine.shard != s:
@@ -121,12 +125,22 @@ func (w *world) checkHealthClaim(asked *machine) {
 		if n == nil || !recorded {
 			continue // It has changed since.
 		}
-		lags := !mayLag && n.Machine().Index() < settled.index
-		if rec.Instance != n.Self().Instance || lags {
+		if rec.Instance != n.Self().Instance || (!mayLag && staysBehind(n, settled.index)) {
 			w.violatef("false health: %s says healthy, but %s runs on instance %.6s, not %.6s, or is at entry %d, not %d",
 				asked, member.ID, n.Self().Instance, rec.Instance, n.Machine().Index(), settled.index)
 		}
 	}
+}
+
+// staysBehind reports whether a node lacks an entry, and is not just applying its backlog. A node is healthy again as
+// soon as it advances, and Raft's backoff can delay that until ten seconds after its fault has ended.
+func staysBehind(n *cluster.Node, index uint64) bool {
+	const backlogTime = 50 * time.Millisecond
+	if n.Machine().Index() >= index {
+		return false
+	}
+	time.Sleep(backlogTime)
+	return n.Machine().Index() < index
 }
 
 // settledWriteLocked returns the newest write that every healthy member of a shard must have applied, or nil.

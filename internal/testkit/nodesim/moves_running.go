@@ -164,11 +164,13 @@ func (w *world) fillAllDisks(m *machine) {
 	}
 }
 
-// allowCatchingUp gives a node whose fault has ended the time that the status allows any node to make progress.
+// allowCatchingUp gives a node whose fault has ended the time that the status allows any node to make progress. It
+// forgets that fault at once, which would otherwise seem to have lasted if the same one came again.
 func (w *world) allowCatchingUp(s *shard) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s.catchesUpBy = time.Now().Add(noticeStuck)
+	w.stopTheWorld(func() {
+		w.forgetEndedFaultsLocked()
+		s.catchesUpBy = time.Now().Add(noticeStuck)
+	})
 }
 
 // storeNothing lets a follower hear the leader's heartbeats but not its entries, as a link does that drops large
