@@ -70,6 +70,8 @@ const (
 	LevelMail Level = engine.LevelMail
 	// LevelFeedPositions gives feeds an identity and ordered groups, and their records the ID of their predecessor.
 	LevelFeedPositions Level = feed.LevelPositions
+	// levelLostSlots keeps the notice that the keys of some slots were lost through a recovery.
+	levelLostSlots Level = 13
 
 	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
 	levelUnreleased Level = 13

@@ -106,6 +106,7 @@ func (m *machine) applyStep(step slots.Step, data []byte) error {
 	if err := m.maxLevel.Check(LevelShards); err != nil {
 		return err
 	}
+	m.keepLostSlots(&step, next)
 	if step.Op == slots.OpBatch {
 		if err := m.importBatch(&step, data); err != nil {
 			// Every node fails in the same way, and the source still has the keys.
@@ -123,6 +124,22 @@ func (m *machine) applyStep(step slots.Step, data []byte) error {
 		m.setSlots(next)
 	}
 	return nil
+}
+
+// keepLostSlots carries the notice of lost keys into a new state. The end of every fence writes that notice anew, but
+// only an operator's fence means that somebody has read it. That is the one without an incarnation.
+func (m *machine) keepLostSlots(step *slots.Step, next *slots.State) {
+	was := m.core.Slots
+	if was == nil || next.Plain || m.cluster.Level < levelLostSlots {
+		return
+	}
+	byOperator := step.Op == slots.OpFence && step.Incarnation == 0
+	switch {
+	case !byOperator:
+		next.Lost = next.Lost.Union(was.Lost)
+	case next.Fenced:
+		next.Lost = slots.Set{}
+	}
 }
 
 // unshard makes the only shard a plain cluster. It serves the same keys as before, so watches and blocked calls go on.

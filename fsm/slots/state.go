@@ -30,7 +30,8 @@ type State struct {
 	Migrations []Migration `json:"migrations,omitempty"`
 	// Answers has, while the shard is fenced, what the other shards held when they acknowledged the fence.
 	Answers map[string]*Claims `json:"answers,omitempty"`
-	// Lost has the slots that the shard took over empty when its last fence ended, because nobody had their keys.
+	// Lost has the slots that the shard took over empty when a fence ended, because nobody had their keys. Before
+	// cluster level 13 it has only those of the last fence, and from then on all since an operator's fence.
 	Lost Set `json:"lost,omitzero"`
 	// Tentative is set from a tentative OpFound until the first other shard is known.
 	Tentative bool `json:"tentative,omitempty"`

@@ -16,7 +16,7 @@ var shardFamilies = []family{
 	scalar("redoubt_slots_in_doubt", Gauge, "slots that this shard has released without knowing yet whether the target took them",
 		func(p *snapshot) float64 { return float64(p.shard.Releasing().Len()) }),
 	scalar("redoubt_slots_garbage", Gauge, "slots whose leftover keys this shard has yet to delete", func(p *snapshot) float64 { return float64(p.shard.Garbage.Len()) }),
-	scalar("redoubt_slots_lost", Gauge, "slots that this shard took over without their keys when its last fence ended",
+	scalar("redoubt_slots_lost", Gauge, "slots that this shard took over without their keys, until an operator fences it",
 		func(p *snapshot) float64 { return float64(p.shard.Lost.Len()) }),
 
 	{Name: "redoubt_migrations", Type: Gauge, Help: "recent migrations to this shard, by phase", Labels: []string{"phase"}, write: migrationsByPhase},

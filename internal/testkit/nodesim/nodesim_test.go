@@ -137,6 +137,7 @@ func TestFaultsFound(t *testing.T) {
 		"recover refuses a witness":                         "witness/false/recover-running:follower/false/0/false/1/1",
 		"a damaged snapshot keeps a new node from its data": "grown/true/damage-needed-snapshot:first/false/0/false/1/1",
 		"a damaged entry keeps a new node from its data":    "grown/false/damage-needed-entry:first/false/0/false/1/1",
+		"a recovery clears the notice of lost slots":        "shards/true/put-back-majority:follower,recover:first/true/0/false/1/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
