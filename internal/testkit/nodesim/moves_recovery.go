@@ -35,8 +35,8 @@ func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 	}
 }
 
-// endRival follows "Giving way to a recovered cluster" if the other nodes have elected a leader among themselves, as they
-// can while the survivor is down.
+// endRival follows "Giving way to a recovered cluster" if the other nodes have elected a leader among themselves, as
+// they can while the survivor is down.
 func (w *world) endRival(survivor *machine, others []*machine) {
 	w.await(2*restartDelay, func() bool {
 		n := w.nodeOf(survivor)
