@@ -77,15 +77,13 @@ func TestDiskNearlyFull(t *testing.T) {
 		return lowOnDisk(full) && full.Info("raft", "raft_state") == "follower" && c.Leader() != full
 	})
 	load.AwaitAcks(scaled(50))
+	// The first rejection need not be final, because a snapshot that is just being written can make room once more.
 	c.Await("the node with the full disk takes no more entries", func() bool {
-		load.AwaitAcks(100)
-		return strings.Contains(full.Log(), "rejecting data from the leader")
+		declines := strings.Contains(full.Log(), "rejecting data from the leader")
+		behind := full.InfoInt("raft", "raft_last_index")
+		load.AwaitAcks(scaled(200))
+		return declines && full.InfoInt("raft", "raft_last_index") == behind
 	})
-	behind := full.InfoInt("raft", "raft_last_index")
-	load.AwaitAcks(scaled(200))
-	if at := full.InfoInt("raft", "raft_last_index"); at != behind {
-		t.Errorf("it declined entries at %d and has %d now", behind, at)
-	}
 	if state := full.Info("raft", "raft_state"); state != "follower" {
 		t.Errorf("it is %s", state)
 	}
