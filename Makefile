@@ -197,7 +197,7 @@ flips: ## FLIPS random bit flips in every kind of file of a data directory, and 
 integration: test-deps ## whole clusters of real processes, and the comparison with redis-server
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
-	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel 6 $(INTEGRATION)
+	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6) $(INTEGRATION)
 
 # For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
 APPS_FLAGS ?=
