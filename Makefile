@@ -160,7 +160,7 @@ fuzz: ## every fuzz target for FUZZTIME
 fuzz-short: ## the parser's, entries', calls' and snapshots' targets for FUZZTIME; the seeds of all run as unit tests
 	scripts/fuzz.sh $(FUZZTIME) ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport
 
-# SIM_SEEDS histories of SIM_MINUTES virtual minutes each, on all cores; how long that takes stands in docs/TESTING.md. The last
+# SIM_SEEDS histories of SIM_MINUTES virtual minutes each, on all cores; how long that takes stands in docs/internals/TESTING.md. The last
 # lines say what was done and found. A bubble's memory is small and short-lived: collecting it less often saves a tenth.
 SIM_SEEDS   ?= 200
 SIM_MINUTES ?= 10
@@ -221,7 +221,7 @@ CONFORMANCE_FLAGS ?=
 conformance: test-deps ## Redis's own test suite against three nodes, beside what passes on redis-server
 	$(GO) run ./integration/conformance $(CONFORMANCE_FLAGS)
 
-# Below so many percent of Redis's checks the run fails. What fails today stands in docs/CONFORMANCE.md.
+# Below so many percent of Redis's checks the run fails. What fails today stands in docs/reference/CONFORMANCE.md.
 CONFORMANCE_FLOOR ?= 96
 conformance-quick: test-deps ## the files of Redis's test suite that take seconds
 	$(GO) run ./integration/conformance -quick -floor $(CONFORMANCE_FLOOR)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Validates the files in deploy/ and .github/ with their own parsers or linters, and skips tools that are not installed.
-# Run it with make deploy-check. docs/DEPLOYMENT.md describes the deployments.
+# Run it with make deploy-check. docs/operate/DEPLOYMENT.md describes the deployments.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 GO=${GO:-go}

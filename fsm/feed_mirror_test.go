@@ -30,7 +30,7 @@ func seedsOfFeeds(t *testing.T, short, full uint64, test func(t *testing.T, seed
 	}
 }
 
-// consumer follows a feed as docs/FEEDS.md tells it to.
+// consumer follows a feed as docs/build/FEEDS.md tells it to.
 type consumer struct {
 	*feedmirror.Mirror
 	feed string

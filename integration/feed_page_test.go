@@ -14,11 +14,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// TestFeedsPage runs the program of docs/FEEDS.md, with only its addresses changed, and compares its table with the data.
+// TestFeedsPage runs the program of docs/build/FEEDS.md, with only its addresses changed, and compares its table with
+// the data.
 func TestFeedsPage(t *testing.T) {
 	t.Parallel()
 	const python = "/usr/bin/python3" // the one that Debian's python3-redis belongs to
-	page, dir := string(testenv.ReadFile(t, "../docs/FEEDS.md")), t.TempDir()
+	page, dir := string(testenv.ReadFile(t, "../docs/build/FEEDS.md")), t.TempDir()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, DefaultTimeouts: true})
 	code := fence.FindStringSubmatch(page)[2]
 	for i, addr := range c.Addrs() {

@@ -63,7 +63,7 @@ func mustFail(t *testing.T, want string, args ...string) {
 // TestUndoAsDocumented follows the pages that undo a FLUSHALL in the cluster of "make run".
 func TestUndoAsDocumented(t *testing.T) {
 	t.Parallel()
-	for page, end := range map[string]string{"../README.md": "\n## Install it", "../docs/BACKUP.md": "\n### "} {
+	for page, end := range map[string]string{"../README.md": "\n## Install it", "../docs/operate/BACKUP.md": "\n### "} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
 			port := portsInARow(t, 8)

@@ -125,7 +125,8 @@ func awaitText(t *testing.T, file, text string) {
 	testcluster.Await(t, file+" contains "+text, func() bool { return bytes.Contains(testenv.ReadFile(t, file), []byte(text)) })
 }
 
-// TestSecurityPage runs the commands of docs/SECURITY.md that create users and reset a lost password, and then joins a second node.
+// TestSecurityPage runs the commands of docs/operate/SECURITY.md that create users and reset a lost password, and then
+// joins a second node.
 func TestSecurityPage(t *testing.T) {
 	t.Parallel()
 	port, dir := portsInARow(t, 4), t.TempDir()
@@ -137,7 +138,7 @@ func TestSecurityPage(t *testing.T) {
 		return log
 	}
 	awaitText(t, server("first", port), "serving as the leader")
-	r := newPageRunner(t, "../docs/SECURITY.md", "redis-cli", fmt.Sprint("redis-cli -p ", port), `"6379"`, fmt.Sprintf("%q", strconv.Itoa(port)),
+	r := newPageRunner(t, "../docs/operate/SECURITY.md", "redis-cli", fmt.Sprint("redis-cli -p ", port), `"6379"`, fmt.Sprintf("%q", strconv.Itoa(port)),
 		"/var/lib/redoubt", filepath.Join(dir, "first"))
 	r.follow("\n## Users\n", "\n## Permission checks\n")
 	awaitText(t, server("second", port+2, "--masteruser", "node", "--join", fmt.Sprint("127.0.0.1:", port)), "joined the cluster")

@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-const guidePage = "../docs/GETTING_STARTED.md"
+const guidePage = "../docs/start/GETTING_STARTED.md"
 
 // step is a command on the page with its expected output.
 type step struct {

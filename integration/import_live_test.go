@@ -201,7 +201,7 @@ func withPassword(t *testing.T) string {
 	return addr
 }
 
-// TestImportCutOver migrates with redoubt import under load, as docs/MIGRATION.md describes.
+// TestImportCutOver migrates with redoubt import under load, as docs/start/MIGRATION.md describes.
 func TestImportCutOver(t *testing.T) {
 	t.Parallel()
 	addr := startRedis(t, "--enable-debug-command", "yes", "--repl-diskless-sync", "no")

@@ -37,7 +37,8 @@ func wantToolFails(t *testing.T, n *testcluster.Node, want string, args ...strin
 	testenv.Contains(t, stdout+stderr, want)
 }
 
-// TestAllDirectoriesDeleted leaves the only copy of the data in memory, and follows docs/DISASTER.md from there.
+// TestAllDirectoriesDeleted leaves the only copy of the data in memory, and follows docs/operate/DISASTER.md from
+// there.
 func TestAllDirectoriesDeleted(t *testing.T) {
 	t.Parallel()
 	ports := map[string]string{}

@@ -52,7 +52,7 @@ func TestOldCopyFlag(t *testing.T) {
 	c.CheckDigests()
 }
 
-// TestLostWritesAreKept follows docs/DISASTER.md after an old copy has gone unnoticed.
+// TestLostWritesAreKept follows docs/operate/DISASTER.md after an old copy has gone unnoticed.
 func TestLostWritesAreKept(t *testing.T) {
 	t.Parallel()
 	c, leader, behind, old := forgetWrite(t)

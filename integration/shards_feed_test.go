@@ -39,8 +39,8 @@ func shardRecords(t *testing.T, shard *testcluster.Shard) (records []feedmirror.
 	return records
 }
 
-// mergeShards orders the records of all shards as docs/FEEDS.md tells consumers to. It reads each stream as far as it
-// may, which would expose a slots-in that lets it go on too early.
+// mergeShards orders the records of all shards as docs/build/FEEDS.md tells consumers to. It reads each stream as far
+// as it may, which would expose a slots-in that lets it go on too early.
 func mergeShards(t *testing.T, shards []*testcluster.Shard) (merged []feedmirror.Record) {
 	t.Helper()
 	left, readTo := map[string][]feedmirror.Record{}, map[string]string{}

@@ -35,7 +35,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 	for file, before := range map[string]string{
 		"deploy/helm/redoubt/Chart.yaml": `(?m)^version: |^appVersion: `,
 		"deploy/kubernetes/redoubt.yaml": `app.kubernetes.io/version: "|image: "redoubt:`,
-		"docs/GETTING_STARTED.md":        `/redoubt_`,
+		"docs/start/GETTING_STARTED.md":  `/redoubt_`,
 	} {
 		number := regexp.MustCompile(`(` + before + `)\d+\.\d+\.\d+[-a-z0-9.]*`)
 		text := testenv.ReadText(t, "../../"+file)
@@ -51,7 +51,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 			t.Errorf("%s has another version than %s; run make rewrite", file, release)
 		}
 	}
-	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/COMPATIBILITY.md": "\n| " + release + " |"} {
+	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/reference/COMPATIBILITY.md": "\n| " + release + " |"} {
 		if !strings.Contains(testenv.ReadText(t, "../../"+file), entry) {
 			t.Errorf("%s lacks the release %s", file, release)
 		}

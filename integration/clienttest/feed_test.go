@@ -13,9 +13,9 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// TestClientsReadFeeds runs the loops of docs/FEEDS.md in each library. A program takes the streams from FEED INFO,
-// makes its ordered group, and reads each stream until a counter has gone from 1 to 20. Then it copies the keys with
-// FEED READ. With shards it must follow ASK. Without, it loses replies to both commands.
+// TestClientsReadFeeds runs the loops of docs/build/FEEDS.md in each library. A program takes the streams from FEED
+// INFO, makes its ordered group, and reads each stream until a counter has gone from 1 to 20. Then it copies the keys
+// with FEED READ. With shards it must follow ASK. Without, it loses replies to both commands.
 func TestClientsReadFeeds(t *testing.T) {
 	testenv.FullOnly(t, "TestFeedsPage of package integration")
 	prepare(t)

@@ -15,7 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// These tests follow "Bad days" in docs/DEPLOYMENT.md. That of a lost majority ends TestLostVolume.
+// These tests follow "Bad days" in docs/operate/DEPLOYMENT.md. That of a lost majority ends TestLostVolume.
 
 func TestUndo(t *testing.T) {
 	r := newRelease(t)
@@ -119,8 +119,8 @@ func TestRollback(t *testing.T) {
 	l.finish()
 }
 
-// A release that names its image keeps that under --reuse-values, so this chart must be able to run it. Those who have no
-// Helm go back with kubectl.
+// A release that names its image keeps that under --reuse-values, so this chart must be able to run it. Those who have
+// no Helm go back with kubectl.
 func TestUpgradeOfChartAlone(t *testing.T) {
 	r := newRelease(t)
 	r.helm("install db " + filepath.Join(tools, release040, "chart") + " --set nodes=1,image.tag=" + release040)

@@ -73,7 +73,8 @@ func FuzzDamagedObject(f *testing.F) {
 }
 
 // FuzzForgedArchive builds archives whose checksums are right, but whose names, block headers and records are whatever
-// the input says, as a faulty writer might leave them. Reading them must end without a panic, and yield entries in order.
+// the input says, as a faulty writer might leave them. Reading them must end without a panic, and yield entries in
+// order.
 func FuzzForgedArchive(f *testing.F) {
 	g := newForger(f)
 	rng := rand.NewChaCha8([32]byte{})
@@ -127,7 +128,8 @@ func readForged(t *testing.T, r archive.Reader, timeline *archive.Timeline) {
 	}
 }
 
-// forger makes the objects of an archive from a short log, by docs/FORMATS.md and without package archive's writer.
+// forger makes the objects of an archive from a short log, by docs/internals/FORMATS.md and without package archive's
+// writer.
 type forger struct {
 	entries   []archive.Entry // by index
 	snapshots [][]byte        // likewise

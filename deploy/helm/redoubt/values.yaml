@@ -2,7 +2,7 @@
 nodes: 3
 
 # Number of shards, named NAME, NAME-shard2 and so on. With more than one, applications need a Redis Cluster client
-# (docs/SHARDS.md). Lowering it moves the keys of the surplus shards away, and then deletes them with their volumes.
+# (docs/operate/SHARDS.md). Lowering it moves the keys of the surplus shards away, and then deletes them with their volumes.
 shards: 1
 # What a job evens out between the shards whenever their number or the image changes: slots, memory or none.
 rebalance: slots
@@ -25,7 +25,7 @@ allowRollback: false
 nameOverride: ""
 fullnameOverride: ""
 
-# Opens a second port, at which every pod is a standalone master to its clients (docs/CLIENTS.md).
+# Opens a second port, at which every pod is a standalone master to its clients (docs/build/CLIENTS.md).
 standalone: true
 
 # The Service NAME. It also takes nodePort, loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy.
@@ -58,7 +58,7 @@ tls:
 
 clusterDomain: cluster.local
 
-# To change these later, see "Bad days" in docs/DEPLOYMENT.md.
+# To change these later, see "Bad days" in docs/operate/DEPLOYMENT.md.
 storage:
   size: 10Gi
   # Leave empty for the default storage class.
@@ -83,7 +83,7 @@ zones:
   spread: preferred
   # The label that names a host's zone.
   key: topology.kubernetes.io/zone
-  # The zones in which the leader should be, the best first. Nodes must know their zone; see docs/DEPLOYMENT.md.
+  # The zones in which the leader should be, the best first. Nodes must know their zone; see docs/operate/DEPLOYMENT.md.
   leaders: []
 
 # How many seconds a pod that is being deleted keeps running while the others have no majority without it.
@@ -96,7 +96,7 @@ force: false
 # Restricts the peer port to the nodes of this release.
 networkPolicy: false
 
-# Copies every write to a bucket or a shared volume (docs/ARCHIVE.md).
+# Copies every write to a bucket or a shared volume (docs/operate/ARCHIVE.md).
 archive:
   # s3://bucket/prefix?region=NAME, or file:///archive/FOLDER with a claim. Empty for no archive.
   url: ""

@@ -1,4 +1,4 @@
-// The two loops of docs/FEEDS.md. read returns pairs of a record's ID and its fields as an object.
+// The two loops of docs/build/FEEDS.md. read returns pairs of a record's ID and its fields as an object.
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 

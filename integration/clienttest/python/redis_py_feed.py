@@ -1,4 +1,4 @@
-"""redis-py runs the two loops of docs/FEEDS.md."""
+"""redis-py runs the two loops of docs/build/FEEDS.md."""
 
 import os
 import sys

@@ -11,15 +11,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/CONFIGURATION.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/CONFIGURATION.md anew")
 
 const (
-	pagePath  = "../../../docs/CONFIGURATION.md"
+	pagePath  = "../../../docs/reference/CONFIGURATION.md"
 	pageIntro = `# Configuration
 
 Settings use Redis's names where they exist. Set them in a file in redis.conf syntax (` + "`redoubt server --config FILE`" + `) or with
 flags of the same names (` + "`--maxmemory 1gb`" + `), which take precedence. CONFIG GET and CONFIG SET work on one node at a time,
-except for [keyspace events at the standalone port](CLIENTS.md#what-covers-all-nodes).
+except for [keyspace events at the standalone port](../build/CLIENTS.md#what-covers-all-nodes).
 Passwords may come from the environment: ` + "`REDOUBT_REQUIREPASS`, `REDOUBT_MASTERAUTH`" + `.
 
 All invalid lines are reported before the server starts, with suggestions for misspelled names. Directives of Valkey or other
@@ -39,7 +39,7 @@ func TestPageIsFresh(t *testing.T) {
 	}
 	there := testenv.ReadFile(t, pagePath)
 	if string(there) != page {
-		t.Error("docs/CONFIGURATION.md is out of date: go test ./internal/base/config -rewrite")
+		t.Error("docs/reference/CONFIGURATION.md is out of date: go test ./internal/base/config -rewrite")
 	}
 }
 

@@ -13,11 +13,11 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/OPERATING.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/operate/OPERATING.md anew")
 
 const (
 	deploy     = "../../../deploy"
-	guide      = "../../../docs/OPERATING.md"
+	guide      = "../../../docs/operate/OPERATING.md"
 	tableBegin = "<!-- metrics: go test ./internal/node/metrics -rewrite -->\n"
 	tableEnd   = "<!-- end of metrics -->\n"
 )
@@ -67,7 +67,7 @@ func TestAlertsAreExplained(t *testing.T) {
 	}
 	for _, a := range alerts {
 		if !strings.Contains(text, "| "+a[1]+" |") {
-			t.Errorf("docs/OPERATING.md does not say what to do at %s", a[1])
+			t.Errorf("docs/operate/OPERATING.md does not say what to do at %s", a[1])
 		}
 	}
 }
@@ -82,11 +82,11 @@ func TestGuideHasAllMetrics(t *testing.T) {
 	there, tail, ended := strings.Cut(rest, tableEnd)
 	switch {
 	case !found || !ended:
-		t.Fatal("docs/OPERATING.md has no place for the table of metrics")
+		t.Fatal("docs/operate/OPERATING.md has no place for the table of metrics")
 	case there == b.String():
 	case *rewrite:
 		testenv.Must(t, os.WriteFile(guide, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644))
 	default:
-		t.Error("the table of metrics in docs/OPERATING.md is out of date: go test ./internal/node/metrics -rewrite")
+		t.Error("the table of metrics in docs/operate/OPERATING.md is out of date: go test ./internal/node/metrics -rewrite")
 	}
 }

@@ -13,7 +13,7 @@ const (
 
 // differences describes how each command differs from Redis 7.0.
 var differences = map[string]string{
-	"acl":                           "users are cluster-wide: a change on any node applies to all (docs/SECURITY.md)",
+	"acl":                           "users are cluster-wide: a change on any node applies to all (docs/operate/SECURITY.md)",
 	"acl|log":                       "covers this node only",
 	"acl|load":                      "loads this node's file and applies it to all nodes",
 	"acl|save":                      "writes this node's file",
@@ -109,9 +109,9 @@ var differences = map[string]string{
 	"pfcount":             "is a read, so it does not cache the count in bytes 8 to 15 of the value",
 	"pexpire":             byLogTime,
 	"pexpireat":           byLogTime,
-	"psync":               "for external replicas of any node; each node has its own stream: docs/MIGRATION.md",
+	"psync":               "for external replicas of any node; each node has its own stream: docs/start/MIGRATION.md",
 	"replconf":            "`rdb-filter-only` takes `functions` or the empty text",
-	"replicaof":           "a transfer of leadership to a member, joining a cluster, or the import of a Redis: docs/MIGRATION.md",
+	"replicaof":           "a transfer of leadership to a member, joining a cluster, or the import of a Redis: docs/start/MIGRATION.md",
 	"restore":             "accepts the payloads of Redis up to 8.8 and Valkey up to 9.1, and names a type that it cannot read",
 	"role":                "derived from Raft, but `master` on every node at the standalone port; offsets are log indexes",
 	"save":                "takes a Raft snapshot and waits for it",

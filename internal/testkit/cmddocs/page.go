@@ -13,11 +13,11 @@ import (
 const intro = `# Commands
 
 Commands behave as in Redis 7.0.15, in RESP2 and RESP3, except as listed here. Newer ones follow Redis 8.8 or Valkey 9.1,
-though a malformed call may get a different error. Modules have [their own page](JSON_AND_SEARCH.md).
+though a malformed call may get a different error. Modules have [their own page](../build/JSON_AND_SEARCH.md).
 
 ## The version
 
-INFO, HELLO and Lua report Redis 8.4.0, or 7.0.15 until an [upgrade](OPERATING.md#rolling-restarts-and-upgrades) is
+INFO, HELLO and Lua report Redis 8.4.0, or 7.0.15 until an [upgrade](../operate/OPERATING.md#rolling-restarts-and-upgrades) is
 final. ` + "`redis-version`" + ` changes only that number: set it on every node, and to ` + "`default`" + ` to undo it.
 
 Older clients count the fields of replies. So what Redis has added since 7.0 goes only to connections that have sent
@@ -43,7 +43,7 @@ The texts of errors stay those of Redis 7.0.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
 - SLOWLOG and INFO commandstats include a write's commit.
-- ` + "`maxmemory`" + ` counts only data, so the process [needs more](OPERATING.md#disk-and-memory). Set it on every node: the
+- ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/OPERATING.md#disk-and-memory). Set it on every node: the
   leader uses its own value.
 
 ` + "`make rewrite`" + ` generates this page.

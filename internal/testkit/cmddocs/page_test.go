@@ -14,9 +14,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/COMMANDS.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/COMMANDS.md anew")
 
-const pagePath = "../../../docs/COMMANDS.md"
+const pagePath = "../../../docs/reference/COMMANDS.md"
 
 var table = resp.BuildTable(fsm.Commands)
 
@@ -28,7 +28,7 @@ func TestPageIsFresh(t *testing.T) {
 	}
 	there := testenv.ReadFile(t, pagePath)
 	if string(there) != page {
-		t.Error("docs/COMMANDS.md is out of date: run make rewrite")
+		t.Error("docs/reference/COMMANDS.md is out of date: run make rewrite")
 	}
 }
 

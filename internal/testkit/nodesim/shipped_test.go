@@ -36,8 +36,8 @@ func TestSettingsAreTheShippedOnes(t *testing.T) {
 		want    []string
 	}{
 		{"deploy/package/redoubt.conf", confLine, []string{"bootstrap yes"}},
-		{"docs/GETTING_STARTED.md", confLine, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
-		{"docs/GETTING_STARTED.md", sedCommand, []string{join(guideJoins[0]), join(guideJoins[1])}},
+		{"docs/start/GETTING_STARTED.md", confLine, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
+		{"docs/start/GETTING_STARTED.md", sedCommand, []string{join(guideJoins[0]), join(guideJoins[1])}},
 		{"deploy/docker/compose.yaml", flag, slices.Repeat(compose, 3)},
 		{"deploy/kubernetes/redoubt.yaml", confLine, chart},
 	} {

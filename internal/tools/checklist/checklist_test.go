@@ -176,7 +176,7 @@ func TestSettingsExist(t *testing.T) {
 }
 
 func TestPageHasTheItems(t *testing.T) {
-	checked, unchecked, _ := strings.Cut(testenv.ReadText(t, "../../../docs/PRODUCTION.md"), "## Unchecked")
+	checked, unchecked, _ := strings.Cut(testenv.ReadText(t, "../../../docs/operate/PRODUCTION.md"), "## Unchecked")
 	for part, hasCheck := range map[string]bool{checked: true, unchecked: false} {
 		var got, want []string
 		for _, m := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllStringSubmatch(part, -1) {

@@ -1,0 +1,140 @@
+package archtest
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+const manualIndex = "docs/README.md"
+
+// releasedAddresses are the pages that a released binary, chart or configuration file names. Those are in use
+// somewhere, so each address stays, as a page that forwards the reader. A release adds to this list.
+var releasedAddresses = []string{
+	"docs/ARCHIVE.md", "docs/CLIENTS.md", "docs/CLIENT_DISCOVERY.md", "docs/DEPLOYMENT.md", "docs/DISASTER.md",
+	"docs/FEEDS.md", "docs/MIGRATION.md", "docs/OPERATING.md", "docs/PRODUCTION.md", "docs/SECURITY.md",
+	"docs/SHARDS.md",
+}
+
+var (
+	sourcePath  = regexp.MustCompile("[ (`]((?:fsm|resp|cluster|transport|cmd|internal|integration)/[a-z0-9_/*.-]*[a-z0-9*])")
+	pageAddress = regexp.MustCompile(`docs/(?:[a-z]+/)?[A-Z_]+\.md(?:#[a-z0-9_-]+)?`)
+	codeBlock   = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+	codeSpan    = regexp.MustCompile("`[^`\n]*`")
+	link        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+// pages returns the Markdown files at the top and in docs, by their paths from the top.
+func pages(t *testing.T) []string {
+	var all []string
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		found, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil || found == nil {
+			t.Fatalf("no page matches %s: %v", pattern, err)
+		}
+		all = append(all, found...)
+	}
+	return all
+}
+
+func readPage(t *testing.T, page string) string {
+	return testenv.ReadText(t, filepath.Join(root, page))
+}
+
+// linksOf returns the links of a page that stay in the repository, as paths from the top with their anchors.
+func linksOf(t *testing.T, page string) []string {
+	prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(readPage(t, page), ""), "")
+	var targets []string
+	for _, m := range link.FindAllStringSubmatch(prose, -1) {
+		switch target := m[1]; {
+		case strings.Contains(target, ":"):
+		case strings.HasPrefix(target, "#"):
+			targets = append(targets, page+target)
+		default:
+			targets = append(targets, path.Join(path.Dir(page), target))
+		}
+	}
+	return targets
+}
+
+// leadsSomewhere reports whether the file exists and has a heading for the anchor, by GitHub's rule for anchors.
+func leadsSomewhere(t *testing.T, address string) bool {
+	file, anchor, hasAnchor := strings.Cut(address, "#")
+	if _, err := os.Stat(filepath.Join(root, file)); err != nil {
+		return false
+	}
+	if !hasAnchor {
+		return true
+	}
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(readPage(t, file), ""), -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(m[1]), "")
+		if strings.ReplaceAll(words, " ", "-") == anchor {
+			return true
+		}
+	}
+	return false
+}
+
+func TestDocsNameFilesThatExist(t *testing.T) {
+	for _, page := range pages(t) {
+		for _, m := range sourcePath.FindAllStringSubmatch(readPage(t, page), -1) {
+			if found, _ := filepath.Glob(filepath.Join(root, m[1])); found == nil {
+				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
+		}
+	}
+}
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	for _, page := range pages(t) {
+		for _, target := range linksOf(t, page) {
+			if !leadsSomewhere(t, target) {
+				t.Errorf("%s links to %s, which does not exist", page, target)
+			}
+		}
+	}
+}
+
+func TestReleasedAddressesLeadSomewhere(t *testing.T) {
+	for _, address := range releasedAddresses {
+		if !leadsSomewhere(t, address) {
+			t.Errorf("a release names %s, which does not exist", address)
+		} else if linksOf(t, address) == nil {
+			t.Errorf("%s forwards to no page", address)
+		}
+	}
+}
+
+// TestSourcesNamePagesThatExist covers messages, comments, the chart, the alerts and the packages' files.
+func TestSourcesNamePagesThatExist(t *testing.T) {
+	check := func(file string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.Name() == "testdata" || entry.Name() == "node_modules" {
+			return fs.SkipDir
+		}
+		if !entry.Type().IsRegular() {
+			return nil
+		}
+		for _, address := range pageAddress.FindAllString(readPage(t, file), -1) {
+			if !leadsSomewhere(t, address) {
+				t.Errorf("%s names %s, which does not exist", file, address)
+			}
+		}
+		return nil
+	}
+	for _, dir := range strings.Fields("Makefile cluster cmd deploy fsm integration internal resp scripts transport") {
+		if err := fs.WalkDir(os.DirFS(root), dir, check); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
