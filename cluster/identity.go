@@ -16,7 +16,7 @@ import (
 )
 
 // Directory is what the owner of a node knows of its data directory, and of the cluster that it is meant for
-// (docs/MEMBERSHIP.md). All fields are optional. Any goroutine may call the functions.
+// (docs/internals/MEMBERSHIP.md). All fields are optional. Any goroutine may call the functions.
 type Directory struct {
 	// ServerID is the id by which Raft knows the node: its NodeID, "#" and the Storage's instance. It defaults to the
 	// NodeID alone. It must be stored with the data, and changes only if Node.NeedsPlainID says so.
@@ -85,14 +85,16 @@ func (n *Node) checkForgottenMember(peer transport.Identity) {
 }
 
 // NoteConflict reports in the log and, for some seconds, in the status that another cluster serves in this one's place.
-func (n *Node) NoteConflict(text string) { n.health.Conflicts.Note(text + ": see docs/DISASTER.md") }
+func (n *Node) NoteConflict(text string) {
+	n.health.Conflicts.Note(text + ": see docs/operate/DISASTER.md")
+}
 
 func (n *Node) currentConflicts() []string {
 	conflicts := n.health.Conflicts.Current()
 	for _, s := range n.view.Servers() {
 		if n.rollback.Load().Forked(string(s.ID)) {
 			conflicts = append(conflicts, fmt.Sprintf("it has committed other entries than %s, because a node was started "+
-				"from an old copy: see docs/DISASTER.md", s.ID))
+				"from an old copy: see docs/operate/DISASTER.md", s.ID))
 		}
 	}
 	return conflicts

@@ -180,7 +180,7 @@ func (l *link) recordAttempt(took time.Duration, err error) {
 	if addrs := l.m.dir.foreignAddrs()[l.shard]; len(addrs) > 0 && time.Since(l.foreignLoggedAt) >= foreignLogPeriod {
 		l.foreignLoggedAt = time.Now()
 		l.m.log.Error("ANOTHER CLUSTER OR AN EMPTY NODE ANSWERS AT A SHARD'S ADDRESSES: no client is sent there; "+
-			"see docs/DISASTER.md", "shard", l.shard, "addrs", addrs)
+			"see docs/operate/DISASTER.md", "shard", l.shard, "addrs", addrs)
 	}
 }
 

@@ -43,7 +43,7 @@ func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-const rejoinAdvice = "start the node with --rejoin, which sets its files aside and copies the cluster's data (docs/DISASTER.md)"
+const rejoinAdvice = "start the node with --rejoin, which sets its files aside and copies the cluster's data (docs/operate/DISASTER.md)"
 
 // damaged wraps cause in ErrDamaged, adding the file's name and the advice to rejoin. file is a path or a text.
 func damaged(file any, cause error) error {

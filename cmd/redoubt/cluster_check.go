@@ -97,7 +97,7 @@ func printChecklist(w io.Writer, r *checklist.Report) error {
 			label = ""
 		}
 	}
-	fmt.Fprintf(&b, "\n%d ok, %s, %d failed, %d unknown, %d unchecked; docs/PRODUCTION.md explains each item\n",
+	fmt.Fprintf(&b, "\n%d ok, %s, %d failed, %d unknown, %d unchecked; docs/operate/PRODUCTION.md explains each item\n",
 		count[checklist.OK], terminal.Count(count[checklist.Warning], "warning"), count[checklist.Failed],
 		count[checklist.Unknown], count[checklist.Unchecked])
 	_, err := io.WriteString(w, b.String())

@@ -7,7 +7,7 @@ import "encoding/binary"
 //
 //	part: layout u8  header  { element type u8  element }*  0
 //
-// docs/FORMATS.md lists the headers and elements. These numbers are stored in logs and must never change.
+// docs/internals/FORMATS.md lists the headers and elements. These numbers are stored in logs and must never change.
 const (
 	layoutRaw = iota
 	layoutInt

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// These describe the protocol between nodes (docs/FORMATS.md).
+// These describe the protocol between nodes (docs/internals/FORMATS.md).
 const (
 	prefixBytes        = 5
 	messageHeaderBytes = 3

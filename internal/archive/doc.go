@@ -1,5 +1,5 @@
-// Package archive is the format of the archive, and what reads and writes it (docs/adr/0052, docs/FORMATS.md). It knows
-// no cluster; package upload feeds it from a node's log.
+// Package archive is the format of the archive, and what reads and writes it (docs/adr/0052,
+// docs/internals/FORMATS.md). It knows no cluster; package upload feeds it from a node's log.
 //
 // An archive holds bases, which are snapshots, and segments, which are consecutive entries that a node has applied.
 // Objects never change, and their names say all that is needed to find a moment. What one node uploads while it leads

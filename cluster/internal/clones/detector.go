@@ -224,7 +224,7 @@ func (d *Detector) verifyProcess(to transport.Target, caller string) error {
 	}
 	p.copied = caller
 	d.cfg.Logger.Error("TWO PROCESSES OF ONE NODE: a copy of a data directory runs beside the original, and is "+
-		"refused; see docs/DISASTER.md",
+		"refused; see docs/operate/DISASTER.md",
 		"member", to.NodeID, "original", to.Addr)
 	d.cfg.Drop(caller)
 	return copyOf(to)

@@ -64,7 +64,7 @@ type SupersededError struct {
 // Error explains how to rejoin.
 func (e *SupersededError) Error() string {
 	return "this node's data is outdated, because its cluster was recovered without it, as " + e.By +
-		": start it with --rejoin, which sets the data aside and copies the cluster's; docs/DISASTER.md explains how " +
+		": start it with --rejoin, which sets the data aside and copies the cluster's; docs/operate/DISASTER.md explains how " +
 		"to inspect it first"
 }
 

@@ -72,7 +72,7 @@ func feedProblems(f changefeed.Status) (out []string) {
 	}
 	if len(lost) > 0 {
 		out = append(out, fmt.Sprintf("group %s of feed %s has missed records, and gets %s: start its consumer again "+
-			"with XGROUP SETID and FEED SCAN (docs/FEEDS.md), or remove it with XGROUP DESTROY%s",
+			"with XGROUP SETID and FEED SCAN (docs/build/FEEDS.md), or remove it with XGROUP DESTROY%s",
 			lost[0].Name, f.Name, changefeed.CodeGap, likewise(len(lost)-1)))
 	}
 	if len(full) > 0 {
@@ -92,7 +92,7 @@ func deniedProblem(f changefeed.Status) string {
 		others = "; likewise " + terminal.Count(len(f.Denied)-1, "other user")
 	}
 	return fmt.Sprintf("user %s tries to read feed %s, and gets NOPERM: allow that user to read the feed's keys and their "+
-		"values (docs/FEEDS.md), or stop its consumer%s", f.Denied[0], f.Name, others)
+		"values (docs/build/FEEDS.md), or stop its consumer%s", f.Denied[0], f.Name, others)
 }
 
 func slowProblem(f changefeed.Status, g changefeed.GroupStatus) string {

@@ -24,7 +24,7 @@ func evaluateMisplaced(out *api.ClusterStatus, answers []*api.NodeStatus) {
 			continue
 		}
 		m.Problems = []string{m.Misplaced + "; the node neither votes nor acknowledges, and keeps its data in memory: " +
-			"see docs/DISASTER.md before you restart it"}
+			"see docs/operate/DISASTER.md before you restart it"}
 		hasMore := newest == nil || m.AppliedIndex > newest.AppliedIndex
 		if hasMore && !m.Witness {
 			newest = m

@@ -75,7 +75,7 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	case up < out.Quorum && outdated(out):
 		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
 	case up < out.Quorum:
-		report("%d of %d voters answer, and writes need %d: start the others, or see docs/DISASTER.md", up, voters,
+		report("%d of %d voters answer, and writes need %d: start the others, or see docs/operate/DISASTER.md", up, voters,
 			out.Quorum)
 	case slices.ContainsFunc(out.Members, parkedLeader):
 		report("the leader is parked, so nothing is served: run redoubt cluster %s or %s", poison.OpRetryEntry,
@@ -138,7 +138,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		}
 	}
 	if e := m.Parked; e != nil {
-		report("it has died %d times while applying %s, and applies no more: see docs/DISASTER.md", e.Deaths, e)
+		report("it has died %d times while applying %s, and applies no more: see docs/operate/DISASTER.md", e.Deaths, e)
 	}
 	silence := time.Duration(m.LastContactMillis) * time.Millisecond
 	limit := max(probe.AliveWithin, 2*c.cfg.Profile.Heartbeat)
@@ -185,7 +185,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		report("its clock is %s that of a majority", formatOffset(off))
 	}
 	for _, k := range m.Kept {
-		report("it keeps %s of former data in %s, because %s; see docs/DISASTER.md, and then run redoubt cluster discard %s",
+		report("it keeps %s of former data in %s, because %s; see docs/operate/DISASTER.md, and then run redoubt cluster discard %s",
 			terminal.FormatBytes(k.Bytes), k.Path, k.Why, terminal.ShellQuote(m.ID))
 	}
 	out = append(out, m.Damaged...)

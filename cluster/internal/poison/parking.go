@@ -95,7 +95,7 @@ const parkedPeriod = 200 * time.Millisecond
 // is past the entry.
 func (p *Parking) WhileParked(e *Entry) {
 	p.cfg.Logger.Error("this node has died more than once while applying one entry, and applies no more; see "+
-		"docs/DISASTER.md",
+		"docs/operate/DISASTER.md",
 		"index", e.Index, "time", e.Time, "command", e.What, "deaths", e.Deaths)
 	guard, since := p.cfg.Guard, time.Now()
 	for guard.Parked() == e && lifecycle.Sleep(parkedPeriod, p.cfg.Stopping, nil) {

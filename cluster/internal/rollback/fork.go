@@ -24,7 +24,7 @@ type ForkError struct {
 func (e *ForkError) Error() string {
 	return "this node has ACKNOWLEDGED WRITES THAT THE CLUSTER HAS LOST, because other nodes were started from old " +
 		"copies: " + e.Why + "; they are kept in its data directory, where redoubt inspect log shows them; " +
-		"see docs/DISASTER.md"
+		"see docs/operate/DISASTER.md"
 }
 
 // loadHistory restores what the previous process knew to be committed. Without syncs, a power cut may have undone that
@@ -165,7 +165,7 @@ func (r *Monitor) setForked(id string, forked bool) {
 	if r.history.SetForked(id, forked) && forked {
 		r.cfg.Logger.Error("TWO HISTORIES: this node and another have committed different entries, because nodes "+
 			"were started from old copies; the one that is not in the majority stops and keeps its data; "+
-			"see docs/DISASTER.md", "member", id)
+			"see docs/operate/DISASTER.md", "member", id)
 	}
 }
 

@@ -164,7 +164,7 @@ func (g *Guard) fallBehind(why string) {
 	}
 	g.state.Behind, g.admitted = why, admission{}
 	g.cfg.Logger.Error("OLD COPY: this node's data went back in time; it neither votes nor counts toward a commit until it "+
-		"has caught up; see docs/DISASTER.md", "evidence", why)
+		"has caught up; see docs/operate/DISASTER.md", "evidence", why)
 	g.notify()
 }
 

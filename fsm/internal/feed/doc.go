@@ -1,6 +1,6 @@
-// Package feed implements change feeds (docs/adr/0059, docs/FEEDS.md). A feed is a definition, which says what keys it
-// covers, and a stream with a record of every change of those keys. It promises that a reader gets every record after
-// its position, or an error.
+// Package feed implements change feeds (docs/adr/0059, docs/build/FEEDS.md). A feed is a definition, which says what
+// keys it covers, and a stream with a record of every change of those keys. It promises that a reader gets every record
+// after its position, or an error.
 //
 // # From a write to its records
 //

@@ -86,7 +86,7 @@ func (n *Node) awaitExposed(ctx context.Context) bool {
 	}) == nil
 }
 
-// remembers returns the log index that n has saved for another member (docs/FORMATS.md), or 0.
+// remembers returns the log index that n has saved for another member (docs/internals/FORMATS.md), or 0.
 func (n *Node) remembers(other *Node) uint64 {
 	file, _ := os.ReadFile(filepath.Join(n.dir, "progress"))
 	_, body, _ := bytes.Cut(file, []byte("\n"))

@@ -1,5 +1,5 @@
-// Package changefeed has what the state machine, the server and consumers share about change feeds (docs/FEEDS.md): the
-// names of their streams, the vocabulary of their records, and their status.
+// Package changefeed has what the state machine, the server and consumers share about change feeds
+// (docs/build/FEEDS.md): the names of their streams, the vocabulary of their records, and their status.
 package changefeed
 
 import "strings"

@@ -122,7 +122,7 @@ func (e *expectedError) Error() string {
 		"If the volume is only missing, stop the node and put it back. To return to that cluster, start this node with "+
 		"--join and the client address of a member; if it has lost its majority, recover it first. To begin anew, remove "+
 		`the shard that these nodes belonged to, or run "redoubt cluster abandon %s" at node %[2]s, or start once with `+
-		"--bootstrap-force; see docs/DISASTER.md", e.calledBy, e.node, e.clusterID())
+		"--bootstrap-force; see docs/operate/DISASTER.md", e.calledBy, e.node, e.clusterID())
 }
 
 // checkBootstrap decides whether a node without state bootstraps a cluster at its start. The flag often stays in a unit

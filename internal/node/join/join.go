@@ -103,7 +103,7 @@ func (m *Member) Join(ctx context.Context, addr string) error {
 	_, err = m.ask(ctx, addr, "REDOUBT", "ADMIN", cluster.OpJoin, string(self))
 	if err != nil && listed && st.LeaderID == "" {
 		return fmt.Errorf("%w; this node has lost its data, and its cluster has no leader: "+
-			"if that has lost its majority, start the other nodes or see docs/DISASTER.md", err)
+			"if that has lost its majority, start the other nodes or see docs/operate/DISASTER.md", err)
 	}
 	return err
 }

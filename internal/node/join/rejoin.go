@@ -35,7 +35,7 @@ func (j *Joiner) Rejoin(cause error) error {
 	id, dir := j.cfg.NodeID, j.cfg.Dir
 	addrs := j.joinAddrs()
 	if len(addrs) == 0 {
-		return fmt.Errorf("%w; rejoin is refused: no other node is known, and this may be the only copy of the data; name a member with --join, or see docs/DISASTER.md", cause)
+		return fmt.Errorf("%w; rejoin is refused: no other node is known, and this may be the only copy of the data; name a member with --join, or see docs/operate/DISASTER.md", cause)
 	}
 	if err := j.checkRejoinSpace(dir); err != nil {
 		return fmt.Errorf("%w; rejoin is refused: %w", cause, err)

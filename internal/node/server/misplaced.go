@@ -25,7 +25,7 @@ func (s *server) checkPlace() error {
 func (s *server) holdData(cause, misplaced error) {
 	s.node.StorageFailed(misplaced)
 	s.log.Error("this node neither votes nor acknowledges any more, and stays alive because its memory may be the only copy "+
-		"of the data; see docs/DISASTER.md before you stop it", "why", misplaced, "after", cause)
+		"of the data; see docs/operate/DISASTER.md before you stop it", "why", misplaced, "after", cause)
 	s.member.Close() // It must not begin or join a cluster.
 	select {
 	case sig := <-s.signals:

@@ -1,8 +1,8 @@
 // Package feedcheck is the workload for change feeds that the simulations and the chaos runs share. It defines a feed
-// of all keys, whoever writes them, and follows it as docs/FEEDS.md says: with XREAD and with FEED READ at any node,
-// and with XREADGROUP. The consumers lose replies and send their commands again, as libraries do. They are killed now
-// and then, resume from the position that they have saved with their data, and start over after FEEDGAP. A writer of
-// its own numbers its writes, each of which also moves money between two accounts.
+// of all keys, whoever writes them, and follows it as docs/build/FEEDS.md says: with XREAD and with FEED READ at any
+// node, and with XREADGROUP. The consumers lose replies and send their commands again, as libraries do. They are killed
+// now and then, resume from the position that they have saved with their data, and start over after FEEDGAP. A writer
+// of its own numbers its writes, each of which also moves money between two accounts.
 //
 // These are violations:
 //

@@ -1,6 +1,6 @@
 // Package feedmirror is a consumer of a change feed for tests. It builds a copy of the data from records alone, checks
-// all that docs/FEED_RECORDS.md promises of them, and compares the copy with what ordinary commands return. It shares
-// no code with the feeds, so a misunderstanding of theirs is not repeated here.
+// all that docs/reference/FEED_RECORDS.md promises of them, and compares the copy with what ordinary commands return.
+// It shares no code with the feeds, so a misunderstanding of theirs is not repeated here.
 //
 //	m := feedmirror.New()
 //	for _, entry := range entries { // of XREAD or XRANGE

@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/recovery"
 )
 
-// This file is the operator who follows docs/DISASTER.md as it is written, and pauses between its steps.
+// This file is the operator who follows docs/operate/DISASTER.md as it is written, and pauses between its steps.
 
 // pause lets the operator read, type or fetch a colleague.
 func (w *world) pause() { time.Sleep(w.pauseLength) }

@@ -13,8 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/shardadmin"
 )
 
-// recoverFrom follows docs/DISASTER.md after the loss of all nodes but one. The others come back with --rejoin, and one
-// of them without its volume if loseOne is set.
+// recoverFrom follows docs/operate/DISASTER.md after the loss of all nodes but one. The others come back with --rejoin,
+// and one of them without its volume if loseOne is set.
 func (w *world) recoverFrom(survivor *machine, loseOne bool) {
 	others := without(w.machinesOn(survivor.shard), survivor)
 	w.kill(others...)
@@ -109,7 +109,7 @@ func (w *world) recoverLagging(m *machine) {
 }
 
 // recoverCutOff recovers a node that was only cut off from the others. The operator later notices the mistake, and
-// empties that node as docs/DISASTER.md says.
+// empties that node as docs/operate/DISASTER.md says.
 func (w *world) recoverCutOff(m *machine) {
 	w.board.isolate(m)
 	time.Sleep(3 * time.Second)

@@ -1,4 +1,4 @@
-// Package checklist goes through the production checklist of docs/PRODUCTION.md on a running cluster.
+// Package checklist goes through the production checklist of docs/operate/PRODUCTION.md on a running cluster.
 //
 // Run first surveys the cluster as an ordinary client: the status of every shard, and the INFO, some settings and the
 // default user of every node. It then judges each item of the table in items.go, as a pure function of that survey. It

@@ -20,7 +20,7 @@ type item struct {
 // check adds a finding for everything that is amiss.
 type check func(*survey, *findings)
 
-// items is the checklist, in the order of docs/PRODUCTION.md. Scripts use the names, so they stay.
+// items is the checklist, in the order of docs/operate/PRODUCTION.md. Scripts use the names, so they stay.
 var items = []item{
 	{"health", "every node is up to date, a write succeeds, and the status lists no problem", checkHealth},
 	{"voters", "each shard has three or five voters", eachShard(checkVoters)},

@@ -14,7 +14,7 @@ func (o *Overview) FormerData() (warnings []string) {
 		}
 		for _, m := range s.Status.Members {
 			for _, k := range m.Kept {
-				warnings = append(warnings, fmt.Sprintf("node %s at %s keeps former data in %s, because %s; see docs/DISASTER.md",
+				warnings = append(warnings, fmt.Sprintf("node %s at %s keeps former data in %s, because %s; see docs/operate/DISASTER.md",
 					m.ID, m.RespAddr, k.Path, k.Why))
 			}
 		}

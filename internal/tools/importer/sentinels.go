@@ -76,7 +76,7 @@ func (im *importer) checkSourceCredentials(ctx context.Context, s *liveSource) e
 	c, err := clusterclient.Dial(ctx, leader, o)
 	if err != nil {
 		return fmt.Errorf("the cluster rejects the source's password, which its clients and Sentinels use: %w. "+
-			"Set it on the cluster (docs/SECURITY.md), or use --leave-sentinels", err)
+			"Set it on the cluster (docs/operate/SECURITY.md), or use --leave-sentinels", err)
 	}
 	return c.Close()
 }

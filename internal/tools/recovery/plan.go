@@ -320,7 +320,7 @@ func (p *Plan) decide(v views, zone string) error {
 	}
 	// Such a node would refuse too, but only after the operator has confirmed a plan that cannot work.
 	if i := slices.IndexFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" }); i >= 0 {
-		return fmt.Errorf("node %s cannot restart for a recovery (%s): back it up as docs/DISASTER.md says, "+
+		return fmt.Errorf("node %s cannot restart for a recovery (%s): back it up as docs/operate/DISASTER.md says, "+
 			"stop it, and run this command again",
 			st.Members[i].ID, st.Members[i].Misplaced)
 	}

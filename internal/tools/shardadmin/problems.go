@@ -22,16 +22,16 @@ func Problems(st *slots.Status) []string {
 	for _, s := range st.Shards {
 		if len(s.Foreign) > 0 {
 			problems, known = append(problems, fmt.Sprintf("shard %s is unavailable, and ANOTHER CLUSTER OR AN EMPTY NODE "+
-				"answers at %s; no client is sent there, and its slots answer CLUSTERDOWN; if its data are lost, see docs/DISASTER.md",
+				"answers at %s; no client is sent there, and its slots answer CLUSTERDOWN; if its data are lost, see docs/operate/DISASTER.md",
 				Name(s.Shard), strings.Join(s.Foreign, ", "))), false
 		} else if err := checkAnswers(st, s.Shard); err != nil {
 			problems, known = append(problems, err.Error()+
 				`; if it runs, but all of its addresses have changed, "redoubt cluster add-shard" with a new one reconnects it`), false
 		} else if err := checkUnfenced(&s); err != nil {
-			problems, known = append(problems, err.Error()+"; it serves no keys, and no slots can move (see docs/DISASTER.md)"), false
+			problems, known = append(problems, err.Error()+"; it serves no keys, and no slots can move (see docs/operate/DISASTER.md)"), false
 		}
 		if !s.Lost.Empty() {
-			problems = append(problems, fmt.Sprintf(`shard %s took over slots %s without their keys, which were lost (see docs/DISASTER.md); `+
+			problems = append(problems, fmt.Sprintf(`shard %s took over slots %s without their keys, which were lost (see docs/operate/DISASTER.md); `+
 				`"redoubt cluster fence-shard %[1]s" clears this notice`, Name(s.Shard), s.Lost))
 		}
 		if !s.FarSiteLacks.Empty() && !s.AwaitsFarSite {

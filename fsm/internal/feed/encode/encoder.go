@@ -1,5 +1,5 @@
-// Package encode writes values and their patches as the records of a feed have them (docs/FEEDS.md). The bytes are
-// replicated state: they depend on the contents of a value alone, and changing them needs a new cluster level.
+// Package encode writes values and their patches as the records of a feed have them (docs/build/FEEDS.md). The bytes
+// are replicated state: they depend on the contents of a value alone, and changing them needs a new cluster level.
 package encode
 
 import (

@@ -36,12 +36,12 @@ function shardProblems(shards) {
     const name = "Shard " + shortID(s.shard), awaited = s.waiting_for?.map(shortID).join(", ") || "all other shards";
     if (s.error) out.push(`${name} is unavailable: ${s.error.split(": ").at(-1)}.`);
     else if (s.removed) out.push(`${name} was removed from the cluster. Its nodes can be stopped.`);
-    else if (s.fenced) out.push(`${name} is fenced and serves no keys until it hears from ${awaited}. See docs/DISASTER.md.`);
+    else if (s.fenced) out.push(`${name} is fenced and serves no keys until it hears from ${awaited}. See docs/operate/DISASTER.md.`);
     if (s.lost_slots) out.push(`${name} took over slots ${briefRanges(s.lost_slots)} without their keys, which were lost.`);
   }
   // The shards answer at different moments, so their slots add up only while none is moving.
   const orphans = slotCount - shards.reduce((n, s) => n + slotsIn(s.slots), 0);
-  if (orphans > 0 && !shards.some((s) => s.busy || s.error || s.removed)) out.push(`No shard owns ${count(orphans)} of the slots. See docs/DISASTER.md.`);
+  if (orphans > 0 && !shards.some((s) => s.busy || s.error || s.removed)) out.push(`No shard owns ${count(orphans)} of the slots. See docs/operate/DISASTER.md.`);
   return out;
 }
 

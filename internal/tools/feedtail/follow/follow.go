@@ -1,4 +1,4 @@
-// Package follow reads a change feed (docs/FEEDS.md) from all shards of a cluster, through failovers and moves.
+// Package follow reads a change feed (docs/build/FEEDS.md) from all shards of a cluster, through failovers and moves.
 //
 // Run hands batches of records to one function, one batch at a time. A batch is from one shard, and never splits a
 // command, transaction or script. It comes with the Position after it. A caller that stores the two together, and

@@ -34,7 +34,7 @@ func (id *ID) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Record is one entry of a feed. docs/FEED_RECORDS.md describes the fields.
+// Record is one entry of a feed. docs/reference/FEED_RECORDS.md describes the fields.
 type Record struct {
 	// Prev is zero before level 13, and for a key that FEED READ has looked up.
 	ID, Prev ID
