@@ -1,0 +1,48 @@
+// Package link is what a proxy, the RESP server and the state machine agree on about links (docs/adr/0064): the replies
+// of REDOUBT LINK, and the number that a command carries into the log. It has no state.
+package link
+
+// Level is the cluster level from which there are links.
+const Level = 13
+
+// CommandsMax is the most commands that a batch may number.
+const CommandsMax = 1 << 16
+
+// The error replies. A proxy compares whole texts, because a script can return any code.
+const (
+	// ErrSkipped and ErrNoLink answer a numbered command that has not run, and never will. ErrNoLink also answers a
+	// SETTLE, and then says nothing about the batch.
+	ErrSkipped = "SKIPPED the command has not run, because its batch has ended"
+	ErrNoLink  = "NOLINK the link does not exist"
+	// ErrReplyLost stands in the reply to SETTLE for a command that has run.
+	ErrReplyLost = "UNKNOWN the write was applied, but its reply is lost"
+	// ErrLocalReplyLost stands in a settled transaction for a command that a node answers itself.
+	ErrLocalReplyLost = "ERR the transaction was applied, but its node was lost before it answered this command"
+	// ErrLevel and ErrFull answer OPEN.
+	ErrLevel = "ERR REDOUBT LINK works once every node of the cluster is upgraded"
+	ErrFull  = "ERR too many links wait for keys already"
+)
+
+// Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
+type Info struct {
+	ID string `json:"id"`
+	// Leader is the id of the leader, or empty if the node knows none.
+	Leader string `json:"leader"`
+	Term   uint64 `json:"term"`
+	// Stopping is set before a node that shuts down closes its clients.
+	Stopping bool `json:"stopping"`
+	// Links is set once the node has seen the cluster reach Level.
+	Links bool `json:"links"`
+	// Protected is set while the node accepts only clients on its own machine, because it has no password.
+	Protected bool `json:"protected"`
+	// CertificateUsers is set if a client's certificate can log it in.
+	CertificateUsers bool `json:"certificate_users"`
+}
+
+// Member is an element of the reply to REDOUBT LINK MEMBERS, in JSON.
+type Member struct {
+	ID string `json:"id"`
+	// Addr and TLSAddr are the standalone ports, as host:port. Each is empty if the member has no such port.
+	Addr    string `json:"addr,omitempty"`
+	TLSAddr string `json:"tls_addr,omitempty"`
+}

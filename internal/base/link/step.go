@@ -1,0 +1,77 @@
+package link
+
+import "encoding/binary"
+
+// Step is the place of a command or transaction in a batch. The zero value stands for a unit without a number.
+type Step struct {
+	Link, Batch uint64
+	// Position counts from 0.
+	Position uint64
+	Flags    Flags
+	// User is the client's ACL user. It is not copied when a step is decoded.
+	User []byte
+}
+
+// Flags say how a step is applied. Their values are stored in logs.
+type Flags uint8
+
+const (
+	// RESP3 and Modern describe the client, so that every node makes the reply that it would get.
+	RESP3 Flags = 1 << iota
+	Modern
+	// PutBack marks the unit that reverses the pop of this step (docs/adr/0017).
+	PutBack
+
+	knownFlags = RESP3 | Modern | PutBack
+)
+
+// Tag is the first byte of an encoded step, which precedes its unit in an entry:
+//
+//	3  link u64  flags u8  batch uvarint  position uvarint  user length uvarint  user
+const Tag = 3
+
+// fixedBytes is the length of the tag, the link and the flags.
+const fixedBytes = 10
+
+// Numbered reports whether s is a step of a batch.
+func (s *Step) Numbered() bool { return s.Link != 0 }
+
+// Append encodes the step, unless it is not numbered. The caller appends the unit.
+func (s *Step) Append(dst []byte) []byte {
+	if !s.Numbered() {
+		return dst
+	}
+	dst = binary.LittleEndian.AppendUint64(append(dst, Tag), s.Link)
+	dst = append(dst, byte(s.Flags))
+	dst = binary.AppendUvarint(dst, s.Batch)
+	dst = binary.AppendUvarint(dst, s.Position)
+	dst = binary.AppendUvarint(dst, uint64(len(s.User)))
+	return append(dst, s.User...)
+}
+
+// Decode reads the step with which b begins, and returns its length, or 0 if it is malformed.
+func (s *Step) Decode(b []byte) (length int) {
+	if len(b) < fixedBytes {
+		return 0
+	}
+	s.Link = binary.LittleEndian.Uint64(b[1:])
+	s.Flags = Flags(b[fixedBytes-1])
+	length = fixedBytes
+	var numbers [3]uint64
+	for i := range numbers {
+		n, width := binary.Uvarint(b[length:])
+		if width <= 0 {
+			return 0
+		}
+		numbers[i] = n
+		length += width
+	}
+	s.Batch = numbers[0]
+	s.Position = numbers[1]
+	userBytes := numbers[2]
+	if s.Link == 0 || s.Flags&^knownFlags != 0 || userBytes > uint64(len(b)-length) {
+		return 0
+	}
+	s.User = b[length:][:userBytes:userBytes]
+	return length + int(userBytes)
+}
