@@ -51,12 +51,7 @@ func (m *machine) CountDue(clock int64, limit int) int {
 		return 0
 	}
 	for _, ks := range m.core.DBs {
-		for range ks.Deadlines.Due(clock) {
-			if n == limit {
-				break
-			}
-			n++
-		}
+		n += ks.Deadlines.CountDue(clock, limit-n)
 		n += ks.DueFields(clock, limit-n)
 	}
 	for _, e := range m.core.Blocked.Claims.Scan {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"unsafe"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -268,11 +267,8 @@ func inconsistency(ks *store.Keyspace) string {
 			bytes += it.Size()
 			if at := it.ExpireAt(); at != 0 {
 				deadlines++
-				d, ok := ks.Deadlines.Get(store.Deadline{At: at, Hash: hash, Key: it.Key()})
-				if !ok {
+				if _, ok := ks.Deadlines.Get(store.Deadline{At: at, Hash: hash, Key: it.Key()}); !ok {
 					what = "the deadline of a key is not in order"
-				} else if d.Key != "" && unsafe.StringData(d.Key) != unsafe.StringData(it.Key()) {
-					what = "a deadline keeps a replaced item alive"
 				}
 			}
 			if h := store.UnpackedHash(it); h != nil && h.FirstDeadline() != 0 {

@@ -15,7 +15,7 @@ func TestPackedCollections(t *testing.T) {
 	for _, steps := range [][]string{ // the last step unpacks
 		{"HSET k a 1", "HSET k b 2", "HINCRBY k a 1", "HDEL k b", "HSET k c " + long},
 		{"HSET k a 1", "HEXPIRE k 100 FIELDS 1 a"},
-		{"HSET k a 1", "EXPIRE k 100", "HSET k b 2"},
+		{"HSET k a 1", "EXPIRE k 100", "HSET k b 2", "HEXPIRE k 100 FIELDS 1 a"},
 		{"ZADD k 1 a", "ZADD k 2 b", "ZINCRBY k 5 a", "ZPOPMIN k", "ZADD k 3 " + long},
 	} {
 		execute(t, m, "DEL k")

@@ -83,12 +83,11 @@ func (tx *Tx) Store(key []byte, it *store.Item, c store.Collection) bool {
 	return stays
 }
 
-// storePacked replaces a packed item. A key with a deadline is unpacked, because every new item would have to be
-// reinserted into the deadline index, which costs more than the change itself.
+// storePacked replaces a packed item.
 func (tx *Tx) storePacked(key []byte, was *store.Item, c store.Collection) {
 	var it *store.Item
-	if v, at := (store.Value{Obj: c}), was.ExpireAt(); at == 0 && v.Packs(len(key)) {
-		it = store.NewItem(was.Key(), v, 0, tx.State.Gen)
+	if v, at := (store.Value{Obj: c}), was.ExpireAt(); v.Packs(len(key)) {
+		it = store.NewItem(was.Key(), v, at, tx.State.Gen)
 	} else {
 		v.Obj = c.Clone(tx.State.Gen)
 		tx.State.Undo.markOwned(v.Obj)

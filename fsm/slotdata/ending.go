@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -28,11 +27,10 @@ type Ending struct {
 	dbs    []expiring
 }
 
-// expiring is a snapshot of a database in which something has expired.
+// expiring is a copy of a database in which something has expired.
 type expiring struct {
-	db                int
-	ks                *store.Keyspace
-	deadlines, fields *tree.Tree[store.Deadline]
+	db int
+	ks *store.Keyspace
 }
 
 // NewEnding captures the state at the release, at no cost per key. It needs exclusive access to s; the result needs
@@ -47,7 +45,7 @@ func NewEnding(s *engine.State, set *slots.Set) *Ending {
 		e.counts = store.AppendNumbers(e.counts, recordCount, uint64(db), uint64(keys))
 		if e.anyDue(ks.Deadlines) || e.anyDue(ks.Fields) {
 			s.Gen = store.NextGeneration(s.Gen)
-			e.dbs = append(e.dbs, expiring{db, ks.Snapshot(), ks.Deadlines.Copy(), ks.Fields.Copy()})
+			e.dbs = append(e.dbs, expiring{db, ks.Copy()})
 		}
 	}
 	return e
@@ -66,7 +64,7 @@ func (e *Ending) anyDue(index *store.ExpiryIndex) bool {
 }
 
 // due yields the deadlines in the slots that have passed, and makes room in w for each.
-func (e *Ending) due(w *store.PartWriter, index *tree.Tree[store.Deadline]) iter.Seq[store.Deadline] {
+func (e *Ending) due(w *store.PartWriter, index *store.ExpiryIndex) iter.Seq[store.Deadline] {
 	return func(yield func(store.Deadline) bool) {
 		index.Scan(func(d store.Deadline) bool {
 			return d.At <= e.now && (!e.set.Has(slots.Of(store.UnsafeBytes(d.Key))) || w.Reserve(keyCost) && yield(d))
@@ -78,10 +76,10 @@ func (e *Ending) due(w *store.PartWriter, index *tree.Tree[store.Deadline]) iter
 func (e *Ending) Write(w *store.PartWriter) {
 	w.Buf = append(w.Buf, e.counts...)
 	for _, x := range e.dbs {
-		for d := range e.due(w, x.deadlines) {
+		for d := range e.due(w, x.ks.Deadlines) {
 			w.Buf = appendTimelessCall(w.Buf, x.db, "pexpireat", d.Key, longAgo)
 		}
-		for d := range e.due(w, x.fields) {
+		for d := range e.due(w, x.ks.Fields) {
 			if it := x.ks.Get(d.Hash, store.UnsafeBytes(d.Key)); it.ExpireAt() == 0 || it.ExpireAt() > e.now {
 				e.writeFields(w, x.db, it)
 			}

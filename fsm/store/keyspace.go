@@ -6,6 +6,7 @@ import (
 
 	"github.com/dchest/siphash"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/deadlines"
 	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
@@ -36,7 +37,7 @@ type Keyspace struct {
 // NewKeyspace returns an empty database that adds its usage to all.
 func NewKeyspace(all *Usage) *Keyspace {
 	ks := &Keyspace{Items: &exthash.Table[*Item]{}, Total: all}
-	ks.Deadlines, ks.Fields = newExpiryIndex(ks), newExpiryIndex(ks)
+	ks.setIndexes(new(deadlines.Index), new(deadlines.Index))
 	return ks
 }
 
@@ -89,7 +90,9 @@ func (ks *Keyspace) indexFields(hash uint64, it *Item, was int64) {
 	at := int64(0)
 	if h := UnpackedHash(it); h != nil && h.Deadlines != nil {
 		at = h.FirstDeadline()
-		h.Deadlines.indexedAt = at
+		if h.Deadlines.indexedAt != at { // A copy may be reading a hash that has not changed.
+			h.Deadlines.indexedAt = at
+		}
 	}
 	ks.Fields.update(hash, it.Key(), was, at)
 }

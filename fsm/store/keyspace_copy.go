@@ -16,12 +16,8 @@ func Bytes(c Collection) int { return c.MemUsage() }
 func (ks *Keyspace) Copy() *Keyspace {
 	c := ks.Snapshot()
 	c.Bytes, c.Total = ks.Bytes, new(*ks.Total)
-	c.Deadlines, c.Fields = ks.Deadlines.copyFor(c), ks.Fields.copyFor(c)
+	c.setIndexes(ks.Deadlines.entries.Copy(), ks.Fields.entries.Copy())
 	return c
-}
-
-func (x *ExpiryIndex) copyFor(ks *Keyspace) *ExpiryIndex {
-	return &ExpiryIndex{Tree: x.Tree.Copy(), ks: ks}
 }
 
 // Borrow makes the keys of another keyspace that have a hash visible to Get, without counting or indexing them. The

@@ -28,7 +28,7 @@ func (c Counts) minus(o Counts) Counts {
 // The overheads per key.
 const (
 	slotBytes     = 24 // in the table of keys, which is about two thirds full
-	deadlineBytes = 64 // in the tree of deadlines, and in the item
+	deadlineBytes = 64 // in the index of deadlines, and in the item
 	bigItemBytes  = 80
 )
 

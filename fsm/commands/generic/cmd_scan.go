@@ -121,12 +121,11 @@ func dbsize(tx *engine.Tx, _ *command.Call, r command.Reply) {
 		return
 	}
 	n := tx.Keyspace.VisibleKeys()
-	for d := range tx.Keyspace.Deadlines.Due(tx.Clock) {
-		if !tx.IsExpired(d.At) {
-			break
-		}
-		n--
+	expired := tx.Keyspace.Deadlines.CountDue(min(tx.Now, tx.Clock), n)
+	if tx.LeaderClock && tx.Keyspace.Deadlines.CountDue(tx.Clock, expired+1) > expired {
+		tx.NeedsTick = true
 	}
+	n -= expired
 	for d := range tx.Keyspace.Fields.Due(tx.Clock) {
 		it := tx.Keyspace.Get(d.Hash, store.UnsafeBytes(d.Key))
 		if at := it.ExpireAt(); (at == 0 || at > tx.Now) && !tx.Present(it) {
