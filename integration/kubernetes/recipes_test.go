@@ -96,6 +96,7 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	r := newRelease(t)
 	r.installEarlier(release040, "password=one")
 	l := r.startLedger(false)
+	l.startTransactions()
 	r.upgrade("image.tag=1", "allowRollback=true")
 	r.awaitHealthy(3)
 	r.helm("rollback db 1")
