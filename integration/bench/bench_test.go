@@ -33,7 +33,7 @@ func TestOptions(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{
-		"-conns 0", "-conns 10000001", "-pipelines 1,,2", "-sizes x", "-rounds 0", "-keys -1", "-cell -1s", "surplus", "-unknown", "-mode x", "-run (",
+		"-conns 0", "-conns 100000001", "-pipelines 1,,2", "-sizes x", "-rounds 0", "-keys -1", "-cell -1s", "surplus", "-unknown", "-mode x", "-run (",
 		"-shards 1", "-slots 8192", "-fields -1", "-fault x", "-phase x",
 	} {
 		if _, err := parseOptions(strings.Fields(bad), io.Discard); err == nil {
@@ -229,13 +229,24 @@ func TestWorkloads(t *testing.T) {
 	b.checkComplete(2)
 }
 
+// The servers are killed twice, and each event happens, with every data set.
+func TestDataSets(t *testing.T) {
+	testenv.FullOnly(t, "TestLoad")
+	b := testBench(t, "-mode", "data-sets", "-nodes", "1", "-keys", "200", "-conns", "2", "-alone",
+		"-run", "crash|snapshots|backup|KEYS|index|feed", "-server-args", "--snapshot-interval 1 --snapshot-threshold 100")
+	b.measureDataSets()
+	if want := len(dataSets) * 7; len(b.table.rows) != want {
+		t.Errorf("%d rows, want %d", len(b.table.rows), want)
+	}
+}
+
 func TestModes(t *testing.T) {
 	testenv.FullOnly(t, "TestLoad")
 	for _, m := range []struct {
 		name, nodes string
 		systems     int
 	}{
-		{"idle", "1", 2}, {"memory", "1", 2}, {"restart", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
+		{"idle", "1", 2}, {"memory", "1", 2}, {"failover", "3", 1}, {"big", "2", 1},
 		{"pauses", "3", 1},
 		{"distance", "3", 1}, {"restore", "1", 1}, {"feed", "1", 1},
 	} {

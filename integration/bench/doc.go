@@ -5,7 +5,7 @@
 //	go run ./integration/bench                    workloads: rate, latency and CPU time a command; about 15 minutes
 //	go run ./integration/bench -quick             fewer and shorter measurements: about 3 minutes
 //	go run ./integration/bench -run 'SET|Lua'     only the workloads whose names match
-//	go run ./integration/bench -mode restart      another thing to measure; -h lists them
+//	go run ./integration/bench -mode failover     another thing to measure; -h lists them
 //	go run ./integration/bench -o bench.md        writes the table into a file too
 //
 // It runs three Redoubt nodes, a single redis-server, a Redis primary with two replicas and, if it is installed, three
@@ -30,6 +30,11 @@
 // The mode "pauses" measures the latency of SET at a fixed pace during snapshots, a backup, KEYS * and other events,
 // beside a Valkey with two replicas (pauses.go). -plot draws it over time. The modes "snapshot" and "long-read" are
 // parts of it.
+//
+// The mode "data-sets" fills the servers with strings, sessions, hashes under a TTL or a queue's jobs (datasets.go). At
+// a fixed pace of writes it measures latency and memory with no event and during each, and the time from a crash of all
+// servers to the next write. It compares with an almost empty cluster, with a Valkey with two replicas, and with the
+// program of -baseline. All of it takes hours and 20 GiB; -data, -keys, -run and -rounds narrow it.
 //
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -110,7 +108,7 @@ func refusal(v respclient.Value, err error) error {
 // feedScan measures writes before and during a scan, at half the rate that the cluster sustains beside a consumer.
 func (b *bench) feedScan() {
 	b.nextTable(0, "p99 ms", "longest ms", "usual p99 ms", "times the usual", "s", "SETs a second")
-	s := b.startRedoubt(b.nodes, "--snapshot-threshold", strconv.Itoa(math.MaxInt32))
+	s := b.startRedoubt(b.nodes, manualSnapshots...)
 	s.fill(fillKeys, b.first())
 	s.compact()
 	s.ask("FEED", "CREATE", feedName)

@@ -27,7 +27,8 @@ const (
 )
 
 // template is a command whose words may end in a number: {n} is a random key number (or the next one while keys are
-// filled), {id} the same with a fixed width, and {any} a number that no key has.
+// filled), {id} the same with a fixed width, {any} a number that no key has, and {ttl} between an hour and a day in
+// seconds.
 type template []word
 
 type word struct {
@@ -42,9 +43,10 @@ const (
 	plainNumber
 	fixedNumber
 	anyNumber
+	ttlNumber
 )
 
-var numberKinds = map[string]numberKind{"n}": plainNumber, "id}": fixedNumber, "any}": anyNumber}
+var numberKinds = map[string]numberKind{"n}": plainNumber, "id}": fixedNumber, "any}": anyNumber, "ttl}": ttlNumber}
 
 // idBase gives ids 12 digits, so that key:{id} is as long as redis-benchmark's keys.
 const idBase = 100_000_000_000
@@ -87,6 +89,8 @@ func (t template) words(to []string, n int, rng *rand.Rand) []string {
 			w.text += strconv.Itoa(idBase + n)
 		case anyNumber:
 			w.text += strconv.FormatInt(2*idBase+rng.Int64N(1<<52), 10)
+		case ttlNumber:
+			w.text += strconv.Itoa(3600 + rng.IntN(23*3600))
 		}
 		to = append(to, w.text)
 	}

@@ -78,7 +78,7 @@ var modes = map[string]mode{
 	"distance":    {(*bench).distance, []int{1, 5, 50}, []int{1}, []int{3}, []int{10_000}, time.Second},
 	"idle":        {(*bench).idle, []int{0, 1000}, []int{1}, []int{3}, []int{100_000}, time.Second},
 	"memory":      {(*bench).memory, []int{50}, []int{1}, []int{100}, []int{1_000_000}, time.Second},
-	"restart":     {(*bench).restart, []int{50}, []int{1}, []int{100}, []int{5_000_000}, time.Second},
+	"data-sets":   {(*bench).measureDataSets, []int{50}, []int{1}, []int{100}, []int{2_000_000, 20_000_000}, 20 * time.Second},
 	"sizing":      {(*bench).sizing, []int{50}, []int{1}, []int{256}, []int{250_000, 1_000_000, 4_000_000}, time.Second},
 	"pauses":      {(*bench).pauses, []int{50}, []int{1}, []int{256}, []int{2_000_000}, 3 * time.Second},
 	"snapshot":    {pausesOf("snapshot"), []int{50}, []int{1}, []int{256}, []int{2_000_000}, 3 * time.Second},
@@ -110,13 +110,13 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
 	fs.DurationVar(&o.cell, "cell", 0, "how long one measurement takes (default: the mode's)")
 	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; memory: the pause between the fill and the second sample")
-	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems; pauses: the events")
+	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems; pauses, data-sets: the events")
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")
 	serverArgs := fs.String("server-args", "", "further flags for every Redoubt node")
 	fs.StringVar(&o.out, "o", "", "file that the table is written to as well")
 	fs.IntVar(&o.shards, "shards", 16, "shards: how many there are, the measured one included")
-	fs.StringVar(&o.peers.baseline, "baseline", "", "shards: another redoubt program to compare with")
+	fs.StringVar(&o.peers.baseline, "baseline", "", "matrix, commands, shards, data-sets: another redoubt program to compare with")
 	fs.Func("module", "modules: a module that the server of -valkey loads; may be repeated", func(path string) error {
 		o.peers.modules = append(o.peers.modules, path)
 		return nil
@@ -177,7 +177,7 @@ func numbers(fs *flag.FlagSet, to *[]int, name, usage string) {
 	})
 }
 
-const numberMax = 10_000_000
+const numberMax = 100_000_000
 
 func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	o, err := parseOptions(args, progress)

@@ -22,6 +22,11 @@ import (
 func (b *bench) compare() {
 	b.table = table{ratios: 2, columns: loadColumns}
 	systems := []*system{b.startRedoubt(b.nodes), b.startRedis(oneRedis, 1)}
+	if b.peers.baseline != "" {
+		o := b.redoubtOptions(b.nodes)
+		o.Binary = b.peers.baseline
+		systems = append(systems, b.startCluster("baseline", o))
+	}
 	if b.mode == "matrix" {
 		systems = append(systems, b.startOthers()...)
 	}
@@ -196,27 +201,6 @@ func (s *system) measureMemory(name, command string) {
 	s.table.add(fmt.Sprintf("%d %s", at.keys, name), s.name, filled.resident, perKey, rested.resident, rested.peak)
 }
 
-// restart measures the start of one server from its fastest format: a snapshot for Redoubt, and a freshly rewritten
-// append-only file for Redis.
-func (b *bench) restart() {
-	b.table = table{ratios: 2, columns: []string{"s to the first read", "s to the first write", "MiB at most"}}
-	b.inTurn(1, func(s *system) {
-		at := b.first()
-		s.fill(fillKeys, at)
-		s.compact()
-		p := s.members()[0]
-		for range b.rounds {
-			p.Term()
-			begin := time.Now()
-			p.Relaunch()
-			s.awaitKeys(p.addr, at.keys)
-			read := time.Since(begin)
-			s.await("it takes a write", func() error { _, err := testcluster.Ask(p.addr, "SET", settleKey, "1"); return err })
-			b.table.add(fmt.Sprintf("%d keys of %d bytes", at.keys, at.size), s.name, read.Seconds(), time.Since(begin).Seconds(), s.usage([]server{p})[0].peak)
-		}
-	})
-}
-
 // awaitKeys waits until a server has all keys, the last one too.
 func (s *system) awaitKeys(addr string, keys int) {
 	s.await("all keys are there", func() error {
@@ -332,11 +316,7 @@ const maintenancePace = 500
 
 // maintenance measures one task under a light write load.
 func (s *system) maintenance(what string, do func()) {
-	for _, m := range s.members() { // Reset the peak resident size.
-		if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", m.Pid()), []byte("5"), 0); err != nil {
-			s.Fatal(err)
-		}
-	}
+	s.resetPeaks()
 	var took time.Duration
 	got := s.during(maintenancePace, func() {
 		begin := time.Now()
@@ -349,6 +329,13 @@ func (s *system) maintenance(what string, do func()) {
 	}
 	s.table.add(what, s.name, took.Seconds(), got.quantile(1), peak)
 	s.settle()
+}
+
+// resetPeaks makes the kernel forget the peak resident size of each server.
+func (s *system) resetPeaks() {
+	for _, m := range s.members() {
+		s.must(os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", m.Pid()), []byte("5"), 0))
+	}
 }
 
 func (s *system) awaitInfo(addr, field string) {

@@ -3,15 +3,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -22,14 +21,21 @@ type pauseOptions struct {
 	plotFile string
 	pace     int
 	alone    bool
+	dataSets []int // indexes of the variable dataSets
 	// pollPause is added between two questions to the servers, so that those do not count as part of an event.
 	pollPause time.Duration
 }
 
 func (o *pauseOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.plotFile, "plot", "", "pauses: SVG file that gets the latencies over time")
-	fs.IntVar(&o.pace, "pace", 0, "pauses: SETs a second (default: half of what Redoubt sustains)")
-	fs.BoolVar(&o.alone, "alone", false, "pauses: measure Redoubt without Valkey")
+	fs.IntVar(&o.pace, "pace", 0, "pauses, data-sets: writes a second (default: the mode's)")
+	fs.BoolVar(&o.alone, "alone", false, "pauses, data-sets: measure Redoubt without Valkey")
+	var names []string
+	for i, d := range dataSets {
+		names = append(names, d.name)
+		o.dataSets = append(o.dataSets, i)
+	}
+	choices(fs, &o.dataSets, "data", names, "data-sets: which ones")
 }
 
 // An event is something that happens now and then in the life of a server, and might hold up its clients.
@@ -81,7 +87,6 @@ func (b *bench) pauses() {
 		}
 	}
 	p := pauseRun{pace: float64(b.pausing.pace)}
-	manualSnapshots := []string{"--snapshot-threshold", strconv.Itoa(math.MaxInt32)}
 	p.measure(b, plain, func() *system { return b.startRedoubt(b.nodes, manualSnapshots...) })
 	p.measure(b, archived, func() *system {
 		return b.startRedoubt(b.nodes, append(manualSnapshots, "--archive-url", objstore.FolderURL(b.TempDir()))...)
@@ -148,7 +153,7 @@ func (p *pauseRun) measureEvent(s *system, e event) {
 // during measures writes at the given pace (zero is unlimited) while do runs.
 func (s *system) during(pace float64, do func()) *sample {
 	over := make(chan struct{})
-	l := s.load(fillKeys, s.first())
+	l := s.load(cmp.Or(s.writes, fillKeys), cmp.Or(s.writesAt, s.first()))
 	l.pace, l.until = pace, over
 	var got *sample
 	var err error
@@ -243,12 +248,7 @@ func (s *system) fillDocuments() { s.fill("HSET document:{id} tag t{n} price {n}
 
 func (s *system) buildIndex() {
 	s.ask("FT.CREATE", "documents", "PREFIX", "1", "document:", "SCHEMA", "tag", "TAG", "price", "NUMERIC")
-	for _, m := range s.members() {
-		s.await(m.Name+" has built the index", func() error {
-			v, err := testcluster.Ask(m.addr, "FT.INFO", "documents")
-			return errors.Join(err, notYetUnless(v.Fields()["indexing"] == "0"))
-		})
-	}
+	s.awaitIndex("documents")
 }
 
 func (s *system) fillMoreKeys() {

@@ -46,6 +46,9 @@ type system struct {
 	cluster *testcluster.Cluster // set for Redoubt
 	servers []server             // set for Redis and etcd
 	filled  map[string]shape
+	// writes and writesAt replace the SETs that go on during an event.
+	writes   string
+	writesAt shape
 }
 
 type server struct {

@@ -49,10 +49,11 @@ var workloads = map[string][]workload{
 		{name: "WATCH of one key", commands: "WATCH w;GET w;MULTI;SET w {value};EXEC", fill: "SET w 0", at: shape{10, 1, 3, 1}},
 		{name: "SET", commands: fillKeys, fill: fillKeys, at: shape{conns: 10_000, pipeline: 1}},
 	},
-	"commands": { // These are redis-benchmark's default tests, with each pop paired with a push.
+	"commands": { // These are redis-benchmark's default tests, with each pop paired with a push, and one more.
 		{name: "PING", commands: "PING"},
 		{name: "SET", commands: fillKeys, fill: fillKeys},
 		{name: "GET", commands: "GET key:{id}", fill: fillKeys},
+		{name: "SET with a varied TTL", commands: setSession, fill: setSession},
 		{name: "INCR", commands: "INCR counter:{id}"},
 		{name: "LPUSH and LPOP", commands: "LPUSH list:{keys} {value};LPOP list:{keys}", fill: fillList},
 		{name: "RPUSH and RPOP", commands: "RPUSH list:{keys} {value};RPOP list:{keys}", fill: fillList},
