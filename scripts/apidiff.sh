@@ -1,11 +1,13 @@
 #!/bin/sh
 # Fails if a Go program that imports fsm, cluster, resp or transport of a release would no longer compile:
 # scripts/apidiff.sh [RELEASE...], by default the last one, which has passed this check against those before it.
-# A release is a number such as 0.3.0, or a commit.
+# A release is a number such as 0.3.0, or a commit. Exported names that the last release lacks must be listed in
+# scripts/apidiff-added.txt.
 set -eu
 cd "$(dirname "$0")/.."
 
-[ $# -gt 0 ] || set -- 0.4.0
+last=0.4.0
+[ $# -gt 0 ] || set -- $last
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -19,8 +21,11 @@ for release; do
 	}
 	mkdir "$work/$release"
 	git archive "$commit" | tar -x -C "$work/$release"
-	"$work/apidiff" "$work/$release" . ./fsm/... ./cluster/... ./resp/... ./transport/... || {
-		echo "apidiff: these changes break programs written for $release; keep the old names as aliases or forwards" >&2
+	added=
+	[ "$release" != $last ] || added=scripts/apidiff-added.txt
+	"$work/apidiff" -added "$added" "$work/$release" . ./fsm/... ./cluster/... ./resp/... ./transport/... || {
+		echo "apidiff: programs written for $release must compile, so keep old names as aliases or forwards." \
+			"Make a new name internal, or add it to scripts/apidiff-added.txt if users need it." >&2
 		exit 1
 	}
 	echo "apidiff: programs written for $release still compile"

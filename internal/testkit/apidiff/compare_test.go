@@ -45,6 +45,28 @@ const Max, LevelNewest = q.Max, q.LevelNewest
 var Open = q.Open
 `
 
+func TestAdditions(t *testing.T) {
+	version := func(source string) module {
+		return module{"m", map[string]*types.Package{"m/p": check(t, "m/p", "package p"+source, nil)}}
+	}
+	for _, c := range []struct{ from, to, list, want string }{
+		{"", "", "", ""},
+		{"Term int;", "Term int; term int;", "", ""},
+		{"Term int;", "Term int; New int;", "", "p.Status.New: is new"},
+		{"Up bool", "Up, Down bool", "", "p.Status.Down: is new"},
+		{"func Open", "func (*Status) Reset() {}\nfunc Open", "", "p.Status.Reset: is new"},
+		{"func Open", "func Close() {}\nfunc Open", "", "p.Close: is new"},
+		{"func Open", "func Close() {}\nfunc Open", "# why\r\n\r\np.Close\r\n", ""},
+		{"func Open", "type New struct{ A, B int }\nfunc Open", "p.New", ""},
+		{"", "", "p.Close", "p.Close: is listed as new, but is not"},
+	} {
+		got := checkAdditions(version(released), version(strings.Replace(released, c.from, c.to, 1)), c.list)
+		if text := strings.Join(got, "\n"); text != c.want {
+			t.Errorf("%q to %q: got %q, want %q", c.from, c.to, text, c.want)
+		}
+	}
+}
+
 // Everything moves to an internal package, and one thing changes on the way.
 func TestChangesBehindAliases(t *testing.T) {
 	version := func(p *types.Package) module { return module{"m", map[string]*types.Package{"m/p": p}} }

@@ -1,8 +1,9 @@
 // Command apidiff lists the changes that break a Go program written for an earlier version of this module:
 //
-//	apidiff OLD NEW PATTERN...
+//	apidiff [-added FILE] OLD NEW PATTERN...
 //
-// OLD and NEW are source trees, and the patterns name the packages that programs may import.
+// OLD and NEW are source trees, and the patterns name the packages that programs may import. Every exported name must be
+// kept for good, so with -added it also refuses new ones that the file does not list.
 //
 // It follows the rules of golang.org/x/exp/apidiff, but for the module as a whole. That tool looks at one package at a
 // time. It takes a type that has become an alias of one in another package for a break, and stops comparing its fields
@@ -10,6 +11,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"go/importer"
 	"go/token"
@@ -24,18 +26,28 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) < 4 {
-		log.Fatal("usage: apidiff OLD NEW PATTERN...")
+	list := flag.String("added", "", "file with the exported names that may be new, one on each line")
+	flag.Parse()
+	if flag.NArg() < 3 {
+		log.Fatal("usage: apidiff [-added FILE] OLD NEW PATTERN...")
 	}
 	var versions [2]module
-	for i, dir := range os.Args[1:3] {
+	for i, dir := range flag.Args()[:2] {
 		var err error
-		if versions[i], err = load(dir, os.Args[3:]); err != nil {
+		if versions[i], err = load(dir, flag.Args()[2:]); err != nil {
 			log.Fatalf("apidiff: load %s: %v", dir, err)
 		}
 	}
-	if breaks := compare(versions[0], versions[1]); len(breaks) > 0 {
-		log.Fatal(strings.Join(breaks, "\n"))
+	problems := compare(versions[0], versions[1])
+	if *list != "" {
+		allowed, err := os.ReadFile(*list)
+		if err != nil {
+			log.Fatalf("apidiff: %v", err)
+		}
+		problems = append(problems, checkAdditions(versions[0], versions[1], string(allowed))...)
+	}
+	if len(problems) > 0 {
+		log.Fatal(strings.Join(problems, "\n"))
 	}
 }
 
