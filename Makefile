@@ -12,6 +12,7 @@ export CGO_ENABLED := 0
 MAKEFLAGS   += --no-print-directory
 BUILD_FLAGS := -ldflags '-s -w$(if $(VERSION), -X main.version=$(VERSION))'
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
 FUZZTIME    ?= 2s
 # Limits of one run of go test: far above what it takes, so that a hang ends with all stacks.
@@ -116,6 +117,12 @@ apidiff: ## check that Go programs written for earlier releases still compile
 
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...
+
+# It needs the network, and its answer changes without a commit. So it is no part of make test.
+VULNCHECK_FLAGS ?=
+.PHONY: vulncheck
+vulncheck: ## known vulnerabilities in the code that the program calls
+	$(GO) run $(GOVULNCHECK) $(VULNCHECK_FLAGS) ./cmd/redoubt
 
 lint-clienttest:
 	$(GO) vet -tags man ./cmd/redoubt
@@ -263,8 +270,12 @@ bench-quick: ## the same in about 3 minutes
 bench-deps: ## install what only the benchmarks need: etcd, Valkey, BullMQ and Sidekiq
 	integration/bench/deps.sh
 
-bench-others: ## redis-benchmark's default set, large collections, much data, latency under a snapshot and over distance, idle nodes, memory, restart and failover, about 50 minutes
-	for mode in commands collections big snapshot distance idle memory restart failover; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
+bench-others: ## redis-benchmark's default set, large collections, much data, latency under a snapshot and over distance, idle nodes, memory and failover, about 50 minutes
+	for mode in commands collections big snapshot distance idle memory failover; do $(GO) run ./integration/bench -mode $$mode $(BENCHFLAGS) || exit 1; done
+
+.PHONY: bench-data-sets
+bench-data-sets: ## latency, memory and the restart after a crash with four kinds of data at two sizes; hours, and 20 GiB
+	$(GO) run ./integration/bench -mode data-sets $(BENCHFLAGS)
 
 BENCH_SETS := $(GO) run ./integration/bench -mode commands -run '^[SG]ET$$'
 bench-growth: ## cost of SET and GET by nodes, values, connections and keys, about 15 minutes

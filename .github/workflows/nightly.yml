@@ -9,6 +9,30 @@ permissions:
   contents: read
 
 jobs:
+  test-full:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 355
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The tests of upgrades build the earlier releases.
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
+      # Newer Redis and Valkey servers, an S3 server and Kubernetes come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # Only root can cut power and links. Git refuses a clone of another user unless it is told to trust it.
+      - run: |
+          sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
+          sudo --preserve-env env "PATH=$PATH" make test-full TEST_LIMIT=2h
+
+  vulncheck:
+    uses: ./.github/workflows/vulncheck.yml
+
   # A job may run for six hours, so each proof of make soak has its own.
   proofs:
     runs-on: ubuntu-24.04
@@ -36,7 +60,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
       # Only root can cut power and links.
       - run: sudo --preserve-env env "PATH=$PATH" make test-deps soak PROOFS="$PROOF"
         env:

@@ -11,13 +11,19 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  vulncheck:
+    uses: ./.github/workflows/vulncheck.yml
+
   publish:
-    needs: test
+    needs: [test, vulncheck]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
       contents: write
       packages: write
+      # These two sign and store the provenance.
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v5
         with:
@@ -25,7 +31,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
           cache: false
       - uses: azure/setup-helm@v4
       - uses: docker/setup-buildx-action@v3
@@ -55,6 +62,11 @@ jobs:
           cd dist
           sha256sum "redoubt-$NUMBER.tgz" >>SHA256SUMS
 
+      - name: Attest where the packages and the chart were built
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: dist/SHA256SUMS
+
       - name: Publish the image and the chart
         env:
           TOKEN: ${{ github.token }}
@@ -64,8 +76,16 @@ jobs:
           docker buildx build --file deploy/docker/Dockerfile --platform linux/amd64,linux/arm64 \
             --label "org.opencontainers.image.version=$NUMBER" \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
-            --tag "$IMAGE:$NUMBER" --push .
+            --tag "$IMAGE:$NUMBER" --metadata-file "$RUNNER_TEMP/image.json" --push .
+          echo "DIGEST=$(jq -r '."containerimage.digest"' "$RUNNER_TEMP/image.json")" >>"$GITHUB_ENV"
           helm push "dist/redoubt-$NUMBER.tgz" "$CHARTS"
+
+      - name: Attest where the image was built
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-name: ${{ env.IMAGE }}
+          subject-digest: ${{ env.DIGEST }}
+          push-to-registry: true
 
       - name: Publish the packages, with the changelog's section
         env:

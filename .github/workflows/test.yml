@@ -21,5 +21,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
+          check-latest: true
       - run: .ci/run
