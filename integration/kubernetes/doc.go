@@ -3,5 +3,5 @@
 //
 // Everything runs in private network, mount and PID namespaces. There is no container engine, so the files named
 // standin_* play the kubelet, a volume provisioner, DNS and kube-proxy. Each test has its own Kubernetes namespace and
-// hosts. docs/operate/DEPLOYMENT.md lists what is real and what is not.
+// hosts. docs/operate/KUBERNETES.md lists what is real and what is not.
 package kubernetes

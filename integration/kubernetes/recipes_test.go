@@ -15,7 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-// These tests follow "Bad days" in docs/operate/DEPLOYMENT.md. That of a lost majority ends TestLostVolume.
+// These tests follow "Bad days" in docs/operate/KUBERNETES.md. That of a lost majority ends TestLostVolume.
 
 func TestUndo(t *testing.T) {
 	r := newRelease(t)

@@ -184,7 +184,7 @@ func (c *Checker) compareLocked() {
 		}
 		if c.diverged[id] != d.Index {
 			c.diverged[id] = d.Index
-			c.cfg.Log.Error("THE DATA OF TWO NODES DIFFER at the same entry of the log; see docs/operate/OPERATING.md",
+			c.cfg.Log.Error("THE DATA OF TWO NODES DIFFER at the same entry of the log; see docs/operate/TROUBLESHOOTING.md",
 				"other", id, "index", d.Index, "own_digest", c.own.Sum, "other_digest", d.Sum)
 		}
 	}

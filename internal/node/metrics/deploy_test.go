@@ -13,11 +13,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/operate/OPERATING.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the table of metrics in docs/reference/METRICS.md anew")
 
 const (
 	deploy     = "../../../deploy"
-	guide      = "../../../docs/operate/OPERATING.md"
+	alertsPage = "../../../docs/operate/ALERTS.md"
+	tablePage  = "../../../docs/reference/METRICS.md"
 	tableBegin = "<!-- metrics: go test ./internal/node/metrics -rewrite -->\n"
 	tableEnd   = "<!-- end of metrics -->\n"
 )
@@ -60,33 +61,33 @@ func TestDeployFilesUseKnownMetrics(t *testing.T) {
 }
 
 func TestAlertsAreExplained(t *testing.T) {
-	rules, text := readFile(t, deploy, "prometheus/redoubt.rules.yml"), readFile(t, guide)
+	rules, text := readFile(t, deploy, "prometheus/redoubt.rules.yml"), readFile(t, alertsPage)
 	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	if len(alerts) == 0 {
 		t.Error("no alert found")
 	}
 	for _, a := range alerts {
-		if !strings.Contains(text, "| "+a[1]+" |") {
-			t.Errorf("docs/operate/OPERATING.md does not say what to do at %s", a[1])
+		if !strings.Contains(text, "\n### "+a[1]+"\n") {
+			t.Errorf("docs/operate/ALERTS.md does not say what to do at %s", a[1])
 		}
 	}
 }
 
-func TestGuideHasAllMetrics(t *testing.T) {
+func TestPageHasAllMetrics(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| metric | type | labels | what |\n| --- | --- | --- | --- |\n")
 	for _, f := range allFamilies {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", f.Name, f.Type, strings.Join(f.Labels, ", "), f.Help)
 	}
-	head, rest, found := strings.Cut(readFile(t, guide), tableBegin)
+	head, rest, found := strings.Cut(readFile(t, tablePage), tableBegin)
 	there, tail, ended := strings.Cut(rest, tableEnd)
 	switch {
 	case !found || !ended:
-		t.Fatal("docs/operate/OPERATING.md has no place for the table of metrics")
+		t.Fatal("docs/reference/METRICS.md has no place for the table of metrics")
 	case there == b.String():
 	case *rewrite:
-		testenv.Must(t, os.WriteFile(guide, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644))
+		testenv.Must(t, os.WriteFile(tablePage, []byte(head+tableBegin+b.String()+tableEnd+tail), 0o644))
 	default:
-		t.Error("the table of metrics in docs/operate/OPERATING.md is out of date: go test ./internal/node/metrics -rewrite")
+		t.Error("the table of metrics in docs/reference/METRICS.md is out of date: go test ./internal/node/metrics -rewrite")
 	}
 }

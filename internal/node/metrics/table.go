@@ -19,7 +19,7 @@ func boolValue(b bool) float64 {
 	return 0
 }
 
-// families lists a node's metrics. The table in docs/operate/OPERATING.md is generated from it.
+// families lists a node's metrics. The table in docs/reference/METRICS.md is generated from it.
 var families = []family{
 	{Name: "redoubt_info", Type: Gauge, Help: "always 1; the labels give the node id, cluster id and version", Labels: []string{"node", "cluster", "version"},
 		write: func(p *snapshot, put func(float64, ...string)) {
