@@ -18,7 +18,7 @@ type front func(t testcluster.T, o options, nodes []backend) string
 // fronts has the values of the flag -front.
 var fronts = map[string]front{"haproxy": startHAProxy}
 
-// haproxyConfig is the example in docs/build/CLIENTS.md, except that it spreads the connections of each client.
+// haproxyConfig is the example in docs/build/STANDALONE_PORT.md, except that it spreads the connections of each client.
 const haproxyConfig = `defaults
     mode tcp
     timeout connect 1s

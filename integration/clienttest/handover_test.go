@@ -17,7 +17,7 @@ import (
 )
 
 // TestClientsDuringTransfers runs clients during leadership transfers and a graceful restart of the leader. No call may
-// fail and no write may be applied twice, in any of the setups that docs/build/CLIENTS.md describes.
+// fail and no write may be applied twice, in any of the setups that the manual describes.
 func TestClientsDuringTransfers(t *testing.T) {
 	prepare(t)
 	again := []program{goProgram("TestGoRedisHandOver"), nodeProgram("handover").with("ioredis"), pythonProgram("redis_py_handover")}
@@ -126,15 +126,15 @@ func (p program) with(library string) program {
 	return p
 }
 
-// startProxy starts HAProxy with the configuration in docs/build/CLIENTS.md. It uses the nodes' standalone ports if
-// they have any.
+// startProxy starts HAProxy with the configuration in docs/build/STANDALONE_PORT.md. It uses the nodes' standalone
+// ports if they have any.
 func startProxy(t *testing.T, c *testcluster.Cluster) string {
 	addr, dir := testcluster.FreeAddr(t), t.TempDir()
-	text := testenv.ReadFile(t, "../../docs/build/CLIENTS.md")
+	text := testenv.ReadFile(t, "../../docs/build/STANDALONE_PORT.md")
 	_, conf, found := strings.Cut(string(text), "\n    defaults\n")
 	conf, _, ends := strings.Cut(conf, "\n        server n1")
 	if !found || !ends {
-		t.Fatal("docs/build/CLIENTS.md has no configuration for HAProxy")
+		t.Fatal("docs/build/STANDALONE_PORT.md has no configuration for HAProxy")
 	}
 	conf = "defaults\n" + strings.ReplaceAll(conf, "bind :6400", "bind "+addr)
 	for _, n := range c.Nodes {
