@@ -17,7 +17,7 @@ though a malformed call may get a different error. Modules have [their own page]
 
 ## The version
 
-INFO, HELLO and Lua report Redis 8.4.0, or 7.0.15 until an [upgrade](../operate/OPERATING.md#rolling-restarts-and-upgrades) is
+INFO, HELLO and Lua report Redis 8.4.0, or 7.0.15 until an [upgrade](../operate/UPGRADING.md) is
 final. ` + "`redis-version`" + ` changes only that number: set it on every node, and to ` + "`default`" + ` to undo it.
 
 Older clients count the fields of replies. So what Redis has added since 7.0 goes only to connections that have sent
