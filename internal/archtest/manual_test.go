@@ -6,13 +6,18 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-const manualIndex = "docs/README.md"
+const (
+	manualIndex = "docs/README.md"
+	// threeNodeWordsMax bounds what someone with three nodes must read to install, run and recover them.
+	threeNodeWordsMax = 10_000
+)
 
 // releasedAddresses are the pages that a released binary, chart or configuration file names. Those are in use
 // somewhere, so each address stays, as a page that forwards the reader. A release adds to this list.
@@ -100,6 +105,32 @@ func TestLinksLeadSomewhere(t *testing.T) {
 				t.Errorf("%s links to %s, which does not exist", page, target)
 			}
 		}
+	}
+}
+
+func TestIndexNamesEveryPage(t *testing.T) {
+	named := linksOf(t, manualIndex)
+	for _, page := range pages(t) {
+		isRecord := strings.HasPrefix(page, "docs/adr/0")
+		inManual := strings.HasPrefix(page, "docs/") && page != manualIndex && !slices.Contains(releasedAddresses, page)
+		if inManual && !isRecord && !slices.Contains(named, page) {
+			t.Errorf("%s does not name %s", manualIndex, page)
+		}
+	}
+}
+
+// Shorten these pages by moving a topic to another page or by dropping it, and never by compressing their sentences.
+func TestThreeNodesNeedLittleReading(t *testing.T) {
+	_, list, _ := strings.Cut(readPage(t, manualIndex), "\n## Running three nodes\n")
+	list, _, _ = strings.Cut(list, "\n## ")
+	words := 0
+	for _, m := range link.FindAllStringSubmatch(list, -1) {
+		count := len(strings.Fields(readPage(t, path.Join("docs", m[1]))))
+		t.Logf("%5d %s", count, m[1])
+		words += count
+	}
+	if words == 0 || words > threeNodeWordsMax {
+		t.Errorf("the pages for three nodes have %d words, want at most %d", words, threeNodeWordsMax)
 	}
 }
 

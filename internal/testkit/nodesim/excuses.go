@@ -8,7 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 )
 
-// beyondHelp is a situation in which no design can keep every acknowledged write in service. docs/operate/DISASTER.md
+// beyondHelp is a situation in which no design can keep every acknowledged write in service. docs/start/GUARANTEES.md
 // has the same list. Even then the product must delete no last copy, and must say what has happened.
 type beyondHelp string
 
