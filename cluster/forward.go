@@ -52,6 +52,7 @@ func (n *Node) Relay(ctx context.Context, p *command.Proposal) {
 		retry := sent.Outcome == command.Refused && !errors.Is(err, transport.ErrTooLarge) &&
 			(errors.Is(err, command.ErrLeaderUnknown) || transport.NeverSent(err))
 		if !retry || time.Until(deadline) < n.forwardTimeout() || !n.life.Sleep(ctx, forward.Retry) {
+			p.UnitsBefore = sent.UnitsBefore
 			p.Finish(sent.Outcome, sent.Index, err)
 			return
 		}

@@ -287,7 +287,10 @@ func (pr *proposer) nextEntry() (*inflightEntry, []byte) {
 	} else {
 		entry.forward = newForwardState()
 	}
+	units := 0
 	for i, p := range entry.proposals {
+		p.UnitsBefore = units
+		units += p.Units
 		p.Forwarded = entry.forward != nil
 		entry.onlyMessages = entry.onlyMessages && fsm.OnlyPublishes(p)
 		entry.ownTimeouts = entry.ownTimeouts || p.Timeout != 0

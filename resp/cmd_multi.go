@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
@@ -74,18 +76,20 @@ func unwatch(c *conn, w *wire.Writer, _ [][]byte) {
 // enqueue queues a command for EXEC. If the transaction has already failed, it only replies.
 func (c *conn) enqueue(spec *command.Spec, args [][]byte) {
 	if spec.Name == "migrate" {
-		c.rejectCommand(spec, migratecmd.ErrInMulti)
+		c.rejectCommand(spec, args, migratecmd.ErrInMulti)
 		return
 	}
 	c.flush()
 	mark := c.w.Len()
 	if !c.Txn.Dirty {
 		if text := c.srv.checkSize(spec, c.Txn.BytesWith(spec, args)); text != "" {
-			c.rejectCommand(spec, text)
+			c.rejectCommand(spec, args, text)
 			return
 		}
 		c.Txn.Add(spec, args)
 		c.rd.SetQueued(c.Txn.Memory)
+	} else {
+		c.srv.calls.Audit.Reject(&c.Session, spec, args, errExecRefused)
 	}
 	c.w.Simple("QUEUED")
 	c.dropMuted(mark)
@@ -99,6 +103,8 @@ func exec(c *conn, w *wire.Writer, _ [][]byte) {
 	}
 	queue, watches, dirty := c.Txn.Calls, c.Txn.Watches, c.Txn.Dirty
 	c.endMulti()
+	audited := c.srv.calls.Audit.BeginTxn(&c.Session, queue)
+	defer audited.End(w, w.Len())
 	if dirty {
 		w.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
@@ -107,6 +113,7 @@ func exec(c *conn, w *wire.Writer, _ [][]byte) {
 		return
 	}
 	t := c.plan(queue)
+	t.audited = audited
 	if t.writes && !c.roles().AcceptsWrites() {
 		w.Error(c.srv.router.RedirectExec(&c.Session, command.ErrReadOnly, queue))
 		return
@@ -150,7 +157,8 @@ type txn struct {
 	queue []transaction.Call
 	dbs   []int
 	// tracks is set if the transaction contains CLIENT TRACKING or CLIENT CACHING.
-	tracks bool
+	tracks  bool
+	audited *audit.Txn
 }
 
 // plan works out in advance the effects of SELECT and HELLO, because the state machine writes its replies before those
@@ -158,7 +166,9 @@ type txn struct {
 func (c *conn) plan(queue []transaction.Call) txn {
 	t := txn{calls: make([]command.Call, len(queue)), queue: queue, dbs: make([]int, len(queue))}
 	db := c.DB
-	for i, q := range queue {
+	for i := range queue {
+		queue[i].DB = db
+		q := queue[i]
 		if q.Denied = c.checkQueuedACL(db, &q); q.Denied != "" {
 			t.locals, t.dbs[i] = append(t.locals, q), db
 			continue
@@ -260,13 +270,14 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 	}
 	executed := len(c.w.Marks()) == len(t.locals)
 	results := c.w.TakeCalls(nil)
-	c.recordScriptCalls("multi")
 	executed = executed && len(results) == len(t.fsm)
 	if executed {
+		t.audited.Ran(t.fsm, results, c.w, audit.PositionOf(c.prop, 1))
 		for i, q := range t.fsm {
 			c.srv.calls.Record(&c.Session, q.Spec, q.Args, took/time.Duration(len(t.fsm)), results[i])
 		}
 	}
+	c.recordScriptCalls("multi")
 	times := make([]time.Duration, len(t.locals))
 	c.Executing = true
 	c.w.FillDeferred(func(i int) {
@@ -283,7 +294,9 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 		times[i] = time.Since(start)
 	})
 	c.Executing = false
-	for i, result := range c.w.TakeCalls(nil) {
+	results = c.w.TakeCalls(nil)
+	t.audited.Ran(t.locals[:len(results)], results, c.w, callnotes.Position{})
+	for i, result := range results {
 		c.srv.calls.Record(&c.Session, t.locals[i].Spec, t.locals[i].Args, times[i], result)
 	}
 	if executed {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -23,7 +24,7 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 	}
 	size := writes.CallBytes(args)
 	if text := c.srv.checkSize(spec, size); text != "" {
-		c.rejectCommand(spec, text)
+		c.rejectCommand(spec, args, text)
 		return
 	}
 	if !c.fitsInBatch(spec, args, size) {
@@ -219,6 +220,7 @@ func (c *conn) forwardNow(args [][]byte) {
 		return
 	}
 	c.LastIndex = p.Index
+	c.w.Notes().Logged(audit.PositionOf(p, 1))
 	wire.Replay(w.Bytes(), c.w)
 }
 

@@ -44,7 +44,7 @@ func (c *conn) blockWrite(spec *command.Spec, args [][]byte) {
 		return
 	}
 	if text := c.srv.limits.CheckEntry(writes.CallBytes(args)); text != "" {
-		c.rejectCommand(spec, text)
+		c.rejectCommand(spec, args, text)
 		return
 	}
 	c.awaitBlockedWrite(c.beginBlockedWrite(spec, args))

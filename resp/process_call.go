@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -27,6 +28,7 @@ func (c *conn) execute(spec *command.Spec, args [][]byte, start time.Time) {
 // recordCalls enters the pending calls into the statistics, each with an equal share of took, and feeds monitors.
 func (c *conn) recordCalls(took time.Duration) {
 	c.results = c.w.TakeCalls(c.results[:0])
+	c.auditPending()
 	c.recordScriptCalls("toplevel")
 	if len(c.pending) == 0 || c.outage.Silenced() {
 		return
@@ -45,6 +47,21 @@ func (c *conn) recordCalls(took time.Duration) {
 		c.srv.calls.Record(&c.Session, p.spec, p.args, each, result)
 		if !p.monitored {
 			c.feedMonitors(p.spec, p.args, c.DB)
+		}
+	}
+}
+
+// auditPending passes the pending calls, whose results have been taken, to the audit trail.
+func (c *conn) auditPending() {
+	unit := 0
+	for i := range min(len(c.pending), len(c.results)) {
+		p := &c.pending[i]
+		unit += p.units
+		if audit.Concerns(p.spec) {
+			c.srv.calls.Audit.Record(&c.Session, audit.Call{
+				Spec: p.spec, Args: p.args, DB: c.DB, Code: c.results[i].Code, Position: audit.PositionOf(c.prop, unit),
+				Note: c.w.Notes().Of(i),
+			})
 		}
 	}
 }

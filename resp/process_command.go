@@ -79,7 +79,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 		}
 	}
 	if text != "" {
-		c.rejectCommand(spec, text)
+		c.rejectCommand(spec, args, text)
 		return c.afterCommand(spec)
 	}
 	c.Shared.LastCmd.Store(spec)
@@ -261,8 +261,9 @@ func (c *conn) checkCommand(spec *command.Spec, args [][]byte) string {
 const errExecRefused = "EXECABORT Transaction discarded because of: "
 
 // rejectCommand replies to a command that failed a check. Inside MULTI it makes EXEC fail.
-func (c *conn) rejectCommand(spec *command.Spec, text string) {
+func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 	c.flush()
+	c.srv.calls.Audit.Reject(&c.Session, spec, args, text)
 	c.logPendingDenial()
 	if spec != nil && spec.Name == "exec" {
 		c.endMulti()

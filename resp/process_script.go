@@ -34,7 +34,7 @@ func (c *conn) proposeScript(call *command.Call) {
 	tried := c.pending[0] // The script ran alone, and monitors may have seen it.
 	c.clearPending()
 	if text := c.srv.checkSize(call.Spec, writes.CallBytes(call.Args)); text != "" {
-		c.rejectCommand(call.Spec, text)
+		c.rejectCommand(call.Spec, call.Args, text)
 		return
 	}
 	if !c.srv.pauses.WaitWrites(c.Ctx) {
@@ -95,5 +95,6 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	own.copies = n.srv.memory.LongReads.NewPass(longReader{own})
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, own.w, call.Args)
+	n.srv.calls.Audit.RecordScripted(client, call, own.w)
 	return own.w.Bytes()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/searches"
 )
 
@@ -35,11 +36,12 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 	shards, ok := c.srv.backend.(AllShards)
 	refusal := "ERR this node cannot reach the other shards"
 	counts, count := command.CountsWords([]byte(spec.Name)), int64(0)
+	ctx := callnotes.NewContext(c.Ctx, c.w.Notes())
 	switch {
 	case !ok:
 	case counts:
 		if dictionaries, ok := shards.(AllDictionaries); ok {
-			count, refusal = dictionaries.ChangeDictionary(c.Ctx, c.DB, c.argsForLog(spec, args))
+			count, refusal = dictionaries.ChangeDictionary(ctx, c.DB, c.argsForLog(spec, args))
 		}
 	case reads:
 		refusal = c.searches.AwaitShares(c.Ctx, c.asCaller(), func(ctx context.Context) ([]command.SearchShare, string) {
@@ -47,7 +49,7 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 		})
 		defer c.searches.DropShares()
 	default:
-		refusal = shards.ChangeIndexes(c.Ctx, c.DB, c.argsForLog(spec, args))
+		refusal = shards.ChangeIndexes(ctx, c.DB, c.argsForLog(spec, args))
 	}
 	if reads && refusal == "" { // The shares are confirmed, so any state of this node can merge them.
 		c.addRead(spec, args)

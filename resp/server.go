@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/catchup"
 	"github.com/redoubtdb/redoubt/resp/internal/checks"
@@ -159,6 +160,7 @@ func NewServer(o Options) *Server {
 	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
 	s.backlog = replication.NewBacklog(s.backend, s.cfg, s.stats, s.log)
 	s.calls = callstats.NewRecorder(s.stats, s.cfg, s.now)
+	s.calls.Audit = audit.New(s.backend, s.table, s.log, s.now)
 	s.renames, _ = rename.Parse(s.cfg, s.table) // The owner has validated them.
 	s.users = users.New(users.Config{
 		Backend: s.backend, Settings: s.cfg, Table: s.table, Renames: s.renames, EntryBytesMax: o.EntryBytesMax,
@@ -292,6 +294,7 @@ func (s *Server) Close(timeout time.Duration) {
 		l.close()
 	}
 	s.hangups.Close()
+	s.calls.Audit.Flush()
 }
 
 // background runs f on a goroutine that Close waits for, so f must return soon after s.ctx ends. It returns false,

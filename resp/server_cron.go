@@ -22,6 +22,7 @@ func (s *Server) cron() {
 			s.closeIdle()
 			s.closeSlow()
 			s.backlog.Cron()
+			s.calls.Audit.Tick()
 		}
 		s.reporter.Recent.Tick(s.stats, time.Now())
 		busy := step%2 != 0 || s.reporter.Samples.Rates() != info.Rates{}

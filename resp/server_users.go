@@ -27,7 +27,12 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) error
 		return errors.Join(errors.New("the name or the hash is malformed"), err)
 	}
 	s.users.Seed(s.ctx)
-	return s.ChangeUsers(ctx, [][][]byte{acl.SetCall(name, d, rules)})
+	errText, at := s.users.Propose(ctx, acl.SetCall(name, d, rules))
+	s.calls.Audit.RecordResetAdmin(name, errText, at)
+	if errText != "" {
+		return errors.New(errText)
+	}
+	return nil
 }
 
 // IsAdministrator reports whether the user can log in and run ACL SETUSER.

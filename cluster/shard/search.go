@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 )
 
 // searchTimeout bounds one shard's part of a search, with its wait for an index.
@@ -77,6 +78,7 @@ func (l leaders) Apply(db int, calls ...[][]byte) (refusal string, err error) {
 type changeReply struct {
 	errorReply
 	count int64
+	at    callnotes.Position
 }
 
 func (r *changeReply) Int(n int64) { r.count = n }
@@ -101,6 +103,7 @@ func (l leaders) propose(db int, calls ...[][]byte) (changeReply, error) {
 	if p.Outcome != command.Applied {
 		return changeReply{}, transient{p.Err}
 	}
+	reply.at = callnotes.Position{Index: p.Index, Unit: p.UnitsBefore + 1}
 	return *reply, nil
 }
 
@@ -174,6 +177,7 @@ func (m *Manager) handleIndexes(ctx context.Context, r request[allshards.Call]) 
 		var reply changeReply
 		reply, err = leaders{m}.propose(c.DB, c.Args)
 		a.Refusal, a.Count = []byte(reply.text), reply.count
+		a.Position = reply.at
 		a.Differs = reply.text == command.ErrIndexExists && !m.machine.HasIndex(args[1:])
 	}
 	if s := m.machine.Slots(); s != nil {

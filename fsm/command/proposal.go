@@ -77,6 +77,8 @@ type Proposal struct {
 	Err     error
 	// Index is the log index that holds the units, for WAIT and offsets; 0 unless Applied.
 	Index uint64
+	// UnitsBefore is how many units of other proposals precede them in that entry. It is valid if Index is.
+	UnitsBefore int
 	// Done is buffered and receives one value when the proposal ends, unless Ended is set.
 	Done chan struct{}
 	// Ended, if not nil, is called once instead of signalling Done. It runs on the goroutine that finishes the proposal

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 )
 
 // These are Redis's errors for a rejected redis.call.
@@ -54,6 +55,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		errText = run.checkCall(spec, args)
 	}
 	if errText != "" {
+		run.noteCall(spec, args, errText)
 		return run.reject(c, spec, errText), true
 	}
 	tx := run.tx
@@ -96,7 +98,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	if spec.Is(command.PubSub) && spec.MayLog() && !reply.failed && !c.Discarded() && run.usesAnswers() {
 		reply.value = lua.Int(run.receivers(c, args))
 	}
-	run.recordCall(spec, reply)
+	run.recordCall(spec, args, reply)
 	tx.NotifyScriptCall(call)
 	c.State().Spend(tx.CostAfter(call)) // also aborts the run if the reply has used up the steps
 	if reply.full && reply.guarded {
@@ -108,7 +110,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 // errVoid aborts a script whose read has been abandoned. It never reaches a client.
 const errVoid = "the read is void"
 
-func (run *scriptRun) recordCall(spec *command.Spec, reply *luaReply) {
+func (run *scriptRun) recordCall(spec *command.Spec, args [][]byte, reply *luaReply) {
 	if run.counter == nil {
 		return
 	}
@@ -117,6 +119,22 @@ func (run *scriptRun) recordCall(spec *command.Spec, reply *luaReply) {
 		code, _ = reply.value.Table().GetStr("err").Str()
 	}
 	run.counter.Called(spec, code, false)
+	if len(spec.Keys) == 0 && spec.Is(command.Write) {
+		run.noteCall(spec, args, code)
+	}
+}
+
+// noteCall tells the audit trail of the client's node about a command without keys, such as FLUSHALL. spec is nil if
+// the state machine does not know the command.
+func (run *scriptRun) noteCall(spec *command.Spec, args [][]byte, errText string) {
+	keeper, ok := run.counter.(callnotes.Keeper)
+	switch {
+	case !ok, run.tx.Abandoned(): // An abandoned script runs again.
+	case spec == nil:
+		keeper.Notes().Called("", args, run.tx.DB, errText)
+	case len(spec.Keys) == 0:
+		keeper.Notes().Called(spec.Name, args, run.tx.DB, errText)
+	}
 }
 
 // reject counts a rejected call and returns its error table.

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -212,6 +213,9 @@ func (run *scriptRun) endUndo(commit bool) {
 	if !commit {
 		run.rolledBack = run.wrote
 		u.Rollback(run.tx)
+		if keeper, ok := run.counter.(callnotes.Keeper); ok {
+			keeper.Notes().RolledBack()
+		}
 	}
 	u.End()
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 )
 
 // The protocol versions that HELLO knows.
@@ -37,6 +38,7 @@ type Writer struct {
 	// called and denials record the commands that scripts ran, or were denied, since TakeScriptCalls.
 	called  []ScriptCall
 	denials []acl.Denial
+	notes   callnotes.Notes
 	spare   []byte // scratch space of FillDeferred
 	// Receivers returns the reply to PUBLISH. If it is nil, the reply is 0.
 	Receivers func() int
@@ -77,6 +79,7 @@ var (
 	_ command.Appender    = (*Writer)(nil)
 	_ command.Bounded     = (*Writer)(nil)
 	_ command.Rewinder    = (*Writer)(nil)
+	_ callnotes.Keeper    = (*Writer)(nil)
 )
 
 // NewWriter returns an empty Writer for RESP2.
@@ -320,12 +323,17 @@ func (w *Writer) TakeScriptCalls(count func(*ScriptCall)) {
 	w.DropScriptCalls()
 }
 
-// DropScriptCalls clears the recorded script calls and denials.
+// DropScriptCalls clears the recorded script calls, denials and notes.
 func (w *Writer) DropScriptCalls() {
 	clear(w.called)
 	w.called = w.called[:0]
 	w.denials = w.denials[:0]
+	w.notes.Reset()
 }
+
+// Notes returns the notes for the audit trail. New ones are about the call whose reply is being written, and calls are
+// numbered as in the result of the next TakeCalls.
+func (w *Writer) Notes() *callnotes.Notes { return w.notes.At(len(w.ends)) }
 
 // scriptDenialsMax limits the denials recorded between two replies.
 const scriptDenialsMax = 128

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -27,6 +28,8 @@ type Answer struct {
 	// dictionaries and feeds, which came with one level.
 	Count      int64 `json:"count,omitempty"`
 	Vocabulary bool  `json:"vocabulary,omitempty"`
+	// Position is where the shard has logged the command as the client sent it, for the audit trail.
+	Position callnotes.Position `json:"position,omitzero"`
 	// Peers are the other shards that the shard's log had when it answered a Call.
 	Peers []string `json:"peers,omitempty"`
 }

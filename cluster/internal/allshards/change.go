@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
 
@@ -123,6 +124,9 @@ func (d *Definer) SubmitAndCount(ctx context.Context, c Call) (count int64, refu
 	case err != nil:
 		return 0, unchanged(err)
 	case !unknown || text == "":
+		if a.Position.Index != 0 {
+			callnotes.FromContext(ctx).Logged(a.Position)
+		}
 		return a.Count, text
 	case isDone(c, a):
 		return 0, ""
@@ -184,6 +188,7 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 		learn(a.Peers...)
 	}
 	changed, refusal, count := false, "", int64(0)
+	var first callnotes.Position
 	for i := 0; i < len(shards); i++ {
 		a, unknown, err := d.change(ctx, shards[i], c)
 		text := string(a.Refusal)
@@ -194,6 +199,10 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 			refusal = cmp.Or(refusal, text)
 		case done || text == "":
 			changed, count = true, max(count, a.Count)
+			if first.Index == 0 {
+				first = a.Position
+				first.Shard = shards[i]
+			}
 		case changed || unknown:
 			return refusing(halfway(shards[i], text))
 		default:
@@ -203,7 +212,7 @@ func (d *Definer) carryOut(ctx context.Context, table *slots.RoutingTable, c Cal
 		c.Follow = follow
 	}
 	if changed {
-		return Answer{Count: count}
+		return Answer{Count: count, Position: first}
 	}
 	return refusing(refusal)
 }

@@ -6,12 +6,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 )
 
 // Errors of administrative operations; see the variables of these names in package cluster.
 var (
-	ErrNoSuchNode = errors.New("no such node in the cluster")
-	ErrRefusedOp  = errors.New("refused")
+	ErrNoSuchNode = callnotes.Refusal(errors.New("no such node in the cluster"))
+	ErrRefusedOp  = callnotes.Refusal(errors.New("refused"))
 )
 
 // OutcomeOf maps an error from Raft to a proposal's outcome. Only errors that hashicorp/raft v1.7.3 returns before

@@ -23,6 +23,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/psync"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
@@ -40,13 +41,13 @@ const (
 
 // Errors of Start and End.
 var (
-	ErrImporting      = errors.New("an import is under way already")
-	ErrNoImport       = errors.New("no import is under way")
-	ErrHoldsData      = errors.New("the cluster holds data, which the import would replace")
-	ErrImportUnsynced = errors.New("the first copy of the source's data is not complete")
-	ErrImportSharded  = errors.New("a shard cannot replicate a source by itself; " +
+	ErrImporting      = refusal("an import is under way already")
+	ErrNoImport       = refusal("no import is under way")
+	ErrHoldsData      = refusal("the cluster holds data, which the import would replace")
+	ErrImportUnsynced = refusal("the first copy of the source's data is not complete")
+	ErrImportSharded  = refusal("a shard cannot replicate a source by itself; " +
 		"use redoubt import, which sends each key to its shard")
-	ErrOldNodes = errors.New("unsupported data cannot be skipped until all nodes are upgraded")
+	ErrOldNodes = refusal("unsupported data cannot be skipped until all nodes are upgraded")
 )
 
 // errMoved means that the log contains import steps from another session.
@@ -136,7 +137,7 @@ func (im *Importer) ReceivedBytes() int64 { return im.received.Load() }
 // the data arrive later.
 func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bool) error {
 	if !im.leading() {
-		return command.ErrNotLeader
+		return callnotes.Refusal(command.ErrNotLeader)
 	}
 	if im.cfg.Machine.Slots() != nil {
 		return ErrImportSharded
@@ -152,7 +153,7 @@ func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bo
 	}
 	l, err := im.openSource(ctx, from)
 	if err != nil {
-		return fmt.Errorf("%s: %w", sourceAddr(from), err)
+		return callnotes.Refusal(fmt.Errorf("%s: %w", sourceAddr(from), err))
 	}
 	by := im.cfg.Entropy()
 	im.promoted.Store(nil)
@@ -174,13 +175,15 @@ func (im *Importer) Start(ctx context.Context, from fsm.ImportSource, replace bo
 	return nil
 }
 
+func refusal(text string) error { return callnotes.Refusal(errors.New(text)) }
+
 func sourceAddr(s fsm.ImportSource) string { return net.JoinHostPort(s.Host, strconv.Itoa(s.Port)) }
 
 // End applies what has arrived and makes the cluster writable again. With abandon, which is allowed at any stage,
 // it deletes the imported data instead.
 func (im *Importer) End(ctx context.Context, abandon bool) error {
 	if !im.leading() {
-		return command.ErrNotLeader
+		return callnotes.Refusal(command.ErrNotLeader)
 	}
 	state := im.cfg.Machine.Import()
 	switch {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -121,11 +122,15 @@ func (m *Member) Kept() []cluster.KeptData { return *m.former.kept.Load() }
 // Discard deletes folders that Kept names by these paths, on an operator's word.
 func (m *Member) Discard(paths []string) error {
 	if len(paths) == 0 {
-		return errors.New("discard takes the paths that the status names")
+		return callnotes.Refusal(errors.New("discard takes the paths that the status names"))
 	}
-	for _, path := range paths {
+	for i, path := range paths {
 		if !slices.ContainsFunc(m.Kept(), func(k cluster.KeptData) bool { return k.Path == path }) {
-			return fmt.Errorf("node %s keeps no data in %s", m.cfg.NodeID, path)
+			err := fmt.Errorf("node %s keeps no data in %s", m.cfg.NodeID, path)
+			if i == 0 { // Nothing has been deleted yet.
+				return callnotes.Refusal(err)
+			}
+			return err
 		}
 		if err := m.former.dispose(m.dir.Former(path), "", nil); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/rollcall"
@@ -24,6 +26,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // commandTable is built once per process.
@@ -124,26 +127,40 @@ func (b *backend) Admin(ctx context.Context, op string, args []string) error {
 	case cluster.OpRetryEntry:
 		return b.Node.RetryEntry(ctx)
 	case clusterclient.OpArchiveBase:
-		return b.Node.RequestArchiveBase()
+		return callnotes.Refusal(b.Node.RequestArchiveBase())
 	case clusterclient.OpDiscard:
 		return b.s.member.Discard(args)
 	case clusterclient.OpAbandon:
-		return b.s.abandon(args)
+		return callnotes.Refusal(b.s.abandon(args))
 	case cluster.OpVoidEntry:
 		return voidEntry(ctx, b.Node, args)
 	case clusterclient.OpPrepareTakeover, clusterclient.OpStageEntries, clusterclient.OpExpectTakeover,
 		clusterclient.OpTakeOver:
-		return b.s.takeoverOp(op, args)
+		return callnotes.Refusal(b.s.takeoverOp(op, args))
 	}
 	req := cluster.AdminRequest{Op: op}
 	if op == cluster.OpJoin {
 		if len(args) != 1 || json.Unmarshal([]byte(args[0]), &req.Member) != nil {
-			return errors.New("join takes a description of the node as JSON")
+			return callnotes.Refusal(errors.New("join takes a description of the node as JSON"))
 		}
 	} else if len(args) > 0 {
 		req.Node = args[0]
 	}
-	return b.Node.Admin(ctx, req)
+	return markRefusal(b.Node.Admin(ctx, req))
+}
+
+// markRefusal marks the errors of a membership operation that has not reached the leader, or that the leader has
+// refused. The leader's error arrives as text. After any other error, the operation may have had an effect.
+func markRefusal(err error) error {
+	refused := errors.Is(err, command.ErrLeaderUnknown) || transport.NeverSent(err)
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
+		refused = strings.HasPrefix(remote.Text, cluster.ErrRefusedOp.Error()) ||
+			strings.HasPrefix(remote.Text, cluster.ErrNoSuchNode.Error())
+	}
+	if refused {
+		return callnotes.Refusal(err)
+	}
+	return err
 }
 
 func voidEntry(ctx context.Context, n *cluster.Node, args []string) error {
@@ -152,7 +169,8 @@ func voidEntry(ctx context.Context, n *cluster.Node, args []string) error {
 			return n.VoidEntry(ctx, index, args[1:])
 		}
 	}
-	return errors.New("void-entry takes the index of a log entry, and the ids of the nodes that may be retired")
+	const usage = "void-entry takes the index of a log entry, and the ids of the nodes that may be retired"
+	return callnotes.Refusal(errors.New(usage))
 }
 
 func (b *backend) ClusterStatus(ctx context.Context, detail bool) ([]byte, error) {
@@ -250,6 +268,14 @@ func (b *backend) Restore(step string, id uint64, n int64, part []byte) (command
 		s.Offset = n
 	}
 	return b.Node.Restore(s, part)
+}
+
+// RestoredAt returns the index of the entry with which a restore has replaced the data, or 0.
+func (b *backend) RestoredAt(id uint64) uint64 {
+	if _, last := b.Machine.Restoring(); last != nil && last.ID == id {
+		return last.Index
+	}
+	return 0
 }
 
 func (b *backend) Restoring() resp.RestoreInfo {

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/slotstats"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -40,6 +41,8 @@ type Recorder struct {
 	Latency   stats.LatencyMonitor
 	HotKeys   hotkeys.Tracker
 	SlotStats atomic.Pointer[slotstats.Counters] // nil while they are off
+	// Audit is set by the server, and called by connections, because it needs to know more of a call than Record does.
+	Audit *audit.Trail
 
 	counters                                         *stats.Counters
 	cfg                                              *config.Config

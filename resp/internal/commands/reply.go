@@ -30,9 +30,11 @@ func ReplyJSON(w *wire.Writer, v any) {
 	ReplyBulk(w, text, err)
 }
 
-// ReplyDone replies with OK, or with text followed by err.
+// ReplyDone replies with OK, or with text followed by err. After an error that is no callnotes.Refusal, the audit
+// trail says that the outcome is unknown.
 func ReplyDone(w *wire.Writer, text string, err error) {
 	if err != nil {
+		w.Notes().Failed(err)
 		w.Error(text + err.Error())
 		return
 	}

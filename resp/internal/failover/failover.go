@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/info"
@@ -211,5 +212,5 @@ func (c *Coordinator) Transfer(ctx context.Context, addr string) error {
 			return c.Backend.Admin(ctx, opTransfer, []string{r.ID})
 		}
 	}
-	return fmt.Errorf("no other member is at %s", addr)
+	return callnotes.Refusal(fmt.Errorf("no other member is at %s", addr))
 }

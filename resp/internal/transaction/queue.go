@@ -37,6 +37,8 @@ type Call struct {
 	Args [][]byte
 	// Denied replaces the command's reply if its permission was revoked before EXEC.
 	Denied string
+	// DB is the database in which the command runs. EXEC sets it.
+	DB int
 }
 
 type watchedKey struct {

@@ -15,8 +15,10 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
+	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/catchup"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -161,7 +163,7 @@ const usersTimeout = 5 * time.Second
 
 // Propose applies the calls atomically, through the leader, and waits until this node has applied them. errText
 // says why the change failed or has an unknown outcome.
-func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, index uint64) {
+func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText string, at callnotes.Position) {
 	return r.ProposeBy(func(p *command.Proposal) {
 		if r.backend.Leading() {
 			r.backend.Propose(p)
@@ -174,14 +176,16 @@ func (r *Registry) Propose(ctx context.Context, calls ...[][]byte) (errText stri
 }
 
 // ProposeBy is Propose for a caller that has its own way to the log.
-func (r *Registry) ProposeBy(submit func(*command.Proposal), calls ...[][]byte) (errText string, index uint64) {
+func (r *Registry) ProposeBy(
+	submit func(*command.Proposal), calls ...[][]byte,
+) (errText string, at callnotes.Position) {
 	// The state machine would refuse only the one user, after ACL LOAD has removed it.
 	loading := r.backend.Loading() // The node does not know the cluster's level yet.
 	if text := levelError(r.backend.Level(), calls); text != "" {
 		if loading {
-			return role.ErrLoading, 0
+			return role.ErrLoading, at
 		}
-		return text, 0
+		return text, at
 	}
 	v := wire.NewCapture()
 	p := command.NewProposal(v)
@@ -191,15 +195,15 @@ func (r *Registry) ProposeBy(submit func(*command.Proposal), calls ...[][]byte) 
 		size += writes.CallBytes(args)
 	}
 	if size > r.entryBytesMax {
-		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", 0
+		return "ERR the users do not fit in one log entry (raft-max-entry-bytes)", at
 	}
 	p.AddTxn(nil, txn)
 	submit(p)
 	<-p.Done
 	if p.Outcome != command.Applied {
-		return writes.OutcomeText(p.Outcome, p.Err), 0
+		return writes.OutcomeText(p.Outcome, p.Err), at
 	}
-	return v.Err, p.Index
+	return v.Err, audit.PositionOf(p, 1)
 }
 
 // levelError is acl.LevelError for the first of the calls that has one.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -32,7 +33,7 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 		w.Error(users.ErrLastAdmin)
 		return
 	}
-	errText, index := e.propose(acl.SetCall(name, d, rules))
+	errText, index := e.propose(w, acl.SetCall(name, d, rules))
 	if errText == "" && e.Users.Accounts().Users.Changed < index {
 		errText = "ERR the user was changed concurrently, and these rules no longer apply"
 	}
@@ -40,11 +41,15 @@ func (e Env) setUser(w *wire.Writer, args [][]byte) {
 }
 
 // propose logs a change of the users. At the standalone port it is a write like any other.
-func (e Env) propose(calls ...[][]byte) (errText string, index uint64) {
+func (e Env) propose(w *wire.Writer, calls ...[][]byte) (errText string, index uint64) {
+	var at callnotes.Position
 	if e.Session.Standalone() {
-		return e.Users.ProposeBy(e.Client.Propose, calls...)
+		errText, at = e.Users.ProposeBy(e.Client.Propose, calls...)
+	} else {
+		errText, at = e.Users.Propose(e.Session.Ctx, calls...)
 	}
-	return e.Users.Propose(e.Session.Ctx, calls...)
+	w.Notes().Logged(at)
+	return errText, at.Index
 }
 
 // applyRules applies rules to a copy of a user, and returns the result and the rules to propose. If the default user
@@ -90,7 +95,7 @@ func (e Env) delUser(w *wire.Writer, args [][]byte) {
 	case e.Users.RemovesLastAdmin(names...):
 		errText = users.ErrLastAdmin
 	case len(names) > 0:
-		errText, _ = e.propose(acl.DeleteCall(names...))
+		errText, _ = e.propose(w, acl.DeleteCall(names...))
 	}
 	e.replyChange(w, errText, func() { w.Int(int64(len(names))) })
 }
@@ -114,7 +119,7 @@ func (e Env) load(w *wire.Writer, _ [][]byte) {
 		e.Log.Warn("the ACL file has no administrator; create one with redoubt reset-admin", "file", file)
 	}
 	e.Users.Seed(e.Serving)
-	errText, _ := e.propose(loaded.Calls(e.Users.Accounts().Users)...)
+	errText, _ := e.propose(w, loaded.Calls(e.Users.Accounts().Users)...)
 	if errText == "" {
 		e.Users.OnFile(loaded)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -40,6 +41,12 @@ type Backend interface {
 	WriteBackup(w io.Writer) error
 	Restore(step string, id uint64, n int64, part []byte) (command.Outcome, error)
 	Restoring() RestoreInfo
+}
+
+// restoreLocator is optionally implemented by a Backend.
+type restoreLocator interface {
+	// RestoredAt returns the index of the entry with which a restore has replaced the data, or 0.
+	RestoredAt(id uint64) uint64
 }
 
 // restoreChecker is optionally implemented by a Backend.
@@ -175,6 +182,9 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 	outcome, err := b.Restore(step, uint64(id), n, part)
 	switch text := e.failureText(outcome, err); {
 	case outcome == command.Applied:
+		if log, ok := b.(restoreLocator); ok && step == "end" {
+			w.Notes().Logged(callnotes.Position{Index: log.RestoredAt(uint64(id))})
+		}
 		w.Simple("OK")
 	case strings.HasPrefix(text, "CLUSTERDOWN"): // The cluster is up; the leader refused the step.
 		w.Error("ERR restore: " + err.Error() + "; nothing was done")

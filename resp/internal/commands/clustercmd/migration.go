@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -20,12 +21,12 @@ import (
 func (e Env) migrateSlots(w *wire.Writer, args [][]byte, t topology.Cluster) {
 	requests, errText := reshard.ParseExports(args[2:], t)
 	if errText == "" {
-		errText = e.startExports(requests)
+		errText = e.startExports(w, requests)
 	}
 	commands.ReplyOK(w, errText)
 }
 
-func (e Env) startExports(requests []slots.Request) (errText string) {
+func (e Env) startExports(w *wire.Writer, requests []slots.Request) (errText string) {
 	var all slots.Set
 	for i := range requests {
 		all = all.Union(requests[i].Slots)
@@ -40,6 +41,7 @@ func (e Env) startExports(requests []slots.Request) (errText string) {
 		}
 		if i > 0 {
 			errText += fmt.Sprintf(" (%d of the migrations had started already)", i)
+			w.Notes().Failed(errors.New(errText))
 		}
 		break
 	}

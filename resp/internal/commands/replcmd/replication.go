@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -139,7 +140,7 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 	}
 }
 
-var errJoinSelf = errors.New("that is this node itself; name a member of the cluster")
+var errJoinSelf = callnotes.Refusal(errors.New("that is this node itself; name a member of the cluster"))
 
 func (e Env) joinAt(ctx context.Context, n info.Node, addr string) error {
 	if addr == n.RespAddr {

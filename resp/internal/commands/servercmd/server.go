@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
@@ -87,7 +88,7 @@ func (e Env) save(w *wire.Writer, _ [][]byte) {
 	}
 	select {
 	case err := <-done:
-		commands.ReplyDone(w, "ERR the snapshot failed: ", err)
+		commands.ReplyDone(w, "ERR the snapshot failed: ", callnotes.Refusal(err))
 	case <-e.Session.Ctx.Done():
 		w.Error("ERR the connection is closing; the snapshot continues")
 	case <-e.Serving.Done():

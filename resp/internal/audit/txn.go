@@ -1,0 +1,72 @@
+package audit
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/transaction"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Txn follows one EXEC. A nil Txn stands for a transaction that needs no line, and does nothing.
+type Txn struct {
+	trail *Trail
+	// from has the user whose permissions EXEC checks, even if the transaction contains AUTH.
+	from  sender
+	queue []transaction.Call
+	ran   bool
+}
+
+// BeginTxn must be called when EXEC begins.
+func (t *Trail) BeginTxn(s *session.Session, queue []transaction.Call) *Txn {
+	if !slices.ContainsFunc(queue, func(q transaction.Call) bool { return Concerns(q.Spec) }) {
+		return nil
+	}
+	x := &Txn{trail: t, from: senderOf(s), queue: queue}
+	x.from.within = "multi"
+	return x
+}
+
+// Ran writes the lines for calls that were executed, given their results and the writer that has their notes. at is
+// zero for the calls that the connection has run itself.
+func (x *Txn) Ran(calls []transaction.Call, results []wire.CallResult, w *wire.Writer, at callnotes.Position) {
+	if x == nil {
+		return
+	}
+	for i, q := range calls {
+		x.ran = true
+		if Concerns(q.Spec) {
+			c := Call{Spec: q.Spec, Args: q.Args, DB: q.DB, Code: results[i].Code, Position: at, Note: w.Notes().Of(i)}
+			x.trail.record(x.from, c)
+		}
+	}
+}
+
+// codeAborted stands in where EXEC has run nothing and replied with no error, as after a change of a watched key.
+const codeAborted = "EXECABORT"
+
+// End must be called when EXEC has written its reply, which begins at mark. If nothing has run, all queued commands
+// share the outcome of EXEC.
+func (x *Txn) End(w *wire.Writer, mark int) {
+	if x != nil && !x.ran {
+		x.end(cmp.Or(codeOf(w.ErrorAt(mark)), codeAborted))
+	}
+}
+
+func (x *Txn) end(code string) {
+	if x == nil {
+		return
+	}
+	for _, q := range x.queue {
+		if !Concerns(q.Spec) {
+			continue
+		}
+		c := Call{Spec: q.Spec, Args: q.Args, DB: q.DB, Code: code}
+		if code == codeUnknown && !q.Spec.InFSM() { // The connection runs its own commands only after the commit.
+			c.Code = codeAborted
+		}
+		x.trail.record(x.from, c)
+	}
+}
