@@ -51,6 +51,7 @@ func TestConsole(t *testing.T) {
 	p.Await("a wrong one is refused", `document.getElementById("login-error").textContent.includes("do not fit")`)
 	logIn("", "open sesame")
 	p.Await("three nodes are well", `document.querySelectorAll(".node .chip.good").length === 3`)
+	checkVerdicts(t, p)
 
 	downloads := t.TempDir()
 	p.SaveDownloads(downloads)

@@ -2,14 +2,17 @@
 
 const lookEvery = 2000; // ms
 const historyEvery = 4000; // ms
+// A node that hangs, or whose machine is gone, never ends a request. One that works tells its status within 2 s.
+const statusTimeout = 6000; // ms
 
 // The session token is not a cookie, so other sites cannot use it.
 let token = sessionStorage.getItem("token") || "";
 let timer = 0, historyDue = 0;
 let ownShard = ""; // abbreviated; empty in a cluster without other shards
 
-async function call(path, body) {
+async function call(path, body, timeout) {
   const o = { cache: "no-store", headers: { Authorization: "Bearer " + token } };
+  if (timeout) o.signal = AbortSignal.timeout(timeout);
   if (body) {
     o.method = "POST";
     o.headers["Content-Type"] = "application/json";
@@ -62,17 +65,15 @@ function operation(what, id, label) {
     b.disabled = true;
     try {
       await (what === "backup" ? download(id) : call("api/do", { do: what, node: id }));
-      problem = "";
+      operationProblem = "";
     } catch (e) {
-      problem = `${label} of ${id}: ${e.message}`;
+      operationProblem = `${label} of ${id}: ${e.message}`;
     }
     b.disabled = false;
     look();
   };
   return b;
 }
-
-let problem = ""; // of the last operation
 
 // Nodes. A card is made once and then changed, so that a button stays under the pointer.
 
@@ -90,8 +91,6 @@ function makeCard(id, own) {
   return c;
 }
 
-const reachable = (m) => m.state === "leader" || m.state === "follower";
-
 function stateOf(m) {
   const notes = [m.drained && "drained", m.standby && "standby", m.witness && "witness", m.stuck && "stuck", m.disk_short && "disk full", m.disk_slow && "disk slow"].filter(Boolean);
   // A standby or a witness is what the operator has chosen. A drain is meant to end.
@@ -105,6 +104,7 @@ function showNode(m, own) {
   const c = cards.get(m.id), [kind, words] = stateOf(m), p = m.picture;
   c.chip.className = `chip ${kind}${m.state === "leader" ? " lead" : ""}`;
   c.chip.textContent = words;
+  c.list.classList.toggle("stale", !reachable(m));
   const rows = [["Address", m.resp_addr || "?"], ["Votes", m.voter ? "yes" : "no"], ["Behind", count(m.lag) + (m.lag === 1 ? " entry" : " entries")]];
   if (m.zone) rows.splice(1, 0, ["Zone", m.zone]);
   if (p) rows.push(["Operations", count(p.ops_per_s) + " /s"], ["Memory", bytes(p.resident_bytes)], ["Clients", count(p.clients)]);
@@ -119,17 +119,6 @@ function showNode(m, own) {
 
 // The whole page.
 
-function alerts(st) {
-  const out = problem ? [problem] : [];
-  if (!st.members.some((m) => m.state === "leader")) out.push("No node leads: writes are refused.");
-  for (const text of st.problems || []) out.push(text[0].toUpperCase() + text.slice(1) + ".");
-  for (const m of st.members) {
-    for (const text of m.problems || []) out.push(`${m.id}: ${text}.`);
-    if (m.differs) out.push(`THE DATA OF NODES DIFFER: ${m.id} from ${m.differs.join(" and ")}. See docs/operate/OPERATING.md.`);
-  }
-  return out;
-}
-
 function show(st) {
   ownShard = st.sharded ? shortID(st.cluster_id) : "";
   $("shards").hidden = !ownShard;
@@ -138,16 +127,11 @@ function show(st) {
   refreshIndexes();
   const members = st.members || [], pictures = members.map((m) => m.picture).filter(Boolean);
   const leader = members.find((m) => m.state === "leader"), at = (leader || members.find((m) => m.picture))?.picture;
-  const up = members.filter(reachable).length, why = members.length ? alerts(st) : ["This node is not in a cluster yet."];
-  $("health").className = "chip " + (why.length === 0 ? "good" : leader ? "warn" : "bad");
-  $("health").textContent = `${up} of ${members.length} nodes`;
   $("cluster").textContent = `${leader ? leader.id + " leads" : "no leader"}, term ${st.term}, ${ownShard ? "shard" : "cluster"} ${shortID(st.cluster_id)}`;
-  $("alert").hidden = why.length === 0;
-  $("alert").textContent = why.join("\n");
-  $("alert").className = leader && !members.some((m) => m.differs) ? "mild" : "";
   const nodes = members.map((m) => showNode(m, m.id === st.node_id)), there = $("nodes").children;
   if (nodes.length !== there.length || nodes.some((n, i) => n !== there[i])) $("nodes").replaceChildren(...nodes);
   if (at) showWork(pictures, at);
+  $("figures").classList.toggle("stale", !at);
   showArchive(st.archive);
   showZones(st.zones || []);
   showFeeds(st.feeds || []);
@@ -226,30 +210,50 @@ function showSlow(members) {
   $("no-slow").hidden = calls.length > 0;
 }
 
+// Nobody awaits refreshHistory, so that a slow answer cannot delay the status.
+async function refreshHistory() {
+  if (performance.now() < historyDue) return;
+  historyDue = Infinity;
+  const span = $("span").value;
+  let history;
+  try {
+    history = await call(`api/history?span=${span}s`, undefined, 5 * statusTimeout);
+  } catch {
+    // The status says why, if the node is in trouble.
+  }
+  if (span !== $("span").value) return; // the change has started a newer request
+  historyDue = performance.now() + historyEvery;
+  for (const id of ["charts", "events"]) $(id).classList.toggle("stale", !history);
+  if (history) showHistory(history, Number(span));
+}
+
+let looks = 0; // counts the requests for the status
+
 async function look() {
   clearTimeout(timer);
-  const session = token; // an answer that comes after a logout must not end the next session
+  const session = token, number = ++looks;
   if (!session) return;
+  // An answer that comes late must neither replace a newer one nor, after a logout, end the next session.
+  const outdated = () => session !== token || number !== looks;
   try {
-    show(await call("api/cluster"));
-    if (performance.now() >= historyDue) {
-      const span = $("span").value, history = await call(`api/history?span=${span}s`);
-      if (span !== $("span").value) return; // the change has started a newer request
-      showHistory(history, Number(span));
-      historyDue = performance.now() + historyEvery;
-    }
+    const st = await call("api/cluster", undefined, statusTimeout);
+    if (outdated()) return;
+    if (answers.cluster.failure) answers.shards = {}; // That answer is as old as the failure.
+    show(st);
+    recordAnswer("cluster", st);
+    refreshHistory();
   } catch (e) {
-    if (session !== token) return;
+    if (outdated()) return;
     if (e.status === 401) return signIn("");
-    $("health").className = "chip bad";
-    $("health").textContent = "no answer";
-    $("alert").hidden = false;
-    $("alert").className = "";
-    $("alert").textContent = "This node does not answer: " + e.message;
+    recordFailure("cluster", e);
   }
-  clearTimeout(timer);
+  showHealth();
+  showNavigation();
   timer = setTimeout(look, lookEvery);
 }
+
+// A browser slows the timers of a hidden page down, and stops them while the machine sleeps.
+document.onvisibilitychange = () => document.hidden || look();
 
 $("span").onchange = () => {
   historyDue = 0;
@@ -264,6 +268,7 @@ async function logIn(user, password) {
   sessionStorage.setItem("user", password ? user || "default" : "");
   $("login").hidden = true;
   $("console").hidden = false;
+  showHealth();
   look();
 }
 
@@ -273,6 +278,9 @@ async function signIn(why) {
   sessionStorage.removeItem("token");
   forgetKeys(); // The next user may not be allowed to see them.
   forgetIndexes();
+  answers.cluster = {};
+  answers.shards = {};
+  document.title = "Redoubt";
   $("console").hidden = true;
   try {
     if (!why) return await logIn("", "");

@@ -35,9 +35,11 @@ async function refreshIndexes() {
     const list = await call("api/indexes");
     if (session !== token) return;
     showIndexes(list);
+    $("index-rows").classList.remove("stale");
   } catch (e) {
     if (session !== token || e.status === 403) return; // To ask again would only fill ACL LOG.
     $("index-note").textContent = "out of date: " + e.message;
+    $("index-rows").classList.add("stale");
   }
   indexesDue = performance.now() + indexesEvery;
 }

@@ -30,6 +30,12 @@ function shardState(s) {
   return s.nodes.every((n) => n.online) ? ["good", "ok"] : ["warn", "degraded"];
 }
 
+// The shards answer at different moments, so their slots add up only while none is moving.
+function orphanSlots(shards) {
+  if (shards.some((s) => s.busy || s.error || s.removed)) return 0;
+  return slotCount - shards.reduce((n, s) => n + slotsIn(s.slots), 0);
+}
+
 function shardProblems(shards) {
   const out = [];
   for (const s of shards) {
@@ -39,9 +45,8 @@ function shardProblems(shards) {
     else if (s.fenced) out.push(`${name} is fenced and serves no keys until it hears from ${awaited}. See docs/operate/DISASTER.md.`);
     if (s.lost_slots) out.push(`${name} took over slots ${briefRanges(s.lost_slots)} without their keys, which were lost.`);
   }
-  // The shards answer at different moments, so their slots add up only while none is moving.
-  const orphans = slotCount - shards.reduce((n, s) => n + slotsIn(s.slots), 0);
-  if (orphans > 0 && !shards.some((s) => s.busy || s.error || s.removed)) out.push(`No shard owns ${count(orphans)} of the slots. See docs/operate/DISASTER.md.`);
+  const orphans = orphanSlots(shards);
+  if (orphans > 0) out.push(`No shard owns ${count(orphans)} of the slots. See docs/operate/DISASTER.md.`);
   return out;
 }
 
@@ -109,11 +114,14 @@ async function refreshShards() {
   if (shardsLoading) return;
   shardsLoading = true;
   try {
-    showShards(await call("api/shards"));
+    showShards(await call("api/shards", undefined, 2 * statusTimeout));
+    recordAnswer("shards", knownShards);
   } catch (e) {
-    $("shard-alert").textContent = "The status of the shards is out of date: " + e.message;
+    recordFailure("shards", e);
+    $("shard-alert").textContent = "The status of the shards is out of date: " + answers.shards.failure;
   }
   shardsLoading = false;
+  if (token) showHealth();
 }
 
 // explainMoved describes a redirection, or returns "" for any other error. The console does not follow it, because a
