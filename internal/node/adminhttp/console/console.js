@@ -105,7 +105,8 @@ function showNode(m, own) {
   c.chip.className = `chip ${kind}${m.state === "leader" ? " lead" : ""}`;
   c.chip.textContent = words;
   c.list.classList.toggle("stale", !reachable(m));
-  const rows = [["Address", m.resp_addr || "?"], ["Votes", m.voter ? "yes" : "no"], ["Behind", count(m.lag) + (m.lag === 1 ? " entry" : " entries")]];
+  const behind = reachable(m) ? count(m.lag) + (m.lag === 1 ? " entry" : " entries") : "?";
+  const rows = [["Address", m.resp_addr || "?"], ["Votes", m.voter ? "yes" : "no"], ["Behind", behind]];
   if (m.zone) rows.splice(1, 0, ["Zone", m.zone]);
   if (p) rows.push(["Operations", count(p.ops_per_s) + " /s"], ["Memory", bytes(p.resident_bytes)], ["Clients", count(p.clients)]);
   if (m.disk_free_bytes) rows.push(["Disk free", bytes(m.disk_free_bytes)]);

@@ -10,6 +10,8 @@ function showNavigation() {
   // The last sections cannot reach the top, so at the end of the page the link that was followed counts.
   const followed = shown.find((a) => a.hash === location.hash && $(a.hash.slice(1)).getBoundingClientRect().top >= top);
   const current = atEnd ? followed || shown.at(-1) : passed || shown[0];
+  // On a phone the links may not all fit, so the row scrolls to the one that has become current.
+  if (!current.ariaCurrent) $("sections").scrollLeft += current.getBoundingClientRect().left - innerWidth / 2;
   for (const a of links) a.ariaCurrent = a === current ? "location" : null;
 }
 
