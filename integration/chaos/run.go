@@ -192,6 +192,11 @@ func (r *run) finish(ctx context.Context) {
 	}
 	r.checkExits(r.shards.Exits())
 	r.checkLogs()
+	checked, problems := r.shards.AuditResult()
+	r.logf("checked the audit trail for %d commands", checked)
+	for _, p := range problems {
+		r.problem("%s", p)
+	}
 }
 
 func (r *run) closeHistories() {

@@ -23,6 +23,8 @@ type Shards struct {
 
 	standalone sync.Map // StandaloneAddr by its argument, if the nodes share loopback
 
+	audit auditCheck
+
 	queued     chan route   // Migrate offers the route of each new migration to Aim.
 	aimed      route        // belongs to the goroutine that begins faults
 	moveMillis atomic.Int64 // the duration of the latest completed move

@@ -28,7 +28,12 @@ func (n *Node) do(limit time.Duration, args ...string) (respclient.Value, error)
 	conn := respclient.NewConn(nc)
 	defer conn.Close()
 	conn.Timeout = limit
-	v, err := respclient.Check(conn.Do(args...))
+	checkAudit := n.expectAudit(nc.LocalAddr(), args)
+	v, err := conn.Do(args...)
+	if err == nil {
+		checkAudit(v)
+	}
+	v, err = respclient.Check(v, err)
 	if err != nil {
 		err = fmt.Errorf("%s: %.200s: %w", n.ID, strings.Join(args, " "), err)
 	}
