@@ -1,0 +1,98 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+	"github.com/redoubtdb/redoubt/resp"
+)
+
+// proxyFlags are the flags of "redoubt proxy". Those that need converting are kept beside the Config.
+type proxyFlags struct {
+	proxy.Config
+	admin       clusterclient.Admin
+	socketMode  string
+	memoryMaxMB int64
+}
+
+func proxyCommand() *cobra.Command {
+	var flags proxyFlags
+	cmd := &cobra.Command{
+		Use:   "proxy",
+		Short: "Run beside an application, so that a crash of a node is only a pause",
+		Long: `Serve the cluster to the applications of this machine as one plain Redis. When a node dies, hangs or is cut off,
+the proxy asks another node what became of each write. It passes on the replies of those that have run, and sends only
+the others again. So no write runs twice and no popped job is lost, with any client library.
+
+The nodes need a standalone-port. One address is enough, because the proxy finds the other members and follows the leader.
+
+Applications log in themselves, with their own passwords and users. If the cluster has a password, the proxy needs a
+login too, only to ask for the leader and the members. Any user will do, even one without permissions.
+
+Keep the timeout of the client library above --timeout. On SIGTERM the proxy answers what it has received, and exits.`,
+		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390
+  redoubt proxy --nodes redoubt.example.com:6390 --listen /run/redoubt/proxy.sock --http 127.0.0.1:9122`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.complete(); err != nil {
+				return err
+			}
+			flags.Log = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+			flags.Table = resp.BuildTable(fsm.Commands)
+			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			context.AfterFunc(ctx, stop) // A second signal does not wait.
+			return proxy.Run(ctx, flags.Config)
+		},
+	}
+	flags.register(cmd.Flags())
+	return cmd
+}
+
+func (p *proxyFlags) register(f *pflag.FlagSet) {
+	f.StringSliceVar(&p.Nodes, "nodes", nil, "standalone ports of one or more nodes, as comma-separated `host:port`; a name may stand for several")
+	f.StringSliceVar(&p.Listen, "listen", []string{"127.0.0.1:6379"}, "`addresses` for applications, each host:port or the path of a Unix socket")
+	f.StringVar(&p.socketMode, "socket-mode", fmt.Sprintf("%o", proxy.SocketModeDefault), "permissions of a Unix socket, in `octal`")
+	f.StringVar(&p.ListenTLS.Cert, "listen-cert", "", "PEM `file` of a certificate with which applications are served over TLS")
+	f.StringVar(&p.ListenTLS.Key, "listen-key", "", "PEM `file` of that certificate's private key")
+	f.StringVar(&p.ListenTLS.CA, "listen-cacert", "", "PEM `file` of an authority; applications must show a certificate that it has signed")
+	f.StringVar(&p.HTTP, "http", "", "`host:port` at which /metrics, /readyz and /healthz are served (default: nowhere)")
+	f.DurationVar(&p.Timeout, "timeout", proxy.TimeoutDefault, "how long a command waits for a node that can run it, or tell its fate")
+	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
+	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
+	connection := pflag.NewFlagSet("", pflag.ContinueOnError)
+	connectionFlags(&p.admin, connection)
+	connection.VisitAll(func(flag *pflag.Flag) {
+		if flag.Name != "addr" { // --nodes takes its place.
+			f.AddFlag(flag)
+		}
+	})
+	f.StringVar(&p.admin.Options.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
+	f.StringVar(&p.ShareCert, "share-cert", "", "`what` applications get of --cert: access, to pass the nodes' demand for a certificate, "+
+		"or login, to become its user too (default: they need a certificate for --listen-cacert)")
+}
+
+func (p *proxyFlags) complete() error {
+	mode, err := strconv.ParseUint(p.socketMode, 8, 9)
+	if err != nil {
+		return fmt.Errorf("--socket-mode takes permissions such as 660: %w", err)
+	}
+	p.SocketMode = fs.FileMode(mode)
+	p.MemoryMax = p.memoryMaxMB << 20
+	err = checkConnection(&p.admin)
+	p.Dial = p.admin.Options
+	return err
+}

@@ -1,0 +1,115 @@
+package proxy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// The defaults of Config.
+const (
+	// TimeoutDefault is that of the standalone port. It outlasts the replacement of a hung leader, and ends before
+	// libraries with a timeout of 3 s send their commands again.
+	TimeoutDefault    = 2700 * time.Millisecond
+	ClientsMaxDefault = 10000
+	MemoryMaxDefault  = 512 << 20
+	SocketModeDefault = 0o660
+)
+
+// timeoutMin leaves time to notice that a node is silent.
+const timeoutMin = time.Second
+
+// The values of Config.ShareCert.
+const (
+	// ShareAccess lets applications through a node's demand for a certificate. They still have to log in.
+	ShareAccess = "access"
+	// ShareLogin also makes them the user that the certificate names, if the nodes have tls-auth-clients-user.
+	ShareLogin = "login"
+)
+
+// Config configures a Proxy. A number that is zero means its default.
+type Config struct {
+	// Listen has addresses for applications: host:port, or the path of a Unix socket. With none, only Connect serves.
+	Listen     []string
+	SocketMode fs.FileMode
+	// ListenTLS makes the TCP listeners speak TLS if it has a certificate. With a CA, clients need a certificate too.
+	ListenTLS certreload.Paths
+	// HTTP is the address for metrics and checks, or empty.
+	HTTP string
+
+	// Nodes has one or more standalone ports, as host:port.
+	Nodes []string
+	// Dial says how nodes are reached. Its user and password serve only to ask for the leader and the members.
+	Dial clusterclient.Options
+	// ShareCert says what applications get of the client certificate in Dial. If it is empty, they must show the proxy
+	// a certificate of their own.
+	ShareCert string
+
+	// Timeout is how long a command waits for a node that can run or settle it.
+	Timeout    time.Duration
+	ClientsMax int
+	// MemoryMax is the size of all buffers, in bytes, beyond which the client with the largest ones is closed.
+	MemoryMax int64
+
+	// Table has all commands. A process may build only one, so it is the caller's.
+	Table *command.Table
+	Log   *slog.Logger
+}
+
+// validate fills in the defaults, and refuses nonsense. Its errors name the flags of "redoubt proxy".
+func (c *Config) validate() error {
+	c.Timeout = cmp.Or(c.Timeout, TimeoutDefault)
+	c.ClientsMax = cmp.Or(c.ClientsMax, ClientsMaxDefault)
+	c.MemoryMax = cmp.Or(c.MemoryMax, MemoryMaxDefault)
+	c.SocketMode = cmp.Or(c.SocketMode, SocketModeDefault)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	for _, addr := range c.Nodes {
+		if _, _, err := net.SplitHostPort(addr); err != nil {
+			return fmt.Errorf("--nodes takes standalone ports as host:port: %w", err)
+		}
+	}
+	switch {
+	case len(c.Nodes) == 0:
+		return errors.New("--nodes must name the standalone port of at least one node, as host:port")
+	case c.Timeout < timeoutMin:
+		return fmt.Errorf("--timeout must be at least %s", timeoutMin)
+	case c.ClientsMax < 0, c.MemoryMax < 0:
+		return errors.New("--max-clients and --max-memory-mb must be positive")
+	case (c.ListenTLS.Cert == "") != (c.ListenTLS.Key == ""):
+		return errors.New("--listen-cert and --listen-key must be used together")
+	case c.ListenTLS.CA != "" && c.ListenTLS.Cert == "":
+		return errors.New("--listen-cacert needs --listen-cert and --listen-key")
+	}
+	return c.validateCertificate()
+}
+
+// validateCertificate makes sure that nobody passes for the holder of the proxy's certificate by accident.
+func (c *Config) validateCertificate() error {
+	if _, err := c.Dial.Files.Load(); err != nil {
+		return err
+	}
+	hasCert := c.Dial.Files.Cert != ""
+	switch {
+	case c.ShareCert != "" && c.ShareCert != ShareAccess && c.ShareCert != ShareLogin:
+		return errors.New("--share-cert takes access or login")
+	case c.ShareCert != "" && !hasCert:
+		return errors.New("--share-cert needs --cert")
+	case !hasCert, c.ShareCert != "":
+		return nil
+	}
+	for _, addr := range c.Listen {
+		if c.ListenTLS.CA == "" || isPath(addr) {
+			return fmt.Errorf("whoever reaches %s would pass the nodes' check of client certificates with that of "+
+				"--cert; allow that with --share-cert access, or demand certificates with --listen-cacert", addr)
+		}
+	}
+	return nil
+}

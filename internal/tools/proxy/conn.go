@@ -1,0 +1,236 @@
+package proxy
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+)
+
+const (
+	// commandBacklogBytes is how much of an application's input may wait before no more is read.
+	commandBacklogBytes = 1 << 20
+	// replyBacklogBytes is how many replies may wait for an application before its node is no longer read.
+	replyBacklogBytes = 8 << 20
+	// pipelineBytesMax replaces commandBacklogBytes then, because the application may read only when it has sent all.
+	pipelineBytesMax = 64 << 20
+	// memoryStepBytes is the precision with which buffers are counted. Small ones do not touch the shared counter.
+	memoryStepBytes = 4 << 10
+
+	// The pause before another node is tried doubles from dialPauseMin to dialPauseMax.
+	dialPauseMin = 5 * time.Millisecond
+	dialPauseMax = 320 * time.Millisecond
+)
+
+// conn gives one relay.Session its sockets and its clock, and is its relay.Ports.
+type conn struct {
+	proxy  *Proxy
+	loop   *eventLoop
+	memory atomic.Int64
+
+	// mu guards what follows, and the sockets. Nothing blocks while it is held.
+	mu       sync.Mutex
+	session  *relay.Session
+	client   *socket
+	upstream *upstream // is nil while no node is wanted
+	timer    *time.Timer
+	deadline time.Time // is what timer is set to
+	removed  bool
+}
+
+// upstream is one attempt to use a node. Its events count only while it is its conn's.
+type upstream struct {
+	conn   *conn
+	ctx    context.Context
+	cancel context.CancelFunc
+	// These are set once the node is connected.
+	node   *members.Node
+	socket *socket
+	opened time.Time
+}
+
+// handle runs an event under the lock, and carries out what follows from it.
+func (c *conn) handle(event func(now time.Time)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	event(time.Now())
+	c.afterEvent()
+}
+
+// received reports what a socket has read.
+func (c *conn) received(from *socket, b []byte, ended bool) {
+	now := time.Now()
+	if len(b) > 0 && from == c.client {
+		c.session.FromClient(now, b)
+	} else if len(b) > 0 {
+		c.session.FromNode(now, b)
+	}
+	if ended && !from.ended {
+		from.ended = true
+		from.peerClosed = true
+		if from == c.client {
+			c.session.ClientHungUp(now)
+		} else {
+			c.proxy.wg.Go(c.upstream.explainEnd)
+		}
+	}
+	c.afterEvent()
+}
+
+func (c *conn) nodeSocket() *socket {
+	if c.upstream == nil {
+		return nil
+	}
+	return c.upstream.socket
+}
+
+func (c *conn) afterEvent() {
+	node := c.nodeSocket()
+	allClosed := true
+	for _, s := range [...]*socket{c.client, node} {
+		if s != nil {
+			s.flush()
+			allClosed = allClosed && s.closed
+		}
+	}
+	for _, s := range [...]*socket{c.client, node} {
+		if s != nil && s.paused && !c.throttles(s) {
+			s.resume()
+		}
+	}
+	c.setTimer(c.session.Deadline())
+	c.account(c.session.Memory() + c.client.unsent() + node.unsent())
+	if allClosed && !c.removed {
+		c.removed = true
+		c.proxy.remove(c)
+	}
+}
+
+// throttles reports whether a socket's input should be left with the kernel for now.
+func (c *conn) throttles(s *socket) bool {
+	repliesWait := c.client.unsent() >= replyBacklogBytes
+	switch {
+	case s != c.client:
+		return repliesWait
+	case repliesWait:
+		return c.session.Backlog()+c.nodeSocket().unsent() >= pipelineBytesMax
+	}
+	return c.session.Backlog()+c.nodeSocket().unsent() >= commandBacklogBytes
+}
+
+func (c *conn) setTimer(deadline time.Time) {
+	if deadline.Equal(c.deadline) {
+		return
+	}
+	c.deadline = deadline
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	if !deadline.IsZero() {
+		c.timer = time.AfterFunc(time.Until(deadline), func() { c.handle(c.session.Tick) })
+	}
+}
+
+func (c *conn) account(size int) {
+	counted := int64(size / memoryStepBytes * memoryStepBytes)
+	if before := c.memory.Load(); counted != before {
+		c.memory.Store(counted)
+		c.proxy.account(counted - before)
+	}
+}
+
+// abort closes the connection without sending what is left.
+func (c *conn) abort() {
+	c.handle(func(time.Time) {
+		c.session.Abort()
+		c.Disconnect()
+		c.client.close(false)
+	})
+}
+
+func (c *conn) ToClient(b []byte) { c.client.out.Append(b) }
+func (c *conn) ToNode(b []byte)   { c.upstream.socket.out.Append(b) }
+func (c *conn) Misplaced() bool   { return c.proxy.nodes.Misplaced(c.upstream.node) }
+
+func (c *conn) Connect(failures int) {
+	u := &upstream{conn: c}
+	u.ctx, u.cancel = context.WithCancel(context.Background())
+	c.upstream = u
+	c.proxy.wg.Go(func() { u.connect(failures) })
+}
+
+func (c *conn) Disconnect() {
+	if u := c.upstream; u != nil {
+		u.leave()
+		if u.socket != nil {
+			u.socket.close(false)
+		}
+	}
+	c.upstream = nil
+}
+
+func (c *conn) Close() {
+	c.client.closeWhenSent()
+	if node := c.nodeSocket(); node != nil {
+		c.upstream.leave()
+		node.closeWhenSent()
+	} else {
+		c.Disconnect()
+	}
+}
+
+func (u *upstream) leave() {
+	u.cancel()
+	if u.node != nil {
+		u.node.Detach(u)
+	}
+}
+
+// connect tries nodes until one accepts, or the upstream is left.
+func (u *upstream) connect(failures int) {
+	for ; ; failures++ {
+		// The first failure is the loss of the node, which calls for haste.
+		if failures > 1 && !tick.Sleep(u.ctx, members.Jitter(min(dialPauseMin<<min(failures-2, 16), dialPauseMax))) {
+			return
+		}
+		node, err := u.conn.proxy.nodes.Pick(u.ctx, failures)
+		if err != nil {
+			return
+		}
+		if nc, err := u.conn.proxy.dial(u.ctx, node); err == nil {
+			u.conn.handle(func(now time.Time) { u.adopt(now, node, nc) })
+			return
+		}
+	}
+}
+
+func (u *upstream) adopt(now time.Time, node *members.Node, nc net.Conn) {
+	if u.ctx.Err() != nil {
+		u.conn.proxy.wg.Go(func() { _ = nc.Close() })
+		return
+	}
+	u.node = node
+	u.opened = now
+	u.socket = newSocket(u.conn, nc)
+	node.Attach(u)
+	u.conn.session.Connected(remoteAddr(nc.LocalAddr()) == "")
+}
+
+func (u *upstream) explainEnd() { u.lose(u.node.Explain(u.ctx, u.opened)) }
+
+// Abandon implements members.User.
+func (u *upstream) Abandon() { u.lose(relay.Abandoned) }
+
+func (u *upstream) lose(how relay.Loss) {
+	u.conn.handle(func(now time.Time) {
+		if u.ctx.Err() == nil {
+			u.conn.proxy.losses.Add(1)
+			u.conn.session.NodeLost(now, how)
+		}
+	})
+}

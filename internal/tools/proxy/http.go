@@ -1,0 +1,97 @@
+package proxy
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+// httpTimeout bounds a request for metrics or a check.
+const httpTimeout = 10 * time.Second
+
+func (p *Proxy) serveHTTP() error {
+	if p.cfg.HTTP == "" {
+		return nil
+	}
+	l, err := net.Listen("tcp", p.cfg.HTTP)
+	if err != nil {
+		return fmt.Errorf("serve metrics at %s: %w", p.cfg.HTTP, err)
+	}
+	p.web = &http.Server{Handler: p.Handler(), ReadTimeout: httpTimeout, WriteTimeout: httpTimeout}
+	p.wg.Go(func() { _ = p.web.Serve(l) })
+	return nil
+}
+
+// Handler serves /healthz, /readyz and /metrics.
+func (p *Proxy) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(p.metrics(), promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		switch {
+		case p.accepting.Err() != nil:
+			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
+		case !p.Ready():
+			http.Error(w, "no node with a leader serves the proxy", http.StatusServiceUnavailable)
+		case !p.Protected():
+			fmt.Fprintln(w, "ok, but writes are not known to be protected")
+		default:
+			fmt.Fprintln(w, "ok")
+		}
+	})
+	return mux
+}
+
+// Ready reports whether the proxy takes new clients, and reaches a node that can serve them.
+func (p *Proxy) Ready() bool { return p.accepting.Err() == nil && p.nodes.Status().Ready }
+
+// Protected reports whether the cluster has been seen to tell what became of a write.
+func (p *Proxy) Protected() bool { return p.shared.Protected() }
+
+func (p *Proxy) metrics() *prometheus.Registry {
+	r := prometheus.NewRegistry()
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	gauge := func(name, help string, value func() int64) {
+		opts := prometheus.GaugeOpts{Name: "redoubt_proxy_" + name, Help: help}
+		r.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return float64(value()) }))
+	}
+	flag := func(name, help string, isSet func() bool) {
+		gauge(name, help, func() int64 {
+			if isSet() {
+				return 1
+			}
+			return 0
+		})
+	}
+	counter := func(name, help string, value *atomic.Int64) {
+		opts := prometheus.CounterOpts{Name: "redoubt_proxy_" + name + "_total", Help: help}
+		r.MustRegister(prometheus.NewCounterFunc(opts, func() float64 { return float64(value.Load()) }))
+	}
+	flag("ready", "1 if a node with a leader serves the proxy.", p.Ready)
+	flag("protected", "1 if the cluster can tell what became of a write.", p.Protected)
+	flag("leader_reachable", "1 if the leader answers the proxy.", func() bool { return p.nodes.Status().Led })
+	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.nodes.Status().Known) })
+	gauge("nodes_answering", "Addresses that answer.", func() int64 { return int64(p.nodes.Status().Answering) })
+	gauge("clients", "Connections of applications.", p.clients.Load)
+	gauge("buffer_bytes", "Size of the buffers that count against --max-memory-mb.", p.memory.Load)
+	counter("clients_accepted", "Connections that were accepted.", &p.accepted)
+	counter("clients_rejected", "Connections that were over --max-clients.", &p.rejected)
+	counter("clients_evicted", "Connections that were closed to stay within --max-memory-mb.", &p.evicted)
+	counter("node_connections_lost", "Connections to nodes that broke or were given up.", &p.losses)
+	c := &p.shared.Counters
+	counter("batches", "Batches of protected writes that were sent.", &c.Batches)
+	counter("batches_settled", "Batches whose fate a node was asked for, and told.", &c.Settled)
+	counter("replies_recovered", "Commands that had run when their node was lost, and were not repeated.", &c.Recovered)
+	counter("writes_unknown", "Commands whose fate was not found out.", &c.Unknown)
+	counter("writes_unprotected", "Writes that were passed through, because the cluster could not protect them.", &c.Unprotected)
+	counter("clients_unprotected", "Connections that were passed through, as after CLIENT REPLY or MONITOR.", &c.Opaque)
+	counter("timeouts", "Times that a connection found no node that would serve it.", &c.GivenUp)
+	counter("links_opened", "Links that were opened.", &c.LinksOpened)
+	return r
+}

@@ -1,0 +1,146 @@
+package proxy
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/resp/listen"
+)
+
+// handshakeTimeout bounds the TLS handshake of an application, and the error that rejects one.
+const handshakeTimeout = 10 * time.Second
+
+func isPath(addr string) bool { return strings.Contains(addr, "/") }
+
+// openListeners opens the addresses for applications. The caller closes them if it fails.
+func (p *Proxy) openListeners() error {
+	secure, err := p.listenerTLS()
+	if err != nil {
+		return err
+	}
+	for _, addr := range p.cfg.Listen {
+		l, err := p.listenAt(addr)
+		if err != nil {
+			return fmt.Errorf("serve applications at %s: %w", addr, err)
+		}
+		if secure != nil && !isPath(addr) {
+			l = tls.NewListener(l, secure)
+		}
+		p.listeners = append(p.listeners, l)
+		if remoteAddr(l.Addr()) != "" {
+			p.cfg.Log.Warn("other machines can reach the cluster through this address, whatever firewall the nodes have; "+
+				"their passwords and protected mode still apply", "addr", l.Addr().String(), "tls", secure != nil)
+		}
+	}
+	return nil
+}
+
+func (p *Proxy) listenerTLS() (*tls.Config, error) {
+	settings := certreload.Settings{Paths: p.cfg.ListenTLS}
+	if settings.Cert == "" {
+		return nil, nil
+	}
+	if settings.CA != "" {
+		settings.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	files, err := certreload.Open(func() certreload.Settings { return settings }, p.cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return files.Clients(), nil }
+	return &tls.Config{GetConfigForClient: current}, nil
+}
+
+func (p *Proxy) listenAt(addr string) (net.Listener, error) {
+	if !isPath(addr) {
+		return network.Listen(p.cfg.Dial.Network, new(net.ListenConfig), "tcp", addr)
+	}
+	removeStaleSocket(addr)
+	l, err := net.Listen("unix", addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(addr, p.cfg.SocketMode); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// removeStaleSocket removes the socket of a proxy that was killed, and nothing else.
+func removeStaleSocket(path string) {
+	if info, err := os.Lstat(path); err != nil || info.Mode().Type() != fs.ModeSocket {
+		return
+	}
+	nc, err := net.Dial("unix", path)
+	if err == nil {
+		_ = nc.Close()
+	} else if errors.Is(err, syscall.ECONNREFUSED) {
+		_ = os.Remove(path) // If that fails, so does listening.
+	}
+}
+
+func (p *Proxy) accept(l net.Listener) {
+	listen.Accept(l, p.cfg.Log, func(nc net.Conn) {
+		if !p.reserve() {
+			p.reject(nc)
+			return
+		}
+		secure, ok := nc.(*tls.Conn)
+		if !ok {
+			_ = p.serve(nc, nc.RemoteAddr())
+			return
+		}
+		p.wg.Go(func() { p.serveAfterHandshake(secure) })
+	})
+}
+
+// reject tells a plain client why it is closed. The error fits into any socket's buffer.
+func (p *Proxy) reject(nc net.Conn) {
+	if secure, ok := nc.(*tls.Conn); ok {
+		nc = secure.NetConn()
+	} else {
+		_ = nc.SetWriteDeadline(time.Now().Add(handshakeTimeout))
+		_, _ = nc.Write([]byte("-" + ErrFull.Error() + "\r\n"))
+	}
+	_ = nc.Close()
+}
+
+// serveAfterHandshake keeps strangers from taking up connections of the nodes.
+func (p *Proxy) serveAfterHandshake(nc *tls.Conn) {
+	ctx, cancel := context.WithTimeout(p.accepting, handshakeTimeout)
+	defer cancel()
+	if nc.HandshakeContext(ctx) != nil {
+		_ = nc.Close()
+		p.clients.Add(-1)
+		return
+	}
+	_ = p.serve(nc, nc.RemoteAddr())
+}
+
+// remoteAddr returns an address as ip:port, or "" if it is certainly on this machine.
+func remoteAddr(addr net.Addr) string {
+	if _, local := addr.(*net.UnixAddr); local {
+		return ""
+	}
+	parsed := netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	if addr != nil {
+		if known, err := netip.ParseAddrPort(addr.String()); err == nil {
+			parsed = netip.AddrPortFrom(known.Addr().WithZone("").Unmap(), known.Port())
+		}
+	}
+	if parsed.Addr().IsLoopback() {
+		return ""
+	}
+	return parsed.String()
+}

@@ -1,0 +1,295 @@
+package members
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+)
+
+const (
+	// callTimeout bounds a dial, a probe, or a question for the members.
+	callTimeout = 2 * time.Second
+	// verdictTimeout bounds the probe that tells why a connection has ended.
+	verdictTimeout = 500 * time.Millisecond
+	// forgetAfter is how long an address is kept that neither answers nor is listed anywhere.
+	forgetAfter = 10 * time.Minute
+)
+
+// Node is an address at which there is, or was, a node.
+type Node struct {
+	dir       *Directory
+	addr      string
+	dial      clusterclient.Options
+	probeSoon chan struct{}
+
+	// dir.mu guards the rest.
+	seed   bool
+	member string    // is the id of the member that has announced the address, if one has
+	listed time.Time // is when the address was last resolved or announced
+	// probed is when the last finished probe began, and heard when one was last answered.
+	probed, heard time.Time
+	// replaced is when the node last came back, or a load balancer passed the probe to another.
+	replaced    time.Time
+	up          bool
+	info        link.Info // is the zero value if the node does not tell
+	refuses     bool      // It answers with an error that applications would get too.
+	trouble     string    // is the last problem that was logged
+	behindSince time.Time // is zero unless others know a newer leader
+	users       map[User]struct{}
+}
+
+// User is a connection to a Node.
+type User interface {
+	// Abandon is called on a goroutine of its own when the node has become unfit.
+	Abandon()
+}
+
+// Attach registers a connection until Detach, or until it is abandoned.
+func (n *Node) Attach(u User) {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	n.users[u] = struct{}{}
+}
+
+// Detach ends a registration.
+func (n *Node) Detach(u User) {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	delete(n.users, u)
+}
+
+func (n *Node) abandon() {
+	if len(n.users) == 0 {
+		return
+	}
+	n.dir.cfg.Log.Warn("leaving a node that is silent or cut off", "addr", n.addr, "connections", len(n.users))
+	users := n.users
+	n.users = make(map[User]struct{})
+	n.dir.wg.Go(func() {
+		for u := range users {
+			u.Abandon()
+		}
+	})
+}
+
+func (n *Node) answers(now time.Time) bool { return n.up && now.Sub(n.heard) < silentAfter }
+
+// compare notes whether the node lacks the leader that the newest view has.
+func (n *Node) compare(now time.Time, newest *Node) {
+	behind := newest != nil && n.info.ID != "" && (n.info.Term < newest.info.Term || n.info.Leader == "")
+	// The followers of a leader that has just died still name it, so a view counts only if its leader is there.
+	if !behind || n.dir.leader.Load() == nil {
+		n.behindSince = time.Time{}
+	} else if n.behindSince.IsZero() {
+		n.behindSince = now
+	}
+}
+
+func (n *Node) cutOff() bool {
+	return !n.behindSince.IsZero() && n.heard.Sub(n.behindSince) >= behindTimeMax
+}
+
+// The ranks of nodes that answer, the best first.
+const (
+	rankLed = iota
+	rankUntold
+	rankLeaderless
+	rankRefusing
+)
+
+func (n *Node) rank() int {
+	switch {
+	case n.refuses, n.info.Stopping:
+		return rankRefusing
+	case n.info.ID == "":
+		return rankUntold
+	case n.info.Leader == "":
+		return rankLeaderless
+	}
+	return rankLed
+}
+
+// Dial opens a connection that is not logged in.
+func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	nc, err := network.Dial(ctx, n.dial.Network, new(net.Dialer), n.addr)
+	if err != nil || !n.dial.TLS {
+		return nc, err
+	}
+	conf, err := n.dial.TLSConfig(n.addr)
+	if err != nil {
+		return nil, errors.Join(err, nc.Close())
+	}
+	secure := tls.Client(nc, conf)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = nc.Close() // A cancelled handshake has closed it already.
+		return nil, err
+	}
+	return secure, nil
+}
+
+// Explain probes the node to tell why it has closed a connection that was opened at that time. Many callers share one
+// probe.
+func (n *Node) Explain(ctx context.Context, opened time.Time) relay.Loss {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	asked := time.Now()
+	signal(n.probeSoon)
+	loss := relay.Closed
+	_, _ = n.dir.await(ctx, func(time.Time) *Node {
+		switch {
+		case n.probed.Before(asked):
+			return nil
+		case !n.up, n.replaced.After(opened):
+			loss = relay.Died
+		case n.rank() <= rankUntold:
+			loss = relay.Dismissed
+		}
+		return n
+	})
+	return loss
+}
+
+// watch probes the node until it is forgotten.
+func (n *Node) watch() {
+	side := sideConn{node: n}
+	defer side.close()
+	for forgotten := false; !forgotten; {
+		began := time.Now()
+		var info link.Info
+		err := side.ask("INFO", &info)
+		if n.dir.ctx.Err() != nil {
+			return
+		}
+		n.dir.review(func() { forgotten = n.record(began, info, err) })
+		select {
+		case <-time.After(n.dir.probePause()):
+		case <-n.probeSoon:
+		case <-n.dir.ctx.Done():
+			return
+		}
+	}
+}
+
+// record takes the result of a probe. It reports whether the node is forgotten.
+func (n *Node) record(began time.Time, info link.Info, err error) (forgotten bool) {
+	if err == nil && !n.seed && info.ID != n.member {
+		err = fmt.Errorf("node %s answers in place of %s", info.ID, n.member)
+	}
+	reply, isReply := errors.AsType[respclient.ReplyError](err)
+	_, badLogin := errors.AsType[clusterclient.LoginError](err)
+	tooOld := strings.HasPrefix(string(reply), "ERR unknown subcommand")
+	needsLogin := badLogin || strings.HasPrefix(string(reply), "NOAUTH ")
+	if !n.up || info.ID != n.info.ID {
+		n.replaced = time.Now()
+	}
+	n.probed = began
+	n.up = err == nil || isReply || badLogin
+	if n.up {
+		n.heard = time.Now()
+		n.info = info
+		n.refuses = err != nil && !tooOld && !needsLogin
+	}
+	switch {
+	case err == nil:
+		n.trouble = ""
+		n.dir.cfg.NoteLinks(info.Links)
+	case tooOld:
+		n.warn("a node is too old to protect writes, or to name the leader and the members", nil)
+		n.dir.cfg.NoteLinks(false)
+	case needsLogin:
+		n.warn("the proxy needs a login of its own to find the leader and the members, and to leave a node that is cut off", err)
+	case n.up:
+		n.warn("a node refuses the proxy", err)
+	default:
+		n.warn("a node does not answer", fmt.Errorf("%w%s", err, clusterclient.FlagHint(err)))
+	}
+	forgotten = !n.up && time.Since(n.listed) > forgetAfter && time.Since(n.heard) > forgetAfter
+	if forgotten {
+		n.dir.nodes = slices.DeleteFunc(n.dir.nodes, func(other *Node) bool { return other == n })
+	}
+	return forgotten
+}
+
+// warn logs a problem once, until there is another or none.
+func (n *Node) warn(trouble string, err error) {
+	if n.trouble == trouble {
+		return
+	}
+	n.trouble = trouble
+	if err == nil {
+		n.dir.cfg.Log.Warn(trouble, "addr", n.addr)
+	} else {
+		n.dir.cfg.Log.Warn(trouble, "addr", n.addr, "err", err)
+	}
+}
+
+// sideConn is a connection with the proxy's own login. It is opened when it is needed.
+type sideConn struct {
+	node *Node
+	conn *respclient.Conn
+	stop func() bool
+}
+
+// ask sends a subcommand of REDOUBT LINK, and decodes its JSON.
+func (s *sideConn) ask(subcommand string, result any) error {
+	if s.conn != nil {
+		// The connection may have been killed, or have timed out, while the node is well.
+		if err := s.call(subcommand, result); s.conn != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(s.node.dir.ctx, callTimeout)
+	defer cancel()
+	conn, err := clusterclient.Dial(ctx, s.node.addr, s.node.dial)
+	if err != nil {
+		return err
+	}
+	conn.Timeout = callTimeout
+	s.conn = conn
+	s.stop = context.AfterFunc(s.node.dir.ctx, func() { _ = conn.Close() })
+	err = s.call(subcommand, result)
+	if s.conn == nil && s.node.neverHeard() {
+		return s.node.dial.DiagnoseNoReply(ctx, s.node.addr, err)
+	}
+	return err
+}
+
+func (n *Node) neverHeard() bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	return n.heard.IsZero()
+}
+
+func (s *sideConn) call(subcommand string, result any) error {
+	reply, err := s.conn.Do("REDOUBT", "LINK", subcommand)
+	if err != nil {
+		s.close()
+		return err
+	}
+	if reply.IsError() {
+		return respclient.ReplyError(reply.Str)
+	}
+	return json.Unmarshal([]byte(reply.Str), result)
+}
+
+func (s *sideConn) close() {
+	if s.conn != nil {
+		s.stop()
+		_ = s.conn.Close()
+		s.conn = nil
+	}
+}

@@ -1,0 +1,260 @@
+// Package proxy is "redoubt proxy": a process beside an application, which shows it the cluster as one Redis that does
+// not crash (docs/adr/0064). Package relay decides what is sent and answered, and package members which node to use.
+// This package gives them sockets, a clock and limits.
+//
+// The proxy has no rights that it could lend. Each application has a connection of its own to a node, logs in there
+// itself, and is announced with its address.
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/http"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+	"github.com/redoubtdb/redoubt/resp/listen"
+)
+
+const (
+	// dialsMax limits the connections that are being opened, so that a restart does not flood a node with handshakes.
+	dialsMax = 64
+	// loopsMax limits the event loops. There is one for every two cores.
+	loopsMax = 8
+	// silenceMargin is how much of the timeout is left when the only node is given up, so that the application hears of
+	// it in time.
+	silenceMargin = 300 * time.Millisecond
+)
+
+// These errors are returned by Connect. Their texts are replies for the client.
+var (
+	ErrClosed = errors.New("CLUSTERDOWN the proxy is stopping")
+	ErrFull   = errors.New("ERR max number of clients reached")
+)
+
+// Proxy is a running proxy. Its methods are safe for concurrent use.
+type Proxy struct {
+	cfg       Config
+	shared    *relay.Shared
+	nodes     *members.Directory
+	listeners []net.Listener
+	web       *http.Server
+	loops     []*eventLoop
+	dials     chan struct{}
+	// accepting ends with Shutdown or Close.
+	accepting     context.Context
+	stopAccepting context.CancelFunc
+	closeOnce     sync.Once
+	wg            sync.WaitGroup
+
+	clients, memory atomic.Int64
+	evicting        atomic.Bool
+	// These count since the start.
+	accepted, rejected, evicted, losses atomic.Int64
+
+	// mu guards conns. A conn's lock may be held while it is taken, but not the other way round.
+	mu    sync.Mutex
+	conns map[*conn]struct{}
+	// served counts conns too, so that Shutdown can wait.
+	served sync.WaitGroup
+}
+
+// Start opens the listeners and serves in the background. It succeeds even if no node answers yet.
+func Start(cfg Config) (*Proxy, error) {
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	p := &Proxy{cfg: cfg, dials: make(chan struct{}, dialsMax), conns: make(map[*conn]struct{})}
+	p.shared = &relay.Shared{
+		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log,
+		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
+	}
+	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
+	p.nodes = members.Start(members.Config{
+		Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.shared.NoteLinks,
+		Log: cfg.Log,
+	})
+	if err := errors.Join(p.openListeners(), p.serveHTTP()); err != nil {
+		p.Close()
+		return nil, err
+	}
+	p.startLoops()
+	for _, l := range p.listeners {
+		cfg.Log.Info("serving applications", "addr", l.Addr().String())
+		p.wg.Go(func() { p.accept(l) })
+	}
+	return p, nil
+}
+
+func (p *Proxy) startLoops() {
+	if p.cfg.Dial.Network != nil { // A simulated network has no sockets to poll.
+		return
+	}
+	for range min(max(runtime.GOMAXPROCS(0)/2, 1), loopsMax) {
+		if l := newEventLoop(); l != nil {
+			p.loops = append(p.loops, l)
+			p.wg.Go(l.run)
+		}
+	}
+}
+
+// Addrs returns the addresses of the listeners, in the order of Config.Listen.
+func (p *Proxy) Addrs() (addrs []net.Addr) {
+	for _, l := range p.listeners {
+		addrs = append(addrs, l.Addr())
+	}
+	return addrs
+}
+
+// Connect returns a connection in memory on behalf of a client at peer, such as that of an HTTP request. All that holds
+// for a client of a listener holds for it. A peer that is neither a loopback address nor a Unix socket counts as
+// remote.
+func (p *Proxy) Connect(peer net.Addr) (net.Conn, error) {
+	if !p.reserve() {
+		return nil, ErrFull
+	}
+	near, far := net.Pipe()
+	if err := p.serve(far, peer); err != nil {
+		return nil, err
+	}
+	return near, nil
+}
+
+// reserve counts a new client, unless there are too many.
+func (p *Proxy) reserve() bool {
+	if p.clients.Add(1) > int64(p.cfg.ClientsMax) {
+		p.clients.Add(-1)
+		p.rejected.Add(1)
+		return false
+	}
+	return true
+}
+
+// serve takes over a connection that has been reserved.
+func (p *Proxy) serve(nc net.Conn, peer net.Addr) error {
+	c := &conn{proxy: p}
+	if serial := p.accepted.Add(1); len(p.loops) > 0 {
+		c.loop = p.loops[int(serial)%len(p.loops)]
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !p.add(c) {
+		p.clients.Add(-1)
+		_ = nc.Close()
+		return ErrClosed
+	}
+	c.client = newSocket(c, nc)
+	c.session = relay.New(p.shared, c, relay.Client{Addr: remoteAddr(peer)})
+	return nil
+}
+
+func (p *Proxy) add(c *conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.accepting.Err() != nil {
+		return false
+	}
+	p.conns[c] = struct{}{}
+	p.served.Add(1)
+	return true
+}
+
+func (p *Proxy) remove(c *conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.conns, c)
+	p.clients.Add(-1)
+	p.served.Done()
+}
+
+func (p *Proxy) allConns() []*conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Collect(maps.Keys(p.conns))
+}
+
+func (p *Proxy) dial(ctx context.Context, node *members.Node) (net.Conn, error) {
+	select {
+	case p.dials <- struct{}{}:
+		defer func() { <-p.dials }()
+		return node.Dial(ctx)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// account follows the size of the buffers.
+func (p *Proxy) account(change int64) {
+	if p.memory.Add(change) > p.cfg.MemoryMax && change > 0 && p.evicting.CompareAndSwap(false, true) {
+		p.wg.Go(p.evict)
+	}
+}
+
+// evict closes the clients with the largest buffers, until the rest fits.
+func (p *Proxy) evict() {
+	defer p.evicting.Store(false)
+	type usage struct {
+		conn *conn
+		size int64
+	}
+	var all []usage
+	for _, c := range p.allConns() {
+		all = append(all, usage{c, c.memory.Load()})
+	}
+	slices.SortFunc(all, func(a, b usage) int { return cmp.Compare(b.size, a.size) })
+	excess := p.memory.Load() - p.cfg.MemoryMax
+	for _, u := range all {
+		if excess <= 0 {
+			return
+		}
+		p.cfg.Log.Warn("closing the client with the largest buffers, to stay within --max-memory-mb", "bytes", u.size)
+		p.evicted.Add(1)
+		u.conn.abort()
+		excess -= u.size
+	}
+}
+
+func (p *Proxy) stopListening() {
+	p.mu.Lock()
+	p.stopAccepting()
+	p.mu.Unlock()
+	listen.Close(p.listeners)
+}
+
+// Shutdown answers what has been received, and closes each client after that. When ctx ends, it closes the rest at
+// once.
+func (p *Proxy) Shutdown(ctx context.Context) {
+	p.stopListening()
+	for _, c := range p.allConns() {
+		c.handle(func(now time.Time) { c.session.Drain(now) })
+	}
+	defer context.AfterFunc(ctx, p.Close)()
+	p.served.Wait()
+	p.Close()
+}
+
+// Close ends all connections at once, and waits for all goroutines. It may be called twice.
+func (p *Proxy) Close() {
+	p.closeOnce.Do(func() {
+		p.stopListening()
+		for _, c := range p.allConns() {
+			c.abort()
+		}
+		if p.web != nil {
+			_ = p.web.Close()
+		}
+		for _, l := range p.loops {
+			_ = l.poller.Close()
+		}
+		p.nodes.Close()
+		p.wg.Wait()
+	})
+}

@@ -1,0 +1,63 @@
+package relay
+
+import "github.com/redoubtdb/redoubt/fsm/command"
+
+// A flight ends at the first of these limits, so the input is classified no further ahead.
+const (
+	flightCallsMax = 1024
+	flightBytesMax = 256 << 10
+)
+
+// input holds what the application has sent and has no reply to.
+type input struct {
+	bytes   Buffer
+	scanner commandScanner
+	// all[first:] are the commands with which bytes begins, and scanned is their size.
+	all     []call
+	first   int
+	scanned int
+}
+
+// calls returns the complete commands that are next.
+func (in *input) calls() []call { return in.all[in.first:] }
+
+// head returns the bytes of the first command.
+func (in *input) head() []byte { return in.bytes.Bytes()[:in.all[in.first].size] }
+
+// scan classifies the commands that have arrived. Malformed input counts as an opaque command, so that a node words
+// the error.
+func (in *input) scan(table *command.Table) {
+	if in.first > 0 {
+		in.all = in.all[:copy(in.all, in.calls())]
+		in.first = 0
+	}
+	for len(in.all) < flightCallsMax && in.scanned < min(in.bytes.Len(), flightBytesMax) {
+		rest := in.bytes.Bytes()[in.scanned:]
+		size, err := in.scanner.scan(rest)
+		if err == errIncomplete {
+			return
+		}
+		c := call{size: len(rest), kind: kindOpaque}
+		if err == nil {
+			c = classify(table, rest[:size])
+		} else {
+			in.scanner = commandScanner{}
+		}
+		in.all = append(in.all, c)
+		in.scanned += c.size
+	}
+}
+
+// idleCallsMax is how many commands an idle connection keeps room for.
+const idleCallsMax = 128
+
+// pop removes the first command.
+func (in *input) pop() {
+	size := in.all[in.first].size
+	in.first++
+	in.scanned -= size
+	in.bytes.Discard(size)
+	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
+		*in = input{}
+	}
+}

@@ -1,0 +1,153 @@
+package relay
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// kind says how a command travels, and whether it may be sent again.
+type kind uint8
+
+const (
+	kindRead  kind = iota // It changes nothing, and joins the batch if a write follows.
+	kindQuery             // It changes nothing, but cannot go through the log.
+	kindWrite
+	kindMulti
+
+	// The kinds from here on fly alone, unless a transaction queues them.
+	kindBlockingWrite
+	kindBlockingRead
+	kindSetting // It changes the connection in a way that state can restore.
+	kindOnce    // It changes a node, so it is never sent again.
+	kindUnknown // It is newer than the proxy, or renamed. It gets a number, but is not sent again either.
+
+	// No transaction queues the kinds from here on.
+	kindExec
+	kindControl // DISCARD, WATCH or RESET
+	kindQuit
+	kindSubscription
+	kindOpaque // Replies can no longer be matched to commands once it has been sent.
+	kindLink   // Only the proxy may send it.
+	kindEmpty  // It is an empty line, which has no reply.
+)
+
+func (k kind) blocks() bool { return k == kindBlockingWrite || k == kindBlockingRead }
+func (k kind) writes() bool { return k == kindWrite || k == kindBlockingWrite || k == kindUnknown }
+func (k kind) queues() bool { return k < kindExec && k != kindMulti }
+
+// localKinds has the commands outside the state machine whose kind does not follow from their flags.
+var localKinds = map[string]kind{
+	"multi": kindMulti, "exec": kindExec, "discard": kindControl, "watch": kindControl, "reset": kindControl,
+	"quit": kindQuit, "wait": kindBlockingRead, "waitaof": kindBlockingRead,
+
+	"auth": kindSetting, "hello": kindSetting, "select": kindSetting, "unwatch": kindSetting, "readonly": kindSetting,
+	"readwrite": kindSetting, "client|setname": kindSetting, "client|setinfo": kindSetting, "client|capa": kindSetting,
+	"client|no-evict": kindSetting, "client|no-touch": kindSetting, "client|tracking": kindSetting,
+	"client|caching": kindSetting, "redoubt|consistency": kindSetting,
+
+	"subscribe": kindSubscription, "psubscribe": kindSubscription, "ssubscribe": kindSubscription,
+	"unsubscribe": kindSubscription, "punsubscribe": kindSubscription, "sunsubscribe": kindSubscription,
+
+	"client|reply": kindOpaque, "monitor": kindOpaque, "sync": kindOpaque, "psync": kindOpaque, "replconf": kindOpaque,
+	"redoubt|backup": kindOpaque, "redoubt|restore": kindOpaque,
+
+	"config|get": kindQuery, "client|list": kindQuery, "redoubt|status": kindQuery,
+}
+
+// call is a complete command in the Session's input.
+type call struct {
+	spec *command.Spec // nil if the command is not known
+	size int
+	kind kind
+}
+
+// classify looks at no more of a command than its kind depends on.
+func classify(table *command.Table, raw []byte) call {
+	var first [2][]byte
+	args := appendArgs(first[:0], raw, len(first))
+	c := call{spec: table.Lookup(args), size: len(raw)}
+	switch {
+	case len(args) == 0:
+		c.kind = kindEmpty
+	case len(args) > 1 && bytes.EqualFold(args[0], []byte("redoubt")) && bytes.EqualFold(args[1], []byte("link")):
+		c.kind = kindLink
+	case c.spec == nil:
+		c.kind = kindUnknown
+	default:
+		c.kind = kindOf(c.spec, raw)
+	}
+	return c
+}
+
+func kindOf(spec *command.Spec, raw []byte) kind {
+	if !spec.InFSM() {
+		return localKindOf(spec)
+	}
+	_, blocks := timeoutOf(spec, raw)
+	switch {
+	case spec.Is(command.AllowBusy): // SCRIPT KILL and its kind must not wait for a link.
+		return kindOnce
+	case blocks && spec.Is(command.Write):
+		return kindBlockingWrite
+	case blocks:
+		return kindBlockingRead
+	case spec.Is(command.Write), spec.MayLog():
+		return kindWrite
+	case spec.Is(command.Blocking), spec.Module == command.SearchModule, !spec.Is(command.ReadOnly):
+	case spec.Is(command.Fast), spec.NamesAllKeys():
+		return kindRead
+	}
+	return kindQuery
+}
+
+func localKindOf(spec *command.Spec) kind {
+	if k, listed := localKinds[spec.Name]; listed {
+		return k
+	}
+	if spec.Is(command.Admin|command.Write|command.MayReplicate) || strings.HasPrefix(spec.Name, "ft.cursor") {
+		return kindOnce
+	}
+	return kindQuery
+}
+
+// timeoutOf returns how long a command waits for data, where 0 means forever. blocks is false if it does not wait.
+func timeoutOf(spec *command.Spec, raw []byte) (timeout time.Duration, blocks bool) {
+	if spec.Timeout == nil {
+		return 0, false
+	}
+	args := argsOf(raw)
+	if !spec.ArityOK(len(args)) {
+		return 0, false
+	}
+	millis, blocks := spec.Timeout(args)
+	if millis > 100*365*24*time.Hour.Milliseconds() { // A Duration would overflow.
+		return 0, blocks
+	}
+	return time.Duration(millis) * time.Millisecond, blocks
+}
+
+// withTimeout returns a blocking command that waits for another time. Only the command's spec knows which argument
+// holds that, so each is tried.
+func withTimeout(spec *command.Spec, raw []byte, timeout time.Duration) []byte {
+	millis := max(timeout.Milliseconds(), 1)
+	inMillis := strconv.AppendInt(nil, millis, 10)
+	inSeconds := strconv.AppendFloat(nil, float64(millis)/1000, 'f', 3, 64)
+	args := argsOf(raw)
+	before, _ := spec.Timeout(args)
+	for i := 1; i < len(args); i++ {
+		original := args[i]
+		for _, args[i] = range [][]byte{inMillis, inSeconds} {
+			after, ok := spec.Timeout(args)
+			if ok && after != before && after >= millis-1 && after <= millis+1 { // Seconds are rounded.
+				return respclient.AppendCommand(nil, args...)
+			}
+		}
+		args[i] = original
+	}
+	return raw
+}

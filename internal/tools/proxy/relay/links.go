@@ -1,0 +1,172 @@
+package relay
+
+import (
+	"cmp"
+	"log/slog"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// Shared is what the Sessions of one proxy have in common. Its methods are safe for concurrent use.
+type Shared struct {
+	Table *command.Table
+	// Timeout is how long a command waits for a node that can run or settle it.
+	Timeout time.Duration
+	// DropCertificateLogin keeps applications from becoming the user that the proxy's certificate names.
+	DropCertificateLogin bool
+	Log                  *slog.Logger
+
+	Counters Counters
+
+	links      linkPool
+	protection atomic.Int32
+	// askAgain is when a cluster without links is next asked for one, in nanoseconds of Unix time.
+	askAgain atomic.Int64
+	// warnedOf has the names of the opaque commands that have been logged.
+	warnedOf sync.Map
+}
+
+// Counters count events since the start.
+type Counters struct {
+	Batches     atomic.Int64
+	Unprotected atomic.Int64 // writes and transactions that were sent without a number
+	Opaque      atomic.Int64 // connections that were passed through
+	LinksOpened atomic.Int64
+	Settled     atomic.Int64 // batches
+	Recovered   atomic.Int64 // replies that settling has brought
+	Unknown     atomic.Int64 // commands whose fate was not found out
+	GivenUp     atomic.Int64 // times that a Session has found no node
+}
+
+// These are the values of Shared.protection.
+const (
+	protectionUnknown = iota
+	protectionOff
+	protectionOn
+)
+
+// askAgainAfter is the pause between two requests for a link while the cluster has none.
+const askAgainAfter = time.Second
+
+// Protected reports whether the cluster was last seen to have links.
+func (sh *Shared) Protected() bool { return sh.protection.Load() == protectionOn }
+
+// NoteLinks records what a node says about links. Its "no" does not count once there were links, because a node that
+// has just started says so too.
+func (sh *Shared) NoteLinks(exist bool) {
+	if exist {
+		sh.protect()
+	} else if sh.protection.CompareAndSwap(protectionUnknown, protectionOff) {
+		sh.warnUnprotected()
+	}
+}
+
+func (sh *Shared) protect() {
+	if sh.protection.Swap(protectionOn) != protectionOn {
+		sh.Log.Info("writes are protected: none is repeated when a node fails")
+	}
+}
+
+func (sh *Shared) unprotect(now time.Time) {
+	sh.askAgain.Store(now.Add(askAgainAfter).UnixNano())
+	if sh.protection.Swap(protectionOff) != protectionOff {
+		sh.warnUnprotected()
+	}
+}
+
+func (sh *Shared) warnUnprotected() {
+	sh.Log.Warn("writes are passed through unprotected until every node of the cluster is upgraded")
+}
+
+// passesThrough reports whether the cluster has said lately that it has no links.
+func (sh *Shared) passesThrough(now time.Time) bool {
+	return !sh.Protected() && now.UnixNano() < sh.askAgain.Load()
+}
+
+func (sh *Shared) warnOpaque(name string) {
+	sh.Counters.Opaque.Add(1)
+	if _, warned := sh.warnedOf.LoadOrStore(name, true); !warned {
+		sh.Log.Warn("connections that send this command are passed through unprotected", "command", name)
+	}
+}
+
+// heldLink is a link of the cluster. It belongs to one Session at a time, or to the pool.
+type heldLink struct {
+	id    string // is empty in the zero value
+	user  string
+	batch uint64 // the newest
+	used  time.Time
+}
+
+// linkIdleMax is well below the minute after which the cluster forgets a link.
+const linkIdleMax = 40 * time.Second
+
+// linkPool has the idle links of each user, the most recently used last. So a proxy keeps about as many links as it has
+// batches in flight.
+type linkPool struct {
+	mu   sync.Mutex
+	idle map[string][]heldLink
+}
+
+// take returns a link, or the zero value.
+func (p *linkPool) take(user string, now time.Time) heldLink {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	idle := p.idle[user]
+	for last := len(idle) - 1; last >= 0; last-- {
+		if now.Sub(idle[last].used) < linkIdleMax {
+			p.idle[user] = idle[:last]
+			return idle[last]
+		}
+	}
+	delete(p.idle, user)
+	return heldLink{}
+}
+
+func (p *linkPool) put(l heldLink) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.idle == nil {
+		p.idle = make(map[string][]heldLink)
+	}
+	p.idle[l.user] = append(p.idle[l.user], l)
+}
+
+// forget drops a user's links. When one is gone, the cluster has usually dropped them all.
+func (p *linkPool) forget(user string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.idle, user)
+}
+
+var openCommand = respclient.AppendCommand(nil, "REDOUBT", "LINK", "OPEN")
+
+func greetingCommand(c Client) []byte {
+	return respclient.AppendCommand(nil, "REDOUBT", "LINK", "CLIENT", cmp.Or(c.Addr, "local"))
+}
+
+func (l *heldLink) settleCommand() []byte {
+	return respclient.AppendCommand(nil, "REDOUBT", "LINK", "SETTLE", l.id, strconv.FormatUint(l.batch, 10))
+}
+
+// appendNext begins the link's next batch, and appends the command that says so. It allocates nothing.
+func (l *heldLink) appendNext(b []byte, units int, now time.Time) []byte {
+	l.batch++
+	l.used = now
+	var digits [20]byte
+	b = append(b, "*6\r\n$7\r\nREDOUBT\r\n$4\r\nLINK\r\n$4\r\nNEXT\r\n"...)
+	b = appendBulk(b, l.id)
+	b = appendBulk(b, strconv.AppendUint(digits[:0], l.batch, 10))
+	return appendBulk(b, strconv.AppendInt(digits[:0], int64(units), 10))
+}
+
+func appendBulk[T string | []byte](b []byte, arg T) []byte {
+	b = strconv.AppendInt(append(b, '$'), int64(len(arg)), 10)
+	b = append(append(b, "\r\n"...), arg...)
+	return append(b, "\r\n"...)
+}

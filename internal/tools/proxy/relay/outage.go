@@ -1,0 +1,209 @@
+package relay
+
+import (
+	"bytes"
+	"time"
+)
+
+const (
+	// graceTime is given to a command that has used up its timeout at a node, so that it can still be settled.
+	graceTime = 200 * time.Millisecond
+	// popDoubtTime is how long after its own timeout a blocking write is still being settled. An element that it has
+	// popped is lost with the connection.
+	popDoubtTime = 5 * time.Second
+	// endlessWaitTime stands for the timeout of a command that has none, while no node takes it. A link lasts longer.
+	endlessWaitTime = 50 * time.Second
+	// refusalTimeMax ends the refusal of a pipeline whose application never pauses.
+	refusalTimeMax = time.Second
+	// deathsMax is the number of nodes that may die under a command, which could be the cause (docs/adr/0043).
+	deathsMax = 2
+	// waitIsInnocentAfter is the time after which a blocked command is not the cause of a node's death.
+	waitIsInnocentAfter = 100 * time.Millisecond
+)
+
+const (
+	errInDoubt = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
+	errNotSent = "CLUSTERDOWN the command was not executed: the proxy could not reach the cluster"
+	errDeadly  = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
+)
+
+// wait is what the first command has met so far.
+type wait struct {
+	since    time.Time
+	blockEnd time.Time // is when a blocking command times out, or zero
+	resent   bool
+	// limit is when the Session gives up. It is zero before the first failure.
+	limit            time.Time
+	failures, deaths int
+	lastError        []byte
+}
+
+func (s *Session) beginWait(now time.Time) {
+	if !s.wait.since.IsZero() {
+		return
+	}
+	s.wait.since = now
+	if !s.headBlocks() {
+		return
+	}
+	if timeout, _ := timeoutOf(s.in.calls()[0].spec, s.in.head()); timeout > 0 {
+		s.wait.blockEnd = now.Add(timeout)
+	}
+}
+
+// NodeLost reports the end of the node's connection.
+func (s *Session) NodeLost(now time.Time, how Loss) {
+	if s.opaque {
+		s.close()
+	}
+	if !s.end.closed {
+		s.fail(now, how, nil)
+		s.advance(now)
+	}
+}
+
+// fail leaves the node. reply is the error that shows the trouble, if there is one.
+func (s *Session) fail(now time.Time, how Loss, reply []byte) {
+	s.end.dismissed = s.end.dismissed || how == Dismissed
+	s.end.wanted = s.end.wanted || how == Dismissed || s.state.pinned()
+	if len(s.in.calls()) > 0 {
+		s.countFailure(now, how, reply)
+	}
+	s.disconnect()
+	f := &s.flight
+	switch {
+	case s.end.hungUp, f.unprotected && how != Abandoned, s.state.onlySubscribes():
+		s.close() // So would the node's own connection have ended.
+	case f.batchCalls > 0:
+		f.calls = f.batchCalls
+		f.inDoubt = true
+	case f.once && how != Abandoned && !s.wrote:
+		s.close()
+	case !f.repeatable():
+		s.giveUp(now, nil)
+	default:
+		*f = flight{}
+		s.stopIfDeadly(now)
+	}
+}
+
+func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
+	innocent := !s.inFlight() || (s.blocked() && now.Sub(s.flight.sent) > waitIsInnocentAfter)
+	s.beginWait(now)
+	w := &s.wait
+	if s.inFlight() && now.Sub(s.flight.sent) > s.shared.Timeout && s.blocked() {
+		// The node has taken the command and let it wait, so an earlier outage is over.
+		*w = wait{since: w.since, blockEnd: w.blockEnd}
+	}
+	if how == Died && !innocent {
+		w.deaths++
+	}
+	w.failures++
+	w.resent = true
+	if isErrorOf(reply, "CLUSTERDOWN ") {
+		w.lastError = bytes.Clone(reply)
+	}
+	if w.limit.IsZero() {
+		// The library's own timeout has been running since the command came, unless the command is meant to wait.
+		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
+		if s.headBlocks() {
+			w.limit = now.Add(s.shared.Timeout)
+		}
+	}
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// stopIfDeadly is called when it is certain that the first command has not run.
+func (s *Session) stopIfDeadly(now time.Time) {
+	if s.wait.deaths >= deathsMax {
+		s.refuse(errorReply(errDeadly))
+		s.refuseUntil = now.Add(refusalTimeMax)
+	}
+}
+
+// Deadline returns when Tick must be called, or the zero time. A flight at a working node has none: it may be slow.
+func (s *Session) Deadline() time.Time {
+	w := &s.wait
+	if s.end.closed || w.since.IsZero() || s.inFlight() || s.node.unwanted > 0 {
+		return time.Time{}
+	}
+	limit := w.limit
+	if limit.IsZero() {
+		limit = w.since.Add(s.shared.Timeout)
+	}
+	switch {
+	case s.in.calls()[0].kind != kindBlockingWrite, s.state.txn.open, s.end.wanted:
+		return limit
+	case w.blockEnd.IsZero():
+		return limit.Add(endlessWaitTime)
+	case s.flight.inDoubt:
+		return latest(limit, w.blockEnd.Add(popDoubtTime))
+	}
+	return latest(w.blockEnd, w.since.Add(graceTime))
+}
+
+// Tick reports the time.
+func (s *Session) Tick(now time.Time) {
+	deadline := s.Deadline()
+	if deadline.IsZero() || now.Before(deadline) {
+		return
+	}
+	timedOut := !s.wait.blockEnd.IsZero() && !now.Before(s.wait.blockEnd)
+	if timedOut && !s.flight.inDoubt {
+		s.refuse(s.state.nullArray())
+	} else {
+		s.giveUp(now, s.wait.lastError)
+	}
+	s.advance(now)
+}
+
+// giveUp tells the application that its commands have failed. reason is a node's error, or nil.
+func (s *Session) giveUp(now time.Time, reason []byte) {
+	s.disconnect()
+	s.shared.Counters.GivenUp.Add(1)
+	s.refuseUntil = now.Add(refusalTimeMax)
+	switch {
+	case s.flight.calls == 0:
+		s.turnAway(reason)
+		return
+	case s.headBlocks() && !s.wrote: // A worker survives a closed connection, but no error.
+		s.shared.Counters.Unknown.Add(1)
+		s.close()
+		return
+	}
+	s.link = heldLink{} // Its batch is still open.
+	s.wrote = true
+	for s.flight.calls > 0 {
+		if s.takesPosition() {
+			s.shared.Counters.Unknown.Add(1)
+			s.refuse(errorReply(errInDoubt))
+		} else if s.state.txn.open {
+			s.refuse(queuedReply)
+		} else {
+			s.refuse(okReply)
+		}
+	}
+}
+
+// turnAway deals with a first command that has not run and will not. reason is an error for it, or nil.
+func (s *Session) turnAway(reason []byte) {
+	waiting := len(s.in.calls()) > 0
+	switch {
+	case waiting && s.headBlocks() && s.in.calls()[0].kind == kindBlockingWrite && !isErrorOf(reason, "DENIED "):
+		s.end.wanted = true
+		s.refuse(s.state.nullArray())
+	case waiting && s.wrote && s.in.calls()[0].kind != kindOpaque:
+		s.refuse(errorReply(errNotSent))
+	default:
+		if !s.end.wanted {
+			s.ports.ToClient(reason)
+		}
+		s.close()
+	}
+}

@@ -1,0 +1,167 @@
+package relay
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+// question is a command that the Session has sent for itself.
+type question uint8
+
+const (
+	askIgnored question = iota
+	askGreeting
+	askRestore
+	askMulti
+	askOpen
+	askNext
+	askSettle
+)
+
+func (s *Session) ask(q question, command []byte) {
+	s.node.questions = append(s.node.questions, q)
+	s.ports.ToNode(command)
+}
+
+// Connected reports the connection that Connect has asked for. loopback says that the node takes it for a local one.
+//
+// No command of the application is sent until the connection's state is restored. It might otherwise run as another
+// user, or in another database.
+func (s *Session) Connected(loopback bool) {
+	s.node = node{connected: true, loopback: loopback}
+	if s.shared.DropCertificateLogin {
+		s.ask(askRestore, resetCommand)
+	}
+	s.ask(askGreeting, greetingCommand(s.client))
+	if s.state.login != nil {
+		s.ask(askRestore, s.state.login)
+	}
+	for _, setting := range s.state.settings {
+		s.ask(askRestore, setting.command)
+	}
+}
+
+func (s *Session) takeAnswer(now time.Time, reply []byte) {
+	q := s.node.questions[0]
+	s.node.questions = s.node.questions[:copy(s.node.questions, s.node.questions[1:])]
+	switch {
+	case q == askIgnored:
+	case q == askOpen:
+		s.takeLink(now, reply)
+	case q == askSettle:
+		s.takeSettlement(now, reply)
+	case q == askMulti && !isError(reply):
+		s.ports.ToNode(s.state.txn.queue.Bytes())
+		s.node.unwanted = s.state.txn.count
+		s.state.txn.atNode = true
+	case !isError(reply):
+		s.node.knowsLinks = s.node.knowsLinks || q == askGreeting
+	case q == askNext:
+		s.takeUnnumbered()
+	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
+		s.takeUnknownGreeting(reply)
+	case isErrorOf(reply, "DENIED ", "WRONGPASS ", "NOAUTH ", "NOPERM "), !s.served && s.wait.failures == 0:
+		s.giveUp(now, reply)
+		s.end.wanted = true
+	default:
+		s.fail(now, Abandoned, reply)
+	}
+}
+
+const errMaxClients = "ERR max number of clients"
+
+// takeUnknownGreeting is for a node that cannot be told where the application is. Its protected mode, and its settings
+// that allow something to local clients, would take every client of a proxy on its own machine for a local one.
+func (s *Session) takeUnknownGreeting(reply []byte) {
+	if !isErrorOf(reply, "ERR unknown ", "NOAUTH ") { // It has links, but not at this port.
+		s.ports.ToClient(reply)
+		s.close()
+		return
+	}
+	if s.client.Addr != "" && s.node.loopback {
+		s.ports.ToClient(errorReply("DENIED this node would take the proxy's clients from other machines for local " +
+			"ones. Upgrade it, or give the proxy an address of it that is not a loopback address."))
+		s.close()
+	}
+}
+
+// takeUnnumbered is for a node that has refused to number the batch, as after its user has lost the login.
+func (s *Session) takeUnnumbered() {
+	s.flight.batchCalls = 0
+	s.flight.unprotected = true
+	s.link = heldLink{}
+}
+
+// findLink reports whether the next batch can leave: with a link, or without one because the node would take none.
+func (s *Session) findLink(now time.Time) bool {
+	if !s.node.knowsLinks || s.state.onlySubscribes() {
+		s.releaseLink()
+		return true
+	}
+	if s.link.id == "" {
+		s.link = s.shared.links.take(s.state.user, now)
+	}
+	return s.link.id != "" || s.shared.passesThrough(now)
+}
+
+func (s *Session) releaseLink() {
+	if s.link.id != "" {
+		s.shared.links.put(s.link)
+	}
+	s.link = heldLink{}
+}
+
+func (s *Session) takeLink(now time.Time, reply []byte) {
+	switch {
+	case !isError(reply):
+		s.link = heldLink{id: textOf(reply), user: s.state.user, used: now}
+		s.shared.Counters.LinksOpened.Add(1)
+		s.shared.protect()
+	case isErrorText(reply, link.ErrLevel):
+		mayBeStarting := s.shared.Protected() && now.Sub(s.wait.since) < s.shared.Timeout/2
+		if mayBeStarting { // The node may not have replayed its log yet.
+			s.fail(now, Abandoned, nil)
+		} else {
+			s.shared.unprotect(now)
+		}
+	case isErrorOf(reply, outageCodes...):
+		s.fail(now, Abandoned, nil)
+	default:
+		// The write would meet the same error, such as NOAUTH or BUSY. If not, it must not run without a number either.
+		s.refusal = bytes.Clone(reply)
+	}
+}
+
+// takeSettlement passes on the replies of the commands that have run. The others are sent again.
+func (s *Session) takeSettlement(now time.Time, reply []byte) {
+	switch {
+	case isErrorText(reply, link.ErrNoLink):
+		s.giveUp(now, nil)
+		return
+	case isError(reply):
+		s.fail(now, Abandoned, nil)
+		return
+	}
+	s.shared.Counters.Settled.Add(1)
+	replies := elementsOf(reply)
+	for s.flight.batchCalls > 0 && s.flight.position < len(replies) {
+		switch {
+		case s.takesPosition():
+			s.shared.Counters.Recovered.Add(1)
+			s.answer(replies[s.flight.position])
+		case s.state.txn.open:
+			s.answer(queuedReply)
+		default:
+			s.answer(okReply)
+		}
+	}
+	if s.flight.once { // It may have changed its node without the log.
+		s.giveUp(now, nil)
+		return
+	}
+	s.flight = flight{}
+	s.link.used = now
+	s.stopIfDeadly(now)
+}

@@ -1,0 +1,227 @@
+package relay
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// state is what an application has made of its connection. It follows from the replies that the application has got.
+type state struct {
+	user     string    // is empty until the first login
+	login    []byte    // the command that logs in
+	settings []setting // in the order in which they were made
+	resp3    bool
+	tracking bool
+	// subscribed counts channels, patterns and shard channels.
+	subscribed [3]int
+	// watching is set after WATCH, and watchLost once no node watches those keys any more.
+	watching, watchLost bool
+	txn                 transaction
+}
+
+// setting is the last command that has set one property of the connection.
+type setting struct {
+	name    string
+	command []byte
+}
+
+// transaction is an open MULTI.
+type transaction struct {
+	open     bool
+	atNode   bool   // The node's connection has the same queue.
+	holds    traits // of the queue
+	queue    Buffer
+	count    int // of the commands in queue
+	settings []queuedSetting
+}
+
+// queuedSetting is a command that will change the connection when EXEC runs it.
+type queuedSetting struct {
+	index   int
+	name    string
+	command []byte
+}
+
+// failingCommand stands in the queue for a command that was rejected, so that EXEC fails at any node.
+var failingCommand = respclient.AppendCommand(nil, "GET")
+
+// pinned reports whether the connection gets messages, which another node cannot continue without a gap.
+func (st *state) pinned() bool { return st.tracking || st.subscribed != [3]int{} }
+
+// onlySubscribes reports whether the node takes nothing but commands for subscriptions, as RESP2 demands.
+func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribed != [3]int{} }
+
+// movable reports whether nothing is lost if the connection moves to another node.
+func (st *state) movable() bool { return !st.pinned() && !st.watching && !st.txn.open }
+
+// leaveTransaction records that the node has forgotten the queue and the watched keys.
+func (st *state) leaveTransaction() {
+	st.txn.atNode = false
+	st.watchLost = st.watching
+}
+
+func (st *state) endTransaction() {
+	st.txn.queue.Reset()
+	st.txn = transaction{}
+	st.unwatch()
+}
+
+func (st *state) unwatch() {
+	st.watching = false
+	st.watchLost = false
+}
+
+// note follows a command that has been answered.
+func (st *state) note(c call, raw, reply []byte) {
+	switch {
+	case st.txn.open && c.kind.queues():
+		st.txn.add(c, raw, reply)
+	case c.kind == kindExec && st.txn.open:
+		st.noteQueue(reply)
+		st.endTransaction()
+	case isError(reply):
+	case c.kind == kindMulti:
+		st.txn = transaction{open: true, atNode: true}
+	case c.kind == kindSetting, c.kind == kindControl:
+		st.noteSetting(c.spec.Name, argsOf(raw))
+	}
+}
+
+func (t *transaction) add(c call, raw, reply []byte) {
+	if isError(reply) {
+		raw = failingCommand
+		c = call{kind: kindQuery}
+	}
+	if c.kind == kindSetting {
+		t.settings = append(t.settings, queuedSetting{t.count, c.spec.Name, bytes.Clone(raw)})
+	}
+	t.holds.add(c.kind)
+	t.queue.Append(raw)
+	t.count++
+}
+
+// noteQueue follows the settings that EXEC has made.
+func (st *state) noteQueue(reply []byte) {
+	if len(st.txn.settings) == 0 {
+		return
+	}
+	replies := elementsOf(reply)
+	for _, queued := range st.txn.settings {
+		if queued.index < len(replies) && !isError(replies[queued.index]) {
+			st.noteSetting(queued.name, argsOf(queued.command))
+		}
+	}
+}
+
+// noteSetting follows a command that has succeeded, so its arguments are valid.
+func (st *state) noteSetting(name string, args [][]byte) {
+	switch name {
+	case "auth":
+		st.logIn(args[1:])
+	case "hello":
+		st.noteHello(args)
+	case "reset":
+		st.endTransaction()
+		*st = state{user: "default", login: resetCommand}
+	case "discard":
+		st.endTransaction()
+	case "watch":
+		st.watching = true
+	case "unwatch":
+		st.unwatch()
+	case "client|tracking":
+		st.tracking = bytes.EqualFold(args[2], []byte("on"))
+	case "client|caching":
+	case "client|setinfo":
+		st.set(name+strings.ToLower(string(args[2])), args...)
+	case "readwrite":
+		st.set("readonly", args...)
+	case "redoubt|consistency":
+		if len(args) > 2 { // Without an argument it only asks.
+			st.set(name, args...)
+		}
+	default:
+		st.set(name, args...)
+	}
+}
+
+var resetCommand = respclient.AppendCommand(nil, "RESET")
+
+// logIn takes a password, or a user and a password.
+func (st *state) logIn(credentials [][]byte) {
+	st.user = "default"
+	if len(credentials) == 2 {
+		st.user = string(credentials[0])
+	}
+	st.login = respclient.AppendCommand(nil, append([][]byte{[]byte("AUTH")}, credentials...)...)
+}
+
+func (st *state) noteHello(args [][]byte) {
+	if len(args) == 1 {
+		return
+	}
+	for options := args[2:]; len(options) >= 2; {
+		if bytes.EqualFold(options[0], []byte("auth")) {
+			st.logIn(options[1:3])
+			options = options[3:]
+			continue
+		}
+		// CLIENT SETNAME would need a permission that HELLO does not.
+		st.set("client|setname", args[0], args[1], options[0], options[1])
+		options = options[2:]
+	}
+	st.resp3 = string(args[1]) == "3"
+	st.set("hello", args[:2]...)
+}
+
+func (st *state) set(name string, args ...[]byte) {
+	st.settings = slices.DeleteFunc(st.settings, func(s setting) bool { return s.name == name })
+	st.settings = append(st.settings, setting{name, respclient.AppendCommand(nil, args...)})
+}
+
+// isMessage reports whether a reply comes unasked, or confirms a change of subscriptions in RESP3.
+func (st *state) isMessage(reply []byte) bool {
+	if !st.onlySubscribes() {
+		return reply[0] == '>'
+	}
+	for _, start := range []string{"*3\r\n$7\r\nmessage\r", "*4\r\n$8\r\npmessage\r", "*3\r\n$8\r\nsmessage\r"} {
+		if bytes.HasPrefix(reply, []byte(start)) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteConfirmation follows a reply if it confirms the subscription command of that name. left is the number of
+// subscriptions of the command's sort.
+func (st *state) noteConfirmation(name string, reply []byte) (left int, confirms bool) {
+	const channels, patterns, shardChannels = 0, 1, 2
+	parts := elementsOf(reply)
+	if len(parts) != 3 || textOf(parts[0]) != name {
+		return 0, false
+	}
+	left, _ = strconv.Atoi(textOf(parts[2]))
+	sort := shardChannels
+	switch name { // A node counts channels and patterns together.
+	case "subscribe", "unsubscribe":
+		sort = channels
+		left -= st.subscribed[patterns]
+	case "psubscribe", "punsubscribe":
+		sort = patterns
+		left -= st.subscribed[channels]
+	}
+	st.subscribed[sort] = left
+	return left, true
+}
+
+// nullArray is the reply of a timeout, and of an EXEC whose watched keys have changed.
+func (st *state) nullArray() []byte {
+	if st.resp3 {
+		return []byte("_\r\n")
+	}
+	return []byte("*-1\r\n")
+}

@@ -1,0 +1,31 @@
+package proxy
+
+import (
+	"context"
+	"os"
+	"runtime/debug"
+	"time"
+)
+
+// drainMargin is added to the timeout to give the time that clients get at a shutdown.
+const drainMargin = 5 * time.Second
+
+// baseMemoryBytes is about what the process needs besides its buffers.
+const baseMemoryBytes = 64 << 20
+
+// Run is the whole process of a proxy. It serves until ctx ends, and then answers what is in flight.
+func Run(ctx context.Context, cfg Config) error {
+	p, err := Start(cfg)
+	if err != nil {
+		return err
+	}
+	if os.Getenv("GOMEMLIMIT") == "" { // The collector would let the heap grow to twice the buffers.
+		debug.SetMemoryLimit(p.cfg.MemoryMax + p.cfg.MemoryMax/4 + baseMemoryBytes)
+	}
+	<-ctx.Done()
+	p.cfg.Log.Info("stopping", "clients", p.clients.Load())
+	draining, cancel := context.WithTimeout(context.Background(), p.cfg.Timeout+drainMargin)
+	defer cancel()
+	p.Shutdown(draining)
+	return nil
+}

@@ -1,0 +1,249 @@
+package proxy
+
+import (
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+	"github.com/redoubtdb/redoubt/resp/netpoll"
+)
+
+const (
+	// polledReadBytes is the size of the buffers that event loops share. A socket with a goroutine keeps a smaller one.
+	polledReadBytes = 64 << 10
+	ownReadBytes    = 4 << 10
+	// readsPerTurn keeps one busy socket from holding up its event loop.
+	readsPerTurn = 16
+	// flushTimeout bounds the last writes to a socket that is being closed.
+	flushTimeout = 30 * time.Second
+	// lingerTimeout is how long input is then discarded. Unread input would reset the connection and destroy replies.
+	lingerTimeout = 250 * time.Millisecond
+)
+
+var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
+
+// socket is one of the two connections of a conn, whose lock guards it.
+//
+// A plain socket is read by an event loop, and written by whoever has something to send, so an idle one has no
+// goroutine and no buffer. Any other, such as one with TLS, has a goroutine that reads. Writes that may block get one
+// as needed.
+type socket struct {
+	conn *conn
+	nc   net.Conn
+	raw  syscall.RawConn // is nil unless an event loop reads
+	id   int64
+
+	out     relay.Buffer
+	sending int // is the size of what a goroutine is writing
+
+	paused     bool // Input is left unread until resume.
+	resumed    sync.Cond
+	peerClosed bool
+	ended      bool // No more input is reported.
+	closing    bool // The socket is closed once its output is sent.
+	closed     bool
+}
+
+// newSocket begins to read a connection.
+func newSocket(c *conn, nc net.Conn) *socket {
+	s := &socket{conn: c, nc: nc}
+	s.resumed.L = &c.mu
+	if !c.loop.add(s) {
+		c.proxy.wg.Go(s.readAlone)
+	}
+	return s
+}
+
+// onReadable reads until the socket is drained, because no further event comes before that.
+func (s *socket) onReadable(peerClosed bool) {
+	buffer := readBuffers.Get().(*[polledReadBytes]byte)
+	defer readBuffers.Put(buffer)
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	s.peerClosed = s.peerClosed || peerClosed
+	for range readsPerTurn {
+		// What a closed peer has left is bounded, and its hang-up must be seen at once.
+		s.paused = !s.ended && !s.peerClosed && s.conn.throttles(s)
+		if s.ended || s.paused {
+			return
+		}
+		n, err := sockio.ReadNow(s.raw, buffer[:])
+		if err == sockio.ErrWouldBlock {
+			return
+		}
+		s.conn.received(s, buffer[:n], n == 0)
+		if n < len(buffer) && !s.peerClosed {
+			return
+		}
+	}
+	s.paused = !s.ended
+	s.resume()
+}
+
+// readAlone is the goroutine of a socket that no event loop reads.
+func (s *socket) readAlone() {
+	buffer := make([]byte, ownReadBytes)
+	for ended := false; !ended; {
+		n, err := s.nc.Read(buffer)
+		s.conn.mu.Lock()
+		if !s.ended {
+			s.conn.received(s, buffer[:n], err != nil)
+		}
+		s.paused = !s.ended && s.conn.throttles(s)
+		for s.paused {
+			s.resumed.Wait()
+		}
+		ended = s.ended
+		s.conn.mu.Unlock()
+	}
+}
+
+func (s *socket) resume() {
+	if !s.paused {
+		return
+	}
+	s.paused = false
+	if s.raw == nil {
+		s.resumed.Signal()
+	} else if !s.ended {
+		s.conn.proxy.wg.Go(func() { s.onReadable(false) })
+	}
+}
+
+// unsent returns the size of the output that the kernel has not taken. s may be nil.
+func (s *socket) unsent() int {
+	if s == nil {
+		return 0
+	}
+	return s.out.Len() + s.sending
+}
+
+// flush sends the output without blocking. Output that fails is dropped: the reader sees the end of the connection,
+// after the input that is left.
+func (s *socket) flush() {
+	if s.sending > 0 || s.closed {
+		return
+	}
+	if s.raw != nil && s.out.Len() > 0 {
+		n, err := sockio.WriteNow(s.raw, s.out.Bytes())
+		if err != nil && err != sockio.ErrWouldBlock {
+			n = s.out.Len()
+		}
+		s.out.Discard(n)
+	}
+	if s.out.Len() > 0 {
+		s.sendLater()
+	} else if s.closing {
+		s.close(s == s.conn.client && !s.peerClosed)
+	}
+}
+
+func (s *socket) sendLater() {
+	out := s.out
+	s.out = relay.Buffer{}
+	s.sending = out.Len()
+	s.conn.proxy.wg.Go(func() {
+		_, _ = s.nc.Write(out.Bytes())
+		out.Reset()
+		s.conn.handle(func(time.Time) { s.sending = 0 })
+	})
+}
+
+// closeWhenSent stops reading, and lets flush close the socket.
+func (s *socket) closeWhenSent() {
+	s.closing = true
+	s.stopReading()
+	_ = s.nc.SetWriteDeadline(time.Now().Add(flushTimeout))
+}
+
+func (s *socket) stopReading() {
+	s.ended = true
+	s.resume()
+}
+
+// close drops the output that is left.
+func (s *socket) close(linger bool) {
+	if s.closed {
+		return
+	}
+	s.closed = true
+	s.stopReading()
+	s.out.Reset()
+	s.conn.loop.remove(s)
+	if s.raw != nil && !linger {
+		_ = s.nc.Close()
+		return
+	}
+	s.conn.proxy.wg.Go(func() { // With TLS, even closing may block.
+		if half, ok := s.nc.(interface{ CloseWrite() error }); ok && linger {
+			_ = s.nc.SetDeadline(time.Now().Add(lingerTimeout))
+			_ = half.CloseWrite()
+			_, _ = io.Copy(io.Discard, s.nc)
+		}
+		_ = s.nc.Close()
+	})
+}
+
+// eventLoop reads many sockets on one goroutine. A nil eventLoop takes none.
+type eventLoop struct {
+	poller  *netpoll.Poller
+	mu      sync.Mutex
+	sockets map[int64]*socket
+	lastID  int64
+}
+
+// newEventLoop returns nil on a system without a poller.
+func newEventLoop() *eventLoop {
+	poller, err := netpoll.New()
+	if err != nil {
+		return nil
+	}
+	return &eventLoop{poller: poller, sockets: make(map[int64]*socket)}
+}
+
+// run returns when the poller is closed.
+func (l *eventLoop) run() {
+	onEvent := func(id int64, peerClosed bool) {
+		l.mu.Lock()
+		s := l.sockets[id]
+		l.mu.Unlock()
+		if s != nil {
+			s.onReadable(peerClosed)
+		}
+	}
+	for l.poller.Wait(true, onEvent) == nil {
+	}
+}
+
+func (l *eventLoop) add(s *socket) bool {
+	plain, ok := s.nc.(syscall.Conn)
+	if l == nil || !ok {
+		return false
+	}
+	raw, err := plain.SyscallConn()
+	if err != nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastID++
+	if l.poller.Add(raw, l.lastID) != nil {
+		return false
+	}
+	s.raw = raw
+	s.id = l.lastID
+	l.sockets[s.id] = s
+	return true
+}
+
+func (l *eventLoop) remove(s *socket) {
+	if s.raw != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.sockets, s.id)
+	}
+}
