@@ -69,7 +69,6 @@ func (s *Server) beginBackup(w http.ResponseWriter, r *http.Request) {
 	if conn == nil {
 		return
 	}
-	s.o.Logger.Info("console operation", "op", "backup", "client", r.RemoteAddr)
 	conn.Timeout = backupTimeout
 	first, err := do(conn, "REDOUBT", "BACKUP")
 	token := ""

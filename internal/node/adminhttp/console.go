@@ -108,7 +108,6 @@ func (s *Server) operate(w http.ResponseWriter, r *http.Request, conn *respclien
 		http.Error(w, "there is no such operation", http.StatusNotFound)
 		return
 	}
-	s.o.Logger.Info("console operation", "op", in.Do, "node", in.Node, "client", r.RemoteAddr)
 	if _, err := do(conn, words...); err != nil {
 		writeError(w, err)
 		return
