@@ -34,7 +34,7 @@ func TestOptions(t *testing.T) {
 	}
 	for _, bad := range []string{
 		"-conns 0", "-conns 100000001", "-pipelines 1,,2", "-sizes x", "-rounds 0", "-keys -1", "-cell -1s", "surplus", "-unknown", "-mode x", "-run (",
-		"-shards 1", "-slots 8192", "-fields -1", "-fault x", "-phase x",
+		"-shards 1", "-slots 8192", "-fields -1", "-data x",
 	} {
 		if _, err := parseOptions(strings.Fields(bad), io.Discard); err == nil {
 			t.Errorf("%q was taken", bad)

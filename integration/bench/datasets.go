@@ -116,7 +116,7 @@ func (r *dataSetRun) startTraced(name, binary string) *system {
 }
 
 func (r *dataSetRun) measure(s *system) {
-	s.writes, s.writesAt = r.data.writes, r.at
+	s.writes = workload{commands: r.data.writes, at: r.at}
 	for _, command := range r.data.fill {
 		s.fill(command, r.at)
 	}

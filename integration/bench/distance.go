@@ -31,7 +31,7 @@ func (b *bench) distance() {
 					var fewest float64
 					for i, at := range b.shapes(w, b.sizes[0], b.keys[0]) {
 						got, err := s.sample(w, at)
-						b.check(err)
+						b.must(err)
 						if i == 0 {
 							fewest = got.quantile(0.5)
 						}

@@ -50,10 +50,6 @@
 // The mode "move" moves slots between two shards under load, beside Valkey 9 and redis-cli's resharding, and then
 // verifies every key. The mode "shards" compares the CPU time of one shard among many with that of a lone cluster.
 //
-// With -fault, "move" loads the data once and moves the slots back and forth, once for each fault. The fault strikes at
-// each step that -phase names; "-fault all -phase all" is the whole matrix. Most strikes restart the copy, so such a
-// move takes about three times as long as a plain one. The fault "disk-full" needs root and mkfs.xfs.
-//
 // The load comes from this program (load.go), with a goroutine for each connection, which sends a batch of commands and
 // waits for all replies. A new workload is a line in workloads.go, a new thing to measure a function in modes.go.
 package main

@@ -19,7 +19,7 @@ const (
 	sourceSlots = slots.Count / 2
 	// movePoll is the interval at which the progress of a move is asked for.
 	movePoll = 50 * time.Millisecond
-	// moveStallMax is how long a migration may make no progress. It covers a restart and the deletion of a whole copy.
+	// moveStallMax is how long a migration may make no progress.
 	moveStallMax = 5 * time.Minute
 )
 
@@ -27,19 +27,12 @@ const (
 type moveOptions struct {
 	slots, fields, rate int
 	valkey              string
-	faults              []faultKind
-	steps               []step
-	outage              time.Duration
 }
 
 func (o *moveOptions) register(fs *flag.FlagSet) {
 	fs.IntVar(&o.slots, "slots", 4000, "move: number of slots, over which -keys are spread")
 	fs.IntVar(&o.fields, "fields", 5_000_000, "move: fields of the one large hash")
 	fs.IntVar(&o.rate, "rate", 20_000, "move: writes a second to the moving slots")
-	o.steps = []step{copying}
-	choices(fs, &o.faults, "fault", faultNames, "move: faults for Redoubt to survive, one move for each")
-	choices(fs, &o.steps, "phase", stepNames, "move: the steps at which each fault strikes (default copying)")
-	fs.DurationVar(&o.outage, "outage", 4*time.Second, "move: how long a partition or a full disk lasts")
 	fs.StringVar(&o.valkey, "valkey", "", "move, valkey: a valkey-server of version 9 to compare with")
 }
 
@@ -83,10 +76,6 @@ type pair interface {
 
 // moves measures one move of slots under load in each system that -run selects, each alone on the machine.
 func (b *bench) moves() {
-	if len(b.move.faults) > 0 {
-		b.movesWithFaults()
-		return
-	}
 	b.table = table{ratios: 1, columns: []string{"result"}}
 	for _, s := range []struct {
 		name    string

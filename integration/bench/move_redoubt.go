@@ -34,29 +34,21 @@ func (p *redoubtPair) terms() uint64 {
 
 func (p *redoubtPair) migrate() {
 	p.termsBefore = p.terms()
-	p.queue()
-	p.awaitDone()
-}
-
-func (p *redoubtPair) queue() {
 	p.migration = slots.Migration{ID: p.cluster.Migrate(p.source, p.target, slots.Range(0, p.move.slots-1))}
-}
-
-func (p *redoubtPair) awaitDone() {
 	for p.observe(); p.migration.Phase != slots.Done; p.observe() {
 		p.pause(movePoll)
 	}
 }
 
 // observe waits for an answer from both leaders, and records the state of the migration.
-func (p *redoubtPair) observe() (source, target *slots.ShardStatus) {
+func (p *redoubtPair) observe() {
 	st := p.cluster.AwaitStatus("both leaders answer", func(st *slots.Status) bool {
 		p.endIfInterrupted()
 		return !slices.ContainsFunc(st.Shards, func(s slots.ShardStatus) bool { return s.Error != "" || s.Leader() == nil })
 	})
-	source, target = &st.Shards[0], &st.Shards[1]
-	if source.Shard != p.source.ID {
-		source, target = target, source
+	target := &st.Shards[1]
+	if target.Shard != p.target.ID {
+		target = &st.Shards[0]
 	}
 	for _, m := range target.Migrations {
 		if m.ID == p.migration.ID {
@@ -70,7 +62,6 @@ func (p *redoubtPair) observe() (source, target *slots.ShardStatus) {
 	case time.Since(time.UnixMilli(m.UpdatedAt)) > moveStallMax || time.Since(time.UnixMilli(m.CreatedAt)) > loadMax:
 		p.Fatalf("the migration hangs: %+v", *m)
 	}
-	return source, target
 }
 
 func (p *redoubtPair) finish() (source, target int) {
@@ -78,9 +69,5 @@ func (p *redoubtPair) finish() (source, target int) {
 	p.table.add("attempts", redoubt, float64(p.migration.Attempts))
 	p.table.add("elections", redoubt, float64(p.terms()-p.termsBefore))
 	p.table.add("MiB sent, changes included", redoubt, float64(p.migration.Bytes)/(1<<20))
-	return p.keyCounts()
-}
-
-func (p *redoubtPair) keyCounts() (source, target int) {
 	return int(p.source.Do("DBSIZE").Int), int(p.target.Do("DBSIZE").Int)
 }

@@ -74,14 +74,3 @@ func TestShardModes(t *testing.T) {
 		t.Errorf("rows are missing:\n%s", &b.table)
 	}
 }
-
-// The run itself fails if a strike misses its step, or if a key is lost or left behind.
-func TestMovesWithFaults(t *testing.T) {
-	testenv.FullOnly(t, "TestSimCut of package shard")
-	b := testBench(t, "-mode", "move", "-fault", "both,partition", "-phase", "all", "-outage", "100ms",
-		"-nodes", "1", "-slots", "10", "-keys", "20000", "-fields", "200", "-rate", "500")
-	b.moves()
-	if len(b.table.rows) != 2*(len(stepNames)+1) {
-		t.Errorf("rows are missing:\n%s", &b.table)
-	}
-}

@@ -153,7 +153,7 @@ func (p *pauseRun) measureEvent(s *system, e event) {
 // during measures writes at the given pace (zero is unlimited) while do runs.
 func (s *system) during(pace float64, do func()) *sample {
 	over := make(chan struct{})
-	l := s.load(cmp.Or(s.writes, fillKeys), cmp.Or(s.writesAt, s.first()))
+	l := s.load(cmp.Or(s.writes.commands, fillKeys), cmp.Or(s.writes.at, s.first()))
 	l.pace, l.until = pace, over
 	var got *sample
 	var err error

@@ -46,9 +46,8 @@ type system struct {
 	cluster *testcluster.Cluster // set for Redoubt
 	servers []server             // set for Redis and etcd
 	filled  map[string]shape
-	// writes and writesAt replace the SETs that go on during an event.
-	writes   string
-	writesAt shape
+	// writes, if set, replaces the SETs that go on during an event.
+	writes workload
 }
 
 type server struct {

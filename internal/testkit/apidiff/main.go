@@ -2,8 +2,8 @@
 //
 //	apidiff [-added FILE] OLD NEW PATTERN...
 //
-// OLD and NEW are source trees, and the patterns name the packages that programs may import. Every exported name must be
-// kept for good, so with -added it also refuses new ones that the file does not list.
+// OLD and NEW are source trees, and the patterns name the packages that programs may import. Every exported name must
+// be kept for good, so with -added it also refuses new ones that the file does not list.
 //
 // It follows the rules of golang.org/x/exp/apidiff, but for the module as a whole. That tool looks at one package at a
 // time. It takes a type that has become an alias of one in another package for a break, and stops comparing its fields
