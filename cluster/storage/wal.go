@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
@@ -40,7 +40,7 @@ func openWAL(dir dirfd.Path, o Options, g *guard) (w *walLog, files *walFiles, e
 	err = recoverPanic(func() error {
 		w.WAL, err = wal.Open(dir.String(),
 			wal.WithSegmentSize(o.SegmentBytes),
-			wal.WithSegmentFiler(walSegments{segment.NewFiler(dir.String(), files), w}),
+			wal.WithSegmentFiler(walSegments{walformat.NewFiler(dir.String(), files), w}),
 			wal.WithMetaStore(&walMeta{files: files}),
 			wal.WithLogger(walLogger(o.Logger)))
 		return err
