@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -101,6 +102,7 @@ func (a *applier) nextEntries(logs []*raft.Log) ([]*raft.Log, error) {
 func (a *applier) applyAll(logs []*raft.Log) {
 	a.applying.Store(true)
 	defer a.applying.Store(false)
+	start := time.Now()
 	if s, ok := a.n.cfg.Storage.(capability.ApplyDelayer); ok {
 		s.DelayApply()
 	}
@@ -117,6 +119,7 @@ func (a *applier) applyAll(logs []*raft.Log) {
 	}
 	a.n.archiver.Applied(began)
 	batch.End()
+	a.n.compactor.Applied(logs, time.Since(start))
 	if err == nil {
 		a.advance(last)
 	}
@@ -272,6 +275,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
 	a.n.roster.Restored(a.m.Index(), a.m.Cluster().Members)
+	a.n.compactor.Restored()
 	a.n.disk.Snapshots.Record(r.bytes, a.m.HeldMemory(), a.n.logs.AppendedBytes())
 	a.n.log.Info("a snapshot has replaced this node's state", "index", a.m.Index())
 	a.n.proposer.stateReplaced(errStateReplaced)

@@ -95,6 +95,9 @@ func (c chaos) run(t *testing.T, total *simload.Totals) {
 		ServerIDs: c.seed%4 != 0,
 		OnFault:   func(name string) { faults.Add(name); total.Faults.Add(name) },
 	}
+	if c.seed%3 == 0 {
+		opts.Tune = shortReplays
+	}
 	if c.small {
 		opts.DiskBytes = chaosDiskBytes
 		opts.Tune = func(id string, cfg *cluster.Config) {

@@ -110,6 +110,14 @@ func smallLogs(_ string, c *cluster.Config) {
 	c.Profile.Commit = 40 * time.Millisecond // fewer idle messages make the simulation faster
 }
 
+// shortReplays is smallLogs with snapshots that only the time of a replay triggers. Applying takes no virtual time, so
+// the estimate for reading the entries decides.
+func shortReplays(id string, c *cluster.Config) {
+	smallLogs(id, c)
+	c.SnapshotThreshold = 10
+	c.SnapshotInterval = 24 * time.Hour
+}
+
 func value(s *simtest.Sim, m *simtest.Member, how simtest.Consistency) string {
 	s.T.Helper()
 	got, err := m.Read(how, "GET", "k")

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -175,6 +176,28 @@ func TestWaitAfterFollowerCrash(t *testing.T) {
 		time.Sleep(time.Millisecond) // make the earlier responses older than now in virtual time
 		if got := wait(2); got != 1 {
 			t.Errorf("%d of 1 follower", got)
+		}
+	})
+}
+
+// The time of a replay triggers snapshots long before Raft counts its entries, and a crash of all nodes finds them.
+func TestReplayTimeBoundsTheLog(t *testing.T) {
+	runCluster(t, 3, simtest.Options{Tune: shortReplays}, func(t testing.TB, s *simtest.Sim) {
+		for round := range 2 {
+			from := s.WaitLeader().Node().Status().AppliedIndex
+			s.WaitFor("a new snapshot on every node", time.Minute, func() bool {
+				fill(s, fmt.Sprint("round", round), 20)
+				return !slices.ContainsFunc(s.Members(), func(m *simtest.Member) bool {
+					return m.Node().Status().SnapshotIndex <= from
+				})
+			})
+			for _, m := range s.Members() {
+				m.Crash()
+			}
+			for _, m := range s.Members() {
+				m.Start()
+			}
+			s.WaitConverged()
 		}
 	})
 }

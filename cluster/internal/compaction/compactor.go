@@ -2,7 +2,8 @@
 //
 // hashicorp/raft triggers snapshots and retains trailing logs by number of entries. Batched entries vary a thousandfold
 // in size, so this package adds limits in bytes. As with Redis's auto-aof-rewrite-percentage 100, a large snapshot is
-// not repeated until the log has grown to its size; otherwise a node with much data would do nothing else.
+// not repeated until the log has grown to its size; otherwise a node with much data would do nothing else. A third
+// limit is the time that a restart would take to replay the log (replay.go).
 //
 // Every node calls Compactor.Run once. The other methods are safe for concurrent use, and Track may be called before
 // Raft exists.
@@ -78,6 +79,7 @@ type Compactor struct {
 	loaded atomic.Pointer[raft.SnapshotMeta]
 	// givenUp is set from a snapshot that the node had no memory for until one has been written.
 	givenUp atomic.Bool
+	costs   costs
 
 	mu    sync.Mutex
 	stats Stats
@@ -112,7 +114,7 @@ func (c *Compactor) Stats() Stats {
 func (c *Compactor) Capture() raft.FSMSnapshot {
 	s := &snapshot{
 		c: c, s: c.cfg.Machine.Snapshot(), memory: c.cfg.Machine.HeldMemory(), logged: c.cfg.Raft.AppendedBytes(),
-		firm: c.givenUp.Load() || c.cfg.Disk.Tight(),
+		firm: c.givenUp.Load() || c.cfg.Disk.Tight(), covers: c.costs.appliedSoFar(),
 	}
 	if s.firm {
 		s.s.Keep()
@@ -126,6 +128,8 @@ type snapshot struct {
 	s      *fsm.Snapshot
 	memory int64  // memory used by the data when it was taken
 	logged uint64 // bytes appended to the log until then
+	// covers is the replay of all entries that had been applied by then.
+	covers time.Duration
 	// firm is set if the snapshot must finish, because the log would otherwise fill the disk. When memory is scarce it
 	// then holds back the writes, where another one is given up.
 	firm bool
@@ -137,7 +141,7 @@ func (s *snapshot) write(w io.Writer) (int64, error) {
 	if s.firm {
 		defer heaproom.NewFirmHold().End()
 	}
-	size, err := s.s.WriteTo(pacer.NewBackgroundWriter(w, s.c.cfg.Pacer))
+	size, err := s.s.WriteTo(w)
 	if err == nil {
 		s.c.givenUp.Store(false)
 	} else if errors.Is(err, fsm.ErrSnapshotReleased) {
@@ -151,7 +155,7 @@ func (s *snapshot) write(w io.Writer) (int64, error) {
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	c, began := s.c, time.Now()
 	sizes := &c.cfg.Disk.Snapshots
-	w := sizes.Begin(sink, s.memory, s.logged)
+	w := pacer.NewBackgroundWriter(sizes.Begin(sink, s.memory, s.logged), c.cfg.Pacer)
 	defer sizes.End()
 	size, err := s.write(w)
 	if err != nil {
@@ -163,6 +167,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	sizes.Record(size, s.memory, s.logged)
 	took := time.Since(began)
+	c.costs.recordSnapshot(s.covers, max(took-w.Slept(), 0), s.memory)
 	c.mu.Lock()
 	c.stats = Stats{Count: c.stats.Count + 1, Total: c.stats.Total + took, Last: took, LastAt: c.cfg.Clock.Now()}
 	c.mu.Unlock()

@@ -60,6 +60,8 @@ type trigger struct {
 	failedAt     time.Time
 	applied      uint64 // the index that saveApplied last persisted
 	savedAt      time.Time
+	noticed      time.Duration // of the replay; see replayDue
+	noticedAfter uint64        // the value of seen when noticed last began at 0
 }
 
 // thresholdFor returns the snapshot threshold when the newest snapshot is as large as the given number of entries.
@@ -104,8 +106,14 @@ func (t *trigger) check(bytes int64) {
 	if t.cfg.Clock.Now().Sub(t.failedAt) < t.backoff {
 		return
 	}
-	if tight && t.dueOnSmallDisk(size, max(since, t.backlogBytes), spare) ||
-		!tight && bytes >= goal && t.cfg.Raft.AppliedIndex() > t.Index()+trailing {
+	var due bool
+	if tight {
+		due = t.dueOnSmallDisk(size, max(since, t.backlogBytes), spare)
+	} else {
+		largeLog := bytes >= goal && t.cfg.Raft.AppliedIndex() > t.Index()+trailing
+		due = t.replayDue(loading) || largeLog
+	}
+	if due {
 		t.snapshot()
 	}
 }

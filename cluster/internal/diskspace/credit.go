@@ -88,7 +88,7 @@ func (d *Monitor) Roomy(bytes int64) bool { return !d.tight.Load() && d.credit.L
 
 // grantCredit sets how much the log may grow until the next check.
 func (d *Monitor) grantCredit(free, reserve int64) {
-	writing, inflight := d.Snapshots.writing(), d.cfg.Writes.InflightBytes()
+	writing, inflight := d.Snapshots.Writing(), d.cfg.Writes.InflightBytes()
 	left, written := d.NextSnapshotSize(), int64(0)
 	if writing {
 		left, written = d.Snapshots.remaining(), d.Snapshots.written.Load()

@@ -63,7 +63,7 @@ func (d *Monitor) awaitSnapshot(entries []*raft.Log) bool {
 		if d.fits(entries) {
 			return true
 		}
-		if !d.compacting.Load() && !d.Snapshots.writing() {
+		if !d.compacting.Load() && !d.Snapshots.Writing() {
 			return false
 		}
 		select {

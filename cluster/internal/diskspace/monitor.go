@@ -165,7 +165,7 @@ func (d *Monitor) Run() {
 
 // busy reports whether space is short, or writes may be waiting for the credit of the next check.
 func (d *Monitor) busy() bool {
-	return d.tight.Load() || d.low.Load() || d.lowChecks > 0 || d.starvedSince.Load() != 0 || d.Snapshots.writing()
+	return d.tight.Load() || d.low.Load() || d.lowChecks > 0 || d.starvedSince.Load() != 0 || d.Snapshots.Writing()
 }
 
 func (d *Monitor) check() {
@@ -188,7 +188,7 @@ func (d *Monitor) check() {
 		d.transferredAt = now.Add(transferDelay - transferPeriod)
 	}
 	floor := Floor(reserve)
-	if d.Snapshots.writing() {
+	if d.Snapshots.Writing() {
 		floor += uint64(d.Snapshots.remaining())
 	}
 	d.updateAlarm(&d.critical, watermarks{free, floor, floor + reserve/8}, "entries from the leader are declined")
@@ -218,7 +218,7 @@ func (d *Monitor) lowWatermarks(free, reserve uint64) watermarks {
 	margin := min(next/16, int64(reserve/8))
 	need := reserve + uint64(max(next+margin-int64(reserve/64), 0)) // a tiny snapshot fits in the reserve
 	if !d.low.Load() {
-		if free >= need || d.compacting.Load() || d.Snapshots.writing() {
+		if free >= need || d.compacting.Load() || d.Snapshots.Writing() {
 			d.lowChecks = 0
 			return watermarks{free: free}
 		}

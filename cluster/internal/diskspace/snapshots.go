@@ -80,7 +80,8 @@ func (z *SnapshotSizes) Begin(w io.Writer, memory int64, logged uint64) io.Write
 // End notes that the snapshot is no longer being written.
 func (z *SnapshotSizes) End() { z.goal.Store(0) }
 
-func (z *SnapshotSizes) writing() bool { return z.goal.Load() > 0 }
+// Writing reports whether a snapshot is being written.
+func (z *SnapshotSizes) Writing() bool { return z.goal.Load() > 0 }
 
 // remaining returns the estimated bytes that the running snapshot has yet to write.
 func (z *SnapshotSizes) remaining() int64 { return max(z.goal.Load()-z.written.Load(), 0) }

@@ -138,6 +138,9 @@ func NewWriter(w io.Writer, h Host) *Writer { return &Writer{New(h, Awaited), w}
 // NewBackgroundWriter returns one with the pace Background.
 func NewBackgroundWriter(w io.Writer, h Host) *Writer { return &Writer{New(h, Background), w} }
 
+// Slept returns how long the writer has slept so far.
+func (w *Writer) Slept() time.Duration { return w.pacer.slept }
+
 // Write writes b in chunks. It fails once the node stops, because finishing might take longer than a supervisor waits
 // for the process to exit.
 func (w *Writer) Write(b []byte) (int, error) {
