@@ -87,6 +87,10 @@ func HeapLimit(machine int64) int64 {
 type Node struct {
 	DataBytes uint64 // the size of the dataset, or 0 if that is unknown
 	Leading   bool
+	// Starting is set while the node loads its snapshot and replays its log. DataBytes is 0 until it has read all of
+	// the snapshot, and SnapshotRead says how many bytes it has.
+	Starting     bool
+	SnapshotRead uint64
 }
 
 // Run adjusts GOGC until ctx ends, and then restores it. It does nothing if the operator has set GOGC. GOMEMLIMIT still
@@ -128,6 +132,7 @@ func Run(ctx context.Context, node func() Node) {
 // tuner is the state of Run.
 type tuner struct {
 	base      baseline
+	start     startBaseline
 	collector collector
 	allocated uint64 // bytes when it last looked
 }
@@ -135,6 +140,9 @@ type tuner struct {
 // tune collects if that is due, and sets GOGC. It returns when to look again, or nil if the next collection is soon
 // enough.
 func (t *tuner) tune(node func() Node) <-chan time.Time {
+	if n := node(); n.Starting {
+		return t.tuneStart(n)
+	}
 	data, heap := node().DataBytes, sumMetrics(objectBytes)
 	t.base.update(data, heap)
 	live, allowance := t.base.estimate(data)

@@ -1,0 +1,55 @@
+package gctuner
+
+import (
+	"runtime"
+	"time"
+)
+
+// A node that starts fills its heap with data, and a collection would mark them all to free almost nothing. So the
+// tuner estimates the live heap from the progress of the start, and collects only when the heap exceeds that by the
+// usual allowance. GOMEMLIMIT still applies, and GOGC remains a backstop.
+
+const (
+	// sampleBytesMin is how much of a snapshot must have been read before the heap tells what the rest will take.
+	sampleBytesMin = 16 << 20
+	// runtimeHeapMin is the live heap that the runtime assumes at least when it applies GOGC.
+	runtimeHeapMin = 4 << 20
+)
+
+// startBaseline holds the live bytes as of one collection, and what the node had loaded by then.
+type startBaseline struct {
+	cycle, live uint64
+	node        Node
+}
+
+// estimate returns the live bytes now. A snapshot has its keys in the order of their hashes, so its beginning is a fair
+// sample of the rest.
+func (b startBaseline) estimate(now Node) uint64 {
+	was := b.node
+	switch {
+	case now.DataBytes == 0 && was.SnapshotRead >= sampleBytesMin:
+		return uint64(float64(b.live) * float64(now.SnapshotRead) / float64(was.SnapshotRead))
+	case was.DataBytes > 0 && now.DataBytes > was.DataBytes:
+		return b.live + now.DataBytes - was.DataBytes
+	}
+	return max(b.live, now.DataBytes)
+}
+
+// tuneStart is tune for a node that is starting.
+func (t *tuner) tuneStart(node Node) <-chan time.Time {
+	if cycle := sumMetrics("/gc/cycles/total:gc-cycles"); cycle != t.start.cycle {
+		t.start = startBaseline{cycle, liveBytes(), node}
+	}
+	live := t.start.estimate(node)
+	goal := live + headroomFor(live, live)
+	setPercent(int(goal*backstopPercent/max(t.start.live, runtimeHeapMin)) - 100)
+	if sumMetrics(objectBytes) > goal {
+		runtime.GC()
+	}
+	before := t.allocated
+	t.allocated = sumMetrics(allocatedBytes)
+	if t.allocated-before < quietBytesMax { // It waits for a leader.
+		return time.After(quietPeriod)
+	}
+	return time.After(busyPeriod)
+}
