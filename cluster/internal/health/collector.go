@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -148,13 +149,30 @@ func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool
 	wg.Wait()
 	out := c.buildClusterStatus(own, servers, answers)
 	for i, s := range servers {
-		if errors.Is(failures[i], transport.ErrOtherInstance) {
+		if detail := explain(answers[i], failures[i]); detail != "" {
 			m := &out.Members[slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.ID == string(s.ID) })]
-			m.Problems = append(m.Problems, "a node of its name runs on another data directory, which has no vote; if the "+
-				"member's volume is only missing, stop that node, mount the volume, and then start the node again")
+			m.Problems = append(m.Problems, detail)
 		}
 	}
 	return out
+}
+
+// explain returns what a member's answer or its refusal adds to a problem that it has anyway, or "".
+func explain(a *api.NodeStatus, failure error) string {
+	switch {
+	case errors.Is(failure, transport.ErrOtherInstance):
+		return "a node of its name runs on another data directory, which has no vote; if the " +
+			"member's volume is only missing, stop that node, mount the volume, and then start the node again"
+	case errors.Is(failure, transport.ErrStarting):
+		return "a node at its address is starting; its log and its INFO show how far it has loaded its data"
+	case a == nil, a.Parked != nil, a.Stuck != nil:
+		return ""
+	}
+	catchingUp := a.Loading || a.State == "candidate" // An elected node serves only once it has applied its log.
+	if catchingUp && a.CommitIndex > a.AppliedIndex+healthyLagMax {
+		return fmt.Sprintf("it has applied its log up to entry %d of %d", a.AppliedIndex, a.CommitIndex)
+	}
+	return ""
 }
 
 func (c *Collector) buildClusterStatus(

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"
@@ -18,9 +17,8 @@ import (
 
 // startHTTP opens the HTTP port, if configured. It does not wait for the node to join or catch up, so that health
 // checks can report those states.
-func (s *server) startHTTP(keys *certreload.Reloader) error {
-	port := s.cfg.Int("http-port")
-	if port == 0 {
+func (s *server) startHTTP() error {
+	if s.cfg.Int("http-port") == 0 {
 		return nil
 	}
 	handler, err := metrics.Handler(metrics.Sources{
@@ -33,29 +31,41 @@ func (s *server) startHTTP(keys *certreload.Reloader) error {
 	if err != nil {
 		return fmt.Errorf("metrics: %w", err)
 	}
-	host := s.cfg.String("http-bind")
-	if host == "*" {
-		host = ""
-	}
 	o := adminhttp.Options{
-		Addr: net.JoinHostPort(host, strconv.FormatInt(port, 10)), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
+		Addr: s.httpAddr(), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
 		History: history.New(s.node.ClusterDetail, s.dir, s.log),
 		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
 	}
-	if httpUsesTLS(s.cfg) {
-		if keys.Keys().Server == nil {
-			return errors.New("http-tls needs tls-cert-file and tls-key-file")
-		}
-		o.TLS = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return keys.Keys().Server, nil
-		}}
+	if o.TLS, err = s.httpTLS(); err != nil {
+		return err
 	}
 	if s.http, err = adminhttp.Listen(o); err != nil {
 		return addPortHint(err, "http-port")
 	}
 	s.log.Info("serving health checks, metrics and the console", "http", s.http.Addr())
 	return nil
+}
+
+func (s *server) httpAddr() string {
+	host := s.cfg.String("http-bind")
+	if host == "*" {
+		host = ""
+	}
+	return net.JoinHostPort(host, strconv.FormatInt(s.cfg.Int("http-port"), 10))
+}
+
+// httpTLS returns nil if the HTTP port is plaintext.
+func (s *server) httpTLS() (*tls.Config, error) {
+	if !httpUsesTLS(s.cfg) {
+		return nil, nil
+	}
+	if s.keys.Keys().Server == nil {
+		return nil, errors.New("http-tls needs tls-cert-file and tls-key-file")
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return s.keys.Keys().Server, nil
+	}}, nil
 }
 
 // health answers the health checks. A removed node does not count as failed, because a restart would not help.
@@ -68,6 +78,7 @@ func (s *server) health() adminhttp.Health {
 	h.Indexing = s.awaitsIndexes(h.Leader)
 	up, _ := s.node.LinkUp()
 	stuck := s.node.StuckAlone()
+	start := s.warmUp.tracker.Progress()
 	switch {
 	case state == "failed" && s.dir.Misplaced() != nil: // A restart would destroy what may be the only copy of the data.
 		h.Waiting = "the node's data directory was swapped, moved or deleted"
@@ -86,6 +97,8 @@ func (s *server) health() adminhttp.Health {
 		h.Waiting = "the node was removed from its cluster"
 	case state == "joining":
 		h.Waiting = "the node is not in a cluster yet"
+	case s.stillLoads(start) && start.Replayed > 0: // It may be too busy for the leader, or be the leader.
+		h.Waiting = startingText(start)
 	case !up:
 		h.Waiting = "the node has no contact with a leader"
 	case s.warmUp.loading.Load(), s.node.Machine().Loading():

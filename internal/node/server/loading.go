@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -29,6 +30,7 @@ func (s *server) endLoading(ctx context.Context) {
 
 // warmUp is how far a node has come since its start. It gets its keys first, and then completes its search indexes.
 type warmUp struct {
+	tracker *loading.Tracker          // of the snapshot and the log that it starts with
 	loading atomic.Bool               // the node does not have the cluster's data yet
 	since   atomic.Pointer[time.Time] // when it got them
 	over    atomic.Bool

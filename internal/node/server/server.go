@@ -58,17 +58,12 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	gctuner.SetMemoryLimit(sysinfo.MemoryLimit())
-	var started atomic.Pointer[server]
-	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
-	go gctuner.Run(ctx, func() gctuner.Node {
-		s := started.Load()
-		return gctuner.Node{DataBytes: s.dataBytes(), Leading: s != nil && s.node.Leading()}
-	})
-	dataBytes := func() int64 { return int64(started.Load().dataBytes()) }
-	defer heaproom.Watch(gctuner.HeapLimit(sysinfo.MachineMemory()), dataBytes)()
 	signals := make(chan os.Signal, 2)
+	p := &process{cfg: cfg, logs: logs, version: version, signals: signals}
+	// Nothing waits for the tuner: the exit must not be delayed by a collection of a large heap.
+	go gctuner.Run(ctx, p.describeToTuner)
+	defer heaproom.Watch(gctuner.HeapLimit(sysinfo.MachineMemory()), p.dataBytes)()
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	p := &process{cfg: cfg, logs: logs, version: version, signals: signals, onStarted: started.Store}
 	switch err = p.serve(); {
 	case storage.IsDiskFull(err):
 		return awaitDiskSpace(cfg, logs, signals, err)
@@ -91,12 +86,13 @@ func RestartFlags(err error) []string {
 
 // process is what a node gets from the program that runs it.
 type process struct {
-	cfg       *config.Config
-	logs      *logs
-	version   string
-	signals   chan os.Signal
-	onStarted func(*server)
-	sim       Simulation // the zero value outside of simulations
+	cfg     *config.Config
+	logs    *logs
+	version string
+	signals chan os.Signal
+	sim     Simulation // the zero value outside of simulations
+	// current is nil until a server begins to open its node.
+	current atomic.Pointer[server]
 }
 
 // serve starts a node, and returns when it has stopped.
@@ -119,7 +115,9 @@ func (p *process) serve() error {
 		p.logs.logFatal("not started", err)
 		return err
 	}
-	p.onStarted(s)
+	if p.sim.OnStarted != nil {
+		p.sim.OnStarted(s.node)
+	}
 	notify(notifyReady, log)
 	select {
 	case sig := <-p.signals:
@@ -164,12 +162,25 @@ func (s *server) endAfter(cause error) error {
 	return cause
 }
 
-// dataBytes returns the heap that the dataset takes, or 0 if s is nil.
-func (s *server) dataBytes() uint64 {
+// describeToTuner may be called from any goroutine, at any time.
+func (p *process) describeToTuner() gctuner.Node {
+	s := p.current.Load()
 	if s == nil {
-		return 0
+		return gctuner.Node{}
 	}
-	return uint64(s.node.Machine().HeldMemory())
+	node, progress := s.opened.Load(), s.warmUp.tracker.Progress()
+	return gctuner.Node{
+		DataBytes: uint64(p.dataBytes()), Leading: node != nil && node.Leading(),
+		Starting: node == nil || s.stillLoads(progress), SnapshotRead: uint64(progress.SnapshotRead),
+	}
+}
+
+// dataBytes returns the heap that the dataset takes, or 0 until the snapshot is loaded.
+func (p *process) dataBytes() int64 {
+	if s := p.current.Load(); s != nil && s.opened.Load() != nil {
+		return s.opened.Load().Machine().HeldMemory()
+	}
+	return 0
 }
 
 // startGracePeriod is how long a stop signal waits for a start in progress.

@@ -73,6 +73,5 @@ func (sim Simulation) Run(args []string) error {
 	l.raftLog, l.raft = newRaftLog(l.slog, time.Now)
 	_ = l.setLevel("", cfg.String("loglevel")) // It never fails.
 	p := &process{cfg: cfg, logs: l, version: "simulated", signals: sim.Signals, sim: sim}
-	p.onStarted = func(s *server) { sim.OnStarted(s.node) }
 	return p.serve()
 }

@@ -218,6 +218,7 @@ func (s *server) startNode() error {
 		return err
 	}
 	backend.Node, backend.Machine = s.node, s.node.Machine()
+	s.warmUp.tracker.SetApplied(s.node.Machine().Index())
 	s.member.Attach(s.node)
 	s.startShards()
 	backend.startRollCalls()
@@ -226,6 +227,7 @@ func (s *server) startNode() error {
 	s.hookAnnounce()
 	s.hookPlacement()
 	s.spawn(s.endLoading)
+	s.spawn(s.followReplay)
 	s.spawn(s.watchAdminFile)
 	s.spawn(s.watchCertificates)
 	s.spawn(s.watchConfigDir)
@@ -234,7 +236,7 @@ func (s *server) startNode() error {
 	s.spawn(s.measureDisk)
 	s.spawn(s.watchServerID)
 	s.spawn(s.member.TendFormerData)
-	if err := s.startHTTP(s.keys); err != nil {
+	if err := s.startHTTP(); err != nil {
 		s.resp.Close(0)
 		return err
 	}
@@ -262,6 +264,8 @@ func (s *server) openNode() error {
 	if err != nil {
 		return err
 	}
+	s.warmUp.tracker = s.newTracker()
+	s.current.Store(s)
 	cfg := s.nodeConfig(book)
 	cfg.Bootstrap = bootstrap
 	if cfg.Archive, err = archiveConfig(s.cfg); err != nil {
@@ -275,13 +279,7 @@ func (s *server) openNode() error {
 		}
 		ended <- err
 	}()
-	select {
-	case err := <-ended:
-		s.node = s.opened.Load()
-		return err
-	case err := <-s.fatal:
-		return err
-	}
+	return s.awaitOpen(ended)
 }
 
 // loadBook reads the last known peer addresses. They are only hints, so a failure is not fatal.
@@ -311,7 +309,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		WriteTimeout: s.cfg.Live("write-timeout-ms").Duration, SnapshotThreshold: uint64(s.cfg.Int("snapshot-threshold")),
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
 		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft}),
-		Peers:     s.transport, Storage: s.sim.storage(storageAdapter{s.dir}), Clock: &s.clock, Book: book,
+		Peers:     s.transport, Storage: s.sim.storage(storageAdapter{s.dir, s.warmUp.tracker}), Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{

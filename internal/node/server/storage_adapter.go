@@ -8,15 +8,22 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 )
 
 // storageAdapter adapts the data directory to the storage interface of package cluster.
-type storageAdapter struct{ *storage.Dir }
+type storageAdapter struct {
+	*storage.Dir
+	tracker *loading.Tracker
+}
 
 var _ capability.Storage[cluster.ApplyProgress] = storageAdapter{}
 
 func (s storageAdapter) Instance() string  { return s.Identity().Instance }
 func (s storageAdapter) ClusterID() string { return s.Identity().ClusterID }
+
+// Snapshots returns a snapshot store that shows the tracker how far Raft has loaded.
+func (s storageAdapter) Snapshots() raft.SnapshotStore { return s.tracker.Watch(s.Dir.Snapshots()) }
 
 // Stable returns a stable store that never returns a write error to raft.
 func (s storageAdapter) Stable() raft.StableStore { return failStopStore{s.Dir.Stable()} }

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/loading"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -94,7 +95,14 @@ func (r *Reporter) text(to reader, words []string) string {
 	section("Memory", byDefault, func() {
 		t.Memory(r.Memory(), r.Clients.Bytes(), b.ScriptStats(), r.Config)
 	})
-	section("Persistence", byDefault, func() { t.Persistence(b.NodeInfo(), r.Saves.Info(), b.Loading()) })
+	section("Persistence", byDefault, func() {
+		t.Persistence(b.NodeInfo(), r.Saves.Info(), b.Loading())
+		if start, ok := b.(starter); ok {
+			if progress, starting := start.LoadingProgress(); starting {
+				progress.Info(t.Field)
+			}
+		}
+	})
 	section("Stats", byDefault|toSentinel, func() {
 		t.Stats(r.Counters, r.Samples.Rates(), r.ImportedBytes(), r.Events.Hub, r.Events.Tracker)
 		t.Field("acl_access_denied_auth", r.ACLLog.Denials(acl.ByPassword))
@@ -147,6 +155,11 @@ func (r *Reporter) text(to reader, words []string) string {
 // indexer is an optional part of a Backend; see fsm.Machine.IndexStats.
 type indexer interface {
 	IndexStats(clock int64) command.IndexStats
+}
+
+// starter is another. ok is set until the node has caught up after its start.
+type starter interface {
+	LoadingProgress() (p loading.Progress, ok bool)
 }
 
 // blocker is another; see fsm.Machine.BlockingKeys.
