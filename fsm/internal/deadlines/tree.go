@@ -9,8 +9,8 @@ type subtree struct {
 
 // inner has one more child than bounds. No entry of child i is greater than bound i, and none of child i+1 is less.
 type inner struct {
-	children [runEntriesMax + 1]subtree
 	bounds   run
+	children [runEntriesMax + 1]subtree
 }
 
 // mergeEntriesMax is the combined size up to which two neighbours merge. It is low enough to avoid an immediate split.
@@ -207,9 +207,9 @@ const entriesPerCacheLine = 4
 //
 //go:noinline
 func prefetch(root *subtree, changes []change) (sum int64) {
-	var at [queueChangesMax]*subtree
+	var at [queueChangesMax]subtree
 	for i := range changes {
-		at[i] = root
+		at[i] = *root
 	}
 	for at[0].inner != nil { // All leaves have the same depth.
 		var child [queueChangesMax]int
@@ -220,11 +220,15 @@ func prefetch(root *subtree, changes []change) (sum int64) {
 		}
 		for i := range changes {
 			sum += int64(at[i].inner.bounds.n)
-			at[i] = &at[i].inner.children[child[i]]
+			at[i] = at[i].inner.children[child[i]]
 		}
 	}
+	// The first loop overlaps the translations of the addresses, which in a virtual machine take longer than the loads.
 	for _, t := range at[:len(changes)] {
-		for i := 0; i < t.count; i += entriesPerCacheLine {
+		sum += int64(t.leaf.n)
+	}
+	for _, t := range at[:len(changes)] {
+		for i := entriesPerCacheLine - 1; i < t.count; i += entriesPerCacheLine {
 			sum += t.leaf.entries[i].At
 		}
 	}
