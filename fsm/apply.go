@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
 
@@ -83,9 +84,11 @@ func (m *machine) fail(index uint64, err error) error {
 
 func (m *machine) apply(index uint64, h EntryHeader, body []byte, targets []Target) error {
 	m.core.Index = index
+	links.Expire(&m.core.Data, h.Time)
 	m.core.Now = max(m.core.Now, h.Time)
 	m.expirePops(h.Kind)
 	m.staging.DropIdle(m.core.Now)
+	links.LimitReplies(&m.core.Data, m.resources.MemoryLimit)
 	m.core.BeginEntry()
 	defer m.core.DeliverEvents()
 	defer m.core.PropagateEntry()
@@ -215,9 +218,17 @@ func (m *machine) serveReads() {
 
 // runUnit executes one call or one transaction from the log. Its effects are propagated as one transaction.
 func (m *machine) runUnit(tx *engine.Tx, u *command.Unit, r command.Reply) error {
+	if u.Step.Numbered() {
+		if r = links.Begin(tx, u, r); r == nil {
+			return nil
+		}
+	}
 	m.core.Propagation.Begin()
 	err := m.runCalls(tx, u, r)
 	m.core.Propagation.End()
+	if u.Step.Numbered() {
+		links.End(tx)
+	}
 	return err
 }
 
@@ -267,7 +278,7 @@ func (m *machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 		return nil
 	}
 	tx.SelectDB(c.DB)
-	tx.HasClient = r != command.Discard
+	tx.HasClient = tx.ReplyTo != command.Discard // r may only be recording the reply for a link.
 	tx.CountsHits = tx.HasClient && c.Spec.Is(command.ReadOnly)
 	// During an import only the source may write. Clients can still publish and load scripts, which run read-only.
 	if tx.Write = tx.Imports || m.cluster.currentImport() == nil; !tx.Write {

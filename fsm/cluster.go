@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -155,12 +156,16 @@ func (m *machine) applyCluster(k EntryKind, index uint64, body []byte) error {
 	case EntryRecover:
 		return applyJSON(body, func(r Recovery) error {
 			c.recover(r)
+			links.DropAll(&m.core.Data) // Entries may have been lost, so a link no longer tells what has run.
 			if s := m.core.Slots; s == nil || s.Fenced {
 				m.feeds().Break(m.beginTx())
 			}
 			return m.applyStep(slots.Step{Op: slots.OpFence, Incarnation: r.Incarnation}, nil)
 		})
 	case EntryVoid:
+		if len(body) == 0 { // A proxy that learned that its command has not run would send it again, and kill all nodes.
+			links.DropAll(&m.core.Data)
+		}
 		return nil
 	case EntryForget:
 		c.retire(c.members[string(body)].Instance)

@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/entry"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -98,22 +96,4 @@ func cutStep(body []byte, step any) (rest []byte, err error) {
 
 // CountUnits counts the units in body and checks that this build can execute them, because an entry with an unknown
 // command would stop every node.
-func CountUnits(body []byte) (units int, err error) {
-	var r command.UnitReader
-	r.Reset(body)
-	for u := r.Next(); u != nil; u = r.Next() {
-		units++
-		for i := range u.Calls {
-			c := &u.Calls[i]
-			if u.Txn && len(c.Args) == 0 {
-				continue
-			}
-			_, c.Args, _ = acl.CutUser(c.Args)
-			c.Spec = lookupLogged(c.Args)
-			if !engine.Executable(c) {
-				return 0, fmt.Errorf("%w: %.64q", ErrEntryVersion, c.Args)
-			}
-		}
-	}
-	return units, r.Err()
-}
+func CountUnits(body []byte) (int, error) { return units.Count(body, lookupLogged) }

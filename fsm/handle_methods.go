@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/indexwork"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // End unlocks the machine.
@@ -372,6 +373,11 @@ func (m *Machine) TakePanic() string { return m.hidden.(*machine).TakePanic() }
 //
 //go:noinline
 func (m *Machine) Counters() engine.Counters { return m.hidden.(*machine).Counters() }
+
+// LinkStats returns this node's statistics of the links of proxies. It takes no lock.
+//
+//go:noinline
+func (m *Machine) LinkStats() link.Stats { return m.hidden.(*machine).LinkStats() }
 
 // OnPublish sets the listener for the messages that other shards must get. It sees what this shard's clients and
 // scripts PUBLISH, provided that OnEvents has asked for messages. It runs under the machine's lock and must not block.

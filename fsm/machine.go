@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	"github.com/redoubtdb/redoubt/fsm/internal/restore"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/live"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
@@ -16,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 const (
@@ -57,6 +59,7 @@ type machine struct {
 		bytes, held, reserved atomic.Int64 // see Memory, HeldMemory and FeedMemory; they include hidden keys
 		keys, volatile        atomic.Int64
 		feeds                 atomic.Pointer[feed.Directory]
+		links                 links.Stats
 	}
 	importing  atomic.Pointer[Import]
 	loading    atomic.Bool                                 // see Loading
@@ -147,6 +150,7 @@ func (m *machine) publish() {
 	m.usage.keys.Store(all.Keys - all.Hidden.Keys)
 	m.usage.volatile.Store(all.Volatile - all.Hidden.Volatile)
 	m.usage.feeds.Store(m.feeds().Directory())
+	m.usage.links.Publish(&m.core.Data)
 	m.importing.Store(m.cluster.currentImport())
 }
 
@@ -245,6 +249,9 @@ func (m *machine) Counters() engine.Counters {
 		ExpiredFields: c.ExpiredFields.Load(), EvictedScripts: c.EvictedScripts.Load(),
 	}
 }
+
+// LinkStats returns this node's statistics of the links of proxies. It takes no lock.
+func (m *machine) LinkStats() link.Stats { return m.usage.links.Load() }
 
 // machineOf gives the ACL executors access to the machine.
 func machineOf(tx *engine.Tx) *machine { return tx.State.Owner.(*machine) }

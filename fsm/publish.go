@@ -1,38 +1,13 @@
 package fsm
 
 import (
-	"bytes"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
-
-// reservedChannels begins the names of the channels that servers listen to themselves, such as Sentinel's.
-var reservedChannels = []byte("__")
 
 // OnlyPublishes reports whether all units of a proposal are plain PUBLISH commands to channels of applications.
 func OnlyPublishes(p *command.Proposal) bool {
-	if len(p.Reads.Calls) > 0 || !mayBeginWithPublish(p.Body) {
-		return false
-	}
-	var units command.UnitReader
-	units.Reset(p.Body)
-	for u := units.Next(); u != nil; u = units.Next() {
-		if u.Txn {
-			return false
-		}
-		args := u.Calls[0].Args
-		if len(args) != 3 || !engine.IsOption(args[0], "publish") || bytes.HasPrefix(args[1], reservedChannels) {
-			return false
-		}
-	}
-	return units.Err() == nil
-}
-
-// mayBeginWithPublish spares other writes the decoding. It looks at the first call's number of arguments and the
-// length of its name, which follow the kind of the unit and a database below 128.
-func mayBeginWithPublish(body []byte) bool {
-	return len(body) > 4 && body[2] == 3 && int(body[3]) == len("publish")
+	return len(p.Reads.Calls) == 0 && units.OnlyPublish(p.Body)
 }
 
 // Publish delivers messages to this node's listener without a log entry, between two entries (docs/adr/0018). It
@@ -47,10 +22,10 @@ func (m *machine) Publish(claim func() []*command.Proposal) (index uint64, ok bo
 	if m.failed || m.core.Slots != nil || m.Propagates() || events.Wanted&command.EventMessage == 0 {
 		return 0, false
 	}
-	var units command.UnitReader
+	var reader command.UnitReader
 	for _, p := range claim() {
-		units.Reset(p.Body)
-		for u := units.Next(); u != nil; u = units.Next() {
+		reader.Reset(p.Body)
+		for u := reader.Next(); u != nil; u = reader.Next() {
 			c := &u.Calls[0]
 			p.Reply.BeginCall()
 			events.Queue(command.Event{

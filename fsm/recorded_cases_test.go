@@ -46,6 +46,7 @@ var recordedCases = []struct {
 	{"feeds and blocked calls", withFeed(recordBlocked)},
 	{"feeds of a shard", recordFeedOfShard},
 	{"messages between shards", recordMail},
+	{"links", recordLinks},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
@@ -37,6 +38,7 @@ import (
 //	redoubt-feed       see internal/feed/snapshot.go, also for redoubt-feed-stream
 //	redoubt-waiting    last waiter uvarint  { id uvarint  db uvarint  keys  args }*, where keys and args are a uvarint
 //	                   count and strings; omitted if no call has ever blocked
+//	redoubt-links      see internal/links
 //	redoubt-scripts    { source }*, as strings in load order
 //	redoubt-evaluated  { source }*, the scripts that may be evicted, the least recently used first
 //	redoubt-functions  { name  functions u16  { name  flags u8  described u8  description }* }*, for the preceding
@@ -116,6 +118,7 @@ type machineSnapshot struct {
 	created       *engine.CreationTable
 	lastBlockedID uint64 // id of the last call that blocked
 	blocked       tree.Map[uint64, *engine.BlockedCall]
+	links         links.Snapshot
 	// scripts is the script cache in load order, without the evictable scripts, which backups leave out.
 	scripts, evictable []*script.CachedScript
 	libs               []*script.Library
@@ -162,6 +165,7 @@ func (m *machine) snapshotLocked() *machineSnapshot {
 		s.dbs[i], s.expires[i] = ks.Snapshot(), ks.Deadlines.Len()
 	}
 	s.meta.Mail = m.core.Mail.Clone()
+	s.links = links.Save(&m.core.Data)
 	s.evictable = m.scripts.Evictable()
 	if m.core.ScriptTime >= m.core.Now*1000 {
 		s.meta.ScriptTime = m.core.ScriptTime
@@ -237,7 +241,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	if s.feeds != nil {
 		head.Version = snapshotVersionFeeds
 	}
-	if head.KeyspaceEvents.Index != 0 || head.Mail.Sent != 0 || len(head.Mail.Received) > 0 {
+	if head.KeyspaceEvents.Index != 0 || head.Mail.Sent != 0 || len(head.Mail.Received) > 0 || len(s.links) > 0 {
 		head.Version = snapshotVersionLevel13
 	}
 	if s.feeds != nil && head.Level >= LevelFeedPositions {
@@ -253,6 +257,7 @@ func (s *machineSnapshot) WriteTo(dst io.Writer) (int64, error) {
 	snapfile.WriteTable(w, fieldDeparted, s.departures)
 	s.feeds.Write(w)
 	snapfile.WriteBlocked(w, s.lastBlockedID, s.blocked)
+	s.links.Write(w)
 	s.writeCode(w)
 	ft.WriteCatalog(w, s.indexes)
 	aclstate.Write(w, s.users)

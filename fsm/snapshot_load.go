@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/aclstate"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
@@ -186,6 +187,8 @@ func (l *loader) loadField(name string, val []byte) error {
 		return snapfile.LoadTable(name, l.s.Departures, val)
 	case snapfile.FieldBlocked:
 		return snapfile.LoadBlocked(&l.s.Data, val)
+	case links.Field:
+		return links.Load(&l.s.Data, val)
 	case fieldScripts:
 		if !l.s.scripts.Load(val) {
 			return snapfile.Corrupt("scripts malformed")

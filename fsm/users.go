@@ -4,6 +4,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/links"
 	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
@@ -14,7 +15,7 @@ func init() {
 	for _, c := range []engine.Command{
 		{Spec: command.Spec{Name: acl.CallSet, Arity: -3, Flags: command.NoScript}, Run: execSetUser},
 		{Spec: command.Spec{Name: acl.CallDelete, Arity: -2, Flags: command.NoScript}, Run: execDelUser},
-		script.CacheCommand,
+		script.CacheCommand, links.OpenCommand, links.SettleCommand,
 	} {
 		logTable.Add(engine.Bind(&c))
 	}

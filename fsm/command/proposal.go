@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // Outcome says how a proposal ended. No code path may blur the three outcomes: clients retry what was certainly not
@@ -151,7 +152,8 @@ func (p *Proposal) AddTxn(watches []Watch, calls []Call) {
 //	call:  1  db  argc  { len bytes }*argc
 //	txn:   2  nwatch { db  len key  version  seq }*nwatch  ncalls { db  argc  { len bytes }*argc }*ncalls
 //
-// Numbers are unsigned varints. In a transaction argc 0 stands for a command that the connection answers itself.
+// A link.Step may precede a unit. Numbers are unsigned varints. In a transaction argc 0 stands for a command that the
+// connection answers itself.
 const (
 	unitCall = 1
 	unitTxn  = 2
@@ -202,6 +204,8 @@ type Unit struct {
 	Txn     bool
 	Watches []Watch
 	Calls   []Call
+	// Step is zero unless a proxy has numbered the unit. Whoever encodes the unit again must keep it.
+	Step link.Step
 }
 
 // UnitReader decodes a sequence of units without copying. The unit returned by Next is overwritten by the next call.
@@ -216,6 +220,7 @@ type UnitReader struct {
 // Reset starts reading body, and lets go of the earlier ones.
 func (r *UnitReader) Reset(body []byte) {
 	r.body, r.at, r.err = body, 0, nil
+	r.unit.Step = link.Step{}
 	r.args, r.unit.Calls, r.unit.Watches = emptied(r.args), emptied(r.unit.Calls), emptied(r.unit.Watches)
 }
 
@@ -233,6 +238,12 @@ func emptied[T any](buffer []T) []T {
 func (r *UnitReader) Next() *Unit {
 	if r.err != nil || r.at == len(r.body) {
 		return nil
+	}
+	if r.unit.Step.Numbered() || r.body[r.at] == link.Tag {
+		r.step()
+		if r.err != nil {
+			return nil
+		}
 	}
 	kind := r.body[r.at]
 	r.at++
@@ -259,6 +270,19 @@ func (r *UnitReader) Next() *Unit {
 
 // Err is ErrCorruptUnit after malformed input.
 func (r *UnitReader) Err() error { return r.err }
+
+// step reads the step of the next unit, if it has one.
+func (r *UnitReader) step() {
+	r.unit.Step = link.Step{}
+	if r.body[r.at] != link.Tag {
+		return
+	}
+	length := r.unit.Step.Decode(r.body[r.at:])
+	r.at += length
+	if length == 0 || r.at == len(r.body) {
+		r.err = ErrCorruptUnit
+	}
+}
 
 func (r *UnitReader) watches() {
 	for n := r.count(4); n > 0 && r.err == nil; n-- {

@@ -234,13 +234,13 @@ func (m *State) retry(tx *Tx, e *BlockedCall, how attempt) {
 	tx.Attempt, tx.Blocked, tx.CountsHits, tx.ReplyTo = how, false, false, r
 	m.PropagateModified() // changes made outside a call, such as an eviction, come first
 	m.Propagation.Begin()
-	Run(tx, &c, r)
+	m.runAgain(tx, e.ID, &c, r)
 	m.Propagation.End()
 	tx.AppendRecords()
 	tx.Attempt = AttemptNone
 	if !tx.Blocked {
 		m.Blocked.remove(e)
-		m.Clients.Served(e.ID)
+		m.endWait(e.ID)
 	}
 }
 
@@ -258,7 +258,7 @@ func (m *State) Unblock(tx *Tx, id uint64, how command.UnblockReason) {
 	if r := m.Clients.Reply(id); r != nil && how == command.UnblockError {
 		RejectCall(r, errUnblockedByClient)
 	}
-	m.Clients.Served(id)
+	m.endWait(id)
 }
 
 // UnblockAll fails all blocked calls. It runs when a term or an import begins, and when a backup replaces the data.
@@ -283,7 +283,7 @@ func (m *State) RejectBlocked(errorOf func(*BlockedCall) string) {
 		if r := m.Clients.Reply(id); r != nil {
 			RejectCall(r, text)
 		}
-		m.Clients.Served(id)
+		m.endWait(id)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // Pops remembers the recent blocking pops, and whether a client of this node can have seen the effect of one. Only an
@@ -27,6 +28,7 @@ type Pop struct {
 	Index    uint64        // of its entry
 	ExpireAt int64         // the deadline that the key had, or 0
 	Reply    command.Reply // identifies the client, on its own node
+	Step     link.Step     // is carried by its reversal; see Links
 	key      string
 	group    string
 	number   uint64
@@ -125,10 +127,14 @@ func (tx *Tx) notePop(c *command.Call) {
 	}
 	p.count++
 	p.newest = m.Now
-	p.add(&Pop{
+	pop := &Pop{
 		Index: m.Index, ExpireAt: p.removed.expireAt, Reply: tx.ReplyTo,
 		key: string(p.removed.key), group: c.Spec.Group, number: p.count,
-	})
+	}
+	if m.Links != nil {
+		pop.Step = m.Links.PutBackStep()
+	}
+	p.add(pop)
 }
 
 func (p *Pops) add(pop *Pop) {

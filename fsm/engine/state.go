@@ -39,6 +39,8 @@ type Data struct {
 	Indexes *catalog.Catalog
 	// Feeds is nil unless a change feed is defined.
 	Feeds Feeds
+	// Links is nil until a proxy opens a link.
+	Links Links
 }
 
 // State is what executors work on: the replicated data and this node's bookkeeping of changes. The machine's lock

@@ -85,7 +85,7 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 	}
 	st := newState(tx, lib, limits, tx.Rand())
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
-	run.tx, run.countsHits, run.copyBytesMax = tx, r != command.Discard, copyBytesMax(tx)
+	run.tx, run.countsHits, run.copyBytesMax = tx, tx.HasClient, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
 	run.asker, _ = r.(command.Asker)
 	run.pollForInterrupt(st, limits.Steps)

@@ -83,9 +83,9 @@ func (e Entry) Cut(n int) (_ Entry, ok bool) {
 			e.Data = data
 			return e, true
 		case u.Txn:
-			data = command.AppendTxn(data, u.Watches, u.Calls)
+			data = command.AppendTxn(u.Step.Append(data), u.Watches, u.Calls)
 		default:
-			data = command.AppendCall(data, u.Calls[0].DB, u.Calls[0].Args)
+			data = command.AppendCall(u.Step.Append(data), u.Calls[0].DB, u.Calls[0].Args)
 		}
 	}
 	return e, false

@@ -78,6 +78,7 @@ func (d *Directory) Admit(body []byte, room int64, earlier map[string]int64) (_ 
 				promises[name] = max(promises[name], size)
 			}
 		}
+		out = u.Step.Append(out)
 		if u.Txn {
 			out = command.AppendTxn(out, u.Watches, u.Calls)
 		} else {

@@ -2,6 +2,8 @@
 // of REDOUBT LINK, and the number that a command carries into the log. It has no state.
 package link
 
+import "strconv"
+
 // Level is the cluster level from which there are links.
 const Level = 13
 
@@ -22,6 +24,29 @@ const (
 	ErrLevel = "ERR REDOUBT LINK works once every node of the cluster is upgraded"
 	ErrFull  = "ERR too many links wait for keys already"
 )
+
+// CallOpen and CallSettle name the calls that exist only in the log.
+const (
+	CallOpen   = "linkopen"
+	CallSettle = "linksettle"
+)
+
+// OpenCall returns the call that opens a link for an ACL user.
+func OpenCall(user string) [][]byte { return [][]byte{[]byte(CallOpen), []byte(user)} }
+
+// SettleCall returns the call that settles a batch.
+func SettleCall(user string, id, batch uint64) [][]byte {
+	return [][]byte{[]byte(CallSettle), []byte(user), strconv.AppendUint(nil, id, 10), strconv.AppendUint(nil, batch, 10)}
+}
+
+// Stats are a node's statistics of links.
+type Stats struct {
+	// Open counts the links of the cluster. ReplyBytes is the memory of the replies that this node keeps for them.
+	Open, ReplyBytes int64
+	// These count the SETTLEs that the node has applied, the numbered commands that the log has skipped, the links that
+	// have made room for others, and the replies that this node could not give to a SETTLE.
+	Settles, Skipped, Evicted, LostReplies uint64
+}
 
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
 type Info struct {

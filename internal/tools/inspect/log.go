@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/shardmail"
@@ -152,13 +153,21 @@ func (e *Entry) calls(body []byte) {
 			}
 			e.Calls++
 			if len(e.What) < ShownCallsMax {
-				e.What = append(e.What, shortCall(c))
+				e.What = append(e.What, shortCall(c)+describeNumber(u.Step))
 			}
 		}
 	}
 	if err := r.Err(); err != nil {
 		e.What = append(e.What, err.Error())
 	}
+}
+
+// describeNumber says where a proxy has put a call. Such a call may have been skipped.
+func describeNumber(s link.Step) string {
+	if !s.Numbered() {
+		return ""
+	}
+	return fmt.Sprintf(" (link %d, batch %d, position %d)", s.Link, s.Batch, s.Position)
 }
 
 // messages lists what was published on other shards.

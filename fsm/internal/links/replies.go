@@ -1,0 +1,100 @@
+package links
+
+import (
+	"container/list"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+const (
+	// replyBytesMax is the size from which a reply is not kept.
+	replyBytesMax = 1 << 20
+	// keptBytesMax bounds the replies of all links, unless a memoryShare of the node's memory is less.
+	keptBytesMax = 64 << 20
+	memoryShare  = 64
+	// One batch may have a batchShare of that, so that it cannot push out the replies of all others.
+	batchShare = 4
+	// reusedBytesMax is the largest buffer that a link keeps for its next batch.
+	reusedBytesMax = 1 << 10
+)
+
+// keptReplies are this node's replies to the commands of a link's batch that have run.
+type keptReplies struct {
+	// missing is the number of leading commands whose replies were dropped, or made before a snapshot was loaded.
+	missing uint64
+	// recorded has the replies of the others, and last is the offset of the last one.
+	recorded []byte
+	last     int
+	// place is the link's element of replyStore.oldestFirst, or nil if it has no buffer.
+	place *list.Element
+}
+
+// replay writes one reply for each command, and returns how many of them are lost.
+func (k *keptReplies) replay(r command.Reply) (lost uint64) {
+	for range k.missing {
+		r.Error(link.ErrReplyLost)
+	}
+	return k.missing + replay(k.recorded, r)
+}
+
+// removeLast forgets the reply to the last command. It may be called once in a batch.
+func (k *keptReplies) removeLast() {
+	if len(k.recorded) == 0 {
+		k.missing--
+		return
+	}
+	k.recorded = k.recorded[:k.last]
+}
+
+// replyStore bounds the replies of all links.
+type replyStore struct {
+	bytes, bytesMax int
+	oldestFirst     list.List // of the links that have a buffer
+}
+
+// LimitReplies adapts the bound of the kept replies to the memory that the node may use, which is 0 if it is unknown.
+func LimitReplies(d *engine.Data, memoryLimit int64) {
+	if t := of(d); t != nil && memoryLimit > 0 {
+		t.kept.bytesMax = int(min(memoryLimit/memoryShare, keptBytesMax))
+	}
+}
+
+// add keeps the reply to the command of a link that has just taken its position.
+func (s *replyStore) add(l *openLink, reply []byte) {
+	k := &l.replies
+	if len(k.recorded)+len(reply) > s.bytesMax/batchShare {
+		reply = lostReply
+	}
+	s.bytes -= cap(k.recorded)
+	k.last = len(k.recorded)
+	k.recorded = append(k.recorded, reply...)
+	s.bytes += cap(k.recorded)
+	if k.place == nil {
+		k.place = s.oldestFirst.PushBack(l)
+	} else {
+		s.oldestFirst.MoveToBack(k.place)
+	}
+	for s.bytes > s.bytesMax {
+		s.drop(s.oldestFirst.Front().Value.(*openLink))
+	}
+}
+
+// drop frees the replies of a link.
+func (s *replyStore) drop(l *openLink) {
+	if l.replies.place != nil {
+		s.oldestFirst.Remove(l.replies.place)
+	}
+	s.bytes -= cap(l.replies.recorded)
+	l.replies = keptReplies{missing: l.position}
+}
+
+// clear prepares a link for a new batch.
+func (s *replyStore) clear(l *openLink) {
+	if cap(l.replies.recorded) > reusedBytesMax {
+		s.drop(l)
+	}
+	l.replies.missing = 0
+	l.replies.recorded = l.replies.recorded[:0]
+}

@@ -1,0 +1,132 @@
+package links
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+// Begin decides whether a numbered unit runs. If so, it returns the receiver of the unit's reply, and End must follow
+// the unit. Otherwise it answers the client and returns nil.
+func Begin(tx *engine.Tx, u *command.Unit, client command.Reply) command.Reply {
+	t := of(&tx.State.Data)
+	step := &u.Step
+	l := t.find(step.Link, step.User)
+	if step.Flags&link.PutBack != 0 {
+		t.takeBack(l, step)
+		return client
+	}
+	if l == nil {
+		reject(tx, u, client, link.ErrNoLink)
+		return nil
+	}
+	if step.Batch > l.batch && step.Position == 0 {
+		t.beginBatch(tx, l, step.Batch)
+	}
+	isNext := step.Batch == l.batch && step.Position == l.position
+	if !isNext || l.settled || l.waiter != 0 {
+		t.counts.skipped++
+		reject(tx, u, client, link.ErrSkipped)
+		return nil
+	}
+	l.flags = step.Flags
+	return t.run(l, client)
+}
+
+// End completes the unit that Begin has let run.
+func End(tx *engine.Tx) {
+	t := of(&tx.State.Data)
+	if t == nil || t.running == nil { // It was a put-back.
+		return
+	}
+	if tx.Blocked {
+		t.setWaiter(t.running, tx.State.Blocked.Last, tx.State.Now)
+	}
+	// A script that lacks an answer has not ended either, because it will be proposed again (docs/adr/0048).
+	t.finish(tx, !tx.Blocked && !tx.Stopped)
+}
+
+func reject(tx *engine.Tx, u *command.Unit, client command.Reply, text string) {
+	tx.Blocked = false
+	if u.Txn {
+		client.Error(text) // A transaction that has not run has no calls to count.
+		return
+	}
+	engine.RejectCall(client, text)
+}
+
+// beginBatch fences the earlier batches of a link, and ends their wait.
+func (t *table) beginBatch(tx *engine.Tx, l *openLink, batch uint64) {
+	endWait(tx, l)
+	l.batch = batch
+	l.position = 0
+	l.settled = false
+	t.kept.clear(l)
+}
+
+func endWait(tx *engine.Tx, l *openLink) {
+	if l.waiter != 0 {
+		tx.State.Unblock(tx, l.waiter, command.UnblockGone)
+	}
+}
+
+// takeBack makes a pop that is being put back count as not run, or SETTLE would deliver its element a second time.
+// The pop is still the last command of its batch, because its connection has run nothing behind it. And no SETTLE has
+// reported it, because that would have prevented the put-back.
+func (t *table) takeBack(l *openLink, pop *link.Step) {
+	if l == nil || l.batch != pop.Batch || l.position != pop.Position+1 {
+		return
+	}
+	l.position--
+	l.settled = true
+	l.replies.removeLast()
+}
+
+func (t *table) run(l *openLink, client command.Reply) command.Reply {
+	t.running = l
+	t.recorder.begin(client, l.flags)
+	return &t.recorder
+}
+
+// Resume implements engine.Links.
+func (t *table) Resume(waiter uint64, client command.Reply) command.Reply {
+	if l := t.byWaiter[waiter]; l != nil {
+		return t.run(l, client)
+	}
+	return client
+}
+
+// EndRun implements engine.Links.
+func (t *table) EndRun(tx *engine.Tx) { t.finish(tx, !tx.Blocked) }
+
+// finish ends an attempt. A command that has ended takes its position, whatever its reply is.
+func (t *table) finish(tx *engine.Tx, ended bool) {
+	l := t.running
+	if l == nil {
+		return
+	}
+	t.running = nil
+	reply := t.recorder.end()
+	if !ended {
+		return
+	}
+	l.position++
+	l.touch(tx.State.Now)
+	t.kept.add(l, reply)
+}
+
+// Unblocked implements engine.Links.
+func (t *table) Unblocked(waiter uint64, now int64) {
+	if l := t.byWaiter[waiter]; l != nil {
+		t.setWaiter(l, 0, now)
+	}
+}
+
+// PutBackStep implements engine.Links.
+func (t *table) PutBackStep() link.Step {
+	l := t.running
+	if l == nil {
+		return link.Step{}
+	}
+	return link.Step{Link: l.id, Batch: l.batch, Position: l.position, Flags: link.PutBack, User: []byte(l.owner.name)}
+}
