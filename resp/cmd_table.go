@@ -17,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/conncmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/debugcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
@@ -38,6 +39,7 @@ func families() [][]commands.Entry[*conn] {
 		slices.Clone(transactionCommands),
 		commands.Bind(admincmd.Commands, adminEnv),
 		commands.Bind(backupcmd.Commands, backupEnv),
+		commands.Bind(linkcmd.Commands, linkEnv),
 		commands.Bind(replcmd.Commands, replEnv),
 		commands.Bind(replcmd.Sync, replEnv),
 		commands.Bind(migratecmd.Commands, migrateEnv),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/outage"
@@ -59,13 +60,12 @@ type conn struct {
 	reads   []command.Call
 	// relaying is set if the batch holds messages to be relayed to the leader.
 	relaying bool
+	link     linkcmd.Batch // numbers the commands of a proxy
 	asking   askingState
 	results  []wire.CallResult // scratch space of recordCalls
 	// scripts is the current read, if it runs scripts.
 	scripts *scripts.Read
 	run     readRun
-	// pipelinedReadsMax is how many reads may join the next batch of writes.
-	pipelinedReadsMax int
 	// copies and inflow are the connection's turns among long reads and among large writes.
 	copies   longread.Pass
 	inflow   inflow.Client
@@ -79,10 +79,11 @@ type pendingCall struct {
 	units     int  // 1, or 0 for the calls of a transaction after the first and for reads
 	read      bool // a read inside a batch of writes
 	monitored bool // already shown to monitors
+	number    linkcmd.Number
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1), pipelinedReadsMax: readRunMax}
+	c := &conn{srv: s, w: wire.NewWriter(), outOfBand: make(chan struct{}, 1)}
 	c.Port = session.PortAt(nc.LocalAddr(), s.cfg)
 	c.Init(s.life.ids.Next(c.Standalone()), s.now())
 	c.Ctx, c.cancel = context.WithCancel(context.Background())
@@ -112,7 +113,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 		c.outage = outage.New(c.Ctx, outageConn{c}, s.cfg.StandaloneWriteTimeout)
 	}
 	c.prop = command.NewProposal(c.w)
-	c.run.shouldStop = c.replyBufferFull
+	c.run = readRun{shouldStop: c.replyBufferFull, pipelinedMax: readRunMax}
 	c.resetSession()
 	return c
 }

@@ -41,7 +41,7 @@ func (l *eventLoop) end(c *conn) {
 	}
 	c.Shared.Closed.Store(true)
 	c.sock.CloseWrite()
-	if l.closing.put(c) {
+	if l.closing.Put(c) {
 		l.closes <- struct{}{}
 	}
 }
@@ -64,7 +64,7 @@ func (l *eventLoop) closeLoop() {
 			if !open {
 				return
 			}
-			closing = l.closing.takeAll(closing)
+			closing = l.closing.TakeAll(closing)
 			for _, c := range closing {
 				c.unlink()
 				end := time.Now().Add(socket.LingerTimeout)

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/traits"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -18,7 +19,7 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 	if len(c.reads) > 0 {
 		c.flushReads()
 	}
-	if !pauseExempt[spec.Name] && !c.awaitUnpause(spec, false) {
+	if !traits.PauseExempt[spec.Name] && !c.awaitUnpause(spec, false) {
 		c.Quit = true // The client was killed, so nothing more is executed.
 		return
 	}
@@ -52,8 +53,9 @@ func (c *conn) fitsInBatch(spec *command.Spec, args [][]byte, size int) bool {
 }
 
 func (c *conn) addWrite(spec *command.Spec, args [][]byte) {
-	c.prop.AddCall(c.DB, c.argsForLog(spec, args))
-	c.pending = append(c.pending, pendingCall{spec: spec, args: args, units: 1})
+	number := c.link.Take()
+	c.addUnit(number, c.argsForLog(spec, args))
+	c.pending = append(c.pending, pendingCall{spec: spec, args: args, units: 1, number: number})
 	if c.asking.next && spec.RunsScript() {
 		c.prop.Asks = true
 	}
@@ -92,7 +94,7 @@ func (c *conn) batchRead(spec *command.Spec, args [][]byte) {
 // at once, so few reads may join until their replies have proved to be small. A long read is postponed with a copy
 // of its keys, so reads that would need a copy of everything do not join.
 func (c *conn) canPipelineRead(spec *command.Spec) bool {
-	return len(c.prop.Reads.Calls) < c.pipelinedReadsMax && len(c.pending) < batchCallsMax &&
+	return len(c.prop.Reads.Calls) < c.run.pipelinedMax && len(c.pending) < batchCallsMax &&
 		c.Tracking == nil && !c.relaying && (spec.Is(command.Fast) || spec.NamesAllKeys()) &&
 		!spec.Is(command.Blocking) && !c.srv.pauses.Active()
 }
@@ -109,14 +111,14 @@ func (c *conn) addPipelinedRead(spec *command.Spec, args [][]byte) {
 	c.pending = append(c.pending, pendingCall{spec: spec, args: args, read: true})
 }
 
-// tunePipelinedReads adjusts pipelinedReadsMax to the size of the last batch's replies.
+// tunePipelinedReads adjusts run.pipelinedMax to the size of the last batch's replies.
 func (c *conn) tunePipelinedReads(bytes int) {
 	switch reads := len(c.prop.Reads.Calls); {
 	case reads == 0:
 	case bytes/reads > batchBytesTarget/readRunMax:
-		c.pipelinedReadsMax = 1
+		c.run.pipelinedMax = 1
 	default:
-		c.pipelinedReadsMax = min(2*c.pipelinedReadsMax, pipelinedReadsLimit)
+		c.run.pipelinedMax = min(2*c.run.pipelinedMax, pipelinedReadsLimit)
 	}
 }
 
@@ -196,15 +198,6 @@ const (
 
 // A follower accepts PUBLISH, as a Redis replica does. The message must reach the clients of all nodes, so it is
 // relayed to the leader and goes through the log.
-
-// relayed reports whether a node that accepts no writes relays this command to the leader.
-func relayed(spec *command.Spec) bool { return spec.MayLog() && spec.Is(command.PubSub) }
-
-// changesScriptCache reports whether a command is SCRIPT LOAD or SCRIPT FLUSH. Cluster clients send those to all nodes,
-// since each Redis replica has a cache of its own, so a follower forwards them.
-func changesScriptCache(spec *command.Spec) bool {
-	return spec.Name == "script|load" || spec.Name == "script|flush"
-}
 
 // forwardNow has the leader log one call, and writes its reply. It leaves the current batch alone.
 func (c *conn) forwardNow(args [][]byte) {

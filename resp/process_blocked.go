@@ -17,15 +17,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// blocks reports whether a call of a blocking command may have to wait for another client's write.
-func blocks(spec *command.Spec, args [][]byte) bool {
-	if spec.Timeout == nil {
-		return false
-	}
-	_, ok := spec.Timeout(args)
-	return ok
-}
-
 // blockedWrite is a blocking write that has been proposed.
 type blockedWrite struct {
 	spec   *command.Spec
@@ -108,7 +99,7 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 			c.endUnserved(b, asked)
 			return
 		}
-		c.prop.AddCall(c.DB, c.argsForLog(b.spec, b.args))
+		c.addUnit(c.pending[0].number, c.argsForLog(b.spec, b.args))
 		b.start = time.Now()
 		c.proposeBlocked(b)
 	}

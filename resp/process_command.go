@@ -4,10 +4,12 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
+	"github.com/redoubtdb/redoubt/resp/internal/traits"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
@@ -26,16 +28,17 @@ const (
 	actBlockRead                // it may wait on this node
 	actAllShards                // every shard carries it out
 	actLocal                    // its handler runs
+	actSkip                     // it is numbered, and must not run
 )
 
-// classify decides what becomes of a command. processCommand and processCommandInLoop both act on its answer.
-func (c *conn) classify(spec *command.Spec, args [][]byte) action {
+// classifyUnnumbered is classify for a command that belongs to no batch of a proxy.
+func (c *conn) classifyUnnumbered(spec *command.Spec, args [][]byte) action {
 	switch {
 	case c.Queues(spec):
 		return actQueue
 	case !spec.InFSM(), spec.Is(command.AllowBusy) && c.srv.scriptHoldsLock():
 		return actLocal
-	case spec.Is(command.Blocking) && blocks(spec, args):
+	case spec.Is(command.Blocking) && traits.Blocks(spec, args):
 		if spec.Is(command.Write) {
 			return actBlockWrite
 		}
@@ -46,9 +49,9 @@ func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 		return actRead
 	case c.goesToLog(spec, args):
 		return actWrite
-	case relayed(spec):
+	case traits.Relayed(spec):
 		return actRelay
-	case changesScriptCache(spec):
+	case traits.ChangesScriptCache(spec):
 		return actLocal
 	}
 	return actRead
@@ -63,9 +66,14 @@ func (c *conn) processCommand(args [][]byte) bool {
 	now := c.srv.now()
 	c.Shared.LastUsed.Store(now.UnixNano())
 	spec := c.lookupCommand(args)
-	if spec == nil && isHTTP(args[0]) {
+	if spec == nil && traits.IsHTTP(args[0]) {
 		c.srv.log.Warn("closing a client that sent HTTP to the RESP port", "client", c.Addr)
 		return false
+	}
+	if linkcmd.Is(spec) {
+		c.flush()
+		c.processLink(spec, args)
+		return !c.Quit
 	}
 	if c.Reply == session.ReplySkipNext {
 		c.flush()
@@ -95,6 +103,11 @@ func (c *conn) processCommand(args [][]byte) bool {
 		c.batchRelayed(spec, args)
 	case actRead:
 		c.batchRead(spec, args)
+		if c.link.Active() && spec.RunsScript() {
+			c.flush() // It takes the current number if it turns out to write.
+		}
+	case actSkip:
+		c.skipCommand()
 	case actBlockWrite:
 		c.blockWrite(spec, args)
 	case actBlockRead:
@@ -106,7 +119,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 		if spec.Name == "wait" || spec.Name == "waitaof" || spec.Name == "exec" && c.srv.pauses.Active() {
 			c.flushBeforeBlocking()
 		}
-		if pausable(spec) && !c.awaitUnpause(spec, true) {
+		if traits.Pausable(spec) && !c.awaitUnpause(spec, true) {
 			c.Quit = true
 			break
 		}
@@ -143,12 +156,15 @@ func (c *conn) awaitChecks(spec *command.Spec, args [][]byte, text string) (fina
 // the command if the loop may propose it as a blocking write, and otherwise the command needs a goroutine.
 func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command.Spec) {
 	spec := c.lookupCommand(args)
+	if linkcmd.Is(spec) {
+		return c.tryLink(spec, args), nil
+	}
 	if spec == nil || c.Caching || c.Reply != session.ReplyOn || c.srv.pauses.Active() ||
 		c.checkCommand(spec, args) != "" || c.route.Throttled {
 		return false, nil
 	}
 	switch act := c.classify(spec, args); {
-	case act == actQueue, act == actLocal && loopCommands[spec.Name]:
+	case act == actQueue, act == actLocal && traits.LoopCommands[spec.Name]:
 		return c.tryLocal(act, spec, args), nil
 	case spec.Is(command.Blocking):
 		alone := len(c.reads)+len(c.pending)+c.w.Len() == 0
@@ -162,7 +178,7 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 			return false, nil
 		}
 		c.addWrite(spec, args)
-	case act != actRead, !readsInLoop(spec):
+	case act != actRead, !traits.ReadsInLoop(spec):
 		return false, nil
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
@@ -177,21 +193,11 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 	}
 	c.Shared.LastCmd.Store(spec)
 	c.CrossSlotCounted = false
+	c.link.Advance(spec)
 	return true, nil
 }
 
-// readsInLoop reports whether an event loop tries a read itself. One that turns out to be long is void there, and runs
-// again on a goroutine (ADR 44). Scripts, and commands that may walk over all keys, begin on one.
-func readsInLoop(spec *command.Spec) bool {
-	return spec.Is(command.Fast) ||
-		spec.Is(command.ReadOnly) && (spec.NamesAllKeys() || spec.Module == command.SearchModule)
-}
-
-// loopCommands are frequent connection commands that never wait. WATCH is left out because it takes the state machine's
-// lock.
-var loopCommands = map[string]bool{"ping": true, "multi": true, "unwatch": true}
-
-// tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch has to be answered first.
+// tryLocal executes one of traits.LoopCommands, or queues a command for EXEC, unless a batch must be answered first.
 func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
 	if len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
 		return false
@@ -205,6 +211,7 @@ func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
 	} else {
 		c.execute(spec, args, now)
 	}
+	c.link.Advance(spec)
 	c.ev.mark = c.w.Len() // If a later write fails, this reply must stay.
 	return true
 }
@@ -233,6 +240,7 @@ func (c *conn) goesToLog(spec *command.Spec, args [][]byte) bool {
 }
 
 func (c *conn) afterCommand(spec *command.Spec) bool {
+	c.link.Advance(spec)
 	c.endCaching(spec)
 	c.CrossSlotCounted = false
 	if c.Reply != session.ReplyOn {
@@ -242,11 +250,6 @@ func (c *conn) afterCommand(spec *command.Spec) bool {
 		}
 	}
 	return !c.Quit && !c.Shared.Killed.Load()
-}
-
-// isHTTP recognizes what a browser sends: Redis's guard against cross-protocol scripting.
-func isHTTP(name []byte) bool {
-	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
 }
 
 // checkCommand returns the error text of the first check that fails, "" if all pass. It sets c.route.
@@ -283,9 +286,6 @@ func (c *conn) rejectCommand(spec *command.Spec, args [][]byte, text string) {
 	c.publishSession()
 }
 
-// pauseExempt are logged commands that CLIENT PAUSE WRITE lets through, because Redis does not replicate them.
-var pauseExempt = map[string]bool{"script|load": true, "script|flush": true}
-
 // awaitUnpause waits while a pause applies to the command, after sending the earlier replies. It returns false if the
 // command must no longer run.
 func (c *conn) awaitUnpause(spec *command.Spec, read bool) bool {
@@ -302,12 +302,6 @@ func (c *conn) awaitUnpause(spec *command.Spec, read bool) bool {
 		return !c.Quit && p.WaitFor(c.Ctx, spec)
 	}
 	return !c.Quit && p.WaitWrites(c.Ctx)
-}
-
-// pausable reports whether a pause applies to a command that does not touch keys. Redis pauses all of them, even CLIENT
-// UNPAUSE. Here operators and nodes can still log in, inspect the server and end the pause.
-func pausable(spec *command.Spec) bool {
-	return (spec.Group == "connection" || spec.Group == "pubsub") && !spec.Is(command.Admin) && !spec.Is(command.NoAuth)
 }
 
 // endCaching resets CLIENT CACHING after the command or transaction that it applied to.

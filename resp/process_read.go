@@ -17,10 +17,11 @@ import (
 // are sent first, so that a pipeline of requests for large values needs little memory.
 const readRunMax = 32
 
-// readRun is the state of the reads that run under one hold of that lock.
+// readRun is the state of the reads that run under one hold of that lock, alone or between writes.
 type readRun struct {
-	done       int                     // how many the last View executed
-	shouldStop func(executed int) bool // caches the method value replyBufferFull
+	done         int                     // how many the last View executed
+	shouldStop   func(executed int) bool // caches the method value replyBufferFull
+	pipelinedMax int                     // how many may join the next batch of writes
 }
 
 // flushReads confirms and executes the batched reads.

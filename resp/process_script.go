@@ -41,7 +41,8 @@ func (c *conn) proposeScript(call *command.Call) {
 		c.Quit = true
 		return
 	}
-	c.prop.AddCall(call.DB, c.argsForLog(call.Spec, call.Args))
+	tried.number = c.link.Take()
+	c.addUnit(tried.number, c.argsForLog(call.Spec, call.Args))
 	tried.units = 1
 	c.pending = append(c.pending, tried)
 	c.prop.Asks = c.srv.scripts.LogsAnswers() // It may ask what its source does not show.

@@ -87,7 +87,7 @@ func (c *conn) rebuildBatch(calls []pendingCall, lacked [][][]byte) (err error) 
 		} else {
 			args = c.argsForLog(call.spec, call.args)
 		}
-		c.prop.AddCall(c.DB, args)
+		c.addUnit(call.number, args)
 		c.pending, lacked = append(c.pending, call), nil
 	}
 	return err

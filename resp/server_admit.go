@@ -4,6 +4,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 
 // admit starts to serve a connection, or rejects it with Redis's error.
@@ -20,7 +22,7 @@ func (s *Server) admit(nc net.Conn) {
 		return
 	case s.deniedByProtectedMode(nc):
 		s.life.mu.Unlock()
-		s.rejectConn(nc, deniedText)
+		s.rejectConn(nc, users.ErrProtected)
 		return
 	}
 	c := newConn(s, nc)
@@ -45,15 +47,10 @@ func (s *Server) removeConn(c *conn) {
 	s.life.wg.Done()
 }
 
-const deniedText = "DENIED Redoubt is running in protected mode because no password is set for the default user " +
-	"(requirepass). In this mode connections are accepted from this machine only. To serve other machines set a " +
-	"password, bind to an address that only they can reach, or, where the network is trusted, run with " +
-	"'protected-mode no'."
-
 // deniedByProtectedMode reports whether protected mode rejects a connection. Without a password only loopback clients
 // are served. As in Redis 7.0, only the peer's address matters.
 func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
-	if !s.cfg.Bool("protected-mode") || !s.users.Open() {
+	if !s.users.Protected() {
 		return false
 	}
 	a, ok := nc.RemoteAddr().(*net.TCPAddr)
@@ -99,7 +96,7 @@ func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
 	}
 	if s.deniedByProtectedMode(nc) {
 		//lint:ignore ST1005 The text is a whole reply to the client.
-		return nil, errors.New(deniedText)
+		return nil, errors.New(users.ErrProtected)
 	}
 	c := newConn(s, nc)
 	s.life.conns[c.ID()] = c

@@ -22,6 +22,8 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 			return s.scripts.AnswerCounts(q)
 		case members.ListClients, members.KillClients, members.UnblockClient:
 			return clientEnv(caller).Answer(q)
+		case members.StandalonePorts:
+			return linkEnv(caller).OwnPorts()
 		case members.KeyspaceEvents:
 			return nil, configEnv(caller).Answer(q)
 		}

@@ -26,6 +26,12 @@ func (b deposedBackend) Relay(_ context.Context, p *command.Proposal) { b.Propos
 
 // startStandalone returns a server whose backend is wrapped, and a way to connect to its standalone port.
 func startStandalone(t *testing.T, wrap func(resp.Backend) resp.Backend) (*resptest.Server, func() *respclient.Conn) {
+	return startStandaloneWith(t, wrap)
+}
+
+func startStandaloneWith(
+	t *testing.T, wrap func(resp.Backend) resp.Backend, lines ...string,
+) (*resptest.Server, func() *respclient.Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Must(t, err)
 	testenv.Must(t, l.Close())
@@ -36,7 +42,7 @@ func startStandalone(t *testing.T, wrap func(resp.Backend) resp.Backend) (*respt
 		o.Backend.Propose(write)
 		<-write.Done
 		o.Backend = wrap(o.Backend)
-	}, "standalone-port "+port, "write-timeout-ms 20")
+	}, append(lines, "standalone-port "+port, "write-timeout-ms 20")...)
 	return s, func() *respclient.Conn {
 		c, err := respclient.Dial(l.Addr().String())
 		testenv.Must(t, err)

@@ -170,7 +170,7 @@ var allowedWhileSubscribed = map[string]bool{
 // be queued, and to an EXEC of a command that may grow the dataset.
 func queuesMemory(s *session.Session, spec *command.Spec) bool {
 	switch spec.Name {
-	case "discard", "quit", "reset":
+	case "discard", "quit", "reset", "redoubt|link":
 		return false
 	case "exec":
 		return s.Txn.Has(command.DenyOOM)

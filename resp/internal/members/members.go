@@ -37,6 +37,8 @@ const (
 	UnblockClient Topic = "unblock"
 	// KeyspaceEvents takes a value of notify-keyspace-events, and has no rows.
 	KeyspaceEvents Topic = "keyspace-events"
+	// StandalonePorts takes nothing. The text of the one row is a link.Member.
+	StandalonePorts Topic = "standalone-ports"
 )
 
 // Question is what a node asks of the others.

@@ -91,6 +91,9 @@ func (s *Session) AcceptsInvalidation(redirected bool) bool {
 
 // Local reports whether the client is on this machine. Any goroutine may call it.
 func (s *Session) Local() bool {
+	if s.Shared.Remote.Load() {
+		return false
+	}
 	switch a := s.Addr.(type) {
 	case *net.TCPAddr:
 		return a.IP.IsLoopback()

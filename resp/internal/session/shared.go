@@ -44,6 +44,8 @@ type Shared struct {
 
 	NoEvict, NoTouch    atomic.Bool
 	Monitoring, Replica atomic.Bool
+	// Remote is set for good if the client is a proxy that stands for a client on another machine.
+	Remote atomic.Bool
 }
 
 // The ways in which CLIENT UNBLOCK ends a wait.

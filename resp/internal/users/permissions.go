@@ -30,10 +30,12 @@ func (r *Registry) Check(s *session.Session, spec *command.Spec, args [][]byte) 
 }
 
 // discoveryCommands are the commands that clients use to find the leader. Every authenticated user may run them: a real
-// Sentinel has its own ACL, so an application's user with -@dangerous expects them to work.
+// Sentinel has its own ACL, so an application's user with -@dangerous expects them to work. Nor must a
+// proxy in front of that application need another ACL.
 var discoveryCommands = map[string]bool{
 	"sentinel|get-master-addr-by-name": true, "sentinel|master": true, "sentinel|masters": true,
 	"sentinel|replicas": true, "sentinel|slaves": true, "sentinel|sentinels": true, "sentinel|myid": true,
+	"redoubt|link": true,
 }
 
 // isDiscovery reports whether a command is exempt from ACL checks for that reason. So are INFO and ROLE when the node

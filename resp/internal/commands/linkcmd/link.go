@@ -1,0 +1,255 @@
+// Package linkcmd is REDOUBT LINK, through which a proxy numbers its commands and learns what became of them
+// (docs/adr/0064).
+//
+// The proxy sends it between the commands of an application, which must not notice. So the connection runs it apart
+// from other commands: it is never queued by MULTI, and appears in no statistics.
+package linkcmd
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
+	"github.com/redoubtdb/redoubt/resp/internal/role"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/internal/users"
+	"github.com/redoubtdb/redoubt/resp/internal/writes"
+	"github.com/redoubtdb/redoubt/resp/wire"
+)
+
+// Env is what the handlers may use.
+type Env struct {
+	Session *session.Session
+	Batch   *Batch
+	Client  Client
+	Backend Backend
+	Roles   *role.View
+	Users   *users.Registry
+	Config  *config.Config
+	// Serving ends before the server closes its clients.
+	Serving context.Context
+}
+
+// Client is the caller's connection.
+type Client interface {
+	// Propose submits a proposal, and tries again while the cluster refuses it for a passing reason.
+	Propose(p *command.Proposal)
+}
+
+// Backend is the family's part of resp.Backend.
+type Backend interface {
+	Level() uint32
+	Loading() bool
+}
+
+// Name is the name of the command in the table.
+const Name = "redoubt|link"
+
+// Commands is the family's table.
+var Commands = []commands.Entry[Env]{{
+	Extends: "redoubt",
+	Subs: []commands.Entry[Env]{commands.New("cluster",
+		Name+" (CLIENT address | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch)", -3,
+		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
+		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
+		WithComplexity("O(N) for N commands of a batch")},
+}}
+
+// Is reports whether a command, which may be nil, is REDOUBT LINK.
+func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
+
+// Unchecked reports whether a call runs without the checks. Neither of these may fail for the state of the node or the
+// login: CLIENT precedes AUTH, and the commands behind a NEXT that failed would run without numbers.
+func Unchecked(args [][]byte) bool { return IsNext(args) || hasWord(args, "client") }
+
+// IsNext reports whether a call is a NEXT, which precedes nearly every write of a proxy.
+func IsNext(args [][]byte) bool { return hasWord(args, "next") }
+
+func hasWord(args [][]byte, word string) bool { return len(args) > 2 && command.IsWord(args[2], word) }
+
+func (e Env) link(w *wire.Writer, args [][]byte) {
+	is := func(word string, length int) bool { return len(args) == length && hasWord(args, word) }
+	switch {
+	case !e.Session.Standalone():
+		e.fail(w, args, "ERR REDOUBT LINK works only at a standalone port")
+	case is("next", 6):
+		e.next(w, args)
+	case is("client", 4):
+		e.client(w, args)
+	case is("open", 3):
+		e.open(w)
+	case is("settle", 5):
+		e.settle(w, args)
+	case is("info", 3):
+		e.info(w)
+	case is("members", 3):
+		e.members(w)
+	default:
+		e.fail(w, args, command.ErrSyntax)
+	}
+}
+
+// fail replies with an error. It closes the connection if the commands that follow rely on this one.
+func (e Env) fail(w *wire.Writer, args [][]byte, text string) {
+	w.Error(text)
+	if Unchecked(args) {
+		e.Session.Quit = true
+	}
+}
+
+// positive parses a number, and returns 0 unless it is positive.
+func positive(arg []byte) uint64 {
+	if n, ok := command.ParseInt(arg); ok && n > 0 {
+		return uint64(n)
+	}
+	return 0
+}
+
+func (e Env) next(w *wire.Writer, args [][]byte) {
+	b := e.Batch
+	step := link.Step{Link: positive(args[3]), Batch: positive(args[4])}
+	size := positive(args[5])
+	if step.Link == 0 || step.Batch == 0 || size == 0 || size > link.CommandsMax {
+		e.fail(w, args, command.ErrNotInteger)
+		return
+	}
+	step.User = append(b.step.User[:0], e.Session.Account.User.Name...)
+	if w.Protocol() == wire.RESP3 {
+		step.Flags |= link.RESP3
+	}
+	if w.Modern() {
+		step.Flags |= link.Modern
+	}
+	*b = Batch{step: step, size: int32(size), queuing: e.Session.Txn.Open, noLinks: !e.hasLinks(), proxied: b.proxied}
+	w.Simple("OK")
+}
+
+func (e Env) hasLinks() bool { return e.Backend.Level() >= link.Level }
+
+// client applies the rules about addresses to the proxy's client, too. It can only take privileges away.
+func (e Env) client(w *wire.Writer, args [][]byte) {
+	e.Batch.proxied = true
+	addr, err := netip.ParseAddrPort(string(args[3]))
+	switch {
+	case command.IsWord(args[3], "local"), err == nil && addr.Addr().Unmap().IsLoopback():
+	case err != nil:
+		e.fail(w, args, "ERR the client's address must be ip:port or local")
+		return
+	case e.Users.Protected():
+		e.fail(w, args, users.ErrProtected)
+		return
+	default:
+		e.Session.Shared.Remote.Store(true)
+	}
+	w.Simple("OK")
+}
+
+// errBehind is the reply of a node that cannot know of a link yet.
+const errBehind = "CLUSTERDOWN this node has not caught up with the cluster"
+
+func (e Env) open(w *wire.Writer) {
+	loading := e.Backend.Loading() // It is read first, because it ends after the level is applied.
+	switch {
+	case e.hasLinks():
+		e.logCall(w, link.OpenCall(e.Session.Account.User.Name))
+	case loading:
+		w.Error(errBehind)
+	default:
+		w.Error(link.ErrLevel)
+	}
+}
+
+func (e Env) settle(w *wire.Writer, args [][]byte) {
+	id := positive(args[3])
+	batch := positive(args[4])
+	switch {
+	case id == 0 || batch == 0:
+		w.Error(command.ErrNotInteger)
+	case !e.hasLinks():
+		w.Error(errBehind)
+	default:
+		e.logCall(w, link.SettleCall(e.Session.Account.User.Name, id, batch))
+	}
+}
+
+func (e Env) logCall(w *wire.Writer, call [][]byte) {
+	mark := w.Len()
+	p := command.NewProposal(w)
+	p.AddCall(0, call)
+	if text := e.commit(p); text != "" {
+		w.Truncate(mark)
+		w.Error(text)
+	}
+}
+
+// commit waits for a proposal, and returns its error reply unless it was applied.
+func (e Env) commit(p *command.Proposal) (errText string) {
+	e.Client.Propose(p)
+	<-p.Done
+	if p.Outcome != command.Applied {
+		return role.Refusal(e.Session, writes.OutcomeText(p.Outcome, p.Err))
+	}
+	e.Session.LastIndex = p.Index
+	return ""
+}
+
+// CoverEarlierWrites must precede WAIT, and returns its error reply or "". The client of a proxy may have written over
+// another connection, to a node that has died. An empty transaction gives this one an index behind those writes.
+func (e Env) CoverEarlierWrites() (errText string) {
+	if !e.Batch.proxied || e.Session.LastIndex != 0 {
+		return ""
+	}
+	p := command.NewProposal(command.Discard)
+	p.AddTxn(nil, nil)
+	return e.commit(p)
+}
+
+// info takes no lock of the state machine, so that a long script does not make the node look dead.
+func (e Env) info(w *wire.Writer) {
+	info := link.Info{
+		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Protected: e.Users.Protected(),
+		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
+	}
+	info.ID, info.Leader, info.Term = e.Roles.Leadership()
+	commands.ReplyJSON(w, info)
+}
+
+func (e Env) members(w *wire.Writer) {
+	rows := members.Of(e.Backend).Ask(e.Session, members.Question{Topic: members.StandalonePorts})
+	own, _ := e.OwnPorts()
+	all := []link.Member{}
+	for _, row := range append(rows, own...) {
+		var m link.Member
+		if json.Unmarshal(row.Text, &m) == nil {
+			all = append(all, m)
+		}
+	}
+	slices.SortFunc(all, func(a, b link.Member) int { return strings.Compare(a.ID, b.ID) })
+	commands.ReplyJSON(w, all)
+}
+
+// OwnPorts answers members.StandalonePorts.
+func (e Env) OwnPorts() ([]members.Row, error) {
+	host, _, err := net.SplitHostPort(e.Roles.OwnAddr())
+	if err != nil || e.Roles.Witness {
+		return nil, err
+	}
+	at := func(setting string) string {
+		if port := e.Config.Int(setting); port != 0 {
+			return net.JoinHostPort(host, strconv.FormatInt(port, 10))
+		}
+		return ""
+	}
+	id, _, _ := e.Roles.Leadership()
+	text, err := json.Marshal(link.Member{ID: id, Addr: at("standalone-port"), TLSAddr: at("tls-standalone-port")})
+	return []members.Row{{Key: []byte(id), Text: text}}, err
+}

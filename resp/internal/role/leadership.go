@@ -1,0 +1,24 @@
+package role
+
+// leadershipSource is the optional part of a Backend that tells who leads without the state machine's lock.
+type leadershipSource interface {
+	Leadership() (self, leader string, term uint64)
+}
+
+// Leadership returns this node's id, that of the leader, and the term. leader is empty unless this node serves as the
+// leader, or is in contact with another one.
+func (v *View) Leadership() (self, leader string, term uint64) {
+	if b, ok := v.backend.(leadershipSource); ok {
+		self, leader, term = b.Leadership()
+	} else {
+		node := v.backend.NodeInfo()
+		self, leader, term = node.ID, node.LeaderID, node.Term
+	}
+	if v.backend.Leading() {
+		return self, self, term
+	}
+	if up, _ := v.backend.LinkUp(); !up || leader == self { // A node that is elected does not serve at once.
+		leader = ""
+	}
+	return self, leader, term
+}

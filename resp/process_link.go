@@ -1,0 +1,89 @@
+package resp
+
+import (
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
+)
+
+// A proxy numbers the commands of its clients: docs/adr/0064-links.md.
+
+// processLink executes REDOUBT LINK. The connection must have no batch.
+func (c *conn) processLink(spec *command.Spec, args [][]byte) {
+	mark, refusal := c.w.Len(), ""
+	if !linkcmd.Unchecked(args) {
+		refusal = c.checkCommand(spec, args)
+	}
+	if refusal != "" {
+		c.w.Error(refusal)
+	} else {
+		handlers[spec](c, c.w, args)
+	}
+	c.results = c.w.TakeCalls(c.results[:0])
+	c.dropMuted(mark)
+}
+
+// tryLink executes REDOUBT LINK on an event loop, unless it may wait, or a batch has to be answered first.
+func (c *conn) tryLink(spec *command.Spec, args [][]byte) bool {
+	if !linkcmd.IsNext(args) || len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
+		return false
+	}
+	mark := c.w.Len()
+	c.processLink(spec, args)
+	if c.Quit { // It was malformed. A loop would go on with the commands behind it, so a goroutine repeats it.
+		c.Quit = false
+		c.w.Truncate(mark)
+		return false
+	}
+	c.ev.mark = c.w.Len() // If a later write fails, this reply must stay.
+	return true
+}
+
+// places says where each action executes its command.
+var places = [...]linkcmd.Place{
+	actQueue: linkcmd.InQueue, actWrite: linkcmd.InLog, actBlockWrite: linkcmd.InLog, actRead: linkcmd.OnState,
+	actRelay: linkcmd.OnNode, actBlockRead: linkcmd.OnNode, actAllShards: linkcmd.OnNode, actLocal: linkcmd.OnNode,
+}
+
+// classify decides what becomes of a command. processCommand and processCommandInLoop both act on its answer.
+func (c *conn) classify(spec *command.Spec, args [][]byte) action {
+	act := c.classifyUnnumbered(spec, args)
+	if !c.link.Active() {
+		return act
+	}
+	switch c.link.Judge(spec, places[act], c.Txn.Open) {
+	case linkcmd.Log:
+		return actWrite
+	case linkcmd.Skip:
+		return actSkip
+	}
+	return act
+}
+
+// addUnit adds a call to the proposal, with the step that its number stands for.
+func (c *conn) addUnit(number linkcmd.Number, args [][]byte) {
+	c.link.Stamp(c.prop, number)
+	c.prop.AddCall(c.DB, args)
+}
+
+// skipCommand answers a numbered command that does not run. If that is the end of a transaction, it discards it.
+// The proxy will send the command again, so it counts in no statistics.
+func (c *conn) skipCommand() {
+	c.flush()
+	if c.Txn.Open {
+		c.endMulti()
+		c.publishSession()
+	}
+	c.w.Error(c.link.Refusal())
+	c.results = c.w.TakeCalls(c.results[:0])
+}
+
+func (v connView) CoverEarlierWrites() string { return linkEnv(v.conn).CoverEarlierWrites() }
+
+func linkEnv(c *conn) linkcmd.Env {
+	s := c.srv
+	return linkcmd.Env{
+		Session: &c.Session, Batch: &c.link, Client: connView{c}, Backend: s.backend, Roles: s.roles, Users: s.users,
+		Config: s.cfg, Serving: s.ctx,
+	}
+}
