@@ -5,6 +5,7 @@ set -e
 if ! getent passwd redoubt >/dev/null; then
 	useradd --system --user-group --home-dir /var/lib/redoubt --no-create-home --shell /usr/sbin/nologin redoubt
 fi
+# Other users cannot enter the directory, because it holds passwords and keys whose own modes may be lax.
 chown root:redoubt /etc/redoubt /etc/redoubt/redoubt.conf
 chmod 0770 /etc/redoubt
 chmod 0660 /etc/redoubt/redoubt.conf

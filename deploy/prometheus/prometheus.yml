@@ -1,10 +1,17 @@
-# Prometheus configuration fragment that scrapes a Redoubt cluster with http-port 8379.
+# Prometheus configuration fragment that scrapes a Redoubt cluster. Each node needs these settings, with its own address:
+#
+#     http-port 8379
+#     http-bind 10.0.0.1
+#     http-tls yes
 rule_files: [redoubt.rules.yml]
 scrape_configs:
   - job_name: redoubt
     scrape_interval: 15s
+    scheme: https # For nodes without http-tls, remove this line and tls_config.
+    tls_config:
+      ca_file: /etc/prometheus/redoubt-ca.crt # a copy of the nodes' tls-ca-cert-file
     basic_auth: # with requirepass; not needed with http-open-metrics yes
       username: default
       password: SECRET
-    static_configs: # the nodes of all shards
+    static_configs: # the nodes of all shards, by names or addresses that their certificates list
       - targets: ["10.0.0.1:8379", "10.0.0.2:8379", "10.0.0.3:8379"]

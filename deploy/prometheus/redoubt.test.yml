@@ -39,17 +39,32 @@ tests:
         alertname: RedoubtNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt}
-            exp_annotations: {summary: "redoubt has no leader: writes are refused"}
+            exp_annotations:
+              summary: "redoubt has no leader: writes are refused"
+              description: >-
+                No node has been the leader for 15 seconds, so the cluster refuses writes. Usually a majority of the
+                voters is down, or the nodes cannot reach each other's peer ports.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtnoleader
       - eval_time: 10m
         alertname: RedoubtNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n3}
-            exp_annotations: {summary: "n3 does not answer"}
+            exp_annotations:
+              summary: "n3 does not answer"
+              description: >-
+                Prometheus has not reached a node for a minute. The cluster keeps working as long as a majority of its
+                voters runs.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtnodedown
       - eval_time: 10m
         alertname: RedoubtDataDiffer
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, instance: n2}
-            exp_annotations: {summary: "n2 has other data than 1 of the other nodes at the same entry of the log"}
+            exp_annotations:
+              summary: "n2 has other data than 1 of the other nodes at the same entry of the log"
+              description: >-
+                Two nodes have different data at the same place in the log, which means a fault of the hardware or a
+                bug. Find the node that differs from the others and replace its data.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdatadiffer
   - name: a pod is gone, which is no target any more, and the first write ends as unknown
     interval: 15s
     input_series:
@@ -62,17 +77,31 @@ tests:
         alertname: RedoubtFollowerDown
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1, peer: n3}
-            exp_annotations: {summary: "n3 does not answer its leader, n1"}
+            exp_annotations:
+              summary: "n3 does not answer its leader, n1"
+              description: >-
+                The leader has not reached a follower for a minute. Start the follower, or replace it.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfollowerdown
       - eval_time: 10m
         alertname: RedoubtMajorityAtRisk
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt}
-            exp_annotations: {summary: "redoubt stops taking writes when one more node fails"}
+            exp_annotations:
+              summary: "redoubt stops taking writes when one more node fails"
+              description: >-
+                So many nodes are down that one more failure would stop writes. Bring a node back or add a new one now,
+                and restart no other node until you have.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmajorityatrisk
       - eval_time: 9m
         alertname: RedoubtUnknownOutcomes
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1, code: UNKNOWN}
-            exp_annotations: {summary: "clients of n1 do not know whether 1 writes were applied"}
+            exp_annotations:
+              summary: "clients of n1 do not know whether 1 writes were applied"
+              description: >-
+                Clients have got the error UNKNOWN in the last five minutes, which means that their writes may or may
+                not have been applied. Expect a few after the failure of a leader.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtunknownoutcomes
   - name: nobody is there
     interval: 15s
     input_series:
@@ -82,7 +111,12 @@ tests:
         alertname: RedoubtAllDown
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "no node of any cluster answers"}
+            exp_annotations:
+              summary: "no node of any cluster answers"
+              description: >-
+                Prometheus has had no metrics from any node for a minute. Either all nodes are down, or Prometheus
+                cannot scrape them.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtalldown
   - name: a running migration, a joining node and a stale follower raise no shard alert
     interval: 15s
     input_series:
@@ -129,17 +163,32 @@ tests:
         alertname: RedoubtNoLeader
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, shard: c}
-            exp_annotations: {summary: "shard c of redoubt has no leader: writes are refused"}
+            exp_annotations:
+              summary: "shard c of redoubt has no leader: writes are refused"
+              description: >-
+                No node has been the leader for 15 seconds, so the cluster refuses writes. Usually a majority of the
+                voters is down, or the nodes cannot reach each other's peer ports.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtnoleader
       - eval_time: 10m
         alertname: RedoubtMajorityAtRisk
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, shard: b}
-            exp_annotations: {summary: "shard b of redoubt stops taking writes when one more node fails"}
+            exp_annotations:
+              summary: "shard b of redoubt stops taking writes when one more node fails"
+              description: >-
+                So many nodes are down that one more failure would stop writes. Bring a node back or add a new one now,
+                and restart no other node until you have.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmajorityatrisk
       - eval_time: 10m
         alertname: RedoubtSlotsNotServed
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt}
-            exp_annotations: {summary: "384 slots of redoubt are not served"}
+            exp_annotations:
+              summary: "384 slots of redoubt are not served"
+              description: >-
+                No running shard serves some of the slots, so commands for their keys fail. Run redoubt cluster shards
+                to see which shard is missing.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtslotsnotserved
   - name: two shards cannot reach each other and serve all slots
     interval: 15s
     input_series:
@@ -157,12 +206,21 @@ tests:
         alertname: RedoubtShardUnreachable
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt}
-            exp_annotations: {summary: "a shard of redoubt cannot reach 1 of the others"}
+            exp_annotations:
+              summary: "a shard of redoubt cannot reach 1 of the others"
+              description: >-
+                One shard cannot reach the leader of another. Either that shard has no leader, or the peer ports between
+                them are blocked.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtshardunreachable
       - eval_time: 10m
         alertname: RedoubtMigrationStuck
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, shard: b}
-            exp_annotations: {summary: "a migration to shard b has made no progress for 9m 0s"}
+            exp_annotations:
+              summary: "a migration to shard b has made no progress for 9m 0s"
+              description: >-
+                A move of slots has made no progress for five minutes. Run redoubt cluster shards to see why.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmigrationstuck
   - name: a fence, a release in doubt and failing migrations
     interval: 15s
     input_series:
@@ -177,22 +235,41 @@ tests:
         alertname: RedoubtShardFenced
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, shard: a}
-            exp_annotations: {summary: "shard a is fenced and serves no keys"}
+            exp_annotations:
+              summary: "shard a is fenced and serves no keys"
+              description: >-
+                A shard was recovered, and serves no keys until every other shard has answered it. Bring back the shard
+                that it waits for.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtshardfenced
       - eval_time: 10m
         alertname: RedoubtReleaseInDoubt
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, shard: b}
-            exp_annotations: {summary: "shard b does not know whether 9 slots have reached their target"}
+            exp_annotations:
+              summary: "shard b does not know whether 9 slots have reached their target"
+              description: >-
+                A move of slots was cut off at the moment of the hand-over. The source does not know whether the target
+                has taken the slots, and they may be unavailable until it does.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtreleaseindoubt
       - eval_time: 10m
         alertname: RedoubtMigrationRetries
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, shard: b}
-            exp_annotations: {summary: "a migration to shard b is at attempt 5"}
+            exp_annotations:
+              summary: "a migration to shard b is at attempt 5"
+              description: >-
+                A move of slots has been attempted five times or more. Each failover makes it start again, so look for
+                elections in both shards, and read the log of the target's leader.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmigrationretries
       - eval_time: 10m
         alertname: RedoubtMigrationFailed
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, shard: a}
-            exp_annotations: {summary: "a migration to shard a has failed"}
+            exp_annotations:
+              summary: "a migration to shard a has failed"
+              description: >-
+                A move of slots has failed for good. The source keeps the slots and their keys.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmigrationfailed
       - {eval_time: 17m, alertname: RedoubtMigrationFailed}
   - name: one certificate has a week left, and another a year
     interval: 15s
@@ -205,7 +282,11 @@ tests:
         alertname: RedoubtCertificateExpires
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, use: server}
-            exp_annotations: {summary: "the server certificate of n1 has 7.0 days left"}
+            exp_annotations:
+              summary: "the server certificate of n1 has 7.0 days left"
+              description: >-
+                A TLS certificate expires in less than 14 days. Replace its file, which needs no restart.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtcertificateexpires
   - name: an archive is late and damaged, and has a gap
     interval: 15s
     input_series:
@@ -221,18 +302,33 @@ tests:
         alertname: RedoubtArchiveLate
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "the archive of n1 lacks the writes of the last 2m 0s"}
+            exp_annotations:
+              summary: "the archive of n1 lacks the writes of the last 2m 0s"
+              description: >-
+                The newest writes have not reached the archive, so they would be lost if all nodes were. The status
+                shows the error of the uploads.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtarchivelate
       - eval_time: 5m
         alertname: RedoubtArchiveGap
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "the archive of n1 has a gap that ends at 1970-01-01 00:01:00 +0000 UTC"}
+            exp_annotations:
+              summary: "the archive of n1 has a gap that ends at 1970-01-01 00:01:00 +0000 UTC"
+              description: >-
+                An outage or a lost object has left a stretch of time that cannot be restored. Later moments can be
+                restored.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtarchivegap
       - {eval_time: 70m, alertname: RedoubtArchiveGap}
       - eval_time: 5m
         alertname: RedoubtArchiveNeedsAttention
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "the archive of n1 is damaged, cannot be checked or tidied, or has a second writer"}
+            exp_annotations:
+              summary: "the archive of n1 is damaged, cannot be checked or tidied, or has a second writer"
+              description: >-
+                The archive is damaged, cannot be listed or cleaned up, or is being written by a second cluster. New
+                writes are still archived.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtarchiveneedsattention
   - name: the drills of one archive fail, and another has never had one
     interval: 5m
     input_series:
@@ -245,13 +341,23 @@ tests:
         alertname: RedoubtArchiveDrillFailed
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "the last drill of the archive of n1 has failed"}
+            exp_annotations:
+              summary: "the last drill of the archive of n1 has failed"
+              description: >-
+                The last rehearsal of a restore has failed, so a real one might fail too. Read the drill's output, and
+                run redoubt archive verify.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtarchivedrillfailed
       - {eval_time: 8d, alertname: RedoubtArchiveDrillIsOld}
       - eval_time: 8d2h
         alertname: RedoubtArchiveDrillIsOld
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "no drill of the archive of n1 has passed for 8d 1h 0m 0s"}
+            exp_annotations:
+              summary: "no drill of the archive of n1 has passed for 8d 1h 0m 0s"
+              description: >-
+                No rehearsal of a restore has passed for eight days. Check that the job which runs redoubt archive drill
+                still starts, and that it has enough memory.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtarchivedrillisold
   - name: one of three zones is needed, and the far site of another cluster is behind
     interval: 15s
     input_series:
@@ -269,12 +375,22 @@ tests:
         alertname: RedoubtZoneIsNeeded
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, zone_name: a}
-            exp_annotations: {summary: "the loss of zone a would stop writes"}
+            exp_annotations:
+              summary: "the loss of zone a would stop writes"
+              description: >-
+                The voters are in three zones or more, and yet the loss of one zone would stop writes. Either that zone
+                has too many voters, or a voter in another zone is down.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtzoneisneeded
       - eval_time: 2m
         alertname: RedoubtFarSiteBehind
         exp_alerts:
           - exp_labels: {severity: critical, instance: m1, zone_name: near}
-            exp_annotations: {summary: "zone near has writes that have reached no other zone for more than 10 s"}
+            exp_annotations:
+              summary: "zone near has writes that have reached no other zone for more than 10 s"
+              description: >-
+                One zone has more than ten seconds of writes that have reached no other zone. They would be lost with
+                it.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfarsitebehind
   - name: a node is stuck
     interval: 15s
     input_series:
@@ -285,7 +401,12 @@ tests:
         alertname: RedoubtStuck
         exp_alerts:
           - exp_labels: {severity: critical, job: redoubt, instance: n1}
-            exp_annotations: {summary: "n1 does not apply what the other nodes have applied; see redoubt cluster status"}
+            exp_annotations:
+              summary: "n1 does not apply what the other nodes have applied; see redoubt cluster status"
+              description: >-
+                A node runs, but does not apply the writes that other nodes have applied. It cannot stand in for a node
+                that fails.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtstuck
   - name: two nodes find damage, and one cannot repair it
     interval: 15s
     input_series:
@@ -298,12 +419,22 @@ tests:
         alertname: RedoubtFilesDamaged
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "n1 depends on a damaged file and may not start again; see redoubt cluster status"}
+            exp_annotations:
+              summary: "n1 depends on a damaged file and may not start again; see redoubt cluster status"
+              description: >-
+                A node has a damaged file that it has not been able to replace for five minutes. It may fail to start
+                again, so keep it running.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfilesdamaged
       - eval_time: 10m
         alertname: RedoubtDamageFound
         exp_alerts:
           - exp_labels: {severity: warning, instance: n2}
-            exp_annotations: {summary: "n2 has found a damaged file; check its disk"}
+            exp_annotations:
+              summary: "n2 has found a damaged file; check its disk"
+              description: >-
+                A node has found a damaged file within the last hour. Check its disk even if the node has replaced the
+                file, because the disk has changed or lost data.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdamagefound
   - name: a disk is slow
     interval: 15s
     input_series:
@@ -314,7 +445,12 @@ tests:
         alertname: RedoubtDiskStalls
         exp_alerts:
           - exp_labels: {severity: warning, job: redoubt, instance: n1}
-            exp_annotations: {summary: "the disk of n1 is so slow that the node avoids leading"}
+            exp_annotations:
+              summary: "the disk of n1 is so slow that the node avoids leading"
+              description: >-
+                A node's disk stalls: within 30 seconds, the node has spent three seconds in log writes that took 150 ms
+                or more each. If it is the leader, it hands over, provided that a majority has clearly faster disks.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdiskstalls
   - name: one node's data directory is deleted
     interval: 15s
     input_series:
@@ -326,7 +462,12 @@ tests:
         alertname: RedoubtDirectoryMisplaced
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "the data directory of n1 was swapped, moved or deleted; do not restart it yet"}
+            exp_annotations:
+              summary: "the data directory of n1 was swapped, moved or deleted; do not restart it yet"
+              description: >-
+                The data directory of a running node was swapped, moved or deleted. Do not restart the node yet, because
+                its memory may hold the only copy of the data.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdirectorymisplaced
 
   - name: one node runs on an old copy, ignores its users and has a certificate that has expired
     interval: 15s
@@ -346,29 +487,53 @@ tests:
         alertname: RedoubtOldCopy
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "n1 was started from an old copy of its data; see redoubt cluster status"}
+            exp_annotations:
+              summary: "n1 was started from an old copy of its data; see redoubt cluster status"
+              description: >-
+                A node was started on an older copy of its data, such as a snapshot of its volume. It has no vote until
+                it has caught up, so start the other voters.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtoldcopy
       - eval_time: 2m
         alertname: RedoubtTwoClusters
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1}
-            exp_annotations: {summary: "n1 meets a second cluster or history; see redoubt cluster status"}
+            exp_annotations:
+              summary: "n1 meets a second cluster or history; see redoubt cluster status"
+              description: >-
+                A node has met a second cluster, or a second history of its own cluster. Both may be taking writes.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubttwoclusters
       - eval_time: 2m
         alertname: RedoubtKeptData
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "n1 keeps former data with writes that the cluster may lack; see redoubt cluster status"}
+            exp_annotations:
+              summary: "n1 keeps former data with writes that the cluster may lack; see redoubt cluster status"
+              description: >-
+                A node has started over, and has kept its former data because they may contain writes that the cluster
+                lacks. Look at those writes and restore the ones that you need.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtkeptdata
       - {eval_time: 4m, alertname: RedoubtCertificateExpired}
       - eval_time: 6m
         alertname: RedoubtCertificateExpired
         exp_alerts:
           - exp_labels: {severity: critical, instance: n1, use: server}
-            exp_annotations: {summary: "the server certificate of n1 has expired"}
+            exp_annotations:
+              summary: "the server certificate of n1 has expired"
+              description: >-
+                A TLS certificate has expired, and new connections that rely on it fail. With node-tls, the next
+                election may fail too.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtcertificateexpired
       - {eval_time: 9m, alertname: RedoubtSettingsIgnored}
       - eval_time: 11m
         alertname: RedoubtSettingsIgnored
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "the configured users or password of n1 are not in effect"}
+            exp_annotations:
+              summary: "the configured users or password of n1 are not in effect"
+              description: >-
+                The users or the requirepass in a node's configuration are not in effect, so an old password may still
+                work. The status says why.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtsettingsignored
   - name: an index is given up, and documents fail for a while
     interval: 1m
     input_series:
@@ -381,12 +546,22 @@ tests:
         alertname: RedoubtIndexFailed
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, state: failed}
-            exp_annotations: {summary: "n1 has given up 1 of its search indexes"}
+            exp_annotations:
+              summary: "n1 has given up 1 of its search indexes"
+              description: >-
+                A node has given up a search index, usually for lack of memory, and searches of that index fail there.
+                FT.INFO gives the reason.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtindexfailed
       - eval_time: 6m
         alertname: RedoubtDocumentsNotIndexed
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1}
-            exp_annotations: {summary: "n1 could not index some documents, so searches miss them"}
+            exp_annotations:
+              summary: "n1 could not index some documents, so searches miss them"
+              description: >-
+                Some documents could not be indexed, so searches miss them. Each has a value that does not fit the type
+                of its field.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdocumentsnotindexed
       - {eval_time: 20m, alertname: RedoubtDocumentsNotIndexed}
   - name: a feed's groups fall behind, by the leader's account
     interval: 1m
@@ -404,14 +579,29 @@ tests:
         alertname: RedoubtFeedGroupSlow
         exp_alerts:
           - exp_labels: {severity: warning, feed: orders, group: sql}
-            exp_annotations: {summary: "group sql is far behind feed orders"}
+            exp_annotations:
+              summary: "group sql is far behind feed orders"
+              description: >-
+                A consumer group is far behind its feed. If it falls further behind, it will miss records, or with
+                ONFULL REFUSE stop writes.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfeedgroupslow
       - eval_time: 2m
         alertname: RedoubtFeedGap
         exp_alerts:
           - exp_labels: {severity: critical, feed: orders, group: old}
-            exp_annotations: {summary: "group old has missed records of feed orders"}
+            exp_annotations:
+              summary: "group old has missed records of feed orders"
+              description: >-
+                A consumer group has missed records, so its copy of the data is wrong until the consumer starts again.
+                If nobody needs the group, remove it with XGROUP DESTROY.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfeedgap
       - eval_time: 2m
         alertname: RedoubtFeedRefusesWrites
         exp_alerts:
           - exp_labels: {severity: critical, feed: orders}
-            exp_annotations: {summary: "writes to the keys of feed orders are refused, because a group is too far behind"}
+            exp_annotations:
+              summary: "writes to the keys of feed orders are refused, because a group is too far behind"
+              description: >-
+                Writes to the keys of a feed get the error FEEDFULL, because a group has left too many records
+                unacknowledged. Start its consumer, raise the feed's MAXBYTES, or destroy the group.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfeedrefuseswrites

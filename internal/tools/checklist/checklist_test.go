@@ -105,7 +105,7 @@ func TestItems(t *testing.T) {
 		{"password=failed", func() { n.defaultUser = nopass }},
 		{"", func() { n.defaultUser = []string{"off", "nopass"} }},
 		{"password=failed", func() { n.defaultUser, n.settings["tls-auth-clients"] = nopass, "yes" }}, // by the console
-		{"", func() { n.defaultUser, n.settings["tls-auth-clients"], n.settings["http-bind"] = nopass, "yes", "::1" }},
+		{"metrics=warning", func() { n.defaultUser, n.settings["tls-auth-clients"], n.settings["http-bind"] = nopass, "yes", "::1" }},
 		{"password=unknown", func() { n.userErr = errors.New("NOPERM") }},
 		{"client-tls=warning", func() { n.settings["port"] = "6379" }},
 		{"client-tls=warning", func() { n.settings["standalone-port"] = "6380" }},
@@ -124,6 +124,7 @@ func TestItems(t *testing.T) {
 		{"drill=warning", func() { sh.status.Archive.Evidence.Drill.Passed = false }},
 		{"drill=failed", func() { sh.status.Archive.Evidence.DrillFailed = 1 }},
 		{"metrics=warning", func() { n.settings["http-port"] = "0" }},
+		{"metrics=warning", func() { n.settings["http-bind"] = "127.0.0.1" }},
 	} {
 		s = readyCluster()
 		sh = s.shards[0]

@@ -382,5 +382,7 @@ func checkDrill(s *shard, f *findings) {
 func checkMetrics(n *node, f *findings) {
 	if n.settings["http-port"] == "0" {
 		f.add(Warning, "http-port is not set")
+	} else if bind := n.settings["http-bind"]; isLoopback(bind) {
+		f.add(Warning, "with http-bind %s, only its own machine can scrape it; set http-bind to the node's address", bind)
 	}
 }
