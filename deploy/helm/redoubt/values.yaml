@@ -51,6 +51,7 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt, as created by cert-manager. The certificate needs serverAuth and
   # clientAuth, and must cover NAME-nodes.NAMESPACE.svc.CLUSTERDOMAIN, *.NAME-nodes.NAMESPACE.svc.CLUSTERDOMAIN and the
   # name that clients use. It enables TLS on the client ports and between nodes. A renewed Secret is loaded without a restart.
+  # With "http-tls yes" in config, the HTTP port uses it too, and the probes and the PodMonitor follow.
   # With shards, it must also cover both names of NAME-shard2-nodes and so on.
   secret: ""
   # Whether clients must present a certificate: no, yes or optional.
@@ -72,7 +73,8 @@ resources:
   requests:
     cpu: 500m
     # "auto" is 1280Mi, of which the maxmemory above is 40 %. It is 1Gi if you set a limit, which then is what counts, and
-    # in a release whose pods request 1Gi, so that no upgrade asks a full host or quota for more.
+    # in a release whose pods request 1Gi, so that no upgrade asks a full host or quota for more. A limit below either of
+    # these two defaults lowers it.
     memory: auto
 
 # Spread over hosts: "required" leaves a pod pending rather than put two on one machine.

@@ -123,12 +123,30 @@ volumeMounts:
   {{- with .Values.volumeMounts }}{{ toYaml . | nindent 2 }}{{ end }}
 {{- end }}
 
-{{- /* A node's resources. values.yaml explains the request "auto". */ -}}
+{{- /*
+A node's resources. values.yaml explains the request "auto". Kubernetes refuses a request above its limit, so a default
+request is lowered to the limit, and any other is refused here with the reason.
+*/ -}}
 {{- define "redoubt.resources" -}}
 {{- $resources := .Values.resources | default dict | deepCopy }}
-{{- if eq (toString ($resources.requests).memory) "auto" }}
+{{- $isDefault := dict "memory" (eq (toString ($resources.requests).memory) "auto") "cpu" (eq (toString ($resources.requests).cpu) "500m") }}
+{{- if $isDefault.memory }}
   {{- $installed := include "redoubt.installedContainer" . | fromJson | dig "resources" "requests" "memory" "" }}
   {{- $_ := set $resources.requests "memory" (or (eq $installed "1Gi") (not (empty ($resources.limits).memory)) | ternary "1Gi" "1280Mi") }}
 {{- end }}
+{{- range $kind := list "cpu" "memory" }}
+  {{- $request := get ($resources.requests | default dict) $kind }}{{ $limit := get ($resources.limits | default dict) $kind }}
+  {{- if and $request $limit (gt (include "redoubt.amount" $request | float64) (include "redoubt.amount" $limit | float64)) }}
+    {{- if not (get $isDefault $kind) }}
+      {{- fail (printf "resources.requests.%s is %v, which is more than resources.limits.%s of %v" $kind $request $kind $limit) }}
+    {{- end }}
+    {{- $_ := set $resources.requests $kind $limit }}
+  {{- end }}
+{{- end }}
 {{- toYaml $resources }}
+{{- end }}
+
+{{- /* Prints "yes" if the nodes' settings have http-tls, so that probes and scrapes must use HTTPS. */ -}}
+{{- define "redoubt.httpTLS" -}}
+{{- if regexMatch `(?im)^\s*http-tls\s+["']?yes` (.Values.config | default "") }}yes{{ end }}
 {{- end }}

@@ -61,9 +61,14 @@ shard's objects do not depend on the number of shards, so adding one restarts no
 
 {{- /* Prints a quantity such as 10Gi in bytes. */ -}}
 {{- define "redoubt.bytes" -}}
+{{- include "redoubt.amount" . | float64 | ceil | int64 }}
+{{- end }}
+
+{{- /* Prints a quantity such as 10Gi or 500m as a plain number. */ -}}
+{{- define "redoubt.amount" -}}
 {{- $units := dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 "m" 0.001 }}
 {{- $text := include "redoubt.text" . }}{{ $unit := regexFind "[A-Za-z]+$" $text }}
-{{- mulf (trimSuffix $unit $text) (get $units $unit | default 1) | ceil | int64 }}
+{{- mulf (trimSuffix $unit $text) (get $units $unit | default 1) }}
 {{- end }}
 
 {{- /*

@@ -115,17 +115,17 @@ spec:
         - {name: http, containerPort: 8080}
       # The leader is ready, and so is a follower that has caught up and is in contact with it.
       readinessProbe:
-        httpGet: {path: /readyz, port: http}
+        httpGet: {path: /readyz, port: http{{ if include "redoubt.httpTLS" . }}, scheme: HTTPS{{ end }}}
         periodSeconds: 2
         failureThreshold: 2
       # Only a node that needs a restart fails this check. Startup allows time to load a large snapshot.
       startupProbe:
-        httpGet: {path: /healthz, port: http}
+        httpGet: {path: /healthz, port: http{{ if include "redoubt.httpTLS" . }}, scheme: HTTPS{{ end }}}
         periodSeconds: 2
         failureThreshold: 1800
         terminationGracePeriodSeconds: 40
       livenessProbe:
-        httpGet: {path: /healthz, port: http}
+        httpGet: {path: /healthz, port: http{{ if include "redoubt.httpTLS" . }}, scheme: HTTPS{{ end }}}
         periodSeconds: 10
         timeoutSeconds: 5
         failureThreshold: 6

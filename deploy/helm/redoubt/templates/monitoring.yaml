@@ -17,6 +17,12 @@ spec:
   podMetricsEndpoints:
     - port: http
       interval: {{ $monitor.interval | default "15s" }}
+      {{- if include "redoubt.httpTLS" . }}
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: {{ .Values.tls.secret | quote }}, key: ca.crt}}
+        serverName: {{ include "redoubt.nodes" . | quote }}
+      {{- end }}
       basicAuth:
         username: {name: {{ $user }}, key: user}
         password: {name: {{ $monitor.passwordSecret | default (include "redoubt.secret" .) | quote }}, key: password}
