@@ -161,7 +161,8 @@ func (d *dev) supervise(signals <-chan os.Signal) error {
 	}
 }
 
-// welcome prints the nodes' addresses and some commands to try.
+// welcome prints the nodes' addresses and some commands to try. They must work from top to bottom, even if they are
+// pasted at once, so the kill comes last and is followed only by commands to a node that survives it.
 func (d *dev) welcome() {
 	lead := d.shards[0].leaderNode()
 	other := d.nodes[max(0, slices.IndexFunc(d.nodes, func(n *devNode) bool { return n != lead }))]
@@ -176,19 +177,24 @@ func (d *dev) welcome() {
 		d.printf("  redis-cli -p %d SET greeting hi        # every node takes writes at its standalone port", other.standalonePort)
 	}
 	d.printf("  %s cluster status --addr %s", self, other.respAddr)
-	d.printMonitors(other, lead)
-	if len(d.nodes) > 2 {
-		d.printf("\nSee a failover:\n  kill -9 %d                              # %s, the leader: another takes over", lead.proc.Pid, lead.id)
-		d.printf("  %s cluster status --addr %s", self, other.respAddr)
-		d.printf("  redis-cli -p %s GET greeting           # nothing is lost", other.port())
-	}
 	if !d.o.NoArchive {
 		folder := terminal.ShellQuote(filepath.Join(d.o.Dir, "archive"))
 		d.printf("\nUndo a mistake:\n  redis-cli -p %s FLUSHALL", lead.port())
 		d.printf("  %s archive search %s --command FLUSHALL", self, folder)
-		d.printf("  %s restore --archive %s --addr %s --before POSITION", self, folder, other.respAddr)
+		d.printf("  %s restore --archive %s --before FLUSHALL --only-missing --addr %s", self, folder, lead.respAddr)
+		d.printf("  redis-cli -p %s GET greeting           # it is back", lead.port())
 	}
+	if len(d.nodes) > 2 {
+		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader", lead.proc.Pid, lead.id)
+		d.printf("%s", awaitElection)
+		d.printf("  %s cluster status --addr %s", self, other.respAddr)
+		d.printf("  redis-cli -p %s GET greeting           # nothing is lost", other.port())
+	}
+	d.printMonitors(other)
 }
+
+// awaitElection is the line of a tour that follows the kill of a leader.
+const awaitElection = "  sleep 2                                  # another node takes over"
 
 func (d *dev) printNodes(s *devShard) {
 	width := len(d.nodes[len(d.nodes)-1].id)
@@ -201,9 +207,9 @@ func (d *dev) printNodes(s *devShard) {
 	}
 }
 
-func (d *dev) printMonitors(top, console *devNode) {
-	d.printf("  %s top --addr %s", terminal.ShellQuote(os.Args[0]), top.respAddr)
-	if console.httpPort != 0 {
-		d.printf("  http://%s                    # the console, in a browser", devAddr(console.httpPort))
+func (d *dev) printMonitors(n *devNode) {
+	d.printf("\nTo watch the cluster, run: %s top --addr %s", terminal.ShellQuote(os.Args[0]), n.respAddr)
+	if n.httpPort != 0 {
+		d.printf("Or open the console in a browser: http://%s", devAddr(n.httpPort))
 	}
 }

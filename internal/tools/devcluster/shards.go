@@ -113,11 +113,12 @@ func (d *dev) welcomeShards(st *slots.Status) {
 	self, entry := terminal.ShellQuote(os.Args[0]), other.leaderNode()
 	d.printf("\nTry:\n  redis-cli -c -p %s SET greeting hello  # -c follows the redirection to the key's shard", entry.port())
 	d.printf("  %s cluster shards --addr %s", self, entry.respAddr)
-	d.printMonitors(entry, entry)
-	if d.o.Nodes > 2 {
-		lead := owner.leaderNode()
-		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader of that shard: another takes over", lead.proc.Pid, lead.id)
-		d.printf("  redis-cli -c -p %s GET greeting        # nothing is lost", entry.port())
-	}
 	d.printf("\nMove the key's slot:\n  %s cluster move-slots %d --to %s --addr %s", self, slot, shardadmin.Name(other.id), entry.respAddr)
+	survivor := owner.nodes[max(0, slices.IndexFunc(owner.nodes, func(n *devNode) bool { return n != entry }))]
+	if d.o.Nodes > 2 {
+		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader of the key's new shard", entry.proc.Pid, entry.id)
+		d.printf("%s", awaitElection)
+		d.printf("  redis-cli -c -p %s GET greeting        # nothing is lost", survivor.port())
+	}
+	d.printMonitors(survivor)
 }

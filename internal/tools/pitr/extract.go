@@ -95,6 +95,11 @@ const garbageBytesMax = 32 << 20
 
 // Extract replays the source to a moment. With several shards the result has each slot exactly once.
 func (s *Source) Extract(ctx context.Context, sel Selection) (_ *Extract, err error) {
+	if sel.namesCommand() && sel.Time == "" {
+		if sel.Before, err = s.lastUse(ctx, sel.Before); err != nil {
+			return nil, err
+		}
+	}
 	x := &extraction{Source: s, sel: sel, now: time.Now(), absent: map[string]error{}}
 	to, prefix, err := sel.parse(x.now)
 	if err != nil {

@@ -13,8 +13,15 @@ import (
 
 // Moment is a moment as the command line gives it. The zero value is the newest.
 type Moment struct {
-	Time   string // see ParseTime
-	Before string // a position, which follows "SHARD:" if there are several shards
+	Time string // see ParseTime
+	// Before is a position, which follows "SHARD:" if there are several shards. The name of a command stands for the
+	// position of its last use.
+	Before string
+}
+
+// namesCommand reports whether Before has the name of a command. Every position has a digit.
+func (m Moment) namesCommand() bool {
+	return m.Before != "" && !strings.ContainsAny(m.Before, "0123456789")
 }
 
 // parse returns the target, and the beginning of the id of the shard that a position belongs to.
@@ -24,6 +31,7 @@ func (m Moment) parse(now time.Time) (to archive.Target, shard string, err error
 		err = errors.New("--to-time and --before cannot be used together")
 	case m.Time != "":
 		to.Time, err = ParseTime(m.Time, now)
+	case m.namesCommand(): // Source.Extract finds its position.
 	case m.Before != "":
 		colon := strings.LastIndexByte(m.Before, ':')
 		shard = m.Before[:max(colon, 0)]

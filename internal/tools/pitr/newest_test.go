@@ -1,0 +1,31 @@
+package pitr
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
+)
+
+// The second FLUSHALL reaches the archive only after the command has begun. To miss it would undo the wrong one.
+func TestBeforeTheLastUseOfACommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, store := newNode(firstID), &s3test.Memory{}
+		n.Do("SET a 1", "FLUSHALL")
+		first := n.Applied()
+		n.Do("SET b 1", "SET c 1", "FLUSHALL", "SET d 1")
+		h := newHistory(t, store, n)
+		h.base(1).segment(1, first)
+		s := sourceOf(t, store)
+		time.AfterFunc(time.Second, func() { h.segment(first, n.Applied()) })
+		if _, plan := extracted(t, s, Selection{Moment: Moment{Before: "flushall"}}); plan.Before != "4.3" || plan.Keys != 2 {
+			t.Errorf("%d keys before %s", plan.Keys, plan.Before)
+		}
+		refused(t, s, Moment{Before: "FLUSHDB"}, "the archive has no FLUSHDB")
+		refused(t, s, Moment{Before: "POSITION"}, "a position or the name of a command")
+		refused(t, s, Moment{Before: "FLUSHALL", Time: "now"}, "cannot be used together")
+		s.into.lacks = map[string]int64{firstID: 1}
+		refused(t, s, Moment{Before: "FLUSHALL"}, "have not reached the archive yet")
+	})
+}
