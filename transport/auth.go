@@ -37,7 +37,7 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 			return Identity{}, ErrNoShards
 		}
 		if errors.Is(err, ErrDial) && !errors.Is(err, ErrTimeout) { // a TLS listener hangs up on plain text
-			err = fmt.Errorf("%w; is TLS set on both nodes, or on neither?", err)
+			err = fmt.Errorf("%w; is TLS set on both nodes (node-tls), or on neither?", err)
 		}
 		return Identity{}, err
 	}

@@ -90,7 +90,7 @@ func tlsError(err error) error {
 	var header tls.RecordHeaderError
 	switch {
 	case errors.As(err, &header):
-		return fmt.Errorf("%w: the peer does not speak TLS: %w", ErrProtocol, err)
+		return fmt.Errorf("%w: the peer does not speak TLS, and this node has node-tls yes: %w", ErrProtocol, err)
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("%w; does it speak TLS?", errSilent)
 	case isNetworkError(err):

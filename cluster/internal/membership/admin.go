@@ -97,9 +97,7 @@ func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
 		return err
 	}
 	if instance := m.instanceOf(rec.ID); instance != "" && instance != rec.Instance {
-		return fmt.Errorf("%w: node %s is a member with other data; remove it first (redoubt cluster remove %s), "+
-			"or keep asking: it is replaced once it has been silent for %s",
-			api.ErrRefusedOp, rec.ID, rec.ID, replaceAfter)
+		return m.refuseOtherData(rec, old)
 	}
 	if err := m.cfg.Admission.CheckCapacity(rec); err != nil && !known {
 		return fmt.Errorf("%w: %w", api.ErrRefusedOp, err)
@@ -122,6 +120,20 @@ func (m *Manager) addNonvoter(ctx context.Context, rec fsm.Member) error {
 		}
 	}
 	return m.recordMember(rec)
+}
+
+// refuseOtherData tells a node that has a member's ID, but not its data, what to do. If the member runs elsewhere, the
+// node's configuration is a copy of the member's, and removing that one would be the worst cure.
+func (m *Manager) refuseOtherData(rec, old fsm.Member) error {
+	runsElsewhere := old.RaftAddr != rec.RaftAddr && m.cfg.Probes.Alive(rec.ID)
+	if rec.ID == m.cfg.Self.ID || runsElsewhere {
+		return fmt.Errorf("%w: the node-id %s is taken by the member that runs at %s, which has other data; give the "+
+			"joining node a node-id of its own, and empty the joining node's data directory",
+			api.ErrRefusedOp, rec.ID, old.RespAddr)
+	}
+	return fmt.Errorf("%w: node %s is a member with other data, which the joining node replaces once that has been "+
+		"silent for %s (or at once after redoubt cluster remove %[2]s); if it is meant to be a further node, stop it "+
+		"now, and give it a node-id of its own and an empty data directory", api.ErrRefusedOp, rec.ID, replaceAfter)
 }
 
 // SetServer adds a non-voter, or changes the address of a server of either kind. It logs no record.

@@ -138,14 +138,15 @@ func (r *reconciler) handleError(a announceResult) {
 	r.cfg.Logger.Warn("another node refuses this one", "at", a.addr, "err", a.err)
 }
 
-// checkPeerPort refuses a joining node whose secret or certificate differs from the cluster's, since it would never
-// receive the log. A node that is merely unreachable passes, because it may be up in a moment.
+// checkPeerPort refuses a joining node whose secret, certificate or use of TLS differs from the cluster's, since it
+// would never receive the log. One that is merely unreachable passes, because it may be up in a moment.
 func (m *Manager) checkPeerPort(ctx context.Context, rec fsm.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
 	defer cancel()
 	_, err := m.cfg.RPC.Call(ctx, transport.Target{NodeID: rec.ID, Addr: rec.RaftAddr}, peerrpc.MethodProbe, nil)
-	if errors.Is(err, transport.ErrAuth) {
-		return fmt.Errorf("%w: the cluster can't reach the peer port of %s: %w", api.ErrRefusedOp, rec.ID, err)
+	if errors.Is(err, transport.ErrAuth) || errors.Is(err, transport.ErrProtocol) {
+		return fmt.Errorf("%w: the leader %s cannot use the peer port of %s, so compare their masterauth, node-tls, "+
+			"tls-cert-file and tls-ca-cert-file; %[2]s reports: %[4]w", api.ErrRefusedOp, m.cfg.Self.ID, rec.ID, err)
 	}
 	return nil
 }

@@ -33,6 +33,8 @@ type discovery struct {
 	expected    []*expectedError    // the nodes without a cluster that one has called
 	found       map[string][]string // nodes without a cluster, and the ids that each has found
 	unreachable []string            // addresses that did not answer
+	failure     error               // why one of them did not
+	answers     int                 // how many addresses did, which may include this node's own
 }
 
 // discover runs rounds of discovery until this node is in a cluster.
@@ -101,7 +103,15 @@ func (g discovery) shouldBootstrap(self string, expect int) error {
 	}
 	switch {
 	case len(g.unreachable) > 0:
-		return fmt.Errorf("%d of %d nodes were found (%s), and there is no answer from %s", len(ids), expect, strings.Join(ids, " "), strings.Join(g.unreachable, " "))
+		err := fmt.Errorf("%d of %d nodes were found (%s), and there is no answer from %s", len(ids), expect,
+			strings.Join(ids, " "), strings.Join(g.unreachable, " "))
+		if g.failure != nil {
+			err = fmt.Errorf("%w: %w", err, g.failure)
+		}
+		return err
+	case len(ids) != expect && g.answers > len(ids):
+		return fmt.Errorf("%d addresses answer, but their nodes have only the ids %s: give each a node-id of its own, and join one "+
+			"address of each", g.answers, strings.Join(ids, " "))
 	case len(ids) != expect:
 		return fmt.Errorf("join names %d nodes (%s), and bootstrap-expect is %d", len(ids), strings.Join(ids, " "), expect)
 	case agreed <= expect/2:
@@ -123,9 +133,13 @@ func (g discovery) ids(self string) []string {
 func (m *Member) discoverOnce(ctx context.Context, named []string) discovery {
 	g := discovery{found: make(map[string][]string)}
 	for a := range m.queryStatuses(ctx, m.resolve(ctx, named)) {
+		if a.err == nil {
+			g.answers++
+		}
 		switch {
 		case a.err != nil:
 			g.unreachable = append(g.unreachable, a.addr)
+			g.failure = a.err
 		case len(a.st.Members) > 0:
 			m.remember(caller{Cluster: a.st.ClusterID, Node: a.st.NodeID}) // It may be stopped before this node has joined.
 			if _, led := a.st.Leader(); led || g.cluster == "" {           // A removed node cannot pass a join on.
@@ -147,5 +161,21 @@ func (m *Member) logJoined(ctx context.Context, by string) {
 	m.log.Info("joined the cluster", "by", by)
 	if st, err := m.askStatus(ctx, by); err == nil && len(st.Members) == 2 && m.cfg.Expect < 3 {
 		m.log.Info("this cluster has two nodes", "hint", cluster.TwoVotersWarning)
+	}
+}
+
+// firstContactTimeout is how long the leader may take to send its first message to a node that it has accepted.
+const firstContactTimeout = 5 * time.Second
+
+// awaitFirstContact warns if the leader does not reach the node that it has accepted. The node has asked at a client
+// port, so it would not notice by itself that its own peer port is closed.
+func (m *Member) awaitFirstContact(ctx context.Context) {
+	for wait := firstContactTimeout; tick.Sleep(ctx, wait); wait = time.Minute {
+		if leader, _ := m.node.Leader(); leader != "" || m.memberCount() > 0 {
+			return
+		}
+		m.log.Warn("the cluster has accepted this node, but has not reached its peer port",
+			"raft_addr", m.node.Self().RaftAddr, "cure", "let the other nodes through the firewall to that address, "+
+				"correct raft-addr or raft-advertise if they know this machine by another, and give all the same node-tls")
 	}
 }

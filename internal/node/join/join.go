@@ -70,6 +70,7 @@ func (m *Member) joinLoop(ctx context.Context, addrs []string) {
 		err := m.Join(ctx, addr)
 		if err == nil {
 			m.logJoined(ctx, addr)
+			m.awaitFirstContact(ctx)
 			return
 		}
 		level := slog.LevelInfo
