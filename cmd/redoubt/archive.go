@@ -40,7 +40,7 @@ separated by commas.`,
 
 // withSource makes a command run with the source that its argument names.
 func withSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, *pitr.Source) error) *cobra.Command {
-	cmd.Args = cobra.ExactArgs(1)
+	cmd.Args = oneArg
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		l.URL = args[0]
 		return pitr.With(cmd.Context(), newUI(cmd), *l, run)
@@ -146,7 +146,8 @@ just before one. The commands that scripts ran count too, and have the position 
 --keys lists what really changed a matching key, including its expiry or eviction. It also lists what may have
 changed any key, such as FLUSHALL. Commands that failed are left out. Values are shown, passwords are not.
 
-The search replays the log, so it needs memory for one shard's data, and --since makes it faster.`,
+The search replays the log, so it needs memory for one shard's data, and --since makes it faster. Without
+--until it first waits two seconds, so that the writes which were just made can reach the archive.`,
 		Example: `  redoubt archive search data/archive --command FLUSHALL,FLUSHDB
   redoubt archive search s3://my-bucket/redoubt --keys 'user:42*' --since "2h ago"`,
 	}
@@ -161,6 +162,11 @@ The search replays the log, so it needs memory for one shard's data, and --since
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest matches; 0 for all")
 	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
+		if q.Until == "" {
+			if err := s.AwaitUploads(ctx); err != nil {
+				return err
+			}
+		}
 		found, err := s.Search(ctx, q)
 		if err != nil {
 			return err
@@ -169,7 +175,14 @@ The search replays the log, so it needs memory for one shard's data, and --since
 		for _, text := range found.Warnings {
 			ui.Warnf("%s", text)
 		}
-		return show(cmd, found, func(w io.Writer) error { return printMatches(w, ui, found) })
+		return show(cmd, found, func(w io.Writer) error {
+			err := printMatches(w, ui, found)
+			if end := found.Searched.To; q.Until == "" && end.Index != 0 {
+				ui.Printf("the newest write that was searched is of %s; any later one has not arrived yet",
+					archive.FormatTime(end.Time))
+			}
+			return err
+		})
 	})
 }
 
@@ -249,7 +262,7 @@ The cluster's users do not apply. The server takes its password as other command
 only clients on this machine.`,
 		Example: `  redoubt archive serve data/archive --before 1234.2 --port 6400
   redis-cli -p 6400 GET greeting`,
-		Args: cobra.ExactArgs(1),
+		Args: oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if at.Port <= 0 {
 				return errors.New("--port must be positive")

@@ -87,7 +87,7 @@ func archiveBaseCommand() *cobra.Command {
 moments then need nothing older, and replay faster. Leaders also take bases by themselves, when a replay would
 take long and when they find damage.`,
 		Example: `  redoubt archive base --addr 127.0.0.1:6380`,
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkConnection(a); err != nil {
 				return err

@@ -25,7 +25,7 @@ func selectionFlags(s *pitr.Selection, f *pflag.FlagSet) {
 	s.Version = version
 	f.Var(notEmpty{&s.Time}, "to-time",
 		"the `time` to go to, such as 2026-12-17T20:01:47Z, \"2026-12-17 21:01\" in local time, or \"10m ago\"")
-	f.Var(notEmpty{&s.Before}, "before", "go to just before the command at this `position`, such as 1234.2")
+	f.Var(notEmpty{&s.Before}, "before", "go to just before the command at this `position`, such as 1234.2, or before the last command of a name, such as FLUSHALL")
 	f.StringArrayVar(&s.Keys, "keys", nil, "take only the keys that match this `pattern`, as in KEYS; repeatable")
 	f.IntSliceVar(&s.Databases, "db", nil, "take only the keys of these databases, given by `number`")
 }

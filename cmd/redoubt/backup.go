@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
+
+var errNoOutput = errors.New("name the file to write with -o FILE, or the standard output with -o -")
 
 func backupCommand() *cobra.Command {
 	a, o, path := new(clusterclient.Admin), backup.Options{}, ""
@@ -32,13 +36,17 @@ The file has checksums and everything that "redoubt restore" needs. It is also a
 complete, verified and on disk. Use -o - to write to standard output.`,
 		Example: `  redoubt backup --follower -o /var/backups/redoubt-$(date +%F).rdb
   redoubt backup --addr 10.0.0.2:6379 -o - | gzip > redoubt.rdb.gz`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return backup.Save(cmd.Context(), a, newUI(cmd), path, o) },
+		Args: argAsOutput,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if path == "" {
+				return errNoOutput
+			}
+			return backup.Save(cmd.Context(), a, newUI(cmd), path, o)
+		},
 	}
 	cmd.Flags().BoolVar(&o.Follower, "follower", false, "back up the most up-to-date follower instead of the node at --addr")
 	cmd.Flags().BoolVar(&o.ThisShard, "this-shard", false, "back up only the shard of the node at --addr")
 	cmd.Flags().StringVarP(&path, "out", "o", "", "`file` to write, - for standard output")
-	_ = cmd.MarkFlagRequired("out") // This fails only for an undefined flag.
 	cmd.AddCommand(verifyCommand())
 	return connect(cmd, a)
 }
@@ -51,7 +59,7 @@ func verifyCommand() *cobra.Command {
 its offset, and the exit status is then 1. Use - to read standard input.`,
 		Example: `  redoubt backup verify /var/backups/redoubt-*.rdb
   redoubt backup verify redoubt.rdb.gz`,
-		Args: cobra.MinimumNArgs(1),
+		Args: someArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var errs []error
 			for _, path := range args {
@@ -77,7 +85,7 @@ func restoreCommand() *cobra.Command {
 one node with --bootstrap; the others may join before or after the restore.
 
 The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
-newest. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
+newest. --before FLUSHALL, or the name of another command, stands for the position of its last use. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
 Keys whose deadline has passed since expire at once, unless --shift-deadlines is given.
 These flags and --dry-run work with a file too.
 
@@ -103,10 +111,11 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
   redoubt restore redoubt.rdb.gz --yes
   redoubt restore redoubt.rdb.gz --keys 'user:42*' --dry-run
   redoubt restore --archive s3://my-bucket/redoubt --to-time "10m ago"
+  redoubt restore --archive data/archive --before FLUSHALL --only-missing
   redoubt restore --archive data/archive --before 1234.2 --keys 'user:*' --only-missing`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if r.URL == "" {
-				return cmp.Or(needsArchive(cmd), cobra.ExactArgs(1)(cmd, args))
+				return cmp.Or(notAnArchive(args), needsArchive(cmd), oneArg(cmd, args))
 			} else if len(args) > 0 {
 				return errors.New("give either a file or --archive")
 			}
@@ -142,6 +151,21 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 	return connect(cmd, a)
 }
 
+// notAnArchive refuses an archive or a running Redis in the place of a backup file.
+func notAnArchive(args []string) error {
+	source := cmp.Or(args...)
+	if strings.HasPrefix(source, "redis://") || strings.HasPrefix(source, "rediss://") {
+		return errors.New(`restore takes a backup or an archive; "redoubt import" copies the data of a running Redis`)
+	}
+	info, err := os.Stat(source)
+	isFolder := err == nil && info.IsDir()
+	if isFolder || strings.Contains(source, "://") {
+		return errors.New(`that is no backup file; an archive or a node's data directory goes after --archive, ` +
+			`and "redoubt import" loads the appendonlydir of Redis`)
+	}
+	return nil
+}
+
 func exportCommand() *cobra.Command {
 	a, o, path, r := new(clusterclient.Admin), backup.Options{}, "", pitr.Request{}
 	cmd := &cobra.Command{
@@ -160,7 +184,7 @@ The file appears under its name only once it is complete, verified and on disk.`
 		Example: `  redoubt export --addr 10.0.0.2:6379 -o dump.rdb
   redoubt export --addr 10.0.0.2:6379 -o - | gzip > dump.rdb.gz
   redoubt export --archive s3://my-bucket/redoubt --to-time "yesterday 18:00" -o dump.rdb`,
-		Args: cobra.NoArgs,
+		Args: argAsOutput,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if r.URL == "" {
 				path = exportPath(cmd, path)
@@ -168,7 +192,7 @@ The file appears under its name only once it is complete, verified and on disk.`
 				return err
 			}
 			if path == "" && !r.DryRun {
-				return errors.New(`required flag(s) "out" not set`)
+				return errNoOutput
 			}
 			if r.URL != "" && cmd.Flag("key").Changed {
 				return errors.New("--key is for TLS: --keys chooses keys, and --identity names the archive's key")

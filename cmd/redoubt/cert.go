@@ -40,7 +40,7 @@ func caCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ca",
 		Short: "Create a CA: the public ca.crt and the secret ca.key",
-		Args:  cobra.NoArgs,
+		Args:  noArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return o.CreateCA(cmd.OutOrStdout(), name) },
 	}
 	certFlags(o, cmd, caDays)
@@ -54,7 +54,7 @@ func issueCommand(node bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "client NAME",
 		Short: "Create a client certificate: NAME.crt and NAME.key",
-		Args:  cobra.ExactArgs(1),
+		Args:  oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.Issue(cmd.OutOrStdout(), args[0], node)
 		},

@@ -88,7 +88,7 @@ if the remaining reachable voters would not form a majority.
 A node with cluster-size joins again by itself unless it is stopped. So does one that is restarted with
 bootstrap-expect while the cluster has fewer members than that.`,
 		Example: "  redoubt cluster remove n3 --dry-run\n  redoubt cluster remove n3 --addr 127.0.0.1:6379",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !dryRun {
 				return changeMember(a, cluster.OpRemove, "%s is no longer in the cluster")(cmd, args)
@@ -121,7 +121,7 @@ func promoteCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Make a demoted node a voter again. New nodes do not need this: they are promoted automatically. If the
 node is still catching up, the command is refused and the node is promoted once it has caught up.`,
 		Example: "  redoubt cluster promote n3",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE:    changeMember(a, cluster.OpPromote, "%s is a voter"),
 	}
 }
@@ -134,7 +134,7 @@ func demoteCommand(a *clusterclient.Admin) *cobra.Command {
 towards a majority. A leader transfers leadership first. The command is refused if the remaining reachable
 voters would not form a majority.`,
 		Example: "  redoubt cluster demote n3",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE:    changeMember(a, cluster.OpDemote, "%s is a non-voter until it is promoted"),
 	}
 }
@@ -142,12 +142,12 @@ voters would not form a majority.`,
 func transferCommand(a *clusterclient.Admin) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
-		Use:   "transfer-leader",
+		Use:   "transfer-leader [ID]",
 		Short: "Transfer leadership to another node",
-		Long: `Transfer leadership to the voter named by --to, or to the most up-to-date reachable voter. Writes wait
+		Long: `Transfer leadership to the voter named by ID or --to, or to the most up-to-date reachable voter. Writes wait
 during the transfer, usually for some tens of milliseconds. Clients of the old leader are disconnected.`,
 		Example: "  redoubt cluster transfer-leader\n  redoubt cluster transfer-leader --to n2",
-		Args:    cobra.NoArgs,
+		Args:    argAsFlag("to"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := clusteradmin.Perform(cmd.Context(), a, cluster.OpTransfer, to); err != nil {
 				return err
@@ -170,7 +170,7 @@ func drainCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Prepare a node for maintenance. It gives up leadership and does not lead again until it is undrained.
 It still votes and serves as a follower. The default is the node at --addr.`,
 		Example: "  redoubt cluster drain n1\n  redoubt cluster drain --addr 10.0.0.1:6379",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    optionalArg,
 		RunE:    changeMember(a, cluster.OpDrain, "%s is drained: it will not lead until it is undrained"),
 	}
 }
@@ -181,7 +181,7 @@ func undrainCommand(a *clusterclient.Admin) *cobra.Command {
 		Short:   "Let a drained node lead again",
 		Long:    "Allow a drained node to lead again. This does not move leadership. The default is the node at --addr.",
 		Example: "  redoubt cluster undrain n1",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    optionalArg,
 		RunE:    changeMember(a, cluster.OpUndrain, "%s may lead again"),
 	}
 }
@@ -208,7 +208,7 @@ func snapshotCommand(a *clusterclient.Admin) *cobra.Command {
 		Long: `Take a snapshot on the node at --addr and wait until it is on disk, for example before maintenance.
 Nodes also take snapshots automatically to keep their logs short.`,
 		Example: "  redoubt cluster snapshot --addr 127.0.0.1:6380",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := clusteradmin.Snapshot(cmd.Context(), a); err != nil {
 				return fmt.Errorf("snapshot: %w", err)
@@ -227,7 +227,7 @@ func joinCommand(a *clusterclient.Admin) *cobra.Command {
 It is a non-voter until it has caught up. If --to requires a password, the joining node tries its own
 requirepass, then its masteruser and masterauth.`,
 		Example: "  redoubt cluster join --addr 10.0.0.4:6379 --to 10.0.0.1:6379",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			to, err := clusterclient.WithPort(to)
 			if err != nil {
@@ -265,7 +265,7 @@ to another shell, as ssh does, must quote them again.
 Several shards are restarted one after another. Node ids can repeat across shards, so the output and --skip
 name nodes as SHARD/ID, and the command may also use {shard}, the shard's short id, and {port}, the client port.`,
 		Example: "  redoubt cluster roll\n  redoubt cluster roll --restart-command 'ssh {host} sudo systemctl restart redoubt'",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r.UI = newUI(cmd)
 			if err := r.Run(cmd.Context(), a); err != nil {

@@ -29,7 +29,7 @@ members that answer then stop, even if they have a leader. Start them with --rej
 Writes that only they have leave service, and stay in their former data.`,
 		Example: `  redoubt cluster abandon 8b71156a46303fa1c5a30c0c291bf935 --addr 10.0.0.1
   redoubt cluster abandon 8b71156a46303fa1c5a30c0c291bf935 --addr 10.0.0.1 --for 10.1.0.1:6379`,
-		Args: cobra.ExactArgs(1),
+		Args: oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := clusteradmin.PlanAbandonment(cmd.Context(), a, args[0], successorAddr)
 			if err == nil && !yes {

@@ -31,7 +31,7 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 		Example: `  redoubt cluster check --voters 3 --patience 1m
   redoubt cluster check --production
   redoubt cluster check --production --except archive,drill`,
-		Args: cobra.NoArgs,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if production {
 				return checkProduction(cmd, a, c, except)

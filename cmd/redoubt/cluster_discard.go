@@ -23,7 +23,7 @@ them. "redoubt cluster status" names such folders. They may have the only copy o
 This command deletes the folders of one node, or only those at the given paths. Nothing changes unless you
 confirm in a terminal or pass --yes.`,
 		Example: "  redoubt cluster discard n1 --addr 127.0.0.1:6379",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    someArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := clusteradmin.PlanDiscard(cmd.Context(), a, args[0], args[1:])
 			if err == nil && !yes {

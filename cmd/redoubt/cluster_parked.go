@@ -20,7 +20,7 @@ func retryEntryCommand(a *clusterclient.Admin) *cobra.Command {
 entry in "redoubt cluster status". This command makes all parked nodes try again, for example after you have
 given them more memory. Nothing is lost. A node that dies again parks again.`,
 		Example: "  redoubt cluster retry-entry --addr 127.0.0.1:6379",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, err := a.Do(cmd.Context(), a.Addr, "REDOUBT", "ADMIN", cluster.OpRetryEntry); err != nil {
 				return fmt.Errorf("%s: %w", cluster.OpRetryEntry, err)
@@ -45,7 +45,7 @@ If that node did acknowledge the entry, those writes are lost.
 
 Nothing changes unless you confirm in a terminal or pass --yes. The command is safe to interrupt and repeat.`,
 		Example: "  redoubt cluster void-entry 8412\n  redoubt cluster void-entry 8412 --retire n3 --yes",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {

@@ -56,9 +56,9 @@ this command also on a shard whose directories were put back from a copy, before
 				return errors.New("the name of the zone is empty")
 			}
 			if o.Zone != "" {
-				return cobra.ExactArgs(0)(cmd, args)
+				return noArgs(cmd, args)
 			}
-			return cobra.MaximumNArgs(1)(cmd, args)
+			return optionalArg(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			switch {

@@ -60,7 +60,7 @@ Problems are listed below the tables: shards that are unavailable or fenced, slo
 lost their keys, and shards whose leaders differ in time, users, functions or important settings. The exit status
 is 0 whenever the node at --addr answers.`,
 		Example: "  redoubt cluster shards\n  redoubt cluster shards --output json | jq -r '.problems[]'",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := shardadmin.List(cmd.Context(), a)
 			if err != nil {
@@ -87,7 +87,7 @@ slot. If the addition of the second shard fails, these rules end by themselves.
 The command waits for clusters that are still starting and skips those that are already shards, so a deployment
 can run it every time. It also reconnects a shard whose addresses have all changed.`,
 		Example: "  redoubt cluster add-shard 10.0.1.1 10.0.2.1 --addr 10.0.0.1",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    someArgs,
 		// This replaces the parent's check of the flags, which fails if no address of a list answers yet.
 		PersistentPreRun: func(*cobra.Command, []string) {},
 	}
@@ -124,7 +124,7 @@ func copyCommand(o *shardadmin.Operation) *cobra.Command {
 		Long: `Copy the users and function libraries of a shard to all others, and replace those of the same names. Nothing
 is deleted: to remove a user or a library, remove it on every shard.` + shardHelp,
 		Example: "  redoubt cluster copy-users-and-functions 3fa2",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 	}, func(ctx context.Context, args []string) (string, error) { return o.CopyUsersAndFunctions(ctx, args[0]) })
 }
 
@@ -135,7 +135,7 @@ func rebalanceCommand(o *shardadmin.Operation) *cobra.Command {
 		Long: `Spread the slots evenly over all shards, moving as few as possible. With --by memory the shards get the
 same amount of data instead, to within 2% if the sizes of the slots allow it.` + migrationHelp,
 		Example: "  redoubt cluster rebalance --dry-run\n  redoubt cluster rebalance --by memory --yes",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 	}
 	by := cmd.Flags().String("by", shardadmin.BySlots, "the `measure` to even out: slots or memory")
 	return moveSlots(o, cmd, func(ctx context.Context, _ []string) (string, error) { return o.Rebalance(ctx, *by) })
@@ -147,7 +147,7 @@ func moveCommand(o *shardadmin.Operation) *cobra.Command {
 		Short:   "Move chosen slots to a shard",
 		Long:    `Move slots to a shard from whichever shards own them. CLUSTER KEYSLOT returns the slot of a key.` + migrationHelp + shardHelp,
 		Example: "  redoubt cluster move-slots 0-999,5000 --to 3fa2\n  redoubt cluster move-slots 866 --to 10.0.1.1:6379",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    someArgs,
 	}
 	to := cmd.Flags().String("to", "", "the `shard` that gets the slots")
 	_ = cmd.MarkFlagRequired("to") // This fails only for an undefined flag.
@@ -163,7 +163,7 @@ func cancelCommand(o *shardadmin.Operation) *cobra.Command {
 		Long: `Cancel the migration whose id begins with ID, or all that have not ended. Their slots stay with the source,
 and the target deletes its partial copy. A command that waits for one of them, such as rebalance, stops.`,
 		Example: "  redoubt cluster cancel-migration\n  redoubt cluster cancel-migration 9c41e07b --yes",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    optionalArg,
 	}, func(ctx context.Context, args []string) (string, error) { return o.Cancel(ctx, cmp.Or(args...)) })
 }
 
@@ -178,7 +178,7 @@ groups of the shard's change feeds have acknowledged all records.` + migrationHe
 If all nodes of the shard are lost for good, --lose-its-data removes it without its keys, and the shard at
 --addr takes over the empty slots. If even one data directory is left, use "redoubt cluster recover" instead.` + shardHelp,
 		Example: "  redoubt cluster remove-shard 3fa2\n  redoubt cluster remove-shard 10.0.1.1:6379 --lose-its-data",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 	}
 	dead := cmd.Flags().Bool("lose-its-data", false, "remove a dead shard and lose all of its keys")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "do not wait for the consumer groups of the shard's change feeds")
@@ -192,7 +192,7 @@ func unshardCommand(o *shardadmin.Operation) *cobra.Command {
 		Long: `End the rules of shards after all other shards have been removed, so that commands may use any keys
 together again. No key moves and no client is disconnected. Shards can be added again later.`,
 		Example: "  redoubt cluster unshard --dry-run",
-		Args:    cobra.NoArgs,
+		Args:    noArgs,
 	}, func(ctx context.Context, _ []string) (string, error) { return o.Unshard(ctx) })
 }
 
@@ -204,7 +204,7 @@ func fenceCommand(o *shardadmin.Operation) *cobra.Command {
 the slots that another shard owns, and takes over those without an owner. It serves no keys until all other
 shards have answered, which normally takes about a second. This also clears an earlier notice of lost keys.` + shardHelp,
 		Example: "  redoubt cluster fence-shard 3fa2",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 	}, func(ctx context.Context, args []string) (string, error) { return o.Fence(ctx, args[0]) })
 }
 
@@ -218,7 +218,7 @@ slots until they meet, and this shard's writes to those slots are then discarded
 
 Prefer to bring the other shards back, or to remove those that are lost for good.` + shardHelp,
 		Example: "  redoubt cluster unfence-shard 3fa2 --risk-two-owners",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 	}
 	accepted := cmd.Flags().Bool("risk-two-owners", false, "accept that two shards may serve the same slots, which loses acknowledged writes")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) { return o.Unfence(ctx, args[0], *accepted) })
@@ -232,6 +232,6 @@ func retireCommand(o *shardadmin.Operation) *cobra.Command {
 DOMAIN resolves to the nodes of one shard, as a headless Service does. This is for deployments that delete a
 shard's volumes next: the command can be repeated, and succeeds only if those nodes hold no keys.` + migrationHelp,
 		Example: "  redoubt cluster retire-shards db-shard3-nodes.default.svc.cluster.local --yes",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    someArgs,
 	}, o.Retire)
 }

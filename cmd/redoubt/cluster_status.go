@@ -37,7 +37,8 @@ last consistency check).
 
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
-known value and its age. If the nodes have zones, a second table says what the loss of each would cost.
+known value and its age. The line "upgrade" says whether the last upgrade is final, or can still be rolled
+back. If the nodes have zones, a second table says what the loss of each would cost.
 Settings that act on the whole cluster when their node leads are listed if the nodes differ in them.
 Change feeds are listed with how far each of their groups is behind.
 Any problems are listed below the table, with advice.
@@ -45,7 +46,7 @@ Any problems are listed below the table, with advice.
 The exit status is 0 whenever the node answers, even if the cluster has no leader.`,
 		Example: `  redoubt cluster status --addr 127.0.0.1:6380
   redoubt cluster status --output json | jq -r .leader_id`,
-		Args: cobra.NoArgs,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := clusteradmin.FetchOverview(cmd.Context(), a)
 			if err != nil {
@@ -109,8 +110,20 @@ func printStatus(w io.Writer, st *cluster.ClusterStatus) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	return cmp.Or(printZones(w, st.Zones), printFeeds(w, st.Feeds), printArchive(w, st.Archive),
+	return cmp.Or(printUpgrade(w, st), printZones(w, st.Zones), printFeeds(w, st.Feeds), printArchive(w, st.Archive),
 		printDifferences(w, st.Differences), printProblems(w, st))
+}
+
+// printUpgrade says whether the nodes can still go back to the release that they ran before.
+func printUpgrade(w io.Writer, st *cluster.ClusterStatus) error {
+	switch clusteradmin.UpgradeOf(st) {
+	case clusteradmin.UpgradeFinal:
+		return terminal.PrintText(w, "\nupgrade: final; the cluster is at level %d, and refuses releases of a lower level\n", st.Level)
+	case clusteradmin.UpgradeNotFinal:
+		return terminal.PrintText(w, "\nupgrade: not final; the cluster is still at level %d, so new features are off and nodes can be "+
+			"rolled back. It becomes final once all nodes run the new release with auto-finalize-upgrade yes\n", st.Level)
+	}
+	return nil
 }
 
 // printFeeds prints a line for each group, and one for a feed that has none.

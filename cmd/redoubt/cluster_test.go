@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -134,33 +133,7 @@ func TestWrongServerIsDiagnosed(t *testing.T) {
 	runClusterFails(t, "this is a Redis server, not Redoubt", "status", "--addr", redis)
 	runClusterFails(t, "this is a Redis server, not Redoubt", "drain", "n1", "--addr", redis)
 
-	dir := t.TempDir()
-	for _, args := range [][]string{{"cert", "ca"}, {"cert", "node", "n1", "--host", localHost}} {
-		if out, errs, code := run(t, append(args, "--dir", dir)...); code != 0 {
-			t.Fatalf("%q: %s%s", args, out, errs)
-		}
-	}
 	plain := newNode(t, "n1").start(t, "--bootstrap")
-	port := freePorts(t, 2)
-	file := func(name string) string { return filepath.Join(dir, name) }
-	secure := launch(t, "server", "--dir", t.TempDir(), "--port", "0", "--tls-port", strconv.Itoa(port), "--raft-addr", localAddr(port+1),
-		"--tls-cert-file", file("n1.crt"), "--tls-key-file", file("n1.key"), "--tls-ca-cert-file", file("ca.crt"))
-	secure.awaitOutput("ready to accept")
-	// The diagnosis comes from a probe with a short timeout, which a stalled machine can miss.
-	awaitHint := func(hint string, args ...string) {
-		t.Helper()
-		secure.await("the error says "+hint, func() bool {
-			_, errs, code := run(t, append([]string{"cluster", "status", "--addr"}, args...)...)
-			return code == 1 && strings.Count(errs, "\n") == 1 && strings.Contains(errs, hint)
-		})
-	}
-	at := localAddr(port)
-	awaitHint("the server requires TLS: add --tls", at)
-	awaitHint("the server requires TLS: add --tls", at, "--password", "x")
-	awaitHint("with --cacert", at, "--tls")
-	awaitHint("with --cert and --key", at, "--tls", "--cacert", file("ca.crt"))
-	awaitHint("the server does not use TLS: remove --tls", plain.resp, "--tls")
-
 	plain.awaitCluster("n1 leads", anyStatus)
 	testenv.Contains(t, runCluster(t, "status", "--addr", localAddr(freePorts(t, 1))+","+plain.resp), "leader n1")
 }
@@ -168,7 +141,7 @@ func TestWrongServerIsDiagnosed(t *testing.T) {
 func TestTyposGetSuggestions(t *testing.T) {
 	for _, c := range []struct{ typed, want string }{
 		{"servr", "did you mean server?"}, {"cluster sttaus --addr 127.0.0.1", "did you mean status?"}, {"cluster sttaus --to x", "did you mean status?"},
-		{"server --requirepas x", "did you mean --requirepass?"}, {"server --no-such-thing x", "see --help"}, {"dev -x", "unknown shorthand"},
+		{"server --requirepas x", "did you mean --requirepass?"}, {"server --no-such-thing x", "see --help"}, {"dev -x", "see redoubt dev --help"},
 	} {
 		cmd := root()
 		cmd.SetArgs(strings.Fields(c.typed))

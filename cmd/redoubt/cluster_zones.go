@@ -59,7 +59,7 @@ sites vote, and wait once, during the transfer. Several shards are switched one 
 The command shows its steps, and changes nothing unless you confirm in a terminal or pass --yes. If it is
 interrupted, the cluster keeps working: run it again to go on, or with the old zone to go back.`,
 		Example: "  redoubt cluster switch-zone b --dry-run\n  redoubt cluster switch-zone b --yes",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := switchZone(cmd, a, args[0], c, patience); err != nil {
 				return fmt.Errorf("switch-zone: %w", err)

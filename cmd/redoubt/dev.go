@@ -31,7 +31,7 @@ Ctrl-C or SIGTERM stops all nodes gracefully, and a second signal kills them.`,
 		Example: `  redoubt dev
   redoubt dev --shards 3
   redoubt dev --dir /tmp/playground --port 7000 --raft-port 8000`,
-		Args: cobra.NoArgs,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := devcluster.Run(cmd.Context(), cmd.OutOrStdout(), o, cmd.Flags().Changed); err != nil {
 				return fmt.Errorf("dev: %w", err)

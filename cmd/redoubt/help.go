@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,13 +28,31 @@ var commandGroups = map[string][]group{
 		{"Other commands", "cert inspect version completion help"},
 	},
 	"redoubt cluster": {
-		{"Look", "status check shards"},
+		{"Look", "status check"},
 		{"Change the members", "join remove promote demote"},
 		{"Maintain", "transfer-leader drain undrain roll snapshot switch-zone"},
-		{"Change the shards", "add-shard rebalance move-slots cancel-migration remove-shard retire-shards unshard " +
-			"copy-users-and-functions"},
-		{"Repair after a disaster", "recover abandon discard retry-entry void-entry fence-shard unfence-shard"},
+		{"Repair after a disaster", "recover abandon discard retry-entry void-entry"},
+		{"Shards (a cluster that fits into one machine's memory needs none of these)", "shards add-shard rebalance " +
+			"move-slots cancel-migration remove-shard retire-shards unshard copy-users-and-functions fence-shard " +
+			"unfence-shard"},
 	},
+}
+
+// firstSettings are those that nearly every cluster needs, in the order in which one meets them.
+var firstSettings = []string{
+	"node-id", "dir", "bind", "port", "requirepass", "raft-addr", "masterauth", "bootstrap", "join", "maxmemory",
+	"archive-url", "http-port", "http-bind", "tls-port", "node-tls",
+}
+
+// otherNames gives the command that people mean by a word which they know from Redis, etcd or Consul.
+var otherNames = map[string]string{
+	"start": "redoubt server", "run": "redoubt server", "agent": "redoubt server", "serve": "redoubt server",
+	"info": "redoubt cluster status", "nodes": "redoubt cluster status", "members": "redoubt cluster status",
+	"list": "redoubt cluster status", "health": "redoubt cluster check", "failover": "redoubt cluster transfer-leader",
+	"add": "redoubt cluster join", "add-node": "redoubt cluster join", "meet": "redoubt cluster join",
+	"forget": "redoubt cluster remove", "del-node": "redoubt cluster remove", "leave": "redoubt cluster remove",
+	"reshard": "redoubt cluster move-slots", "upgrade": "redoubt cluster roll", "migrate": "redoubt import",
+	"cli": "redis-cli", "ping": "redis-cli PING", "get": "redis-cli GET", "set": "redis-cli SET",
 }
 
 // setHelp installs the help layout and the suggestions for mistyped flags on a command and its subcommands.
@@ -43,8 +62,11 @@ func setHelp(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(flagError)
 }
 
-func help(cmd *cobra.Command, _ []string) {
+func help(cmd *cobra.Command, args []string) {
 	fmt.Fprintf(cmd.OutOrStdout(), "%s\n\n%s", strings.TrimSpace(reflow(cmp.Or(cmd.Long, cmd.Short))), cmd.UsageString())
+	if i := slices.Index(args, "-h"); i >= 0 && i+1 < len(args) && !isFlag(args[i+1]) && cmd.Flag("addr") != nil {
+		fmt.Fprintln(cmd.OutOrStdout(), "\nUnlike in redis-cli, -h asks for this help. To name a host, use --addr HOST:PORT.")
+	}
 }
 
 func usage(cmd *cobra.Command) error {
@@ -61,7 +83,7 @@ func usage(cmd *cobra.Command) error {
 	}
 	listCommands(&b, cmd)
 	switch {
-	case cmd.Flags().Lookup("node-id") != nil:
+	case hasSettings(cmd):
 		listSettings(&b, cmd.Flags())
 	case cmd.HasAvailableLocalFlags():
 		fmt.Fprintf(&b, "\nFlags:\n%s", cmd.LocalFlags().FlagUsagesWrapped(helpColumns))
@@ -99,8 +121,15 @@ func listCommands(b *strings.Builder, cmd *cobra.Command) {
 	}
 }
 
-// listSettings lists the server's flags by section.
+// hasSettings reports whether the command has a flag for each setting of the server.
+func hasSettings(cmd *cobra.Command) bool { return cmd.Flags().Lookup("node-id") != nil }
+
+// listSettings lists the server's flags: firstSettings, those that are no settings, and the others by section.
 func listSettings(b *strings.Builder, flags *pflag.FlagSet) {
+	b.WriteString("\nThe settings that nearly every cluster needs:\n")
+	for _, name := range firstSettings {
+		describeFlag(b, flags.Lookup(name))
+	}
 	b.WriteString("\nFlags:\n")
 	flags.VisitAll(func(f *pflag.Flag) {
 		if _, setting := config.Lookup(f.Name); !setting && f.Name != "help" {
@@ -110,7 +139,7 @@ func listSettings(b *strings.Builder, flags *pflag.FlagSet) {
 	for _, section := range config.Sections {
 		fmt.Fprintf(b, "\n%s:\n", section.Title)
 		for _, s := range section.Settings {
-			if f := flags.Lookup(s.Name); !f.Hidden {
+			if f := flags.Lookup(s.Name); !f.Hidden && !slices.Contains(firstSettings, s.Name) {
 				describeFlag(b, f)
 			}
 		}
@@ -177,21 +206,54 @@ func withSubcommands(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.C
 		if len(args) == 0 {
 			return nil
 		}
-		return fmt.Errorf("%q is not a command of %s%s", args[0], cmd.CommandPath(), didYouMean(cmd, "", args[0]))
+		return fmt.Errorf("%q is not a command of %s%s", args[0], cmd.CommandPath(), suggestCommand(cmd, args[0]))
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	cmd.AddCommand(subcommands...)
 	return cmd
 }
 
+// suggestCommand looks for a name among all commands, then among otherNames, and then for a similar one in parent.
+func suggestCommand(parent *cobra.Command, name string) string {
+	paths := commandsNamed(parent.Root(), name)
+	if other := otherNames[strings.ToLower(name)]; other != "" {
+		paths = append([]string{other}, paths...)
+	}
+	if len(paths) == 0 {
+		return didYouMean(parent, "", name)
+	}
+	return `; did you mean "` + strings.Join(paths, `" or "`) + `"?`
+}
+
+func commandsNamed(parent *cobra.Command, name string) (paths []string) {
+	for _, c := range parent.Commands() {
+		if c.Name() == name && c.IsAvailableCommand() {
+			paths = append(paths, c.CommandPath())
+		}
+		paths = append(paths, commandsNamed(c, name)...)
+	}
+	return paths
+}
+
 // flagError suggests the closest match for an unknown flag.
 func flagError(cmd *cobra.Command, err error) error {
-	if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Args != nil && cmd.Args(cmd, words) != nil {
-		return cmd.Args(cmd, words) // the command was mistyped, not the flag
+	if words := cmd.Flags().Args(); len(words) > 0 && cmd.HasSubCommands() && cmd.Args != nil {
+		if mistyped := cmd.Args(cmd, words); mistyped != nil {
+			return mistyped // The command was mistyped, not the flag.
+		}
 	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok || unknown.GetSpecifiedShortnames() != "" {
+	if !ok {
 		return err
+	}
+	if short := unknown.GetSpecifiedShortnames(); short != "" {
+		if cmd.Flag(short) != nil {
+			return fmt.Errorf("unknown flag: -%s; did you mean --%[1]s?", short)
+		}
+		return fmt.Errorf("unknown flag: -%s; see %s --help", unknown.GetSpecifiedName(), cmd.CommandPath())
+	}
+	if server, _, _ := cmd.Find([]string{"server"}); !cmd.HasParent() && server.Flag(unknown.GetSpecifiedName()) != nil {
+		return fmt.Errorf(`%w; a node is started with "redoubt server" and its flags`, err)
 	}
 	flags := new(cobra.Command) // Cobra only suggests commands, so present the flags as commands.
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

@@ -51,9 +51,9 @@ rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certif
   redoubt import redis://:secret@10.0.0.9:6379 --addr 10.0.0.1:6379 --cut-over`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if stop {
-				return cobra.NoArgs(cmd, args)
+				return noArgs(cmd, args)
 			}
-			return cobra.ExactArgs(1)(cmd, args)
+			return oneArg(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source := cmp.Or(args...)

@@ -56,7 +56,7 @@ arguments. With --output json each entry is one line and includes its file and o
 Older entries may have been replaced by a snapshot. The last entries may not be committed: "redoubt inspect
 stable" shows the last index known to be.`,
 		Example: "  redoubt inspect log /var/lib/redoubt --from 120000 --limit 50",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: withView(func(cmd *cobra.Command, v *storage.View) error {
 			out := cmd.OutOrStdout()
 			if wantsJSON(cmd) {
@@ -95,7 +95,7 @@ func inspectSnapshotCommand() *cobra.Command {
 key counts, expiring keys and memory use by database and type, and its largest keys. For a shard it also shows
 the slots; the counts then include hidden keys of slots that are arriving or have left.`,
 		Example: "  redoubt inspect snapshot /var/lib/redoubt --largest 20",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: withView(func(cmd *cobra.Command, v *storage.View) error {
 			all, err := inspect.Snapshots(v, largest)
 			return errors.Join(err, show(cmd, all, func(w io.Writer) error { return printSnapshots(w, all) }))
@@ -176,7 +176,7 @@ func inspectStableCommand() *cobra.Command {
 		Long: `Print the directory's identity, term and vote, the last log indexes known to be durable and committed,
 and the last known addresses of the other nodes.`,
 		Example: "  redoubt inspect stable /var/lib/redoubt --output json",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: withView(func(cmd *cobra.Command, v *storage.View) error {
 			s, err := inspect.Stable(v)
 			return errors.Join(show(cmd, s, func(w io.Writer) error { return printStable(w, s) }), err)

@@ -11,12 +11,23 @@ import (
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
-func main() { os.Exit(execute(root())) }
+func main() { os.Exit(executeArgs(root(), os.Args[1:])) }
+
+// executeArgs runs the command with the arguments as the user typed them, and returns the exit status.
+func executeArgs(cmd *cobra.Command, args []string) int {
+	args, err := translateHabits(cmd, args)
+	if err != nil {
+		cmd.PrintErrln("redoubt:", terminal.ErrorText(err))
+		return 1
+	}
+	cmd.SetArgs(args)
+	return execute(cmd)
+}
 
 // execute runs the command, prints its error if it fails, and returns the exit status.
 func execute(cmd *cobra.Command) int {
 	if err := cmd.Execute(); err != nil {
-		cmd.PrintErrln("redoubt:", terminal.ErrorText(err)+clusterclient.FlagHint(err))
+		cmd.PrintErrln("redoubt:", terminal.ErrorText(clusterclient.Explain(err, clusterclient.Tool)))
 		return 1
 	}
 	return 0

@@ -68,11 +68,10 @@ func run(t testing.TB, args ...string) (stdout, stderr string, code int) {
 	// in this one.
 	if args[0] == "cert" || args[0] == "cluster" && args[1] != "recover" {
 		cmd := root()
-		cmd.SetArgs(args)
 		cmd.SetContext(ctx)
 		cmd.SetOut(&out)
 		cmd.SetErr(&errs)
-		code = execute(cmd)
+		code = executeArgs(cmd, args)
 		return out.String(), errs.String(), code
 	}
 	cmd := program(ctx, t, args...)

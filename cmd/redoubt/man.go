@@ -16,7 +16,7 @@ import (
 func init() {
 	taggedCommands = append(taggedCommands, func() *cobra.Command {
 		return &cobra.Command{
-			Use: "man DIR", Short: "Write the man pages", Hidden: true, Args: cobra.ExactArgs(1),
+			Use: "man DIR", Short: "Write the man pages", Hidden: true, Args: oneArg,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				date, err := time.Parse(time.DateOnly, os.Getenv("MAN_DATE"))
 				if err != nil {

@@ -15,18 +15,18 @@ func serverCommand() *cobra.Command {
 	var file string
 	var check bool
 	cmd := &cobra.Command{
-		Use:   "server",
+		Use:   "server [FILE]",
 		Short: "Run one node",
 		Long: `Run one node. Without any settings it serves local clients as a single-node cluster that others can
 join.
 
-Settings come from a file in redis.conf syntax (--config) and from flags of the same names, which take
+Settings come from a file in redis.conf syntax (FILE or --config) and from flags of the same names, which take
 precedence. In a cluster of several machines, start the first node with --bootstrap and the others with --join
 and the client address of any member.`,
 		Example: `  redoubt server
   redoubt server --port 6380 --raft-addr 127.0.0.1:7380 --dir data2 --join 127.0.0.1:6379
   redoubt server --config /etc/redoubt/redoubt.conf`,
-		Args: noArgs,
+		Args: argAsFlag("config"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			server.RelaxTimers() // This may re-exec, so it comes first: the configuration could be a pipe.
 			cfg, warnings, err := server.LoadConfig(cmd.Flags(), file)
@@ -56,17 +56,6 @@ func warnOfClientPassword(cmd *cobra.Command) {
 	}
 }
 
-// noArgs rejects positional arguments, with a hint at the likely mistake.
-func noArgs(_ *cobra.Command, args []string) error {
-	switch {
-	case len(args) == 0:
-		return nil
-	case args[0] == "yes" || args[0] == "no":
-		return fmt.Errorf("unexpected argument %q: a boolean flag takes its value after an equals sign, as in --bootstrap=%s", args[0], args[0])
-	}
-	return fmt.Errorf("unexpected argument %q; use --config to name a configuration file", args[0])
-}
-
 // printCheck prints the warnings for --check-config and passes the error on.
 func printCheck(out io.Writer, warnings []config.Warning, err error) error {
 	for _, w := range warnings {
@@ -90,7 +79,7 @@ in. Run it on any node's machine, as root or as the node's user, with that node'
 needs no password, and the node keeps serving. The user is created on all nodes. An existing user of that name
 loses its old passwords.`,
 		Example: "  sudo redoubt reset-admin /var/lib/redoubt",
-		Args:    cobra.ExactArgs(1),
+		Args:    oneArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			password, err := server.RequestAdmin(args[0], name)
 			if err != nil {

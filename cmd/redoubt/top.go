@@ -35,7 +35,7 @@ process memory, and lag in log entries. The bars show the operation rate over th
 or Ctrl-C to quit. With several shards, nodes are shown as SHARD/ID.`,
 		Example: `  redoubt top --addr 10.0.0.2:6379
   redoubt top --once`,
-		Args: cobra.NoArgs,
+		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := cmd.OutOrStdout()
 			if once || !term.IsTerminal(int(os.Stdin.Fd())) || !term.IsTerminal(int(os.Stdout.Fd())) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -46,8 +47,11 @@ func (a *Admin) ChooseAddr() error {
 // Given returns Addr, and the other addresses that ChooseAddr has chosen it from.
 func (a *Admin) Given() []string { return append([]string{a.Addr}, a.given...) }
 
-// WithPort adds the default Redis port to an address that has none.
+// WithPort adds the default Redis port to an address that has none. A port alone is one of this machine.
 func WithPort(addr string) (string, error) {
+	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
+		return net.JoinHostPort("127.0.0.1", addr), nil
+	}
 	host := strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
 	if !strings.Contains(host, ":") || net.ParseIP(host) != nil {
 		return net.JoinHostPort(host, defaultPort), nil

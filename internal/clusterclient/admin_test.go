@@ -3,7 +3,6 @@ package clusterclient
 import (
 	"encoding/json"
 	"errors"
-	"io"
 	"net"
 	"testing"
 
@@ -12,25 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
-
-// A client that already uses TLS has nothing to probe for, and must not open a connection.
-func TestNoProbeWithTLS(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testenv.Must(t, err)
-	defer l.Close()
-	if err := (Options{TLS: true}).DiagnoseNoReply(t.Context(), l.Addr().String(), io.EOF); err != io.EOF {
-		t.Error(err)
-	}
-	marker, err := net.Dial("tcp", l.Addr().String())
-	testenv.Must(t, err)
-	defer marker.Close()
-	first, err := l.Accept()
-	testenv.Must(t, err)
-	defer first.Close()
-	if first.RemoteAddr().String() != marker.LocalAddr().String() {
-		t.Error("a probe connection was opened")
-	}
-}
 
 func TestRefusalText(t *testing.T) {
 	err := error(&Refusal{Text: "ERR remote: refused: node n1 is the last voter "})

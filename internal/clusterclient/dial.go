@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -28,12 +27,7 @@ type Options struct {
 
 const dialTimeout = 5 * time.Second
 
-// These errors describe a server that is not what the client expected. FlagHint names the flag that helps.
-var (
-	errSpeaksTLS = errors.New("the server requires TLS")
-	errNoTLS     = errors.New("the server does not use TLS")
-	errRedis     = errors.New(`this is a Redis server, not Redoubt; "redoubt import redis://HOST:PORT" copies its data`)
-)
+var errRedis = errors.New(`this is a Redis server, not Redoubt; "redoubt import redis://HOST:PORT" copies its data`)
 
 // Dial connects to a RESP port, and logs in if there is a password.
 func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
@@ -51,11 +45,8 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 		handshakeCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		if err := tc.HandshakeContext(handshakeCtx); err != nil {
-			if ping(ctx, addr, Options{Network: o.Network}, probeTimeout) == nil {
-				err = errNoTLS
-			}
 			_ = nc.Close() // A cancelled handshake has closed it already.
-			return nil, err
+			return nil, o.diagnoseHandshake(ctx, addr, err)
 		}
 		nc = tc
 	}
@@ -106,30 +97,10 @@ func ping(ctx context.Context, addr string, o Options, timeout time.Duration) er
 	}
 	defer c.Close()
 	c.Timeout = timeout
-	_, err = c.Do("PING")
-	return err
-}
-
-const probeTimeout = time.Second
-
-// DiagnoseNoReply explains why a plaintext connection got no reply. It returns errSpeaksTLS if the server completes a
-// TLS handshake, and err otherwise.
-func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) error {
-	if o.TLS {
-		return err
+	if _, err = c.Do("PING"); err != nil {
+		return o.DiagnoseNoReply(ctx, addr, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	nc, dialErr := network.Dial(ctx, o.Network, new(net.Dialer), addr)
-	if dialErr != nil {
-		return err
-	}
-	defer nc.Close()
-	// The certificate need not be verified, because no data is sent.
-	if tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx) == nil {
-		return errSpeaksTLS
-	}
-	return err
+	return nil
 }
 
 // ReplyError turns an error reply into an error.
@@ -177,21 +148,4 @@ func (o Options) TLSConfig(addr string) (*tls.Config, error) {
 		conf.Certificates = []tls.Certificate{*keys.Client}
 	}
 	return conf, nil
-}
-
-// FlagHint returns a suffix for an error message that names the flag to fix it, or "".
-func FlagHint(err error) string {
-	var authority x509.UnknownAuthorityError
-	switch {
-	case errors.Is(err, errSpeaksTLS):
-		return ": add --tls"
-	case errors.Is(err, errNoTLS):
-		return ": remove --tls"
-	case errors.As(err, &authority):
-		return "; give the certificate authority's file with --cacert"
-	// crypto/tls does not export the type of a peer's alert.
-	case strings.Contains(err.Error(), "tls: certificate required"):
-		return "; give your client certificate with --cert and --key"
-	}
-	return ""
 }

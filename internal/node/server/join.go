@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
@@ -51,7 +49,7 @@ func (m *memberClient) ask(ctx context.Context, addr, serverName string, words .
 			m.log.Error("ANOTHER NODE REFUSES THIS NODE'S LOGIN OR COMMAND", "addr", addr, "err", err, "cure", m.cure())
 		}
 	}
-	return reply, err
+	return reply, clusterclient.Explain(err, clusterclient.Node)
 }
 
 // deniedError is a refusal of this node's user or password.
@@ -116,9 +114,6 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*resp
 	switch {
 	case err != nil:
 		err = options.DiagnoseNoReply(ctx, addr, err)
-		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-			err = fmt.Errorf("%w (join takes the address where a member serves clients, not its raft-addr)", err)
-		}
 	case strings.HasPrefix(reply.Text(), "NOAUTH"):
 		err = m.authenticate(c)
 	case isDenial(reply): // The default user need not have the right to PING.

@@ -91,6 +91,9 @@ func check(f *os.File, size int64, progress *terminal.Progress) (backup.Meta, er
 	progress.Begin("checked", size)
 	defer progress.End()
 	if err := backup.Check(f, size, func(at int64) { progress.Update(at, 0) }); err != nil {
+		if errors.Is(err, backup.ErrNoBackup) {
+			err = fmt.Errorf(`%w (a dump.rdb or an append-only file of Redis is loaded with "redoubt import")`, err)
+		}
 		return backup.Meta{}, err
 	}
 	return backup.ReadMeta(io.NewSectionReader(f, 0, size))

@@ -2,6 +2,7 @@ package clusteradmin
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,6 +15,7 @@ import (
 // Overview is the status of the node that was asked and, if it belongs to a shard, that of all shards.
 type Overview struct {
 	*cluster.ClusterStatus
+	Upgrade       Upgrade         `json:"upgrade,omitempty"`
 	Shards        []ShardOverview `json:"shards,omitempty"`
 	ShardProblems []string        `json:"shard_problems,omitempty"`
 	// ShardWarnings describe what a healthy cluster would lose with a site.
@@ -28,12 +30,39 @@ type ShardOverview struct {
 	Error  string                 `json:"error,omitempty"`
 }
 
+// Upgrade says whether a cluster has taken on the level of its nodes' builds. It is empty if that is unknown.
+type Upgrade string
+
+// The states of an upgrade. Only one that is not final can be rolled back.
+const (
+	UpgradeFinal    Upgrade = "final"
+	UpgradeNotFinal Upgrade = "not final"
+)
+
+// UpgradeOf returns the state of the upgrade of one shard.
+func UpgradeOf(st *cluster.ClusterStatus) Upgrade {
+	newer := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Level > st.Level })
+	switch {
+	case st.Level == 0:
+		return ""
+	case !newer:
+		return UpgradeFinal
+	case st.LeaderID == "": // The node may have missed the entry that makes it final.
+		return ""
+	}
+	return UpgradeNotFinal
+}
+
 // FetchOverview fails only if the node at a.Addr does not answer. The options are those of REDOUBT STATUS.
 func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...string) (*Overview, error) {
 	own, err := a.Status(ctx, a.Addr, options...)
 	o := &Overview{ClusterStatus: own}
-	if err != nil || !own.Sharded {
+	if err != nil {
 		return o, err
+	}
+	o.Upgrade = UpgradeOf(own)
+	if !own.Sharded {
+		return o, nil
 	}
 	all, err := shardadmin.Status(ctx, a)
 	if err != nil {

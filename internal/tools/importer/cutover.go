@@ -66,6 +66,7 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		how += " and REPLICAOF " + nowhereHost + " " + nowherePort
 	}
 	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.addr, how)
+	im.ui.Printf("if you ever go back to it, it needs CONFIG SET min-replicas-to-write %s to take writes again", c.replicas)
 	if err := c.moveClients(ctx, s); err != nil || len(c.sentinels) == 0 {
 		return err
 	}

@@ -86,6 +86,9 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	}
 	im.defineIndexesOfFile(ctx, append(replayed, indexesIn(done, im.ui.Warnf)...))
 	im.report(im.ui.Out, done, time.Since(start))
+	if im.opts.DryRun {
+		im.ui.Printf("not imported: users, because a file has none; the cluster keeps its own")
+	}
 	return nil
 }
 

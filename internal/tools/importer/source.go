@@ -62,10 +62,11 @@ type sourceConn struct {
 func (s *liveSource) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	conn, err := clusterclient.Dial(ctx, addr, s.opts)
 	if err != nil {
-		return nil, err
+		return nil, clusterclient.Explain(err, clusterclient.Importer)
 	}
 	c := &sourceConn{Conn: conn, addr: addr}
 	if err := c.refreshInfo(); err != nil {
+		err = clusterclient.Explain(s.opts.DiagnoseNoReply(ctx, addr, err), clusterclient.Importer)
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

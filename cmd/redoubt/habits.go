@@ -1,0 +1,207 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/base/config"
+)
+
+// People bring the habits of redis-cli and redis-server. This file translates those that can mean only one thing into
+// the flags that the commands declare, so that the commands and their help know nothing of them.
+
+// cliSynonyms are the flags of redis-cli that have another name here. They apply where the command has no such flag.
+var cliSynonyms = map[string]string{
+	"-p": "--port", "-a": "--password", "--pass": "--password", "-u": "--addr", "--uri": "--addr", "--url": "--addr",
+}
+
+// lookingCommands change nothing, so they are accepted without "cluster" before them.
+var lookingCommands = []string{"status", "check", "shards"}
+
+// word is a positional argument, which has no name, or a flag with its value if it takes one.
+type word struct {
+	name, value string
+	hasValue    bool
+}
+
+// translateHabits returns the arguments in the form that cobra takes.
+func translateHabits(root *cobra.Command, args []string) ([]string, error) {
+	if len(args) > 0 && slices.Contains(lookingCommands, args[0]) {
+		args = append([]string{"cluster"}, args...)
+	}
+	cmd, _, err := root.Find(args)
+	if err != nil || cmd == root {
+		return args, nil // Cobra reports the mistake, or runs one of its own commands.
+	}
+	var rest []string
+	if end := slices.Index(args, "--"); end >= 0 {
+		args, rest = args[:end], args[end:]
+	}
+	words := splitWords(cmd, args)
+	if cmd.Flag("addr") != nil {
+		if words, err = foldAddress(cmd, words); err != nil {
+			return nil, err
+		}
+	}
+	var translated []string
+	for _, w := range words {
+		switch {
+		case w.name == "":
+			translated = append(translated, w.value)
+		case !w.hasValue:
+			translated = append(translated, w.name)
+		case strings.HasPrefix(w.name, "--"):
+			translated = append(translated, w.name+"="+w.value)
+		default:
+			translated = append(translated, w.name, w.value)
+		}
+	}
+	return append(translated, rest...), nil
+}
+
+// splitWords gives each flag its value, and the name that it has here.
+func splitWords(cmd *cobra.Command, args []string) (words []word) {
+	for len(args) > 0 {
+		arg := args[0]
+		args = args[1:]
+		if !isFlag(arg) {
+			words = append(words, word{value: arg})
+			continue
+		}
+		w := word{name: arg}
+		if strings.HasPrefix(arg, "--") {
+			w.name, w.value, w.hasValue = strings.Cut(arg, "=")
+		}
+		if own := cliSynonyms[w.name]; own != "" && findFlag(cmd, w.name) == nil && knowsFlag(cmd, own) {
+			w.name = own
+		}
+		if w.name == "-h" && len(args) > 0 && isAddress(args[0]) && knowsFlag(cmd, "--host") {
+			w.name = "--host"
+		}
+		if count := valueCount(cmd, w.name, args); count > 0 && !w.hasValue {
+			w.value = strings.Join(args[:count], " ")
+			w.hasValue = true
+			args = args[count:]
+		}
+		words = append(words, w)
+	}
+	return words
+}
+
+func isFlag(arg string) bool { return len(arg) > 1 && arg[0] == '-' }
+
+// findFlag takes a name with its dashes, and returns nil if the command declares no such flag.
+func findFlag(cmd *cobra.Command, name string) *pflag.Flag {
+	if long, ok := strings.CutPrefix(name, "--"); ok {
+		return cmd.Flag(long)
+	}
+	if len(name) == 2 {
+		return cmd.Flags().ShorthandLookup(name[1:])
+	}
+	return nil
+}
+
+// knowsFlag is also true for the two flags that foldAddress turns into --addr.
+func knowsFlag(cmd *cobra.Command, name string) bool {
+	partOfAddress := name == "--host" || name == "--port"
+	return findFlag(cmd, name) != nil || (partOfAddress && cmd.Flag("addr") != nil)
+}
+
+// valueCount returns how many of the arguments after a flag are its value. The settings of the server take theirs as
+// in redis-server: "--bootstrap no", "--replicaof 10.0.0.1 6379".
+func valueCount(cmd *cobra.Command, name string, after []string) int {
+	if len(after) == 0 || !knowsFlag(cmd, name) {
+		return 0
+	}
+	f := findFlag(cmd, name)
+	if f == nil {
+		return 1
+	}
+	setting, isSetting := config.Lookup(f.Name)
+	isSetting = isSetting && hasSettings(cmd)
+	switch {
+	case isSetting && setting.Kind == config.Bool && isSwitchValue(after[0]):
+		return 1
+	case f.NoOptDefVal != "":
+		return 0
+	case isSetting && slices.Contains([]config.Kind{config.Words, config.EnumSet, config.Special}, setting.Kind):
+		// A word with one dash belongs to the value if it is longer than a flag, as in "--bind 127.0.0.1 -::1".
+		end := slices.IndexFunc(after[1:], func(arg string) bool {
+			return strings.HasPrefix(arg, "--") || (isFlag(arg) && len(arg) == 2 && !isNumber(arg[1:]))
+		})
+		if end < 0 {
+			return len(after)
+		}
+		return 1 + end
+	}
+	return 1
+}
+
+func isSwitchValue(arg string) bool {
+	return slices.Contains([]string{"yes", "no", "true", "false"}, strings.ToLower(arg))
+}
+
+// foldAddress turns --host, --port and a redis:// URL into --addr and the flags for logging in.
+func foldAddress(cmd *cobra.Command, words []word) ([]word, error) {
+	var kept []word
+	var addr, port *word
+	for _, w := range words {
+		declared := findFlag(cmd, w.name) != nil
+		switch {
+		case !w.hasValue:
+			kept = append(kept, w)
+		case w.name == "--addr", w.name == "--host" && !declared:
+			addr = &w
+		case w.name == "--port" && !declared:
+			port = &w
+		default:
+			kept = append(kept, w)
+		}
+	}
+	if addr == nil && port == nil {
+		return kept, nil
+	}
+	host := cmp.Or(addr, &word{value: "127.0.0.1"}).value
+	if strings.Contains(host, "://") {
+		u, err := url.Parse(host)
+		if err != nil || (u.Scheme != "redis" && u.Scheme != "rediss") {
+			// The text is left out, because it may have a password.
+			return nil, errors.New("--addr takes the client address of a node, as host:port, redis://host:port or rediss://host:port")
+		}
+		host = u.Host
+		kept = append(kept, loginFlags(u)...)
+	}
+	if port != nil {
+		if _, _, err := net.SplitHostPort(host); err == nil || strings.Contains(host, ",") || !isNumber(port.value) {
+			return nil, fmt.Errorf("the port %q does not go with the address %q; use --addr HOST:PORT alone", port.value, host)
+		}
+		host = net.JoinHostPort(strings.Trim(host, "[]"), port.value)
+	}
+	return append(kept, word{"--addr", host, true}), nil
+}
+
+// loginFlags returns the flags that say what a URL says beside its address.
+func loginFlags(u *url.URL) (flags []word) {
+	if u.Scheme == "rediss" {
+		flags = append(flags, word{name: "--tls"})
+	}
+	user := u.User.Username()
+	password, hasBoth := u.User.Password()
+	if !hasBoth { // redis-cli takes a lone word for the password.
+		password = user
+	} else if user != "" {
+		flags = append(flags, word{"--user", user, true})
+	}
+	if password != "" {
+		flags = append(flags, word{"--password", password, true})
+	}
+	return flags
+}
