@@ -22,7 +22,7 @@ type group struct{ title, names string }
 // commandGroups has the headings of the commands that have many subcommands, by the command's path.
 var commandGroups = map[string][]group{
 	"redoubt": {
-		{"Run", "dev server"},
+		{"Run", "dev server proxy"},
 		{"Manage a running cluster", "cluster top reset-admin"},
 		{"Move data", "import export backup restore archive feed"},
 		{"Other commands", "cert inspect version completion help"},

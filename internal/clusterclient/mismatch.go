@@ -35,6 +35,7 @@ const (
 	Tool     Caller = iota // a command that connects to a node
 	Node                   // a node that connects to an address of join
 	Importer               // "redoubt import" when it connects to its source
+	Proxy                  // "redoubt proxy", which gets the texts of Tool in the words of proxyWords
 )
 
 // cure ends the message of the errors that it matches, with one text for each Caller.
@@ -99,6 +100,9 @@ var cures = []cure{
 	}},
 }
 
+var proxyWords = strings.NewReplacer("--addr", "--nodes", "its port or tls-port", "its standalone-port",
+	"bind and port", "bind and standalone-port")
+
 // explainedError has its cure in its text.
 type explainedError struct {
 	error
@@ -114,6 +118,9 @@ func Explain(err error, to Caller) error {
 	i := slices.IndexFunc(cures, func(c cure) bool { return c.matches(err) })
 	if i < 0 || as[explainedError](err) {
 		return err
+	}
+	if to == Proxy {
+		return explainedError{err, proxyWords.Replace(cures[i].texts[Tool])}
 	}
 	return explainedError{err, cures[i].texts[to]}
 }

@@ -215,7 +215,7 @@ func (n *Node) record(began time.Time, info link.Info, err error) (forgotten boo
 	case n.up:
 		n.warn("a node refuses the proxy", err)
 	default:
-		n.warn("a node does not answer", fmt.Errorf("%w%s", err, clusterclient.FlagHint(err)))
+		n.warn("a node does not answer", clusterclient.Explain(err, clusterclient.Proxy))
 	}
 	forgotten = !n.up && time.Since(n.listed) > forgetAfter && time.Since(n.heard) > forgetAfter
 	if forgotten {
