@@ -126,7 +126,11 @@ func (w *world) work(m *machine, n *cluster.Node, c *respclient.Conn, history st
 }
 
 func (w *world) checkWorkerError(m *machine, n *cluster.Node, text string) {
-	servesAtAll := n.Machine().Slots() == nil && !n.Self().Witness
+	// A shard that has restarted knows what it is before its replay has reached the entry that made it one.
+	w.mu.Lock()
+	sharded := slices.ContainsFunc(w.machines, func(other *machine) bool { return other.shard != m.shard })
+	w.mu.Unlock()
+	servesAtAll := !sharded && n.Machine().Slots() == nil && !n.Self().Witness
 	if servesAtAll && !strings.HasPrefix(text, "LOADING") {
 		w.violatef("a worker dies: BLPOP at %s gets %q", m, text)
 	}
