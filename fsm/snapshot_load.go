@@ -154,18 +154,27 @@ func (l *loader) load() error {
 			if rec.DB >= uint64(len(l.s.DBs)) {
 				return snapfile.Corrupt("database %d", rec.DB)
 			}
+			l.endDatabase()
 			l.ks = l.s.DBs[rec.DB]
+			l.ks.BeginLoad()
 		case rdb.Key:
 			err = l.loadKey(&rec)
 		case rdb.End:
 			if !rec.HasChecksum || !l.in.AtEnd() {
 				return snapfile.Corrupt("there is no checksum, or there are bytes behind it")
 			}
+			l.endDatabase()
 			return nil
 		}
 		if err != nil {
 			return err
 		}
+	}
+}
+
+func (l *loader) endDatabase() {
+	if l.ks != nil {
+		l.ks.EndLoad()
 	}
 }
 

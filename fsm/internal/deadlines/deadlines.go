@@ -26,6 +26,8 @@ type Index struct {
 	queue  []change
 	queued atomic.Bool // whether the queue has changes
 	mu     sync.Mutex  // lets only one of several readers apply them
+
+	load *load // nil except after BeginLoad
 }
 
 type change struct {
@@ -42,11 +44,16 @@ func (x *Index) Len() int { return x.length }
 // Add adds an entry, even if an equal one exists.
 func (x *Index) Add(e Entry) {
 	x.length++
+	if x.load != nil {
+		x.load.add(e)
+		return
+	}
 	x.enqueue(change{Entry: e})
 }
 
 // Remove removes one occurrence of an entry, which must exist.
 func (x *Index) Remove(e Entry) {
+	x.EndLoad()
 	x.length--
 	x.enqueue(change{Entry: e, remove: true})
 }
@@ -63,6 +70,7 @@ func (x *Index) enqueue(c change) {
 
 // settled returns the tree with all changes.
 func (x *Index) settled() *subtree {
+	x.EndLoad()
 	if x.queued.Load() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
