@@ -51,6 +51,15 @@ func (r *Refusal) Error() string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimPrefix(r.Text, "ERR "), "remote: "))
 }
 
+// isLoading reports whether a node has refused a command or a login because it is still loading its data.
+func isLoading(err error) bool {
+	if login, ok := errors.AsType[LoginError](err); ok {
+		return strings.HasPrefix(login.Error(), "LOADING ")
+	}
+	refusal, ok := errors.AsType[*Refusal](err)
+	return ok && strings.HasPrefix(refusal.Text, "LOADING ")
+}
+
 // PasswordEnv is the environment variable that keeps a password out of the process list and the shell's history.
 const PasswordEnv = "REDOUBT_PASSWORD"
 
@@ -152,7 +161,8 @@ func (a *Admin) AwaitStatus(ctx context.Context, timeout time.Duration, accept f
 				return st, nil
 			}
 		}
-		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || !a.reached && !errors.Is(err, ErrNoLeader) {
+		answered := a.reached || errors.Is(err, ErrNoLeader) || isLoading(err)
+		if errors.Is(err, ErrPassword) || errors.Is(err, errRedis) || !answered {
 			return nil, err // A node that has never answered is more likely a wrong address than a transient failure.
 		}
 		before = err

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -31,6 +32,22 @@ func TestAddressOfAnotherShardIsSkipped(t *testing.T) {
 	a := new(Admin).ForShard(&slots.ShardStatus{ShardInfo: slots.ShardInfo{Shard: slots.ShardID("a"), Nodes: nodes}})
 	if addr, err := a.LeaderAddr(t.Context()); addr != "right" {
 		t.Error(addr, err)
+	}
+}
+
+func TestLeaderIsAwaitedAtANodeThatLoads(t *testing.T) {
+	st, _ := json.Marshal(cluster.ClusterStatus{LeaderID: "n", Members: []cluster.MemberStatus{{ID: "n", State: "leader", RespAddr: "right"}}})
+	for _, password := range []string{"", "secret"} {
+		var loaded atomic.Bool
+		a := &Admin{Options: Options{Password: password}, Addr: resptest.Fake(t, func([]string) string {
+			if !loaded.Swap(true) {
+				return "-LOADING Redis is loading the dataset in memory\r\n"
+			}
+			return "+" + string(st) + "\r\n"
+		})}
+		if addr, err := a.LeaderAddr(t.Context()); addr != "right" {
+			t.Errorf("with the password %q: %q, %v", password, addr, err)
+		}
 	}
 }
 
