@@ -95,7 +95,7 @@ func sortEntries(entries, scratch []Entry) []Entry {
 		entries, scratch = scratch, entries
 	}
 	if !slices.IsSortedFunc(entries, order) {
-		slices.SortFunc(entries, order)
+		slices.SortStableFunc(entries, order)
 	}
 	return entries
 }
@@ -106,7 +106,7 @@ func (l *load) merge(gen uint64) (leaves []subtree) {
 	for i := range l.batches {
 		heap = append(heap, &l.batches[i])
 	}
-	slices.SortFunc(heap, func(a, b *batch) int { return order(a.next, b.next) })
+	slices.SortStableFunc(heap, func(a, b *batch) int { return order(a.next, b.next) })
 	var free []*run
 	pending := make([]Entry, 0, builtSize)
 	for len(heap) > 0 {
