@@ -53,9 +53,6 @@ func (r *Refusal) Error() string {
 
 // isLoading reports whether a node has refused a command or a login because it is still loading its data.
 func isLoading(err error) bool {
-	if login, ok := errors.AsType[LoginError](err); ok {
-		return strings.HasPrefix(login.Error(), "LOADING ")
-	}
 	refusal, ok := errors.AsType[*Refusal](err)
 	return ok && strings.HasPrefix(refusal.Text, "LOADING ")
 }

@@ -75,6 +75,9 @@ func (o Options) logIn(ctx context.Context, c *respclient.Conn, addr string) err
 	if err != nil {
 		return o.DiagnoseNoReply(ctx, addr, err)
 	}
+	if err := NodeError(reply); isLoading(err) { // The node has not looked at the password.
+		return err
+	}
 	return authError(ReplyError(reply), o.Password)
 }
 
