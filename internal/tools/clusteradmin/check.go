@@ -81,6 +81,9 @@ func inShard(shard, why string) error {
 func (c Check) Accepts(st *cluster.ClusterStatus) bool { return c.whyUnhealthy(st) == "" }
 
 func (c Check) whyUnhealthy(st *cluster.ClusterStatus) string {
+	if len(st.Members) == 0 {
+		return fmt.Sprintf("node %s is not in a cluster yet; its log says why", st.NodeID)
+	}
 	if why := unhealthyReason(st); why != "" {
 		return why
 	}
