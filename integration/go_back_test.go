@@ -60,36 +60,9 @@ func mustFail(t *testing.T, want string, args ...string) {
 	}
 }
 
-// TestUndoAsDocumented follows the pages that undo a FLUSHALL in the cluster of "make run".
-func TestUndoAsDocumented(t *testing.T) {
-	t.Parallel()
-	for page, end := range map[string]string{"../README.md": "\n## Install it", "../docs/operate/BACKUP.md": "\n### "} {
-		t.Run(filepath.Base(page), func(t *testing.T) {
-			t.Parallel()
-			port := portsInARow(t, 8)
-			pairs := []string{
-				"redis-cli", fmt.Sprint("redis-cli -p ", port), "127.0.0.1:6379", fmt.Sprint("127.0.0.1:", port),
-				"restore --archive", fmt.Sprint("restore --addr 127.0.0.1:", port, " --archive"),
-			}
-			r := newPageRunner(t, page, pairs...)
-			log, dir := filepath.Join(r.home, "dev.log"), filepath.Join(r.home, "data")
-			dev := testcluster.Execute(t, "dev", log, testcluster.Binary(t), "dev", "--dir", dir,
-				"--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port+4), "--http-port", "0")
-			defer dev.Term() // This also stops its nodes.
-			awaitText(t, log, "Undo a mistake")
-			r.follow("## I deleted something\n", "$ bin/redoubt archive search")
-			position := awaitPosition(t, "FLUSHALL", filepath.Join(dir, "archive"))
-			r.toLocal = strings.NewReplacer(append(pairs, "14.1", position)...)
-			r.toPage = strings.NewReplacer(pairs[3], pairs[2], fmt.Sprintf("Z  %-8s", position), "Z  14.1    ",
-				"position "+position, "position 14.1")
-			r.follow("$ redis-cli SET later kept\n    OK\n", end)
-		})
-	}
-}
-
 // All nodes are lost. Their replacement has the same settings, and so the same archive, which is encrypted.
 func TestRestoreAfterADisaster(t *testing.T) {
-	testenv.FullOnly(t, "TestArchiveOutlivesTheCluster and TestUndoAsDocumented")
+	testenv.FullOnly(t, "TestArchiveOutlivesTheCluster and TestPageReadme")
 	t.Parallel()
 	key, err := age.GenerateX25519Identity()
 	testenv.Must(t, err)

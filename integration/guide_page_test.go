@@ -15,6 +15,11 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
+// shellSetup makes redis-cli format its output for a terminal, unless a command pipes or captures that.
+const shellSetup = `redis-cli() {
+	if [ /proc/$BASHPID/fd/1 -ef /proc/$$/fd/1 ]; then FAKETTY=1 command redis-cli "$@"; else command redis-cli "$@"; fi
+}`
+
 // pageRunner runs the commands of a documentation page in a shell and compares their output with the page.
 type pageRunner struct {
 	t       *testing.T
@@ -77,7 +82,7 @@ func (r *pageRunner) follow(from, to string) {
 }
 
 func (r *pageRunner) run(command string) string {
-	cmd := exec.Command("bash", "-c", shellStubs+r.toLocal.Replace(command))
+	cmd := exec.Command("bash", "-c", shellSetup+"\nsudo() { \"$@\"; }\n"+r.toLocal.Replace(command))
 	cmd.Dir = r.home
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(r.home, "bin")+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
@@ -101,22 +106,6 @@ func portsInARow(t *testing.T, n int) int {
 		if run == n {
 			return port - n + 1
 		}
-	}
-}
-
-// TestReadme runs the first commands of the README twice, because they must work whichever node is the leader.
-func TestReadme(t *testing.T) {
-	t.Parallel()
-	port := portsInARow(t, 8)
-	r := newPageRunner(t, "../README.md", "-p 6379", fmt.Sprint("-p ", port), "-p 6380", fmt.Sprint("-p ", port+1),
-		"cluster status", fmt.Sprint("cluster status --addr 127.0.0.1:", port))
-	log := filepath.Join(r.home, "dev.log")
-	dev := testcluster.Execute(t, "dev", log, testcluster.Binary(t), "dev", "--dir", filepath.Join(r.home, "data"),
-		"--port", strconv.Itoa(port), "--raft-port", strconv.Itoa(port+4), "--http-port", "0")
-	defer dev.Term() // this also stops its nodes
-	awaitText(t, log, "Ctrl-C stops all nodes")
-	for range 2 {
-		r.follow("\n## First commands\n", "\n`REPLICAOF NO ONE`")
 	}
 }
 

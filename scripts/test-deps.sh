@@ -3,7 +3,8 @@
 # written in), strace (which makes disks fail), a C compiler (the race detector needs one), and Node.js with npm, redis-py, Celery and RQ
 # (clients of the server), HAProxy (a way to connect), and Chromium (for the console). As root on Debian or Ubuntu, and in CI where
 # sudo asks for no password, it installs them with apt-get; else it says what is missing.
-# It asks nothing, and starts no service. Root also gets what cuts power and links in the chaos tests.
+# It asks nothing, and starts no service. Root also gets what cuts power and links in the chaos tests, and
+# sudo, which the manual's commands use.
 # With --applications it adds what only the full run of integration/apps needs: Sidekiq, its Node.js packages, and the
 # current releases of the Python libraries from conda-forge. Without micromamba, the run leaves those releases out.
 set -eu
@@ -19,6 +20,7 @@ have redis-server || missing="$missing redis-server"
 have tclsh8.6 || missing="$missing tcl8.6"
 [ "$(uname -s)" != Linux ] || have strace || missing="$missing strace"
 [ "$(uname -s) $(id -u)" != "Linux 0" ] || { have mkfs.xfs && have nft && have ip; } || missing="$missing xfsprogs nftables iproute2"
+[ "$(uname -s) $(id -u)" != "Linux 0" ] || have sudo || missing="$missing sudo"
 have "${CC:-gcc}" || have cc || missing="$missing gcc libc6-dev"
 have node || missing="$missing nodejs"
 have npm || missing="$missing npm"

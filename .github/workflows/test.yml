@@ -24,3 +24,5 @@ jobs:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
       - run: .ci/run
+      # Only root can make the machines on which the commands of the manual run.
+      - run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration

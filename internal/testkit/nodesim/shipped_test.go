@@ -13,6 +13,7 @@ import (
 // The beginnings must follow when the settings change with which we tell users to form a cluster.
 func TestSettingsAreTheShippedOnes(t *testing.T) {
 	confLine := regexp.MustCompile(`(?m)^ *((?:bootstrap|join|rejoin|follower-writes)\b.*)$`)
+	echoCommand := regexp.MustCompile(`echo '([^']*)' \| sudo tee -a`)
 	sedCommand := regexp.MustCompile(`sed -i 's/[^/]*/(join [^/]*)/'`)
 	flag := regexp.MustCompile(`--((?:bootstrap[\w-]*|rejoin|cluster-size|join)(?:, "[^"]*")?)`)
 	join := func(numbers []int) string {
@@ -36,7 +37,7 @@ func TestSettingsAreTheShippedOnes(t *testing.T) {
 		want    []string
 	}{
 		{"deploy/package/redoubt.conf", confLine, []string{"bootstrap yes"}},
-		{"docs/start/GETTING_STARTED.md", confLine, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
+		{"docs/start/GETTING_STARTED.md", echoCommand, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
 		{"docs/start/GETTING_STARTED.md", sedCommand, []string{join(guideJoins[0]), join(guideJoins[1])}},
 		{"deploy/docker/compose.yaml", flag, slices.Repeat(compose, 3)},
 		{"deploy/kubernetes/redoubt.yaml", confLine, chart},
