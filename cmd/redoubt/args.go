@@ -3,11 +3,12 @@ package main
 import (
 	"fmt"
 	"math"
-	"net"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // These check the number of a command's arguments. Unlike cobra's checks, they say what to type.
@@ -25,7 +26,7 @@ func argCount(fewest, most int) cobra.PositionalArgs {
 			return fmt.Errorf("an argument is missing; %s", howToCall(cmd))
 		case len(args) <= most:
 			return nil
-		case cmd.Flag("addr") != nil && cmd.Flag("to") == nil && isAddress(args[most]):
+		case cmd.Flag("addr") != nil && cmd.Flag("to") == nil && clusterclient.IsAddress(args[most]):
 			return fmt.Errorf("unexpected argument %q; to name the node to ask, use --addr %[1]s", args[most])
 		}
 		return fmt.Errorf("unexpected argument %q; %s", args[most], howToCall(cmd))
@@ -41,16 +42,6 @@ func howToCall(cmd *cobra.Command) string {
 	return text
 }
 
-// isAddress reports whether a word can only be an address. A plain host name could be anything else.
-func isAddress(word string) bool {
-	if _, port, err := net.SplitHostPort(word); err == nil {
-		return isNumber(port)
-	}
-	return word == "localhost" || net.ParseIP(word) != nil
-}
-
-func isNumber(word string) bool { return word != "" && strings.Trim(word, "0123456789") == "" }
-
 // argAsFlag lets a command take the value of a flag as its argument instead.
 func argAsFlag(name string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
@@ -61,10 +52,10 @@ func argAsFlag(name string) cobra.PositionalArgs {
 	}
 }
 
-// argAsOutput lets a command take the file of --out as its argument. Whoever types "backup list" or "backup old.rdb" may
-// mean to read, so the argument must look like a file's name, and must not replace a file.
+// argAsOutput lets a command take the file of --out as its argument. Whoever types "backup list" or "backup old.rdb"
+// may mean to read, so the argument must look like a file's name, and must not replace a file.
 func argAsOutput(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 || !strings.ContainsAny(args[0], "./") || isAddress(args[0]) {
+	if len(args) != 1 || !strings.ContainsAny(args[0], "./") || clusterclient.IsAddress(args[0]) {
 		return noArgs(cmd, args)
 	}
 	if _, err := os.Lstat(args[0]); err == nil {

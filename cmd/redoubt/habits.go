@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
 
 // People bring the habits of redis-cli and redis-server. This file translates those that can mean only one thing into
@@ -83,7 +84,7 @@ func splitWords(cmd *cobra.Command, args []string) (words []word) {
 		if own := cliSynonyms[w.name]; own != "" && findFlag(cmd, w.name) == nil && knowsFlag(cmd, own) {
 			w.name = own
 		}
-		if w.name == "-h" && len(args) > 0 && isAddress(args[0]) && knowsFlag(cmd, "--host") {
+		if w.name == "-h" && len(args) > 0 && clusterclient.IsAddress(args[0]) && knowsFlag(cmd, "--host") {
 			w.name = "--host"
 		}
 		if count := valueCount(cmd, w.name, args); count > 0 && !w.hasValue {
@@ -135,7 +136,7 @@ func valueCount(cmd *cobra.Command, name string, after []string) int {
 	case isSetting && slices.Contains([]config.Kind{config.Words, config.EnumSet, config.Special}, setting.Kind):
 		// A word with one dash belongs to the value if it is longer than a flag, as in "--bind 127.0.0.1 -::1".
 		end := slices.IndexFunc(after[1:], func(arg string) bool {
-			return strings.HasPrefix(arg, "--") || (isFlag(arg) && len(arg) == 2 && !isNumber(arg[1:]))
+			return strings.HasPrefix(arg, "--") || (isFlag(arg) && len(arg) == 2 && unicode.IsLetter(rune(arg[1])))
 		})
 		if end < 0 {
 			return len(after)
@@ -180,10 +181,11 @@ func foldAddress(cmd *cobra.Command, words []word) ([]word, error) {
 		kept = append(kept, loginFlags(u)...)
 	}
 	if port != nil {
-		if _, _, err := net.SplitHostPort(host); err == nil || strings.Contains(host, ",") || !isNumber(port.value) {
+		joined, ok := clusterclient.JoinPort(host, port.value)
+		if !ok {
 			return nil, fmt.Errorf("the port %q does not go with the address %q; use --addr HOST:PORT alone", port.value, host)
 		}
-		host = net.JoinHostPort(strings.Trim(host, "[]"), port.value)
+		host = joined
 	}
 	return append(kept, word{"--addr", host, true}), nil
 }

@@ -49,7 +49,7 @@ func (a *Admin) Given() []string { return append([]string{a.Addr}, a.given...) }
 
 // WithPort adds the default Redis port to an address that has none. A port alone is one of this machine.
 func WithPort(addr string) (string, error) {
-	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
+	if isPort(addr) {
 		return net.JoinHostPort("127.0.0.1", addr), nil
 	}
 	host := strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
@@ -58,4 +58,25 @@ func WithPort(addr string) (string, error) {
 	}
 	_, _, err := net.SplitHostPort(addr)
 	return addr, err
+}
+
+func isPort(word string) bool {
+	_, err := strconv.ParseUint(word, 10, 16)
+	return err == nil
+}
+
+// JoinPort returns the address of a port of a host. It fails if the host has a port already, or is a list.
+func JoinPort(host, port string) (addr string, ok bool) {
+	if _, _, err := net.SplitHostPort(host); err == nil || strings.Contains(host, ",") || !isPort(port) {
+		return "", false
+	}
+	return net.JoinHostPort(strings.Trim(host, "[]"), port), true
+}
+
+// IsAddress reports whether a word can only be an address. A plain host name could be anything else.
+func IsAddress(word string) bool {
+	if _, port, err := net.SplitHostPort(word); err == nil {
+		return isPort(port)
+	}
+	return word == "localhost" || net.ParseIP(word) != nil
 }

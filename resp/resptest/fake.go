@@ -5,13 +5,15 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
 // Fake runs a server that replies with the result of answer until the test ends, and returns its address. An empty
-// answer closes the connection.
+// answer closes the connection. A command whose name is no text, such as the tools' probe of a port, is refused
+// without asking answer.
 func Fake(t *testing.T, answer func(words []string) string) string {
 	t.Helper()
 	return testenv.Serve(t, func(nc net.Conn) {
@@ -21,7 +23,10 @@ func Fake(t *testing.T, answer func(words []string) string) string {
 			if err != nil {
 				return
 			}
-			out := answer(strings.Fields(string(bytes.Join(args, []byte(" ")))))
+			out := "-ERR unknown command\r\n"
+			if len(args) == 0 || utf8.Valid(args[0]) {
+				out = answer(strings.Fields(string(bytes.Join(args, []byte(" ")))))
+			}
 			if _, err := nc.Write([]byte(out)); err != nil || out == "" {
 				return
 			}
