@@ -48,7 +48,7 @@ func root() *cobra.Command {
 	for _, more := range taggedCommands {
 		cmd.AddCommand(more())
 	}
-	return withSubcommands(cmd, serverCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
+	return withSubcommands(cmd, serverCommand(), proxyCommand(), devCommand(), clusterCommand(), topCommand(), resetAdminCommand(), importCommand(),
 		exportCommand(), backupCommand(), restoreCommand(), archiveCommand(), feedCommand(), certCommand(), inspectCommand(),
 		versionCommand())
 }

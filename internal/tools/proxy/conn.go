@@ -48,8 +48,8 @@ type upstream struct {
 	conn   *conn
 	ctx    context.Context
 	cancel context.CancelFunc
-	// These are set once the node is connected.
 	node   *members.Node
+	// These are set once the node is connected.
 	socket *socket
 	opened time.Time
 }
@@ -202,22 +202,30 @@ func (u *upstream) connect(failures int) {
 		if err != nil {
 			return
 		}
+		u.conn.handle(func(time.Time) { u.turnTo(node) })
 		if nc, err := u.conn.proxy.dial(u.ctx, node); err == nil {
-			u.conn.handle(func(now time.Time) { u.adopt(now, node, nc) })
+			u.conn.handle(func(now time.Time) { u.adopt(now, nc) })
 			return
 		}
+		node.Detach(u)
 	}
 }
 
-func (u *upstream) adopt(now time.Time, node *members.Node, nc net.Conn) {
+// turnTo registers before the dial, so that one which hangs is abandoned with its node.
+func (u *upstream) turnTo(node *members.Node) {
+	if u.ctx.Err() == nil {
+		u.node = node
+		node.Attach(u)
+	}
+}
+
+func (u *upstream) adopt(now time.Time, nc net.Conn) {
 	if u.ctx.Err() != nil {
 		u.conn.proxy.wg.Go(func() { _ = nc.Close() })
 		return
 	}
-	u.node = node
 	u.opened = now
 	u.socket = newSocket(u.conn, nc)
-	node.Attach(u)
 	u.conn.session.Connected(remoteAddr(nc.LocalAddr()) == "")
 }
 

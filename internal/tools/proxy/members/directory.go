@@ -138,19 +138,17 @@ func (d *Directory) newestView(now time.Time) (newest *Node) {
 // findLeader updates the leader, and reports whether there is one.
 func (d *Directory) findLeader(now time.Time, newest *Node) bool {
 	var leader *Node
-	known := newest == nil
 	for _, n := range d.nodes {
 		if newest == nil || n.info.ID != newest.info.Leader {
 			continue
 		}
-		known = true
 		leads := n.answers(now) && n.info.Leader == n.info.ID && n.info.Term == newest.info.Term && !n.info.Stopping
 		// A seed may be a load balancer, so the address that a member announces is better.
 		if leads && (leader == nil || n.member != "") {
 			leader = n
 		}
 	}
-	if !known {
+	if newest != nil && leader == nil { // It may be a new member, or have a new address.
 		signal(d.discoverSoon)
 	}
 	if former := d.leader.Swap(leader); leader != nil && former != leader {

@@ -3,12 +3,12 @@ package members
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
@@ -23,6 +23,8 @@ const (
 	callTimeout = 2 * time.Second
 	// verdictTimeout bounds the probe that tells why a connection has ended.
 	verdictTimeout = 500 * time.Millisecond
+	// loginPause is the time between two attempts with a wrong password.
+	loginPause = 30 * time.Second
 	// forgetAfter is how long an address is kept that neither answers nor is listed anywhere.
 	forgetAfter = 10 * time.Minute
 )
@@ -33,13 +35,14 @@ type Node struct {
 	addr      string
 	dial      clusterclient.Options
 	probeSoon chan struct{}
+	probes    atomic.Uint64 // counts those that have begun
 
 	// dir.mu guards the rest.
 	seed   bool
 	member string    // is the id of the member that has announced the address, if one has
 	listed time.Time // is when the address was last resolved or announced
-	// probed is when the last finished probe began, and heard when one was last answered.
-	probed, heard time.Time
+	probed uint64    // is the number of the last probe that has ended
+	heard  time.Time // is when a probe was last answered
 	// replaced is when the node last came back, or a load balancer passed the probe to another.
 	replaced    time.Time
 	up          bool
@@ -146,12 +149,12 @@ func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
 func (n *Node) Explain(ctx context.Context, opened time.Time) relay.Loss {
 	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
-	asked := time.Now()
+	earlier := n.probes.Load()
 	signal(n.probeSoon)
 	loss := relay.Closed
 	_, _ = n.dir.await(ctx, func(time.Time) *Node {
 		switch {
-		case n.probed.Before(asked):
+		case n.probed <= earlier:
 			return nil
 		case !n.up, n.replaced.After(opened):
 			loss = relay.Died
@@ -168,13 +171,13 @@ func (n *Node) watch() {
 	side := sideConn{node: n}
 	defer side.close()
 	for forgotten := false; !forgotten; {
-		began := time.Now()
+		number := n.probes.Add(1)
 		var info link.Info
 		err := side.ask("INFO", &info)
 		if n.dir.ctx.Err() != nil {
 			return
 		}
-		n.dir.review(func() { forgotten = n.record(began, info, err) })
+		n.dir.review(func() { forgotten = n.record(number, info, err) })
 		select {
 		case <-time.After(n.dir.probePause()):
 		case <-n.probeSoon:
@@ -185,19 +188,19 @@ func (n *Node) watch() {
 }
 
 // record takes the result of a probe. It reports whether the node is forgotten.
-func (n *Node) record(began time.Time, info link.Info, err error) (forgotten bool) {
+func (n *Node) record(number uint64, info link.Info, err error) (forgotten bool) {
 	if err == nil && !n.seed && info.ID != n.member {
 		err = fmt.Errorf("node %s answers in place of %s", info.ID, n.member)
 	}
 	reply, isReply := errors.AsType[respclient.ReplyError](err)
-	_, badLogin := errors.AsType[clusterclient.LoginError](err)
+	_, loginFailed := errors.AsType[clusterclient.LoginError](err)
 	tooOld := strings.HasPrefix(string(reply), "ERR unknown subcommand")
-	needsLogin := badLogin || strings.HasPrefix(string(reply), "NOAUTH ")
+	needsLogin := strings.HasPrefix(string(reply), "NOAUTH ")
 	if !n.up || info.ID != n.info.ID {
 		n.replaced = time.Now()
 	}
-	n.probed = began
-	n.up = err == nil || isReply || badLogin
+	n.probed = number
+	n.up = err == nil || isReply || loginFailed
 	if n.up {
 		n.heard = time.Now()
 		n.info = info
@@ -234,62 +237,5 @@ func (n *Node) warn(trouble string, err error) {
 		n.dir.cfg.Log.Warn(trouble, "addr", n.addr)
 	} else {
 		n.dir.cfg.Log.Warn(trouble, "addr", n.addr, "err", err)
-	}
-}
-
-// sideConn is a connection with the proxy's own login. It is opened when it is needed.
-type sideConn struct {
-	node *Node
-	conn *respclient.Conn
-	stop func() bool
-}
-
-// ask sends a subcommand of REDOUBT LINK, and decodes its JSON.
-func (s *sideConn) ask(subcommand string, result any) error {
-	if s.conn != nil {
-		// The connection may have been killed, or have timed out, while the node is well.
-		if err := s.call(subcommand, result); s.conn != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(s.node.dir.ctx, callTimeout)
-	defer cancel()
-	conn, err := clusterclient.Dial(ctx, s.node.addr, s.node.dial)
-	if err != nil {
-		return err
-	}
-	conn.Timeout = callTimeout
-	s.conn = conn
-	s.stop = context.AfterFunc(s.node.dir.ctx, func() { _ = conn.Close() })
-	err = s.call(subcommand, result)
-	if s.conn == nil && s.node.neverHeard() {
-		return s.node.dial.DiagnoseNoReply(ctx, s.node.addr, err)
-	}
-	return err
-}
-
-func (n *Node) neverHeard() bool {
-	n.dir.mu.Lock()
-	defer n.dir.mu.Unlock()
-	return n.heard.IsZero()
-}
-
-func (s *sideConn) call(subcommand string, result any) error {
-	reply, err := s.conn.Do("REDOUBT", "LINK", subcommand)
-	if err != nil {
-		s.close()
-		return err
-	}
-	if reply.IsError() {
-		return respclient.ReplyError(reply.Str)
-	}
-	return json.Unmarshal([]byte(reply.Str), result)
-}
-
-func (s *sideConn) close() {
-	if s.conn != nil {
-		s.stop()
-		_ = s.conn.Close()
-		s.conn = nil
 	}
 }

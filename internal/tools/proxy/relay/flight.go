@@ -51,7 +51,8 @@ func (s *Session) send(now time.Time) (answered bool) {
 		s.ask(askMulti, multiCommand)
 		return false
 	}
-	if calls[0].kind == kindOpaque {
+	// The confirmations of a subscription in a transaction do not fit the length that EXEC's reply states.
+	if k := calls[0].kind; k == kindOpaque || (k == kindSubscription && s.state.txn.open) {
 		s.becomeOpaque()
 		return false
 	}
@@ -88,9 +89,11 @@ func (s *Session) launch(now time.Time, p plan) {
 }
 
 func (s *Session) becomeOpaque() {
+	name := "(malformed)"
 	if spec := s.in.calls()[0].spec; spec != nil {
-		s.shared.warnOpaque(spec.Name)
+		name = spec.Name
 	}
+	s.shared.warnOpaque(name)
 	s.opaque = true
 	s.releaseLink()
 	s.ports.ToNode(s.in.bytes.Bytes())
@@ -217,7 +220,7 @@ func (s *Session) answer(reply []byte) {
 	s.ports.ToClient(reply)
 	s.state.note(head, s.in.head(), reply)
 	s.in.pop()
-	s.wait = wait{}
+	s.wait = wait{since: s.flight.sent} // The rest of a flight has been waiting as long.
 	if s.flight.batchCalls == 0 {
 		s.releaseLink()
 	}
@@ -247,6 +250,10 @@ func (s *Session) countReply() {
 // behind it would run by themselves, and the node's queue is dropped, because it now differs from the application's.
 func (s *Session) refuse(reply []byte) {
 	k := s.in.calls()[0].kind
+	if k == kindOpaque { // It may not be known where the next command begins.
+		s.close()
+		return
+	}
 	if s.state.txn.atNode {
 		s.ask(askIgnored, discardCommand)
 		s.state.leaveTransaction()

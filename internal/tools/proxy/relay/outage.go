@@ -100,7 +100,7 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 	}
 	w.failures++
 	w.resent = true
-	if isErrorOf(reply, "CLUSTERDOWN ") {
+	if isError(reply) && !isErrorOf(reply, "UNKNOWN ") {
 		w.lastError = bytes.Clone(reply)
 	}
 	if w.limit.IsZero() {
@@ -198,7 +198,7 @@ func (s *Session) turnAway(reason []byte) {
 	case waiting && s.headBlocks() && s.in.calls()[0].kind == kindBlockingWrite && !isErrorOf(reason, "DENIED "):
 		s.end.wanted = true
 		s.refuse(s.state.nullArray())
-	case waiting && s.wrote && s.in.calls()[0].kind != kindOpaque:
+	case waiting && s.wrote:
 		s.refuse(errorReply(errNotSent))
 	default:
 		if !s.end.wanted {

@@ -255,7 +255,13 @@ var scripts = map[string]string{
 		app EXEC   => connect
 		connected  => node CLIENT local
 		node +OK +OK => node MULTI, GET`,
-	"one that has not is closed in place of a reply": `
+	"the timeout counts from the start of the flight": `
+		app MULTI, INCR n, EXEC => node NEXT 7 1 1, MULTI, INCR n, EXEC
+		node +OK +OK +QUEUED    => app +OK +QUEUED
+		after 2s                =>
+		abandoned               => connect
+		after 700ms             => app -UNKNOWN`,
+	"a pipeline that has not written is closed in place of a reply": `
 		died       =>
 		app INCR n => connect
 		after 3s   => close`,
