@@ -17,13 +17,15 @@ import (
 // depends on timing, on Redis too, so that is only logged.
 func TestRestartingWorker(t *testing.T) {
 	testenv.FullOnly(t, "TestBlockedClientDisconnects")
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward"}})
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true, Flags: []string{"--follower-writes", "forward"}})
 	redis, syncing, leader := startRedis(t), startRedis(t), c.Leader().RespAddr
 	mustDo(t, dial(t, syncing), "CONFIG", "SET", "appendonly", "yes", "appendfsync", "always")
+	proxy := c.StartProxy().Addr
 	for _, gap := range []time.Duration{50 * time.Millisecond, 2 * time.Millisecond} {
 		for _, at := range []struct{ name, worker, producer string }{
 			{"redis", redis, redis}, {"redis with appendfsync always", syncing, syncing},
 			{"leader", leader, leader}, {"follower", c.Followers()[0].RespAddr, leader},
+			{"proxy", proxy, proxy},
 		} {
 			jobs := int(8 * time.Second / gap)
 			lost, restarts := feedRestartingWorker(t, at.worker, at.producer, jobs, gap)
