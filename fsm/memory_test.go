@@ -63,9 +63,9 @@ func TestMemoryAccountingMatchesHeap(t *testing.T) {
 			t.Logf("%d bytes are counted, the heap has %d: %.2f", held, took, ratio)
 			most := 1.25
 			switch c.name { // These are packed, and counted as if they were not, because all versions must count alike.
-			case "small sorted sets":
+			case "small sets", "small sorted sets":
 				most = 1.5
-			case "big hashes", "big sets":
+			case "small lists", "big hashes", "big sets":
 				most = 2.1
 			}
 			if ratio < 0.8 || ratio > most {

@@ -6,8 +6,8 @@ import (
 )
 
 // Find looks up a collection of type T. c is nil if the key is absent. For another type it replies with WRONGTYPE and
-// returns false. A hash or sorted set is valid only until the next Find, so a command that needs several must use
-// Item.Value.
+// returns false. A packed collection is valid only until the next Find of its type, so a command that needs several
+// must use Item.Value.
 func Find[T store.Collection](tx *Tx, key []byte, r command.Reply) (it *store.Item, c T, ok bool) {
 	it = tx.Lookup(key)
 	if it == nil {

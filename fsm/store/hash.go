@@ -9,7 +9,6 @@ import (
 // Hash is a Redis hash. While it is small (a listpack) it keeps its fields in insertion order, as Redis does.
 type Hash struct {
 	generation
-	texts     uint32 // size of a big hash's fields and values in multiples of textUnit, up to 64 GiB
 	Fields    dict.Dict[string]
 	Deadlines *fieldDeadlines // nil until a field gets a deadline
 }
@@ -38,7 +37,7 @@ func (h *Hash) Encoding() string {
 }
 
 func (h *Hash) Clone(gen uint32) Collection {
-	return &Hash{generation{gen}, h.texts, h.Fields.Copy(), h.Deadlines.Clone()}
+	return &Hash{generation{gen}, h.Fields.Copy(), h.Deadlines.Clone()}
 }
 
 // Put sets a field, clears its deadline and reports whether it is new.
@@ -51,11 +50,7 @@ func (h *Hash) Put(l LogRules, field, val string) bool {
 // Update sets a field, keeps its deadline and reports whether it is new.
 func (h *Hash) Update(l LogRules, field, val string) bool {
 	h.removeExpired(l, field)
-	old, replaced := h.Fields.Put(field, val)
-	if replaced {
-		h.texts -= units(field, old)
-	}
-	h.texts += units(field, val)
+	_, replaced := h.Fields.Put(field, val)
 	if h.Fields.Len() > l.HashSmallFieldsMax() {
 		h.Grow()
 	}
@@ -65,7 +60,6 @@ func (h *Hash) Update(l LogRules, field, val string) bool {
 // load adds a field during decoding. If the field is a duplicate, load returns false
 // and the hash must be discarded.
 func (h *Hash) load(field, val string) bool {
-	h.texts += units(field, val)
 	_, duplicate := h.Fields.Put(field, val)
 	return !duplicate
 }
@@ -79,21 +73,12 @@ func (h *Hash) Remove(l LogRules, field string) bool {
 
 // drop removes a field whose deadline has already been cleared.
 func (h *Hash) drop(field string) bool {
-	val, exists := h.Fields.Delete(field)
-	if exists {
-		h.texts -= units(field, val)
-	}
+	_, exists := h.Fields.Delete(field)
 	return exists
 }
 
 // Grow permanently converts the hash to the hashtable encoding.
 func (h *Hash) Grow() {
-	if !h.Fields.Big() {
-		h.texts = 0
-		for field, val := range h.Fields.All() {
-			h.texts += units(field, val)
-		}
-	}
 	h.Fields.Grow()
 	if h.Deadlines != nil {
 		h.Deadlines.At.Grow()
@@ -141,13 +126,13 @@ func (h *Hash) ByRank(l LogRules) (n int, at func(rank int) (field, val string))
 }
 
 // GrowFor prepares the hash for the given fields and values. It converts to a hashtable if any is too long for a
-// listpack, and otherwise reserves space in a new hash. Redis also checks all arguments before it sets the first.
+// listpack, and reserves space in a new hash. Redis also checks all arguments before it sets the first.
 func (h *Hash) GrowFor(texts ...[]byte) {
 	bytes := 0
 	for _, t := range texts {
 		if len(t) > hashSmallBytesMax {
 			h.Grow()
-			return
+			bytes++ // Its length may take a second byte.
 		}
 		bytes += len(t)
 	}
@@ -160,18 +145,12 @@ const (
 	hashBytes          = 48 // size of an empty hash
 	fieldBytes         = 58 // overhead per field of a big hash
 	fieldDeadlineBytes = 160
-	textUnit           = 16 // allocation granularity in bytes
 )
-
-// units returns the allocated size of a field and its value in a big hash.
-func units(field, val string) uint32 { return textUnits(len(field)) + textUnits(len(val)) }
-
-func textUnits(n int) uint32 { return uint32((n + textUnit - 1) / textUnit) }
 
 func (h *Hash) MemUsage() int {
 	n := hashBytes + withSlack(h.Fields.ListpackBytes())
 	if h.Fields.Big() {
-		n = hashBytes + int(h.texts)*textUnit + fieldBytes*h.Size()
+		n = hashBytes + h.Fields.Texts().Allocated + fieldBytes*h.Size()
 	}
 	if h.Deadlines != nil {
 		n += fieldDeadlineBytes * h.Deadlines.At.Len()

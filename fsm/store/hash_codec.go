@@ -32,6 +32,8 @@ func (h *Hash) WriteRDB(w *rdb.Writer) {
 
 func readHash(r *rdb.Reader, gen uint32, as SizeRule) Value {
 	h := NewHash(gen)
+	h.Fields.BeginEdit()
+	defer h.Fields.EndEdit()
 	if as == KeepBig {
 		h.Grow()
 	}
@@ -95,7 +97,7 @@ func (h *Hash) Packed() []byte {
 	if h.Deadlines != nil {
 		return nil
 	}
-	return shortListpack(h.Fields.Buffer())
+	return upTo(packedHashBytesMax, h.Fields.Buffer())
 }
 
 func unpackHash(old Collection, packed []byte, gen uint32) Collection {

@@ -1,21 +1,29 @@
 package store
 
+import "github.com/redoubtdb/redoubt/fsm/internal/dict"
+
 // A small collection is packed: its bytes are stored inline in the item, like a string. That saves three of four
 // allocations and all pointers. Executors get a collection that aliases those bytes. Modifying it leaves them intact,
 // and storing it creates a new item. Whether a value is packed may differ between nodes.
 
-// Packer is a collection that can be packed. Type.Unpack reverses that.
+// Packer is a collection that can be packed, as sets and lists can too. Type.Unpack reverses that.
 type Packer interface {
 	Collection
 	// Packed returns the whole collection in one buffer, or nil if it is not held in one.
 	Packed() []byte
 }
 
-// packedBytesMax is the longest listpack that is packed. Beyond it the saving is small, and each change copies more.
-const packedBytesMax = 512
+// A change copies a packed collection twice, out of its item and into the next one. These limits bound that cost.
+const (
+	packedBytesMax = 512
+	// packedHashBytesMax is higher, because hashes hold records: there are many, and each changes seldom.
+	packedHashBytesMax = dict.FlatBytesMax
+	packedItemBytesMax = packedHashBytesMax + 256 // with the key
+)
 
-func shortListpack(b []byte) []byte {
-	if len(b) > packedBytesMax {
+// upTo returns b, or nil if it is longer than limit.
+func upTo(limit int, b []byte) []byte {
+	if len(b) > limit {
 		return nil
 	}
 	return b
@@ -23,16 +31,44 @@ func shortListpack(b []byte) []byte {
 
 // packed returns the bytes of a collection that fits inline with a key of keyBytes, or nil.
 func (v Value) packed(keyBytes int) []byte {
-	if p, ok := v.Obj.(Packer); ok {
-		if piece := p.Packed(); len(piece) > 0 && keyBytes+len(piece) <= InlineBytesMax {
-			return piece
+	var piece []byte
+	switch c := v.Obj.(type) {
+	case *Set:
+		if c.intsPack(keyBytes) {
+			return c.packInts(keyBytes)
 		}
+		piece = upTo(packedBytesMax, c.Members.Buffer())
+	case *List:
+		piece = upTo(packedBytesMax, c.Elems.Buffer())
+	case Packer:
+		piece = c.Packed()
 	}
-	return nil
+	if len(piece) == 0 {
+		return nil
+	}
+	return upTo(packedItemBytesMax-keyBytes, piece)
 }
 
 // Packs reports whether NewItem packs the value, and so keeps no pointer to it.
-func (v Value) Packs(keyBytes int) bool { return v.packed(keyBytes) != nil }
+func (v Value) Packs(keyBytes int) bool {
+	if s, isSet := v.Obj.(*Set); isSet && !s.Hashed {
+		return s.intsPack(keyBytes)
+	}
+	return v.packed(keyBytes) != nil
+}
+
+// packedMemUsage returns the MemUsage of a packed item's collection, without allocating it.
+func (it *Item) packedMemUsage() int {
+	switch it.packedKind() {
+	case kindHash:
+		h := Hash{Fields: dict.FromBuffer[string](it.valueText())}
+		return h.MemUsage()
+	case KindSet:
+		s := packedSet(it.valueText(), it.Gen)
+		return s.MemUsage()
+	}
+	return types[it.packedKind()].HeaderBytes + withSlack(int(it.valueBytes))
+}
 
 // packedKind returns the kind of an inline item.
 func (it *Item) packedKind() Kind { return Kind(it.form >> formKindShift) }

@@ -8,6 +8,7 @@ import (
 // ListType is the type of lists.
 var ListType = &Type{
 	Kind: KindList, Name: "list", ReadRDB: readList, ReadPart: readListPart,
+	Unpack: unpackList, HeaderBytes: listBytes,
 }
 
 func (l *List) RDBType() rdb.Type { return rdb.ListListpacks }
@@ -50,4 +51,12 @@ func readListPart(r PartReader) Value {
 		l.Elems.Push(quicklist.Back, r.Bytes())
 	}
 	return Value{Obj: l}
+}
+
+func unpackList(old Collection, packed []byte, gen uint32) Collection {
+	var spare quicklist.List
+	if l, ok := old.(*List); ok {
+		spare = l.Elems
+	}
+	return Reuse(old, List{generation{gen}, quicklist.FromBuffer(packed, spare)})
 }

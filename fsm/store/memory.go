@@ -47,8 +47,7 @@ func (it *Item) Size() int64 {
 		n += deadlineBytes
 	}
 	if it.Packed() { // count it as unpacked, which it may be on another node
-		empty := types[it.packedKind()].HeaderBytes
-		return int64(n + bigItemBytes + allocSize(int(it.keyBytes)) + empty + withSlack(int(it.valueBytes)))
+		return int64(n + bigItemBytes + allocSize(int(it.keyBytes)) + it.packedMemUsage())
 	}
 	b := it.Big()
 	if b == nil {

@@ -13,10 +13,9 @@ import (
 // fit converts it permanently to a table, which keeps insertion order until the members are many or long.
 type Set struct {
 	generation
-	Ints        []int64 // used unless Hashed
-	Hashed      bool
-	Members     dict.Dict[struct{}] // used if Hashed
-	memberBytes int                 // total length of the members
+	Ints    []int64 // used unless Hashed
+	Hashed  bool
+	Members dict.Dict[struct{}] // used if Hashed
 }
 
 const (
@@ -54,7 +53,7 @@ func (s *Set) Encoding() string {
 }
 
 func (s *Set) Clone(gen uint32) Collection {
-	return &Set{generation{gen}, slices.Clone(s.Ints), s.Hashed, s.Members.Copy(), s.memberBytes}
+	return &Set{generation{gen}, slices.Clone(s.Ints), s.Hashed, s.Members.Copy()}
 }
 
 // Has reports whether member is in the set. s may be nil.
@@ -97,7 +96,6 @@ func (s *Set) Add(member string) bool {
 
 // load adds a member to a hashed set during decoding. It returns false for a duplicate.
 func (s *Set) load(member string) bool {
-	s.memberBytes += len(member)
 	_, duplicate := s.Members.Put(member, struct{}{})
 	return !duplicate
 }
@@ -107,9 +105,6 @@ func (s *Set) addHashed(member string) bool {
 		s.Members.Grow()
 	}
 	_, exists := s.Members.Put(member, struct{}{})
-	if !exists {
-		s.memberBytes += len(member)
-	}
 	if s.Members.Len() > setSmallMembersMax {
 		s.Members.Grow()
 	}
@@ -122,9 +117,7 @@ func (s *Set) Hash() {
 		s.Members.Grow()
 	}
 	for _, n := range s.Ints {
-		member := strconv.FormatInt(n, 10)
-		s.Members.Put(member, struct{}{})
-		s.memberBytes += len(member)
+		s.Members.Put(strconv.FormatInt(n, 10), struct{}{})
 	}
 	s.Ints, s.Hashed = nil, true
 }
@@ -133,9 +126,6 @@ func (s *Set) Hash() {
 func (s *Set) Remove(member string) bool {
 	if s.Hashed {
 		_, exists := s.Members.Delete(member)
-		if exists {
-			s.memberBytes -= len(member)
-		}
 		return exists
 	}
 	n, isInt := command.ParseInt(member)
@@ -143,10 +133,15 @@ func (s *Set) Remove(member string) bool {
 		return false
 	}
 	at, exists := slices.BinarySearch(s.Ints, n)
-	if exists {
+	if !exists {
+		return false
+	}
+	if len(s.Ints) == cap(s.Ints) { // They may be those of a packed item.
+		s.Ints = slices.Concat(s.Ints[:at], s.Ints[at+1:])
+	} else {
 		s.Ints = slices.Delete(s.Ints, at, at+1)
 	}
-	return exists
+	return true
 }
 
 // At returns the member at position rank in the order of Elements.
@@ -181,11 +176,11 @@ const (
 )
 
 // MemberBytes returns the total length of the members of a big set.
-func (s *Set) MemberBytes() int { return s.memberBytes }
+func (s *Set) MemberBytes() int { return s.Members.Texts().NameBytes }
 
 func (s *Set) MemUsage() int {
 	if s.Members.Big() {
-		return setBytes + setMemberBytes*s.Members.Len() + s.memberBytes
+		return setBytes + setMemberBytes*s.Members.Len() + s.MemberBytes()
 	}
 	return setBytes + setIntBytes*len(s.Ints) + withSlack(s.Members.ListpackBytes())
 }

@@ -23,10 +23,11 @@ type Type struct {
 	// ReadPart adds a part that Collection.WriteParts has written to the earlier ones; see ResumeParts. It returns a
 	// collection even if the part is malformed.
 	ReadPart func(r PartReader) Value
-	// Unpack is set if the collection is a Packer. It returns one that aliases packed and never modifies it, in the
-	// memory of old if that is not nil; see Reuse.
+	// Unpack is set if the collection can be packed. It returns one that aliases packed and never modifies it, in
+	// the memory of old if that is not nil; see Reuse.
 	Unpack func(old Collection, packed []byte, gen uint32) Collection
-	// HeaderBytes is what the MemUsage of a collection that packs into n bytes has beyond n + n/8.
+	// HeaderBytes is what the MemUsage of a collection that packs into n bytes has beyond n + n/8. Hashes and sets
+	// have several encodings, and are asked instead.
 	HeaderBytes int
 }
 

@@ -76,7 +76,7 @@ func readZSetPart(r PartReader) Value {
 	return Value{Obj: z}
 }
 
-func (z *ZSet) Packed() []byte { return shortListpack(z.Members.Buffer()) }
+func (z *ZSet) Packed() []byte { return upTo(packedBytesMax, z.Members.Buffer()) }
 
 func unpackZSet(old Collection, packed []byte, gen uint32) Collection {
 	return Reuse(old, ZSet{generation{gen}, zset.FromBuffer(packed)})

@@ -75,13 +75,14 @@ func setFields(tx *engine.Tx, c *command.Call, r command.Reply) (added int, ok b
 	}
 	h = engine.Writable(tx, h, store.NewHash)
 	tx.Patch(c.Args[1]).EveryMember(c.Args[2:], 2)
-	h.GrowFor(c.Args[2:]...)
-	for i := 2; i < len(c.Args); i += 2 {
-		if h.Put(tx, store.UnsafeString(c.Args[i]), store.UnsafeString(c.Args[i+1])) {
-			added++
+	editAndStore(tx, c.Args[1], it, h, func() {
+		h.GrowFor(c.Args[2:]...)
+		for i := 2; i < len(c.Args); i += 2 {
+			if h.Put(tx, store.UnsafeString(c.Args[i]), store.UnsafeString(c.Args[i+1])) {
+				added++
+			}
 		}
-	}
-	tx.Store(c.Args[1], it, h)
+	})
 	tx.Event(command.EventHash, "hset", c.Args[1])
 	return added, true
 }
@@ -104,8 +105,26 @@ func hsetnx(tx *engine.Tx, c *command.Call, r command.Reply) {
 func setField(tx *engine.Tx, key []byte, it *store.Item, h *store.Hash, field []byte, val string) {
 	h = engine.Writable(tx, h, store.NewHash)
 	tx.Patch(key).Member(store.UnsafeString(field))
-	h.GrowFor(field, store.UnsafeBytes(val))
-	h.Update(tx, store.UnsafeString(field), val)
+	editAndStore(tx, key, it, h, func() {
+		h.GrowFor(field, store.UnsafeBytes(val))
+		h.Update(tx, store.UnsafeString(field), val)
+	})
+}
+
+// editAndStore calls edit, which must keep no string of the writable hash h, and stores the result. h is invalid
+// afterwards. A packed hash thus costs one allocation, its new item, however many fields change.
+func editAndStore(tx *engine.Tx, key []byte, it *store.Item, h *store.Hash, edit func()) {
+	startsPacked := it == nil || it.Packed()
+	if startsPacked {
+		h.Fields.BeginEdit()
+	}
+	edit()
+	if startsPacked && (store.Value{Obj: h}).Packs(len(key)) {
+		tx.Store(key, it, h)
+		h.Fields.Discard()
+		return
+	}
+	h.Fields.EndEdit()
 	tx.Store(key, it, h)
 }
 

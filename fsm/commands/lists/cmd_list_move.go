@@ -70,6 +70,7 @@ func moveElement(tx *engine.Tx, src []byte, from quicklist.End, dst []byte, to q
 		rotateList(tx, src, it, l, from, to, r)
 		return true
 	}
+	l = retained(it)
 	dstItem, dstList, ok := engine.Find[*store.List](tx, dst, r)
 	if !ok {
 		return true
@@ -82,6 +83,9 @@ func moveElement(tx *engine.Tx, src []byte, from quicklist.End, dst []byte, to q
 	tx.StoreAfterRemove(src, it, l, command.EventList, popEvents[from])
 	return true
 }
+
+// retained returns the list of an item. Unlike the result of engine.Find, it stays valid when another is looked up.
+func retained(it *store.Item) *store.List { return it.Value().Obj.(*store.List) }
 
 // rotateList moves an element between the ends of one list.
 func rotateList(tx *engine.Tx, key []byte, it *store.Item, l *store.List, from, to quicklist.End, r command.Reply) {

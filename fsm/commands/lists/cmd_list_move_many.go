@@ -81,6 +81,7 @@ func (m *listMove) run(tx *engine.Tx, r command.Reply) bool {
 	if !ok || l == nil || m.exactly && int64(l.Size()) < m.count {
 		return !ok
 	}
+	l = retained(it)
 	dstItem, dstList, ok := engine.Find[*store.List](tx, m.dst, r)
 	if !ok {
 		return true

@@ -118,11 +118,12 @@ func smove(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Int(0) // the type of the destination is not checked
 		return
 	}
+	s = retained(it)
 	toIt, dst, ok := engine.Find[*store.Set](tx, to, r)
 	if !ok {
 		return
 	}
-	if s == dst || !s.Has(member) {
+	if it == toIt || !s.Has(member) {
 		r.Int(engine.BoolInt(s.Has(member)))
 		return
 	}
@@ -156,3 +157,6 @@ func sscan(tx *engine.Tx, c *command.Call, r command.Reply) {
 	})
 	cmdutil.ReplyScan(next, found, r)
 }
+
+// retained returns the set of an item. Unlike the result of engine.Find, it stays valid when another is looked up.
+func retained(it *store.Item) *store.Set { return it.Value().Obj.(*store.Set) }

@@ -70,13 +70,20 @@ func setStore(syntax string, use command.KeyFlags, summary, complexity string, o
 	}, Run: of.store, Cost: setOperationCost, Amplifies: true}
 }
 
-// setOperands looks up the sets, with nil for each missing key.
+// setOperands looks up the sets, with nil for each missing key. A key that is repeated gives the same pointer.
 func setOperands(tx *engine.Tx, keys [][]byte, r command.Reply) (sets []*store.Set, ok bool) {
 	defer tx.AsRead()()
+	unpacked := map[*store.Item]*store.Set{}
 	for _, key := range keys {
-		_, s, ok := engine.Find[*store.Set](tx, key, r)
+		it, s, ok := engine.Find[*store.Set](tx, key, r)
 		if !ok {
 			return nil, false
+		}
+		if it != nil && it.Packed() {
+			if unpacked[it] == nil {
+				unpacked[it] = retained(it)
+			}
+			s = unpacked[it]
 		}
 		sets = append(sets, s)
 	}

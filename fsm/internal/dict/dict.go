@@ -1,9 +1,11 @@
 // Package dict is the map from names to values behind hashes, sets and sorted sets.
 //
-// A Dict starts small, as a listpack in insertion order. Grow converts it permanently to a B-tree ordered by the hash
-// of the name. A scan cursor is then a point in hash space that survives growth, restarts and failover, and "the n-th
-// name" is the same on every node. Encoding and order depend only on the operations applied. The caller decides when to
-// grow.
+// A Dict starts small, as a listpack in insertion order. Grow makes it big for good, which orders it by the hash of the
+// name. A scan cursor is then a point in hash space that survives growth, restarts and failover, and "the n-th name" is
+// the same on every node. Encoding and order depend only on the operations applied. The caller decides when to grow.
+//
+// A big Dict is a B-tree, or flat while it has few entries (flat.go). Which of the two may differ between nodes, and
+// shows only in Buffer.
 //
 // Returned strings may point into a buffer. They never change, but they keep the buffer alive, so clone
 // those that are retained.
@@ -15,21 +17,39 @@ package dict
 import (
 	"iter"
 	"math"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
 )
 
 // Dict maps names to values. The zero Dict is empty and small.
 type Dict[V listpack.Value] struct {
-	small listpack.List[V]
-	big   *tree[V] // nil while it is small
+	small listpack.List[V] // marked if the Dict is flat
+	big   *tree[V]         // nil while it is small or flat
 }
 
 // Entry is a name-value pair.
 type Entry[V listpack.Value] struct {
 	Name  string
 	Value V
+}
+
+// Texts is the size of the strings of some entries.
+type Texts struct {
+	NameBytes int
+	// Allocated is the sum of the lengths of names and string values, each rounded up to a multiple of 16.
+	Allocated int
+}
+
+func textsOf[V listpack.Value](name string, v V) Texts {
+	const unit = 16
+	roundUp := func(n int) int { return (n + unit - 1) &^ (unit - 1) }
+	value, _ := any(v).(string)
+	return Texts{len(name), roundUp(len(name)) + roundUp(len(value))}
+}
+
+func (t *Texts) add(sign int, o Texts) {
+	t.NameBytes += sign * o.NameBytes
+	t.Allocated += sign * o.Allocated
 }
 
 // Len returns the number of names.
@@ -40,37 +60,71 @@ func (d *Dict[V]) Len() int {
 	return d.small.Len()
 }
 
-// ListpackBytes returns the size in bytes of a small Dict's listpack.
-func (d *Dict[V]) ListpackBytes() int { return d.small.Bytes() }
+// ListpackBytes returns the size in bytes of a small Dict's listpack, and 0 for a big Dict.
+func (d *Dict[V]) ListpackBytes() int {
+	if d.Big() {
+		return 0
+	}
+	return d.small.Bytes()
+}
 
-// Buffer returns the listpack buffer, which must not be modified, or nil if the Dict is big.
+// Texts returns the size of a big Dict's strings.
+func (d *Dict[V]) Texts() (t Texts) {
+	if d.big != nil {
+		return d.big.texts
+	}
+	for e := range d.small.All() {
+		t.add(1, textsOf(e.Name, e.Value))
+	}
+	return t
+}
+
+// Buffer returns the listpack buffer, which must not be modified, or nil if the Dict is a tree.
 func (d *Dict[V]) Buffer() []byte { return d.small.Buffer() }
 
-// FromBuffer returns a small Dict backed by an encoded listpack. See listpack.Of.
+// FromBuffer returns a Dict backed by the result of Buffer, which it never modifies.
 func FromBuffer[V listpack.Value](piece []byte) Dict[V] {
 	return Dict[V]{small: listpack.FromBuffer[V](piece)}
 }
 
 // Big reports whether Grow was called.
-func (d *Dict[V]) Big() bool { return d.big != nil }
+func (d *Dict[V]) Big() bool { return d.big != nil || d.small.Marked() }
 
-// Reserve preallocates an empty small Dict for the given number of entries and total length of their strings.
+// Reserve preallocates an empty Dict for the given number of entries and total length of their strings.
 func (d *Dict[V]) Reserve(entries, bytes int) {
-	if d.big == nil {
+	staysFlat := d.small.Marked() && fitsFlat(entries, bytes)
+	if !d.Big() || staysFlat {
 		d.small.Reserve(entries, bytes)
 	}
 }
 
-// Grow converts the Dict to the B-tree encoding.
+// BeginEdit starts changes that leave no garbage. Until EndEdit or Discard, the caller must keep no string of the Dict,
+// and cannot rely on the old values that Put returns. The Dict must not be a tree, but may become one.
+func (d *Dict[V]) BeginEdit() { d.small.BeginEdit() }
+
+// EndEdit ends an edit and keeps the result.
+func (d *Dict[V]) EndEdit() { d.small.EndEdit() }
+
+// Discard ends an edit whose result has been copied from Buffer. The Dict must not be used again.
+func (d *Dict[V]) Discard() { d.small.Discard() }
+
+// Grow makes the Dict big.
 func (d *Dict[V]) Grow() {
-	if d.big != nil {
-		return
+	switch {
+	case d.Big():
+	case mayBeFlat[V]() && fitsFlat(d.small.Len(), d.small.Bytes()):
+		d.small.Mark()
+	default:
+		d.makeTree()
 	}
+}
+
+func (d *Dict[V]) makeTree() {
 	d.big = newTree[V]()
 	for e := range d.small.All() {
-		d.Put(e.Name, e.Value)
+		d.putBig(e.Name, e.Value)
 	}
-	d.small = listpack.List[V]{}
+	d.small.Discard()
 }
 
 // Get returns the value of name. It does not retain name.
@@ -87,35 +141,44 @@ func (d *Dict[V]) Put(name string, v V) (old V, replaced bool) {
 	if d.big != nil {
 		return d.putBig(name, v)
 	}
-	if e, rank := d.small.Find(name); rank >= 0 {
+	e, rank := d.small.Find(name)
+	replaced = rank >= 0
+	switch {
+	case d.small.Marked() && !d.staysFlat(name, v, e.Value, replaced):
+		d.makeTree()
+		d.putBig(name, v)
+	case replaced:
 		d.small.Set(e, v)
-		return e.Value, true
+	default:
+		d.small.Append(name, v)
 	}
-	d.small.Append(name, v)
-	return old, false
+	return e.Value, replaced
 }
 
 func (d *Dict[V]) putBig(name string, v V) (old V, replaced bool) {
 	k, long := keyOf(name), !isShort(name, v)
-	if s, isString := any(&v).(*string); isString && long {
-		*s = strings.Clone(*s)
-	}
 	d.big.modify(k, func(l *leaf[V]) {
 		i, found := l.find(k)
 		replaced = found
 		if found {
 			_, old = l.entry(i)
 			if r := l.refs[i]; long && r.isLong() {
-				l.long[r.index()].Value = v
+				l.long[r.index()].setValue(v)
 				return
 			}
 			l.remove(i)
 		}
 		if long {
-			name = strings.Clone(name)
+			e := cloneEntry(name, v)
+			l.insert(i, k.hash, e.Name, e.Value)
+			return
 		}
 		l.insert(i, k.hash, name, v)
 	})
+	if replaced {
+		d.big.texts.add(-1, textsOf(name, old))
+	}
+	d.big.texts.add(1, textsOf(name, v))
 	return old, replaced
 }
 
@@ -126,7 +189,7 @@ func (d *Dict[V]) Add(name string, v V) (added bool) {
 		if _, rank := d.small.Find(name); rank >= 0 {
 			return false
 		}
-		d.small.Append(name, v)
+		d.Put(name, v)
 		return true
 	}
 	k := keyOf(name)
@@ -136,6 +199,9 @@ func (d *Dict[V]) Add(name string, v V) (added bool) {
 			l.insert(i, k.hash, name, v)
 		}
 	})
+	if added {
+		d.big.texts.add(1, textsOf(name, v))
+	}
 	return added
 }
 
@@ -151,6 +217,9 @@ func (d *Dict[V]) Delete(name string) (old V, ok bool) {
 				l.remove(i)
 			}
 		})
+		if ok {
+			d.big.texts.add(-1, textsOf(name, old))
+		}
 		return old, ok
 	}
 	e, rank := d.small.Find(name)
@@ -165,6 +234,9 @@ func (d *Dict[V]) At(i int) (name string, v V) {
 	if d.big != nil {
 		return d.big.at(i)
 	}
+	if d.small.Marked() {
+		return d.flatAt(i)
+	}
 	e := d.small.At(i)
 	return e.Name, e.Value
 }
@@ -173,8 +245,8 @@ func (d *Dict[V]) At(i int) (name string, v V) {
 // during the iteration.
 func (d *Dict[V]) All() iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		if d.big != nil {
-			d.big.ascend(key{}, yield)
+		if d.Big() {
+			d.ascend(0, yield)
 			return
 		}
 		for e := range d.small.All() {
@@ -185,18 +257,27 @@ func (d *Dict[V]) All() iter.Seq2[string, V] {
 	}
 }
 
+// ascend yields the entries of a big Dict whose hash is not less than from.
+func (d *Dict[V]) ascend(from uint64, yield func(string, V) bool) {
+	if d.big != nil {
+		d.big.ascend(key{hash: from}, yield)
+	} else {
+		d.flatAscend(from, yield)
+	}
+}
+
 // Scan calls f with about count entries, starting at cursor, and returns the next cursor or 0 at the end. A small Dict
 // is returned in one call. A cursor is a hash without its lowest bit, because many clients parse it as a signed
 // integer. Names that share a cursor are returned together, so a name that exists throughout a scan is never missed.
 func (d *Dict[V]) Scan(cursor uint64, count int, f func(name string, v V)) (next uint64) {
-	if d.big == nil {
+	if !d.Big() {
 		for e := range d.small.All() {
 			f(e.Name, e.Value)
 		}
 		return 0
 	}
 	seen, last := 0, uint64(0)
-	d.big.ascend(key{hash: min(cursor, math.MaxInt64) << 1}, func(name string, v V) bool {
+	d.ascend(min(cursor, math.MaxInt64)<<1, func(name string, v V) bool {
 		at := keyOf(name).hash >> 1
 		if seen >= count && at != last {
 			next = at

@@ -2,6 +2,7 @@ package dict
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
 )
@@ -45,6 +46,45 @@ func isShort[V listpack.Value](name string, v V) bool {
 		return len(name) <= packedBytesMax
 	}
 	return len(name) <= sharedNameBytesMax
+}
+
+// joinedBytesMax limits a long entry whose name and value are one object. Beyond it size classes are far apart, and a
+// name would often push a value of a round size into the next one.
+const joinedBytesMax = 256
+
+// joins reports whether a name and a value are allocated together.
+func joins[V listpack.Value](name string, v V) bool {
+	s, isString := any(v).(string)
+	return isString && len(name)+len(s) <= joinedBytesMax
+}
+
+// cloneEntry returns a long entry with its own copy of the strings.
+func cloneEntry[V listpack.Value](name string, v V) Entry[V] {
+	s, isString := any(&v).(*string)
+	if joins(name, v) {
+		var b strings.Builder
+		b.Grow(len(name) + len(*s))
+		b.WriteString(name)
+		b.WriteString(*s)
+		*s = b.String()[len(name):]
+		return Entry[V]{b.String()[:len(name)], v}
+	}
+	if isString {
+		*s = strings.Clone(*s)
+	}
+	return Entry[V]{strings.Clone(name), v}
+}
+
+// setValue gives a long entry a copy of v. It keeps the name if that is an object of its own, which an index may share.
+func (e *Entry[V]) setValue(v V) {
+	if joins(e.Name, e.Value) || joins(e.Name, v) {
+		*e = cloneEntry(e.Name, v)
+		return
+	}
+	if s, isString := any(&v).(*string); isString {
+		*s = strings.Clone(*s)
+	}
+	e.Value = v
 }
 
 func (l *leaf[V]) entry(i int) (name string, v V) {

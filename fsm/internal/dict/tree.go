@@ -33,7 +33,8 @@ func (k key) less(o key) bool { return k.hash < o.hash || k.hash == o.hash && k.
 // cluster and affects no result.
 type tree[V listpack.Value] struct {
 	subtree[V]
-	id uint64 // Nodes with another owner may be shared with a copy.
+	id    uint64 // Nodes with another owner may be shared with a copy.
+	texts Texts
 }
 
 var lastTreeID atomic.Uint64
@@ -61,7 +62,7 @@ func newTree[V listpack.Value]() *tree[V] {
 
 func (t *tree[V]) copy() *tree[V] {
 	t.id = lastTreeID.Add(1)
-	return &tree[V]{t.subtree, lastTreeID.Add(1)}
+	return &tree[V]{t.subtree, lastTreeID.Add(1), t.texts}
 }
 
 func (n *node[V]) width() int { return len(n.children) + len(n.refs) }

@@ -3,7 +3,7 @@
 //
 // Encoded entries are immutable. Strings returned by a List point into the buffer, stay valid whatever happens to the
 // List, and keep the buffer alive. Every change therefore allocates a new buffer, except an append that fits the spare
-// capacity. Lookups are linear, so a List suits a few hundred entries.
+// capacity. An edit (edit.go) suspends these rules. Lookups are linear, so a List suits a few hundred entries.
 //
 // A List allows one writer or several readers.
 package listpack
@@ -12,6 +12,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"math/bits"
 	"slices"
 	"unsafe"
 )
@@ -23,9 +24,10 @@ type Value interface {
 
 // List holds entries in an order that the caller chooses. The zero List is empty.
 type List[V Value] struct {
-	// buf holds a 4-byte count followed by the entries, each a length-prefixed name and a value. String values are
-	// length-prefixed too. It is nil in the zero List.
-	buf []byte
+	// buf holds a 4-byte count, whose highest bit is the mark, followed by the entries. Each is a length-prefixed name
+	// and a value. String values are length-prefixed too. It is nil in the zero List.
+	buf     []byte
+	scratch *scratch // nil except during an edit
 }
 
 // Entry is a decoded entry.
@@ -36,15 +38,33 @@ type Entry[V Value] struct {
 	from, to int // byte range in the buffer
 }
 
-const countBytes = 4
+const (
+	countBytes = 4
+	markBit    = 1 << 31
+)
 
-// Len returns the number of entries.
-func (l *List[V]) Len() int {
+func (l *List[V]) header() uint32 {
 	if l.buf == nil {
 		return 0
 	}
-	return int(binary.LittleEndian.Uint32(l.buf))
+	return binary.LittleEndian.Uint32(l.buf)
 }
+
+// Len returns the number of entries.
+func (l *List[V]) Len() int { return int(l.header() &^ markBit) }
+
+// Mark permanently sets a bit whose meaning the caller chooses. It is kept in the buffer, so FromBuffer restores it.
+func (l *List[V]) Mark() {
+	if l.scratch == nil {
+		own := make([]byte, max(len(l.buf), countBytes))
+		copy(own, l.buf)
+		l.buf = own
+	}
+	binary.LittleEndian.PutUint32(l.buf, l.header()|markBit)
+}
+
+// Marked reports whether Mark was called.
+func (l *List[V]) Marked() bool { return l.header()&markBit != 0 }
 
 // Bytes returns the encoded size, which depends only on the entries.
 func (l *List[V]) Bytes() int { return len(l.buf) }
@@ -54,7 +74,7 @@ func (l *List[V]) Buffer() []byte { return l.buf }
 
 // FromBuffer returns a List backed by an encoded buffer. The capacity is clipped, so changes never write to that
 // buffer.
-func FromBuffer[V Value](buf []byte) List[V] { return List[V]{slices.Clip(buf)} }
+func FromBuffer[V Value](buf []byte) List[V] { return List[V]{buf: slices.Clip(buf)} }
 
 func (l *List[V]) at(from int) Entry[V] { return Decode[V](l.buf, from) }
 
@@ -130,6 +150,16 @@ func (l *List[V]) offset(rank int) int {
 	return at
 }
 
+// EncodedBytes returns the size of an entry.
+func EncodedBytes[V Value](name string, v V) int {
+	if s, isString := any(v).(string); isString {
+		return stringBytes(name) + stringBytes(s)
+	}
+	return stringBytes(name) + width[V]()
+}
+
+func stringBytes(s string) int { return (bits.Len(uint(len(s))|1)+6)/7 + len(s) }
+
 // Encode appends an entry to b.
 func Encode[V Value](b []byte, name string, v V) []byte {
 	b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
@@ -148,6 +178,19 @@ func Encode[V Value](b []byte, name string, v V) []byte {
 
 // All iterates over the entries. The list must not be modified during the iteration.
 func (l *List[V]) All() iter.Seq[Entry[V]] { return l.From(0) }
+
+// Names iterates over the names, each with the offset of its entry in the buffer.
+func (l *List[V]) Names() iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for at, width := countBytes, width[V](); at < len(l.buf); {
+			name, end := readString(l.buf, at)
+			if !yield(at, view(name)) {
+				return
+			}
+			at = skipValue(l.buf, end, width)
+		}
+	}
+}
 
 // From iterates forward, starting at rank.
 func (l *List[V]) From(rank int) iter.Seq[Entry[V]] {
@@ -212,23 +255,23 @@ func UpperBound(l *List[float64], name string, score float64) (rank int) {
 
 // Reserve preallocates an empty list for the given number of entries and total length of their strings.
 func (l *List[V]) Reserve(entries, bytes int) {
-	if l.buf == nil {
-		l.buf = append(slices.Grow([]byte(nil), countBytes+(1+max(width[V](), 1))*entries+bytes), 0, 0, 0, 0)
+	if l.Len() == 0 && l.scratch == nil {
+		room := slices.Grow([]byte(nil), countBytes+(1+max(width[V](), 1))*entries+bytes)
+		l.buf = binary.LittleEndian.AppendUint32(room, l.header())
 	}
 }
 
 // Append copies an entry to the end of the list.
 func (l *List[V]) Append(name string, v V) {
-	var scratch [128]byte
-	more := Encode(scratch[:0], name, v)
+	more := EncodedBytes(name, v)
 	if l.buf == nil {
-		l.Reserve(0, len(more))
+		l.Reserve(0, more)
 	}
-	if need := len(l.buf) + len(more); need > cap(l.buf) {
+	if need := len(l.buf) + more; need > cap(l.buf) {
 		// Leave some spare capacity, since more appends are likely.
 		l.buf = append(slices.Grow([]byte(nil), need+need/8), l.buf...)
 	}
-	l.buf = append(l.buf, more...)
+	l.buf = Encode(l.buf, name, v)
 	l.addCount(1)
 }
 
@@ -249,8 +292,13 @@ func (l *List[V]) Set(e Entry[V], v V) {
 	if e.Value == v {
 		return
 	}
-	var scratch [128]byte
-	l.splice(e.from, Encode(scratch[:0], e.Name, v), e.from, e.to)
+	if l.scratch != nil {
+		l.setInPlace(e, v)
+		return
+	}
+	head, tail := l.buf[:e.from], l.buf[e.to:]
+	b := slices.Grow([]byte(nil), len(head)+EncodedBytes(e.Name, v)+len(tail))
+	l.buf = append(Encode(append(b, head...), e.Name, v), tail...)
 }
 
 // Move replaces the value of e and moves it before the entry now at rank, or to the end if rank >= Len.
@@ -261,9 +309,9 @@ func (l *List[V]) Move(e Entry[V], rank int, v V) {
 
 // Delete removes the entries of ranks [from, to), 0 <= from <= to <= Len.
 func (l *List[V]) Delete(from, to int) {
-	switch to - from {
-	case 0:
-	case l.Len():
+	switch {
+	case from == to:
+	case to-from == l.Len() && !l.Marked():
 		l.buf = nil
 	default:
 		at := l.offset(from)
@@ -286,8 +334,8 @@ func (l *List[V]) splice(at int, more []byte, from, to int) {
 
 // addCount adjusts the entry count in place, which is safe because no returned string overlaps it.
 func (l *List[V]) addCount(by int) {
-	binary.LittleEndian.PutUint32(l.buf, uint32(l.Len()+by))
+	binary.LittleEndian.PutUint32(l.buf, l.header()+uint32(by))
 }
 
 // Copy returns a deep copy.
-func (l *List[V]) Copy() List[V] { return List[V]{slices.Clone(l.buf)} }
+func (l *List[V]) Copy() List[V] { return List[V]{buf: slices.Clone(l.buf)} }

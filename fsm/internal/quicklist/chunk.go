@@ -87,6 +87,18 @@ func (c *chunk) makeWritable(o *owner) {
 	}
 }
 
+// makeRoom is makeWritable before a push of size bytes at end e, which then need not copy the buffer a second time.
+func (c *chunk) makeRoom(o *owner, e End, size int) {
+	switch {
+	case c.owner == o:
+	case e == Front:
+		c.packed.realloc(size, 0)
+	default:
+		c.packed.realloc(0, size)
+	}
+	c.owner = o
+}
+
 // push adds s at end e. The chunk must be writable.
 func (c *chunk) push(e End, s []byte) {
 	pack(c.packed.grow(e, packedBytes(s)), s)

@@ -36,6 +36,32 @@ type List struct {
 // owner is the identity of a list between two calls of Copy.
 type owner struct{ _ byte }
 
+// borrowed owns the chunks that FromBuffer makes, so no list may write to them.
+var borrowed = new(owner)
+
+// Buffer returns the encoded elements, which must not be modified, or nil unless they are in one chunk.
+func (l *List) Buffer() []byte {
+	if l.chunks.len() != 1 {
+		return nil
+	}
+	return l.chunks.live()[0].packed.live()
+}
+
+// FromBuffer returns a list backed by the result of Buffer, which it never modifies. It takes over the memory of old.
+func FromBuffer(buf []byte, old List) List {
+	c := chunk{packed: deque[byte]{all: slices.Clip(buf)}, owner: borrowed}
+	for rest := buf; len(rest) > 0; c.n++ {
+		_, size := first(rest)
+		rest = rest[size:]
+	}
+	l := List{n: c.n, bytes: len(buf)}
+	if cap(old.chunks.all) == 1 { // A longer slice would keep the other chunks alive.
+		l.chunks.all = old.chunks.all[:0]
+	}
+	l.chunks.all = append(l.chunks.all, c)
+	return l
+}
+
 // Len returns the number of elements.
 func (l *List) Len() int { return l.n }
 
@@ -48,6 +74,11 @@ func (l *List) Copy() List {
 	l.owner = new(owner)
 	c := List{chunks: l.chunks, n: l.n, bytes: l.bytes, owner: new(owner)}
 	c.chunks.realloc(0, 0)
+	for i := range c.chunks.all {
+		if shared := &c.chunks.all[i]; shared.owner == borrowed {
+			shared.makeWritable(c.owner) // The copy must not keep the lender's memory alive.
+		}
+	}
 	return c
 }
 
@@ -73,7 +104,7 @@ func (l *List) Push(e End, s []byte) {
 		c = &l.chunks.grow(e, 1)[0]
 		*c = chunk{owner: l.owner}
 	}
-	c.makeWritable(l.owner)
+	c.makeRoom(l.owner, e, packedBytes(s))
 	c.push(e, s)
 	l.n++
 	l.bytes += packedBytes(s)

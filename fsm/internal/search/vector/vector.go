@@ -167,7 +167,7 @@ type code struct {
 }
 
 // longDimMin is the dimension from which codes save time and their errors cancel out. A hash also keeps so long a value
-// in memory of its own, which the index can share without holding on to anything else.
+// in memory of its own, which the index can share without holding on to anything else (dict.looksLikeVector).
 const longDimMin = 64
 
 func (p *Params) coded() bool { return p.HNSW && p.Dim >= longDimMin }
