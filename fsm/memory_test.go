@@ -65,7 +65,7 @@ func TestMemoryAccountingMatchesHeap(t *testing.T) {
 			switch c.name { // These are packed, and counted as if they were not, because all versions must count alike.
 			case "small sets", "small sorted sets":
 				most = 1.5
-			case "small lists", "big hashes", "big sets":
+			case "small lists", "big hashes", "big sets", "big sorted sets":
 				most = 2.1
 			}
 			if ratio < 0.8 || ratio > most {

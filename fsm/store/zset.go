@@ -3,7 +3,6 @@ package store
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 )
@@ -31,9 +30,6 @@ func NewZSetOf(gen uint32, entries []zset.Entry) *ZSet {
 		z.Members.Grow()
 	}
 	for _, e := range entries {
-		if z.Members.Big() {
-			e.Member = strings.Clone(e.Member) // it may alias another set's listpack
-		}
 		z.Members.Append(e)
 	}
 	return z

@@ -33,9 +33,9 @@ const (
 	// packedBytesMax limits the name and value of a packed entry. Each change of one leaves about five times its size
 	// as garbage.
 	packedBytesMax = 48
-	// sharedNameBytesMax is the limit for names with a number. Those are also in an index by that number, and packing
+	// SharedNameBytesMax is the limit for names with a number. Those are also in an index by that number, and packing
 	// would store them twice.
-	sharedNameBytesMax = 24
+	SharedNameBytesMax = 24
 )
 
 func isShort[V listpack.Value](name string, v V) bool {
@@ -45,7 +45,7 @@ func isShort[V listpack.Value](name string, v V) bool {
 	case struct{}:
 		return len(name) <= packedBytesMax
 	}
-	return len(name) <= sharedNameBytesMax
+	return len(name) <= SharedNameBytesMax
 }
 
 // joinedBytesMax limits a long entry whose name and value are one object. Beyond it size classes are far apart, and a

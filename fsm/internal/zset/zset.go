@@ -17,7 +17,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/dict"
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
-	"github.com/redoubtdb/redoubt/fsm/internal/tree"
 )
 
 // Entry is a member with its score.
@@ -42,15 +41,14 @@ func less(a, b Entry) bool { return Compare(a, b) < 0 }
 // Set is the sorted set. The zero Set is empty and small.
 type Set struct {
 	small  listpack.List[float64] // in order
-	order  *tree.Tree[Entry]      // nil while it is small
+	order  *order                 // nil while it is small
 	scores dict.Dict[float64]     // used only when the Set is big
-	bytes  int                    // total length of the members of a big Set
 }
 
 // Len returns the number of members.
 func (s *Set) Len() int {
 	if s.order != nil {
-		return s.order.Len()
+		return s.order.count
 	}
 	return s.small.Len()
 }
@@ -59,7 +57,7 @@ func (s *Set) Len() int {
 func (s *Set) ListpackBytes() int { return s.small.Bytes() }
 
 // Bytes returns the total length of the members of a big set.
-func (s *Set) Bytes() int { return s.bytes }
+func (s *Set) Bytes() int { return s.scores.Texts().NameBytes }
 
 // Buffer returns the listpack buffer, which must not be modified, or nil if the set is big.
 func (s *Set) Buffer() []byte { return s.small.Buffer() }
@@ -82,19 +80,29 @@ func (s *Set) Grow() {
 	if s.order != nil {
 		return
 	}
-	s.order = tree.New(less)
+	s.order = newOrder()
 	s.scores.Grow()
 	for e := range s.small.All() {
-		s.load(entryOf(e)) // The members keep the listpack's buffer alive, which is small.
+		s.addBig(entryOf(e))
 	}
 	s.small = listpack.List[float64]{}
 }
 
-// load appends a new member, without copying it, to a big set.
-func (s *Set) load(e Entry) {
-	s.order.Load(e)
-	s.scores.Add(e.Member, e.Score)
-	s.bytes += len(e.Member)
+// addBig adds a copy of a member to a big set, or returns false if it is there already.
+func (s *Set) addBig(e Entry) bool {
+	if isLong(e.Member) {
+		e.Member = strings.Clone(e.Member)
+	}
+	return s.addShared(e)
+}
+
+// addShared is addBig, but retains a long member.
+func (s *Set) addShared(e Entry) bool {
+	added := s.scores.Add(e.Member, e.Score)
+	if added {
+		s.order.add(e)
+	}
+	return added
 }
 
 func entryOf(e listpack.Entry[float64]) Entry { return Entry{e.Name, e.Value} }
@@ -117,15 +125,12 @@ func (s *Set) Put(member string, score float64) {
 	}
 	old, exists := s.scores.Get(member)
 	if !exists {
-		member = strings.Clone(member)
-		s.bytes += len(member)
-		s.scores.Add(member, score)
-		s.order.Set(Entry{member, score})
+		s.addBig(Entry{member, score})
 		return
 	}
 	s.scores.Put(member, score)
-	e, _ := s.order.Delete(Entry{member, old})
-	s.order.Set(Entry{e.Member, score})
+	e := s.order.removeAt(s.order.rank(Entry{member, old}))
+	s.order.add(Entry{e.Member, score})
 }
 
 func (s *Set) putSmall(member string, score float64) {
@@ -150,8 +155,7 @@ func normalizeZero(score float64) float64 {
 	return score
 }
 
-// Append adds e as the last entry. It returns false if e is out of order or a duplicate. A big set retains the member
-// without copying it.
+// Append adds a copy of e as the last entry. It returns false if e is out of order or a duplicate.
 func (s *Set) Append(e Entry) bool {
 	if n := s.Len(); n > 0 && !less(s.At(n-1), e) {
 		return false
@@ -163,17 +167,13 @@ func (s *Set) Append(e Entry) bool {
 		s.small.Append(e.Member, normalizeZero(e.Score))
 		return true
 	}
-	s.load(e)
-	return true
+	return s.addBig(e)
 }
 
-// Add adds a copy of a new member. For a duplicate it returns false, and the set must then be discarded.
+// Add adds a copy of a new member. For a duplicate it returns false.
 func (s *Set) Add(e Entry) bool {
 	if s.order != nil {
-		e.Member = strings.Clone(e.Member)
-		s.bytes += len(e.Member)
-		s.order.Set(e)
-		return s.scores.Add(e.Member, e.Score)
+		return s.addBig(e)
 	}
 	if _, rank := s.small.Find(e.Member); rank >= 0 {
 		return false
@@ -193,8 +193,7 @@ func (s *Set) Delete(member string) bool {
 	}
 	score, ok := s.scores.Delete(member)
 	if ok {
-		s.order.Delete(Entry{member, score})
-		s.bytes -= len(member)
+		s.order.removeAt(s.order.rank(Entry{member, score}))
 	}
 	return ok
 }
@@ -210,9 +209,7 @@ func (s *Set) DeleteRange(from, to int) {
 		return
 	}
 	for range to - from {
-		e, _ := s.order.DeleteAt(from)
-		s.scores.Delete(e.Member)
-		s.bytes -= len(e.Member)
+		s.scores.Delete(s.order.removeAt(from).Member)
 	}
 }
 
@@ -221,21 +218,19 @@ func (s *Set) rebuildWithout(from, to int) {
 	var left Set
 	left.Grow()
 	rank := 0
-	s.order.Scan(func(e Entry) bool {
+	for e := range s.Ascend(0) {
 		if rank < from || rank >= to {
-			left.load(e)
+			left.addShared(e)
 		}
 		rank++
-		return true
-	})
+	}
 	*s = left
 }
 
 // At returns the entry of a rank, 0 <= rank < Len.
 func (s *Set) At(rank int) Entry {
 	if s.order != nil {
-		e, _ := s.order.GetAt(rank)
-		return e
+		return s.order.at(rank)
 	}
 	return entryOf(s.small.At(rank))
 }
@@ -250,8 +245,7 @@ func (s *Set) Rank(member string) (rank int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	e := Entry{member, score}
-	return s.SearchForward(0, func(o Entry) bool { return !less(o, e) }), true
+	return s.order.rank(Entry{member, score}), true
 }
 
 // SearchForward returns the first rank >= from whose entry satisfies match, or Len. A big set uses binary search, so
@@ -288,9 +282,7 @@ func (s *Set) SearchBackward(end int, match func(Entry) bool) int {
 func (s *Set) Ascend(rank int) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		if s.order != nil {
-			if e, ok := s.order.GetAt(rank); ok {
-				s.order.Ascend(e, yield)
-			}
+			s.walkBig(rank, 1, yield)
 			return
 		}
 		for e := range s.small.From(rank) {
@@ -305,9 +297,7 @@ func (s *Set) Ascend(rank int) iter.Seq[Entry] {
 func (s *Set) Descend(rank int) iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		if s.order != nil {
-			if e, ok := s.order.GetAt(rank); ok {
-				s.order.Descend(e, yield)
-			}
+			s.walkBig(rank, -1, yield)
 			return
 		}
 		for e := range s.small.Backward(rank) {
@@ -315,6 +305,12 @@ func (s *Set) Descend(rank int) iter.Seq[Entry] {
 				return
 			}
 		}
+	}
+}
+
+func (s *Set) walkBig(rank, step int, yield func(Entry) bool) {
+	if rank >= 0 && rank < s.order.count {
+		s.order.walk(rank, step, yield)
 	}
 }
 
@@ -333,7 +329,7 @@ func (s *Set) Scan(cursor uint64, count int, f func(member string, score float64
 // is modified.
 func (s *Set) Copy() Set {
 	if s.order != nil {
-		return Set{order: s.order.Copy(), scores: s.scores.Copy(), bytes: s.bytes}
+		return Set{order: s.order.copy(), scores: s.scores.Copy()}
 	}
 	return Set{small: s.small.Copy()}
 }
