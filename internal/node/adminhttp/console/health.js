@@ -12,7 +12,7 @@ function clusterProblems(st) {
   for (const text of st.problems || []) out.push(text[0].toUpperCase() + text.slice(1) + ".");
   for (const m of members) {
     for (const text of m.problems || []) out.push(`${m.id}: ${text}.`);
-    if (m.differs) out.push(`THE DATA OF NODES DIFFER: ${m.id} from ${m.differs.join(" and ")}. See docs/operate/OPERATING.md.`);
+    if (m.differs) out.push(`THE DATA OF NODES DIFFER: ${m.id} from ${m.differs.join(" and ")}. See docs/operate/TROUBLESHOOTING.md.`);
   }
   return out;
 }
