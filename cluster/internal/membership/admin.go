@@ -131,9 +131,10 @@ func (m *Manager) refuseOtherData(rec, old fsm.Member) error {
 			"joining node a node-id of its own, and empty the joining node's data directory",
 			api.ErrRefusedOp, rec.ID, old.RespAddr)
 	}
-	return fmt.Errorf("%w: node %s is a member with other data, which the joining node replaces once that has been "+
-		"silent for %s (or at once after redoubt cluster remove %[2]s); if it is meant to be a further node, stop it "+
-		"now, and give it a node-id of its own and an empty data directory", api.ErrRefusedOp, rec.ID, replaceAfter)
+	return fmt.Errorf("%w: node %s is a member with other data; if the joining node is to take its place, remove it "+
+		"first (redoubt cluster remove %[2]s), or keep asking: it is replaced once it has been silent for %[3]s; if not, "+
+		"stop the joining node now, and give it a node-id of its own and an empty data directory",
+		api.ErrRefusedOp, rec.ID, replaceAfter)
 }
 
 // SetServer adds a non-voter, or changes the address of a server of either kind. It logs no record.

@@ -87,7 +87,7 @@ func TestJoin(t *testing.T) {
 		{"another protocol", given(callsFail(transport.ErrProtocol)), join("n4"), "", "node-tls"},
 		{"the leader's id", nil, join("n1", wiped, at("x")), "", "node-id n1 is taken"},
 		{"the id of a member that runs", nil, join("n2", wiped, at("x")), "", "node-id n2 is taken"},
-		{"the id of a silent member", given(down("n2")), join("n2", wiped, at("x")), "", "replaces once"},
+		{"the id of a silent member", given(down("n2")), join("n2", wiped, at("x")), "", "remove it first"},
 		{"it is not up yet", given(callsFail(io.EOF)), join("n4"), joins, ""},
 		{"other data", nil, join("n2", wiped), "", "other data"},
 		{"other data than its id names", given(identified("n2"), unrecorded("n2")), join("n2"), "", "other data"},
