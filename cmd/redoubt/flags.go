@@ -30,34 +30,47 @@ func findPassword(flag string) (string, error) {
 // connectionFlags registers the address, credential and TLS flags.
 func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
 	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host or host:port; with a comma-separated list, the first that answers is used")
-	f.StringVar(&a.Options.User, "user", "", "ACL user (default: the default user)")
-	f.StringVar(&a.Options.Password, "password", "", "password"+passwordDefault)
-	f.BoolVar(&a.Options.TLS, "tls", false, "connect with TLS")
-	f.StringVar(&a.Options.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
-	f.StringVar(&a.Options.Files.Cert, "cert", "", "PEM `file` of a client certificate")
-	f.StringVar(&a.Options.Files.Key, "key", "", "PEM `file` of the client certificate's private key, as in redis-cli")
+	accessFlags(&a.Options, f)
+}
+
+// accessFlags registers the credential and TLS flags.
+func accessFlags(o *clusterclient.Options, f *pflag.FlagSet) {
+	f.StringVar(&o.User, "user", "", "ACL user (default: the default user)")
+	f.StringVar(&o.Password, "password", "", "password"+passwordDefault)
+	f.BoolVar(&o.TLS, "tls", false, "connect with TLS")
+	f.StringVar(&o.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
+	f.StringVar(&o.Files.Cert, "cert", "", "PEM `file` of a client certificate")
+	f.StringVar(&o.Files.Key, "key", "", "PEM `file` of the client certificate's private key, as in redis-cli")
 }
 
 // checkConnection validates the flags, reads the password from the environment and picks the address to use.
 func checkConnection(a *clusterclient.Admin) error {
-	if a.Options.Files.Key != "" && a.Options.Files.Cert == "" && !a.Options.TLS {
+	if err := checkAccess(&a.Options); err != nil {
+		return err
+	}
+	return a.ChooseAddr()
+}
+
+// checkAccess validates the flags of accessFlags, and reads the password from the environment.
+func checkAccess(o *clusterclient.Options) error {
+	if o.Files.Key != "" && o.Files.Cert == "" && !o.TLS {
 		return errors.New("--key is for TLS, and needs --tls and --cert; " +
 			"to choose keys of the data, restore, export and archive search take --keys")
 	}
-	if (a.Options.Files.Cert == "") != (a.Options.Files.Key == "") {
+	if (o.Files.Cert == "") != (o.Files.Key == "") {
 		return errors.New("--cert and --key must be used together")
 	}
-	if !a.Options.TLS && (a.Options.Files.Cert != "" || a.Options.Files.CA != "") {
+	if !o.TLS && (o.Files.Cert != "" || o.Files.CA != "") {
 		return errors.New("--cacert, --cert and --key need --tls")
 	}
 	var err error
-	if a.Options.Password, err = findPassword(a.Options.Password); err != nil {
+	if o.Password, err = findPassword(o.Password); err != nil {
 		return err
 	}
-	if a.Options.User != "" && a.Options.Password == "" {
+	if o.User != "" && o.Password == "" {
 		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)
 	}
-	return a.ChooseAddr()
+	return nil
 }
 
 // connect gives cmd the connection flags, and checks them before it runs.

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/fsm"
-	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy"
 	"github.com/redoubtdb/redoubt/resp"
 )
@@ -22,7 +21,6 @@ import (
 // proxyFlags are the flags of "redoubt proxy". Those that need converting are kept beside the Config.
 type proxyFlags struct {
 	proxy.Config
-	admin       clusterclient.Admin
 	socketMode  string
 	memoryMaxMB int64
 }
@@ -73,14 +71,8 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.DurationVar(&p.Timeout, "timeout", proxy.TimeoutDefault, "how long a command waits for a node that can run it, or tell its fate")
 	f.IntVar(&p.ClientsMax, "max-clients", proxy.ClientsMaxDefault, "most connections of applications")
 	f.Int64Var(&p.memoryMaxMB, "max-memory-mb", proxy.MemoryMaxDefault>>20, "`MiB` of buffers beyond which the client with the largest ones is closed")
-	connection := pflag.NewFlagSet("", pflag.ContinueOnError)
-	connectionFlags(&p.admin, connection)
-	connection.VisitAll(func(flag *pflag.Flag) {
-		if flag.Name != "addr" { // --nodes takes its place.
-			f.AddFlag(flag)
-		}
-	})
-	f.StringVar(&p.admin.Options.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
+	accessFlags(&p.Dial, f)
+	f.StringVar(&p.Dial.ServerName, "sni", "", "`name` that the nodes' certificates must have (default: the host of each address)")
 	f.StringVar(&p.ShareCert, "share-cert", "", "`what` applications get of --cert: access, to pass the nodes' demand for a certificate, "+
 		"or login, to become its user too (default: they need a certificate for --listen-cacert)")
 }
@@ -92,7 +84,5 @@ func (p *proxyFlags) complete() error {
 	}
 	p.SocketMode = fs.FileMode(mode)
 	p.MemoryMax = p.memoryMaxMB << 20
-	err = checkConnection(&p.admin)
-	p.Dial = p.admin.Options
-	return err
+	return checkAccess(&p.Dial)
 }

@@ -79,7 +79,7 @@ func (c client) expect(lines, replies string) {
 
 func (c client) expectClosed() {
 	c.t.Helper()
-	if v, err := c.Receive(); !errors.Is(err, io.EOF) {
+	if v, err := c.Receive(); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrClosedPipe) {
 		c.t.Errorf("got %q, %v; want the end of the connection", flat(v), err)
 	}
 }

@@ -25,8 +25,9 @@ type Shared struct {
 
 	links      linkPool
 	protection atomic.Int32
-	// askAgain is when a cluster without links is next asked for one, in nanoseconds of Unix time.
-	askAgain atomic.Int64
+	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
+	// any node has shown links, or zero. Both are nanoseconds of Unix time.
+	askAgain, deniedSince atomic.Int64
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
 }
@@ -50,8 +51,12 @@ const (
 	protectionOn
 )
 
-// askAgainAfter is the pause between two requests for a link while the cluster has none.
-const askAgainAfter = time.Second
+const (
+	// askAgainAfter is the pause between two requests for a link while the cluster has none.
+	askAgainAfter = time.Second
+	// replacedAfter is how long no node must show links before a cluster that had them counts as another one.
+	replacedAfter = 30 * time.Second
+)
 
 // Protected reports whether the cluster was last seen to have links.
 func (sh *Shared) Protected() bool { return sh.protection.Load() == protectionOn }
@@ -67,16 +72,25 @@ func (sh *Shared) NoteLinks(exist bool) {
 }
 
 func (sh *Shared) protect() {
+	sh.deniedSince.Store(0)
 	if sh.protection.Swap(protectionOn) != protectionOn {
 		sh.Log.Info("writes are protected: none is repeated when a node fails")
 	}
 }
 
-func (sh *Shared) unprotect(now time.Time) {
+// unprotect records that a node has no links yet. It reports whether that is to be believed. A cluster never loses its
+// level, so after there were links the node is probably replaying its log. But the cluster may have been replaced.
+func (sh *Shared) unprotect(now time.Time) bool {
+	sh.deniedSince.CompareAndSwap(0, now.UnixNano())
+	since := sh.deniedSince.Load() // It is zero if another node has just shown links.
+	if sh.Protected() && (since == 0 || now.Sub(time.Unix(0, since)) < replacedAfter) {
+		return false
+	}
 	sh.askAgain.Store(now.Add(askAgainAfter).UnixNano())
 	if sh.protection.Swap(protectionOff) != protectionOff {
 		sh.warnUnprotected()
 	}
+	return true
 }
 
 func (sh *Shared) warnUnprotected() {

@@ -120,11 +120,8 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 		s.shared.Counters.LinksOpened.Add(1)
 		s.shared.protect()
 	case isErrorText(reply, link.ErrLevel):
-		mayBeStarting := s.shared.Protected() && now.Sub(s.wait.since) < s.shared.Timeout/2
-		if mayBeStarting { // The node may not have replayed its log yet.
+		if !s.shared.unprotect(now) {
 			s.fail(now, Abandoned, nil)
-		} else {
-			s.shared.unprotect(now)
 		}
 	case isErrorOf(reply, outageCodes...):
 		s.fail(now, Abandoned, nil)

@@ -330,6 +330,10 @@ var scripts = map[string]string{
 		after 2s                =>
 		app INCR n              => node OPEN
 		node :9                 => node NEXT 9 1 1, INCR n`,
+	"protection does not end because a node is starting": `
+		app INCR n                 => node NEXT 7 1 1, INCR n
+		node +OK -NOLINK :8        => node OPEN, NEXT 8 1 1, INCR n
+		node +OK -NOLINK -LEVEL    => node OPEN; connect`,
 	"a write without a link gets the reason": `
 		app AUTH u p, GET k, INCR n => node AUTH u p
 		node +OK -MISCONF           => app +OK; node OPEN, GET k
