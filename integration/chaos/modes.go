@@ -20,6 +20,7 @@ const (
 	modeForward    = "forward"
 	modeFollowers  = "linearizable-followers"
 	modeStandalone = "standalone"
+	modeProxy      = "proxy"
 	modeZones      = "zones"
 )
 
@@ -27,6 +28,7 @@ var modes = []mode{
 	{name: modeForward, flags: []string{"--follower-writes", "forward"}},
 	{name: modeFollowers, flags: []string{"--follower-read-consistency", "linearizable"}},
 	{name: modeStandalone}, // Some clients use the standalone port, whose flag differs from node to node.
+	{name: modeProxy},      // Some clients use "redoubt proxy".
 	{name: "lease", flags: []string{"--read-consistency", "lease"}},
 	{name: modeZones, flags: []string{"--leader-zones", "a,b"}, drawn: true},
 	{name: "small-entries", drawn: true, flags: []string{
@@ -80,4 +82,9 @@ func (o *options) anyNode() bool {
 }
 
 // standalone reports whether the nodes have standalone ports. Shards would refuse their clients.
-func (o *options) standalone() bool { return slices.Contains(o.modes, modeStandalone) && !o.sharded() }
+func (o *options) standalone() bool {
+	return o.proxied() || (slices.Contains(o.modes, modeStandalone) && !o.sharded())
+}
+
+// proxied reports whether a proxy runs.
+func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) && !o.sharded() }

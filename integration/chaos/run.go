@@ -28,6 +28,7 @@ type run struct {
 	started   time.Time
 	kinds     []*fault.Kind
 	shards    *fault.Shards
+	sidecar   *sidecar // is nil unless a proxy runs
 	workloads []workload.Workload
 
 	histories []*history
@@ -97,6 +98,13 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	if err := r.shards.Prepare(r.kinds); err != nil {
 		return err
 	}
+	if r.o.proxied() {
+		r.sidecar, err = r.startSidecar()
+		defer r.sidecar.close()
+		if err != nil {
+			return fmt.Errorf("start the proxy: %w", err)
+		}
+	}
 	defer r.closeHistories()
 	if err := r.createWorkloads(); err != nil {
 		return err
@@ -125,6 +133,9 @@ func (r *run) createWorkloads() error {
 		if r.o.standalone() {
 			o.Standalone = r.shards.StandaloneAddr
 		}
+		if r.sidecar != nil && slices.Contains(proxiedWorkloads, name) {
+			o.Proxy = r.sidecar.addr
+		}
 		if c := r.o.selectedControl(); c != nil && c.sabotage != nil {
 			c.sabotage(&o)
 		}
@@ -147,6 +158,9 @@ func (r *run) runWorkloads(ctx, after context.Context) {
 	}
 	if r.o.sharded() {
 		wg.Go(func() { r.migrations = r.shards.Migrate(loading, rand.New(rand.NewPCG(r.o.seed, 0))) })
+	}
+	if r.sidecar != nil {
+		wg.Go(func() { r.sidecar.tend(loading) })
 	}
 	timed, cancel := context.WithTimeout(ctx, r.o.duration())
 	defer cancel()

@@ -3,6 +3,7 @@ package workload
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 var refusals = []string{
 	"READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "NOREPLICAS ", "LOADING ", "MASTERDOWN ", "OOM ", "MISCONF ", "MOVED ",
 	"EXECABORT ", "FEEDFULL ", "UNBLOCKED ",
-	"NOAUTH ", "ERR max number of clients reached",
+	"NOAUTH ", "ERR max number of clients reached", "ERR the command was not executed",
 }
 
 const unknownPrefix = "UNKNOWN "
@@ -114,12 +115,21 @@ func (c *client) commit(cmds [][]string) (replies []respclient.Value, outcome ch
 		outcome = check.Unknown
 		if err == nil {
 			outcome = c.finishWrite(replies[len(replies)-1], cmds[len(cmds)-1])
+		} else if c.usesProxy() && endProvesRefusal(cmds, err) {
+			outcome = check.Refused
 		}
 		if outcome != check.Unknown || !c.o.RetryUnknown {
 			c.count(cmds, outcome)
 			return replies, outcome, span
 		}
 	}
+}
+
+// endProvesRefusal reports whether a connection to the proxy has ended in a way that is reserved for what has not run.
+// Only a worker is closed while its command is in doubt, because it would not survive UNKNOWN.
+func endProvesRefusal(cmds [][]string, err error) bool {
+	blocks := cmds[0][0] == "BLPOP" || cmds[0][0] == "BLMOVE"
+	return !blocks && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // finishWrite returns the outcome of an answered write. After an error it disconnects, because the leader may have

@@ -75,6 +75,11 @@ func (c *client) usesStandalonePort() bool {
 	return c.o.Standalone != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 0
 }
 
+// usesProxy reports whether this client's connection goes through the proxy.
+func (c *client) usesProxy() bool {
+	return c.o.Proxy != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 1
+}
+
 // portOf returns the address at which this client reaches a node.
 func (c *client) portOf(node string) string {
 	if c.usesStandalonePort() {
@@ -84,7 +89,7 @@ func (c *client) portOf(node string) string {
 }
 
 func (c *client) timeout() time.Duration {
-	if c.id%longTimeoutEvery == longTimeoutEvery-1 {
+	if c.id%longTimeoutEvery == longTimeoutEvery-1 || c.usesProxy() {
 		return longTimeout
 	}
 	return shortTimeout
@@ -115,7 +120,11 @@ func (c *client) connect(ctx context.Context, wanted func(*respclient.Conn) bool
 }
 
 func (c *client) try(ctx context.Context, addr string, wanted func(*respclient.Conn) bool) {
-	conn, err := c.dial(ctx, c.portOf(addr), dialTimeout)
+	entry := c.portOf(addr)
+	if c.usesProxy() {
+		entry = c.o.Proxy()
+	}
+	conn, err := c.dial(ctx, entry, dialTimeout)
 	if err != nil {
 		return
 	}

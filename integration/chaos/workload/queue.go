@@ -159,7 +159,8 @@ func (w *queue) element(v respclient.Value) int {
 // hangUp blocks and then half-closes the connection, like a restarting worker, and reads any remaining reply. A
 // job pushed after the server has closed the connection must not go to this worker.
 func (w *queue) hangUp(c *client, i int) {
-	if !c.connect(c.ctx, c.isLeader) {
+	// The proxy takes a half-closed connection for a closed one, and has no node of which alive could tell.
+	if c.usesProxy() || !c.connect(c.ctx, c.isLeader) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)

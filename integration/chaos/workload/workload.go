@@ -30,6 +30,9 @@ type Options struct {
 	// Standalone, if not nil, returns the standalone address of the node at a RESP address. A third of the clients then
 	// use those. It must be safe for concurrent use.
 	Standalone func(addr string) string
+	// Proxy, if not nil, returns the address of a "redoubt proxy", which another third of the clients use. Like most
+	// libraries, they take a write whose connection ends for one that has not run. It must be safe for concurrent use.
+	Proxy func() string
 
 	// ClockJumps disables the checks which assume that log time follows real time. See check.Expiry and check.Lock.
 	ClockJumps bool

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+// proxiedWorkloads have clients that do not care which node serves them.
+var proxiedWorkloads = []string{"register", "counter", "append", "bank", "lock", "queue"}
+
+// sidecar is the "redoubt proxy" of a run. It lives where the clients do, and no fault strikes it.
+type sidecar struct {
+	run     *run
+	program *testcluster.Program
+	proxy   atomic.Pointer[testcluster.Proxy]
+	// These belong to tend while it runs.
+	nodes []string // the proxy was started with
+	err   error
+}
+
+func (r *run) startSidecar() (*sidecar, error) {
+	s := &sidecar{run: r, program: testcluster.NewProgram(r.o.dir, io.Discard)}
+	return s, s.program.Do(func() {
+		s.start()
+		s.proxy.Load().AwaitNodes(r.o.nodes)
+	})
+}
+
+func (s *sidecar) addr() string { return s.proxy.Load().Addr }
+
+func (s *sidecar) currentNodes() (addrs []string) {
+	for _, addr := range s.run.shards.Addrs() {
+		addrs = append(addrs, s.run.shards.StandaloneAddr(addr))
+	}
+	return addrs
+}
+
+func (s *sidecar) start() {
+	s.nodes = s.currentNodes()
+	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{
+		Nodes: s.nodes, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
+	}))
+}
+
+// tend gives the proxy new addresses, as an operator would, if the nodes have moved and it reaches none.
+func (s *sidecar) tend(ctx context.Context) {
+	for tick.Sleep(ctx, time.Second) {
+		nodes := s.currentNodes()
+		if len(nodes) == 0 || slices.Equal(nodes, s.nodes) || s.proxy.Load().Metric("ready") != 0 {
+			continue
+		}
+		s.err = errors.Join(s.err, s.program.Do(s.stop), s.program.Do(s.start))
+	}
+}
+
+func (s *sidecar) stop() {
+	p := s.proxy.Load()
+	s.run.logf("proxy: %d batches, %d settled, %d replies recovered, %d unknown", p.Metric("batches_total"),
+		p.Metric("batches_settled_total"), p.Metric("replies_recovered_total"), p.Metric("writes_unknown_total"))
+	if !p.Running() {
+		s.program.Fatal("it has crashed")
+	}
+	if n := p.Metric("writes_unprotected_total"); n != 0 {
+		s.program.Errorf("it has passed %d writes through unprotected", n)
+	}
+	if exit := p.Term(); exit.Code != 0 {
+		s.program.Errorf("it has exited with status %d", exit.Code)
+	}
+}
+
+func (s *sidecar) close() {
+	if s.proxy.Load() != nil {
+		s.err = errors.Join(s.err, s.program.Do(s.stop))
+	}
+	if err := errors.Join(s.err, s.program.End()); err != nil {
+		s.run.problem("the proxy: %v", err)
+	}
+}
