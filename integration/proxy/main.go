@@ -92,32 +92,50 @@ func measureRates(t testcluster.T, c *testcluster.Cluster, p *testcluster.Proxy)
 		{"SET, pipelines of 16", func(addr string) int { return benchmarkSets(t, addr, 16) }},
 		{"SET and GET, pipelines of 16", func(addr string) int { return runMixedPipelines(t, addr) }},
 	}
+	var nodes []int
+	for _, n := range c.Nodes {
+		nodes = append(nodes, n.Pid())
+	}
 	for _, load := range loads {
-		var rates, costs [2][]float64
+		var theirs, ours samples
 		for range *rounds {
-			for i, addr := range []string{haproxyAddr, p.Addr} {
-				pid := []int{haproxy.Pid(), p.Pid()}[i]
-				began := time.Now()
-				used := cpuTime(t, pid)
-				commands := float64(load.run(addr))
-				rates[i] = append(rates[i], commands/time.Since(began).Seconds())
-				costs[i] = append(costs[i], float64((cpuTime(t, pid)-used).Microseconds())/commands)
-			}
+			theirs.take(t, haproxy.Pid(), nodes, func() int { return load.run(haproxyAddr) })
+			ours.take(t, p.Pid(), nodes, func() int { return load.run(p.Addr) })
 		}
-		fmt.Printf("%s: HAProxy %.0f/s at %.2f µs of its CPU each, redoubt proxy %.0f/s at %.2f µs, ratio %.2f\n", load.name,
-			median(rates[0]), median(costs[0]), median(rates[1]), median(costs[1]), median(rates[1])/median(rates[0]))
+		fmt.Printf("%s: %.2f of HAProxy's rate\n  HAProxy: %s\n  proxy:   %s\n",
+			load.name, median(ours.rates)/median(theirs.rates), &theirs, &ours)
 	}
 }
 
-// cpuTime returns what a process has used, by /proc.
-func cpuTime(t testcluster.T, pid int) (used time.Duration) {
+// samples has commands per second, and microseconds of CPU time per command in a proxy and in the nodes.
+type samples struct{ rates, inProxy, inNodes []float64 }
+
+func (s *samples) take(t testcluster.T, proxy int, nodes []int, load func() (commands int)) {
+	began := time.Now()
+	proxyBefore := cpuTime(t, proxy)
+	nodesBefore := cpuTime(t, nodes...)
+	commands := float64(load())
+	s.rates = append(s.rates, commands/time.Since(began).Seconds())
+	s.inProxy = append(s.inProxy, float64((cpuTime(t, proxy)-proxyBefore).Microseconds())/commands)
+	s.inNodes = append(s.inNodes, float64((cpuTime(t, nodes...)-nodesBefore).Microseconds())/commands)
+}
+
+func (s *samples) String() string {
+	return fmt.Sprintf("%.0f commands/s, each with %.2f µs of CPU time there and %.2f µs in the nodes",
+		median(s.rates), median(s.inProxy), median(s.inNodes))
+}
+
+// cpuTime returns what processes have used, by /proc.
+func cpuTime(t testcluster.T, pids ...int) (used time.Duration) {
 	const tick, userField = 10 * time.Millisecond, 11
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	must(t, err)
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	for _, field := range strings.Fields(rest)[userField:][:2] {
-		ticks, _ := strconv.Atoi(field)
-		used += time.Duration(ticks) * tick
+	for _, pid := range pids {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		must(t, err)
+		_, rest, _ := strings.Cut(string(stat), ") ")
+		for _, field := range strings.Fields(rest)[userField:][:2] {
+			ticks, _ := strconv.Atoi(field)
+			used += time.Duration(ticks) * tick
+		}
 	}
 	return used
 }
