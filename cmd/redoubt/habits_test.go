@@ -63,6 +63,8 @@ func TestNearMissesNameTheCure(t *testing.T) {
 		"top --addr db:1 -p 2":              "use --addr HOST:PORT alone",
 		"top --addr http://db:8379":         "client address",
 		"backup":                            "-o FILE",
+		"cluster join":                      "For example: redoubt cluster join --addr",
+		"top --addr 99999":                  "neither a host nor a port",
 		"backup list":                       "the usage is: redoubt backup -o FILE",
 		"backup " + dump:                    "give it with -o to replace it",
 		"restore " + dir:                    "--archive",

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,11 @@ func executeArgs(cmd *cobra.Command, args []string) int {
 
 // execute runs the command, prints its error if it fails, and returns the exit status.
 func execute(cmd *cobra.Command) int {
-	if err := cmd.Execute(); err != nil {
+	if failed, err := cmd.ExecuteC(); err != nil {
+		// Cobra has no type for this error, so it is recognized by making it again.
+		if missing := failed.ValidateRequiredFlags(); missing != nil && missing.Error() == err.Error() {
+			err = fmt.Errorf("%w; %s", err, howToCall(failed))
+		}
 		cmd.PrintErrln("redoubt:", terminal.ErrorText(clusterclient.Explain(err, clusterclient.Tool)))
 		return 1
 	}

@@ -52,6 +52,9 @@ func WithPort(addr string) (string, error) {
 	if isPort(addr) {
 		return net.JoinHostPort("127.0.0.1", addr), nil
 	}
+	if _, err := strconv.Atoi(addr); err == nil {
+		return addr, fmt.Errorf("%s is neither a host nor a port", addr)
+	}
 	host := strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
 	if !strings.Contains(host, ":") || net.ParseIP(host) != nil {
 		return net.JoinHostPort(host, defaultPort), nil
