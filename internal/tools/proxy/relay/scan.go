@@ -11,6 +11,7 @@ import (
 const (
 	inlineBytesMax = 64 << 10
 	bulkBytesMax   = 512 << 20
+	argsMax        = 1 << 20
 	lengthDigits   = 10
 )
 
@@ -66,6 +67,9 @@ func (s *commandScanner) scan(b []byte) (size int, err error) {
 	if s.at == 0 {
 		if s.left, s.at, err = lengthAt(b, 0); err != nil {
 			return 0, err
+		}
+		if s.left > argsMax {
+			return 0, errMalformed
 		}
 	}
 	for ; s.left > 0; s.left-- {
