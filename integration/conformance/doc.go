@@ -6,6 +6,7 @@
 //	go run ./integration/conformance -suite 8.6             the suite of Redis 8.6, beside redis-server 8.8
 //	go run ./integration/conformance -quick                 the files that take seconds
 //	go run ./integration/conformance -standalone            at a follower's standalone port
+//	go run ./integration/conformance -proxy                 through "redoubt proxy"
 //	go run ./integration/conformance -floor 95 -o report.md exit status 1 below 95 percent of Redis's checks
 //	go run ./integration/conformance -baseline              test redis-server and rewrite the baseline
 //

@@ -50,7 +50,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 		return err
 	}
 	defer log.Close()
-	target := &servers{plain: o.baseline, standalone: o.standalone, dir: work, log: log, flags: o.serverArgs}
+	target := &servers{plain: o.baseline, standalone: o.standalone, proxied: o.proxy, dir: work, log: log, flags: o.serverArgs}
 	r := &runner{suite: s, target: target, progress: progress}
 	path := filepath.Join(sourceDir, s.baselineOf(o.wide))
 	var base baseline

@@ -25,12 +25,14 @@ var nodeFlags = []string{"--lose-acknowledged-writes", "--appendfsync", "no", "-
 type servers struct {
 	plain      bool
 	standalone bool // the suite connects to a follower's standalone port
+	proxied    bool // the suite connects to a proxy
 	dir        string
 	log        io.Writer // receives the tails of the logs after a fault
 	flags      []string  // extra flags for the nodes
 
 	t         *testcluster.Program // nil while stopped
 	cluster   *testcluster.Cluster
+	proxy     *testcluster.Proxy
 	running   []*testcluster.Process
 	redisAddr string // address of redis-server
 }
@@ -45,10 +47,14 @@ func (s *servers) start(context.Context) error {
 		}
 		flags := slices.Concat(debugFlags, nodeFlags, s.flags)
 		s.cluster = testcluster.Start(s.t, testcluster.Options{
-			Nodes: nodeCount, Unchecked: true, Flags: flags, StandalonePorts: s.standalone,
+			Nodes: nodeCount, Unchecked: true, Flags: flags, StandalonePorts: s.standalone || s.proxied,
 		})
 		for _, n := range s.cluster.Nodes {
 			s.running = append(s.running, n.Process)
+		}
+		if s.proxied {
+			s.proxy = s.cluster.StartProxy()
+			s.running = append(s.running, s.proxy.Process)
 		}
 	})
 }
@@ -72,8 +78,11 @@ func (s *servers) addr(context.Context) (addr string, err error) {
 	}
 	err = s.t.Do(func() {
 		addr = s.cluster.Leader().RespAddr
-		if s.standalone {
+		switch {
+		case s.standalone:
 			addr = s.cluster.Followers()[0].StandaloneAddr
+		case s.proxied:
+			addr = s.proxy.Addr
 		}
 	})
 	return addr, err

@@ -18,6 +18,7 @@ type options struct {
 	quick, baseline bool
 	wide            bool
 	standalone      bool
+	proxy           bool
 	limit           time.Duration // per file
 	floor           float64       // percent of Redis's checks
 	port            int
@@ -48,6 +49,7 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 	fs.BoolVar(&o.baseline, "baseline", false, "test a plain redis-server and record how many checks pass")
 	fs.BoolVar(&o.wide, "wide", false, "also the checks of encodings, digests and maxmemory, and the slow ones")
 	fs.BoolVar(&o.standalone, "standalone", false, "test a follower's standalone port instead of the leader")
+	fs.BoolVar(&o.proxy, "proxy", false, "test \"redoubt proxy\" instead of the leader")
 	fs.DurationVar(&o.limit, "limit", limitDefault, "time limit per file")
 	fs.Float64Var(&o.floor, "floor", 0, "fail below this percentage of the checks that pass on Redis")
 	fs.IntVar(&o.port, "port", portDefault, "first of the 32 loopback ports that the suite may use")
@@ -71,6 +73,8 @@ func parseOptions(args []string, errOut io.Writer) (options, error) {
 		return o, fmt.Errorf("-quick cannot be combined with file names")
 	case o.standalone && o.baseline:
 		return o, fmt.Errorf("-standalone cannot be combined with -baseline, which tests redis-server")
+	case o.proxy && (o.standalone || o.baseline):
+		return o, fmt.Errorf("-proxy cannot be combined with -standalone or -baseline")
 	case o.limit <= 0:
 		return o, fmt.Errorf("-limit must be above zero, got %s", o.limit)
 	case !(o.floor >= 0 && o.floor <= 100):
