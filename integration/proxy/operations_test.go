@@ -1,0 +1,197 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// In these tests an operator works on the cluster for longer than the proxy waits. So its clients get errors, and each
+// reply must be true.
+
+const (
+	shortTimeout = "3s"
+	password     = "secret"
+)
+
+func operate(t *testing.T, command ...string) {
+	t.Helper()
+	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", command, err, out)
+	}
+}
+
+// The survivor lacks acknowledged writes, and the batches that the proxy asks it about.
+func TestRecoveryUnderProxy(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
+	p := c.StartProxy("--timeout", "30s")
+	w := startWitnesses(t, p.Addr)
+	w.awaitAcks()
+	survivor := c.Followers()[0]
+	w.mayLose.Store(true)
+	survivor.AwaitCaughtUp()
+	survivor.Kill9()
+	w.awaitAcks()
+	lost := c.Up()
+	testcluster.Kill9(lost...)
+	w.mayLose.Store(false)
+
+	operate(t, testcluster.Binary(t), "cluster", "recover", survivor.Dir, "--yes")
+	survivor.Flags = nil
+	survivor.Restart()
+	w.awaitAcks()
+	for _, n := range lost {
+		testenv.Must(t, os.RemoveAll(n.Dir))
+		n.Flags = []string{"--join", survivor.RespAddr}
+		n.Launch()
+	}
+	c.AwaitVoters(3)
+	p.AwaitNodes(3)
+	survivor.Kill9()
+	w.awaitAcks()
+	if seen := w.finish(c); seen.lost == 0 || seen.unknown == 0 {
+		t.Errorf("the recovery has lost nothing, or the proxy claims to know all writes: %+v", seen)
+	}
+}
+
+func TestRestoreUnderProxy(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
+	w := startWitnesses(t, c.StartProxy("--timeout", shortTimeout).Addr)
+	file := filepath.Join(t.TempDir(), "backup")
+	for _, flags := range [][]string{nil, {"--drop-first"}} {
+		connection := []string{"--addr", c.Leader().RespAddr, "--password", password}
+		w.awaitAcks()
+		w.mayLose.Store(true)
+		operate(t, append([]string{testcluster.Binary(t), "backup", "-o", file}, connection...)...)
+		w.awaitAcks()
+		operate(t, append([]string{testcluster.Binary(t), "restore", file, "--yes"}, append(connection, flags...)...)...)
+		w.mayLose.Store(false)
+		testenv.Must(t, os.Remove(file))
+	}
+	w.awaitAcks()
+	c.Leader().Kill9()
+	w.awaitAcks()
+	if seen := w.finish(c); seen.lost == 0 {
+		t.Errorf("the restores have undone nothing: %+v", seen)
+	}
+}
+
+// A node that has loaded for two seconds answers LOADING to everything, even to AUTH, at its main port. Its
+// standalone port takes connections, and is silent until the node has loaded.
+func TestSlowRestartUnderProxy(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	c := startCluster(t, testcluster.Options{Nodes: 3, Password: password})
+	for part := range 100 {
+		command := []string{"MSET"}
+		for key := range 10_000 {
+			command = append(command, fmt.Sprint(part, ":", key), "value")
+		}
+		c.Do(command...)
+	}
+	for _, n := range c.Nodes {
+		n.AwaitCaughtUp()
+		n.Do("SAVE")
+	}
+	p := c.StartProxy("--timeout", shortTimeout)
+	w := startWitnesses(t, p.Addr)
+	w.awaitAcks()
+	c.KillAll()
+	c.LaunchAll()
+	reports := func(n *testcluster.Node) bool { return strings.Contains(n.Log(), "the node is starting") }
+	for deadline := time.Now().Add(testcluster.AwaitTimeout); !reports(c.Nodes[0]) && time.Now().Before(deadline); {
+		slowDown(c.Nodes)
+	}
+	for range 8 { // This outlasts the proxy's timeout.
+		slowDown(c.Nodes)
+	}
+	if v, err := testcluster.Ask(c.Nodes[0].RespAddr, "AUTH", password); !strings.Contains(fmt.Sprint(v.Str, err), "LOADING") {
+		t.Errorf("the node has loaded too fast for this test: %v, %v", v, err)
+	}
+	w.awaitAcks()
+	w.finish(c)
+	if p.Metric("timeouts_total") == 0 {
+		t.Error("the proxy has never given up")
+	}
+}
+
+// slowDown lets the nodes run for a moment and stops them for much longer, as if their snapshots were far larger.
+func slowDown(nodes []*testcluster.Node) {
+	time.Sleep(3 * time.Millisecond)
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(n.Pause)
+	}
+	wg.Wait()
+	time.Sleep(400 * time.Millisecond)
+	for _, n := range nodes {
+		n.Continue()
+	}
+}
+
+// The last release has neither a standalone port nor links. So the proxy begins with the first node that is upgraded,
+// and protects writes once the level has risen.
+func TestUpgradeUnderProxy(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	t.Parallel()
+	installed := filepath.Join(t.TempDir(), "redoubt")
+	testenv.Must(t, os.Symlink(lastRelease(t), installed))
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: password, Binary: installed})
+	testenv.Must(t, os.Remove(installed))
+	testenv.Must(t, os.Symlink(testcluster.Binary(t), installed))
+	upgrade := func(n *testcluster.Node) {
+		n.Term()
+		n.StandaloneAddr = testcluster.FreeAddr(t)
+		n.Restart()
+		c.AwaitVoters(3)
+	}
+	order := append(c.Followers(), c.Leader())
+	upgrade(order[0])
+	p := testcluster.StartProxy(t, testcluster.ProxyOptions{
+		Nodes: []string{order[0].StandaloneAddr}, Flags: []string{"--password", password, "--timeout", "20s"},
+	})
+	w := startWitnesses(t, p.Addr)
+	for _, n := range order[1:] {
+		w.awaitAcks()
+		if p.Metric("protected") != 0 || p.Metric("writes_unprotected_total") == 0 {
+			t.Error("the proxy does not report that writes are unprotected")
+		}
+		upgrade(n)
+	}
+	p.AwaitNodes(3)
+	w.awaitAcks()
+
+	unprotected, failures := p.Metric("writes_unprotected_total"), w.failures.Load()
+	c.Leader().Kill9()
+	w.awaitAcks()
+	if p.Metric("writes_unprotected_total") != unprotected || w.failures.Load() != failures {
+		t.Error("after the upgrade, a kill is more than a pause")
+	}
+	w.finish(c)
+}
+
+// lastRelease returns the program of release 0.4.0. It is built from the history, unless REDOUBT_LAST_RELEASE names it.
+func lastRelease(t *testing.T) string {
+	const commit = "ce302ccd"
+	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
+		return path
+	}
+	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
+		testenv.Skipf(t, "this clone lacks the commit %s", commit)
+	}
+	dir := t.TempDir()
+	sources := filepath.Join(dir, "sources.tar")
+	operate(t, "git", "-C", "../..", "archive", "-o", sources, commit)
+	operate(t, "tar", "-C", dir, "-xf", sources)
+	operate(t, "go", "build", "-C", dir, "-o", "redoubt", "./cmd/redoubt")
+	return filepath.Join(dir, "redoubt")
+}
