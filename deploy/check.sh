@@ -12,13 +12,16 @@ for script in deploy/package/*.sh; do sh -n "$script"; done
 if have actionlint; then actionlint; fi
 
 if have systemd-analyze; then
-	# The binary and the user come with the package, so use placeholders here.
-	unit=$(mktemp -d)/redoubt.service
-	sed -e 's,^ExecStart=/usr/bin/redoubt,ExecStart=/bin/true,' -e '/^Documentation=/d' deploy/systemd/redoubt.service >"$unit"
-	systemd-analyze verify --man=no "$unit"
-	# The exposure score runs from 0 (isolated) to 10 (root). A network service without a private root stays above 1.
-	systemd-analyze security --offline=yes --threshold=20 "$unit" | tail -n 1
-	rm -r "$(dirname "$unit")"
+	units=$(mktemp -d)
+	for file in deploy/systemd/*.service; do
+		# The binary and the users come with the package, so use placeholders here.
+		unit=$units/${file##*/}
+		sed -e 's,^ExecStart=/usr/bin/redoubt,ExecStart=/bin/true,' -e '/^Documentation=/d' "$file" >"$unit"
+		systemd-analyze verify --man=no "$unit"
+		# The exposure score runs from 0 (isolated) to 10 (root). A network service without a private root stays above 1.
+		systemd-analyze security --offline=yes --threshold=20 "$unit" | tail -n 1
+	done
+	rm -r "$units"
 fi
 
 # make test-kubernetes runs the chart, and leaves Helm in .cache.

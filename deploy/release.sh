@@ -47,7 +47,7 @@ for arch in amd64 arm64; do
 	name=redoubt-$VERSION-linux-$arch
 	export ARCH=$arch DIST=dist/$name
 	mkdir -p "$DIST"
-	cp -r dist/common/. LICENSE README.md deploy/package/redoubt.conf deploy/systemd/redoubt.service "$DIST"
+	cp -r dist/common/. LICENSE README.md deploy/package/{redoubt.conf,proxy.env} deploy/systemd/*.service "$DIST"
 	CGO_ENABLED=0 GOOS=linux GOARCH=$arch $GO build "${flags[@]}" -o "$DIST/redoubt" ./cmd/redoubt
 	$GO run ./deploy/sbom "$VERSION" "$DIST/redoubt" >"dist/$name.cdx.json"
 	find "$DIST" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +

@@ -27,6 +27,16 @@ contents:
     dst: /etc/redoubt/redoubt.conf
     type: config|noreplace
     file_info: {mode: 0640}
+  - src: deploy/systemd/redoubt-proxy.service
+    dst: /usr/lib/systemd/system/redoubt-proxy.service
+    file_info: {mode: 0644}
+  - dst: /etc/redoubt-proxy
+    type: dir
+    file_info: {mode: 0755}
+  - src: deploy/package/proxy.env
+    dst: /etc/redoubt-proxy/proxy.env
+    type: config|noreplace
+    file_info: {mode: 0600}
   - src: ${DIST}/man/
     expand: true
     dst: /usr/share/man/man1/

@@ -9,6 +9,12 @@ fi
 chown root:redoubt /etc/redoubt /etc/redoubt/redoubt.conf
 chmod 0770 /etc/redoubt
 chmod 0660 /etc/redoubt/redoubt.conf
+# The proxy has a user of its own, and is not started either. Only systemd reads its settings.
+if ! getent passwd redoubt-proxy >/dev/null; then
+	useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin redoubt-proxy
+fi
+chown root:redoubt-proxy /etc/redoubt-proxy
+chmod 0750 /etc/redoubt-proxy
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 fi

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
@@ -46,7 +47,7 @@ func awaitDiskSpace(cfg *config.Config, l *logs, signals <-chan os.Signal, cause
 	l.slog.Error("the disk is full: this node will restart once there is free space", "dir", dir,
 		"wanted_bytes", want, "err", cause)
 	closeRefusing := refuseClients(cfg, l.slog, want)
-	notify(notifyDiskFull, l.slog)
+	sdnotify.Send(notifyDiskFull, l.slog)
 	since, tick := time.Now(), time.NewTicker(diskPollInterval)
 	defer tick.Stop()
 	for {

@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
+)
 
 // A node that cannot go on usually exits, since a restart finds its data. If its data directory is misplaced, the
 // restart would find other data or none, and the node's memory may be the only copy left. Such a node leaves Raft, and
@@ -33,6 +37,6 @@ func (s *server) holdData(cause, misplaced error) {
 	case <-s.stop:
 		s.log.Info("stopping", "by", "SHUTDOWN")
 	}
-	notify(notifyStopping, s.log)
+	sdnotify.Send(notifyStopping, s.log)
 	s.abort()
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
@@ -118,7 +119,7 @@ func (p *process) serve() error {
 	if p.sim.OnStarted != nil {
 		p.sim.OnStarted(s.node)
 	}
-	notify(notifyReady, log)
+	sdnotify.Send(notifyReady, log)
 	select {
 	case sig := <-p.signals:
 		log.Info("stopping", "signal", sig.String())
@@ -127,7 +128,7 @@ func (p *process) serve() error {
 	case err := <-s.fatal:
 		return s.endAfter(err)
 	}
-	notify(notifyStopping, log)
+	sdnotify.Send(notifyStopping, log)
 	// A second signal or a stalled disk cuts the graceful shutdown short. The goroutine then ends with the process.
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.shutdown() }()

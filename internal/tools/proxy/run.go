@@ -5,6 +5,8 @@ import (
 	"os"
 	"runtime/debug"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/sdnotify"
 )
 
 // drainMargin is added to the timeout to give the time that clients get at a shutdown.
@@ -22,6 +24,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if os.Getenv("GOMEMLIMIT") == "" { // The collector would let the heap grow to twice the buffers.
 		debug.SetMemoryLimit(p.cfg.MemoryMax + p.cfg.MemoryMax/4 + baseMemoryBytes)
 	}
+	sdnotify.Send("READY=1", p.cfg.Log)
 	<-ctx.Done()
 	p.cfg.Log.Info("stopping", "clients", p.clients.Load())
 	draining, cancel := context.WithTimeout(context.Background(), p.cfg.Timeout+drainMargin)

@@ -1,4 +1,4 @@
-package server
+package sdnotify
 
 import (
 	"log/slog"
@@ -9,15 +9,15 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-func TestNotify(t *testing.T) {
+func TestSend(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	testenv.Must(t, err)
 	defer l.Close()
 	t.Setenv("NOTIFY_SOCKET", path)
-	notify(notifyReady, slog.New(slog.DiscardHandler))
+	Send("READY=1", slog.New(slog.DiscardHandler))
 	b := make([]byte, 1024)
-	if n, err := l.Read(b); err != nil || string(b[:n]) != notifyReady {
+	if n, err := l.Read(b); err != nil || string(b[:n]) != "READY=1" {
 		t.Errorf("%q, %v", b[:n], err)
 	}
 }
