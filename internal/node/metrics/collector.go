@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -28,6 +29,7 @@ type Sources struct {
 	Zones    func() []cluster.ZoneStatus
 	Indexes  func() command.IndexStats
 	Feeds    func() []changefeed.Status
+	Links    func() link.Stats
 	// Ready reports that the node serves clients.
 	Ready func() bool
 	// Shard and RoutingTable return nil in a cluster without other shards.
@@ -49,17 +51,18 @@ type snapshot struct {
 	zones    []cluster.ZoneStatus
 	indexes  command.IndexStats
 	feeds    []changefeed.Status
+	links    link.Stats
 }
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
 		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable(),
-		s.Zones(), s.Indexes(), s.Feeds(),
+		s.Zones(), s.Indexes(), s.Feeds(), s.Links(),
 	}
 }
 
 var (
-	nodeFamilies = slices.Concat(families, searchFamilies, feedFamilies, archiveFamilies, zoneFamilies)
+	nodeFamilies = slices.Concat(families, searchFamilies, feedFamilies, archiveFamilies, zoneFamilies, linkFamilies)
 	allFamilies  = slices.Concat(nodeFamilies, shardFamilies)
 )
 

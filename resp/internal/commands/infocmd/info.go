@@ -110,6 +110,7 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Field("acl_access_denied_key", r.ACLLog.Denials(acl.ByKey))
 		t.Field("acl_access_denied_channel", r.ACLLog.Denials(acl.ByChannel))
 		t.Field("acl_access_denied_db", r.ACLLog.Denials(acl.ByDatabase))
+		writeLinks(t, b)
 	})
 	section("Replication", byDefault, func() {
 		t.Replication(to.roles.Role(), r.Failover.Phase().String(), r.Config)

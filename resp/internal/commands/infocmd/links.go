@@ -1,0 +1,26 @@
+package infocmd
+
+import (
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/resp/info"
+)
+
+// linker is an optional part of a Backend; see fsm.Machine.LinkStats.
+type linker interface {
+	LinkStats() link.Stats
+}
+
+// writeLinks writes the fields of INFO stats about the links of proxies.
+func writeLinks(t *info.Text, b Backend) {
+	links, ok := b.(linker)
+	if !ok {
+		return
+	}
+	stats := links.LinkStats()
+	t.Field("links", stats.Open)
+	t.Field("link_reply_bytes", stats.ReplyBytes)
+	t.Field("link_settles", stats.Settles)
+	t.Field("link_skipped_commands", stats.Skipped)
+	t.Field("link_evictions", stats.Evicted)
+	t.Field("link_lost_replies", stats.LostReplies)
+}
