@@ -3,12 +3,12 @@ package resp
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/clientcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/infocmd"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
@@ -83,33 +83,16 @@ func (v serverView) All() (all []clientcmd.Client) {
 
 func (v serverView) Summary() info.Clients {
 	s := v.srv
-	sum := info.Clients{Tracking: s.events.Tracker.Stats().Clients, Max: int(s.live.maxclients.Int())}
-	watched := map[[2]string]bool{}
+	var sum infocmd.Tally
+	sum.Tracking = s.events.Tracker.Stats().Clients
+	sum.Max = int(s.live.maxclients.Int())
 	s.forEachConn(func(c *conn) {
-		if c.hidden() {
-			return
+		if !c.hidden() {
+			sum.Add(&c.Session, c.sock.Out.Bytes.Load()+c.pushes.Bytes.Load())
 		}
-		sum.Connected++
-		if c.Subs.Any() {
-			sum.Subscribed++
-		}
-		watches := c.Shared.Watched()
-		sum.Watching += min(len(watches), 1)
-		for _, w := range watches {
-			watched[[2]string{strconv.Itoa(w.DB), string(w.Key)}] = true
-		}
-		if c.Shared.Blocked.Load() {
-			sum.Blocked++
-		}
-		if c.Shared.Timed.Load() {
-			sum.Timed++
-		}
-		sum.QueryMax = max(sum.QueryMax, c.Shared.Buffers.QueryCap.Load())
-		sum.ReplyMax = max(sum.ReplyMax, c.Shared.Buffers.Peak.Load(), c.sock.Out.Bytes.Load()+c.pushes.Bytes.Load())
 	})
 	sum.Blocked += int(s.pauses.Held())
-	sum.WatchedKeys = len(watched)
-	return sum
+	return sum.Clients
 }
 
 func (v serverView) Bytes() int64 {
