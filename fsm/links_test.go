@@ -158,6 +158,32 @@ func TestWhatEndsALink(t *testing.T) {
 	}
 }
 
+func TestRestoreLeavesLinksAlone(t *testing.T) {
+	l := openLink(t, newLinkMachine(t), "u")
+	file := backupOf(t, l.m)
+	l.run(1, "INCR n", "BLPOP q 0")
+	for _, step := range []RestoreStep{{Op: RestoreBegin, Bytes: int64(len(file))}, {Op: RestorePart}, {Op: RestoreEnd}} {
+		body, err := AppendRestore(nil, step)
+		testenv.Must(t, err)
+		if step.Op == RestorePart {
+			body = append(body, file...)
+		}
+		applyNext(t, l.m, rawEntry(EntryRestore, testTime, body))
+	}
+	expectText(t, l.m, "EXISTS n", "0")
+	testenv.Must(t, l.m.Reload())
+	l.expectSettled(1, "1")
+}
+
+func TestRefusedFeedKeepsTheStepsOfItsProposal(t *testing.T) {
+	l := openLink(t, newLinkMachine(t), "u")
+	body := l.units(1, "INCR n", "FEED CREATE large MAXBYTES 4mb")
+	got := l.m.FeedDirectory().RefuseOversized(body, func() int64 { return 0 })
+	if want := l.units(1, "INCR n", "FEED _OOM"); !bytes.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
 func TestOnlySnapshotsHaveLinks(t *testing.T) {
 	m := openLink(t, newLinkMachine(t), "someone").m
 	var backup, export bytes.Buffer
