@@ -185,7 +185,7 @@ func (c *conn) detachProposal(b blockedWrite) {
 			return
 		}
 		if call := undo.Command(b.spec.Name, args, w.Bytes()); call != nil {
-			s.putBack(w, db, call)
+			s.hangups.PutBack(s.log, w, db, call)
 		}
 	}()
 	c.w = wire.NewWriter()

@@ -9,13 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/undo"
 )
 
-// popReverser is the optional part of a Backend that reverses the blocking pop of a client that has left.
-type popReverser interface {
-	// PutBack reverses the last pop of the client whose replies go to r with call, unless another client can have seen
-	// the pop.
-	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
-}
-
 // rescuePop handles the reply to a blocking write whose client has closed or half-closed its connection. The elements
 // are put back only if the client cannot have read them, and are sent only if they have certainly not been put back.
 func (c *conn) rescuePop(b blockedWrite, waited bool) {
@@ -36,19 +29,7 @@ func (c *conn) rescuePop(b blockedWrite, waited bool) {
 		}
 		c.Quit = true
 	}
-	if c.srv.putBack(c.w, c.DB, call) != command.Refused && waited {
+	if c.srv.hangups.PutBack(c.srv.log, c.w, c.DB, call) != command.Refused && waited {
 		c.w.Truncate(b.mark)
 	}
-}
-
-// putBack offers the cluster the elements that were popped for the client whose replies go to r.
-func (s *Server) putBack(r command.Reply, db int, call [][]byte) command.Outcome {
-	outcome := command.Refused
-	if b, ok := s.backend.(popReverser); ok {
-		outcome = b.PutBack(r, db, call)
-	}
-	if outcome != command.Applied {
-		s.log.Warn("elements popped for a disconnected client may not have been put back", "with", string(call[0]))
-	}
-	return outcome
 }

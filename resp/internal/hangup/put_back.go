@@ -1,0 +1,26 @@
+package hangup
+
+import (
+	"log/slog"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// popReverser is the optional part of a Backend that reverses the blocking pop of a client that has left.
+type popReverser interface {
+	// PutBack reverses the last pop of the client whose replies go to r with call, unless another client can have seen
+	// the pop.
+	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
+}
+
+// PutBack offers the cluster the elements that were popped for the client whose replies go to r.
+func (h *Watcher) PutBack(log *slog.Logger, r command.Reply, db int, call [][]byte) command.Outcome {
+	outcome := command.Refused
+	if b, ok := h.backend.(popReverser); ok {
+		outcome = b.PutBack(r, db, call)
+	}
+	if outcome != command.Applied {
+		log.Warn("elements popped for a disconnected client may not have been put back", "with", string(call[0]))
+	}
+	return outcome
+}
