@@ -5,6 +5,9 @@ import "github.com/redoubtdb/redoubt/fsm/command"
 // A linearizable read takes the commit index, has package readindex prove that this node still leads, and waits until
 // that index is applied.
 
+// AppliedIndex returns the index of the last entry that this node has applied. It never waits.
+func (n *Node) AppliedIndex() uint64 { return n.applier.index() }
+
 // ConfirmRead waits until a read that begins now can be served linearizably from the applied state. After ErrNotLeader,
 // ErrNotConfirmed, ErrFailed or ErrClosed, the read may be retried on another node.
 func (n *Node) ConfirmRead() error {

@@ -101,7 +101,7 @@ func (f *familyState) init(s *Server, peers *sentinel.Peers) {
 		Backend: s.backend, Roles: s.roles, Clients: serverView{s}, Saves: f.saves, Failover: f.failover,
 		Config: s.cfg, Counters: s.stats, SlowLog: &s.calls.Logs[callstats.SlowLog], Events: s.events,
 		Backlog: s.backlog, RunID: replication.NewID(), Started: s.started, Now: s.now, Modules: s.table.Modules(),
-		ACLLog: &s.users.Log,
+		ACLLog: &s.users.Log, HTTPDropped: s.life.http.Dropped,
 	}
 }
 

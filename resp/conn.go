@@ -90,7 +90,8 @@ func newConn(s *Server, nc net.Conn) *conn {
 	c.searches.Init(c.Ctx)
 	c.Addr, c.LAddr = nc.RemoteAddr(), nc.LocalAddr()
 	_, c.Secure = nc.(*tls.Conn)
-	_, c.InProcess = nc.(internalConn)
+	_, inMemory := nc.(*socket.Pipe)
+	c.InProcess = inMemory && c.Port != session.HTTPPort
 	c.SawLeader = s.roles.AppearsAsLeader()
 	c.Shared.SawLeader.Store(c.SawLeader)
 	c.Subs.Hub, c.Subs.Client = s.events.Hub, c
@@ -111,6 +112,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	}
 	if c.Standalone() {
 		c.outage = outage.New(c.Ctx, outageConn{c}, s.cfg.StandaloneWriteTimeout)
+		c.outage.AlwaysAnswered = c.Port == session.HTTPPort
 	}
 	c.prop = command.NewProposal(c.w)
 	c.run = readRun{shouldStop: c.replyBufferFull, pipelinedMax: readRunMax}

@@ -25,10 +25,12 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/replcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/hangup"
+	"github.com/redoubtdb/redoubt/resp/internal/httpport"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
@@ -58,7 +60,7 @@ type Options struct {
 	OnUsersFile func(*acl.Users)
 	// AwaitsRestore, if not nil, reports that the cluster serves no data before its first restore. It must be cheap.
 	AwaitsRestore func() bool
-	// TLS serves tls-port and tls-standalone-port.
+	// TLS serves the client ports whose settings begin with tls.
 	TLS    *tls.Config
 	Logger *slog.Logger
 	// NoEventLoops gives every connection a goroutine, as TLS connections always have.
@@ -104,12 +106,13 @@ type Server struct {
 
 // lifeCycle is what Listen and Serve start, and Close ends.
 type lifeCycle struct {
-	tls       *tls.Config
-	network   network.Network
-	noLoops   bool
-	ids       *clientid.Source
-	rejecting chan struct{}      // semaphore of rejectConn
-	cancel    context.CancelFunc // ends Server.ctx
+	tls      *tls.Config
+	network  network.Network
+	noLoops  bool
+	ids      *clientid.Source
+	rejecter socket.Rejecter
+	http     *httpport.Port
+	cancel   context.CancelFunc // ends Server.ctx
 	// closeDeadline is the deadline for all writes to clients once Close has begun.
 	closeDeadline atomic.Pointer[time.Time]
 
@@ -135,7 +138,7 @@ func NewServer(o Options) *Server {
 	s.limits = writes.Limits{EntryBytesMax: o.EntryBytesMax, WriteBytesMax: max(o.EntryBytesMax, o.WriteBytesMax)}
 	s.life = lifeCycle{
 		tls: o.TLS, network: o.Network, noLoops: o.NoEventLoops || o.Network != nil,
-		conns: make(map[int64]*conn), rejecting: make(chan struct{}, rejectsMax), ids: clientid.NewSource(),
+		conns: make(map[int64]*conn), ids: clientid.NewSource(),
 	}
 	s.ctx, s.life.cancel = context.WithCancel(context.Background())
 	s.stats = stats.NewCounters(s.backend.KeyCounters, s.cfg.Live("latency-tracking"))
@@ -146,7 +149,7 @@ func NewServer(o Options) *Server {
 		s.now = time.Now
 	}
 	s.started = s.now()
-	s.timeouts = timeouts{closeGracePeriod, rejectTimeout, replcmd.AbortTimeout, slotHoldTimeout}
+	s.timeouts = timeouts{closeGracePeriod, socket.RejectTimeout, replcmd.AbortTimeout, slotHoldTimeout}
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),
@@ -177,6 +180,10 @@ func NewServer(o Options) *Server {
 		Backend: s.backend, Settings: s.cfg, Users: s.users, Roles: s.roles, Router: s.router, Scripts: s.scripts,
 		Handles: handles, AwaitsRestore: o.AwaitsRestore,
 	}
+	s.life.http = httpport.New(s.ctx, httpport.Config{
+		Backend: s.backend, Settings: s.cfg, Users: s.users, Table: s.table, Log: s.log, MemoryLimit: o.MemoryLimit,
+		Attach: s.attach, Full: s.full, Lock: &s.life.mu, Counters: s.stats,
+	})
 	s.familyState.init(s, peers)
 	return s
 }
@@ -212,13 +219,13 @@ func (s *Server) Serve() {
 		}
 	}
 	for _, l := range s.life.listeners {
-		s.life.wg.Go(func() { listen.Accept(l, s.log, s.admitAt(l)) })
+		s.life.wg.Go(func() { s.accept(l) })
 	}
 	s.life.wg.Go(func() { s.users.Watch(s.ctx, func() { s.enforceACL(nil) }) })
 	s.life.wg.Go(s.watchSlots)
 	s.life.wg.Go(s.cron)
 	s.life.wg.Go(func() { s.events.Watch(s.ctx) })
-	if s.cfg.Int("standalone-port") != 0 || s.cfg.Int("tls-standalone-port") != 0 {
+	if s.cfg.HasStandalonePort() {
 		s.life.wg.Go(func() { s.roles.DismissWhenCutOff(s.ctx, s.closeClients) })
 	}
 	s.life.wg.Go(func() { s.sentinels.PublishEvents(s.ctx) })
@@ -293,6 +300,7 @@ func (s *Server) Close(timeout time.Duration) {
 	for _, l := range loops {
 		l.close()
 	}
+	s.life.http.Close()
 	s.hangups.Close()
 	s.calls.Audit.Flush()
 }

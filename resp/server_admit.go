@@ -3,8 +3,8 @@ package resp
 import (
 	"errors"
 	"net"
-	"time"
 
+	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 )
 
@@ -16,7 +16,7 @@ func (s *Server) admit(nc net.Conn) {
 		s.life.mu.Unlock()
 		_ = nc.Close()
 		return
-	case int64(len(s.life.conns)) >= s.live.maxclients.Int():
+	case s.full():
 		s.life.mu.Unlock()
 		s.rejectConn(nc, "ERR max number of clients reached")
 		return
@@ -57,27 +57,10 @@ func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
 	return ok && !a.IP.IsLoopback()
 }
 
-const (
-	rejectTimeout = time.Second
-	rejectsMax    = 64 // concurrent rejections; further clients are closed without a reply
-)
-
-// rejectConn sends an error and closes the connection. It uses a goroutine with a deadline, so that a TLS handshake
-// cannot stall the accept loop. Close does not wait for it, so that a rejected client cannot delay shutdown.
+// rejectConn sends an error and closes the connection.
 func (s *Server) rejectConn(nc net.Conn, text string) {
 	s.stats.Rejected.Add(1)
-	select {
-	case s.life.rejecting <- struct{}{}:
-	default:
-		_ = nc.Close()
-		return
-	}
-	_ = nc.SetDeadline(time.Now().Add(s.timeouts.reject))
-	go func() {
-		_, _ = nc.Write([]byte("-" + text + "\r\n"))
-		_ = nc.Close()
-		<-s.life.rejecting
-	}()
+	s.life.rejecter.Reject(nc, text, s.timeouts.reject)
 }
 
 // ErrClosed is returned by Connect after Close.
@@ -87,28 +70,35 @@ var ErrClosed = errors.New("resp: the server is closed")
 // and ACLs apply as usual. maxclients does not, so that an operator can inspect a full server; the caller must limit
 // the number of these connections.
 func (s *Server) Connect(peer net.Addr) (net.Conn, error) {
-	near, far := net.Pipe()
-	nc := internalConn{far, peer}
+	client, server := socket.NewPipe(peer)
+	if err := s.attach(server); err != nil {
+		return nil, err
+	}
+	return client, nil
+}
+
+// attach starts to serve a connection in memory.
+func (s *Server) attach(nc *socket.Pipe) error {
 	s.life.mu.Lock()
 	defer s.life.mu.Unlock()
 	if s.life.closed {
-		return nil, ErrClosed
+		return ErrClosed
 	}
 	if s.deniedByProtectedMode(nc) {
 		//lint:ignore ST1005 The text is a whole reply to the client.
-		return nil, errors.New(users.ErrProtected)
+		return errors.New(users.ErrProtected)
 	}
 	c := newConn(s, nc)
+	if nc.TLS != nil {
+		s.users.LoginByCertificate(&c.Session, *nc.TLS)
+	}
 	s.life.conns[c.ID()] = c
 	s.life.wg.Add(1)
 	go c.serve()
-	return near, nil
+	return nil
 }
 
-// internalConn is a pipe that reports the real client's address.
-type internalConn struct {
-	net.Conn
-	peer net.Addr
+// full reports that maxclients is reached. The caller must hold life.mu.
+func (s *Server) full() bool {
+	return int64(len(s.life.conns))+s.life.http.Sessionless() >= s.live.maxclients.Int()
 }
-
-func (c internalConn) RemoteAddr() net.Addr { return c.peer }

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/pubsubcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
+	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 // AnswerMember answers a question about this node's clients, which another member asks for a client of its standalone
@@ -40,19 +41,23 @@ func (s *Server) KeyspaceEvents() string {
 // kernel's queue.
 const arrivingMax = 4096
 
-// admitAt returns the function that admits the connections of a listener. A new connection may be logged in without
-// AUTH, as the default user or by its certificate, so at a standalone port the node first catches up with the users.
-func (s *Server) admitAt(l net.Listener) func(net.Conn) {
-	if session.PortAt(l.Addr(), s.cfg) != session.StandalonePort {
-		return s.admit
-	}
-	arriving := make(chan struct{}, arrivingMax)
-	return func(nc net.Conn) {
-		arriving <- struct{}{}
-		s.life.wg.Go(func() {
-			s.users.Barrier.Wait(s.ctx)
-			s.admit(nc)
-			<-arriving
+// accept serves a listener until it is closed. A new connection may be logged in without AUTH, as the default user or
+// by its certificate, so at a standalone port the node first catches up with the users.
+func (s *Server) accept(l net.Listener) {
+	switch session.PortAt(l.Addr(), s.cfg) {
+	case session.HTTPPort:
+		s.life.http.Serve(l)
+	case session.StandalonePort:
+		arriving := make(chan struct{}, arrivingMax)
+		listen.Accept(l, s.log, func(nc net.Conn) {
+			arriving <- struct{}{}
+			s.life.wg.Go(func() {
+				s.users.Barrier.Wait(s.ctx)
+				s.admit(nc)
+				<-arriving
+			})
 		})
+	default:
+		listen.Accept(l, s.log, s.admit)
 	}
 }

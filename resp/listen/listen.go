@@ -96,6 +96,8 @@ func endpoints(cfg *config.Config) (all []endpoint) {
 		add("tls-port", true)
 		add("standalone-port", false)
 		add("tls-standalone-port", true)
+		add("http-api-port", false)
+		add("tls-http-api-port", true)
 		add("sentinel-port", cfg.Int("port") == 0) // It is plaintext only if a data port is.
 	}
 	return all

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
@@ -60,7 +61,11 @@ func (r *RefusingServer) answer(nc net.Conn) {
 		return
 	}
 	text := r.text
-	if session.PortAt(nc.LocalAddr(), r.cfg) == session.StandalonePort { // Workers survive no other code.
+	switch session.PortAt(nc.LocalAddr(), r.cfg) {
+	case session.HTTPPort:
+		_, _ = nc.Write(httpapi.Unavailable(text))
+		return
+	case session.StandalonePort: // Workers survive no other code.
 		_, reason, _ := strings.Cut(text, " ")
 		text = "LOADING " + reason
 	}

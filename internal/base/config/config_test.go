@@ -145,6 +145,8 @@ func TestValidate(t *testing.T) {
 		"tls-port 1\ntls-cert-file c\ntls-key-file k":                      "tls-auth-clients",
 		"standalone-port 6379":                                             "standalone-port must differ from port",
 		"standalone-port 1\ntls-standalone-port 1":                         "tls-standalone-port must differ from standalone-port",
+		"standalone-port 1\nhttp-api-port 1":                               "http-api-port must differ from standalone-port",
+		"tls-http-api-port 8443":                                           "tls-cert-file",
 		"tls-standalone-port 6391":                                         "tls-cert-file",
 		"bootstrap yes\njoin a:1":                                          "",
 		"bootstrap yes\nreplicaof a 1":                                     "bootstrap",

@@ -1,6 +1,9 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Validate checks the constraints between settings. Call it after loading the file and the flags. The error wraps
 // ErrConflict.
@@ -28,19 +31,33 @@ func (c *Config) checkPorts() string {
 	return c.checkStandalonePorts()
 }
 
+// standalonePorts are the ports at which every node is a master.
+var standalonePorts = []string{"standalone-port", "tls-standalone-port", "http-api-port", "tls-http-api-port"}
+
 func (c *Config) checkStandalonePorts() string {
-	for _, name := range []string{"standalone-port", "tls-standalone-port"} {
-		for _, other := range []string{"port", "tls-port", "sentinel-port", "http-port", "standalone-port"} {
-			if port := c.Int(name); port != 0 && other != name && port == c.Int(other) {
+	others := []string{"port", "tls-port", "sentinel-port", "http-port"}
+	for _, name := range standalonePorts {
+		for _, other := range others {
+			if port := c.Int(name); port != 0 && port == c.Int(other) {
 				return name + " must differ from " + other
 			}
 		}
+		others = append(others, name)
 	}
 	return ""
 }
 
+// HasStandalonePort reports whether a port is open at which every node is a master.
+func (c *Config) HasStandalonePort() bool { return c.anyPort(standalonePorts...) }
+
+func (c *Config) anyPort(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return c.Int(name) != 0 })
+}
+
 // ClientTLS reports whether a client port speaks TLS.
-func (c *Config) ClientTLS() bool { return c.Int("tls-port") != 0 || c.Int("tls-standalone-port") != 0 }
+func (c *Config) ClientTLS() bool {
+	return c.anyPort("tls-port", "tls-standalone-port", "tls-http-api-port")
+}
 
 func (c *Config) checkTLS() string {
 	if !c.ClientTLS() && !c.NodeTLS() {

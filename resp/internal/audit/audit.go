@@ -154,9 +154,12 @@ func senderOf(s *session.Session) sender {
 	if s.Authenticated && s.Account != nil {
 		from.user = s.Account.User.Name
 	}
-	if s.InProcess {
+	switch {
+	case s.InProcess:
 		from.via = "http"
-	} else if s.Standalone() {
+	case s.Port == session.HTTPPort:
+		from.via = "http-api-port"
+	case s.Standalone():
 		from.via = "standalone-port"
 	}
 	return from

@@ -59,6 +59,10 @@ type Conn interface {
 
 // Client is what one connection has met.
 type Client struct {
+	// AlwaysAnswered is set for a client that gets CLUSTERDOWN where another is closed. The HTTP API could not tell a
+	// closed session from one that has lost the reply to a write.
+	AlwaysAnswered bool
+
 	ctx          context.Context
 	conn         Conn
 	writeTimeout func() time.Duration
@@ -172,7 +176,7 @@ func (c *Client) Silenced() bool {
 }
 
 func (c *Client) dismiss(keepBytes int) {
-	if p := &c.pipeline; !p.dismissed {
+	if p := &c.pipeline; !p.dismissed && !c.AlwaysAnswered {
 		p.dismissed = true
 		p.keepBytes = keepBytes
 	}

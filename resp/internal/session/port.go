@@ -16,6 +16,7 @@ const (
 	DataPort       Port = iota // port and tls-port: the leader is a master, and the others are its replicas
 	SentinelPort               // sentinel-port: every node is a Sentinel
 	StandalonePort             // standalone-port and tls-standalone-port: every node is a master without replicas
+	HTTPPort                   // http-api-port and tls-http-api-port: the same, for the sessions of HTTP clients
 )
 
 // PortAt returns the kind of port that a connection's local address belongs to.
@@ -29,6 +30,8 @@ func PortAt(local net.Addr, cfg *config.Config) Port {
 		return SentinelPort
 	case cfg.Int("standalone-port"), cfg.Int("tls-standalone-port"):
 		return StandalonePort
+	case cfg.Int("http-api-port"), cfg.Int("tls-http-api-port"):
+		return HTTPPort
 	}
 	return DataPort
 }
@@ -38,7 +41,7 @@ func (p Port) Serves(spec *command.Spec) bool {
 	switch p {
 	case SentinelPort:
 		return OnSentinelPort(spec)
-	case StandalonePort: // Some clients take a server that answers SENTINEL for a Sentinel.
+	case StandalonePort, HTTPPort: // Some clients take a server that answers SENTINEL for a Sentinel.
 		return cmp.Or(spec.Parent, spec).Name != "sentinel"
 	}
 	return true
@@ -47,5 +50,5 @@ func (p Port) Serves(spec *command.Spec) bool {
 // Sentinel reports whether the client came to the Sentinel port. Any goroutine may call it.
 func (s *Session) Sentinel() bool { return s.Port == SentinelPort }
 
-// Standalone reports whether the client came to a standalone port. Any goroutine may call it.
-func (s *Session) Standalone() bool { return s.Port == StandalonePort }
+// Standalone reports whether the client came to a port at which every node is a master. Any goroutine may call it.
+func (s *Session) Standalone() bool { return s.Port == StandalonePort || s.Port == HTTPPort }

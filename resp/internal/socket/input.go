@@ -27,7 +27,12 @@ func (s *Socket) BeginTurn(hungUp bool) { s.drained, s.toEnd = false, hungUp }
 func (s *Socket) Drained() bool { return s.drained }
 
 // HasInput reports whether input has arrived that the Reader has not returned yet.
-func (s *Socket) HasInput() bool { return s.Reader.Pending() > 0 || netpoll.Unread(s.Raw) > 0 }
+func (s *Socket) HasInput() bool {
+	if p, ok := s.Conn.(*Pipe); ok && p.unread.Load() > 0 {
+		return true
+	}
+	return s.Reader.Pending() > 0 || netpoll.Unread(s.Raw) > 0
+}
 
 // AheadBytes returns the memory of the input that was read ahead.
 func (s *Socket) AheadBytes() int { return cap(s.ahead) }

@@ -33,6 +33,8 @@ type Reporter struct {
 	RunID    string
 	Started  time.Time
 	Now      func() time.Time
+	// HTTPDropped counts the messages that were withheld from subscribers of the HTTP API. It may be nil.
+	HTTPDropped func() int64
 
 	// Samples are INFO's rates and peaks, and Recent is the console's history. The server's cron feeds both.
 	Samples info.Sampler

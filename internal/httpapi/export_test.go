@@ -1,0 +1,32 @@
+package httpapi
+
+import (
+	"net/url"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
+
+// NewImpatient returns a Server that waits only for so long for a header, a body, a reader and the next message.
+func NewImpatient(o Options, d time.Duration) *Server {
+	t := timeoutsDefault
+	t.header, t.request, t.write, t.heartbeat = d, d, d, d
+	return newServer(o, t)
+}
+
+// Translate returns the RESP for a request and the number of its refused commands, or else the reason to refuse it.
+func Translate(table *command.Table, target *url.URL, body []byte) (commands []byte, refusedCalls int, reason string) {
+	q, refused := parseRequest(table, target, body)
+	if refused != nil {
+		return nil, 0, refused.text
+	}
+	for _, c := range q.calls {
+		if c.refused != nil {
+			refusedCalls++
+		}
+	}
+	return q.commands, refusedCalls, ""
+}
+
+// NeedsConnection is needsConnection.
+var NeedsConnection = needsConnection

@@ -1,0 +1,168 @@
+package httpapi
+
+import (
+	"bufio"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	readBufferBytes = 16 << 10
+	// shortReplyBytesMax limits the replies to the commands that the API sends on its own.
+	shortReplyBytesMax = 4 << 10
+)
+
+// session is a RESP2 connection in memory.
+type session struct {
+	conn  net.Conn
+	in    *bufio.Reader
+	login login
+	// spent is set once the session may hold state or replies, so that no other request may use it.
+	spent bool
+	// written receives the number of bytes that the other end has taken, once for each send.
+	written chan int
+}
+
+func newSession(nc net.Conn) *session {
+	return &session{conn: nc, in: bufio.NewReaderSize(nc, readBufferBytes), written: make(chan int, 1)}
+}
+
+// send passes commands on, and returns false if the session had ended, so that none has run. It returns once replies
+// begin to come: the other end may take the rest of a long pipeline only when they are read.
+func (s *session) send(commands []byte) bool {
+	go func() {
+		n, _ := s.conn.Write(commands)
+		s.written <- n
+	}()
+	if _, err := s.in.Peek(1); err == nil {
+		return true
+	}
+	s.spent = true
+	_ = s.conn.Close()
+	n := <-s.written
+	if n > 0 {
+		s.written <- n
+	}
+	return n > 0
+}
+
+// finish must follow a send that has returned true, when no more of its replies are wanted.
+func (s *session) finish() {
+	if s.spent {
+		_ = s.conn.Close()
+	}
+	<-s.written
+}
+
+// call runs one command that has a short reply. ok is false if the session has ended.
+func (s *session) call(command []byte) (reply []byte, ok bool) {
+	if !s.send(command) {
+		return nil, false
+	}
+	defer s.finish()
+	reply, err := s.read(nil, func(bytes int) bool { return bytes <= shortReplyBytesMax })
+	return reply, err == nil
+}
+
+// errSkipped is returned for a reply that has been read to its end, but not kept.
+var errSkipped = errors.New("the reply is too large")
+
+// read reads the next reply into dst, which must be empty. It asks hold before it keeps any part. An error is kept
+// even without room, because it may say that its command has not run.
+func (s *session) read(dst []byte, hold func(bytes int) bool) ([]byte, error) {
+	keep := true
+	for values := 1; values > 0; values-- {
+		start := len(dst)
+		var err error
+		if dst, err = s.readLine(dst); err != nil {
+			s.spent = true
+			return dst, err
+		}
+		elements, following := sizesOf(dst[start:])
+		values += elements
+		if keep && start == 0 && elements+following == 0 {
+			return cutLine(dst, hold), nil
+		}
+		if keep = keep && hold(len(dst)-start+following); keep {
+			dst, err = s.readBytes(dst, following)
+		} else {
+			dst = dst[:start]
+			_, err = s.in.Discard(following)
+		}
+		if err != nil {
+			s.spent = true
+			return dst, err
+		}
+	}
+	if !keep {
+		return dst, errSkipped
+	}
+	return dst, nil
+}
+
+// cutLineBytes is what is left of a line for which there is no room.
+const cutLineBytes = 128
+
+// cutLine shortens an error for which there is no room. A long status is a script's result, which must not change.
+func cutLine(line []byte, hold func(bytes int) bool) []byte {
+	switch {
+	case hold(len(line)), len(line) <= cutLineBytes:
+		return line
+	case isError(line):
+		return append(line[:cutLineBytes], "...\r\n"...)
+	}
+	return errorReply(errReplyTooLarge)
+}
+
+var errMalformed = errors.New("the reply is not RESP2")
+
+// readLine has no limit, because a script's error is as long as the script makes it, like any of its strings.
+func (s *session) readLine(dst []byte) ([]byte, error) {
+	for start := len(dst); ; {
+		part, err := s.in.ReadSlice('\n')
+		dst = append(dst, part...)
+		switch {
+		case err == bufio.ErrBufferFull:
+		case err == nil && (len(dst)-start < len("+\r\n") || !slices.Contains([]byte("+-:$*"), dst[start])):
+			return dst, errMalformed
+		default:
+			return dst, err
+		}
+	}
+}
+
+func (s *session) readBytes(dst []byte, n int) ([]byte, error) {
+	dst = slices.Grow(dst, n)
+	for end := len(dst) + n; len(dst) < end; {
+		got, err := s.in.Read(dst[len(dst):end])
+		dst = dst[:len(dst)+got]
+		if err != nil {
+			return dst, err
+		}
+	}
+	return dst, nil
+}
+
+// sizesOf returns what follows a line of RESP2: the elements of an array, or the bytes of a string with its line end.
+func sizesOf(line []byte) (elements, bytes int) {
+	if line[0] != '*' && line[0] != '$' {
+		return 0, 0
+	}
+	n, _ := strconv.Atoi(string(line[1 : len(line)-2]))
+	switch {
+	case n < 0:
+		return 0, 0
+	case line[0] == '*':
+		return n, 0
+	}
+	return 0, n + 2
+}
+
+func isError(reply []byte) bool { return reply[0] == '-' }
+
+func errorText(reply []byte) []byte { return reply[1 : len(reply)-2] }
+
+func hasCode(reply []byte, code string) bool { return strings.HasPrefix(string(reply), "-"+code+" ") }
