@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
@@ -44,6 +45,8 @@ type Config struct {
 	ListenTLS certreload.Paths
 	// HTTP is the address for metrics and checks, or empty.
 	HTTP string
+	// HTTPAPI is the address for commands over HTTP, as host:port, or empty. ListenTLS applies to it.
+	HTTPAPI string
 
 	// Nodes has one or more standalone ports, as host:port.
 	Nodes []string
@@ -79,6 +82,8 @@ func (c *Config) validate() error {
 	switch {
 	case len(c.Nodes) == 0:
 		return errors.New("--nodes must name the standalone port of at least one node, as host:port")
+	case isPath(c.HTTPAPI):
+		return errors.New("--http-api takes host:port")
 	case c.Timeout < timeoutMin:
 		return fmt.Errorf("--timeout must be at least %s", timeoutMin)
 	case c.ClientsMax < 0, c.MemoryMax < 0:
@@ -105,7 +110,11 @@ func (c *Config) validateCertificate() error {
 	case !hasCert, c.ShareCert != "":
 		return nil
 	}
-	for _, addr := range c.Listen {
+	addrs := c.Listen
+	if c.HTTPAPI != "" {
+		addrs = append(slices.Clip(addrs), c.HTTPAPI)
+	}
+	for _, addr := range addrs {
 		if c.ListenTLS.CA == "" || isPath(addr) {
 			return fmt.Errorf("whoever reaches %s would pass the nodes' check of client certificates with that of "+
 				"--cert; allow that with --share-cert access, or demand certificates with --listen-cacert", addr)

@@ -84,6 +84,12 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("clients_rejected", "Connections that were over --max-clients.", &p.rejected)
 	counter("clients_evicted", "Connections that were closed to stay within --max-memory-mb.", &p.evicted)
 	counter("node_connections_lost", "Connections to nodes that broke or were given up.", &p.losses)
+	if p.api.Server != nil {
+		opts := prometheus.CounterOpts{
+			Name: "redoubt_proxy_http_messages_dropped_total", Help: "Messages that no event of the HTTP API could carry.",
+		}
+		r.MustRegister(prometheus.NewCounterFunc(opts, func() float64 { return float64(p.api.Dropped()) }))
+	}
 	c := &p.shared.Counters
 	counter("batches", "Batches of protected writes that were sent.", &c.Batches)
 	counter("batches_settled", "Batches whose fate a node was asked for, and told.", &c.Settled)

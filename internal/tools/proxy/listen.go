@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
@@ -38,12 +39,16 @@ func (p *Proxy) openListeners() error {
 			l = tls.NewListener(l, secure)
 		}
 		p.listeners = append(p.listeners, l)
-		if remoteAddr(l.Addr()) != "" {
-			p.cfg.Log.Warn("other machines can reach the cluster through this address, whatever firewall the nodes have; "+
-				"their passwords and protected mode still apply", "addr", l.Addr().String(), "tls", secure != nil)
-		}
+		p.warnIfExposed(l, secure != nil)
 	}
 	return nil
+}
+
+func (p *Proxy) warnIfExposed(l net.Listener, secure bool) {
+	if remoteAddr(l.Addr()) != "" {
+		p.cfg.Log.Warn("other machines can reach the cluster through this address, whatever firewall the nodes have; "+
+			"their passwords and protected mode still apply", "addr", l.Addr().String(), "tls", secure)
+	}
 }
 
 func (p *Proxy) listenerTLS() (*tls.Config, error) {
@@ -98,7 +103,7 @@ func (p *Proxy) accept(l net.Listener) {
 		}
 		secure, ok := nc.(*tls.Conn)
 		if !ok {
-			_ = p.serve(nc, nc.RemoteAddr())
+			_ = p.serve(nc, relay.Client{Addr: remoteAddr(nc.RemoteAddr())})
 			return
 		}
 		p.wg.Go(func() { p.serveAfterHandshake(secure) })
@@ -125,7 +130,7 @@ func (p *Proxy) serveAfterHandshake(nc *tls.Conn) {
 		p.clients.Add(-1)
 		return
 	}
-	_ = p.serve(nc, nc.RemoteAddr())
+	_ = p.serve(nc, relay.Client{Addr: remoteAddr(nc.RemoteAddr())})
 }
 
 // remoteAddr returns an address as ip:port, or "" if it is certainly on this machine.

@@ -47,6 +47,7 @@ type Proxy struct {
 	nodes     *members.Directory
 	listeners []net.Listener
 	web       *http.Server
+	api       httpAPI
 	loops     []*eventLoop
 	dials     chan struct{}
 	// accepting ends with Shutdown or Close.
@@ -82,7 +83,7 @@ func Start(cfg Config) (*Proxy, error) {
 		Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.shared.NoteLinks,
 		Log: cfg.Log,
 	})
-	if err := errors.Join(p.openListeners(), p.serveHTTP()); err != nil {
+	if err := errors.Join(p.openListeners(), p.serveHTTP(), p.openAPI()); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -90,6 +91,10 @@ func Start(cfg Config) (*Proxy, error) {
 	for _, l := range p.listeners {
 		cfg.Log.Info("serving applications", "addr", l.Addr().String())
 		p.wg.Go(func() { p.accept(l) })
+	}
+	if l := p.api.listener; l != nil {
+		cfg.Log.Info("serving the HTTP API", "addr", l.Addr().String())
+		p.wg.Go(func() { p.api.Serve(l) })
 	}
 	return p, nil
 }
@@ -115,14 +120,14 @@ func (p *Proxy) Addrs() (addrs []net.Addr) {
 }
 
 // Connect returns a connection in memory on behalf of a client at peer, such as that of an HTTP request. All that holds
-// for a client of a listener holds for it. A peer that is neither a loopback address nor a Unix socket counts as
-// remote.
+// for a client of a listener holds for it, but a command that has not run is refused instead of being closed on. A peer
+// that is neither a loopback address nor a Unix socket counts as remote.
 func (p *Proxy) Connect(peer net.Addr) (net.Conn, error) {
 	if !p.reserve() {
 		return nil, ErrFull
 	}
 	near, far := net.Pipe()
-	if err := p.serve(far, peer); err != nil {
+	if err := p.serve(far, relay.Client{Addr: remoteAddr(peer), AlwaysAnswered: true}); err != nil {
 		return nil, err
 	}
 	return near, nil
@@ -139,7 +144,7 @@ func (p *Proxy) reserve() bool {
 }
 
 // serve takes over a connection that has been reserved.
-func (p *Proxy) serve(nc net.Conn, peer net.Addr) error {
+func (p *Proxy) serve(nc net.Conn, client relay.Client) error {
 	c := &conn{proxy: p}
 	if serial := p.accepted.Add(1); len(p.loops) > 0 {
 		c.loop = p.loops[int(serial)%len(p.loops)]
@@ -152,7 +157,7 @@ func (p *Proxy) serve(nc net.Conn, peer net.Addr) error {
 		return ErrClosed
 	}
 	c.client = newSocket(c, nc)
-	c.session = relay.New(p.shared, c, relay.Client{Addr: remoteAddr(peer)})
+	c.session = relay.New(p.shared, c, client)
 	return nil
 }
 
@@ -227,6 +232,9 @@ func (p *Proxy) stopListening() {
 	p.stopAccepting()
 	p.mu.Unlock()
 	listen.Close(p.listeners)
+	if p.api.listener != nil {
+		_ = p.api.listener.Close()
+	}
 }
 
 // Shutdown answers what has been received, and closes each client after that. When ctx ends, it closes the rest at
@@ -247,6 +255,9 @@ func (p *Proxy) Close() {
 		p.stopListening()
 		for _, c := range p.allConns() {
 			c.abort()
+		}
+		if p.api.Server != nil {
+			p.api.Close()
 		}
 		if p.web != nil {
 			_ = p.web.Close()

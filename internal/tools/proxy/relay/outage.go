@@ -200,6 +200,8 @@ func (s *Session) turnAway(reason []byte) {
 		s.refuse(s.state.nullArray())
 	case waiting && s.wrote:
 		s.refuse(errorReply(errNotSent))
+	case waiting && s.client.AlwaysAnswered && !isErrorOf(reason, "DENIED "):
+		s.refuse(errorReply(errNotSent))
 	default:
 		if !s.end.wanted {
 			s.ports.ToClient(reason)

@@ -21,6 +21,9 @@ type Ports interface {
 type Client struct {
 	// Addr is its address if it is on another machine, and empty otherwise.
 	Addr string
+	// AlwaysAnswered is set if it must be told that a command has not run, where another is closed. The HTTP API could
+	// not tell that from a lost reply.
+	AlwaysAnswered bool
 }
 
 // Loss says how a node's connection has ended.
