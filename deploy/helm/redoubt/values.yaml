@@ -27,12 +27,15 @@ fullnameOverride: ""
 
 # Opens a second port, at which every pod is a standalone master to its clients (docs/build/CLIENTS.md).
 standalone: true
+# Opens a port for commands over HTTP, as the clients of Upstash send them (docs/build/HTTP.md).
+httpApi: false
 
 # The Service NAME. It also takes nodePort, loadBalancerClass, loadBalancerSourceRanges and externalTrafficPolicy.
 service:
   type: ClusterIP
   port: 6379
   standalonePort: 6390
+  httpApiPort: 8079
   # ClientIP sends all connections of a client to one pod, as CLIENT TRACKING with REDIRECT needs. It also takes
   # sessionAffinityConfig.
   sessionAffinity: ""

@@ -109,6 +109,7 @@ func TestItems(t *testing.T) {
 		{"password=unknown", func() { n.userErr = errors.New("NOPERM") }},
 		{"client-tls=warning", func() { n.settings["port"] = "6379" }},
 		{"client-tls=warning", func() { n.settings["standalone-port"] = "6380" }},
+		{"client-tls=warning", func() { n.settings["http-api-port"] = "8079" }},
 		{"client-tls=warning", func() { n.settings["http-tls"] = "no" }},
 		{"node-tls=warning", func() { everywhere("node-tls", "no") }},
 		{"node-tls=failed", func() { everywhere("node-tls", "no"); n.settings["node-allow-insecure"] = "yes" }},

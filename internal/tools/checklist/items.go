@@ -313,7 +313,7 @@ func checkPassword(n *node, f *findings) {
 
 func checkClientTLS(n *node, f *findings) {
 	if n.servesPlainText() {
-		f.add(Warning, "passwords and data can travel in the clear; use tls-port, and set port and standalone-port to 0")
+		f.add(Warning, "passwords and data can travel in the clear; use tls-port, and set port, standalone-port and http-api-port to 0")
 	}
 	if n.settings["http-port"] != "0" && n.settings["http-tls"] != "yes" && !isLoopback(n.settings["http-bind"]) {
 		f.add(Warning, "the HTTP port takes passwords in the clear; set http-tls")

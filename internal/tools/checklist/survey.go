@@ -50,9 +50,10 @@ func (n *node) number(field string) int64 {
 	return v
 }
 
-// servesPlainText reports whether clients can reach the data without TLS. An older node lacks standalone-port.
+// servesPlainText reports whether clients can reach the data without TLS. An older node lacks some ports.
 func (n *node) servesPlainText() bool {
-	return n.settings["port"] != "0" || cmp.Or(n.settings["standalone-port"], "0") != "0"
+	isOpen := func(port string) bool { return cmp.Or(n.settings[port], "0") != "0" }
+	return n.settings["port"] != "0" || isOpen("standalone-port") || isOpen("http-api-port")
 }
 
 // nodesAtOnceMax limits the connections of a survey.
@@ -126,7 +127,7 @@ func (n *node) ask(ctx context.Context, a *clusterclient.Admin) {
 // ownSettings are those that the items read, beside sharedSettings. CONFIG GET * would bring the passwords too.
 var ownSettings = []string{
 	"port", "tls-auth-clients", "node-allow-insecure", "http-port", "http-bind", "http-tls", "enable-debug-command",
-	"standalone-port", "read-consistency", "compare-interval", "bootstrap", "bootstrap-force",
+	"standalone-port", "http-api-port", "read-consistency", "compare-interval", "bootstrap", "bootstrap-force",
 }
 
 // sharedSettings returns the settings that must be the same on all nodes of a shard, without the secret ones.

@@ -34,6 +34,7 @@ type Options struct {
 	Shards                int // each has the given number of nodes
 	HTTPPort              int // 0 disables HTTP
 	StandalonePort        int // 0 for none
+	HTTPAPIPort           int // 0 for none
 	NoArchive             bool
 	moved                 string // notice to print if the usual ports were taken
 }
@@ -113,6 +114,9 @@ func newDev(out io.Writer, o Options) (*dev, error) {
 		}
 		if o.StandalonePort != 0 {
 			d.nodes[i].standalonePort = o.StandalonePort + i
+		}
+		if o.HTTPAPIPort != 0 {
+			d.nodes[i].httpAPIPort = o.HTTPAPIPort + i
 		}
 	}
 	for nodes := range slices.Chunk(d.nodes, o.Nodes) {
@@ -211,5 +215,9 @@ func (d *dev) printMonitors(n *devNode) {
 	d.printf("\nTo watch the cluster, run: %s top --addr %s", terminal.ShellQuote(os.Args[0]), n.respAddr)
 	if n.httpPort != 0 {
 		d.printf("Or open the console in a browser: http://%s", devAddr(n.httpPort))
+	}
+	if n.httpAPIPort != 0 {
+		d.printf("\nFor programs that use @upstash/redis:")
+		d.printf("  export UPSTASH_REDIS_REST_URL=http://%s UPSTASH_REDIS_REST_TOKEN=dev", devAddr(n.httpAPIPort))
 	}
 }

@@ -21,6 +21,7 @@ type devNode struct {
 	ioThreads          int
 	httpPort           int  // 0 disables HTTP
 	standalonePort     int  // 0 for none
+	httpAPIPort        int  // 0 for none
 	hasData            bool // at the start of this run
 
 	proc   *os.Process
@@ -67,6 +68,9 @@ func (n *devNode) serverArgs() []string {
 	}
 	if n.standalonePort != 0 {
 		args = append(args, "--standalone-port", strconv.Itoa(n.standalonePort))
+	}
+	if n.httpAPIPort != 0 {
+		args = append(args, "--http-api-port", strconv.Itoa(n.httpAPIPort))
 	}
 	return args
 }

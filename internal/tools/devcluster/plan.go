@@ -71,7 +71,35 @@ func (o *Options) resolve(given func(flag string) bool) error {
 			}
 		}
 	}
-	return o.validate()
+	if err := o.validate(); err != nil {
+		return err
+	}
+	return o.resolveHTTPAPI(given("http-api-port"))
+}
+
+// resolveHTTPAPI checks a port that was given. The default one yields to all other ports, and is left out where it
+// cannot serve or HTTP is not wanted.
+func (o *Options) resolveHTTPAPI(given bool) error {
+	n := o.processes()
+	overlaps := func(other int) bool { return other != 0 && o.HTTPAPIPort < other+n && other < o.HTTPAPIPort+n }
+	clashes := func() bool {
+		return slices.ContainsFunc([]int{o.Port, o.RaftPort, o.HTTPPort, o.StandalonePort}, overlaps)
+	}
+	switch {
+	case o.HTTPAPIPort == 0:
+	case !given && (o.Shards > 1 || o.HTTPPort == 0):
+		o.HTTPAPIPort = 0
+	case !given:
+		o.HTTPAPIPort = findFreePorts(o.HTTPAPIPort, n)
+		for clashes() {
+			o.HTTPAPIPort = findFreePorts(o.HTTPAPIPort+1, n)
+		}
+	case o.Shards > 1:
+		return errors.New("--http-api-port serves no cluster of several shards")
+	case clashes(), o.HTTPAPIPort < 0, o.HTTPAPIPort+n > 65536:
+		return fmt.Errorf("--http-api-port %d cannot be used: the ports of %d nodes would overlap others or be out of range", o.HTTPAPIPort, n)
+	}
+	return nil
 }
 
 // findFreePorts returns the start of the first n consecutive free ports at or above port, or port itself if none are
@@ -186,14 +214,14 @@ func (d *dev) scanDataDirs() error {
 func (d *dev) checkPorts() error {
 	for _, n := range d.nodes {
 		addrs := []string{n.respAddr, n.raftAddr}
-		for _, port := range []int{n.httpPort, n.standalonePort} {
+		for _, port := range []int{n.httpPort, n.standalonePort, n.httpAPIPort} {
 			if port != 0 {
 				addrs = append(addrs, devAddr(port))
 			}
 		}
 		for _, addr := range addrs {
 			if err := checkFree(addr); err != nil {
-				return fmt.Errorf("node %s needs %s: %w; stop the process that uses it, or choose other ports with --port, --raft-port, --http-port and --standalone-port", n.id, addr, err)
+				return fmt.Errorf("node %s needs %s: %w; stop the process that uses it, or choose other ports with --port, --raft-port, --http-port, --http-api-port and --standalone-port", n.id, addr, err)
 			}
 		}
 	}

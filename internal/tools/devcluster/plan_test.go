@@ -29,12 +29,26 @@ func TestDevOptions(t *testing.T) {
 		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6390, Nodes: 3}, ""},
 		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6381, Nodes: 3}, "--standalone-port"},
 		{Options{Port: 6379, RaftPort: 7379, StandalonePort: 6390, Nodes: 3, Shards: 2}, "several shards"},
+		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 8079, Nodes: 3}, ""},
+		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 7377, Nodes: 3}, "--http-api-port"},
+		{Options{Port: 6379, RaftPort: 7379, HTTPAPIPort: 8079, Nodes: 3, Shards: 2}, "several shards"},
 	} {
 		tc.o.Dir, tc.o.Shards = t.TempDir(), cmp.Or(tc.o.Shards, 1)
 		err := tc.o.resolve(given)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: %v", tc.o, err)
 		}
+	}
+}
+
+func TestDefaultHTTPAPIPortYields(t *testing.T) {
+	o := Options{Port: 11400, RaftPort: 11403, HTTPPort: 11500, HTTPAPIPort: 11399, Nodes: 3, Shards: 1}
+	if err := o.resolveHTTPAPI(false); err != nil || o.HTTPAPIPort < 11406 {
+		t.Errorf("port %d, %v", o.HTTPAPIPort, err)
+	}
+	o.Shards = 2
+	if err := o.resolveHTTPAPI(false); err != nil || o.HTTPAPIPort != 0 {
+		t.Errorf("with shards: port %d, %v", o.HTTPAPIPort, err)
 	}
 }
 

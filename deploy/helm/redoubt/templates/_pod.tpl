@@ -10,6 +10,9 @@
 {{- if .Values.standalone }}
 - --{{ if .Values.tls.secret }}tls-{{ end }}standalone-port=6390
 {{- end }}
+{{- if .Values.httpApi }}
+- --{{ if .Values.tls.secret }}tls-{{ end }}http-api-port=8079
+{{- end }}
 {{- if .Values.allowRollback }}
 - --auto-finalize-upgrade=no
 {{- end }}
@@ -109,6 +112,9 @@ spec:
         - {name: redis, containerPort: 6379}
         {{- if .Values.standalone }}
         - {name: standalone, containerPort: 6390}
+        {{- end }}
+        {{- if .Values.httpApi }}
+        - {name: http-api, containerPort: 8079}
         {{- end }}
         - {name: nodes, containerPort: 7379}
         - {name: sentinel, containerPort: 26379}

@@ -8,7 +8,7 @@ spec:
     matchLabels: {{- include "redoubt.selector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 6379}, {{ if .Values.standalone }}{port: 6390}, {{ end }}{port: 26379}, {port: 8080}]
+    - ports: [{port: 6379}, {{ if .Values.standalone }}{port: 6390}, {{ end }}{{ if .Values.httpApi }}{port: 8079}, {{ end }}{port: 26379}, {port: 8080}]
     - ports: [{port: 7379}]
       from:
         - podSelector: {{- include "redoubt.allNodes" . | nindent 12 }}

@@ -17,6 +17,9 @@ spec:
     {{- if and .Values.standalone (not (hasKey . "Shard")) }}
     - {name: standalone, port: {{ $service.standalonePort | default 6390 }}, targetPort: standalone}
     {{- end }}
+    {{- if and .Values.httpApi (not (hasKey . "Shard")) }}
+    - {name: http-api, port: {{ $service.httpApiPort | default 8079 }}, targetPort: http-api}
+    {{- end }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
 ---
 # Gives each pod a DNS name from the start, because nodes must find each other before they are ready.
