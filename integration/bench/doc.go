@@ -24,6 +24,8 @@
 // The mode "feed" compares SET with and without a change feed, and measures the delay of its blocked readers, and the
 // latency of writes during its scan of -keys (feed.go).
 //
+// The mode "http" compares SET and GET over the HTTP API with the same pipelines over RESP, both at the leader.
+//
 // The mode "sites" compares SET with and without a standby that is 40 ms away, and measures its lag, and the pause of
 // writes while "cluster switch-zone" moves the cluster between two such sites.
 //

@@ -203,6 +203,10 @@ func (s *system) load(commands string, at shape) load {
 	if s.name == etcd {
 		l.dial = dialEtcd
 	}
+	if s.mode == "http" && s.name == redoubt {
+		l.addr = s.cluster.Leader().HTTPAPIAddr
+		l.dial = dialHTTP
+	}
 	return l
 }
 

@@ -132,6 +132,7 @@ func (r *run) createWorkloads() error {
 		}
 		if r.o.standalone() {
 			o.Standalone = r.shards.StandaloneAddr
+			o.HTTP = r.shards.HTTPAPIAddr
 		}
 		if r.sidecar != nil && slices.Contains(proxiedWorkloads, name) {
 			o.Proxy = r.sidecar.addr

@@ -38,6 +38,8 @@ type Options struct {
 	Password string
 	// SentinelPorts gives each node a separate Sentinel port, and StandalonePorts a standalone port.
 	SentinelPorts, StandalonePorts bool
+	// HTTPAPIPorts gives each node a port for commands over HTTP.
+	HTTPAPIPorts bool
 	// Unchecked disables the checks of digests and exit statuses at the end of the test.
 	Unchecked bool
 	// Prepare, if set, may change each new node before its first launch.
@@ -56,8 +58,8 @@ type Cluster struct {
 type Node struct {
 	ID, Dir            string
 	RespAddr, RaftAddr string
-	// SentinelAddr and StandaloneAddr are empty unless the Options ask for such ports.
-	SentinelAddr, StandaloneAddr string
+	// SentinelAddr, StandaloneAddr and HTTPAPIAddr are empty unless the Options ask for such ports.
+	SentinelAddr, StandaloneAddr, HTTPAPIAddr string
 	// Flags are passed to this node on every launch, after Options.Flags.
 	Flags []string
 	// Wrapper is a command, such as unshare, to which the node's command line is appended.
@@ -114,6 +116,9 @@ func (c *Cluster) Add() *Node {
 	}
 	if c.o.StandalonePorts {
 		n.StandaloneAddr = FreeAddr(c.t)
+	}
+	if c.o.HTTPAPIPorts {
+		n.HTTPAPIAddr = FreeAddr(c.t)
 	}
 	if c.o.Prepare != nil {
 		c.o.Prepare(n)

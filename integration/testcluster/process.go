@@ -93,6 +93,9 @@ func (n *Node) args() []string {
 	if _, port, err := net.SplitHostPort(n.StandaloneAddr); err == nil {
 		args = append(args, "--standalone-port", port)
 	}
+	if _, port, err := net.SplitHostPort(n.HTTPAPIAddr); err == nil {
+		args = append(args, "--http-api-port", port)
+	}
 	if !n.c.o.DefaultTimeouts {
 		args = append(args, "--raft-profile", "wan", "--write-timeout-ms", "7000")
 	}

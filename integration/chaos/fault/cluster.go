@@ -33,7 +33,7 @@ type Options struct {
 	Flags []string
 	// Zones, if there are any, are given to the nodes of each shard in turn.
 	Zones []string
-	// Standalone gives each node a standalone port; see Shards.StandaloneAddr.
+	// Standalone gives each node a standalone port and the HTTP API; see Shards.StandaloneAddr.
 	Standalone bool
 	// Isolated gives each node its own network namespace. The program must have been started by Isolated.
 	Isolated bool
@@ -200,6 +200,8 @@ func (n *Node) args() []string {
 	if n.c.o.Standalone {
 		_, port, _ := net.SplitHostPort(n.c.shards.StandaloneAddr(n.RespAddr))
 		args = append(args, "--standalone-port", port)
+		_, port, _ = net.SplitHostPort(n.c.shards.HTTPAPIAddr(n.RespAddr))
+		args = append(args, "--http-api-port", port)
 	}
 	return slices.Concat(args, snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/httpcall"
 )
 
 const (
@@ -33,6 +34,8 @@ type client struct {
 	conn  *respclient.Conn
 	peers map[string]*respclient.Conn // connections for local reads, by address
 
+	web httpcall.Client // for the HTTP API of the node at addr
+
 	watching bool // the next operation depends on a WATCH on conn
 }
 
@@ -42,6 +45,7 @@ func newClient(ctx context.Context, r *run, id int) *client {
 
 // disconnect closes the connection to the leader.
 func (c *client) disconnect() {
+	c.web.Close()
 	if c.conn != nil {
 		_ = c.conn.Close()
 		c.conn = nil

@@ -23,6 +23,9 @@ func (r *run) sharded() bool { return r.o.Owners != nil }
 func (c *client) roundTrip(cmds ...[]string) ([]respclient.Value, check.Span, error) {
 	watching := c.watching
 	c.watching = false
+	if !watching && c.usesHTTP(cmds) {
+		return c.exchangeHTTP(cmds)
+	}
 	for redirects := 0; ; redirects++ {
 		replies, span, err := c.exchange(cmds...)
 		if err != nil || watching || redirects == redirectsMax || !c.follow(movedTo(replies)) {

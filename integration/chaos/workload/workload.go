@@ -30,6 +30,8 @@ type Options struct {
 	// Standalone, if not nil, returns the standalone address of the node at a RESP address. A third of the clients then
 	// use those. It must be safe for concurrent use.
 	Standalone func(addr string) string
+	// HTTP, if not nil, is the same for the HTTP API, to which those clients send half of their operations.
+	HTTP func(addr string) string
 	// Proxy, if not nil, returns the address of a "redoubt proxy", which another third of the clients use. Like most
 	// libraries, they take a write whose connection ends for one that has not run. It must be safe for concurrent use.
 	Proxy func() string
