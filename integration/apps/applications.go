@@ -12,6 +12,8 @@ const (
 	lanes = 3
 	// debianPython is the interpreter that Debian's packages belong to. Another one may come first in PATH.
 	debianPython = "/usr/bin/python3"
+	// currentPython has the current releases of the Python libraries, from scripts/test-deps.sh. Debian's are years older.
+	currentPython = ".cache/python-clients/bin/python"
 )
 
 // application is a library with the programs that use it.
@@ -30,8 +32,7 @@ type application struct {
 // applications returns all applications. root is the top of the source tree.
 func applications(root string) []application {
 	program := func(file string) string { return filepath.Join(root, "integration/apps/programs", file) }
-	// scripts/test-deps.sh installs the current releases of the Python libraries here. Debian's are years older.
-	currentPython := filepath.Join(root, ".cache/python-clients/bin/python")
+	newPython := filepath.Join(root, currentPython)
 	queue := func(name, python, file string, pause time.Duration) application {
 		worker := []string{python, "-B", program(file), "work"}
 		producer := []string{python, "-B", program(file), "produce"}
@@ -46,9 +47,9 @@ func applications(root string) []application {
 	)
 	return []application{
 		queue("celery-5.2", debianPython, "celery_app.py", pause),
-		queue("celery-5.6", currentPython, "celery_app.py", pause),
+		queue("celery-5.6", newPython, "celery_app.py", pause),
 		queue("rq-1", debianPython, "rq_app.py", rqPause),
-		queue("rq-2", currentPython, "rq_app.py", rqPause),
+		queue("rq-2", newPython, "rq_app.py", rqPause),
 		{
 			name: "sidekiq", pause: pause,
 			producer: []string{"ruby", program("sidekiq_app.rb")},
@@ -64,7 +65,7 @@ func applications(root string) []application {
 		{name: "socket.io", pause: pause, producer: []string{"node", program("socketio.js")}},
 		counter("go-redis", self(), goRedisArgument),
 		counter("redis-py-4", debianPython, "-B", program("counter.py")),
-		counter("redis-py-7", currentPython, "-B", program("counter.py")),
+		counter("redis-py-7", newPython, "-B", program("counter.py")),
 	}
 }
 

@@ -65,6 +65,8 @@ func TestExceptionsAreNarrow(t *testing.T) {
 		{"lan", "killed-leader", "rq-1", replies, "UNKNOWN the write", false},
 		{"lan", "killed-leader", "sidekiq", lost, "job", true},
 		{"lan-sheltered", "killed-leader", "sidekiq", lost, "job", false},
+		{"lan-proxy", "killed-leader", "sidekiq", lost, "job", false},
+		{"lan-proxy", "frozen-leader", "go-redis", doubled, "job", false},
 		{"lan", "killed-leader", "bullmq", lost, "job", false},
 		{"lan", "killed-majority-3s", "go-redis", lost, "job", false},
 		{"lan", "rolling-restart", "go-redis", doubled, "job", false},

@@ -26,12 +26,14 @@ type cluster struct {
 	t      testcluster.T
 	nodes  *fault.Cluster
 	listen string
+	// proxied is set if the front is "redoubt proxy", and not HAProxy.
+	proxied bool
 	// shelter is the only node behind the front, which no fault strikes. It is nil if the front has all nodes.
 	shelter *fault.Node
 }
 
 func startCluster(t testcluster.T, o options, system string) *cluster {
-	profile := strings.TrimSuffix(system, shelteredSuffix)
+	profile, _, _ := strings.Cut(system, "-")
 	flags := []string{
 		"--raft-profile", profile, "--snapshot-threshold", "1000000", "--trailing-logs", strconv.Itoa(trailingLogs),
 	}
@@ -54,12 +56,16 @@ func startCluster(t testcluster.T, o options, system string) *cluster {
 	for _, addr := range shards.Addrs() {
 		backends = append(backends, backend{addr, shards.StandaloneAddr(addr)})
 	}
-	c := &cluster{t: t, nodes: shards.First()}
+	c := &cluster{t: t, nodes: shards.First(), proxied: isProxied(system)}
 	if isSheltered(system) {
 		c.shelter = c.nodes.Nodes()[2]
 		backends = backends[2:]
 	}
-	c.listen = fronts[o.front](t, o, backends)
+	if c.proxied {
+		c.listen = startProxy(t, o, backends)
+	} else {
+		c.listen = startHAProxy(t, o, backends)
+	}
 	awaitAnswer(t, c.listen)
 	return c
 }
@@ -91,6 +97,9 @@ func (c *cluster) suffer(s scenario) []string {
 		}
 	}
 	c.settle()
+	if c.proxied { // The nodes' errors are for the proxy. The taps see those that it passes on.
+		return nil
+	}
 	return c.outageReplies(spared)
 }
 

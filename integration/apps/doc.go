@@ -7,7 +7,8 @@
 //
 // It prints what each application suffered in each fault, and fails if a cluster has a count that exceptions.go does
 // not explain. Nearly all exceptions concern the client's own node. So each profile also runs sheltered: the
-// applications use one node, the faults strike the others, and every count must be zero.
+// applications use one node, the faults strike the others, and every count must be zero. One more system has "redoubt
+// proxy" in place of HAProxy, where few exceptions remain as long as there is a majority.
 //
 // As root on Linux each system has its own namespaces. Otherwise the faults that need them are left out.
 //

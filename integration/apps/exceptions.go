@@ -8,12 +8,14 @@ const unknownWrite = `UNKNOWN|an earlier command of this connection has failed`
 var exceptions = []exception{
 	{
 		measures: []measure{replies}, faults: scenario.stalls, only: unknownWrite,
+		proxied: scenario.losesMajority,
 		why: "A node that cannot learn the fate of a write in time answers UNKNOWN, and refuses the rest of the pipeline. " +
 			"If it waited longer or closed the connection, libraries would send the write again.",
 	},
 	{
 		measures: []measure{replies, exits}, apps: []string{"socket.io"}, faults: scenario.stalls, only: `CLUSTERDOWN`,
-		why: "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
+		proxied: scenario.losesMajority,
+		why:     "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
 	},
 	{
 		measures: []measure{replies}, apps: []string{sparedNodes}, faults: scenario.losesMajority,
@@ -21,23 +23,28 @@ var exceptions = []exception{
 	},
 	{
 		measures: []measure{exits}, apps: []string{"celery", "rq", "socket.io"}, faults: scenario.stalls, only: unknownWrite,
-		why: "These programs end when one of their own writes gets UNKNOWN. A longer write-timeout-ms prevents it.",
+		proxied: scenario.losesMajority,
+		why:     "These programs end when one of their own writes gets UNKNOWN. A longer write-timeout-ms prevents it.",
 	},
 	{
 		measures: []measure{failures}, faults: scenario.harms,
-		why: "A call fails if it gets UNKNOWN, or if its connection is closed and its library does not try again.",
+		proxied: scenario.losesMajority,
+		why:     "A call fails if it gets UNKNOWN, or if its connection is closed and its library does not try again.",
 	},
 	{
 		measures: []measure{exits}, apps: []string{"rq"}, faults: scenario.harms, only: `ConnectionError`,
-		why: "RQ ends if it loses its connection outside its wait for a job, as it does when Redis restarts.",
+		proxied: scenario.losesMajority,
+		why:     "RQ ends if it loses its connection outside its wait for a job, as it does when Redis restarts.",
 	},
 	{
 		measures: []measure{exits}, apps: []string{"celery-5.2"}, faults: scenario.harms, only: `Set changed size`,
-		why: "Celery 5.2 sometimes crashes while it reconnects, as it does when Redis restarts.",
+		proxied: scenario.harms,
+		why:     "Celery 5.2 sometimes crashes while it reconnects, as it does when Redis restarts.",
 	},
 	{
 		measures: []measure{hangs}, apps: []string{"celery"}, faults: scenario.harms,
-		why: "Celery sometimes stops consuming after it has reconnected. Version 5.2 often does so when Redis restarts.",
+		proxied: scenario.harms,
+		why:     "Celery sometimes stops consuming after it has reconnected. Version 5.2 often does so when Redis restarts.",
 	},
 	{
 		measures: []measure{lost}, apps: []string{"celery", "rq", "sidekiq"}, faults: scenario.surprises,
@@ -50,12 +57,14 @@ var exceptions = []exception{
 	},
 	{
 		measures: []measure{lost}, apps: []string{"socket.io"}, faults: scenario.harms,
+		proxied: scenario.harms,
 		why: "A subscriber misses what is published while it reconnects or restarts. The other servers go on publishing, " +
 			"which they cannot while a single Redis is away.",
 	},
 	{
 		measures: []measure{miscounts}, apps: []string{"socket.io", "bullmq"}, faults: scenario.harms,
-		why: "A connection at a failed node is not counted until it has moved to another.",
+		proxied: scenario.harms,
+		why:     "A connection at a failed node is not counted until it has moved to another.",
 	},
 	{
 		measures: []measure{doubled}, apps: []string{"go-redis", "sidekiq"}, faults: scenario.stalls,
@@ -63,7 +72,8 @@ var exceptions = []exception{
 	},
 	{
 		measures: []measure{doubled}, apps: []string{"celery", "bullmq"}, faults: scenario.stalls,
-		why: "Celery sends a task again after UNKNOWN, and both run a job again if they could not record its end.",
+		proxied: scenario.losesMajority,
+		why:     "Celery sends a task again after UNKNOWN, and both run a job again if they could not record its end.",
 	},
 	{
 		measures: []measure{doubled}, faults: scenario.kills,

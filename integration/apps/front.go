@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 )
@@ -12,11 +13,15 @@ import (
 // backend holds the addresses of a node's main port and standalone port.
 type backend struct{ main, standalone string }
 
-// front starts what stands between the applications and the nodes, and returns its address. It runs until t ends.
-type front func(t testcluster.T, o options, nodes []backend) string
-
-// fronts has the values of the flag -front.
-var fronts = map[string]front{"haproxy": startHAProxy}
+// startProxy starts "redoubt proxy" with the address of one node, and returns its own.
+func startProxy(t testcluster.T, o options, nodes []backend) string {
+	p := testcluster.StartProxy(t, testcluster.ProxyOptions{
+		Nodes: []string{nodes[0].standalone}, Flags: strings.Fields(o.proxyFlags),
+		Binary: o.binary, Log: filepath.Join(o.dir, "proxy.log"),
+	})
+	p.AwaitNodes(len(nodes))
+	return p.Addr
+}
 
 // haproxyConfig is the example in docs/build/STANDALONE_PORT.md, except that it spreads the connections of each client.
 const haproxyConfig = `defaults

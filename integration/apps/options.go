@@ -16,10 +16,10 @@ type options struct {
 	systems []string
 	faults  []scenario
 	apps    []application
-	front   string
 	// binary is the program under test, and redis the control's.
 	binary, redis string
 	serverFlags   string
+	proxyFlags    string
 	dir           string
 	verbose       bool
 	// leftOut says what this machine cannot run.
@@ -27,10 +27,17 @@ type options struct {
 }
 
 // A system is the control or a Raft profile. With shelteredSuffix, the applications use only one node, and the faults
-// strike the others, one at a time.
-var systemNames = []string{controlName, "lan", "wan", "lan" + shelteredSuffix, "wan" + shelteredSuffix}
+// strike the others, one at a time. With proxySuffix, "redoubt proxy" takes the place of HAProxy.
+var systemNames = []string{
+	controlName, "lan", "wan", "lan" + shelteredSuffix, "wan" + shelteredSuffix, "lan" + proxySuffix,
+}
 
-const shelteredSuffix = "-sheltered"
+const (
+	shelteredSuffix = "-sheltered"
+	proxySuffix     = "-proxy"
+)
+
+func isProxied(system string) bool { return strings.HasSuffix(system, proxySuffix) }
 
 func isSheltered(system string) bool { return strings.HasSuffix(system, shelteredSuffix) }
 
@@ -41,17 +48,14 @@ func parseOptions(args []string) (o options, err error) {
 	apps := flags.String("apps", "", "the applications, with commas (default all)")
 	root := flags.String("root", ".", "the top of the source tree")
 	oracle, _, _ := strings.Cut(os.Getenv("REDOUBT_ORACLE"), ":")
-	flags.StringVar(&o.front, "front", "haproxy", "what stands between the applications and the nodes")
 	flags.StringVar(&o.binary, "binary", os.Getenv("REDOUBT_BIN"), "the program under test")
 	flags.StringVar(&o.redis, "redis", oracle, "the redis-server of the control")
 	flags.StringVar(&o.serverFlags, "server-flags", "", "more flags for each node")
+	flags.StringVar(&o.proxyFlags, "proxy-flags", "", "more flags for redoubt proxy")
 	flags.StringVar(&o.dir, "dir", "", "a new directory for the logs (default a temporary one, which a failure leaves)")
 	flags.BoolVar(&o.verbose, "v", false, "describe each exit, error and doubled or lost job")
 	if err := flags.Parse(args); err != nil {
 		return o, err
-	}
-	if fronts[o.front] == nil {
-		return o, fmt.Errorf("unknown front %q", o.front)
 	}
 	top, err := filepath.Abs(*root)
 	if err != nil {

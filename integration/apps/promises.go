@@ -17,7 +17,9 @@ type exception struct {
 	faults func(scenario) bool
 	// only, if set, is a pattern that the description of an occurrence must match.
 	only string
-	why  string
+	// proxied, if set, has those of the faults in which the exception also applies behind "redoubt proxy".
+	proxied func(scenario) bool
+	why     string
 }
 
 // finding is a count above zero.
@@ -41,7 +43,10 @@ func (r results) findings(o options) (all []finding) {
 	return all
 }
 
-func (e exception) covers(f finding, description string) bool {
+func (e exception) covers(system string, f finding, description string) bool {
+	if isProxied(system) && (e.proxied == nil || !e.proxied(f.fault)) {
+		return false
+	}
 	named := slices.ContainsFunc(e.apps, func(prefix string) bool { return strings.HasPrefix(f.app, prefix) })
 	implied := len(e.apps) == 0 && f.app != sparedNodes
 	inScope := (named || implied) && slices.Contains(e.measures, f.measure) && e.faults(f.fault)
@@ -51,7 +56,7 @@ func (e exception) covers(f finding, description string) bool {
 // explain returns the indexes of the exceptions that cover the occurrences, and the occurrences that none covers.
 func (f finding) explain(system string) (used []int, unexplained []string) {
 	for _, description := range f.seen {
-		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.covers(f, description) })
+		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.covers(system, f, description) })
 		if i < 0 || isSheltered(system) {
 			unexplained = append(unexplained, description)
 		} else if !slices.Contains(used, i) {
