@@ -216,6 +216,7 @@ func (s *Session) answer(reply []byte) {
 	head := s.in.calls()[0]
 	if s.flight.calls > 0 {
 		s.countReply()
+		s.noteStanding(head, reply)
 	}
 	s.ports.ToClient(reply)
 	s.state.note(head, s.in.head(), reply)

@@ -13,6 +13,7 @@ type question uint8
 const (
 	askIgnored question = iota
 	askGreeting
+	askStanding
 	askRestore
 	askMulti
 	askOpen
@@ -35,6 +36,9 @@ func (s *Session) Connected(loopback bool) {
 		s.ask(askRestore, resetCommand)
 	}
 	s.ask(askGreeting, greetingCommand(s.client))
+	if s.standing == unasked {
+		s.ask(askStanding, infoCommand)
+	}
 	if s.state.login != nil {
 		s.ask(askRestore, s.state.login)
 	}
@@ -48,6 +52,8 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	s.node.questions = s.node.questions[:copy(s.node.questions, s.node.questions[1:])]
 	switch {
 	case q == askIgnored:
+	case q == askStanding:
+		s.takeStanding(reply)
 	case q == askOpen:
 		s.takeLink(now, reply)
 	case q == askSettle:

@@ -61,6 +61,7 @@ type Session struct {
 	wrote       bool
 	refuseUntil time.Time
 	served      bool // A node has answered a command.
+	standing    standing
 	opaque      bool // Bytes are passed on unseen.
 	end         ending
 }
@@ -135,10 +136,10 @@ func (s *Session) Drain(now time.Time) {
 // Abort closes the Session at once.
 func (s *Session) Abort() { s.close() }
 
-// Backlog returns the size of the input if it has commands that wait. While it is large, the caller should read no
-// more.
+// Backlog returns the size of the input, unless that is only the beginning of a command which may be large. While it is
+// large, the caller should read no more.
 func (s *Session) Backlog() int {
-	if len(s.in.calls()) == 0 {
+	if len(s.in.calls()) == 0 && s.standing == admitted {
 		return 0
 	}
 	return s.in.bytes.Len()
@@ -181,6 +182,7 @@ func (s *Session) idle() {
 		s.wrote = false
 		s.refuseUntil = time.Time{}
 	}
+	s.limitStranger()
 	if s.end.hungUp || (s.end.wanted && !s.wrote) {
 		s.close()
 	}
@@ -194,7 +196,7 @@ func (s *Session) answerLocally(now time.Time) bool {
 	switch {
 	case s.flight.inDoubt:
 		return false
-	case overdue, s.end.dismissed && !s.wrote, s.end.hungUp && s.headBlocks():
+	case overdue && !s.wrote, s.end.dismissed && !s.wrote, s.end.hungUp && s.headBlocks():
 		s.close()
 	case head.kind == kindEmpty:
 		s.in.pop()
@@ -203,7 +205,7 @@ func (s *Session) answerLocally(now time.Time) bool {
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchLost:
 		s.refuse(s.state.nullArray())
-	case s.end.wanted && lingers:
+	case overdue, s.end.wanted && lingers:
 		s.turnAway(errorReply("CLUSTERDOWN the proxy is closing this connection"))
 	case now.Before(s.refuseUntil):
 		s.refuse(errorReply(errNotSent))

@@ -86,7 +86,7 @@ func play(t *testing.T, script string) {
 	shared.links.put(heldLink{id: "7", used: now})
 	s := New(shared, r, Client{})
 	s.Connected(true)
-	s.FromNode(now, okReply)
+	s.FromNode(now, encodeReplies("+OK +info"))
 	r.take()
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		event, want, _ := strings.Cut(line, "=>")
@@ -312,6 +312,13 @@ var scripts = map[string]string{
 		app INCR n, BRPOP q 0 => node NEXT 7 1 1, INCR n
 		drain                 =>
 		node +OK :1           => app :1 *-1; close`,
+	"a drain that takes too long does not make a pipeline run again": `
+		app INCR a, KEYS *, INCR b => node NEXT 7 1 1, INCR a, KEYS *
+		drain                      =>
+		node +OK :1 *0             => app :1 *0; node NEXT 7 2 1, INCR b
+		app INCR c                 =>
+		after 2s                   =>
+		node +OK :1                => app :1 -CLUSTERDOWN; close`,
 	"a drain settles a wait": `
 		app BRPOP q 0            => node NEXT 7 1 1, BRPOP q 0
 		drain                    => connect
@@ -354,12 +361,34 @@ func TestRemoteClientIsNotPassedOffAsLocal(t *testing.T) {
 		s := New(newShared(), r, Client{Addr: "192.0.2.1:5"})
 		s.Connected(loopback)
 		s.FromClient(time.Now(), []byte("PING\r\n"))
-		if got := r.take(); got != "node CLIENT 192.0.2.1:5; connect" {
+		if got := r.take(); got != "node CLIENT 192.0.2.1:5, INFO; connect" {
 			t.Errorf("greeting: %s", got)
 		}
-		s.FromNode(time.Now(), encodeReplies("-OLD"))
+		s.FromNode(time.Now(), encodeReplies("-OLD -OLD"))
 		if got := r.take(); got != want {
 			t.Errorf("over loopback %v: %s", loopback, got)
+		}
+	}
+}
+
+func TestLargeCommandsNeedALogin(t *testing.T) {
+	for _, tc := range []struct{ login, loginReply, header, want string }{
+		{"PING\r\n", "-NOAUTH", "*11\r\n", "app -ERR; close"},
+		{"AUTH x\r\n", "-WRONGPASS", "*3\r\n$3\r\nSET\r\n$20000\r\n", "app -ERR; close"},
+		{"RESET\r\n", "+RESET", "*11\r\n", "app -ERR; close"},
+		{"PING\r\n", "-NOAUTH", "*10\r\n$16384\r\n", ""},
+		{"AUTH p\r\n", "+OK", "*11\r\n$20000\r\n", ""},
+	} {
+		r := new(recorder)
+		s := New(newShared(), r, Client{})
+		s.Connected(true)
+		s.FromClient(time.Now(), []byte(tc.login))
+		s.FromNode(time.Now(), encodeReplies("+OK -NOAUTH"))
+		s.FromNode(time.Now(), encodeReplies(tc.loginReply))
+		r.take()
+		s.FromClient(time.Now(), []byte(tc.header))
+		if got := r.take(); got != tc.want {
+			t.Errorf("%q after %s: %s", tc.header, tc.loginReply, got)
 		}
 	}
 }
@@ -380,7 +409,7 @@ func roundTrip() func() {
 	shared.links.put(heldLink{id: "1234567890123", used: now})
 	s := New(shared, r, Client{})
 	s.Connected(true)
-	s.FromNode(now, okReply)
+	s.FromNode(now, encodeReplies("+OK +info"))
 	commands := respclient.AppendCommand(respclient.AppendCommand(nil, "SET", "key", "value"), "GET", "key")
 	replies := encodeReplies("+OK +OK $5 value")
 	return func() {
