@@ -122,18 +122,27 @@ func TestPageMigration(t *testing.T) {
 func TestPageOfDev(t *testing.T) {
 	testenv.FullOnly(t, "TestDev and TestPageReadme")
 	t.Parallel()
-	for _, flags := range []string{"--standalone-port 6390", "--shards 2"} {
+	for _, flags := range []string{"", "--proxy-port 0 --standalone-port 6390", "--shards 2"} {
 		t.Run(flags, func(t *testing.T) {
 			t.Parallel()
 			m := bootWithClone(t)
 			_, tour, _ := strings.Cut(m.start("bin/redoubt dev "+flags, goingOn["make run"]), "\nTry:\n")
-			last := ""
+			testenv.Contains(t, tour, "kill -9")
+			if flags == "" {
+				testenv.Contains(t, tour, "GET count")
+			}
+			greeting := ""
 			for _, line := range regexp.MustCompile(`(?m)^  (.*)$`).FindAllStringSubmatch(tour, -1) {
-				if last = m.must(line[1]); strings.Contains(last, "(error)") {
-					t.Fatalf("$ %s\n%s", line[1], last)
+				switch output := m.must(line[1]); {
+				case strings.Contains(output, "(error)"):
+					t.Fatalf("$ %s\n%s", line[1], output)
+				case strings.Contains(line[1], "GET count"):
+					testenv.Contains(t, output, `"1000"`)
+				case strings.Contains(line[1], "GET greeting"):
+					greeting = output
 				}
 			}
-			testenv.Contains(t, last, `"h`)
+			testenv.Contains(t, greeting, `"h`)
 		})
 	}
 }

@@ -23,6 +23,8 @@ data, with the same ports if they are free, and with n1 as the leader. A node wh
 removed and joins as a new node. Delete --dir to start over. The folder "archive" in it has every write of
 the last seven days, so that a mistake can be undone.
 
+Beside the nodes runs "redoubt proxy", at whose port the crash of a node is only a pause. Its log is proxy.log.
+
 With --shards, several such clusters share the slots evenly, and clients use the Redis Cluster protocol. The
 nodes of the second shard are s2n1, s2n2, and so on. A later run can add shards, but cannot go back to fewer.
 
@@ -44,7 +46,8 @@ Ctrl-C or SIGTERM stops all nodes gracefully, and a second signal kills them.`,
 	f.IntVar(&o.Port, "port", 6379, "client port of the first node; the others use the following ports")
 	f.IntVar(&o.RaftPort, "raft-port", 7379, "peer port of the first node; the others use the following ports")
 	f.IntVar(&o.HTTPPort, "http-port", 8379, "HTTP port (metrics and console) of the first node; the others use the following ports; 0 disables HTTP")
-	f.IntVar(&o.StandalonePort, "standalone-port", 0, "port at which the first node is a standalone master; the others use the following ports; 0 for none")
+	f.IntVar(&o.StandalonePort, "standalone-port", 0, "port at which the first node is a standalone master; the others use the following ports; 0 for none (default with the proxy: 6390)")
+	f.IntVar(&o.ProxyPort, "proxy-port", 6400, "port of the proxy; 0 for none, which is the default with --port or --shards")
 	f.IntVar(&o.HTTPAPIPort, "http-api-port", 8079, "port at which the first node takes commands over HTTP; the others use the following ports; 0 for none")
 	f.BoolVar(&o.NoArchive, "no-archive", false, "keep no archive")
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes in each shard, 1 to "+strconv.Itoa(devcluster.NodesMax))

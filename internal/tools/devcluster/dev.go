@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy"
 )
 
 // Limits of the cluster.
@@ -35,6 +36,7 @@ type Options struct {
 	HTTPPort              int // 0 disables HTTP
 	StandalonePort        int // 0 for none
 	HTTPAPIPort           int // 0 for none
+	ProxyPort             int // 0 for none
 	NoArchive             bool
 	moved                 string // notice to print if the usual ports were taken
 }
@@ -53,6 +55,7 @@ type dev struct {
 	exits   chan nodeExit
 	running int
 	client  clusterclient.Admin
+	proxy   *proxy.Proxy // nil if there is none
 }
 
 var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
@@ -69,6 +72,11 @@ func Run(ctx context.Context, out io.Writer, o Options, given func(flag string) 
 	if err != nil {
 		return err
 	}
+	stopProxy, err := d.startProxy()
+	if err != nil {
+		return err
+	}
+	defer stopProxy()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, stopSignals...)
 	defer signal.Stop(signals)
@@ -172,6 +180,9 @@ func (d *dev) welcome() {
 	other := d.nodes[max(0, slices.IndexFunc(d.nodes, func(n *devNode) bool { return n != lead }))]
 	d.printf("\nReady: %d nodes, %s leads. Data and logs are in %s.\n", len(d.nodes), lead.id, d.o.Dir)
 	d.printNodes(d.shards[0])
+	if d.proxy != nil {
+		d.printf("\nApplications can use %s, the proxy, at which the crash of a node is only a pause.", devAddr(d.o.ProxyPort))
+	}
 	self := terminal.ShellQuote(os.Args[0])
 	d.printf("\nTry:\n  redis-cli -p %s SET greeting hello     # the leader takes writes", lead.port())
 	if other != lead {
@@ -189,8 +200,7 @@ func (d *dev) welcome() {
 		d.printf("  redis-cli -p %s GET greeting           # it is back", lead.port())
 	}
 	if len(d.nodes) > 2 {
-		d.printf("\nSee a failover:\n  kill -9 %-31d  # %s, the leader", lead.proc.Pid, lead.id)
-		d.printf("%s", awaitElection)
+		d.printKill(lead)
 		d.printf("  %s cluster status --addr %s", self, other.respAddr)
 		d.printf("  redis-cli -p %s GET greeting           # nothing is lost", other.port())
 	}

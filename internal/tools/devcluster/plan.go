@@ -74,7 +74,10 @@ func (o *Options) resolve(given func(flag string) bool) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	return o.resolveHTTPAPI(given("http-api-port"))
+	if err := o.resolveHTTPAPI(given("http-api-port")); err != nil {
+		return err
+	}
+	return o.resolveProxy(given)
 }
 
 // resolveHTTPAPI checks a port that was given. The default one yields to all other ports, and is left out where it

@@ -29,6 +29,9 @@ func (d *dev) awaitReady(ctx context.Context, signals <-chan os.Signal) error {
 	if err := d.writeDevPlan(); err != nil {
 		return err
 	}
+	if err := d.await(signals, d.proxyReady); err != nil {
+		return err
+	}
 	if len(d.shards) == 1 {
 		d.welcome()
 		return nil
