@@ -41,7 +41,7 @@ login too, only to ask for the leader and the members. Any user will do, even on
 
 Keep the timeout of the client library above --timeout. On SIGTERM the proxy answers what it has received, and exits.`,
 		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390
-  redoubt proxy --nodes redoubt.example.com:6390 --listen /run/redoubt/proxy.sock --http 127.0.0.1:9122`,
+  redoubt proxy --nodes db.example.com:6390 --listen /run/proxy.sock --http 127.0.0.1:9122`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.complete(); err != nil {
