@@ -25,7 +25,7 @@ allowRollback: false
 nameOverride: ""
 fullnameOverride: ""
 
-# Opens a second port, at which every pod is a standalone master to its clients (docs/build/CLIENTS.md).
+# Opens a second port, at which every pod is a standalone master to its clients (docs/build/STANDALONE_PORT.md).
 standalone: true
 # Opens a port for commands over HTTP, as the clients of Upstash send them (docs/build/HTTP.md).
 httpApi: false
@@ -62,7 +62,7 @@ tls:
 
 clusterDomain: cluster.local
 
-# To change these later, see "Bad days" in docs/operate/DEPLOYMENT.md.
+# To change these later, see "Bad days" in docs/operate/KUBERNETES.md.
 storage:
   size: 10Gi
   # Leave empty for the default storage class.
@@ -88,7 +88,7 @@ zones:
   spread: preferred
   # The label that names a host's zone.
   key: topology.kubernetes.io/zone
-  # The zones in which the leader should be, the best first. Nodes must know their zone; see docs/operate/DEPLOYMENT.md.
+  # The zones in which the leader should be, the best first. Nodes must know their zone; see docs/operate/KUBERNETES.md.
   leaders: []
 
 # How many seconds a pod that is being deleted keeps running while the others have no majority without it.
