@@ -26,7 +26,6 @@ var largeStructs = map[string]int{
 	"cluster.Node":                          60,
 	"cluster/simtest/internal/simdisk.Disk": 31,
 	"fsm.machine":                           36,
-	"integration/bench.faultyPair":          31,
 	"resp.conn":                             58,
 	"resp/internal/session.Session":         32,
 	"resp/resptest.Server":                  33,
