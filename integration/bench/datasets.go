@@ -50,8 +50,6 @@ var dataSets = []dataSet{
 }
 
 const (
-	// almostEmpty is the number of keys in the cluster with which latencies are compared.
-	almostEmpty = 1000
 	// dataSetPace is the default rate of writes. Three nodes sustain it on two slow cores.
 	dataSetPace = 8000
 	// collectionsMin is how many garbage collections of the leader the period without an event must span.
@@ -77,13 +75,9 @@ func (b *bench) measureDataSets() {
 		"CPU ms of one", "snapshots",
 	}}
 	for _, i := range b.pausing.dataSets {
-		sizes := []int{almostEmpty}
 		for _, keys := range b.keys {
-			sizes = append(sizes, max(1, int(float64(keys)*dataSets[i].share)))
-		}
-		for _, keys := range sizes {
 			at := b.first()
-			at.keys = keys
+			at.keys = max(1, int(float64(keys)*dataSets[i].share))
 			for range b.rounds {
 				(&dataSetRun{bench: b, data: dataSets[i], at: at}).measureSystems()
 			}
@@ -123,9 +117,6 @@ func (r *dataSetRun) measure(s *system) {
 	s.compact()
 	if r.only.MatchString("no event") {
 		r.period(s, "no event", func() { s.awaitCollections() })
-	}
-	if r.at.keys == almostEmpty {
-		return
 	}
 	if r.only.MatchString("crash") {
 		r.crash(s)

@@ -78,7 +78,7 @@ var modes = map[string]mode{
 	"distance":    {(*bench).distance, []int{1, 5, 50}, []int{1}, []int{3}, []int{10_000}, time.Second},
 	"idle":        {(*bench).idle, []int{0, 1000}, []int{1}, []int{3}, []int{100_000}, time.Second},
 	"memory":      {(*bench).memory, []int{50}, []int{1}, []int{100}, []int{1_000_000}, time.Second},
-	"data-sets":   {(*bench).measureDataSets, []int{50}, []int{1}, []int{100}, []int{2_000_000, 20_000_000}, 20 * time.Second},
+	"data-sets":   {(*bench).measureDataSets, []int{50}, []int{1}, []int{100}, []int{1000, 2_000_000, 20_000_000}, 20 * time.Second},
 	"sizing":      {(*bench).sizing, []int{50}, []int{1}, []int{256}, []int{250_000, 1_000_000, 4_000_000}, time.Second},
 	"pauses":      {(*bench).pauses, []int{50}, []int{1}, []int{256}, []int{2_000_000}, 3 * time.Second},
 	"snapshot":    {pausesOf("snapshot"), []int{50}, []int{1}, []int{256}, []int{2_000_000}, 3 * time.Second},
