@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
@@ -53,6 +54,9 @@ func (s simulatedStorage) DiskSpace() (free, total uint64, err error) {
 	free, total = s.sim.DiskSpace()
 	return free, total, nil
 }
+
+// CommandTable returns the table of the simulated nodes, for a proxy in the same process, which may build only one.
+func CommandTable() *command.Table { return commandTable() }
 
 // Run runs a node with the flags of "redoubt server" until it stops. After ErrRestart the caller must run it again,
 // and add RestartFlags.

@@ -188,6 +188,7 @@ func (w *world) challenge(s *shard, victims []*machine) {
 		w.expectNoErrors(without(w.machinesOn(s), victims[0])...)
 		defer w.expectNoErrors()
 	}
+	w.provokeProxied()
 	w.kill(victims...)
 	killed := time.Now()
 	if len(victims) > 1 {

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 )
 
@@ -30,6 +31,10 @@ type Scenario struct {
 	PauseSeconds int
 	// Brief ends the scenario before the operator's last repairs and the last test of the status, which take most time.
 	Brief bool
+
+	// proxied gives even a brief scenario a proxy. tamper is for startProxied.
+	proxied bool
+	tamper  func(network.Network) network.Network
 }
 
 // Kill kills the machine of the last move, or the leader, at one of that move's steps. They are counted from 1.
@@ -139,6 +144,9 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	w.pauseLength = time.Duration(s.PauseSeconds) * time.Second
 	w.running.Go(w.watchHealth)
 	w.running.Go(w.runProducer)
+	if len(w.shards) == 1 && (s.proxied || !s.Brief) {
+		w.startProxied(s.Seed, s.tamper)
+	}
 	for i, text := range s.Moves {
 		// A copy that is younger than the members' reports of each other cannot be told from the original.
 		w.keepCopies(w.machines...)

@@ -35,6 +35,8 @@ type world struct {
 	pauseLength time.Duration
 	// afterBeginning, if set, runs just before the first move.
 	afterBeginning func()
+	// proxied is nil unless the scenario has a proxy. Only the scenario's goroutine uses the field.
+	proxied *proxied
 
 	mu          sync.Mutex
 	machines    []*machine

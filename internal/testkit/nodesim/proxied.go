@@ -1,0 +1,312 @@
+package nodesim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/server"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+)
+
+// A second application runs behind "redoubt proxy" (docs/adr/0064). Its clerk counts and queues jobs in pipelines, and
+// its worker waits for those jobs. Neither sends anything again, so each double or loss is the product's, unless the
+// client was told that the outcome is unknown. The proxy's connections often break under a pipeline.
+
+// proxied is the proxy and what its clients know.
+type proxied struct {
+	w     *world
+	host  *host
+	proxy *proxy.Proxy
+	// hurry makes the clerk send its next pipeline at once.
+	hurry chan struct{}
+	// books has the book of each history. world.mu guards them.
+	books map[string]*book
+}
+
+// book is what the clients know of their keys in one history.
+type book struct {
+	// counter is the last value seen. doubtfulCounts increments and doubtfulPops pops may have run unseen.
+	counter, doubtfulCounts int64
+	doubtfulPops            int
+	// queued has the jobs that were acknowledged and are not accounted for, in order.
+	queued []int
+	taken  map[int]bool
+}
+
+const (
+	clerkPeriod = 1100 * time.Millisecond
+	// flightTimeMax is more than a pipeline takes, so a fault within it can hit each of its stages.
+	flightTimeMax = 24 * delayMin
+	// patience is longer than the proxy ever lets a command wait.
+	patience = time.Minute
+)
+
+// startProxied starts the proxy and its clients. tamper, if not nil, stands between the proxy and the network.
+func (w *world) startProxied(seed uint64, tamper func(network.Network) network.Network) {
+	a := &proxied{w: w, host: &host{board: w.board}, hurry: make(chan struct{}), books: map[string]*book{}}
+	cfg := proxy.Config{Table: server.CommandTable(), Dial: clusterclient.Options{Network: a.host}}
+	if tamper != nil {
+		cfg.Dial.Network = tamper(a.host)
+	}
+	for _, m := range w.machinesOn(w.shards[0]) {
+		cfg.Nodes = append(cfg.Nodes, m.standaloneAddr())
+	}
+	var err error
+	a.proxy, err = proxy.Start(cfg)
+	w.must(err)
+	w.proxied = a
+	w.running.Go(func() { a.runClerk(rand.New(rand.NewPCG(seed, 3))) })
+	w.running.Go(a.runWorker)
+	w.running.Go(func() {
+		<-w.ctx.Done()
+		a.proxy.Close()
+	})
+}
+
+// provokeProxied returns at some moment in the flight of a pipeline.
+func (w *world) provokeProxied() {
+	if w.proxied == nil {
+		return
+	}
+	select {
+	case w.proxied.hurry <- struct{}{}:
+		time.Sleep(time.Duration(w.random.Int64N(int64(flightTimeMax))))
+	default:
+	}
+}
+
+// history returns the history that all nodes serve, or "" if the proxy could meet another one.
+func (a *proxied) history() (history string) {
+	w := a.w
+	w.mu.Lock()
+	machines := slices.Clone(w.machines)
+	w.mu.Unlock()
+	for _, m := range machines {
+		n := w.nodeOf(m)
+		if n == nil {
+			continue
+		}
+		own := w.historyAt(m, n)
+		if n.Machine().Slots() != nil || (own != "" && history != "" && own != history) {
+			return ""
+		}
+		if own != "" {
+			history = own
+		}
+	}
+	return history
+}
+
+func (a *proxied) bookLocked(history string) *book {
+	if a.books[history] == nil {
+		a.books[history] = &book{taken: map[int]bool{}}
+	}
+	return a.books[history]
+}
+
+// proxiedConn is a client's connection, which it keeps for as long as it can.
+type proxiedConn struct {
+	proxy *proxy.Proxy
+	conn  *respclient.Conn
+}
+
+// unknown stands for the reply to a command whose connection has failed.
+var unknown = respclient.Value{Kind: respclient.Error, Str: "UNKNOWN the connection has failed"}
+
+// exchange sends a pipeline, calls meanwhile, and returns a reply for each command.
+func (c *proxiedConn) exchange(commands [][]string, meanwhile func()) []respclient.Value {
+	replies := slices.Repeat([]respclient.Value{unknown}, len(commands))
+	var requests []byte
+	for _, args := range commands {
+		requests = respclient.AppendCommand(requests, args...)
+	}
+	err := c.send(requests)
+	meanwhile()
+	for i := 0; i < len(replies) && err == nil; i++ {
+		var reply respclient.Value
+		if reply, err = c.conn.Receive(); err == nil {
+			replies[i] = reply
+		}
+	}
+	if err != nil {
+		c.close()
+	}
+	return replies
+}
+
+// send connects again if the proxy has closed the idle connection. It is a pipe, so a write fails unless it is read.
+func (c *proxiedConn) send(requests []byte) error {
+	if c.conn != nil && c.conn.SendRaw(requests) == nil {
+		return nil
+	}
+	c.close()
+	nc, err := c.proxy.Connect(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		return err
+	}
+	c.conn = respclient.NewConn(nc)
+	c.conn.Timeout = patience
+	return c.conn.SendRaw(requests)
+}
+
+func (c *proxiedConn) close() {
+	if c.conn != nil {
+		_ = c.conn.Close()
+		c.conn = nil
+	}
+}
+
+func (a *proxied) runClerk(random *rand.Rand) {
+	c := &proxiedConn{proxy: a.proxy}
+	defer c.close()
+	for job := 0; ; job++ {
+		meanwhile := func() {}
+		select {
+		case <-a.w.ctx.Done():
+			return
+		case <-a.hurry:
+		case <-time.After(clerkPeriod):
+			if random.IntN(3) == 0 && !a.expectsNoErrors(time.Now()) {
+				meanwhile = func() {
+					time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
+					a.host.breakConnections()
+				}
+			}
+		}
+		if history := a.history(); history != "" {
+			a.clerk(c, history, job, meanwhile)
+		}
+	}
+}
+
+// clerk sends one pipeline. It reads a list and then deletes it, so a read that is repeated finds nothing.
+func (a *proxied) clerk(c *proxiedConn, history string, job int, meanwhile func()) {
+	counter, list, text := "p:count:"+history, fmt.Sprint("p:list:", job), strconv.Itoa(job)
+	sent := time.Now()
+	replies := c.exchange([][]string{
+		{"INCR", counter},
+		{"MULTI"}, {"INCR", counter}, {"RPUSH", "p:jobs:" + history, text}, {"EXEC"},
+		{"EVAL", "return redis.call('INCR', KEYS[1])", "1", counter},
+		{"RPUSH", list, text}, {"LRANGE", list, "0", "-1"}, {"DEL", list},
+	}, meanwhile)
+	if i := slices.IndexFunc(replies, respclient.Value.IsError); i >= 0 && a.expectsNoErrors(sent) {
+		a.w.violatef("an error behind the proxy for one death: command %d gets %q", i, replies[i].Str)
+	}
+	if a.history() != history {
+		replies = slices.Repeat([]respclient.Value{unknown}, len(replies))
+	}
+	plain, txn, script, pushed, listed := replies[0], replies[4], replies[5], replies[6], replies[7]
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	b := a.bookLocked(history)
+	if len(txn.Elems) > 0 {
+		txn = txn.Elems[0]
+		if !b.taken[job] {
+			b.queued = append(b.queued, job)
+		}
+	}
+	for _, reply := range []respclient.Value{plain, txn, script} {
+		a.checkCount(b, reply)
+	}
+	if !pushed.IsError() && !listed.IsError() && len(listed.Elems) != 1 {
+		a.w.violatef("a wrong read behind the proxy: the list of job %d has %q", job, listed.Strings())
+	}
+}
+
+// expectsNoErrors reports whether a command is covered by the promise that checkReply tests, and has a link.
+func (a *proxied) expectsNoErrors(sent time.Time) bool {
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	for m, spared := range a.w.application.spared {
+		if n := m.nodeLocked(); !spared || n == nil || n.Machine().Level() < link.Level {
+			return false
+		}
+	}
+	return len(a.w.application.spared) > 0 && !sent.Before(a.w.application.sparedSince)
+}
+
+func (a *proxied) checkCount(b *book, reply respclient.Value) {
+	if reply.IsError() {
+		if isUnknown(reply, nil) {
+			b.doubtfulCounts++
+		}
+		return
+	}
+	switch unseen := reply.Int - b.counter - 1; {
+	case unseen < 0:
+		a.w.violatef("a count is lost behind the proxy: %d follows %d", reply.Int, b.counter)
+	case unseen > b.doubtfulCounts:
+		a.w.violatef("counted twice behind the proxy: %d follows %d, with %d in doubt", reply.Int, b.counter, b.doubtfulCounts)
+	default:
+		b.doubtfulCounts -= unseen
+	}
+	b.counter = reply.Int
+}
+
+func (a *proxied) runWorker() {
+	c := &proxiedConn{proxy: a.proxy}
+	defer c.close()
+	for a.w.ctx.Err() == nil {
+		history := a.history()
+		if history == "" {
+			tick.Wait(a.w.ctx, clerkPeriod)
+			continue
+		}
+		reply := c.exchange([][]string{{"BLPOP", "p:jobs:" + history, "5"}}, func() {})[0]
+		if a.history() != history {
+			reply = unknown
+		}
+		a.notePop(history, reply)
+		if reply.IsError() {
+			tick.Wait(a.w.ctx, clerkPeriod)
+		}
+	}
+}
+
+// notePop requires each job to come once. The queue keeps their order, so a job that is overtaken is gone.
+func (a *proxied) notePop(history string, reply respclient.Value) {
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	b := a.bookLocked(history)
+	if isUnknown(reply, nil) {
+		b.doubtfulPops++
+	}
+	if len(reply.Elems) != 2 {
+		return
+	}
+	job, err := strconv.Atoi(reply.Elems[1].Str)
+	a.w.must(err)
+	if b.taken[job] {
+		a.w.violatef("a job comes twice behind the proxy: %d", job)
+	}
+	b.taken[job] = true
+	for ; len(b.queued) > 0 && b.queued[0] <= job; b.queued = b.queued[1:] {
+		switch {
+		case b.queued[0] == job:
+		case b.doubtfulPops > 0:
+			b.doubtfulPops--
+		default:
+			a.w.violatef("a job is lost behind the proxy: %d", b.queued[0])
+		}
+	}
+}
+
+// breakConnections resets the connections of a process, which stays alive.
+func (h *host) breakConnections() {
+	h.board.mu.Lock()
+	defer h.board.mu.Unlock()
+	for c := range h.board.conns {
+		if c.host == h {
+			c.peer.closeLocked()
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package nodesim
+
+import (
+	"context"
+	"net"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+// runLeaderKills kills one leader after the other under the clients of the proxy, until it is enough.
+func runLeaderKills(t *testing.T, kills int, tamper func(network.Network) network.Network, enough func(*world) bool) Result {
+	moves = append(moves, move{name: "kill-leaders", make: func(w *world, m *machine) {
+		for i := 0; i < kills && !enough(w); i++ {
+			if lead := w.leader(m.shard); lead != nil {
+				w.challenge(m.shard, []*machine{lead})
+			}
+		}
+	}})
+	defer func() { moves = moves[:len(moves)-1] }()
+	return Scenario{Beginning: "chart", Moves: []string{"kill-leaders:first"}, Brief: true, proxied: true, tamper: tamper}.Run(t)
+}
+
+func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
+	kills := 40
+	if testing.Short() {
+		kills = 3
+	}
+	var settles uint64
+	var known book
+	r := runLeaderKills(t, kills, nil, func(w *world) bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for _, m := range w.machines {
+			if n := m.nodeLocked(); n != nil {
+				settles = max(settles, n.Machine().LinkStats().Settles)
+			}
+		}
+		for _, b := range w.proxied.books {
+			known = *b
+		}
+		return false
+	})
+	if len(r.Violations) > 0 || settles == 0 || len(known.taken) == 0 {
+		t.Errorf("%q, with %d SETTLEs and %d jobs:\n%s", r.Violations, settles, len(known.taken), strings.Join(r.Trace, "\n"))
+	}
+	if known.doubtfulCounts > 0 || known.doubtfulPops > 0 { // Each of them would also hide a fault from the checks.
+		t.Errorf("%d counts and %d pops have an unknown outcome", known.doubtfulCounts, known.doubtfulPops)
+	}
+	t.Logf("%d SETTLEs, %d jobs", settles, len(known.taken))
+}
+
+// forgetful makes some replies to SETTLE say that nothing has run. The proxy then sends those commands again, as
+// libraries do.
+type forgetful struct {
+	network.Network
+	reply *regexp.Regexp
+}
+
+type forgetfulConn struct {
+	net.Conn
+	reply *regexp.Regexp
+}
+
+func (f forgetful) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := f.Network.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return forgetfulConn{c, f.reply}, nil
+}
+
+func (c forgetfulConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.reply.Match(b[:n]) {
+		n = copy(b, "*0\r\n")
+	}
+	return n, err
+}
+
+func TestChecksNoticeAProxyThatForgets(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPauseBehindTheProxy")
+	const counts, pop = `^\*\d+\r\n:\d+\r\n\*2\r\n:`, `^\*1\r\n\*2\r\n\$\d+\r\np:jobs:`
+	for violation, reply := range map[string]string{
+		"counted twice behind the proxy": counts, "a job comes twice behind the proxy": counts,
+		"a job is lost behind the proxy": pop,
+	} {
+		tamper := func(n network.Network) network.Network { return forgetful{n, regexp.MustCompile(reply)} }
+		r := runLeaderKills(t, 300, tamper, func(w *world) bool {
+			w.traceMu.Lock()
+			defer w.traceMu.Unlock()
+			return strings.Contains(strings.Join(w.violations, "\n"), violation)
+		})
+		testenv.Contains(t, strings.Join(r.Violations, "\n"), violation)
+	}
+}
