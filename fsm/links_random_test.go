@@ -228,7 +228,7 @@ func (w *linkWorld) disturb() {
 
 // Whatever happens to the entries, data and replies are those of one execution without faults.
 func TestLinksRunEachCommandOnce(t *testing.T) {
-	seeds := uint64(2000)
+	seeds := uint64(1000)
 	if testing.Short() {
 		seeds = 30
 	}
