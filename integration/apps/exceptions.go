@@ -48,8 +48,15 @@ var exceptions = []exception{
 	},
 	{
 		measures: []measure{lost}, apps: []string{"celery", "rq", "sidekiq"}, faults: scenario.surprises,
+		proxied: scenario.losesMajority,
 		why: "These workers take a job by a pop. The other nodes serve it until they notice that the worker's node has " +
 			"failed, and the job is lost with that connection.",
+	},
+	{
+		measures: []measure{lost}, apps: []string{"celery"}, faults: scenario.harms,
+		proxied: scenario.harms,
+		why: "When a Celery worker loses its subscription, it closes all of its connections. A job that it is being " +
+			"sent at that moment is lost.",
 	},
 	{
 		measures: []measure{lost}, apps: []string{"rq"}, faults: scenario.harms,
