@@ -35,6 +35,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 	for file, before := range map[string]string{
 		"deploy/helm/redoubt/Chart.yaml": `(?m)^version: |^appVersion: `,
 		"deploy/kubernetes/redoubt.yaml": `app.kubernetes.io/version: "|image: "redoubt:`,
+		"deploy/kubernetes/sidecar.yaml": `image: "redoubt:`,
 		"docs/start/GETTING_STARTED.md":  `/redoubt_`,
 	} {
 		number := regexp.MustCompile(`(` + before + `)\d+\.\d+\.\d+[-a-z0-9.]*`)

@@ -46,9 +46,10 @@ func (p *pod) ready() bool {
 }
 
 type container struct {
-	Name, Image string
-	Args        []string
-	Env         []struct {
+	Name, Image   string
+	RestartPolicy string
+	Args          []string
+	Env           []struct {
 		Name, Value string
 		ValueFrom   struct {
 			FieldRef     *fieldRef

@@ -56,6 +56,10 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if os.Args[0] == "/redoubt" { // It runs in a container.
+		runApplication()
+		return
+	}
 	flag.Parse()
 	unavailable = fault.Isolation()
 	if tools == "" {
@@ -210,7 +214,8 @@ current-context: test
 func startControllers() error {
 	const common = "--kubeconfig=kubeconfig --leader-elect=false --secure-port=0 "
 	return errors.Join(daemon("kube-scheduler", common), daemon("kube-controller-manager", common+"--controllers="+
-		"statefulset,job,disruption,endpointslice,persistentvolume-binder,pvc-protection,garbagecollector,podgc"))
+		"statefulset,job,disruption,endpointslice,persistentvolume-binder,pvc-protection,garbagecollector,podgc,"+
+		"deployment,replicaset"))
 }
 
 func startStandIns() (err error) {

@@ -31,6 +31,9 @@ const imageUser = 65532
 // binaryOf plays the registry. The tags of earlier releases are the names of their directories among the tools, and
 // "missing" cannot be pulled. Every other tag stands for the build under test.
 func binaryOf(image string) string {
+	if image == applicationImage {
+		return os.Args[0]
+	}
 	tag := image[strings.LastIndexByte(image, ':')+1:]
 	earlier := filepath.Join(tools, tag, "redoubt")
 	if _, err := os.Stat(earlier); err == nil || tag == "missing" {

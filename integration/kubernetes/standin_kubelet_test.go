@@ -33,6 +33,8 @@ type kubelet struct {
 type worker struct {
 	pod
 	number int
+	// isSidecar is set if it runs only one container, beside those of the pod's main worker.
+	isSidecar bool
 	// deleted ends when the pod is to stop, and gone when it no longer exists.
 	deleted, gone context.Context
 	stop, forget  context.CancelFunc
@@ -172,6 +174,10 @@ func (w *worker) run() {
 // runContainers returns the pod's last phase. The chart's pods have one container after their init containers.
 func (w *worker) runContainers() string {
 	for _, c := range append(w.Spec.InitContainers, w.Spec.Containers[0]) {
+		if c.RestartPolicy == "Always" {
+			defer w.startSidecar(c)()
+			continue
+		}
 		for {
 			if !w.awaitPower() || w.deleted.Err() != nil {
 				return "Failed"
@@ -203,6 +209,9 @@ func (w *worker) awaitPower() bool {
 }
 
 func (w *worker) report(phase string, ready bool) {
+	if w.isSidecar {
+		return
+	}
 	now, truth := time.Now().UTC().Format(time.RFC3339), map[bool]string{true: "True", false: "False"}
 	state := object{"running": object{}}
 	if phase != "Running" {

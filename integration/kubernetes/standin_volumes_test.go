@@ -72,7 +72,7 @@ func (p *pod) field(ref fieldRef) string {
 	path, key, _ := strings.Cut(strings.TrimSuffix(ref.FieldPath, "']"), "['")
 	return map[string]string{
 		"metadata.name": p.Metadata.Name, "metadata.labels": p.Metadata.Labels[key],
-		"metadata.annotations": p.Metadata.Annotations[key],
+		"metadata.annotations": p.Metadata.Annotations[key], "metadata.namespace": p.Metadata.Namespace,
 	}[path]
 }
 
