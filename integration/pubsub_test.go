@@ -29,7 +29,7 @@ func subscribe(t *testing.T, n *testcluster.Node, args ...string) *subscriber {
 	t.Helper()
 	l := &subscriber{node: n, conn: n.Dial(), ended: make(chan struct{})}
 	testenv.Must(t, l.conn.Send(args...))
-	if v, err := l.conn.Receive(); err != nil || !strings.EqualFold(v.Elems[0].Str, args[0]) {
+	if v, err := l.conn.Receive(); err != nil || v.IsError() || !strings.EqualFold(v.Elems[0].Str, args[0]) {
 		t.Fatal(v, err)
 	}
 	l.conn.Timeout = time.Hour // the reader ends when either side closes the connection
@@ -199,14 +199,11 @@ func TestPubSubFailover(t *testing.T) {
 	t.Logf("%d acknowledged, %d refused, %d heard, %d of them on the node that came back", len(acked), len(refused), len(first), len(third))
 }
 
-// subscribeWhenUp subscribes as soon as a node accepts connections.
+// subscribeWhenUp subscribes as soon as a node has loaded its snapshot, which may be before it has replayed its log.
 func subscribeWhenUp(t *testing.T, c *testcluster.Cluster, n *testcluster.Node) *subscriber {
 	t.Helper()
 	c.Await(n.ID+" takes connections", func() bool {
-		conn, err := respclient.Dial(n.RespAddr)
-		if err == nil {
-			_ = conn.Close()
-		}
+		_, err := testcluster.Ask(n.RespAddr, "SELECT", "0")
 		return err == nil
 	})
 	return subscribe(t, n, "SUBSCRIBE", "ch")
