@@ -84,6 +84,16 @@ func (n *Node) checkForgottenMember(peer transport.Identity) {
 	}
 }
 
+// noteForkedCaller is told of each Raft message from a node that has committed other entries. A member needs no note,
+// because currentConflicts names it anyway. Any other node is noticed only by its calls: its connection stays open, so
+// VerifyPeer sees it just once.
+func (n *Node) noteForkedCaller(id string) {
+	if _, in := n.view.Server(id); !in {
+		n.NoteConflict(fmt.Sprintf("node %s calls this node as its member, but has committed other entries, so one of "+
+			"the two runs on an old copy of its data", id))
+	}
+}
+
 // NoteConflict reports in the log and, for some seconds, in the status that another cluster serves in this one's place.
 func (n *Node) NoteConflict(text string) {
 	n.health.Conflicts.Note(text + ": see docs/operate/DISASTER.md")

@@ -36,15 +36,17 @@ type Host interface {
 	Failed() error
 }
 
-// MonitorConfig configures a Monitor. All fields but Store and AwaitsOthers are required.
+// MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers and OnForkedCaller are required.
 type MonitorConfig struct {
 	ID, Instance string
 	OldCopy      bool        // see cluster.Config
 	AwaitsOthers func() bool // see cluster.Directory
 	// InstanceOf returns the data directory of a member, or "".
 	InstanceOf func(id string) string
-	Profile    api.Profile
-	Store      Store
+	// OnForkedCaller is told the sender of each Raft message that is refused because it comes from across a fork.
+	OnForkedCaller func(id string)
+	Profile        api.Profile
+	Store          Store
 	// SyncsLog reports whether entries are synced before they are acknowledged. If not, a power cut may shorten the
 	// log.
 	SyncsLog func() bool

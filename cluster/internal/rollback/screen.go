@@ -13,7 +13,14 @@ import (
 )
 
 // Screen returns an error for an inbound message that an old copy must not act on, or that comes from across a fork.
-func (r *Monitor) Screen(command any) error { return cmp.Or(r.admit(command), r.checkFork(command)) }
+func (r *Monitor) Screen(command any) error {
+	refusal := r.admit(command)
+	fork := r.checkFork(command)
+	if message, ok := command.(raft.WithRPCHeader); ok && fork == errForked && r.cfg.OnForkedCaller != nil {
+		r.cfg.OnForkedCaller(serverid.Name(message.GetRPCHeader().ID))
+	}
+	return cmp.Or(refusal, fork)
+}
 
 // Forked reports whether a member is known to have committed other entries than this node.
 func (r *Monitor) Forked(id string) bool { return r.history.Forked(id) }

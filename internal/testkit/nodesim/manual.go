@@ -186,19 +186,30 @@ func (w *world) repair(s *shard) {
 	if lead == nil {
 		return
 	}
+	for _, m := range without(w.machinesOn(s), lead) {
+		if n := w.nodeOf(m); n != nil && n.Leading() && w.isMember(m, lead) && !w.isMember(lead, m) {
+			w.set("join", lead.respAddr(), m) // It leads alone, on a copy from before the others joined.
+			w.beginEmpty(m)
+		}
+	}
 	w.rejoinOthers(lead)
 	if w.await(settleLimit, func() bool { return len(w.outsiders(lead)) == 0 }) {
 		return
 	}
 	for _, m := range w.outsiders(lead) {
-		w.stop(m)
-		w.notef("%s begins empty", m)
-		w.stopTheWorld(func() {
-			w.shelf = append(w.shelf, m.volume)
-			m.volume = w.newVolume()
-		})
-		w.start(m)
+		w.beginEmpty(m)
 	}
+}
+
+// beginEmpty starts a machine again with a new directory. The operator keeps the old one.
+func (w *world) beginEmpty(m *machine) {
+	w.stop(m)
+	w.notef("%s begins empty", m)
+	w.stopTheWorld(func() {
+		w.shelf = append(w.shelf, m.volume)
+		m.volume = w.newVolume()
+	})
+	w.start(m)
 }
 
 // backUp runs "redoubt backup --this-shard" at a machine, and returns the keys in the file.

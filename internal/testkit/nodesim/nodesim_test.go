@@ -149,6 +149,15 @@ func TestFaultsFound(t *testing.T) {
 	}
 }
 
+// The others' connections to such a node stay open, so it sees them arrive only once.
+func TestSoleOldCopyKeepsTellingOfTheOthers(t *testing.T) {
+	testenv.FullOnly(t, "TestFaultsFound")
+	s, err := Parse("guide/true/clone:first,apply-nothing:follower,grow-and-shrink:first,put-back-in-outage:first," +
+		"miss-briefly:first/false/7/false/795748/8")
+	testenv.Must(t, err)
+	newTally(t).run(s)
+}
+
 // The new n1 passes the entries in which its former self was the only voter, and the leader dies just then.
 func TestReplacedNodeDoesNotElectItself(t *testing.T) {
 	for _, beginning := range []string{"grown", "upgrading"} {
