@@ -30,7 +30,7 @@ func (m *machine) NewPutBack(r command.Reply, db int, call [][]byte) (p PutBack,
 		args := [][]byte{[]byte("PEXPIREAT"), key, strconv.AppendInt(nil, pop.ExpireAt, 10)}
 		calls = append(calls, command.Call{DB: db, Args: args})
 	}
-	return PutBack{Key: key, Index: pop.Index, Units: command.AppendTxn(pop.Step.Append(nil), nil, calls)}, true
+	return PutBack{Key: key, Index: pop.Index, Units: command.AppendTxn([]byte(pop.Step), nil, calls)}, true
 }
 
 // PopUnseen reports whether the last pop at a key is that of the entry at index, and no client of this node can have

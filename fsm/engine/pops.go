@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
 // Pops remembers the recent blocking pops, and whether a client of this node can have seen the effect of one. Only an
@@ -28,7 +27,7 @@ type Pop struct {
 	Index    uint64        // of its entry
 	ExpireAt int64         // the deadline that the key had, or 0
 	Reply    command.Reply // identifies the client, on its own node
-	Step     link.Step     // is carried by its reversal; see Links
+	Step     string        // the encoded link.Step that its reversal carries; see Links
 	key      string
 	group    string
 	number   uint64
@@ -132,7 +131,8 @@ func (tx *Tx) notePop(c *command.Call) {
 		key: string(p.removed.key), group: c.Spec.Group, number: p.count,
 	}
 	if m.Links != nil {
-		pop.Step = m.Links.PutBackStep()
+		step := m.Links.PutBackStep()
+		pop.Step = string(step.Append(nil))
 	}
 	p.add(pop)
 }
