@@ -40,7 +40,7 @@ go-version:
 	echo "Redoubt needs Go $$(sed -n 's/^go //p' go.mod) or later (https://go.dev/dl); this is: $$($(GO) version 2>&1)" >&2; exit 1; }
 
 build: go-version ## bin/redoubt
-	$(GO) build $(BUILD_FLAGS) -o bin/redoubt ./cmd/redoubt
+	$(LAZY_GC) $(GO) build $(BUILD_FLAGS) -o bin/redoubt ./cmd/redoubt
 
 PREFIX ?= /usr/local
 install: build ## redoubt into PREFIX/bin (/usr/local/bin)
