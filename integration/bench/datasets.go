@@ -54,8 +54,6 @@ const (
 	dataSetPace = 8000
 	// collectionsMin is how many garbage collections of the leader the period without an event must span.
 	collectionsMin = 3
-	// periodMax ends a period that waits for collections or for a snapshot. The table shows what it has seen by then.
-	periodMax = 10 * time.Minute
 )
 
 // dataSetRun measures one data set at one size on each system in turn.
@@ -176,7 +174,7 @@ func (r *dataSetRun) period(s *system, what string, do func()) {
 
 // awaitCollections returns after a cell, or as much later as the leader's collections need.
 func (s *system) awaitCollections() {
-	before, end := len(s.collections()), time.Now().Add(periodMax)
+	before, end := len(s.collections()), time.Now().Add(s.pausing.periodMax)
 	s.pause(s.cell)
 	for s.cluster != nil && len(s.collections())-before < collectionsMin && time.Now().Before(end) {
 		s.pause(time.Second)
@@ -222,7 +220,7 @@ func (r *dataSetRun) crash(s *system) {
 	s.compact()
 	r.killAll(s, "crash right after a snapshot", s.relaunchWithDefaults)
 	members := s.members()
-	saves, end := s.snapshots(members), time.Now().Add(periodMax)
+	saves, end := s.snapshots(members), time.Now().Add(s.pausing.periodMax)
 	got := s.during(r.pace(), func() {
 		if s.cluster == nil {
 			s.pause(r.history)

@@ -18,10 +18,11 @@ import (
 )
 
 type pauseOptions struct {
-	plotFile string
-	pace     int
-	alone    bool
-	dataSets []int // indexes of the variable dataSets
+	plotFile  string
+	pace      int
+	alone     bool
+	dataSets  []int // indexes of the variable dataSets
+	periodMax time.Duration
 	// pollPause is added between two questions to the servers, so that those do not count as part of an event.
 	pollPause time.Duration
 }
@@ -30,6 +31,7 @@ func (o *pauseOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.plotFile, "plot", "", "pauses: SVG file that gets the latencies over time")
 	fs.IntVar(&o.pace, "pace", 0, "pauses, data-sets: writes a second (default: the mode's)")
 	fs.BoolVar(&o.alone, "alone", false, "pauses, data-sets: measure Redoubt without Valkey")
+	fs.DurationVar(&o.periodMax, "period-max", 10*time.Minute, "data-sets: the longest wait for collections or a snapshot")
 	var names []string
 	for i, d := range dataSets {
 		names = append(names, d.name)
