@@ -101,6 +101,7 @@ func Open(cfg Config) (*Node, error) {
 	n.life.Go(n.logs.Run)
 	n.life.Go(n.proposer.run)
 	n.life.Go(n.watchLeadership)
+	n.life.Go(n.cleanMachine)
 	dog := watchdog.New(cfg.StallLimit, raftHost{n})
 	n.everyTick(n.writesInflight, func() { n.checkHangs(dog) })
 	n.everyTick(n.expirer.DueSoon, n.cron)

@@ -63,6 +63,7 @@ func (b machineBatch) Apply(index uint64, data []byte, targetsOf func(EntryHeade
 	}
 	b.m.exports.TakeChanges()
 	b.m.search.EndEntry(&b.m.core)
+	b.m.core.Clean()
 	return nil
 }
 

@@ -144,7 +144,7 @@ func (m *machine) replaceData(index, id uint64) error {
 	m.exports.Fail(slotmove.ErrReplaced)
 	m.core.UnblockAll()
 	for len(s.DBs) < len(m.core.DBs) {
-		s.DBs = append(s.DBs, store.NewKeyspace(s.DBs[0].Total))
+		s.DBs = append(s.DBs, store.NewSegmentedKeyspace(s.DBs[0].Total))
 	}
 	m.restoring = restoreState{last: &Restored{ID: id, Index: index}}
 	m.core.VersionBase += m.core.Seq + 1

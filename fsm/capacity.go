@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/rdbsize"
+	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
 )
@@ -57,6 +58,17 @@ func Capacity(limit int64) int64 { return max(limit/2, limit/100*capacityPercent
 
 // PeakCapacity returns the most data that a node with the given memory limit can hold for a moment.
 func PeakCapacity(limit int64) int64 { return limit / 100 * peakPercent }
+
+// Clean reclaims a little of the memory of replaced items, and reports whether there may be more. Writes do that as
+// they go, so it is for what remains when they pause. It holds the lock for a fraction of a millisecond.
+func (m *machine) Clean() (more bool) {
+	if m.usage.bytes.Load() < segment.Bytes { // An empty node need not disturb its readers.
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.core.CatchUp()
+}
 
 // Loading reports that the old keys have been dropped and the new ones are not loaded yet. It stays true if loading
 // fails, after which the node must stop. It takes no lock.

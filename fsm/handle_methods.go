@@ -118,6 +118,12 @@ func (m *Machine) Budget() Budget { return m.hidden.(*machine).Budget() }
 //go:noinline
 func (m *Machine) SetResources(r Resources) { m.hidden.(*machine).SetResources(r) }
 
+// Clean reclaims a little of the memory of replaced items, and reports whether there may be more. Writes do that as
+// they go, so it is for what remains when they pause. It holds the lock for a fraction of a millisecond.
+//
+//go:noinline
+func (m *Machine) Clean() (more bool) { return m.hidden.(*machine).Clean() }
+
 // Loading reports that the old keys have been dropped and the new ones are not loaded yet. It stays true if loading
 // fails, after which the node must stop. It takes no lock.
 //

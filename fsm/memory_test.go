@@ -7,12 +7,16 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // The accounted size of a dataset is close to its real heap usage.
 func TestMemoryAccountingMatchesHeap(t *testing.T) {
+	if segment.MoveAll {
+		t.Skip("each entry begins a new segment")
+	}
 	element := func(i int) string { return fmt.Sprintf("element:%06d", i) }
 	many := func(command string, n int, more func(i int) []string) func(key string, i int) []string {
 		return func(key string, _ int) []string {

@@ -257,8 +257,9 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 			return nil
 		}
 	}
-	it := store.NewItem(store.UnsafeString(rec.Name), v, rec.Deadline, 0)
+	key := store.UnsafeString(rec.Name)
 	if l.measures {
+		it := store.NewItem(key, v, rec.Deadline, 0)
 		l.ks.Keys++
 		l.ks.Total.Bytes += it.Size()
 		if l.s.indexMemory != nil && l.ks == l.s.DBs[0] {
@@ -266,9 +267,9 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 		}
 		return nil
 	}
+	it, _ := l.ks.PutNew(l.s.Hash.Sum(rec.Name), key, v, rec.Deadline, 0)
 	it.Version = version
 	engine.SetAccess(it, engine.LFUInitial, 0, l.s.Now/1000) // snapshots carry no access times
-	l.ks.Put(l.s.Hash.Sum(store.UnsafeBytes(it.Key())), it)
 	if r := &l.resources; r.OnOverCapacity != nil && r.MemoryLimit > 0 && l.ks.Total.Bytes > Capacity(r.MemoryLimit) {
 		r.OnOverCapacity(l.ks.Total.Bytes, l.in.Offset())
 		r.OnOverCapacity = nil

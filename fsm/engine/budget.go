@@ -118,7 +118,7 @@ func (tx *Tx) prepareHeap(bytes int64) {
 	b := &tx.budget
 	n := b.borrowed + b.pinned
 	if tx.Logged() {
-		tx.State.noteWrite(bytes, n)
+		tx.State.noteAllocation(bytes, n)
 	}
 	if b.cleared = min(b.cleared, n-bytes); n-b.cleared > cmp.Or(b.limit, b.Machine)/heapStepShare {
 		heaproom.Make(max(bytes, n/2))

@@ -28,7 +28,7 @@ func (tx *Tx) dropVisible() {
 		return
 	}
 	was.Release()
-	ks := store.NewKeyspace(was.Total)
+	ks := store.NewSegmentedKeyspace(was.Total)
 	m.DBs[tx.DB], ks.FlushedAt = ks, m.Seq
 	if m.Slots != nil {
 		ks.SetOwned(&m.Slots.Owned)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
@@ -21,17 +22,31 @@ func (m *State) noteCall(c *command.Call) {
 	for _, arg := range c.Args {
 		bytes += int64(len(arg))
 	}
-	m.noteWrite(bytes, 0)
+	if m.noteWrite(bytes, 0) {
+		m.Clean()
+	}
 }
 
-// noteWrite precedes an allocation by an entry. working is the memory that its call has asked for so far.
-func (m *State) noteWrite(bytes, working int64) {
+// noteAllocation precedes an allocation by a call of an entry. working is the memory that it has asked for so far.
+func (m *State) noteAllocation(bytes, working int64) {
+	if m.noteWrite(bytes, working) || segment.MoveAll {
+		m.cleanInCall(working)
+	}
+}
+
+// noteWrite reports whether it has looked at the heap.
+func (m *State) noteWrite(bytes, working int64) bool {
 	if m.Heap.written += bytes; m.Heap.written < relieveBytes {
-		return
+		return false
 	}
 	if m.Heap.MakeRoom != nil {
 		m.Heap.MakeRoom(max(bytes, working))
 	}
-	heaproom.Relieve(m.Heap.written, bytes)
+	m.relieve(bytes)
+	return true
+}
+
+func (m *State) relieve(coming int64) {
+	heaproom.Relieve(m.Heap.written, coming)
 	m.Heap.written = 0
 }

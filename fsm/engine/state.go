@@ -81,13 +81,15 @@ type Heap struct {
 	MakeRoom func(bytes int64)
 	// written is what entries have allocated since heaproom.Relieve was told.
 	written int64
+	// cleanedDB is the database that the cleaner has looked at last.
+	cleanedDB int
 }
 
 // NewDatabases returns n empty databases that share one store.Usage.
 func NewDatabases(n int) []*store.Keyspace {
 	dbs, all := make([]*store.Keyspace, n), &store.Usage{}
 	for i := range dbs {
-		dbs[i] = store.NewKeyspace(all)
+		dbs[i] = store.NewSegmentedKeyspace(all)
 	}
 	return dbs
 }

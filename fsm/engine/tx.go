@@ -188,7 +188,7 @@ func (tx *Tx) set(key []byte, v store.Value, expireAt int64) (created bool) {
 	if tx.setBig(hash, key, v, expireAt) {
 		return false
 	}
-	it, old := tx.Keyspace.Put(hash, store.NewItem(store.UnsafeString(key), v, expireAt, tx.State.Gen))
+	it, old := tx.Keyspace.PutNew(hash, store.UnsafeString(key), v, expireAt, tx.State.Gen)
 	expired := old != nil && old.Expired(tx.Now)
 	if expired {
 		tx.propagateExpired(old)
@@ -277,7 +277,7 @@ func (tx *Tx) SetKeepTTL(it *store.Item, v store.Value) {
 	}
 	if !tx.BeforeChange(hash, it.Key(), it) || !tx.Keyspace.SetValue(hash, it, v) {
 		was := it
-		it, _ = tx.Keyspace.Put(hash, store.NewItem(it.Key(), v, it.ExpireAt(), tx.State.Gen))
+		it, _ = tx.Keyspace.PutNew(hash, it.Key(), v, it.ExpireAt(), tx.State.Gen)
 		it.Access.Store(was.Access.Load())
 	}
 	tx.modified(it)

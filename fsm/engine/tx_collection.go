@@ -85,19 +85,16 @@ func (tx *Tx) Store(key []byte, it *store.Item, c store.Collection) bool {
 
 // storePacked replaces a packed item.
 func (tx *Tx) storePacked(key []byte, was *store.Item, c store.Collection) {
-	var it *store.Item
-	if v, at := (store.Value{Obj: c}), was.ExpireAt(); v.Packs(len(key)) {
-		it = store.NewItem(was.Key(), v, at, tx.State.Gen)
-	} else {
+	v := store.Value{Obj: c}
+	if !v.Packs(len(key)) {
 		v.Obj = c.Clone(tx.State.Gen)
 		tx.State.Undo.markOwned(v.Obj)
-		it = store.NewBigItem(was.Key(), v, at, tx.State.Gen)
 	}
-	it.Access.Store(was.Access.Load())
 	hash := tx.HashOf(key)
 	tx.feedChange(store.UnsafeString(key), ChangeEdit)
 	tx.BeforeChange(hash, was.Key(), was)
-	it, _ = tx.Keyspace.Put(hash, it)
+	it, _ := tx.Keyspace.PutNew(hash, was.Key(), v, was.ExpireAt(), tx.State.Gen)
+	it.Access.Store(was.Access.Load())
 	tx.modified(it)
 }
 

@@ -38,7 +38,7 @@ type undoLog struct {
 	mailSent                     uint64
 }
 
-// undoStep records the previous item of a key. was is nil if the key did not exist.
+// undoStep records the previous item of a key. If the key did not exist, was is nil and key is set.
 type undoStep struct {
 	ks   *store.Keyspace
 	hash uint64
@@ -168,7 +168,7 @@ func (tx *Tx) BeforeChange(hash uint64, key string, it *store.Item) bool {
 	case it == nil:
 		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, key: strings.Clone(key)})
 	case !u.ownsItem(it):
-		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, key: key, was: it})
+		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, was: it.Detached()})
 		u.touched += it.CountedSize()
 	}
 	return tx.mutableInPlace(it)

@@ -3,10 +3,12 @@ package script
 import (
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -106,6 +108,9 @@ func (r *luaReply) field(name string, v lua.Value) lua.Value {
 
 func (r *luaReply) text(s string) lua.Value {
 	r.charge(textBytes + len(s))
+	if len(s) <= segment.RecordWordsMax*segment.WordBytes { // It may keep a segment alive, for which nobody is charged.
+		s = strings.Clone(s)
+	}
 	return lua.String(s)
 }
 

@@ -71,7 +71,7 @@ func (x *ExpiryIndex) update(hash uint64, key string, was, at int64) {
 // order of their names. nth says which of those is meant.
 func (x *ExpiryIndex) resolve(e deadlines.Entry, nth int) Deadline {
 	d := Deadline{At: e.At, Hash: e.Hash}
-	it, _ := x.ks.Items.Get(e.Hash)
+	it := itemsOf(x.ks).first(e.Hash)
 	if it != nil && it.Next() == nil {
 		d.Key = it.Key()
 		return d
@@ -90,7 +90,7 @@ func (x *ExpiryIndex) at(rank int) (d Deadline, ok bool) {
 		return d, false
 	}
 	nth := 0
-	if it, _ := x.ks.Items.Get(e.Hash); it != nil && it.Next() != nil {
+	if it := itemsOf(x.ks).first(e.Hash); it != nil && it.Next() != nil {
 		nth = rank - x.entries.Rank(e)
 	}
 	return x.resolve(e, nth), true

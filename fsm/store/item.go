@@ -8,14 +8,14 @@ import (
 )
 
 // Item is a key with its value. Typical datasets have millions of short keys and short strings, so such an item is a
-// single pointer-free allocation: the fields below, directly followed by:
+// single piece of memory without pointers: the fields below, directly followed by:
 //
 //	key  keyBytes
 //	value  valueBytes     a string's bytes, 8 bytes of an integer (EncodingInt), or a collection (item_packed.go)
 //	deadline  8 bytes     only with formDeadline
 //
-// The garbage collector does not scan these allocations. An item that needs pointers (for an object, a long string or a
-// collision chain) is a bigItem, which starts with the same fields.
+// In a large database these are records in segments, and move when those are cleaned (keyspace_clean.go). An item that
+// needs pointers (for an object, a long string or a collision chain) is a bigItem, which starts with the same fields.
 //
 // Items must come from the constructors and must never be copied by value. Key and string bytes are immutable, because
 // replies and snapshots read them without copying. In an item of the current generation, the version, an integer, an
@@ -77,39 +77,98 @@ func (number) Kind() Kind { return KindString }
 // NewItem creates an item in generation gen. It copies the key and string bytes but shares an object. A deadline of 0
 // means none.
 func NewItem(key string, v Value, deadline int64, gen uint32) *Item {
-	if v.Inline(len(key)) {
-		return newSmallItem(key, v, deadline, gen)
+	var l layout
+	if !l.init(key, v, deadline) {
+		return NewBigItem(key, v, deadline, gen)
 	}
-	if piece := v.packed(len(key)); piece != nil {
-		it := newSmallItem(key, RawValue(UnsafeString(piece)), deadline, gen)
-		it.form |= form(v.Kind()) << formKindShift
-		return it
-	}
-	return NewBigItem(key, v, deadline, gen)
+	it := newInlineItem(l.words())
+	l.write(it, gen)
+	return it
 }
 
-func newSmallItem(key string, v Value, deadline int64, gen uint32) *Item {
-	valueBytes, _ := v.inlineBytes()
-	n := int(textOffset) + len(key) + valueBytes
+// layout is the contents of an inline item that is about to be allocated.
+type layout struct {
+	key, text  string // text is unused for an integer
+	number     int64
+	deadline   int64
+	valueBytes int
+	form       form
+	enc        Encoding
+}
+
+// init reports whether the value can be inline.
+func (l *layout) init(key string, v Value, deadline int64) bool {
+	l.key = key
+	l.deadline = deadline
 	if deadline != 0 {
+		l.form = formDeadline
+	}
+	if !v.Inline(len(key)) {
+		piece := v.packed(len(key))
+		if piece == nil {
+			return false
+		}
+		l.form |= form(v.Kind()) << formKindShift
+		v = RawValue(UnsafeString(piece))
+	}
+	l.enc = v.Enc
+	l.valueBytes, _ = v.inlineBytes()
+	l.number = v.Num
+	if v.Enc != EncodingInt {
+		l.text, _ = v.Flat()
+	}
+	return true
+}
+
+func (l *layout) words() int { return inlineWords(len(l.key), l.valueBytes, l.form) }
+
+// write fills in an item of zeros.
+func (l *layout) write(it *Item, gen uint32) {
+	it.Gen, it.Enc, it.form = gen, l.enc, l.form
+	it.keyBytes, it.valueBytes = uint16(len(l.key)), uint16(l.valueBytes)
+	copy(it.Bytes(0, len(l.key)), l.key)
+	if l.enc == EncodingInt {
+		binary.LittleEndian.PutUint64(it.valueText(), uint64(l.number))
+	} else {
+		copy(it.valueText(), l.text)
+	}
+	it.SetDeadline(l.deadline)
+}
+
+func inlineWords(keyBytes, valueBytes int, f form) int {
+	n := int(textOffset) + keyBytes + valueBytes
+	if f&formDeadline != 0 {
 		n += timeBytes
 	}
-	words := make([]uint64, max(int(itemWordsMin), (n+7)/8)) // uint64 gives the fields their alignment
-	it := (*Item)(unsafe.Pointer(unsafe.SliceData(words)))
-	it.Gen, it.Enc = gen, v.Enc
-	it.keyBytes, it.valueBytes = uint16(len(key)), uint16(valueBytes)
-	copy(it.Bytes(0, len(key)), key)
-	if v.Enc == EncodingInt {
-		binary.LittleEndian.PutUint64(it.Bytes(len(key), integerBytes), uint64(v.Num))
-	} else {
-		s, _ := v.Flat()
-		copy(it.Bytes(len(key), valueBytes), s)
+	return max(int(itemWordsMin), (n+7)/8)
+}
+
+// words returns the size of an inline item's allocation.
+func (it *Item) words() int { return inlineWords(int(it.keyBytes), int(it.valueBytes), it.form) }
+
+// newInlineItem allocates an object of zeros. uint64 gives the fields their alignment.
+func newInlineItem(words int) *Item {
+	return (*Item)(unsafe.Pointer(unsafe.SliceData(make([]uint64, words))))
+}
+
+// copyTo copies an inline item into an allocation of its size. A reader of a snapshot may be storing Access meanwhile.
+func (it *Item) copyTo(to *Item) {
+	to.Version, to.Gen, to.Enc, to.form = it.Version, it.Gen, it.Enc, it.form
+	to.keyBytes, to.valueBytes = it.keyBytes, it.valueBytes
+	*(*uint32)(unsafe.Pointer(&to.Access)) = it.Access.Load() // Nobody sees it yet, and an atomic store is slow.
+	n := it.words()*8 - int(textOffset)
+	copy(to.Bytes(0, n), it.Bytes(0, n))
+}
+
+// Detached returns an equal item that is in no segment. A pointer into a segment keeps all of it alive, so whoever
+// keeps many items while others are written must keep these instead.
+func (it *Item) Detached() *Item {
+	if it.Big() != nil {
+		return it
 	}
-	if deadline != 0 {
-		it.form = formDeadline
-		it.SetDeadline(deadline)
-	}
-	return it
+	c := newInlineItem(it.words())
+	it.copyTo(c)
+	return c
 }
 
 // NewBigItem creates an item that points to its value, so that the value can change in place.

@@ -7,7 +7,6 @@ import (
 	"github.com/dchest/siphash"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/deadlines"
-	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -17,7 +16,7 @@ import (
 //
 // A snapshot copies a keyspace in microseconds and shares its items, which are then copied on write (see Item).
 type Keyspace struct {
-	Items *exthash.Table[*Item]
+	Items *itemTable[*Item]
 	// Deadlines indexes the keys that expire, and Fields the hashes by their earliest field deadline.
 	Deadlines, Fields *ExpiryIndex
 	Keys              int // number of keys, chained ones included
@@ -32,11 +31,13 @@ type Keyspace struct {
 	Hidden Counts
 	owned  *slots.Set
 	bySlot *slotIndex
+
+	segmented bool // see NewSegmentedKeyspace
 }
 
 // NewKeyspace returns an empty database that adds its usage to all.
 func NewKeyspace(all *Usage) *Keyspace {
-	ks := &Keyspace{Items: &exthash.Table[*Item]{}, Total: all}
+	ks := &Keyspace{Items: &itemTable[*Item]{new(items)}, Total: all}
 	ks.setIndexes(new(deadlines.Index), new(deadlines.Index))
 	return ks
 }
@@ -56,22 +57,45 @@ func (h HashKey) Sum(key []byte) uint64 { return siphash.Hash(h.K0, h.K1, key) }
 
 // Get returns the item of a key, expired or not, or nil.
 func (ks *Keyspace) Get(hash uint64, key []byte) *Item {
-	it, _ := ks.Items.Get(hash)
+	it := itemsOf(ks).first(hash)
 	for it != nil && it.Key() != string(key) {
 		it = it.Next()
 	}
 	return it
 }
 
-// Put inserts a newly created item. It returns the stored item, which may be a copy after a hash collision, and the
-// item that it replaced.
+// Put inserts a newly created item. It returns the stored item, which may be a copy, and the item that it replaced.
 func (ks *Keyspace) Put(hash uint64, it *Item) (entered, old *Item) {
-	if prev, replaced := ks.Items.Set(hash, it); replaced {
-		var rest *Item
-		if rest, old = unlink(prev, it.Key(), it.Gen); rest != nil {
-			it = it.WithNext(rest)
-			ks.Items.Set(hash, it)
+	if it.Big() == nil {
+		if record, ref := ks.newRecord(it.words()); record != nil {
+			it.copyTo(record)
+			return ks.enter(hash, record, itemsOf(ks).setRecord(hash, ref))
 		}
+	}
+	return ks.enter(hash, it, itemsOf(ks).setObject(hash, it))
+}
+
+// PutNew is Put of a NewItem. It creates the item where it will stay.
+func (ks *Keyspace) PutNew(hash uint64, key string, v Value, deadline int64, gen uint32) (entered, old *Item) {
+	var l layout
+	if !l.init(key, v, deadline) {
+		return ks.Put(hash, NewBigItem(key, v, deadline, gen))
+	}
+	if it, ref := ks.newRecord(l.words()); it != nil {
+		l.write(it, gen)
+		return ks.enter(hash, it, itemsOf(ks).setRecord(hash, ref))
+	}
+	it := newInlineItem(l.words())
+	l.write(it, gen)
+	return ks.enter(hash, it, itemsOf(ks).setObject(hash, it))
+}
+
+// enter chains, counts and indexes an item that has just taken the place of a chain in the table.
+func (ks *Keyspace) enter(hash uint64, it, chain *Item) (entered, old *Item) {
+	rest, old := unlink(chain, it.Key(), it.Gen)
+	if rest != nil {
+		it = it.WithNext(rest)
+		itemsOf(ks).setObject(hash, it)
 	}
 	was, fieldsWas, held := int64(0), int64(0), Counts{}
 	if old != nil {
@@ -118,7 +142,7 @@ func unlink(first *Item, key string, gen uint32) (rest, old *Item) {
 
 // Remove removes a key if it exists.
 func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
-	first, _ := ks.Items.Get(hash)
+	first := itemsOf(ks).first(hash)
 	rest, old := unlink(first, key, gen)
 	if old == nil {
 		return
@@ -131,9 +155,9 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 	ks.Deadlines.update(hash, key, old.ExpireAt(), 0)
 	ks.Fields.update(hash, key, old.IndexedFieldDeadline(), 0)
 	if rest == nil {
-		ks.Items.Delete(hash)
+		itemsOf(ks).delete(hash)
 	} else {
-		ks.Items.Set(hash, rest)
+		itemsOf(ks).setObject(hash, rest)
 	}
 }
 
@@ -151,7 +175,7 @@ func (ks *Keyspace) SetDeadline(hash uint64, it *Item, at int64, gen uint32) *It
 
 // Ascend visits the items in hash order, starting at hash from. Colliding items are ordered by key.
 func (ks *Keyspace) Ascend(from uint64, f func(hash uint64, it *Item) bool) {
-	ks.Items.Ascend(from, func(hash uint64, first *Item) bool {
+	itemsOf(ks).ascend(from, func(hash uint64, first *Item) bool {
 		if first.Next() == nil {
 			return f(hash, first)
 		}
@@ -170,7 +194,7 @@ const randomSkipMax = 16
 // RandomKey returns a random item that filter accepts, or nil. The choice depends only on random and the keys. If few
 // items qualify, those that follow a run of rejected ones are more likely.
 func (ks *Keyspace) RandomKey(random uint64, filter func(*Item) bool) (found *Item) {
-	left := int(random % uint64(max(min(randomSkipMax, ks.Items.Len()), 1)))
+	left := int(random % uint64(max(min(randomSkipMax, itemsOf(ks).Len()), 1)))
 	look := func(_ uint64, first *Item) bool {
 		if left--; left >= 0 {
 			return true
@@ -180,9 +204,9 @@ func (ks *Keyspace) RandomKey(random uint64, filter func(*Item) bool) (found *It
 		}
 		return found == nil
 	}
-	ks.Items.Ascend(random, look)
+	itemsOf(ks).ascend(random, look)
 	if found == nil {
-		ks.Items.Scan(look) // wrap around
+		itemsOf(ks).ascend(0, look) // wrap around
 	}
 	return found
 }

@@ -75,7 +75,7 @@ func (ks *Keyspace) indexSlot(hash uint64, key string, change Counts) {
 // the previous call's next. The results are the same on a node that has indexed those keys already.
 func (ks *Keyspace) IndexSlots(from uint64, limit int) (next uint64, keys int, done bool) {
 	x, done := ks.bySlot, true
-	ks.Items.Ascend(from, func(hash uint64, it *Item) bool {
+	itemsOf(ks).ascend(from, func(hash uint64, it *Item) bool {
 		if keys >= limit {
 			next, done = hash, false
 			return false
@@ -141,7 +141,7 @@ type slotRef struct {
 func (r slotRef) ascend(ks *Keyspace, from uint32, yield func(uint64, *Item) bool) bool {
 	return r.prefixes.ascend(from, 0, func(prefix uint32) bool {
 		more := true
-		ks.Items.Ascend(uint64(prefix)<<prefixBits, func(hash uint64, first *Item) bool {
+		itemsOf(ks).ascend(uint64(prefix)<<prefixBits, func(hash uint64, first *Item) bool {
 			if prefixOf(hash) != prefix {
 				return false
 			}

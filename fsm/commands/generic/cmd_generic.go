@@ -118,10 +118,11 @@ func renamenx(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 }
 
+// renameKey detaches the item, because under a long name the value is no longer packed, and keeps pointing into it.
 func renameKey(tx *engine.Tx, key []byte, it *store.Item, name []byte) {
 	tx.Delete(it)
 	overwrite := tx.Overwriting(name, it.Kind())
-	tx.Replace(name, it.Value(), it.ExpireAt())
+	tx.Replace(name, it.Detached().Value(), it.ExpireAt())
 	tx.Event(command.EventGeneric, "rename_from", key)
 	tx.Event(command.EventGeneric, "rename_to", name)
 	overwrite.Notify(tx, name)
@@ -184,7 +185,7 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	tx.InDB(db, func() {
 		overwrite := tx.Overwriting(c.Args[2], it.Kind())
-		tx.Replace(c.Args[2], it.Value().Share(tx.State.Gen), it.ExpireAt())
+		tx.Replace(c.Args[2], it.Detached().Value().Share(tx.State.Gen), it.ExpireAt())
 		tx.Event(command.EventGeneric, "copy_to", c.Args[2])
 		overwrite.Notify(tx, c.Args[2])
 	})

@@ -11,10 +11,15 @@
 // bucketMax hashes share.
 package exthash
 
-import "slices"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 const (
-	bucketMax = 14 // With pointer values, a bucket fills the allocator's 240-byte size class.
+	// bucketMax makes a bucket of 32-bit values 1 KiB. With smaller ones the garbage collector would have many more
+	// objects to mark, and with larger ones the first writes after a copy would have more to clone.
+	bucketMax = 84
 	// mergeMax is the combined size at which sibling buckets merge. It is low enough to avoid an immediate split.
 	mergeMax = bucketMax / 2
 	pageBits = 9
@@ -37,18 +42,24 @@ type page[V any] struct {
 }
 
 type bucket[V any] struct {
-	gen    uint32
-	depth  uint8 // leading bits that all its hashes share
-	n      uint8
-	hashes [bucketMax]uint64
-	values [bucketMax]V
+	gen     uint32
+	depth   uint8 // leading bits that all its hashes share
+	n       uint8
+	entries [bucketMax]entry[V]
 }
+
+type entry[V any] struct {
+	bytes [8]byte // the hash; as a uint64 it would pad a 32-bit value
+	value V
+}
+
+func (e *entry[V]) hash() uint64 { return binary.LittleEndian.Uint64(e.bytes[:]) }
 
 // Len returns the number of values.
 func (t *Table[V]) Len() int { return t.count }
 
 // Copy returns a read-only snapshot that other goroutines may read while t is modified. It copies one pointer for about
-// every 5,000 values.
+// every 30,000 values.
 func (t *Table[V]) Copy() *Table[V] {
 	c := *t
 	c.top = slices.Clone(t.top)
@@ -61,13 +72,20 @@ func (p *page[V]) slot(hash uint64) uint64 { return hash << p.depth >> (hashBits
 
 func (t *Table[V]) page(hash uint64) *page[V] { return t.top[hash>>(hashBits-t.depth)] }
 
+// guess returns where hash would be if the bucket's hashes were evenly spaced. It is off by three on average.
+func (b *bucket[V]) guess(hash uint64) int { return int(hash << b.depth >> 32 * uint64(b.n) >> 32) }
+
 // find returns the index of hash, or the index at which to insert it.
 func (b *bucket[V]) find(hash uint64) (i int, found bool) {
 	n := int(b.n)
-	for i < n && b.hashes[i] < hash {
+	i = b.guess(hash)
+	for i > 0 && b.entries[i-1].hash() >= hash {
+		i--
+	}
+	for i < n && b.entries[i].hash() < hash {
 		i++
 	}
-	return i, i < n && b.hashes[i] == hash
+	return i, i < n && b.entries[i].hash() == hash
 }
 
 // Get returns the value of a hash.
@@ -78,7 +96,7 @@ func (t *Table[V]) Get(hash uint64) (v V, ok bool) {
 	p := t.page(hash)
 	b := p.buckets[p.slot(hash)]
 	if i, found := b.find(hash); found {
-		return b.values[i], true
+		return b.entries[i].value, true
 	}
 	return v, false
 }
@@ -93,13 +111,14 @@ func (t *Table[V]) Set(hash uint64, v V) (old V, replaced bool) {
 		b := p.writable(hash, t.gen)
 		i, found := b.find(hash)
 		if found {
-			old, b.values[i] = b.values[i], v
+			old = b.entries[i].value
+			b.entries[i].value = v
 			return old, true
 		}
 		if b.n < bucketMax {
-			copy(b.hashes[i+1:], b.hashes[i:b.n])
-			copy(b.values[i+1:], b.values[i:b.n])
-			b.hashes[i], b.values[i] = hash, v
+			copy(b.entries[i+1:], b.entries[i:b.n])
+			binary.LittleEndian.PutUint64(b.entries[i].bytes[:], hash)
+			b.entries[i].value = v
 			b.n++
 			t.count++
 			return old, false
@@ -167,14 +186,13 @@ func (p *page[V]) link(b *bucket[V], hash uint64) {
 func (p *page[V]) split(b *bucket[V], hash uint64, gen uint32) {
 	bit := uint64(1) << (hashBits - 1 - b.depth)
 	at := 0
-	for at < int(b.n) && b.hashes[at]&bit == 0 {
+	for at < int(b.n) && b.entries[at].hash()&bit == 0 {
 		at++
 	}
 	b.depth++
 	right := &bucket[V]{gen: gen, depth: b.depth, n: b.n - uint8(at)}
-	copy(right.hashes[:], b.hashes[at:b.n])
-	copy(right.values[:], b.values[at:b.n])
-	clear(b.values[at:b.n])
+	copy(right.entries[:], b.entries[at:b.n])
+	clear(b.entries[at:b.n])
 	b.n = uint8(at)
 	p.link(b, hash&^bit)
 	p.link(right, hash|bit)
@@ -212,9 +230,8 @@ func (t *Table[V]) Delete(hash uint64) (old V, ok bool) {
 	b := p.writable(hash, t.gen)
 	i, _ := b.find(hash)
 	b.n--
-	copy(b.hashes[i:], b.hashes[i+1:b.n+1])
-	copy(b.values[i:], b.values[i+1:b.n+1])
-	clear(b.values[b.n : b.n+1])
+	copy(b.entries[i:], b.entries[i+1:b.n+1])
+	clear(b.entries[b.n : b.n+1])
 	for b.depth > p.depth && p.merge(b, hash, t.gen) {
 	}
 	return old, true
@@ -232,31 +249,55 @@ func (p *page[V]) merge(b *bucket[V], hash uint64, gen uint32) bool {
 		left, right = other, b
 	}
 	both := bucket[V]{gen: gen, depth: b.depth - 1, n: left.n + right.n}
-	copy(both.hashes[:], left.hashes[:left.n])
-	copy(both.values[:], left.values[:left.n])
-	copy(both.hashes[left.n:], right.hashes[:right.n])
-	copy(both.values[left.n:], right.values[:right.n])
+	copy(both.entries[:], left.entries[:left.n])
+	copy(both.entries[left.n:], right.entries[:right.n])
 	*b = both
 	p.link(b, hash)
 	return true
 }
 
-// Ascend calls f in hash order for each hash >= from, until f returns false. f must not modify the table.
-func (t *Table[V]) Ascend(from uint64, f func(hash uint64, v V) bool) {
-	for more := t.count > 0; more; {
-		p := t.page(from)
+// Cursor is a position in a table, which must not change while it is in use.
+type Cursor[V any] struct {
+	table *Table[V]
+	rest  []entry[V] // the entry at the position, and those behind it in its bucket
+	next  uint64     // the first hash of the next bucket, or 0 in the last one
+}
+
+// Seek returns a cursor at the first hash that is not less than from.
+func (t *Table[V]) Seek(from uint64) Cursor[V] {
+	c := Cursor[V]{table: t}
+	if t.count > 0 {
+		c.seek(from)
+	}
+	return c
+}
+
+func (c *Cursor[V]) seek(from uint64) {
+	for {
+		p := c.table.page(from)
 		b := p.buckets[p.slot(from)]
-		for i, _ := b.find(from); i < int(b.n); i++ {
-			if !f(b.hashes[i], b.values[i]) {
-				return
-			}
+		i, _ := b.find(from)
+		c.rest = b.entries[i:b.n]
+		c.next = (from | ^uint64(0)>>b.depth) + 1
+		if len(c.rest) > 0 || c.next == 0 {
+			return
 		}
-		rest := ^uint64(0) >> b.depth // the bits that b's hashes do not share
-		from |= rest
-		from++
-		more = from != 0
+		from = c.next
 	}
 }
 
-// Scan calls f for all values in hash order, until f returns false. f must not modify the table.
-func (t *Table[V]) Scan(f func(hash uint64, v V) bool) { t.Ascend(0, f) }
+// Valid reports whether the cursor is at an entry. Only then may the other methods be called.
+func (c *Cursor[V]) Valid() bool { return len(c.rest) > 0 }
+
+// Hash returns the hash at the cursor.
+func (c *Cursor[V]) Hash() uint64 { return c.rest[0].hash() }
+
+// Value returns the value at the cursor.
+func (c *Cursor[V]) Value() V { return c.rest[0].value }
+
+// Next moves to the next hash.
+func (c *Cursor[V]) Next() {
+	if c.rest = c.rest[1:]; len(c.rest) == 0 && c.next != 0 {
+		c.seek(c.next)
+	}
+}

@@ -31,7 +31,13 @@ func (m *model) delete(h uint64) {
 	delete(m.want, h)
 }
 
-// check compares the contents, and the starting point of Ascend for a sample of hashes.
+func ascend(table *Table[*int], from uint64, f func(uint64, *int) bool) {
+	for c := table.Seek(from); c.Valid() && f(c.Hash(), c.Value()); {
+		c.Next()
+	}
+}
+
+// check compares the contents, and the starting point of Seek for a sample of hashes.
 func check(t *testing.T, table *Table[*int], want map[uint64]*int) {
 	t.Helper()
 	if table.Len() != len(want) {
@@ -39,7 +45,7 @@ func check(t *testing.T, table *Table[*int], want map[uint64]*int) {
 	}
 	order := slices.Sorted(maps.Keys(want))
 	at := 0
-	table.Scan(func(h uint64, v *int) bool {
+	ascend(table, 0, func(h uint64, v *int) bool {
 		if at == len(order) || h != order[at] || v != want[h] {
 			t.Fatalf("%#x is number %d", h, at)
 		}
@@ -53,7 +59,7 @@ func check(t *testing.T, table *Table[*int], want map[uint64]*int) {
 		for _, from := range []uint64{order[i], order[i] - 1, order[i] + 1} {
 			want, _ := slices.BinarySearch(order, from)
 			got := len(order)
-			table.Ascend(from, func(h uint64, _ *int) bool {
+			ascend(table, from, func(h uint64, _ *int) bool {
 				got, _ = slices.BinarySearch(order, h)
 				return false
 			})
@@ -71,7 +77,7 @@ func check(t *testing.T, table *Table[*int], want map[uint64]*int) {
 func TestAgainstAMap(t *testing.T) {
 	for name, spread := range map[string]func(*rand.Rand) uint64{
 		"spread":  (*rand.Rand).Uint64,
-		"crowded": func(r *rand.Rand) uint64 { return r.Uint64N(60)<<45 | uint64(r.IntN(3))<<62 | uint64(r.IntN(8)) },
+		"crowded": func(r *rand.Rand) uint64 { return r.Uint64N(400)<<42 | uint64(r.IntN(3))<<62 | uint64(r.IntN(8)) },
 		"ends":    func(r *rand.Rand) uint64 { return ^uint64(0)*uint64(r.IntN(2)) ^ uint64(r.IntN(9)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +93,7 @@ func TestAgainstAMap(t *testing.T) {
 				for range 8000 {
 					h := spread(rng)
 					if len(m.want) > 0 && rng.IntN(3) == 0 { // Pick an existing hash, if there is one after h.
-						m.table.Ascend(h, func(found uint64, _ *int) bool { h = found; return false })
+						ascend(m.table, h, func(found uint64, _ *int) bool { h = found; return false })
 					}
 					if growing == (rng.IntN(5) > 0) {
 						m.set(h)

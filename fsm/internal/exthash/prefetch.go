@@ -1,11 +1,10 @@
 package exthash
 
-import "unsafe"
-
 // GroupMax is the most hashes that Prefetch takes.
 const GroupMax = 32
 
-const cacheLineBytes = 64
+// guessMargin is how many entries on each side of a guess are loaded.
+const guessMargin = 4
 
 // Prefetch loads the buckets of some hashes into the processor's cache. In a large table a lookup misses the cache at
 // each level, and must wait for one miss before it knows the next address. Here each loop takes all hashes down one
@@ -27,10 +26,13 @@ func (t *Table[V]) Prefetch(hashes []uint64) (sum byte) {
 	for i := range hashes {
 		buckets[i] = *slots[i]
 	}
-	for _, b := range buckets[:len(hashes)] {
-		for at := uintptr(0); at < unsafe.Sizeof(*b); at += cacheLineBytes {
-			sum += *(*byte)(unsafe.Add(unsafe.Pointer(b), at))
-		}
+	var guesses [GroupMax]int
+	for i, hash := range hashes {
+		guesses[i] = min(max(buckets[i].guess(hash), guessMargin), bucketMax-1-guessMargin)
+	}
+	for i, b := range buckets[:len(hashes)] {
+		at := guesses[i]
+		sum += b.entries[at-guessMargin].bytes[0] + b.entries[at].bytes[0] + b.entries[at+guessMargin].bytes[0]
 	}
 	return sum
 }

@@ -2,6 +2,7 @@ package snapfile
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
@@ -35,39 +36,41 @@ func (k *Keys) Write(w *rdb.Writer, ks *store.Keyspace, visibleOnly bool) {
 		extra.Buf = append(extra.Buf, piece...)
 		extra.FlushIfFull()
 	}
-	for group := range k.Groups(ks, visibleOnly) {
+	write := func(it *store.Item) bool {
+		v := it.Value()
+		if c, ok := v.Obj.(store.Collection); ok {
+			v.WriteExtra(writeExtra)
+			extra.Flush()
+			w.Key(it.Key(), c.RDBType(), it.ExpireAt())
+			c.WriteRDB(w)
+		} else {
+			w.Key(it.Key(), rdb.String, it.ExpireAt())
+			v.WriteString(w)
+		}
+		return w.Err() == nil
+	}
+	var group []*store.Item
+	for ahead := (walk{keys: k, ks: ks, visibleOnly: visibleOnly}); !ahead.ended; {
+		behind := ahead
+		group = ahead.next(group[:0], KeysPerField)
 		for _, it := range group {
 			marks.Buf = appendMark(marks.Buf, it.Version, it.Value().Hint())
 		}
+		clear(group)
 		marks.Flush()
-		for _, it := range group {
-			v := it.Value()
-			if c, ok := v.Obj.(store.Collection); ok {
-				v.WriteExtra(writeExtra)
-				extra.Flush()
-				w.Key(it.Key(), c.RDBType(), it.ExpireAt())
-				c.WriteRDB(w)
-			} else {
-				w.Key(it.Key(), rdb.String, it.ExpireAt())
-				v.WriteString(w)
-			}
-			if w.Err() != nil {
-				return
-			}
+		if !behind.each(len(group), write) {
+			return
 		}
 	}
 }
 
 // Export writes the visible keys of one of the databases for other servers.
 func (k *Keys) Export(w *rdb.Writer, ks *store.Keyspace) {
-	for group := range k.Groups(ks, true) {
-		for _, it := range group {
-			it.Export(w)
-			if w.Err() != nil {
-				return
-			}
-		}
-	}
+	all := walk{keys: k, ks: ks, visibleOnly: true}
+	all.each(math.MaxInt, func(it *store.Item) bool {
+		it.Export(w)
+		return w.Err() == nil
+	})
 }
 
 // KeyReader reads keys with the fields that precede them. The zero value is ready.

@@ -3,7 +3,6 @@ package snapfile
 import (
 	"errors"
 	"io"
-	"iter"
 	"math"
 	"slices"
 	"sync"
@@ -18,7 +17,7 @@ import (
 var ErrReleased = errors.New("the data are being replaced or overwritten, and the node has no memory to keep the old ones")
 
 // Keys lets the machine take the keys away from a snapshot, which would otherwise keep a dropped dataset in
-// memory for as long as its reader takes. A writer holds only one group of keys while it waits for its destination.
+// memory for as long as its reader takes. A writer holds only a few keys while it waits for its destination.
 type Keys struct {
 	mu       sync.RWMutex // guards the Items of dbs
 	dbs      []*store.Keyspace
@@ -48,28 +47,47 @@ func (k *Keys) Release() {
 	}
 }
 
-// Groups yields the items of one of dbs in the order of the key hash, about KeysPerField at a time. It ends early after
-// a release, so the output must go through Guard.
-func (k *Keys) Groups(ks *store.Keyspace, visibleOnly bool) iter.Seq[[]*store.Item] {
-	return func(yield func([]*store.Item) bool) {
-		var group []*store.Item
-		for from, more := uint64(0), true; more; group = group[:0] {
-			more = false
-			k.ascend(ks, from, func(hash uint64, first *store.Item) bool {
-				n := len(group)
-				group = store.AppendChain(group, first)
-				if visibleOnly {
-					visible := slices.DeleteFunc(group[n:], func(it *store.Item) bool { return ks.Hides(it.Key()) })
-					group = group[:n+len(visible)]
-				}
-				from, more = hash+1, len(group) >= KeysPerField && hash < math.MaxUint64
-				return !more
-			})
-			if !yield(group) {
-				return
+// heldItemsMax is how many items a writer holds while it waits. Each may keep a segment alive after a release.
+const heldItemsMax = 16
+
+// walk is a position in one of dbs. It ends early after a release, so the output must go through Guard.
+type walk struct {
+	keys        *Keys
+	ks          *store.Keyspace
+	visibleOnly bool
+	from        uint64
+	ended       bool
+}
+
+// next appends the next n items in the order of the key hash, and any that collide with the last of them.
+func (w *walk) next(items []*store.Item, n int) []*store.Item {
+	w.ended = true
+	w.keys.ascend(w.ks, w.from, func(hash uint64, first *store.Item) bool {
+		before := len(items)
+		items = store.AppendChain(items, first)
+		if w.visibleOnly {
+			visible := slices.DeleteFunc(items[before:], func(it *store.Item) bool { return w.ks.Hides(it.Key()) })
+			items = items[:before+len(visible)]
+		}
+		w.from = hash + 1
+		w.ended = len(items) < n || hash == math.MaxUint64
+		return len(items) < n
+	})
+	return items
+}
+
+// each calls f for what next would return, until it returns false, but holds only a few items at a time.
+func (w *walk) each(n int, f func(*store.Item) bool) bool {
+	held := make([]*store.Item, 0, heldItemsMax)
+	for ; n > 0 && !w.ended; n -= len(held) {
+		held = w.next(held[:0], min(n, heldItemsMax))
+		for _, it := range held {
+			if !f(it) {
+				return false
 			}
 		}
 	}
+	return true
 }
 
 func (k *Keys) ascend(ks *store.Keyspace, from uint64, f func(uint64, *store.Item) bool) {

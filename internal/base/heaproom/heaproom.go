@@ -1,4 +1,4 @@
-// Package heaproom keeps the Go heap within the memory of the process. It handles the two things that the budget of
+// Package heaproom keeps the Go heap within the memory of the process. It handles the things that the budget of
 // commands cannot, because they differ between nodes (docs/adr/0041).
 //
 // # Garbage
@@ -19,6 +19,11 @@
 //
 // For example, a snapshot begins with 200 MiB of data under a limit of 360 MiB, and clients overwrite all keys. At
 // 288 MiB the snapshot is given up and fails. The node takes the next one under a firm hold, and that one finishes.
+//
+// # Dead space
+//
+// The cleaner of segments (docs/adr/0063) learns from Watched how much room there is, and from a Lifetime when a copy
+// of the data is gone.
 //
 // The heap belongs to the process, so the state of this package does too. Any goroutine may call it.
 package heaproom

@@ -125,9 +125,8 @@ func (h *Hold) End() {
 
 func (w *watch) figures() figures { return figures{w.read(), w.dataBytes(), w.written.Load()} }
 
-// Relieve is called by the one goroutine that applies writes, every megabyte or so. written is about how much they have
-// allocated since the last call, including the coming bytes that they are about to allocate. Without holds it costs two
-// atomic loads.
+// Relieve is called under the lock of writes, every megabyte or so. written is about how much they have allocated since
+// the last call, including the coming bytes that they are about to allocate. Without holds it costs two atomic loads.
 func Relieve(written, coming int64) {
 	if w := current.Load(); w != nil && w.count.Load() > 0 {
 		w.relieve(written, coming)
@@ -203,4 +202,12 @@ func (w *watch) blame(now figures, critical bool) (asked []*Hold, firm *Hold) {
 		}
 	}
 	return asked, firm
+}
+
+// Watched returns what the heap may take and the size of the dataset, in bytes. Both are 0 without a limit.
+func Watched() (limit, data int64) {
+	if w := current.Load(); w != nil {
+		return w.limit, w.dataBytes()
+	}
+	return 0, 0
 }

@@ -122,6 +122,7 @@ func (u *updater) dueForMeasuring() bool {
 func (u *updater) rest() {
 	u.record.Forget()
 	u.reader.hash, u.reader.json = hashDocument{}, jsonDocument{}
+	u.reader.packed = store.PackedHeader{}
 }
 
 func (u *updater) setDeadline(key string, at int64) {

@@ -110,7 +110,7 @@ func (r *Record) Forget() {
 	left := retainedMax + len(r.Fields)
 	for i := range r.Fields {
 		c := &r.Fields[i]
-		clear(c.Strings)
+		clear(c.Strings[:cap(c.Strings)])
 		c.Blob = ""
 		if held := cap(c.Strings) + cap(c.Numbers) + cap(c.Elements); held <= left {
 			left -= held

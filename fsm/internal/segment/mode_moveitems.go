@@ -1,0 +1,6 @@
+//go:build moveitems
+
+package segment
+
+// MoveAll is described in mode.go.
+const MoveAll = true

@@ -1,0 +1,164 @@
+package store
+
+import (
+	"math"
+
+	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
+	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+)
+
+// items maps each hash to the first item of its chain. An item is either a record in a segment or an object of its own,
+// and each kind has a table, so that the table of records needs no pointers. No hash is in both.
+//
+// Objects are the items that have pointers or are long, those of small databases, and those in collision chains.
+type items struct {
+	records exthash.Table[segment.Ref]
+	objects exthash.Table[*Item]
+	arena   segment.Arena
+	// cleanings counts the segments that have been emptied, after which a walk must find its place again.
+	cleanings uint64
+}
+
+func (t *items) record(ref segment.Ref) *Item { return (*Item)(t.arena.At(ref)) }
+
+// Len returns the number of hashes.
+func (t *items) Len() int { return t.records.Len() + t.objects.Len() }
+
+// Prefetch is exthash.Table.Prefetch.
+func (t *items) Prefetch(hashes []uint64) (sum byte) {
+	return t.records.Prefetch(hashes) + t.objects.Prefetch(hashes)
+}
+
+// first returns the first item of a chain, or nil.
+func (t *items) first(hash uint64) *Item {
+	if ref, ok := t.records.Get(hash); ok {
+		return t.record(ref)
+	}
+	it, _ := t.objects.Get(hash)
+	return it
+}
+
+// setRecord makes a new record the first item of its hash. Like setObject and delete it returns the former one, which
+// stays readable.
+func (t *items) setRecord(hash uint64, ref segment.Ref) (was *Item) {
+	if old, replaced := t.records.Set(hash, ref); replaced {
+		return t.free(old)
+	}
+	was, _ = t.objects.Delete(hash)
+	return was
+}
+
+func (t *items) setObject(hash uint64, it *Item) (was *Item) {
+	if was, replaced := t.objects.Set(hash, it); replaced {
+		return was
+	}
+	return t.deleteRecord(hash)
+}
+
+func (t *items) delete(hash uint64) (was *Item) {
+	if was = t.deleteRecord(hash); was == nil {
+		was, _ = t.objects.Delete(hash)
+	}
+	return was
+}
+
+func (t *items) deleteRecord(hash uint64) (was *Item) {
+	if ref, ok := t.records.Delete(hash); ok {
+		return t.free(ref)
+	}
+	return nil
+}
+
+func (t *items) free(ref segment.Ref) *Item {
+	it := t.record(ref)
+	t.arena.Free(ref, it.words())
+	return it
+}
+
+// ascend merges the two tables. f must not modify them, but the cleaner may run within it.
+func (t *items) ascend(from uint64, f func(hash uint64, first *Item) bool) {
+	records, objects, cleanings := t.records.Seek(from), t.objects.Seek(from), t.cleanings
+	for records.Valid() || objects.Valid() {
+		var hash uint64
+		var it *Item
+		if !objects.Valid() || (records.Valid() && records.Hash() < objects.Hash()) {
+			hash = records.Hash()
+			it = t.record(records.Value())
+			records.Next()
+		} else {
+			hash = objects.Hash()
+			it = objects.Value()
+			objects.Next()
+		}
+		if !f(hash, it) || hash == math.MaxUint64 {
+			return
+		}
+		if cleanings != t.cleanings {
+			cleanings = t.cleanings
+			records = t.records.Seek(hash + 1)
+			objects = t.objects.Seek(hash + 1)
+		}
+	}
+}
+
+func (t *items) copy() anyItems {
+	return &items{records: *t.records.Copy(), objects: *t.objects.Copy(), arena: t.arena.Copy()}
+}
+
+// anyItems is always an *items. The package comment says why a Keyspace must not name that type.
+type anyItems interface {
+	Len() int
+	Prefetch(hashes []uint64) (sum byte)
+	first(hash uint64) *Item
+	setObject(hash uint64, it *Item) (was *Item)
+	delete(hash uint64) (was *Item)
+	ascend(from uint64, f func(hash uint64, first *Item) bool)
+	copy() anyItems
+}
+
+func itemsOf(ks *Keyspace) *items { return ks.Items.anyItems.(*items) }
+
+// Prefetch loads the buckets and items of up to exthash.GroupMax hashes into the processor's cache. The result only
+// keeps the compiler from removing the loads.
+//
+//go:noinline
+func (ks *Keyspace) Prefetch(hashes []uint64) (sum uint64) {
+	t := itemsOf(ks)
+	t.Prefetch(hashes)
+	var found [exthash.GroupMax]*Item
+	for i, hash := range hashes {
+		found[i] = t.first(hash)
+	}
+	for _, it := range found[:len(hashes)] {
+		if it != nil {
+			sum += it.Version
+		}
+	}
+	for _, it := range found[:len(hashes)] {
+		if it != nil {
+			sum += uint64(it.ExpireAt()) // It lies at the far end of the item.
+		}
+	}
+	return sum
+}
+
+// itemTable is Keyspace.Items. V is always *Item; the parameter is there because released programs may rely on it. The
+// methods are those of exthash.Table.
+type itemTable[V any] struct{ anyItems }
+
+func (t *itemTable[V]) present(it *Item) (V, bool) { return any(it).(V), it != nil }
+
+func (t *itemTable[V]) Get(hash uint64) (V, bool)    { return t.present(t.first(hash)) }
+func (t *itemTable[V]) Delete(hash uint64) (V, bool) { return t.present(t.delete(hash)) }
+
+func (t *itemTable[V]) Set(hash uint64, v V) (old V, replaced bool) {
+	return t.present(t.setObject(hash, any(v).(*Item)))
+}
+
+func (t *itemTable[V]) Ascend(from uint64, f func(hash uint64, v V) bool) {
+	t.ascend(from, func(hash uint64, first *Item) bool { return f(hash, any(first).(V)) })
+}
+
+func (t *itemTable[V]) Scan(f func(hash uint64, v V) bool) { t.Ascend(0, f) }
+
+func (t *itemTable[V]) Copy() *itemTable[V] { return &itemTable[V]{t.copy()} }
