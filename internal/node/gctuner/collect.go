@@ -10,7 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
 
-// Marking a large heap takes a tenth of a second for each million keys, so the tuner starts those collections itself.
+// Marking takes a tenth of a second for each million objects, so the tuner starts the collections of a large heap.
 // GOGC is then only a backstop for allocations that outrun it. That helps writes in three ways:
 //
 //   - The runtime's goal is far away, so it does not make the goroutines that allocate help with the marking.

@@ -26,16 +26,17 @@ const (
 	// heap, so halving it doubles the cost per allocated byte.
 	headroomPercent = 45
 	// A heap with few pointers is cheap to mark, so its allowance is capped at headroomPerScanned times the scannable
-	// bytes, but is at least headroomPercentMin percent. For short strings the cap equals headroomPercent.
+	// bytes, but is at least headroomPercentMin percent. That floor applies to items in segments (docs/adr/0063).
 	headroomPerScanned = 3
-	headroomPercentMin = 25
+	headroomPercentMin = 10
 	// percentStep is the smallest relative change of GOGC, in percent, that is worth stopping the world for.
 	percentStep = 5
 )
 
 // headroomFor returns the garbage allowance for the given live and scannable bytes, including stacks and globals.
 func headroomFor(live, scanned uint64) uint64 {
-	return max(headroomMin, min(live, headroomFlat), min(live*headroomPercent/100, scanned*headroomPerScanned), live*headroomPercentMin/100)
+	usual := max(min(live, headroomFlat), live*headroomPercent/100)
+	return max(headroomMin, min(usual, scanned*headroomPerScanned), live*headroomPercentMin/100)
 }
 
 // percentFor returns the GOGC value for a heap.
@@ -131,7 +132,6 @@ func Run(ctx context.Context, node func() Node) {
 
 // tuner is the state of Run.
 type tuner struct {
-	base      baseline
 	start     startBaseline
 	collector collector
 	allocated uint64 // bytes when it last looked
@@ -143,21 +143,24 @@ func (t *tuner) tune(node func() Node) <-chan time.Time {
 	if n := node(); n.Starting {
 		return t.tuneStart(n)
 	}
-	data, heap := node().DataBytes, sumMetrics(objectBytes)
-	t.base.update(data, heap)
-	live, allowance := t.base.estimate(data)
-	if (t.base.large() || relaxed()) && t.collector.due(float64(heap)-live, allowance) {
+	live := liveBytes()
+	garbage := float64(sumMetrics(objectBytes)) - float64(live)
+	allowance := float64(headroomFor(live, sumMetrics(scannedBytes)))
+	if (live >= largeHeapMin || relaxed()) && t.collector.due(garbage, allowance) {
 		t.collector.collect(node().Leading)
-		data, heap = node().DataBytes, sumMetrics(objectBytes)
-		t.base.update(data, heap)
+		live = liveBytes()
 	}
-	setPercent(t.base.percent(data))
+	percent, large := percentFor(live, sumMetrics(scannedBytes)), live >= largeHeapMin
+	if large {
+		percent = percent * backstopPercent / 100
+	}
+	setPercent(percent)
 	before := t.allocated
 	t.allocated = sumMetrics(allocatedBytes)
 	switch {
-	case relaxed(), t.base.large() && t.allocated-before >= quietBytesMax:
+	case relaxed(), large && t.allocated-before >= quietBytesMax:
 		return time.After(busyPeriod)
-	case t.base.large():
+	case large:
 		return time.After(quietPeriod)
 	}
 	return nil

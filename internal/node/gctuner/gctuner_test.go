@@ -25,51 +25,10 @@ func TestPercentFalls(t *testing.T) {
 }
 
 func TestFewPointersNeedLessRoom(t *testing.T) {
-	for scanned, want := range map[uint64]int{0: 25, 100 * mib: 30, 200 * mib: 45} {
+	for scanned, want := range map[uint64]int{0: 10, 100 * mib: 30, 200 * mib: 45} {
 		if got := percentFor(1000*mib, scanned); got != want {
 			t.Errorf("%d MiB with pointers: %d %%, want %d", scanned/mib, got, want)
 		}
-	}
-}
-
-func TestGrowthIsNotGarbage(t *testing.T) {
-	for _, tc := range []struct {
-		what                        string
-		live, before, now, estimate uint64 // MiB
-		percent                     int
-	}{
-		{"unchanged data", 1000, 1000, 1000, 1000, 65},
-		{"fewer data", 1000, 1000, 10, 1000, 65},
-		{"twice the data", 1000, 1000, 2000, 2000, 276},
-		{"twice the data, whose size is overstated", 1000, 3000, 6000, 2000, 276},
-		{"three times the data, which were a tenth of the heap", 1000, 100, 300, 1200, 107},
-		{"implausible growth", 1000, 1000, 1 << 20, 3000, 486},
-		{"a small heap", 100, 100, 200, 100, 80},
-	} {
-		b := baseline{live: tc.live * mib, scanned: tc.live * mib, data: tc.before * mib}
-		live, _ := b.estimate(tc.now * mib)
-		if percent := b.percent(tc.now * mib); live != float64(tc.estimate*mib) || percent != tc.percent {
-			t.Errorf("%s: %v MiB and %d %%, want %d and %d", tc.what, live/mib, percent, tc.estimate, tc.percent)
-		}
-	}
-}
-
-func TestWhatResetsGrowth(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	var b baseline
-	b.update(mib, 0)
-	b.update(2*mib, b.live+mib)
-	if b.data != mib {
-		t.Errorf("after new keys, growth is counted from %d bytes", b.data)
-	}
-	runtime.GC()
-	b.update(2*mib, b.live+mib)
-	if b.data != 2*mib {
-		t.Errorf("after a collection, growth is counted from %d bytes", b.data)
-	}
-	b.update(500*mib, b.live+mib)
-	if b.data != 500*mib {
-		t.Errorf("after a snapshot was loaded, growth is counted from %d bytes", b.data)
 	}
 }
 

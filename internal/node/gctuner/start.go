@@ -18,8 +18,8 @@ const (
 
 // startBaseline holds the live bytes as of one collection, and what the node had loaded by then.
 type startBaseline struct {
-	cycle, live uint64
-	node        Node
+	cycle, live, scanned uint64
+	node                 Node
 }
 
 // estimate returns the live bytes now. A snapshot has its keys in the order of their hashes, so its beginning is a fair
@@ -38,10 +38,11 @@ func (b startBaseline) estimate(now Node) uint64 {
 // tuneStart is tune for a node that is starting.
 func (t *tuner) tuneStart(node Node) <-chan time.Time {
 	if cycle := sumMetrics("/gc/cycles/total:gc-cycles"); cycle != t.start.cycle {
-		t.start = startBaseline{cycle, liveBytes(), node}
+		t.start = startBaseline{cycle, liveBytes(), sumMetrics(scannedBytes), node}
 	}
 	live := t.start.estimate(node)
-	goal := live + headroomFor(live, live)
+	scannedShare := float64(t.start.scanned) / float64(max(t.start.live, 1))
+	goal := live + headroomFor(live, uint64(scannedShare*float64(live)))
 	setPercent(int(goal*backstopPercent/max(t.start.live, runtimeHeapMin)) - 100)
 	if sumMetrics(objectBytes) > goal {
 		runtime.GC()
