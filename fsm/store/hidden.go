@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -98,7 +99,7 @@ func (s *Sampler) search(random uint64, filter func(*Item) bool) (found *Item) {
 			}
 		}
 	}
-	first, from := int(random%uint64(len(s.slots))), prefixOf(random)
+	first, from := int(random%uint64(len(s.slots))), prefixset.Of(random)
 	for i := 0; i <= len(s.slots) && found == nil; i, from = i+1, 0 {
 		s.slots[(first+i)%len(s.slots)].ascend(ks, from, func(_ uint64, it *Item) bool {
 			if s.hasCandidates(it.counted()) && filter(it) {

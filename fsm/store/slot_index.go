@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/prefixset"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -23,7 +24,7 @@ const slotsPerPage = 32
 // slotKeys describes the keys of one slot. It fills one cache line.
 type slotKeys struct {
 	Counts
-	prefixes prefixSet
+	prefixes prefixset.Set
 }
 
 func slotOf(key string) int { return slots.Of(UnsafeBytes(key)) }
@@ -62,9 +63,9 @@ func (ks *Keyspace) indexSlot(hash uint64, key string, change Counts) {
 	s.add(change)
 	switch {
 	case change.Keys > 0:
-		s.prefixes.add(prefixOf(hash), 0, x.gen)
+		s.prefixes.Add(prefixset.Of(hash), x.gen)
 	case change.Keys < 0:
-		s.prefixes.remove(prefixOf(hash), 0, x.gen)
+		s.prefixes.Remove(prefixset.Of(hash), x.gen)
 	}
 	if !ks.owned.Has(slot) {
 		ks.addHidden(change)
@@ -125,7 +126,7 @@ func (ks *Keyspace) AscendSlots(first, last int, from uint64, f func(slot int, h
 			from = 0
 		}
 		each := func(hash uint64, it *Item) bool { return hash < from || f(slot, hash, it) }
-		if !(slotRef{slot, s.prefixes}).ascend(ks, prefixOf(from), each) {
+		if !(slotRef{slot, s.prefixes}).ascend(ks, prefixset.Of(from), each) {
 			return
 		}
 	}
@@ -134,15 +135,15 @@ func (ks *Keyspace) AscendSlots(first, last int, from uint64, f func(slot int, h
 // slotRef is a slot with the root of its prefixes.
 type slotRef struct {
 	slot     int
-	prefixes prefixSet
+	prefixes prefixset.Set
 }
 
 // ascend yields the slot's items in ks, starting at a prefix, and returns false if yield did.
 func (r slotRef) ascend(ks *Keyspace, from uint32, yield func(uint64, *Item) bool) bool {
-	return r.prefixes.ascend(from, 0, func(prefix uint32) bool {
+	return r.prefixes.Ascend(from, func(prefix uint32) bool {
 		more := true
-		itemsOf(ks).ascend(uint64(prefix)<<prefixBits, func(hash uint64, first *Item) bool {
-			if prefixOf(hash) != prefix {
+		itemsOf(ks).ascend(uint64(prefix)<<prefixset.Bits, func(hash uint64, first *Item) bool {
+			if prefixset.Of(hash) != prefix {
 				return false
 			}
 			for _, it := range AppendChain(make([]*Item, 0, 1), first) {

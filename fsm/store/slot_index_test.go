@@ -57,7 +57,7 @@ func (x *indexTrial) run() {
 	for _, it := range slices.Collect(x.ks.Each) {
 		x.ks.Remove(x.hash(it.Key()), it.Key(), x.gen)
 	}
-	if hot := x.ks.bySlot.writable(slotOf("hot")); inUse(hot.prefixes) || *x.ks.Total != (Usage{}) {
+	if hot := x.ks.bySlot.writable(slotOf("hot")); !hot.prefixes.Empty() || *x.ks.Total != (Usage{}) {
 		x.Fatalf("an empty keyspace retains %+v and %+v", hot, *x.ks.Total)
 	}
 }
