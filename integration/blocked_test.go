@@ -70,11 +70,10 @@ func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
 			left := []string{
 				mustDo(t, c, "LLEN", "q").Text(), mustDo(t, c, "ZCARD", "z").Text(), mustDo(t, c, "XPENDING", "s", "g").Elems[0].Text(),
 			}
-			if !slices.Equal(left, []string{"1", "1", "0"}) {
+			if !slices.Equal(left, []string{"1", "1", "0"}) { // It was served, so its next command runs too.
 				lost++
 				t.Logf("%s: who %s has taken something: %q", call[0], how, left)
-			}
-			if v := mustDo(t, c, "EXISTS", "executed"); v.Text() != "0" {
+			} else if v := mustDo(t, c, "EXISTS", "executed"); v.Text() != "0" {
 				t.Errorf("%s: what was sent behind it was executed although the client had gone", call[0])
 			}
 			if how == "closes its half" { // the server closes its side without a reply
