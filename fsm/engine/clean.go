@@ -16,6 +16,13 @@ const (
 	firmWasteMin  = 8
 )
 
+// Under writes a smaller dataset may have busyWasteBytes of dead space, but at most busyWasteMax percent. Its writes
+// then move few items, and it takes no more memory than the garbage of a heap of objects would.
+const (
+	busyWasteBytes = 64 << 20
+	busyWasteMax   = 100
+)
+
 // These are shares of the heap's limit, in percent. Dead space may usually take half of what the data leave of
 // pacedHeapPercent. It may never take the heap beyond firmHeapPercent, unless it is at its minimum.
 const (
@@ -33,14 +40,15 @@ const (
 // cleaningPolicy returns the policy for a moment at which a command takes the given bytes beside the data.
 func (m *State) cleaningPolicy(working int64) segment.Policy {
 	limit, data := heaproom.Watched()
-	if limit == 0 {
-		return segment.Policy{Paced: pacedWasteMax, Firm: firmWasteMax}
-	}
 	data = max(data, m.DBs[0].Total.Bytes)
-	room := func(percent int64) int64 { return limit/100*percent - data }
 	onePercent := data/100 + 1
+	paced := min(max(busyWasteBytes/onePercent, pacedWasteMax), busyWasteMax)
+	if limit == 0 {
+		return segment.Policy{Paced: paced, Firm: firmWasteMax}
+	}
+	room := func(percent int64) int64 { return limit/100*percent - data }
 	return segment.Policy{
-		Paced: min(max(room(pacedHeapPercent)/2/onePercent, pacedWasteMin), pacedWasteMax),
+		Paced: min(max(room(pacedHeapPercent)/2/onePercent, pacedWasteMin), paced),
 		Firm:  min(max((room(firmHeapPercent)-working)/onePercent, firmWasteMin), firmWasteMax),
 	}
 }
@@ -52,6 +60,10 @@ func (m *State) Clean() { m.clean(m.cleaningPolicy(0), cleanedDatabasesMax) }
 // was any.
 func (m *State) CatchUp() bool {
 	p := m.cleaningPolicy(0)
+	if m.Seq == m.Heap.caughtUpAt {
+		p.Paced = min(p.Paced, pacedWasteMax)
+	}
+	m.Heap.caughtUpAt = m.Seq
 	p.ExtraBytes = catchUpBytes
 	return m.clean(p, cleanedDatabasesMax)
 }

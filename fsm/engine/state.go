@@ -83,6 +83,8 @@ type Heap struct {
 	written int64
 	// cleanedDB is the database that the cleaner has looked at last.
 	cleanedDB int
+	// caughtUpAt is Seq at the last CatchUp, by which the next one tells that writes have paused.
+	caughtUpAt uint64
 }
 
 // NewDatabases returns n empty databases that share one store.Usage.
