@@ -70,7 +70,8 @@ func TestScriptCannotFillTheHeapWithSegments(t *testing.T) {
 			redis.call('SET', i * 24 - 1, 'v')
 			if i % 3 == 0 then redis.call('DEL', i * 24 - 2) end
 		end`, "0", strings.Repeat("v", churnedBytes))
-	if peak -= n.empty; peak > n.counted()*3/2 {
+	// Dead space may equal so little data. The script's segments would add almost three times as much.
+	if peak -= n.empty; peak > n.counted()*5/2 {
 		t.Errorf("the heap had %s for %s of data", mib(peak), mib(n.counted()))
 	}
 }
