@@ -54,7 +54,7 @@ var exceptions = []exception{
 	},
 	{
 		measures: []measure{lost}, apps: []string{"celery"}, faults: scenario.harms,
-		proxied: scenario.harms,
+		proxied: scenario.losesMajority,
 		why: "When a Celery worker loses its subscription, it closes all of its connections. A job that it is being " +
 			"sent at that moment is lost.",
 	},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -119,6 +120,38 @@ func TestConnectionsOutliveTheirNode(t *testing.T) {
 	testenv.Must(t, err)
 	watcher.expect("CLIENT KILL ID "+id.Text(), "1")
 	plain.expectClosed()
+}
+
+// A worker of Celery hangs up when its subscription ends. No pop of its may wait at a node by then, even at a healthy one.
+func TestSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 3})
+	p := c.StartProxy()
+	subscriber, worker := dial(t, p.Addr), dial(t, p.Addr)
+	subscriber.expect("SUBSCRIBE control", "subscribe control 1")
+	former := c.Leader()
+	c.Do("FAILOVER")
+	c.Await("the worker has followed the leader, and the subscriber has stayed", func() bool {
+		worker.expect("SET k v", "OK")
+		return c.Leader() != former && former.InfoInt("clients", "pubsub_clients") == 1 && worker.isAt(c.Leader())
+	})
+	worker.send("BLPOP jobs 0")
+	awaitBlocked(t, c.Leader(), 1)
+
+	former.Kill9()
+	subscriber.expectClosed()
+	if p.Metric("batches_settled_total") == 0 {
+		t.Error("the subscriber was closed while the pop waited")
+	}
+	c.Do("RPUSH", "jobs", "job")
+	worker.next("jobs job") // A worker that stays gets the job after the hold.
+}
+
+// isAt reports whether the proxy sends the client's commands to that node.
+func (c client) isAt(n *testcluster.Node) bool {
+	c.t.Helper()
+	info, err := c.Do("INFO", "server")
+	testenv.Must(c.t, err)
+	return strings.Contains(info.Text(), fmt.Sprintf("process_id:%d\r\n", n.InfoInt("server", "process_id")))
 }
 
 func TestWithoutMajority(t *testing.T) {

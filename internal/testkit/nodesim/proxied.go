@@ -66,6 +66,7 @@ func (w *world) startProxied(seed uint64, tamper func(network.Network) network.N
 	w.proxied = a
 	w.running.Go(func() { a.runClerk(rand.New(rand.NewPCG(seed, 3))) })
 	w.running.Go(a.runWorker)
+	w.running.Go(a.runSubscriber)
 	w.running.Go(func() {
 		<-w.ctx.Done()
 		a.proxy.Close()
@@ -269,6 +270,18 @@ func (a *proxied) runWorker() {
 		if reply.IsError() {
 			tick.Wait(a.w.ctx, clerkPeriod)
 		}
+	}
+}
+
+// runSubscriber makes the proxy hold the worker's pops whenever a node fails.
+func (a *proxied) runSubscriber() {
+	c := &proxiedConn{proxy: a.proxy}
+	for a.w.ctx.Err() == nil {
+		if reply := c.exchange([][]string{{"SUBSCRIBE", "p:control"}}, func() {})[0]; !reply.IsError() {
+			_, _ = c.conn.Receive() // Nobody publishes, so this returns when the subscription ends.
+		}
+		c.close()
+		tick.Wait(a.w.ctx, clerkPeriod)
 	}
 }
 

@@ -41,6 +41,8 @@ type conn struct {
 	timer    *time.Timer
 	deadline time.Time // is what timer is set to
 	removed  bool
+	// popEnded, unless it is nil, is told once that no element is on its way to the client. It has room for that.
+	popEnded chan<- struct{}
 }
 
 // upstream is one attempt to use a node. Its events count only while it is its conn's.
@@ -102,6 +104,10 @@ func (c *conn) afterEvent() {
 		if s != nil && s.paused && !c.throttles(s) {
 			s.resume()
 		}
+	}
+	if c.popEnded != nil && !c.session.Pops() {
+		c.popEnded <- struct{}{}
+		c.popEnded = nil
 	}
 	c.setTimer(c.session.Deadline())
 	c.account(c.session.Memory() + c.client.unsent() + node.unsent())
@@ -234,11 +240,23 @@ func (u *upstream) explainEnd() { u.lose(u.node.Explain(u.ctx, u.opened)) }
 // Abandon implements members.User.
 func (u *upstream) Abandon() { u.lose(relay.Abandoned) }
 
+// lose tells the session that its node is gone. That closes a subscriber, which must therefore wait for holdPops.
 func (u *upstream) lose(how relay.Loss) {
-	u.conn.handle(func(now time.Time) {
+	c := u.conn
+	report := func(now time.Time) {
 		if u.ctx.Err() == nil {
-			u.conn.proxy.losses.Add(1)
-			u.conn.session.NodeLost(now, how)
+			c.proxy.losses.Add(1)
+			c.session.NodeLost(now, how)
 		}
+	}
+	c.handle(func(now time.Time) {
+		if how == relay.Dismissed || u.ctx.Err() != nil || !c.session.Subscribes() {
+			report(now)
+			return
+		}
+		c.proxy.wg.Go(func() {
+			c.proxy.holdPops()
+			c.handle(report)
+		})
 	})
 }

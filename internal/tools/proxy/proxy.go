@@ -50,6 +50,8 @@ type Proxy struct {
 	api       httpAPI
 	loops     []*eventLoop
 	dials     chan struct{}
+	// lastPopHold has the time of the last hold of pops. Whoever has taken it out makes the next one.
+	lastPopHold chan time.Time
 	// accepting ends with Shutdown or Close.
 	accepting     context.Context
 	stopAccepting context.CancelFunc
@@ -74,6 +76,8 @@ func Start(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{cfg: cfg, dials: make(chan struct{}, dialsMax), conns: make(map[*conn]struct{})}
+	p.lastPopHold = make(chan time.Time, 1)
+	p.lastPopHold <- time.Time{}
 	p.shared = &relay.Shared{
 		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log,
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,

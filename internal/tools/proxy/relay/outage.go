@@ -138,7 +138,7 @@ func (s *Session) Deadline() time.Time {
 		limit = w.since.Add(s.shared.Timeout)
 	}
 	switch {
-	case s.in.calls()[0].kind != kindBlockingWrite, s.state.txn.open, s.end.wanted:
+	case !s.headPops(), s.end.wanted:
 		return limit
 	case w.blockEnd.IsZero():
 		return limit.Add(endlessWaitTime)
@@ -195,7 +195,7 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 func (s *Session) turnAway(reason []byte) {
 	waiting := len(s.in.calls()) > 0
 	switch {
-	case waiting && s.headBlocks() && s.in.calls()[0].kind == kindBlockingWrite && !isErrorOf(reason, "DENIED "):
+	case waiting && s.headPops() && !isErrorOf(reason, "DENIED "):
 		s.end.wanted = true
 		s.refuse(s.state.nullArray())
 	case waiting && s.wrote:

@@ -63,6 +63,7 @@ type Session struct {
 	served      bool // A node has answered a command.
 	standing    standing
 	opaque      bool // Bytes are passed on unseen.
+	popHolds    int  // counts the calls of HoldPops that have not been released
 	end         ending
 }
 
@@ -133,6 +134,28 @@ func (s *Session) Drain(now time.Time) {
 	s.advance(now)
 }
 
+// HoldPops keeps blocking pops from the nodes until ReleasePops. One that waits at a node is settled, which ends its
+// wait. A pop that is held still times out.
+func (s *Session) HoldPops(now time.Time) {
+	s.popHolds++
+	if s.Pops() && !s.flight.inDoubt {
+		s.NodeLost(now, Abandoned)
+	}
+}
+
+// ReleasePops undoes one call of HoldPops.
+func (s *Session) ReleasePops(now time.Time) {
+	s.popHolds--
+	s.advance(now)
+}
+
+// Pops reports whether a numbered blocking pop has been sent, and may yet bring an element.
+func (s *Session) Pops() bool { return s.flight.batchCalls > 0 && s.blocked() }
+
+// Subscribes reports whether the application has subscriptions, and could learn of a lost node a little later without
+// harm. One with a cache could not, because that would serve old values meanwhile.
+func (s *Session) Subscribes() bool { return s.state.pinned() && !s.state.tracking }
+
 // Abort closes the Session at once.
 func (s *Session) Abort() { s.close() }
 
@@ -154,6 +177,10 @@ func (s *Session) Memory() int {
 func (s *Session) blocked() bool { return s.flight.calls > 0 && s.headBlocks() }
 
 func (s *Session) headBlocks() bool { return !s.state.txn.open && s.in.calls()[0].kind.blocks() }
+
+func (s *Session) headPops() bool {
+	return s.headBlocks() && s.in.calls()[0].kind == kindBlockingWrite
+}
 
 func (s *Session) awaitsReplies() bool {
 	return s.node.unwanted+len(s.node.questions) > 0 || s.inFlight()
@@ -223,6 +250,8 @@ func (s *Session) step(now time.Time) bool {
 		s.connect()
 	case s.flight.inDoubt:
 		s.ask(askSettle, s.link.settleCommand())
+	case s.popHolds > 0 && s.headPops():
+		s.wait.resent = true // It is sent with the time that is left.
 	case s.wait.failures == 0 && s.state.movable() && s.ports.Misplaced():
 		s.disconnect()
 		s.connect()

@@ -116,6 +116,10 @@ func play(t *testing.T, script string) {
 			s.ClientHungUp(now)
 		case "drain":
 			s.Drain(now)
+		case "hold":
+			s.HoldPops(now)
+		case "release":
+			s.ReleasePops(now)
 		case "misplaced":
 			r.misplaced = true
 		default:
@@ -236,6 +240,30 @@ var scripts = map[string]string{
 		app BRPOP q 4 => connect
 		after 3s      =>
 		after 1s      => app *-1`,
+	"a hold ends a wait, and the pop goes on after the last release": `
+		app BRPOP q 5 => node NEXT 7 1 1, BRPOP q 5
+		hold          => connect
+		hold          =>
+		connected     => node CLIENT local
+		node +OK *0   => node SETTLE 7 1
+		after 1s      =>
+		release       =>
+		release       => node NEXT 7 2 1, BRPOP q 4.000`,
+	"a hold delivers what has been popped, and lets other writes pass": `
+		app BRPOP q 0            => node NEXT 7 1 1, BRPOP q 0
+		hold                     => connect
+		connected                => node CLIENT local
+		node +OK *1 *2 $1 q $1 j => app *2 $1 q $1 j; node SETTLE 7 1
+		app INCR n, BRPOP q 0    => node NEXT 7 2 1, INCR n
+		node +OK :1              => app :1
+		hangup                   => close`,
+	"a pop that is held times out, or waits for the time that is left": `
+		hold          =>
+		app BRPOP q 1 =>
+		after 1s      => app *-1
+		app BRPOP q 3 =>
+		after 1s      =>
+		release       => node NEXT 7 1 1, BRPOP q 2.000`,
 	"a hang-up ends a wait at once": `
 		app BRPOP q 0 => node NEXT 7 1 1, BRPOP q 0
 		hangup        => close`,
