@@ -4,6 +4,8 @@ package main
 
 import (
 	"math"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -215,26 +217,54 @@ func (s *system) infoNumber(addr, field string) float64 {
 	return s.parseRate(number)
 }
 
-// crash kills all servers twice: right after a snapshot, and when the log behind it is at its longest.
+// crash kills all servers twice: right after a snapshot, and just before the next one ends, when the log is longest.
 func (r *dataSetRun) crash(s *system) {
 	s.compact()
 	r.killAll(s, "crash right after a snapshot", s.relaunchWithDefaults)
-	members := s.members()
-	saves, end := s.snapshots(members), time.Now().Add(s.pausing.periodMax)
 	got := s.during(r.pace(), func() {
 		if s.cluster == nil {
 			s.pause(r.history)
-			return
-		}
-		for s.snapshots(members) == saves && time.Now().Before(end) {
-			s.pause(200 * time.Millisecond)
+		} else {
+			s.awaitAlmostSaved()
 		}
 	})
 	if r.history == 0 {
 		r.history = got.took
 	}
 	s.Logf("%s: %.0f s of writes lie behind the snapshot", s.name, got.took.Seconds())
-	r.killAll(s, "crash as the next snapshot begins", s.relaunchAsBefore)
+	r.killAll(s, "crash before the next snapshot ends", s.relaunchAsBefore)
+}
+
+// awaitAlmostSaved returns when some node has written most of its next snapshot, or all of it between two looks.
+func (s *system) awaitAlmostSaved() {
+	const almost = 0.95
+	for end := time.Now().Add(s.pausing.periodMax); time.Now().Before(end); s.pause(200 * time.Millisecond) {
+		for _, n := range s.cluster.Nodes {
+			if n.InfoInt("persistence", "rdb_saves") > 0 {
+				return
+			}
+			if complete, partial := snapshotSizes(n.Dir); float64(partial) > almost*float64(complete) {
+				return
+			}
+		}
+	}
+	s.Logf("no snapshot has neared its end within -period-max")
+}
+
+// snapshotSizes returns the bytes of a node's newest snapshot, and of the one that it is writing.
+func snapshotSizes(dir string) (complete, partial int64) {
+	files, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*", "state")) // The names sort by index.
+	for _, file := range files {
+		info, err := os.Stat(file)
+		switch {
+		case err != nil: // It has just been renamed or removed.
+		case filepath.Ext(filepath.Dir(file)) == ".tmp":
+			partial = info.Size()
+		default:
+			complete = info.Size()
+		}
+	}
+	return complete, partial
 }
 
 // killAll adds a row with the time from the kill of all servers to the next acknowledged write.
