@@ -31,19 +31,21 @@ func (j *Joiner) LeaveUnusedCluster() error {
 // isUnusedCluster reports whether the directory definitely belongs to a single-node cluster without data. Damage is
 // reported later, when the directory is opened.
 func isUnusedCluster(dir string) bool {
-	sure := false
+	unused := true
 	err := storage.WithView(dir, func(v *storage.View) error {
-		snapshots, err := v.Snapshots()
-		if err != nil || len(snapshots) > 0 {
+		// The log comes first. It answers at once for a node with data, whereas Snapshots reads all of them.
+		err := v.Log(0, func(e storage.LogEntry) bool {
+			unused = isBookkeeping(&e)
+			return unused
+		})
+		if err != nil || !unused {
 			return err
 		}
-		sure = true
-		return v.Log(0, func(e storage.LogEntry) bool {
-			sure = isBookkeeping(&e)
-			return sure
-		})
+		snapshots, err := v.Snapshots()
+		unused = len(snapshots) == 0
+		return err
 	})
-	return err == nil && sure
+	return err == nil && unused
 }
 
 // isBookkeeping reports whether an entry is one that an idle single node writes by itself.
