@@ -69,7 +69,7 @@ compile:
 	$(LAZY_GC) $(GO) list -export -test ./... >/dev/null
 
 compile-race:
-	$(LAZY_GC) CGO_ENABLED=1 $(GO) list $(RACE) -export -test $(RACED_PACKAGES) ./fsm ./cluster >/dev/null
+	$(LAZY_GC) CGO_ENABLED=1 $(GO) list $(RACE) -export -test $(RACED_PACKAGES) $(PARTLY_RACED) >/dev/null
 
 compile-race-when-idle:
 	@nice -n 19 $(MAKE) compile-race
@@ -130,13 +130,15 @@ lint-clienttest:
 	cd $(CLIENTTEST) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
 
 # The race detector makes tests six times as slow, so make test uses it where goroutines meet. The state machine has none, and the
-# simulations of package cluster cover the same paths many times over. Of these two, only the RACED tests get the detector.
+# simulations of package cluster cover the same paths many times over. The tests of the command line start hundreds of processes.
+# Of these three, only the RACED tests get the detector.
 RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
 RACED  := $(RACED)|TestRelay|TestSlowLeaderDisk|TestPendingWrite|TestInstallSnapshot|TestDistant|TestEviction|TestConsistencyCheck
-RACED  := $(RACED)|TestSlotExportRunsBesideWrites|TestIndexIsBuiltBesideWrites
+RACED  := $(RACED)|TestSlotExportRunsBesideWrites|TestIndexIsBuiltBesideWrites|TestDev
+PARTLY_RACED := ./fsm ./cluster ./cmd/redoubt
 PLAIN  := ./fsm/... ./cluster ./cluster/shard ./internal/archtest ./internal/testkit/cmddocs ./internal/base/sockio
 PLAIN  += ./internal/testkit/nodesim ./resp/internal/commands/... ./internal/tools/clusteradmin ./internal/testkit/apidiff
-RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN)),$(UNIT)) ./fsm/store
+RACED_PACKAGES = $(filter-out $(shell $(GO) list $(PLAIN) ./cmd/redoubt),$(UNIT)) ./fsm/store
 # Without inlining, these builds take a quarter less time. The detector's own cost hides what the tests lose.
 RACE   := -race -gcflags='all=-l -dwarf=false'
 GO_TEST = $(LAZY_GC) $(GO) test $(SHORT) -vet=off -timeout $(TEST_LIMIT)
@@ -147,8 +149,8 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 	$(GO_TEST) $(PLAIN)
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run '$(PORTABLE)' ./resp
 	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
-	$(GO_RACE) -run '$(RACED)' ./fsm ./cluster
-	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster)
+	$(GO_RACE) -run '$(RACED)' $(PARTLY_RACED)
+	$(if $(SHORT),,$(GO_RACE) -skip '$(RACED)|TestHarness|TestWorkaround|TestStuck' ./cluster ./cmd/redoubt)
 	$(if $(SHORT),,$(GO_RACE) -short ./cluster/shard ./resp/internal/commands/... ./internal/tools/clusteradmin)
 
 # The levels come first, because they are compiled into the rest.
@@ -201,10 +203,10 @@ FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
 	REDOUBT_FLIPS=$(FLIPS) $(GO) test -count=1 -v -timeout $(TEST_LIMIT) -run 'BitFlips|Torn' ./cluster/storage
 
-integration: test-deps ## whole clusters of real processes, and the comparison with redis-server
+integration: test-deps ## whole clusters of real processes, the command line, and the comparison with redis-server
 	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
 	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
-	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6) $(INTEGRATION)
+	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6) $(INTEGRATION) $(if $(SHORT),./cmd/redoubt)
 
 # For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
 APPS_FLAGS ?=

@@ -87,7 +87,7 @@ var auditCases = []struct {
 	{commands: "MULTI|SET a 1|EVAL redis.call('select',4)_redis.call('flushdb') 0|EXEC",
 		want: []string{"default: FLUSHDB 4 applied script @1"}},
 	{commands: "EVAL_RO redis.call('flushall') 0", want: []string{"default: FLUSHALL refused ERR script"}},
-	{commands: "EVAL redis.call('flushall')_while_true_do_end 0",
+	{commands: "EVAL redis.call('flushall')_while_true_do_string.rep('x',1e6)_end 0",
 		want: []string{"default: FLUSHALL refused ROLLEDBACK script"}},
 	{commands: "EVAL for_i=1,500_do_redis.pcall('nonsense'..i)_end_for_i=1,9_do_redis.call('flushall')_end 0",
 		want: []string{"default: FLUSHALL applied script 9 @1"}},

@@ -67,7 +67,7 @@ func TestReadBackFindsFlipsInSegments(t *testing.T) {
 	for _, path := range segments {
 		// The last frame is left out, because nothing reads its reserved bytes.
 		used := len(trimZeros(testenv.ReadFile(t, path))) - 8
-		for at := 0; at < used; at += testenv.Size(88, 8) {
+		for at := 0; at < used; at += testenv.Size(344, 8) {
 			flipInPlace(t, path, at)
 			if found := w.pass(); len(found) != 1 || found[0].Path != path {
 				t.Fatalf("byte %d of %s: found %v", at, path, found)

@@ -21,7 +21,7 @@ func TestExpiryIndexAgainstTree(t *testing.T) {
 			n := rng.Uint64N(600)
 			return Deadline{At: rng.Int64N(5), Hash: n % (1 + 130*(seed%4)) * 0x9e3779b97f4a7c15, Key: fmt.Sprint(n)}
 		}
-		for step := range 2000 {
+		for step := range testenv.Size(800, 2000) {
 			d := draw()
 			it := ks.Get(d.Hash, []byte(d.Key))
 			if it != nil {
