@@ -115,8 +115,13 @@ func (j *Job) Run() {
 		return
 	}
 	keys, u := j.past.Keys, j.updater
+	// A long queue is not paced, or it could grow faster than it is indexed.
+	paced := len(j.queued) <= 2*jobKeys
 	for key, q := range j.queued {
 		j.update(key, keys.Get(q.hash, store.UnsafeBytes(key)))
+		if paced {
+			j.yield()
+		}
 	}
 	for d := u.nextDeadline(); d.at != 0 && d.at <= j.past.Now && !j.full; d = u.nextDeadline() {
 		name := store.UnsafeBytes(d.key)
