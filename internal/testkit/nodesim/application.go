@@ -12,12 +12,13 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
+	"github.com/redoubtdb/redoubt/internal/testkit/httpcall"
 )
 
 // An application runs behind a balancer: its producer sends numbered jobs and announces them, through the standalone
-// port of one machine after the other. Each machine has a worker that waits for jobs, and a listener that subscribes
-// to the announcements and tracks the key with the number of the last one. They keep their connections for as long
-// as they can.
+// port of one machine after the other, and in every second round through their HTTP APIs. Each machine has a worker
+// that waits for jobs, and a listener that subscribes to the announcements and tracks the key with the number of the
+// last one. They keep their connections for as long as they can.
 
 // application is what the producer has done. world.mu guards it.
 type application struct {
@@ -64,27 +65,33 @@ func (w *world) dialApplication(m *machine, addr string) (_ *respclient.Conn, _ 
 func (w *world) runProducer() {
 	for i := 0; tick.Wait(w.ctx, producerPeriod); i++ {
 		w.mu.Lock()
-		m := w.machines[i%len(w.machines)]
+		m, round := w.machines[i%len(w.machines)], i/len(w.machines)
 		w.mu.Unlock()
-		w.running.Go(func() { w.produce(m) }) // A node that hangs must not stop the others' jobs.
+		w.running.Go(func() { w.produce(m, round%2 == 1) }) // A node that hangs must not stop the others' jobs.
 	}
 }
 
 const produceScript = "redis.call('RPUSH', KEYS[1], ARGV[1]); redis.call('SET', KEYS[2], ARGV[1]); " +
 	"return redis.call('PUBLISH', 'jobs', ARGV[1])"
 
-func (w *world) produce(m *machine) {
+func (w *world) produce(m *machine, overHTTP bool) {
 	c, n, history := w.dialApplication(m, m.standaloneAddr())
 	if c == nil {
 		return
 	}
 	defer c.Close()
+	do := c.Do
+	if overHTTP {
+		web := httpcall.Client{Addr: m.httpAPIAddr(), Token: "any", Timeout: patience, Dial: w.admin(m).Options.Network.Dial}
+		defer web.Close()
+		do = web.Do
+	}
 	j := &job{sent: time.Now()}
 	w.mu.Lock()
 	number := len(w.application.jobs)
 	w.application.jobs = append(w.application.jobs, j)
 	w.mu.Unlock()
-	reply, err := c.Do("EVAL", produceScript, "2", "jobs:"+history, "last:"+history, strconv.Itoa(number))
+	reply, err := do("EVAL", produceScript, "2", "jobs:"+history, "last:"+history, strconv.Itoa(number))
 	w.checkReply(m, j.sent, reply)
 	if isUnknown(reply, err) || w.historyAt(m, n) != history {
 		return

@@ -42,6 +42,9 @@ func (m *machine) raftAddr() string { return fmt.Sprint("127.0.0.1:", 20100+m.nu
 func (m *machine) standalonePort() int    { return 20200 + m.number }
 func (m *machine) standaloneAddr() string { return fmt.Sprint("127.0.0.1:", m.standalonePort()) }
 
+func (m *machine) httpAPIPort() int    { return 20300 + m.number }
+func (m *machine) httpAPIAddr() string { return fmt.Sprint("127.0.0.1:", m.httpAPIPort()) }
+
 func addresses(machines ...*machine) string {
 	var all []string
 	for _, m := range machines {
@@ -126,7 +129,8 @@ func (w *world) superviseLocked(m *machine) {
 	w.notef("%s starts with %s", m, strings.Join(args, " "))
 	path := m.volume.path
 	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
-		fmt.Sprint("--standalone-port=", m.standalonePort()), "--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
+		fmt.Sprint("--standalone-port=", m.standalonePort()), fmt.Sprint("--http-api-port=", m.httpAPIPort()),
+		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
 	p.volume = m.volume
