@@ -302,10 +302,11 @@ func inconsistency(ks *store.Keyspace) string {
 
 // neverSucceeds lists the commands that always fail here, and XGROUP DELCONSUMER, for which random programs never keep
 // a group long enough. The stream scripts cover it. No script has a good call of the search commands here, whose
-// replies are local to a node; search_test.go and search_hybrid_test.go cover those.
+// replies are local to a node; search_test.go and search_hybrid_test.go cover those. Nor has any a call of FEED READ,
+// whose positions the server makes up; feed_mirror_test.go runs it beside random programs.
 var neverSucceeds = map[string]bool{
 	"script|kill": true, "function|kill": true, "feed|_oom": true, "xgroup|delconsumer": true,
-	"ft.info": true, "ft.hybrid": true, "ft.cursor|read": true, "ft.cursor|del": true,
+	"ft.info": true, "ft.hybrid": true, "ft.cursor|read": true, "ft.cursor|del": true, "feed|read": true,
 }
 
 // unanswered lists the commands that never succeeded.

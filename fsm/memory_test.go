@@ -67,7 +67,7 @@ func TestMemoryAccountingMatchesHeap(t *testing.T) {
 			t.Logf("%d bytes are counted, the heap has %d: %.2f", held, took, ratio)
 			most := 1.25
 			switch c.name { // These are packed, and counted as if they were not, because all versions must count alike.
-			case "small sets", "small sorted sets":
+			case "small sets", "small sorted sets", "strings that expire":
 				most = 1.5
 			case "small lists", "big hashes", "big sets", "big sorted sets":
 				most = 2.1

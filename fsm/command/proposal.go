@@ -3,6 +3,7 @@ package command
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -294,6 +295,7 @@ func (r *UnitReader) call() {
 	db := int(r.uvarint())
 	n := r.count(1)
 	first := len(r.args)
+	r.args = slices.Grow(r.args, n) // Growing step by step would allocate five times as much for a long call.
 	// Most arguments have a length of one byte. They are decoded here, without calls.
 	body, at := r.body, r.at
 	for ; n > 0 && r.err == nil; n-- {
