@@ -41,18 +41,23 @@ const violationsMax = 20
 func (t *trace) add(format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.addLocked(format, args...)
+}
+
+func (t *trace) addLocked(format string, args ...any) event {
 	if len(t.events) == eventsMax {
 		t.events = append(t.events[:0], t.events[eventsMax/2:]...)
 	}
-	t.events = append(t.events, event{time.Since(vtime.Start), t.prefix + fmt.Sprintf(format, args...)})
+	e := event{time.Since(vtime.Start), t.prefix + fmt.Sprintf(format, args...)}
+	t.events = append(t.events, e)
+	return e
 }
 
 func (t *trace) violation(format string, args ...any) {
-	t.add("VIOLATION "+format, args...)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.violations) < violationsMax {
-		t.violations = append(t.violations, t.events[len(t.events)-1])
+	if len(t.violations) < violationsMax { // More would push the cause of the first out of the report.
+		t.violations = append(t.violations, t.addLocked("VIOLATION "+format, args...))
 	}
 }
 
