@@ -20,13 +20,14 @@ func runTuner(t *testing.T) {
 	await(t, "few collections of a small heap", func(percent int) bool { return percent > 100 })
 }
 
-// awaitOwnCollection makes garbage until the tuner has collected it.
+// awaitOwnCollection makes garbage until the tuner has collected it. It does so slowly, because the runtime's backstop
+// collects first if the allowance is used up between two looks of the tuner.
 func awaitOwnCollection(t *testing.T) {
 	t.Helper()
 	const cycles = "/gc/cycles/forced:gc-cycles"
 	before := sumMetrics(cycles)
 	testenv.Eventually(t, "a collection", func() bool {
-		garbage = make([]byte, 4*mib)
+		garbage = make([]byte, mib/8)
 		return sumMetrics(cycles) > before
 	})
 }
