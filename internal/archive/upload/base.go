@@ -81,13 +81,15 @@ func (u *Uploader) requests() uint64 {
 	return u.demand.asked
 }
 
-func (u *Uploader) baseAsked() bool {
+// unanswered reports whether one of the first so many requests still waits for its base.
+func (u *Uploader) unanswered(asked uint64) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.demand.asked > u.demand.answered
+	return asked > u.demand.answered
 }
 
-func (r *run) baseDue() bool {
+// baseDue considers only the requests that the base would answer. For a later one, it would be taken twice.
+func (r *run) baseDue(asked uint64) bool {
 	b := &r.bases
 	offered := b.offered
 	b.offered = false
@@ -96,10 +98,10 @@ func (r *run) baseDue() bool {
 		return false
 	case b.unread != nil: // Another one would not be read either, but a replay must not grow without end.
 		return offered && r.replayIsLong() || b.unread.Index < r.reach.unbroken
-	case time.Now().Before(b.retryAt) && b.answers == r.requests():
+	case time.Now().Before(b.retryAt) && b.answers == asked:
 		return false
 	}
-	return !r.reach.whole || b.rekey || r.baseAsked() || offered && r.replayIsLong()
+	return !r.reach.whole || b.rekey || r.unanswered(asked) || offered && r.replayIsLong()
 }
 
 func (r *run) replayIsLong() bool {

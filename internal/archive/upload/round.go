@@ -282,7 +282,7 @@ func (r *run) audit(own *archive.Timeline, damage archive.Damage, stored archive
 		base = own.Bases[n-1].Point
 	}
 	// An earlier base may still lead to the newest moment, but slowly, and only as long as no segment is lost.
-	if r.reach.base.Index < base.Index && !r.bases.running && r.bases.unread == nil && !r.baseAsked() {
+	if r.reach.base.Index < base.Index && !r.bases.running && r.bases.unread == nil && !r.unanswered(r.requests()) {
 		r.askForBase()
 	}
 }

@@ -127,7 +127,7 @@ func (r *run) step(ctx context.Context) error {
 		return err
 	}
 	var base *Snapshot
-	if r.behind = r.batch.Full(); !r.behind && r.putError == nil && r.baseDue() {
+	if r.behind = r.batch.Full(); !r.behind && r.putError == nil && r.baseDue(asked) {
 		// The segments go first. Otherwise the next leader might continue from the base, and leave a gap before it.
 		s, err := r.node.Snapshot()
 		if err == nil && s.Index == r.bases.counted {
