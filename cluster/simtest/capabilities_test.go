@@ -17,7 +17,7 @@ func withPair(t *testing.T, f func(t *testing.T, a, b *endpoint)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(1, newChecker(func(string, ...any) {}))
 		w.SetDelay(0, 0)
-		a, b := w.listenBare(t, "a", nil, time.Minute), w.listenBare(t, "b", nil, time.Minute)
+		a, b := w.listenBare(t, "a", testDisk(1), time.Minute), w.listenBare(t, "b", testDisk(1), time.Minute)
 		raftTransport{e: b}.SetHandler(func(rpc raft.RPC) {
 			time.AfterFunc(time.Second, func() { rpc.Respond(&raft.AppendEntriesResponse{}, nil) })
 		})

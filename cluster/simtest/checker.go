@@ -26,6 +26,7 @@ type checker struct {
 	mu      sync.Mutex
 	leaders map[uint64]string // by term
 	authors map[uint64]string // by term: the node on which its entries first appeared
+	votes   map[ballot]string // the candidate who got it
 	entries map[entryID]entryRecord
 	applied map[uint64]observation // by index: the term
 	digests map[uint64]observation // by index: the digest
@@ -42,6 +43,12 @@ type Counts struct {
 }
 
 type entryID struct{ index, term uint64 }
+
+// ballot is the one vote that a data directory has in a term. Its copies share it.
+type ballot struct {
+	instance string
+	term     uint64
+}
 
 // entryRecord holds an entry's checksum and the term of its predecessor, which is 0 if unknown.
 type entryRecord struct {
@@ -60,6 +67,7 @@ func newChecker(note func(string, ...any)) *checker {
 	return &checker{
 		violation: note, beforeWrite: func() {}, leaders: make(map[uint64]string), authors: make(map[uint64]string), entries: make(map[entryID]entryRecord),
 		applied: make(map[uint64]observation), digests: make(map[uint64]observation), voters: make(map[entryID][]string),
+		votes: make(map[ballot]string),
 	}
 }
 
@@ -92,6 +100,17 @@ func (ck *checker) recordLeaderLocked(node string, term uint64) {
 	default:
 		ck.violation("two leaders of term %d: %s and %s", term, other, node)
 	}
+}
+
+// recordVote checks that a voter supports one candidate in a term. A second vote seldom makes a second leader, so this
+// finds a fault in far fewer runs than recordSent does.
+func (ck *checker) recordVote(voter string, b ballot, candidate string) {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
+	if other, voted := ck.votes[b]; voted && other != candidate {
+		ck.violation("%s has voted twice in term %d: for %s and %s", voter, b.term, other, candidate)
+	}
+	ck.votes[b] = candidate
 }
 
 // Stored checks entries that are about to be appended to log (Log Matching).

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
 
 // Only synced data is sure to survive a crash. A leader that replicates entries while still writing them
@@ -35,7 +36,7 @@ func (ck *checker) wasSynced(instance string, at entryID) bool {
 	return slices.Contains(ck.entries[at].synced, instance)
 }
 
-// checkResponse checks that this node has synced the entry that its response acknowledges.
+// checkResponse checks that this node has synced the entry that its response acknowledges, and that it votes only once.
 func (e *endpoint) checkResponse(cmd, response any) {
 	var at entryID
 	switch req := cmd.(type) {
@@ -52,6 +53,11 @@ func (e *endpoint) checkResponse(cmd, response any) {
 			return
 		}
 		at = entryID{req.LastLogIndex, req.LastLogTerm}
+	case *raft.RequestVoteRequest:
+		if resp, _ := response.(*raft.RequestVoteResponse); resp != nil && resp.Granted {
+			e.checker.recordVote(e.id, ballot{e.disk.Instance(), req.Term}, serverid.Name(req.ID))
+		}
+		return
 	default:
 		return
 	}

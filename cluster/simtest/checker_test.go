@@ -48,6 +48,12 @@ func TestChecker(t *testing.T) {
 	}{
 		{"a leader", false, func(l *checker) { l.recordSent("a", sent(1)); l.recordSent("a", sent(1)); l.recordSent("b", sent(2)) }},
 		{"two leaders", true, func(l *checker) { l.recordSent("a", sent(1)); l.recordSent("b", sent(1)) }},
+		{"a vote in each term", false, func(l *checker) {
+			l.recordVote("a", ballot{"A", 1}, "b")
+			l.recordVote("a", ballot{"A", 1}, "b")
+			l.recordVote("a", ballot{"A", 2}, "c")
+		}},
+		{"two votes", true, func(l *checker) { l.recordVote("a", ballot{"A", 1}, "b"); l.recordVote("a", ballot{"A", 1}, "c") }},
 		{"sent before it is stored", false, func(l *checker) {
 			l.recordSent("a", sent(1, entry(1, 1, "x")))
 			l.Stored("b", simdisk.Extent{}, []*raft.Log{entry(1, 1, "x")})

@@ -15,7 +15,7 @@ import (
 func TestPipelineWithoutReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newNetwork(1, newChecker(func(string, ...any) {}))
-		ends := []*endpoint{w.listenBare(t, "a", nil, time.Second), w.listenBare(t, "b", nil, time.Second)}
+		ends := []*endpoint{w.listenBare(t, "a", testDisk(1), time.Second), w.listenBare(t, "b", testDisk(2), time.Second)}
 		go func() {
 			for {
 				select {
