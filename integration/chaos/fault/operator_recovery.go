@@ -64,7 +64,8 @@ func recoverByMistake(ctx context.Context, f *Fault) (string, error) {
 	if err := twin.command(ctx, "cluster", "recover", twin.dir, "--yes", "--force"); err != nil {
 		return what, finding(err)
 	}
-	twin.flags = nil
+	// In the cluster's archive the copy would begin a newer timeline, which the final check would take for the cluster's.
+	twin.flags = []string{"--archive-url", ""}
 	if err := twin.Launch(); err != nil {
 		return what, err
 	}
