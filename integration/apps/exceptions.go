@@ -18,6 +18,11 @@ var exceptions = []exception{
 		why:     "Concurrent calls on one connection are a pipeline, which is not closed once one of its writes has run.",
 	},
 	{
+		measures: []measure{replies}, faults: scenario.losesMajority, only: `the proxy could not reach the cluster`,
+		proxied: scenario.losesMajority,
+		why:     "The proxy refuses a command that has waited for a majority for as long as its timeout allows.",
+	},
+	{
 		measures: []measure{replies}, apps: []string{sparedNodes}, faults: scenario.losesMajority,
 		why: "Without a majority, the node that is left cannot settle a write either.",
 	},
@@ -40,6 +45,11 @@ var exceptions = []exception{
 		measures: []measure{exits}, apps: []string{"celery-5.2"}, faults: scenario.harms, only: `Set changed size`,
 		proxied: scenario.harms,
 		why:     "Celery 5.2 sometimes crashes while it reconnects, as it does when Redis restarts.",
+	},
+	{
+		measures: []measure{exits}, apps: []string{"celery"}, faults: scenario.harms, only: `Connection closed by server`,
+		proxied: scenario.losesMajority,
+		why:     "A Celery worker ends if it loses its connection again while it greets the others after reconnecting.",
 	},
 	{
 		measures: []measure{hangs}, apps: []string{"celery"}, faults: scenario.harms,
