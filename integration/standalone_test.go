@@ -168,8 +168,8 @@ func serveAll(all []listeners) {
 		l.writer.expectMaster(l.node)
 		l.writer.expect("RPUSH "+key+" job", "1")
 		l.writer.expect("WAIT 1 0", "...")
+		l.worker.next(key + " job") // After a failover its pop may reach the leader later than the push.
 		l.writer.expect("PUBLISH news "+key, "1")
-		l.worker.next(key + " job")
 		l.cache.next("invalidate " + key)
 		for _, each := range all {
 			each.subscriber.next("pmessage * __keyevent@0__:rpush " + key)

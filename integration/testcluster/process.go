@@ -164,9 +164,11 @@ func (p *Process) Wait() Exit {
 // Pause freezes the process with SIGSTOP, as a hypervisor or heavy swapping would.
 func (p *Process) Pause() {
 	p.t.Helper()
-	p.signal(syscall.SIGSTOP)
 	p.paused = true
-	AwaitWithin(p.t, AwaitTimeout, p.Name+" has stopped", func() bool { return Stopped(p.Pid()) })
+	AwaitWithin(p.t, AwaitTimeout, p.Name+" has stopped", func() bool {
+		p.signal(syscall.SIGSTOP) // A process that has only just been launched can miss the signal.
+		return Stopped(p.Pid())
+	})
 }
 
 // Stopped reports whether all threads of a process have stopped, which happens some time after SIGSTOP was sent. It
