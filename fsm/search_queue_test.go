@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -174,4 +175,40 @@ func TestIndexLoadOfWrites(t *testing.T) {
 	check("HSET x t small", 0, false)
 	execute(t, m, "FT.DROPINDEX j")
 	check("HSET d t small", 0, false)
+}
+
+// pauseCounter is a node that counts how often jobs let it pause.
+type pauseCounter struct{ pauses int }
+
+func (c *pauseCounter) Yield()                         { c.pauses++ }
+func (c *pauseCounter) OpenGraph(string) io.ReadCloser { return nil }
+
+// Writes wait for a full queue, so a build that went on pausing would hold them up for seconds.
+func TestBuildStopsPausingBeforeWritesWait(t *testing.T) {
+	const documents = 3000
+	for name, c := range map[string]struct {
+		changed int
+		pauses  bool
+	}{"a short queue": {10, true}, "a queue that is more than half full": {documents, false}} {
+		t.Run(name, func(t *testing.T) {
+			m, node := withJobs(t, fewSteps), &pauseCounter{}
+			m.SetIndexHost(node)
+			write := func(count int) {
+				for i := range count {
+					execute(t, m, fmt.Sprintf("HSET d%d t word other %s", i, strings.Repeat("x", 800)))
+				}
+			}
+			write(documents)
+			execute(t, m, textIndex)
+			job := m.search.NextJob(&m.core)
+			write(c.changed)
+			if _, crowded := m.search.Backlog().CoveringAny(); crowded {
+				t.Fatal("the queue is full already")
+			}
+			job.Run()
+			if paused := node.pauses > 0; paused != c.pauses {
+				t.Errorf("the job has offered %d pauses", node.pauses)
+			}
+		})
+	}
 }

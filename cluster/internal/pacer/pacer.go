@@ -25,6 +25,8 @@ var (
 	Background = Pace{7, 23}
 	// Awaited is for work that a peer or an operator is waiting for. It gets a quarter of a core at most.
 	Awaited = Pace{3, 15}
+	// Steady is for work that grows with the writes that arrive while it sleeps. It gets a seventh of a core at least.
+	Steady = Pace{3, 6}
 	// Eager is for work that takes a whole core unless that harms writes.
 	Eager = Pace{0, 7}
 )

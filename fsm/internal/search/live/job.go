@@ -43,7 +43,7 @@ func (e *entry) hasJob() bool { return e.updater != nil && (e.Index == nil || e.
 // NextJob returns a job, or nil. Indexes that searches wait for come first, then others that lack keys, and graphs
 // last. Within each class indexes take turns, except that they are built one after the other.
 func (s *Set) NextJob(state *engine.State) *Job {
-	s.hurry.Store(false)
+	s.hurry.Store(s.filling())
 	j := s.mostUrgentJob(state)
 	if j == nil {
 		return nil
@@ -115,13 +115,9 @@ func (j *Job) Run() {
 		return
 	}
 	keys, u := j.past.Keys, j.updater
-	// A long queue is not paced, or it could grow faster than it is indexed.
-	paced := len(j.queued) <= 2*jobKeys
 	for key, q := range j.queued {
 		j.update(key, keys.Get(q.hash, store.UnsafeBytes(key)))
-		if paced {
-			j.yield()
-		}
+		j.yield()
 	}
 	for d := u.nextDeadline(); d.at != 0 && d.at <= j.past.Now && !j.full; d = u.nextDeadline() {
 		name := store.UnsafeBytes(d.key)

@@ -57,6 +57,18 @@ func (q *queue) remove(key string) {
 	}
 }
 
+// filling reports whether the queues are half way to one of their limits, at which writes would wait.
+func (s *Set) filling() bool {
+	var bytes int64
+	for _, e := range s.entries {
+		bytes += e.queue.load.bytes + e.taken.bytes
+		if e.queue.load.crowdBytes+e.taken.crowdBytes >= crowdBytesMax/2 {
+			return true
+		}
+	}
+	return bytes >= QueuedBytesMax/2
+}
+
 // Backlog describes the queues of all indexes at the end of a batch. It is immutable.
 type Backlog struct {
 	// Bytes is the size of what is queued or with a job.

@@ -110,7 +110,7 @@ type Set struct {
 	bytes, spare int64
 	// The search for the next job begins after the entry at turn, or at wantedTurn for those that searches wait for.
 	turn, wantedTurn int
-	// hurry is set if somebody has begun to wait for an index since the running job began.
+	// hurry is set if somebody has begun to wait for an index since the running job began, or soon will.
 	hurry atomic.Bool
 	// spent is the work of indexing in this batch.
 	spent int
@@ -211,6 +211,9 @@ func (s *Set) sync(state *engine.State) {
 			s.due = min(s.due, e.pastUntil)
 		}
 		work = work || e.hasJob()
+	}
+	if s.filling() {
+		s.hurry.Store(true)
 	}
 	if work && s.OnWork != nil {
 		s.OnWork()
