@@ -146,11 +146,11 @@ func (l *latencies) quantile(q float64) float64 {
 
 // run opens all connections and has each send batches until the load is over. The first error ends them all.
 func (l load) run(ctx context.Context) (*sample, error) {
-	if l.dial == nil {
-		l.dial = l.dialRESP
-	}
 	if l.limit == 0 {
 		l.limit = loadMax
+	}
+	if l.dial == nil {
+		l.dial = l.dialRESP // This copies l, so the limit must be set by now.
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
