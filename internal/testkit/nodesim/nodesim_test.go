@@ -138,6 +138,7 @@ func TestFaultsFound(t *testing.T) {
 		"a damaged snapshot keeps a new node from its data": "grown/true/damage-needed-snapshot:first/false/0/false/1/1",
 		"a damaged entry keeps a new node from its data":    "grown/false/damage-needed-entry:first/false/0/false/1/1",
 		"a recovery clears the notice of lost slots":        "shards/true/put-back-majority:follower,recover:first/true/0/false/1/1",
+		"recover at an old copy misses the newer members":   "sites/false/damage-needed-entry:first,put-back-in-outage-flagged:first/true/0/false/977066/45",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()

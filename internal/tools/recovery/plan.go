@@ -244,19 +244,27 @@ func (p *Plan) look(ctx context.Context) (views, error) {
 		addrs := cmp.Or(strings.Join(p.admin.Addrs(), ", "), "any known address")
 		return nil, cmp.Or[error](err, errUnrecoverable{fmt.Errorf("no member answers at %s", addrs)})
 	}
-	var rest []string
-	for _, m := range v.newest().Members {
-		if !slices.Contains(p.admin.Addrs(), m.RespAddr) {
-			rest = append(rest, m.RespAddr)
+	lost := slots.ShardID(v.newest().ClusterID)
+	asked := slices.Clone(p.admin.Addrs())
+	// A node that was away, or runs on an old copy, does not know the members that have joined since. So each newer
+	// view is followed in its turn.
+	for {
+		var rest []string
+		for _, m := range v.newest().Members {
+			if !slices.Contains(asked, m.RespAddr) {
+				rest = append(rest, m.RespAddr)
+			}
+		}
+		asked = append(asked, rest...)
+		err := v.ask(ctx, p.admin, rest)
+		// Members that have lost their data may have begun another cluster, which has no say.
+		maps.DeleteFunc(v, func(_ string, st *cluster.ClusterStatus) bool {
+			return st.ClusterID != "" && lost != "" && slots.ShardID(st.ClusterID) != lost
+		})
+		if err != nil || len(rest) == 0 {
+			return v, err
 		}
 	}
-	lost := v.newest().ClusterID
-	err := v.ask(ctx, p.admin, rest)
-	// Members that have lost their data may have begun another cluster, which has no say.
-	maps.DeleteFunc(v, func(_ string, st *cluster.ClusterStatus) bool {
-		return st.ClusterID != "" && lost != "" && slots.ShardID(st.ClusterID) != slots.ShardID(lost)
-	})
-	return v, err
 }
 
 var errRecentLeader = errors.New("has just heard from a leader, so the cluster is not lost")
