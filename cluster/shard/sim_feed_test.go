@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +37,13 @@ func (s *scene) startFeed() (check func()) {
 		s.T.Logf("%q: %+v", feed.CreateCommand(), counts)
 		s.operations += counts.Writes + counts.Records
 	}
+}
+
+// repeatFeedCreate does what a move asks of the operator if a recovery has cost a shard its FEED CREATE.
+func (s *scene) repeatFeedCreate() {
+	s.T.Helper()
+	words := strings.Fields("FEED CREATE " + feedcheck.Name + " " + s.feedDefinition)
+	s.target.WaitFor("every shard to have the feed", time.Minute, func() bool { return feedConn{s: s}.Everywhere(words...) })
 }
 
 // feedStreams lists the scene's source and target even while a rewind hides their states. A list that changed would

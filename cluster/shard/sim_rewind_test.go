@@ -69,6 +69,9 @@ func (r rewind) run(s *scene, p cutPoint) {
 	after := s.startWorkload(moving, 3, s.history)
 	s.heal()
 	s.feedLags.Store(false)
+	if !r.putBack {
+		s.repeatFeedCreate()
+	}
 	if safeAtTarget || safeAtSource {
 		before.check()
 	}
