@@ -19,7 +19,7 @@ import (
 // (docs/internals/MEMBERSHIP.md). All fields are optional. Any goroutine may call the functions.
 type Directory struct {
 	// ServerID is the id by which Raft knows the node: its NodeID, "#" and the Storage's instance. It defaults to the
-	// NodeID alone. It must be stored with the data, and changes only if Node.NeedsPlainID says so.
+	// NodeID alone. It must be stored with the data, and changes only if Node.ConfiguredID names another.
 	ServerID string
 	// AwaitsOthers keeps an old copy that is its own only voter from leading. It reports, without blocking, whether
 	// there may be other members that have not been heard from.
@@ -110,11 +110,17 @@ func (n *Node) currentConflicts() []string {
 	return conflicts
 }
 
+// ConfiguredID returns the server id under which the cluster has added this node, or "" while that is not certain. If
+// it is not the node's Directory.ServerID, the node has no vote until its owner has stored it and reopened the node.
+func (n *Node) ConfiguredID() string {
+	rec, _ := n.machine.Member(n.cfg.NodeID)
+	return string(n.roster.ConfiguredID(rec))
+}
+
 // NeedsPlainID reports that the node has joined a cluster below fsm.LevelServerIDs, which knows it by its NodeID alone.
 // It has no vote until its owner has stored that as its Directory.ServerID and opened it again.
 func (n *Node) NeedsPlainID() bool {
-	rec, _ := n.machine.Member(n.cfg.NodeID)
-	return n.roster.AdmittedPlain(rec)
+	return n.ConfiguredID() == n.cfg.NodeID && !serverid.IsPlain(n.cfg.serverID())
 }
 
 // ErrNotCaughtUp is returned by CheckHeld while it cannot tell.

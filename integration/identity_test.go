@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -40,6 +41,31 @@ func TestAllNodesMove(t *testing.T) {
 	}
 	c.LaunchAll()
 	c.AwaitVoters(3)
+}
+
+// TestWrongServerIDIsCorrected gives a voter the plain id that release 0.4.0 could store by mistake after a snapshot. Of
+// two voters neither can be elected without the other's vote.
+func TestWrongServerIDIsCorrected(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	n := c.Join(c.Leader())
+	c.AwaitVoters(2)
+	c.Do("SET", "k", "v")
+	c.CheckDigests()
+	mustCLI(t, n, "snapshot")
+	c.KillAll()
+
+	dir, err := storage.Open(storage.Options{Path: n.Dir})
+	testenv.Must(t, err)
+	testenv.Must(t, dir.SetServerID(n.ID))
+	testenv.Must(t, dir.Close())
+
+	c.LaunchAll()
+	c.AwaitVoters(2)
+	if v := c.Do("GET", "k"); v.Str != "v" {
+		t.Errorf("GET k: %+v", v)
+	}
+	testenv.Contains(t, n.Log(), "under another server id")
 }
 
 // TestDamagedAddressBook checks that a corrupt address book, which is only a hint, is logged and rewritten.

@@ -183,7 +183,7 @@ func (r *Roster) Instance(name string) string {
 // newest configuration.
 func (r *Roster) Lookup(id raft.ServerID) (instance string, member bool) {
 	name, instance := serverid.Split(id)
-	if configured, _ := r.cfg.Raft.ServerID(name); configured != id {
+	if configured, in := r.cfg.Raft.ServerID(name); !in || configured != id {
 		return cmp.Or(instance, r.recorded(name)), false
 	}
 	return r.Instance(name), true
@@ -206,9 +206,20 @@ func (r *Roster) Admitted() bool {
 	return in && !r.joining.Load() // The first node of a cluster logs its own record after it is elected.
 }
 
-// AdmittedPlain reports whether the cluster has added this data directory under its name alone, although the node runs
-// under an id with an instance. applied is the applied record of that name.
-func (r *Roster) AdmittedPlain(applied fsm.Member) bool {
-	configured, _ := r.cfg.Raft.ServerID(applied.ID)
-	return applied.Instance == r.cfg.Instance && string(configured) == applied.ID && configured != r.cfg.ID
+// ConfiguredID returns the id under which the cluster has added this data directory, or "" while that is not certain.
+// applied is the applied record of the node's name.
+//
+// Raft takes the configuration of a snapshot only after the state machine has taken its records. In between, the
+// configuration may lack the node or have its former self, so the record and the configuration must agree.
+func (r *Roster) ConfiguredID(applied fsm.Member) raft.ServerID {
+	configured, in := r.cfg.Raft.ServerID(applied.ID)
+	if !in || applied.Instance != r.cfg.Instance {
+		return ""
+	}
+	_, instance := serverid.Split(configured)
+	addedPlain := instance == "" && applied.ServerID == ""
+	if !addedPlain && instance != r.cfg.Instance {
+		return ""
+	}
+	return configured
 }

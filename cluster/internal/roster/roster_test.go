@@ -68,6 +68,9 @@ func TestPlainIDBelongsToTheNewestRecord(t *testing.T) {
 	n.want(t, "after a snapshot", present, true)
 	n.configure("n2")
 	n.want(t, "while its removal may be undone", "", true)
+	if instance, member := n.Lookup("n1"); member || instance != present {
+		t.Errorf("after its removal: instance %q, member %t", instance, member)
+	}
 }
 
 func TestIDWithAnInstanceIsNoOtherServer(t *testing.T) {
@@ -81,9 +84,33 @@ func TestIDWithAnInstanceIsNoOtherServer(t *testing.T) {
 	n.configure("n1")
 	n.record(9, present)
 	n.want(t, "added under its name alone", present, false)
-	if !n.AdmittedPlain(fsm.Member{ID: "n1", Instance: present}) || n.AdmittedPlain(fsm.Member{ID: "n1", Instance: former}) {
-		t.Error("only its own record calls for the plain id")
-	}
 	n.configure(string(own))
 	n.want(t, "added", present, true)
+}
+
+func TestConfiguredID(t *testing.T) {
+	own, formerSelf := string(serverid.New("n1", present)), string(serverid.New("n1", former))
+	plainRecord := fsm.Member{ID: "n1", Instance: present}
+	record := fsm.Member{ID: "n1", Instance: present, ServerID: own}
+	for name, c := range map[string]struct {
+		configured string
+		applied    fsm.Member
+		want       string
+	}{
+		"added by its id":                        {own, record, own},
+		"added by its name":                      {"n1", plainRecord, "n1"},
+		"added by its id, but runs by its name":  {own, plainRecord, own},
+		"its record is not applied":              {own, fsm.Member{}, ""},
+		"the record is its former self's":        {"n1", fsm.Member{ID: "n1", Instance: former}, ""},
+		"a snapshot's record comes first":        {"n2", record, ""},
+		"a snapshot's plain record comes first":  {"n2", plainRecord, ""},
+		"the server is its former self":          {formerSelf, record, ""},
+		"the server is its former self, by name": {"n1", record, ""},
+	} {
+		n := newNode(raft.ServerID(own))
+		n.configure(c.configured)
+		if got := n.ConfiguredID(c.applied); string(got) != c.want {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
 }

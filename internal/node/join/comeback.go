@@ -9,7 +9,6 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
-	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -87,18 +86,20 @@ func checkObsolete(own cluster.NodeStatus, st *cluster.ClusterStatus) error {
 	return nil
 }
 
-// ErrPlainID ends a node that is to start again under its name alone.
-var ErrPlainID = errors.New("this node has joined a cluster whose upgrade is not final, and restarts under the id that it has there")
+// ErrServerID ends a node that is to start again under another server id.
+var ErrServerID = errors.New("the cluster has added this node under another server id, so it restarts under that one")
 
-// AwaitPlainID returns ErrPlainID once it has stored the plain id by which the cluster has added this node. It returns
-// nil once that can no longer happen, or ctx ends.
-func (m *Member) AwaitPlainID(ctx context.Context) error {
-	for id := m.dir.Identity(); !serverid.IsPlain(id.RaftID()) && tick.Wait(ctx, tick.Idle); {
-		if m.node.NeedsPlainID() {
-			return cmp.Or(m.dir.SetServerID(id.NodeID), ErrPlainID)
-		}
-		if rec, _ := m.node.Machine().Member(id.NodeID); rec.ServerID == id.ServerID {
-			break
+// AwaitServerID waits until the cluster has added this node, or ctx ends. If the node has another id there, it stores
+// that and returns ErrServerID. A cluster whose upgrade is not final adds a node by its name alone. Release 0.4.0 could
+// also store the name by mistake, which left the node without its vote.
+func (m *Member) AwaitServerID(ctx context.Context) error {
+	for tick.Wait(ctx, tick.Idle) {
+		switch configured := m.node.ConfiguredID(); configured {
+		case "":
+		case string(m.dir.Identity().RaftID()):
+			return nil
+		default:
+			return cmp.Or(m.dir.SetServerID(configured), ErrServerID)
 		}
 	}
 	return nil

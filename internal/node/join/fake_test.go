@@ -44,12 +44,13 @@ type scene struct {
 	admin func(op string) (respclient.Value, error)
 	acts  []string // what the node has done, apart from asking for statuses
 
-	voters, size          int
-	leader                string
-	removed, needsPlainID bool
-	status                cluster.NodeStatus
-	readErr, doubt        error
-	machine               *fsm.Machine
+	voters, size   int
+	leader         string
+	removed        bool
+	configuredID   string
+	status         cluster.NodeStatus
+	readErr, doubt error
+	machine        *fsm.Machine
 }
 
 // A setup prepares a scene, before the member is opened.
@@ -165,7 +166,7 @@ func (n fakeNode) Status() cluster.NodeStatus                { return read(n, &n
 func (n fakeNode) Suffrage() (voters, nonVoters int)         { return read(n, &n.s.voters), 0 }
 func (n fakeNode) Leader() (id, respAddr string)             { return read(n, &n.s.leader), "" }
 func (n fakeNode) Removed() bool                             { return read(n, &n.s.removed) }
-func (n fakeNode) NeedsPlainID() bool                        { return read(n, &n.s.needsPlainID) }
+func (n fakeNode) ConfiguredID() string                      { return read(n, &n.s.configuredID) }
 func (n fakeNode) Machine() *fsm.Machine                     { return n.s.machine }
 func (n fakeNode) SetDiscovered([]string)                    {}
 func (n fakeNode) AnnounceTo(addr string)                    { n.act("announce to " + addr) }

@@ -14,7 +14,7 @@ type Node interface {
 	Suffrage() (voters, nonVoters int)
 	Leader() (id, respAddr string)
 	Removed() bool
-	NeedsPlainID() bool
+	ConfiguredID() string
 	Machine() *fsm.Machine
 
 	// These bring the node into a cluster, or back to its members.

@@ -55,6 +55,10 @@ func (m *Member) announceTo(a statusResult) {
 		return
 	}
 	if own := m.dir.Identity().ClusterID; own != "" && own != st.ClusterID {
+		if st.ClusterID == "" {
+			m.log.Info("no known leader; the node at a join address knows of no cluster yet", "addr", addr)
+			return
+		}
 		m.log.Warn("a join address belongs to another cluster", "addr", addr, "cluster", st.ClusterID)
 		return
 	}

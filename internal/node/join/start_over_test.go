@@ -2,7 +2,6 @@ package join
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"math"
@@ -161,41 +160,29 @@ func TestRemovalSoonAfterAReplacementMeansTheFormerSelf(t *testing.T) {
 	}
 }
 
-func TestAwaitPlainID(t *testing.T) {
-	recorded := func(s *scene) {
-		for i, e := range []struct {
-			kind fsm.EntryKind
-			body any
-		}{
-			{fsm.EntryInit, fsm.Genesis{ClusterID: "ours", Databases: 1, Level: fsm.LevelNewest}},
-			{fsm.EntryMember, fsm.Member{ID: "n1", ServerID: s.dir.Identity().ServerID}},
-		} {
-			body, _ := json.Marshal(e.body)
-			testenv.Must(s.t, s.machine.Apply(uint64(i+1), append(command(e.kind).Data, body...), nil))
-		}
-	}
+func TestAwaitServerID(t *testing.T) {
 	for name, c := range map[string]struct {
 		then  setup
 		want  error
 		waits bool
 	}{
 		"it is not added yet":       {func(*scene) {}, nil, true},
-		"it is added by its id":     {recorded, nil, false},
-		"it is added by its name":   {func(s *scene) { s.needsPlainID = true }, ErrPlainID, false},
-		"its name cannot be stored": {func(s *scene) { s.needsPlainID = true; s.closed() }, storage.ErrClosed, false},
+		"it is added by its id":     {func(s *scene) { s.configuredID = s.dir.Identity().ServerID }, nil, false},
+		"it is added by its name":   {func(s *scene) { s.configuredID = "n1" }, ErrServerID, false},
+		"its name cannot be stored": {func(s *scene) { s.configuredID = "n1"; s.closed() }, storage.ErrClosed, false},
 	} {
 		play(t, name, nil, func(s *scene) {
 			c.then(s)
 			ctx := s.limit(time.Second)
-			err := s.AwaitPlainID(ctx)
-			if plain := s.dir.Identity().ServerID == "n1"; !errors.Is(err, c.want) || (ctx.Err() != nil) != c.waits || plain != (c.want == ErrPlainID) {
+			err := s.AwaitServerID(ctx)
+			if plain := s.dir.Identity().ServerID == "n1"; !errors.Is(err, c.want) || (ctx.Err() != nil) != c.waits || plain != (c.want == ErrServerID) {
 				s.t.Errorf("%v, with the id %q", err, s.dir.Identity().ServerID)
 			}
 		})
 	}
 	play(t, "its id is plain", given(memberOf(3)), func(s *scene) {
-		s.needsPlainID = true
-		testenv.Must(s.t, s.AwaitPlainID(s.limit(time.Second)))
+		s.configuredID = "n1"
+		testenv.Must(s.t, s.AwaitServerID(s.limit(time.Second)))
 	})
 }
 

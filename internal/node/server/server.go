@@ -155,7 +155,7 @@ func (s *server) endAfter(cause error) error {
 	if errors.Is(cause, join.ErrComeback) {
 		return s.comeBack()
 	}
-	if errors.Is(cause, join.ErrPlainID) {
+	if errors.Is(cause, join.ErrServerID) {
 		s.log.Info(cause.Error())
 		return ErrRestart
 	}

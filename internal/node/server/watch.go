@@ -23,7 +23,7 @@ func (s *server) watchRemoval(ctx context.Context) {
 
 // watchServerID ends a node that is to start again under another server id.
 func (s *server) watchServerID(ctx context.Context) {
-	if err := s.member.AwaitPlainID(ctx); err != nil && !s.stopping.Load() {
+	if err := s.member.AwaitServerID(ctx); err != nil && !s.stopping.Load() {
 		s.fail(err)
 	}
 }
