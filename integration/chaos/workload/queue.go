@@ -25,6 +25,9 @@ const (
 	// deadWorkerDelay is how long the cluster may take to notice that a worker's node is gone. Until then it may still
 	// serve that worker.
 	deadWorkerDelay = 15 * time.Second
+	// giveUpDelay is how long a node waits for the outcome of the pop of a worker that has hung up. It then closes the
+	// connection although the pop may still commit, and nobody puts the job back if that node dies first.
+	giveUpDelay = time.Second
 	// replyDelayMax is how long a reply may be in transit.
 	replyDelayMax = 200 * time.Millisecond
 	// queueDeadline is set with every push, so no queue may exist without it. It is never reached.
@@ -182,6 +185,7 @@ func (w *queue) hangUp(c *client, i int) {
 		v, err = conn.Receive() // A job that is already queued arrives at once.
 	}
 	waited := errors.Is(err, os.ErrDeadlineExceeded)
+	hungUp := time.Now()
 	if waited {
 		op.Call, conn.Timeout = c.now()-int64(replyDelayMax), shortTimeout
 		if err = closeWrite(nc); err == nil {
@@ -190,7 +194,8 @@ func (w *queue) hangUp(c *client, i int) {
 	}
 	op.Return, op.Element = c.now(), w.element(v)
 	op.InDoubt = err != nil || v.IsError() && c.outcomeOf(v, wait) == check.Unknown
-	if op.InDoubt && !(waited && errors.Is(err, io.EOF) && c.alive()) { // The node is down, unreachable or unsure.
+	withdrawn := waited && errors.Is(err, io.EOF) && time.Since(hungUp) < giveUpDelay
+	if op.InDoubt && !(withdrawn && c.alive()) { // The node is down, unreachable or unsure.
 		op.Call, op.Return = 0, op.Return+int64(deadWorkerDelay)
 	}
 	c.countRead(err == nil && !v.IsError())

@@ -39,7 +39,7 @@ The texts of errors stay those of Redis 7.0.
 - Keys and fields expire by log time, which follows the clocks of a majority and never goes back. DBSIZE counts an
   expired key until the log removes it.
 - A failover pops nothing for blocked clients: they wait on, or time out and are disconnected. An element popped for a
-  client that has just left is put back, unless anyone can have seen it gone.
+  client that has just left is put back, unless anyone can have seen it gone or its node dies first.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
 - SLOWLOG and INFO commandstats include a write's commit.
