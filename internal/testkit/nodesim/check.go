@@ -310,8 +310,8 @@ func (w *world) tellsOfLostWrites(m *machine) bool {
 	return err != nil
 }
 
-// neverMeets reports whether empty nodes have begun a second cluster, and a machine is in one of the two while neither
-// has a member at an address of the other. Nothing can tell them of each other then.
+// neverMeets reports whether empty nodes or the copy of a sole voter have begun a second cluster, and a machine is in
+// one of the two while neither has a member at an address of the other. Nothing can tell them of each other then.
 func (w *world) neverMeets(m *machine) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -321,8 +321,21 @@ func (w *world) neverMeets(m *machine) bool {
 			return rec.RespAddr == to.respAddr()
 		})
 	}
-	return slices.Contains(w.ledger.reasons, nobodyCalled) && !slices.ContainsFunc(w.machines, func(o *machine) bool {
-		foreign := o.on && o.volume.identity().ClusterID != m.volume.identity().ClusterID
-		return foreign && (calls(m, o) || calls(o, m))
-	})
+	meets := func(o *machine) bool { return calls(m, o) || calls(o, m) }
+	alone := func(o *machine) bool {
+		n := o.nodeLocked()
+		return n != nil && len(n.Machine().Cluster().Members) == 1
+	}
+	var foreign, apart []*machine
+	for _, o := range w.machines {
+		if o.nodeLocked() != nil && o.shard == m.shard && alone(o) != alone(m) {
+			apart = append(apart, o)
+		}
+		if o.on && o.volume.identity().ClusterID != m.volume.identity().ClusterID {
+			foreign = append(foreign, o)
+		}
+	}
+	begunAnew := slices.Contains(w.ledger.reasons, nobodyCalled) && !slices.ContainsFunc(foreign, meets)
+	begunAlone := slices.Contains(w.ledger.reasons, soleVoterPutBack) && len(apart) > 0 && !slices.ContainsFunc(apart, meets)
+	return begunAnew || begunAlone
 }
