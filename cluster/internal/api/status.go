@@ -117,8 +117,8 @@ type MemberStatus struct {
 	Drained  bool   `json:"drained"`
 	Standby  bool   `json:"standby"`
 	Zone     string `json:"zone,omitempty"`
-	// ServerID names the member's data directory in the configuration of the node that was asked. Older nodes omit it.
-	ServerID string `json:"server_id,omitempty"`
+	// Instance names the member's data directory, as the log of the node that was asked has it. Older nodes omit it.
+	Instance string `json:"instance,omitempty"`
 	// Log is nil if the node did not respond, or is an older one.
 	Log *LogEnd `json:"log,omitempty"`
 	// Witness is set if the node votes but serves no clients.

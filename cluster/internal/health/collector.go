@@ -221,10 +221,8 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 	m := api.MemberStatus{
 		ID: id, RaftAddr: c.cfg.RPC.Resolve(s), Role: "follower", Voter: s.Suffrage == raft.Voter,
 		State:             api.StateUnreachable,
+		Instance:          c.cfg.RPC.Target(s).Instance,
 		LastContactMillis: -1,
-	}
-	if serverID, ok := c.cfg.Raft.ServerID(id); ok {
-		m.ServerID = string(serverID)
 	}
 	if mem, ok := c.cfg.State.Member(id); ok {
 		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version

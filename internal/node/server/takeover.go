@@ -13,6 +13,9 @@ func (s *server) takeoverOp(op string, args []string) error {
 	if err := s.dir.Misplaced(); err != nil {
 		return fmt.Errorf("this node cannot take part, because it would have to restart: %w", err)
 	}
+	if damaged := s.node.Status().Damaged; len(damaged) > 0 {
+		return fmt.Errorf("this node cannot take part, because it would have to restart: %s", damaged[0])
+	}
 	order, err := s.takeover.Admin(s.node, op, args)
 	if order != nil {
 		s.fail(order)

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"time"
@@ -74,7 +75,9 @@ func (w *world) recoverQuorum(s *shard) {
 		}
 		time.Sleep(restartDelay)
 	}
-	w.violatef("no recovery: nobody leads, and recover --addr at %s says: %v", survivors[0], err)
+	if !errors.Is(err, recovery.ErrCannotRestart) { // That error asks for the node to be stopped.
+		w.violatef("no recovery: nobody leads, and recover --addr at %s says: %v", survivors[0], err)
+	}
 	w.recoverStopped(s)
 }
 

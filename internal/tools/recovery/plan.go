@@ -218,8 +218,8 @@ func canVote(self cluster.MemberStatus, voter bool) bool {
 
 // isOtherDirectory reports whether a node that answers under a member's name runs on a directory that the member has
 // replaced. Nobody asks it for a vote, so the member counts as silent.
-func isOtherDirectory(self cluster.MemberStatus, serverID string) bool {
-	return self.ServerID != "" && serverID != "" && self.ServerID != serverID
+func isOtherDirectory(self cluster.MemberStatus, instance string) bool {
+	return self.Instance != "" && instance != "" && self.Instance != instance
 }
 
 func own(st *cluster.ClusterStatus) cluster.MemberStatus {
@@ -326,13 +326,25 @@ func (p *Plan) decide(v views, zone string) error {
 	if len(voters) >= st.Quorum {
 		return fmt.Errorf("%s answer, a majority of the voters: the cluster is not lost", strings.Join(voters, " and "))
 	}
-	// Such a node would refuse too, but only after the operator has confirmed a plan that cannot work.
-	if i := slices.IndexFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" }); i >= 0 {
-		return fmt.Errorf("node %s cannot restart for a recovery (%s): back it up as docs/operate/DISASTER.md says, "+
-			"stop it, and run this command again",
-			st.Members[i].ID, st.Members[i].Misplaced)
+	if err := checkRestarts(st.Members); err != nil {
+		return err
 	}
 	return p.chooseSurvivor(zone)
+}
+
+// ErrCannotRestart means that a running node has its data only in memory, which the restart of a recovery would lose.
+var ErrCannotRestart = errors.New("cannot restart for a recovery")
+
+// checkRestarts looks for a node that would not start again. It would refuse too, but only after the operator has
+// confirmed a plan that cannot work.
+func checkRestarts(members []cluster.MemberStatus) error {
+	for _, m := range members {
+		if why := cmp.Or(m.Misplaced, strings.Join(m.Damaged, "; ")); why != "" {
+			return fmt.Errorf("node %s %w (%s): back it up as docs/operate/DISASTER.md says, stop it, and run this "+
+				"command again; if no other node has the data, restore that backup", m.ID, ErrCannotRestart, why)
+		}
+	}
+	return nil
 }
 
 // describe adds what a member says of itself to what another node has said of it.
@@ -346,7 +358,7 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 		return member, nil
 	}
 	self := own(view)
-	if isOtherDirectory(self, m.ServerID) {
+	if isOtherDirectory(self, m.Instance) {
 		return member, nil
 	}
 	if self.Log == nil {

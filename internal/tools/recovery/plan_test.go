@@ -63,6 +63,7 @@ func TestDecideWithoutZone(t *testing.T) {
 		"both vote":         {func(_, _ *cluster.MemberStatus) {}, "n1 and n2 answer, a majority"},
 		"one has failed":    {func(n1, _ *cluster.MemberStatus) { n1.State = "failed" }, "survivor n2<nil>"},
 		"it is misplaced":   {func(n1, _ *cluster.MemberStatus) { n1.State = "failed"; n1.Misplaced = "why" }, "n1 cannot restart"},
+		"it is damaged":     {func(n1, n2 *cluster.MemberStatus) { lose(n1); n2.Damaged = []string{"why"} }, "n2 cannot restart"},
 		"an old copy":       {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why" }, "survivor n2<nil>"},
 		"it has the most":   {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why"; n1.Log.Index++ }, "survivor n1<nil>"},
 		"a witness is left": {func(n1, n2 *cluster.MemberStatus) { lose(n1); n2.Witness = true }, "survivor n2<nil>"},
@@ -94,10 +95,10 @@ func TestDecideWithoutZone(t *testing.T) {
 
 // n2 was replaced while its volume was missing, and now runs on that volume again.
 func TestReplacedDirectoryHasNoVote(t *testing.T) {
-	view := func(asked, n2ServerID string, index uint64) *cluster.ClusterStatus {
+	view := func(asked, n2Instance string, index uint64) *cluster.ClusterStatus {
 		st := &cluster.ClusterStatus{NodeID: asked, ClusterID: "c", Quorum: 2}
-		for id, serverID := range map[string]string{"n1": "n1#a", "n2": n2ServerID} {
-			m := cluster.MemberStatus{ID: id, ServerID: serverID, Voter: true, State: cluster.StateUnreachable, LastContactMillis: -1}
+		for id, instance := range map[string]string{"n1": "a", "n2": n2Instance} {
+			m := cluster.MemberStatus{ID: id, Instance: instance, Voter: true, State: cluster.StateUnreachable, LastContactMillis: -1}
 			if id == asked {
 				m.State = "follower"
 				m.Level = uint32(fsm.LevelServerIDs)
@@ -107,11 +108,11 @@ func TestReplacedDirectoryHasNoVote(t *testing.T) {
 		}
 		return st
 	}
-	for serverID, want := range map[string]string{"n2#new": "a majority", "n2#old": "survivor n1<nil>", "": "a majority"} {
+	for instance, want := range map[string]string{"new": "a majority", "old": "survivor n1<nil>", "": "a majority"} {
 		p := new(Plan)
-		err := p.decide(views{"n1": view("n1", "n2#new", 20), "n2": view("n2", serverID, 10)}, "")
+		err := p.decide(views{"n1": view("n1", "new", 20), "n2": view("n2", instance, 10)}, "")
 		if got := fmt.Sprintf("survivor %s%v", p.Survivor, err); !strings.Contains(got, want) {
-			t.Errorf("n2 answers as %q: %s", serverID, got)
+			t.Errorf("n2 answers as %q: %s", instance, got)
 		}
 	}
 }
