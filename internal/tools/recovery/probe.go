@@ -68,7 +68,7 @@ func (s *Survivor) checkSafety(found []probeResult) {
 		case p.alive && p.term > s.Term, p.alive && p.index > s.LastIndex:
 			s.addProblem("%s has more than this directory (term %d, last entry %d): recover from its directory", m.ID, p.term, p.index)
 		}
-		if p.alive && !isOtherDirectory(p.status, m.serverID) && canVote(p.status, m.Voter) {
+		if p.alive && !isOtherDirectory(p.status, m.instance) && canVote(p.status, m.Voter) {
 			votes = append(votes, m.ID)
 		}
 	}

@@ -58,7 +58,7 @@ type lostMember struct {
 	RespAddr string `json:"resp_addr"`
 	Now      string `json:"now"`
 
-	serverID             string
+	instance             string   // empty if its server id is plain
 	raftAddrs, respAddrs []string // addresses to probe
 }
 
@@ -160,13 +160,13 @@ func (s *Survivor) readLog(v *storage.View, members *raft.Configuration) (client
 
 func (s *Survivor) setMembers(c raft.Configuration, clients map[string]string) {
 	for _, server := range c.Servers {
-		id := serverid.Name(server.ID)
+		id, instance := serverid.Split(server.ID)
 		if id == s.NodeID {
 			s.self = &server
 		}
 		known := s.book.Nodes[id]
 		s.Members = append(s.Members, lostMember{
-			ID: id, Voter: server.Suffrage == raft.Voter, serverID: string(server.ID),
+			ID: id, Voter: server.Suffrage == raft.Voter, instance: instance,
 			RaftAddr: cmp.Or(known.Addr, string(server.Address)), RespAddr: cmp.Or(clients[id], known.Resp),
 			raftAddrs: []string{known.Addr, string(server.Address)}, respAddrs: []string{clients[id], known.Resp},
 		})
