@@ -212,3 +212,45 @@ func TestBuildStopsPausingBeforeWritesWait(t *testing.T) {
 		})
 	}
 }
+
+// busyNode changes a document at every other pause of a job, as clients do while a node sleeps.
+type busyNode struct {
+	pauseCounter
+	write func(document int)
+}
+
+func (n *busyNode) Yield() {
+	n.pauses++
+	if n.pauses%2 == 0 {
+		n.write(n.pauses / 2)
+	}
+}
+
+// A build that stops pausing holds up all writes on a node with one thread, so it must keep its queue short.
+func TestBuildKeepsPausingWhileDocumentsChange(t *testing.T) {
+	const documents = 40_000
+	m, filler := withJobs(t, fewSteps), strings.Repeat("x", 300)
+	var calls [][]string
+	node := &busyNode{write: func(document int) {
+		calls = append(calls, []string{"HSET", fmt.Sprint("d", document%documents), "t", "word", "other", filler})
+		if len(calls) == 100 {
+			applyNext(t, m, entryOf(testTime, 0, calls...))
+			calls = nil
+		}
+	}}
+	for i := range documents {
+		node.write(i)
+	}
+	m.SetIndexHost(node)
+	execute(t, m, textIndex)
+	var longest int64
+	for job := m.search.NextJob(&m.core); job != nil; job = m.search.NextJob(&m.core) {
+		job.Run()
+		longest = max(longest, m.search.Backlog().Bytes)
+		m.search.Finish(job, &m.core)
+	}
+	const endOfPauses = 2 << 20
+	if longest >= endOfPauses || node.pauses < documents {
+		t.Errorf("the queue has reached %d bytes, and the jobs have offered %d pauses", longest, node.pauses)
+	}
+}

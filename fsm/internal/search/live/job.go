@@ -36,6 +36,10 @@ const (
 	// A job scans about jobKeys keys, or jobBytes of them.
 	jobKeys  = 8192
 	jobBytes = 8 << 20
+	// It scans half as much as the last job if more than calmQueueBytes were queued during that one, but no less than
+	// after scanHalvingsMax halvings.
+	calmQueueBytes  = crowdBytesMax / 16
+	scanHalvingsMax = 5
 )
 
 func (e *entry) hasJob() bool { return e.updater != nil && (e.Index == nil || e.Index.HasJob()) }
@@ -93,7 +97,12 @@ func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 	state.Gen = store.NextGeneration(state.Gen)
 	j := &Job{
 		entry: e, updater: e.updater, hash: state.Hash, queued: e.queue.keys, wanted: e.wanted.Swap(false),
-		past: Past{Keys: ks.Copy(), Slots: state.Slots, Applied: state.Index, Now: state.Now},
+		past: Past{Slots: state.Slots, Applied: state.Index, Now: state.Now},
+	}
+	if j.wanted {
+		j.past.Keys = ks.Copy()
+	} else { // Only a search needs the index of deadlines, of which every later write would have to clone a part.
+		j.past.Keys = ks.Snapshot()
 	}
 	e.lent, e.taken, e.queue = true, e.queue.load, queue{}
 	j.bytesMax = held(e.Stats) + s.room(state)
@@ -101,10 +110,23 @@ func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 	if e.scanned {
 		return j
 	}
-	span := math.MaxUint64 / uint64(1+max(int64(ks.Keys)/jobKeys, ks.Bytes/jobBytes))
+	span := e.nextSpan(ks)
 	j.scans, j.first, j.last = true, e.reach, e.reach+min(span, math.MaxUint64-e.reach)
 	e.reach, e.scanned = j.last+1, j.last == math.MaxUint64
 	return j
+}
+
+// nextSpan returns the range of hashes that the next job scans. Keys that change wait for the end of the running job,
+// and a long queue ends all pauses. So the more keys change, the shorter the jobs must be.
+func (e *entry) nextSpan(ks *store.Keyspace) uint64 {
+	switch {
+	case e.taken.crowdBytes > calmQueueBytes:
+		e.scanHalvings = min(e.scanHalvings+1, scanHalvingsMax)
+	case e.taken.crowdBytes < calmQueueBytes/2:
+		e.scanHalvings = max(e.scanHalvings-1, 0)
+	}
+	jobs := 1 + max(int64(ks.Keys)/jobKeys, ks.Bytes/jobBytes)
+	return math.MaxUint64 / uint64(jobs) >> e.scanHalvings
 }
 
 // Run does the work. It needs no lock.

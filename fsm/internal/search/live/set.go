@@ -71,6 +71,8 @@ type entry struct {
 	// The keys with hashes below reach have been given to jobs, or all of them if scanned is set.
 	reach   uint64
 	scanned bool
+	// scanHalvings says how much less than usual a job scans; see nextSpan.
+	scanHalvings int
 	// pastUntil is the log time at which Past is dropped.
 	pastUntil int64
 	// retryBelow is the memory use under which an index that did not fit is built again, or 0.
