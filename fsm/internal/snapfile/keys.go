@@ -36,8 +36,9 @@ func (k *Keys) Write(w *rdb.Writer, ks *store.Keyspace, visibleOnly bool) {
 		extra.Buf = append(extra.Buf, piece...)
 		extra.FlushIfFull()
 	}
+	var header store.PackedHeader
 	write := func(it *store.Item) bool {
-		v := it.Value()
+		v := valueOf(it, &header)
 		if c, ok := v.Obj.(store.Collection); ok {
 			v.WriteExtra(writeExtra)
 			extra.Flush()
@@ -54,7 +55,7 @@ func (k *Keys) Write(w *rdb.Writer, ks *store.Keyspace, visibleOnly bool) {
 		behind := ahead
 		group = ahead.next(group[:0], KeysPerField)
 		for _, it := range group {
-			marks.Buf = appendMark(marks.Buf, it.Version, it.Value().Hint())
+			marks.Buf = appendMark(marks.Buf, it.Version, valueOf(it, &header).Hint())
 		}
 		clear(group)
 		marks.Flush()
@@ -62,6 +63,14 @@ func (k *Keys) Write(w *rdb.Writer, ks *store.Keyspace, visibleOnly bool) {
 			return
 		}
 	}
+}
+
+// valueOf is Item.Value without an allocation. The result is valid until the header is used again.
+func valueOf(it *store.Item, header *store.PackedHeader) store.Value {
+	if it.Packed() {
+		return store.Value{Obj: header.Of(it)}
+	}
+	return it.Value()
 }
 
 // Export writes the visible keys of one of the databases for other servers.
