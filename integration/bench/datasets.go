@@ -72,7 +72,7 @@ func (b *bench) measureDataSets() {
 	b.pausing.pollPause = 50 * time.Millisecond
 	b.table = table{columns: []string{
 		"p99 ms", "p99.9 ms", "longest ms", "CPU µs", "peak memory, times the data", "s", "collections",
-		"CPU ms of one", "snapshots",
+		"CPU ms of one", "snapshots", "longest sync of another file, ms",
 	}}
 	for _, i := range b.pausing.dataSets {
 		for _, keys := range b.keys {
@@ -154,7 +154,8 @@ func (r *dataSetRun) period(s *system, what string, do func()) {
 	members, term := s.members(), s.term()
 	s.resetPeaks()
 	before, collected, saves := s.usage(members), len(s.collections()), s.snapshots(members)
-	got := s.during(r.pace(), do)
+	var got *sample
+	longestSync := s.watchDisk(func() { got = s.during(r.pace(), do) })
 	if s.term() != term {
 		s.Errorf("%s: there was an election", r.title(what))
 	}
@@ -167,7 +168,7 @@ func (r *dataSetRun) period(s *system, what string, do func()) {
 	data := s.infoNumber(members[0].addr, "used_memory") / (1 << 20)
 	values := []float64{
 		got.quantile(0.99), got.quantile(0.999), got.quantile(1), leader / float64(got.ops.Load()), peak / data,
-		got.took.Seconds(), float64(len(collections)), median(collections), s.snapshots(members) - saves,
+		got.took.Seconds(), float64(len(collections)), median(collections), s.snapshots(members) - saves, longestSync,
 	}
 	s.table.add(r.title(what), s.name, values...)
 	s.Logf("%s: %s: %.2f", s.name, r.title(what), values)

@@ -18,8 +18,6 @@ const (
 	feedStream = changefeed.StreamPrefix + feedName
 	// feedCostKeys is how many keys SET is compared on. -keys sizes the scan.
 	feedCostKeys = 100_000
-	// feedScanMax ends the measurement of a scan that is still going on.
-	feedScanMax = 5 * time.Minute
 )
 
 // feed measures what a change feed over all keys costs, how soon its readers have a write, and how its scan delays
@@ -147,11 +145,11 @@ func (s *system) consume() (_ context.Context, stop func()) {
 	}
 }
 
-// scanFeed returns when the scan has ended, or after feedScanMax.
+// scanFeed returns when the scan has ended, or after -period-max.
 func (s *system) scanFeed(consuming context.Context) (scanned string, ended bool) {
 	s.ask("FEED", "SCAN", feedName)
 	addr := s.members()[0].addr
-	for end := time.Now().Add(feedScanMax); !ended && time.Now().Before(end); {
+	for end := time.Now().Add(s.pausing.periodMax); !ended && time.Now().Before(end); {
 		s.pause(100 * time.Millisecond)
 		v, err := testcluster.Ask(addr, "FEED", "INFO", feedName)
 		s.must(errors.Join(err, context.Cause(consuming)))

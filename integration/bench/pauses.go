@@ -31,7 +31,7 @@ func (o *pauseOptions) register(fs *flag.FlagSet) {
 	fs.StringVar(&o.plotFile, "plot", "", "pauses: SVG file that gets the latencies over time")
 	fs.IntVar(&o.pace, "pace", 0, "pauses, data-sets: writes a second (default: the mode's)")
 	fs.BoolVar(&o.alone, "alone", false, "pauses, data-sets: measure Redoubt without Valkey")
-	fs.DurationVar(&o.periodMax, "period-max", 10*time.Minute, "data-sets: the longest wait for collections or a snapshot")
+	fs.DurationVar(&o.periodMax, "period-max", 10*time.Minute, "data-sets, feed: the longest wait for collections, a snapshot or a scan")
 	var names []string
 	for i, d := range dataSets {
 		names = append(names, d.name)

@@ -5,14 +5,11 @@ package main
 import (
 	"fmt"
 	"math"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/prometheus/procfs"
 )
@@ -158,27 +155,4 @@ func (b *bench) output(program string, args ...string) string {
 		b.Fatalf("%s: %v", program, err)
 	}
 	return strings.TrimSpace(string(out))
-}
-
-// syncTime returns the median time of an append and its sync, in milliseconds.
-func (b *bench) syncTime() float64 {
-	f, err := os.Create(filepath.Join(b.TempDir(), "sync"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer f.Close()
-	page := make([]byte, 4<<10)
-	var took []float64
-	for range 200 {
-		begin := time.Now()
-		_, err := f.Write(page)
-		if err == nil {
-			err = syscall.Fdatasync(int(f.Fd()))
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		took = append(took, time.Since(begin).Seconds()*1e3)
-	}
-	return median(took)
 }
