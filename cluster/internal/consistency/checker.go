@@ -123,7 +123,7 @@ func (c *Checker) Run() {
 		select {
 		case s := <-c.snapshots:
 			sum := s.Digest(func(w io.Writer) io.Writer {
-				return pacer.NewWriter(w, c.cfg.Pacer)
+				return pacer.NewComputingWriter(w, c.cfg.Pacer)
 			})
 			if c.cfg.Pacer.Stopped() { // the digest may be incomplete
 				return

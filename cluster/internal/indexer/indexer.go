@@ -76,7 +76,7 @@ func (x *Indexer) Run(inherited uint64) {
 // pace leaves pauses on a node that has one thread, because Go does not look at the network while all threads are busy.
 func pace() pacer.Pace {
 	if sparethread.Regular() == 1 {
-		return pacer.Steady
+		return pacer.Steady.Computing()
 	}
 	return pacer.Eager
 }

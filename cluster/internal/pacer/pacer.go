@@ -5,7 +5,8 @@
 // when they are not. There is no sleep while no client is active, or while disk space or memory is tight.
 //
 // All work ends in bounded time, because it has an allowance: two minutes of sleep, or 256 MiB of growth of the log.
-// After half of that it no longer heeds the strain, and after all of it it runs at full speed.
+// After half of that it no longer heeds the strain, and after all of it it runs at full speed, unless that would take
+// the node's only thread from the clients.
 //
 // A Pacer, Writer or Reader belongs to one goroutine, on which it also calls its Host.
 package pacer
@@ -15,21 +16,33 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/sparethread"
 )
 
 // Pace is the least and the most that work sleeps, as multiples of the time that it runs.
-type Pace struct{ least, most float64 }
+type Pace struct {
+	least, most float64
+	// keepsPausing is set for work that sleeps even after its allowance.
+	keepsPausing bool
+}
 
 var (
 	// Background is for work that nobody is waiting for. It gets an eighth of a core at most.
-	Background = Pace{7, 23}
+	Background = Pace{least: 7, most: 23}
 	// Awaited is for work that a peer or an operator is waiting for. It gets a quarter of a core at most.
-	Awaited = Pace{3, 15}
+	Awaited = Pace{least: 3, most: 15}
 	// Steady is for work that grows with the writes that arrive while it sleeps. It gets a seventh of a core at least.
-	Steady = Pace{3, 6}
+	Steady = Pace{least: 3, most: 6}
 	// Eager is for work that takes a whole core unless that harms writes.
-	Eager = Pace{0, 7}
+	Eager = Pace{least: 0, most: 7}
 )
+
+// Computing returns the pace for work that never waits for a disk or the network. Without pauses it would all but stop
+// the clients of a node with one thread, because Go looks at the network only every 10 ms while all threads are busy.
+func (p Pace) Computing() Pace {
+	p.keepsPausing = sparethread.Regular() == 1
+	return p
+}
 
 const (
 	workSlice = 250 * time.Microsecond
@@ -99,7 +112,8 @@ func (p *Pacer) Yield() {
 	p.sliceStart = now
 	p.observe(now)
 	used := max(float64(p.slept)/float64(totalSleepMax), float64(p.logGrowth)/logGrowthMax)
-	if used >= 1 || p.host.Urgent() || now.Sub(p.activeAt) >= idleAfter {
+	overdue := used >= 1 && !p.pace.keepsPausing
+	if overdue || p.host.Urgent() || now.Sub(p.activeAt) >= idleAfter {
 		return
 	}
 	if used < 0.5 && p.host.Strained() {
@@ -110,7 +124,11 @@ func (p *Pacer) Yield() {
 	if p.multiple < 1 { // A timer cannot wait so briefly.
 		return
 	}
-	p.host.Sleep(min(time.Duration(float64(took)*p.multiple), sleepMax, totalSleepMax-p.slept))
+	pause := min(time.Duration(float64(took)*p.multiple), sleepMax)
+	if !p.pace.keepsPausing {
+		pause = min(pause, totalSleepMax-p.slept)
+	}
+	p.host.Sleep(pause)
 	p.sliceStart = p.host.Now() // Short sleeps last much longer than requested.
 	p.slept += p.sliceStart.Sub(now)
 }
@@ -139,6 +157,9 @@ func NewWriter(w io.Writer, h Host) *Writer { return &Writer{New(h, Awaited), w}
 
 // NewBackgroundWriter returns one with the pace Background.
 func NewBackgroundWriter(w io.Writer, h Host) *Writer { return &Writer{New(h, Background), w} }
+
+// NewComputingWriter is NewWriter for a w that only computes, such as a hash.
+func NewComputingWriter(w io.Writer, h Host) *Writer { return &Writer{New(h, Awaited.Computing()), w} }
 
 // Slept returns how long the writer has slept so far.
 func (w *Writer) Slept() time.Duration { return w.pacer.slept }

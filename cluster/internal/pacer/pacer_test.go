@@ -3,6 +3,7 @@ package pacer
 import (
 	"bytes"
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -143,6 +144,22 @@ func TestPaceUrgent(t *testing.T) {
 	d.urgent = true
 	if took := d.writeOn(t, p, time.Second); took > time.Second {
 		t.Errorf("1 s of work took %s", took)
+	}
+}
+
+// Work that only computes never takes a node's only thread, however long it lasts and however much the log grows.
+func TestComputingKeepsPausingOnOneThread(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for threads, want := range map[int]time.Duration{1: 4 * time.Second, 2: time.Second} {
+		runtime.GOMAXPROCS(threads)
+		d := newFakeHost()
+		d.strained = true
+		w := NewComputingWriter(d, d)
+		d.writeOn(t, w, totalSleepMax)
+		d.bytes = logGrowthMax
+		if took := d.writeOn(t, w, time.Second); !near(took, want) {
+			t.Errorf("with %d threads, 1 s of work took %s after the allowance, want %s", threads, took, want)
+		}
 	}
 }
 
