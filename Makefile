@@ -242,10 +242,14 @@ chaos: ## faults and checked workloads on real processes for CHAOS_MINUTES; with
 	$(GO) run ./integration/chaos -minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
 
 # With this tag every item moves after every entry (docs/adr/0063). The race detector also turns on checkptr.
-MOVING := -tags moveitems $(RACE)
+MOVING := -tags moveitems -race
+# These have one goroutine, and get only checkptr. The detector would make each take minutes, or add to the bytes that it counts.
+UNRACED := TestCommandsKeepNoSegmentAlive|TestNoCommandReachesHiddenKeys|TestLongAuxFieldsRoundTrip
+UNRACED := $(UNRACED)|TestEveryCommandKeepsToTheBudget|TestMachineRefusesOnlyWhatCannotFit|TestFeedRenameAllocatesLittle
 .PHONY: test-moves
 test-moves: ## the state machine's tests, the simulation and chaos while items keep moving, with the race detector
-	CGO_ENABLED=1 $(GO_TEST) $(MOVING) ./fsm ./fsm/store ./cluster ./cluster/shard
+	$(GO_TEST) -tags moveitems -gcflags='./fsm/...=-d=checkptr' -run '$(UNRACED)' ./fsm
+	CGO_ENABLED=1 $(GO_TEST) $(MOVING) -skip '$(UNRACED)' ./fsm ./fsm/store ./cluster ./cluster/shard
 	CGO_ENABLED=1 $(GO) build $(MOVING) -o bin/redoubt-moving ./cmd/redoubt
 	GORACE=halt_on_error=1 $(GO) run ./integration/chaos -binary "$(CURDIR)/bin/redoubt-moving" -memory 0 -rate 100 \
 	-minutes $(CHAOS_MINUTES) $(CHAOS_FLAGS)
