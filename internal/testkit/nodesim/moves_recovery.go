@@ -47,7 +47,8 @@ func (w *world) endRival(survivor *machine, others []*machine) {
 		bothLead := n != nil && recovered != nil && n.Leading() && recovered.Leading()
 		return bothLead && cluster.Supersedes(recovered.Status().ClusterID, n.Status().ClusterID)
 	}
-	if slices.ContainsFunc(others, leadsOldCluster) {
+	// Running nodes that meet the survivor get some seconds to elect a leader before they give way.
+	if w.await(2*restartDelay, func() bool { return slices.ContainsFunc(others, leadsOldCluster) }) {
 		w.abandonFor([]*machine{survivor}, others)
 	}
 }

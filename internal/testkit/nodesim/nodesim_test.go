@@ -161,6 +161,14 @@ func TestSoleOldCopyKeepsTellingOfTheOthers(t *testing.T) {
 	newTally(t).run(s)
 }
 
+// The lost nodes start while the survivor is down, and elect a leader just after it has returned.
+func TestLateRivalIsAbandoned(t *testing.T) {
+	testenv.FullOnly(t, "TestFaultsFound")
+	s, err := Parse("upgrading/false/recover-lagging:follower/false/2/false/725261/1")
+	testenv.Must(t, err)
+	newTally(t).run(s)
+}
+
 // The new n1 passes the entries in which its former self was the only voter, and the leader dies just then.
 func TestReplacedNodeDoesNotElectItself(t *testing.T) {
 	for _, beginning := range []string{"grown", "upgrading"} {
