@@ -13,6 +13,8 @@ const (
 	popDoubtTime = 5 * time.Second
 	// endlessWaitTime stands for the timeout of a command that has none, while no node takes it. A link lasts longer.
 	endlessWaitTime = 50 * time.Second
+	// shortPopTime is the timeout with which Celery's workers poll.
+	shortPopTime = time.Second
 	// refusalTimeMax ends the refusal of a pipeline whose application never pauses.
 	refusalTimeMax = time.Second
 	// deathsMax is the number of nodes that may die under a command, which could be the cause (docs/adr/0043).
@@ -32,10 +34,18 @@ type wait struct {
 	since    time.Time
 	blockEnd time.Time // is when a blocking command times out, or zero
 	resent   bool
+	sitsOut  bool // is set for a pop that no node gets any more, and that ends at blockEnd
 	// limit is when the Session gives up. It is zero before the first failure.
 	limit            time.Time
 	failures, deaths int
 	lastError        []byte
+}
+
+// hold notes that a pop is held back. A worker that is closing reads no reply, and may take longer than the hold to
+// hang up. So a short pop is left to time out, after which a worker that is alive sends the next one.
+func (w *wait) hold(now time.Time) {
+	w.resent = true // If it is sent, then with the time that is left.
+	w.sitsOut = !w.blockEnd.IsZero() && w.blockEnd.Sub(now) <= shortPopTime
 }
 
 func (s *Session) beginWait(now time.Time) {

@@ -135,7 +135,7 @@ func (s *Session) Drain(now time.Time) {
 }
 
 // HoldPops keeps blocking pops from the nodes until ReleasePops. One that waits at a node is settled, which ends its
-// wait. A pop that is held still times out.
+// wait. A pop that is held still times out, and a short one is held until it does.
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
 	if s.Pops() && !s.flight.inDoubt {
@@ -250,8 +250,9 @@ func (s *Session) step(now time.Time) bool {
 		s.connect()
 	case s.flight.inDoubt:
 		s.ask(askSettle, s.link.settleCommand())
+	case s.wait.sitsOut:
 	case s.popHolds > 0 && s.headPops():
-		s.wait.resent = true // It is sent with the time that is left.
+		s.wait.hold(now)
 	case s.wait.failures == 0 && s.state.movable() && s.ports.Misplaced():
 		s.disconnect()
 		s.connect()

@@ -264,6 +264,13 @@ var scripts = map[string]string{
 		app BRPOP q 3 =>
 		after 1s      =>
 		release       => node NEXT 7 1 1, BRPOP q 2.000`,
+	"a short pop stays held after the release, and the next one is sent": `
+		hold          =>
+		app BRPOP q 1 =>
+		after 800ms   =>
+		release       =>
+		after 200ms   => app *-1
+		app BRPOP q 1 => node NEXT 7 1 1, BRPOP q 1`,
 	"a hang-up ends a wait at once": `
 		app BRPOP q 0 => node NEXT 7 1 1, BRPOP q 0
 		hangup        => close`,
