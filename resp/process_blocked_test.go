@@ -227,6 +227,11 @@ func TestPutBackOfServedWait(t *testing.T) {
 
 // A push must not serve a client that has hung up while its call was still on the way into the log.
 func TestPushWaitsForDeparture(t *testing.T) {
+	t.Run("hung up", func(t *testing.T) { checkPushWaitsForDeparture(t, false) })
+	t.Run("killed", func(t *testing.T) { checkPushWaitsForDeparture(t, true) })
+}
+
+func checkPushWaitsForDeparture(t *testing.T, killed bool) {
 	s, b, _ := startHooked(t)
 	c, other, worker := s.Dial(t), s.Dial(t), s.DialRaw(t)
 	inFlight := make(chan *command.Proposal)
@@ -234,12 +239,18 @@ func TestPushWaitsForDeparture(t *testing.T) {
 	write(t, worker, "BLPOP jobs 0\r\n")
 	pop, noticed := <-inFlight, make(chan struct{})
 	b.unblocking.Store(new(func() { close(noticed) }))
-	_ = worker.Close()
+	if killed {
+		text(t, other, "CLIENT", "KILL", "ADDR", worker.LocalAddr().String())
+	} else {
+		_ = worker.Close()
+	}
 	<-noticed
 	send(t, c, "RPUSH", "jobs", "a")
 	for range 10 { // Other keys are not delayed.
 		text(t, other, "SET", "k", "v")
 	}
+	_ = worker.Close() // A second departure must not replace the one that the push waits for.
+	text(t, other, "SET", "k", "v")
 	b.Backend.Propose(pop)
 	b.Backend.Unblock(pop, command.UnblockGone)
 	_, err := c.Receive()

@@ -34,8 +34,8 @@ type Client struct {
 	Args  [][]byte
 }
 
-// departure is a blocking write whose client has hung up, and which may not have reached the replicated state yet. It
-// can be unblocked only once it has, so a write that followed it into the log at once would serve it.
+// departure is a blocking write whose client has hung up or was dismissed, and which may not have reached the replicated
+// state yet. It can be unblocked only once it has, so a write that followed it into the log at once would serve it.
 type departure struct {
 	keys  [][]byte
 	ended chan struct{}
@@ -124,7 +124,7 @@ func (h *Watcher) Dismiss(id int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if c := h.blocked[id]; c.Write != nil {
-		h.backend.Unblock(c.Write, command.UnblockGone)
+		h.depart(c)
 	}
 }
 
@@ -145,15 +145,19 @@ func (h *Watcher) poll() {
 		if c, watched := h.blocked[id]; watched {
 			c.HungUp.Store(true)
 			if c.Write != nil {
-				h.backend.Unblock(c.Write, command.UnblockGone)
-				h.noteDeparture(c)
+				h.depart(c)
 			}
 			c.Wake()
 		}
 	})
 }
 
-func (h *Watcher) noteDeparture(c Client) {
+// depart asks for the end of a client's blocking write, and makes later writes to its keys wait for that.
+func (h *Watcher) depart(c Client) {
+	h.backend.Unblock(c.Write, command.UnblockGone)
+	if _, left := h.leaving[c.ID]; left { // A client can be dismissed and hang up too.
+		return
+	}
 	d := departure{ended: make(chan struct{})}
 	refs, _ := c.Spec.FindKeys(c.Args)
 	for _, ref := range refs {
