@@ -147,11 +147,11 @@ func TestDamageOnAFullDisk(t *testing.T) {
 	n, other := c.Nodes[0], c.Nodes[1]
 	writeMarker(c)
 	mustCLI(t, n, "snapshot")
-	spoil(t, n, "snapshots/*/state")
 	filler := filepath.Join(disks[0].dir, "filler")
 	free, _, err := storage.DiskSpace(n.Dir)
 	testenv.Must(t, err)
 	testenv.Must(t, os.WriteFile(filler, make([]byte, free-256<<10), 0o600))
+	spoil(t, n, "snapshots/*/state") // Not earlier, because the node may take a snapshot while its disk fills up.
 	c.Await("the status says that the snapshot cannot be replaced", func() bool {
 		st, err := other.Status()
 		if err != nil {
