@@ -34,8 +34,8 @@ type Client struct {
 	Args  [][]byte
 }
 
-// departure is a blocking write whose client has hung up or was dismissed, and which may not have reached the replicated
-// state yet. It can be unblocked only once it has, so a write that followed it into the log at once would serve it.
+// departure is a blocking write whose client is gone or dismissed, and which may not have reached the replicated state
+// yet. It can be unblocked only once it has, so a write that followed it into the log at once would serve it.
 type departure struct {
 	keys  [][]byte
 	ended chan struct{}
