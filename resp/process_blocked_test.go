@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -115,6 +116,8 @@ type hookedBackend struct {
 	unblocking atomic.Pointer[func()]
 	putBacks   chan string
 	outcome    atomic.Uint32 // of put-backs
+	// The watcher and the connection both unblock a client. unblockMu keeps one from overtaking the other's hook.
+	unblockMu sync.Mutex
 }
 
 func startHooked(t *testing.T) (*resptest.Server, *hookedBackend, *testenv.Output) {
@@ -136,6 +139,8 @@ func (b *hookedBackend) Propose(ps ...*command.Proposal) {
 }
 
 func (b *hookedBackend) Unblock(p *command.Proposal, how command.UnblockReason) {
+	b.unblockMu.Lock()
+	defer b.unblockMu.Unlock()
 	if f := b.unblocking.Swap(nil); f != nil {
 		(*f)()
 	}
