@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // OnlyPublishes reports whether all units of a proposal are plain PUBLISH commands to channels of applications.
@@ -29,7 +30,7 @@ func (m *machine) Publish(claim func() []*command.Proposal) (index uint64, ok bo
 			c := &u.Calls[0]
 			p.Reply.BeginCall()
 			events.Queue(command.Event{
-				Class: command.EventMessage, DB: c.DB, Key: string(c.Args[1]), Message: string(c.Args[2]),
+				Class: command.EventMessage, DB: c.DB, Key: string(c.Args[1]), Message: piecewise.String(c.Args[2]),
 			})
 			m.core.DeliverEvents()
 			if publisher, ok := p.Reply.(command.Publisher); ok {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Outcome says how a proposal ended. No code path may blur the three outcomes: clients retry what was certainly not
@@ -179,7 +180,7 @@ func appendArgs(dst []byte, db int, args [][]byte) []byte {
 
 func appendBytes(dst, b []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(b)))
-	return append(bufpool.Grow(dst, len(b)), b...)
+	return piecewise.Append(bufpool.Grow(dst, len(b)), b)
 }
 
 // AppendTxn encodes a transaction unit. A call without Args stands for a reply that the connection fills in.

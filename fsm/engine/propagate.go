@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Propagation translates log entries into the commands that a Redis 7.0 master would send to its replicas, in RESP
@@ -131,7 +132,7 @@ func (e *Propagation) Arg(a []byte) {
 		return
 	}
 	e.appendLength('$', len(a))
-	e.stream = append(append(e.stream, a...), "\r\n"...)
+	e.stream = append(piecewise.Append(e.stream, a), "\r\n"...)
 }
 
 // fits reports whether the stream takes that many more bytes. If not, the replicas are resynchronized instead.

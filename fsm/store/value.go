@@ -2,9 +2,9 @@ package store
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Value is a key's value as executors pass it around: an integer (if Enc is EncodingInt), an object or a string. It is
@@ -121,7 +121,7 @@ func (v Value) boxed() Object {
 	case v.Obj != nil:
 		return v.Obj
 	}
-	return Text(strings.Clone(v.Str))
+	return Text(piecewise.String(v.Str))
 }
 
 // EncodingName returns the reply of OBJECT ENCODING.
@@ -181,7 +181,7 @@ func (v Value) AppendTo(dst []byte) []byte {
 // AppendRange appends bytes [from, to) of a string to dst.
 func (v Value) AppendRange(dst []byte, from, to int) []byte {
 	if s, ok := v.Flat(); ok {
-		return append(dst, s[from:to]...)
+		return piecewise.Append(dst, s[from:to])
 	}
 	v.Obj.(*Blob).Each(from, to, func(p []byte) { dst = append(dst, p...) })
 	return dst

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"math"
+
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Limits bound what one client may make a Reader hold. A field that is zero or negative means its default. Limits are
@@ -318,11 +320,11 @@ func (r *Reader) makeRoom(pending, size int) {
 	switch {
 	case size == cap(r.buf) && r.start == 0: // a copy onto itself is not free on every platform
 	case size == cap(r.buf):
-		copy(r.buf, r.buf[r.start:])
+		piecewise.Copy(r.buf, r.buf[r.start:])
 		r.buf = r.buf[:pending]
 	default:
 		grown := make([]byte, pending, size)
-		copy(grown, r.buf[r.start:])
+		piecewise.Copy(grown, r.buf[r.start:])
 		r.buf = grown
 		r.dropArgs(size <= idleBufferBytes)
 	}

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"github.com/tidwall/redcon"
+
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // line writes a type byte, text without line ends and CR LF.
@@ -74,7 +76,7 @@ func (w *Writer) BulkString(s string) {
 	default:
 		buf = append(strconv.AppendInt(append(buf, '$'), int64(n), 10), '\r', '\n')
 	}
-	w.buf = append(append(buf, s...), '\r', '\n')
+	w.buf = append(piecewise.Append(buf, s), '\r', '\n')
 }
 
 // BulkAppend implements command.Appender.
@@ -285,7 +287,7 @@ func (w *Writer) Pieces() (head, shared, tail []byte) {
 // copyShared completes buf. It must be called before buf is read or shortened.
 func (w *Writer) copyShared() {
 	if w.shared.s != "" {
-		copy(w.buf[w.shared.at:], w.shared.s)
+		piecewise.Copy(w.buf[w.shared.at:], w.shared.s)
 		w.shared = sharedString{}
 	}
 }

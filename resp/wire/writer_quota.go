@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Quota bounds the memory of the large replies that the Writers of a server hold at one time. A short command can ask
@@ -68,7 +69,7 @@ func (w *Writer) grow(n int) bool {
 		w.small = w.buf
 	}
 	if len(w.buf)+n > hugeBufferBytes {
-		w.buf = growHuge(w.buf, n)
+		w.buf = piecewise.Grow(w.buf, n)
 	} else {
 		if len(w.buf)+n > largeBytesMin {
 			heaproom.Make(int64(w.grownSize(len(w.buf) + n)))
@@ -81,19 +82,6 @@ func (w *Writer) grow(n int) bool {
 
 // hugeBufferBytes is the largest buffer that is grown in one go.
 const hugeBufferBytes = 2 << 20
-
-// growHuge is slices.Grow in pieces. Go cannot preempt a single copy, so a garbage collection that began meanwhile
-// would keep all other goroutines stopped until it is done.
-func growHuge(b []byte, n int) []byte {
-	grown := make([]byte, 0, max(len(b)+n, cap(b)+cap(b)/4))
-	for piece := range slices.Chunk(b, bufpool.KeepBytes) {
-		grown = appendPiece(grown, piece)
-	}
-	return grown
-}
-
-//go:noinline
-func appendPiece(b, piece []byte) []byte { return append(b, piece...) } // The call is the point of preemption.
 
 // ExpectBulks implements command.Presizer.
 func (w *Writer) ExpectBulks(texts []string) {

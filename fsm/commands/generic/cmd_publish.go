@@ -3,6 +3,7 @@ package generic
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Messages go through the log although they change no key. That way all nodes deliver them in the same order, and
@@ -49,7 +50,8 @@ func publishTo(tx *engine.Tx, class command.EventClass, c *command.Call, r comma
 		r.Int(0)
 		return
 	}
-	e.Queue(command.Event{Class: class, DB: tx.DB, Key: string(c.Args[1]), Message: string(c.Args[2]), Serial: serial})
+	message := piecewise.String(c.Args[2])
+	e.Queue(command.Event{Class: class, DB: tx.DB, Key: string(c.Args[1]), Message: message, Serial: serial})
 	p, ok := r.(command.Publisher)
 	if !ok {
 		r.Int(0)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // leaf holds entries in key order. Short ones share one buffer, so the garbage collector follows a few pointers per
@@ -70,9 +71,9 @@ func cloneEntry[V listpack.Value](name string, v V) Entry[V] {
 		return Entry[V]{b.String()[:len(name)], v}
 	}
 	if isString {
-		*s = strings.Clone(*s)
+		*s = piecewise.String(*s)
 	}
-	return Entry[V]{strings.Clone(name), v}
+	return Entry[V]{piecewise.String(name), v}
 }
 
 // setValue gives a long entry a copy of v. It keeps the name if that is an object of its own, which an index may share.
@@ -82,7 +83,7 @@ func (e *Entry[V]) setValue(v V) {
 		return
 	}
 	if s, isString := any(&v).(*string); isString {
-		*s = strings.Clone(*s)
+		*s = piecewise.String(*s)
 	}
 	e.Value = v
 }

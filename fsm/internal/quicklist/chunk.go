@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // chunk packs consecutive elements into one buffer. Each has its length at both ends, for iteration in both directions:
@@ -36,7 +38,7 @@ func packedBytes(s []byte) int {
 // pack encodes s into dst, whose length must be packedBytes(s).
 func pack(dst, s []byte) {
 	w := binary.PutUvarint(dst, uint64(len(s)))
-	copy(dst[w:], s)
+	piecewise.Copy(dst[w:], s)
 	for i := range w {
 		dst[len(dst)-1-i] = dst[i]
 	}

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"math/bits"
 	"unsafe"
+
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 )
 
 // Redis 7.0's stream-node-max-entries and stream-node-max-bytes. They are part of the state: an approximate trim
@@ -148,7 +150,7 @@ func (n *Node) sameNames(fields [][]byte) bool {
 }
 
 func appendString(dst, s []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
+	return piecewise.Append(binary.AppendUvarint(dst, uint64(len(s))), s)
 }
 
 func uvarintBytes(n uint64) int { return (bits.Len64(n|1) + 6) / 7 }

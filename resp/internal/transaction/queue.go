@@ -12,6 +12,7 @@ import (
 	"unsafe"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/piecewise"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 )
 
@@ -79,7 +80,7 @@ func (q *Queue) Add(spec *command.Spec, args [][]byte) {
 	copied, text := make([][]byte, len(args)), make([]byte, 0, ArgBytes(args))
 	for i, a := range args {
 		from := len(text)
-		text = append(text, a...)
+		text = piecewise.Append(text, a)
 		copied[i] = text[from:len(text):len(text)]
 	}
 	q.Calls = append(q.Calls, Call{Spec: spec, Args: copied})
