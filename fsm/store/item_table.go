@@ -78,7 +78,10 @@ func (t *items) free(ref segment.Ref) *Item {
 // ascend merges the two tables. f must not modify them, but the cleaner may run within it.
 func (t *items) ascend(from uint64, f func(hash uint64, first *Item) bool) {
 	records, objects, cleanings := t.records.Seek(from), t.objects.Seek(from), t.cleanings
-	for records.Valid() || objects.Valid() {
+	for visited := 1; records.Valid() || objects.Valid(); visited++ {
+		if visited%touchedRecords == 0 {
+			t.touch(records)
+		}
 		var hash uint64
 		var it *Item
 		if !objects.Valid() || (records.Valid() && records.Hash() < objects.Hash()) {
@@ -99,6 +102,29 @@ func (t *items) ascend(from uint64, f func(hash uint64, first *Item) bool) {
 			objects = t.objects.Seek(hash + 1)
 		}
 	}
+}
+
+// touchedRecords is how many records a walk loads ahead, once it has visited as many. A short walk loads none in vain.
+const touchedRecords = 32
+
+// touch loads the next records of a walk into the processor's cache. They lie all over the segments, so each is a cache
+// miss, and only in a loop as tight as these do the misses overlap. The result keeps the compiler from removing them.
+//
+//go:noinline
+func (t *items) touch(ahead exthash.Cursor[segment.Ref]) (sum byte) {
+	next := make([]*Item, 0, touchedRecords)
+	for ; ahead.Valid() && len(next) < touchedRecords; ahead.Next() {
+		next = append(next, t.record(ahead.Value()))
+	}
+	for _, it := range next {
+		sum += byte(it.form)
+	}
+	for _, it := range next {
+		if value := it.valueText(); len(value) > 0 {
+			sum += value[len(value)/2] + value[len(value)-1]
+		}
+	}
+	return sum
 }
 
 func (t *items) copy() anyItems {
