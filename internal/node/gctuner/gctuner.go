@@ -132,9 +132,21 @@ func Run(ctx context.Context, node func() Node) {
 
 // tuner is the state of Run.
 type tuner struct {
+	marked    markedHeap
 	start     startBaseline
 	collector collector
 	allocated uint64 // bytes when it last looked
+}
+
+// markedHeap is what a collection has found alive, in bytes.
+type markedHeap struct{ cycle, live, scanned uint64 }
+
+// update reads the sizes once after each collection. Later the runtime adds every new object with pointers to the
+// scannable bytes, so such garbage would raise its own allowance.
+func (h *markedHeap) update() {
+	if cycle := sumMetrics("/gc/cycles/total:gc-cycles"); cycle != h.cycle {
+		*h = markedHeap{cycle, liveBytes(), sumMetrics(scannedBytes)}
+	}
 }
 
 // tune collects if that is due, and sets GOGC. It returns when to look again, or nil if the next collection is soon
@@ -143,14 +155,16 @@ func (t *tuner) tune(node func() Node) <-chan time.Time {
 	if n := node(); n.Starting {
 		return t.tuneStart(n)
 	}
-	live := liveBytes()
-	garbage := float64(sumMetrics(objectBytes)) - float64(live)
-	allowance := float64(headroomFor(live, sumMetrics(scannedBytes)))
-	if (live >= largeHeapMin || relaxed()) && t.collector.due(garbage, allowance) {
+	heap := &t.marked
+	heap.update()
+	garbage := float64(sumMetrics(objectBytes)) - float64(heap.live)
+	allowance := float64(headroomFor(heap.live, heap.scanned))
+	if (heap.live >= largeHeapMin || relaxed()) && t.collector.due(garbage, allowance) {
 		t.collector.collect(node().Leading)
-		live = liveBytes()
+		heap.update()
 	}
-	percent, large := percentFor(live, sumMetrics(scannedBytes)), live >= largeHeapMin
+	percent := percentFor(heap.live, heap.scanned)
+	large := heap.live >= largeHeapMin
 	if large {
 		percent = percent * backstopPercent / 100
 	}

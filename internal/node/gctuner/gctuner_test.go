@@ -32,6 +32,28 @@ func TestFewPointersNeedLessRoom(t *testing.T) {
 	}
 }
 
+// Most of a leader's garbage has pointers, although its data have none.
+func TestGarbageDoesNotRaiseItsOwnAllowance(t *testing.T) {
+	defer takeOver(-1)()
+	data := make([]byte, 2*largeHeapMin)
+	runtime.GC()
+	tuner := tuner{collector: newCollector(0)}
+	node := func() Node { return Node{} }
+	tuner.tune(node)
+	first := tuner.marked
+	allowance := headroomFor(first.live, first.scanned)
+	for made := uint64(0); tuner.marked.cycle == first.cycle; made += mib {
+		if made > allowance+mib {
+			t.Fatalf("there is no collection after %d MiB of garbage, with an allowance of %d", made/mib, allowance/mib)
+		}
+		pointerGarbage = new([mib / 8]*byte)
+		tuner.tune(node)
+	}
+	runtime.KeepAlive(data)
+}
+
+var pointerGarbage *[mib / 8]*byte
+
 func TestIdleDetector(t *testing.T) {
 	var r idleDetector
 	now := time.Now()

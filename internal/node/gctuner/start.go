@@ -18,8 +18,8 @@ const (
 
 // startBaseline holds the live bytes as of one collection, and what the node had loaded by then.
 type startBaseline struct {
-	cycle, live, scanned uint64
-	node                 Node
+	markedHeap
+	node Node
 }
 
 // estimate returns the live bytes now. A snapshot has its keys in the order of their hashes, so its beginning is a fair
@@ -37,8 +37,9 @@ func (b startBaseline) estimate(now Node) uint64 {
 
 // tuneStart is tune for a node that is starting.
 func (t *tuner) tuneStart(node Node) <-chan time.Time {
-	if cycle := sumMetrics("/gc/cycles/total:gc-cycles"); cycle != t.start.cycle {
-		t.start = startBaseline{cycle, liveBytes(), sumMetrics(scannedBytes), node}
+	t.marked.update()
+	if t.marked.cycle != t.start.cycle {
+		t.start = startBaseline{t.marked, node}
 	}
 	live := t.start.estimate(node)
 	scannedShare := float64(t.start.scanned) / float64(max(t.start.live, 1))
