@@ -116,6 +116,7 @@ func (r *dataSetRun) measure(s *system) {
 	}
 	s.compact()
 	if r.only.MatchString("no event") {
+		s.pause(s.rest) // The log of the fill has just been deleted, and a disk may pause seconds later to free it.
 		r.period(s, "no event", func() { s.awaitCollections() })
 	}
 	if r.only.MatchString("crash") {

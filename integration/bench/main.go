@@ -110,7 +110,7 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	fs.IntVar(&o.rounds, "rounds", 3, "how often each thing is measured; the median counts")
 	fs.IntVar(&o.failures, "failures", 20, "failover: how many leaders are killed, and how many hand over")
 	fs.DurationVar(&o.cell, "cell", 0, "how long one measurement takes (default: the mode's)")
-	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; memory: the pause between the fill and the second sample")
+	fs.DurationVar(&o.rest, "rest", 10*time.Second, "idle, shards, archive: how long the nodes are idle; data-sets: the same, after the fill; memory: the pause between the fill and the second sample")
 	only := fs.String("run", "", "only the workloads whose names or row titles match this regular expression; move: the systems; pauses, data-sets: the events")
 	fs.StringVar(&o.dir, "dir", "data/bench", "where the data goes; a real disk")
 	binary := fs.String("redoubt", "", "the redoubt program (default: built from the module)")
