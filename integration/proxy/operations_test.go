@@ -144,7 +144,7 @@ func TestUpgradeUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
 	t.Parallel()
 	installed := filepath.Join(t.TempDir(), "redoubt")
-	testenv.Must(t, os.Symlink(lastRelease(t), installed))
+	testenv.Must(t, os.Symlink(testenv.LastRelease(t), installed))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: password, Binary: installed})
 	testenv.Must(t, os.Remove(installed))
 	testenv.Must(t, os.Symlink(testcluster.Binary(t), installed))
@@ -177,21 +177,4 @@ func TestUpgradeUnderProxy(t *testing.T) {
 		t.Error("after the upgrade, a kill is more than a pause")
 	}
 	w.finish(c)
-}
-
-// lastRelease returns the program of release 0.4.0. It is built from the history, unless REDOUBT_LAST_RELEASE names it.
-func lastRelease(t *testing.T) string {
-	const commit = "ce302ccd"
-	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
-		return path
-	}
-	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
-		testenv.Skipf(t, "this clone lacks the commit %s", commit)
-	}
-	dir := t.TempDir()
-	sources := filepath.Join(dir, "sources.tar")
-	operate(t, "git", "-C", "../..", "archive", "-o", sources, commit)
-	operate(t, "tar", "-C", dir, "-xf", sources)
-	operate(t, "go", "build", "-C", dir, "-o", "redoubt", "./cmd/redoubt")
-	return filepath.Join(dir, "redoubt")
 }

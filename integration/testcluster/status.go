@@ -23,6 +23,7 @@ type Status struct {
 	ClusterID string   `json:"cluster_id"`
 	LeaderID  string   `json:"leader_id"`
 	Term      uint64   `json:"term"`
+	Level     uint32   `json:"level"`
 	Quorum    int      `json:"quorum"`
 	Members   []Member `json:"members"`
 	CanLose   int      `json:"can_lose"`
