@@ -62,6 +62,8 @@ type nodeProcesses struct {
 	copied    string // the last process found to be a copy
 	verifying bool   // the node's address is being probed
 	first     *firstProcess
+	// handshakes counts those in which a process has identified itself at the node's address.
+	handshakes uint64
 }
 
 // firstProcess tracks the verification of the first process that connected under a node ID.
@@ -114,6 +116,7 @@ func (d *Detector) classify(peer transport.Identity, at transport.Target) (first
 		return p.first, nil
 	case peer.DialedAt == at.Addr:
 		p.current = peer.Process // the node has restarted, or a copy connected first
+		p.handshakes++
 		return nil, nil
 	case p.current == peer.Process:
 		return nil, nil
@@ -208,8 +211,11 @@ func (d *Detector) verifyProcess(to transport.Target, caller string) error {
 		return errVerifying // another directory has called meanwhile
 	}
 	p.verifying = false
-	if err != nil && p.current != before.current {
-		there, err = p.current, nil // it refused the connection, but identified itself in the handshake
+	// A process identifies itself even in a handshake that it refuses, as it does if this node has been removed.
+	refusedByNode := errors.Is(err, transport.ErrRefused) && p.handshakes != before.handshakes
+	replaced := err != nil && p.current != before.current
+	if refusedByNode || replaced {
+		there, err = p.current, nil
 	}
 	switch {
 	case errors.Is(err, transport.ErrBackoff), errors.Is(err, transport.ErrBusy):

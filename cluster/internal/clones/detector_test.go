@@ -49,3 +49,45 @@ func TestCopyThatCallsFirst(t *testing.T) {
 		}
 	}
 }
+
+// refusingAt is a process at a node's address that identifies itself in the handshake, and then refuses the probe.
+type refusingAt struct {
+	detector **Detector
+	self     transport.Identity
+}
+
+func (r refusingAt) Go(
+	to transport.Target, _ byte, _ []byte, _ time.Time, done func([]byte, transport.Identity, error),
+) {
+	r.self.DialedAt = to.Addr
+	_ = (*r.detector).Check(r.self) // The transport ignores the result too.
+	done(nil, transport.Identity{}, transport.ErrRefused)
+}
+
+// A member that has been removed without knowing it is refused by the original. If it took that for the original's end,
+// it would adopt the clone's address, and later stop the original as a copy.
+func TestOriginalThatRefusesStillRuns(t *testing.T) {
+	original := transport.Identity{NodeID: "n3", Process: "original"}
+	for name, c := range map[string]struct {
+		at   transport.Identity
+		want error
+	}{
+		"the original":                  {original, transport.ErrCopy},
+		"another node, in n3's absence": {transport.Identity{NodeID: "n2", Process: "other"}, nil},
+	} {
+		var d *Detector
+		d = New(Config{
+			Addr: func(string) string { return "the address" }, Drop: func(string) {},
+			RPC: new(parttest.Raft).Client("n1", refusingAt{&d, c.at}), Life: parttest.Life(t), Clock: parttest.Clock{},
+			Logger: parttest.Logger,
+		})
+		met := original
+		met.DialedAt = "the address"
+		if err := d.Check(met); err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Check(transport.Identity{NodeID: "n3", Process: "caller"}); !errors.Is(err, c.want) {
+			t.Errorf("%s refuses: got %v, want %v", name, err, c.want)
+		}
+	}
+}
