@@ -14,6 +14,8 @@ func TestClonedNode(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
 	original := c.Followers()[0]
+	c.Do("SET", "key", "value")
+	original.AwaitCaughtUp()
 	original.Term()
 	clone := c.Add()
 	clone.Flags = []string{"--node-id", original.ID}
@@ -30,4 +32,14 @@ func TestClonedNode(t *testing.T) {
 	}
 	original.Restart()
 	c.AwaitVoters(3)
+
+	// When nothing else is left, the clone is better than no data.
+	c.KillAll()
+	mustFail(t, "it is a clone", "cluster", "recover", clone.Dir, "--yes")
+	mustRun(t, "cluster", "recover", clone.Dir, "--yes", "--force")
+	clone.Restart()
+	c.Await("the recovered clone serves its data", func() bool {
+		v, err := clone.Try("GET", "key")
+		return err == nil && v.Text() == "value"
+	})
 }

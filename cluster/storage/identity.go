@@ -174,7 +174,7 @@ func (d *Dir) SetSuperseded(by string) error {
 }
 
 // SetCopy persists that the directory is a copy of one that another process uses. The copy lacks the entries that the
-// original has acknowledged since, so it must never take the original's place.
+// original has acknowledged since, so it must never take the original's place in that cluster.
 func (d *Dir) SetCopy(why string) error {
 	return d.updateIdentity(func(v *Identity) { v.CopyOf = why })
 }
@@ -218,7 +218,8 @@ func (d *Dir) Recover(clusterID string, term uint64, entries []*raft.Log) error 
 
 func (d *Dir) finishRecovery(clusterID string) error {
 	return d.updateIdentity(func(v *Identity) {
-		v.ClusterID, v.SupersededBy, v.NotSuccessor, v.Fork = clusterID, "", "", ""
+		v.ClusterID = clusterID
+		v.SupersededBy, v.NotSuccessor, v.Fork, v.CopyOf = "", "", "", "" // These verdicts were the old cluster's.
 		v.Recovering, v.RecoveringAs, v.RecoveringEnd = false, "", 0
 	})
 }

@@ -93,6 +93,9 @@ func (s *Survivor) read(v *storage.View) error {
 		s.ClusterID = id.SupersededBy
 		s.addProblem("its cluster was recovered on another node already, as %s: start that one, and this one with --rejoin", id.SupersededBy)
 	}
+	if id.CopyOf != "" {
+		s.addProblem("it is a clone, and lacks what the original has stored since: recover from the original if that still exists")
+	}
 	vote, err := v.Vote()
 	if err != nil {
 		return err
