@@ -126,8 +126,12 @@ func cloneFault(s *Sim) {
 		if original == nil || !s.allKnowAddress(m) {
 			return
 		}
+		voters, _ := original.node.Suffrage()
+		if voters == 1 { // The copy of a sole voter elects itself, and needs no member that could refuse it.
+			return
+		}
 		clone := m.clone()
-		s.trace.add("a clone of %s starts", m.ID)
+		s.trace.add("a clone of %s starts, with %d voters", m.ID, voters)
 		if clone.TryStart() == nil {
 			_ = sleep(s.Between(50*time.Millisecond, 3*time.Second), nil, original.dead)
 		}
