@@ -35,6 +35,9 @@ func (w *world) remount(m *machine) {
 		last := len(m.unmounted) - 1
 		w.shelf = append(w.shelf, m.volume)
 		m.volume, m.unmounted = m.unmounted[last], m.unmounted[:last]
+		if len(m.shard.voters) > 1 && m.volume.isSoleVoter() { // Mounting it puts an old copy back once more.
+			w.noteRewoundLocked(m)
+		}
 	})
 	w.start(m)
 }
