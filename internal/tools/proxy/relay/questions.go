@@ -141,6 +141,7 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
+		s.shared.links.forget(s.link.user)
 		s.giveUp(now, nil)
 		return
 	case isError(reply):

@@ -120,6 +120,8 @@ func play(t *testing.T, script string) {
 			s.HoldPops(now)
 		case "release":
 			s.ReleasePops(now)
+		case "pooled":
+			shared.links.put(heldLink{id: rest, used: now})
 		case "misplaced":
 			r.misplaced = true
 		default:
@@ -176,6 +178,16 @@ var scripts = map[string]string{
 		died              => connect
 		connected         => node CLIENT local
 		node +OK -NOLINK  => app -UNKNOWN -CLUSTERDOWN; node SETTLE 7 1`,
+	"the idle links are dropped with one that is gone": `
+		app INCR n       => node NEXT 7 1 1, INCR n
+		pooled 8         =>
+		died             => connect
+		connected        => node CLIENT local
+		node +OK -NOLINK => app -UNKNOWN; node SETTLE 7 1
+		after 2s         =>
+		app INCR n       => connect
+		connected        => node CLIENT local
+		node +OK         => node OPEN`,
 	"nothing is sent before the state is restored": `
 		app HELLO 3 AUTH u p SETNAME me, SELECT 2, SELECT 99, SELECT 3 => node HELLO 3 AUTH u p SETNAME me
 		node %0 +OK -ERR +OK => app %0 +OK -ERR +OK; node SELECT 2, SELECT 99, SELECT 3
