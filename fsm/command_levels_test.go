@@ -28,7 +28,7 @@ const levelNewestCommand = Level(len(commandLevels) - 1)
 `
 
 // A command without a level could reach the log during a rolling upgrade, and stop the nodes that lack it. New commands
-// get a new level, which is safe whether or not the newest one has been released.
+// get the first level that has not been released.
 func TestCommandLevelsAreFresh(t *testing.T) {
 	recorded := strings.Fields(strings.Join(commandLevels[:], " "))
 	var levels [levelNext + 1][]string
@@ -58,7 +58,7 @@ func levelOfNew(spec *command.Spec, recorded []string) Level {
 			return Level(t.Values.Level)
 		}
 	}
-	return levelNext
+	return unreleasedRecording.first
 }
 
 func formatCommandLevels(levels [][]string) ([]byte, error) {

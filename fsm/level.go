@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Level is the cluster version: the behaviour that all nodes have agreed on. During a rolling upgrade two builds apply
@@ -16,8 +17,9 @@ import (
 // the leader proposes once every member supports it (docs/adr/0028).
 type Level uint32
 
-// The levels and what each introduces. A number never changes its meaning. Levels that only add commands have no
-// name, and are listed in command_levels.go.
+// A number never changes its meaning. These are the levels that other packages or programs ask for by name. From level
+// 13 on, each release has one level, which internal/base/release names, and a feature declares its constant beside its
+// own code. The levels of commands are in command_levels.go.
 const (
 	// LevelFirst is release 0.1.0. Level 0 behaves the same.
 	LevelFirst Level = 1
@@ -71,13 +73,10 @@ const (
 	// LevelFeedPositions gives feeds an identity and ordered groups, and their records the ID of their predecessor.
 	LevelFeedPositions Level = feed.LevelPositions
 	// levelLostSlots keeps the notice that the keys of some slots were lost through a recovery.
-	levelLostSlots Level = 13
-
-	// levelUnreleased is shared by the changes of this release that all nodes must start at the same entry.
-	levelUnreleased Level = 13
+	levelLostSlots Level = release.Level050
 
 	// LevelNewest is the highest level that this build supports.
-	LevelNewest = max(levelUnreleased, levelNewestCommand)
+	LevelNewest = max(release.Level060, levelNewestCommand)
 )
 
 // Unsharded returns the level at which a cluster without other shards runs if its nodes support l.

@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/typeregistry"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -31,6 +32,7 @@ type recording struct{ first, last Level }
 var releasedRecordings = []recording{
 	{LevelFirst, LevelDocuments},     // 0.3.0
 	{LevelServerIDs, LevelServerIDs}, // 0.4.0
+	{release.Level050, release.Level050},
 }
 
 // unreleasedRecording covers the levels that may still change. It is empty if first is above last.

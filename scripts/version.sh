@@ -9,6 +9,7 @@ case ${1:-} in
 0.2.0) echo a509fec5 ;;
 0.3.0) echo ea32338d ;;
 0.4.0) echo ce302ccd ;;
+0.5.0) echo e9ef180e ;;
 [0-9]*.*.*) echo "v$1" ;;
 *) echo "$1" ;;
 esac

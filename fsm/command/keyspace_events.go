@@ -1,10 +1,12 @@
 package command
 
+import "github.com/redoubtdb/redoubt/internal/base/release"
+
 const (
 	// CallKeyspaceEvents is the internal command "keyspaceevents LETTERS", which sets notify-keyspace-events for the
 	// whole cluster. LevelKeyspaceEvents is the cluster level from which entries may have it.
 	CallKeyspaceEvents  = "keyspaceevents"
-	LevelKeyspaceEvents = 13
+	LevelKeyspaceEvents = release.Level050
 	// OwnKeyspaceEvents stands for the letters if every node is to use its own setting again.
 	OwnKeyspaceEvents = "default"
 )

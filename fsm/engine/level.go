@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The levels of package fsm that commands and scripts look at. Their packages cannot import fsm.
@@ -17,9 +18,9 @@ const (
 	LevelRedis8         = redisversion.Level
 	LevelSearchFeatures = 12
 	LevelSearchFilters  = 12
-	LevelNewerPayloads  = 13
-	LevelMail           = 13
-	LevelKeyLocking     = 13
+	LevelNewerPayloads  = release.Level050
+	LevelMail           = release.Level050
+	LevelKeyLocking     = release.Level050
 	LevelFeeds          = changefeed.Level
 )
 

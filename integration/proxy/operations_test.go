@@ -144,7 +144,7 @@ func TestUpgradeUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
 	t.Parallel()
 	installed := filepath.Join(t.TempDir(), "redoubt")
-	testenv.Must(t, os.Symlink(testenv.LastRelease(t), installed))
+	testenv.Must(t, os.Symlink(testenv.Release(t, testenv.Release040), installed))
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: password, Binary: installed})
 	testenv.Must(t, os.Remove(installed))
 	testenv.Must(t, os.Symlink(testcluster.Binary(t), installed))

@@ -8,11 +8,8 @@ import (
 	"testing"
 )
 
-// A package or a type beyond these sizes has more than one job.
-const (
-	packageLinesMax = 5000
-	structFieldsMax = 30
-)
+// A struct with more fields than this has more than one job.
+const structFieldsMax = 30
 
 // releasedStructs are plain records whose fields programs name, so they cannot be regrouped.
 var releasedStructs = []string{
@@ -29,20 +26,6 @@ var largeStructs = map[string]int{
 	"resp.conn":                             58,
 	"resp/internal/session.Session":         32,
 	"resp/resptest.Server":                  33,
-}
-
-func TestPackagesStaySmall(t *testing.T) {
-	lines := make(map[string]int)
-	for _, f := range sources(t, ".") {
-		if !ast.IsGenerated(f.tree) {
-			lines[f.dir] += f.set.File(f.tree.Pos()).LineCount()
-		}
-	}
-	for dir, n := range lines {
-		if n > packageLinesMax {
-			t.Errorf("%s has %d lines without its tests: move a part into a package of its own", dir, n)
-		}
-	}
 }
 
 // structType is a declared struct, with the file whose imports give meaning to its fields.

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A feed shows a user no value that this user could not read with a command. For every prefix of the feed, and for
@@ -22,7 +23,7 @@ import (
 // Only the types that the feed holds count. A user with GET alone may thus follow a feed of strings.
 
 // LevelAccess is the level from which a reader needs the commands too, and not only the keys.
-const LevelAccess = 13
+const LevelAccess = release.Level050
 
 // typesMax is the number of values that a store.Kind can have.
 const typesMax = 16

@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A group belongs to the stream of one shard. If slots went to a shard without it, REFUSE would not hold there, and
@@ -18,7 +19,7 @@ import (
 // until a client creates, positions or reads it. Creating an unclaimed group succeeds, and skips none of its records.
 
 // levelInheritance lets groups follow the slots, and a stream remember the shard that it had before an unshard.
-const levelInheritance = 13
+const levelInheritance = release.Level050
 
 // groupNamesBytesMax limits the names of groups in a handover, which travels in the target's reports until the move is
 // confirmed. Each name counts for groupNameOverhead more than its length.

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // The groups of a feed, with their consumers and pending entries, take at most GROUPBYTES. One group gets half of what
@@ -17,7 +18,7 @@ import (
 // the command that needs more fails. The executors of the stream commands ask here before they add to a group.
 
 // LevelGroupBytes is the level from which the memory of groups is bounded.
-const LevelGroupBytes = 13
+const LevelGroupBytes = release.Level050
 
 const (
 	// By default the groups get half of MAXBYTES. groupBytesMin has room for the most groups that a feed can have.

@@ -6,12 +6,13 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // LevelPositions lets readers check their positions: a stream has an identity, and a record names it and the record's
 // predecessor. It also has ordered groups, a SETID that leaves no hole after pending records, and SCANRATE beside
 // groups.
-const LevelPositions = 13
+const LevelPositions = release.Level050
 
 // aheadMillisMax is how far a position may be beyond log time. It allows for a reader that takes its start from a clock
 // of its own, and for a follower's estimate of log time.

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A feed with ONFULL REFUSE keeps what its groups have not acknowledged, by two rules.
@@ -20,7 +21,7 @@ import (
 // those are known before the unit runs, and a value that does not fit is left out of its record.
 
 // LevelSpare is the level from which the second rule holds.
-const LevelSpare = 13
+const LevelSpare = release.Level050
 
 // spareMarginBytes is for the nodes of the stream that even a few small records may begin.
 const spareMarginBytes = 1 << 10

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/encode"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A write of a few bytes can make a feed encode a value of WHOLE bytes, and all clients wait while an entry is applied.
@@ -19,7 +20,7 @@ import (
 // has cost entryWorkBytesMax, its further changes of large values become patches or stale records.
 
 // LevelWork is the level from which an entry's work is limited.
-const LevelWork = 13
+const LevelWork = release.Level050
 
 const (
 	batchWorkBytesMax = 16 << 20

@@ -8,16 +8,26 @@ import (
 	"testing"
 )
 
-const lastReleaseCommit = "ce302ccd"
+// The commits of the releases that tests upgrade from.
+const (
+	Release040 = "ce302ccd"
+	Release050 = "e9ef180e"
+)
 
-// LastRelease returns the program of release 0.4.0. It is built from the history, unless REDOUBT_LAST_RELEASE names it.
+// LastRelease returns the program of the last release. It is built from the history, unless REDOUBT_LAST_RELEASE names it.
 func LastRelease(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {
 		return path
 	}
-	if exec.Command("git", "cat-file", "-e", lastReleaseCommit).Run() != nil {
-		Skipf(t, "this clone lacks the commit %s", lastReleaseCommit)
+	return Release(t, Release050)
+}
+
+// Release builds the program of a release from the history.
+func Release(t testing.TB, commit string) string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
+		Skipf(t, "this clone lacks the commit %s", commit)
 	}
 	run := func(command ...string) string {
 		out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
@@ -28,7 +38,7 @@ func LastRelease(t testing.TB) string {
 	}
 	dir := t.TempDir()
 	sources := filepath.Join(dir, "sources.tar")
-	run("git", "-C", run("git", "rev-parse", "--show-toplevel"), "archive", "-o", sources, lastReleaseCommit)
+	run("git", "-C", run("git", "rev-parse", "--show-toplevel"), "archive", "-o", sources, commit)
 	run("tar", "-C", dir, "-xf", sources)
 	run("go", "build", "-C", dir, "-o", "redoubt", "./cmd/redoubt")
 	return filepath.Join(dir, "redoubt")

@@ -1,0 +1,10 @@
+// Package release names the cluster level of each release (docs/adr/0028). A feature declares a constant of its own
+// that equals one of these, so a search for the name finds all that a release changed in the state machine.
+package release
+
+const (
+	// Level050 is the level of release 0.5.0. What an entry does at this level never changes.
+	Level050 = 13
+	// Level060 is the level of release 0.6.0, which is being built. New behaviour starts here.
+	Level060 = 14
+)
