@@ -91,7 +91,7 @@ func QuarantineInterrupted(path string) bool {
 
 // QuarantinePath returns the path of the former data that wait for their proof, or "" if there are none.
 func QuarantinePath(path string) string {
-	if former := filepath.Join(path, formerName); dirfd.ByName(former).Exists() {
+	if former := dirfd.ByName(path).Join(formerName).String(); dirfd.ByName(former).Exists() {
 		return former
 	}
 	return ""
@@ -99,13 +99,13 @@ func QuarantinePath(path string) string {
 
 // RemoveQuarantine deletes the former data that wait for their proof.
 func RemoveQuarantine(path string) error {
-	return Former{Path: filepath.Join(path, formerName)}.Delete()
+	return Former{Path: dirfd.ByName(path).Join(formerName).String()}.Delete()
 }
 
 // KeepQuarantine leaves those former data to the operator, and returns their new path. instance is that of their
 // identity.
 func KeepQuarantine(path, instance string) (string, error) {
-	kept, err := Former{Path: filepath.Join(path, formerName)}.Keep(instance, "")
+	kept, err := Former{Path: dirfd.ByName(path).Join(formerName).String()}.Keep(instance, "")
 	return kept.Path, err
 }
 

@@ -27,7 +27,7 @@ type Path struct {
 }
 
 // ByName returns a Path that is looked up anew at each use, as package os does. It is for tools.
-func ByName(path string) Path { return Path{name: path} }
+func ByName(path string) Path { return Path{name: resolveParents(path)} }
 
 // String returns the name for messages. It may lead to another file by now.
 func (p Path) String() string {

@@ -50,14 +50,14 @@ func Open(name string) (*Root, error) {
 		return nil, err
 	}
 	r := &Root{
-		name: name, file: f, absolute: name, above: make(map[string]fileID),
+		name: resolveParents(name), file: f, absolute: name, above: make(map[string]fileID),
 		anchors: make(map[string]*os.File), required: make(map[string]*requirement),
 	}
 	if r.conn, err = f.SyscallConn(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	// A process may be unable to search the folders above its working directory.
-	if absolute, err := filepath.Abs(name); err == nil && ByName(absolute).Exists() {
+	if absolute, err := Abs(name); err == nil && ByName(absolute).Exists() {
 		r.absolute = absolute
 	}
 	for _, folder := range foldersAbove(r.absolute) {

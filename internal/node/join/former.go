@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
@@ -107,7 +107,7 @@ func (f *formerData) list() (unchecked []storage.Former) {
 			unchecked = append(unchecked, folder)
 			continue
 		}
-		path, _ := filepath.Abs(folder.Path)
+		path, _ := dirfd.Abs(folder.Path)
 		size, _ := folder.DiskUsage() // What cannot be measured is still named.
 		why := cmp.Or(folder.WhyKept(), "it may have writes that the cluster lacks")
 		kept = append(kept, cluster.KeptData{Path: cmp.Or(path, folder.Path), Bytes: size, Why: why})

@@ -58,8 +58,8 @@ func openLogs(cfg *config.Config) (*logs, error) {
 // logPath returns the way to the log file. One in the data directory stays there, like the node's other files, when
 // another directory takes that one's place. The directory then remains open until the process exits.
 func logPath(dir, path string) (dirfd.Path, error) {
-	absoluteDir, dirErr := filepath.Abs(dir)
-	absolute, fileErr := filepath.Abs(path)
+	absoluteDir, dirErr := dirfd.Abs(dir)
+	absolute, fileErr := dirfd.Abs(path)
 	name, err := filepath.Rel(absoluteDir, absolute)
 	if errors.Join(dirErr, fileErr, err) != nil || !filepath.IsLocal(name) {
 		return dirfd.ByName(path), nil

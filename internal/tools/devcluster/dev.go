@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
@@ -141,7 +142,7 @@ func newDev(out io.Writer, o Options) (*dev, error) {
 
 // archiveURL returns the folder of the archive, which all shards share, or "" if there is to be none.
 func (o *Options) archiveURL() (string, error) {
-	dir, err := filepath.Abs(filepath.Join(o.Dir, "archive"))
+	dir, err := dirfd.Abs(filepath.Join(o.Dir, "archive"))
 	if o.NoArchive || err != nil {
 		return "", err
 	}

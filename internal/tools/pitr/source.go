@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/base/objstore/connect"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
@@ -98,7 +98,7 @@ func (s *Source) openStore(ctx context.Context) (objstore.Store, error) {
 	if _, err := os.Stat(path); err != nil {
 		dirs = strings.Split(path, ",")
 	} else if !isDataDir(path) {
-		path, err = filepath.Abs(path)
+		path, err = dirfd.Abs(path)
 		return objstore.NewFolder(path), err
 	}
 	var err error
