@@ -91,8 +91,7 @@ var cures = []cure{
 		Importer: "; name the source as its certificate does",
 	}},
 	{as[LoginError], cureTexts{
-		Tool:     " (--password takes the node's requirepass, or the password of --user, but not masterauth)",
-		Importer: " (the source's password goes into its address, as in redis://:PASSWORD@HOST)",
+		Tool: " (--password takes the node's requirepass, or the password of --user, but not masterauth)",
 	}},
 	{is(syscall.ECONNREFUSED), cureTexts{
 		Tool: "; no node runs there, or its bind and port differ from --addr",
@@ -129,6 +128,9 @@ func Explain(err error, to Caller) error {
 // err otherwise.
 func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) error {
 	if refusal := o.certificateRefusal(err); refusal != nil {
+		if o.probeTLS(ctx, addr) == errPeerPort {
+			return errPeerPort
+		}
 		return refusal
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) { // Every other kind of port answers a command, or hangs up.
@@ -144,14 +146,19 @@ func (o Options) DiagnoseNoReply(ctx context.Context, addr string, err error) er
 	case kind == nil, o.TLS:
 		return err
 	}
-	// The certificate need not be verified, because the probe sends no secret.
-	switch o.probe(ctx, addr, &tls.Config{InsecureSkipVerify: true}) {
-	case errHTTPPort:
-		return errHTTPPort
+	switch kind := o.probeTLS(ctx, addr); kind {
+	case errHTTPPort, errPeerPort:
+		return kind
 	case errNoConnection:
 		return err
 	}
 	return errSpeaksTLS
+}
+
+// probeTLS need not verify the certificate, because it sends no secret. A server of HTTP must be offered its protocol
+// too.
+func (o Options) probeTLS(ctx context.Context, addr string) error {
+	return o.probe(ctx, addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{peerProtocol, "http/1.1"}})
 }
 
 // diagnoseHandshake returns the reason why a TLS handshake has failed if the server uses no TLS, and err otherwise.
@@ -187,6 +194,8 @@ const (
 	probeTimeout = time.Second
 	// peerMagic begins what both sides send on a peer port; see package transport.
 	peerMagic = "\xf5RDT"
+	// peerProtocol is what a peer port chooses in the TLS handshake, before it looks at the client's certificate.
+	peerProtocol = "redoubt-peer"
 	// probeText gets an answer from each kind of port. To a peer port it is a version of the protocol that does not
 	// exist, to an HTTP port a malformed request, and to a client port an unknown command.
 	probeText = peerMagic + "\xff\r\n"
@@ -213,6 +222,9 @@ func (o Options) probe(ctx context.Context, addr string, conf *tls.Config) error
 		tc := tls.Client(raw, conf)
 		if tc.HandshakeContext(ctx) != nil {
 			return errNoConnection
+		}
+		if tc.ConnectionState().NegotiatedProtocol == peerProtocol {
+			return errPeerPort
 		}
 		nc = tc
 	}

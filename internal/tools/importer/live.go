@@ -28,7 +28,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	s.opts.Files = im.opts.SourceFiles
 	relayed, err := im.needsRelay(ctx, s)
 	if err != nil {
-		return fmt.Errorf("import %s: %w", s.addr(), err)
+		return fmt.Errorf("the cluster at %s (--addr), not the source: %w", im.Addr, err)
 	}
 	if im.opts.DryRun {
 		return im.checkSource(ctx, s, relayed)
@@ -182,7 +182,7 @@ func (im *importer) beginLive(ctx context.Context, s *liveSource) error {
 	if refusal, ok := errors.AsType[*clusterclient.Refusal](err); ok && strings.Contains(refusal.Text, "holds data") {
 		return fmt.Errorf("%w; use --remove-all-data to allow that", err)
 	}
-	return err
+	return explainSourceLogin(err)
 }
 
 // awaitSynced shows the progress of the initial sync until it completes.

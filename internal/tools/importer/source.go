@@ -62,14 +62,26 @@ type sourceConn struct {
 func (s *liveSource) dial(ctx context.Context, addr string) (*sourceConn, error) {
 	conn, err := clusterclient.Dial(ctx, addr, s.opts)
 	if err != nil {
-		return nil, clusterclient.Explain(err, clusterclient.Importer)
+		return nil, explainSourceLogin(clusterclient.Explain(err, clusterclient.Importer))
 	}
 	c := &sourceConn{Conn: conn, addr: addr}
 	if err := c.refreshInfo(); err != nil {
 		err = clusterclient.Explain(s.opts.DiagnoseNoReply(ctx, addr, err), clusterclient.Importer)
-		return nil, errors.Join(err, c.Close())
+		return nil, errors.Join(explainSourceLogin(err), c.Close())
 	}
 	return c, nil
+}
+
+// explainSourceLogin says whose password is wanted, if the source has refused this process or the cluster's leader. The
+// leader passes the source's reply on as text.
+func explainSourceLogin(err error) error {
+	for _, reply := range []string{"NOAUTH", "WRONGPASS", "invalid password"} {
+		if err != nil && strings.Contains(err.Error(), reply) {
+			return fmt.Errorf("the source wants its password (%s): the source's password goes into its address, as in "+
+				"redis://:PASSWORD@HOST, or into %s", err.Error(), SourcePasswordEnv)
+		}
+	}
+	return err
 }
 
 // refreshInfo reads INFO again.
