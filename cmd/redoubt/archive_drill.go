@@ -34,7 +34,7 @@ in its status and metrics. A drill with --to-time or --timeline is not recorded.
 	connectionFlags(a, f)
 	f.Lookup("addr").DefValue = "" // No node is asked unless it is named.
 	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
-		if f.Changed("addr") {
+		if f.Changed("addr") || f.Changed("config") {
 			if err := checkConnection(a); err != nil {
 				return err
 			}

@@ -28,6 +28,9 @@ and retries if not.
 
 In a cluster of several shards, commands that name a node apply to the shard of the node at --addr.
 
+Connection flags that you leave out come from the node's file that --config names, or else from the environment:
+` + urlEnv + ` (such as rediss://10.0.0.1,10.0.0.2), ` + userEnv + `, ` + cacertEnv + `, ` + certEnv + ` and ` + keyEnv + `.
+
 The password is a client password: requirepass, or that of the ACL user given by --user. To keep it out of the
 process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` instead, or name a file in ` +
 			passwordFileEnv + `.`,
@@ -38,13 +41,18 @@ process list, set ` + clusterclient.PasswordEnv + ` or ` + redisPasswordEnv + ` 
   redoubt cluster undrain n1        # after it
   redoubt cluster remove n3         # n3 is gone for good
   redoubt cluster add-shard 10.0.1.1 && redoubt cluster rebalance`,
-		PersistentPreRunE: func(*cobra.Command, []string) error { return checkConnection(a) },
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := applyConnectionDefaults(cmd, args); err != nil {
+				return err
+			}
+			return checkConnection(a)
+		},
 	}
 	connectionFlags(a, cmd.PersistentFlags())
 	outputFlag(cmd)
 	cmd.AddCommand(shardCommands(a)...)
 	cmd.AddCommand(checkCommand(a), switchZoneCommand(a), retryEntryCommand(a), voidEntryCommand(a), discardCommand(a),
-		abandonCommand(a))
+		abandonCommand(a), configCommand(a))
 	return withSubcommands(cmd, statusCommand(a), joinCommand(a), removeCommand(a), promoteCommand(a), demoteCommand(a),
 		transferCommand(a), rollCommand(a), drainCommand(a), undrainCommand(a), snapshotCommand(a), recoverCommand(a))
 }

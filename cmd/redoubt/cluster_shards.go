@@ -89,7 +89,7 @@ can run it every time. It also reconnects a shard whose addresses have all chang
 		Example: "  redoubt cluster add-shard 10.0.1.1 10.0.2.1 --addr 10.0.0.1",
 		Args:    someArgs,
 		// This replaces the parent's check of the flags, which fails if no address of a list answers yet.
-		PersistentPreRun: func(*cobra.Command, []string) {},
+		PersistentPreRunE: applyConnectionDefaults,
 	}
 	password := cmd.Flags().String("new-password", "", "`password` of NEW's default user, if NEW does not accept your login yet (default: the environment variable "+newPasswordEnv+", or the file in "+newPasswordEnv+clusterclient.FileSuffix+")")
 	return changeShards(o, cmd, func(ctx context.Context, args []string) (string, error) {

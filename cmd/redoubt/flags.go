@@ -29,7 +29,9 @@ func findPassword(flag string) (string, error) {
 
 // connectionFlags registers the address, credential and TLS flags.
 func connectionFlags(a *clusterclient.Admin, f *pflag.FlagSet) {
-	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host or host:port; with a comma-separated list, the first that answers is used")
+	f.StringVar(&a.Addr, "addr", "127.0.0.1:6379", "client `address` of a node, as host, host:port or a URL; with a comma-separated "+
+		"list, the first that answers is used; "+urlEnv+" replaces the default")
+	f.String("config", "", "a node's configuration `file`, from which the address, TLS and the password are taken")
 	accessFlags(&a.Options, f)
 }
 
@@ -39,6 +41,7 @@ func accessFlags(o *clusterclient.Options, f *pflag.FlagSet) {
 	f.StringVar(&o.Password, "password", "", "password"+passwordDefault)
 	f.BoolVar(&o.TLS, "tls", false, "connect with TLS")
 	f.StringVar(&o.Files.CA, "cacert", "", "PEM `file` of the authority that signed the nodes' certificates (default: the system's)")
+	f.StringVar(&o.Files.CADir, "cacertdir", "", "`directory` of such files")
 	f.StringVar(&o.Files.Cert, "cert", "", "PEM `file` of a client certificate")
 	f.StringVar(&o.Files.Key, "key", "", "PEM `file` of the client certificate's private key, as in redis-cli")
 }
@@ -60,7 +63,7 @@ func checkAccess(o *clusterclient.Options) error {
 	if (o.Files.Cert == "") != (o.Files.Key == "") {
 		return errors.New("--cert and --key must be used together")
 	}
-	if !o.TLS && (o.Files.Cert != "" || o.Files.CA != "") {
+	if !o.TLS && (o.Files.Cert != "" || o.Files.CA != "" || o.Files.CADir != "") {
 		return errors.New("--cacert, --cert and --key need --tls")
 	}
 	var err error

@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"unicode"
@@ -172,13 +170,18 @@ func foldAddress(cmd *cobra.Command, words []word) ([]word, error) {
 	}
 	host := cmp.Or(addr, &word{value: "127.0.0.1"}).value
 	if strings.Contains(host, "://") {
-		u, err := url.Parse(host)
-		if err != nil || (u.Scheme != "redis" && u.Scheme != "rediss") {
-			// The text is left out, because it may have a password.
-			return nil, errors.New("--addr takes the client address of a node, as host:port, redis://host:port or rediss://host:port")
+		e, err := clusterclient.ParseEndpoint(host)
+		if err != nil {
+			return nil, fmt.Errorf("--addr %w", err)
 		}
-		host = u.Host
-		kept = append(kept, loginFlags(u)...)
+		host = e.Addr
+		kept = append(kept, loginFlags(e)...)
+		for _, blank := range []word{{"--tls", "false", true}, {"--user", "", true}, {"--password", "", true}} {
+			// A URL stands for itself, so the login of the one in the environment must not go to its host.
+			if !slices.ContainsFunc(kept, func(w word) bool { return w.name == blank.name }) {
+				kept = append(kept, blank)
+			}
+		}
 	}
 	if port != nil {
 		joined, ok := clusterclient.JoinPort(host, port.value)
@@ -191,19 +194,15 @@ func foldAddress(cmd *cobra.Command, words []word) ([]word, error) {
 }
 
 // loginFlags returns the flags that say what a URL says beside its address.
-func loginFlags(u *url.URL) (flags []word) {
-	if u.Scheme == "rediss" {
+func loginFlags(e clusterclient.Endpoint) (flags []word) {
+	if e.TLS {
 		flags = append(flags, word{name: "--tls"})
 	}
-	user := u.User.Username()
-	password, hasBoth := u.User.Password()
-	if !hasBoth { // redis-cli takes a lone word for the password.
-		password = user
-	} else if user != "" {
-		flags = append(flags, word{"--user", user, true})
+	if e.User != "" {
+		flags = append(flags, word{"--user", e.User, true})
 	}
-	if password != "" {
-		flags = append(flags, word{"--password", password, true})
+	if e.Password != "" {
+		flags = append(flags, word{"--password", e.Password, true})
 	}
 	return flags
 }

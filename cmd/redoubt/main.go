@@ -49,6 +49,7 @@ func root() *cobra.Command {
   redoubt server                                  # one node
   redoubt cluster status --addr 10.0.0.1          # the leader, and the state of each node`,
 	}
+	cmd.PersistentPreRunE = applyConnectionDefaults
 	setHelp(cmd)
 	for _, more := range taggedCommands {
 		cmd.AddCommand(more())

@@ -35,7 +35,8 @@ func TestMain(m *testing.M) {
 	// These tests mostly wait for elections and timeouts, so more of them can run at once than there are cores. An
 	// explicit
 	// -parallel is parsed later and wins.
-	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(clusterclient.PasswordEnv), os.Unsetenv(redisPasswordEnv))
+	err := errors.Join(flag.Set("test.parallel", "12"), os.Unsetenv(clusterclient.PasswordEnv), os.Unsetenv(redisPasswordEnv),
+		os.Unsetenv(urlEnv), os.Unsetenv(userEnv))
 	if err != nil {
 		panic(err)
 	}

@@ -18,6 +18,7 @@ import (
 // Options are how the tools (and a joining node) connect to a node's RESP port.
 type Options struct {
 	User, Password string
+	OtherPassword  string // tried if Password is refused, while the nodes change theirs
 	TLS            bool
 	ServerName     string           // TLS server name; defaults to the host of the address
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
@@ -52,7 +53,12 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	}
 	c := respclient.NewConn(nc)
 	defer closeOnCancel(ctx, c)()
-	if err := o.logIn(ctx, c, addr); err != nil {
+	err = o.logIn(ctx, c, addr)
+	if o.OtherPassword != "" && (o.Password == "" || as[LoginError](err)) {
+		o.Password = o.OtherPassword
+		err = o.logIn(ctx, c, addr)
+	}
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("authenticate at %s: %w", addr, err), c.Close())
 	}
 	if o.Name != "" {

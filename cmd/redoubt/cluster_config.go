@@ -1,0 +1,104 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusterconfig"
+)
+
+func configCommand(a *clusterclient.Admin) *cobra.Command {
+	cmd := withSubcommands(&cobra.Command{
+		Use:   "config",
+		Short: "Show how the nodes' settings differ, or change them on all",
+		Long: `Show the settings on which the running nodes of all shards differ, apart from their names and addresses.
+Secrets are compared, but not shown. The exit status is 1 if a node could not be asked.`,
+		Example: `  redoubt cluster config
+  redoubt cluster config get 'maxmemory*'
+  redoubt cluster config set maxmemory 4gb --rewrite`,
+	}, configGetCommand(a), configSetCommand(a))
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		r, err := clusterconfig.Differences(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		return showSettings(cmd, r)
+	}
+	return cmd
+}
+
+func configGetCommand(a *clusterclient.Admin) *cobra.Command {
+	return &cobra.Command{
+		Use:     "get PATTERN...",
+		Short:   "Show some settings of all nodes",
+		Long:    "Show the settings that match a pattern, as in CONFIG GET, with the nodes that have each value. Secrets are hidden.",
+		Example: "  redoubt cluster config get 'maxmemory*' archive-url",
+		Args:    someArgs,
+		RunE: func(cmd *cobra.Command, patterns []string) error {
+			r, err := clusterconfig.Get(cmd.Context(), a, patterns)
+			if err != nil {
+				return err
+			}
+			return showSettings(cmd, r)
+		},
+	}
+}
+
+func showSettings(cmd *cobra.Command, r *clusterconfig.Report) error {
+	err := show(cmd, r, func(io.Writer) error {
+		ui := newUI(cmd)
+		for _, s := range r.Settings {
+			ui.Printf("%s", s.String())
+		}
+		if len(r.Settings) == 0 && len(r.Nodes) > 0 {
+			ui.Printf("the settings are the same on %s", strings.Join(r.Nodes, ", "))
+		}
+		return nil
+	})
+	for _, failure := range r.Failures {
+		err = errors.Join(err, errors.New("not compared: "+failure))
+	}
+	return err
+}
+
+func configSetCommand(a *clusterclient.Admin) *cobra.Command {
+	var c clusterconfig.Change
+	cmd := &cobra.Command{
+		Use:   "set NAME VALUE [NAME VALUE]...",
+		Short: "Change settings on all nodes, one at a time",
+		Long: `Run CONFIG SET on one node after another, with the leader last, and check the cluster after each. The command
+stops at the first node that refuses, or after which the cluster is not healthy. All nodes then get their former values.
+
+A node starts with what its file says. So put the values there too, or use --rewrite.`,
+		Example: `  redoubt cluster config set maxmemory 4gb --rewrite
+  redoubt cluster config set -- slowlog-log-slower-than -1`,
+		Args: someArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args)%2 != 0 {
+				return fmt.Errorf("each name takes one value, so quote one of several words; %s", howToCall(cmd))
+			}
+			ctx, stop := terminal.Interruptible(cmd.Context())
+			defer stop()
+			c.UI, c.Pairs = newUI(cmd), args
+			if err := c.Run(ctx, a); err != nil {
+				return err
+			}
+			if c.Rewrite {
+				return report(cmd, "config", "", "all nodes have the new values, also in their files")
+			}
+			return report(cmd, "config", "", "all nodes have the new values until they restart: put them into their files, or add --rewrite")
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&c.Rewrite, "rewrite", false, "run CONFIG REWRITE on each node, once all have the new values")
+	f.BoolVar(&c.Force, "force", false, "do not check the cluster's health, and leave out the nodes that cannot be reached")
+	f.DurationVar(&c.Patience, "patience", 10*time.Second, "how long the cluster may take to be healthy after each node")
+	return cmd
+}

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/redoubtdb/redoubt/internal/base/certreload"
+	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/node/server"
+)
+
+// The variables that stand in for connection flags, beside those of the password.
+const (
+	urlEnv    = "REDOUBT_URL"
+	userEnv   = "REDOUBT_USER"
+	cacertEnv = "REDOUBT_CACERT"
+	certEnv   = "REDOUBT_CERT"
+	keyEnv    = "REDOUBT_KEY"
+)
+
+// applyConnectionDefaults fills the connection flags that were not typed, from --config or else from the environment.
+func applyConnectionDefaults(cmd *cobra.Command, _ []string) error {
+	if cmd.Flag("addr") == nil {
+		return nil
+	}
+	e, err := endpointOfEnvironment()
+	if file := cmd.Flag("config").Value.String(); file != "" {
+		e, err = endpointOfNode(file)
+	}
+	if err != nil {
+		return err
+	}
+	fillFlags(cmd.Flags(), e)
+	return nil
+}
+
+func fillFlags(flags *pflag.FlagSet, e clusterclient.Endpoint) {
+	fill := func(name, value string) (result string) {
+		f := flags.Lookup(name)
+		if !f.Changed && value != "" {
+			_ = f.Value.Set(value) // These flags take any text, and --tls gets a boolean.
+		}
+		return f.Value.String()
+	}
+	fill("addr", e.Addr)
+	if user := fill("user", e.User); cmp.Or(user, "default") == cmp.Or(e.User, "default") {
+		fill("password", e.Password) // It would not be that of another user.
+	}
+	if fill("tls", strconv.FormatBool(e.TLS)) != "true" {
+		return
+	}
+	if !flags.Changed("cacert") && !flags.Changed("cacertdir") {
+		fill("cacert", e.Files.CA)
+		fill("cacertdir", e.Files.CADir)
+	}
+	if !flags.Changed("cert") && !flags.Changed("key") {
+		fill("cert", e.Files.Cert)
+		fill("key", e.Files.Key)
+	}
+}
+
+func endpointOfEnvironment() (clusterclient.Endpoint, error) {
+	e, err := clusterclient.ParseEndpoint(strings.TrimSpace(os.Getenv(urlEnv)))
+	if err != nil {
+		return e, fmt.Errorf("%s %w", urlEnv, err)
+	}
+	e.User = cmp.Or(e.User, os.Getenv(userEnv))
+	e.Files = certreload.Paths{CA: os.Getenv(cacertEnv), Cert: os.Getenv(certEnv), Key: os.Getenv(keyEnv)}
+	return e, nil
+}
+
+// endpointOfNode reads a node's file as the node does, with its includes and its config-dir.
+func endpointOfNode(file string) (e clusterclient.Endpoint, err error) {
+	noFlags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	config.BindFlags(noFlags)
+	cfg, _, err := server.LoadConfig(noFlags, file)
+	if errors.Is(err, os.ErrPermission) {
+		return e, fmt.Errorf("%w; run the command with sudo, or set %s instead of --config", err, urlEnv)
+	} else if err != nil {
+		return e, err
+	}
+	return clusterclient.NodeEndpoint(cfg), nil
+}

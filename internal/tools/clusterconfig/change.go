@@ -1,0 +1,140 @@
+package clusterconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
+)
+
+// Change sets settings on one node after another.
+type Change struct {
+	UI       *terminal.UI
+	Pairs    []string      // the arguments of CONFIG SET
+	Patience time.Duration // for the cluster to be healthy after each node
+	Force    bool          // skips the checks of health, and the nodes that cannot be reached
+	Rewrite  bool          // has the nodes write their files once all have the new values
+}
+
+// session is a connection to a node. It stays open, because the change may keep new ones out, as maxclients can.
+type session struct {
+	node
+	admin  *clusterclient.Admin
+	conn   *respclient.Conn
+	before []string // the pairs that undo the change
+}
+
+// Run stops at the first node that refuses, or after which the cluster is unhealthy. It then undoes the change on all
+// nodes: many settings act only on a leader, so a follower that kept a bad value would fail at the next election.
+func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
+	nodes, err := listNodes(ctx, a)
+	if err != nil {
+		return err
+	}
+	if err := c.checkHealth(ctx, a); err != nil {
+		return fmt.Errorf("nothing was changed: %w; --force sets the values all the same", err)
+	}
+	a.Options.OtherPassword = c.newPassword()
+	var changed []*session
+	var failures error
+	for _, n := range nodes {
+		s := &session{node: n, admin: a}
+		if s.conn, err = clusterclient.Dial(ctx, n.addr, a.Options); err != nil && c.Force {
+			failures = errors.Join(failures, fmt.Errorf("%s was left out: %w", n.name, err))
+			continue
+		}
+		if err == nil {
+			defer s.conn.Close()
+			changed = append(changed, s)
+			err = c.apply(ctx, s)
+		}
+		if err != nil {
+			return errors.Join(fmt.Errorf("stopped at %s: %w", n.name, err), c.undo(context.WithoutCancel(ctx), changed))
+		}
+		c.UI.Printf("%s has the new values", n.name)
+	}
+	if c.Rewrite {
+		failures = errors.Join(failures, rewriteFiles(ctx, changed))
+	}
+	return failures
+}
+
+func (c *Change) newPassword() string {
+	for pair := range slices.Chunk(c.Pairs, 2) {
+		if strings.EqualFold(pair[0], "requirepass") {
+			return pair[1]
+		}
+	}
+	return ""
+}
+
+func (c *Change) checkHealth(ctx context.Context, a *clusterclient.Admin) error {
+	if c.Force {
+		return ctx.Err()
+	}
+	_, err := clusteradmin.Check{Patience: c.Patience}.Run(ctx, a)
+	return err
+}
+
+func (c *Change) apply(ctx context.Context, s *session) error {
+	var names []string
+	for pair := range slices.Chunk(c.Pairs, 2) {
+		names = append(names, pair[0])
+	}
+	before, err := s.config(ctx, "GET", names...)
+	if err != nil {
+		return err
+	}
+	_, err = s.config(ctx, "SET", c.Pairs...)
+	if !errors.As(err, new(*clusterclient.Refusal)) { // Without a reply the node may have the values.
+		s.before = before.Strings()
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := s.admin.Status(ctx, s.addr); err != nil && !c.Force {
+		return fmt.Errorf("it takes no new client: %w", err)
+	}
+	return c.checkHealth(ctx, s.admin)
+}
+
+func (c *Change) undo(ctx context.Context, changed []*session) (failures error) {
+	for _, s := range slices.Backward(changed) {
+		if len(s.before) == 0 {
+			continue
+		}
+		if _, err := s.config(ctx, "SET", s.before...); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("%s may keep the new values until it restarts: %w", s.name, err))
+		} else {
+			c.UI.Printf("%s has its former values again", s.name)
+		}
+	}
+	return failures
+}
+
+func rewriteFiles(ctx context.Context, changed []*session) (failures error) {
+	for _, s := range changed {
+		if _, err := s.config(ctx, "REWRITE"); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("%s has the new values, but not in its file: %w", s.name, err))
+		}
+	}
+	return failures
+}
+
+// config runs a subcommand of CONFIG, all of which are safe to repeat.
+func (s *session) config(ctx context.Context, subcommand string, args ...string) (respclient.Value, error) {
+	words := append([]string{"CONFIG", subcommand}, args...)
+	reply, err := s.conn.Do(words...)
+	if err != nil { // A node closes its clients when its role changes.
+		_ = s.conn.Close() // A late reply must not be taken for that of the next command.
+		return s.admin.Do(ctx, s.addr, words...)
+	}
+	return reply, clusterclient.NodeError(reply)
+}
