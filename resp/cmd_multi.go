@@ -11,7 +11,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
-	"github.com/redoubtdb/redoubt/resp/internal/traits"
 	"github.com/redoubtdb/redoubt/resp/internal/transaction"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
@@ -174,7 +173,7 @@ func (c *conn) plan(queue []transaction.Call) txn {
 			t.locals, t.dbs[i] = append(t.locals, q), db
 			continue
 		}
-		if !q.Spec.InFSM() || (traits.Relayed(q.Spec) || traits.ChangesScriptCache(q.Spec)) && !c.goesToLog(q.Spec, q.Args) {
+		if !q.Spec.InFSM() || (relayed(q.Spec) || changesScriptCache(q.Spec)) && !c.goesToLog(q.Spec, q.Args) {
 			t.locals = append(t.locals, q)
 			switch q.Spec.Name {
 			case "select":
@@ -287,7 +286,7 @@ func (c *conn) finishTxn(t txn, mark int, took time.Duration) {
 		c.w.BeginCall()
 		if q.Denied != "" {
 			c.w.Error(q.Denied)
-		} else if traits.Relayed(q.Spec) {
+		} else if relayed(q.Spec) {
 			c.publishInExec(q.Spec, q.Args)
 		} else {
 			handlers[q.Spec](c, c.w, q.Args)

@@ -41,7 +41,7 @@ func (l *eventLoop) end(c *conn) {
 	}
 	c.Shared.Closed.Store(true)
 	c.sock.CloseWrite()
-	if l.closing.Put(c) {
+	if l.closing.put(c) {
 		l.closes <- struct{}{}
 	}
 }
@@ -64,7 +64,7 @@ func (l *eventLoop) closeLoop() {
 			if !open {
 				return
 			}
-			closing = l.closing.TakeAll(closing)
+			closing = l.closing.takeAll(closing)
 			for _, c := range closing {
 				c.unlink()
 				end := time.Now().Add(socket.LingerTimeout)

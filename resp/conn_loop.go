@@ -1,13 +1,13 @@
 package resp
 
 import (
+	"runtime"
 	"sync"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/base/sparethread"
-	"github.com/redoubtdb/redoubt/resp/internal/handoff"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
@@ -37,11 +37,11 @@ type eventLoop struct {
 	conns  map[int64]*conn
 	closed bool
 
-	ready   handoff.Queue[*conn] // connections that need a turn without a socket event
-	ended   handoff.Queue[*conn] // connections whose proposals have finished
-	replies chan struct{}        // capacity 1; signals that ended is not empty
-	closing handoff.Queue[*conn] // connections for closeLoop
-	closes  chan struct{}        // capacity 1; signals that closing is not empty
+	ready   connQueue     // connections that need a turn without a socket event
+	ended   connQueue     // connections whose proposals have finished
+	replies chan struct{} // capacity 1; signals that ended is not empty
+	closing connQueue     // connections for closeLoop
+	closes  chan struct{} // capacity 1; signals that closing is not empty
 	wg      sync.WaitGroup
 }
 
@@ -150,7 +150,7 @@ func (l *eventLoop) readLoop() {
 			l.srv.log.Error("event loop failed to poll", "err", err)
 			time.Sleep(time.Second)
 		}
-		ready = l.ready.TakeAll(ready)
+		ready = l.ready.takeAll(ready)
 		for _, c := range ready {
 			l.onReadable(c)
 		}
@@ -181,7 +181,7 @@ func (l *eventLoop) wakeConn(c *conn) {
 
 // schedule passes a connection that the caller owns to the reader.
 func (l *eventLoop) schedule(c *conn) {
-	if l.ready.Put(c) {
+	if l.ready.put(c) {
 		l.poller.Wake()
 	}
 }
@@ -319,8 +319,8 @@ func (l *eventLoop) proposeWrites() {
 
 // proposalEnded passes a connection to the reply goroutine. It runs while the log is applied, and must not block.
 func (l *eventLoop) proposalEnded(c *conn) {
-	if l.ended.Put(c) {
-		l.replies <- struct{}{} // Only the first put after TakeAll sends, so this cannot block.
+	if l.ended.put(c) {
+		l.replies <- struct{}{} // Only the first put after takeAll sends, so this cannot block.
 	}
 }
 
@@ -328,7 +328,7 @@ func (l *eventLoop) proposalEnded(c *conn) {
 func (l *eventLoop) replyLoop() {
 	var ended []*conn
 	for range l.replies {
-		ended = l.ended.TakeAll(ended)
+		ended = l.ended.takeAll(ended)
 		for _, c := range ended {
 			l.answerWrites(c)
 		}
@@ -375,11 +375,20 @@ func (l *eventLoop) endTurn(c *conn) {
 // offload runs f on a new goroutine, which owns the connection meanwhile. If f returns false the connection is closed.
 func (l *eventLoop) offload(c *conn, f func() bool) {
 	go func() {
-		handoff.GrowStack()
+		growStack()
 		if f() {
 			l.endTurn(c)
 		} else {
 			l.end(c)
 		}
 	}()
+}
+
+// growStack gives a new goroutine the stack that a command needs. That is cheap while the stack is empty, whereas
+// growing it later copies and adjusts every frame.
+//
+//go:noinline
+func growStack() {
+	var frame [4 << 10]byte
+	runtime.KeepAlive(&frame)
 }

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
-	"github.com/redoubtdb/redoubt/resp/internal/traits"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -19,7 +19,7 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 	if len(c.reads) > 0 {
 		c.flushReads()
 	}
-	if !traits.PauseExempt[spec.Name] && !c.awaitUnpause(spec, false) {
+	if !pauseExempt[spec.Name] && !c.awaitUnpause(spec, false) {
 		c.Quit = true // The client was killed, so nothing more is executed.
 		return
 	}
@@ -34,12 +34,6 @@ func (c *conn) batchWrite(spec *command.Spec, args [][]byte) {
 	c.addWrite(spec, args)
 }
 
-// feedPacer is an optional part of a Backend. A small write can give a change feed much to do while all clients wait.
-type feedPacer interface {
-	// FeedsAdmitToBatch reports whether a write may join a batch that has that many. It must be cheap.
-	FeedsAdmitToBatch(writes int, c command.Call) bool
-}
-
 // fitsInBatch reports whether a call of that size still fits into the current batch.
 func (c *conn) fitsInBatch(spec *command.Spec, args [][]byte, size int) bool {
 	if c.prop.Units == 0 {
@@ -48,7 +42,7 @@ func (c *conn) fitsInBatch(spec *command.Spec, args [][]byte, size int) bool {
 	if len(c.prop.Body)+size > min(batchBytesTarget, c.srv.limits.EntryBytesMax) || len(c.pending) >= batchCallsMax {
 		return false
 	}
-	feeds, paces := c.srv.backend.(feedPacer)
+	feeds, paces := c.srv.backend.(ability.FeedPacer)
 	return !paces || feeds.FeedsAdmitToBatch(c.prop.Units, command.Call{Spec: spec, Args: args, DB: c.DB})
 }
 
@@ -290,3 +284,9 @@ func (c *conn) prepare(p *command.Proposal) bool {
 func (c *conn) argsForLog(spec *command.Spec, args [][]byte) [][]byte {
 	return c.srv.users.ArgsForLog(&c.Session, spec, args)
 }
+
+// pauseExempt are logged commands that CLIENT PAUSE WRITE lets through, because Redis does not replicate them.
+var pauseExempt = map[string]bool{"script|load": true, "script|flush": true}
+
+// relayed reports whether a node that accepts no writes relays this command to the leader.
+func relayed(spec *command.Spec) bool { return spec.MayLog() && spec.Is(command.PubSub) }

@@ -353,3 +353,12 @@ func blockTimer(millis int64) <-chan time.Time {
 	}
 	return time.After(time.Duration(millis) * time.Millisecond)
 }
+
+// mayBlock reports whether a call of a blocking command may have to wait for another client's write.
+func mayBlock(spec *command.Spec, args [][]byte) bool {
+	if spec.Timeout == nil {
+		return false
+	}
+	_, ok := spec.Timeout(args)
+	return ok
+}

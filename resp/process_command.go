@@ -9,7 +9,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
-	"github.com/redoubtdb/redoubt/resp/internal/traits"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/pause"
@@ -38,7 +37,7 @@ func (c *conn) classifyUnnumbered(spec *command.Spec, args [][]byte) action {
 		return actQueue
 	case !spec.InFSM(), spec.Is(command.AllowBusy) && c.srv.scriptHoldsLock():
 		return actLocal
-	case spec.Is(command.Blocking) && traits.Blocks(spec, args):
+	case spec.Is(command.Blocking) && mayBlock(spec, args):
 		if spec.Is(command.Write) {
 			return actBlockWrite
 		}
@@ -49,9 +48,9 @@ func (c *conn) classifyUnnumbered(spec *command.Spec, args [][]byte) action {
 		return actRead
 	case c.goesToLog(spec, args):
 		return actWrite
-	case traits.Relayed(spec):
+	case relayed(spec):
 		return actRelay
-	case traits.ChangesScriptCache(spec):
+	case changesScriptCache(spec):
 		return actLocal
 	}
 	return actRead
@@ -66,7 +65,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 	now := c.srv.now()
 	c.Shared.LastUsed.Store(now.UnixNano())
 	spec := c.lookupCommand(args)
-	if spec == nil && traits.IsHTTP(args[0]) {
+	if spec == nil && isHTTP(args[0]) {
 		c.srv.log.Warn("closing a client that sent HTTP to the RESP port", "client", c.Addr)
 		return false
 	}
@@ -119,7 +118,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 		if spec.Name == "wait" || spec.Name == "waitaof" || spec.Name == "exec" && c.srv.pauses.Active() {
 			c.flushBeforeBlocking()
 		}
-		if traits.Pausable(spec) && !c.awaitUnpause(spec, true) {
+		if pausable(spec) && !c.awaitUnpause(spec, true) {
 			c.Quit = true
 			break
 		}
@@ -164,7 +163,7 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 		return false, nil
 	}
 	switch act := c.classify(spec, args); {
-	case act == actQueue, act == actLocal && traits.LoopCommands[spec.Name]:
+	case act == actQueue, act == actLocal && loopCommands[spec.Name]:
 		return c.tryLocal(act, spec, args), nil
 	case spec.Is(command.Blocking):
 		alone := len(c.reads)+len(c.pending)+c.w.Len() == 0
@@ -178,7 +177,7 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 			return false, nil
 		}
 		c.addWrite(spec, args)
-	case act != actRead, !traits.ReadsInLoop(spec):
+	case act != actRead, !readsInLoop(spec):
 		return false, nil
 	case c.prop.Units == 0:
 		c.addRead(spec, args)
@@ -197,7 +196,7 @@ func (c *conn) processCommandInLoop(args [][]byte) (done bool, blocking *command
 	return true, nil
 }
 
-// tryLocal executes one of traits.LoopCommands, or queues a command for EXEC, unless a batch must be answered first.
+// tryLocal executes one of loopCommands, or queues a command for EXEC, unless a batch must be answered first.
 func (c *conn) tryLocal(act action, spec *command.Spec, args [][]byte) bool {
 	if len(c.reads)+len(c.pending) > 0 || c.w.Len() >= socket.SendBytesMax {
 		return false
@@ -311,4 +310,26 @@ func (c *conn) endCaching(spec *command.Spec) {
 	}
 	c.flush()
 	c.Caching = false
+}
+
+// readsInLoop reports whether an event loop tries a read itself. One that turns out to be long is void there, and runs
+// again on a goroutine (ADR 44). Scripts, and commands that may walk over all keys, begin on one.
+func readsInLoop(spec *command.Spec) bool {
+	return spec.Is(command.Fast) ||
+		spec.Is(command.ReadOnly) && (spec.NamesAllKeys() || spec.Module == command.SearchModule)
+}
+
+// loopCommands are frequent connection commands that never wait. WATCH is left out because it takes the state machine's
+// lock.
+var loopCommands = map[string]bool{"ping": true, "multi": true, "unwatch": true}
+
+// isHTTP recognizes what a browser sends: Redis's guard against cross-protocol scripting.
+func isHTTP(name []byte) bool {
+	return strings.EqualFold(string(name), "post") || strings.EqualFold(string(name), "host:")
+}
+
+// pausable reports whether a pause applies to a command that does not touch keys. Redis pauses all of them, even CLIENT
+// UNPAUSE. Here operators and nodes can still log in, inspect the server and end the pause.
+func pausable(spec *command.Spec) bool {
+	return (spec.Group == "connection" || spec.Group == "pubsub") && !spec.Is(command.Admin) && !spec.Is(command.NoAuth)
 }

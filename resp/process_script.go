@@ -99,3 +99,9 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	n.srv.calls.Audit.RecordScripted(client, call, own.w)
 	return own.w.Bytes()
 }
+
+// changesScriptCache reports whether a command is SCRIPT LOAD or SCRIPT FLUSH. Cluster clients send those to all nodes,
+// since each Redis replica has a cache of its own, so a follower forwards them.
+func changesScriptCache(spec *command.Spec) bool {
+	return spec.Name == "script|load" || spec.Name == "script|flush"
+}

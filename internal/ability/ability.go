@@ -1,0 +1,133 @@
+// Package ability names what the RESP server uses of its backend beyond resp.Backend. That interface cannot grow,
+// because programs implement it, so the server looks for each ability with a type assertion and does without a missing
+// one. A real node must have them all: it asserts Backend, so that a renamed method fails the build.
+//
+// Any goroutine may call the methods.
+package ability
+
+import (
+	"context"
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/loading"
+)
+
+// Backend has every ability of a backend.
+type Backend interface {
+	BlockingReporter
+	ClockShifter
+	FeedGuard
+	FeedLocator
+	FeedPacer
+	FeedReporter
+	FormerShard
+	Indexed
+	IndexReporter
+	KeyspaceNotifier
+	Lagger
+	LeaderAsker
+	LeadershipSource
+	LinkReporter
+	ModuleSource
+	PopReverser
+	RestoreChecker
+	RestoreLocator
+	RollCaller
+	StartReporter
+	Versioned
+}
+
+// BlockingReporter counts the keys that clients wait for; see fsm.Machine.BlockingKeys.
+type BlockingReporter interface{ BlockingKeys() (keys, onDelete int) }
+
+// ClockShifter has a wall clock that tests can shift. resp.Options.Now must read the same clock.
+type ClockShifter interface{ SetClockOffset(d time.Duration) error }
+
+// FeedGuard says whether a feed would now refuse a call to a user.
+type FeedGuard interface {
+	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
+}
+
+// FeedLocator returns the name of a feed's stream in this shard, or "" if there is no such feed. It must be cheap.
+type FeedLocator interface{ FeedStream(feed string) string }
+
+// FeedPacer reports whether a write may join a batch that has that many, since a small write can give a change feed
+// much to do while all clients wait. It must be cheap.
+type FeedPacer interface {
+	FeedsAdmitToBatch(writes int, c command.Call) bool
+}
+
+// FeedReporter describes the feeds; see fsm.Machine.FeedStatus. It takes the same lock as KeyspaceInfo and NodeInfo.
+type FeedReporter interface {
+	FeedStatus(clock int64) []changefeed.Status
+}
+
+// FormerShard returns the last slot state of a cluster that is no longer a shard, or nil.
+type FormerShard interface{ FormerSlots() *slots.State }
+
+// Indexed returns the index of the last entry that the node has applied. It never waits.
+type Indexed interface{ AppliedIndex() uint64 }
+
+// IndexReporter describes the search indexes; see fsm.Machine.IndexStats.
+type IndexReporter interface {
+	IndexStats(clock int64) command.IndexStats
+}
+
+// KeyspaceNotifier has a log that can hold the setting notify-keyspace-events.
+type KeyspaceNotifier interface {
+	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
+}
+
+// Lagger returns why the node does not apply the cluster's entries as they are committed, or "". It must not block.
+type Lagger interface{ Lagging() string }
+
+// LeaderAsker returns the leader's answers to the questions of a script, or nil if this node leads.
+type LeaderAsker interface {
+	AskLeader(ctx context.Context, questions []byte) ([]byte, error)
+}
+
+// LeadershipSource tells who leads without the state machine's lock.
+type LeadershipSource interface {
+	Leadership() (self, leader string, term uint64)
+}
+
+// LinkReporter describes the links of proxies; see fsm.Machine.LinkStats.
+type LinkReporter interface{ LinkStats() link.Stats }
+
+// ModuleSource can keep the values of modules out of the stream for replicas; see fsm.Machine.SetReplicaModules.
+type ModuleSource interface{ SetReplicaModules(takes func() bool) }
+
+// PopReverser reverses the last pop of the client whose replies go to r with call, unless another client can have seen
+// the pop.
+type PopReverser interface {
+	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
+}
+
+// RestoreChecker returns why a backup whose keys take the given memory cannot be restored.
+type RestoreChecker interface {
+	CheckRestoreMemory(memory int64, dropFirst bool) error
+}
+
+// RestoreLocator returns the index of the entry with which a restore has replaced the data, or 0.
+type RestoreLocator interface{ RestoredAt(id uint64) uint64 }
+
+// RollCaller talks to the other members; see rollcall.Caller.Each.
+type RollCaller interface {
+	EachMember(ctx context.Context, talk func(ask func(question []byte) ([]byte, error)))
+}
+
+// StartReporter tells how far a start has come. ok is set until the node has caught up.
+type StartReporter interface {
+	LoadingProgress() (p loading.Progress, ok bool)
+}
+
+// Versioned knows which Redis version its cluster reports.
+type Versioned interface{ ReportedVersion() string }
+
+// ModuleExport is an ability of a replication.Export, which tells whether Redis 7.0 could load it.
+type ModuleExport interface{ HasModuleValues() bool }
