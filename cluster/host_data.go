@@ -19,14 +19,14 @@ import (
 // own so that Node does not export them.
 type dataHost struct{ *Node }
 
-func (h dataHost) Term() api.Term         { return h.serving.Load().id() }
-func (h dataHost) Elected() bool          { return h.raft.State() == raft.Leader }
-func (h dataHost) Servers() []raft.Server { return h.view.Servers() }
-func (h dataHost) CurrentTerm() uint64    { return h.raft.CurrentTerm() }
-func (h dataHost) LastIndex() uint64      { return h.raft.LastIndex() }
-func (h dataHost) CommitIndex() uint64    { return h.raft.CommitIndex() }
-func (h dataHost) AppliedIndex() uint64   { return h.raft.AppliedIndex() }
-func (h dataHost) TakeSnapshot() error    { return h.raft.Snapshot().Error() }
+func (h dataHost) Term() api.Term          { return h.serving.Load().id() }
+func (h dataHost) Elected() bool           { return h.raft.State() == raft.Leader }
+func (h dataHost) Servers() []raft.Server  { return h.view.Servers() }
+func (h dataHost) CurrentTerm() uint64     { return h.raft.CurrentTerm() }
+func (h dataHost) LastIndex() uint64       { return h.raft.LastIndex() }
+func (h dataHost) CommitIndex() uint64     { return h.raft.CommitIndex() }
+func (h dataHost) DispatchedIndex() uint64 { return h.raft.AppliedIndex() }
+func (h dataHost) TakeSnapshot() error     { return h.raft.Snapshot().Error() }
 
 func (h dataHost) ConfigurationIndex() uint64   { return h.logs.ConfigurationIndex() }
 func (h dataHost) ConfigurationChanges() uint64 { return h.logs.ConfigurationChanges() }

@@ -12,7 +12,7 @@ var keyApplied = []byte("Applied")
 
 // saveApplied persists the applied index, at most once per logSizePeriod.
 func (t *trigger) saveApplied() {
-	now, applied := t.cfg.Clock.Now(), t.cfg.Raft.AppliedIndex()
+	now, applied := t.cfg.Clock.Now(), t.cfg.Raft.DispatchedIndex()
 	if applied == t.applied || now.Sub(t.savedAt) < logSizePeriod {
 		return
 	}

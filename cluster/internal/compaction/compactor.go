@@ -34,8 +34,8 @@ import (
 type Raft interface {
 	// TakeSnapshot makes Raft snapshot the state machine and compact the log, and waits for that.
 	TakeSnapshot() error
-	// AppliedIndex is the last entry that was handed to the state machine.
-	AppliedIndex() uint64
+	// DispatchedIndex is the last entry that Raft has handed to the state machine, which may not have applied it yet.
+	DispatchedIndex() uint64
 	// ConfigurationIndex is the index of the newest configuration entry.
 	ConfigurationIndex() uint64
 	// AppendedBytes counts the bytes appended to the log so far. MeanEntryBytes is the size of recent entries.

@@ -26,7 +26,7 @@ type host struct {
 }
 
 func (h *host) TakeSnapshot() error                   { h.snapshots.Add(1); return h.failure }
-func (*host) AppliedIndex() uint64                    { return 1000 }
+func (*host) DispatchedIndex() uint64                 { return 1000 }
 func (*host) ConfigurationIndex() uint64              { return 0 }
 func (*host) AppendedBytes() uint64                   { return 0 }
 func (*host) MeanEntryBytes() uint64                  { return 0 }

@@ -27,7 +27,7 @@ func (c *Compactor) Rewrite(store raft.SnapshotStore, capture func() (raft.FSMSn
 		return err
 	}
 	defer state.Release()
-	if c.cfg.Raft.AppliedIndex() != m.Index || c.cfg.Machine.Index() > m.Index {
+	if c.cfg.Raft.DispatchedIndex() != m.Index || c.cfg.Machine.Index() > m.Index {
 		return c.Snapshot() // Entries have come meanwhile.
 	}
 	sink, err := store.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)

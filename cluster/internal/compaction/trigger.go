@@ -110,7 +110,7 @@ func (t *trigger) check(bytes int64) {
 	if tight {
 		due = t.dueOnSmallDisk(size, max(since, t.backlogBytes), spare)
 	} else {
-		largeLog := bytes >= goal && t.cfg.Raft.AppliedIndex() > t.Index()+trailing
+		largeLog := bytes >= goal && t.cfg.Raft.DispatchedIndex() > t.Index()+trailing
 		due = t.replayDue(loading) || largeLog
 	}
 	if due {
@@ -121,7 +121,7 @@ func (t *trigger) check(bytes int64) {
 // dueOnSmallDisk reports whether to snapshot now, given the sizes of the snapshot and the log that it would replace.
 func (t *trigger) dueOnSmallDisk(size, log, spare int64) bool {
 	s := t.cfg.Disk
-	if t.cfg.Raft.AppliedIndex() <= t.Index() && t.Stats().Count == 0 {
+	if t.cfg.Raft.DispatchedIndex() <= t.Index() && t.Stats().Count == 0 {
 		return false // Raft takes no snapshot until something has been applied
 	}
 	next := s.NextSnapshotSize()
