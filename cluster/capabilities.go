@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"github.com/redoubtdb/redoubt/cluster/internal/diskspace"
+	"github.com/redoubtdb/redoubt/cluster/internal/outbound"
 	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/cluster/internal/thrifty"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // These parts declare an optional capability themselves. The real and the simulated implementations must have it too.
@@ -12,4 +14,5 @@ var (
 	_ diskspace.FileSystem = capability.Storage[ApplyProgress](nil)
 	_ rollback.Store       = capability.Storage[ApplyProgress](nil)
 	_ thrifty.Link         = capability.Pipeline(nil)
+	_ outbound.Base        = (*transport.RaftTransport)(nil)
 )

@@ -222,3 +222,5 @@ func (m *machine) postpone(c command.Call, o command.ReadOptions, steps int) com
 		},
 	}
 }
+
+var _, _ script.Owner = (*machine)(nil), scriptsCopy{}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/commands/sentinelcmd"
+	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/inflow"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 	"github.com/redoubtdb/redoubt/resp/internal/outage"
@@ -20,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/output"
+	"github.com/redoubtdb/redoubt/resp/tracking"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -71,6 +74,13 @@ type conn struct {
 	inflow   inflow.Client
 	searches searches.Reads
 }
+
+// These parts get a connection as an output.Receiver, and assert what else they need of it.
+var (
+	_ events.Listener        = (*conn)(nil)
+	_ sentinelcmd.Subscriber = (*conn)(nil)
+	_ tracking.Conn          = (*conn)(nil)
+)
 
 // pendingCall remembers a batched call, for statistics and for an error reply if the batch fails.
 type pendingCall struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
@@ -45,7 +46,7 @@ type FormerShard interface {
 	FormerSlots() *slots.State
 }
 
-var _ role.FormerShard = FormerShard(nil)
+var _ ability.FormerShard = FormerShard(nil)
 
 // watchSlots reacts to changes of the slot state until the server closes.
 func (s *Server) watchSlots() {

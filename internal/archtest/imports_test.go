@@ -14,7 +14,7 @@ var floors = [][]string{
 	{"internal/node", "internal/tools"},
 	{"internal/clusterclient"},
 	{"cluster", "resp"},
-	{"internal/archive", "internal/httpapi"},
+	{"internal/ability", "internal/archive", "internal/httpapi"},
 	{"fsm", "transport"},
 	{"internal/base"},
 }

@@ -78,7 +78,7 @@ func (all structTypes) fields(name string, outer ...string) (n int) {
 	return n
 }
 
-// typeName returns the directory and name of an embedded type.
+// typeName returns the directory and name of a type, or "" if it has no name.
 func typeName(f *file, typ ast.Expr) string {
 	switch typ := typ.(type) {
 	case *ast.StarExpr:
@@ -89,8 +89,10 @@ func typeName(f *file, typ ast.Expr) string {
 		return typeName(f, typ.X)
 	case *ast.SelectorExpr:
 		return strings.TrimPrefix(f.imports()[typ.X.(*ast.Ident).Name], module+"/") + "." + typ.Sel.Name
+	case *ast.Ident:
+		return f.dir + "." + typ.Name
 	}
-	return f.dir + "." + typ.(*ast.Ident).Name
+	return ""
 }
 
 func TestStructsStaySmall(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -59,6 +60,12 @@ func parse(t *testing.T, dir, name string, src any) *file {
 func sources(t *testing.T, below string) []*file {
 	t.Helper()
 	return parseAll(t, below, false)
+}
+
+// productSources leaves out the harness as well.
+func productSources(t *testing.T) []*file {
+	t.Helper()
+	return slices.DeleteFunc(sources(t, "."), func(f *file) bool { return withinAny(f.dir, testHelpers) })
 }
 
 // sourcesAndTests parses the tests as well.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/stats"
 )
@@ -69,9 +70,6 @@ func NewID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// moduleSource is a Source that can keep the values of modules out of its stream; see fsm.Machine.SetReplicaModules.
-type moduleSource interface{ SetReplicaModules(takes func() bool) }
-
 // start starts the stream unless it is running.
 func (b *Backlog) start() {
 	b.starting.Lock()
@@ -85,7 +83,7 @@ func (b *Backlog) start() {
 	if started {
 		return
 	}
-	if s, ok := b.source.(moduleSource); ok {
+	if s, ok := b.source.(ability.ModuleSource); ok {
 		s.SetReplicaModules(b.cfg.Live(ModulesSetting).Bool)
 	}
 	b.source.OnPropagate(b.feed)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -29,9 +30,6 @@ type Export interface {
 	Index() uint64
 	io.WriterTo
 }
-
-// moduleExport is an Export that can tell whether Redis 7.0 could load it.
-type moduleExport interface{ HasModuleValues() bool }
 
 // ModulesSetting says whether the replicas have the types of modules. Their handshake does not tell, and one that lacks
 // them would skip their commands and go on.
@@ -216,7 +214,7 @@ func (r *replica) fullSync(ctx context.Context) error {
 	if err != nil {
 		return r.refuse(err)
 	}
-	if m, ok := e.(moduleExport); ok && m.HasModuleValues() && !r.RDBOnly && !r.backlog.cfg.Bool(ModulesSetting) {
+	if m, ok := e.(ability.ModuleExport); ok && m.HasModuleValues() && !r.RDBOnly && !r.backlog.cfg.Bool(ModulesSetting) {
 		return r.refuse(errModules)
 	}
 	r.backlog.log.Info("starting full sync of an external replica", "replica", r.addr(), "index", e.Index())

@@ -78,6 +78,7 @@ var (
 	_ command.CallCounter = (*Writer)(nil)
 	_ command.Appender    = (*Writer)(nil)
 	_ command.Bounded     = (*Writer)(nil)
+	_ command.Presizer    = (*Writer)(nil)
 	_ command.Rewinder    = (*Writer)(nil)
 	_ callnotes.Keeper    = (*Writer)(nil)
 )

@@ -14,7 +14,7 @@ const (
 	Release050 = "e9ef180e"
 )
 
-// LastRelease returns the program of the last release. It is built from the history, unless REDOUBT_LAST_RELEASE names it.
+// LastRelease returns the program of the last release, built from the history unless REDOUBT_LAST_RELEASE names it.
 func LastRelease(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv("REDOUBT_LAST_RELEASE"); path != "" {

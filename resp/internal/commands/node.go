@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -68,13 +69,9 @@ func Peek(state Viewer, t *command.Table, db int, now time.Time, args ...[]byte)
 	return strconv.FormatInt(r.Integer, 10), true
 }
 
-// Versioned is a backend that knows which Redis version its cluster reports. resp.Backend cannot require that, because
-// programs implement it.
-type Versioned interface{ ReportedVersion() string }
-
 // RedisVersion returns the version for INFO, HELLO and LOLWUT.
 func RedisVersion(backend any) string {
-	if b, ok := backend.(Versioned); ok {
+	if b, ok := backend.(ability.Versioned); ok {
 		return b.ReportedVersion()
 	}
 	return redisversion.First.String()

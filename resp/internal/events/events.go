@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -61,7 +62,7 @@ func NewRouter(b Backend, cfg *config.Config, log *slog.Logger, onHello func(mes
 // Start subscribes to the backend, and follows the settings from then on.
 func (r *Router) Start() {
 	r.Subscribe()
-	if b, ok := r.backend.(clusterBackend); ok {
+	if b, ok := r.backend.(ability.KeyspaceNotifier); ok {
 		b.OnKeyspaceEvents(r.Keyspace.FollowCluster)
 	}
 	r.cfg.OnChange(KeyspaceSetting, func(_, _ string) error { r.Subscribe(); return nil })

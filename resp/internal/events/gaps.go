@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -24,13 +25,6 @@ type Listener interface {
 	Dismiss()
 }
 
-// Lagger is an optional part of a Backend.
-type Lagger interface {
-	// Lagging returns why the node does not apply the cluster's entries as they are committed, or "". It must not
-	// block.
-	Lagging() string
-}
-
 const (
 	watchPeriod = 500 * time.Millisecond
 	// subscribeTimeout is how long a subscription waits for its node, which looks again after each subscribeRetry. It
@@ -44,7 +38,7 @@ func (r *Router) obstacle() string {
 	if st := r.backend.Slots(); st != nil && st.Removed {
 		return "its shard was removed"
 	}
-	if b, ok := r.backend.(Lagger); ok {
+	if b, ok := r.backend.(ability.Lagger); ok {
 		return b.Lagging()
 	}
 	return ""

@@ -47,12 +47,6 @@ type Keyspace struct {
 	index uint64
 }
 
-// clusterBackend is a Backend whose log can hold KeyspaceSetting. resp.Backend cannot require that, because programs
-// implement it.
-type clusterBackend interface {
-	OnKeyspaceEvents(listen func(command.KeyspaceEvents) command.EventClass)
-}
-
 // FollowCluster is the listener for fsm.Machine.OnKeyspaceEvents.
 func (k *Keyspace) FollowCluster(set command.KeyspaceEvents) command.EventClass {
 	if set.Index != k.index { // Otherwise a snapshot repeats the value, and must not undo UseOwn.

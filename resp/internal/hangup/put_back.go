@@ -4,19 +4,13 @@ import (
 	"log/slog"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 )
-
-// popReverser is the optional part of a Backend that reverses the blocking pop of a client that has left.
-type popReverser interface {
-	// PutBack reverses the last pop of the client whose replies go to r with call, unless another client can have seen
-	// the pop.
-	PutBack(r command.Reply, db int, call [][]byte) command.Outcome
-}
 
 // PutBack offers the cluster the elements that were popped for the client whose replies go to r.
 func (h *Watcher) PutBack(log *slog.Logger, r command.Reply, db int, call [][]byte) command.Outcome {
 	outcome := command.Refused
-	if b, ok := h.backend.(popReverser); ok {
+	if b, ok := h.backend.(ability.PopReverser); ok {
 		outcome = b.PutBack(r, db, call)
 	}
 	if outcome != command.Applied {

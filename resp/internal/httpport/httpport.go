@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/resp/internal/catchup"
@@ -35,12 +36,6 @@ var errStopping = errors.New("CLUSTERDOWN the request was not executed: the node
 type Backend interface {
 	catchup.Backend
 	Leading() bool
-}
-
-// Indexed is an optional part of a Backend.
-type Indexed interface {
-	// AppliedIndex returns the index of the last entry that the node has applied. It never waits.
-	AppliedIndex() uint64
 }
 
 // Config configures a Port.
@@ -76,7 +71,7 @@ func New(serving context.Context, c Config) *Port {
 		Connect: p.connect, Full: p.full, Accounts: p.accounts, Table: c.Table, Log: c.Log,
 		MemoryMax: min(cmp.Or(c.MemoryLimit/memoryDivisor, memoryMax), memoryMax),
 	}
-	if indexed, ok := c.Backend.(Indexed); ok {
+	if indexed, ok := c.Backend.(ability.Indexed); ok {
 		o.Index = indexed.AppliedIndex
 	}
 	p.Server = httpapi.New(o)

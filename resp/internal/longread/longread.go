@@ -214,3 +214,5 @@ type Never struct{}
 
 // AllowCopy implements command.CopyLimiter.
 func (Never) AllowCopy(command.LongRead) bool { return false }
+
+var _ command.CopyPacer = (*Pass)(nil)

@@ -9,12 +9,12 @@ package members
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
 
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
@@ -86,17 +86,12 @@ func Fit(args [][]byte) bool {
 	return size <= pageBytesGoal
 }
 
-// Backend is a resp.Backend that has other members; see rollcall.Caller.Each.
-type Backend interface {
-	EachMember(ctx context.Context, talk func(ask func(question []byte) ([]byte, error)))
-}
-
 // Others are the other members. The zero value has none.
-type Others struct{ backend Backend }
+type Others struct{ backend ability.RollCaller }
 
-// Of returns the other members of a resp.Backend, which has none unless it implements Backend.
+// Of returns the other members of a resp.Backend, which has none unless it is an ability.RollCaller.
 func Of(backend any) Others {
-	b, _ := backend.(Backend)
+	b, _ := backend.(ability.RollCaller)
 	return Others{b}
 }
 

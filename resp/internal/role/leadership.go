@@ -1,14 +1,11 @@
 package role
 
-// leadershipSource is the optional part of a Backend that tells who leads without the state machine's lock.
-type leadershipSource interface {
-	Leadership() (self, leader string, term uint64)
-}
+import "github.com/redoubtdb/redoubt/internal/ability"
 
 // Leadership returns this node's id, that of the leader, and the term. leader is empty unless this node serves as the
 // leader, or is in contact with another one.
 func (v *View) Leadership() (self, leader string, term uint64) {
-	if b, ok := v.backend.(leadershipSource); ok {
+	if b, ok := v.backend.(ability.LeadershipSource); ok {
 		self, leader, term = b.Leadership()
 	} else {
 		node := v.backend.NodeInfo()

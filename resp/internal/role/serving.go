@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -19,16 +20,13 @@ const ErrLoading = "LOADING Redis is loading the dataset in memory"
 // standalone port.
 func (v *View) ClusterMode() bool { return !v.standalone && (v.Cluster || v.backend.Sharded()) }
 
-// FormerShard is an optional part of a Backend.
-type FormerShard interface{ FormerSlots() *slots.State }
-
 // ServesClusterClients reports whether the node answers CLUSTER. A cluster that has had other shards goes on doing so,
 // because its applications have cluster clients.
 func (v *View) ServesClusterClients() bool {
 	if v.ClusterMode() {
 		return true
 	}
-	b, ok := v.backend.(FormerShard)
+	b, ok := v.backend.(ability.FormerShard)
 	if !ok || v.standalone {
 		return false
 	}

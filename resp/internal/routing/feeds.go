@@ -13,12 +13,6 @@ import (
 // The stream of a change feed is in no slot, but in the shard that ends its name. Clients know only slots, so they are
 // sent there with ASK. After MOVED they would take the other keys of the name's slot there too.
 
-// Feeds is an optional part of a Backend.
-type Feeds interface {
-	// FeedStream returns the name of a feed's stream in this shard, or "" if there is no such feed. It must be cheap.
-	FeedStream(feed string) string
-}
-
 // here stands for this node's shard, or its cluster if that has no shards.
 const here = "."
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
@@ -34,14 +35,14 @@ type Router struct {
 	SlotUse slotuse.Recorder
 
 	backend Backend
-	feeds   Feeds // nil if the backend has none
+	feeds   ability.FeedLocator // nil if the backend has none
 	roles   *role.View
 	cfg     *config.Config
 }
 
 // New returns the Router of a node.
 func New(b Backend, roles *role.View, cfg *config.Config) *Router {
-	feeds, _ := b.(Feeds)
+	feeds, _ := b.(ability.FeedLocator)
 	return &Router{backend: b, feeds: feeds, roles: roles, cfg: cfg}
 }
 

@@ -5,18 +5,13 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // answersBytesGoal is the size of a proposal's answers from which its scripts get no more censuses.
 const answersBytesGoal = 1 << 20
-
-// leaderAsker is a Backend that can forward writes.
-type leaderAsker interface {
-	// AskLeader returns what Node.Answer returns on the leader, or nil if this node leads.
-	AskLeader(ctx context.Context, questions []byte) ([]byte, error)
-}
 
 // LogsAnswers reports whether all nodes can apply entries that carry answers.
 func (n *Node) LogsAnswers() bool { return n.backend.Level() >= command.LevelAnswers }
@@ -156,7 +151,7 @@ func (n *Node) deniesScript(s *session.Session, question [][]byte) bool {
 }
 
 func (n *Node) askLeader(s *session.Session, q nodecall.Request) (*command.Answers, error) {
-	if b, ok := n.backend.(leaderAsker); ok && !n.backend.Leading() {
+	if b, ok := n.backend.(ability.LeaderAsker); ok && !n.backend.Leading() {
 		encoded, err := b.AskLeader(s.Ctx, q.Encode())
 		if err != nil {
 			return nil, err

@@ -3,22 +3,17 @@ package users
 import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 // The state machine checks the readers of change feeds, because only it knows what a feed holds when it is read.
 
-// Feeds is an optional part of a Backend.
-type Feeds interface {
-	// FeedDenial says whether a feed would now refuse a call to a user.
-	FeedDenial(user *acl.Permissions, c *command.Call) acl.Denial
-}
-
 // DryRun returns the denial that a user would get for a call in a database.
 func (r *Registry) DryRun(user *acl.Permissions, db int, spec *command.Spec, args [][]byte) acl.Denial {
 	d := user.CheckIn(db, spec, args)
-	if feeds, ok := r.backend.(Feeds); ok && d.Reason == acl.Allowed {
+	if feeds, ok := r.backend.(ability.FeedGuard); ok && d.Reason == acl.Allowed {
 		return feeds.FeedDenial(user, &command.Call{Spec: spec, Args: args, DB: db})
 	}
 	return d

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
@@ -41,18 +42,6 @@ type Backend interface {
 	WriteBackup(w io.Writer) error
 	Restore(step string, id uint64, n int64, part []byte) (command.Outcome, error)
 	Restoring() RestoreInfo
-}
-
-// restoreLocator is optionally implemented by a Backend.
-type restoreLocator interface {
-	// RestoredAt returns the index of the entry with which a restore has replaced the data, or 0.
-	RestoredAt(id uint64) uint64
-}
-
-// restoreChecker is optionally implemented by a Backend.
-type restoreChecker interface {
-	// CheckRestoreMemory returns why a backup whose keys take the given memory cannot be restored.
-	CheckRestoreMemory(memory int64, dropFirst bool) error
 }
 
 // RestoreInfo is the JSON reply of REDOUBT RESTORE STATUS.
@@ -182,7 +171,7 @@ func (e Env) restore(w *wire.Writer, args [][]byte) {
 	outcome, err := b.Restore(step, uint64(id), n, part)
 	switch text := e.failureText(outcome, err); {
 	case outcome == command.Applied:
-		if log, ok := b.(restoreLocator); ok && step == "end" {
+		if log, ok := b.(ability.RestoreLocator); ok && step == "end" {
 			w.Notes().Logged(callnotes.Position{Index: log.RestoredAt(uint64(id))})
 		}
 		w.Simple("OK")
@@ -205,7 +194,7 @@ func (e Env) checkRestore(w *wire.Writer, args [][]byte) {
 		w.Error(command.ErrNotInteger)
 		return
 	}
-	if b, ok := e.Backend.(restoreChecker); ok {
+	if b, ok := e.Backend.(ability.RestoreChecker); ok {
 		if err := b.CheckRestoreMemory(memory, dropFirst); err != nil {
 			w.Error("ERR " + err.Error())
 			return

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -143,12 +144,9 @@ func (e Env) activeExpire(w *wire.Writer, args [][]byte) {
 	w.Simple("OK")
 }
 
-// clockShifter is a Backend whose wall clock tests can shift. Options.Now must read the same clock.
-type clockShifter interface{ SetClockOffset(d time.Duration) error }
-
 func (e Env) clockOffset(w *wire.Writer, args [][]byte) {
 	ms, ok := command.ParseInt(args[0])
-	b, can := e.Backend.(clockShifter)
+	b, can := e.Backend.(ability.ClockShifter)
 	switch {
 	case !ok || ms > math.MaxInt64/int64(time.Millisecond) || ms < math.MinInt64/int64(time.Millisecond):
 		w.Error(command.ErrNotInteger)

@@ -8,9 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
-	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/changefeed"
-	"github.com/redoubtdb/redoubt/internal/base/loading"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -86,7 +84,7 @@ func (r *Reporter) text(to reader, words []string) string {
 	})
 	section("Clients", byDefault|toSentinel, func() {
 		t.Clients(r.Clients.Summary())
-		if waits, ok := b.(blocker); ok && !to.asSentinel {
+		if waits, ok := b.(ability.BlockingReporter); ok && !to.asSentinel {
 			keys, onDelete := waits.BlockingKeys()
 			t.Field("total_blocking_keys", keys)
 			t.Field("total_blocking_keys_on_nokey", onDelete)
@@ -97,7 +95,7 @@ func (r *Reporter) text(to reader, words []string) string {
 	})
 	section("Persistence", byDefault, func() {
 		t.Persistence(b.NodeInfo(), r.Saves.Info(), b.Loading())
-		if start, ok := b.(starter); ok {
+		if start, ok := b.(ability.StartReporter); ok {
 			if progress, starting := start.LoadingProgress(); starting {
 				progress.Info(t.Field)
 			}
@@ -121,11 +119,11 @@ func (r *Reporter) text(to reader, words []string) string {
 	})
 	section("CPU", byDefault|toSentinel, t.CPU)
 	section("Modules", byDefault, func() { t.Modules(r.Modules) })
-	if indexes, ok := b.(indexer); ok {
+	if indexes, ok := b.(ability.IndexReporter); ok {
 		section("Search", byDefault, func() { t.Search(indexes.IndexStats(r.Now().UnixMilli())) })
 	}
 	// As with the archive, a cluster without feeds shows the section only to those who name it.
-	if feeds, ok := b.(feeder); ok && (has("feeds") || b.MemoryInfo().Feeds > 0) {
+	if feeds, ok := b.(ability.FeedReporter); ok && (has("feeds") || b.MemoryInfo().Feeds > 0) {
 		section("Feeds", byDefault, func() { t.Feeds(feeds.FeedStatus(r.Now().UnixMilli())) })
 	}
 	section("Commandstats", onRequest, func() { t.CommandStats(r.Counters) })
@@ -154,24 +152,4 @@ func (r *Reporter) text(to reader, words []string) string {
 		t.Sentinel(r.Config.String("sentinel-master-name"), r.Roles.Topology())
 	})
 	return t.String()
-}
-
-// indexer is an optional part of a Backend; see fsm.Machine.IndexStats.
-type indexer interface {
-	IndexStats(clock int64) command.IndexStats
-}
-
-// starter is another. ok is set until the node has caught up after its start.
-type starter interface {
-	LoadingProgress() (p loading.Progress, ok bool)
-}
-
-// blocker is another; see fsm.Machine.BlockingKeys.
-type blocker interface {
-	BlockingKeys() (keys, onDelete int)
-}
-
-// feeder is another; see fsm.Machine.FeedStatus. It takes the same lock as KeyspaceInfo and NodeInfo.
-type feeder interface {
-	FeedStatus(clock int64) []changefeed.Status
 }

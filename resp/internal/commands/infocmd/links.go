@@ -1,18 +1,13 @@
 package infocmd
 
 import (
-	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
-// linker is an optional part of a Backend; see fsm.Machine.LinkStats.
-type linker interface {
-	LinkStats() link.Stats
-}
-
 // writeLinks writes the fields of INFO stats about the links of proxies.
 func writeLinks(t *info.Text, b Backend) {
-	links, ok := b.(linker)
+	links, ok := b.(ability.LinkReporter)
 	if !ok {
 		return
 	}

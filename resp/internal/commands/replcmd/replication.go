@@ -37,6 +37,8 @@ type Client interface {
 	BeginBlocked(millis int64)
 	EndBlocked()
 	SendPushes()
+	// CoverEarlierWrites is that of linkcmd.Env.
+	CoverEarlierWrites() (errText string)
 	// BecomeReplica hands the socket over to replication.Backlog.Serve once the earlier replies have been sent.
 	BecomeReplica(id string, has int64, legacy bool)
 }

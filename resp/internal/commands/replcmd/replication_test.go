@@ -26,6 +26,8 @@ func (n *node) BeginBlocked(int64) {}
 func (n *node) EndBlocked()        {}
 func (n *node) SendPushes()        { n.onWait() }
 
+func (n *node) CoverEarlierWrites() string { return "" }
+
 func (n *node) WaitReplicas(context.Context, uint64, int) int { return 1 }
 
 func (n *node) BecomeReplica(id string, has int64, legacy bool) {

@@ -68,11 +68,6 @@ func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 	}
 }
 
-// proxiedClient is an optional part of a Client; see linkcmd.Env.CoverEarlierWrites.
-type proxiedClient interface {
-	CoverEarlierWrites() (errText string)
-}
-
 // countReplicas reads the timeout of WAIT or WAITAOF and waits. It returns false if it has replied an error.
 func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte) (int64, bool) {
 	if e.Session.Executing {
@@ -80,8 +75,8 @@ func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte) (int64, b
 	}
 	got := 0
 	limit, errText := commands.ParseTimeout(timeout)
-	if proxied, ok := e.Client.(proxiedClient); ok && errText == "" {
-		errText = proxied.CoverEarlierWrites()
+	if errText == "" {
+		errText = e.Client.CoverEarlierWrites()
 	}
 	if errText == "" {
 		got, errText = e.waitReplicas(int(min(want, math.MaxInt32)), limit)

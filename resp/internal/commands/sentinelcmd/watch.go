@@ -108,10 +108,13 @@ func (w *Watcher) publishEvent(channel, text string) {
 	})
 }
 
+// Subscriber is the connection behind an output.Receiver.
+type Subscriber interface{ Standalone() bool }
+
 // standaloneClients matches the clients of the standalone port, for whom the master never changes.
 type standaloneClients struct{}
 
 func (standaloneClients) Matches(r output.Receiver) bool {
-	client, ok := r.(interface{ Standalone() bool })
+	client, ok := r.(Subscriber)
 	return ok && client.Standalone()
 }
