@@ -28,5 +28,13 @@ func Translate(table *command.Table, target *url.URL, body []byte) (commands []b
 	return q.commands, refusedCalls, ""
 }
 
-// NeedsConnection is needsConnection.
-var NeedsConnection = needsConnection
+// TreatmentOf says what becomes of a call that does not block.
+func TreatmentOf(spec *command.Spec) string {
+	switch {
+	case isRefused(spec, nil):
+		return "refused"
+	case leavesState[spec.Name]:
+		return "ends-session"
+	}
+	return "served"
+}

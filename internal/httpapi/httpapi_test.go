@@ -13,7 +13,6 @@ import (
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
-	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
 func TestForms(t *testing.T) {
@@ -81,14 +80,6 @@ func TestNoStateIsLeft(t *testing.T) {
 		POST /multi-exec [["INCR","k"]] => 200 [{"result":2}]
 		GET /client/setinfo/lib-name/mine => 200 {"result":"OK"}`)
 	c.expect("GET /client/info", "", "200 ... addr="+c.LocalAddr().String()+" laddr="+a.addr+" ... db=0 ...lib-name= ...")
-}
-
-func TestRefusedCommandsExist(t *testing.T) {
-	for name := range httpapi.NeedsConnection {
-		if resptest.Table().Get(name) == nil {
-			t.Errorf("there is no command %s", name)
-		}
-	}
 }
 
 func TestTransactionIsWholeOrNothing(t *testing.T) {

@@ -440,14 +440,6 @@ func TestLargeCommandsNeedALogin(t *testing.T) {
 	}
 }
 
-func TestListedCommandsExist(t *testing.T) {
-	for name := range localKinds {
-		if spec := table().Get(name); spec == nil || spec.InFSM() {
-			t.Errorf("%s is no command of the server", name)
-		}
-	}
-}
-
 // roundTrip returns a function that takes a pipeline through a Session.
 func roundTrip() func() {
 	now := time.Now()

@@ -1,0 +1,13 @@
+package httpapi_test
+
+import (
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/httpapi"
+	"github.com/redoubtdb/redoubt/internal/testkit/pinned"
+	"github.com/redoubtdb/redoubt/resp/resptest"
+)
+
+func TestTreatmentsArePinned(t *testing.T) {
+	pinned.Commands(t, "testdata/treatments.txt", resptest.Table(), httpapi.TreatmentOf)
+}
