@@ -37,13 +37,13 @@ var malformed = []struct {
 	bodyBytes  int
 	want       string
 }{
-	{"longest bulk", "*1\r\n$9223372036854775807\r\n", "", 0, "-ERR Protocol error: invalid bulk length\r\n"},
+	{"longest bulk", "*1\r\n$9223372036854775807\r\n", "", 0, "-ERR Protocol error: invalid bulk length: an argument is longer than proto-max-bulk-len\r\n"},
 	{"longest multibulk", "*9223372036854775807\r\n", "", 0, "-ERR Protocol error: invalid multibulk length\r\n"},
-	{"long multibulk", "*1000000000\r\n", "$1\r\na\r\n", 10 << 20, "-ERR Protocol error: invalid multibulk length\r\n"},
+	{"long multibulk", "*1000000000\r\n", "$1\r\na\r\n", 1 << 10, "-ERR the command or transaction is larger than client-query-buffer-limit\r\n"},
 	{"negative bulk", "*1\r\n$-5\r\n", "", 0, "-ERR Protocol error: invalid bulk length\r\n"},
-	{"bulk beyond the limit", "*2\r\n$3\r\nGET\r\n$2000000000\r\n", strings.Repeat("x", 64<<10), 600 << 20, "-ERR Protocol error: invalid bulk length\r\n"},
-	{"endless inline", "", strings.Repeat("x", 64<<10), 300 << 20, "-ERR Protocol error: too big inline request\r\n"},
-	{"endless length", "*", strings.Repeat("1", 64<<10), 300 << 20, "-ERR Protocol error: too big mbulk count string\r\n"},
+	{"bulk beyond the limit", "*2\r\n$3\r\nGET\r\n$2000000000\r\n", strings.Repeat("x", 64<<10), 4 << 20, "-ERR Protocol error: invalid bulk length: an argument is longer than proto-max-bulk-len\r\n"},
+	{"endless inline", "", strings.Repeat("x", 64<<10), 4 << 20, "-ERR Protocol error: too big inline request\r\n"},
+	{"endless length", "*", strings.Repeat("1", 64<<10), 4 << 20, "-ERR Protocol error: too big mbulk count string\r\n"},
 	{"no dollar", "*1\r\nPING\r\n", "", 0, "-ERR Protocol error: expected '$', got 'P'\r\n"},
 	{"unbalanced quotes", "GET \"k\r\n", "", 0, "-ERR Protocol error: unbalanced quotes in request\r\n"},
 	{"HTTP POST", "POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET owned 1\r\n", "", 0, ""},

@@ -187,18 +187,20 @@ func (c *conn) hidden() bool {
 	return c.Shared.Killed.Load() || c.Shared.Closed.Load() && !c.sock.Out.Active.Load()
 }
 
-// replyProtocolError handles an error of the Reader. Only protocol errors get a reply.
+// replyProtocolError handles an error of the Reader. Only a malformed or oversized request gets a reply.
 func (c *conn) replyProtocolError(err error) {
-	if pe, ok := errors.AsType[*wire.ProtocolError](err); ok {
-		c.w.Error(pe.Reply())
+	switch malformed, isMalformed := errors.AsType[*wire.ProtocolError](err); {
+	case isMalformed:
+		c.w.Error(malformed.Reply())
 		c.srv.stats.ProtocolErrors.Add(1)
-		c.send()
-		return
-	}
-	if errors.Is(err, wire.ErrQueryBufferLimit) {
+	case errors.Is(err, wire.ErrQueryBufferLimit):
+		c.w.Error("ERR the command or transaction is larger than client-query-buffer-limit")
 		c.srv.stats.QueryLimit.Add(1)
 		c.srv.log.Warn("closing a client that reached client-query-buffer-limit", "client", c.Addr)
+	default:
+		return
 	}
+	c.sock.Refused = c.send() && c.Authenticated
 }
 
 // flushAndSend executes the batch, and sends its replies followed by queued pushes.

@@ -14,6 +14,7 @@ func (c *conn) release() {
 	}
 	c.sock.CloseWrite()
 	c.unlink()
+	c.sock.SkipRefused(c.srv.ctx)
 	c.sock.Linger()
 	c.srv.removeConn(c)
 }
@@ -32,9 +33,9 @@ func (c *conn) unlink() {
 }
 
 // end closes a connection that the caller owns. It needs a goroutine of its own only if it becomes a replica's, or if
-// it has to wait for the client to read queued replies.
+// it has to wait for the client to read queued replies or to finish a refused request.
 func (l *eventLoop) end(c *conn) {
-	if c.handoff != nil || c.sock.Out.Active.Load() {
+	if c.handoff != nil || c.sock.Out.Active.Load() || c.sock.Refused {
 		l.detach(c)
 		go c.release()
 		return

@@ -16,7 +16,7 @@ func TestRepliesBeforeLimitClose(t *testing.T) {
 	s := resptest.Start(t, "client-query-buffer-limit 1mb")
 	nc := s.DialRaw(t)
 	write(t, nc, "SET a 1\r\nSET b 2\r\nGET a\r\n*2\r\n$3\r\nGET\r\n$2097152\r\n")
-	if got := readToEOF(t, nc); got != "+OK\r\n+OK\r\n$1\r\n1\r\n" {
+	if got := readToEOF(t, nc); got != "+OK\r\n+OK\r\n$1\r\n1\r\n-ERR the command or transaction is larger than client-query-buffer-limit\r\n" {
 		t.Errorf("%q", got)
 	}
 }

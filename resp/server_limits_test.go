@@ -90,7 +90,7 @@ func TestBulkLimit(t *testing.T) {
 	expect(t, c, "OK", "CONFIG", "SET", "proto-max-bulk-len", "2mb") // It applies to open connections.
 	expect(t, c, "OK", "SET", "k", strings.Repeat("v", 1<<20+1))
 	sendRaw(t, c, "*2\r\n$3\r\nGET\r\n$2097153\r\n")
-	if v, err := c.Receive(); err != nil || v.Str != "ERR Protocol error: invalid bulk length" {
+	if v, err := c.Receive(); err != nil || v.Str != "ERR Protocol error: invalid bulk length: an argument is longer than proto-max-bulk-len" {
 		t.Fatalf("%v %v", v, err)
 	}
 	expectClosed(t, c)
@@ -100,13 +100,25 @@ func TestQueryBufferLimit(t *testing.T) {
 	s := resptest.Start(t, "client-query-buffer-limit 1mb")
 	c := s.Dial(t)
 	expect(t, c, "OK", "MSET", "a", strings.Repeat("v", 400<<10), "b", strings.Repeat("v", 400<<10))
-	// The write may fail, because the server closes without a reply, as Redis does.
-	_ = c.Send("MSET", "a", strings.Repeat("v", 700<<10), "b", strings.Repeat("v", 700<<10))
-	testenv.Eventually(t, "the connection ends", func() bool { _, err := c.Receive(); return err != nil })
+	send(t, c, "MSET", "a", strings.Repeat("v", 700<<10), "b", strings.Repeat("v", 700<<10))
+	testenv.Contains(t, receive(t, c).Str, "client-query-buffer-limit")
+	expectClosed(t, c)
 	o := s.Dial(t)
 	awaitInfo(t, o, "client_query_buffer_limit_disconnections:1")
 	if n := text(t, o, "STRLEN", "a"); n != strconv.Itoa(400<<10) {
 		t.Errorf("the command was executed: %s", n)
+	}
+}
+
+func TestRefusalReachesAClientThatIsStillSending(t *testing.T) {
+	request := respclient.AppendCommand(nil, "SET", "k", strings.Repeat("v", 12<<20))
+	for _, limit := range []string{"proto-max-bulk-len", "client-query-buffer-limit"} {
+		inAllModes(t, func(t *testing.T, _ *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
+			nc := dial()
+			write(t, nc, request)
+			testenv.Contains(t, readToEOF(t, nc), limit)
+			_ = nc.Close()
+		}, limit+" 1mb")
 	}
 }
 
@@ -115,7 +127,7 @@ func TestUnauthenticatedLimits(t *testing.T) {
 	for raw, want := range map[string]string{
 		"*11\r\n":                                 "-ERR Protocol error: unauthenticated multibulk length\r\n",
 		"*2\r\n$4\r\nAUTH\r\n$16385\r\n":          "-ERR Protocol error: unauthenticated bulk length\r\n",
-		"*1\r\n$9223372036854775807\r\n":          "-ERR Protocol error: invalid bulk length\r\n",
+		"*1\r\n$9223372036854775807\r\n":          "-ERR Protocol error: invalid bulk length: an argument is longer than proto-max-bulk-len\r\n",
 		"*1\r\n$4\r\nPING\r\n*-9999999999999\r\n": "-NOAUTH Authentication required.\r\n",
 	} {
 		nc := s.DialRaw(t)

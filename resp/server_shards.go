@@ -7,7 +7,6 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/ability"
-	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 

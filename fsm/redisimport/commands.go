@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	argsMax      = 1 << 20 // per command, as for Redis clients
+	argsMax      = 1 << 24 // per command, about what a client can send by default
 	lineBytesMax = 64 << 10
 	readBytes    = 64 << 10 // the most that is allocated ahead of the received data
 )

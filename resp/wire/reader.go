@@ -20,7 +20,8 @@ type Limits struct {
 	QueryBufferMax int64
 	// MemoryMax is like QueryBufferMax, but follows from the memory of the process, and is reported to the client.
 	MemoryMax int64
-	// MultibulkMax is the most arguments of one command. Redis 7.0 allows 2147483647 and so has no real bound here.
+	// MultibulkMax is the most arguments of one command. The default is that of Redis 7.0, so the real bound is
+	// the memory that their list takes, which counts towards QueryBufferMax and MemoryMax.
 	MultibulkMax int
 	// These limits apply in addition until SetAuthenticated(true).
 	UnauthBulkBytesMax int64
@@ -33,7 +34,7 @@ var defaultLimits = Limits{
 	BulkBytesMax:       512 << 20,
 	QueryBufferMax:     1 << 30,
 	MemoryMax:          math.MaxInt64,
-	MultibulkMax:       1 << 20,
+	MultibulkMax:       math.MaxInt32,
 	UnauthBulkBytesMax: 16 << 10,
 	UnauthMultibulkMax: 10,
 	UnauthBufferMax:    1 << 20,
@@ -73,25 +74,28 @@ func orDefault[T int | int64](v, def T) T {
 // ErrProtocol is what every *ProtocolError wraps.
 var ErrProtocol = errors.New("resp: protocol error")
 
-// ErrQueryBufferLimit says that a command is larger than the limits allow. Redis closes such a client without a reply.
+// ErrQueryBufferLimit says that a command is larger than the limits allow.
 var ErrQueryBufferLimit = errors.New("resp: query buffer limit reached")
 
-var errMemoryLimit = &ProtocolError{"the command or transaction is too large for the memory limit of this node"}
+var errMemoryLimit = &ProtocolError{text: "the command or transaction is too large for the memory limit of this node"}
 
 // ProtocolError is a malformed request. The server sends Reply and closes the connection, because the next command's
 // start cannot be found.
-type ProtocolError struct{ text string }
+type ProtocolError struct {
+	text  string
+	limit string // what the reply adds to Redis's text
+}
 
 // Error is Redis's text without a code: "Protocol error: invalid bulk length".
 func (e *ProtocolError) Error() string { return e.text }
 
 // Reply is the text as Writer.Error takes it: "ERR Protocol error: invalid bulk length".
-func (e *ProtocolError) Reply() string { return "ERR " + e.text }
+func (e *ProtocolError) Reply() string { return "ERR " + e.text + e.limit }
 
 // Unwrap returns ErrProtocol.
 func (e *ProtocolError) Unwrap() error { return ErrProtocol }
 
-func protocolError(text string) error { return &ProtocolError{"Protocol error: " + text} }
+func protocolError(text string) error { return &ProtocolError{text: "Protocol error: " + text} }
 
 var (
 	errMultibulkLength       = protocolError("invalid multibulk length")
@@ -102,6 +106,8 @@ var (
 	errUnbalancedQuotes      = protocolError("unbalanced quotes in request")
 	errUnauthMultibulkLength = protocolError("unauthenticated multibulk length")
 	errUnauthBulkLength      = protocolError("unauthenticated bulk length")
+
+	errBulkLimit = &ProtocolError{errBulkLength.Error(), ": an argument is longer than proto-max-bulk-len"}
 )
 
 // Reader cuts a client's byte stream into commands exactly as Redis 7.0 does, quirks included, and independently of

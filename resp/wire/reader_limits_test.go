@@ -26,7 +26,7 @@ func TestHostileLengths(t *testing.T) {
 	for in, want := range map[string]string{
 		"*1\r\n$9223372036854775807\r\n":                        "invalid bulk length",
 		"*9223372036854775807\r\n":                              "invalid multibulk length",
-		"*1000000000\r\n":                                       "invalid multibulk length",
+		"*2147483648\r\n":                                       "invalid multibulk length",
 		"*1\r\n$2000000000\r\n" + strings.Repeat("x", 1<<10):    "invalid bulk length",
 		"*1\r\n$-2\r\n":                                         "invalid bulk length",
 		"*-9223372036854775808\r\n*-9223372036854775809\r\n":    "invalid multibulk length",
@@ -271,5 +271,23 @@ func TestNextDoesNotAllocate(t *testing.T) {
 	}
 	if n := testing.AllocsPerRun(10_000, func() { _, _ = r.Next() }); n != 0 {
 		t.Errorf("%v allocations a command", n)
+	}
+}
+
+func TestArgumentsAreBoundedByTheirMemory(t *testing.T) {
+	for _, tc := range []struct {
+		header string
+		limits Limits
+		want   error
+	}{
+		{"*2000000\r\n", Limits{}, io.ErrUnexpectedEOF},
+		{"*1048576\r\n", Limits{MemoryMax: 32 << 20}, io.ErrUnexpectedEOF},
+		{"*2000000\r\n", Limits{MemoryMax: 32 << 20}, errMemoryLimit},
+		{"*1500000\r\n$9000000\r\n", Limits{MemoryMax: 32 << 20}, errMemoryLimit},
+		{"*1000000000\r\n", Limits{}, ErrQueryBufferLimit},
+	} {
+		if _, err := newAuthed(strings.NewReader(tc.header), &tc.limits).Next(); !errors.Is(err, tc.want) {
+			t.Errorf("%q: got %v, want %v", tc.header, err, tc.want)
+		}
 	}
 }

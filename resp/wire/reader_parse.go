@@ -55,6 +55,9 @@ func (r *Reader) parseMultibulk() (step, error) {
 	if !r.authed && n > int64(r.limits.UnauthMultibulkMax) {
 		return stepMore, errUnauthMultibulkLength
 	}
+	if err := r.checkSize(listBytes(n)); err != nil {
+		return stepMore, err
+	}
 	r.advance(end)
 	if n > 0 {
 		r.remaining = int(n)
@@ -99,23 +102,45 @@ func (r *Reader) parseBulkLength() (ok bool, err error) {
 	if err != nil || end < 0 {
 		return false, err
 	}
-	if n < 0 || n > r.limits.BulkBytesMax {
+	if n < 0 {
 		return false, errBulkLength
+	}
+	if n > r.limits.BulkBytesMax {
+		return false, errBulkLimit
 	}
 	if !r.authed && n > r.limits.UnauthBulkBytesMax {
 		return false, errUnauthBulkLength
 	}
 	// Refuse an oversized command now, before its bytes are buffered.
-	if n > r.commandBytesMax()-int64(end-r.start)-lineEndBytes {
-		return false, ErrQueryBufferLimit
-	}
-	if n > r.limits.MemoryMax-r.queued-int64(end-r.start) {
-		return false, errMemoryLimit
+	beside := int64(end-r.start) + lineEndBytes + listBytes(int64(len(r.spans)+r.remaining))
+	if err := r.checkSize(min(n, r.limits.QueryBufferMax) + beside); err != nil { // The minimum prevents an overflow.
+		return false, err
 	}
 	r.advance(end)
 	r.bulk = n
 	return true, nil
 }
+
+// checkSize returns the error for a command that needs so many bytes, if that is too much.
+func (r *Reader) checkSize(bytes int64) error {
+	if bytes > r.commandBytesMax() {
+		return ErrQueryBufferLimit
+	}
+	if bytes > r.limits.MemoryMax-r.queued {
+		return errMemoryLimit
+	}
+	return nil
+}
+
+// An argument takes argBytes in the lists of the Reader and of the state machine, which is ten times what a short one
+// takes on the wire. The first freeArgs are not counted, so that a usual command is measured by its bytes alone.
+const (
+	argBytes = 64
+	freeArgs = 1 << 20
+)
+
+// listBytes returns what the list of a command's arguments adds to its size.
+func listBytes(args int64) int64 { return (max(args, freeArgs) - freeArgs) * argBytes }
 
 // commandBytesMax returns the size limit of the current command.
 func (r *Reader) commandBytesMax() int64 {

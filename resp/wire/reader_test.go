@@ -138,7 +138,7 @@ var framingCases = []struct {
 	{"*-0\r\n", nil, "invalid multibulk length"},
 	{"*1\n$4\nPING\n\r\n", nil, "invalid multibulk length"},
 	{"*3000000000\r\n", nil, "invalid multibulk length"},
-	{"*1048577\r\n", nil, "invalid multibulk length"},
+	{"*2147483648\r\n", nil, "invalid multibulk length"},
 	{"*1048576\r\n", nil, cut},
 	{"*" + strings.Repeat("1", 64<<10), nil, "too big mbulk count string"},
 	{"*\x00" + strings.Repeat("\r\n", 40<<10), nil, "too big mbulk count string"},

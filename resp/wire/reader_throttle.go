@@ -18,7 +18,7 @@ type Partial struct {
 	// ArgsLeft counts the arguments that are incomplete or missing.
 	ArgsLeft int
 	// Occupied is the size that the Reader's buffer is about to have, and Announced what the command is known to need.
-	// Both include the bytes of SetQueued.
+	// Both include the bytes of SetQueued, and those of a very long list of arguments.
 	Occupied, Announced int64
 }
 
@@ -41,7 +41,8 @@ func (r *Reader) admit(pending, size int) (end int, err error) {
 		end = min(size, max(known+readAheadBytes, activeBufferBytes))
 	}
 	large := r.queued+int64(known) > readAheadBytes
-	if large && !r.throttle.Admit(Partial{r.name(), r.remaining, r.queued + int64(size), r.queued + int64(known)}) {
+	beside := r.queued + listBytes(int64(len(r.spans)))
+	if large && !r.throttle.Admit(Partial{r.name(), r.remaining, beside + int64(size), beside + int64(known)}) {
 		if cap(r.buf) > max(2*pending, activeBufferBytes) { // It is left over from an earlier command.
 			r.makeRoom(pending, max(2*pending, idleBufferBytes))
 		}

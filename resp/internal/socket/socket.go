@@ -30,6 +30,8 @@ type Socket struct {
 	Reader *wire.Reader
 	// BytesIn and BytesOut count the traffic. Any goroutine may read them.
 	BytesIn, BytesOut atomic.Int64
+	// Refused is set if a request got an error before its end, and SkipRefused is to wait for that end.
+	Refused bool
 
 	stats  *stats.Counters
 	table  *command.Table
@@ -107,6 +109,24 @@ func (s *Socket) Linger() {
 	if s.halfClosed {
 		_ = s.Conn.SetReadDeadline(time.Now().Add(LingerTimeout))
 		_, _ = io.CopyN(io.Discard, s.Conn, lingerBytesMax)
+	}
+}
+
+// refusedTimeMax is how long a client may take to send the rest of a refused request.
+const refusedTimeMax = time.Minute
+
+// SkipRefused discards input for as long as it keeps coming, if Refused is set. Most libraries read no reply before
+// they have sent their whole request, and would report a reset in place of the refusal.
+func (s *Socket) SkipRefused(ctx context.Context) {
+	if !s.Refused {
+		return
+	}
+	*s.Reader = wire.Reader{} // Its buffer may be large, and no longer counts towards the memory of clients.
+	for end := time.Now().Add(refusedTimeMax); ctx.Err() == nil && time.Now().Before(end); {
+		_ = s.Conn.SetReadDeadline(time.Now().Add(2 * LingerTimeout))
+		if n, _ := io.Copy(io.Discard, s.Conn); n == 0 {
+			return
+		}
 	}
 }
 
