@@ -106,7 +106,7 @@ func (c *conn) awaitBlockedWrite(b blockedWrite) {
 }
 
 // endInOutage ends a blocking write of the standalone port that the cluster has failed. Workers exit on an error reply,
-// so a call that has not run gets that of a timeout, and one that may have popped an element gets none.
+// so a call that has not run ends as replyUnserved says, and one that may have popped an element gets no reply.
 func (c *conn) endInOutage(b blockedWrite) {
 	asked := command.UnblockReason(c.prop.Unblock.Load())
 	unknown, why := c.prop.Outcome == command.Unknown, c.prop.Err
@@ -139,20 +139,24 @@ func (c *conn) mayWaitHere(b blockedWrite) bool {
 // endUnserved answers a blocking write that has consumed nothing, and is no longer in the log.
 func (c *conn) endUnserved(b blockedWrite, how command.UnblockReason) {
 	if !c.Shared.Disconnected() {
-		c.replyUnserved(how)
+		c.replyUnserved(how, b.millis)
 	}
 	c.recordCalls(0)
 	c.dropMuted(b.mark)
 	c.clearPending()
 }
 
-// replyUnserved ends a wait. A client that has to move to another node gets the reply of a timeout before its
-// connection is closed, because libraries take both calmly.
-func (c *conn) replyUnserved(how command.UnblockReason) {
-	if how == command.UnblockError {
+// replyUnserved ends a wait whose timeout is millis. A client that has to move to another node gets the reply of a
+// timeout before its connection is closed, because libraries take both calmly. But programs that wait without a timeout
+// have no branch for that reply, so their connection is only closed.
+func (c *conn) replyUnserved(how command.UnblockReason, millis int64) {
+	switch {
+	case how == command.UnblockError:
 		c.w.Error(commands.ErrUnblockedByClient)
-	} else {
+	case how == command.UnblockTimeout, millis != 0:
 		c.w.NullArray()
+	default:
+		c.Quit = true
 	}
 	c.w.EndCall()
 }
@@ -311,19 +315,21 @@ func (c *conn) readOrWait(call *command.Call) (blocked time.Duration) {
 		since := time.Now()
 		c.beginBlocked(millis, nil)
 		defer c.endBlocked()
-		c.awaitAnswer(answered, leave, over)
+		if how := c.awaitAnswer(answered, over); how != 0 && leave() {
+			c.replyUnserved(how, millis)
+		}
 		return time.Since(since)
 	}
 	return 0
 }
 
-// awaitAnswer waits for the reply to a blocked read. If the wait ends early, it writes the reply itself.
-func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-chan time.Time) {
+// awaitAnswer waits for the reply to a blocked read. It returns why the wait has ended early, or 0.
+func (c *conn) awaitAnswer(answered <-chan struct{}, over <-chan time.Time) command.UnblockReason {
 	how := command.UnblockReason(0)
 	for how == 0 {
 		select {
 		case <-answered:
-			return
+			return 0
 		case <-over:
 			how = command.UnblockTimeout
 		case <-c.Ctx.Done():
@@ -331,7 +337,7 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-c
 		case <-c.outOfBand:
 			select {
 			case <-answered: // Later pushes must follow the reply.
-				return
+				return 0
 			default:
 			}
 			how = c.unblockReason()
@@ -341,9 +347,7 @@ func (c *conn) awaitAnswer(answered <-chan struct{}, leave func() bool, over <-c
 		}
 	}
 	c.Quit = c.Quit || how == command.UnblockGone
-	if leave() {
-		c.replyUnserved(how)
-	}
+	return how
 }
 
 // blockTimer returns a channel that fires after the timeout. A timeout of 0 never fires.

@@ -281,7 +281,7 @@ func TestWaitOutlastsNewTerm(t *testing.T) {
 	write(t, worker, "BLPOP q 0\r\n")
 	testenv.Eventually(t, "the worker is blocked again", func() bool { return b.Blocked() == 1 })
 	newTerm(true)
-	write(t, worker, "BLPOP q 0\r\nPING\r\n")
+	write(t, worker, "BLPOP q 600\r\nPING\r\n")
 	text(t, s.Dial(t), "RPUSH", "q", "a")
 	if said, err := io.ReadAll(worker); string(said) != poppedA+"*-1\r\n" || err != nil {
 		t.Errorf("the worker was told %q, %v", said, err)
