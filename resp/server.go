@@ -204,8 +204,9 @@ func (s *Server) Serve() {
 		s.life.loops = startLoops(s)
 	}
 	s.backend.OnUsers(s.users.Update)
-	s.cfg.OnChange("requirepass", func(_, _ string) error {
-		if !s.users.Default().NodePass {
+	s.cfg.OnChange("requirepass", func(_, to string) error {
+		// During a rotation the user has two passwords, and the setting may move from one to the other.
+		if u := s.users.Default(); !u.NodePass && !slices.Contains(u.Passwords, acl.Hash(to)) {
 			return errors.New("the default user has its own cluster-wide passwords: change them with ACL SETUSER")
 		}
 		return nil
