@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -176,6 +177,7 @@ func blockedWait(t *testing.T, s *roleServer, f *fakeRoles, timeout string) (rep
 
 func TestWaitEnds(t *testing.T) {
 	t.Parallel()
+	const closed = "no reply"
 	only := func(s *roleServer) *conn {
 		var found *conn
 		s.forEachConn(func(c *conn) { found = c })
@@ -192,7 +194,7 @@ func TestWaitEnds(t *testing.T) {
 			f.set(func(f *fakeRoles) { f.leading = false })
 			s.Demoted()
 		}, "-UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"},
-		"the server closes": {func(s *roleServer, _ *fakeRoles) { s.Close(testTimeout) }, "0"},
+		"the server closes": {func(s *roleServer, _ *fakeRoles) { s.Close(testTimeout) }, closed},
 		"client unblock":    {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockTimeout) }, "0"},
 		"client unblock error": {func(s *roleServer, _ *fakeRoles) { only(s).Shared.Unblock.Store(session.UnblockError) },
 			"-UNBLOCKED client unblocked via CLIENT UNBLOCK"},
@@ -205,7 +207,11 @@ func TestWaitEnds(t *testing.T) {
 				t.Error(text)
 			}
 			c.end(s, f)
-			if got, err := reply(); err != nil || got != c.want {
+			got, err := reply()
+			if errors.Is(err, io.EOF) {
+				got = closed
+			}
+			if got != c.want {
 				t.Errorf("%q, %v; want %q", got, err, c.want)
 			}
 		})

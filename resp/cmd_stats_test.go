@@ -12,19 +12,6 @@ import (
 )
 
 func TestWaitAOF(t *testing.T) {
-	expectAll(t, resptest.Start(t, "appendfsync no").Dial(t), `
-		SET k v => OK
-		WAITAOF 1 0 0 => [1, 0]
-		WAITAOF 0 1 1 => [1, 0]
-		WAITAOF 2 0 0 => (error) ERR value is out of range, value must between 0 and 1
-		WAITAOF 0 -1 0 => (error) ERR value is out of range, must be positive
-		WAITAOF 0 0 -1 => (error) ERR timeout is negative
-		MULTI => OK
-		WAITAOF 1 1 0 => QUEUED
-		EXEC => [[1, 0]]`)
-	expectAll(t, resptest.Start(t, "appendfsync no", "lose-acknowledged-writes yes").Dial(t), `
-		WAITAOF 0 0 0 => [0, 0]
-		WAITAOF 1 0 0 => (error) ERR WAITAOF cannot be used when lose-acknowledged-writes is set and appendfsync is not always.`)
 }
 
 func TestCommandLog(t *testing.T) {

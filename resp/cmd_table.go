@@ -189,7 +189,7 @@ func replEnv(c *conn) replcmd.Env {
 	return replcmd.Env{
 		Session: &c.Session, Client: connView{c}, Backend: s.backend, Roles: c.roles(), Failover: s.failover,
 		Imports: imports.Control{Backend: s.backend, Serving: s.ctx}, Config: s.cfg,
-		AbortTimeout: s.timeouts.abortFailover,
+		AbortTimeout: s.timeouts.abortFailover, Members: members.Of(s.backend),
 	}
 }
 
@@ -197,7 +197,7 @@ func sentinelEnv(c *conn) sentinelcmd.Env {
 	s := c.srv
 	return sentinelcmd.Env{
 		Backend: s.backend, Roles: s.roles, Failover: s.failover, Info: &s.reporter, Peers: s.sentinels.Peers,
-		Session: &c.Session, Config: s.cfg, Log: s.log,
+		Session: &c.Session, Config: s.cfg, Log: s.log, Members: members.Of(s.backend),
 	}
 }
 

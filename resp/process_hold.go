@@ -88,7 +88,9 @@ func (c *conn) awaitLeader(spec *command.Spec, args [][]byte) string {
 	ctx, cancel := context.WithTimeout(c.Ctx, role.LeaderWaitTimeout)
 	defer cancel()
 	for tick.Sleep(ctx, role.LeaderRetry) {
-		if c.Shared.Closing.Load() { // Most libraries resend a command that got no reply.
+		// Most libraries resend a command that got no reply, with its whole pipeline. So a leader ends one that has begun.
+		endsPipeline := c.w.Len() > 0 && c.srv.backend.Leading()
+		if c.Shared.Closing.Load() && !endsPipeline {
 			c.Quit = true
 			break
 		}

@@ -12,7 +12,12 @@ const peakEverySteps = 10 // once a second
 // cron does the periodic work, as Redis's serverCron does, until the server closes.
 func (s *Server) cron() {
 	defer s.reporter.Recent.Sample(s.stats) // The console's history gets the last seconds too.
+	importing := false
 	for step := 0; ; step++ {
+		if s.backend.Importing() != importing { // A leader that imports presents itself as a replica.
+			importing = !importing
+			s.dismissMisinformed()
+		}
 		now := time.Since(s.started).Nanoseconds() + 1
 		s.reporter.Samples.SampleRates(s.stats, s.reporter.ImportedBytes(), now)
 		s.memory.Check()

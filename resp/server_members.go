@@ -25,6 +25,10 @@ func (s *Server) AnswerMember(question []byte) ([]byte, error) {
 			return clientEnv(caller).Answer(q)
 		case members.StandalonePorts:
 			return linkEnv(caller).OwnPorts()
+		case members.SyncedIndex:
+			return replEnv(caller).SyncedIndex(), nil
+		case members.OpenSentinelPort:
+			return sentinelEnv(caller).OpenPort(), nil
 		case members.KeyspaceEvents:
 			return nil, configEnv(caller).Answer(q)
 		}

@@ -13,9 +13,16 @@ func (s *Server) Demoted() {
 	}
 }
 
-// Promoted must be called when this node has become the leader. It disconnects clients that read from followers,
+// Promoted must be called when this node has become the leader. It disconnects clients that know it as a replica,
 // because many check the role only when they connect.
-func (s *Server) Promoted() { s.background(func() { s.roles.DismissReaders(s.ctx, s.closeClients) }) }
+func (s *Server) Promoted() {
+	s.dismissMisinformed()
+	s.background(func() { s.roles.DismissReaders(s.ctx, s.closeClients) })
+}
+
+func (s *Server) dismissMisinformed() {
+	s.background(func() { s.roles.DismissMisinformed(s.ctx, s.closeClients) })
+}
 
 // AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
 func (s *Server) AwaitDrained() { s.roles.AwaitDrained(s.ctx) }

@@ -86,3 +86,6 @@ func (t *Text) Raft(n Node, leaderAddr string) {
 	t.Field("raft_compared_index", n.ComparedIndex)
 	t.Field("raft_differs_from", strings.Join(n.Diverged, ","))
 }
+
+// SyncsEveryWrite reports whether a write is on the node's disk before it is applied. An empty LogSync means always.
+func (n Node) SyncsEveryWrite() bool { return n.LogSync == "always" || n.LogSync == "" }

@@ -21,7 +21,7 @@ type Saves struct {
 }
 
 // Persistence writes INFO persistence. It reports snapshots as RDB saves and log entries as changes. Dashboards take
-// aof_enabled for durability, so the Raft log stands for the AOF unless it is in memory.
+// aof_enabled for durability, and libraries for a working WAITAOF, so only a log that syncs every write is an AOF.
 func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	status := "ok"
 	if n.State == StateFailed || n.DiskLow {
@@ -47,8 +47,7 @@ func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	t.Field("rdb_current_bgsave_time_sec", -1)
 	t.Field("rdb_saves", n.Snapshots)
 	t.zeros("rdb_last_cow_size", "rdb_last_load_keys_expired") // Keys expire through the log, never while they load.
-	durable := n.LogSync != "memory"
-	t.flag("aof_enabled", durable)
+	t.flag("aof_enabled", n.SyncsEveryWrite())
 	t.flag("aof_rewrite_in_progress", s.AOF)
 	t.flag("aof_rewrite_scheduled", s.AOFScheduled)
 	t.Field("aof_last_rewrite_time_sec", -1)
@@ -58,7 +57,7 @@ func (t *Text) Persistence(n Node, s Saves, loading bool) {
 	t.Field("aof_last_write_status", status)
 	t.Field("raft_log_sync", n.LogSync) // the policy in effect, which may differ from appendfsync
 	t.zeros("aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size")
-	if durable {
+	if n.LogSync != "memory" {
 		t.Field("aof_current_size", n.SnapshotBytes+n.LogBytes)
 		t.Field("aof_base_size", n.SnapshotBytes)
 		t.flag("aof_pending_rewrite", s.AOFScheduled)

@@ -55,6 +55,7 @@ var serverSettings = []*Setting{
 		Doc: "statistics that CLUSTER SLOT-STATS collects besides key counts; mem has no effect",
 	},
 	integer("sentinel-port", 0, 0, portMax, "", "TCP port that serves only Sentinel commands, usually 26379; 0 for none").needsRestart(),
+	boolean("sentinel-open-discovery", false, "let clients ask sentinel-port for the addresses of the nodes without a login"),
 	text("sentinel-master-name", "mymaster", "master name that Sentinel clients use to find the leader").
 		checked("text of 1 to 128 bytes without spaces", checkMasterName).clusterWide(),
 	enum("follower-writes", "refuse", "whether a follower refuses a write, forwards it to the leader, or redirects the client with MOVED", "refuse", "forward", "redirect"),

@@ -76,7 +76,7 @@ var differences = map[string]string{
 	"script|load":         "loads on all nodes of the shard, also at a follower",
 	"script|flush":        "flushes all nodes of the shard, also at a follower",
 	"hotkeys":             "covers this node's clients; CPU is the time until the reply, with a write's commit; calls by scripts count for the script's keys",
-	"waitaof":             "counts as WAIT does, since a node syncs a write before it applies it; refused where `lose-acknowledged-writes` weakens the leader's log, and unaware of that setting on followers",
+	"waitaof":             "counts the nodes that sync every write; one whose log is in memory or weakened by `lose-acknowledged-writes` is like a Redis without an append-only file",
 	"expire":              byLogTime,
 	"expireat":            byLogTime,
 	"failover":            "a transfer of leadership",

@@ -63,7 +63,8 @@ func (k *Checker) Check(
 	case spec.Is(command.Admin) && spec.Name == "debug" && !k.debugAllowed(s):
 		return route, errDebugOff
 	}
-	if !k.Users.LoggedIn(s) {
+	asGuest := s.Guest(k.Settings) && s.GuestMay(spec, args)
+	if !k.Users.LoggedIn(s) && !asGuest {
 		if text := k.Users.CheckAuthenticated(s, spec); text != "" {
 			return route, text
 		}
@@ -71,7 +72,7 @@ func (k *Checker) Check(
 	if s.Txn.Open && spec.Is(command.NoMulti) {
 		return route, "ERR Command not allowed inside a transaction"
 	}
-	if s.Rights != nil {
+	if s.Rights != nil && !asGuest {
 		if text := k.Users.Check(s, spec, args); text != "" {
 			return route, text
 		}
@@ -88,7 +89,7 @@ func (k *Checker) Check(
 	if route, errText = k.Router.Check(s, spec, args); errText != "" {
 		return route, errText
 	}
-	if roles.HoldsWrites() && mayWrite(spec) && !k.Backend.Leading() {
+	if roles.HoldsWrites() && mayWrite(spec) {
 		return route, role.ErrNoLeader
 	}
 	if (spec.Is(command.DenyOOM) || s.Txn.Open && queuesMemory(s, spec)) && k.Backend.OutOfMemory() {

@@ -9,6 +9,7 @@ package members
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -39,6 +40,10 @@ const (
 	KeyspaceEvents Topic = "keyspace-events"
 	// StandalonePorts takes nothing. The text of the one row is a link.Member.
 	StandalonePorts Topic = "standalone-ports"
+	// SyncedIndex takes nothing. A member that syncs every write has one row, whose count is its applied index.
+	SyncedIndex Topic = "synced-index"
+	// OpenSentinelPort takes nothing. A member whose Sentinel port needs no login has one row, with its id and that port.
+	OpenSentinelPort Topic = "open-sentinel-port"
 )
 
 // Question is what a node asks of the others.
@@ -95,13 +100,21 @@ func Of(backend any) Others {
 	return Others{b}
 }
 
-// Ask returns the rows of all other members that answer, in no order. It asks nobody for a client of another port.
-func (o Others) Ask(s *session.Session, q Question) (rows []Row) {
-	if o.backend == nil || !s.Standalone() {
+// Ask is AskAll for a client of the standalone port. It asks nobody for a client of another port.
+func (o Others) Ask(s *session.Session, q Question) []Row {
+	if !s.Standalone() {
+		return nil
+	}
+	return o.AskAll(s.Ctx, q)
+}
+
+// AskAll returns the rows of all other members that answer, in no order.
+func (o Others) AskAll(ctx context.Context, q Question) (rows []Row) {
+	if o.backend == nil {
 		return nil
 	}
 	var mu sync.Mutex
-	o.backend.EachMember(s.Ctx, func(ask func([]byte) ([]byte, error)) {
+	o.backend.EachMember(ctx, func(ask func([]byte) ([]byte, error)) {
 		if theirs, err := readPages(ask, q); err == nil {
 			mu.Lock()
 			defer mu.Unlock()

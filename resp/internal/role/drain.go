@@ -2,6 +2,7 @@ package role
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/tick"
@@ -22,8 +23,6 @@ const (
 	quiesceTimeout = 50 * time.Millisecond
 	// holdTimeout limits the further wait for the writes in flight.
 	holdTimeout = 100 * time.Millisecond
-	// readerGracePeriod is how long clients that read from a follower may stay after it has become the leader.
-	readerGracePeriod = time.Second
 	// SettleTime delays the announcement of a new leader. Some clients react by dropping their connections to the old
 	// one, and would resend commands that it is still forwarding.
 	SettleTime = 200 * time.Millisecond
@@ -32,8 +31,11 @@ const (
 // CloseClients closes the clients that which selects, once their commands are answered.
 type CloseClients func(which func(*session.Session) bool)
 
-// HoldsWrites reports whether new writes must wait, because Drain is about to close their clients.
-func (v *View) HoldsWrites() bool { return v.holdWrites.Load() && !v.standalone }
+// HoldsWrites reports whether new writes must wait, because their clients may be about to be closed.
+func (v *View) HoldsWrites() bool {
+	draining := v.holdWrites.Load() && !v.backend.Leading()
+	return (draining || v.holdAtLeader.Load()) && !v.standalone
+}
 
 // Drain closes the clients of a former leader once all nodes name the new one. Writes of clients that connect after
 // that are held until they are closed, too.
@@ -48,7 +50,7 @@ func (v *View) Drain(ctx context.Context, closeClients CloseClients) {
 			unknownAt = time.Now()
 		}
 	}
-	for v.quiesceWrites(ctx); !v.backend.Leading(); {
+	for v.quiesceWrites(ctx, &v.holdWrites); !v.backend.Leading(); {
 		closeClients(followsLeader)
 		if !v.stillForwards(ctx, SettleTime) {
 			return
@@ -61,16 +63,16 @@ func (v *View) stillForwards(ctx context.Context, d time.Duration) bool {
 	return v.backend.RecentlyTransferred() && tick.Sleep(ctx, d)
 }
 
-// quiesceWrites waits until no write is in flight, and holds new ones back.
-func (v *View) quiesceWrites(ctx context.Context) {
+// quiesceWrites waits until no write is in flight, and sets hold to keep new ones back.
+func (v *View) quiesceWrites(ctx context.Context, hold *atomic.Bool) {
 	for start := time.Now(); ; {
-		v.holdWrites.Store(true)
+		hold.Store(true)
 		waited := time.Since(start)
 		quiet := !v.backend.WritesInFlight() && tick.Sleep(ctx, drainPollPeriod) && !v.backend.WritesInFlight()
 		if quiet || waited > quiesceTimeout+holdTimeout {
 			return
 		}
-		v.holdWrites.Store(waited > quiesceTimeout)
+		hold.Store(waited > quiesceTimeout)
 		if !tick.Sleep(ctx, drainPollPeriod) {
 			return
 		}
@@ -80,16 +82,6 @@ func (v *View) quiesceWrites(ctx context.Context) {
 // AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.
 func (v *View) AwaitDrained(ctx context.Context) {
 	for v.stillForwards(ctx, drainPollPeriod) {
-	}
-}
-
-// DismissReaders closes the clients that read from this node while it was a follower, if it still leads after a grace
-// period. Many check the role only when they connect.
-func (v *View) DismissReaders(ctx context.Context, closeClients CloseClients) {
-	if tick.Sleep(ctx, readerGracePeriod) && v.backend.Leading() && !v.ClusterMode() && !v.Forwards() {
-		closeClients(func(s *session.Session) bool {
-			return s.Shared.ReadAtFollower.Load() && OnDataPort(s) && !s.OnlySubscribes()
-		})
 	}
 }
 

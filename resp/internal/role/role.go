@@ -86,8 +86,9 @@ type shared struct {
 	// lastLeader is the last known leader, and announced caches OwnAddr.
 	lastLeader atomic.Pointer[leadership]
 	announced  atomic.Pointer[string]
-	// holdWrites holds new writes back while clients are drained after a leadership transfer.
-	holdWrites atomic.Bool
+	// holdWrites holds new writes back while clients are drained after a leadership transfer, and holdAtLeader
+	// while a leader closes the clients that know it in another role.
+	holdWrites, holdAtLeader atomic.Bool
 	// standaloneView is the view from the standalone port.
 	standaloneView View
 }

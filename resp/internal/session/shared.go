@@ -35,6 +35,8 @@ type Shared struct {
 	Killed         atomic.Bool // execute nothing more
 	SawLeader      atomic.Bool // this node led at some time during the connection
 	ReadAtFollower atomic.Bool // the client has made a follower read
+	// ToldMaster and ToldReplica say which role the client was last told, if any.
+	ToldMaster, ToldReplica atomic.Bool
 
 	Blocked atomic.Bool
 	Timed   atomic.Bool // blocked with a timeout

@@ -46,6 +46,7 @@ type Backend interface {
 type Roles interface {
 	ClusterMode() bool
 	Master() bool
+	NoteMentioned(*session.Session)
 }
 
 // Commands is the family's table.
@@ -229,7 +230,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 		w.Error(errWrongPass)
 		return
 	}
-	if !e.Session.Authenticated && e.Users.AuthRequired() {
+	if !e.Session.Authenticated && e.Users.AuthRequired() && !e.Session.Guest(e.Config) {
 		w.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> " +
 			"<pass> option can be used to authenticate the client and select the RESP protocol version " +
 			"at the same time")
@@ -241,6 +242,7 @@ func (e Env) hello(w *wire.Writer, args [][]byte) {
 	if o.proto != 0 {
 		w.SetProtocol(o.proto)
 	}
+	e.Roles.NoteMentioned(e.Session)
 	roleName := "replica"
 	if e.Roles.Master() {
 		roleName = "master"

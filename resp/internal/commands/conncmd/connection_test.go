@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
 type node struct {
@@ -13,11 +14,12 @@ type node struct {
 	cluster, sharded bool
 }
 
-func (n *node) Databases() int               { return 4 }
-func (n *node) Sharded() bool                { return n.sharded }
-func (n *node) ClusterMode() bool            { return n.cluster || n.sharded }
-func (n *node) Master() bool                 { return true }
-func (n *node) Login(_, _, pass []byte) bool { return string(pass) == "secret" }
+func (n *node) Databases() int                 { return 4 }
+func (n *node) Sharded() bool                  { return n.sharded }
+func (n *node) ClusterMode() bool              { return n.cluster || n.sharded }
+func (n *node) NoteMentioned(*session.Session) {}
+func (n *node) Master() bool                   { return true }
+func (n *node) Login(_, _, pass []byte) bool   { return string(pass) == "secret" }
 
 func TestSession(t *testing.T) {
 	n := &node{}

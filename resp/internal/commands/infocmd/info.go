@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -41,8 +42,15 @@ const (
 
 func (e Env) info(w *wire.Writer, args [][]byte) {
 	to := reader{roles: e.PortRoles, asSentinel: e.Session.AnswersAsSentinel(), modern: w.Modern()}
-	if a, ok := e.Session.LAddr.(*net.TCPAddr); ok && e.Session.Standalone() {
+	if a, ok := e.Session.LAddr.(*net.TCPAddr); ok && e.Session.Port != session.DataPort {
 		to.port = a.Port
+	}
+	switch has := func(word string) bool { return command.HasWord(args[1:], word) }; {
+	case to.asSentinel:
+	case has("replication"):
+		e.PortRoles.NoteAsked(e.Session)
+	case len(args) == 1, has("default"), has("all"), has("everything"):
+		e.PortRoles.NoteMentioned(e.Session)
 	}
 	w.Verbatim("txt", e.text(to, commands.Strings(args[1:])))
 }

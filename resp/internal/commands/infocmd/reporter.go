@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/replication"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/topology"
@@ -59,6 +60,8 @@ type Roles interface {
 	Topology() *topology.View
 	ClusterMode() bool
 	SlotsUnknown() bool
+	NoteAsked(*session.Session)
+	NoteMentioned(*session.Session)
 }
 
 // Clients describes the server's connections.

@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -27,6 +28,7 @@ type Env struct {
 	Failover     *failover.Coordinator
 	Imports      imports.Control
 	Config       *config.Config
+	Members      members.Others
 	AbortTimeout time.Duration // see the constant of that name
 }
 
@@ -46,6 +48,7 @@ type Client interface {
 // Backend is the family's part of resp.Backend.
 type Backend interface {
 	NodeInfo() info.Node
+	Level() uint32
 	Leading() bool
 	LeaderAddr() string
 	Loading() bool
@@ -61,6 +64,7 @@ type Backend interface {
 type Roles interface {
 	Role() info.Role
 	Master() bool
+	NoteAsked(*session.Session)
 	NodeAddr(ctx context.Context, host string, port int) (addr string, member bool)
 }
 
@@ -91,6 +95,7 @@ func (e Env) showRole(w *wire.Writer, _ [][]byte) {
 		w.BulkStrings([]string{e.Config.String("sentinel-master-name")})
 		return
 	}
+	e.Roles.NoteAsked(e.Session)
 	v := e.Roles.Role()
 	e.Session.SawLeader = e.Session.SawLeader || v.Master
 	v.WriteReply(w)
@@ -109,6 +114,7 @@ func (e Env) replicaOf(w *wire.Writer, args [][]byte) {
 	}
 	if command.IsWord(args[1], "no") && command.IsWord(args[2], "one") {
 		e.promote(w)
+		e.Roles.NoteAsked(e.Session) // The reply has told it the role, so it need not be closed to learn it.
 		return
 	}
 	port, ok := imports.ParsePort(w, args[2])

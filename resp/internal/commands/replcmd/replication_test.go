@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
@@ -19,12 +20,14 @@ type node struct {
 	link   string
 }
 
-func (n *node) Leading() bool      { return true }
-func (n *node) Loading() bool      { return false }
-func (n *node) Removed() bool      { return false }
-func (n *node) BeginBlocked(int64) {}
-func (n *node) EndBlocked()        {}
-func (n *node) SendPushes()        { n.onWait() }
+func (n *node) Leading() bool       { return true }
+func (n *node) Level() uint32       { return 0 }
+func (n *node) NodeInfo() info.Node { return info.Node{} }
+func (n *node) Loading() bool       { return false }
+func (n *node) Removed() bool       { return false }
+func (n *node) BeginBlocked(int64)  {}
+func (n *node) EndBlocked()         {}
+func (n *node) SendPushes()         { n.onWait() }
 
 func (n *node) CoverEarlierWrites() string { return "" }
 

@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -31,17 +34,17 @@ func (e Env) wait(w *wire.Writer, args [][]byte) {
 	if !ok {
 		return
 	}
-	if got, ok := e.countReplicas(w, n, args[2]); ok {
+	if got, ok := e.countReplicas(w, n, args[2], e.Backend.WaitReplicas); ok {
 		w.Int(got)
 	}
 }
 
-// waitAOF counts as WAIT does, because a node syncs a write to its log before it applies it. A node that is set up to
-// sync later answers as a Redis without an append-only file does.
+// waitAOF counts the nodes that have applied the write, because a node syncs a write to its log before that. A node
+// that syncs later or has no disk is like a Redis without an append-only file, as its INFO says.
 func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 	local, localOK := command.ParseInt(args[1])
 	n, ok := command.ParseInt(args[2])
-	synced := !e.Config.Bool("lose-acknowledged-writes") || e.Config.String("appendfsync") == "always"
+	synced := e.Backend.NodeInfo().SyncsEveryWrite()
 	switch {
 	case !localOK:
 		w.Error(command.ErrNotInteger)
@@ -52,15 +55,14 @@ func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 	case !e.countsReplicas():
 		w.Error("ERR WAITAOF cannot be used with replica instances. " +
 			"Please also note that writes to replicas are just local and are not propagated.")
-	case !synced && (local > 0 || n > 0):
-		w.Error("ERR WAITAOF cannot be used when lose-acknowledged-writes is set and appendfsync is not always.")
+	case !synced && local > 0:
+		w.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 	default:
-		if n, ok = e.countReplicas(w, n, args[3]); !ok {
+		if n, ok = e.countReplicas(w, n, args[3], e.waitSynced); !ok {
 			return
 		}
-		local = 1
-		if !synced {
-			local, n = 0, 0
+		if synced {
+			local = 1
 		}
 		w.Array(2)
 		w.Int(local)
@@ -68,8 +70,45 @@ func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 	}
 }
 
-// countReplicas reads the timeout of WAIT or WAITAOF and waits. It returns false if it has replied an error.
-func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte) (int64, bool) {
+// waitSynced is Backend.WaitReplicas for the other members that have an entry on their disks. Each one is asked, since
+// their settings may differ.
+func (e Env) waitSynced(ctx context.Context, index uint64, want int) int {
+	if e.Backend.Level() < levelSyncQuestion { // Some cannot answer, so they are taken to be set up like this node.
+		if !e.Backend.NodeInfo().SyncsEveryWrite() {
+			return 0
+		}
+		return e.Backend.WaitReplicas(ctx, index, want)
+	}
+	e.Backend.WaitReplicas(ctx, index, want)
+	for pause := time.Millisecond; ; pause *= 2 {
+		got := 0
+		for _, row := range e.Members.AskAll(e.Session.Ctx, members.Question{Topic: members.SyncedIndex}) {
+			if uint64(row.Count) >= index {
+				got++
+			}
+		}
+		if got >= want || !tick.Sleep(ctx, pause) {
+			return got
+		}
+	}
+}
+
+// levelSyncQuestion is the level from which every member answers members.SyncedIndex.
+const levelSyncQuestion = release.Level060
+
+// SyncedIndex answers members.SyncedIndex.
+func (e Env) SyncedIndex() []members.Row {
+	if n := e.Backend.NodeInfo(); n.SyncsEveryWrite() {
+		return []members.Row{{Count: int64(n.AppliedIndex)}}
+	}
+	return nil
+}
+
+// counter waits until want other members have the entry at index or ctx ends, and returns how many have it.
+type counter func(ctx context.Context, index uint64, want int) int
+
+// countReplicas reads the timeout of WAIT or WAITAOF and waits. It returns false if no count is to be replied.
+func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte, count counter) (int64, bool) {
 	if e.Session.Executing {
 		want = 0
 	}
@@ -79,18 +118,24 @@ func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte) (int64, b
 		errText = e.Client.CoverEarlierWrites()
 	}
 	if errText == "" {
-		got, errText = e.waitReplicas(int(min(want, math.MaxInt32)), limit)
+		got, errText = e.waitReplicas(int(min(want, math.MaxInt32)), limit, count)
 	}
 	if errText != "" {
 		w.Error(errText)
+		return 0, false
 	}
-	return int64(got), errText == ""
+	// A program that waits without a timeout takes any count for the one that it asked for.
+	if limit == 0 && int64(got) < want && e.Session.Shared.Unblock.Load() == 0 {
+		e.Session.Quit = true
+		return 0, false
+	}
+	return int64(got), true
 }
 
 // waitReplicas waits until want followers have the connection's last write, and returns how many do. It returns fewer
 // after the timeout (0 means none), a disconnect or a shutdown. Losing leadership is an error, as it is for a Redis
 // master that becomes a replica.
-func (e Env) waitReplicas(want int, timeout time.Duration) (got int, errText string) {
+func (e Env) waitReplicas(want int, timeout time.Duration, count counter) (got int, errText string) {
 	e.Client.BeginBlocked(timeout.Milliseconds())
 	defer e.Client.EndBlocked()
 	forever, over := timeout == 0, time.Now().Add(timeout)
@@ -100,7 +145,7 @@ func (e Env) waitReplicas(want int, timeout time.Duration) (got int, errText str
 			slice = min(slice, time.Until(over))
 		}
 		ctx, cancel := context.WithTimeout(e.Session.Ctx, slice)
-		got = e.Backend.WaitReplicas(ctx, e.Session.LastIndex, want)
+		got = count(ctx, e.Session.LastIndex, want)
 		if got < want && e.countsReplicas() && !e.Session.Shared.Closing.Load() {
 			<-ctx.Done() // The backend returns early while it closes; do not spin.
 		}

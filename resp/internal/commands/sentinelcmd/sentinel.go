@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
+	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/sentinel"
 	"github.com/redoubtdb/redoubt/resp/topology"
@@ -32,9 +33,10 @@ type Env struct {
 	Info interface {
 		Text(asSentinel bool, sections ...string) string
 	}
-	Peers  *sentinel.Peers
-	Config *config.Config
-	Log    *slog.Logger
+	Peers   *sentinel.Peers
+	Members members.Others
+	Config  *config.Config
+	Log     *slog.Logger
 }
 
 // Backend is the handlers' part of resp.Backend.
@@ -155,10 +157,36 @@ func (e Env) replicas(w *wire.Writer, t *topology.View) {
 }
 
 func (e Env) sentinels(w *wire.Writer, t *topology.View) {
-	w.Array(len(t.Nodes) - 1)
-	for i := range t.Nodes[1:] {
-		w.StringMap(e.settings().DescribeSentinel(t, &t.Nodes[i+1]))
+	others := t.Nodes[1:]
+	if e.Session.Guest(e.Config) {
+		others = e.atOpenPorts(others)
 	}
+	w.Array(len(others))
+	for i := range others {
+		w.StringMap(e.settings().DescribeSentinel(t, &others[i]))
+	}
+}
+
+// atOpenPorts returns the nodes that a guest can use as Sentinels, with the ports for that. Libraries connect to every
+// Sentinel that they learn of, and a main port would ask them for the password.
+func (e Env) atOpenPorts(nodes []topology.Node) (open []topology.Node) {
+	rows := e.Members.AskAll(e.Session.Ctx, members.Question{Topic: members.OpenSentinelPort})
+	for _, n := range nodes {
+		if i := slices.IndexFunc(rows, func(r members.Row) bool { return string(r.Key) == n.Name }); i >= 0 {
+			n.Port = int(rows[i].Count)
+			open = append(open, n)
+		}
+	}
+	return open
+}
+
+// OpenPort answers members.OpenSentinelPort.
+func (e Env) OpenPort() []members.Row {
+	port := e.Config.Int("sentinel-port")
+	if port == 0 || !e.Config.Bool(session.OpenDiscovery) {
+		return nil
+	}
+	return []members.Row{{Key: []byte(e.Backend.NodeInfo().ID), Count: port}}
 }
 
 func (e Env) ckQuorum(w *wire.Writer, t *topology.View) {

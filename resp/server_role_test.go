@@ -1,0 +1,75 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/internal/session"
+)
+
+func TestWhoIsClosedAtAPromotion(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		followerWrites, before, after string
+		closed                        bool
+	}{
+		{"refuse", "INFO replication", "PING", true},
+		{"refuse", "INFO", "PING", true},
+		{"refuse", "ROLE", "PING", true},
+		{"refuse", "HELLO 3", "PING", true},
+		{"refuse", "INFO server", "PING", false},
+		{"refuse", "ROLE", "ROLE", false},
+		{"refuse", "ROLE", "REPLICAOF NO ONE", false},
+		{"refuse", "INFO", "SUBSCRIBE news", false},
+		{"refuse", "HELLO 3", "SUBSCRIBE news", false},
+		{"forward", "HELLO 3", "PING", false},
+		{"forward", "INFO replication", "PING", true},
+	} {
+		t.Run(tc.followerWrites+" "+tc.before+" "+tc.after, func(t *testing.T) {
+			t.Parallel()
+			f := fakeFollower()
+			s := newRoleServer(t, f, [2]string{"follower-writes", tc.followerWrites})
+			c := s.dial()
+			do(t, c, strings.Fields(tc.before)...)
+			f.set(func(f *fakeRoles) { f.leading = true })
+			testenv.Must(t, c.Send(strings.Fields(tc.after)...))
+			_, err := c.Receive()
+			testenv.Must(t, err)
+			closed := false
+			s.roles.DismissMisinformed(t.Context(), func(which func(*session.Session) bool) {
+				s.forEachConn(func(c *conn) { closed = which(&c.Session) })
+				if closed && !s.roles.HoldsWrites() {
+					t.Error("a client is closed while writes may begin")
+				}
+			})
+			if closed != tc.closed || s.roles.HoldsWrites() {
+				t.Errorf("closed: %v, writes are held: %v", closed, s.roles.HoldsWrites())
+			}
+		})
+	}
+}
+
+func TestClientsLearnOfAnImportAndItsEnd(t *testing.T) {
+	t.Parallel()
+	f := fakeLeader()
+	s := newRoleServer(t, f)
+	for _, importing := range []bool{true, false} {
+		c := s.dial()
+		do(t, c, "HELLO", "2")
+		f.set(func(f *fakeRoles) { f.imports = importing })
+		testenv.Eventually(t, "the client is closed", func() bool { _, err := c.Do("PING"); return err != nil })
+	}
+}
+
+func TestInfoAndWaitAOFAgree(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []string{"everysec", "no", "memory"} {
+		f := fakeLeader()
+		f.node.LogSync = policy
+		c := newRoleServer(t, f).dial()
+		testenv.Contains(t, do(t, c, "INFO", "persistence"), "aof_enabled:0")
+		testenv.Contains(t, do(t, c, "WAITAOF", "0", "0", "0"), "0 0")
+		testenv.Contains(t, do(t, c, "WAITAOF", "1", "0", "0"), "appendonly is disabled")
+	}
+}
