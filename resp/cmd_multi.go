@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/migratecmd"
@@ -18,15 +19,18 @@ import (
 )
 
 var transactionCommands = []commands.Entry[*conn]{
-	commands.New("transactions", "multi", 1, commands.SessionFlags, "1.2.0", multi, "Starts a transaction."),
+	commands.New("transactions", "multi", 1, commands.SessionFlags, "1.2.0", multi, "Starts a transaction.").
+		As(effect.Multi),
 	commands.New("transactions", "exec", 1, commands.Unscripted|command.SkipSlowlog, "1.2.0", exec,
-		"Executes all commands of a transaction.").WithComplexity("Depends on commands in the transaction"),
+		"Executes all commands of a transaction.").WithComplexity("Depends on commands in the transaction").
+		As(effect.Exec),
 	commands.New("transactions", "discard", 1, commands.SessionFlags, "2.0.0", discard, "Discards a transaction.").
-		WithComplexity("O(N), when N is the number of queued commands"),
+		WithComplexity("O(N), when N is the number of queued commands").As(effect.Control),
 	commands.New("transactions", "watch key...", -2, commands.SessionFlags, "2.2.0", watch,
 		"Watches keys, so that EXEC fails if one of them changes.").WithComplexity("O(1) for every key.").
-		WithKeys(command.KeySpec{Flags: command.RO, Index: 1, Last: -1, Step: 1}),
-	commands.New("transactions", "unwatch", 1, commands.SessionFlags, "2.2.0", unwatch, "Stops watching all keys."),
+		WithKeys(command.KeySpec{Flags: command.RO, Index: 1, Last: -1, Step: 1}).As(effect.Control),
+	commands.New("transactions", "unwatch", 1, commands.SessionFlags, "2.2.0", unwatch, "Stops watching all keys.").
+		As(effect.Setting),
 }
 
 func multi(c *conn, w *wire.Writer, _ [][]byte) {

@@ -6,6 +6,8 @@ package command
 import (
 	"slices"
 	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 // Flags are Redis 7.0's command flags, as COMMAND INFO prints them.
@@ -115,6 +117,10 @@ type Spec struct {
 	// Timeout returns the timeout of a blocking command in milliseconds, where 0 means forever. ok is false if the call
 	// does not block or its timeout is invalid.
 	Timeout func(args [][]byte) (millis int64, ok bool)
+	// TimeoutPlace says which argument that is, so that the proxy can shorten it.
+	TimeoutPlace effect.TimeoutPlace
+	// Effect decides how the proxy and the HTTP API treat the command. Its zero value is safe.
+	Effect effect.Effect
 	// OnlyReads, if not nil, recognizes the calls of a write command that can run as reads, such as SORT without STORE.
 	OnlyReads func(args [][]byte) bool
 	Group     string

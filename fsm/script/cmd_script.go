@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 // EVAL, EVALSHA and FCALL are flagged MayReplicate, because whether a script writes is known only once it runs. The _RO
@@ -38,8 +39,11 @@ func evalCommand(syntax, since string, run engine.Executor, f command.Flags, sum
 }
 
 var scriptSubcommands = []engine.Command{
-	scriptCommand("script|debug mode(YES | SYNC | NO)",
-		3, 0, "3.2.0", scriptDebug, nil, "Sets the debug mode; only NO is supported."),
+	{Spec: command.Spec{
+		Syntax: "script|debug mode(YES | SYNC | NO)",
+		Arity:  3, Flags: command.NoScript, Effect: effect.ConnectionQuery, Group: "scripting", Since: "3.2.0",
+		Summary: "Sets the debug mode; only NO is supported.", Complexity: "O(1)",
+	}, Run: scriptDebug},
 	scriptCommand("script|exists sha1...", -3, 0, "2.6.0", scriptExists,
 		[]string{"request_policy:all_shards", "response_policy:agg_logical_and"}, "Checks which scripts are loaded."),
 	scriptCommand("script|flush async[ASYNC | SYNC]@6.2.0", -2, command.MayReplicate, "2.6.0", scriptFlush,

@@ -4,28 +4,22 @@ import (
 	"bytes"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
-// needsConnection has the commands whose effect or replies would outlive a request. A container stands for all of its
-// subcommands, except for those that are listed as false.
-var needsConnection = map[string]bool{
-	"auth": true, "hello": true, "reset": true, "quit": true, "select": true,
-	"multi": true, "exec": true, "discard": true, "watch": true, "unwatch": true, "wait": true, "waitaof": true,
-	"subscribe": true, "psubscribe": true, "ssubscribe": true,
-	"unsubscribe": true, "punsubscribe": true, "sunsubscribe": true,
-	"monitor": true, "sync": true, "psync": true, "replconf": true,
-	"readonly": true, "readwrite": true, "asking": true, "script|debug": true,
-	"redoubt|consistency": true, "redoubt|link": true, "redoubt|backup": true, "redoubt|restore": true,
-
-	"client": true, "client|setinfo": false, "client|list": false, "client|info": false, "client|id": false,
+// leavesState reports whether a command is allowed although it may change the session. An unknown name may be that of
+// any command, by rename-command or because the node is newer than the proxy. So may an unknown subcommand.
+func leavesState(spec *command.Spec) bool {
+	if spec == nil {
+		return true
+	}
+	unknownSubcommand := len(spec.Subcommands) > 0 && spec.Effect == effect.Unstated
+	return unknownSubcommand || spec.Effect == effect.Label || spec.Effect == effect.Arbitrary
 }
-
-// leavesState has the commands that are allowed although they may change the session.
-var leavesState = map[string]bool{"client|setinfo": true, "debug": true}
 
 // isRefused reports whether a command needs a connection of its own, or would wait.
 func isRefused(spec *command.Spec, args [][]byte) bool {
-	if spec == nil {
+	if leavesState(spec) {
 		return false
 	}
 	if spec.Timeout != nil && spec.ArityOK(len(args)) {
@@ -33,11 +27,10 @@ func isRefused(spec *command.Spec, args [][]byte) bool {
 			return true
 		}
 	}
-	refused, listed := needsConnection[spec.Name]
-	if !listed && spec.Parent != nil {
-		return needsConnection[spec.Parent.Name]
+	if spec.Effect == effect.Unstated {
+		return !spec.InFSM()
 	}
-	return refused
+	return spec.Effect != effect.Query && spec.Effect != effect.Operation
 }
 
 func refusedText(spec *command.Spec) string {

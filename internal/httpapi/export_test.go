@@ -33,7 +33,7 @@ func TreatmentOf(spec *command.Spec) string {
 	switch {
 	case isRefused(spec, nil):
 		return "refused"
-	case leavesState[spec.Name]:
+	case leavesState(spec):
 		return "ends-session"
 	}
 	return "served"

@@ -133,8 +133,7 @@ func (q *request) add(args [][]byte) *refusal {
 		q.calls = append(q.calls, call{refused: spec})
 		return nil
 	}
-	// An unknown name may be that of any command, by rename-command.
-	q.leavesState = q.leavesState || spec == nil || leavesState[spec.Name]
+	q.leavesState = q.leavesState || leavesState(spec)
 	q.calls = append(q.calls, call{readOnly: spec != nil && spec.Is(command.ReadOnly) && !spec.Is(command.Write)})
 	q.commands = respclient.AppendCommand(q.commands, args...)
 	return nil

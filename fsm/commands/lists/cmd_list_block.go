@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 var listBlockCommands = []engine.Command{
@@ -19,20 +20,23 @@ var listBlockCommands = []engine.Command{
 		Syntax: "blmove source destination wherefrom(LEFT | RIGHT) whereto(LEFT | RIGHT) timeout:double",
 		Arity:  6, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "6.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
-		Summary: "Moves an element from an end of a list to an end of another list and returns it, or waits for one.", Complexity: "O(1)",
+		TimeoutPlace: effect.SecondsAt(-1),
+		Summary:      "Moves an element from an end of a list to an end of another list and returns it, or waits for one.", Complexity: "O(1)",
 	}, Run: blmove, Propagate: propagateNonBlocking("LMOVE")},
 	engine.Deprecated(engine.Command{Spec: command.Spec{
 		Syntax: "brpoplpush source destination timeout:double",
 		Arity:  4, Flags: command.Write | command.DenyOOM | command.NoScript | command.Blocking, Group: "list", Since: "2.2.0",
 		Keys: listMoveKeys, Timeout: engine.TimeoutLast, Categories: []string{"blocking"},
-		Summary: "Moves the element at the right end of a list to the left end of another and returns it, or waits for one.", Complexity: "O(1)",
+		TimeoutPlace: effect.SecondsAt(-1),
+		Summary:      "Moves the element at the right end of a list to the left end of another and returns it, or waits for one.", Complexity: "O(1)",
 	}, Run: brpoplpush, Propagate: propagateNonBlocking("RPOPLPUSH")}, "6.2.0", "`BLMOVE` with `RIGHT` and `LEFT`"),
 	{Spec: command.Spec{
 		Syntax: "blmpop timeout:double numkeys key... where(LEFT | RIGHT) [COUNT count]",
 		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "list", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(2, command.RW|command.Access|command.Delete),
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
-		Summary: "Removes and returns elements at an end of the first list that has some, or waits for some.", Complexity: "O(N+M) for N keys and M elements",
+		TimeoutPlace: effect.SecondsAt(1),
+		Summary:      "Removes and returns elements at an end of the first list that has some, or waits for some.", Complexity: "O(N+M) for N keys and M elements",
 	}, Run: blmpop, Propagate: cmdutil.PropagateMultiPop("LMPOP")},
 }
 
@@ -41,6 +45,7 @@ func blockingPopSpec(syntax string, e quicklist.End, summary string) engine.Comm
 		Syntax: syntax, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking, Group: "list", Since: "2.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Last: -2, Step: 1}},
 		Timeout: engine.TimeoutLast, Categories: []string{"blocking"}, Summary: summary, Complexity: "O(N) for N keys",
+		TimeoutPlace: effect.SecondsAt(-1),
 	}, Run: blockingPop(e)}
 }
 

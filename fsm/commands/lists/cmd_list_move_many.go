@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 var listMoveManyCommands = []engine.Command{
@@ -25,8 +26,9 @@ var listMoveManyCommands = []engine.Command{
 			"timeout:double how-many[selector(COUNT count | EXACTLY exactly:integer) ordering(OBO | BULK)]",
 		Arity: -6, Flags: command.Write | command.DenyOOM | command.Blocking, Group: "list", Since: "8.10.0",
 		Keys: listMoveKeys, Categories: []string{"blocking"},
-		Timeout: func(args [][]byte) (int64, bool) { return engine.TimeoutOf(args[5]) },
-		Summary: "Moves elements from a list to another list and returns them, or waits for them.", Complexity: "O(N) for N elements",
+		Timeout:      func(args [][]byte) (int64, bool) { return engine.TimeoutOf(args[5]) },
+		TimeoutPlace: effect.SecondsAt(5),
+		Summary:      "Moves elements from a list to another list and returns them, or waits for them.", Complexity: "O(N) for N elements",
 	}, Run: blmovem, Propagate: engine.AlreadyPropagated, Amplifies: true},
 }
 

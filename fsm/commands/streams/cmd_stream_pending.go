@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 var streamPendingCommands = []engine.Command{
@@ -17,9 +18,10 @@ var streamPendingCommands = []engine.Command{
 			"[CLAIM min-idle-time:integer]@8.4.0 [NOACK] STREAMS streams(key... id...)",
 		Arity: -7, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(4), KeysFunc: findStreamKeys,
-		Timeout:    blockOption,
-		Summary:    "Returns new entries of streams, or pending ones, to a consumer of a group.",
-		Complexity: "O(log N + M) a stream of N entries, M of which are returned",
+		Timeout:      blockOption,
+		TimeoutPlace: effect.BlockOption(1),
+		Summary:      "Returns new entries of streams, or pending ones, to a consumer of a group.",
+		Complexity:   "O(log N + M) a stream of N entries, M of which are returned",
 	}, Run: xreadgroup, Propagate: engine.AlreadyPropagated, Amplifies: true}),
 	feed.Readable(group.Write("xack key group id...", -4, "5.0.0", command.Fast, command.Update, xack,
 		"Acknowledges entries that were delivered to a group.", "O(log N) for each of them, for N that are pending").

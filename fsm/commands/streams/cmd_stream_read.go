@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 var streamReadCommands = []engine.Command{
@@ -21,7 +22,8 @@ var streamReadCommands = []engine.Command{
 		Syntax: "xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)",
 		Arity:  -4, Flags: command.ReadOnly | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(1), KeysFunc: findStreamKeys, Timeout: blockOption,
-		Summary: "Returns the entries of streams after the given IDs.", Complexity: "O(log N + M) a stream of N entries, M of which are returned",
+		TimeoutPlace: effect.BlockOption(1),
+		Summary:      "Returns the entries of streams after the given IDs.", Complexity: "O(log N + M) a stream of N entries, M of which are returned",
 	}, Run: xread}),
 }
 

@@ -5,6 +5,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 var zsetBlockCommands = []engine.Command{
@@ -19,8 +20,9 @@ var zsetBlockCommands = []engine.Command{
 		Arity:  -5, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "sorted-set", Since: "7.0.0",
 		Keys:    cmdutil.CountedKeys(2, command.RW|command.Access|command.Delete),
 		Timeout: engine.TimeoutFirst, Categories: []string{"blocking"},
-		Summary:    "Removes and returns members at an end of the first sorted set that has some, or waits for some.",
-		Complexity: "O(K+M*log(N)) for K keys and M members of a set of N",
+		TimeoutPlace: effect.SecondsAt(1),
+		Summary:      "Removes and returns members at an end of the first sorted set that has some, or waits for some.",
+		Complexity:   "O(K+M*log(N)) for K keys and M members of a set of N",
 	}, Run: bzmpop, Propagate: cmdutil.PropagateMultiPop("ZMPOP")},
 }
 
@@ -29,6 +31,7 @@ func blockingZpopSpec(syntax string, highest bool, summary string) engine.Comman
 		Syntax: syntax, Arity: -3, Flags: command.Write | command.NoScript | command.Blocking | command.Fast, Group: "sorted-set", Since: "5.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RW | command.Access | command.Delete, Index: 1, Last: -2, Step: 1}},
 		Timeout: engine.TimeoutLast, Categories: []string{"blocking"}, Summary: summary, Complexity: "O(log(N)) for N members",
+		TimeoutPlace: effect.SecondsAt(-1),
 	}, Run: blockingZpop(highest)}
 }
 

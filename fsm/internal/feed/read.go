@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 // FEED READ keeps a copy of the data exact without any state in the server. Each reader has a scan of its own, whose
@@ -36,6 +37,7 @@ func readCommand() engine.Command {
 	s.Keys = []command.KeySpec{engine.KeyAt(2, command.RO|command.Access)}
 	s.Complexity = "O(N) for N records that are returned"
 	s.ReadsFeeds = true
+	s.TimeoutPlace = effect.BlockOption(4)
 	s.Timeout = func(args [][]byte) (int64, bool) {
 		o, err := parseReadOptions(args[4:])
 		return o.millis, err == nil && o.blocks

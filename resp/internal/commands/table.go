@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -66,6 +67,13 @@ func Container(group, name, since, summary string) command.Spec {
 func Help[E any](group, container, since string) Entry[E] {
 	e := New[E](group, container+"|help", 2, AnyTime, since, nil, "Lists the subcommands.")
 	e.help = true
+	e.Effect = effect.Query
+	return e
+}
+
+// As states the command's effect.
+func (e Entry[E]) As(what effect.Effect) Entry[E] {
+	e.Effect = what
 	return e
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/cmdargs"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 )
 
 // Type describes the commands to the state machine.
@@ -130,8 +131,14 @@ var containers = []engine.Container{{
 		Summary: "Continues or ends an aggregation.", Complexity: "Depends on subcommand.",
 	},
 	Subs: []engine.Command{
-		read("ft.cursor|read index cursor:integer [COUNT count:integer]", -4, readCursor,
-			"Returns the next rows of an aggregation.", "O(N) for N rows"),
-		read("ft.cursor|del index cursor:integer", 4, deleteCursor, "Closes a cursor.", "O(1)"),
+		onCursor(read("ft.cursor|read index cursor:integer [COUNT count:integer]", -4, readCursor,
+			"Returns the next rows of an aggregation.", "O(N) for N rows")),
+		onCursor(read("ft.cursor|del index cursor:integer", 4, deleteCursor, "Closes a cursor.", "O(1)")),
 	},
 }}
+
+// onCursor marks a command that moves a node's cursor. If the proxy sent it again, a page would be skipped.
+func onCursor(c engine.Command) engine.Command {
+	c.Effect = effect.Operation
+	return c
+}

@@ -2,11 +2,12 @@ package relay
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 )
 
@@ -40,23 +41,19 @@ func (k kind) blocks() bool { return k == kindBlockingWrite || k == kindBlocking
 func (k kind) writes() bool { return k == kindWrite || k == kindBlockingWrite || k == kindUnknown }
 func (k kind) queues() bool { return k < kindExec && k != kindMulti }
 
-// localKinds has the commands outside the state machine whose kind does not follow from their flags.
-var localKinds = map[string]kind{
-	"multi": kindMulti, "exec": kindExec, "discard": kindControl, "watch": kindControl, "reset": kindControl,
-	"quit": kindQuit, "wait": kindBlockingRead, "waitaof": kindBlockingRead,
-
-	"auth": kindSetting, "hello": kindSetting, "select": kindSetting, "unwatch": kindSetting, "readonly": kindSetting,
-	"readwrite": kindSetting, "client|setname": kindSetting, "client|setinfo": kindSetting, "client|capa": kindSetting,
-	"client|no-evict": kindSetting, "client|no-touch": kindSetting, "client|tracking": kindSetting,
-	"client|caching": kindSetting, "redoubt|consistency": kindSetting,
-
-	"subscribe": kindSubscription, "psubscribe": kindSubscription, "ssubscribe": kindSubscription,
-	"unsubscribe": kindSubscription, "punsubscribe": kindSubscription, "sunsubscribe": kindSubscription,
-
-	"client|reply": kindOpaque, "monitor": kindOpaque, "sync": kindOpaque, "psync": kindOpaque, "replconf": kindOpaque,
-	"redoubt|backup": kindOpaque, "redoubt|restore": kindOpaque,
-
-	"config|get": kindQuery, "client|list": kindQuery, "redoubt|status": kindQuery,
+// kindByEffect leaves out the effects whose commands are sent only once.
+var kindByEffect = map[effect.Effect]kind{
+	effect.Query:           kindQuery,
+	effect.ConnectionQuery: kindQuery,
+	effect.Setting:         kindSetting,
+	effect.Label:           kindSetting,
+	effect.Wait:            kindBlockingRead,
+	effect.Subscription:    kindSubscription,
+	effect.OwnProtocol:     kindOpaque,
+	effect.Multi:           kindMulti,
+	effect.Exec:            kindExec,
+	effect.Control:         kindControl,
+	effect.Quit:            kindQuit,
 }
 
 // call is a complete command in the Session's input.
@@ -76,7 +73,7 @@ func classify(table *command.Table, raw []byte) call {
 		c.kind = kindEmpty
 	case len(args) > 1 && bytes.EqualFold(args[0], []byte("redoubt")) && bytes.EqualFold(args[1], []byte("link")):
 		c.kind = kindLink
-	case c.spec == nil:
+	case c.spec == nil, slices.ContainsFunc(c.spec.Subcommands, (*command.Spec).InFSM): // A newer subcommand may write.
 		c.kind = kindUnknown
 	default:
 		c.kind = kindOf(c.spec, raw)
@@ -85,8 +82,11 @@ func classify(table *command.Table, raw []byte) call {
 }
 
 func kindOf(spec *command.Spec, raw []byte) kind {
-	if !spec.InFSM() {
-		return localKindOf(spec)
+	if !spec.InFSM() || spec.Effect != effect.Unstated {
+		if k, listed := kindByEffect[spec.Effect]; listed {
+			return k
+		}
+		return kindOnce
 	}
 	_, blocks := timeoutOf(spec, raw)
 	switch {
@@ -101,16 +101,6 @@ func kindOf(spec *command.Spec, raw []byte) kind {
 	case spec.Is(command.Blocking), spec.Module == command.SearchModule, !spec.Is(command.ReadOnly):
 	case spec.Is(command.Fast), spec.NamesAllKeys():
 		return kindRead
-	}
-	return kindQuery
-}
-
-func localKindOf(spec *command.Spec) kind {
-	if k, listed := localKinds[spec.Name]; listed {
-		return k
-	}
-	if spec.Is(command.Admin|command.Write|command.MayReplicate) || strings.HasPrefix(spec.Name, "ft.cursor") {
-		return kindOnce
 	}
 	return kindQuery
 }
@@ -131,23 +121,18 @@ func timeoutOf(spec *command.Spec, raw []byte) (timeout time.Duration, blocks bo
 	return time.Duration(millis) * time.Millisecond, blocks
 }
 
-// withTimeout returns a blocking command that waits for another time. Only the command's spec knows which argument
-// holds that, so each is tried.
+// withTimeout returns a blocking command that waits for another time.
 func withTimeout(spec *command.Spec, raw []byte, timeout time.Duration) []byte {
-	millis := max(timeout.Milliseconds(), 1)
-	inMillis := strconv.AppendInt(nil, millis, 10)
-	inSeconds := strconv.AppendFloat(nil, float64(millis)/1000, 'f', 3, 64)
 	args := argsOf(raw)
-	before, _ := spec.Timeout(args)
-	for i := 1; i < len(args); i++ {
-		original := args[i]
-		for _, args[i] = range [][]byte{inMillis, inSeconds} {
-			after, ok := spec.Timeout(args)
-			if ok && after != before && after >= millis-1 && after <= millis+1 { // Seconds are rounded.
-				return respclient.AppendCommand(nil, args...)
-			}
-		}
-		args[i] = original
+	index, unit := spec.TimeoutPlace(args)
+	millis := max(timeout.Milliseconds(), 1)
+	switch {
+	case index == 0: // The option is spelled in a way that only the node understands.
+		return raw
+	case unit == time.Second:
+		args[index] = strconv.AppendFloat(nil, float64(millis)/1000, 'f', 3, 64)
+	default:
+		args[index] = strconv.AppendInt(nil, millis, 10)
 	}
-	return raw
+	return respclient.AppendCommand(nil, args...)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
@@ -45,24 +46,29 @@ var Commands = []commands.Entry[Env]{{
 	Spec: commands.Container("server", "acl", "6.0.0", "Manages users and their permissions."),
 	Subs: []commands.Entry[Env]{
 		sub("cat [categoryname]", -2, commands.Unscripted, "6.0.0", Env.cat,
-			"Lists the categories, or the commands of one."),
+			"Lists the categories, or the commands of one.").As(effect.Query),
 		sub("deluser username...", -3, commands.AdminAnyTime, "6.0.0", current(Env.delUser),
-			"Deletes users on all nodes, and ends their connections."),
+			"Deletes users on all nodes, and ends their connections.").As(effect.Operation),
 		sub("dryrun username command [arg...]", -4, commands.AdminAnyTime, "7.0.0", current(Env.dryRun),
-			"Checks whether a user may run a command."),
+			"Checks whether a user may run a command.").As(effect.Operation),
 		sub("genpass [bits]", -2, commands.Unscripted, "6.0.0", Env.genPass,
-			"Generates a random password, of 256 bits by default."),
-		sub("getuser username", 3, commands.AdminAnyTime, "6.0.0", current(Env.getUser), "Describes a user."),
+			"Generates a random password, of 256 bits by default.").As(effect.Query),
+		sub("getuser username", 3, commands.AdminAnyTime, "6.0.0", current(Env.getUser), "Describes a user.").
+			As(effect.Operation),
 		commands.Help[Env]("server", "acl", "6.0.0").WithComplexity(linearInUsers),
-		sub("list", 2, commands.AdminAnyTime, "6.0.0", current(Env.list), "Lists all users with their rules."),
+		sub("list", 2, commands.AdminAnyTime, "6.0.0", current(Env.list), "Lists all users with their rules.").
+			As(effect.Operation),
 		sub("load", 2, commands.AdminAnyTime, "6.0.0", current(Env.load),
-			"Replaces all users with those in this node's ACL file."),
-		sub("log operation[count | RESET]", -2, commands.AdminAnyTime, "6.0.0", Env.log, "Lists recent ACL denials."),
-		sub("save", 2, commands.AdminAnyTime, "6.0.0", current(Env.save), "Writes the users into this node's file."),
+			"Replaces all users with those in this node's ACL file.").As(effect.Operation),
+		sub("log operation[count | RESET]", -2, commands.AdminAnyTime, "6.0.0", Env.log, "Lists recent ACL denials.").
+			As(effect.Operation),
+		sub("save", 2, commands.AdminAnyTime, "6.0.0", current(Env.save), "Writes the users into this node's file.").
+			As(effect.Operation),
 		sub("setuser username [rule...]", -3, commands.AdminAnyTime, "6.0.0", current(Env.setUser),
-			"Creates or modifies a user on all nodes."),
-		sub("users", 2, commands.AdminAnyTime, "6.0.0", current(Env.userNames), "Lists the names of all users."),
-		sub("whoami", 2, commands.Unscripted, "6.0.0", Env.whoAmI, "Returns the connection's user."),
+			"Creates or modifies a user on all nodes.").As(effect.Operation),
+		sub("users", 2, commands.AdminAnyTime, "6.0.0", current(Env.userNames), "Lists the names of all users.").
+			As(effect.Operation),
+		sub("whoami", 2, commands.Unscripted, "6.0.0", Env.whoAmI, "Returns the connection's user.").As(effect.Query),
 	},
 }}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/imports"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
@@ -52,22 +53,26 @@ var Commands = []commands.Entry[Env]{{
 	Subs: []commands.Entry[Env]{
 		sub("admin operation [arg...]", -3, commands.AdminAnyTime|command.NoMulti, Env.admin,
 			"Changes the membership or the leader. Any node forwards it to the leader.").
-			WithComplexity("O(N) for N nodes"),
+			WithComplexity("O(N) for N nodes").As(effect.Operation),
 		sub("status [DETAIL]", -2, commands.AdminAnyTime|command.SkipSlowlog, Env.status,
-			"Returns the state of all nodes as JSON; DETAIL adds their workload.").WithComplexity("O(N) for N nodes"),
+			"Returns the state of all nodes as JSON; DETAIL adds their workload.").WithComplexity("O(N) for N nodes").
+			As(effect.Query),
 		sub("shards (STATUS | USAGE | CLIENTS | ADMIN request)", -3,
 			commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.shards,
 			"Describes the shards, the sizes of this shard's slots or their use by clients as JSON, "+
 				"or changes the shards.").
-			WithComplexity("O(N) for N shards or slots"),
+			WithComplexity("O(N) for N shards or slots").As(effect.Operation),
 		sub("digest", 2, command.Admin|command.NoScript, Env.digest,
-			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys"),
+			"Returns a fingerprint of the applied state and its log index.").WithComplexity("O(N) for N keys").
+			As(effect.Operation),
 		sub("import (host port [AUTH password | AUTH2 username password] [TLS] [REPLACE] [SKIP-UNSUPPORTED] | ABORT)",
 			-3, commands.AdminAnyTime|command.NoMulti|command.SkipSlowlog, Env.importFrom,
-			"Starts or aborts an import from a Redis server.").WithComplexity("O(N) for N keys, in the background"),
+			"Starts or aborts an import from a Redis server.").WithComplexity("O(N) for N keys, in the background").
+			As(effect.Operation),
 		sub("consistency mode[LINEARIZABLE | LEASE | STALE | DEFAULT]", -2, commands.Unscripted|command.Fast,
 			Env.consistency,
-			"Reads or sets the read consistency of this connection: linearizable, lease, stale or default."),
+			"Reads or sets the read consistency of this connection: linearizable, lease, stale or default.").
+			As(effect.Setting),
 	},
 }}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -67,11 +68,11 @@ const flags = command.Admin | command.NoScript | command.NoMulti | command.SkipS
 var Commands = []commands.Entry[Env]{{Extends: "redoubt", Subs: []commands.Entry[Env]{
 	commands.New("cluster", "redoubt|backup", 2, flags, "0.1.0", Env.backup,
 		"Streams a backup of this node's data as a series of strings. An empty one marks the end.").
-		WithComplexity("O(N) for N keys"),
+		WithComplexity("O(N) for N keys").As(effect.OwnProtocol),
 	commands.New("cluster", "redoubt|restore (BEGIN id:integer bytes:integer | PART id:integer offset data | "+
 		"END id:integer | DROP id:integer | STATUS | CHECK memory:integer [DROPFIRST])", -3, flags, "0.1.0",
 		Env.restore, "Uploads a backup in parts, and then replaces the data with it.").
-		WithComplexity("O(N) for N bytes"),
+		WithComplexity("O(N) for N bytes").As(effect.OwnProtocol),
 }}}
 
 // writeTimeout is how long a client may take to read one chunk of a backup. The backup pins the old version of

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/internal/clientid"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -82,19 +83,25 @@ type Backend interface {
 
 // Commands is the family's table.
 var Commands = []commands.Entry[Env]{{
-	Spec: commands.Container("connection", "client", "2.4.0", "Inspects and controls client connections."),
+	Spec: command.Spec{
+		Syntax: "client", Arity: -2, Group: "connection", Since: "2.4.0",
+		Summary: "Inspects and controls client connections.", Complexity: "Depends on the subcommand.",
+		// Libraries try subcommands that we lack whenever they connect, and a failover must not fail that.
+		Effect: effect.ConnectionQuery,
+	},
 	Subs: []commands.Entry[Env]{
 		sub("caching mode(YES | NO)", 3, commands.Unscripted, "6.0.0", Env.caching,
-			"Sets whether the next command's keys are tracked."),
+			"Sets whether the next command's keys are tracked.").As(effect.Setting),
 		sub("capa capability...", -3, commands.Unscripted, "8.0.0", Env.capa,
-			"Declares capabilities. With REDIRECT, followers redirect this client to the leader."),
-		sub("getname", 2, commands.Unscripted, "2.6.9", Env.getName, "Returns the connection's name."),
+			"Declares capabilities. With REDIRECT, followers redirect this client to the leader.").As(effect.Setting),
+		sub("getname", 2, commands.Unscripted, "2.6.9", Env.getName, "Returns the connection's name.").
+			As(effect.ConnectionQuery),
 		sub("getredir", 2, commands.Unscripted, "6.0.0", Env.getRedir,
-			"Returns the connection that invalidations are sent to."),
-		commands.Help[Env]("connection", "client", "5.0.0"),
-		sub("id", 2, commands.Unscripted, "5.0.0", Env.id, "Returns the connection's id."),
+			"Returns the connection that invalidations are sent to.").As(effect.ConnectionQuery),
+		commands.Help[Env]("connection", "client", "5.0.0").As(effect.ConnectionQuery),
+		sub("id", 2, commands.Unscripted, "5.0.0", Env.id, "Returns the connection's id.").As(effect.Query),
 		sub("info", 2, commands.Unscripted, "6.2.0", Env.info, "Describes this connection.").
-			WithTips(commands.Nondeterministic),
+			WithTips(commands.Nondeterministic).As(effect.Query),
 		sub("kill filter(ip:port@-2.8.12 | new-format([ID client-id]@2.8.12 | "+
 			"[TYPE normal_master_slave_pubsub(NORMAL | MASTER@3.2.0 | SLAVE | REPLICA@5.0.0 | PUBSUB)]@2.8.12 | "+
 			"[USER username] | [ADDR ip:port] | [LADDR ip:port]@6.2.0 | [SKIPME yes/no] | [MAXAGE maxage]@7.4.0 | "+
@@ -105,7 +112,7 @@ var Commands = []commands.Entry[Env]{{
 			"[NOT-FLAGS not-flags]@9.0.0 | [NOT-LIB-NAME not-lib-name]@9.0.0 | [NOT-LIB-VER not-lib-ver]@9.0.0 | "+
 			"[NOT-DB not-db:integer]@9.0.0 | [NOT-CAPA not-capa]@9.0.0 | [NOT-IP not-ip]@9.0.0)...)", -3,
 			commands.AdminAnyTime, "2.4.0", Env.kill, "Closes the connections that match all filters.").
-			WithComplexity("O(N) where N is the number of connections"),
+			WithComplexity("O(N) where N is the number of connections").As(effect.OnClients),
 		sub("list [TYPE (NORMAL | MASTER | REPLICA | PUBSUB)]@5.0.0 [ID id(client-id...)]@6.2.0 "+
 			"[USER username]@8.1.0 [ADDR addr]@8.1.0 [LADDR laddr]@8.1.0 [SKIPME yes/no]@8.1.0 [MAXAGE maxage]@8.1.0 "+
 			"[NAME name]@9.0.0 [IDLE seconds]@9.0.0 [FLAGS flags]@9.0.0 [LIB-NAME lib-name]@9.0.0 "+
@@ -115,25 +122,28 @@ var Commands = []commands.Entry[Env]{{
 			"[NOT-FLAGS not-flags]@9.0.0 [NOT-LIB-NAME not-lib-name]@9.0.0 [NOT-LIB-VER not-lib-ver]@9.0.0 "+
 			"[NOT-DB not-db:integer]@9.0.0 [NOT-CAPA not-capa]@9.0.0 [NOT-IP not-ip]@9.0.0", -2, commands.AdminAnyTime,
 			"2.4.0", Env.list, "Describes connections.").WithTips(commands.Nondeterministic).
-			WithComplexity("O(N) where N is the number of connections"),
+			WithComplexity("O(N) where N is the number of connections").As(effect.Query),
 		sub("no-evict enabled(ON | OFF)", 3, commands.AdminAnyTime, "7.0.0", Env.noEvict,
-			"Exempts the connection from client eviction."),
+			"Exempts the connection from client eviction.").As(effect.Setting),
 		sub("no-touch enabled(ON | OFF)", 3, commands.Unscripted, "7.2.0", Env.noTouch,
-			"Stops reads from updating LRU and LFU data."),
+			"Stops reads from updating LRU and LFU data.").As(effect.Setting),
 		sub("pause timeout:integer mode[WRITE | ALL]@6.2.0", -3, commands.AdminAnyTime, "2.9.50", Env.pause,
-			"Suspends command processing."),
-		sub("reply (ON | OFF | SKIP)", 3, commands.Unscripted, "3.2.0", Env.reply, "Turns replies on or off."),
+			"Suspends command processing.").As(effect.OnClients),
+		sub("reply (ON | OFF | SKIP)", 3, commands.Unscripted, "3.2.0", Env.reply, "Turns replies on or off.").
+			As(effect.OwnProtocol),
 		sub("setinfo attribute(LIB-NAME name | LIB-VER version:string)", 4, commands.Unscripted, "7.2.0", Env.setInfo,
-			"Sets the client library's name or version."),
-		sub("setname connection-name", 3, commands.Unscripted, "2.6.9", Env.setName, "Gives the connection a name."),
+			"Sets the client library's name or version.").As(effect.Label),
+		sub("setname connection-name", 3, commands.Unscripted, "2.6.9", Env.setName, "Gives the connection a name.").
+			As(effect.Setting),
 		sub("tracking status(ON | OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-			-3, commands.Unscripted, "6.0.0", Env.tracking, "Turns key tracking on or off."),
-		sub("trackinginfo", 2, commands.Unscripted, "6.2.0", Env.trackingInfo, "Returns the tracking options."),
+			-3, commands.Unscripted, "6.0.0", Env.tracking, "Turns key tracking on or off.").As(effect.Setting),
+		sub("trackinginfo", 2, commands.Unscripted, "6.2.0", Env.trackingInfo, "Returns the tracking options.").
+			As(effect.ConnectionQuery),
 		sub("unblock client-id [TIMEOUT | ERROR]", -3, commands.AdminAnyTime, "5.0.0", Env.unblock,
 			"Ends another connection's blocking command.").
-			WithComplexity("O(log N) where N is the number of connections"),
+			WithComplexity("O(log N) where N is the number of connections").As(effect.OnClients),
 		sub("unpause", 2, commands.AdminAnyTime, "6.2.0", Env.unpause, "Ends a pause.").
-			WithComplexity("O(N) where N is the number of paused connections"),
+			WithComplexity("O(N) where N is the number of paused connections").As(effect.OnClients),
 	},
 }}
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -21,23 +22,26 @@ type Env struct {
 var Commands = []commands.Entry[Env]{{
 	Spec: command.Spec{
 		Syntax: "command", Arity: -1, Flags: commands.AnyTime, Group: "server", Since: "2.8.13",
+		Effect:     effect.Query,
 		Categories: []string{"connection"},
 		Tips:       []string{commands.Unordered}, Summary: "Describes all commands.",
 		Complexity: "O(N) where N is the number of commands",
 	},
 	Run: Env.all,
 	Subs: []commands.Entry[Env]{
-		sub("count", 2, "2.8.13", Env.count, "Counts the commands.").WithComplexity("O(1)"),
-		sub("docs [command-name...]", -2, "7.0.0", Env.docs, "Documents commands.").WithTips(commands.Unordered),
+		sub("count", 2, "2.8.13", Env.count, "Counts the commands.").WithComplexity("O(1)").As(effect.Query),
+		sub("docs [command-name...]", -2, "7.0.0", Env.docs, "Documents commands.").WithTips(commands.Unordered).
+			As(effect.Query),
 		sub("getkeys command [arg...]", -4, "2.8.13", Env.getKeys, "Finds the keys in a command's arguments.").
-			WithComplexity("O(N) where N is the number of arguments"),
+			WithComplexity("O(N) where N is the number of arguments").As(effect.Query),
 		sub("getkeysandflags command [arg...]", -4, "7.0.0", Env.getKeysAndFlags,
 			"Finds the keys in a command's arguments, and what is done with them.").
-			WithComplexity("O(N) where N is the number of arguments"),
+			WithComplexity("O(N) where N is the number of arguments").As(effect.Query),
 		commands.Help[Env]("server", "command", "5.0.0").WithCategories("connection"),
-		sub("info [command-name...]", -2, "2.8.13", Env.info, "Describes commands.").WithTips(commands.Unordered),
+		sub("info [command-name...]", -2, "2.8.13", Env.info, "Describes commands.").WithTips(commands.Unordered).
+			As(effect.Query),
 		sub("list [FILTERBY filterby(MODULE module-name | ACLCAT category | PATTERN pattern)]", -2, "7.0.0", Env.list,
-			"Lists the names of commands.").WithTips(commands.Unordered),
+			"Lists the names of commands.").WithTips(commands.Unordered).As(effect.Query),
 	},
 }}
 

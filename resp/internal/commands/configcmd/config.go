@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -51,15 +52,16 @@ var Commands = []commands.Entry[Env]{{
 	Spec: commands.Container("server", "config", "2.0.0", "Reads and changes this node's settings."),
 	Subs: []commands.Entry[Env]{
 		commands.Server("config|get parameter(parameter)...", -3, commands.AdminAnyTime, "2.0.0", Env.get,
-			"Returns settings and their values.").WithComplexity("O(N) where N is the number of settings"),
+			"Returns settings and their values.").WithComplexity("O(N) where N is the number of settings").
+			As(effect.Query),
 		commands.Help[Env]("server", "config", "5.0.0"),
 		commands.Server("config|resetstat", 2, commands.AdminAnyTime, "2.0.0", Env.resetStat,
-			"Sets INFO's counters to zero."),
+			"Sets INFO's counters to zero.").As(effect.Operation),
 		commands.Server("config|rewrite", 2, commands.AdminAnyTime, "2.8.0", Env.rewrite,
-			"Writes the settings in use into the configuration file."),
+			"Writes the settings in use into the configuration file.").As(effect.Operation),
 		commands.Server("config|set (parameter value)...", -4, commands.AdminAnyTime, "2.0.0", Env.set,
 			"Changes settings atomically.").WithComplexity("O(N) where N is the number of settings").
-			WithTips("request_policy:all_nodes", "response_policy:all_succeeded"),
+			WithTips("request_policy:all_nodes", "response_policy:all_succeeded").As(effect.Operation),
 	},
 }}
 

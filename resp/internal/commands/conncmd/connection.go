@@ -9,6 +9,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
@@ -53,20 +54,21 @@ type Roles interface {
 var Commands = []commands.Entry[Env]{
 	commands.New("connection", "ping [message]", -1, command.Fast, "1.0.0", Env.ping,
 		"Answers PONG, or the message it was sent.").
-		WithTips("request_policy:all_shards", "response_policy:all_succeeded"),
+		WithTips("request_policy:all_shards", "response_policy:all_succeeded").As(effect.Query),
 	commands.New("connection", "echo message", 2, commands.AnyTime|command.Fast, "1.0.0", Env.echo,
-		"Returns the given message."),
+		"Returns the given message.").As(effect.Query),
 	commands.New("connection", "select index", 2, commands.AnyTime|command.Fast, "1.0.0", Env.selectDB,
-		"Changes the database of the connection."),
+		"Changes the database of the connection.").As(effect.Setting),
 	commands.New("connection", "quit", -1, commands.SessionFlags|command.NoAuth, "1.0.0", Env.quit,
-		"Closes the connection."),
+		"Closes the connection.").As(effect.Quit),
 	commands.New("connection", "reset", 1, commands.SessionFlags|command.NoAuth, "6.2.0", Env.reset,
-		"Resets the connection."),
+		"Resets the connection.").As(effect.Control),
 	commands.New("connection", "auth [username]@6.0.0 password", -2, commands.SessionFlags|command.NoAuth, "1.0.0",
 		Env.auth, "Authenticates the connection.").
-		WithComplexity("O(N) where N is the number of passwords defined for the user"),
+		WithComplexity("O(N) where N is the number of passwords defined for the user").As(effect.Setting),
 	commands.New("connection", "hello arguments[protover [AUTH username password] [SETNAME clientname]]", -1,
-		commands.SessionFlags|command.NoAuth, "6.0.0", Env.hello, "Negotiates the protocol version and authenticates."),
+		commands.SessionFlags|command.NoAuth, "6.0.0", Env.hello, "Negotiates the protocol version and authenticates.").
+		As(effect.Setting),
 }
 
 func (e Env) ping(w *wire.Writer, args [][]byte) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -44,6 +45,7 @@ type Backend interface {
 var Commands = []commands.Entry[Env]{{
 	Spec: command.Spec{
 		Syntax: "debug", Arity: -2, Flags: commands.AdminAnyTime, Group: "server", Since: "1.0.0",
+		Effect:  effect.Arbitrary,
 		Summary: "Provides subcommands for debugging and testing.", Complexity: "Depends on the subcommand.",
 	}, Run: Env.debug,
 }}

@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -28,7 +29,7 @@ type Env struct {
 var Commands = []commands.Entry[Env]{
 	commands.Server("info [section...]", -1, commands.AnyTime, "1.0.0", Env.info, "Describes the server, by sections.").
 		WithCategories("dangerous").
-		WithTips(commands.Nondeterministic, "request_policy:all_shards", "response_policy:special"),
+		WithTips(commands.Nondeterministic, "request_policy:all_shards", "response_policy:special").As(effect.Query),
 }
 
 // sectionUse says when a section of INFO is shown.

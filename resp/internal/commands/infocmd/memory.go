@@ -3,6 +3,7 @@ package infocmd
 import (
 	"runtime/debug"
 
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -14,13 +15,13 @@ var tipsMemory = []string{commands.Nondeterministic, "request_policy:all_shards"
 var Memory = []commands.Entry[Env]{{
 	Extends: "memory",
 	Subs: []commands.Entry[Env]{
-		memoryEntry("doctor", Env.memoryDoctor, "Explains the use of memory.").WithTips(tipsMemory...),
+		memoryEntry("doctor", Env.memoryDoctor, "Explains the use of memory.").WithTips(tipsMemory...).As(effect.Query),
 		commands.Help[Env]("server", "memory", "4.0.0"),
 		memoryEntry("malloc-stats", Env.memoryMallocStats, "Returns the Go runtime's statistics.").
-			WithTips(tipsMemory...),
+			WithTips(tipsMemory...).As(effect.Query),
 		memoryEntry("purge", Env.memoryPurge, "Collects garbage and gives memory back to the system.").
-			WithTips("request_policy:all_shards", "response_policy:all_succeeded"),
-		memoryEntry("stats", Env.memoryStats, "Returns memory statistics.").WithTips(tipsMemory...),
+			WithTips("request_policy:all_shards", "response_policy:all_succeeded").As(effect.Query),
+		memoryEntry("stats", Env.memoryStats, "Returns memory statistics.").WithTips(tipsMemory...).As(effect.Query),
 	},
 }}
 

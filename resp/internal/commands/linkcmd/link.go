@@ -16,6 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -61,7 +62,7 @@ var Commands = []commands.Entry[Env]{{
 		Name+" (CLIENT address | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
-		WithComplexity("O(N) for N commands of a batch")},
+		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
 }}
 
 // Is reports whether a command, which may be nil, is REDOUBT LINK.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
@@ -50,6 +51,7 @@ var Commands = []commands.Entry[Env]{{Spec: command.Spec{
 		`[COPY]@3.0.0 [REPLACE]@3.0.0 authentication[[AUTH password]@4.0.7 | [AUTH2 username password]@6.0.0] ` +
 		`[KEYS key...]@3.0.6`,
 	Arity: -6, Flags: command.Write | command.MovableKeys, Group: "generic", Since: "2.6.0",
+	Effect:     effect.Operation,
 	Categories: []string{"dangerous"},
 	Keys: []command.KeySpec{
 		{Flags: migrate.KeyFlags, Index: 3, Step: 1},

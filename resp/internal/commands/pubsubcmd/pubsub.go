@@ -6,6 +6,7 @@ package pubsubcmd
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -35,30 +36,32 @@ type Client interface {
 // Commands is the family's table.
 var Commands = []commands.Entry[Env]{
 	subscriptionEntry("subscribe channel...", -2, "2.0.0", Env.subscribe, "Subscribes to channels.",
-		"O(N) for N channels"),
+		"O(N) for N channels").As(effect.Subscription),
 	subscriptionEntry("unsubscribe [channel...]", -1, "2.0.0", Env.unsubscribe,
-		"Ends subscriptions to channels, or all of them.", "O(N) for N channels"),
+		"Ends subscriptions to channels, or all of them.", "O(N) for N channels").As(effect.Subscription),
 	subscriptionEntry("psubscribe pattern(pattern)...", -2, "2.0.0", Env.psubscribe,
-		"Subscribes to the channels that patterns match.", "O(N) for N patterns"),
+		"Subscribes to the channels that patterns match.", "O(N) for N patterns").As(effect.Subscription),
 	subscriptionEntry("punsubscribe [pattern...]", -1, "2.0.0", Env.punsubscribe,
-		"Ends subscriptions by patterns, or all of them.", "O(N) for N patterns"),
+		"Ends subscriptions by patterns, or all of them.", "O(N) for N patterns").As(effect.Subscription),
 	subscriptionEntry("ssubscribe shardchannel...", -2, "7.0.0", Env.ssubscribe, "Subscribes to shard channels.",
-		"O(N) for N channels").WithKeys(shardChannels),
+		"O(N) for N channels").WithKeys(shardChannels).As(effect.Subscription),
 	subscriptionEntry("sunsubscribe [shardchannel...]", -1, "7.0.0", Env.sunsubscribe,
-		"Ends subscriptions to shard channels, or all of them.", "O(N) for N channels").WithKeys(shardChannels),
+		"Ends subscriptions to shard channels, or all of them.", "O(N) for N channels").WithKeys(shardChannels).
+		As(effect.Subscription),
 	{
 		Spec: commands.Container("pubsub", "pubsub", "2.8.0", "Inspects subscriptions."),
 		Subs: []commands.Entry[Env]{
 			sub("channels [pattern]", -2, "2.8.0", channels(pubsub.Channel),
-				"Lists the channels that have subscribers.", "O(N) for N channels"),
+				"Lists the channels that have subscribers.", "O(N) for N channels").As(effect.Query),
 			commands.Help[Env]("pubsub", "pubsub", "6.2.0"),
-			sub("numpat", 2, "2.8.0", Env.numPat, "Counts the patterns that have subscribers.", "O(1)"),
+			sub("numpat", 2, "2.8.0", Env.numPat, "Counts the patterns that have subscribers.", "O(1)").
+				As(effect.Query),
 			sub("numsub [channel...]", -2, "2.8.0", numSub(pubsub.Channel), "Counts the subscribers of channels.",
-				"O(N) for N channels"),
+				"O(N) for N channels").As(effect.Query),
 			sub("shardchannels [pattern]", -2, "7.0.0", channels(pubsub.ShardChannel),
-				"Lists the shard channels that have subscribers.", "O(N) for N channels"),
+				"Lists the shard channels that have subscribers.", "O(N) for N channels").As(effect.Query),
 			sub("shardnumsub [shardchannel...]", -2, "7.0.0", numSub(pubsub.ShardChannel),
-				"Counts the subscribers of shard channels.", "O(N) for N channels"),
+				"Counts the subscribers of shard channels.", "O(N) for N channels").As(effect.Query),
 		},
 	},
 }

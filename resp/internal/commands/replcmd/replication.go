@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/failover"
@@ -71,21 +72,23 @@ type Roles interface {
 // Commands is the table of the commands that concern members.
 var Commands = []commands.Entry[Env]{
 	commands.Server("role", 1, commands.Unscripted|command.Fast, "2.8.12", Env.showRole,
-		"Returns the replication role.").WithCategories("admin", "dangerous"),
+		"Returns the replication role.").WithCategories("admin", "dangerous").As(effect.Query),
 	commands.Server("replicaof args(host-port(host port) | no-one(NO ONE))", 3,
 		command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "5.0.0", Env.replicaOf,
-		"Joins a cluster, transfers leadership, or imports from a Redis server."),
+		"Joins a cluster, transfers leadership, or imports from a Redis server.").As(effect.Operation),
 	commands.Server("slaveof args(host-port(host port) | no-one(NO ONE))", 3,
 		command.Admin|command.NoScript|command.Stale|command.NoAsyncLoading, "1.0.0", Env.replicaOf,
-		"Joins a cluster, transfers leadership, or imports from a Redis server.").Replaced("5.0.0", "`REPLICAOF`"),
+		"Joins a cluster, transfers leadership, or imports from a Redis server.").Replaced("5.0.0", "`REPLICAOF`").
+		As(effect.Operation),
 	commands.Server("failover [TO target(host port [FORCE])] [ABORT] [TIMEOUT milliseconds]", -1,
-		command.Admin|command.NoScript|command.Stale, "6.2.0", Env.failover, "Transfers leadership to another node."),
+		command.Admin|command.NoScript|command.Stale, "6.2.0", Env.failover, "Transfers leadership to another node.").
+		As(effect.Operation),
 	commands.New("generic", "wait numreplicas timeout:integer", 3, command.NoScript, "3.0.0", Env.wait,
 		"Waits until followers have the connection's writes, and counts them.").WithCategories("connection").
-		WithTips("request_policy:all_shards", "response_policy:agg_min"),
+		WithTips("request_policy:all_shards", "response_policy:agg_min").As(effect.Wait),
 	commands.New("generic", "waitaof numlocal:integer numreplicas timeout:integer", 4, command.NoScript, "7.2.0",
 		Env.waitAOF, "Waits until the connection's writes are on disks, and counts them.").WithCategories("connection").
-		WithTips("request_policy:all_shards", "response_policy:agg_min"),
+		WithTips("request_policy:all_shards", "response_policy:agg_min").As(effect.Wait),
 }
 
 func (e Env) showRole(w *wire.Writer, _ [][]byte) {

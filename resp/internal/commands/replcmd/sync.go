@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -15,11 +16,12 @@ const syncFlags = command.Admin | command.NoScript | command.NoMulti | command.N
 // its role. Such a replica is not a member of the cluster, and no write waits for it.
 var Sync = []commands.Entry[Env]{
 	commands.Server("sync", 1, syncFlags, "1.0.0", Env.legacySync, "Starts replication with a full sync.").
-		WithComplexity("O(N) for N keys"),
+		WithComplexity("O(N) for N keys").As(effect.OwnProtocol),
 	commands.Server("psync replicationid offset", -3, syncFlags, "2.8.0", Env.psync,
-		"Resumes replication at an offset, or starts with a full sync.").WithComplexity("O(N) for N keys"),
+		"Resumes replication at an offset, or starts with a full sync.").WithComplexity("O(N) for N keys").
+		As(effect.OwnProtocol),
 	commands.Server("replconf", -1, commands.AdminAnyTime|command.AllowBusy, "3.0.0", Env.replconf,
-		"Configures a replication link."),
+		"Configures a replication link.").As(effect.OwnProtocol),
 }
 
 func (e Env) legacySync(w *wire.Writer, _ [][]byte) { e.becomeReplica(w, "", 0, true) }

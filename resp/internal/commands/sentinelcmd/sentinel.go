@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
@@ -62,38 +63,42 @@ var Commands = []commands.Entry[Env]{{
 	},
 	Subs: []commands.Entry[Env]{
 		sub("ckquorum master-name", 3, "2.8.4", withMaster(Env.ckQuorum),
-			"Tells whether another leader could be elected."),
+			"Tells whether another leader could be elected.").As(effect.Operation),
 		sub("config set_or_get(SET set_param_value(parameter value)... | GET parameter...)", -3, "6.2.0", Env.config,
-			"Returns what Sentinel's settings would be; they cannot be set here."),
+			"Returns what Sentinel's settings would be; they cannot be set here.").As(effect.Operation),
 		sub("debug (parameter value)...", -2, "7.0.0", refuses("raft-profile sets the timeouts"),
-			"Not supported: raft-profile sets the timeouts."),
-		sub("failover master-name", 3, "2.8.4", withMaster(Env.failover), "Transfers leadership to another node."),
-		sub("flushconfig", 2, "2.8.4", commands.OK[Env], "Does nothing: the cluster's state is stored in the log."),
-		sub("get-master-addr-by-name master-name", 3, "2.8.4", Env.addr, "Returns the leader's address."),
+			"Not supported: raft-profile sets the timeouts.").As(effect.Operation),
+		sub("failover master-name", 3, "2.8.4", withMaster(Env.failover), "Transfers leadership to another node.").
+			As(effect.Operation),
+		sub("flushconfig", 2, "2.8.4", commands.OK[Env], "Does nothing: the cluster's state is stored in the log.").
+			As(effect.Operation),
+		sub("get-master-addr-by-name master-name", 3, "2.8.4", Env.addr, "Returns the leader's address.").
+			As(effect.Operation),
 		commands.Help[Env]("sentinel", "sentinel", "6.2.0"),
-		sub("info-cache nodename...", -3, "3.2.0", Env.infoCache, "Returns this node's INFO."),
+		sub("info-cache nodename...", -3, "3.2.0", Env.infoCache, "Returns this node's INFO.").As(effect.Operation),
 		sub("is-master-down-by-addr ip port current-epoch runid", 6, "2.8.4", Env.isDown,
-			"Tells whether the leader at an address is down."),
-		sub("master master-name", 3, "2.8.4", withMaster(Env.master), "Describes the leader."),
-		sub("masters", 2, "2.8.4", Env.masters, "Describes the leader, in a list of one."),
+			"Tells whether the leader at an address is down.").As(effect.Operation),
+		sub("master master-name", 3, "2.8.4", withMaster(Env.master), "Describes the leader.").As(effect.Operation),
+		sub("masters", 2, "2.8.4", Env.masters, "Describes the leader, in a list of one.").As(effect.Operation),
 		sub("monitor name ip port quorum", 6, "2.8.4", refuses(oneMaster),
-			"Not supported: a node monitors only its own cluster."),
-		sub("myid", 2, "6.2.0", Env.myID, "Returns this node's id."),
+			"Not supported: a node monitors only its own cluster.").As(effect.Operation),
+		sub("myid", 2, "6.2.0", Env.myID, "Returns this node's id.").As(effect.Operation),
 		sub("pending-scripts", 2, "2.8.4", commands.Empty[Env],
-			"Returns an empty list, since Sentinel scripts are not supported."),
+			"Returns an empty list, since Sentinel scripts are not supported.").As(effect.Operation),
 		sub("remove master-name", 3, "2.8.4", refuses(oneMaster),
-			"Not supported: a node monitors only its own cluster."),
+			"Not supported: a node monitors only its own cluster.").As(effect.Operation),
 		sub("replicas master-name", 3, "5.0.0", withMaster(Env.replicas), "Describes the followers.").
-			WithComplexity(commands.LinearInNodes),
-		sub("reset pattern", 3, "2.8.4", Env.reset, "Counts the masters that match. There is no state to reset."),
+			WithComplexity(commands.LinearInNodes).As(effect.Operation),
+		sub("reset pattern", 3, "2.8.4", Env.reset, "Counts the masters that match. There is no state to reset.").
+			As(effect.Operation),
 		sub("sentinels master-name", 3, "2.8.4", withMaster(Env.sentinels), "Describes the other nodes as Sentinels.").
-			WithComplexity(commands.LinearInNodes),
+			WithComplexity(commands.LinearInNodes).As(effect.Operation),
 		sub("set master-name (option value)...", -5, "2.8.4", refuses("use the node's own settings"),
-			"Not supported: use the node's own settings."),
+			"Not supported: use the node's own settings.").As(effect.Operation),
 		sub("simulate-failure mode[CRASH-AFTER-ELECTION | CRASH-AFTER-PROMOTION | HELP]...", -3, "3.2.0",
-			refuses("end the node's process instead"), "Not supported."),
+			refuses("end the node's process instead"), "Not supported.").As(effect.Operation),
 		sub("slaves master-name", 3, "2.8.0", withMaster(Env.replicas), "Describes the followers.").
-			WithComplexity(commands.LinearInNodes).Replaced("5.0.0", "`SENTINEL REPLICAS`"),
+			WithComplexity(commands.LinearInNodes).Replaced("5.0.0", "`SENTINEL REPLICAS`").As(effect.Operation),
 	},
 }}
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -15,6 +16,7 @@ var Lolwut = []commands.Entry[Env]{{
 	Spec: command.Spec{
 		Syntax: "lolwut [VERSION version]",
 		Arity:  -1, Flags: command.ReadOnly | command.Fast, Group: "server", Since: "5.0.0",
+		Effect:  effect.Query,
 		Summary: "Draws a redoubt and prints the version.", Complexity: "O(1)",
 	}, Run: Env.lolwut,
 }}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/cmdinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
@@ -42,26 +43,27 @@ const saveFlags = command.Admin | command.NoScript | command.NoAsyncLoading
 // Commands is the family's table, without LOLWUT.
 var Commands = []commands.Entry[Env]{
 	commands.Server("time", 1, commands.AnyTime|command.Fast, "2.6.0", Env.timeNow, "Returns this node's clock.").
-		WithTips(commands.Nondeterministic),
+		WithTips(commands.Nondeterministic).As(effect.Query),
 	commands.Server("lastsave", 1, commands.AnyTime|command.Fast, "1.0.0", Env.lastSave,
 		"Returns when the newest snapshot was finished.").WithCategories("admin", "dangerous").
-		WithTips(commands.Nondeterministic),
+		WithTips(commands.Nondeterministic).As(effect.Query),
 	commands.Server("save", 1, saveFlags|command.NoMulti, "1.0.0", Env.save, "Takes a snapshot and waits for it.").
-		WithComplexity("O(N) where N is the number of keys of all databases"),
+		WithComplexity("O(N) where N is the number of keys of all databases").As(effect.Operation),
 	commands.Server("bgsave [SCHEDULE]@3.2.2", -1, saveFlags, "1.0.0", Env.bgSave,
-		"Starts a snapshot in the background."),
+		"Starts a snapshot in the background.").As(effect.Operation),
 	commands.Server("bgrewriteaof", 1, saveFlags, "1.0.0", Env.bgRewriteAOF,
-		"Starts a snapshot, which compacts the log."),
+		"Starts a snapshot, which compacts the log.").As(effect.Operation),
 	commands.Server("monitor", 1, commands.AdminAnyTime, "1.0.0", Env.monitor,
-		"Shows the commands of all clients of this node from now on."),
+		"Shows the commands of all clients of this node from now on.").As(effect.OwnProtocol),
 	commands.Server("shutdown [NOSAVE | SAVE] [NOW]@7.0.0 [FORCE]@7.0.0 [ABORT]@7.0.0", -1,
 		commands.AdminAnyTime|command.NoMulti|command.AllowBusy, "1.0.0", Env.shutdown,
-		"Transfers leadership and stops this node."),
+		"Transfers leadership and stops this node.").As(effect.Operation),
 	{
 		Spec: commands.Container("server", "module", "4.0.0", "Lists the modules whose commands are built in."),
 		Subs: []commands.Entry[Env]{
 			commands.Server("module|list", 2, command.Admin|command.NoScript, "4.0.0", Env.moduleList,
-				"Lists the modules of Redis whose commands are built in.").WithTips(commands.Unordered),
+				"Lists the modules of Redis whose commands are built in.").WithTips(commands.Unordered).
+				As(effect.Operation),
 			commands.Help[Env]("server", "module", "5.0.0"),
 		},
 	},

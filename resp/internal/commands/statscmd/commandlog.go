@@ -2,6 +2,7 @@ package statscmd
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -15,14 +16,14 @@ var SlowLog = []commands.Entry[Env]{{
 		commands.Server("slowlog|get [count]", -2, command.Admin|commands.AnyTime, "2.2.12", Env.slowlogGet,
 			"Returns the newest entries: 10 by default, or all for -1.").
 			WithComplexity("O(N) where N is the number of entries returned").
-			WithTips("request_policy:all_nodes", commands.Nondeterministic),
+			WithTips("request_policy:all_nodes", commands.Nondeterministic).As(effect.Operation),
 		commands.Help[Env]("server", "slowlog", "6.2.0"),
 		commands.Server("slowlog|len", 2, command.Admin|commands.AnyTime, "2.2.12", Env.slowlogLen,
 			"Counts the entries.").WithTips("request_policy:all_nodes", "response_policy:agg_sum",
-			commands.Nondeterministic),
+			commands.Nondeterministic).As(effect.Operation),
 		commands.Server("slowlog|reset", 2, command.Admin|commands.AnyTime, "2.2.12", Env.slowlogReset,
 			"Empties the log.").WithComplexity("O(N) where N is the number of entries").
-			WithTips("request_policy:all_nodes", "response_policy:all_succeeded"),
+			WithTips("request_policy:all_nodes", "response_policy:all_succeeded").As(effect.Operation),
 	},
 }}
 
@@ -33,14 +34,15 @@ var CommandLog = []commands.Entry[Env]{{
 		commands.Server("commandlog|get count type(SLOW | LARGE-REQUEST | LARGE-REPLY)", 4,
 			command.Admin|commands.AnyTime, "8.1.0", Env.commandlogGet, "Returns the newest entries.").
 			WithComplexity("O(N) for N entries returned").
-			WithTips("request_policy:all_nodes", commands.Nondeterministic),
+			WithTips("request_policy:all_nodes", commands.Nondeterministic).As(effect.Operation),
 		commands.Help[Env]("server", "commandlog", "8.1.0"),
 		commands.Server("commandlog|len type(SLOW | LARGE-REQUEST | LARGE-REPLY)", 3, command.Admin|commands.AnyTime,
 			"8.1.0", Env.commandlogLen, "Counts the entries.").
-			WithTips("request_policy:all_nodes", "response_policy:agg_sum", commands.Nondeterministic),
+			WithTips("request_policy:all_nodes", "response_policy:agg_sum", commands.Nondeterministic).
+			As(effect.Operation),
 		commands.Server("commandlog|reset type(SLOW | LARGE-REQUEST | LARGE-REPLY)", 3, command.Admin|commands.AnyTime,
 			"8.1.0", Env.commandlogReset, "Empties a log.").
-			WithTips("request_policy:all_nodes", "response_policy:all_succeeded"),
+			WithTips("request_policy:all_nodes", "response_policy:all_succeeded").As(effect.Operation),
 	},
 }}
 

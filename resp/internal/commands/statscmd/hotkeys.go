@@ -2,6 +2,7 @@ package statscmd
 
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/hotkeys"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -12,15 +13,17 @@ var HotKeys = []commands.Entry[Env]{{
 	Spec: commands.Container("server", "hotkeys", "8.6.0", "Finds the keys that cost this node the most."),
 	Subs: []commands.Entry[Env]{
 		commands.Server("hotkeys|get", 2, hotkeysFlags, "8.6.0", Env.hotkeysGet, "Returns the hottest keys.").
-			WithTips(commands.Nondeterministic, "request_policy:special", "response_policy:special"),
+			WithTips(commands.Nondeterministic, "request_policy:special", "response_policy:special").
+			As(effect.Operation),
 		commands.Help[Env]("server", "hotkeys", "8.6.1"),
 		commands.Server("hotkeys|reset", 2, hotkeysFlags, "8.6.0", Env.hotkeysReset, "Drops the results.").
-			WithTips("request_policy:special"),
+			WithTips("request_policy:special").As(effect.Operation),
 		commands.Server("hotkeys|start METRICS count [CPU] [NET] [COUNT k:integer] [DURATION seconds] "+
 			"[SAMPLE ratio:integer] [SLOTS slots(count slot...)]", -2, hotkeysFlags, "8.6.0", Env.hotkeysStart,
-			"Starts ranking keys by the time or the bytes of their commands.").WithTips("request_policy:special"),
+			"Starts ranking keys by the time or the bytes of their commands.").WithTips("request_policy:special").
+			As(effect.Operation),
 		commands.Server("hotkeys|stop", 2, hotkeysFlags, "8.6.0", Env.hotkeysStop, "Stops tracking keys.").
-			WithTips("request_policy:special"),
+			WithTips("request_policy:special").As(effect.Operation),
 	},
 }}
 

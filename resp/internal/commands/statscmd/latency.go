@@ -1,6 +1,7 @@
 package statscmd
 
 import (
+	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -12,19 +13,20 @@ var Latency = []commands.Entry[Env]{{
 	Spec: commands.Container("server", "latency", "2.8.13", "Reports latency spikes."),
 	Subs: []commands.Entry[Env]{
 		commands.Server("latency|doctor", 2, commands.AdminAnyTime, "2.8.13", Env.latencyDoctor,
-			"Explains the latencies seen.").WithTips(tipsLatency...),
+			"Explains the latencies seen.").WithTips(tipsLatency...).As(effect.Operation),
 		commands.Server("latency|graph event", 3, commands.AdminAnyTime, "2.8.13", Env.latencyGraph,
-			"Draws an event's latencies.").WithTips(tipsLatency...),
+			"Draws an event's latencies.").WithTips(tipsLatency...).As(effect.Operation),
 		commands.Help[Env]("server", "latency", "2.8.13"),
 		commands.Server("latency|histogram [command...]", -2, commands.AdminAnyTime, "7.0.0", Env.latencyHistogram,
 			"Returns how the times of commands are distributed.").
-			WithComplexity("O(N) where N is the number of commands").WithTips(tipsLatency...),
+			WithComplexity("O(N) where N is the number of commands").WithTips(tipsLatency...).As(effect.Operation),
 		commands.Server("latency|history event", 3, commands.AdminAnyTime, "2.8.13", Env.latencyHistory,
-			"Returns an event's latencies.").WithTips(tipsLatency...),
+			"Returns an event's latencies.").WithTips(tipsLatency...).As(effect.Operation),
 		commands.Server("latency|latest", 2, commands.AdminAnyTime, "2.8.13", Env.latencyLatest,
-			"Returns every event's last latency.").WithTips(tipsLatency...),
+			"Returns every event's last latency.").WithTips(tipsLatency...).As(effect.Operation),
 		commands.Server("latency|reset [event...]", -2, commands.AdminAnyTime, "2.8.13", Env.latencyReset,
-			"Forgets events.").WithTips("request_policy:all_nodes", "response_policy:all_succeeded"),
+			"Forgets events.").WithTips("request_policy:all_nodes", "response_policy:all_succeeded").
+			As(effect.Operation),
 	},
 }}
 
