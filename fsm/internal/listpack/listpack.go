@@ -311,7 +311,7 @@ func (l *List[V]) Move(e Entry[V], rank int, v V) {
 func (l *List[V]) Delete(from, to int) {
 	switch {
 	case from == to:
-	case to-from == l.Len() && !l.Marked():
+	case to-from == l.Len() && !l.Marked() && l.scratch == nil: // An edit relies on the header until it ends.
 		l.buf = nil
 	default:
 		at := l.offset(from)

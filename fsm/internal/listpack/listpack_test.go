@@ -129,3 +129,20 @@ func TestReadsDoNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestEditThatEmptiesTheList(t *testing.T) {
+	for appended := range 3 {
+		var got, want List[string]
+		got.Append("old", "value")
+		got.BeginEdit()
+		got.Delete(0, 1)
+		for i := range appended {
+			got.Append(fmt.Sprint(i), "new")
+			want.Append(fmt.Sprint(i), "new")
+		}
+		got.EndEdit()
+		if !slices.Equal(got.Buffer(), want.Buffer()) {
+			t.Errorf("got %q, want %q", got.Buffer(), want.Buffer())
+		}
+	}
+}
