@@ -281,13 +281,11 @@ func (m *machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	tx.SelectDB(c.DB)
 	tx.HasClient = tx.ReplyTo != command.Discard // r may only be recording the reply for a link.
 	tx.CountsHits = tx.HasClient && c.Spec.Is(command.ReadOnly)
-	// During an import only the source may write. Clients can still publish and load scripts, which run read-only.
-	if tx.Write = tx.Imports || m.cluster.currentImport() == nil; !tx.Write {
-		if c.Spec.Is(command.Write) {
-			engine.RejectCall(r, command.ErrReadOnly)
-			return nil
-		}
-		tx.Write = c.Spec.Is(command.PubSub) || c.Spec.Name == "script|load" && tx.HasLevel(engine.LevelGuards)
+	readOnly := !tx.Imports && m.cluster.currentImport() != nil // During an import only the source may write.
+	tx.Write = !readOnly || allowedDuringImport(tx, c.Spec)
+	if readOnly && c.Spec.Is(command.Write) {
+		engine.RejectCall(r, command.ErrReadOnly)
+		return nil
 	}
 	if c.Spec.Is(command.NoScript) && c.Spec.Group == "scripting" {
 		m.runScripting(tx, c, r)
@@ -295,4 +293,10 @@ func (m *machine) runCall(tx *engine.Tx, c *command.Call, r command.Reply) error
 	}
 	engine.Run(tx, c, r)
 	return nil
+}
+
+// allowedDuringImport reports whether a client's command takes effect during an import. Clients can publish and load
+// scripts, but their scripts run read-only.
+func allowedDuringImport(tx *engine.Tx, spec *command.Spec) bool {
+	return spec.Is(command.PubSub) || (spec.Name == "script|load" && tx.HasLevel(engine.LevelGuards))
 }
