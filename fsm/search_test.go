@@ -151,6 +151,9 @@ func TestCursors(t *testing.T) {
 	wantView(t, searched(t, 5, nil), "FT.AGGREGATE i * SORTBY 1 @n WITHCURSOR COUNT 1", `[[5, ["n", "0"]], `)
 	m := searched(t, 5, nil)
 	first := viewCall(m, strings.Fields("FT.AGGREGATE i * LOAD 1 @n WITHCURSOR COUNT 2 MAXIDLE 100")...)
+	if id := first.Elems[1].Int; id >= 1e14 {
+		t.Errorf("Lua cannot print the cursor %d", id)
+	}
 	id := strconv.FormatInt(first.Elems[1].Int, 10)
 	execute(t, m, "HSET d2 n 22")
 	execute(t, m, "PEXPIRE d0 10")

@@ -3,7 +3,7 @@
 //
 // Each client has a serial number from 1, which is its id at the other ports. Its cluster id is that number plus a base
 // that the process draws at random. So it needs no leader and no disk. With a million open connections in the cluster,
-// the chance that a given id names a wrong one is below one in a billion.
+// the chance that a given id names a wrong one is about one in 80 million.
 package clientid
 
 import (
@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 )
 
-// A base lies between these, so that serial numbers stay below all cluster ids, and those below 2^53, up to which the
-// numbers of JavaScript and Lua are exact.
+// A base lies between these, so that serial numbers stay below all cluster ids, and those within the 14 digits that
+// Lua prints of a number.
 const (
-	baseMin = 1 << 50
-	baseMax = 1 << 52
+	baseMin = 10_000_000_000_000
+	baseMax = 90_000_000_000_000
 )
 
 // Source gives out the ids of a process. It is safe for concurrent use.

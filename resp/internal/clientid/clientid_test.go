@@ -1,6 +1,9 @@
 package clientid
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestIDs(t *testing.T) {
 	for range 1000 {
@@ -11,7 +14,7 @@ func TestIDs(t *testing.T) {
 		switch {
 		case atMain != 1, here.Serial(atStandalone) != 2, here.Serial(here.ClusterID(atMain)) != 1:
 			t.Fatalf("the ids %d and %d have lost their serial numbers", atMain, atStandalone)
-		case here.ClusterID(atStandalone) != atStandalone, int64(float64(atStandalone)) != atStandalone:
+		case here.ClusterID(atStandalone) != atStandalone, fmt.Sprintf("%.14g", float64(atStandalone)) != fmt.Sprint(atStandalone):
 			t.Fatalf("%d does not stay as it is", atStandalone)
 		case other.Serial(atStandalone) != 0, other.Serial(atMain) != 0, other.Serial(-1<<63) != 0:
 			t.Fatalf("another process knows the id %d, or one that is no cluster id", atStandalone)

@@ -44,8 +44,9 @@ func (rd *reading) keepRows(res *plan.Result, o plan.CursorOptions, read int) (i
 	}
 	rd.Spend(c.Bytes / 16)
 	res.Detach()
-	// The id is random, so that no other node takes it for one of its own. JavaScript holds 53 bits.
-	if id = cursors.Open(int64(tx.Rand()>>12)+1, c, tx.Clock); id == 0 {
+	// The id is random, so that no other node takes it for one of its own. Its 46 bits fit into the 14 digits
+	// that Lua prints.
+	if id = cursors.Open(int64(tx.Rand()>>18)+1, c, tx.Clock); id == 0 {
 		panic(cmdargs.Error("Too many cursors allocated for index, or their rows take too much memory"))
 	}
 	ifVoid(tx, func() { cursors.Take(id, 0) })
