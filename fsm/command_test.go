@@ -139,18 +139,20 @@ func TestScanSeesEveryKeyThatStays(t *testing.T) {
 	}
 }
 
-// Keys with the same hash must be returned in one page, because a cursor cannot point between them.
+// Keys whose hashes begin alike must be returned in one page, because a cursor cannot point between them.
 func TestScanKeepsAHashTogether(t *testing.T) {
-	m := newMachine()
-	ks := m.core.DBs[0]
-	for i := range 20 {
-		ks.Put(uint64(5+i%2*4), store.NewItem(strconv.Itoa(i), store.RawValue("v"), 0, 0))
-	}
-	pages := []respclient.Value{viewCall(m, "SCAN", "0", "COUNT", "1"), viewCall(m, "SCAN", "4", "COUNT", "1")}
-	for i, want := range []string{"4", "0"} {
-		got := pages[i].Elems[1].Strings()
-		if pages[i].Elems[0].Str != want || len(got) != 10 || !slices.IsSorted(got) {
-			t.Errorf("page %d: %s", i, replytest.Render(pages[i]))
+	for level, droppedBits := range map[Level]int{LevelFirst: 1, LevelNewest: 33} {
+		m := machineOfLevel(t, level)
+		for i := range 20 {
+			hash := uint64(2+i%2*2)<<droppedBits + uint64(i/10)<<(droppedBits-1)
+			m.core.DBs[0].Put(hash, store.NewItem(strconv.Itoa(10+i), store.RawValue("v"), 0, 0))
+		}
+		pages := []respclient.Value{viewCall(m, "SCAN", "0", "COUNT", "1"), viewCall(m, "SCAN", "4", "COUNT", "1")}
+		for i, want := range []string{"4", "0"} {
+			got := pages[i].Elems[1].Strings()
+			if pages[i].Elems[0].Str != want || len(got) != 10 || !slices.IsSorted(got) {
+				t.Errorf("level %d, page %d: %s", level, i, replytest.Render(pages[i]))
+			}
 		}
 	}
 }

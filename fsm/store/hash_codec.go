@@ -43,11 +43,12 @@ func readHash(r *rdb.Reader, gen uint32, as SizeRule) Value {
 	}
 	compact := slices.Contains([]rdb.Type{rdb.HashListpack, rdb.HashZiplist, rdb.HashFieldsPack}, r.Type())
 	loose := as.byRules() && !compact
+	var loaded dict.Loaded
 	for f := range r.Fields() {
 		if loose {
 			h.GrowFor(f.Name, f.Value)
 		}
-		if !h.load(UnsafeString(f.Name), UnsafeString(f.Value)) {
+		if !h.Fields.Load(&loaded, UnsafeString(f.Name), UnsafeString(f.Value)) {
 			r.Reject("a field of a hash is there twice")
 		}
 		if as.byRules() && h.Size() > most {

@@ -82,7 +82,7 @@ func slotOfPattern(pattern []byte) (slot int, ok bool) {
 type clusterCursor struct {
 	order    string
 	slot     int
-	position uint64 // a hash without its lowest bit, as in SCAN
+	position uint64 // a hash without its lowest bit
 }
 
 func parseClusterCursor(text []byte) (c clusterCursor, ok bool) {

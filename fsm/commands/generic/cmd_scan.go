@@ -1,14 +1,14 @@
 package generic
 
 import (
-	"math"
-
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var scanCommands = []engine.Command{
@@ -61,33 +61,39 @@ func keys(tx *engine.Tx, c *command.Call, r command.Reply) {
 	})
 }
 
-// scan uses the next key's hash as the cursor, without its lowest bit because many clients parse cursors as signed.
-// Keys that share a cursor are returned in the same page, so a key that exists throughout the scan is never missed.
+// levelWithType gives SCAN the option WITHTYPE of Upstash, which puts each key's type behind its name.
+const levelWithType = release.Level060
+
 func scan(tx *engine.Tx, c *command.Call, r command.Reply) {
 	cursor, ok := engine.ParseCursor(c.Args[1])
 	if !ok {
 		r.Error(engine.ErrCursor)
 		return
 	}
-	o, ok := engine.ParseScanOptions(c.Args[2:], true, "", r)
+	flag := ""
+	if tx.HasLevel(levelWithType) {
+		flag = "withtype"
+	}
+	o, ok := engine.ParseScanOptions(c.Args[2:], true, flag, r)
+	withType := o.Bare
 	if !ok || !tx.Afford(engine.ElementSteps*min(o.PageSize(), tx.Keyspace.Keys)) {
 		return
 	}
 	var found []string
-	seen, last, next := int64(0), uint64(0), uint64(0)
-	tx.Keyspace.Ascend(min(cursor, math.MaxInt64)<<1, func(hash uint64, it *store.Item) bool {
-		at := hash >> 1
-		if seen >= o.Count && at != last {
-			next = at
+	page := scanpage.New(tx.State.Level, cursor, o.PageSize())
+	tx.Keyspace.Ascend(page.From(), func(hash uint64, it *store.Item) bool {
+		if !page.Add(hash) {
 			return false
 		}
-		seen, last = seen+1, at
 		if (o.Kind == "" || isKind(it, o.Kind)) && o.Matches(it.Key()) && listed(tx, it) {
 			found = append(found, it.Key())
+			if withType {
+				found = append(found, it.Kind().String())
+			}
 		}
 		return true
 	})
-	cmdutil.ReplyScan(next, found, r)
+	cmdutil.ReplyScan(page.Next(), found, r)
 }
 
 func randomkey(tx *engine.Tx, _ *command.Call, r command.Reply) {

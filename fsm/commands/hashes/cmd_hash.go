@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -302,7 +303,8 @@ func hscan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	var found []string
-	next := h.Fields.Scan(o.Cursor, o.PageSize(), func(field, val string) {
+	page := scanpage.New(tx.State.Level, o.Cursor, o.PageSize())
+	next := h.Fields.ScanPage(page, func(field, val string) {
 		if !o.Matches(field) || tx.IsExpired(h.Deadline(field)) {
 			return
 		}

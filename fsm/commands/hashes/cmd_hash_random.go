@@ -25,6 +25,9 @@ func hrandfield(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	n, at := h.ByRank(tx)
+	if n == h.Size() { // Otherwise ByRank has listed the fields.
+		at = h.Fields.ForDraws(count)
+	}
 	if !engine.RepeatsFit(tx, count, n, func(rank int) int {
 		field, val := at(rank)
 		if !withValues {

@@ -1,9 +1,12 @@
 package sets
 
 import (
+	"strconv"
+
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -150,11 +153,16 @@ func sscan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	var found []string
-	next := s.Scan(o.Cursor, o.PageSize(), func(member string) {
+	collect := func(member string) {
 		if o.Matches(member) {
 			found = append(found, member)
 		}
-	})
+	}
+	for _, n := range s.Ints { // An intset is a single page, and has no Members.
+		collect(strconv.FormatInt(n, 10))
+	}
+	page := scanpage.New(tx.State.Level, o.Cursor, o.PageSize())
+	next := s.Members.ScanPage(page, func(member string, _ struct{}) { collect(member) })
 	cmdutil.ReplyScan(next, found, r)
 }
 

@@ -70,7 +70,8 @@ func popRandom(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	members := make([]string, 0, min(count, int64(s.Size())))
-	engine.RandomElements(tx, count, s.Size(), func(int) {}, func(rank int) { members = append(members, s.At(rank)) })
+	at := forDraws(s, count)
+	engine.RandomElements(tx, count, s.Size(), func(int) {}, func(rank int) { members = append(members, at(rank)) })
 	propagatePopped(tx, c, len(members) == s.Size(), members...)
 	if len(members) == s.Size() {
 		tx.StoreAfterRemove(c.Args[1], it, store.NewSet(tx.State.Gen), command.EventSet, "spop")
@@ -102,8 +103,23 @@ func srandmember(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	s, ok := engine.FindOr[*store.Set](tx, c.Args[1], r, func() { r.Array(0) })
-	if ok && tx.AffordRandom(s, count) &&
-		engine.RepeatsFit(tx, count, s.Size(), func(rank int) int { return len(s.At(rank)) }, r) {
-		engine.RandomElements(tx, count, s.Size(), r.Array, func(rank int) { r.BulkString(s.At(rank)) })
+	if !ok || !tx.AffordRandom(s, count) {
+		return
+	}
+	at := forDraws(s, count)
+	if engine.RepeatsFit(tx, count, s.Size(), func(rank int) int { return len(at(rank)) }, r) {
+		engine.RandomElements(tx, count, s.Size(), r.Array, func(rank int) { r.BulkString(at(rank)) })
+	}
+}
+
+// forDraws returns a function like s.At that is cheap enough for a count of random members.
+func forDraws(s *store.Set, count int64) func(rank int) string {
+	if !s.Hashed {
+		return s.At
+	}
+	at := s.Members.ForDraws(count)
+	return func(rank int) string {
+		member, _ := at(rank)
+		return member
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -203,13 +204,16 @@ func zrandmember(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	z, ok := engine.FindOr[*store.ZSet](tx, c.Args[1], r, func() { r.Array(0) })
-	if !ok || !tx.AffordRandom(z, count) ||
-		!engine.RepeatsFit(tx, count, z.Size(), func(rank int) int { return len(z.Members.At(rank).Member) }, r) {
+	if !ok || !tx.AffordRandom(z, count) {
+		return
+	}
+	at := z.Members.ForDraws(count)
+	if !engine.RepeatsFit(tx, count, z.Size(), func(rank int) int { return len(at(rank).Member) }, r) {
 		return
 	}
 	engine.RandomElements(tx, count, z.Size(),
 		func(n int) { beginRange(n, withScores, r) },
-		func(rank int) { replyEntry(z.Members.At(rank), withScores, r) })
+		func(rank int) { replyEntry(at(rank), withScores, r) })
 }
 
 // zscan returns scores as strings even in RESP3.
@@ -219,7 +223,8 @@ func zscan(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	var found []string
-	next := z.Members.Scan(o.Cursor, o.PageSize(), func(member string, score float64) {
+	page := scanpage.New(tx.State.Level, o.Cursor, o.PageSize())
+	next := z.Members.ScanPage(page, func(member string, score float64) {
 		if !o.Matches(member) {
 			return
 		}

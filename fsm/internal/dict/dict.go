@@ -16,9 +16,9 @@ package dict
 
 import (
 	"iter"
-	"math"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 )
 
 // Dict maps names to values. The zero Dict is empty and small.
@@ -205,6 +205,25 @@ func (d *Dict[V]) Add(name string, v V) (added bool) {
 	return added
 }
 
+// Loaded is a Bloom filter of the names that Load has put into one Dict. Its zero value is empty.
+type Loaded [512]byte
+
+// Load is Put for a Dict that has all its names from Load, and reports whether the name is new. The filter spares most
+// searches, without which filling a listpack takes quadratic time.
+func (d *Dict[V]) Load(loaded *Loaded, name string, v V) (added bool) {
+	if !d.Big() {
+		hash := keyOf(name).hash
+		cell, bit := &loaded[hash/8%uint64(len(loaded))], byte(1)<<(hash%8)
+		if *cell&bit == 0 {
+			*cell |= bit
+			d.small.Append(name, v)
+			return true
+		}
+	}
+	_, replaced := d.Put(name, v)
+	return !replaced
+}
+
 // Delete removes a name and returns the value that it had.
 func (d *Dict[V]) Delete(name string) (old V, ok bool) {
 	if d.big != nil {
@@ -241,6 +260,19 @@ func (d *Dict[V]) At(i int) (name string, v V) {
 	return e.Name, e.Value
 }
 
+// ForDraws returns a function like At for a count of random entries, so that a listpack is not walked or sorted for
+// each of them. It is valid until the Dict changes.
+func (d *Dict[V]) ForDraws(count int64) func(rank int) (name string, v V) {
+	switch {
+	case d.small.Marked():
+		order := d.flatOrder(new([flatEntriesMax]place))
+		return func(rank int) (string, V) { return d.entryAt(order[rank]) }
+	case d.big == nil && listpack.WorthIndexing(count):
+		return d.small.Indexed()
+	}
+	return d.At
+}
+
 // All iterates in insertion order if the Dict is small and in hash order if it is big. The Dict must not be modified
 // during the iteration.
 func (d *Dict[V]) All() iter.Seq2[string, V] {
@@ -266,28 +298,27 @@ func (d *Dict[V]) ascend(from uint64, yield func(string, V) bool) {
 	}
 }
 
-// Scan calls f with about count entries, starting at cursor, and returns the next cursor or 0 at the end. A small Dict
-// is returned in one call. A cursor is a hash without its lowest bit, because many clients parse it as a signed
-// integer. Names that share a cursor are returned together, so a name that exists throughout a scan is never missed.
+// Scan is ScanPage with cursors of 63 bits, for programs that reach it through package store.
 func (d *Dict[V]) Scan(cursor uint64, count int, f func(name string, v V)) (next uint64) {
+	return d.ScanPage(scanpage.Long(cursor, count), f)
+}
+
+// ScanPage calls f with the entries of a page, and returns the next cursor or 0 at the end. A small Dict is one page.
+func (d *Dict[V]) ScanPage(page scanpage.Page, f func(name string, v V)) (next uint64) {
 	if !d.Big() {
 		for e := range d.small.All() {
 			f(e.Name, e.Value)
 		}
 		return 0
 	}
-	seen, last := 0, uint64(0)
-	d.ascend(min(cursor, math.MaxInt64)<<1, func(name string, v V) bool {
-		at := keyOf(name).hash >> 1
-		if seen >= count && at != last {
-			next = at
+	d.ascend(page.From(), func(name string, v V) bool {
+		if !page.Add(keyOf(name).hash) {
 			return false
 		}
-		seen, last = seen+1, at
 		f(name, v)
 		return true
 	})
-	return next
+	return page.Next()
 }
 
 // Copy returns an independent Dict with the same entries. Concurrent readers of d may continue as long as only the copy

@@ -117,3 +117,34 @@ func TestVectorsStandAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestForDrawsAgreesWithAt(t *testing.T) {
+	var small Dict[string]
+	for n := range 2 * flatEntriesMax {
+		small.Put(strconv.Itoa(n), strings.Repeat("v", n))
+		big := small.Copy()
+		big.Grow()
+		for _, d := range []*Dict[string]{&small, &big} {
+			at := d.ForDraws(-100)
+			for rank := range d.Len() {
+				name, val := at(rank)
+				if wantName, wantVal := d.At(rank); name != wantName || val != wantVal {
+					t.Fatalf("rank %d of %d is %q, want %q", rank, d.Len(), name, wantName)
+				}
+			}
+		}
+	}
+}
+
+func TestLoadFindsEachDuplicate(t *testing.T) {
+	var d Dict[string]
+	var loaded Loaded
+	for i := range 600 {
+		if i == 512 {
+			d.Grow()
+		}
+		if !d.Load(&loaded, strconv.Itoa(i), "v") || d.Load(&loaded, strconv.Itoa(i/2), "v") || d.Len() != i+1 {
+			t.Fatalf("name %d leaves %d entries", i, d.Len())
+		}
+	}
+}

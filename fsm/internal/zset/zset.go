@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/dict"
 	"github.com/redoubtdb/redoubt/fsm/internal/listpack"
+	"github.com/redoubtdb/redoubt/fsm/internal/scanpage"
 )
 
 // Entry is a member with its score.
@@ -235,6 +236,18 @@ func (s *Set) At(rank int) Entry {
 	return entryOf(s.small.At(rank))
 }
 
+// ForDraws is like dict.Dict.ForDraws.
+func (s *Set) ForDraws(count int64) func(rank int) Entry {
+	if s.order != nil || !listpack.WorthIndexing(count) {
+		return s.At
+	}
+	at := s.small.Indexed()
+	return func(rank int) Entry {
+		member, score := at(rank)
+		return Entry{member, score}
+	}
+}
+
 // Rank returns a member's rank.
 func (s *Set) Rank(member string) (rank int, ok bool) {
 	if s.order == nil {
@@ -314,10 +327,15 @@ func (s *Set) walkBig(rank, step int, yield func(Entry) bool) {
 	}
 }
 
-// Scan returns one page of ZSCAN, with the guarantees of dict.Dict.Scan. A small set is returned in one call.
+// Scan is ScanPage with cursors of 63 bits, for programs that reach it through package store.
 func (s *Set) Scan(cursor uint64, count int, f func(member string, score float64)) (next uint64) {
+	return s.ScanPage(scanpage.Long(cursor, count), f)
+}
+
+// ScanPage is like dict.Dict.ScanPage.
+func (s *Set) ScanPage(page scanpage.Page, f func(member string, score float64)) (next uint64) {
 	if s.order != nil {
-		return s.scores.Scan(cursor, count, f)
+		return s.scores.ScanPage(page, f)
 	}
 	for e := range s.small.All() {
 		f(e.Name, e.Value)
