@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"encoding/json"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -27,9 +28,16 @@ func (q *request) parseBody(body []byte) *refusal {
 		return refused
 	}
 	oneCommand := func() *refusal {
+		if len(q.calls) == commandsMax {
+			return badRequest("a request may have at most %d commands", commandsMax)
+		}
 		args = args[:0]
+		d.badArgument = ""
 		if refused := d.array("a command", argument); refused != nil {
 			return refused
+		}
+		if d.badArgument != "" {
+			return q.fail(d.badArgument)
 		}
 		return q.add(args)
 	}
@@ -50,10 +58,19 @@ func (q *request) parseBody(body []byte) *refusal {
 type decoder struct {
 	text []byte
 	at   int
+	// badArgument is the error for the current command's first value that is well-formed, but cannot be an argument.
+	badArgument string
 }
 
 func (d *decoder) expected(what string) *refusal {
 	return badRequest("at byte %d of the body: expected %s", d.at, what)
+}
+
+// rejectArgument fails only the current command, so decoding goes on.
+func (d *decoder) rejectArgument(expected string) {
+	if d.badArgument == "" {
+		d.badArgument = d.expected(expected).text
+	}
 }
 
 // peek returns 0 at the end.
@@ -112,7 +129,37 @@ func (d *decoder) argument() ([]byte, *refusal) {
 		return d.text[start:d.at], nil
 	}
 	d.at = start
-	return nil, d.expected("a string, a number or a boolean")
+	const wanted = "a string, a number or a boolean"
+	d.rejectArgument(wanted)
+	if d.accept("null") || d.skipNested() {
+		return nil, nil
+	}
+	d.at = start
+	return nil, d.expected(wanted)
+}
+
+// skipNested passes over an array or object, and reports whether there was a well-formed one.
+func (d *decoder) skipNested() bool {
+	start, depth, quoted := d.at, 0, false
+	for d.at < len(d.text) {
+		c := d.text[d.at]
+		d.at++
+		switch {
+		case c == '"':
+			quoted = !quoted
+		case quoted && c == '\\':
+			d.at++
+		case quoted:
+		case c == '[', c == '{':
+			depth++
+		case c == ']', c == '}':
+			depth--
+		}
+		if depth <= 0 {
+			return json.Valid(d.text[start:d.at])
+		}
+	}
+	return false
 }
 
 func (d *decoder) number() bool {
@@ -150,8 +197,7 @@ func (d *decoder) string() ([]byte, *refusal) {
 		}
 		plain := d.text[start:d.at]
 		if !utf8.Valid(plain) {
-			d.at = start
-			return nil, d.expected("a string in UTF-8; other bytes can be sent with a command in the path")
+			d.rejectArgument("a string in UTF-8; other bytes can be sent with a command in the path")
 		}
 		out = append(out, plain...)
 		switch d.peek() {
@@ -179,7 +225,7 @@ func (d *decoder) escape() (rune, *refusal) {
 		}
 		low, _ := d.codeUnit()
 		if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
-			return 0, d.expected("a pair of surrogates, because one alone has no form in UTF-8")
+			d.rejectArgument("a pair of surrogates, because one alone has no form in UTF-8")
 		}
 		return r, nil
 	}

@@ -21,7 +21,7 @@ func Translate(table *command.Table, target *url.URL, body []byte) (commands []b
 		return nil, 0, refused.text
 	}
 	for _, c := range q.calls {
-		if c.refused != nil {
+		if c.errText != "" {
 			refusedCalls++
 		}
 	}

@@ -5,26 +5,22 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
-var surrogate = regexp.MustCompile(`(?i)\\ud[89a-f]`)
-
-// oracle translates a pipeline with encoding/json.
-func oracle(body []byte) (commands []byte, ok bool) {
+// oracle translates a pipeline with encoding/json. It leaves out and counts the commands with a value of a wrong type.
+func oracle(body []byte) (commands []byte, badCalls int, ok bool) {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.UseNumber()
 	var calls [][]any
-	if !json.Valid(body) || !utf8.Valid(body) || d.Decode(&calls) != nil {
-		return nil, false
+	if !json.Valid(body) || d.Decode(&calls) != nil {
+		return nil, 0, false
 	}
 	for _, call := range calls {
 		var args []string
@@ -32,16 +28,18 @@ func oracle(body []byte) (commands []byte, ok bool) {
 			switch arg.(type) {
 			case string, json.Number, bool:
 				args = append(args, fmt.Sprint(arg))
-			default:
-				return nil, false
 			}
 		}
-		if len(args) == 0 {
-			return nil, false
+		switch {
+		case len(call) == 0:
+			return nil, 0, false
+		case len(args) < len(call):
+			badCalls++
+		default:
+			commands = respclient.AppendCommand(commands, args...)
 		}
-		commands = respclient.AppendCommand(commands, args...)
 	}
-	return commands, len(calls) > 0
+	return commands, badCalls, len(calls) > 0
 }
 
 // A body means what encoding/json takes it to mean, except where that would change a string.
@@ -56,15 +54,16 @@ func FuzzBody(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		want, valid := oracle(body)
+		want, badCalls, valid := oracle(body)
 		got, refusedCalls, reason := httpapi.Translate(resptest.Table(), &url.URL{Path: "/pipeline"}, bytes.Clone(body))
 		switch {
 		case reason == "" && !valid:
 			t.Fatalf("accepted as %q", got)
-		case reason == "" && refusedCalls == 0 && !bytes.Equal(got, want):
+		case valid && reason == "" && refusedCalls < badCalls:
+			t.Fatalf("a bad command is among %q", got)
+		case reason == "" && refusedCalls == badCalls && !bytes.Equal(got, want):
 			t.Fatalf("got %q, want %q", got, want)
-		case reason == "", !valid, strings.Contains(reason, "unknown command"):
-		case !strings.Contains(reason, "surrogates") || !surrogate.Match(body):
+		case reason != "" && valid:
 			t.Fatalf("refused: %s", reason)
 		}
 	})
@@ -82,12 +81,12 @@ func FuzzPath(f *testing.F) {
 		if target, err := url.ParseRequestURI("/" + text); err == nil {
 			httpapi.Translate(resptest.Table(), target, []byte(text))
 		}
-		target, err := url.ParseRequestURI("/set/" + url.PathEscape(text) + "?k=" + url.QueryEscape(text))
+		target, err := url.ParseRequestURI("/set/" + url.PathEscape(text) + "/|?k=" + url.QueryEscape(text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		got, _, reason := httpapi.Translate(resptest.Table(), target, []byte("."+text))
-		if want := respclient.AppendCommand(nil, "set", text, "."+text, "k", text); !bytes.Equal(got, want) {
+		if want := respclient.AppendCommand(nil, "set", text, "|", "."+text, "k", text); !bytes.Equal(got, want) {
 			t.Fatalf("got %q (%s), want %q", got, reason, want)
 		}
 	})

@@ -31,8 +31,6 @@ func TestForms(t *testing.T) {
 		POST /multi-exec [["SET","t",1],["INCR","l"],["MGET","t","u"]] => 200 [{"result":"OK"},{"error":"WRONGTYPE ..."},{"result":["1",null]}]
 		POST /multi-exec [["INCR","t"],["GET"]] => 400 {"error":"EXECABORT ...wrong number of arguments for 'get'...
 		POST /multi-exec [["INCR","t"],["EXEC"],["INCR","t"]] => 400 {"error":"EXECABORT ...'exec' is not available...
-		POST /pipeline [["INCR","t"],["SET","k",null]] => 400 {"error":"ERR at byte 25 of the body: expected a string, a number or a boolean"}
-		POST /pipeline [["INCR","t"],["POST"]] => 400 {"error":"ERR unknown command 'POST'"}
 		POST /pipeline ["INCR","t"] => 400 {"error":"...expected a command as a JSON array"}
 		POST / ["SET","t","\ud83d"] => 400 {"error":"...surrogates...
 		GET /incr/t?_token=any => 400 {"error":"ERR the token belongs in the header...
@@ -48,6 +46,34 @@ func TestForms(t *testing.T) {
 		GET /incr/l => 400 {"error":"WRONGTYPE ...
 		POST /multi-exec [["SET","k",""],["GET","k"]] => 200 [{"result":"OK"},{"result":""}]
 		POST / ["EVAL","return {1,{'a'},{ok='OK'}}",0] => 200 {"result":[1,["YQ=="],"T0s="]}`, "Upstash-Encoding: base64")
+}
+
+func TestBadArgumentFailsOnlyItsCommand(t *testing.T) {
+	c := startNode(t).dial(t, "any")
+	for _, bad := range []string{
+		`"SET","k",null`, `"SET","k","hi \ud83d"`, `"SET","\ude00\u0022",1`, `"SET","k",{"a":["]\"}"]},[]`,
+		"\"SET\",\"k\",\"\xff\"", `null`, `"POST"`,
+	} {
+		body := `[["INCR","n"],[` + bad + `],["DEL","n","k"]]`
+		c.expect("POST /", "["+bad+"]", `400 {"error":"ERR ...`)
+		c.expect("POST /multi-exec", `[["INCR","n"],[`+bad+`]]`, `400 {"error":"EXECABORT ...`)
+		c.expect("POST /pipeline", strings.TrimSuffix(body, "]"), `400 {"error":"ERR at byte ...`)
+		c.expect("POST /pipeline", body, `200 [{"result":1},{"error":"ERR ..."},{"result":1}]`)
+	}
+}
+
+func TestPathIsSplitAsSent(t *testing.T) {
+	startNode(t).dial(t, "any").script(`
+		GET /rpush/l/user%2F1/a|b/{é}^/%252F//x/ => 200 {"result":6}
+		POST /rpush/l/ body => 200 {"result":7}
+		POST /rpush/l?nx => 200 {"result":8}
+		GET /lrange/l/0/-1// => 200 {"result":["user/1","a|b","{é}^","%2F","","x","body","nx"]}
+		POST /set/k/ => 400 {"error":"ERR wrong number of arguments...
+		POST /set/k?NX => 400 {"error":"ERR the value before the option NX is missing...
+		GET /set/k/?get&EX=5 => 400 {"error":"ERR the value before the option get is missing...
+		POST /set/k/v?NX => 200 {"result":"OK"}
+		POST /hset/h?f=v => 200 {"result":1}
+		GET /scan/0?match=h&withtype => 200 {"result":["0",["h","hash"]]}`)
 }
 
 func TestBytesAreNeverChangedInSilence(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -33,7 +34,7 @@ type request struct {
 
 // call is one command of a request.
 type call struct {
-	refused  *command.Spec // the command, if it must not be sent
+	errText  string // the reply, if the command must not be sent
 	readOnly bool
 }
 
@@ -44,7 +45,7 @@ func (q *request) readOnly() bool {
 // parseRequest reads the whole request before any of it runs. It may change the body.
 func parseRequest(table *command.Table, target *url.URL, body []byte) (*request, *refusal) {
 	q := &request{table: table}
-	path := strings.TrimPrefix(target.EscapedPath(), "/")
+	path := strings.TrimPrefix(pathAsSent(target), "/")
 	first, rest, _ := strings.Cut(path, "/")
 	first = strings.ToLower(first)
 	inBody := rest == "" && (path == "" || first == "pipeline" || first == "multi-exec")
@@ -76,6 +77,15 @@ func parseRequest(table *command.Table, target *url.URL, body []byte) (*request,
 	return q, nil
 }
 
+// pathAsSent returns the path with the client's own escapes. EscapedPath alone would turn each %2F into a slash if the
+// client has left any character unescaped that Go escapes, such as a bar.
+func pathAsSent(target *url.URL) string {
+	if target.RawPath != "" {
+		return target.RawPath
+	}
+	return target.EscapedPath()
+}
+
 // parseSubscription takes the rest of the path as one name, because clients do not escape its slashes.
 func (q *request) parseSubscription(verb, escaped string) *refusal {
 	name, err := url.PathUnescape(escaped)
@@ -93,9 +103,10 @@ func (q *request) parseSubscription(verb, escaped string) *refusal {
 }
 
 // parsePath reads a command whose arguments are the parts of the path, the body, and the names and values of the query.
+// Neither a slash at the end nor an empty body adds an argument.
 func (q *request) parsePath(path, query string, body []byte) *refusal {
 	var args [][]byte
-	for part := range strings.SplitSeq(path, "/") {
+	for part := range strings.SplitSeq(strings.TrimRight(path, "/"), "/") {
 		arg, err := url.PathUnescape(part)
 		if err != nil {
 			return badRequest("%v", err)
@@ -105,6 +116,7 @@ func (q *request) parsePath(path, query string, body []byte) *refusal {
 	if len(body) > 0 {
 		args = append(args, body)
 	}
+	queryAt := len(args)
 	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' }) {
 		for _, part := range strings.SplitN(pair, "=", 2) {
 			arg, err := url.QueryUnescape(part)
@@ -114,24 +126,41 @@ func (q *request) parsePath(path, query string, body []byte) *refusal {
 			args = append(args, []byte(arg))
 		}
 	}
+	if len(body) == 0 && optionReplacesValue(q.table.Lookup(args), args, queryAt) {
+		return badRequest("the value before the option %s is missing; send an empty one in a JSON array", args[queryAt])
+	}
 	return q.add(args)
+}
+
+// optionReplacesValue reports whether args[at] is an option of the command in the place of its last required argument.
+// Without a body, /set/k?NX would store the text NX.
+func optionReplacesValue(spec *command.Spec, args [][]byte, at int) bool {
+	if spec == nil || at == len(args) || spec.ArityOK(at) || !spec.ArityOK(at+1) {
+		return false
+	}
+	_, optional, _ := strings.Cut(spec.Syntax, "[")
+	words := strings.FieldsFunc(optional, func(r rune) bool { return !unicode.IsLetter(r) })
+	return slices.Contains(words, strings.ToUpper(string(args[at])))
+}
+
+// fail appends a command that gets an error instead of being sent. That leaves the rest of a pipeline alone, in which
+// clients join the calls of unrelated callers, but it discards a transaction.
+func (q *request) fail(errText string) *refusal {
+	if q.form == formTransaction {
+		return &refusal{http.StatusBadRequest, "EXECABORT Transaction discarded because of: " + errText}
+	}
+	q.calls = append(q.calls, call{errText: errText})
+	return nil
 }
 
 // add appends a command, which has at least a name.
 func (q *request) add(args [][]byte) *refusal {
-	if len(q.calls) == commandsMax {
-		return badRequest("a request may have at most %d commands", commandsMax)
-	}
 	spec := q.table.Lookup(args)
 	if spec == nil && closesSession(args[0]) {
-		return badRequest("unknown command '%s'", args[0])
+		return q.fail("ERR unknown command '" + string(args[0]) + "'")
 	}
 	if isRefused(spec, args) {
-		if q.form == formTransaction {
-			return &refusal{http.StatusBadRequest, "EXECABORT Transaction discarded because of: " + refusedText(spec)}
-		}
-		q.calls = append(q.calls, call{refused: spec})
-		return nil
+		return q.fail(refusedText(spec))
 	}
 	q.leavesState = q.leavesState || leavesState(spec)
 	q.calls = append(q.calls, call{readOnly: spec != nil && spec.Is(command.ReadOnly) && !spec.Is(command.Write)})

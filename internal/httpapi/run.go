@@ -127,8 +127,8 @@ func (r *results) runEach(s *session) bool {
 		if i > 0 {
 			r.body = append(r.body, ',')
 		}
-		if c.refused != nil {
-			r.add(errorReply(refusedText(c.refused)), single)
+		if c.errText != "" {
+			r.add(errorReply(c.errText), single)
 		} else {
 			r.add(r.next(s, c.readOnly), single)
 		}

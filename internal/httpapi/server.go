@@ -40,8 +40,12 @@ type timeouts struct {
 	close  time.Duration // for the last replies to be sent
 }
 
+// idleTimeout is above the 10 minutes for which load balancers keep a connection. If the server closed it first, a
+// request that is just being sent would fail.
+const idleTimeout = 11 * time.Minute
+
 var timeoutsDefault = timeouts{
-	header: 10 * time.Second, request: 30 * time.Second, write: 30 * time.Second, idle: 2 * time.Minute,
+	header: 10 * time.Second, request: 30 * time.Second, write: 30 * time.Second, idle: idleTimeout,
 	heartbeat: 15 * time.Second, hangUp: 250 * time.Millisecond, close: time.Second,
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 const (
@@ -22,31 +23,25 @@ type session struct {
 	login login
 	// spent is set once the session may hold state or replies, so that no other request may use it.
 	spent bool
-	// written receives the number of bytes that the other end has taken, once for each send.
-	written chan int
+	// writing waits for the goroutine of a send.
+	writing sync.WaitGroup
 }
 
 func newSession(nc net.Conn) *session {
-	return &session{conn: nc, in: bufio.NewReaderSize(nc, readBufferBytes), written: make(chan int, 1)}
+	return &session{conn: nc, in: bufio.NewReaderSize(nc, readBufferBytes)}
 }
 
 // send passes commands on, and returns false if the session had ended, so that none has run. It returns once replies
 // begin to come: the other end may take the rest of a long pipeline only when they are read.
 func (s *session) send(commands []byte) bool {
-	go func() {
-		n, _ := s.conn.Write(commands)
-		s.written <- n
-	}()
+	var takenBytes int
+	s.writing.Go(func() { takenBytes, _ = s.conn.Write(commands) })
 	if _, err := s.in.Peek(1); err == nil {
 		return true
 	}
 	s.spent = true
-	_ = s.conn.Close()
-	n := <-s.written
-	if n > 0 {
-		s.written <- n
-	}
-	return n > 0
+	s.finish()
+	return takenBytes > 0 // Whatever the other end has taken may have run.
 }
 
 // finish must follow a send that has returned true, when no more of its replies are wanted.
@@ -54,7 +49,7 @@ func (s *session) finish() {
 	if s.spent {
 		_ = s.conn.Close()
 	}
-	<-s.written
+	s.writing.Wait()
 }
 
 // call runs one command that has a short reply. ok is false if the session has ended.
