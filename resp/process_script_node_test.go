@@ -71,7 +71,7 @@ func TestScriptsAskTheNode(t *testing.T) {
 		EVAL return(redis.pcall('lastsave')) 0 => (error) ERR The user executing the script can't run this command or subcommand
 		EVAL return{redis.acl_check_cmd('info'),redis.acl_check_cmd('lastsave')} 0 => [1, (nil)]`)
 	for script, want := range map[string]string{
-		"redis.call('del', 'k') for i = 1, 65 do redis.call('info', i) end": "unless the node can foresee",
+		"redis.call('del', 'k') for i = 1, 65 do redis.call('info', i) end": "did not foresee",
 		"for i = 1, 65 do redis.call('info', i) end":                        "64 different calls",
 	} {
 		if got := text(t, c, "EVAL", script, "0"); !strings.Contains(got, want) {

@@ -14,6 +14,9 @@ import (
 const (
 	errUnanswered = errCallNoScript + "s that write unless the node can foresee the call, which it did not. " +
 		"It does from now on"
+	// errUnforeseen replaces errUnanswered from levelLimitsRollBack on, and rolls the script back.
+	errUnforeseen = "ERR Script stopped: the node did not foresee this call. A script that writes may make 64 different " +
+		"calls that only a node can answer, and in a transaction only those that the node has seen before"
 	// errStopped never reaches a client, because the script runs again.
 	errStopped = "the script lacks an answer"
 	// patternSteps is the cost of matching a channel against one pattern.
@@ -56,6 +59,9 @@ func (run *scriptRun) askNode(c *lua.Call, args [][]byte) (v lua.Value, failed b
 		}
 	} else if !numSub(run.answers(), args, reply) {
 		run.unanswered(c, args)
+		if run.tx.HasLevel(levelLimitsRollBack) {
+			c.Abort(errUnforeseen)
+		}
 		return run.reject(c, nil, errUnanswered), true
 	}
 	run.tx.NotifyScriptCall(&command.Call{Args: args})

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A logged script runs on every node. Its limits are counted rather than timed, and are not configurable, so that all
@@ -30,13 +31,18 @@ const (
 	replyDepthMax = 1000
 )
 
+// levelLimitsRollBack is the cluster level from which a long string or a call without an answer also stops a script and
+// rolls it back. Below it they raise ordinary errors, after which the earlier writes stay.
+const levelLimitsRollBack = release.Level060
+
 // Limits applies to every run. Only tests may change it.
 var Limits = lua.Limits{Steps: scriptStepsMax, Bytes: scriptBytesMax, StringBytes: scriptStringMax}
 
 // These are the errors for a script that exceeds its limits.
 var (
-	errScriptSteps = "ERR Script stopped: it took more than " + strconv.Itoa(scriptStepsMax) + " steps"
-	errUndone      = ", and nothing stays of what it has written"
+	errScriptSteps  = "ERR Script stopped: it took more than " + strconv.Itoa(scriptStepsMax) + " steps"
+	errScriptString = "ERR Script stopped: a string is too long, with more than " + strconv.Itoa(scriptStringMax>>20) + " MiB"
+	errUndone       = ", and nothing stays of what it has written"
 )
 
 // scriptRun holds the state of one script or function call. Builtins reach it through lua.State.Host.
@@ -85,6 +91,7 @@ func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *l
 	}
 	st := newState(tx, lib, limits, tx.Rand())
 	st.UnpackPadding = tx.HasLevel(engine.LevelCommands)
+	st.LongStringsFatal = tx.HasLevel(levelLimitsRollBack)
 	run.tx, run.countsHits, run.copyBytesMax = tx, tx.HasClient, copyBytesMax(tx)
 	run.counter, _ = r.(command.CallCounter)
 	run.asker, _ = r.(command.Asker)
@@ -152,6 +159,10 @@ func (run *scriptRun) errorText(err *lua.Error) string {
 	switch s, ok := err.Value.ToString(); {
 	case err.Fatal && s == lua.ErrSteps:
 		text = run.stepLimitError()
+	case err.Fatal && s == lua.ErrString:
+		text = errScriptString
+	case err.Fatal && s == errUnforeseen:
+		text = s
 	case err.Fatal && strings.HasPrefix(s, changefeed.CodeFull):
 		return s
 	case err.Fatal:

@@ -17,8 +17,9 @@ type Limits struct {
 
 // Messages of the fatal errors.
 const (
-	ErrSteps = "script ran for too long"
-	ErrBytes = "script used too much memory"
+	ErrSteps  = "script ran for too long"
+	ErrBytes  = "script used too much memory"
+	ErrString = "string is too long"
 )
 
 // Error is a compile-time or runtime error.
@@ -128,6 +129,9 @@ type State struct {
 	// PortableMath makes ^ and the math library give the same bits on every processor. The host must set this according
 	// to the cluster level too.
 	PortableMath bool
+	// LongStringsFatal makes Limits.StringBytes end the run as the other limits do, instead of raising an ordinary
+	// error. It also depends on the cluster level.
+	LongStringsFatal bool
 	// MoreSteps, if set, is called whenever the steps run out. It returns additional steps, or 0 to end the run. After
 	// returning 0 it must keep returning 0.
 	MoreSteps func() int64
@@ -241,8 +245,10 @@ func (st *State) ChargeString(n int) {
 // CheckStringSize raises an error if a string of n bytes would exceed a limit. Call it before building the string.
 func (st *State) CheckStringSize(n int) {
 	switch {
+	case n > st.limits.StringBytes && st.LongStringsFatal:
+		st.fatal(ErrString)
 	case n > st.limits.StringBytes:
-		st.throw(String(st.cur.where() + "string is too long"))
+		st.throw(String(st.cur.where() + ErrString))
 	case !st.hasBytes(int64(n)):
 		st.Exhaust()
 	}

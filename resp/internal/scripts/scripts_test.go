@@ -100,3 +100,17 @@ func TestOnlySlowScriptsAreKilled(t *testing.T) {
 		}
 	})
 }
+
+func TestReadingScriptGetsTwoSecondsAndAllItsSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, r := begin(t)
+		time.Sleep(2 * time.Second)
+		if !r.ShouldContinue(true) {
+			t.Error("it is stopped within its time")
+		}
+		time.Sleep(time.Millisecond)
+		if !r.ShouldContinue(false) || r.ShouldContinue(true) {
+			t.Error("after its time, it does not end with its steps")
+		}
+	})
+}
