@@ -65,8 +65,11 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // format-4 has the same files as format-3 from the release with level 12, with sketches, the newer search features and
 // a change feed that has a group with a pending record.
 //
+// format-5 has the same files from the release with level 13, with a database in segments, and a proxy's link that
+// begins in the snapshot and goes on in the log.
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
-// and run go test ./integration -run TestOldFormats -make-format N.
+// and run go test ./integration -run TestOldFormats -make-format N. Then compress the backup with gzip.
 func TestOldFormats(t *testing.T) {
 	t.Parallel()
 	if *makeFormat != "" {
@@ -74,8 +77,9 @@ func TestOldFormats(t *testing.T) {
 		return
 	}
 	for ext, load := range map[string]func(t *testing.T, file string) *testcluster.Cluster{
-		"tgz": func(t *testing.T, file string) *testcluster.Cluster { return startFromDirectory(t, file) },
-		"rdb": startFromBackup,
+		"tgz":    func(t *testing.T, file string) *testcluster.Cluster { return startFromDirectory(t, file) },
+		"rdb":    startFromBackup,
+		"rdb.gz": startFromBackup,
 	} {
 		files, err := filepath.Glob("testdata/format-*/*." + ext)
 		if len(files) == 0 {
@@ -141,7 +145,12 @@ func TestOldArchivesGoOn(t *testing.T) {
 // the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	c := startFromDirectory(t, "testdata/format-4/data.tgz")
+	for _, format := range []string{"format-4", "format-5"} {
+		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
+	}
+}
+
+func checkFeedGoesOn(t *testing.T, c *testcluster.Cluster) {
 	c.Await("the upgrade is final", func() bool { return runsAtOwnLevel(t, c.Nodes[0]) })
 	c.Do("SET", "order:3", "upgraded")
 	for _, read := range []struct{ from, want string }{
@@ -228,15 +237,27 @@ func runScriptOnData(t *testing.T, file, addr string) {
 // startRecorded starts a node that has a zone, and whose entries are so small that the scripts' large writes are staged.
 func startRecorded(t *testing.T, flags ...string) *testcluster.Cluster {
 	flags = append([]string{"--zone", "east", "--leader-zones", "east,west", "--raft-max-entry-bytes", "64kb"}, flags...)
-	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags})
+	return testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: flags, StandalonePorts: true})
 }
 
 // startWithScripts starts a node and runs the scripts of a format on it.
 func startWithScripts(t *testing.T, dir string, flags ...string) *testcluster.Cluster {
 	c := startRecorded(t, flags...)
 	n := c.Nodes[0]
+	proxy := dialStandalone(t, n)
+	defer proxy.Close()
+	link, err := proxy.Do("REDOUBT", "LINK", "OPEN")
+	testenv.Must(t, err)
+	proxy.expect("SELECT 4", "OK")
+	increment := func(batch, want string) {
+		proxy.expect("REDOUBT LINK NEXT "+flatText(link)+" "+batch+" 1", "OK")
+		proxy.expect("INCR numbered", want)
+	}
+	increment("1", "1")
 	runScriptOnData(t, filepath.Join(dir, "write.txt"), n.RespAddr)
 	c.Await("the snapshot", func() bool { return n.InfoInt("raft", "raft_snapshot_index") > 0 })
+	increment("1", "...") // Only the link in the snapshot keeps a replay from running this again.
+	increment("2", "2")
 	runScriptOnData(t, filepath.Join(dir, "tail.txt"), n.RespAddr)
 	runScriptOnData(t, filepath.Join(dir, "read.txt"), n.RespAddr)
 	return c

@@ -15,7 +15,7 @@ import (
 )
 
 // TestUpgradeAndRollback takes a cluster under load from the last release to this build, back, and forward for good.
-// The two builds hold keys differently, so they are compared after each restart.
+// The two builds are compared after each restart.
 func TestUpgradeAndRollback(t *testing.T) {
 	testenv.FullOnly(t, "TestRollingRestart")
 	t.Parallel()
