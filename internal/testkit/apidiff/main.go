@@ -11,17 +11,16 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
-	"go/importer"
-	"go/token"
 	"go/types"
-	"io"
 	"log"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
+
+	"golang.org/x/tools/go/packages"
 )
 
 func main() {
@@ -57,29 +56,21 @@ type module struct {
 	public map[string]*types.Package // by import path
 }
 
-// load compiles the packages and reads their export data.
+// load checks the types of the packages from their sources, which is ten times as fast as compiling them.
 func load(dir string, patterns []string) (module, error) {
-	const format = "{{.ImportPath}}\t{{.Export}}\t{{if not .DepOnly}}{{.Module.Path}}{{end}}"
-	list := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", format}, patterns...)...)
-	list.Dir, list.Stderr = dir, os.Stderr
-	out, err := list.Output()
+	const mode = packages.NeedName | packages.NeedModule | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, patterns...)
 	if err != nil {
 		return module{}, err
 	}
-	m, exports := module{public: make(map[string]*types.Package)}, make(map[string]string)
-	reader := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exports[path])
-	})
-	for line := range strings.Lines(string(out)) {
-		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		path, export, root := fields[0], fields[1], fields[2]
-		exports[path] = export
-		if root == "" || export == "" || slices.Contains(strings.Split(path, "/"), "internal") {
-			continue
-		}
-		m.path = root
-		if m.public[path], err = reader.Import(path); err != nil {
-			return module{}, err
+	if packages.PrintErrors(loaded) > 0 {
+		return module{}, errors.New("the packages have errors")
+	}
+	m := module{public: make(map[string]*types.Package)}
+	for _, p := range loaded {
+		if !slices.Contains(strings.Split(p.PkgPath, "/"), "internal") {
+			m.path = p.Module.Path
+			m.public[p.PkgPath] = p.Types
 		}
 	}
 	if len(m.public) == 0 {
