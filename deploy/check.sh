@@ -9,6 +9,18 @@ have() { command -v "$1" >/dev/null || { echo "not installed, so not asked: $1";
 
 for script in deploy/package/*.sh; do sh -n "$script"; done
 
+# scripts/test-deps.sh installs these two, so CI must not go without them.
+need() { [ -n "${REDOUBT_NEED_TOOLS:-}" ] || have "$1"; }
+if need promtool; then
+	(
+		cd deploy/prometheus
+		promtool check rules redoubt.rules.yml
+		promtool check config --syntax-only prometheus.yml
+		promtool test rules redoubt.test.yml redoubt.days.test.yml
+	)
+fi
+if need haproxy; then haproxy -c -f deploy/haproxy.cfg; fi
+
 if have actionlint; then actionlint; fi
 
 if have systemd-analyze; then

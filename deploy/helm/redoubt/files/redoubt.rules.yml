@@ -1,5 +1,5 @@
 # Alerts for Redoubt. Each cluster, with all of its shards, must be one job whose name starts with "redoubt".
-# docs/operate/ALERTS.md explains how to respond to each alert, and scripts/check-deploy.sh tests this file.
+# docs/operate/ALERTS.md explains how to respond to each alert, and make deploy-check tests this file.
 groups:
   - name: redoubt
     rules:
