@@ -65,7 +65,8 @@ func sources(t *testing.T, below string) []*file {
 // productSources leaves out the harness as well.
 func productSources(t *testing.T) []*file {
 	t.Helper()
-	return slices.DeleteFunc(sources(t, "."), func(f *file) bool { return withinAny(f.dir, testHelpers) })
+	harness := append([]string{"deploy", "internal/archtest", "fsm/internal/heaptest", serverCommands + "/cmdtest"}, testHelpers...)
+	return slices.DeleteFunc(sources(t, "."), func(f *file) bool { return withinAny(f.dir, harness) })
 }
 
 // sourcesAndTests parses the tests as well.
