@@ -31,8 +31,11 @@ S3_SERVER = REDOUBT_MINIO="$$(scripts/s3-server.sh)"
 .DEFAULT_GOAL := build
 .PHONY: help go-version build install run test test-full test-quick test-deps lint lint-clienttest fmt-check vet staticcheck unit fuzz fuzz-short sim flips integration chaos bench bench-quick bench-go clean
 
+EVERYDAY := build run install test check test-full rewrite clean
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## */\1	/' | expand -t 14
+	@describe() { sed -E 's/^([a-z-]+):.*## */\1	/' | expand -t 19; }; \
+	for target in $(EVERYDAY); do grep -hE "^$$target:.*##" $(MAKEFILE_LIST); done | describe; \
+	echo; grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | grep -v $(EVERYDAY:%=-e '^%:') | describe
 
 # Go before 1.21 can't read go.mod, and says that badly.
 go-version:
@@ -49,18 +52,35 @@ install: build ## redoubt into PREFIX/bin (/usr/local/bin)
 run: build ## build, and run three nodes on this machine (ports 6379 to 6381, data in ./data)
 	bin/redoubt dev
 
-# The gate for each change: every test of behaviour. test-full makes more histories and random programs of the same kinds, fuzzes, runs
-# Redis's own tests and those of the harness itself: for nights and releases.
+# make test needs only Go, git and make. make check is the gate for each change, with every test of behaviour. test-full makes more
+# histories and random programs of the same kinds, fuzzes, runs Redis's own tests and those of the harness itself: for nights and releases.
 SHORT := -short
 # Tests that this machine does not allow write their names here (internal/testkit/testenv).
-test test-full: export REDOUBT_SKIPPED := $(shell mktemp -u)
-PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(wc -l <"$$REDOUBT_SKIPPED") \
-	"skipped for want of root, namespaces or tools" $$(cat "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
-test: fmt-check ## everything that CI runs
-	@$(MAKE) -j2 test-deps compile
-	@$(MAKE) -j2 integration compile-race-when-idle
-	@$(MAKE) -j2 unit lint-when-idle
+test check-rest test-full: export REDOUBT_SKIPPED := $(shell mktemp -u)
+PASSED = touch "$$REDOUBT_SKIPPED"; echo "make $@: all passed;" $$(sort -u "$$REDOUBT_SKIPPED" | wc -l) \
+	"skipped for want of root, namespaces or tools" $$(sort -u "$$REDOUBT_SKIPPED"); rm "$$REDOUBT_SKIPPED"
+
+# The tests of ./integration that make test runs. They may start no program but Redoubt.
+CORE := ScriptsOnRedoubt|FailoverUnderLoad|MajorityKilled|AllKilled|PausedLeader|HandOverUnderLoad|StandalonePortFailover|PubSubFailover
+CORE := ^Test($(CORE)|GrowAndShrink|RestartFromSnapshots|WaitsAtATransfer|OldFormats)$$
+
+test: go-version ## unit tests, short simulations and failovers of real processes; needs only Go, git and make
+	@$(MAKE) unit-plain
+	@$(MAKE) integration-core
 	@$(PASSED)
+	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser and the other tests of real processes"
+
+.PHONY: check check-rest check-processes check-race check-lint
+check: test ## make test and all else that CI runs; installs what that needs
+	@$(MAKE) check-rest
+
+check-rest: fmt-check ## what make check adds to make test: check-processes, check-race and check-lint
+	@$(MAKE) -j2 test-deps compile
+	@$(MAKE) -j2 check-processes compile-race-when-idle
+	@$(MAKE) -j2 check-race lint-when-idle
+	@$(PASSED)
+
+check-lint: test-deps lint apidiff deploy-check
 
 # Installing packages and running tests leave cores idle. The compiler and the linters use them, at the lowest priority
 # so that they do not delay tests. The test stages never overlap.
@@ -75,12 +95,12 @@ compile-race-when-idle:
 	@nice -n 19 $(MAKE) compile-race
 
 lint-when-idle:
-	@nice -n 19 $(MAKE) vet staticcheck apidiff
+	@nice -n 19 $(MAKE) -j1 check-lint
 
 test-full: SHORT :=
 # Alone, test-kubernetes fails if it can run nothing. Here its tests are counted among the skipped ones.
 test-full: KUBERNETES_FLAGS := -may-skip
-test-full: test-deps lint lint-clienttest cross apidiff unit fuzz-short integration applications conformance-quick test-kubernetes ## make test, the long way
+test-full: test-deps lint lint-clienttest cross apidiff deploy-check unit fuzz-short integration applications conformance-quick test-kubernetes ## make check, the long way
 	@$(PASSED)
 
 test-quick: fmt-check vet ## formatting, vet and the short unit tests, without the race detector
@@ -118,7 +138,7 @@ apidiff: ## check that Go programs written for earlier releases still compile
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...
 
-# It needs the network, and its answer changes without a commit. So it is no part of make test.
+# It needs the network, and its answer changes without a commit. So it is no part of make check.
 VULNCHECK_FLAGS ?=
 .PHONY: vulncheck
 vulncheck: ## known vulnerabilities in the code that the program calls
@@ -129,7 +149,7 @@ lint-clienttest:
 	$(GO) vet -tags kubernetes $(KUBERNETES) && $(GO) run $(STATICCHECK) -tags kubernetes $(KUBERNETES)
 	cd $(CLIENTTEST) && $(GO) vet -tags rueidis ./... && $(GO) run $(STATICCHECK) -tags rueidis ./...
 
-# The race detector makes tests six times as slow, so make test uses it where goroutines meet. The state machine has none, and the
+# The race detector makes tests six times as slow, so make check uses it where goroutines meet. The state machine has none, and the
 # simulations of package cluster cover the same paths many times over. The tests of the command line start hundreds of processes.
 # Of these three, only the RACED tests get the detector.
 RACED  := TestViewsRunScriptsBesideEachOther|TestSnapshotDoesNotBlockWrites|TestChaos|TestClose|TestTransfer|TestWaiters|TestNothingPasses
@@ -147,6 +167,17 @@ GO_RACE = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) $(NORMAL_GC) $(RACE)
 PORTABLE := TestBlockedClient|TestCloseWithBlocked|TestWaitClientGone|TestPutBackOfServed|TestPushWaits|TestWaitOutlasts
 unit: ## unit tests with the race detector, fuzz seeds and simulated clusters among them
 	$(GO_TEST) $(PLAIN)
+	@$(MAKE) unit-race SHORT=$(SHORT)
+
+.PHONY: unit-plain unit-race
+unit-plain:
+	$(GO_TEST) $(PLAIN)
+	$(GO_TEST) $(NORMAL_GC) $(filter-out ./fsm/store,$(RACED_PACKAGES))
+
+check-race: test-deps
+	@$(MAKE) unit-race
+
+unit-race:
 	$(GO_TEST) $(NORMAL_GC) -tags portable -run '$(PORTABLE)' ./resp
 	$(if $(SHORT),,$(S3_SERVER)) $(GO_RACE) $(RACED_PACKAGES)
 	$(GO_RACE) -run '$(RACED)' $(PARTLY_RACED)
@@ -204,24 +235,32 @@ FLIPS ?= 1000
 flips: ## FLIPS random bit flips in every kind of file of a data directory, and its last record cut at every byte
 	REDOUBT_FLIPS=$(FLIPS) $(GO) test -count=1 -v -timeout $(TEST_LIMIT) -run 'BitFlips|Torn' ./cluster/storage
 
-integration: test-deps ## whole clusters of real processes, the command line, and the comparison with redis-server
-	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
-	$(if $(SHORT),,$(NEWER_SERVERS)) REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
-	$(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6) $(INTEGRATION) $(if $(SHORT),./cmd/redoubt)
+.PHONY: under-test integration-core
+under-test:
+	$(LAZY_GC) $(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
+
+PROCESS_TEST = REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" $(GO_TEST) $(NORMAL_GC) -count=1 -parallel $(if $(SHORT),10,6)
+integration: test-deps under-test ## whole clusters of real processes, the command line, and the comparison with redis-server
+	$(if $(SHORT),,$(NEWER_SERVERS)) $(PROCESS_TEST) $(INTEGRATION) $(if $(SHORT),./cmd/redoubt)
+
+# These two are the short run of make integration, in two parts.
+integration-core: under-test
+	$(PROCESS_TEST) -run '$(CORE)' ./integration
+
+check-processes: test-deps under-test
+	$(PROCESS_TEST) -skip '$(CORE)' $(INTEGRATION) ./cmd/redoubt
 
 # For instance: make applications APPS_FLAGS="-v -systems lan -faults frozen-leader -apps go-redis". "-h" tells all.
 APPS_FLAGS ?=
 .PHONY: applications
 applications: SHORT :=
-applications: test-deps ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 7 minutes
-	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
+applications: test-deps under-test ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 7 minutes
 	$(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps $(APPS_FLAGS)
 
 # For instance: make test-kubernetes RUN=TestScale
 RUN ?= .
 .PHONY: test-kubernetes
-test-kubernetes: ## the Helm chart on a real control plane from conda-forge; needs root
-	$(GO) build -ldflags=-w -o bin/redoubt-under-test ./cmd/redoubt
+test-kubernetes: under-test ## the Helm chart on a real control plane from conda-forge; needs root
 	tools=$$(scripts/kubernetes-tools.sh) && REDOUBT_KUBERNETES="$$tools" REDOUBT_BIN="$(CURDIR)/bin/redoubt-under-test" \
 	$(GO) test -tags kubernetes -vet=off -count=1 -v -parallel 4 -timeout $(TEST_LIMIT) -run '$(RUN)' $(KUBERNETES) $(KUBERNETES_FLAGS)
 
@@ -314,7 +353,7 @@ release: ## dist/: archives, .deb and .rpm for linux on amd64 and arm64, SBOMs a
 	GO='$(GO)' VERSION='$(VERSION)' deploy/release.sh
 
 # WRITE=1 renders deploy/kubernetes anew from the chart.
-deploy-check: ## judge the service's unit, the packages in dist/, the chart, the Dockerfile and the compose file
+deploy-check: ## judge the alert rules, the service's unit, the packages in dist/, the chart, the Dockerfile and the compose file
 	deploy/check.sh $(if $(WRITE),-write)
 
 clean: ## remove what was built

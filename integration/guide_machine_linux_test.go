@@ -39,9 +39,12 @@ const commandTimeout = 2 * time.Minute
 // bootMachines returns machines that have the addresses 10.0.0.1, 10.0.0.2 and so on, and reach only each other.
 func bootMachines(t *testing.T, names ...string) []*machine {
 	t.Helper()
+	if os.Getuid() != 0 {
+		testenv.Skipf(t, "needs root")
+	}
 	for _, program := range []string{"sudo", "dpkg-deb", "ip", "nft", "nsenter", "setpriv", "/usr/bin/python3"} {
-		if _, err := exec.LookPath(program); err != nil || os.Getuid() != 0 {
-			testenv.Skipf(t, "needs root and %s", program)
+		if _, err := exec.LookPath(program); err != nil {
+			testenv.Skipf(t, "%v", err)
 		}
 	}
 	if out, err := exec.Command("unshare", "--mount", "--net", "--pid", "--fork", "true").CombinedOutput(); err != nil {

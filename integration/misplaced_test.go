@@ -160,7 +160,7 @@ func TestMountsUnderARunningNode(t *testing.T) {
 	testenv.FullOnly(t, "TestAllDirectoriesDeleted and the tests of cluster/storage")
 	t.Parallel()
 	if err := exec.Command(lookPath(t, "unshare"), "--mount", "true").Run(); err != nil {
-		t.Skipf("cannot make a mount namespace: %v", err)
+		testenv.Skipf(t, "cannot make a mount namespace: %v", err)
 	}
 	volume, newcomer := t.TempDir(), t.TempDir()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Unchecked: true, Prepare: func(n *testcluster.Node) {

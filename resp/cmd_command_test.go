@@ -69,10 +69,10 @@ func startRedis(t *testing.T) string {
 	t.Helper()
 	path, err := exec.LookPath("redis-server")
 	if err != nil {
-		t.Skip("no redis-server to compare with")
+		testenv.Skipf(t, "no Redis to compare with: %v", err)
 	}
 	if v, err := exec.Command(path, "--version").Output(); err != nil || !strings.Contains(string(v), "v=7.0.") {
-		t.Skipf("redis-server 7.0 is needed to compare with: %s %v", v, err)
+		testenv.Skipf(t, "redis-server 7.0 is needed to compare with: %s %v", v, err)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testenv.Must(t, err)

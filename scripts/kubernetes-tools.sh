@@ -12,6 +12,7 @@ if [ -n "${REDOUBT_KUBERNETES:-}" ]; then
 fi
 
 prefix=$PWD/.cache/kubernetes
+[ -x "$prefix/bin/kubectl" ] || echo "kubernetes-tools: installing Kubernetes, etcd and Helm into $prefix" >&2
 if [ ! -x "$prefix/bin/kubectl" ] && ! micromamba create --quiet --yes --prefix "$prefix" --override-channels \
 	--channel conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 kubernetes-helm=4.2.0 >&2; then
 	echo "kubernetes-tools: cannot install Kubernetes with micromamba; set REDOUBT_KUBERNETES to use your own" >&2

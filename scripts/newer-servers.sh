@@ -14,6 +14,7 @@ paths=
 for package in redis-server=8.8.0 valkey-server=9.1.0; do
 	name=${package%=*}
 	prefix=$PWD/.cache/$name-${package#*=}
+	[ -x "$prefix/bin/$name" ] || echo "newer-servers: installing $package into $prefix" >&2
 	if [ ! -x "$prefix/bin/$name" ] &&
 		! micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$package" >&2; then
 		echo "newer-servers: cannot install $package with micromamba; set REDOUBT_ORACLE to use your own" >&2

@@ -11,6 +11,7 @@ if [ -n "${REDOUBT_MINIO:-}" ]; then
 fi
 
 prefix=$PWD/.cache/minio-server
+[ -x "$prefix/bin/minio" ] || echo "s3-server: installing minio-server into $prefix" >&2
 if [ ! -x "$prefix/bin/minio" ] &&
 	! micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge minio-server >&2; then
 	echo "s3-server: cannot install minio-server with micromamba; set REDOUBT_MINIO to use your own" >&2

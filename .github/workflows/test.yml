@@ -14,6 +14,10 @@ jobs:
     # This release of Ubuntu has redis-server 7.0, with which the tests compare replies.
     runs-on: ubuntu-24.04
     timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [test, check-processes, check-race, check-lint]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -23,6 +27,7 @@ jobs:
         with:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
       # Only root can make the machines on which the commands of the manual run.
-      - run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration
+      - if: matrix.part == 'check-processes'
+        run: REDOUBT_BIN="$PWD/bin/redoubt-under-test" go test -exec 'sudo --preserve-env=REDOUBT_BIN' -run '^TestPage' ./integration

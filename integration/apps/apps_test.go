@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func TestShortRun(t *testing.T) {
 	})
 	testenv.Must(t, err)
 	if len(o.leftOut) > 0 {
-		testenv.Skipf(t, "%s", o.leftOut)
+		testenv.Skipf(t, "%s: %v", o.leftOut, exec.ErrNotFound)
 	}
 	r := runSystem(t, o, "lan")
 	var report strings.Builder

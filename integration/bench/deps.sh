@@ -9,16 +9,8 @@ missing=
 command -v etcd >/dev/null 2>&1 || missing="$missing etcd-server"
 command -v npm >/dev/null 2>&1 || missing="$missing npm"
 ruby -e 'require "sidekiq"' >/dev/null 2>&1 || missing="$missing ruby-sidekiq"
-if [ -n "$missing" ] && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-	export DEBIAN_FRONTEND=noninteractive
-	apt-get update -q
-	# A package's own start of its service is not wanted and fails in containers.
-	# shellcheck disable=SC2086
-	RUNLEVEL=1 apt-get install -q -y --no-install-recommends $missing
-elif [ -n "$missing" ]; then
-	echo "the benchmarks need more; on Debian or Ubuntu: sudo apt-get install$missing" >&2
-	status=1
-fi
+# shellcheck disable=SC2086 # a list of words
+[ -z "$missing" ] || scripts/install-packages.sh $missing || status=1
 
 node=integration/clienttest/node
 [ -d $node/node_modules/bullmq ] ||

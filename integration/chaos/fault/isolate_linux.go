@@ -34,7 +34,7 @@ var isolation = sync.OnceValue(func() error {
 		return errors.New("namespaces need root")
 	}
 	if t := missing("ip", "nft", "nsenter"); t != "" {
-		return fmt.Errorf("%s is not installed", t)
+		return fmt.Errorf("%s is not installed: %w", t, exec.ErrNotFound)
 	}
 	try := exec.Command("ip", "link")
 	try.SysProcAttr = &syscall.SysProcAttr{Cloneflags: cloneFlags}

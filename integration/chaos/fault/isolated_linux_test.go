@@ -146,7 +146,7 @@ func TestDiskIsFilled(t *testing.T) {
 	for name, kind := range map[string]Disk{"tmpfs": Tmpfs, "xfs": XFS} {
 		t.Run(name, func(t *testing.T) {
 			if missing("mkfs.xfs") != "" && kind == XFS {
-				testenv.Skipf(t, "mkfs.xfs is not installed")
+				testenv.Skipf(t, "mkfs.xfs: %v", exec.ErrNotFound)
 			}
 			v := newTestVolume(t, kind)
 			check(t, v.Fill())

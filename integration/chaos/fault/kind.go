@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -168,7 +169,7 @@ func (k *Kind) Available() error {
 		}
 	}
 	if t := missing(tools...); t != "" {
-		return fmt.Errorf("%s is not installed", t)
+		return fmt.Errorf("%s is not installed: %w", t, exec.ErrNotFound)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 func startMinio(t *testing.T) string {
 	program := os.Getenv("REDOUBT_MINIO")
 	if program == "" {
+		testenv.FullOnly(t, "the tests with internal/testkit/s3test")
 		testenv.Skipf(t, "REDOUBT_MINIO names no S3 server; make test-full installs one")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
