@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/pitr"
 )
 
@@ -27,7 +28,7 @@ func archiveCommand() *cobra.Command {
 
 URL is that of the setting, or the path of its folder. Without an archive it may be the data directory of a
 node, also of a running one, whose log reaches back a while. With shards, name one directory of each,
-separated by commas.`,
+separated by commas. Without a URL, "status" and "search" ask the cluster at --addr for that of its archive.`,
 		Example: `  redoubt archive status s3://my-bucket/redoubt
   redoubt archive search /var/lib/redoubt --command FLUSHALL
   redoubt archive serve data/archive --to-time "10m ago" --port 6400`,
@@ -48,15 +49,33 @@ func withSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, 
 	return cmd
 }
 
+// withOwnSource is withSource for a command that asks a cluster for its archive if none is named.
+func withOwnSource(cmd *cobra.Command, l *pitr.Location, run func(context.Context, *pitr.Source) error) *cobra.Command {
+	a := new(clusterclient.Admin)
+	connectionFlags(a, cmd.Flags())
+	cmd.Args = optionalArg
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			l.URL = args[0]
+		} else if err := checkConnection(a); err != nil {
+			return err
+		} else if err := l.AskCluster(cmd.Context(), a, newUI(cmd)); err != nil {
+			return err
+		}
+		return pitr.With(cmd.Context(), newUI(cmd), *l, run)
+	}
+	return cmd
+}
+
 func archiveStatusCommand(l *pitr.Location) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "status URL",
+		Use:   "status [URL]",
 		Short: "Show how far back one can go",
 		Long: `Show the moments that can be restored, with gaps, timelines and size, for each cluster and shard. This
 reads only the names of objects, so it needs no private key, and shows only the damage that nodes have found.`,
 		Example: `  redoubt archive status "s3://my-bucket/redoubt?region=eu-central-1"`,
 	}
-	return withSource(cmd, l, func(_ context.Context, s *pitr.Source) error {
+	return withOwnSource(cmd, l, func(_ context.Context, s *pitr.Source) error {
 		st, err := s.Status()
 		if err != nil {
 			return err
@@ -138,7 +157,7 @@ func printSigns(ui *terminal.UI, s *pitr.ShardStatus) {
 func archiveSearchCommand(l *pitr.Location) *cobra.Command {
 	var q pitr.Query
 	cmd := &cobra.Command{
-		Use:   "search URL",
+		Use:   "search [URL]",
 		Short: "Find out what changed a key, or when a command ran",
 		Long: `List writes with their time and position, oldest first. "redoubt restore --before POSITION" goes back to
 just before one. The commands that scripts ran count too, and have the position of their script.
@@ -148,20 +167,18 @@ changed any key, such as FLUSHALL. Commands that failed are left out. Values are
 
 The search replays the log, so it needs memory for one shard's data, and --since makes it faster. Without
 --until it first waits two seconds, so that the writes which were just made can reach the archive.`,
-		Example: `  redoubt archive search data/archive --command FLUSHALL,FLUSHDB
+		Example: `  redoubt archive search --command FLUSHALL,FLUSHDB
   redoubt archive search s3://my-bucket/redoubt --keys 'user:42*' --since "2h ago"`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&q.Commands, "command", nil,
 		"only commands with one of these `names`, such as DEL or \"FUNCTION FLUSH\"")
 	f.StringArrayVar(&q.Keys, "keys", nil, "only what changed a key that matches this `pattern`, as in KEYS; repeatable")
-	// The flag's first name stays for scripts. The help leaves it out, because elsewhere it means the key of TLS.
-	f.VarPF(f.Lookup("keys").Value, "key", "", "the same as --keys").Hidden = true
 	f.IntSliceVar(&q.Databases, "db", nil, "only these databases, given by `number`")
 	f.StringVar(&q.Since, "since", "", "begin at this `time`, such as \"2026-12-17 21:01\" or \"10m ago\"")
 	f.StringVar(&q.Until, "until", "", "end at this `time`")
 	f.IntVar(&q.Limit, "limit", 100, "list only this many of the newest matches; 0 for all")
-	return withSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
+	return withOwnSource(cmd, l, func(ctx context.Context, s *pitr.Source) error {
 		if q.Until == "" {
 			if err := s.AwaitUploads(ctx); err != nil {
 				return err

@@ -73,13 +73,14 @@ its offset, and the exit status is then 1. Use - to read standard input.`,
 }
 
 // planFlags are those of a moment that the restore of a file takes too. With any of them it shows a plan.
-var planFlags = []string{"keys", "db", "only-missing", "functions", "indexes", "shift-deadlines", "dry-run", "output"}
+var planFlags = []string{"keys", "db", "only-missing", "as", "to-db", "functions", "indexes", "shift-deadlines", "dry-run", "output"}
 
 func restoreCommand() *cobra.Command {
 	a, o, r := new(clusterclient.Admin), backup.Options{}, pitr.Request{}
 	var patience time.Duration
+	var toDB int
 	cmd := &cobra.Command{
-		Use:   "restore FILE | --archive URL",
+		Use:   "restore FILE | --before COMMAND | --to-time TIME | --archive URL",
 		Short: "Restore a backup or an earlier moment into a running cluster",
 		Long: `Replace a running cluster's data with a backup, or with a moment from --archive. For a new cluster, start
 one node with --bootstrap; the others may join before or after the restore.
@@ -87,7 +88,11 @@ one node with --bootstrap; the others may join before or after the restore.
 The moment is --to-time, just --before a position that "redoubt archive search" has printed, or else the
 newest. --before FLUSHALL, or the name of another command, stands for the position of its last use. With --keys, --db or --only-missing, only those keys come back, and all other data stay as they are.
 Keys whose deadline has passed since expire at once, unless --shift-deadlines is given.
-These flags and --dry-run work with a file too.
+These flags and --dry-run work with a file too. With --before or --to-time, the archive is by default that of the
+cluster. It is read with your own credentials.
+
+--only-missing names the keys that it leaves out because they exist. With --as or --to-db their old values are put
+beside the new ones. Without --only-missing, those two flags copy all chosen keys. A copy never replaces a key.
 
 The plan names what is left out. Users change only with --users, which needs an archive. With chosen keys,
 --functions and --indexes bring those back too; --only-missing by itself includes the indexes.
@@ -111,10 +116,11 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
   redoubt restore redoubt.rdb.gz --yes
   redoubt restore redoubt.rdb.gz --keys 'user:42*' --dry-run
   redoubt restore --archive s3://my-bucket/redoubt --to-time "10m ago"
-  redoubt restore --archive data/archive --before FLUSHALL --only-missing
+  redoubt restore --before FLUSHALL --only-missing --as 'old:*'
   redoubt restore --archive data/archive --before 1234.2 --keys 'user:*' --only-missing`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if r.URL == "" {
+			ofOwnArchive := len(args) == 0 && (r.Before != "" || r.Time != "")
+			if r.URL == "" && !ofOwnArchive {
 				return cmp.Or(notAnArchive(args), needsArchive(cmd), oneArg(cmd, args))
 			} else if len(args) > 0 {
 				return errors.New("give either a file or --archive")
@@ -124,6 +130,14 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if proceed, err := backup.Approach(cmd.Context(), a, newUI(cmd), o, patience); !proceed {
 				return err
+			}
+			if cmd.Flags().Changed("to-db") {
+				r.ToDB = &toDB
+			}
+			if r.URL == "" && len(args) == 0 {
+				if err := r.AskCluster(cmd.Context(), a, newUI(cmd)); err != nil {
+					return err
+				}
 			}
 			if r.URL == "" && !slices.ContainsFunc(planFlags, cmd.Flags().Changed) {
 				return backup.Restore(cmd.Context(), a, newUI(cmd), args[0], o)
@@ -135,6 +149,8 @@ Use - to read standard input. To load a dump.rdb from Redis, use "redoubt import
 	}
 	archiveFlags(cmd, &r, func(f *pflag.FlagSet) {
 		f.BoolVar(&r.OnlyMissing, "only-missing", false, "restore only keys that the cluster does not have")
+		f.Var(notEmpty{&r.As}, "as", "put old values under this `name`, in which * stands for the key's, such as 'old:*'")
+		f.IntVar(&toDB, "to-db", 0, "put old values into the database of this `number`")
 		f.BoolVar(&r.Users, "users", false, "give the users their passwords and rights of that moment; others stay")
 		f.BoolVar(&r.Functions, "functions", false, "with chosen keys, restore the function libraries too")
 		f.BoolVar(&r.Indexes, "indexes", false, "with chosen keys, restore the search indexes that the cluster lacks")

@@ -48,6 +48,8 @@ type sender struct {
 	// kept counts keys that already existed and were left unchanged.
 	kept   uint64
 	warned bool // about an unclaimed entry
+	// onExisting, if set, hears of each call that has found its key in the cluster.
+	onExisting func(db int, c call)
 }
 
 // window is a batch of commands of one database and kind.
@@ -72,10 +74,12 @@ type windowKind struct {
 type call struct {
 	from, to int // its place in the buffer
 	slot     int
+	key      string            // only for onExisting
 	expires  bool              // see redisimport.Call
 	reply    *respclient.Value // receives the reply, unless it is nil
 	unknown  bool              // it may have been applied before
-	kept     bool
+	exists   bool              // its key was there, perhaps from an earlier attempt
+	kept     bool              // its key was there before the first attempt
 	done     bool
 }
 
@@ -115,6 +119,9 @@ func (s *sender) add(c *redisimport.Call, reply *respclient.Value) error {
 	w, from := s.next, len(s.next.buf)
 	w.windowKind, w.buf = kind, respclient.AppendCommand(w.buf, c.Args...)
 	w.calls = append(w.calls, call{from: from, to: len(w.buf), slot: slot, expires: c.Expires, reply: reply})
+	if s.onExisting != nil {
+		w.calls[len(w.calls)-1].key = string(c.Key)
+	}
 	full := len(w.buf) >= s.scale*windowBytes || len(w.calls) >= s.scale*windowCalls || w.ordered && len(w.buf) >= txnBytes
 	if alone || full && !c.WithNext {
 		return s.flush()
@@ -176,6 +183,9 @@ func (s *sender) deliver(w *window) error {
 		w.calls = slices.DeleteFunc(w.calls, func(c call) bool {
 			if c.done && c.kept {
 				s.kept++
+			}
+			if c.done && c.exists && s.onExisting != nil {
+				s.onExisting(w.db, c)
 			}
 			return c.done
 		})

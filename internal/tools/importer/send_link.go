@@ -178,8 +178,12 @@ func unanswered(calls []*call, err error) error {
 func (w *window) settle(c *call, v respclient.Value) error {
 	switch {
 	case !v.IsError():
-		c.kept = v.Kind == respclient.Int && v.Int == 0 && bytes.HasPrefix(w.buf[c.from:], []byte("*3\r\n$8\r\nRENAMENX"))
+		notRenamed := v.Int == 0 && bytes.HasPrefix(w.buf[c.from:], []byte("*3\r\n$8\r\nRENAMENX"))
+		found := v.Int == 1 && bytes.HasPrefix(w.buf[c.from:], []byte("*2\r\n$6\r\nEXISTS"))
+		c.exists = v.Kind == respclient.Int && (notRenamed || found)
+		c.kept = c.exists
 	case strings.HasPrefix(v.Str, "BUSYKEY"):
+		c.exists = true
 		c.kept = !c.unknown
 	case c.unknown && isAlreadyApplied(v.Str), c.expires && strings.Contains(v.Str, "no such key"):
 	case v.Str == "ERR non scaling filter is full": // RedisBloom replicates a BF.ADD that it has refused too.

@@ -79,6 +79,8 @@ func (s *Source) cluster(ctx context.Context) (*archive.Cluster, error) {
 	switch {
 	case len(all) == 0:
 		return nil, archive.ErrEmpty
+	case slices.ContainsFunc(all, s.isAsked):
+		chosen = slices.IndexFunc(all, s.isAsked)
 	case len(all) > 1:
 		var list []candidate
 		for _, c := range all {

@@ -10,12 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/archive"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/backup"
-	"github.com/redoubtdb/redoubt/internal/tools/importer"
 )
 
 // Request corresponds to the flags of "redoubt restore" and "redoubt export --archive".
@@ -27,7 +25,12 @@ type Request struct {
 	// OnlyMissing keeps the keys that exist in the cluster.
 	OnlyMissing bool
 	DryRun      bool
+	// Beside takes the keys that OnlyMissing leaves out, or without that all chosen keys.
+	Beside
 }
+
+// onlyAdds reports whether all that the cluster has stays as it is.
+func (r *Request) onlyAdds() bool { return r.OnlyMissing || r.Beside.wanted() }
 
 // Result is what a restore or an export has done.
 type Result struct {
@@ -36,6 +39,11 @@ type Result struct {
 	// Written counts the keys that were restored or exported, and Kept those that OnlyMissing has left alone.
 	Written int `json:"keys_written"`
 	Kept    int `json:"keys_kept"`
+	// LeftOutKeys names those that are kept. UnsureKeys were either written or kept.
+	LeftOutKeys []Key `json:"keys_left_out,omitempty"`
+	UnsureKeys  []Key `json:"keys_unsure,omitempty"`
+	// Copied counts the values that were put beside the cluster's.
+	Copied int `json:"keys_copied,omitempty"`
 	// Defined has what was restored beside a backup or keys, and Unchanged what the cluster had and has kept.
 	Defined   Names `json:"defined,omitzero"`
 	Unchanged Names `json:"unchanged,omitzero"`
@@ -58,8 +66,9 @@ func (r *Request) extract(ctx context.Context, ui *terminal.UI, into live) (e *E
 func Restore(
 	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, r Request, o backup.Options,
 ) (*Result, error) {
-	if r.OnlyMissing && !r.onlyKeys() {
-		r.Keys, r.Indexes = []string{"*"}, true // That undoes a FLUSHALL, which removes the indexes too.
+	if r.onlyAdds() && !r.onlyKeys() {
+		r.Keys = []string{"*"}
+		r.Indexes = r.Indexes || r.OnlyMissing // That undoes a FLUSHALL, which removes the indexes too.
 	}
 	e, err := r.prepare(ctx, a, ui, o)
 	if err != nil {
@@ -68,6 +77,11 @@ func Restore(
 	defer e.Close()
 	result := &Result{Plan: e.Plan, DryRun: r.DryRun}
 	if r.DryRun {
+		if r.onlyAdds() {
+			if err := r.restoreKeys(ctx, a, ui, e, result); err != nil {
+				ui.Warnf("%s", err.Error())
+			}
+		}
 		ui.Printf("This was a dry run; nothing was changed")
 		return result, nil
 	}
@@ -92,7 +106,7 @@ func (r *Request) apply(
 	}
 	if r.onlyKeys() {
 		define(e.Plan.Taken.Indexes, (*definer).addIndexes)
-		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.OnlyMissing) })
+		define(e.Plan.Taken.Functions, func(d *definer) error { return d.loadFunctions(!r.onlyAdds()) })
 		err = r.restoreKeys(ctx, a, ui, e, result)
 	} else {
 		o.Yes = true
@@ -101,7 +115,7 @@ func (r *Request) apply(
 	if err != nil {
 		return errors.Join(failed, err)
 	}
-	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.OnlyMissing) })
+	define(e.Plan.Taken.Users, func(d *definer) error { return d.setUsers(!r.onlyAdds()) })
 	if failed != nil {
 		return fmt.Errorf("the keys are restored, but not everything else; the command can be repeated: %w", failed)
 	}
@@ -115,6 +129,9 @@ func (r *Request) prepare(
 	if r.onlyKeys() && (o.DropFirst || o.ThisShard) {
 		return nil, errors.New("--drop-first and --this-shard are for a whole restore, not for chosen keys")
 	}
+	if err := r.Beside.check(ctx, a); err != nil {
+		return nil, err
+	}
 	to, _, err := r.parse(time.Now())
 	if err != nil {
 		return nil, err
@@ -123,7 +140,7 @@ func (r *Request) prepare(
 		r.Time = archive.FormatTime(to.Time) // "10m ago" counts from here.
 	}
 	// A replay may take long, so a wrong address or a missing --yes is noticed first.
-	asks := !o.Yes && !r.DryRun && !r.OnlyMissing
+	asks := !o.Yes && !r.DryRun && !r.onlyAdds()
 	into, shards, err := survey(ctx, a, o.ThisShard)
 	if err != nil && !r.DryRun {
 		return nil, err
@@ -178,6 +195,8 @@ func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 	what := "All of that will be replaced, including every write since the moment."
 	if r.OnlyMissing {
 		what = "All of that stays, and the keys that are missing will be added."
+	} else if r.Beside.wanted() {
+		what = "All of that stays, and the old values will be added beside it."
 	} else if r.onlyKeys() {
 		what = "The chosen keys will get the values that they had. All other keys stay."
 	}
@@ -193,43 +212,6 @@ func (r *Request) confirm(ui *terminal.UI, addr, held string, asks bool) error {
 	if !ui.Confirm("yes") {
 		return errors.New("not confirmed")
 	}
-	return nil
-}
-
-// restoreKeys sends the keys one by one. They pass through a machine, because a backup keeps the deadlines of hash
-// fields apart from their values.
-func (r *Request) restoreKeys(
-	ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, e *Extract, result *Result,
-) error {
-	m, start := fsm.New(), time.Now()
-	pauseIndexes(m)
-	if err := m.Restore(e.reader()); err != nil {
-		return err
-	}
-	in, out := io.Pipe()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = out.CloseWithError(m.WriteRDB(out)) // always nil
-	}()
-	n, err := importer.Load(ctx, a, ui, in, !r.OnlyMissing)
-	_ = in.Close() // always nil
-	<-done
-	if err != nil {
-		return fmt.Errorf("%w; some keys may have been restored, and the command can be repeated", err)
-	}
-	result.Written, result.Kept = n.Written, n.Kept
-	text := []string{fmt.Sprintf("%s restored in %s", terminal.Count(n.Written, "key"),
-		time.Since(start).Round(10*time.Millisecond))}
-	if n.Kept > 0 {
-		text = append(text, fmt.Sprintf("%d in the cluster already and kept", n.Kept))
-	}
-	if n.Expired > 0 && r.OnlyMissing {
-		text = append(text, fmt.Sprintf("%d expired", n.Expired))
-	} else if n.Expired > 0 {
-		text = append(text, fmt.Sprintf("%d expired, and so removed from the cluster", n.Expired))
-	}
-	ui.Printf("%s", strings.Join(text, ", "))
 	return nil
 }
 

@@ -26,6 +26,8 @@ type Location struct {
 	Timelines      []string
 	// Versions reads what a bucket with versioning has kept of deleted and overwritten objects.
 	Versions bool
+
+	askedShard string // set by AskCluster
 }
 
 // Source is the history of one cluster.
