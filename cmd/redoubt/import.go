@@ -34,13 +34,15 @@ writers are paused briefly, the cluster takes over, and the source refuses write
 Sentinels are pointed to the cluster's leader, also after later leader changes, and their clients follow.
 A source without PSYNC, such as a managed service, is copied key by key.
 
---dry-run reads a whole file, or examines a running Redis, and says what would stop the import.
+--dry-run reads a whole file, or examines a running Redis, and says what would stop the import. Like --cut-over, it has each
+Sentinel monitor the nodes for a moment, to see that it can reach them.
 
 If the source is a Redis Cluster, or the cluster has several shards, this command does the replication itself
 and must keep running. Name any node on each side. Run it a second time with --cut-over or --stop to end it.
 
 The source's password can also be given in ` + importer.SourcePasswordEnv + `, or in the file that
-` + importer.SourcePasswordEnv + clusterclient.FileSuffix + ` names.
+` + importer.SourcePasswordEnv + clusterclient.FileSuffix + ` names. Sentinels with a password of their own need
+` + importer.SentinelPasswordEnv + `.
 
 rediss:// connects with TLS. The nodes use their own tls-ca-cert-file and certificate, and --cut-over uses
 --cacert, --cert and --key.`,

@@ -48,10 +48,14 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 		im.ui.Printf("%s is a replica; the writes go to its master, %s", s.addr(), master.addr)
 	}
 	c := &cutOver{im: im, leader: leader, master: master}
-	if err := c.awaitOffset(ctx, master.offset()); err != nil { // Catch up first to keep the pause short.
+	indexes := im.indexesOf(ctx, s) // The cluster takes them only once it takes writes.
+	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
 		return err
 	}
-	if c.sentinels, err = im.findSentinels(ctx, s, master); err != nil {
+	if err := master.refreshInfo(); err != nil {
+		return err
+	}
+	if err := c.awaitOffset(ctx, master.offset()); err != nil { // Catch up first to keep the pause short.
 		return err
 	}
 	ignored := make(chan os.Signal, 1) // An interrupted cut-over would leave neither side taking writes.
@@ -67,12 +71,34 @@ func (im *importer) cutOverFrom(ctx context.Context, s *liveSource) error {
 	}
 	im.ui.Printf("the cluster takes writes now, %s after %s accepted its last write; the source now refuses writes (%s)", took.Round(time.Millisecond).String(), master.addr, how)
 	im.ui.Printf("if you ever go back to it, it needs CONFIG SET min-replicas-to-write %s to take writes again", c.replicas)
-	if err := c.moveClients(ctx, s); err != nil || len(c.sentinels) == 0 {
+	err = c.moveClients(ctx, s)
+	signal.Stop(ignored)
+	im.defineIndexes(ctx, indexes, true)
+	if len(c.sentinels) == 0 {
 		return err
 	}
-	signal.Stop(ignored)
-	c.awaitSentinelDiscovery(ctx, s)
+	if err == nil {
+		err = c.awaitSentinelDiscovery(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("the cluster has all data and takes writes, but clients may have NO MASTER: %w\n%s", err, c.wayBack())
+	}
 	return nil
+}
+
+// wayBack is printed and not taken, because the cluster may have acknowledged writes that the source lacks.
+func (c *cutOver) wayBack() string {
+	w := c.sentinels[0]
+	return fmt.Sprintf(`To go on, give the clients the cluster's address. To go back:
+1. On each Sentinel: SENTINEL REMOVE %[1]s
+2. If a client may have written to the cluster, copy its data as docs/start/MIGRATION.md says under "Going back to Redis". Otherwise those writes are lost.
+3. On %[2]s: REPLICAOF NO ONE
+4. On its replicas: REPLICAOF %[4]s %[5]s
+5. On it and its replicas: CONFIG SET min-replicas-to-write %[3]s
+6. On it and its replicas: CONFIG SET replica-priority 100
+7. On each Sentinel: SENTINEL MONITOR %[1]s %[4]s %[5]s %[6]d
+8. Set auth-pass and your other options on each Sentinel again, with SENTINEL SET.`,
+		w.Name, c.master.addr, c.replicas, w.MasterHost, w.MasterPort, len(c.sentinels)/2+1)
 }
 
 // run pauses the source's writers, waits for the cluster to catch up, and promotes it.

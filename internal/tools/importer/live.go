@@ -60,11 +60,9 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		im.ui.Printf("the cluster has the data of %s and follows it; nothing can be written here until --cut-over", s.addr())
 		return nil
 	}
-	indexes := im.indexesOf(ctx, s) // The cluster takes them only once it takes writes.
 	if err := im.cutOverFrom(ctx, s); err != nil {
 		return fmt.Errorf("cut over from %s: %w", s.addr(), err)
 	}
-	im.defineIndexes(ctx, indexes, true)
 	return nil
 }
 

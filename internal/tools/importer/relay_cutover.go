@@ -36,7 +36,7 @@ func (r *relay) cutOver(ctx context.Context, maxPause time.Duration) (summary st
 		}
 		defer c.Close()
 		if err = c.checkFence(); err == nil && !r.source.cluster {
-			_, err = r.im.findSentinels(ctx, r.source.liveSource, c) // They may know of another master.
+			_, err = r.im.listSentinels(ctx, r.source.liveSource, c) // They may know of another master.
 		}
 		if err != nil {
 			return "", err

@@ -31,15 +31,30 @@ type sentinelPeer struct {
 	notified     bool           // the Sentinel has adopted it
 }
 
-func (s *sentinelPeer) addr() string { return net.JoinHostPort(s.IP, s.Port) }
+func (w *sentinelPeer) addr() string { return net.JoinHostPort(w.IP, w.Port) }
 
-// findSentinels finds the Sentinels that monitor a master. It fails if they consider another Redis the master, because
-// that one would be taking writes too.
+func (w *sentinelPeer) resolvesNames() bool { return net.ParseIP(w.MasterHost) == nil }
+
+// findSentinels returns the Sentinels that a cut-over must notify. It fails if they could not follow.
 func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
+	seen, err := im.listSentinels(ctx, s, master)
+	if err != nil || len(seen) == 0 {
+		return nil, err
+	}
+	return seen, im.checkSentinels(ctx, s, master, seen)
+}
+
+// listSentinels finds the Sentinels that monitor a master. It fails if they consider another Redis the master, because
+// that one would be taking writes too.
+func (im *importer) listSentinels(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
 	if im.opts.LeaveSentinels {
 		return nil, nil
 	}
-	seen, err := collectHellos(ctx, s, master)
+	seen, err := collectHellos(ctx, master.addr, s.opts)
+	if errors.Is(err, errUncounted) {
+		im.ui.Warnf("if the source has Sentinels, they are not told of a cut-over: %s", err.Error())
+		return nil, nil
+	}
 	if err != nil || len(seen) == 0 {
 		return nil, err
 	}
@@ -58,42 +73,27 @@ func (im *importer) findSentinels(ctx context.Context, s *liveSource, master *so
 		}
 	}
 	im.ui.Printf("Sentinels that watch %s: %d", master.addr, len(seen))
-	return seen, im.checkSourceCredentials(ctx, s)
+	return seen, nil
 }
 
-// checkSourceCredentials checks that the cluster accepts the source's credentials, which its Sentinels and their
-// clients will use.
-func (im *importer) checkSourceCredentials(ctx context.Context, s *liveSource) error {
-	if s.opts.Password == "" {
-		return nil
-	}
-	leader, err := im.LeaderAddr(ctx)
-	if err != nil {
-		return err
-	}
-	o := im.Options
-	o.User, o.Password = s.opts.User, s.opts.Password
-	c, err := clusterclient.Dial(ctx, leader, o)
-	if err != nil {
-		return fmt.Errorf("the cluster rejects the source's password, which its clients and Sentinels use: %w. "+
-			"Set it on the cluster (docs/operate/SECURITY.md), or use --leave-sentinels", err)
-	}
-	return c.Close()
-}
+var errUncounted = errors.New("the Sentinels cannot be counted")
 
-// collectHellos listens on the master's hello channel until every subscribed Sentinel has announced itself.
-func collectHellos(ctx context.Context, s *liveSource, master *sourceConn) ([]sentinelPeer, error) {
-	v, err := master.ask("PUBSUB", "NUMSUB", sentinel.HelloChannel)
-	if err != nil || len(v.Elems) < 2 || v.Elems[1].Int == 0 {
-		return nil, nil //nolint:nilerr // Without permission to ask, assume that there are no Sentinels.
-	}
-	c, err := s.dial(ctx, master.addr)
+// collectHellos listens on a master's hello channel until every subscribed Sentinel has announced itself.
+func collectHellos(ctx context.Context, addr string, o clusterclient.Options) ([]sentinelPeer, error) {
+	c, err := clusterclient.Dial(ctx, addr, o)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	if _, err := c.ask("SUBSCRIBE", sentinel.HelloChannel); err != nil {
-		return nil, err
+	v, err := respclient.Check(c.Do("PUBSUB", "NUMSUB", sentinel.HelloChannel))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errUncounted, err)
+	}
+	if len(v.Elems) < 2 || v.Elems[1].Int == 0 {
+		return nil, nil
+	}
+	if _, err := respclient.Check(c.Do("SUBSCRIBE", sentinel.HelloChannel)); err != nil {
+		return nil, fmt.Errorf("listen for Sentinels at %s: %w", addr, err)
 	}
 	found := map[string]sentinelPeer{}
 	for end := time.Now().Add(helloTimeout); len(found) < int(min(v.Elems[1].Int, sentinelsMax)); {
@@ -128,7 +128,7 @@ func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 	}
 	_, unpause := c.master.ask("CLIENT", "UNPAUSE")
 	if err = errors.Join(err, unpause); err != nil {
-		return fmt.Errorf("the cluster takes writes, but the Sentinels and their clients were not notified: %w", err)
+		return fmt.Errorf("the Sentinels and their clients were not notified: %w", err)
 	}
 	for i := range c.sentinels {
 		if w := &c.sentinels[i]; !w.notified { // Try the old master's hello channel instead.
@@ -140,7 +140,7 @@ func (c *cutOver) moveClients(ctx context.Context, s *liveSource) error {
 		}
 	}
 	_, err = c.master.ask("CLIENT", "KILL", "TYPE", "pubsub")
-	c.im.ui.Printf("the Sentinels now report %s as the master, and the clients of %s were disconnected so that they ask again (%s)", c.leader, c.master.addr, time.Since(began).Round(time.Millisecond).String())
+	c.im.ui.Printf("the Sentinels were told that %s is the master, and the clients of %s were disconnected so that they ask again (%s)", c.leader, c.master.addr, time.Since(began).Round(time.Millisecond).String())
 	c.disablePromotion(ctx, s)
 	return err
 }
@@ -174,10 +174,7 @@ func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
-	ip := host
-	if ips, err := net.DefaultResolver.LookupHost(ctx, host); err == nil && len(ips) > 0 {
-		ip = ips[0]
-	}
+	ip := numericHost(ctx, host)
 	epoch := uint64(0)
 	for i := range c.sentinels {
 		epoch = max(epoch, c.sentinels[i].Epoch+1, c.sentinels[i].MasterEpoch+1, c.sentinels[i].announcement.Epoch+1)
@@ -186,20 +183,32 @@ func (c *cutOver) notifySentinels(ctx context.Context, s *liveSource) error {
 	for i := range c.sentinels {
 		w := &c.sentinels[i]
 		at := host
-		if net.ParseIP(w.MasterHost) != nil {
-			at = ip // This Sentinel does not resolve host names.
+		if !w.resolvesNames() {
+			at = ip
 		}
 		w.announcement = sentinel.Hello{IP: ip, Port: port, ID: id.Str, Epoch: epoch, Name: w.Name, MasterHost: at, MasterPort: port, MasterEpoch: epoch}
-		all.Go(func() { w.notified = notifySentinel(ctx, w.addr(), s.opts, &w.announcement) == nil || w.notified })
+		all.Go(func() { w.notified = s.notifySentinel(ctx, w.addr(), &w.announcement) == nil || w.notified })
 	}
 	all.Wait()
 	return nil
 }
 
+// numericHost returns an address of a host, or its name if it has none.
+func numericHost(ctx context.Context, host string) string {
+	if ips, err := net.DefaultResolver.LookupHost(ctx, host); err == nil && len(ips) > 0 {
+		return ips[0]
+	}
+	return host
+}
+
 var errNotFollowed = errors.New("the Sentinel names another master")
 
-// dialSentinel connects with the source's credentials, and without any if that fails.
-func dialSentinel(ctx context.Context, addr string, o clusterclient.Options) (*respclient.Conn, error) {
+// dialSentinel connects with the Sentinels' password or else the source's credentials, and without any if that fails.
+func (s *liveSource) dialSentinel(ctx context.Context, addr string) (*respclient.Conn, error) {
+	o := s.opts
+	if s.sentinelPassword != "" {
+		o.User, o.Password = "", s.sentinelPassword
+	}
 	c, err := clusterclient.Dial(ctx, addr, o)
 	if err != nil {
 		o.User, o.Password = "", ""
@@ -211,8 +220,8 @@ func dialSentinel(ctx context.Context, addr string, o clusterclient.Options) (*r
 	return c, err
 }
 
-func notifySentinel(ctx context.Context, addr string, o clusterclient.Options, h *sentinel.Hello) error {
-	c, err := dialSentinel(ctx, addr, o)
+func (s *liveSource) notifySentinel(ctx context.Context, addr string, h *sentinel.Hello) error {
+	c, err := s.dialSentinel(ctx, addr)
 	if err != nil {
 		return err
 	}

@@ -17,14 +17,17 @@ import (
 
 // liveSource is a running Redis to import from.
 type liveSource struct {
-	host, port string
-	opts       clusterclient.Options
+	host, port       string
+	opts             clusterclient.Options
+	sentinelPassword string
 }
 
 const (
 	sourceForm = "redis://[[user]:password@]host[:port], or rediss:// for TLS"
 	// SourcePasswordEnv keeps the source's password out of the process list and needs no percent-encoding.
 	SourcePasswordEnv = "REDOUBT_SOURCE_PASSWORD"
+	// SentinelPasswordEnv is for Sentinels that have another password than the source.
+	SentinelPasswordEnv = "REDOUBT_SOURCE_SENTINEL_PASSWORD"
 )
 
 func parseSource(text string) (*liveSource, error) {
@@ -42,6 +45,9 @@ func parseSource(text string) (*liveSource, error) {
 	s := &liveSource{host: u.Hostname(), port: cmp.Or(u.Port(), "6379")}
 	s.opts.Password, _ = u.User.Password()
 	if s.opts.Password, err = clusterclient.Password(s.opts.Password, SourcePasswordEnv); err != nil {
+		return nil, err
+	}
+	if s.sentinelPassword, err = clusterclient.Password("", SentinelPasswordEnv); err != nil {
 		return nil, err
 	}
 	s.opts.User = u.User.Username()

@@ -1,0 +1,88 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+)
+
+// checkLogins makes sure that the Sentinels and their clients get in with the passwords that they have. Those are
+// unknown here, so the hashes are compared, for each user that has a connection to the source.
+func (im *importer) checkLogins(ctx context.Context, s *liveSource, master *sourceConn, nodes []candidate) error {
+	users, unseen := master.connectedUsers()
+	for _, n := range nodes {
+		if err := im.trySourceLogin(ctx, s, n.addr); err != nil {
+			return err
+		}
+		for _, name := range users {
+			there, sourceErr := master.ask("ACL", "GETUSER", name)
+			here, clusterErr := im.Do(ctx, n.addr, "ACL", "GETUSER", name)
+			if err := errors.Join(sourceErr, clusterErr); err != nil {
+				unseen = err
+			} else if !accountOf(here).admits(name, accountOf(there)) {
+				return fmt.Errorf("the source has Sentinels or clients that log in as the user %q, and the node at %s would refuse "+
+					"them: give that user the source's passwords with ACL SETUSER", name, n.addr)
+			}
+		}
+	}
+	if unseen != nil {
+		im.ui.Warnf("only the login of this command was tried on the cluster, not those of other clients: %s", unseen.Error())
+	}
+	return nil
+}
+
+func (im *importer) trySourceLogin(ctx context.Context, s *liveSource, addr string) error {
+	asSource := clusterclient.Admin{Options: im.Options}
+	asSource.Options.User, asSource.Options.Password = s.opts.User, s.opts.Password
+	switch _, err := asSource.Do(ctx, addr, "PING"); {
+	case errors.Is(err, clusterclient.ErrPassword):
+		return fmt.Errorf("the node at %s asks for a password, but the source's clients and Sentinels send none", addr)
+	case errors.As(err, new(clusterclient.LoginError)):
+		return fmt.Errorf("the node at %s rejects the source's password, which its clients and Sentinels use: "+
+			"add it with ACL SETUSER", addr)
+	}
+	return nil // The Sentinels' own attempts show any other failure.
+}
+
+func (c *sourceConn) connectedUsers() (names []string, err error) {
+	list, err := c.ask("CLIENT", "LIST", "TYPE", "normal")
+	for field := range strings.FieldsSeq(list.Str) {
+		if name, ok := strings.CutPrefix(field, "user="); ok && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// account has the lists of a reply to ACL GETUSER. It is empty for an unknown user.
+type account map[string][]string
+
+func accountOf(reply respclient.Value) account {
+	a := account{}
+	for i := 0; i+1 < len(reply.Elems); i += 2 {
+		a[reply.Elems[i].Str] = reply.Elems[i+1].Strings()
+	}
+	return a
+}
+
+func (a account) is(flag string) bool { return slices.Contains(a["flags"], flag) }
+
+// admits reports whether every login to the other account works for this one.
+func (a account) admits(name string, other account) bool {
+	switch {
+	case !other.is("on"):
+		return true
+	case !a.is("on"):
+		return false
+	case other.is("nopass"):
+		return a.is("nopass")
+	case a.is("nopass"):
+		return name != "default" // Its AUTH without a user's name is an error.
+	}
+	return !slices.ContainsFunc(other["passwords"], func(hash string) bool { return !slices.Contains(a["passwords"], hash) })
+}
