@@ -6,11 +6,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/internal/browser"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
 
 // serveConsole restarts a node with an HTTP port, and returns the port.
@@ -157,10 +159,43 @@ func TestConsole(t *testing.T) {
 	}
 }
 
+func startWithArchiveAndProxyPorts(t *testing.T) *testcluster.Cluster {
+	o := archivingTo(objstore.FolderURL(t.TempDir()))
+	o.Nodes, o.StandalonePorts = 3, true
+	c := testcluster.Start(t, o)
+	awaitArchive(t, c.Leader())
+	return c
+}
+
+// The console of a follower shows who has flushed at the leader, and a command that undoes it.
+func TestConsoleUndo(t *testing.T) {
+	t.Parallel()
+	c := startWithArchiveAndProxyPorts(t)
+	watcher := c.Followers()[0]
+	url := "http://127.0.0.1:" + serveConsole(t, watcher)
+	c.Do("ACL", "SETUSER", "viewer", "on", ">look", "+redoubt|status")
+	c.Do("SET", "k", "v")
+	c.Do("FLUSHDB")
+	p := browser.Open(t, 1200, 1000)
+	p.Visit(url)
+	awaitShown(p, "audit-rows", "FLUSHDB (database 0)\tapplied\tdefault")
+	awaitShown(p, "proxy", c.Leader().StandaloneAddr)
+	p.Eval(`document.querySelector("#audit-rows button:not([hidden])").click()`)
+	undo := p.Eval(`document.querySelector("#undo tr:last-child code").textContent`)
+	output := newPageRunner(t, "").run(strings.Trim(undo, `"`))
+	if c.Do("GET", "k").Str != "v" {
+		t.Errorf("%s: %s", undo, output)
+	}
+	p.Eval(`signIn("out").then(() => logIn("viewer", "look"))`)
+	p.Await("a viewer is refused the trail", `!mayAudit && $("audit").hidden && !$("audit-rows").textContent`)
+	p.Eval(`call("api/activity").then((reports) => { window.reports = reports })`)
+	p.Await("and gets the rest without it", `window.reports?.length === 3 && !reports.some((r) => r.audit)`)
+}
+
 // saveScreenshots takes the screenshots for the documentation (REDOUBT_SCREENSHOTS=docs/images). It first runs three
 // minutes of load, during which the leader is killed and restarted.
 func saveScreenshots(t *testing.T, p *browser.Page, dir string) {
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	c := startWithArchiveAndProxyPorts(t)
 	url := "http://127.0.0.1:" + serveConsole(t, c.Followers()[0])
 	c.Do("HSET", "user:42", "name", "Ada", "plan", "team")
 	load := c.StartLoad(testcluster.LoadOptions{Writers: 4, Pause: 20 * time.Millisecond})
@@ -179,11 +214,13 @@ func saveScreenshots(t *testing.T, p *browser.Page, dir string) {
 	readForAMinute()
 	p.Visit(url)
 	awaitShown(p, "events", "answers again")
+	sendAll(t, c.Leader().Dial(), []string{"CONFIG", "SET", "maxclients", "20000"}, []string{"SELECT", "2"}, []string{"FLUSHDB"})
+	awaitShown(p, "audit-rows", "FLUSHDB")
 	lookAtKey(p, "user:42", "Ada")
 	p.Screenshot(filepath.Join(dir, "console-phone.png"))
 	p.Resize(1200, 660)
 	p.Screenshot(filepath.Join(dir, "console-top.png"))
-	p.Resize(1200, 1910)
+	p.Resize(1200, 2560)
 	p.Screenshot(filepath.Join(dir, "console.png"))
 	p.Resize(1200, 1000)
 	p.Dark(true)

@@ -92,6 +92,25 @@ func (s *Server) history(w http.ResponseWriter, r *http.Request, conn *respclien
 	writeJSON(w, window)
 }
 
+// activity serves the members' reports. Their audit lines come only on request, and need the permission for ACL LOG,
+// which tells of users and their commands too.
+func (s *Server) activity(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
+	if _, err := do(conn, "REDOUBT", "STATUS"); err != nil {
+		writeError(w, err)
+		return
+	}
+	reports := s.o.Activity()
+	if !r.URL.Query().Has("audit") {
+		for i := range reports {
+			reports[i].Audit = nil
+		}
+	} else if _, err := do(conn, "ACL", "LOG", "0"); err != nil {
+		writeError(w, err)
+		return
+	}
+	writeJSON(w, reports)
+}
+
 // operate runs the command behind one of the console's buttons.
 func (s *Server) operate(w http.ResponseWriter, r *http.Request, conn *respclient.Conn) {
 	var in struct{ Do, Node string }

@@ -38,6 +38,7 @@ func (s *Server) handler() http.Handler {
 	m.HandleFunc("GET /api/cluster", s.withSession(s.cluster))
 	m.HandleFunc("GET /api/shards", s.withSession(s.shards))
 	m.HandleFunc("GET /api/history", s.withSession(s.history))
+	m.HandleFunc("GET /api/activity", s.withSession(s.activity))
 	m.HandleFunc("POST /api/key", s.withSession(s.key))
 	m.HandleFunc("POST /api/keys", s.withSession(s.keys))
 	m.HandleFunc("GET /api/indexes", s.withSession(s.indexes))

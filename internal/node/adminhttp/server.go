@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/node/activity"
 )
 
 // Options configures a Server. All fields except TLS and Logger are required.
@@ -24,6 +26,8 @@ type Options struct {
 	History History
 	// Shards returns the status of all shards, which the console gets as JSON.
 	Shards func(ctx context.Context) any
+	// Activity asks all members, and returns reports that the caller owns.
+	Activity func() []activity.Report
 	// OpenMetrics serves metrics without authentication, and Profiles enables pprof. Both may change at any time.
 	OpenMetrics, Profiles func() bool
 	Logger                *slog.Logger

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/node/activity"
 	"github.com/redoubtdb/redoubt/internal/node/adminhttp"
 	"github.com/redoubtdb/redoubt/internal/node/history"
 	"github.com/redoubtdb/redoubt/internal/node/metrics"
@@ -18,6 +19,8 @@ import (
 // startHTTP opens the HTTP port, if configured. It does not wait for the node to join or catch up, so that health
 // checks can report those states.
 func (s *server) startHTTP() error {
+	members := activity.Collector{Peers: s.transport, Others: s.node.OtherMembers, Own: s.ownActivity}
+	members.Serve() // Another member may have a console, even if this one has none.
 	if s.cfg.Int("http-port") == 0 {
 		return nil
 	}
@@ -35,8 +38,9 @@ func (s *server) startHTTP() error {
 	o := adminhttp.Options{
 		Addr: s.httpAddr(), Connect: s.resp.Connect, Health: s.health, Metrics: handler,
 		OpenMetrics: s.cfg.Live("http-open-metrics").Bool, Profiles: s.cfg.Live("http-pprof").Bool, Logger: s.log,
-		History: history.New(s.node.ClusterDetail, s.dir, s.log),
-		Shards:  func(ctx context.Context) any { return s.shards.Status(ctx) },
+		Activity: members.Collect,
+		History:  history.New(s.node.ClusterDetail, s.dir, s.log),
+		Shards:   func(ctx context.Context) any { return s.shards.Status(ctx) },
 	}
 	if o.TLS, err = s.httpTLS(); err != nil {
 		return err
@@ -46,6 +50,13 @@ func (s *server) startHTTP() error {
 	}
 	s.log.Info("serving health checks, metrics and the console", "http", s.http.Addr())
 	return nil
+}
+
+func (s *server) ownActivity() activity.Report {
+	return activity.Report{
+		Node: s.dir.Identity().NodeID, Audit: s.logs.audit.Lines(), Links: s.node.Machine().LinkStats().Open,
+		StandalonePort: s.cfg.Int("standalone-port"), TLSStandalonePort: s.cfg.Int("tls-standalone-port"),
+	}
 }
 
 func (s *server) httpAddr() string {

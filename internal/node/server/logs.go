@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/storage"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
+	"github.com/redoubtdb/redoubt/internal/node/activity"
 )
 
 // logs holds the process's loggers, which share one destination and one level setting. The file is unbuffered and stays
@@ -26,6 +27,7 @@ type logs struct {
 	raftLog *raftLog
 	level   *slog.LevelVar
 	file    *logFile // nil when logging to stderr or stdout
+	audit   activity.Tail
 }
 
 func openLogs(cfg *config.Config) (*logs, error) {
@@ -49,6 +51,7 @@ func openLogs(cfg *config.Config) (*logs, error) {
 	if cfg.String("log-format") == "json" {
 		l.slog = slog.New(slog.NewJSONHandler(out, options))
 	}
+	l.slog = slog.New(l.audit.Watch(l.slog.Handler()))
 	l.raftLog, l.raft = newRaftLog(l.slog, time.Now)
 	_ = l.setLevel("", cfg.String("loglevel"))
 	cfg.OnChange("loglevel", l.setLevel)

@@ -139,6 +139,8 @@ function show(st) {
   showSlow(members);
   const user = sessionStorage.getItem("user"); // empty where no password was needed
   showConnect(members, user);
+  showUndo(st);
+  refreshActivity(members);
   $("logout").hidden = !user;
 }
 
@@ -279,6 +281,7 @@ async function signIn(why) {
   sessionStorage.removeItem("token");
   forgetKeys(); // The next user may not be allowed to see them.
   forgetIndexes();
+  forgetActivity();
   answers.cluster = {};
   answers.shards = {};
   document.title = "Redoubt";

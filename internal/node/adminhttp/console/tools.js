@@ -25,15 +25,17 @@ function connectLines(members, user) {
 
 function showConnect(members, user) {
   $("connect-hint").textContent = ownShard ? "Use a Redis Cluster client, which finds all shards by itself." : "A client for Sentinel follows the leader by itself.";
-  update($("connect"), connectLines(members, user).map(([label, text]) => {
-    const code = make("code", "", ...text.split(/(?<=,)/).flatMap((part) => [part, make("wbr", "")]));
-    const button = make("button", "", "Copy");
-    button.setAttribute("aria-label", "Copy: " + label);
-    button.onclick = () => {
-      // navigator.clipboard is missing on a page that another machine serves without TLS.
-      getSelection().selectAllChildren(code);
-      $("copied").textContent = document.execCommand("copy") ? `Copied: ${label}.` : "Press Ctrl-C to copy.";
-    };
-    return make("tr", "", make("th", "", label), make("td", "wide", code), make("td", "", button));
-  }));
+  update($("connect"), connectLines(members, user).map(copyRow));
+}
+
+function copyRow([label, text]) {
+  const code = make("code", "", ...text.split(/(?<=[, ])/).map((part) => make("span", "word", part)));
+  const button = make("button", "", "Copy");
+  button.setAttribute("aria-label", "Copy: " + label);
+  button.onclick = () => {
+    // navigator.clipboard is missing on a page that another machine serves without TLS.
+    getSelection().selectAllChildren(code);
+    button.closest("section").querySelector("output").textContent = document.execCommand("copy") ? `Copied: ${label}.` : "Press Ctrl-C to copy.";
+  };
+  return make("tr", "", make("th", "", label), make("td", "wide", code), make("td", "", button));
 }

@@ -1,0 +1,85 @@
+"use strict";
+
+// The audit trail, the way to undo a mistake, and the proxy.
+
+const activityEvery = 4000; // ms
+
+let activityDue = 0, mayAudit = true;
+let undone; // the fields of the audit line whose Undo was pressed
+
+function auditRow({ node, at_ms, fields: f }) {
+  const command = [f.command, f.args, f.db && `(database ${f.db})`, f.count && `(${f.count} more times)`].filter(Boolean).join(" ");
+  const kind = { applied: "good", refused: "quiet" }[f.outcome] || "warn", undo = make("button", "", "Undo…");
+  undo.hidden = !(f.position && ["FLUSHALL", "FLUSHDB"].includes(f.command));
+  undo.onclick = () => {
+    undone = f;
+    showUndo(answers.cluster.value);
+    $("undoing").scrollIntoView();
+  };
+  return make("tr", "", make("td", "", when(at_ms / 1000)), make("td", "", node), make("td", "wide", make("code", "", command)),
+    make("td", "", make("span", "chip " + kind, f.outcome)), make("td", "", f.user || "–"),
+    make("td", "", f.client || ""), make("td", "", f.position || "", " ", undo));
+}
+
+function showAudit(reports) {
+  const lines = reports.flatMap((r) => (r.audit || []).map((line) => ({ node: r.node, ...line }))).reverse().sort((a, b) => b.at_ms - a.at_ms);
+  const silent = reports.filter((r) => r.silent).map((r) => r.node);
+  $("audit").hidden = !mayAudit || reports.length === 0;
+  $("audit-note").textContent = `${lines.length ? "The last lines" : "No line"} since each node's start.` + (silent.length ? ` Those of ${silent.join(", ")} are missing.` : "");
+  $("audit-rows").closest("div").hidden = lines.length === 0;
+  update($("audit-rows"), lines.map(auditRow));
+}
+
+function showUndo(st) {
+  const own = st.members?.find((m) => m.id === st.node_id), to = ["--addr", shellWord(own?.resp_addr || "HOST"), ...loginFlags(own?.picture?.tls)].join(" ");
+  const before = undone?.position || (ownShard ? "POSITION" : "FLUSHALL"), db = undone?.db ? ` --db ${shellWord(undone.db)} --indexes` : "";
+  const restore = `redoubt restore --before ${shellWord(before)}${db} --only-missing --as '${ownShard ? "old:{*}" : "old:*"}' ${to}`;
+  const steps = [["1. Find it", `redoubt archive search --command FLUSHALL,FLUSHDB ${to}`], ["2. See the plan", restore + " --dry-run"], ["3. Undo it", restore]];
+  update($("undo"), st.archive ? steps.map(copyRow) : []);
+  $("undo-hint").textContent = st.archive
+    ? "Missing keys come back, and nothing is replaced. A key that was written since gets its old value beside it, under a name that begins with old:. docs/operate/BACKUP.md shows how to join the two."
+    : "This cluster has no archive, so only a backup or a node's recent log can undo a mistake. Set archive-url, and see docs/operate/BACKUP.md.";
+}
+
+function loginFlags(tls) {
+  const user = sessionStorage.getItem("user");
+  return [...tls ? ["--tls --cacert ca.crt"] : [], ...user && user !== "default" ? ["--user", shellWord(user)] : []];
+}
+
+function showProxy(reports, members) {
+  const tls = reports.some((r) => r.tls_standalone_port), links = Math.max(0, ...reports.map((r) => r.links || 0));
+  const nodes = members.filter((m) => !m.witness && m.resp_addr).flatMap((m) => {
+    const port = reports.find((r) => r.node === m.id)?.[tls ? "tls_standalone_port" : "standalone_port"];
+    return port ? [shellWord(m.resp_addr.replace(/\d+$/, port))] : [];
+  });
+  $("proxying").hidden = !!ownShard;
+  update($("proxy"), nodes.length ? [copyRow(["Start it", ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls)].join(" ")])] : []);
+  $("proxy-hint").textContent = "Behind the proxy, the crash of a node is only a pause. " + (nodes.length
+    ? `Run it beside each application, which then connects to 127.0.0.1:6379. Links that proxies have open for writing: ${count(links)}.`
+    : "It needs a standalone-port on every node; see docs/build/PROXY.md.");
+}
+
+// Nobody awaits refreshActivity, because a node that is down delays the answer.
+async function refreshActivity(members) {
+  if (performance.now() < activityDue) return;
+  const session = token;
+  activityDue = Infinity;
+  try {
+    const reports = await call(mayAudit ? "api/activity?audit" : "api/activity", undefined, statusTimeout);
+    if (session !== token) return;
+    showAudit(reports);
+    showProxy(reports, members);
+  } catch (e) {
+    if (session !== token) return;
+    $("audit-note").textContent = "Out of date: " + e.message;
+    if (e.status === 403) mayAudit = false; // To ask again would only fill ACL LOG.
+  }
+  activityDue = performance.now() + activityEvery;
+}
+
+function forgetActivity() {
+  activityDue = 0;
+  mayAudit = true;
+  undone = undefined;
+  showAudit([]);
+}
