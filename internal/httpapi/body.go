@@ -9,8 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// argsMax limits a command, whose list of arguments would otherwise take twelve times the size of the body.
-const argsMax = 1 << 20
+// argsMax limits a command by the server's memory, because its list of arguments can take twelve times the size of the
+// body, and more while it grows.
+func argsMax(memoryMax int64) int {
+	const always, argBytes = 1 << 20, 64
+	return int(max(always, memoryMax/argBytes))
+}
 
 // parseBody reads one command, or an array of them. It does not use encoding/json, which replaces what is not UTF-8
 // in silence. The nesting is fixed, so no body can make it recurse.
@@ -20,8 +24,8 @@ func (q *request) parseBody(body []byte) *refusal {
 	d.accept("\ufeff") // Tools on Windows begin a file with a byte order mark.
 	var args [][]byte
 	argument := func() *refusal {
-		if len(args) == argsMax {
-			return badRequest("a command may have at most %d arguments", argsMax)
+		if len(args) == q.argsMax {
+			return badRequest("a command may have at most %d arguments under this memory limit", q.argsMax)
 		}
 		arg, refused := d.argument()
 		args = append(args, arg)

@@ -77,7 +77,7 @@ func (x *exchange) serve() *refusal {
 	if refused != nil {
 		return refused
 	}
-	q, refused := parseRequest(x.srv.o.Table, x.r.URL, body)
+	q, refused := parseRequest(&x.srv.o, x.r.URL, body)
 	if refused != nil {
 		return refused
 	}

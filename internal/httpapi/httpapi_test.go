@@ -408,3 +408,14 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 	_, err := io.Copy(io.Discard, stream)
 	testenv.Must(t, err)
 }
+
+func TestArgumentsAreLimitedByMemory(t *testing.T) {
+	t.Parallel()
+	body := `["EXISTS"` + strings.Repeat(",1", 1_100_000) + "]"
+	for memory, want := range map[int64]string{64 << 20: "400 ...at most 1048576 arguments...", 128 << 20: `200 {"result":0}`} {
+		startBare(t, func(o httpapi.Options) *httpapi.Server {
+			o.MemoryMax = memory
+			return httpapi.New(o)
+		}).dial(t, "any").expect("POST /", body, want)
+	}
+}

@@ -23,9 +23,10 @@ const (
 
 // request is what a client asks for.
 type request struct {
-	table *command.Table
-	form  form
-	calls []call
+	table   *command.Table
+	argsMax int
+	form    form
+	calls   []call
 	// commands has those calls in RESP that are not refused.
 	commands []byte
 	// leavesState is set if a command may change the session, which therefore ends with this request.
@@ -43,8 +44,8 @@ func (q *request) readOnly() bool {
 }
 
 // parseRequest reads the whole request before any of it runs. It may change the body.
-func parseRequest(table *command.Table, target *url.URL, body []byte) (*request, *refusal) {
-	q := &request{table: table}
+func parseRequest(o *Options, target *url.URL, body []byte) (*request, *refusal) {
+	q := &request{table: o.Table, argsMax: argsMax(o.MemoryMax)}
 	path := strings.TrimPrefix(pathAsSent(target), "/")
 	first, rest, _ := strings.Cut(path, "/")
 	first = strings.ToLower(first)
