@@ -100,7 +100,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 		return nil, err
 	}
 	var s *stream
-	hs := handshake{rw: conn, secret: t.cfg.CurrentSecret(), binding: binding, self: t.self()}
+	hs := handshake{rw: conn, secret: t.cfg.CurrentSecret(), alternate: t.cfg.AlternateSecret(), binding: binding, self: t.self()}
 	hs.verify = func(peer Identity) error { return s.verify(peer) }
 	hs.onShard = func() { // Hundreds of shards may dial a new leader at once, and must not evict its followers.
 		t.mu.Lock()

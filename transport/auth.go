@@ -14,6 +14,10 @@ type handshake struct {
 	secret  []byte
 	binding []byte // TLS channel binding, empty on plain TCP
 	self    Identity
+	// alternate is a second secret that the acceptor takes. It then proves itself with that one too.
+	alternate []byte
+	// claimed is who the acceptor has said it is, before any proof.
+	claimed Identity
 	// onShard, if set, is called by the acceptor as soon as a hello names purposeShard.
 	onShard func()
 	// admit registers the connection as authenticated. The acceptor calls it after the dialer's proof, before verify.
@@ -45,6 +49,7 @@ func (s *handshake) dial(purpose byte) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
+	s.claimed = peer.id
 	if peer.purpose != purpose || peer.nonce == own.nonce {
 		return Identity{}, fmt.Errorf("%w: the response does not match this hello", ErrProtocol)
 	}
@@ -154,7 +159,12 @@ func (s *handshake) checkProof(label string, dialer, acceptor []byte) error {
 	if err != nil {
 		return err
 	}
-	if !hmac.Equal(got, prove(s.secret, label, dialer, acceptor, s.binding)) {
+	matches := func(secret []byte) bool { return hmac.Equal(got, prove(secret, label, dialer, acceptor, s.binding)) }
+	switch {
+	case matches(s.secret):
+	case len(s.alternate) > 0 && matches(s.alternate):
+		s.secret = s.alternate
+	default:
 		return fmt.Errorf("%w: the nodes' secrets (masterauth) differ", ErrAuth)
 	}
 	return nil

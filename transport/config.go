@@ -81,6 +81,9 @@ type Config struct {
 	// CurrentSecret, if set, returns the secret for each new connection in place of Secret, which must still be the
 	// first one. Open connections are not affected by a change. It must be safe for concurrent use.
 	CurrentSecret func() []byte
+	// AlternateSecret, if set, returns a second secret or nothing. A node that has a secret accepts that one too, and
+	// dials with it if a peer refuses the first. It must be safe for concurrent use.
+	AlternateSecret func() []byte
 	// TLS is nil for plain TCP.
 	TLS *TLSConfig
 	// AllowInsecure permits a non-loopback Listen with neither Secret nor TLS.
@@ -153,6 +156,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.Secret = slices.Clone(c.Secret)
 	if secret := c.Secret; c.CurrentSecret == nil {
 		c.CurrentSecret = func() []byte { return secret }
+	}
+	if c.AlternateSecret == nil {
+		c.AlternateSecret = func() []byte { return nil }
 	}
 	if c.Verify == nil {
 		c.Verify = func(Identity) error { return nil }

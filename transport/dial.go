@@ -15,7 +15,11 @@ func (t *Transport) dial(ctx context.Context, to Target, purpose byte, timeout t
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	s, err := t.connect(ctx, to, purpose)
+	s, err := t.connect(ctx, to, purpose, t.cfg.CurrentSecret())
+	refusal, refused := errors.AsType[*peerRefusal](err)
+	if alternate := t.cfg.AlternateSecret(); refused && errors.Is(refusal, ErrAuth) && len(alternate) > 0 {
+		s, err = t.connect(ctx, to, purpose, alternate)
+	}
 	if err != nil && t.ctx.Err() != nil {
 		err = ErrClosed
 	}
@@ -36,7 +40,7 @@ func (t *Transport) Handshake(ctx context.Context, addr string) error {
 	return s.Close()
 }
 
-func (t *Transport) connect(ctx context.Context, to Target, purpose byte) (*stream, error) {
+func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret []byte) (*stream, error) {
 	raw, err := t.names.Dial(ctx, to.Addr)
 	if err != nil {
 		return nil, dialError(err)
@@ -45,7 +49,7 @@ func (t *Transport) connect(ctx context.Context, to Target, purpose byte) (*stre
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline)                              // fails only if the connection is closed
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() }) // interrupts the handshake
-	s, err := t.clientHandshake(ctx, &stream{raw: raw, t: t, purpose: purpose}, to)
+	s, err := t.clientHandshake(ctx, &stream{raw: raw, t: t, purpose: purpose}, to, secret)
 	if !stop() && (err == nil || errors.Is(err, net.ErrClosed)) {
 		err = dialError(ctx.Err()) // the context closed the connection
 	}
@@ -60,13 +64,12 @@ func (t *Transport) connect(ctx context.Context, to Target, purpose byte) (*stre
 }
 
 // clientHandshake runs the dialing side of TLS and of our handshake.
-func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target) (*stream, error) {
+func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target, secret []byte) (*stream, error) {
 	conn, binding, err := t.cfg.TLS.dial(ctx, sockio.Wrap(s.raw), to.Addr)
 	if err != nil {
 		return nil, err
 	}
 	s.Conn = conn
-	secret := t.cfg.CurrentSecret()
 	hs := handshake{rw: conn, secret: secret, binding: binding, self: t.self(), verify: func(peer Identity) error {
 		peer.DialedAt = to.Addr
 		if err := s.verify(peer); err != nil {
@@ -75,6 +78,10 @@ func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target) (
 		return to.check(peer)
 	}}
 	if s.peer, err = hs.dial(s.purpose); err != nil {
+		isOther := hs.claimed.NodeID != "" && to.check(hs.claimed) != nil
+		if errors.Is(err, ErrAuth) && isOther && hs.claimed.ClusterID != hs.self.ClusterID {
+			err = fmt.Errorf("%w; %w", err, ErrStranger)
+		}
 		return nil, err
 	}
 	return s, s.finishHandshake()

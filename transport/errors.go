@@ -25,6 +25,8 @@ var (
 	ErrDial = errors.New("transport: cannot connect")
 	// ErrAuth means that the secrets differ, that only one side has a secret, or that TLS verification failed.
 	ErrAuth = errors.New("transport: authentication failed")
+	// ErrStranger comes with the ErrAuth for a node that says it is neither its Target nor in this node's cluster.
+	ErrStranger = errors.New("the node at that address is not of this cluster")
 	// ErrRefused means that an authenticated connection was rejected, by a Verify function or at ConnsMax.
 	ErrRefused = errors.New("transport: refused")
 	// ErrCopy is the ErrRefused for a process that runs on a copy of another one's data directory.

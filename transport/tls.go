@@ -48,6 +48,8 @@ func (c *TLSConfig) server() *tls.Config {
 		Certificates: []tls.Certificate{*keys.Accept},
 		ClientAuth:   tls.RequireAndVerifyClientCert,
 		ClientCAs:    keys.CAs,
+		// Nodes ask for no protocol. A tool does, and so recognizes a peer port although it has no certificate for it.
+		NextProtos: []string{"redoubt-peer"},
 		// Without tickets every connection verifies the certificate afresh, and no session outlives a restart.
 		SessionTicketsDisabled: true,
 	}
