@@ -33,11 +33,12 @@ type Reloader struct {
 	log      *slog.Logger
 	now      func() time.Time
 
-	current atomic.Pointer[state]
+	current   atomic.Pointer[state]
+	hosts     atomic.Pointer[Hosts]
+	rejection atomic.Value // the text of the last periodic reload's error
 
-	mu        sync.Mutex // held while reading the files; guards the fields below
-	lastRead  time.Time
-	lastError string // last reload error, so that it is logged only once
+	mu       sync.Mutex // held while reading the files; guards lastRead
+	lastRead time.Time
 }
 
 // state is the result of one reload. It is immutable except for the last three fields, which Reloader.mu guards.
@@ -69,6 +70,7 @@ func (s *state) renewTickets(now time.Time) {
 // Open loads the files. The settings function is called on every reload and must not block.
 func Open(settings func() Settings, log *slog.Logger) (*Reloader, error) {
 	r := &Reloader{settings: settings, log: log, now: time.Now}
+	r.hosts.Store(new(Hosts))
 	return r, r.Reload()
 }
 
@@ -83,7 +85,12 @@ func (r *Reloader) Clients() *tls.Config { return r.refresh().clients }
 func (r *Reloader) Reload() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.read()
+	old := r.current.Load()
+	err := r.read()
+	if old != nil && r.current.Load().settings != old.settings {
+		return nil // The new settings are in effect, although perhaps beside the old certificate.
+	}
+	return err
 }
 
 // refresh returns the current state after reloading it if that is due. Other connections do not wait for a reload.
@@ -100,22 +107,42 @@ func (r *Reloader) refresh() *state {
 }
 
 func (r *Reloader) logError(err error) {
-	if err == nil || err.Error() == r.lastError {
-		return
+	if err == nil {
+		r.rejection.Store("")
+	} else if r.rejection.Swap(err.Error()) != err.Error() {
+		r.log.Error("THE NEW TLS FILES ARE INVALID: the old certificates stay in use until this node is restarted", "err", err)
 	}
-	r.lastError = err.Error()
-	r.log.Error("THE NEW TLS FILES ARE INVALID: the old certificates stay in use until this node is restarted", "err", err)
 }
 
+// read loads the files. If the certificate in them is rejected, it still loads the CAs, since a node that fell behind
+// in those would lock out its peers, or go on trusting a CA that was withdrawn.
 func (r *Reloader) read() error {
 	r.lastRead = r.now()
 	s, old := r.settings(), r.current.Load()
 	files, err := s.read()
-	if err != nil {
+	if err == nil {
+		err = r.install(s, files)
+	}
+	if err == nil || old == nil || s.withoutCAs() != old.settings.withoutCAs() {
 		return err
 	}
+	if trusted, caErr := (Paths{CA: s.CA, CADir: s.CADir}).read(); caErr == nil {
+		kept := *old.files
+		kept.authorities = trusted.authorities
+		_ = r.install(s, &kept) // If the CAs are at fault too, that is reported once the certificate is mended.
+	}
+	return err
+}
+
+func (p Paths) withoutCAs() Paths {
+	p.CA, p.CADir = "", ""
+	return p
+}
+
+// install puts files into use, or changes nothing.
+func (r *Reloader) install(s Settings, files *contents) (err error) {
+	old := r.current.Load()
 	if old != nil && old.settings == s && files.equal(old.files) {
-		r.lastError = ""
 		return nil
 	}
 	if s.Cert == "" {
@@ -125,6 +152,11 @@ func (r *Reloader) read() error {
 	if next.keys, err = s.parse(files); err != nil {
 		return err
 	}
+	if old != nil {
+		if err := r.checkRenewal(old.keys, next.keys); err != nil {
+			return err
+		}
+	}
 	if next.clients, err = s.serverConfig(next.keys); err != nil {
 		return err
 	}
@@ -132,11 +164,11 @@ func (r *Reloader) read() error {
 	next.logged = make([]time.Time, len(next.certificates))
 	next.renewTickets(r.now())
 	r.current.Store(next)
-	r.lastError = ""
 	if leaf := next.keys.Server.Leaf; old != nil {
 		r.log.Info("new connections use the new TLS files", "file", s.Cert, "subject", leaf.Subject.String(),
 			"not_after", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
+	r.logDefect()
 	r.logExpiries(next)
 	return nil
 }

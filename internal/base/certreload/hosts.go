@@ -1,0 +1,110 @@
+package certreload
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Hosts are those that a node gives to clients and to its peers. One is empty if they use no TLS.
+type Hosts struct{ Clients, Peers string }
+
+// Expect sets the hosts for which the certificate must be valid. Until then any certificate will do.
+func (r *Reloader) Expect(h Hosts) {
+	r.hosts.Store(&h)
+	r.logDefect()
+}
+
+func (r *Reloader) logDefect() {
+	if err := r.Defect(); err != nil {
+		r.log.Warn(err.Error())
+	}
+}
+
+// Defect returns why clients or peers would refuse the certificate in use, or nil. It reads no file.
+func (r *Reloader) Defect() error {
+	keys := r.current.Load().keys
+	_, err := r.hosts.Load().judge(keys, keys.CAs, r.now())
+	return err
+}
+
+// Rejection returns why the files are not the ones in use, or "".
+func (r *Reloader) Rejection() string {
+	why, _ := r.rejection.Load().(string)
+	return why
+}
+
+// OwnAuthorities returns a text that is equal on nodes that trust the same CAs. It is empty for a system's trust store.
+func (r *Reloader) OwnAuthorities() string {
+	var keys []string
+	for _, ca := range r.current.Load().keys.authorities {
+		keys = append(keys, string(ca.RawSubjectPublicKeyInfo))
+	}
+	if len(keys) > ownAuthoritiesMax {
+		return ""
+	}
+	slices.Sort(keys)
+	return strings.Join(slices.Compact(keys), "")
+}
+
+// checkRenewal refuses a certificate that does more harm than the one in use, unless that one is about to expire. Both
+// are judged by the new CAs, which are loaded in any case.
+func (r *Reloader) checkRenewal(old, next *Keys) error {
+	hosts, now := r.hosts.Load(), r.now()
+	before, _ := hosts.judge(old, next.CAs, now)
+	after, err := hosts.judge(next, next.CAs, now)
+	left := min(old.Server.Leaf.NotAfter.Sub(now), old.Client.Leaf.NotAfter.Sub(now))
+	if after <= before || left < ExpirySoon {
+		return nil
+	}
+	return err
+}
+
+// The harms of a certificate add up. One that peers refuse costs the node its vote, so that weighs more.
+const (
+	harmToClients = 1
+	harmToPeers   = 2
+)
+
+// judge returns the harm of a certificate with its gravest reason. The clients' CAs are unknown, so for them only the
+// host counts.
+func (h *Hosts) judge(k *Keys, cas *x509.CertPool, now time.Time) (harm int, why error) {
+	describe := func(who, host string, err error) error {
+		return fmt.Errorf("%s would refuse the certificate %q (%w): replace it, as with redoubt cert node NAME --host %s",
+			who, k.Server.Leaf.Subject, err, host)
+	}
+	if err := k.Server.Leaf.VerifyHostname(h.Clients); h.Clients != "" && err != nil {
+		harm, why = harmToClients, describe("clients", h.Clients, err)
+	}
+	if h.Peers == "" {
+		return harm, why
+	}
+	err := cmp.Or(k.Server.Leaf.VerifyHostname(h.Peers), verifyChain(k.Server, cas, x509.ExtKeyUsageServerAuth, now),
+		verifyChain(k.Client, cas, x509.ExtKeyUsageClientAuth, now))
+	if err != nil {
+		return harm + harmToPeers, describe("other nodes", h.Peers, err)
+	}
+	return harm, why
+}
+
+func verifyChain(chain *tls.Certificate, cas *x509.CertPool, usage x509.ExtKeyUsage, now time.Time) error {
+	intermediates := x509.NewCertPool()
+	for _, der := range chain.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil {
+			intermediates.AddCert(c)
+		}
+	}
+	_, err := chain.Leaf.Verify(x509.VerifyOptions{
+		Roots: cas, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now,
+	})
+	if invalid, ok := err.(x509.CertificateInvalidError); ok && invalid.Reason == x509.Expired {
+		// Its own text has the current time, so it would be logged as a new error every second.
+		return fmt.Errorf("it is valid only from %s to %s", invalid.Cert.NotBefore.UTC().Format(time.RFC3339),
+			invalid.Cert.NotAfter.UTC().Format(time.RFC3339))
+	}
+	return err
+}
