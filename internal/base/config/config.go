@@ -2,9 +2,9 @@
 // files (in redis.conf syntax), flags, CONFIG GET, CONFIG SET, CONFIG REWRITE and the reference page are derived from
 // that table. The package does not know who uses the settings, and starts no goroutine.
 //
-// One goroutine calls New, ParseFile, ApplyFlags and Validate, in that order. After that every method is safe for
-// concurrent use. Getters never block, so hooks may call them. Set, Rewrite and OnChange share a lock and must not be
-// called from a hook.
+// One goroutine calls New, ParseFile, ApplyFlags, ResolveAuto and Validate, in that order. After that every method is
+// safe for concurrent use. Getters never block, so hooks may call them. Set, Rewrite and OnChange share a lock and must
+// not be called from a hook.
 //
 // A getter panics if the setting does not exist or is of the wrong kind, since that is a programming error.
 package config
@@ -20,11 +20,13 @@ import (
 
 // Config holds a value for every setting.
 type Config struct {
-	cells []cell // indexed like the table; read without the lock
+	cells   []cell // indexed like the table; read without the lock
+	ownHost string // set by ResolveAuto
 
 	mu         sync.Mutex // held by Set, Rewrite, OnChange and loading; guards the fields below and writes to cells
 	hooks      [][]Hook   // indexed like the table
 	file       string     // absolute path of the loaded file, if any
+	leftovers  []string   // the result of Leftovers at the start; not changed afterwards
 	directives []Directive
 	dirFiles   map[string]string // the files of config-dir as they were last read
 	renames    []Directive

@@ -46,6 +46,7 @@ func (l *loader) assignFile(name, content string) (ref, error) {
 	if !s.Sensitive {
 		content = strings.TrimSpace(content)
 	}
+	l.origin = fromEnvironment
 	if err := l.assign(r, []string{content}); err != nil {
 		return r, fmt.Errorf("config-dir: %w: %s", ErrInvalidValue, s.explain(s.Name, []string{content}, err))
 	}
@@ -94,9 +95,9 @@ func (c *Config) reloadFile(name, content string) error {
 		return err
 	}
 	switch s := table[r.index]; {
+	case s.Name == alternateSecret: // Emptying it ends a rotation, and lets nobody in.
 	case s.Sensitive && content == "": // A file is empty for a moment while it is overwritten.
 		return fmt.Errorf("config-dir: %w: %s is empty, and only a restart turns a secret off", ErrInvalidValue, name)
-	case s.Name == "masterauth": // CONFIG SET refuses it only because that would change one node alone.
 	case !c.isMutable(r.index):
 		return fmt.Errorf("config-dir: %w: %s changes at the next start", ErrImmutable, name)
 	}

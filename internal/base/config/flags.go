@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -62,8 +61,13 @@ func (l *loader) applyFlag(fs *pflag.FlagSet, r ref) error {
 		return nil
 	}
 	words := given.raw
-	if secret, there := os.LookupEnv(EnvironmentName(s)); there && s.Sensitive && len(words) == 0 {
-		words = []string{secret}
+	l.origin = fromFlag
+	if s.Sensitive && len(words) == 0 {
+		var err error
+		if words, err = s.readEnvironment(); err != nil {
+			return err
+		}
+		l.origin = fromEnvironment
 	}
 	for _, raw := range words {
 		if err := l.assign(r, []string{raw}); err != nil {
@@ -74,12 +78,6 @@ func (l *loader) applyFlag(fs *pflag.FlagSet, r ref) error {
 		l.warnings = append(l.warnings, Warning{Name: s.Name, Reason: s.NoEffect})
 	}
 	return nil
-}
-
-// EnvironmentName returns the variable that supplies a sensitive setting when no flag does. Command lines are visible
-// to all local users, and files may be shared or under version control.
-func EnvironmentName(s *Setting) string {
-	return "REDOUBT_" + strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_"))
 }
 
 // flagValue collects the arguments given for one setting under any of its names.

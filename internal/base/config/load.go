@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 )
@@ -38,7 +39,7 @@ var unsupported = map[string]string{
 // As in Redis, relative includes start at the working directory. The last of repeated directives wins, except that save
 // and join accumulate and client-output-buffer-limit changes only the classes it names.
 func (c *Config) ParseFile(path string) ([]Warning, error) {
-	abs, err := filepath.Abs(path)
+	abs, err := dirfd.Abs(path)
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
 	}
@@ -69,6 +70,7 @@ func (c *Config) load(name, path string, data []byte) ([]Warning, error) {
 	}
 	c.commit(l.vals)
 	c.file = path
+	c.leftovers = l.leftovers()
 	return l.warnings, nil
 }
 
@@ -139,6 +141,7 @@ func decodeBOM(data []byte) []byte {
 // loader stages the values from files or flags, so that nothing changes if loading fails.
 type loader struct {
 	vals       []*value
+	origin     origin // of the values that are being assigned
 	seen       []bool // assigned in this pass
 	directives []Directive
 	renames    []Directive
@@ -247,6 +250,7 @@ func (l *loader) assign(r ref, args []string) error {
 	if err != nil {
 		return err
 	}
+	v.origin = l.origin
 	l.vals[r.index], l.seen[r.index] = v, true
 	return nil
 }

@@ -20,7 +20,8 @@ const (
 Settings use Redis's names where they exist. Set them in a file in redis.conf syntax (` + "`redoubt server --config FILE`" + `) or with
 flags of the same names (` + "`--maxmemory 1gb`" + `), which take precedence. CONFIG GET and CONFIG SET work on one node at a time,
 except for [keyspace events at the standalone port](../build/STANDALONE_PORT.md#what-covers-all-nodes).
-Passwords may come from the environment: ` + "`REDOUBT_REQUIREPASS`, `REDOUBT_MASTERAUTH`" + `.
+Passwords may come from the environment: ` + "`REDOUBT_REQUIREPASS`, `REDOUBT_MASTERAUTH`, `REDOUBT_MASTERAUTH_ALTERNATE`" + `.
+With ` + "`_FILE`" + ` at its end, such a variable names a file that has the password; a final line break is dropped.
 
 All invalid lines are reported before the server starts, with suggestions for misspelled names. Directives of Valkey or other
 Redis versions are ignored with a warning. ` + "`redoubt server --config FILE --check-config`" + ` lists them and exits.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,11 +43,32 @@ func (c *Config) rewrite() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	out, err := rewritten(path, data, c.values())
+	out, err := rewritten(path, data, valuesToSave(c.values(), parseAlone(path, data)))
 	if err != nil {
 		return err
 	}
 	return ReplaceFile(path, out)
+}
+
+// parseAlone returns what a file says without flags.
+func parseAlone(path string, data []byte) *loader {
+	l := newLoader(slices.Clone(parsedDefaults))
+	l.parse(path, data, 0)
+	return l
+}
+
+// valuesToSave replaces the values in use that do not belong into the file by those that the file has now.
+func valuesToSave(vals []*value, file *loader) []*value {
+	for i, s := range table {
+		v := cmp.Or(vals[i].given, vals[i])
+		// CONFIG SET cannot have changed such a setting, so a line that differs is an edit for the next start.
+		awaitsRestart := s.Change >= OnRestart && v.origin == fromFile && file.seen[i]
+		if s.oneStart || v.origin == fromEnvironment || awaitsRestart {
+			v = file.vals[i]
+		}
+		vals[i] = v
+	}
+	return vals
 }
 
 // rewritten returns the file's new content, which it verifies by parsing. Settings that read back wrong on the first
@@ -59,8 +81,7 @@ func rewritten(path string, data []byte, vals []*value) ([]byte, error) {
 		if len(out) > fileBytesMax {
 			return nil, fmt.Errorf("%w: the file would be larger than %d bytes", ErrLimit, fileBytesMax)
 		}
-		l := newLoader(slices.Clone(parsedDefaults))
-		l.parse(path, out, 0)
+		l := parseAlone(path, out)
 		if len(l.problems) > 0 {
 			return nil, l.problems[0]
 		}

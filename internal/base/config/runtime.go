@@ -74,10 +74,25 @@ func (c *Config) Set(pairs [][2]string, local bool) error {
 		if err != nil {
 			return setError(refs[i].name, err.Error(), ErrInvalidValue)
 		}
+		if v.text == before[index].text {
+			v.origin = before[index].origin // Some tools write back all that they have read.
+		}
 		after[index] = v
+	}
+	if locksOutPeers(before, after) {
+		return setError("masterauth", "can't set immutable config, unless one secret replaces another and "+
+			alternateSecret+" has either", ErrImmutable)
 	}
 	c.commit(after)
 	return c.runHooks(refs, before, after)
+}
+
+// locksOutPeers reports whether a change of masterauth leaves no secret in common with a node that has not made it.
+func locksOutPeers(before, after []*value) bool {
+	secret, alternate := byName["masterauth"].index, byName[alternateSecret].index
+	was, is := before[secret].text, after[secret].text
+	overlaps := after[alternate].text == was || before[alternate].text == is
+	return was != is && (was == "" || is == "" || !overlaps)
 }
 
 // checkNames checks the names. Like Redis, it reports the first bad name before parsing any value, and does not treat

@@ -68,6 +68,8 @@ type Setting struct {
 	expects    string                                          // valid values, if not implied by the kind
 	synonyms   map[string]string                               // Enum values of other versions
 	unquotable bool                                            // a rejected value may hold a secret
+	compare    bool                                            // the leader's value acts on all clients; see Shared
+	oneStart   bool                                            // Rewrite never adds it to the file
 	bare       bool                                            // the flag alone means yes
 	accumulate bool                                            // repeated lines add up
 	merge      bool                                            // a new value updates parts of the old
@@ -123,6 +125,8 @@ func (s *Setting) unquoted() *Setting             { s.unquotable = true; return 
 func (s *Setting) protected() *Setting            { s.Protected = true; return s }
 func (s *Setting) hidden() *Setting               { s.Hidden = true; return s }
 func (s *Setting) clusterWide() *Setting          { s.ClusterWide = true; return s }
+func (s *Setting) compared() *Setting             { s.compare = true; return s }
+func (s *Setting) forOneStart() *Setting          { s.oneStart = true; return s }
 func (s *Setting) noEffect(why string) *Setting   { s.NoEffect = why; return s }
 func (s *Setting) accumulating() *Setting         { s.accumulate = true; return s }
 

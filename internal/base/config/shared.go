@@ -5,29 +5,20 @@ import (
 	"strings"
 )
 
-// leaderSettings are each node's own, but the leader's value acts on the whole cluster, since clients follow the leader
-// and it alone writes the log. The settings that are ClusterWide are of that kind too.
-var leaderSettings = []string{
-	"requirepass", "protected-mode", "acl-pubsub-default", "enable-debug-command", "enable-protected-configs",
-	"maxclients", "timeout", "proto-max-bulk-len", "client-query-buffer-limit", "client-output-buffer-limit",
-	"maxmemory-clients", "tracking-table-max-keys", "busy-reply-threshold", "notify-keyspace-events",
-	"min-replicas-to-write", "min-replicas-max-lag", "read-consistency", "write-timeout-ms", "proposal-queue-bytes",
-	"lose-acknowledged-writes", "active-expire-enabled", "auto-finalize-upgrade", "compare-interval", "archive-interval",
-	"redis-version",
-}
-
 // linkSettings are ClusterWide, but nodes that can talk to each other agree on their effect.
-var linkSettings = []string{"masterauth", "node-tls", "tls-replication"}
+var linkSettings = []string{"node-tls", "tls-replication"}
 
 // Shared returns the settings on which the members of a cluster should agree, by name. Values that mean the same are
-// written the same way. The secret ones are returned apart.
+// written the same way, and a port is "open" whatever its number. The secret ones are returned apart.
 func (c *Config) Shared() (plain, secret map[string]string) {
 	plain, secret = map[string]string{}, map[string]string{}
 	for _, s := range table {
 		switch {
-		case !s.ClusterWide && !slices.Contains(leaderSettings, s.Name), slices.Contains(linkSettings, s.Name):
+		case !s.ClusterWide && !s.compare, slices.Contains(linkSettings, s.Name):
 		case s.Sensitive:
 			secret[s.Name] = c.String(s.Name)
+		case strings.HasSuffix(s.Name, "port") && c.Int(s.Name) != 0:
+			plain[s.Name] = "open"
 		case s.Kind == Special && s.Unit == "ms":
 			plain[s.Name] = c.Duration(s.Name).String()
 		default:
@@ -42,6 +33,15 @@ func (c *Config) Shared() (plain, secret map[string]string) {
 	}
 	secret["rename-command"] = sortedWords(renames)
 	return plain, secret
+}
+
+// FileText returns a setting's value as one would write it in a file.
+func (c *Config) FileText(name string) string {
+	s, cell := c.mustLookup(name)
+	if s.Kind == Special && cell.val.Load().text != "" {
+		return cell.val.Load().text
+	}
+	return s.fileText(cell.val.Load())
 }
 
 func sortedWords(words []string) string {

@@ -19,10 +19,7 @@ func TestShared(t *testing.T) {
 	if !maps.Equal(a, b) || secret["requirepass"] != "hush" {
 		t.Errorf("%v\n%v\n%v", a, b, secret)
 	}
-	maps.Copy(a, secret)
-	for _, name := range leaderSettings {
-		if _, ok := a[name]; !ok {
-			t.Errorf("there is no setting %s", name)
-		}
+	if c, _ := shared("standalone-port 3"); c["standalone-port"] == a["standalone-port"] {
+		t.Error("an open port equals a closed one")
 	}
 }

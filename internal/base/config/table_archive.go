@@ -23,7 +23,7 @@ var archiveSettings = []*Setting{
 		unquoted().needsRestart().clusterWide(),
 	span("archive-interval", "1s", "a time from 10ms to 1h, such as 1s",
 		"time between uploads, and so about the most that the archive lacks",
-		func(d time.Duration) bool { return d >= archiveIntervalMin && d <= archiveIntervalMax }),
+		func(d time.Duration) bool { return d >= archiveIntervalMin && d <= archiveIntervalMax }).compared(),
 	span("archive-retention", "7d", "a time of at least 1s with its unit, such as 12h or 30d, or 0",
 		"how far back every moment is kept; 0 keeps everything; the longest among the members holds",
 		func(d time.Duration) bool { return d == 0 || d >= time.Second }).clusterWide(),

@@ -27,18 +27,18 @@ var serverSettings = []*Setting{
 	special("latency-tracking-info-percentiles", "50 99 99.9", "percentages from 0 to 100",
 		"percentiles that INFO prints", parsePercentiles),
 	special("notify-keyspace-events", "", "letters of Ag$lshzxeKEtmdnoc",
-		"keyspace events to publish; empty for none", parseEvents),
-	integer("busy-reply-threshold", 5000, 0, maxI64, "ms", "run time after which a script is reported as busy").alias("lua-time-limit"),
+		"keyspace events to publish; empty for none", parseEvents).compared(),
+	integer("busy-reply-threshold", 5000, 0, maxI64, "ms", "run time after which a script is reported as busy").compared().alias("lua-time-limit"),
 	integer("shutdown-timeout", 10, 0, maxI32, "s", "maximum wait for in-flight commands at shutdown"),
 	integer("shutdown-quorum-timeout", 0, 0, maxI32, "s",
 		"maximum wait at shutdown until the other nodes have a majority without this one; 0 for none"),
-	enum("enable-debug-command", "no", "who may use DEBUG", "no", "yes", "local").immutable(),
-	enum("enable-protected-configs", "no", "who may set protected settings at run time", "no", "yes", "local").immutable(),
+	enum("enable-debug-command", "no", "who may use DEBUG", "no", "yes", "local").compared().immutable(),
+	enum("enable-protected-configs", "no", "who may set protected settings at run time", "no", "yes", "local").compared().immutable(),
 	enum("appendfsync", "always", "accepted for Redis compatibility; every write is synced to disk before its reply "+
 		"unless lose-acknowledged-writes is set", "everysec", "always", "no").hooked(),
-	integer("min-replicas-to-write", 0, 0, maxI32, "nodes", "refuse writes if fewer followers are connected; 0 disables it").
+	integer("min-replicas-to-write", 0, 0, maxI32, "nodes", "refuse writes if fewer followers are connected; 0 disables it").compared().
 		alias("min-slaves-to-write"),
-	integer("min-replicas-max-lag", 10, 0, maxI32, "s", "time without contact after which a follower does not count for min-replicas-to-write").alias("min-slaves-max-lag"),
+	integer("min-replicas-max-lag", 10, 0, maxI32, "s", "time without contact after which a follower does not count for min-replicas-to-write").compared().alias("min-slaves-max-lag"),
 	boolean("replica-serve-stale-data", true, "let a follower serve reads while it has no leader").alias("slave-serve-stale-data"),
 	integer("replica-priority", 100, 0, maxI32, "", "0 makes this node the last choice for a leader; other values are only reported").
 		alias("slave-priority"),
@@ -54,8 +54,8 @@ var serverSettings = []*Setting{
 		Name: "cluster-slot-stats-enabled", Kind: EnumSet, Default: "no", Enum: []string{"no", "yes", "cpu", "net", "mem"},
 		Doc: "statistics that CLUSTER SLOT-STATS collects besides key counts; mem has no effect",
 	},
-	integer("sentinel-port", 0, 0, portMax, "", "TCP port that serves only Sentinel commands, usually 26379; 0 for none").needsRestart(),
-	boolean("sentinel-open-discovery", false, "let clients ask sentinel-port for the addresses of the nodes without a login"),
+	integer("sentinel-port", 0, 0, portMax, "", "TCP port that serves only Sentinel commands, usually 26379; 0 for none").compared().needsRestart(),
+	boolean("sentinel-open-discovery", false, "let clients ask sentinel-port for the addresses of the nodes without a login").compared(),
 	text("sentinel-master-name", "mymaster", "master name that Sentinel clients use to find the leader").
 		checked("text of 1 to 128 bytes without spaces", checkMasterName).clusterWide(),
 	enum("follower-writes", "refuse", "whether a follower refuses a write, forwards it to the leader, or redirects the client with MOVED", "refuse", "forward", "redirect"),

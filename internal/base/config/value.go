@@ -20,7 +20,20 @@ type value struct {
 	limits outputLimits
 	// letters is the full value of notify-keyspace-events; text may omit "n".
 	letters string
+
+	origin origin
+	// given is the value from which the node has derived this one, or nil.
+	given *value
 }
+
+// origin says where a value came from, which decides whether Rewrite saves it.
+type origin uint8
+
+const (
+	fromFile origin = iota // or from the default, or from CONFIG SET
+	fromFlag
+	fromEnvironment // or from config-dir
+)
 
 const wrongArity = badValue("wrong number of arguments")
 

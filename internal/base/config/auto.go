@@ -1,0 +1,76 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+)
+
+// autoHost stands for this machine's host in join, so that all nodes can have the same file.
+const autoHost = "auto"
+
+var autoSettings = []string{"bind", "http-bind", "raft-addr", "raft-advertise", "resp-advertise"}
+
+// ResolveAuto replaces the host "auto" in all settings by the result of find, which gets the addresses of join and the
+// node's client ports. It does not call find if no setting has that host.
+func (c *Config) ResolveAuto(find func(join, ports []string) (host string, err error)) error {
+	for _, name := range autoSettings {
+		words := strings.Fields(c.String(name))
+		i := slices.IndexFunc(words, isAuto)
+		if i < 0 {
+			continue
+		}
+		if c.ownHost == "" {
+			host, err := find(c.Words("join"), []string{c.String("port"), c.String("tls-port")})
+			if err != nil {
+				return fmt.Errorf("%s %s: %w", name, words[i], err)
+			}
+			c.ownHost = host
+		}
+		_, port, hasPort := strings.Cut(words[i], ":")
+		words[i] = c.ownHost
+		if hasPort {
+			words[i] = net.JoinHostPort(c.ownHost, port)
+		}
+		if err := c.Derive(name, strings.Join(words, " ")); err != nil {
+			return err
+		}
+		// Peers would otherwise dial the IP address of a host name, which its certificate may lack.
+		if name == "raft-addr" && c.String("raft-advertise") == "" {
+			if err := c.Derive("raft-advertise", words[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func isAuto(addr string) bool {
+	host, _, _ := strings.Cut(addr, ":")
+	return strings.EqualFold(host, autoHost)
+}
+
+// OwnName returns a name for the node that no other address of join would give, or "" if no setting was "auto".
+func (c *Config) OwnName() string {
+	neighbors := slices.DeleteFunc(slices.Clone(c.Words("join")), func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr)
+		return host != c.ownHost
+	})
+	if c.ownHost != "" && len(neighbors) > 1 {
+		return fmt.Sprintf("%s-%d", c.ownHost, max(c.Int("port"), c.Int("tls-port")))
+	}
+	return c.ownHost
+}
+
+// Derive gives a setting a value that the node has worked out before its start. Rewrite does not save it.
+func (c *Config) Derive(name, text string) error {
+	s, cell := c.mustLookup(name)
+	v, err := s.parse(nil, []string{text})
+	if err != nil {
+		return fmt.Errorf("%w: %s", ErrInvalidValue, s.explain(name, []string{text}, err))
+	}
+	v.given = cell.val.Load()
+	cell.store(v)
+	return nil
+}
