@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/archive"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/testkit/archivetest"
 	"github.com/redoubtdb/redoubt/internal/testkit/s3test"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -335,19 +337,34 @@ func TestSafeSettingsOutliveTheirLeader(t *testing.T) {
 	})
 }
 
-func TestNodeWithAFolderOfItsOwnIsNamed(t *testing.T) {
-	b := &bucket{}
-	tune := func(id string, c *cluster.Config) {
-		b.tune()(id, c)
-		if id == "n3" {
-			c.Archive.Store = &s3test.Memory{}
+// readOnly is an archive as a node sees it whose mount or credentials allow no write.
+type readOnly struct{ objstore.Store }
+
+func (readOnly) Put(context.Context, string, []byte) error { return fs.ErrPermission }
+
+func TestNodeThatCouldNotArchiveIsNamedAndAvoided(t *testing.T) {
+	for why, view := range map[string]func(objstore.Store) objstore.Store{
+		"does not find what the leader has uploaded": func(objstore.Store) objstore.Store { return &s3test.Memory{} },
+		"cannot write to the archive":                func(s objstore.Store) objstore.Store { return readOnly{s} },
+	} {
+		b := &bucket{}
+		tune := func(id string, c *cluster.Config) {
+			b.tune()(id, c)
+			if id == "n2" {
+				c.Archive.Store = view(c.Archive.Store)
+			}
 		}
+		t.Run(why, func(t *testing.T) {
+			runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+				time.Sleep(10 * time.Second)
+				leader := s.WaitLeader().Node()
+				n2 := leader.ClusterStatus(within(s, time.Second)).Members[1]
+				testenv.Contains(t, strings.Join(n2.Problems, "\n"), why)
+				testenv.Must(t, leader.TransferLeadership(within(s, 5*time.Second), ""))
+				if id := s.WaitLeader().Node().ID(); id != "n3" {
+					t.Errorf("%s has taken over", id)
+				}
+			})
+		})
 	}
-	runCluster(t, 3, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
-		time.Sleep(10 * time.Second)
-		problems := s.WaitLeader().Node().ClusterStatus(within(s, time.Second)).Problems
-		if len(problems) != 1 || !strings.Contains(problems[0], "node n3 does not find what the leader has uploaded") {
-			t.Errorf("problems %q", problems)
-		}
-	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -188,6 +189,8 @@ type Config struct {
 	IgnoredSettings func() []string
 	// SharedSettings returns the settings whose differences between the members ClusterStatus lists. Optional.
 	SharedSettings func() map[string]Setting
+	// Findings fills the field of NodeStatus of that name. Optional.
+	Findings func() []finding.Finding
 
 	// OnLeadership is called when this node starts or stops serving as the leader. It must return quickly.
 	OnLeadership func(leading bool)

@@ -13,6 +13,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/admission"
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/compaction"
+	"github.com/redoubtdb/redoubt/cluster/internal/health"
 	"github.com/redoubtdb/redoubt/cluster/internal/membership"
 	"github.com/redoubtdb/redoubt/cluster/internal/outbound"
 	"github.com/redoubtdb/redoubt/cluster/internal/poison"
@@ -188,6 +189,18 @@ func (h raftHost) Handicap(id string) int {
 	return h.peerDisks.Handicap(id)*zones.Ranks + h.LeaderRank(id)
 }
 
+func (h raftHost) PollMembers(limit time.Duration) (wait func()) {
+	return h.peerDisks.PollWithin(h.view.Servers(), limit)
+}
+
+func (h raftHost) Shortcomings() map[string]int {
+	own := &NodeStatus{ID: h.cfg.NodeID, Witness: h.cfg.Witness} // The whole status could wait for a stalled disk.
+	if h.cfg.SharedSettings != nil {
+		own.Settings = h.cfg.SharedSettings()
+	}
+	return health.Shortcomings(own, h.peerDisks.Statuses(h.view.Servers()))
+}
+
 func (h raftHost) transferTo(s raft.Server) error {
 	return h.wait(h.raft.LeadershipTransferToServer(h.serverID(s.ID), s.Address))
 }
@@ -265,6 +278,9 @@ func (h raftHost) LocalStatus(detail bool) NodeStatus {
 	st.Site, st.Feeds = h.siteReport(), h.machine.FeedStatus(st.ClockMillis)
 	if h.cfg.SharedSettings != nil {
 		st.Settings = h.cfg.SharedSettings()
+	}
+	if h.cfg.Findings != nil {
+		st.Findings = h.cfg.Findings()
 	}
 	if detail && h.cfg.Dashboard != nil {
 		var err error

@@ -80,7 +80,8 @@ func (n *Node) newRaftParts() {
 	}, h)
 	n.health = health.New(health.Config{
 		ID: c.NodeID, Level: c.Level, Profile: c.Profile,
-		Raft: n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
+		SavedRespAddr: func(id string) string { return c.Book.State().Nodes[id].Resp },
+		Raft:          n.view, State: n.machine, Probes: n.probes, RPC: n.rpc, Life: n.life, Clock: c.Clock, Logger: n.log,
 	}, h)
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -132,6 +133,10 @@ func (h raftHost) Fit(ids []string) []string {
 	h.peerDisks.Poll(slices.DeleteFunc(slices.Clone(h.view.Servers()), func(s raft.Server) bool {
 		return !slices.Contains(ids, string(s.ID)) || !h.probes.Alive(string(s.ID))
 	}))()
+	shortcomings := h.Shortcomings()
+	slices.SortStableFunc(ids, func(a, b string) int {
+		return cmp.Or(h.LeaderRank(a)-h.LeaderRank(b), shortcomings[a]-shortcomings[b])
+	})
 	return slices.DeleteFunc(ids, func(id string) bool {
 		r, _ := h.peerDisks.Get(id)
 		return r.At.Before(asked) || h.peerDisks.Handicap(id) > 0 || r.Applied+fitLagEntriesMax < committed

@@ -22,7 +22,7 @@ join.
 
 Settings come from a file in redis.conf syntax (FILE or --config) and from flags of the same names, which take
 precedence. In a cluster of several machines, start the first node with --bootstrap and the others with --join
-and the client address of any member.`,
+and the client address of any member. Or give all the same file, as docs/start/GETTING_STARTED.md does.`,
 		Example: `  redoubt server
   redoubt server --port 6380 --raft-addr 127.0.0.1:7380 --dir data2 --join 127.0.0.1:6379
   redoubt server --config /etc/redoubt/redoubt.conf`,
@@ -34,12 +34,15 @@ and the client address of any member.`,
 				warnOfClientPassword(cmd)
 			}
 			if check {
+				for _, text := range server.Cautions(cfg) {
+					newUI(cmd).Warnf("%s", text)
+				}
 				return printCheck(cmd.OutOrStdout(), warnings, err)
 			}
 			if err != nil {
 				return err
 			}
-			return server.Run(cfg, cmd.Flags(), warnings, version)
+			return server.Run(cfg, warnings, version)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "file in redis.conf syntax")
@@ -52,7 +55,7 @@ and the client address of any member.`,
 func warnOfClientPassword(cmd *cobra.Command) {
 	if password, _ := findPassword(""); password != "" {
 		newUI(cmd).Warnf("the password in the environment is for the commands that connect to a node. This node runs " +
-			"without a password unless it has users: set requirepass, or put that file into config-dir")
+			"without a password unless it has users: set requirepass, REDOUBT_REQUIREPASS or REDOUBT_REQUIREPASS_FILE")
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 // Setting is a node's value of a setting that acts on the whole cluster while the node leads.
 type Setting struct {
 	Value string `json:"value"`
+	// FileText is how a configuration file says the value, if not as Value does. It is not compared.
+	FileText string `json:"file_text,omitempty"`
 	// Secret is set if Value is a hash that only serves to compare. It is never shown.
 	Secret bool `json:"secret,omitempty"`
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/archive/upload"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 )
 
 // StateUnreachable is the State of a member that has not responded.
@@ -101,6 +102,8 @@ type NodeStatus struct {
 	Site *SiteReport `json:"site,omitempty"`
 	// Settings is likewise set only there. It has those that act on the whole cluster while the node leads, by name.
 	Settings map[string]Setting `json:"settings,omitempty"`
+	// Findings is likewise set only there. It has those that the node can make alone.
+	Findings []finding.Finding `json:"findings,omitempty"`
 	// Feeds is likewise set only there.
 	Feeds []changefeed.Status `json:"feeds,omitempty"`
 	// Dashboard is the node's dashboard data, if requested.
@@ -117,6 +120,8 @@ type MemberStatus struct {
 	Drained  bool   `json:"drained"`
 	Standby  bool   `json:"standby"`
 	Zone     string `json:"zone,omitempty"`
+	// TLSPort is the port for TLS clients if the node has one beside that of RespAddr.
+	TLSPort int `json:"tls_port,omitempty"`
 	// Instance names the member's data directory, as the log of the node that was asked has it. Older nodes omit it.
 	Instance string `json:"instance,omitempty"`
 	// Log is nil if the node did not respond, or is an older one.
@@ -153,6 +158,11 @@ type MemberStatus struct {
 	Misplaced string `json:"misplaced,omitempty"`
 	// Problems explains to an operator why the node is unhealthy.
 	Problems []string `json:"problems,omitempty"`
+	// Findings are those of its Problems that do not stop the cluster now, but may once the node leads or restarts.
+	Findings []finding.Finding `json:"findings,omitempty"`
+	// Refuses is set if the node is unreachable although it runs, because it and the node that was asked do not accept
+	// each other's secret or certificate.
+	Refuses bool `json:"refuses,omitempty"`
 	// StaleMillis is the age of an unreachable node's AppliedIndex, or 0 if that index is unknown.
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.

@@ -30,6 +30,8 @@ type Report struct {
 	LastIndex uint64
 	Applied   uint64
 	At        time.Time // when it arrived
+
+	status *api.NodeStatus
 }
 
 // Table holds each peer's last report.
@@ -47,20 +49,23 @@ func New(rpc *peerrpc.Client, g *lifecycle.Group) *Table {
 }
 
 // Poll asks the other servers for their status in the background. The returned function waits for them.
-func (t *Table) Poll(servers []raft.Server) (wait func()) {
+func (t *Table) Poll(servers []raft.Server) (wait func()) { return t.PollWithin(servers, PollPeriod) }
+
+// PollWithin is Poll with a limit of its own on the time for a response.
+func (t *Table) PollWithin(servers []raft.Server, limit time.Duration) (wait func()) {
 	var wg sync.WaitGroup
 	for s := range api.Others(servers, t.rpc.Self) {
 		wg.Add(1)
 		t.group.Go(func() {
 			defer wg.Done()
-			t.poll(s)
+			t.poll(s, limit)
 		})
 	}
 	return wg.Wait
 }
 
-func (t *Table) poll(s raft.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), PollPeriod)
+func (t *Table) poll(s raft.Server, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	var st api.NodeStatus
 	if err := t.rpc.CallJSON(ctx, t.rpc.Target(s), peerrpc.MethodStatus, nil, &st); err != nil {
@@ -72,7 +77,7 @@ func (t *Table) poll(s raft.Server) {
 		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries,
 		Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond,
 		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Stopping == "",
-		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(),
+		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(), status: &st,
 	}
 }
 
@@ -84,6 +89,16 @@ func (t *Table) Get(id string) (Report, bool) {
 		return r, true
 	}
 	return Report{}, false
+}
+
+// Statuses returns the whole responses of the servers that have reported recently. They must not be changed.
+func (t *Table) Statuses(servers []raft.Server) (all []*api.NodeStatus) {
+	for _, s := range servers {
+		if r, ok := t.Get(string(s.ID)); ok {
+			all = append(all, r.status)
+		}
+	}
+	return all
 }
 
 // Handicap ranks a peer as a leader. Lower is better.

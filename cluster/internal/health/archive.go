@@ -32,8 +32,6 @@ func evaluateArchive(out *api.ClusterStatus, answers []*api.NodeStatus) {
 		} else if a.Archive != nil && a.Archive.URL != from.Archive.URL {
 			out.Problems = append(out.Problems, fmt.Sprintf(
 				"nodes %s and %s have different values of archive-url", from.ID, a.ID))
-		} else if a.Archive != nil && a.Archive.Evidence.Unseen != "" && !m.Witness {
-			out.Problems = append(out.Problems, fmt.Sprintf("node %s %s", a.ID, a.Archive.Evidence.Unseen))
 		}
 	}
 }

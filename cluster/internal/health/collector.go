@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,6 +60,8 @@ type Config struct {
 	ID      string
 	Level   fsm.Level // the highest that this build supports
 	Profile api.Profile
+	// SavedRespAddr returns a member's client address from the address book, or "".
+	SavedRespAddr func(id string) string
 
 	Raft   *raftview.View
 	State  State
@@ -147,10 +150,15 @@ func (c *Collector) ownView(ctx context.Context, own api.NodeStatus, detail bool
 		})
 	}
 	wg.Wait()
-	out := c.buildClusterStatus(own, servers, answers)
+	out := c.buildClusterStatus(own, servers, answers, failures)
 	for i, s := range servers {
+		m := &out.Members[slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.ID == string(s.ID) })]
+		// A node that has found no leader since its start has not applied the members' records. A recovery must be able
+		// to ask them all the same.
+		if m.RespAddr == "" {
+			m.RespAddr = c.cfg.SavedRespAddr(m.ID)
+		}
 		if detail := explain(answers[i], failures[i]); detail != "" {
-			m := &out.Members[slices.IndexFunc(out.Members, func(m api.MemberStatus) bool { return m.ID == string(s.ID) })]
 			m.Problems = append(m.Problems, detail)
 		}
 	}
@@ -163,6 +171,11 @@ func explain(a *api.NodeStatus, failure error) string {
 	case errors.Is(failure, transport.ErrOtherInstance):
 		return "a node of its name runs on another data directory, which has no vote; if the " +
 			"member's volume is only missing, stop that node, mount the volume, and then start the node again"
+	case errors.Is(failure, transport.ErrStranger):
+		return "a node that is not of this cluster, and has another masterauth, runs at its address"
+	case errors.Is(failure, transport.ErrAuth):
+		_, cause, _ := strings.Cut(failure.Error(), transport.ErrAuth.Error())
+		return "the handshake with it fails" + cause
 	case errors.Is(failure, transport.ErrStarting):
 		return "a node at its address is starting; its log and its INFO show how far it has loaded its data"
 	case a == nil, a.Parked != nil, a.Stuck != nil:
@@ -176,7 +189,7 @@ func explain(a *api.NodeStatus, failure error) string {
 }
 
 func (c *Collector) buildClusterStatus(
-	own api.NodeStatus, servers []raft.Server, answers []*api.NodeStatus,
+	own api.NodeStatus, servers []raft.Server, answers []*api.NodeStatus, failures []error,
 ) api.ClusterStatus {
 	out := api.ClusterStatus{NodeID: own.ID, ClusterID: own.ClusterID, LeaderID: own.LeaderID, Term: own.Term}
 	out.Sharded = c.host.Sharded()
@@ -189,6 +202,7 @@ func (c *Collector) buildClusterStatus(
 	leader := answerOf(out.LeaderID, answers)
 	for i, s := range servers {
 		m := c.memberStatus(s, answers[i])
+		m.Refuses = errors.Is(failures[i], transport.ErrAuth) && !errors.Is(failures[i], transport.ErrStranger)
 		m.Lag = max(newest, m.AppliedIndex) - m.AppliedIndex
 		if m.State == api.StateUnreachable && m.StaleMillis == 0 {
 			m.Lag = 0
@@ -207,7 +221,7 @@ func (c *Collector) buildClusterStatus(
 	evaluateMisplaced(&out, answers)
 	evaluateArchive(&out, answers)
 	evaluateFeeds(&out, answers)
-	evaluateSettings(&out, answers)
+	evaluateFindings(&out, answers)
 	evaluateZones(&out, answers)
 	if g := c.discovered.Load(); g != nil && len(servers) == 0 {
 		out.Discovered = *g
@@ -227,6 +241,7 @@ func (c *Collector) memberStatus(s raft.Server, a *api.NodeStatus) api.MemberSta
 	if mem, ok := c.cfg.State.Member(id); ok {
 		m.RespAddr, m.Drained, m.Standby, m.Version = mem.RespAddr, mem.Drained, mem.Standby, mem.Version
 		m.Witness, m.Level, m.Zone = mem.Witness, uint32(mem.Level), mem.Zone
+		m.TLSPort = mem.TLSPort
 	}
 	if a != nil {
 		m.State, m.LastContactMillis, m.AppliedIndex, m.Version = a.State, a.LastContactMillis, a.AppliedIndex,

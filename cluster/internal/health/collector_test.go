@@ -70,7 +70,8 @@ func TestProblems(t *testing.T) {
 		}
 		r := &parttest.Raft{Servers: parttest.Voters("n3", "n2", "n1")}
 		st := New(Config{
-			ID: "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
+			SavedRespAddr: func(id string) string { return id + ":6379" },
+			ID:            "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
 			RPC: r.Client("n1", parttest.Network(nodes.answer)), Life: parttest.Life(t), Clock: parttest.Clock{},
 		}, nodes).Collect(t.Context(), false)
 		if st.CanLose != c.canLose || !only(st.Members[2].Problems, c.ofN3) || !only(st.Problems, c.ofTheWhole) {

@@ -32,7 +32,8 @@ func TestNodeThatCatchesUpClaimsNoLostMajority(t *testing.T) {
 		})
 		r := &parttest.Raft{Servers: parttest.Voters("n1", "n2", "n3", "n4", "n5"), Leader: "n2"}
 		return New(Config{
-			ID: "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
+			SavedRespAddr: func(id string) string { return id + ":6379" },
+			ID:            "n1", Profile: parttest.Profile, Raft: r.View(), State: parttest.State{}, Probes: nodes,
 			RPC: r.Client("n1", network), Life: parttest.Life(t), Clock: parttest.Clock{},
 		}, nodes).Collect(t.Context(), false)
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
@@ -72,6 +73,10 @@ func (c *Collector) evaluateHealth(out *api.ClusterStatus, answers []*api.NodeSt
 	switch {
 	case voters == 0:
 		return // not in a cluster
+	case up < out.Quorum && len(refusingMembers(out)) > 0:
+		report("node %s has no secret (masterauth) or certificate in common with members that run (%s), so the cluster "+
+			"may be serving without it: mend that as docs/operate/ROTATION.md says, and do not recover the cluster",
+			out.NodeID, strings.Join(refusingMembers(out), ", "))
 	case up < out.Quorum && outdated(out):
 		report("node %s is behind, so the members that it lists may be out of date: ask the leader", out.NodeID)
 	case up < out.Quorum:
@@ -119,7 +124,9 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	report := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	switch m.State {
 	case api.StateUnreachable:
-		if m.StaleMillis > 0 {
+		if m.Refuses {
+			report("it runs, but it and %s do not accept each other's secret or certificate", c.cfg.ID)
+		} else if m.StaleMillis > 0 {
 			report("it has not answered for %s",
 				(time.Duration(m.StaleMillis) * time.Millisecond).Round(100*time.Millisecond))
 		} else {
@@ -190,7 +197,6 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 	}
 	out = append(out, m.Damaged...)
 	out = append(out, m.Conflicts...)
-	out = append(out, certificateProblems(m.Certificates)...)
 	return append(out, m.IgnoredSettings...)
 }
 
@@ -202,17 +208,11 @@ func formatOffset(off time.Duration) string {
 	return off.Round(100*time.Millisecond).String() + " ahead of"
 }
 
-func certificateProblems(all []api.Certificate) (problems []string) {
-	for _, c := range all {
-		name, end := fmt.Sprintf("its TLS certificate %q (%s)", c.Subject, c.Use), c.NotAfter.UTC().Format(time.RFC3339)
-		switch {
-		case c.DaysLeft < 0:
-			problems = append(problems, fmt.Sprintf("%s expired at %s: new connections that rely on it fail, "+
-				"and between nodes an election needs them; replace its file", name, end))
-		case c.Soon:
-			problems = append(problems, fmt.Sprintf("%s expires at %s, days left: %d; replace its file", name, end,
-				c.DaysLeft))
+func refusingMembers(out *api.ClusterStatus) (ids []string) {
+	for _, m := range out.Members {
+		if m.Refuses {
+			ids = append(ids, m.ID)
 		}
 	}
-	return problems
+	return ids
 }

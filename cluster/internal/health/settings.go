@@ -5,59 +5,106 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 )
 
-// evaluateSettings lists the settings in which the members that may lead differ. A difference is no problem in itself,
-// since every rolling change of a setting passes through one.
-func evaluateSettings(out *api.ClusterStatus, answers []*api.NodeStatus) {
-	var nodes []*api.NodeStatus
-	names := map[string]bool{}
-	for _, a := range answers {
-		if a == nil {
-			continue
-		}
-		if m, _ := out.Member(a.ID); !m.Witness {
-			nodes = append(nodes, a)
-			for name := range a.Settings {
-				names[name] = true
-			}
-		}
-	}
-	slices.SortFunc(nodes, func(a, b *api.NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		d := api.SettingDifference{Name: name, Values: valuesOf(name, nodes)}
-		if len(d.Values) < 2 {
-			continue
-		}
-		out.Differences = append(out.Differences, d)
-		if (name == "archive-recipient" || name == "archive-retention") && out.Archive != nil &&
-			out.Level < uint32(fsm.LevelArchiveSettings) {
-			out.Problems = append(out.Problems, fmt.Sprintf(
-				"the nodes differ in %s, and until the upgrade is final each leader follows its own", name))
-		}
-	}
+// peerSettings are those with which nodes accept each other. They are the only ones that matter on a witness.
+var peerSettings = []string{"masterauth", "masterauth-alternate", "tls-ca-cert-file"}
+
+// offers are the settings that give clients a port or a protection. The nodes that lack one are at fault even if they
+// are the majority, as they are after two careless replacements.
+var offers = []string{
+	"archive-url", "archive-recipient", "maxmemory", "requirepass", "tls-port", "standalone-port", "tls-standalone-port",
+	"http-api-port", "tls-http-api-port", "sentinel-port", "http-port",
 }
 
-// valuesOf groups the nodes by their value of a setting. It leaves out those whose build does not report it.
-func valuesOf(name string, nodes []*api.NodeStatus) (out []api.SettingValue) {
-	var seen []api.Setting
+// difference is a setting of which the nodes have several values.
+type difference struct {
+	name   string
+	groups []group
+}
+
+// group is the nodes that have one value.
+type group struct {
+	api.Setting
+	nodes []string
+}
+
+func (g group) isOff() bool { return g.Value == "" || g.Value == "0" }
+
+// differences compares the settings of nodes, which it sorts by id.
+func differences(nodes []*api.NodeStatus) (all []difference) {
+	slices.SortFunc(nodes, func(a, b *api.NodeStatus) int { return cmp.Compare(a.ID, b.ID) })
+	byName := map[string][]group{}
 	for _, n := range nodes {
-		s, reported := n.Settings[name]
-		if !reported {
-			continue
-		}
-		i := slices.Index(seen, s)
-		if i < 0 {
-			i, seen = len(seen), append(seen, s)
-			if s.Secret && s.Value != "" {
-				s.Value = fmt.Sprintf("(hidden value %d)", i+1)
+		for name, s := range n.Settings { // An older build reports fewer.
+			if n.Witness && !slices.Contains(peerSettings, name) {
+				continue
 			}
-			out = append(out, api.SettingValue{Value: s.Value})
+			groups := byName[name]
+			if i := slices.IndexFunc(groups, func(g group) bool { return g.Value == s.Value }); i >= 0 {
+				groups[i].nodes = append(groups[i].nodes, n.ID)
+			} else {
+				byName[name] = append(groups, group{s, []string{n.ID}})
+			}
 		}
-		out[i].Nodes = append(out[i].Nodes, n.ID)
 	}
-	return out
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if len(byName[name]) > 1 {
+			all = append(all, difference{name, byName[name]})
+		}
+	}
+	return all
+}
+
+// norm returns the group that the others should follow: the largest, or the leader's among equals.
+func (d difference) norm(leader string) group {
+	weight := func(g group) int {
+		switch {
+		case g.isOff() && slices.Contains(offers, d.name):
+			return 0
+		case slices.Contains(g.nodes, leader):
+			return 2*len(g.nodes) + 1
+		}
+		return 2 * len(g.nodes)
+	}
+	return slices.MaxFunc(d.groups, func(a, b group) int { return weight(a) - weight(b) })
+}
+
+// describe returns the finding for the nodes of a group that departs from the norm.
+func (d difference) describe(g, norm group) finding.Finding {
+	others := strings.Join(norm.nodes, ", ")
+	text := fmt.Sprintf("it differs from %s in %s", others, d.name)
+	if g.isOff() {
+		text = fmt.Sprintf("it has no %s, unlike %s", d.name, others)
+	}
+	if norm.Secret { // In the middle of a rotation, the majority may have the secret that is being retired.
+		text += ": give all nodes the current value"
+	} else {
+		text += fmt.Sprintf(": put `%s %s` into its file", d.name, cmp.Or(norm.FileText, norm.Value, `""`))
+	}
+	return finding.Finding{Topic: finding.Settings, Text: text}
+}
+
+// evaluateSettings lists the settings in which the members differ.
+func evaluateSettings(out *api.ClusterStatus, nodes []*api.NodeStatus) {
+	for _, d := range differences(nodes) {
+		listed := api.SettingDifference{Name: d.name}
+		for i, g := range d.groups {
+			if g.Secret && g.Value != "" {
+				g.Value = fmt.Sprintf("(hidden value %d)", i+1)
+			}
+			listed.Values = append(listed.Values, api.SettingValue{Value: g.Value, Nodes: g.nodes})
+		}
+		out.Differences = append(out.Differences, listed)
+		if (d.name == "archive-recipient" || d.name == "archive-retention") && out.Archive != nil &&
+			out.Level < uint32(fsm.LevelArchiveSettings) {
+			out.Problems = append(out.Problems, fmt.Sprintf(
+				"the nodes differ in %s, and until the upgrade is final each leader follows its own", d.name))
+		}
+	}
 }

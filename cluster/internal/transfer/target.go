@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,11 +18,12 @@ import (
 func (c *Coordinator) BestTarget() (raft.Server, bool) { return c.chooseTarget("", nil) }
 
 // chooseTarget picks a reachable voter that is not drained, a witness or in except. If id is set, only that node
-// qualifies. It prefers nodes with free disk space, then a disk that is not slow, then the longest log.
+// qualifies. It prefers nodes with free disk space, then a disk that is not slow, then the zones of leader-zones,
+// then the fewest shortcomings, and then the longest log.
 func (c *Coordinator) chooseTarget(id string, except map[string]bool) (raft.Server, bool) {
 	var best raft.Server
-	var bestIndex uint64
-	found, least := false, 0
+	var least []int64
+	shortcomings := c.host.Shortcomings()
 	for _, s := range c.cfg.Raft.Servers() {
 		sid := string(s.ID)
 		if s.Suffrage != raft.Voter || sid == c.cfg.ID || except[sid] || (id != "" && sid != id) ||
@@ -31,14 +33,14 @@ func (c *Coordinator) chooseTarget(id string, except map[string]bool) (raft.Serv
 		if m, ok := c.cfg.Member(sid); ok && (m.Drained || m.Witness) {
 			continue
 		}
-		handicap := c.host.Handicap(sid)
 		seen, ok := c.cfg.Probes.Get(sid)
-		if ok && (!found || handicap < least || handicap == least && seen.LastIndex > bestIndex) {
-			best, bestIndex, found, least = s, seen.LastIndex, true, handicap
+		rank := []int64{int64(c.host.Handicap(sid)), int64(shortcomings[sid]), -int64(seen.LastIndex)}
+		if ok && (least == nil || slices.Compare(rank, least) < 0) {
+			best, least = s, rank
 		}
 	}
 	best.Address = raft.ServerAddress(c.cfg.RPC.Resolve(best))
-	return best, found
+	return best, least != nil
 }
 
 // awaitTarget waits up to Profile.Suspicion for the target to confirm that it has the whole log, and is not parked at

@@ -37,6 +37,10 @@ type Host interface {
 	IsWitness(id string) bool
 	// Handicap is higher the less a member's disk suits a leader.
 	Handicap(id string) int
+	// Shortcomings counts for each member what it lacks as a leader, such as a port that the others have.
+	Shortcomings() map[string]int
+	// PollMembers begins to bring Handicap and Shortcomings up to date.
+	PollMembers(limit time.Duration) (wait func())
 	// Fail stops the node.
 	Fail(err error)
 }
@@ -120,7 +124,7 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 	defer c.transferring.Store(false)
 	c.cfg.Replication.KeepAwake(true)
 	defer c.cfg.Replication.KeepAwake(false)
-	c.cfg.Probes.All(ctx, c.cfg.Profile.Suspicion)
+	c.survey(ctx, id)
 	if c.host.IsWitness(id) {
 		return fmt.Errorf("%w: node %s is a witness: it serves no clients", api.ErrRefusedOp, id)
 	}
@@ -158,6 +162,15 @@ func (c *Coordinator) Transfer(ctx context.Context, id string) error {
 		c.cfg.Logger.Warn("leadership transfer failed", "err", last)
 	}
 	return last
+}
+
+// survey asks the members for what chooseTarget needs to know.
+func (c *Coordinator) survey(ctx context.Context, id string) {
+	if id == "" {
+		wait := c.host.PollMembers(c.cfg.Profile.Suspicion)
+		defer wait()
+	}
+	c.cfg.Probes.All(ctx, c.cfg.Profile.Suspicion)
 }
 
 func noTarget(id string) error {

@@ -22,7 +22,7 @@ type leader struct {
 	*Coordinator
 	members           parttest.State
 	probes            parttest.Probes
-	handicaps         map[string]int
+	handicaps, lacks  map[string]int
 	fails             []raft.ServerID
 	tried             []raft.ServerID
 	term              api.Term
@@ -40,6 +40,9 @@ func (l *leader) Handicap(id string) int    { return l.handicaps[id] }
 func (l *leader) Fail(err error)            { l.failed = err }
 func (*leader) KeepAwake(bool)              {}
 func (*leader) NotifyCommit(string)         {}
+
+func (l *leader) Shortcomings() map[string]int   { return l.lacks }
+func (*leader) PollMembers(time.Duration) func() { return func() {} }
 
 func newLeader(t *testing.T) *leader {
 	ended := make(chan struct{})
@@ -77,6 +80,8 @@ func TestChoiceOfTarget(t *testing.T) {
 		"drained":         {func(l *leader) { l.members["n3"] = fsm.Member{Drained: true} }, []raft.ServerID{"n2"}},
 		"a witness":       {func(l *leader) { l.members["n3"] = fsm.Member{Witness: true} }, []raft.ServerID{"n2"}},
 		"a poor disk":     {func(l *leader) { l.handicaps["n3"] = 1 }, []raft.ServerID{"n2"}},
+		"a shortcoming":   {func(l *leader) { l.lacks = map[string]int{"n3": 1} }, []raft.ServerID{"n2"}},
+		"all have some":   {func(l *leader) { l.lacks = map[string]int{"n2": 1, "n3": 2} }, []raft.ServerID{"n2"}},
 		"the first fails": {func(l *leader) { l.fails = []raft.ServerID{"n3"} }, []raft.ServerID{"n3", "n2"}},
 	} {
 		l := newLeader(t)

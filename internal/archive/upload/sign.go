@@ -159,7 +159,7 @@ func (u *Uploader) Follow(ctx context.Context) {
 	}
 }
 
-// lookFor returns why the sign in a leader's status is not to be seen from here, or "".
+// lookFor returns why the sign in a leader's status is not to be seen or stored from here, or "".
 func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) string {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -169,6 +169,10 @@ func (u *Uploader) lookFor(ctx context.Context, shard string, told Evidence) str
 	}
 	if !slices.ContainsFunc(notes.Signs, func(s archive.Sign) bool { return s.At >= told.Signed }) {
 		return notShared
+	}
+	// Storing the same sign again changes nothing, and shows a mount or credentials that only allow reading.
+	if err := archive.PutNote(ctx, u.store, shard, notes.Signs[len(notes.Signs)-1]); err != nil {
+		return fmt.Sprintf("cannot write to the archive, so nothing would be archived while it leads: %v", err)
 	}
 	return ""
 }

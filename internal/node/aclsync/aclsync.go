@@ -236,7 +236,7 @@ func (s *Syncer) Problems(have *acl.Users) (problems []string) {
 	}
 	if s.passIgnored = s.passIgnored && s.ignoresPass(have); s.passIgnored {
 		problems = append(problems, "its requirepass is ignored, because the default user has other passwords in the cluster: "+
-			"run ACL SETUSER default requirepass to use the setting, or remove it")
+			"set requirepass to a current one, as docs/operate/ROTATION.md shows, or remove the setting")
 	}
 	return problems
 }

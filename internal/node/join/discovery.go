@@ -69,7 +69,10 @@ func (m *Member) formCluster(ctx context.Context, g discovery, listened time.Dur
 		if err := m.Join(ctx, g.cluster); err != nil {
 			return err
 		}
-		m.logJoined(ctx, g.cluster)
+		m.accepted.Do(func() { // Discovery asks again until the leader has reached this node.
+			m.logJoined(ctx, g.cluster)
+			m.running.Go(func() { m.awaitFirstContact(ctx) })
+		})
 		return nil
 	}
 	self := m.cfg.NodeID

@@ -76,8 +76,9 @@ type Member struct {
 
 	replacedAt atomic.Int64 // when this node last asked to join a cluster that listed it already, in Unix seconds
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	accepted sync.Once // a cluster has accepted the node during discovery
+	stop     context.CancelFunc
+	running  sync.WaitGroup
 }
 
 // Open checks that a node may start on a data directory. The caller remains the directory's owner.

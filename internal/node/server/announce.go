@@ -17,6 +17,7 @@ func (s *server) hookAnnounce() {
 			if err := s.node.SetClientAddr(addr, s.announcedTLSPort()); err != nil {
 				return err
 			}
+			s.expectHosts()
 			s.resp.SetAnnouncedAddr(addr)
 			return nil
 		})

@@ -1,13 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
-
-	"github.com/spf13/pflag"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/node/join"
@@ -17,7 +15,7 @@ import (
 // no cluster is configured either, it turns on bootstrap, so that a bare "redoubt server" serves as Redis would. It
 // does that only on a loopback peer port. A node that other machines can reach may belong to a cluster, and would take
 // writes that this cluster never sees. Package join still has the last word.
-func applyFirstStartDefaults(cfg *config.Config, flags *pflag.FlagSet) error {
+func applyFirstStartDefaults(cfg *config.Config) error {
 	if cfg.String("node-id") != "" {
 		return nil
 	}
@@ -26,9 +24,9 @@ func applyFirstStartDefaults(cfg *config.Config, flags *pflag.FlagSet) error {
 		return err
 	}
 	if id.NodeID == "" {
-		id.NodeID = "node-" + strings.ToLower(rand.Text()[:randomIDLength])
+		id.NodeID = cmp.Or(cfg.OwnName(), "node-"+strings.ToLower(rand.Text()[:randomIDLength]))
 	}
-	if err := flags.Set("node-id", id.NodeID); err != nil {
+	if err := cfg.Derive("node-id", id.NodeID); err != nil {
 		return err
 	}
 	if id.ClusterID == "" && !hasClusterSettings(cfg) {
@@ -36,12 +34,11 @@ func applyFirstStartDefaults(cfg *config.Config, flags *pflag.FlagSet) error {
 			return fmt.Errorf("other machines can reach this node at raft-addr %s, so specify whether it creates a cluster or joins one: "+
 				"--bootstrap for the first node, --join HOST:PORT with the client address of a member for all others", cfg.String("raft-addr"))
 		}
-		if err := flags.Set("bootstrap", "yes"); err != nil {
+		if err := cfg.Derive("bootstrap", "yes"); err != nil {
 			return err
 		}
 	}
-	_, err = cfg.ApplyFlags(flags)
-	return errors.Join(err, cfg.Validate())
+	return cfg.Validate()
 }
 
 // randomIDLength is the number of random characters in a generated node id.

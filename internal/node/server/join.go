@@ -129,16 +129,18 @@ func (m *memberClient) dial(ctx context.Context, addr, serverName string) (*resp
 var errNoPassword = errors.New("it asks for a password: set requirepass, or masterauth, to its client password")
 
 func (m *memberClient) authenticate(c *respclient.Conn) error {
-	user, auth, own := m.cfg.String("masteruser"), m.cfg.String("masterauth"), m.cfg.String("requirepass")
+	user, own := m.cfg.String("masteruser"), m.cfg.String("requirepass")
 	var tries [][]string
 	if own != "" && user == "" {
 		tries = append(tries, []string{"AUTH", own})
 	}
-	switch {
-	case auth != "" && user != "":
-		tries = append(tries, []string{"AUTH", user, auth})
-	case auth != "" && auth != own:
-		tries = append(tries, []string{"AUTH", auth})
+	for _, auth := range []string{m.cfg.String("masterauth"), m.cfg.String("masterauth-alternate")} {
+		switch {
+		case auth != "" && user != "":
+			tries = append(tries, []string{"AUTH", user, auth})
+		case auth != "" && auth != own:
+			tries = append(tries, []string{"AUTH", auth})
+		}
 	}
 	var err error = deniedError{errNoPassword}
 	for _, args := range tries {

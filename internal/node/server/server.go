@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/node/gctuner"
 	"github.com/redoubtdb/redoubt/internal/node/join"
+	"github.com/redoubtdb/redoubt/internal/node/ownaddr"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 	"github.com/redoubtdb/redoubt/resp/auth"
 	"github.com/redoubtdb/redoubt/resp/rename"
@@ -36,14 +37,17 @@ func LoadConfig(flags *pflag.FlagSet, file string) (cfg *config.Config, warnings
 	_, renameError := rename.Parse(cfg, commandTable())
 	err = config.JoinErrors(err, flagError, userError, renameError)
 	if err == nil {
+		err = cfg.ResolveAuto(ownaddr.Find)
+	}
+	if err == nil {
 		err = cfg.Validate()
 	}
 	return cfg, append(warnings, more...), err
 }
 
 // Run runs a node with the results of LoadConfig until it is told to stop or fails. The process must then exit.
-func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, version string) error {
-	if err := applyFirstStartDefaults(cfg, flags); err != nil {
+func Run(cfg *config.Config, warnings []config.Warning, version string) error {
+	if err := applyFirstStartDefaults(cfg); err != nil {
 		return err
 	}
 	// A closed terminal or log pipe must not kill the server.
@@ -53,6 +57,9 @@ func Run(cfg *config.Config, flags *pflag.FlagSet, warnings []config.Warning, ve
 		return err
 	}
 	if text := config.Summary(warnings); text != "" {
+		logs.slog.Warn(text)
+	}
+	for _, text := range Cautions(cfg) {
 		logs.slog.Warn(text)
 	}
 	limitThreads(int(cfg.Int("io-threads")))

@@ -70,7 +70,7 @@ func (sim Simulation) Run(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := applyFirstStartDefaults(cfg, flags); err != nil {
+	if err := applyFirstStartDefaults(cfg); err != nil {
 		return err
 	}
 	l := &logs{slog: sim.Logger, level: new(slog.LevelVar)}

@@ -119,6 +119,9 @@ func (s *server) openStorage(joiner *join.Joiner) error {
 		SnapshotReserveBytes: cluster.DiskFloor(uint64(s.cfg.Bytes("disk-reserve-bytes"))),
 		SegmentBytes:         s.sim.SegmentBytes, WrapLog: s.sim.WrapLog,
 	})
+	if hints := redisFiles(s.cfg); errors.Is(err, storage.ErrForeign) && len(hints) > 0 {
+		return fmt.Errorf("%w; %s", err, hints[0])
+	}
 	if err != nil {
 		return err
 	}
@@ -186,13 +189,15 @@ func (s *server) startNode() error {
 	s.transport, err = transport.Listen(transport.Config{
 		Listen: s.cfg.String("raft-addr"), Advertise: s.cfg.String("raft-advertise"),
 		Secret: []byte(s.cfg.String("masterauth")), TLS: nodeTLS(s.cfg, s.keys), AllowInsecure: s.cfg.Bool("node-allow-insecure"),
-		CurrentSecret: func() []byte { return []byte(s.cfg.String("masterauth")) },
-		Self:          s.identity,
-		Verify:        s.verify, OnShardCall: s.member.NoteShardCall, Logger: s.log, Network: s.sim.Network,
+		CurrentSecret:   func() []byte { return []byte(s.cfg.String("masterauth")) },
+		AlternateSecret: func() []byte { return []byte(s.cfg.String("masterauth-alternate")) },
+		Self:            s.identity,
+		Verify:          s.verify, OnShardCall: s.member.NoteShardCall, Logger: s.log, Network: s.sim.Network,
 	})
 	if err != nil {
 		return addPortHint(fmt.Errorf("peer port: %w", err), "raft-addr")
 	}
+	s.expectHosts()
 	users, err := auth.ConfiguredUsers(s.cfg, commandTable())
 	if err != nil {
 		return err
@@ -331,7 +336,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		},
 		OnFatal: s.nodeFailed, CompareInterval: s.cfg.Live("compare-interval").Duration,
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
-		SharedSettings: s.sharedSettings,
+		SharedSettings: s.sharedSettings, Findings: s.findings,
 		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,
 		RedisVersion:   func() string { return s.cfg.String("redis-version") },
 		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"net"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -85,6 +86,20 @@ func nodeTLS(cfg *config.Config, k *certreload.Reloader) *transport.TLSConfig {
 		keys := k.Keys()
 		return transport.TLSKeys{Accept: keys.Server, Dial: keys.Client, CAs: keys.CAs}
 	}}
+}
+
+// expectHosts tells the reloader for which of the node's addresses its certificate must be valid.
+func (s *server) expectHosts() {
+	var hosts certreload.Hosts
+	if s.cfg.ClientTLS() && !s.cfg.Bool("witness") {
+		hosts.Clients, _, _ = net.SplitHostPort(s.respAddr())
+	}
+	if s.cfg.NodeTLS() {
+		hosts.Peers, _, _ = net.SplitHostPort(s.transport.Addr())
+	}
+	if s.keys != nil {
+		s.keys.Expect(hosts)
+	}
 }
 
 // watchCertificates keeps the status and the log up to date with the files and the time.

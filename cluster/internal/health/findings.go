@@ -1,0 +1,78 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
+)
+
+// evaluateFindings compares the members that have answered, and adds the findings of each to its problems.
+func evaluateFindings(out *api.ClusterStatus, answers []*api.NodeStatus) {
+	var nodes []*api.NodeStatus
+	for _, m := range out.Members {
+		if a := answerOf(m.ID, answers); a != nil {
+			a.Witness = a.Witness || m.Witness // An older node does not say so itself.
+			nodes = append(nodes, a)
+		}
+	}
+	evaluateSettings(out, nodes)
+	found := findings(nodes, out.LeaderID)
+	for i := range out.Members {
+		m := &out.Members[i]
+		m.Findings = found[m.ID]
+		for _, f := range m.Findings {
+			m.Problems = append(m.Problems, f.Text)
+		}
+	}
+}
+
+// Shortcomings counts for each member the findings that would make it a worse leader.
+func Shortcomings(leader *api.NodeStatus, others []*api.NodeStatus) map[string]int {
+	counts := map[string]int{}
+	for id, all := range findings(append(others, leader), leader.ID) {
+		counts[id] = len(slices.DeleteFunc(all, func(f finding.Finding) bool { return f.Advisory }))
+	}
+	return counts
+}
+
+// findings returns those of each node, by its id.
+func findings(nodes []*api.NodeStatus, leader string) map[string][]finding.Finding {
+	found := map[string][]finding.Finding{}
+	for _, n := range nodes {
+		found[n.ID] = slices.Concat(n.Findings, expiries(n.Certificates))
+		if n.Archive != nil && n.Archive.Evidence.Unseen != "" && !n.Witness {
+			found[n.ID] = append(found[n.ID], finding.Finding{Topic: finding.Archive, Text: "it " + n.Archive.Evidence.Unseen})
+		}
+	}
+	for _, d := range differences(nodes) {
+		norm := d.norm(leader)
+		for _, g := range d.groups {
+			if g.Value == norm.Value {
+				continue
+			}
+			for _, id := range g.nodes {
+				found[id] = append(found[id], d.describe(g, norm))
+			}
+		}
+	}
+	return found
+}
+
+func expiries(all []api.Certificate) (found []finding.Finding) {
+	for _, c := range all {
+		name, end := fmt.Sprintf("its TLS certificate %q (%s)", c.Subject, c.Use), c.NotAfter.UTC().Format(time.RFC3339)
+		switch {
+		case c.DaysLeft < 0:
+			text := fmt.Sprintf("%s expired at %s: new connections that rely on it fail, "+
+				"and between nodes an election needs them; replace its file", name, end)
+			found = append(found, finding.Finding{Topic: finding.Certificates, Text: text})
+		case c.Soon:
+			text := fmt.Sprintf("%s expires at %s, days left: %d; replace its file", name, end, c.DaysLeft)
+			found = append(found, finding.Finding{Topic: finding.Certificates, Text: text, Advisory: true})
+		}
+	}
+	return found
+}

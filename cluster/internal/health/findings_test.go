@@ -1,0 +1,42 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster/internal/api"
+)
+
+// n1 leads. A value that begins with "w" is a witness's, and "-" is that of a build which does not report the setting.
+func TestWhoIsAtFault(t *testing.T) {
+	for settings, want := range map[string]string{
+		"maxclients 5 5 5":     "",
+		"maxclients 5 5 -":     "",
+		"maxclients 5 5 w9":    "",
+		"maxclients 9 5 5":     "n1 it differs from n2, n3 in maxclients: put `maxclients 5` into its file",
+		"maxclients 9 5":       "n2 it differs from n1 in maxclients: put `maxclients 9` into its file",
+		"maxmemory 0 7":        "n1 it has no maxmemory, unlike n2: put `maxmemory 7` into its file",
+		"port 0 0 open":        "n3 it differs from n1, n2 in port: put `port 0` into its file",
+		"masterauth h1 h1 wh2": "n3 it differs from n1, n2 in masterauth: give all nodes the current value",
+	} {
+		words := strings.Fields(settings)
+		var nodes []*api.NodeStatus
+		for i, value := range words[1:] {
+			n := &api.NodeStatus{ID: fmt.Sprint("n", i+1)}
+			if value, n.Witness = strings.CutPrefix(value, "w"); value != "-" {
+				n.Settings = map[string]api.Setting{words[0]: {Value: value, Secret: value[0] == 'h'}}
+			}
+			nodes = append(nodes, n)
+		}
+		got := ""
+		for id, all := range findings(nodes, "n1") {
+			for _, f := range all {
+				got += id + " " + f.Text
+			}
+		}
+		if got != want {
+			t.Errorf("%s: %q", settings, got)
+		}
+	}
+}

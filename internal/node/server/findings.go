@@ -1,0 +1,31 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/internal/base/finding"
+)
+
+// findings implements cluster.Config.Findings. The status, the console, the strict check, the checklist and the choice
+// of a transfer's target all follow from what is added here. The leader asks about once a second.
+func (s *server) findings() (all []finding.Finding) {
+	if s.resp.Full() && !s.cfg.Bool("witness") {
+		text := fmt.Sprintf("it has reached maxclients (%d), and turns new clients away: raise that, or close idle "+
+			"connections", s.cfg.Int("maxclients"))
+		all = append(all, finding.Finding{Topic: finding.Connections, Text: text})
+	}
+	for _, text := range s.cfg.Leftovers() {
+		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
+	}
+	if s.keys == nil {
+		return all
+	}
+	if err := s.keys.Defect(); err != nil {
+		all = append(all, finding.Finding{Topic: finding.Certificates, Text: err.Error()})
+	}
+	if why := s.keys.Rejection(); why != "" {
+		text := "it keeps its old certificate until it restarts, so mend the new files: " + why
+		all = append(all, finding.Finding{Topic: finding.Certificates, Text: text, Advisory: true})
+	}
+	return all
+}
