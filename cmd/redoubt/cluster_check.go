@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/checklist"
@@ -17,7 +18,7 @@ import (
 
 func checkCommand(a *clusterclient.Admin) *cobra.Command {
 	var c clusteradmin.Check
-	production, except := false, []string(nil)
+	production := false
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Exit with status 0 if the cluster is healthy",
@@ -25,25 +26,35 @@ func checkCommand(a *clusterclient.Admin) *cobra.Command {
 indexes, and that a write sent to --addr is acknowledged. The write changes no data. Otherwise the command prints the
 reason and exits with status 1.
 
---production goes through the production checklist on every node of every shard, and prints a verdict for each item.
+--strict is for monitoring. It also fails unless every node could take over: it has the same kinds of port, limits,
+secrets and archive as the others, can write to that archive, and has a certificate that is valid for its addresses
+and for 14 more days. An archive that lags and a node at maxclients fail it too. Without --strict these are warnings,
+so that a script can wait for the cluster while a setting changes node by node.
+
+--production includes that. It goes through the production checklist on every node of every shard, and prints a
+verdict for each item.
 The exit status is 1 if an item has FAILED, or is UNKNOWN because a node did not tell. A warning is a choice that you
 may have made on purpose. Unchecked items cannot be seen from here, and are left to you.`,
 		Example: `  redoubt cluster check --voters 3 --patience 1m
+  redoubt cluster check --strict
   redoubt cluster check --production
   redoubt cluster check --production --except archive,drill`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if production {
-				return checkProduction(cmd, a, c, except)
-			} else if len(except) > 0 {
-				return errors.New("--except needs --production")
+				return checkProduction(cmd, a, c)
+			}
+			for _, topic := range c.Except {
+				if !c.Strict || !slices.Contains(finding.Topics, topic) {
+					return errors.New("--except needs --production, or --strict and some of " + strings.Join(finding.Topics, ", "))
+				}
 			}
 			o, err := c.Run(cmd.Context(), a)
 			if err != nil {
 				return fmt.Errorf("check: %w", err)
 			}
 			format, warnings := "the cluster is healthy", []any{}
-			for _, problem := range slices.Concat(o.Problems, o.ShardWarnings, o.FormerData()) {
+			for _, problem := range slices.Concat(o.Findings(), o.Problems, o.ShardWarnings, o.FormerData()) {
 				format += "\nwarning: %s"
 				warnings = append(warnings, problem)
 			}
@@ -54,13 +65,14 @@ may have made on purpose. Unchecked items cannot be seen from here, and are left
 	f.IntVar(&c.Voters, "voters", 0, "the least `number` of voters in each shard")
 	f.IntVar(&c.Shards, "shards", 0, "the `number` of shards (default: any)")
 	f.DurationVar(&c.Patience, "patience", 0, "how long to wait for the cluster to become healthy")
+	f.BoolVar(&c.Strict, "strict", false, "also fail if a node could not take over, or the archive lags")
 	f.BoolVar(&production, "production", false, "go through the production checklist")
-	f.StringSliceVar(&except, "except", nil, "`items` of the checklist to leave unchecked")
+	f.StringSliceVar(&c.Except, "except", nil, "`items` of the checklist to leave unchecked")
 	return cmd
 }
 
-func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clusteradmin.Check, except []string) error {
-	r, err := checklist.Run(cmd.Context(), a, health, except)
+func checkProduction(cmd *cobra.Command, a *clusterclient.Admin, health clusteradmin.Check) error {
+	r, err := checklist.Run(cmd.Context(), a, health, health.Except)
 	if err != nil {
 		return fmt.Errorf("check: %w", err)
 	}

@@ -32,8 +32,8 @@ has caught up.
 
 STATE is reported by the node itself (leader, follower, candidate, joining, removed or failed), or is
 "unreachable". It may be followed by "drained" (will not lead), "standby" (will not vote), "witness" (serves
-no clients), "STUCK" (applies nothing while others do), "disk full" (refuses writes) or "DIFFERS" (failed the
-last consistency check).
+no clients), "STUCK" (applies nothing while others do), "disk full" (refuses writes), "DIFFERS" (failed the
+last consistency check) or "REFUSES" (runs, but shares no secret or certificate with the node that was asked).
 
 CONTACT is the time since the node heard from the leader, APPLIED its applied log index, and LAG the number of
 entries it is behind the most advanced node. If a node does not answer within 300 ms, APPLIED shows the last
@@ -59,19 +59,11 @@ The exit status is 0 whenever the node answers, even if the cluster has no leade
 	}
 }
 
-// printImport reports a running import, during which the leader's INFO shows it as a replica. It prints nothing if the
-// user may not run INFO.
 func printImport(ctx context.Context, w io.Writer, a *clusterclient.Admin, st *cluster.ClusterStatus) error {
-	lead, led := st.Leader()
-	if !led {
-		return nil
+	if text := clusteradmin.ImportText(ctx, a, st); text != "" {
+		return terminal.PrintText(w, "\ncluster: %s\n", text)
 	}
-	info, err := a.Info(ctx, lead.RespAddr, "replication")
-	if err != nil || info["role"] != "slave" {
-		return nil
-	}
-	return terminal.PrintText(w, "\ncluster: importing from the Redis at %s:%s (link %s); writes are refused until \"redoubt import --cut-over\" or REPLICAOF NO ONE\n",
-		info["master_host"], info["master_port"], info["master_link_status"])
+	return nil
 }
 
 func printStatus(w io.Writer, st *cluster.ClusterStatus) error {

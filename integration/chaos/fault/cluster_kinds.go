@@ -19,6 +19,7 @@ var clusterKinds = []*Kind{
 	{Name: "newcomer", LosesDisk: true, inject: newcomer},
 	{Name: "old-copy", LosesDisk: true, inject: oldCopy},
 	{Name: "swap-addresses", inject: swap},
+	{Name: "rotate-secret", Alone: true, inject: rotateSecret},
 }
 
 const (

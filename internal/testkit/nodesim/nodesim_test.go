@@ -121,6 +121,7 @@ func TestFaultsFound(t *testing.T) {
 		"a removed site deletes its writes, and votes":      "sites/false/takeover-remove:standby/false/0/false/1/1",
 		"recoveries at once leave one voter":                "sites/false/takeover-twice:standby/false/0/false/1/1",
 		"a node that has applied nothing passes as healthy": "chart/false/grow-and-shrink:first/false/1/false/545347/1",
+		"an old secret looks like a lost majority":          "compose/false/wrong-secret:follower/false/0/false/1/1",
 		"an empty shard serves every slot":                  "shards/false/lose-shard:first/false/0/false/1/1",
 		"a removed node forgets the recovered cluster":      "grown/true/recover:follower,put-back-in-outage:first,remove:first/true/7/true/401520/1",
 		"a takeover loses the keys of a move":               "shard-sites/false/takeover-after-move:standby/false/0/false/1/1",

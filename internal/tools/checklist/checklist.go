@@ -80,6 +80,7 @@ func judge(s *survey, except []string) *Report {
 		if it.check != nil && !slices.Contains(except, it.name) {
 			f := &findings{worst: OK}
 			it.check(s, f)
+			addNodeFindings(s, it.name, f)
 			result.Verdict, result.Findings = f.worst, f.lines()
 		}
 		if result.Verdict.Blocks() {
@@ -89,6 +90,20 @@ func judge(s *survey, except []string) *Report {
 	}
 	r.Ready = len(r.Blockers) == 0
 	return r
+}
+
+// addNodeFindings fails an item for what the nodes report under its name, as the strict check does.
+func addNodeFindings(s *survey, topic string, f *findings) {
+	for _, each := range s.shards {
+		for _, n := range each.nodes {
+			f.subject = n.name
+			for _, found := range n.Findings {
+				if found.Topic == topic {
+					f.add(Failed, "%s", found.Text)
+				}
+			}
+		}
+	}
 }
 
 // findings collects what is amiss with one item. Equal findings of several nodes or shards share a line.

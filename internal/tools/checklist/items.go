@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
 )
 
@@ -39,7 +40,7 @@ var items = []item{
 	{"password", "nobody gets in without a password or a certificate", eachNode(toldUser, checkPassword)},
 	{"client-tls", "clients and the console can only connect with TLS", eachNode(toldSettings, checkClientTLS)},
 	{"node-tls", "the nodes authenticate each other and use TLS", eachNode(toldSettings, checkNodeTLS)},
-	{"certificates", "no certificate expires soon", eachNode(answered, checkCertificates)},
+	{"certificates", "each certificate is valid for its node's addresses, and none expires soon", eachNode(answered, checkCertificates)},
 	{"debug", "DEBUG is off", eachNode(toldSettings, checkDebug)},
 	{"archive", "every write reaches the archive", eachShard(checkArchive)},
 	{"drill", "a restore was rehearsed within the last eight days", eachShard(checkDrill)},
@@ -48,7 +49,7 @@ var items = []item{
 	{"firewall", "only nodes reach the peer ports, and only applications and operators the others", nil},
 	{"users", "each application has an ACL user with only the rights it needs", nil},
 	{"encryption", "volumes and the archive are encrypted, and their keys are kept elsewhere", nil},
-	{"alerts", "Prometheus has the alert rules, and somebody receives them", nil},
+	{"alerts", "Prometheus has the alert rules, cluster check --strict runs every minute, and somebody is told", nil},
 	{"applications", "applications handle UNKNOWN and TRYAGAIN, and have been through a failover", nil},
 }
 
@@ -110,7 +111,10 @@ func checkHealth(s *survey, f *findings) {
 		for _, n := range s.nodes {
 			f.subject = n.name
 			for _, problem := range n.Problems {
-				f.add(Warning, "%s", problem)
+				// A finding is listed under its own item.
+				if !slices.ContainsFunc(n.Findings, func(found finding.Finding) bool { return found.Text == problem }) {
+					f.add(Warning, "%s", problem)
+				}
 			}
 			if n.Drained {
 				f.add(Warning, "it is still drained, and will not lead; run redoubt cluster undrain")
@@ -330,7 +334,11 @@ func checkNodeTLS(n *node, f *findings) {
 	}
 }
 
+// checkCertificates is for the status of an older node, which has no findings.
 func checkCertificates(n *node, f *findings) {
+	if len(n.Findings) > 0 {
+		return
+	}
 	for _, c := range n.Certificates {
 		if c.DaysLeft < 0 {
 			f.add(Failed, "the %s certificate %q has expired", c.Use, c.Subject)

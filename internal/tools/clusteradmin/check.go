@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,9 @@ type Check struct {
 	Voters, Shards int // Voters is the least number in each shard.
 	// Patience is how long to wait for the cluster to become healthy.
 	Patience time.Duration
+	// Strict also fails on the findings of any node and on an archive that lags, but not on the topics in Except.
+	Strict bool
+	Except []string
 }
 
 const checkInterval = 500 * time.Millisecond
@@ -35,38 +40,87 @@ func (c Check) Run(ctx context.Context, a *clusterclient.Admin) (*Overview, erro
 			err = shardadmin.CheckIndexes(ctx, a)
 		}
 		if err == nil {
-			err = tryWrite(ctx, a)
+			err = o.explainWrite(tryWrite(ctx, a))
 		}
 		if err == nil {
 			err = awaitAdvance(ctx, a)
 		}
-		if err == nil || time.Now().After(deadline) || !tick.Sleep(ctx, checkInterval) {
-			return o, err
+		if err == nil && c.Strict {
+			err = joinReasons(o.strictReasons(c.Except))
+		}
+		if err == nil {
+			return o, nil
+		}
+		if time.Now().After(deadline) || !tick.Sleep(ctx, checkInterval) {
+			return o, o.noteImport(ctx, a, err)
 		}
 	}
 }
 
-func (c Check) judge(o *Overview) error {
-	if len(o.ShardProblems) > 0 {
-		return errors.New(strings.Join(o.ShardProblems, "; "))
+func joinReasons(reasons []string) error {
+	if len(reasons) == 0 {
+		return nil
 	}
+	return errors.New(strings.Join(reasons, "; "))
+}
+
+// explainWrite names the leader in the error of the test write. Among shards, that write may have gone to any.
+func (o *Overview) explainWrite(err error) error {
+	if err == nil || o.Sharded {
+		return err
+	}
+	return fmt.Errorf("%s leads, but a write fails: %w", o.LeaderID, err)
+}
+
+// noteImport adds to the error of a check that an import is running, if one is.
+func (o *Overview) noteImport(ctx context.Context, a *clusterclient.Admin, err error) error {
+	if o.ClusterStatus == nil {
+		return err
+	}
+	if text := ImportText(ctx, a, o.ClusterStatus); text != "" {
+		return fmt.Errorf("%w; the cluster is %s", err, text)
+	}
+	return err
+}
+
+// ImportText describes a running import, during which the leader's INFO shows it as a replica. It returns "" if there
+// is none, or if the user may not run INFO.
+func ImportText(ctx context.Context, a *clusterclient.Admin, st *cluster.ClusterStatus) string {
+	lead, led := st.Leader()
+	if !led {
+		return ""
+	}
+	info, err := a.Info(ctx, lead.RespAddr, "replication")
+	source := net.JoinHostPort(info["master_host"], info["master_port"])
+	deposed := slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.RespAddr == source })
+	if err != nil || info["role"] != "slave" || deposed {
+		return ""
+	}
+	return fmt.Sprintf(`importing from the Redis at %s (link %s); writes are refused until "redoubt import --cut-over" `+
+		"or REPLICAOF NO ONE", source, info["master_link_status"])
+}
+
+// judge names the nodes at fault before what follows from that for their shards.
+func (c Check) judge(o *Overview) error {
 	shards := o.Shards
 	if !o.Sharded {
 		shards = []ShardOverview{{Status: o.ClusterStatus}}
 	}
-	if c.Shards > 0 && len(shards) != c.Shards {
-		return fmt.Errorf("the cluster has %d shards instead of %d", len(shards), c.Shards)
-	}
+	var reasons []string
 	for _, s := range shards {
 		why := s.Error
 		if s.Status != nil {
 			why = c.whyUnhealthy(s.Status)
 		}
 		if why != "" {
-			return inShard(s.Shard, why)
+			reasons = append(reasons, inShard(s.Shard, why).Error())
 		}
 	}
-	return nil
+	reasons = append(reasons, o.ShardProblems...)
+	if c.Shards > 0 && len(shards) != c.Shards {
+		reasons = append(reasons, fmt.Sprintf("the cluster has %d shards instead of %d", len(shards), c.Shards))
+	}
+	return joinReasons(reasons)
 }
 
 // inShard returns a reason as an error that names its shard, if there is one.

@@ -2,6 +2,8 @@ package clusteradmin
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -57,6 +59,9 @@ func UpgradeOf(st *cluster.ClusterStatus) Upgrade {
 func FetchOverview(ctx context.Context, a *clusterclient.Admin, options ...string) (*Overview, error) {
 	own, err := a.Status(ctx, a.Addr, options...)
 	o := &Overview{ClusterStatus: own}
+	if errors.As(err, new(*clusterclient.Refusal)) {
+		return o, fmt.Errorf("node at %s: %w", a.Addr, err)
+	}
 	if err != nil {
 		return o, err
 	}
@@ -128,6 +133,9 @@ func NodeName(shard, id string) string {
 // StateText returns a member's state with its flags.
 func StateText(m cluster.MemberStatus) string {
 	s := m.State
+	if m.Refuses {
+		s += ",REFUSES"
+	}
 	if m.Drained {
 		s += ",drained"
 	}

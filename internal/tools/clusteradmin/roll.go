@@ -61,9 +61,10 @@ func (r *Restart) Run(ctx context.Context, a *clusterclient.Admin) error {
 
 // rollers returns a roller for each shard that is to be restarted.
 func (r *Restart) rollers(ctx context.Context, a *clusterclient.Admin) (rollers []*roller, err error) {
-	// Nodes that keep their data in memory only have no leader, and the lack of one would invite a restart by hand.
+	// Nodes that keep their data in memory only, or are locked out, have no leader. Reporting just that would invite a
+	// restart by hand, or a recovery.
 	if st, err := a.Status(ctx, a.Addr); err == nil {
-		if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" }) {
+		if slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Misplaced != "" || m.Refuses }) {
 			return nil, errors.New("nothing was restarted: " + unhealthyReason(st))
 		}
 	}
@@ -137,24 +138,6 @@ func rollOrder(st *cluster.ClusterStatus) []string {
 		}
 	}
 	return append(ids, st.LeaderID)
-}
-
-// unhealthyReason returns why it is unsafe to take a node down, or "" if it is safe. Mixed versions are expected during
-// an upgrade and do not count.
-func unhealthyReason(st *cluster.ClusterStatus) string {
-	for _, m := range st.Members {
-		if m.Misplaced != "" {
-			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), strings.Join(m.Problems, "; "))
-		}
-		serves := m.State == "leader" || m.State == "follower"
-		hasData := !m.Loading && m.Stuck == nil && m.OldCopy == "" && m.Lag <= rollLagMax
-		inTouch := m.LastContactMillis >= 0 && m.LastContactMillis <= rollSilenceMax.Milliseconds()
-		restartable := len(m.Damaged) == 0
-		if !restartable || !serves || !hasData || !inTouch || m.DiskLow || !m.Voter && !m.Standby {
-			return fmt.Sprintf("%s is not healthy (%s): %s", m.ID, StateText(m), cmp.Or(strings.Join(m.Problems, "; "), fmt.Sprintf("%d entries behind", m.Lag)))
-		}
-	}
-	return ""
 }
 
 // coldReason names a node whose searches are still slow after its start, or returns "".

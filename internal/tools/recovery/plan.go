@@ -22,7 +22,8 @@ import (
 type Options struct {
 	// Zone is the site that takes over. Without one, the nodes that run keep their roles and the others are removed.
 	Zone string
-	// Force goes on although an earlier recovery has chosen a survivor that no longer answers.
+	// Force goes on although an earlier recovery has chosen a survivor that no longer answers, or although
+	// something at a member's address refuses our secret, password or certificate.
 	Force bool
 	// Archive replaces the nodes' archive-url, and Identities are files with its private keys.
 	Archive    string
@@ -167,8 +168,9 @@ func isOutsideLostSite(plans []*Plan, zone string) (outside bool) {
 // views is what the nodes say themselves, by the address at which each was asked.
 type views map[string]*cluster.ClusterStatus
 
-// ask asks the addresses that have not answered yet, all at once. It fails if a node runs but will not tell.
-func (v views) ask(ctx context.Context, a *clusterclient.Admin, addrs []string) (refusal error) {
+// ask asks the addresses that have not answered yet, all at once. It returns an error for each node that runs but
+// will not tell.
+func (v views) ask(ctx context.Context, a *clusterclient.Admin, addrs []string) (refusals []error) {
 	var mu sync.Mutex
 	var asked sync.WaitGroup
 	for _, addr := range slices.DeleteFunc(addrs, func(addr string) bool { return addr == "" || v[addr] != nil }) {
@@ -176,16 +178,41 @@ func (v views) ask(ctx context.Context, a *clusterclient.Admin, addrs []string) 
 			st, err := a.QuickStatus(ctx, addr)
 			mu.Lock()
 			defer mu.Unlock()
-			_, refused := errors.AsType[*clusterclient.Refusal](err)
-			if refused || errors.Is(err, clusterclient.ErrPassword) || errors.As(err, new(clusterclient.LoginError)) {
-				refusal = fmt.Errorf("the node at %s runs, but does not report its status: %w", addr, err)
+			if clusterclient.IsLockedOut(err) || errors.As(err, new(*clusterclient.Refusal)) {
+				refusals = append(refusals, fmt.Errorf("the node at %s runs, but does not report its status: %w", addr, err))
 			} else if err == nil && len(st.Members) > 0 {
 				v[addr] = st
 			}
 		})
 	}
 	asked.Wait()
-	return refusal
+	return refusals
+}
+
+// forceHint ends a refusal that a stranger at a lost member's address could cause too.
+const forceHint = "if you know that the member is lost and something else has its address, add --force"
+
+// checkRefusals returns the first of the refusals that stands in the way of a recovery.
+func (o Options) checkRefusals(refusals []error) error {
+	for _, err := range refusals {
+		if !clusterclient.IsLockedOut(err) {
+			return err
+		}
+		if !o.Force {
+			return fmt.Errorf("%w; %s", clusterclient.Explain(err, clusterclient.Tool), forceHint)
+		}
+	}
+	return nil
+}
+
+// checkPeers fails if a node has been refused by a member, which is then alive and may be part of a majority.
+func (v views) checkPeers() error {
+	for _, st := range v {
+		if why := clusteradmin.LockoutReason(st); why != "" {
+			return fmt.Errorf("%s; a recovery could make two clusters that both take writes; %s", why, forceHint)
+		}
+	}
+	return nil
 }
 
 // newest returns the view of the node that has the latest generation and the most advanced log.
@@ -238,11 +265,12 @@ func positionOf(end *cluster.LogEnd) clusterclient.Position {
 	return clusterclient.Position{Term: end.Term, Index: end.Index}
 }
 
-func (p *Plan) look(ctx context.Context) (views, error) {
+func (p *Plan) look(ctx context.Context, o Options) (views, error) {
 	v := make(views)
-	if err := v.ask(ctx, p.admin, p.admin.Addrs()); err != nil || len(v) == 0 {
+	refusals := v.ask(ctx, p.admin, p.admin.Addrs())
+	if len(v) == 0 {
 		addrs := cmp.Or(strings.Join(p.admin.Addrs(), ", "), "any known address")
-		return nil, cmp.Or[error](err, errUnrecoverable{fmt.Errorf("no member answers at %s", addrs)})
+		return nil, cmp.Or[error](cmp.Or(refusals...), errUnrecoverable{fmt.Errorf("no member answers at %s", addrs)})
 	}
 	lost := slots.ShardID(v.newest().ClusterID)
 	asked := slices.Clone(p.admin.Addrs())
@@ -256,13 +284,13 @@ func (p *Plan) look(ctx context.Context) (views, error) {
 			}
 		}
 		asked = append(asked, rest...)
-		err := v.ask(ctx, p.admin, rest)
+		refusals = append(refusals, v.ask(ctx, p.admin, rest)...)
 		// Members that have lost their data may have begun another cluster, which has no say.
 		maps.DeleteFunc(v, func(_ string, st *cluster.ClusterStatus) bool {
 			return st.ClusterID != "" && lost != "" && slots.ShardID(st.ClusterID) != lost
 		})
-		if err != nil || len(rest) == 0 {
-			return v, err
+		if len(rest) == 0 {
+			return v, o.checkRefusals(refusals)
 		}
 	}
 }
@@ -271,7 +299,7 @@ var errRecentLeader = errors.New("has just heard from a leader, so the cluster i
 
 func (p *Plan) examine(ctx context.Context, o Options) error {
 	for tries := 2; ; tries-- {
-		v, err := p.look(ctx)
+		v, err := p.look(ctx, o)
 		if err != nil {
 			return err
 		}
@@ -286,6 +314,9 @@ func (p *Plan) examine(ctx context.Context, o Options) error {
 		if p.Led {
 			p.slotsAtEnd = p.census.logEnd(p.admin.Addr)
 			return nil
+		}
+		if err := v.checkPeers(); err != nil && !o.Force {
+			return err
 		}
 		p.slotsAtEnd = p.census.logEnd(p.survivor().RespAddr)
 		return p.planArchive(ctx, v.newest(), o)
@@ -302,6 +333,8 @@ func (p *Plan) decide(v views, zone string) error {
 	for addr, view := range v {
 		switch lead, led := view.Leader(); {
 		case !led:
+		case zone == "" && clusteradmin.LockoutReason(view) != "":
+			return fmt.Errorf("node %s leads, so the cluster needs no recovery; %s", lead.ID, clusteradmin.LockoutReason(view))
 		case zone == "":
 			return fmt.Errorf("node %s leads, so the cluster needs no recovery", lead.ID)
 		case view.ClusterID == st.ClusterID && lead.Zone == zone:

@@ -22,6 +22,7 @@ const probeTimeout = 5 * time.Second
 // probeResult is the result of probing a member.
 type probeResult struct {
 	alive     bool   // it runs and, as far as is known, is in this cluster
+	refuses   bool   // it answers, but does not tell its status
 	clusterID string // empty if unknown
 	// status is what a member that is alive says of itself. It is zero if it does not tell, and so hides no vote.
 	status      cluster.MemberStatus
@@ -63,6 +64,8 @@ func (s *Survivor) checkSafety(found []probeResult) {
 			s.running = append(s.running, participant{id: m.ID, addr: p.promisesAt})
 		}
 		switch {
+		case p.refuses:
+			s.addProblem("%s %s; %s", m.ID, p.text, forceHint)
 		case cluster.Supersedes(p.clusterID, s.ClusterID):
 			s.addProblem("the cluster was recovered on %s already: start this node with --rejoin", m.ID)
 		case p.alive && p.term > s.Term, p.alive && p.index > s.LastIndex:
@@ -112,8 +115,8 @@ func probeClientPort(ctx context.Context, a *clusterclient.Admin, addr, id, clus
 	st, err := a.Status(ctx, addr)
 	_, refused := errors.AsType[*clusterclient.Refusal](err)
 	switch {
-	case errors.Is(err, clusterclient.ErrPassword) || refused || errors.As(err, new(clusterclient.LoginError)):
-		return probeResult{alive: true, text: "answers, but refuses to report its status: " + err.Error()}, true
+	case refused || clusterclient.IsLockedOut(err):
+		return probeResult{alive: true, refuses: true, text: "answers, but refuses to report its status: " + err.Error()}, true
 	case err != nil, st.NodeID != id:
 		return p, false
 	case len(st.Members) == 0:

@@ -1,0 +1,40 @@
+package clusteradmin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+)
+
+func TestNodesAtFaultComeFirst(t *testing.T) {
+	st := &cluster.ClusterStatus{Members: []cluster.MemberStatus{
+		{ID: "n1", State: "candidate", Voter: true, Problems: []string{"a"}},
+		{ID: "n2", State: cluster.StateUnreachable, Voter: true, Problems: []string{"b"}},
+		{ID: "n3", State: cluster.StateUnreachable, Voter: true, Problems: []string{"c"}},
+	}}
+	const want = "n2 is not healthy (unreachable): b; n3 is not healthy (unreachable): c; n1 is not healthy (candidate): a"
+	if got := unhealthyReason(st); got != want {
+		t.Error(got)
+	}
+	st.Members[1].Refuses, st.Members[2].Refuses = true, true
+	if got := unhealthyReason(st); !strings.HasPrefix(got, "n1 cannot authenticate with n2 and n3") {
+		t.Error(got)
+	}
+}
+
+func TestStrictReasons(t *testing.T) {
+	o := &Overview{ClusterStatus: &cluster.ClusterStatus{
+		LeaderID: "n1", Archive: &cluster.ArchiveStatus{Late: true},
+		Members: []cluster.MemberStatus{{ID: "n1", Level: uint32(release.Level060)}, {ID: "n2", Level: uint32(release.Level050)}},
+	}}
+	got := o.strictReasons(nil)
+	if len(got) != 2 || !strings.HasPrefix(got[0], "n1: the archive lacks") || !strings.HasPrefix(got[1], "n2: its version") {
+		t.Errorf("%q", got)
+	}
+	if got := o.strictReasons([]string{finding.Archive}); len(got) != 1 {
+		t.Errorf("except the archive: %q", got)
+	}
+}
