@@ -14,7 +14,7 @@ import (
 // command must succeed and print what the page shows. It is not repeated, so the page must wait where a reader must.
 
 // lagging matches the only commands that are repeated: reads, which may lag on a follower for less time than typing takes.
-var lagging = regexp.MustCompile(`^(cli|redis-cli -p 6380) (GET|INFO) `)
+var lagging = regexp.MustCompile(`^redis-cli (-p 6380|--tls --cacert ca.crt -h \S+) (GET|INFO) `)
 
 // goingOn has the commands that run until Ctrl-C, with what they print when they are ready.
 var goingOn = map[string]string{"make run": "Ctrl-C stops all nodes", "redoubt archive serve": "Serving it read-only"}
@@ -75,11 +75,9 @@ func TestPageReadme(t *testing.T) {
 	followPage(t, "../README.md", bootWithClone(t))
 }
 
-func TestPageGettingStarted(t *testing.T) {
-	testenv.FullOnly(t, "TestPageReadme and the tests of joining with TLS; it waits for three joins and three restarts")
-	t.Parallel()
-	const page = "../docs/start/GETTING_STARTED.md"
-	text, servers := testenv.ReadText(t, page), bootMachines(t, "server1", "server2", "server3")
+// bootServers returns machines that are ready for the first step of the getting-started guide.
+func bootServers(t *testing.T, names ...string) []*machine {
+	text, servers := testenv.ReadText(t, guidePage), bootMachines(t, names...)
 	var ports []string
 	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(text, -1) {
 		ports = append(ports, row[1])
@@ -90,8 +88,54 @@ func TestPageGettingStarted(t *testing.T) {
 		// The firewall opens only the ports that the page lists.
 		m.must(`sudo nft 'add table ip page; add chain ip page in { type filter hook input priority 0; }; ` +
 			`add rule ip page in iif eth0 tcp flags == syn tcp dport != { ` + strings.Join(ports, ", ") + ` } drop'`)
+		m.must("sudo mkdir -p /mnt/archive /run/homes/archive; sudo mount --bind /run/homes/archive /mnt/archive")
 	}
-	followPage(t, page, servers...)
+	return servers
+}
+
+const guidePage = "../docs/start/GETTING_STARTED.md"
+
+// rotationLoad counts through all nodes until the file "stop" exists, and prints each reply. Every 20 writes have a new
+// connection, with the CA file of that moment and the new password if that works yet.
+const rotationLoad = `(until [ -e stop ]; do for i in 1 2 3; do
+	cp ca.crt load.crt; grep -q END load.crt || continue
+	cli="redis-cli --tls --cacert load.crt -h 10.0.0.$i -p 6390"
+	[ "$(REDISCLI_AUTH=new-horse $cli PING 2>&1)" != PONG ] && password=correct-horse || password=new-horse
+	REDISCLI_AUTH=$password command $cli -r 20 INCR count
+done; done)`
+
+// The guide's cluster then changes all its secrets under load, and has a dead server replaced.
+func TestPageGettingStarted(t *testing.T) {
+	testenv.FullOnly(t, "TestPageReadme, and the tests of joining with TLS and of a second secret; it waits for restarts")
+	t.Parallel()
+	all := bootServers(t, "server1", "server2", "server3", "server4")
+	servers, spare := all[:3], all[3]
+	followPage(t, guidePage, servers...)
+
+	client := servers[2]
+	client.start(rotationLoad, "^20$")
+	followPage(t, "../docs/operate/ROTATION.md", servers...)
+	replies := strings.Split(strings.TrimSpace(client.must("touch stop; wait $!; cat $log")), "\n")
+	for i, reply := range replies {
+		if reply != fmt.Sprint(i+1) {
+			t.Fatalf("write %d during the rotation has got %q", i+1, reply)
+		}
+	}
+	t.Logf("%d writes during the rotation", len(replies))
+	servers[1].must("sudo systemctl restart redoubt; redoubt cluster check --strict --patience 1m")
+	if status := client.must("redoubt cluster status"); strings.Contains(status, "requirepass") {
+		t.Errorf("after the rotation:\n%s", status)
+	}
+
+	servers[2].must("sudo ip link set eth0 down")
+	spare.must("sudo apt install ./redoubt_*.deb redis-tools")
+	followPage(t, "../docs/operate/OPERATING.md", all...)
+	const showFile = "sudo cat /etc/redoubt/redoubt.conf"
+	if file := servers[1].must(showFile); file != spare.must(showFile) || strings.Contains(file, "correct-horse") {
+		t.Errorf("the files differ, or have a retired password:\n%s", file)
+	}
+	testenv.Contains(t, servers[0].must("redoubt cluster transfer-leader 10.0.0.4 && "+
+		"redis-cli --tls --cacert ca.crt -h 10.0.0.4 -p 6390 GET count"), fmt.Sprintf(`"%d"`, len(replies)))
 }
 
 func TestPageBackup(t *testing.T) {
@@ -101,21 +145,6 @@ func TestPageBackup(t *testing.T) {
 	m.must("sudo install bin/redoubt /usr/local/bin")
 	m.start("make run", goingOn["make run"])
 	followPage(t, "../docs/operate/BACKUP.md", m)
-}
-
-func TestPageMigration(t *testing.T) {
-	testenv.FullOnly(t, "TestImportCutOver and the tests of Redis replicas")
-	t.Parallel()
-	m := bootWithClone(t)
-	m.must("sudo install bin/redoubt /usr/local/bin; sudo ip address add 10.0.0.9/24 dev eth0; mkdir redis")
-	m.start("redis-server --bind 10.0.0.9 --requirepass secret --dir redis --repl-diskless-sync-delay 0", "Ready to accept")
-	m.start("redoubt server --bind 10.0.0.1 --requirepass correct-horse --dir node --bootstrap", "serving as the leader")
-	const source = "REDISCLI_AUTH=secret redis-cli -h 10.0.0.9 "
-	m.must(source + "SET greeting hello; " + source + "ACL SETUSER shop on '>pw' '~*' +@all")
-	testenv.Contains(t, m.must("redoubt import redis://:secret@10.0.0.9 --addr 10.0.0.1 -a correct-horse --dry-run"),
-		"the cluster lacks the users shop")
-	followPage(t, "../docs/start/MIGRATION.md", m)
-	testenv.Contains(t, m.must(source+"MGET greeting order:1"), "hello", "paid")
 }
 
 // The commands that "redoubt dev" suggests work from top to bottom too.

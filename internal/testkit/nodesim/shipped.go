@@ -8,10 +8,11 @@ type joins [3][]int
 var (
 	// The first node of the package has bootstrap, and the others name the nodes that were there before them.
 	packageJoins = joins{nil, {1}, {1, 2}}
-	// The last step of the guide removes bootstrap.
+	// Those who join nodes by hand are told to remove bootstrap in the end.
 	guideJoins = joins{{2, 3}, {1, 3}, {1, 2}}
 
-	// All containers or pods have the same settings, and a join that names all. Only the chart has cluster-size.
+	// All containers or pods have the same settings, and a join that names all. The guide's file is like that of
+	// compose. Only the chart has cluster-size.
 	composeSettings = map[string]string{"bootstrap-expect": "3"}
 	chartSettings   = map[string]string{"bootstrap-expect": "3", "rejoin": "yes", "follower-writes": "forward"}
 )
@@ -33,14 +34,14 @@ func (w *world) addPlainShard() *shard {
 	return s
 }
 
-// beginPackage stops before the last step of the getting-started guide, as many who run the package have.
+// beginPackage joins nodes by hand and keeps bootstrap, as many who run the package have.
 func (w *world) beginPackage() {
 	s := w.addPlainShard()
 	w.setJoins(s, packageJoins)
 	w.grow(s)
 }
 
-// beginGuide follows the guide to its end. If witness is "yes", the third node is one.
+// beginGuide joins nodes by hand as the guide says. If witness is "yes", the third node is one.
 func (w *world) beginGuide(witness string) {
 	s := w.addPlainShard()
 	w.setJoins(s, packageJoins)

@@ -13,19 +13,12 @@ import (
 // The beginnings must follow when the settings change with which we tell users to form a cluster.
 func TestSettingsAreTheShippedOnes(t *testing.T) {
 	confLine := regexp.MustCompile(`(?m)^ *((?:bootstrap|join|rejoin|follower-writes)\b.*)$`)
-	echoCommand := regexp.MustCompile(`echo '([^']*)' \| sudo tee -a`)
-	sedCommand := regexp.MustCompile(`sed -i 's/[^/]*/(join [^/]*)/'`)
 	flag := regexp.MustCompile(`--((?:bootstrap[\w-]*|rejoin|cluster-size|join)(?:, "[^"]*")?)`)
-	join := func(numbers []int) string {
-		line := "join"
-		for _, number := range numbers {
-			line += fmt.Sprintf(" 10.0.0.%d:6379", number)
-		}
-		return line
-	}
+	guide := []string{"join 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379"}
 	compose := []string{`join, "n1:6379,n2:6379,n3:6379"`}
 	for name, value := range composeSettings {
 		compose = append(compose, fmt.Sprintf("%s, %q", name, value))
+		guide = append(guide, name+" "+value)
 	}
 	chart := []string{"join redoubt-nodes.default.svc.cluster.local:6379"}
 	for name, value := range chartSettings {
@@ -37,8 +30,7 @@ func TestSettingsAreTheShippedOnes(t *testing.T) {
 		want    []string
 	}{
 		{"deploy/package/redoubt.conf", confLine, []string{"bootstrap yes"}},
-		{"docs/start/GETTING_STARTED.md", echoCommand, []string{"bootstrap yes", join(packageJoins[1]), join(guideJoins[2])}},
-		{"docs/start/GETTING_STARTED.md", sedCommand, []string{join(guideJoins[0]), join(guideJoins[1])}},
+		{"docs/start/GETTING_STARTED.md", confLine, guide},
 		{"deploy/docker/compose.yaml", flag, slices.Repeat(compose, 3)},
 		{"deploy/kubernetes/redoubt.yaml", confLine, chart},
 	} {
