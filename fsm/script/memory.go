@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // A run's memory is limited by the cluster's budget (docs/adr/0041), or by Limits.Bytes if there is none.
@@ -22,6 +23,9 @@ func allowance(tx *engine.Tx, limit int64) int64 {
 // pinBytes is the step in which a run takes memory from the budget.
 const pinBytes = 16 << 10
 
+// levelArgTables is the cluster level from which Lua functions have the variable arg.
+const levelArgTables = release.Level060
+
 // newState starts a run. Under a budget, the caller must call tx.Unpin when the run has ended.
 func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *lua.State {
 	if tx.Limited() {
@@ -31,6 +35,7 @@ func newState(tx *engine.Tx, lib *lua.Library, limits lua.Limits, seed uint64) *
 	}
 	st := lua.NewState(lib, limits, seed)
 	st.PortableMath = tx.HasLevel(engine.LevelDocuments)
+	st.ArgTables = tx.HasLevel(levelArgTables)
 	if !tx.Limited() {
 		return st
 	}

@@ -57,6 +57,7 @@ const (
 	opForTest  // if R[a+3] is not nil R[a+2] = R[a+3] and go to b
 	opClosure  // R[a] = a closure of P[b]
 	opVararg   // R[a ... a+b-1] = ...; b < 0: all, and set top
+	opArgTable // R[a] = {n = the number of ..., ...}
 )
 
 // Proto is a compiled function. It is read-only.
@@ -72,6 +73,8 @@ type Proto struct {
 	regs   int // registers that a frame needs
 	source string
 	line   int // 0 for the main chunk
+	// withArg is the chunk as it runs under State.ArgTables, if that can make a difference.
+	withArg *Proto
 }
 
 // operandNames describes the operands of an instruction for error messages.
@@ -89,6 +92,9 @@ func (p *Proto) Size() int {
 	for _, sub := range p.protos {
 		n += sub.Size()
 	}
+	if p.withArg != nil {
+		n += p.withArg.Size()
+	}
 	return n
 }
 
@@ -96,7 +102,16 @@ func (p *Proto) Size() int {
 const SourceBytesMax = 16 << 20
 
 // Compile compiles source, which error messages refer to as chunk. The messages match those of Lua 5.1.
-func Compile(source, chunk string) (p *Proto, err error) {
+func Compile(source, chunk string) (*Proto, error) {
+	p, mayNeedArg, err := compileWith(syntax.Parse, source, chunk)
+	if mayNeedArg {
+		// A function that has no room for one more variable runs without arg, as it does at earlier cluster levels.
+		p.withArg, _, _ = compileWith(syntax.ParseWithArg, source, chunk)
+	}
+	return p, err
+}
+
+func compileWith(parse func(source, chunk string) *syntax.FuncBody, source, chunk string) (p *Proto, mayNeedArg bool, err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			e, ok := r.(syntax.Error)
@@ -107,7 +122,8 @@ func Compile(source, chunk string) (p *Proto, err error) {
 		}
 	}()
 	if len(source) > SourceBytesMax {
-		return nil, &Error{Value: String(fmt.Sprintf("%s: source of more than %d bytes", chunk, SourceBytesMax))}
+		return nil, false, &Error{Value: String(fmt.Sprintf("%s: source of more than %d bytes", chunk, SourceBytesMax))}
 	}
-	return generate(syntax.Parse(source, chunk), chunk), nil
+	body := parse(source, chunk)
+	return generate(body, chunk), body.MayNeedArg, nil
 }

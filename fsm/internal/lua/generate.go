@@ -21,6 +21,9 @@ func generate(f *syntax.FuncBody, source string) *Proto {
 	for _, v := range f.Params {
 		g.bind(v)
 	}
+	if f.Arg != nil {
+		g.bindArg(f)
+	}
 	g.block(f.Body)
 	g.line = f.End
 	g.emit(instr{op: opReturn})

@@ -132,6 +132,8 @@ type State struct {
 	// LongStringsFatal makes Limits.StringBytes end the run as the other limits do, instead of raising an ordinary
 	// error. It also depends on the cluster level.
 	LongStringsFatal bool
+	// ArgTables gives functions with the parameter "..." the variable arg. It also depends on the cluster level.
+	ArgTables bool
 	// MoreSteps, if set, is called whenever the steps run out. It returns additional steps, or 0 to end the run. After
 	// returning 0 it must keep returning 0.
 	MoreSteps func() int64
@@ -294,7 +296,12 @@ func (st *State) Protect(f func()) (err *Error) {
 }
 
 // Load returns a compiled chunk as a function.
-func (st *State) Load(p *Proto) Value { return FunctionValue(&Function{proto: p}) }
+func (st *State) Load(p *Proto) Value {
+	if st.ArgTables && p.withArg != nil {
+		p = p.withArg
+	}
+	return FunctionValue(&Function{proto: p})
+}
 
 // Run calls a compiled chunk without arguments and returns its results.
 func (st *State) Run(p *Proto) ([]Value, *Error) { return st.Call(st.Load(p)) }

@@ -157,6 +157,8 @@ enter:
 			}
 		case opClosure:
 			r[i.a] = FunctionValue(t.closure(f, p.protos[i.b]))
+		case opArgTable:
+			r[i.a] = TableValue(st.argTable(f.varargs))
 		case opVararg:
 			n := int(i.b)
 			if n < 0 {

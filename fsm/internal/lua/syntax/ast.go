@@ -116,6 +116,12 @@ type FuncBody struct {
 	Body      []any
 	Upvals    []UpvalDesc
 	Line, End int
+	// Arg is the implicit variable arg, if ParseWithArg has declared one. It is nil at run time if UsesDots is set.
+	Arg *LocalVar
+	// UsesDots says that the body has the expression "...".
+	UsesDots bool
+	// MayNeedArg is set on a chunk in which the name arg occurs inside a function with the parameter "...".
+	MayNeedArg bool
 }
 
 // UpvalDesc locates the cell that a new closure captures: a local or an upvalue of the enclosing function.

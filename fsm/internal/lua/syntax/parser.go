@@ -16,10 +16,11 @@ func Parse(source, chunk string) *FuncBody {
 // parser is a recursive descent parser whose depth is limited by levelsMax.
 type parser struct {
 	lexer
-	cur, ahead token // ahead.kind is "" unless lookahead was called
-	lastLine   int   // of the token before cur
-	scope      *scope
-	levels     int
+	cur, ahead  token // ahead.kind is "" unless lookahead was called
+	lastLine    int   // of the token before cur
+	scope       *scope
+	levels      int
+	declaresArg bool // see ParseWithArg
 }
 
 // levelsMax is how deep source may be nested: LUAI_MAXCCALLS.

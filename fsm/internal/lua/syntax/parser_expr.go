@@ -80,6 +80,7 @@ func (p *parser) simple() any {
 		if !p.scope.f.Vararg {
 			p.error("cannot use '...' outside a vararg function")
 		}
+		p.scope.f.UsesDots = true
 		e = &VarargExpr{}
 	case "{":
 		return p.table()
@@ -138,6 +139,9 @@ func (p *parser) prefix() any {
 }
 
 func (p *parser) resolve(name string) any {
+	if name == argName {
+		p.scope.noteArg()
+	}
 	if v := p.scope.local(name); v != nil {
 		return &LocalExpr{v}
 	}
@@ -226,6 +230,10 @@ func (p *parser) funcBody(method bool, line int) *FuncBody {
 	p.expect(")")
 	for _, v := range f.Params {
 		p.declare(v)
+	}
+	if f.Vararg && p.declaresArg {
+		f.Arg = &LocalVar{Name: argName}
+		p.declare(f.Arg)
 	}
 	f.Body = p.statements()
 	f.End = p.cur.line
