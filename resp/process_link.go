@@ -74,8 +74,21 @@ func (c *conn) skipCommand() {
 		c.endMulti()
 		c.publishSession()
 	}
-	c.w.Error(c.link.Refusal())
+	c.w.Error(c.link.Refusal() + c.w.Notes().Seal)
 	c.results = c.w.TakeCalls(c.results[:0])
+}
+
+// warnProxy must be called when a fault ends a wait by closing its connection, in place of the reply. A proxy then
+// carries the wait to another node. It would take a mere close for CLIENT KILL.
+func (c *conn) warnProxy() {
+	if seal := c.w.Notes().Seal; seal != "" && !c.Shared.Disconnected() {
+		c.w.Raw([]byte("-UNKNOWN this node cannot go on with the wait" + seal + "\r\n"))
+	}
+}
+
+func (v connView) SetSeal(seal string) {
+	v.w.Notes().Seal = seal
+	v.outage.Seal = seal
 }
 
 func (v connView) CoverEarlierWrites() string { return linkEnv(v.conn).CoverEarlierWrites() }

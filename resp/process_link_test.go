@@ -283,3 +283,45 @@ func TestNodeDescribesItselfToAProxy(t *testing.T) {
 		t.Errorf("%+v, want %+v", members, own)
 	}
 }
+
+func TestFencedBatchNeverRuns(t *testing.T) {
+	_, dial := startStandalone(t, sameBackend)
+	fenced, spared := openLink(t, dial()), openLink(t, dial())
+	stranger := dial()
+	text(t, stranger, "ACL", "SETUSER", "other", "on", "nopass")
+	text(t, stranger, "AUTH", "other", "x")
+	for c, id := range map[*respclient.Conn]string{dial(): fenced.id, stranger: spared.id} {
+		if got := text(t, c, "REDOUBT", "LINK", "FENCE", "12345", "1", id, "1"); got != "OK" {
+			t.Fatal(got)
+		}
+	}
+	fenced.expect(1, "INCR n", "-SKIPPED")
+	spared.expect(1, "INCR n", "1")
+}
+
+func TestOnlyTheNodesOwnErrorsAreSealed(t *testing.T) {
+	backend := new(doubtingBackend)
+	_, dial := startStandalone(t, func(b resp.Backend) resp.Backend {
+		backend.Backend = b
+		return backend
+	})
+	l := openLink(t, dial())
+	var hello link.Hello
+	testenv.Must(t, json.Unmarshal([]byte(text(t, l.Conn, "REDOUBT", "LINK", "HELLO")), &hello))
+	text(t, l.Conn, "RESET")
+	expectSeals := func(commands string, want ...bool) {
+		t.Helper()
+		for i := range l.begin(len(want), commands) {
+			if reply := receive(t, l.Conn); !reply.IsError() || strings.HasSuffix(reply.Str, hello.Seal) != want[i] {
+				t.Errorf("%s: %q", commands, reply.Text())
+			}
+		}
+	}
+	expectSeals("EVAL return{err='SKIPPED'} 0, INCR n", false, true)
+	text(t, dial(), "REDOUBT", "LINK", "FENCE", l.id, "9")
+	expectSeals("EVAL return(redis.call('incr','n')) 0", true)
+	backend.doubts.Store(true)
+	expectSeals("INCR n", true)
+	text(t, l.Conn, "REDOUBT", "LINK", "CLIENT", "local")
+	expectSeals("INCR n", false)
+}

@@ -3,6 +3,7 @@ package links
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/link"
 )
 
@@ -48,6 +49,9 @@ func End(tx *engine.Tx) {
 
 func reject(tx *engine.Tx, u *command.Unit, client command.Reply, text string) {
 	tx.Blocked = false
+	if keeper, ok := client.(callnotes.Keeper); ok {
+		text += keeper.Notes().Seal
+	}
 	if u.Txn {
 		client.Error(text) // A transaction that has not run has no calls to count.
 		return

@@ -45,6 +45,9 @@ type Note struct {
 
 // Notes holds the notes of one batch of calls. The zero value is empty.
 type Notes struct {
+	// Seal is that of a proxy's connection (link.Hello), for the state machine's refusals. It outlasts Reset.
+	Seal string
+
 	current  int
 	list     []Note // ordered by Call
 	detailed int    // the number of ScriptCalls with Args
@@ -65,7 +68,7 @@ func (n *Notes) At(call int) *Notes {
 // Reset drops all notes.
 func (n *Notes) Reset() {
 	if n.list != nil {
-		*n = Notes{}
+		*n = Notes{Seal: n.Seal}
 	}
 }
 

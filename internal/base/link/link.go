@@ -14,7 +14,10 @@ const Level = release.Level050
 // CommandsMax is the most commands that a batch may number.
 const CommandsMax = 1 << 16
 
-// The error replies. A proxy compares whole texts, because a script can return any code.
+// FencesMax is the most batches that one FENCE may name.
+const FencesMax = 512
+
+// The error replies. A script can return the same texts, but not with the seal of a Hello.
 const (
 	// ErrSkipped and ErrNoLink answer a numbered command that has not run, and never will. ErrNoLink also answers a
 	// SETTLE, and then says nothing about the batch.
@@ -52,6 +55,25 @@ type Stats struct {
 	Settles, Skipped, Evicted, LostReplies uint64
 }
 
+// Hello is the reply to REDOUBT LINK HELLO, in JSON. It needs no login, so that a proxy can tell a stranger before it
+// sends a password. Nodes of 0.5.0 lack it.
+type Hello struct {
+	// Cluster is the id of the node's cluster, or empty if the node belongs to none yet.
+	Cluster string `json:"cluster"`
+	// Led is set if the node leads, or is in contact with a leader.
+	Led bool `json:"led"`
+	// Upgraded is set once the cluster can have no member that lacks HELLO.
+	Upgraded bool `json:"upgraded"`
+	// Seal is a random text. On this connection it ends each error by which the node says that a command has not run
+	// because of the cluster or its batch, or that its outcome is unknown. No script can learn it.
+	Seal string `json:"seal"`
+}
+
+// ClusterNamer is a server's backend that tells its cluster without the state machine's lock, even while it loads.
+type ClusterNamer interface {
+	ClusterID() string
+}
+
 // Info is the reply to REDOUBT LINK INFO, in JSON. It is the view of one node.
 type Info struct {
 	ID string `json:"id"`
@@ -62,6 +84,8 @@ type Info struct {
 	Stopping bool `json:"stopping"`
 	// Links is set once the node has seen the cluster reach Level.
 	Links bool `json:"links"`
+	// Upgraded is as in Hello.
+	Upgraded bool `json:"upgraded"`
 	// Protected is set while the node accepts only clients on its own machine, because it has no password.
 	Protected bool `json:"protected"`
 	// CertificateUsers is set if a client's certificate can log it in.

@@ -62,6 +62,8 @@ type Client struct {
 	// AlwaysAnswered is set for a client that gets CLUSTERDOWN where another is closed. The HTTP API could not tell a
 	// closed session from one that has lost the reply to a write.
 	AlwaysAnswered bool
+	// Seal is set for a proxy (link.Hello). It is always answered too, because it would take a close for CLIENT KILL.
+	Seal string
 
 	ctx          context.Context
 	conn         Conn
@@ -161,9 +163,11 @@ func (c *Client) word(text string, blocking bool) string {
 		if blocking || !p.wrote {
 			c.dismiss(c.conn.ReplyBytes())
 		}
-		return "CLUSTERDOWN " + reason
+		text = "CLUSTERDOWN " + reason
+	default:
+		return text
 	}
-	return text
+	return text + c.Seal
 }
 
 // CloseAfterReply is for a refusal that the client should read, because it says what an operator has left to do.
@@ -176,7 +180,7 @@ func (c *Client) Silenced() bool {
 }
 
 func (c *Client) dismiss(keepBytes int) {
-	if p := &c.pipeline; !p.dismissed && !c.AlwaysAnswered {
+	if p := &c.pipeline; !p.dismissed && !c.AlwaysAnswered && c.Seal == "" {
 		p.dismissed = true
 		p.keepBytes = keepBytes
 	}

@@ -16,6 +16,8 @@ type Shared struct {
 	// Mu guards the names that the client has given itself.
 	Mu                    sync.Mutex
 	Name, LibName, LibVer string
+	// OnBehalfOf is the address of the application that the client says it is a proxy for.
+	OnBehalfOf string
 
 	// User is replaced after an ACL change.
 	User     atomic.Pointer[acl.User]

@@ -7,6 +7,7 @@ package linkcmd
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"net"
 	"net/netip"
@@ -18,6 +19,8 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
@@ -44,12 +47,15 @@ type Env struct {
 type Client interface {
 	// Propose submits a proposal, and tries again while the cluster refuses it for a passing reason.
 	Propose(p *command.Proposal)
+	// SetSeal sets the seal of a link.Hello, or removes it.
+	SetSeal(seal string)
 }
 
 // Backend is the family's part of resp.Backend.
 type Backend interface {
 	Level() uint32
 	Loading() bool
+	NodeInfo() info.Node
 }
 
 // Name is the name of the command in the table.
@@ -59,7 +65,8 @@ const Name = "redoubt|link"
 var Commands = []commands.Entry[Env]{{
 	Extends: "redoubt",
 	Subs: []commands.Entry[Env]{commands.New("cluster",
-		Name+" (CLIENT address | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch)", -3,
+		Name+" (CLIENT address | HELLO | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch | "+
+			"FENCE link batch [link batch ...])", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
@@ -68,9 +75,11 @@ var Commands = []commands.Entry[Env]{{
 // Is reports whether a command, which may be nil, is REDOUBT LINK.
 func Is(spec *command.Spec) bool { return spec != nil && spec.Name == Name }
 
-// Unchecked reports whether a call runs without the checks. Neither of these may fail for the state of the node or the
-// login: CLIENT precedes AUTH, and the commands behind a NEXT that failed would run without numbers.
-func Unchecked(args [][]byte) bool { return IsNext(args) || hasWord(args, "client") }
+// Unchecked reports whether a call runs without the checks. None of these may fail for the state of the node or the
+// login: CLIENT and HELLO precede AUTH, and the commands behind a NEXT that failed would run without numbers.
+func Unchecked(args [][]byte) bool {
+	return IsNext(args) || hasWord(args, "client") || hasWord(args, "hello")
+}
 
 // IsNext reports whether a call is a NEXT, which precedes nearly every write of a proxy.
 func IsNext(args [][]byte) bool { return hasWord(args, "next") }
@@ -86,6 +95,10 @@ func (e Env) link(w *wire.Writer, args [][]byte) {
 		e.next(w, args)
 	case is("client", 4):
 		e.client(w, args)
+	case is("hello", 3):
+		e.hello(w)
+	case hasWord(args, "fence") && len(args) >= 5 && len(args)%2 == 1:
+		e.fence(w, args[3:])
 	case is("open", 3):
 		e.open(w)
 	case is("settle", 5):
@@ -136,9 +149,11 @@ func (e Env) next(w *wire.Writer, args [][]byte) {
 
 func (e Env) hasLinks() bool { return e.Backend.Level() >= link.Level }
 
-// client applies the rules about addresses to the proxy's client, too. It can only take privileges away.
+// client applies the rules about addresses to the proxy's client, too. It can only take privileges away. It also
+// removes the seal, for a proxy that is going to pass replies on unseen.
 func (e Env) client(w *wire.Writer, args [][]byte) {
 	e.Batch.proxied = true
+	e.Client.SetSeal("")
 	addr, err := netip.ParseAddrPort(string(args[3]))
 	switch {
 	case command.IsWord(args[3], "local"), err == nil && addr.Addr().Unmap().IsLoopback():
@@ -151,8 +166,31 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 	default:
 		e.Session.Shared.Remote.Store(true)
 	}
+	stated := "local"
+	if err == nil {
+		stated = netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port()).String()
+	}
+	e.Session.Shared.Mu.Lock()
+	e.Session.Shared.OnBehalfOf = stated
+	e.Session.Shared.Mu.Unlock()
 	w.Simple("OK")
 }
+
+func (e Env) hello(w *wire.Writer) {
+	_, leader, _ := e.Roles.Leadership()
+	hello := link.Hello{Cluster: e.clusterID(), Led: leader != "", Upgraded: e.upgraded(), Seal: " #" + rand.Text()}
+	e.Client.SetSeal(hello.Seal)
+	commands.ReplyJSON(w, hello)
+}
+
+func (e Env) clusterID() string {
+	if namer, ok := e.Backend.(link.ClusterNamer); ok {
+		return namer.ClusterID()
+	}
+	return e.Backend.NodeInfo().ClusterID
+}
+
+func (e Env) upgraded() bool { return e.Backend.Level() >= release.Level060 }
 
 // errBehind is the reply of a node that cannot know of a link yet.
 const errBehind = "CLUSTERDOWN this node has not caught up with the cluster"
@@ -180,6 +218,28 @@ func (e Env) settle(w *wire.Writer, args [][]byte) {
 	default:
 		e.logCall(w, link.SettleCall(e.Session.Account.User.Name, id, batch))
 	}
+}
+
+// fence closes batches whose replies nobody wants. For each it logs an empty transaction as the link's next batch, which
+// ends all earlier ones. Unlike SETTLE it shows no reply, so every pop can still be put back.
+func (e Env) fence(w *wire.Writer, pairs [][]byte) {
+	if !e.hasLinks() {
+		w.Error(errBehind)
+		return
+	}
+	p := command.NewProposal(command.Discard)
+	for pair := range slices.Chunk(pairs, 2) {
+		id := positive(pair[0])
+		batch := positive(pair[1])
+		if id == 0 || batch == 0 || p.Units == link.FencesMax {
+			w.Error(command.ErrNotInteger)
+			return
+		}
+		next := link.Step{Link: id, Batch: batch + 1, User: []byte(e.Session.Account.User.Name)}
+		p.Body = next.Append(p.Body)
+		p.AddTxn(nil, nil)
+	}
+	commands.ReplyOK(w, e.commit(p))
 }
 
 func (e Env) logCall(w *wire.Writer, call [][]byte) {
@@ -216,12 +276,12 @@ func (e Env) CoverEarlierWrites() (errText string) {
 
 // info takes no lock of the state machine, so that a long script does not make the node look dead.
 func (e Env) info(w *wire.Writer) {
-	info := link.Info{
-		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Protected: e.Users.Protected(),
+	view := link.Info{
+		Stopping: e.Serving.Err() != nil, Links: e.hasLinks(), Upgraded: e.upgraded(), Protected: e.Users.Protected(),
 		CertificateUsers: e.Config.String("tls-auth-clients-user") != "off",
 	}
-	info.ID, info.Leader, info.Term = e.Roles.Leadership()
-	commands.ReplyJSON(w, info)
+	view.ID, view.Leader, view.Term = e.Roles.Leadership()
+	commands.ReplyJSON(w, view)
 }
 
 func (e Env) members(w *wire.Writer) {
