@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/handover"
 	"github.com/redoubtdb/redoubt/resp"
 )
 
@@ -32,19 +33,24 @@ func proxyCommand() *cobra.Command {
 		Short: "Run beside an application, so that a crash of a node is only a pause",
 		Long: `Serve the cluster to the applications of this machine as one plain Redis. When a node dies, hangs or is cut off,
 the proxy asks another node what became of each write. It passes on the replies of those that have run, and sends only
-the others again. So no write runs twice and no popped job is lost, with any client library.
+the others again. So no write runs twice and no popped job is lost, as long as the client library waits.
+
+Set the library's timeout above --timeout. One that gives up sooner and sends a write again can still double it. By
+default redis-rb waits 1 s, Jedis 2 s and redis-rs 0.5 s.
 
 The nodes need a standalone-port. One address is enough, because the proxy finds the other members and follows the leader.
+It stays with the cluster that it finds first, or with that of --cluster.
 
 Applications log in themselves, with their own passwords and users. If the cluster has a password, the proxy needs a
 login too, only to ask for the leader and the members. Any user will do, even one without permissions.
 
-Keep the timeout of the client library above --timeout. On SIGTERM the proxy answers what it has received, and exits.`,
+On SIGTERM the proxy answers what it has received, and exits. To restart it without refusing a connection, use the
+socket activation of systemd, or --handover.`,
 		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390
   redoubt proxy --nodes db.example.com:6390 --listen /run/proxy.sock --http 127.0.0.1:9122`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := flags.complete(); err != nil {
+			if err := flags.complete(cmd.Flags()); err != nil {
 				return err
 			}
 			flags.Log = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
@@ -63,6 +69,8 @@ Keep the timeout of the client library above --timeout. On SIGTERM the proxy ans
 func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&p.Nodes, "nodes", nil, "standalone ports of one or more nodes, as comma-separated `host:port`; a name may stand for several")
 	f.StringSliceVar(&p.Listen, "listen", []string{"127.0.0.1:6379"}, "`addresses` for applications, each host:port or the path of a Unix socket")
+	f.StringVar(&p.Cluster, "cluster", "", "`id` of the cluster, as cluster status prints it (default: the one that most of --nodes name at the start)")
+	f.StringVar(&p.Handover, "handover", "", "`path` of a Unix socket; a new proxy with the same path and cluster takes over the addresses, and the old one exits")
 	f.StringVar(&p.socketMode, "socket-mode", fmt.Sprintf("%o", proxy.SocketModeDefault), "permissions of a Unix socket, in `octal`")
 	f.StringVar(&p.ListenTLS.Cert, "listen-cert", "", "PEM `file` of a certificate with which applications are served over TLS")
 	f.StringVar(&p.ListenTLS.Key, "listen-key", "", "PEM `file` of that certificate's private key")
@@ -78,10 +86,16 @@ func (p *proxyFlags) register(f *pflag.FlagSet) {
 		"or login, to become its user too (default: they need a certificate for --listen-cacert)")
 }
 
-func (p *proxyFlags) complete() error {
+func (p *proxyFlags) complete(given *pflag.FlagSet) error {
 	mode, err := strconv.ParseUint(p.socketMode, 8, 9)
 	if err != nil {
 		return fmt.Errorf("--socket-mode takes permissions such as 660: %w", err)
+	}
+	if p.Activated, err = handover.Activated(); err != nil {
+		return err
+	}
+	if len(p.Activated) > 0 && !given.Changed("listen") {
+		p.Listen = nil
 	}
 	p.SocketMode = fs.FileMode(mode)
 	p.MemoryMax = p.memoryMaxMB << 20

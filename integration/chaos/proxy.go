@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -50,11 +52,14 @@ func (s *sidecar) start() {
 	}))
 }
 
-// tend gives the proxy new addresses, as an operator would, if the nodes have moved and it reaches none.
+// tend gives the proxy new addresses, as an operator would, if the nodes have moved and it reaches none. It also
+// restarts a proxy that asks for it, because a new cluster has replaced its own.
 func (s *sidecar) tend(ctx context.Context) {
 	for tick.Sleep(ctx, time.Second) {
 		nodes := s.currentNodes()
-		if len(nodes) == 0 || slices.Equal(nodes, s.nodes) || s.proxy.Load().Metric("ready") != 0 {
+		status, reason := s.proxy.Load().Get("/readyz")
+		outdated := !slices.Equal(nodes, s.nodes) || strings.Contains(reason, "restart the proxy")
+		if len(nodes) == 0 || status != http.StatusServiceUnavailable || !outdated {
 			continue
 		}
 		s.err = errors.Join(s.err, s.program.Do(s.stop), s.program.Do(s.start))
@@ -63,8 +68,9 @@ func (s *sidecar) tend(ctx context.Context) {
 
 func (s *sidecar) stop() {
 	p := s.proxy.Load()
-	s.run.logf("proxy: %d batches, %d settled, %d replies recovered, %d unknown", p.Metric("batches_total"),
-		p.Metric("batches_settled_total"), p.Metric("replies_recovered_total"), p.Metric("writes_unknown_total"))
+	s.run.logf("proxy: %d batches, %d settled, %d replies recovered, %d unknown, %d fenced", p.Metric("batches_total"),
+		p.Metric("batches_settled_total"), p.Metric("replies_recovered_total"), p.Metric("writes_unknown_total"),
+		p.Metric("batches_fenced_total"))
 	if !p.Running() {
 		s.program.Fatal("it has crashed")
 	}

@@ -127,6 +127,8 @@ func TestSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3})
 	p := c.StartProxy()
 	subscriber, worker := dial(t, p.Addr), dial(t, p.Addr)
+	id, err := subscriber.Do("CLIENT", "ID")
+	testenv.Must(t, err)
 	subscriber.expect("SUBSCRIBE control", "subscribe control 1")
 	former := c.Leader()
 	c.Do("FAILOVER")
@@ -134,6 +136,8 @@ func TestSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
 		worker.expect("SET k v", "OK")
 		return c.Leader() != former && former.InfoInt("clients", "pubsub_clients") == 1 && worker.isAt(c.Leader())
 	})
+	dial(t, p.Addr).expect("PUBLISH control hello; CLIENT TRACKING ON REDIRECT "+id.Text(), "1; OK")
+	subscriber.next("message control hello")
 	worker.send("BLPOP jobs 0")
 	awaitBlocked(t, c.Leader(), 1)
 
@@ -194,7 +198,7 @@ func TestTerminationAnswersWhatIsInFlight(t *testing.T) {
 	c.Do("CLIENT", "UNPAUSE")
 	writer.next("1; n; 2")
 	writer.expectClosed()
-	worker.next("nil")
+	worker.expectClosed() // Its wait has no timeout, so it must not get nil.
 	if exit := <-exited; exit.Code != 0 {
 		t.Errorf("exit status %d", exit.Code)
 	}
@@ -223,12 +227,11 @@ func TestMemoryIsBounded(t *testing.T) {
 	slow.next("PONG")
 
 	err := greedy.SendRaw([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$500000000\r\n"))
-	for sent := 0; err == nil; sent++ {
-		if sent > 8*limitMiB {
-			t.Fatal("the proxy takes an endless command")
-		}
+	for sent := 0; err == nil && sent < 2*limitMiB; sent++ {
 		err = greedy.SendRaw(bytes.Repeat([]byte("x"), 1<<20))
 	}
+	testenv.Must(t, err)
+	greedy.next("OOM the command was not executed...")
 	modest.expect("INCR n", "2")
 	c.Await("the buffers are freed", func() bool { return p.Metric("buffer_bytes") == 0 && p.Metric("clients") == 2 })
 

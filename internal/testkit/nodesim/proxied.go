@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
@@ -25,7 +26,7 @@ import (
 type proxied struct {
 	w     *world
 	host  *host
-	proxy *proxy.Proxy
+	proxy atomic.Pointer[proxy.Proxy]
 	// hurry makes the clerk send its next pipeline at once.
 	hurry chan struct{}
 	// books has the book of each history. world.mu guards them.
@@ -60,17 +61,59 @@ func (w *world) startProxied(seed uint64, tamper func(network.Network) network.N
 	for _, m := range w.machinesOn(w.shards[0]) {
 		cfg.Nodes = append(cfg.Nodes, m.standaloneAddr())
 	}
-	var err error
-	a.proxy, err = proxy.Start(cfg)
-	w.must(err)
+	a.start(cfg)
 	w.proxied = a
 	w.running.Go(func() { a.runClerk(rand.New(rand.NewPCG(seed, 3))) })
 	w.running.Go(a.runWorker)
 	w.running.Go(a.runSubscriber)
-	w.running.Go(func() {
-		<-w.ctx.Done()
-		a.proxy.Close()
-	})
+	w.running.Go(func() { a.runImpatient(rand.New(rand.NewPCG(seed, 4))) })
+	w.running.Go(func() { a.tend(cfg) })
+}
+
+func (a *proxied) start(cfg proxy.Config) {
+	p, err := proxy.Start(cfg)
+	a.w.must(err)
+	a.proxy.Store(p)
+}
+
+// tend restarts the proxy when a new cluster has replaced its own, as its log tells the operator to.
+func (a *proxied) tend(cfg proxy.Config) {
+	for tick.Wait(a.w.ctx, time.Second) {
+		if p := a.proxy.Load(); p.Trouble() != "" && a.history() != "" {
+			p.Close()
+			a.start(cfg)
+		}
+	}
+	a.proxy.Load().Close()
+}
+
+// runImpatient appends rising numbers to a list, and hangs up on the even ones. No number may land behind a later one
+// that it has waited for.
+func (a *proxied) runImpatient(random *rand.Rand) {
+	c := &proxiedConn{proxy: &a.proxy}
+	defer c.close()
+	for n := 0; tick.Wait(a.w.ctx, clerkPeriod); n += 2 {
+		p, list := a.proxy.Load(), "p:rising:"+a.history()
+		if !p.Protected() || c.send(respclient.AppendCommand(nil, "RPUSH", list, strconv.Itoa(n))) != nil {
+			continue
+		}
+		time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
+		c.close()
+		time.Sleep(delayMin)
+		replies := c.exchange([][]string{
+			{"RPUSH", list, strconv.Itoa(n + 1)}, {"LTRIM", list, "-4", "-1"}, {"LRANGE", list, "0", "-1"},
+		}, func() {})
+		highest := 0
+		for _, text := range replies[2].Strings() {
+			number, _ := strconv.Atoi(text)
+			if number < highest && p == a.proxy.Load() {
+				a.w.violatef("an abandoned write has run late behind the proxy: %q", replies[2].Strings())
+			}
+			if number%2 == 1 {
+				highest = number
+			}
+		}
+	}
 }
 
 // provokeProxied returns at some moment in the flight of a pipeline.
@@ -116,7 +159,7 @@ func (a *proxied) bookLocked(history string) *book {
 
 // proxiedConn is a client's connection, which it keeps for as long as it can.
 type proxiedConn struct {
-	proxy *proxy.Proxy
+	proxy *atomic.Pointer[proxy.Proxy]
 	conn  *respclient.Conn
 }
 
@@ -150,7 +193,7 @@ func (c *proxiedConn) send(requests []byte) error {
 		return nil
 	}
 	c.close()
-	nc, err := c.proxy.Connect(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	nc, err := c.proxy.Load().Connect(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return err
 	}
@@ -167,7 +210,7 @@ func (c *proxiedConn) close() {
 }
 
 func (a *proxied) runClerk(random *rand.Rand) {
-	c := &proxiedConn{proxy: a.proxy}
+	c := &proxiedConn{proxy: &a.proxy}
 	defer c.close()
 	for job := 0; ; job++ {
 		meanwhile := func() {}
@@ -254,7 +297,7 @@ func (a *proxied) checkCount(b *book, reply respclient.Value) {
 }
 
 func (a *proxied) runWorker() {
-	c := &proxiedConn{proxy: a.proxy}
+	c := &proxiedConn{proxy: &a.proxy}
 	defer c.close()
 	for a.w.ctx.Err() == nil {
 		history := a.history()
@@ -275,7 +318,7 @@ func (a *proxied) runWorker() {
 
 // runSubscriber makes the proxy hold the worker's pops whenever a node fails.
 func (a *proxied) runSubscriber() {
-	c := &proxiedConn{proxy: a.proxy}
+	c := &proxiedConn{proxy: &a.proxy}
 	for a.w.ctx.Err() == nil {
 		if reply := c.exchange([][]string{{"SUBSCRIBE", "p:control"}}, func() {})[0]; !reply.IsError() {
 			_, _ = c.conn.Receive() // Nobody publishes, so this returns when the subscription ends.

@@ -41,6 +41,10 @@ type Config struct {
 	// Listen has addresses for applications: host:port, or the path of a Unix socket. With none, only Connect serves.
 	Listen     []string
 	SocketMode fs.FileMode
+	// Activated has the sockets of a service manager. Each serves applications, unless it is at HTTP or HTTPAPI.
+	Activated []net.Listener
+	// Handover is the path of a Unix socket through which one process passes its addresses to the next, or empty.
+	Handover string
 	// ListenTLS makes the TCP listeners speak TLS if it has a certificate. With a CA, clients need a certificate too.
 	ListenTLS certreload.Paths
 	// HTTP is the address for metrics and checks, or empty.
@@ -50,6 +54,8 @@ type Config struct {
 
 	// Nodes has one or more standalone ports, as host:port.
 	Nodes []string
+	// Cluster is the id of the cluster. If it is empty, the proxy takes the one that most of Nodes name.
+	Cluster string
 	// Dial says how nodes are reached. Its user and password serve only to ask for the leader and the members.
 	Dial clusterclient.Options
 	// ShareCert says what applications get of the client certificate in Dial. If it is empty, they must show the proxy
@@ -82,6 +88,8 @@ func (c *Config) validate() error {
 	switch {
 	case len(c.Nodes) == 0:
 		return errors.New("--nodes must name the standalone port of at least one node, as host:port")
+	case c.Handover != "" && (len(c.Activated) > 0 || slices.Contains(c.Listen, c.Handover)):
+		return errors.New("--handover needs a path of its own, and is of no use with the sockets of systemd")
 	case isPath(c.HTTPAPI):
 		return errors.New("--http-api takes host:port")
 	case c.Timeout < timeoutMin:

@@ -2,11 +2,14 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
@@ -52,8 +55,14 @@ type upstream struct {
 	cancel context.CancelFunc
 	node   *members.Node
 	// These are set once the node is connected.
-	socket *socket
-	opened time.Time
+	socket  *socket
+	opened  time.Time
+	listens bool // is what the node has been told
+}
+
+func (c *conn) begin(nc net.Conn, client relay.Client) {
+	c.client = newSocket(c, nc)
+	c.session = relay.New(c.proxy.shared, c, client)
 }
 
 // handle runs an event under the lock, and carries out what follows from it.
@@ -64,21 +73,22 @@ func (c *conn) handle(event func(now time.Time)) {
 	c.afterEvent()
 }
 
-// received reports what a socket has read.
-func (c *conn) received(from *socket, b []byte, ended bool) {
+// received reports what a socket has read. end is nil unless the connection has ended.
+func (c *conn) received(from *socket, b []byte, end error) {
 	now := time.Now()
 	if len(b) > 0 && from == c.client {
 		c.session.FromClient(now, b)
 	} else if len(b) > 0 {
 		c.session.FromNode(now, b)
 	}
-	if ended && !from.ended {
+	if end != nil && !from.ended {
 		from.ended = true
 		from.peerClosed = true
 		if from == c.client {
 			c.session.ClientHungUp(now)
 		} else {
-			c.proxy.wg.Go(c.upstream.explainEnd)
+			u := c.upstream
+			c.proxy.wg.Go(func() { u.explainEnd(end) })
 		}
 	}
 	c.afterEvent()
@@ -108,6 +118,10 @@ func (c *conn) afterEvent() {
 	if c.popEnded != nil && !c.session.Pops() {
 		c.popEnded <- struct{}{}
 		c.popEnded = nil
+	}
+	if u := c.upstream; node != nil && u.listens != c.session.Listens() {
+		u.listens = !u.listens
+		u.node.SetListening(u, u.listens)
 	}
 	c.setTimer(c.session.Deadline())
 	c.account(c.session.Memory() + c.client.unsent() + node.unsent())
@@ -155,26 +169,42 @@ func (c *conn) abort() {
 	c.handle(func(time.Time) {
 		c.session.Abort()
 		c.Disconnect()
-		c.client.close(false)
+		c.client.close()
 	})
 }
 
+// evict closes the connection to free its memory. A client whose command has not left is told why.
+func (c *conn) evict() {
+	told := false
+	c.handle(func(time.Time) { told = c.client.unsent() == 0 && c.session.Reject(errMemory) })
+	if !told {
+		c.abort()
+	}
+}
+
+const errMemory = "OOM the command was not executed: it does not fit into the memory of the proxy (--max-memory-mb)"
+
 func (c *conn) ToClient(b []byte) { c.client.out.Append(b) }
 func (c *conn) ToNode(b []byte)   { c.upstream.socket.out.Append(b) }
-func (c *conn) Misplaced() bool   { return c.proxy.nodes.Misplaced(c.upstream.node) }
+func (c *conn) Blame()            { c.upstream.node.Blame() }
+func (c *conn) Led() bool         { return c.proxy.nodes.Led() }
+func (c *conn) Wake()             { c.proxy.wg.Go(func() { c.handle(c.session.Tick) }) }
 
-func (c *conn) Connect(failures int) {
+func (c *conn) Misplaced(p relay.Place) bool  { return c.proxy.nodes.Misplaced(c.upstream.node, p) }
+func (c *conn) Admits(hello *link.Hello) bool { return c.upstream.node.Admits(hello) }
+
+func (c *conn) Connect(r relay.Route) {
 	u := &upstream{conn: c}
 	u.ctx, u.cancel = context.WithCancel(context.Background())
 	c.upstream = u
-	c.proxy.wg.Go(func() { u.connect(failures) })
+	c.proxy.wg.Go(func() { u.connect(r) })
 }
 
 func (c *conn) Disconnect() {
 	if u := c.upstream; u != nil {
 		u.leave()
 		if u.socket != nil {
-			u.socket.close(false)
+			u.socket.close()
 		}
 	}
 	c.upstream = nil
@@ -198,13 +228,13 @@ func (u *upstream) leave() {
 }
 
 // connect tries nodes until one accepts, or the upstream is left.
-func (u *upstream) connect(failures int) {
-	for ; ; failures++ {
+func (u *upstream) connect(r relay.Route) {
+	for ; ; r.Failures++ {
 		// The first failure is the loss of the node, which calls for haste.
-		if failures > 1 && !tick.Sleep(u.ctx, members.Jitter(min(dialPauseMin<<min(failures-2, 16), dialPauseMax))) {
+		if r.Failures > 1 && !tick.Sleep(u.ctx, members.Jitter(min(dialPauseMin<<min(r.Failures-2, 16), dialPauseMax))) {
 			return
 		}
-		node, err := u.conn.proxy.nodes.Pick(u.ctx, failures)
+		node, err := u.conn.proxy.nodes.Pick(u.ctx, r)
 		if err != nil {
 			return
 		}
@@ -235,7 +265,14 @@ func (u *upstream) adopt(now time.Time, nc net.Conn) {
 	u.conn.session.Connected(remoteAddr(nc.LocalAddr()) == "")
 }
 
-func (u *upstream) explainEnd() { u.lose(u.node.Explain(u.ctx, u.opened)) }
+func (u *upstream) explainEnd(end error) {
+	how := u.node.Explain(u.ctx, u.opened)
+	broken := errors.Is(end, syscall.ECONNRESET) || errors.Is(end, syscall.ETIMEDOUT)
+	if how == relay.Dismissed && broken { // A node closes in an orderly way, so this was the network.
+		how = relay.Closed
+	}
+	u.lose(how)
+}
 
 // Abandon implements members.User.
 func (u *upstream) Abandon() { u.lose(relay.Abandoned) }
@@ -245,7 +282,7 @@ func (u *upstream) lose(how relay.Loss) {
 	c := u.conn
 	report := func(now time.Time) {
 		if u.ctx.Err() == nil {
-			c.proxy.losses.Add(1)
+			c.proxy.counts.losses.Add(1)
 			c.session.NodeLost(now, how)
 		}
 	}

@@ -1,8 +1,8 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
-	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -19,10 +19,11 @@ func (p *Proxy) serveHTTP() error {
 	if p.cfg.HTTP == "" {
 		return nil
 	}
-	l, err := net.Listen("tcp", p.cfg.HTTP)
+	l, err := p.listenAt(p.cfg.HTTP)
 	if err != nil {
 		return fmt.Errorf("serve metrics at %s: %w", p.cfg.HTTP, err)
 	}
+	p.webListener = l
 	p.web = &http.Server{Handler: p.Handler(), ReadTimeout: httpTimeout, WriteTimeout: httpTimeout}
 	p.wg.Go(func() { _ = p.web.Serve(l) })
 	return nil
@@ -38,7 +39,8 @@ func (p *Proxy) Handler() http.Handler {
 		case p.accepting.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
 		case !p.Ready():
-			http.Error(w, "no node with a leader serves the proxy", http.StatusServiceUnavailable)
+			reason := cmp.Or(p.Trouble(), "no node with a leader serves the proxy")
+			http.Error(w, reason, http.StatusServiceUnavailable)
 		case !p.Protected():
 			fmt.Fprintln(w, "ok, but writes are not known to be protected")
 		default:
@@ -50,6 +52,9 @@ func (p *Proxy) Handler() http.Handler {
 
 // Ready reports whether the proxy takes new clients, and reaches a node that can serve them.
 func (p *Proxy) Ready() bool { return p.accepting.Err() == nil && p.nodes.Status().Ready }
+
+// Trouble says why the proxy can use none of the clusters that it reaches, or is empty.
+func (p *Proxy) Trouble() string { return p.nodes.Status().Trouble }
 
 // Protected reports whether the cluster has been seen to tell what became of a write.
 func (p *Proxy) Protected() bool { return p.shared.Protected() }
@@ -78,12 +83,14 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	flag("leader_reachable", "1 if the leader answers the proxy.", func() bool { return p.nodes.Status().Led })
 	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.nodes.Status().Known) })
 	gauge("nodes_answering", "Addresses that answer.", func() int64 { return int64(p.nodes.Status().Answering) })
+	gauge("fences_waiting", "Abandoned batches that later writes wait for.", p.shared.Fences.Standing)
+	r.MustRegister(prometheus.CollectorFunc(p.collectClusters))
 	gauge("clients", "Connections of applications.", p.clients.Load)
 	gauge("buffer_bytes", "Size of the buffers that count against --max-memory-mb.", p.memory.Load)
-	counter("clients_accepted", "Connections that were accepted.", &p.accepted)
-	counter("clients_rejected", "Connections that were over --max-clients.", &p.rejected)
-	counter("clients_evicted", "Connections that were closed to stay within --max-memory-mb.", &p.evicted)
-	counter("node_connections_lost", "Connections to nodes that broke or were given up.", &p.losses)
+	counter("clients_accepted", "Connections that were accepted.", &p.counts.accepted)
+	counter("clients_rejected", "Connections that were over --max-clients.", &p.counts.rejected)
+	counter("clients_evicted", "Connections that were closed to stay within --max-memory-mb.", &p.counts.evicted)
+	counter("node_connections_lost", "Connections to nodes that broke or were given up.", &p.counts.losses)
 	if p.api.Server != nil {
 		opts := prometheus.CounterOpts{
 			Name: "redoubt_proxy_http_messages_dropped_total", Help: "Messages that no event of the HTTP API could carry.",
@@ -98,6 +105,29 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("writes_unprotected", "Writes that were passed through, because the cluster could not protect them.", &c.Unprotected)
 	counter("clients_unprotected", "Connections that were passed through, as after CLIENT REPLY or MONITOR.", &c.Opaque)
 	counter("timeouts", "Times that a connection found no node that would serve it.", &c.GivenUp)
+	counter("writes_hung_up", "Times that a client has hung up on an unanswered write.", &c.HungUp)
+	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.fenced)
+	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.unfenced)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
+}
+
+var (
+	clusterDesc   = prometheus.NewDesc("redoubt_proxy_cluster_info", "The cluster that is followed.", []string{"cluster"}, nil)
+	strangersDesc = prometheus.NewDesc("redoubt_proxy_strangers", "Addresses at which another cluster answers.", nil, nil)
+	strangerDesc  = prometheus.NewDesc("redoubt_proxy_stranger_info", "One of those addresses.", []string{"addr", "cluster"}, nil)
+)
+
+func (p *Proxy) collectClusters(metrics chan<- prometheus.Metric) {
+	put := func(desc *prometheus.Desc, value int, labels ...string) {
+		if m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, float64(value), labels...); err == nil {
+			metrics <- m
+		}
+	}
+	status := p.nodes.Status()
+	put(clusterDesc, 1, status.Cluster)
+	put(strangersDesc, len(status.Strangers))
+	for addr, cluster := range status.Strangers {
+		put(strangerDesc, 1, addr, cluster)
+	}
 }

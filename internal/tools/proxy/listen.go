@@ -68,15 +68,21 @@ func (p *Proxy) listenerTLS() (*tls.Config, error) {
 }
 
 func (p *Proxy) listenAt(addr string) (net.Listener, error) {
-	if !isPath(addr) {
+	return p.sockets.Listen(addr, func() (net.Listener, error) {
+		if isPath(addr) {
+			return listenAtPath(addr, p.cfg.SocketMode)
+		}
 		return network.Listen(p.cfg.Dial.Network, new(net.ListenConfig), "tcp", addr)
-	}
+	})
+}
+
+func listenAtPath(addr string, mode fs.FileMode) (net.Listener, error) {
 	removeStaleSocket(addr)
 	l, err := net.Listen("unix", addr)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(addr, p.cfg.SocketMode); err != nil {
+	if err := os.Chmod(addr, mode); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
@@ -103,10 +109,10 @@ func (p *Proxy) accept(l net.Listener) {
 		}
 		secure, ok := nc.(*tls.Conn)
 		if !ok {
-			_ = p.serve(nc, relay.Client{Addr: remoteAddr(nc.RemoteAddr())})
+			_ = p.serve(nc, clientAt(nc.RemoteAddr()))
 			return
 		}
-		p.wg.Go(func() { p.serveAfterHandshake(secure) })
+		p.admitting.Go(func() { p.serveAfterHandshake(secure) })
 	})
 }
 
@@ -130,7 +136,17 @@ func (p *Proxy) serveAfterHandshake(nc *tls.Conn) {
 		p.clients.Add(-1)
 		return
 	}
-	_ = p.serve(nc, relay.Client{Addr: remoteAddr(nc.RemoteAddr())})
+	_ = p.serve(nc, clientAt(nc.RemoteAddr()))
+}
+
+func clientAt(addr net.Addr) relay.Client {
+	if remote := remoteAddr(addr); remote != "" {
+		return relay.Client{Addr: remote, Remote: true}
+	}
+	if _, unnamed := addr.(*net.UnixAddr); unnamed {
+		return relay.Client{}
+	}
+	return relay.Client{Addr: addr.String()}
 }
 
 // remoteAddr returns an address as ip:port, or "" if it is certainly on this machine.

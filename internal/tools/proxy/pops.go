@@ -35,7 +35,7 @@ func (p *Proxy) holdPops() {
 			c.session.HoldPops(now)
 		})
 	}
-	ctx, cancel := context.WithTimeout(p.accepting, p.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(p.running, p.cfg.Timeout)
 	defer cancel()
 	for range conns {
 		select {
@@ -45,7 +45,7 @@ func (p *Proxy) holdPops() {
 	}
 	p.lastPopHold <- time.Now()
 	p.wg.Go(func() {
-		tick.Sleep(p.accepting, popHoldTime)
+		tick.Sleep(p.running, popHoldTime)
 		for _, c := range conns {
 			c.handle(c.session.ReleasePops)
 		}

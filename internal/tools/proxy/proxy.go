@@ -19,9 +19,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/handover"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/members"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
-	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 const (
@@ -42,59 +42,71 @@ var (
 
 // Proxy is a running proxy. Its methods are safe for concurrent use.
 type Proxy struct {
-	cfg       Config
-	shared    *relay.Shared
-	nodes     *members.Directory
-	listeners []net.Listener
-	web       *http.Server
-	api       httpAPI
-	loops     []*eventLoop
-	dials     chan struct{}
+	cfg         Config
+	shared      *relay.Shared
+	nodes       *members.Directory
+	sockets     *handover.Sockets
+	listeners   []net.Listener // for applications
+	web         *http.Server
+	webListener net.Listener
+	api         httpAPI
+	loops       []*eventLoop
+	dials       chan struct{}
 	// lastPopHold has the time of the last hold of pops. Whoever has taken it out makes the next one.
 	lastPopHold chan time.Time
-	// accepting ends with Shutdown or Close.
-	accepting     context.Context
-	stopAccepting context.CancelFunc
-	closeOnce     sync.Once
-	wg            sync.WaitGroup
+	// accepting ends with Shutdown or Close, and running with Close.
+	accepting, running         context.Context
+	stopAccepting, stopRunning context.CancelFunc
+	// replaced is closed when another process has taken over.
+	replaced  chan struct{}
+	closeOnce sync.Once
+	wg        sync.WaitGroup
 
 	clients, memory atomic.Int64
 	evicting        atomic.Bool
-	// These count since the start.
-	accepted, rejected, evicted, losses atomic.Int64
+	counts          struct{ accepted, rejected, evicted, losses, fenced, unfenced atomic.Int64 }
 
 	// mu guards conns. A conn's lock may be held while it is taken, but not the other way round.
 	mu    sync.Mutex
 	conns map[*conn]struct{}
-	// served counts conns too, so that Shutdown can wait.
-	served sync.WaitGroup
+	// served counts conns too, and admitting the goroutines that may add some, so that Shutdown can wait.
+	served, admitting sync.WaitGroup
 }
 
-// Start opens the listeners and serves in the background. It succeeds even if no node answers yet.
+// Start opens the listeners and serves in the background. It succeeds even if no node answers yet, unless it has
+// to take over from another proxy.
 func Start(cfg Config) (*Proxy, error) {
+	sockets := handover.NewSockets(cfg.Activated)
+	cfg.Listen = slices.Concat(cfg.Listen, sockets.Besides(slices.Concat(cfg.Listen, []string{cfg.HTTP, cfg.HTTPAPI})))
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	p := &Proxy{cfg: cfg, dials: make(chan struct{}, dialsMax), conns: make(map[*conn]struct{})}
+	p := &Proxy{
+		cfg: cfg, sockets: sockets, dials: make(chan struct{}, dialsMax), conns: make(map[*conn]struct{}),
+		replaced: make(chan struct{}),
+	}
 	p.lastPopHold = make(chan time.Time, 1)
 	p.lastPopHold <- time.Time{}
 	p.shared = &relay.Shared{
 		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log,
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
 	}
+	p.shared.Fences.Ordered = make(chan struct{}, 1)
+	p.running, p.stopRunning = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
 	p.nodes = members.Start(members.Config{
 		Seeds: cfg.Nodes, Dial: cfg.Dial, SilenceMax: cfg.Timeout - silenceMargin, NoteLinks: p.shared.NoteLinks,
-		Log: cfg.Log,
+		Cluster: cfg.Cluster, Log: cfg.Log,
 	})
-	if err := errors.Join(p.openListeners(), p.serveHTTP(), p.openAPI()); err != nil {
+	if err := p.openSockets(); err != nil {
 		p.Close()
 		return nil, err
 	}
 	p.startLoops()
+	p.wg.Go((&fencer{proxy: p}).run)
 	for _, l := range p.listeners {
 		cfg.Log.Info("serving applications", "addr", l.Addr().String())
-		p.wg.Go(func() { p.accept(l) })
+		p.admitting.Go(func() { p.accept(l) })
 	}
 	if l := p.api.listener; l != nil {
 		cfg.Log.Info("serving the HTTP API", "addr", l.Addr().String())
@@ -131,7 +143,9 @@ func (p *Proxy) Connect(peer net.Addr) (net.Conn, error) {
 		return nil, ErrFull
 	}
 	near, far := net.Pipe()
-	if err := p.serve(far, relay.Client{Addr: remoteAddr(peer), AlwaysAnswered: true}); err != nil {
+	client := clientAt(peer)
+	client.AlwaysAnswered = true
+	if err := p.serve(far, client); err != nil {
 		return nil, err
 	}
 	return near, nil
@@ -141,7 +155,7 @@ func (p *Proxy) Connect(peer net.Addr) (net.Conn, error) {
 func (p *Proxy) reserve() bool {
 	if p.clients.Add(1) > int64(p.cfg.ClientsMax) {
 		p.clients.Add(-1)
-		p.rejected.Add(1)
+		p.counts.rejected.Add(1)
 		return false
 	}
 	return true
@@ -150,7 +164,7 @@ func (p *Proxy) reserve() bool {
 // serve takes over a connection that has been reserved.
 func (p *Proxy) serve(nc net.Conn, client relay.Client) error {
 	c := &conn{proxy: p}
-	if serial := p.accepted.Add(1); len(p.loops) > 0 {
+	if serial := p.counts.accepted.Add(1); len(p.loops) > 0 {
 		c.loop = p.loops[int(serial)%len(p.loops)]
 	}
 	c.mu.Lock()
@@ -160,8 +174,7 @@ func (p *Proxy) serve(nc net.Conn, client relay.Client) error {
 		_ = nc.Close()
 		return ErrClosed
 	}
-	c.client = newSocket(c, nc)
-	c.session = relay.New(p.shared, c, client)
+	c.begin(nc, client)
 	return nil
 }
 
@@ -225,51 +238,8 @@ func (p *Proxy) evict() {
 			return
 		}
 		p.cfg.Log.Warn("closing the client with the largest buffers, to stay within --max-memory-mb", "bytes", u.size)
-		p.evicted.Add(1)
-		u.conn.abort()
+		p.counts.evicted.Add(1)
+		u.conn.evict()
 		excess -= u.size
 	}
-}
-
-func (p *Proxy) stopListening() {
-	p.mu.Lock()
-	p.stopAccepting()
-	p.mu.Unlock()
-	listen.Close(p.listeners)
-	if p.api.listener != nil {
-		_ = p.api.listener.Close()
-	}
-}
-
-// Shutdown answers what has been received, and closes each client after that. When ctx ends, it closes the rest at
-// once.
-func (p *Proxy) Shutdown(ctx context.Context) {
-	p.stopListening()
-	for _, c := range p.allConns() {
-		c.handle(func(now time.Time) { c.session.Drain(now) })
-	}
-	defer context.AfterFunc(ctx, p.Close)()
-	p.served.Wait()
-	p.Close()
-}
-
-// Close ends all connections at once, and waits for all goroutines. It may be called twice.
-func (p *Proxy) Close() {
-	p.closeOnce.Do(func() {
-		p.stopListening()
-		for _, c := range p.allConns() {
-			c.abort()
-		}
-		if p.api.Server != nil {
-			p.api.Close()
-		}
-		if p.web != nil {
-			_ = p.web.Close()
-		}
-		for _, l := range p.loops {
-			_ = l.poller.Close()
-		}
-		p.nodes.Close()
-		p.wg.Wait()
-	})
 }

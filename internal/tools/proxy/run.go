@@ -15,7 +15,8 @@ const drainMargin = 5 * time.Second
 // baseMemoryBytes is about what the process needs besides its buffers.
 const baseMemoryBytes = 64 << 20
 
-// Run is the whole process of a proxy. It serves until ctx ends, and then answers what is in flight.
+// Run is the whole process of a proxy. It serves until ctx ends or another process takes over, and
+// then answers what is in flight.
 func Run(ctx context.Context, cfg Config) error {
 	p, err := Start(cfg)
 	if err != nil {
@@ -25,8 +26,14 @@ func Run(ctx context.Context, cfg Config) error {
 		debug.SetMemoryLimit(p.cfg.MemoryMax + p.cfg.MemoryMax/4 + baseMemoryBytes)
 	}
 	sdnotify.Send("READY=1", p.cfg.Log)
-	<-ctx.Done()
+	select {
+	case <-ctx.Done():
+	case <-p.replaced:
+	}
 	p.cfg.Log.Info("stopping", "clients", p.clients.Load())
+	if len(cfg.Activated) > 0 {
+		p.finishLaggards(p.cfg.Timeout + drainMargin)
+	}
 	draining, cancel := context.WithTimeout(context.Background(), p.cfg.Timeout+drainMargin)
 	defer cancel()
 	p.Shutdown(draining)

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"io"
 	"net"
 	"sync"
@@ -20,8 +21,10 @@ const (
 	readsPerTurn = 16
 	// flushTimeout bounds the last writes to a socket that is being closed.
 	flushTimeout = 30 * time.Second
-	// lingerTimeout is how long input is then discarded. Unread input would reset the connection and destroy replies.
-	lingerTimeout = 250 * time.Millisecond
+	// Input is then discarded until it pauses for lingerPause, or for lingerTimeMax. Unread input would reset the
+	// connection and destroy replies, such as the refusal of a command that is still being sent.
+	lingerPause   = 250 * time.Millisecond
+	lingerTimeMax = 30 * time.Second
 )
 
 var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) }}
@@ -75,7 +78,10 @@ func (s *socket) onReadable(peerClosed bool) {
 		if err == sockio.ErrWouldBlock {
 			return
 		}
-		s.conn.received(s, buffer[:n], n == 0)
+		if n == 0 && err == nil {
+			err = io.EOF
+		}
+		s.conn.received(s, buffer[:n], err)
 		if n < len(buffer) && !s.peerClosed {
 			return
 		}
@@ -91,7 +97,7 @@ func (s *socket) readAlone() {
 		n, err := s.nc.Read(buffer)
 		s.conn.mu.Lock()
 		if !s.ended {
-			s.conn.received(s, buffer[:n], err != nil)
+			s.conn.received(s, buffer[:n], err)
 		}
 		s.paused = !s.ended && s.conn.throttles(s)
 		for s.paused {
@@ -137,8 +143,11 @@ func (s *socket) flush() {
 	}
 	if s.out.Len() > 0 {
 		s.sendLater()
+	} else if s.closing && s == s.conn.client && !s.peerClosed {
+		s.release()
+		s.conn.proxy.wg.Go(s.linger)
 	} else if s.closing {
-		s.close(s == s.conn.client && !s.peerClosed)
+		s.close()
 	}
 }
 
@@ -166,26 +175,42 @@ func (s *socket) stopReading() {
 }
 
 // close drops the output that is left.
-func (s *socket) close(linger bool) {
+func (s *socket) close() {
 	if s.closed {
 		return
 	}
+	s.release()
+	if s.raw != nil {
+		_ = s.nc.Close()
+	} else {
+		s.conn.proxy.wg.Go(func() { _ = s.nc.Close() }) // With TLS, even closing may block.
+	}
+}
+
+func (s *socket) release() {
 	s.closed = true
 	s.stopReading()
 	s.out.Reset()
 	s.conn.loop.remove(s)
-	if s.raw != nil && !linger {
-		_ = s.nc.Close()
+}
+
+func (s *socket) linger() {
+	defer s.nc.Close()
+	half, ok := s.nc.(interface{ CloseWrite() error })
+	if !ok {
 		return
 	}
-	s.conn.proxy.wg.Go(func() { // With TLS, even closing may block.
-		if half, ok := s.nc.(interface{ CloseWrite() error }); ok && linger {
-			_ = s.nc.SetDeadline(time.Now().Add(lingerTimeout))
-			_ = half.CloseWrite()
-			_, _ = io.Copy(io.Discard, s.nc)
+	ctx, cancel := context.WithTimeout(s.conn.proxy.running, lingerTimeMax)
+	defer cancel()
+	_ = s.nc.SetDeadline(time.Now().Add(lingerPause))
+	_ = half.CloseWrite()
+	for {
+		n, err := io.Copy(io.Discard, s.nc)
+		if n == 0 || err == nil || ctx.Err() != nil {
+			return
 		}
-		_ = s.nc.Close()
-	})
+		_ = s.nc.SetDeadline(time.Now().Add(lingerPause))
+	}
 }
 
 // eventLoop reads many sockets on one goroutine. A nil eventLoop takes none.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
 const (
@@ -32,6 +33,8 @@ const (
 	behindTimeMax = 200 * time.Millisecond
 	// leaderWait is how long new connections wait for a leader, before any node will do.
 	leaderWait = 500 * time.Millisecond
+	// electionWait replaces it while no node knows a leader. Subscribers would stay with whichever node they got.
+	electionWait = 2 * time.Second
 	// leaderFailuresMax is how often a connection tries the leader before it tries the others too.
 	leaderFailuresMax = 3
 )
@@ -40,6 +43,10 @@ const (
 type Config struct {
 	// Seeds are standalone ports, as host:port. A name may stand for several nodes.
 	Seeds []string
+	// Cluster is the id of the cluster to follow. If it is empty, the seeds decide.
+	Cluster string
+	// LookUp, unless it is nil, replaces the name server.
+	LookUp func(ctx context.Context, host string) ([]string, error)
 	// Dial has the proxy's own login, which applications never get.
 	Dial clusterclient.Options
 	// SilenceMax is the silence after which a node is given up although there is no other.
@@ -59,10 +66,13 @@ type Directory struct {
 	discoverSoon chan struct{}
 	// leader is nil unless a node that answers leads in the newest term.
 	leader atomic.Pointer[Node]
+	home   atomic.Pointer[Node] // see findHome
 
 	// mu guards what follows, and the Nodes.
-	mu    sync.Mutex
-	nodes []*Node
+	mu      sync.Mutex
+	nodes   []*Node
+	sources []*source
+	cluster allegiance
 	// changed is closed and replaced after each review.
 	changed chan struct{}
 	// ledUntil is when there last was a leader, and agreedUntil when all nodes last followed it.
@@ -78,9 +88,14 @@ func Start(cfg Config) *Directory {
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.wg.Go(d.discover)
-	for _, seed := range cfg.Seeds {
-		d.wg.Go(func() { d.resolve(seed) })
-	}
+	d.review(func() {
+		if cfg.Cluster != "" {
+			d.follow(now, cfg.Cluster)
+		}
+		for _, seed := range cfg.Seeds {
+			d.addSource(seed, "")
+		}
+	})
 	d.wg.Go(func() {
 		for tick.Wait(d.ctx, tick.Busy) {
 			d.review(func() {})
@@ -101,6 +116,7 @@ func (d *Directory) review(change func()) {
 	defer d.mu.Unlock()
 	change()
 	now := time.Now()
+	d.reviewCluster(now)
 	newest := d.newestView(now)
 	agreed := d.findLeader(now, newest)
 	for _, n := range d.nodes {
@@ -109,9 +125,10 @@ func (d *Directory) review(change func()) {
 			agreed = false
 		}
 		if d.unfit(n, now, newest) {
-			n.abandon()
+			n.abandon("leaving a node that is silent, cut off or foreign")
 		}
 	}
+	d.findHome(now)
 	if d.agreed && !agreed {
 		for _, n := range d.nodes {
 			signal(n.probeSoon)
@@ -164,6 +181,8 @@ func (d *Directory) findLeader(now time.Time, newest *Node) bool {
 func (d *Directory) unfit(n *Node, now time.Time, newest *Node) bool {
 	silence := now.Sub(n.heard)
 	switch {
+	case n.foreign:
+		return true
 	case silence < silentAfter:
 		return n.cutOff()
 	case newest != nil && n.info.ID != "" && newest.info.Leader != n.info.ID:
@@ -184,9 +203,9 @@ func (d *Directory) candidates(now time.Time) []*Node {
 	return slices.DeleteFunc(nodes, func(n *Node) bool { return n.rank() > best })
 }
 
-// Pick waits until there is a node for a new connection. failures counts that connection's useless attempts.
-func (d *Directory) Pick(ctx context.Context, failures int) (*Node, error) {
-	return d.await(ctx, func(now time.Time) *Node { return d.choose(now, failures) })
+// Pick waits until there is a node for a new connection.
+func (d *Directory) Pick(ctx context.Context, r relay.Route) (*Node, error) {
+	return d.await(ctx, func(now time.Time) *Node { return d.choose(now, r) })
 }
 
 // await calls find under the lock after each review, until it returns a node.
@@ -207,27 +226,48 @@ func (d *Directory) await(ctx context.Context, find func(now time.Time) *Node) (
 	}
 }
 
-func (d *Directory) choose(now time.Time, failures int) *Node {
-	if leader := d.leader.Load(); leader != nil && failures <= leaderFailuresMax {
-		return leader
+func (d *Directory) choose(now time.Time, r relay.Route) *Node {
+	if wanted := d.nodeAt(r.Place); wanted != nil && r.Failures <= leaderFailuresMax && r.Turn == 0 {
+		return wanted
 	}
 	nodes := d.candidates(now)
 	if len(nodes) == 0 {
 		return nil
 	}
-	n := nodes[failures%len(nodes)]
+	n := nodes[(r.Failures+r.Turn)%len(nodes)]
+	wait := leaderWait
+	if n.rank() == rankLeaderless {
+		wait = min(electionWait, d.cfg.SilenceMax)
+	}
 	// After a crash, waiting for the election is faster than a detour, and saves every connection a second move.
-	electing := d.leader.Load() == nil && n.info.ID != "" && now.Sub(d.ledUntil) < leaderWait
+	electing := d.leader.Load() == nil && n.info.ID != "" && now.Sub(d.ledUntil) < wait
 	if electing {
 		return nil
 	}
 	return n
 }
 
-// Misplaced reports whether another node than n is known to lead.
-func (d *Directory) Misplaced(n *Node) bool {
-	leader := d.leader.Load()
-	return leader != nil && leader != n
+// nodeAt returns the node that a place stands for, or nil.
+func (d *Directory) nodeAt(p relay.Place) *Node {
+	if p == relay.WithListeners {
+		return d.home.Load()
+	}
+	return d.leader.Load()
+}
+
+// Misplaced reports whether a place is known to be at another node than n.
+func (d *Directory) Misplaced(n *Node, p relay.Place) bool {
+	wanted := d.nodeAt(p)
+	return wanted != nil && wanted != n
+}
+
+// Led reports whether the leader answers. Without a login, the proxy takes any node's word that there is one.
+func (d *Directory) Led() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.leader.Load() != nil || slices.ContainsFunc(d.nodes, func(n *Node) bool {
+		return n.answers(time.Now()) && n.rank() == rankUntold && n.identity.Led
+	})
 }
 
 // Status is a summary for monitoring.
@@ -236,6 +276,10 @@ type Status struct {
 	Led              bool
 	// Ready is set if a node answers that has a leader, as far as it tells.
 	Ready bool
+	// Cluster is the id of the cluster that is followed, if that is known. Trouble says why none can be used.
+	Cluster, Trouble string
+	// Strangers has the cluster of each address at which another one answers.
+	Strangers map[string]string
 }
 
 // Status returns the current summary.
@@ -243,8 +287,12 @@ func (d *Directory) Status() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	s := Status{Known: len(d.nodes), Led: d.leader.Load() != nil}
+	s := Status{Known: len(d.nodes), Led: d.leader.Load() != nil, Cluster: d.cluster.id, Trouble: d.cluster.trouble}
+	s.Strangers = make(map[string]string)
 	for _, n := range d.nodes {
+		if n.isStranger(now) {
+			s.Strangers[n.addr] = n.identity.Cluster
+		}
 		if n.answers(now) {
 			s.Answering++
 			s.Ready = s.Ready || n.rank() <= rankUntold

@@ -1,7 +1,6 @@
 package members
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
@@ -28,6 +28,10 @@ type fakeCluster struct {
 	views  map[string]link.Info // A node that has none is dead.
 	frozen map[string]bool
 	probes int
+	// clusters has the cluster of each node that is not in "ours". old nodes lack HELLO, and logins has those with AUTH.
+	clusters    map[string]string
+	old, logins string
+	upgraded    bool
 }
 
 // set gives the nodes, whose ids are letters, a view.
@@ -37,6 +41,13 @@ func (f *fakeCluster) set(ids, leader string, term uint64) {
 	for id := range strings.SplitSeq(ids, "") {
 		f.views[id] = link.Info{ID: id, Leader: leader, Term: term, Links: true}
 	}
+}
+
+func (f *fakeCluster) clusterOf(id string) string {
+	if cluster, listed := f.clusters[id]; listed {
+		return cluster
+	}
+	return "ours"
 }
 
 func (f *fakeCluster) change(do func()) {
@@ -54,12 +65,18 @@ func (f *fakeCluster) Dial(_ context.Context, addr string) (net.Conn, error) {
 	near, far := net.Pipe()
 	go func() {
 		defer far.Close()
-		for lines := bufio.NewScanner(far); lines.Scan(); {
-			reply, alive := f.answer(addr[:1], lines.Text())
+		for commands := respclient.NewConn(far); ; {
+			command, err := commands.Receive()
+			if err != nil {
+				return
+			}
+			reply, alive := f.answer(addr[:1], command.Elems[len(command.Elems)-1].Str)
 			if !alive {
 				return
 			}
-			if b, _ := json.Marshal(reply); reply != nil {
+			if err, failed := reply.(error); failed {
+				fmt.Fprintf(far, "-%v\r\n", err)
+			} else if b, _ := json.Marshal(reply); reply != nil {
 				fmt.Fprintf(far, "$%d\r\n%s\r\n", len(b), b)
 			}
 		}
@@ -73,13 +90,23 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 	view, alive := f.views[id]
 	switch {
 	case f.frozen[id]:
+	case word == "HELLO" && strings.Contains(f.old, id), word == "raft":
+		return errors.New("NOAUTH or the like"), alive
+	case word == "HELLO":
+		return link.Hello{Cluster: f.clusterOf(id), Led: view.Leader != "", Upgraded: f.upgraded}, alive
+	case word == "secret":
+		f.logins += id
+		return "OK", alive
 	case word == "INFO":
+		view.Upgraded = f.upgraded && !strings.Contains(f.old, id)
 		f.probes++
 		return view, alive
 	case word == "MEMBERS":
 		var members []link.Member
-		for id := range f.views {
-			members = append(members, link.Member{ID: id, Addr: id + ":1"})
+		for other := range f.views {
+			if f.clusterOf(other) == f.clusterOf(id) {
+				members = append(members, link.Member{ID: other, Addr: other + ":1"})
+			}
 		}
 		return members, alive
 	}
@@ -99,15 +126,25 @@ type scene struct {
 	user   user
 }
 
+func newScene(t *testing.T) *scene {
+	f := &fakeCluster{views: map[string]link.Info{}, frozen: map[string]bool{}, clusters: map[string]string{}}
+	return &scene{t: t, fakeCluster: f}
+}
+
+func (s *scene) start(cfg Config) {
+	cfg.Dial = clusterclient.Options{Network: s.fakeCluster, Password: "secret"}
+	cfg.SilenceMax = 10 * time.Second
+	cfg.NoteLinks = func(bool) {}
+	cfg.Log = slog.New(slog.DiscardHandler)
+	s.dir = Start(cfg)
+	s.t.Cleanup(s.dir.Close)
+}
+
 func inScene(t *testing.T, play func(s *scene)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{t: t, fakeCluster: &fakeCluster{views: map[string]link.Info{}, frozen: map[string]bool{}}}
+		s := newScene(t)
 		s.set("abc", "a", 1)
-		s.dir = Start(Config{
-			Seeds: []string{"c:1"}, Dial: clusterclient.Options{Network: s.fakeCluster}, SilenceMax: 10 * time.Second,
-			NoteLinks: func(bool) {}, Log: slog.New(slog.DiscardHandler),
-		})
-		defer s.dir.Close()
+		s.start(Config{Seeds: []string{"c:1"}})
 		s.leader = s.expectPick("a")
 		s.leader.Attach(&s.user)
 		time.Sleep(time.Second)
@@ -118,7 +155,7 @@ func inScene(t *testing.T, play func(s *scene)) {
 // expectPick checks that a new connection goes to one of the nodes.
 func (s *scene) expectPick(ids string) *Node {
 	s.t.Helper()
-	n, err := s.dir.Pick(s.t.Context(), 0)
+	n, err := s.dir.Pick(s.t.Context(), relay.Route{})
 	if err != nil || !strings.Contains(ids, n.addr[:1]) {
 		s.t.Fatalf("picked %v, %v; want one of %s", n.addr, err, ids)
 	}
@@ -183,7 +220,7 @@ func TestTransferToNewMemberAbandonsNobody(t *testing.T) {
 		s.set("abcd", "d", 2)
 		s.expectAbandoned(time.Second, false)
 		s.expectPick("d")
-		if !s.dir.Misplaced(s.leader) {
+		if !s.dir.Misplaced(s.leader, relay.AtLeader) {
 			s.t.Error("the former leader's connections stay")
 		}
 	})
@@ -201,5 +238,21 @@ func TestProbesSlowDownWithoutLeader(t *testing.T) {
 				s.t.Errorf("%d probes in ten seconds, ready: %v", s.probes, ready)
 			}
 		})
+	})
+}
+
+func TestListenersStayTogether(t *testing.T) {
+	inScene(t, func(s *scene) {
+		s.leader.SetListening(&s.user, true)
+		s.set("abc", "b", 2)
+		s.expectAbandoned(time.Second, false)
+		if s.dir.Misplaced(s.leader, relay.WithListeners) || !s.dir.Misplaced(s.expectPick("b"), relay.WithListeners) {
+			s.t.Error("publishers leave the subscriber")
+		}
+		s.leader.Blame()
+		s.expectAbandoned(time.Millisecond, true)
+		if s.dir.Misplaced(s.expectPick("b"), relay.WithListeners) {
+			s.t.Error("publishers stay with a node that fails them")
+		}
 	})
 }

@@ -5,9 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,8 +25,6 @@ const (
 	verdictTimeout = 500 * time.Millisecond
 	// loginPause is the time between two attempts with a wrong password.
 	loginPause = 30 * time.Second
-	// forgetAfter is how long an address is kept that neither answers nor is listed anywhere.
-	forgetAfter = 10 * time.Minute
 )
 
 // Node is an address at which there is, or was, a node.
@@ -40,7 +38,6 @@ type Node struct {
 	// dir.mu guards the rest.
 	seed   bool
 	member string    // is the id of the member that has announced the address, if one has
-	listed time.Time // is when the address was last resolved or announced
 	probed uint64    // is the number of the last probe that has ended
 	heard  time.Time // is when a probe was last answered
 	// replaced is when the node last came back, or a load balancer passed the probe to another.
@@ -50,7 +47,10 @@ type Node struct {
 	refuses     bool      // It answers with an error that applications would get too.
 	trouble     string    // is the last problem that was logged
 	behindSince time.Time // is zero unless others know a newer leader
-	users       map[User]struct{}
+	identity    identity
+	foreign     bool // It has told of a cluster that is not the one that is followed, or of none.
+	// listeners are those of the users that cannot move.
+	users, listeners map[User]struct{}
 }
 
 // User is a connection to a Node.
@@ -71,23 +71,32 @@ func (n *Node) Detach(u User) {
 	n.dir.mu.Lock()
 	defer n.dir.mu.Unlock()
 	delete(n.users, u)
+	delete(n.listeners, u)
 }
 
-func (n *Node) abandon() {
-	if len(n.users) == 0 {
-		return
+func (n *Node) abandon(why string) {
+	if len(n.users) > 0 {
+		n.dir.cfg.Log.Warn(why, "addr", n.addr, "connections", len(n.users))
+		n.dismiss(n.users)
 	}
-	n.dir.cfg.Log.Warn("leaving a node that is silent or cut off", "addr", n.addr, "connections", len(n.users))
-	users := n.users
-	n.users = make(map[User]struct{})
+}
+
+func (n *Node) dismiss(set map[User]struct{}) {
+	users := slices.Collect(maps.Keys(set))
+	for _, u := range users {
+		delete(n.users, u)
+		delete(n.listeners, u)
+	}
 	n.dir.wg.Go(func() {
-		for u := range users {
+		for _, u := range users {
 			u.Abandon()
 		}
 	})
 }
 
-func (n *Node) answers(now time.Time) bool { return n.up && now.Sub(n.heard) < silentAfter }
+func (n *Node) answers(now time.Time) bool {
+	return n.up && !n.foreign && now.Sub(n.heard) < silentAfter
+}
 
 // compare notes whether the node lacks the leader that the newest view has.
 func (n *Node) compare(now time.Time, newest *Node) {
@@ -172,12 +181,17 @@ func (n *Node) watch() {
 	defer side.close()
 	for forgotten := false; !forgotten; {
 		number := n.probes.Add(1)
-		var info link.Info
-		err := side.ask("INFO", &info)
+		info, err := side.probe()
 		if n.dir.ctx.Err() != nil {
 			return
 		}
-		n.dir.review(func() { forgotten = n.record(number, info, err) })
+		n.dir.review(func() {
+			if !side.identity.told.IsZero() {
+				n.identify(side.identity)
+			}
+			n.record(number, info, err)
+			forgotten = n.forgetIfUnlisted()
+		})
 		select {
 		case <-time.After(n.dir.probePause()):
 		case <-n.probeSoon:
@@ -187,55 +201,45 @@ func (n *Node) watch() {
 	}
 }
 
-// record takes the result of a probe. It reports whether the node is forgotten.
-func (n *Node) record(number uint64, info link.Info, err error) (forgotten bool) {
-	if err == nil && !n.seed && info.ID != n.member {
+// record takes the result of a probe.
+func (n *Node) record(number uint64, info link.Info, err error) {
+	if err == nil && !n.seed && n.identity.unnamed() && info.ID != n.member {
 		err = fmt.Errorf("node %s answers in place of %s", info.ID, n.member)
 	}
-	reply, isReply := errors.AsType[respclient.ReplyError](err)
-	_, loginFailed := errors.AsType[clusterclient.LoginError](err)
-	tooOld := strings.HasPrefix(string(reply), "ERR unknown subcommand")
-	needsLogin := strings.HasPrefix(string(reply), "NOAUTH ")
+	_, isReply := errors.AsType[respclient.ReplyError](err)
+	tooOld := isReplyOf(err, "ERR unknown subcommand")
+	needsLogin := isReplyOf(err, "NOAUTH ")
 	if !n.up || info.ID != n.info.ID {
 		n.replaced = time.Now()
 	}
 	n.probed = number
-	n.up = err == nil || isReply || loginFailed
+	n.up = err == nil || isReply
 	if n.up {
 		n.heard = time.Now()
 		n.info = info
 		n.refuses = err != nil && !tooOld && !needsLogin
 	}
 	switch {
+	case err == errForeign, n.up && n.foreign:
 	case err == nil:
 		n.trouble = ""
 		n.dir.cfg.NoteLinks(info.Links)
 	case tooOld:
-		n.warn("a node is too old to protect writes, or to name the leader and the members", nil)
+		n.warn("a node is too old to protect writes, or to name the leader and the members")
 		n.dir.cfg.NoteLinks(false)
 	case needsLogin:
-		n.warn("the proxy needs a login of its own to find the leader and the members, and to leave a node that is cut off", err)
+		n.warn("the proxy needs a login of its own to find the leader and the members, and to leave a node that is cut off", "err", err)
 	case n.up:
-		n.warn("a node refuses the proxy", err)
+		n.warn("a node refuses the proxy", "err", err)
 	default:
-		n.warn("a node does not answer", clusterclient.Explain(err, clusterclient.Proxy))
+		n.warn("a node does not answer", "err", clusterclient.Explain(err, clusterclient.Proxy))
 	}
-	forgotten = !n.up && time.Since(n.listed) > forgetAfter && time.Since(n.heard) > forgetAfter
-	if forgotten {
-		n.dir.nodes = slices.DeleteFunc(n.dir.nodes, func(other *Node) bool { return other == n })
-	}
-	return forgotten
 }
 
 // warn logs a problem once, until there is another or none.
-func (n *Node) warn(trouble string, err error) {
-	if n.trouble == trouble {
-		return
-	}
-	n.trouble = trouble
-	if err == nil {
-		n.dir.cfg.Log.Warn(trouble, "addr", n.addr)
-	} else {
-		n.dir.cfg.Log.Warn(trouble, "addr", n.addr, "err", err)
+func (n *Node) warn(trouble string, details ...any) {
+	if n.trouble != trouble {
+		n.trouble = trouble
+		n.dir.cfg.Log.Warn(trouble, append([]any{"addr", n.addr}, details...)...)
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 )
@@ -16,17 +18,48 @@ type sideConn struct {
 	node *Node
 	conn *respclient.Conn
 	stop func() bool
+	// identity is that of the node at the other end. loggedIn is set once that has answered what needs a login.
+	identity identity
+	loggedIn bool
+	// namedIn is the term in which an old node was last asked for its cluster.
+	namedIn uint64
 	// wrongPass is when the login was last refused, or zero. The connection then does without it for a while, because a
 	// node answers repeated failures ever more slowly, and would seem to be silent.
 	wrongPass time.Time
 }
 
+var errForeign = errors.New("the node is not known to belong to the proxy's cluster")
+
+// probe asks for the node's view, and keeps the identity up to date.
+func (s *sideConn) probe() (info link.Info, err error) {
+	if err := s.ask("INFO", &info); err != nil {
+		return link.Info{}, err
+	}
+	s.identity.Led = info.Leader != ""
+	s.identity.Upgraded = info.Upgraded
+	s.identity.told = time.Now()
+	// The answer changes while a node replays its log.
+	if s.identity.old && (s.namedIn != info.Term || (s.identity.Cluster != "" && s.node.isForeign())) {
+		return info, s.nameOldNode(info.Term)
+	}
+	return info, nil
+}
+
+func (s *sideConn) nameOldNode(term uint64) error {
+	text, err := s.do("INFO", "raft")
+	if s.conn == nil {
+		return err
+	}
+	_, text, _ = strings.Cut(text, "raft_cluster_id:")
+	s.identity.Cluster, _, _ = strings.Cut(text, "\r")
+	if err != nil || s.identity.Cluster != "" {
+		s.namedIn = term
+	}
+	return nil
+}
+
 // ask sends a subcommand of REDOUBT LINK, and decodes its JSON.
 func (s *sideConn) ask(subcommand string, result any) error {
-	if !s.wrongPass.IsZero() && time.Since(s.wrongPass) > loginPause {
-		s.wrongPass = time.Time{}
-		s.close()
-	}
 	if s.conn != nil {
 		// The connection may have been killed, or have timed out, while the node is well.
 		if err := s.call(subcommand, result); s.conn != nil {
@@ -35,7 +68,9 @@ func (s *sideConn) ask(subcommand string, result any) error {
 	}
 	ctx, cancel := context.WithTimeout(s.node.dir.ctx, callTimeout)
 	defer cancel()
-	conn, err := s.dial(ctx)
+	anonymous := s.node.dial
+	anonymous.Password = ""
+	conn, err := clusterclient.Dial(ctx, s.node.addr, anonymous)
 	if err != nil {
 		return err
 	}
@@ -44,24 +79,9 @@ func (s *sideConn) ask(subcommand string, result any) error {
 	s.stop = context.AfterFunc(s.node.dir.ctx, func() { _ = conn.Close() })
 	err = s.call(subcommand, result)
 	if s.conn == nil && s.node.neverHeard() {
-		return s.node.dial.DiagnoseNoReply(ctx, s.node.addr, err)
+		return anonymous.DiagnoseNoReply(ctx, s.node.addr, err)
 	}
 	return err
-}
-
-func (s *sideConn) dial(ctx context.Context) (*respclient.Conn, error) {
-	options := s.node.dial
-	if s.wrongPass.IsZero() {
-		conn, err := clusterclient.Dial(ctx, s.node.addr, options)
-		refusal, refused := errors.AsType[clusterclient.LoginError](err)
-		if !refused || !strings.HasPrefix(refusal.Error(), "WRONGPASS ") {
-			return conn, err
-		}
-		s.node.dir.cfg.Log.Warn("the proxy's own login is refused", "err", err)
-		s.wrongPass = time.Now()
-	}
-	options.Password = ""
-	return clusterclient.Dial(ctx, s.node.addr, options)
 }
 
 func (n *Node) neverHeard() bool {
@@ -70,22 +90,89 @@ func (n *Node) neverHeard() bool {
 	return n.heard.IsZero()
 }
 
+func (n *Node) isForeign() bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	return n.foreign
+}
+
 func (s *sideConn) call(subcommand string, result any) error {
-	reply, err := s.conn.Do("REDOUBT", "LINK", subcommand)
-	if err != nil {
-		s.close()
+	if !s.loggedIn {
+		if err := s.greet(); err != nil {
+			return err
+		}
+	}
+	err := s.decode(subcommand, result)
+	s.loggedIn = err == nil
+	return err
+}
+
+// greet finds out whose node it is, and logs in unless it is a stranger.
+func (s *sideConn) greet() error {
+	var hello link.Hello
+	err := s.decode("HELLO", &hello)
+	old := isReplyOf(err, "NOAUTH ", "ERR syntax", "ERR unknown ")
+	if err != nil && !old {
 		return err
 	}
-	if reply.IsError() {
-		return respclient.ReplyError(reply.Str)
+	s.identity = identity{Hello: hello, old: old, told: time.Now()}
+	s.namedIn = 0
+	if !s.node.mayLogIn(s.identity) {
+		return errForeign
 	}
-	return json.Unmarshal([]byte(reply.Str), result)
+	return s.logIn()
+}
+
+func (s *sideConn) logIn() error {
+	o := s.node.dial
+	if o.Password == "" || time.Since(s.wrongPass) < loginPause {
+		return nil
+	}
+	args := []string{"AUTH", o.Password}
+	if o.User != "" {
+		args = []string{"AUTH", o.User, o.Password}
+	}
+	_, err := s.do(args...)
+	if isReplyOf(err, "WRONGPASS ") {
+		s.node.dir.cfg.Log.Warn("the proxy's own login is refused", "addr", s.node.addr, "err", err)
+		s.wrongPass = time.Now()
+	}
+	if s.conn == nil {
+		return err
+	}
+	return nil // The next command shows whether a login is needed.
+}
+
+func (s *sideConn) decode(subcommand string, result any) error {
+	text, err := s.do("REDOUBT", "LINK", subcommand)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), result)
+}
+
+func (s *sideConn) do(args ...string) (string, error) {
+	reply, err := s.conn.Do(args...)
+	if err != nil {
+		s.close()
+		return "", err
+	}
+	if reply.IsError() {
+		return "", respclient.ReplyError(reply.Str)
+	}
+	return reply.Str, nil
+}
+
+// isReplyOf reports whether err is a node's reply that begins with one of the prefixes.
+func isReplyOf(err error, prefixes ...string) bool {
+	reply, ok := errors.AsType[respclient.ReplyError](err)
+	return ok && slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(string(reply), prefix) })
 }
 
 func (s *sideConn) close() {
 	if s.conn != nil {
 		s.stop()
 		_ = s.conn.Close()
-		s.conn = nil
+		*s = sideConn{node: s.node, wrongPass: s.wrongPass}
 	}
 }

@@ -15,5 +15,7 @@
 //
 // If that does not succeed in time, the Session must not make a library repeat a write. Libraries send a whole pipeline
 // again when its connection closes, so a connection is closed only if its pipeline has written nothing. Otherwise
-// commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN.
+// commands in doubt get UNKNOWN, and those behind them CLUSTERDOWN. A batch that is given up is left to Fences.
+//
+// The file phase.go has the states of a Session, and what each event does in each of them.
 package relay

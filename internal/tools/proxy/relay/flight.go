@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
@@ -12,13 +13,11 @@ type flight struct {
 	calls int
 	// batchCalls of them are numbered. position is the number of the batch's units that have been answered.
 	batchCalls, position int
-	// inDoubt is set if the batch has to be settled, because its connection is gone.
-	inDoubt bool
-	// once is set if the flight is for one node, and unprotected if it has writes without numbers. Neither is sent
-	// again.
-	once, unprotected bool
-	execs             bool
-	sent              time.Time
+	risk                 risk
+	// turn counts the nodes that have settled the batch, and lacked a reply.
+	turn  int
+	execs bool
+	sent  time.Time
 	// confirmations counts those that a subscription command still lacks. It is negative if that ends all
 	// subscriptions.
 	confirmations int
@@ -31,9 +30,6 @@ var (
 	queuedReply    = []byte("+QUEUED\r\n")
 )
 
-// closingTimeMax ends a Session that should close, but whose application never pauses.
-const closingTimeMax = time.Second
-
 // send begins the next flight, or asks for what that needs first. It returns true if it has answered a command instead.
 func (s *Session) send(now time.Time) (answered bool) {
 	calls := s.in.calls()
@@ -43,8 +39,7 @@ func (s *Session) send(now time.Time) (answered bool) {
 		s.refusal = nil
 		return true
 	}
-	if p.batchUnits > 0 && !s.findLink(now) {
-		s.ask(askOpen, openCommand)
+	if p.batchUnits > 0 && !s.prepareBatch(now) {
 		return false
 	}
 	if s.state.txn.open && !s.state.txn.atNode {
@@ -60,15 +55,41 @@ func (s *Session) send(now time.Time) (answered bool) {
 	return false
 }
 
+// prepareBatch reports whether a batch can leave now. If not, it has asked for what is missing, or closed the Session.
+func (s *Session) prepareBatch(now time.Time) bool {
+	s.wait.ticket.onlyFences = s.end.stage == hungUp
+	switch {
+	case s.end.stage == overtaken:
+		s.close()
+	case !s.findLink(now):
+		s.ask(askOpen, openCommand)
+	case !s.shared.Fences.pass(&s.wait.ticket, s.ports):
+		s.wait.resent = true
+	default:
+		return true
+	}
+	return false
+}
+
 func (s *Session) launch(now time.Time, p plan) {
-	s.flight = flight{calls: p.calls, once: p.once, execs: p.execs, sent: now}
+	if s.end.barrier != nil {
+		if s.end.lastFlights++; s.end.lastFlights > lastFlightsMax {
+			s.abandonBatch()
+		}
+	}
+	s.phase = flying
+	s.wait.ticket = ticket{}
+	s.flight = flight{calls: p.calls, execs: p.execs, sent: now}
 	if p.batchUnits > 0 && s.link.id != "" {
+		s.flight.risk = numbered
 		s.flight.batchCalls = p.batchCalls
-		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits, now))
+		s.ask(askNext, s.link.appendNext(s.node.scratch[:0], p.batchUnits))
 		s.shared.Counters.Batches.Add(1)
 	} else if p.batchUnits > 0 || s.state.onlySubscribes() {
-		s.flight.unprotected = true
+		s.flight.risk = unprotected
 		s.shared.Counters.Unprotected.Add(int64(p.batchUnits))
+	} else if p.once {
+		s.flight.risk = nodeBound
 	}
 	size := 0
 	for _, c := range s.in.calls()[:p.calls] {
@@ -83,26 +104,31 @@ func (s *Session) launch(now time.Time, p plan) {
 	}
 	s.ports.ToNode(commands)
 	s.refusal = nil
-	if s.end.wanted && s.end.latest.IsZero() {
+	if s.end.wanted() && s.end.latest.IsZero() {
 		s.end.latest = now.Add(closingTimeMax)
 	}
 }
 
 func (s *Session) becomeOpaque() {
+	if s.node.seal != nil { // The application must not see it.
+		s.node.seal = nil
+		s.ask(askIgnored, greetingCommand(s.client))
+		return
+	}
 	name := "(malformed)"
 	if spec := s.in.calls()[0].spec; spec != nil {
 		name = spec.Name
 	}
 	s.shared.warnOpaque(name)
-	s.opaque = true
+	s.phase = passing
 	s.releaseLink()
 	s.ports.ToNode(s.in.bytes.Bytes())
 	s.in.bytes.Reset()
 	s.in = input{}
-	s.ports.ToClient(s.node.partial.Bytes())
+	s.toClient(s.node.partial.Bytes())
 	s.node.partial.Reset()
 	s.wait = wait{}
-	if s.end.hungUp {
+	if s.end.stage >= hungUp {
 		s.close()
 	}
 }
@@ -110,8 +136,8 @@ func (s *Session) becomeOpaque() {
 // FromNode takes bytes from the connected node. The application gets only whole replies, because no other node could
 // continue one.
 func (s *Session) FromNode(now time.Time, b []byte) {
-	if s.opaque {
-		s.ports.ToClient(b)
+	if s.phase == passing {
+		s.toClient(b)
 		return
 	}
 	// A reply may end the connection, so the buffer is kept out of reach meanwhile.
@@ -133,7 +159,7 @@ func (s *Session) FromNode(now time.Time, b []byte) {
 
 // takeReplies handles the complete replies in b, and returns the beginning of the next.
 func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
-	for s.node.connected && len(b) > 0 {
+	for s.phase.conversing() && len(b) > 0 {
 		size, err := s.node.scanner.scan(b)
 		if err == errIncomplete {
 			return b
@@ -149,29 +175,24 @@ func (s *Session) takeReplies(now time.Time, b []byte) (rest []byte) {
 }
 
 func (s *Session) takeReply(now time.Time, reply []byte) {
-	subscribing := s.inFlight() && s.in.calls()[0].kind == kindSubscription
+	subscribing := s.phase == flying && s.in.calls()[0].kind == kindSubscription
 	switch {
 	case subscribing && s.takeConfirmation(reply):
 	case s.state.isMessage(reply), !s.awaitsReplies():
-		s.ports.ToClient(reply)
+		s.toClient(reply)
 	case s.node.unwanted > 0:
 		s.node.unwanted--
 	case len(s.node.questions) > 0:
+		reply, _ = s.node.unseal(reply)
 		s.takeAnswer(now, reply)
-	case s.flight.batchCalls > 0 && (isErrorText(reply, link.ErrSkipped) || isErrorText(reply, link.ErrNoLink)):
-		s.cutShort(reply)
-	case isErrorOf(reply, outageCodes...) && s.flight.repeatable():
-		s.fail(now, Abandoned, reply)
+	case isError(reply):
+		s.takeError(now, reply)
+	case s.node.seal == nil && s.Pops() && s.wait.blockEnd.IsZero() && bytes.Equal(reply, s.state.nullArray()):
+		s.fail(now, Abandoned, nil) // A node of 0.5.0 ends a wait so in an outage. Settling tells that from CLIENT UNBLOCK.
 	default:
 		s.answer(reply)
 	}
 }
-
-// outageCodes begin the errors that another attempt, or another node, may not give.
-var outageCodes = []string{"UNKNOWN ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING "}
-
-// repeatable reports whether what has not run of the flight can be told, and be sent again.
-func (f *flight) repeatable() bool { return f.batchCalls > 0 || !(f.once || f.unprotected) }
 
 // takeConfirmation reports whether a reply confirms a part of the subscription command in flight.
 func (s *Session) takeConfirmation(reply []byte) bool {
@@ -184,7 +205,7 @@ func (s *Session) takeConfirmation(reply []byte) bool {
 	if s.flight.confirmations == 0 || (endsAll && left == 0) {
 		s.answer(reply)
 	} else {
-		s.ports.ToClient(reply)
+		s.toClient(reply)
 	}
 	return true
 }
@@ -201,7 +222,7 @@ func (s *Session) cutShort(reply []byte) {
 		s.shared.links.forget(s.link.user)
 		s.link = heldLink{}
 	}
-	s.flight = flight{}
+	s.land()
 	s.wait.resent = true
 }
 
@@ -218,7 +239,7 @@ func (s *Session) answer(reply []byte) {
 		s.countReply()
 		s.noteStanding(head, reply)
 	}
-	s.ports.ToClient(reply)
+	s.deliver(reply)
 	s.state.note(head, s.in.head(), reply)
 	s.in.pop()
 	s.wait = wait{since: s.flight.sent} // The rest of a flight has been waiting as long.
@@ -233,17 +254,28 @@ func (s *Session) answer(reply []byte) {
 func (s *Session) countReply() {
 	f := &s.flight
 	s.served = true
-	s.wrote = s.wrote || f.batchCalls > 0 || f.unprotected
+	s.pipeline.wrote = s.pipeline.wrote || f.batchCalls > 0 || f.risk == unprotected
 	if f.batchCalls > 0 {
 		f.batchCalls--
 		if s.takesPosition() {
 			f.position++
 		}
+		if f.batchCalls == 0 {
+			f.risk = harmless
+		}
 	}
 	f.calls--
 	if f.calls == 0 {
-		*f = flight{}
+		s.land()
 		s.unitsMax = min(2*s.unitsMax, flightCallsMax)
+	}
+}
+
+// land ends the flight. Those of its commands that have no reply go into the next.
+func (s *Session) land() {
+	s.flight = flight{}
+	if s.phase == flying {
+		s.phase = ready
 	}
 }
 

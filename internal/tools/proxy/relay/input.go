@@ -16,6 +16,8 @@ type input struct {
 	all     []call
 	first   int
 	scanned int
+	// place is WithListeners for good after the first command that may have to do with them.
+	place Place
 }
 
 // calls returns the complete commands that are next.
@@ -43,9 +45,18 @@ func (in *input) scan(table *command.Table) {
 		} else {
 			in.scanner = commandScanner{}
 		}
+		if in.place == AtLeader && meetsListeners(c) {
+			in.place = WithListeners
+		}
 		in.all = append(in.all, c)
 		in.scanned += c.size
 	}
+}
+
+// meetsListeners reports whether a command may count, name or become a subscriber or a cache of its own node.
+func meetsListeners(c call) bool {
+	return c.spec != nil &&
+		(c.spec.Is(command.PubSub) || c.spec.RunsScript() || c.spec.Name == "client|id" || c.spec.Name == "client|tracking")
 }
 
 // idleCallsMax is how many commands an idle connection keeps room for.
@@ -58,6 +69,6 @@ func (in *input) pop() {
 	in.scanned -= size
 	in.bytes.Discard(size)
 	if in.bytes.Len() == 0 && cap(in.all) > idleCallsMax {
-		*in = input{}
+		*in = input{place: in.place}
 	}
 }

@@ -22,12 +22,15 @@ type Shared struct {
 	Log                  *slog.Logger
 
 	Counters Counters
+	Fences   Fences
 
 	links      linkPool
 	protection atomic.Int32
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
 	// any node has shown links, or zero. Both are nanoseconds of Unix time.
 	askAgain, deniedSince atomic.Int64
+	// hangUpLogged is when a hang-up was last logged, in the same unit.
+	hangUpLogged atomic.Int64
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
 }
@@ -41,6 +44,7 @@ type Counters struct {
 	Settled     atomic.Int64 // batches
 	Recovered   atomic.Int64 // replies that settling has brought
 	Unknown     atomic.Int64 // commands whose fate was not found out
+	HungUp      atomic.Int64 // applications that have hung up on an unanswered write
 	GivenUp     atomic.Int64 // times that a Session has found no node
 }
 
@@ -109,12 +113,26 @@ func (sh *Shared) warnOpaque(name string) {
 	}
 }
 
+// hangUpLogPause is the time between two warnings about applications that hang up.
+const hangUpLogPause = time.Minute
+
+func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
+	total := sh.Counters.HungUp.Add(1)
+	last := sh.hangUpLogged.Load()
+	if now.Sub(time.Unix(0, last)) >= hangUpLogPause && sh.hangUpLogged.CompareAndSwap(last, now.UnixNano()) {
+		sh.Log.Warn("a client has hung up on an unanswered write, which can run twice if it is sent again; "+
+			"set the timeout of its library above --timeout", "client", cmp.Or(c.Addr, "local"),
+			"waited", waited.Round(time.Millisecond), "timeout", sh.Timeout, "total", total)
+	}
+}
+
 // heldLink is a link of the cluster. It belongs to one Session at a time, or to the pool.
 type heldLink struct {
 	id    string // is empty in the zero value
 	user  string
 	batch uint64 // the newest
-	used  time.Time
+	// used is when the link was opened or settled. A batch does not count, because it may have stayed outside the log.
+	used time.Time
 }
 
 // linkIdleMax is well below the minute after which the cluster forgets a link.
@@ -158,7 +176,10 @@ func (p *linkPool) forget(user string) {
 	delete(p.idle, user)
 }
 
-var openCommand = respclient.AppendCommand(nil, "REDOUBT", "LINK", "OPEN")
+var (
+	openCommand  = respclient.AppendCommand(nil, "REDOUBT", "LINK", "OPEN")
+	helloCommand = respclient.AppendCommand(nil, "REDOUBT", "LINK", "HELLO")
+)
 
 func greetingCommand(c Client) []byte {
 	return respclient.AppendCommand(nil, "REDOUBT", "LINK", "CLIENT", cmp.Or(c.Addr, "local"))
@@ -169,9 +190,8 @@ func (l *heldLink) settleCommand() []byte {
 }
 
 // appendNext begins the link's next batch, and appends the command that says so. It allocates nothing.
-func (l *heldLink) appendNext(b []byte, units int, now time.Time) []byte {
+func (l *heldLink) appendNext(b []byte, units int) []byte {
 	l.batch++
-	l.used = now
 	var digits [20]byte
 	b = append(b, "*6\r\n$7\r\nREDOUBT\r\n$4\r\nLINK\r\n$4\r\nNEXT\r\n"...)
 	b = appendBulk(b, l.id)

@@ -8,6 +8,8 @@ import (
 const (
 	// graceTime is given to a command that has used up its timeout at a node, so that it can still be settled.
 	graceTime = 200 * time.Millisecond
+	// recheckPause is the time between two looks at something that causes no event.
+	recheckPause = 100 * time.Millisecond
 	// popDoubtTime is how long after its own timeout a blocking write is still being settled. An element that it has
 	// popped is lost with the connection.
 	popDoubtTime = 5 * time.Second
@@ -36,7 +38,10 @@ type wait struct {
 	resent   bool
 	sitsOut  bool // is set for a pop that no node gets any more, and that ends at blockEnd
 	// limit is when the Session gives up. It is zero before the first failure.
-	limit            time.Time
+	limit time.Time
+	// busyUntil puts the limit off while the cluster is only slow.
+	busyUntil        time.Time
+	ticket           ticket
 	failures, deaths int
 	lastError        []byte
 }
@@ -63,45 +68,51 @@ func (s *Session) beginWait(now time.Time) {
 
 // NodeLost reports the end of the node's connection.
 func (s *Session) NodeLost(now time.Time, how Loss) {
-	if s.opaque {
+	if s.phase == passing {
 		s.close()
 	}
-	if !s.end.closed {
+	if s.phase != closed {
 		s.fail(now, how, nil)
 		s.advance(now)
 	}
 }
 
-// fail leaves the node. reply is the error that shows the trouble, if there is one.
+// fail leaves the node. reply is an error that the application should get if no other node does better, or nil.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
-	s.end.dismissed = s.end.dismissed || how == Dismissed
-	s.end.wanted = s.end.wanted || how == Dismissed || s.state.pinned()
+	if how == Dismissed && !s.restoring() {
+		s.end.reach(dismissed)
+	} else if s.state.pinned() {
+		s.end.reach(leaving)
+	}
 	if len(s.in.calls()) > 0 {
 		s.countFailure(now, how, reply)
 	}
 	s.disconnect()
-	f := &s.flight
-	switch {
-	case s.end.hungUp, f.unprotected && how != Abandoned, s.state.onlySubscribes():
-		s.close() // So would the node's own connection have ended.
-	case f.batchCalls > 0:
-		f.calls = f.batchCalls
-		f.inDoubt = true
-	case f.once && how != Abandoned && !s.wrote:
+	if s.end.stage >= hungUp || s.state.onlySubscribes() {
 		s.close()
-	case !f.repeatable():
-		s.giveUp(now, nil)
-	default:
-		*f = flight{}
+		return
+	}
+	switch f := &s.flight; f.risk {
+	case harmless:
+		s.land()
 		s.stopIfDeadly(now)
+	case numbered, inDoubt:
+		f.calls = f.batchCalls
+		f.risk = inDoubt
+	case nodeBound, unprotected:
+		if how != Abandoned && (f.risk == unprotected || s.repeatable()) {
+			s.close() // So would the node's own connection have ended.
+		} else {
+			s.giveUp(now, nil)
+		}
 	}
 }
 
 func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
-	innocent := !s.inFlight() || (s.blocked() && now.Sub(s.flight.sent) > waitIsInnocentAfter)
+	innocent := s.phase != flying || (s.blocked() && now.Sub(s.flight.sent) > waitIsInnocentAfter)
 	s.beginWait(now)
 	w := &s.wait
-	if s.inFlight() && now.Sub(s.flight.sent) > s.shared.Timeout && s.blocked() {
+	if s.phase == flying && now.Sub(s.flight.sent) > s.shared.Timeout && s.blocked() {
 		// The node has taken the command and let it wait, so an earlier outage is over.
 		*w = wait{since: w.since, blockEnd: w.blockEnd}
 	}
@@ -109,14 +120,16 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 		w.deaths++
 	}
 	w.failures++
+	w.busyUntil = time.Time{}
 	w.resent = true
 	if isError(reply) && !isErrorOf(reply, "UNKNOWN ") {
 		w.lastError = bytes.Clone(reply)
 	}
 	if w.limit.IsZero() {
-		// The library's own timeout has been running since the command came, unless the command is meant to wait.
+		// The library's own timeout has been running since the command came, unless the command is meant to wait. If
+		// the application is still there long after the proxy's timeout, it has a longer one.
 		w.limit = latest(w.since.Add(s.shared.Timeout), now.Add(graceTime))
-		if s.headBlocks() {
+		if s.headBlocks() || now.Sub(w.since) > s.shared.Timeout+hangUpCountsAfter {
 			w.limit = now.Add(s.shared.Timeout)
 		}
 	}
@@ -129,30 +142,47 @@ func latest(a, b time.Time) time.Time {
 	return b
 }
 
+// earliest ignores a time that is zero.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}
+
 // stopIfDeadly is called when it is certain that the first command has not run.
 func (s *Session) stopIfDeadly(now time.Time) {
 	if s.wait.deaths >= deathsMax {
 		s.refuse(errorReply(errDeadly))
-		s.refuseUntil = now.Add(refusalTimeMax)
+		s.pipeline.refuseUntil = now.Add(refusalTimeMax)
 	}
 }
 
-// Deadline returns when Tick must be called, or the zero time. A flight at a working node has none: it may be slow.
+// Deadline returns when Tick must be called, or the zero time.
 func (s *Session) Deadline() time.Time {
+	if s.end.stage == serving || s.phase == closed {
+		return s.commandDeadline()
+	}
+	return earliest(s.commandDeadline(), earliest(s.pauseEnd(), s.barrierDeadline()))
+}
+
+// commandDeadline returns when the first command is given up, or zero. A flight at a working node may just be slow.
+func (s *Session) commandDeadline() time.Time {
 	w := &s.wait
-	if s.end.closed || w.since.IsZero() || s.inFlight() || s.node.unwanted > 0 {
+	if s.phase >= flying || w.since.IsZero() || s.node.unwanted > 0 {
 		return time.Time{}
 	}
 	limit := w.limit
 	if limit.IsZero() {
 		limit = w.since.Add(s.shared.Timeout)
 	}
+	limit = latest(limit, w.busyUntil)
 	switch {
-	case !s.headPops(), s.end.wanted:
+	case !s.headPops(), s.end.wanted():
 		return limit
 	case w.blockEnd.IsZero():
 		return limit.Add(endlessWaitTime)
-	case s.flight.inDoubt:
+	case s.flight.risk == inDoubt:
 		return latest(limit, w.blockEnd.Add(popDoubtTime))
 	}
 	return latest(w.blockEnd, w.since.Add(graceTime))
@@ -160,16 +190,21 @@ func (s *Session) Deadline() time.Time {
 
 // Tick reports the time.
 func (s *Session) Tick(now time.Time) {
-	deadline := s.Deadline()
-	if deadline.IsZero() || now.Before(deadline) {
-		return
+	due := func(deadline time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+	if due(s.barrierDeadline()) && s.shared.Fences.awaited() {
+		s.giveWay()
 	}
-	timedOut := !s.wait.blockEnd.IsZero() && !now.Before(s.wait.blockEnd)
-	if timedOut && !s.flight.inDoubt {
+	unsent := s.flight.risk != inDoubt
+	switch {
+	case !due(s.commandDeadline()):
+	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
-	} else {
+	case unsent && s.phase.conversing() && s.ports.Led():
+		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login, a link or a fence like any command.
+	default:
 		s.giveUp(now, s.wait.lastError)
 	}
+	s.end.checked = now
 	s.advance(now)
 }
 
@@ -177,18 +212,18 @@ func (s *Session) Tick(now time.Time) {
 func (s *Session) giveUp(now time.Time, reason []byte) {
 	s.disconnect()
 	s.shared.Counters.GivenUp.Add(1)
-	s.refuseUntil = now.Add(refusalTimeMax)
+	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
 	switch {
 	case s.flight.calls == 0:
 		s.turnAway(reason)
 		return
-	case s.headBlocks() && !s.wrote: // A worker survives a closed connection, but no error.
+	case s.headBlocks() && s.repeatable(): // A worker survives a closed connection, but no error.
 		s.shared.Counters.Unknown.Add(1)
 		s.close()
 		return
 	}
-	s.link = heldLink{} // Its batch is still open.
-	s.wrote = true
+	s.abandonBatch()
+	s.pipeline.wrote = true
 	for s.flight.calls > 0 {
 		if s.takesPosition() {
 			s.shared.Counters.Unknown.Add(1)
@@ -203,19 +238,30 @@ func (s *Session) giveUp(now time.Time, reason []byte) {
 
 // turnAway deals with a first command that has not run and will not. reason is an error for it, or nil.
 func (s *Session) turnAway(reason []byte) {
-	waiting := len(s.in.calls()) > 0
+	// Such an error is not about an outage. An index may be loading, or a script may be running for too long.
+	final := reason != nil && !isErrorOf(reason, "CLUSTERDOWN ") && s.wait.failures > 1 && s.ports.Led()
 	switch {
-	case waiting && s.headPops() && !isErrorOf(reason, "DENIED "):
-		s.end.wanted = true
+	case len(s.in.calls()) == 0:
+		s.closeWith(reason)
+	case isErrorOf(reason, "DENIED ") && s.repeatable():
+		s.closeWith(reason)
+	case s.headPops() && !s.wait.blockEnd.IsZero():
+		s.end.reach(leaving)
 		s.refuse(s.state.nullArray())
-	case waiting && s.wrote:
+	case final && s.repeatable() && !s.headBlocks():
+		s.refuse(reason)
+	case !s.repeatable(), s.client.AlwaysAnswered:
 		s.refuse(errorReply(errNotSent))
-	case waiting && s.client.AlwaysAnswered && !isErrorOf(reason, "DENIED "):
-		s.refuse(errorReply(errNotSent))
-	default:
-		if !s.end.wanted {
-			s.ports.ToClient(reason)
-		}
+	case s.headPops(): // It has no timeout, so its caller expects no nil.
 		s.close()
+	default:
+		s.closeWith(reason)
 	}
+}
+
+func (s *Session) closeWith(reason []byte) {
+	if !s.end.wanted() {
+		s.toClient(reason)
+	}
+	s.close()
 }

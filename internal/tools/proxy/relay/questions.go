@@ -2,6 +2,8 @@ package relay
 
 import (
 	"bytes"
+	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/link"
@@ -13,6 +15,7 @@ type question uint8
 const (
 	askIgnored question = iota
 	askGreeting
+	askHello
 	askStanding
 	askRestore
 	askMulti
@@ -27,18 +30,31 @@ func (s *Session) ask(q question, command []byte) {
 }
 
 // Connected reports the connection that Connect has asked for. loopback says that the node takes it for a local one.
-//
-// No command of the application is sent until the connection's state is restored. It might otherwise run as another
-// user, or in another database.
 func (s *Session) Connected(loopback bool) {
-	s.node = node{connected: true, loopback: loopback}
+	s.phase = greeting
+	s.node = node{loopback: loopback}
 	if s.shared.DropCertificateLogin {
 		s.ask(askRestore, resetCommand)
 	}
 	s.ask(askGreeting, greetingCommand(s.client))
+	s.ask(askHello, helloCommand)
 	if s.standing == unasked {
 		s.ask(askStanding, infoCommand)
 	}
+}
+
+// takeHello restores the connection's state, if the node is ours. No command of the application is sent until that has
+// succeeded. It might otherwise run as another user, or in another database.
+func (s *Session) takeHello(now time.Time, reply []byte) {
+	var hello *link.Hello
+	if !isError(reply) && json.Unmarshal([]byte(textOf(reply)), &hello) == nil && hello != nil {
+		s.node.seal = []byte(hello.Seal + "\r\n")
+	}
+	if !s.ports.Admits(hello) {
+		s.fail(now, Abandoned, nil)
+		return
+	}
+	s.phase = ready
 	if s.state.login != nil {
 		s.ask(askRestore, s.state.login)
 	}
@@ -52,6 +68,8 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	s.node.questions = s.node.questions[:copy(s.node.questions, s.node.questions[1:])]
 	switch {
 	case q == askIgnored:
+	case q == askHello:
+		s.takeHello(now, reply)
 	case q == askStanding:
 		s.takeStanding(reply)
 	case q == askOpen:
@@ -62,32 +80,42 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.ports.ToNode(s.state.txn.queue.Bytes())
 		s.node.unwanted = s.state.txn.count
 		s.state.txn.atNode = true
-	case !isError(reply):
+	case !isError(reply), isErrorOf(reply, errNoPassword):
 		s.node.knowsLinks = s.node.knowsLinks || q == askGreeting
 	case q == askNext:
 		s.takeUnnumbered()
+	case isErrorOf(reply, outageCodes...):
+		s.fail(now, Abandoned, nil)
 	case q == askGreeting && !isErrorOf(reply, "DENIED ", errMaxClients):
 		s.takeUnknownGreeting(reply)
-	case isErrorOf(reply, "DENIED ", "WRONGPASS ", "NOAUTH ", "NOPERM "), !s.served && s.wait.failures == 0:
+	case isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM "): // That is no reply to the command that waits.
+		s.giveUp(now, nil)
+		s.end.reach(leaving)
+	case isErrorOf(reply, "DENIED "), !s.served && s.wait.failures == 0 && !s.client.Own:
 		s.giveUp(now, reply)
-		s.end.wanted = true
+		s.end.reach(leaving)
 	default:
+		s.ports.Blame()
 		s.fail(now, Abandoned, reply)
 	}
 }
 
-const errMaxClients = "ERR max number of clients"
+const (
+	errMaxClients = "ERR max number of clients"
+	// errNoPassword answers a login whose password has been removed since.
+	errNoPassword = "ERR AUTH <password> called without any password"
+)
 
 // takeUnknownGreeting is for a node that cannot be told where the application is. Its protected mode, and its settings
 // that allow something to local clients, would take every client of a proxy on its own machine for a local one.
 func (s *Session) takeUnknownGreeting(reply []byte) {
 	if !isErrorOf(reply, "ERR unknown ", "NOAUTH ") { // It has links, but not at this port.
-		s.ports.ToClient(reply)
+		s.toClient(reply)
 		s.close()
 		return
 	}
-	if s.client.Addr != "" && s.node.loopback {
-		s.ports.ToClient(errorReply("DENIED this node would take the proxy's clients from other machines for local " +
+	if s.client.Remote && s.node.loopback {
+		s.toClient(errorReply("DENIED this node would take the proxy's clients from other machines for local " +
 			"ones. Upgrade it, or give the proxy an address of it that is not a loopback address."))
 		s.close()
 	}
@@ -96,7 +124,7 @@ func (s *Session) takeUnknownGreeting(reply []byte) {
 // takeUnnumbered is for a node that has refused to number the batch, as after its user has lost the login.
 func (s *Session) takeUnnumbered() {
 	s.flight.batchCalls = 0
-	s.flight.unprotected = true
+	s.flight.risk = unprotected
 	s.link = heldLink{}
 }
 
@@ -106,7 +134,7 @@ func (s *Session) findLink(now time.Time) bool {
 		s.releaseLink()
 		return true
 	}
-	if s.link.id == "" {
+	if s.link.id == "" || now.Sub(s.link.used) >= linkIdleMax {
 		s.link = s.shared.links.take(s.state.user, now)
 	}
 	return s.link.id != "" || s.shared.passesThrough(now)
@@ -129,7 +157,8 @@ func (s *Session) takeLink(now time.Time, reply []byte) {
 		if !s.shared.unprotect(now) {
 			s.fail(now, Abandoned, nil)
 		}
-	case isErrorOf(reply, outageCodes...):
+	case s.isOutage(reply):
+		s.ports.Blame()
 		s.fail(now, Abandoned, nil)
 	default:
 		// The write would meet the same error, such as NOAUTH or BUSY. If not, it must not run without a number either.
@@ -142,6 +171,7 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	switch {
 	case isErrorText(reply, link.ErrNoLink):
 		s.shared.links.forget(s.link.user)
+		s.link = heldLink{} // It needs no fence.
 		s.giveUp(now, nil)
 		return
 	case isError(reply):
@@ -152,6 +182,10 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 	replies := elementsOf(reply)
 	for s.flight.batchCalls > 0 && s.flight.position < len(replies) {
 		switch {
+		case s.asksOthers(now, replies[s.flight.position]):
+			s.flight.turn++
+			s.disconnect()
+			return
 		case s.takesPosition():
 			s.shared.Counters.Recovered.Add(1)
 			s.answer(replies[s.flight.position])
@@ -161,11 +195,26 @@ func (s *Session) takeSettlement(now time.Time, reply []byte) {
 			s.answer(okReply)
 		}
 	}
-	if s.flight.once { // It may have changed its node without the log.
+	if s.flight.calls > 0 && !s.state.txn.open && s.in.calls()[0].kind == kindUnknown {
+		// It may have changed its node without the log.
 		s.giveUp(now, nil)
 		return
 	}
-	s.flight = flight{}
+	s.land()
 	s.link.used = now
 	s.stopIfDeadly(now)
+}
+
+// turnsMax is how many more nodes are asked for a reply that one has lost.
+const turnsMax = 5
+
+// asksOthers reports whether another node should be asked for a settled reply. Close to the deadline, that would put
+// the replies behind it at risk.
+func (s *Session) asksOthers(now time.Time, reply []byte) bool {
+	return isErrorText(reply, link.ErrReplyLost) && s.flight.turn < turnsMax && s.commandDeadline().Sub(now) > graceTime
+}
+
+// restoring reports whether the node has yet to accept the connection and its login.
+func (s *Session) restoring() bool {
+	return s.phase == greeting || slices.Contains(s.node.questions, askRestore)
 }

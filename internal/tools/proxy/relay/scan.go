@@ -11,7 +11,7 @@ import (
 const (
 	inlineBytesMax = 64 << 10
 	bulkBytesMax   = 512 << 20
-	argsMax        = 1 << 20
+	argsMax        = 1<<31 - 1
 	lengthDigits   = 10
 )
 

@@ -5,8 +5,8 @@ import "testing"
 // A node refuses these headers at once, so the client would wait forever if the proxy waited for the rest.
 func TestOversizedCommandsAreLeftToTheNode(t *testing.T) {
 	for input, want := range map[string]error{
-		"*1048576\r\n":          errIncomplete,
-		"*1048577\r\n":          errMalformed,
+		"*1100001\r\n":          errIncomplete,
+		"*2147483648\r\n":       errMalformed,
 		"*3000000000\r\n":       errMalformed,
 		"*1\r\n$2000000000\r\n": errMalformed,
 	} {

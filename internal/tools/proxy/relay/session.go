@@ -1,26 +1,59 @@
 package relay
 
-import "time"
+import (
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
 
 // Ports are a Session's means to act. Their methods must not block or call the Session, and must copy what they keep.
 type Ports interface {
 	ToClient(b []byte)
 	ToNode(b []byte)
 	// Connect asks for a connection to a node, which is reported by Connected. It keeps trying until Disconnect.
-	// failures counts the connections that were of no use since the last reply, and calls for a pause.
-	Connect(failures int)
+	Connect(r Route)
 	// Disconnect drops the node's connection, or ends the attempt at one. Nothing more of it may be reported.
 	Disconnect()
 	// Misplaced reports that the connected node is not the one that a new connection would go to.
-	Misplaced() bool
+	Misplaced(p Place) bool
+	// Admits reports whether the connected node is of the proxy's cluster. hello is nil if the node is too old for it.
+	Admits(hello *link.Hello) bool
+	// Blame says that the connected node has failed a command.
+	Blame()
+	// Led reports whether the cluster has a leader that answers.
+	Led() bool
+	// Wake asks for a call of Tick soon. Any goroutine may call it.
+	Wake()
 	// Close sends what has been written, and closes both connections.
 	Close()
 }
 
+// Place is the node at which a Session wants to be.
+type Place uint8
+
+const (
+	// AtLeader is fastest.
+	AtLeader Place = iota
+	// WithListeners is where the proxy's subscribers and caches are, which do not follow a new leader.
+	WithListeners
+)
+
+// Route says which node a new connection is for.
+type Route struct {
+	Place Place
+	// Failures counts the connections that were of no use since the last reply, and calls for a pause.
+	Failures int
+	// Turn counts up from 1 while the Session asks one node after the other, and is 0 otherwise.
+	Turn int
+}
+
 // Client describes an application.
 type Client struct {
-	// Addr is its address if it is on another machine, and empty otherwise.
-	Addr string
+	// Addr is its address as ip:port, or empty at a Unix socket. Remote is set unless that is on this machine.
+	Addr   string
+	Remote bool
+	// Own is set if it is the proxy itself, which may send REDOUBT LINK.
+	Own bool
 	// AlwaysAnswered is set if it must be told that a command has not run, where another is closed. The HTTP API could
 	// not tell that from a lost reply.
 	AlwaysAnswered bool
@@ -32,7 +65,7 @@ type Loss uint8
 const (
 	// Died is for a connection that has ended with its node.
 	Died Loss = iota
-	// Closed is for one that a node has closed because it stops, or has no leader.
+	// Closed is for one that a node has closed because it stops or has no leader, or that the network has reset.
 	Closed
 	// Dismissed is for one that a healthy node has closed, as CLIENT KILL does.
 	Dismissed
@@ -46,6 +79,7 @@ type Session struct {
 	ports  Ports
 	client Client
 
+	phase  phase
 	in     input
 	state  state
 	node   node
@@ -56,37 +90,25 @@ type Session struct {
 	// unitsMax limits a batch. It shrinks when one is cut short, or a long pipeline would be sent again and again.
 	unitsMax int
 
-	wait wait
-	// wrote is set if a write may have been applied since all input was last answered.
-	wrote       bool
-	refuseUntil time.Time
-	served      bool // A node has answered a command.
-	standing    standing
-	opaque      bool // Bytes are passed on unseen.
-	popHolds    int  // counts the calls of HoldPops that have not been released
-	end         ending
+	wait     wait
+	pipeline pipeline
+	served   bool // A node has answered a command.
+	standing standing
+	popHolds int // counts the calls of HoldPops that have not been released
+	end      ending
 }
 
 // node is the state of the connection to a node.
 type node struct {
-	connecting, connected bool
-	loopback              bool
-	knowsLinks            bool
-	partial               Buffer // holds an incomplete reply
-	scanner               replyScanner
+	loopback   bool
+	knowsLinks bool
+	seal       []byte // ends the node's own errors, with the end of the line; nodes of 0.5.0 have none
+	partial    Buffer // holds an incomplete reply
+	scanner    replyScanner
 	// The next replies are unwanted ones, then those to the Session's own questions, then those of the flight.
 	unwanted  int
 	questions []question
 	scratch   [128]byte // for the command that begins a batch
-}
-
-// ending is how far a Session is from its end.
-type ending struct {
-	hungUp    bool // The application sends no more.
-	wanted    bool // The Session closes once its input is answered.
-	dismissed bool
-	latest    time.Time // No flight begins after it, unless it is zero.
-	closed    bool
 }
 
 // New returns the Session of an application that has just connected, and asks for a connection to a node.
@@ -98,47 +120,24 @@ func New(shared *Shared, ports Ports, client Client) *Session {
 
 // FromClient takes bytes that the application has sent.
 func (s *Session) FromClient(now time.Time, b []byte) {
-	switch {
-	case s.end.closed:
-	case s.opaque:
+	switch s.phase {
+	case closed:
+	case passing:
 		s.ports.ToNode(b)
 	default:
+		s.releaseReply()
+		s.pipeline.noteInput(now, len(b))
 		s.in.bytes.Append(b)
 		s.in.scan(s.shared.Table)
 		s.advance(now)
 	}
 }
 
-// hangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send its
-// commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
-const hangUpCountsAfter = 500 * time.Millisecond
-
-// ClientHungUp reports that the application sends no more. A wait ends at once, so that it pops no element.
-func (s *Session) ClientHungUp(now time.Time) {
-	s.end.hungUp = true
-	timedOut := !s.wait.since.IsZero() && now.Sub(s.wait.since) >= hangUpCountsAfter
-	if s.opaque || timedOut || s.wait.failures > 0 || s.blocked() {
-		s.close()
-	}
-	s.advance(now)
-}
-
-// Drain asks the Session to answer what it has received, and then to close.
-func (s *Session) Drain(now time.Time) {
-	s.end.wanted = true
-	if s.opaque {
-		s.close()
-	} else if s.blocked() && s.node.connected {
-		s.NodeLost(now, Abandoned) // Settling ends the wait, and tells whether it has been served.
-	}
-	s.advance(now)
-}
-
 // HoldPops keeps blocking pops from the nodes until ReleasePops. One that waits at a node is settled, which ends its
 // wait. A pop that is held still times out, and a short one is held until it does.
 func (s *Session) HoldPops(now time.Time) {
 	s.popHolds++
-	if s.Pops() && !s.flight.inDoubt {
+	if s.Pops() && s.phase == flying {
 		s.NodeLost(now, Abandoned)
 	}
 }
@@ -156,8 +155,8 @@ func (s *Session) Pops() bool { return s.flight.batchCalls > 0 && s.blocked() }
 // harm. One with a cache could not, because that would serve old values meanwhile.
 func (s *Session) Subscribes() bool { return s.state.pinned() && !s.state.tracking }
 
-// Abort closes the Session at once.
-func (s *Session) Abort() { s.close() }
+// Listens reports whether the application gets messages or invalidations, and so stays with its node.
+func (s *Session) Listens() bool { return s.state.pinned() }
 
 // Backlog returns the size of the input, unless that is only the beginning of a command which may be large. While it is
 // large, the caller should read no more.
@@ -170,7 +169,7 @@ func (s *Session) Backlog() int {
 
 // Memory returns the size of the Session's buffers.
 func (s *Session) Memory() int {
-	return s.in.bytes.Cap() + s.node.partial.Cap() + s.state.txn.queue.Cap()
+	return s.in.bytes.Cap() + s.node.partial.Cap() + s.state.txn.queue.Cap() + s.end.held.Cap()
 }
 
 // blocked reports whether the flight is a command that waits.
@@ -183,17 +182,15 @@ func (s *Session) headPops() bool {
 }
 
 func (s *Session) awaitsReplies() bool {
-	return s.node.unwanted+len(s.node.questions) > 0 || s.inFlight()
+	return s.node.unwanted+len(s.node.questions) > 0 || s.phase == flying
 }
-
-func (s *Session) inFlight() bool { return s.flight.calls > 0 && !s.flight.inDoubt }
 
 // advance takes steps until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
-	for !s.end.closed && !s.opaque && !s.inFlight() {
+	for s.phase < flying {
 		s.in.scan(s.shared.Table)
 		if len(s.in.calls()) == 0 {
-			s.idle()
+			s.idle(now)
 			return
 		}
 		s.beginWait(now)
@@ -203,38 +200,26 @@ func (s *Session) advance(now time.Time) {
 	}
 }
 
-// idle is called when all complete commands have been answered.
-func (s *Session) idle() {
-	if s.in.bytes.Len() == 0 {
-		s.wrote = false
-		s.refuseUntil = time.Time{}
-	}
-	s.limitStranger()
-	if s.end.hungUp || (s.end.wanted && !s.wrote) {
-		s.close()
-	}
-}
-
 // answerLocally deals with the first command if it is not for a node. It reports whether it has.
 func (s *Session) answerLocally(now time.Time) bool {
 	head := s.in.calls()[0]
 	overdue := !s.end.latest.IsZero() && now.After(s.end.latest)
 	lingers := s.headBlocks() || head.kind == kindSubscription || head.kind == kindOpaque
 	switch {
-	case s.flight.inDoubt:
+	case s.flight.risk == inDoubt:
 		return false
-	case overdue && !s.wrote, s.end.dismissed && !s.wrote, s.end.hungUp && s.headBlocks():
+	case (overdue || s.end.stage == dismissed) && s.repeatable(), s.end.stage >= hungUp && s.headBlocks():
 		s.close()
 	case head.kind == kindEmpty:
 		s.in.pop()
 		s.wait = wait{}
-	case head.kind == kindLink:
+	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchLost:
 		s.refuse(s.state.nullArray())
-	case overdue, s.end.wanted && lingers:
+	case overdue, s.end.wanted() && lingers:
 		s.turnAway(errorReply("CLUSTERDOWN the proxy is closing this connection"))
-	case now.Before(s.refuseUntil):
+	case now.Before(s.pipeline.refuseUntil):
 		s.refuse(errorReply(errNotSent))
 	default:
 		return false
@@ -245,15 +230,15 @@ func (s *Session) answerLocally(now time.Time) bool {
 // step sends what comes next. It returns false if the Session now has to wait.
 func (s *Session) step(now time.Time) bool {
 	switch {
-	case s.node.connecting, s.awaitsReplies():
-	case !s.node.connected:
+	case s.phase == connecting, s.awaitsReplies():
+	case s.phase == detached:
 		s.connect()
-	case s.flight.inDoubt:
+	case s.flight.risk == inDoubt:
 		s.ask(askSettle, s.link.settleCommand())
 	case s.wait.sitsOut:
 	case s.popHolds > 0 && s.headPops():
 		s.wait.hold(now)
-	case s.wait.failures == 0 && s.state.movable() && s.ports.Misplaced():
+	case s.wait.failures == 0 && s.state.movable() && s.ports.Misplaced(s.in.place):
 		s.disconnect()
 		s.connect()
 	default:
@@ -263,31 +248,15 @@ func (s *Session) step(now time.Time) bool {
 }
 
 func (s *Session) connect() {
-	s.node.connecting = true
-	s.ports.Connect(s.wait.failures)
+	s.phase = connecting
+	s.ports.Connect(Route{Place: s.in.place, Failures: s.wait.failures, Turn: s.flight.turn})
 }
 
 func (s *Session) disconnect() {
+	s.phase = detached
 	s.node.partial.Reset()
 	s.node = node{}
 	s.state.leaveTransaction()
 	s.refusal = nil
 	s.ports.Disconnect()
-}
-
-func (s *Session) close() {
-	if s.end.closed {
-		return
-	}
-	s.end.closed = true
-	if s.flight.batchCalls == 0 {
-		s.releaseLink()
-	}
-	s.flight = flight{}
-	s.in.bytes.Reset()
-	s.in = input{}
-	s.node.partial.Reset()
-	s.node = node{}
-	s.state.endTransaction()
-	s.ports.Close()
 }

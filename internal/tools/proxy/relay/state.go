@@ -56,7 +56,7 @@ func (st *state) pinned() bool { return st.tracking || st.subscribed != [3]int{}
 func (st *state) onlySubscribes() bool { return !st.resp3 && st.subscribed != [3]int{} }
 
 // movable reports whether nothing is lost if the connection moves to another node.
-func (st *state) movable() bool { return !st.pinned() && !st.watching && !st.txn.open }
+func (st *state) movable() bool { return !st.pinned() && !st.watching }
 
 // leaveTransaction records that the node has forgotten the queue and the watched keys.
 func (st *state) leaveTransaction() {

@@ -38,7 +38,7 @@ func (s *Session) noteStanding(c call, reply []byte) {
 // limitStranger closes a stranger whose incomplete command announces too much.
 func (s *Session) limitStranger() {
 	partial := s.in.bytes.Bytes()
-	if s.standing == unasked && len(partial) > 0 && !s.node.connected && !s.node.connecting {
+	if s.standing == unasked && len(partial) > 0 && s.phase == detached {
 		s.connect() // No more of a large command is read until a node has been asked.
 	}
 	if s.standing != stranger || len(partial) == 0 || partial[0] != '*' {

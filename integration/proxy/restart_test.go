@@ -1,0 +1,83 @@
+package main
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+)
+
+func TestHandover(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	other := testcluster.Start(t, testcluster.Options{Nodes: 1, StandalonePorts: true})
+	dir := t.TempDir()
+	socket, handover := filepath.Join(dir, "s"), filepath.Join(dir, "h")
+	p := c.StartProxy("--listen", socket, "--handover", handover)
+	command := func(of *testcluster.Cluster, flags ...string) []string {
+		return append([]string{
+			testcluster.Binary(t), "proxy", "--listen", p.Addr + "," + socket, "--http", p.HTTPAddr, "--timeout", "20s",
+			"--nodes", of.Nodes[0].StandaloneAddr,
+		}, flags...)
+	}
+	for want, args := range map[string][]string{
+		"already in use": command(c), "follows the cluster": command(other, "--handover", handover),
+	} {
+		out, _ := exec.Command(args[0], args[1:]...).CombinedOutput()
+		testenv.Contains(t, string(out), want)
+	}
+
+	a := startApplication(t, nil, p.Addr)
+	for range 2 {
+		a.awaitProgress()
+		idle, laggard := dial(t, p.Addr), dial(t, p.Addr)
+		idle.expect("PING", "PONG")
+		testenv.Must(t, laggard.SendRaw([]byte("SET k 1\r\nINCR")))
+		laggard.next("OK")
+		next := testcluster.Execute(t, "proxy", filepath.Join(dir, "log"), command(c, "--handover", handover)...)
+		idle.expectClosed()
+		nc, err := net.Dial("unix", socket)
+		wrap(t, nc, err).expect("GET k", "1")
+		testenv.Must(t, laggard.SendRaw([]byte(" k\r\n")))
+		laggard.next("2")
+		c.Await("the old proxy exits", func() bool { return !p.Running() })
+		p.Process = next
+		p.AwaitNodes(1)
+	}
+	a.expectExact()
+}
+
+// The test keeps the socket, as systemd does.
+func TestSocketActivation(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	testenv.Must(t, err)
+	defer l.Close()
+	file, err := l.File()
+	testenv.Must(t, err)
+	defer file.Close()
+	for _, count := range []string{"1", "2"} {
+		early := dial(t, l.Addr().String())
+		early.send("INCR n")
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=1 exec "$0" proxy --timeout 20s --nodes "$1"`,
+			testcluster.Binary(t), c.Nodes[0].StandaloneAddr)
+		cmd.ExtraFiles = []*os.File{file}
+		testenv.Must(t, cmd.Start())
+		early.next(count)
+
+		laggard := dial(t, l.Addr().String())
+		testenv.Must(t, laggard.SendRaw([]byte("SET k 1\r\nINCR")))
+		laggard.next("OK")
+		testenv.Must(t, cmd.Process.Signal(syscall.SIGTERM))
+		for range 20 {
+			dial(t, l.Addr().String()).expect("GET k", "1")
+		}
+		testenv.Must(t, laggard.SendRaw([]byte(" k\r\n")))
+		laggard.next("2")
+		testenv.Must(t, cmd.Wait())
+	}
+}

@@ -1,0 +1,251 @@
+package members
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+// The proxy belongs to one cluster for life (docs/adr/0067). A recovery gives a cluster a new id with the same origin,
+// and the proxy follows one such generation at a time.
+
+const (
+	// ballotTime is how long the first contact waits for the addresses that have not answered.
+	ballotTime = time.Second
+	// recoveryAfter is how long the present generation must lack a leader before a later one is followed. It outlasts
+	// an election.
+	recoveryAfter = 5 * time.Second
+	// returnAfter is how long all its nodes must be gone before any other one is followed. It outlasts a restart.
+	returnAfter = 10 * time.Second
+)
+
+// identity is what a node has last said about its cluster.
+type identity struct {
+	link.Hello
+	// old is set for a node of 0.5.0. It names its cluster only after a login, and only to a user that may call INFO.
+	old  bool
+	told time.Time // is zero if the node has never said anything
+}
+
+func (id *identity) unnamed() bool { return id.old && id.Cluster == "" }
+
+func (id *identity) current(now time.Time) bool { return now.Sub(id.told) < silentAfter }
+
+// allegiance is the cluster that a Directory follows.
+type allegiance struct {
+	// id is that of the generation. It is empty before the choice, and if the nodes that were chosen are unnamed.
+	id     string
+	chosen bool
+	// These are when any node first spoke, when the generation last had a leader, and when it last had a node.
+	firstContact, led, seen time.Time
+	// rivalSince is since when only another generation has had a leader, or zero.
+	rivalSince time.Time
+	// trouble says why no cluster can be used, or is empty.
+	trouble string
+}
+
+const (
+	troubleTie      = "the addresses of --nodes name several clusters equally often; correct them, or choose one with --cluster"
+	troubleReplaced = "only nodes of another cluster answer; if that is meant to replace the proxy's cluster, " +
+		"restart the proxy, and change --cluster if it has that flag"
+)
+
+// originOf returns the part of a cluster's id that recoveries keep.
+func originOf(clusterID string) string { return slots.ShardID(clusterID) }
+
+// reviewCluster decides which cluster is followed, and which nodes are therefore foreign.
+func (d *Directory) reviewCluster(now time.Time) {
+	trouble := ""
+	if d.cluster.id == "" {
+		trouble = d.chooseCluster(now)
+	} else {
+		d.followRecovery(now)
+	}
+	strangers, own := 0, 0
+	for _, n := range d.nodes {
+		foreign := !n.identity.told.IsZero() && !d.owns(n.identity)
+		if n.foreign && !foreign {
+			signal(n.probeSoon)
+		}
+		n.foreign = foreign
+		if n.isStranger(now) {
+			strangers++
+			n.warnOfStranger()
+		}
+		if n.isRelated(now) || (n.identity.current(now) && !foreign) {
+			own++
+		}
+	}
+	if strangers > 0 && own == 0 && now.Sub(d.cluster.firstContact) > ballotTime {
+		trouble = troubleReplaced
+	}
+	if trouble != "" && trouble != d.cluster.trouble {
+		d.cfg.Log.Error(trouble, "cluster", d.cluster.id)
+	}
+	d.cluster.trouble = trouble
+}
+
+func (d *Directory) owns(id identity) bool {
+	if id.unnamed() {
+		return d.cluster.chosen && !d.upgraded(originOf(d.cluster.id))
+	}
+	return id.Cluster != "" && id.Cluster == d.cluster.id
+}
+
+// upgraded reports whether a cluster is known to have no old nodes.
+func (d *Directory) upgraded(origin string) bool {
+	return slices.ContainsFunc(d.nodes, func(n *Node) bool {
+		return n.identity.Upgraded && originOf(n.identity.Cluster) == origin && origin != ""
+	})
+}
+
+// chooseCluster takes the cluster that most addresses name, once the missing answers cannot change that or are overdue.
+func (d *Directory) chooseCluster(now time.Time) (trouble string) {
+	votes, missing := d.countVotes()
+	winner, most, second := "", 0, 0
+	for origin, count := range votes {
+		second = max(second, min(most, count))
+		if count > most {
+			winner = origin
+			most = count
+		}
+	}
+	switch {
+	case most == 0, missing > 0 && most <= second+missing && now.Sub(d.cluster.firstContact) < ballotTime:
+	case most == second && !d.cluster.chosen:
+		return troubleTie
+	case most > second:
+		d.follow(now, d.bestGeneration(now, winner).Cluster)
+	}
+	return ""
+}
+
+// countVotes counts the seeds by their origin. One that is unnamed may belong to any cluster that is not upgraded, or to
+// one of its own, whose origin is empty.
+func (d *Directory) countVotes() (votes map[string]int, missing int) {
+	votes = make(map[string]int)
+	for _, n := range d.nodes {
+		switch {
+		case !n.seed:
+		case n.identity.Cluster != "", n.identity.old:
+			votes[originOf(n.identity.Cluster)]++
+		case n.probed == 0:
+			missing++
+		}
+	}
+	for origin := range votes {
+		if origin != "" && !d.upgraded(origin) {
+			votes[origin] += votes[""]
+		}
+	}
+	if slices.ContainsFunc(d.sources, func(s *source) bool { return !s.tried }) {
+		missing = nodesMax
+	}
+	return votes, missing
+}
+
+// bestGeneration prefers a generation that has a leader, and then a later one.
+func (d *Directory) bestGeneration(now time.Time, origin string) (best link.Hello) {
+	for _, n := range d.nodes {
+		hello := n.identity.Hello
+		hello.Led = hello.Led && n.identity.current(now)
+		later := hello.Led == best.Led && cluster.Supersedes(hello.Cluster, best.Cluster)
+		if originOf(hello.Cluster) == origin && (best.Cluster == "" || later || (hello.Led && !best.Led)) {
+			best = hello
+		}
+	}
+	return best
+}
+
+// followRecovery changes to another generation that has a leader, if the present one has none.
+func (d *Directory) followRecovery(now time.Time) {
+	c := &d.cluster
+	for _, n := range d.nodes {
+		if n.identity.Cluster == c.id && n.identity.current(now) {
+			c.seen = now
+			if n.identity.Led {
+				c.led = now
+				c.rivalSince = time.Time{}
+				return
+			}
+		}
+	}
+	other := d.bestGeneration(now, originOf(c.id))
+	if !other.Led {
+		c.rivalSince = time.Time{}
+		return
+	}
+	c.rivalSince = cmp.Or(c.rivalSince, now)
+	over := now.Sub(c.seen) > returnAfter
+	if cluster.Supersedes(other.Cluster, c.id) {
+		over = now.Sub(c.led) > recoveryAfter || now.Sub(c.seen) > ballotTime
+	}
+	if over && now.Sub(c.rivalSince) > ballotTime { // If the proxy itself was away, the first to answer must not win.
+		d.follow(now, other.Cluster)
+	}
+}
+
+func (d *Directory) follow(now time.Time, id string) {
+	if former := d.cluster.id; former != "" {
+		d.cfg.Log.Warn("following another generation of the cluster, because this one has no leader", "from", former, "to", id)
+	} else if id != "" {
+		d.cfg.Log.Info("following the cluster", "cluster", id)
+	}
+	d.cluster.id = id
+	d.cluster.chosen = true
+	d.cluster.led = now
+	d.cluster.seen = now
+	signal(d.discoverSoon)
+}
+
+// isStranger reports whether a node of another cluster answers. One that belongs to none yet is only foreign.
+func (n *Node) isStranger(now time.Time) bool {
+	return n.foreign && n.dir.cluster.chosen && n.identity.current(now) && (n.identity.Cluster != "" || n.identity.old)
+}
+
+// isRelated reports whether a node of any generation of the proxy's cluster answers.
+func (n *Node) isRelated(now time.Time) bool {
+	return n.identity.current(now) && n.identity.Cluster != "" && originOf(n.identity.Cluster) == originOf(n.dir.cluster.id)
+}
+
+func (n *Node) warnOfStranger() {
+	n.warn("a node of another cluster answers, and is not used", "its_cluster", n.identity.Cluster, "cluster", n.dir.cluster.id)
+}
+
+// identify records what the node says of itself. The caller must review.
+func (n *Node) identify(id identity) {
+	n.identity = id
+	if n.dir.cluster.firstContact.IsZero() && (id.Cluster != "" || id.old) {
+		n.dir.cluster.firstContact = id.told
+	}
+}
+
+// mayLogIn reports whether a node that has greeted so may get the proxy's own password.
+func (n *Node) mayLogIn(id identity) bool {
+	d := n.dir
+	if !id.old {
+		d.review(func() { n.identify(id) })
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.owns(id) || (id.old && !d.cluster.chosen)
+}
+
+// Admits reports whether a new connection has reached the proxy's cluster. hello is nil if the node is too old for it.
+// The address may have changed hands since it was probed.
+func (n *Node) Admits(hello *link.Hello) bool {
+	n.dir.mu.Lock()
+	defer n.dir.mu.Unlock()
+	admitted := n.identity.old && !n.foreign
+	if hello != nil {
+		admitted = n.dir.owns(identity{Hello: *hello})
+	}
+	if !admitted {
+		signal(n.probeSoon)
+	}
+	return admitted
+}

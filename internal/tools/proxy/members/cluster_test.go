@@ -1,0 +1,146 @@
+package members
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+)
+
+func (s *scene) kill(ids string) {
+	s.change(func() {
+		for id := range strings.SplitSeq(ids, "") {
+			delete(s.views, id)
+		}
+	})
+	time.Sleep(time.Second)
+}
+
+// replace puts a node that leads another cluster at an address.
+func (s *scene) replace(id, cluster string) {
+	s.kill(id)
+	s.change(func() {
+		s.clusters[id] = cluster
+		s.logins = ""
+	})
+	s.set(id, id, 9)
+}
+
+func (s *scene) expectCluster(after time.Duration, cluster string, ready bool) Status {
+	s.t.Helper()
+	time.Sleep(after)
+	status := s.dir.Status()
+	if status.Cluster != cluster || status.Ready != ready {
+		s.t.Fatalf("want %q, ready: %v; got %+v", cluster, ready, status)
+	}
+	return status
+}
+
+func TestFirstContact(t *testing.T) {
+	for name, tc := range map[string]struct {
+		clusters, old, frozen, flag, want string
+		upgraded, tie                     bool
+	}{
+		"the most addresses win":          {clusters: "y,x,x", want: "x"},
+		"a tie is refused":                {clusters: "x,y", tie: true},
+		"the flag decides":                {clusters: "y,x,x", flag: "y", want: "y"},
+		"the flag outlasts a recovery":    {clusters: "x.2.5", flag: "x", want: "x.2.5"},
+		"generations count together":      {clusters: "x,y,x.2.5", want: "x.2.5"},
+		"empty nodes do not count":        {clusters: ",,x", want: "x"},
+		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
+		"old nodes agree":                 {clusters: "x,x,x", old: "ab", want: "x"},
+		"old nodes alone will do":         {clusters: "x,x", old: "ab"},
+		"old nodes outvote a stranger":    {clusters: "x,x,y", old: "ab", upgraded: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene(t)
+				s.old, s.upgraded, s.frozen[tc.frozen] = tc.old, tc.upgraded, true
+				cfg := Config{Cluster: tc.flag}
+				for i, cluster := range strings.Split(tc.clusters, ",") {
+					id := string(rune('a' + i))
+					s.clusters[id] = cluster
+					s.set(id, id, 1)
+					cfg.Seeds = append(cfg.Seeds, id+":1")
+				}
+				s.start(cfg)
+				if status := s.expectCluster(2*time.Second, tc.want, !tc.tie); tc.tie != (status.Trouble == troubleTie) {
+					t.Errorf("trouble: %q", status.Trouble)
+				}
+			})
+		})
+	}
+}
+
+func TestStrangerIsNeverUsed(t *testing.T) {
+	for _, old := range []string{"", "c"} {
+		inScene(t, func(s *scene) {
+			s.change(func() { s.old, s.upgraded = old, true })
+			s.replace("c", "theirs")
+			s.expectAbandoned(time.Minute, false)
+			if s.expectPick("a").Admits(&link.Hello{Cluster: "theirs"}) || s.leader.Admits(nil) {
+				s.t.Error("a stranger is admitted between two probes")
+			}
+			s.kill("ab")
+			status := s.expectCluster(time.Minute, "ours", false)
+			s.change(func() {
+				if len(status.Strangers) != 1 || status.Trouble != troubleReplaced || strings.Contains(s.logins, "c") {
+					s.t.Errorf("%+v, logins at %q", status, s.logins)
+				}
+			})
+		})
+	}
+}
+
+func TestRecoveryIsFollowedOnlyWithoutLeader(t *testing.T) {
+	inScene(t, func(s *scene) {
+		const recovered = "ours.2.5"
+		s.replace("c", recovered)
+		s.expectCluster(time.Minute, "ours", true)
+		s.set("ab", "", 2)
+		s.expectCluster(3*time.Second, "ours", false) // It may be an election.
+		s.expectCluster(3*time.Second, recovered, true)
+		s.expectAbandoned(0, true)
+		s.set("ab", "a", 3)
+		s.expectCluster(11*time.Minute, recovered, true)
+		s.kill("c")
+		s.expectCluster(5*time.Second, recovered, false) // It may be a restart.
+		s.expectCluster(6*time.Second, "ours", true)
+	})
+}
+
+func TestNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.set("abc", "a", 1)
+		var shrunk, down atomic.Bool
+		s.start(Config{Seeds: []string{"nodes:1"}, LookUp: func(ctx context.Context, host string) ([]string, error) {
+			switch {
+			case down.Load():
+				<-ctx.Done()
+				return nil, ctx.Err()
+			case host != "nodes":
+				return []string{host}, nil
+			case shrunk.Load():
+				return []string{"a"}, nil
+			}
+			return []string{"a", "b", "z"}, nil
+		}})
+		before := s.expectCluster(time.Second, "ours", true).Known
+		s.kill("b")
+		shrunk.Store(true)
+		if after := s.expectCluster(time.Minute, "ours", true).Known; before != 4 || after != 3 {
+			t.Errorf("%d addresses, and then %d", before, after)
+		}
+		down.Store(true)
+		s.kill("a")
+		time.Sleep(time.Minute)
+		s.set("bc", "b", 2)
+		time.Sleep(time.Second)
+		s.expectPick("b")
+	})
+}

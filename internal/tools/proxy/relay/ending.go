@@ -1,0 +1,176 @@
+package relay
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// hangUpCountsAfter is the wait from which an application that hangs up is taken to have timed out. It will send its
+	// commands again, so they must not run. One that hangs up sooner may only have closed its sending side.
+	hangUpCountsAfter = 500 * time.Millisecond
+	// lastFlightsMax is how many flights of an application that has hung up go before the writes of others. One that
+	// needs more is loading data, and is not going to repeat them.
+	lastFlightsMax = 8
+	// closingTimeMax ends a Session whose node is gone for good, but whose application never pauses.
+	closingTimeMax = time.Second
+	// longPipelineFactor multiplies the patience of Drain for a pipeline that comes in large pieces.
+	longPipelineFactor = 4
+)
+
+// ending is what a Session needs to come to its end.
+type ending struct {
+	stage stage
+	// A pause of the application is awaited until patientUntil, and no flight begins after latest. Each may be zero.
+	patientUntil, latest time.Time
+	// held is the last reply. An application that waits for it pauses, and one that goes on is still in its pipeline.
+	held Buffer
+	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastFlights ago.
+	barrier     *barrier
+	lastFlights int
+	checked     time.Time // is when Tick last looked whether anybody waits
+}
+
+func (e *ending) reach(s stage) { e.stage = max(e.stage, s) }
+
+// wanted reports whether the end comes from the proxy or a node.
+func (e *ending) wanted() bool { return e.stage == leaving || e.stage == dismissed }
+
+// ClientHungUp reports that the application sends no more. A wait ends at once, so that it pops no element.
+func (s *Session) ClientHungUp(now time.Time) {
+	var waited time.Duration
+	if !s.wait.since.IsZero() {
+		waited = now.Sub(s.wait.since)
+	}
+	if slices.ContainsFunc(s.in.calls(), mayWrite) {
+		s.shared.noteHangUp(now, s.client, waited)
+		s.end.barrier = s.shared.Fences.raise()
+	}
+	if s.phase == passing || waited >= hangUpCountsAfter || s.wait.failures > 0 || s.blocked() {
+		s.close()
+	}
+	s.end.reach(hungUp)
+	s.advance(now)
+}
+
+func mayWrite(c call) bool { return c.kind == kindExec || (c.kind.writes() && !c.kind.blocks()) }
+
+// barrierDeadline returns when to look whether the Session must give way, or zero.
+func (s *Session) barrierDeadline() time.Time {
+	if s.end.barrier == nil {
+		return time.Time{}
+	}
+	return latest(s.wait.since.Add(hangUpCountsAfter), s.end.checked.Add(recheckPause))
+}
+
+// giveWay is called when the writes of an application that has hung up have taken too long to go before others.
+func (s *Session) giveWay() {
+	s.end.reach(overtaken)
+	s.abandonBatch()
+}
+
+// abandonBatch has the batch fenced if one is open. From then on, later writes wait for nothing else of this Session.
+func (s *Session) abandonBatch() {
+	if s.flight.batchCalls > 0 && s.link.id != "" {
+		s.shared.Fences.order(s.end.barrier, Fence{Login: string(s.state.login), Link: s.link.id, Batch: s.link.batch})
+		s.link = heldLink{}
+	} else if s.end.barrier != nil {
+		s.shared.Fences.lift(s.end.barrier)
+	}
+	s.end.barrier = nil
+}
+
+// Drain asks the Session to close once its pipeline has ended. An application that never pauses is given patience.
+func (s *Session) Drain(now time.Time, patience time.Duration) {
+	if s.end.stage == serving && !s.client.AlwaysAnswered {
+		s.end.patientUntil = now.Add(patience)
+		s.end.latest = now.Add(longPipelineFactor * patience)
+	}
+	s.end.reach(leaving)
+	if s.phase == passing {
+		s.close()
+	} else if s.phase == flying && s.blocked() {
+		s.NodeLost(now, Abandoned) // Settling ends the wait, and tells whether it has been served.
+	}
+	s.advance(now)
+}
+
+// idle is called when all complete commands have been answered.
+func (s *Session) idle(now time.Time) {
+	between := s.in.bytes.Len() == 0
+	if between && s.pipeline.answered.IsZero() {
+		s.pipeline.answered = now
+	}
+	s.limitStranger()
+	switch {
+	case s.end.stage == serving:
+	case s.end.stage >= hungUp, between && !now.Before(s.pauseEnd()), !between && !s.pipeline.mayHaveWritten():
+		s.close()
+	}
+}
+
+// pauseEnd returns until when a Session that is to close waits for more input, or zero if it does not. A connection
+// that has only just been accepted waits too.
+func (s *Session) pauseEnd() time.Time {
+	p := &s.pipeline
+	if p.answered.IsZero() || s.end.patientUntil.IsZero() || (s.served && !p.mayHaveWritten()) {
+		return time.Time{}
+	}
+	limit := s.end.patientUntil
+	if p.bytes >= pieceBytesMin {
+		limit = s.end.latest
+	}
+	return earliest(p.answered.Add(piecePauseMax), limit)
+}
+
+// deliver sends the reply to the first command, or holds it. An element that was popped is never held.
+func (s *Session) deliver(reply []byte) {
+	if !s.end.patientUntil.IsZero() && s.in.bytes.Len() == len(s.in.head()) && !s.headBlocks() {
+		s.end.held.Append(reply)
+		return
+	}
+	s.toClient(reply)
+}
+
+func (s *Session) toClient(b []byte) {
+	s.releaseReply()
+	s.ports.ToClient(b)
+}
+
+func (s *Session) releaseReply() {
+	if s.end.held.Len() > 0 {
+		s.ports.ToClient(s.end.held.Bytes())
+		s.end.held.Reset()
+	}
+}
+
+// Abort closes the Session at once.
+func (s *Session) Abort() { s.close() }
+
+// Reject closes the Session with an error for its next command, unless that has been sent. It reports whether it has.
+func (s *Session) Reject(text string) bool {
+	if s.phase >= flying || s.flight.calls > 0 || s.in.bytes.Len() == 0 {
+		return false
+	}
+	s.toClient(errorReply(text))
+	s.close()
+	return true
+}
+
+func (s *Session) close() {
+	if s.phase == closed {
+		return
+	}
+	s.phase = closed
+	s.abandonBatch()
+	s.shared.Fences.forget(s.ports)
+	s.releaseLink()
+	s.releaseReply()
+	s.flight = flight{}
+	s.in.bytes.Reset()
+	s.in = input{}
+	s.node.partial.Reset()
+	s.node = node{}
+	s.state.endTransaction()
+	s.ports.Close()
+}

@@ -1,0 +1,112 @@
+package proxy
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/tick"
+)
+
+const (
+	// patience is how long a client that never pauses is still served when the proxy stops.
+	patience = time.Second
+	// queuedPatience replaces it while new connections wait in the kernel for the next process.
+	queuedPatience = 300 * time.Millisecond
+	// admitTimeMax is how long the handshakes that are under way may then take, and lastFencesTime the last fences.
+	admitTimeMax   = 200 * time.Millisecond
+	lastFencesTime = time.Second
+	stopPollPause  = 5 * time.Millisecond
+)
+
+// Shutdown closes each client when its pipeline has been answered. When ctx ends, it closes the rest at once.
+func (p *Proxy) Shutdown(ctx context.Context) {
+	defer p.Close()
+	defer context.AfterFunc(ctx, p.Close)()
+	if len(p.connsWhere(func(c *conn, _ time.Time) bool { return c.session.Subscribes() })) > 0 && p.nodes.Led() {
+		p.holdPops()
+	}
+	p.stopListening()
+	if len(p.cfg.Activated) > 0 {
+		drain(p.allConns(), queuedPatience)
+	} else {
+		drain(p.allConns(), patience)
+	}
+	p.served.Wait()
+	poll(ctx, lastFencesTime, func() bool { return p.shared.Fences.Standing() == 0 })
+}
+
+// finishLaggards closes the clients that would delay a Shutdown, while all others are still accepted and served. A
+// service manager starts the next process only when this one has ended.
+func (p *Proxy) finishLaggards(limit time.Duration) {
+	laggards := p.connsWhere(func(c *conn, now time.Time) bool { return c.client.unsent() > 0 || c.session.Lags(now) })
+	drain(laggards, patience)
+	poll(p.running, limit, func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		laggards = slices.DeleteFunc(laggards, func(c *conn) bool {
+			_, open := p.conns[c]
+			return !open
+		})
+		return len(laggards) == 0
+	})
+	for _, c := range laggards {
+		c.abort()
+	}
+}
+
+func (p *Proxy) connsWhere(holds func(c *conn, now time.Time) bool) []*conn {
+	return slices.DeleteFunc(p.allConns(), func(c *conn) bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return !holds(c, time.Now())
+	})
+}
+
+func drain(conns []*conn, patience time.Duration) {
+	for _, c := range conns {
+		c.handle(func(now time.Time) { c.session.Drain(now, patience) })
+	}
+}
+
+// poll waits for a condition, and reports whether it has come true in time.
+func poll(ctx context.Context, limit time.Duration, holds func() bool) bool {
+	for began := time.Now(); !holds(); {
+		if time.Since(began) > limit || !tick.Sleep(ctx, stopPollPause) {
+			return false
+		}
+	}
+	return true
+}
+
+// stopListening returns when the connections that were accepted are being served.
+func (p *Proxy) stopListening() {
+	p.sockets.CloseAllBut(p.webListener)
+	defer time.AfterFunc(admitTimeMax, p.stopAccepting).Stop()
+	p.admitting.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stopAccepting()
+}
+
+// Close ends all connections at once, and waits for all goroutines. It may be called twice.
+func (p *Proxy) Close() {
+	p.closeOnce.Do(func() {
+		p.stopListening()
+		for _, c := range p.allConns() {
+			c.abort()
+		}
+		p.stopRunning()
+		if p.api.Server != nil {
+			p.api.Close()
+		}
+		if p.web != nil {
+			_ = p.web.Close()
+		}
+		for _, l := range p.loops {
+			_ = l.poller.Close()
+		}
+		p.nodes.Close()
+		p.wg.Wait()
+	})
+}

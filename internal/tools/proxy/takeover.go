@@ -1,0 +1,54 @@
+package proxy
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/redoubtdb/redoubt/resp/listen"
+)
+
+// takeOverWait is how long a new proxy looks for its cluster before it leaves the old one in place.
+const takeOverWait = 10 * time.Second
+
+// openSockets opens all addresses, or takes them over. If it fails, a proxy that has them goes on as before.
+func (p *Proxy) openSockets() error {
+	openAll := func() error { return errors.Join(p.openListeners(), p.serveHTTP(), p.openAPI()) }
+	if p.cfg.Handover == "" {
+		return openAll()
+	}
+	var successors net.Listener
+	err := p.sockets.TakeOver(p.cfg.Handover, p.checkCluster, func() (err error) {
+		successors, err = p.sockets.Listen(p.cfg.Handover, func() (net.Listener, error) {
+			return listenAtPath(p.cfg.Handover, 0o600)
+		})
+		return errors.Join(err, openAll())
+	})
+	if err != nil {
+		return fmt.Errorf("start with --handover %s: %w", p.cfg.Handover, err)
+	}
+	p.wg.Go(func() { listen.Accept(successors, p.cfg.Log, p.handOver) })
+	return nil
+}
+
+// checkCluster waits until this proxy can serve the cluster that the running one follows.
+func (p *Proxy) checkCluster(theirs string) error {
+	if !poll(p.running, takeOverWait, p.Ready) {
+		return errors.New("this proxy reaches no node with a leader, so the running one stays")
+	}
+	if own := p.nodes.Status().Cluster; own != theirs {
+		return fmt.Errorf("the running proxy follows the cluster %q and this one %q; to change the cluster, stop it first",
+			theirs, own)
+	}
+	return nil
+}
+
+func (p *Proxy) handOver(successor net.Conn) {
+	if err := p.sockets.HandOver(p.accepting, successor, p.nodes.Status().Cluster); err != nil {
+		p.cfg.Log.Warn("another proxy has not taken over, so this one goes on", "err", err)
+		return
+	}
+	p.cfg.Log.Info("another proxy has taken over")
+	close(p.replaced)
+}
