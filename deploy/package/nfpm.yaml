@@ -30,6 +30,9 @@ contents:
   - src: deploy/systemd/redoubt-proxy.service
     dst: /usr/lib/systemd/system/redoubt-proxy.service
     file_info: {mode: 0644}
+  - src: deploy/systemd/redoubt-proxy.socket
+    dst: /usr/lib/systemd/system/redoubt-proxy.socket
+    file_info: {mode: 0644}
   - dst: /etc/redoubt-proxy
     type: dir
     file_info: {mode: 0755}

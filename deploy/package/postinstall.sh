@@ -13,8 +13,9 @@ chmod 0660 /etc/redoubt/redoubt.conf
 if ! getent passwd redoubt-proxy >/dev/null; then
 	useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin redoubt-proxy
 fi
-chown root:redoubt-proxy /etc/redoubt-proxy
-chmod 0750 /etc/redoubt-proxy
+# Applications join its group to use the socket, so the group must not reach its keys. The unit makes /etc read-only.
+chown redoubt-proxy:root /etc/redoubt-proxy
+chmod 0500 /etc/redoubt-proxy
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 fi

@@ -4,7 +4,7 @@ set -e
 case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then
-		systemctl disable --now redoubt-proxy.service redoubt.service
+		systemctl disable --now redoubt-proxy.socket redoubt-proxy.service redoubt.service
 	fi
 	;;
 esac
