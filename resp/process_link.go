@@ -78,12 +78,14 @@ func (c *conn) skipCommand() {
 	c.results = c.w.TakeCalls(c.results[:0])
 }
 
-// warnProxy must be called when a fault ends a wait by closing its connection, in place of the reply. A proxy then
-// carries the wait to another node. It would take a mere close for CLIENT KILL.
-func (c *conn) warnProxy() {
-	if seal := c.w.Notes().Seal; seal != "" && !c.Shared.Disconnected() {
-		c.w.Raw([]byte("-UNKNOWN this node cannot go on with the wait" + seal + "\r\n"))
+// warnProxy must be called when a fault ends a wait and its connection. It reports whether the client is a proxy, which
+// it has answered. That carries the wait to another node, and would take a mere close for CLIENT KILL.
+func (c *conn) warnProxy() bool {
+	if c.outage == nil || c.outage.Seal == "" || c.Shared.Disconnected() {
+		return false
 	}
+	c.w.Raw([]byte("-UNKNOWN this node cannot go on with the wait" + c.outage.Seal + "\r\n"))
+	return true
 }
 
 func (v connView) SetSeal(seal string) {

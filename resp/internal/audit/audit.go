@@ -303,7 +303,7 @@ func (t *Trail) write(e event) {
 	l.add("client", e.from.addr())
 	if s := e.from.session; s != nil {
 		s.Shared.Mu.Lock()
-		l.add("proxy_says_client", plain(s.Shared.OnBehalfOf))
+		l.add("proxy_says_client", plain(s.Shared.ProxyFor.Addr))
 		l.add("client_name", plain(s.Shared.Name))
 		s.Shared.Mu.Unlock()
 	}

@@ -91,7 +91,7 @@ func (s *Session) AcceptsInvalidation(redirected bool) bool {
 
 // Local reports whether the client is on this machine. Any goroutine may call it.
 func (s *Session) Local() bool {
-	if s.Shared.Remote.Load() {
+	if s.Shared.ProxyFor.Remote.Load() {
 		return false
 	}
 	switch a := s.Addr.(type) {

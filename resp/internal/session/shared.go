@@ -16,8 +16,6 @@ type Shared struct {
 	// Mu guards the names that the client has given itself.
 	Mu                    sync.Mutex
 	Name, LibName, LibVer string
-	// OnBehalfOf is the address of the application that the client says it is a proxy for.
-	OnBehalfOf string
 
 	// User is replaced after an ACL change.
 	User     atomic.Pointer[acl.User]
@@ -48,7 +46,13 @@ type Shared struct {
 
 	NoEvict, NoTouch    atomic.Bool
 	Monitoring, Replica atomic.Bool
-	// Remote is set for good if the client is a proxy that stands for a client on another machine.
+	ProxyFor            Application
+}
+
+// Application is what a proxy has said about the client that it stands for.
+type Application struct {
+	Addr string // Shared.Mu guards it.
+	// Remote is set for good if that client is on another machine.
 	Remote atomic.Bool
 }
 

@@ -124,8 +124,8 @@ func (d *Directory) chooseCluster(now time.Time) (trouble string) {
 	return ""
 }
 
-// countVotes counts the seeds by their origin. One that is unnamed may belong to any cluster that is not upgraded, or to
-// one of its own, whose origin is empty.
+// countVotes counts the seeds by their origin. One that is unnamed may belong to any cluster that is not upgraded,
+// or to one of its own, whose origin is empty.
 func (d *Directory) countVotes() (votes map[string]int, missing int) {
 	votes = make(map[string]int)
 	for _, n := range d.nodes {

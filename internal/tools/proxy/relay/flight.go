@@ -73,7 +73,8 @@ func (s *Session) prepareBatch(now time.Time) bool {
 
 func (s *Session) launch(now time.Time, p plan) {
 	if s.end.barrier != nil {
-		if s.end.lastFlights++; s.end.lastFlights > lastFlightsMax {
+		s.end.lastFlights++
+		if s.end.lastFlights > lastFlightsMax {
 			s.abandonBatch()
 		}
 	}

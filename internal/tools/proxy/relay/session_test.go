@@ -145,7 +145,8 @@ func play(t *testing.T, script string) {
 			for _, f := range fences {
 				r.acts = append(r.acts, fmt.Sprint("fenced ", f.Link, " ", f.Batch))
 			}
-			if done(); r.woken {
+			done()
+			if r.woken {
 				s.Tick(now)
 			}
 		case "hangup":

@@ -164,14 +164,14 @@ func (e Env) client(w *wire.Writer, args [][]byte) {
 		e.fail(w, args, users.ErrProtected)
 		return
 	default:
-		e.Session.Shared.Remote.Store(true)
+		e.Session.Shared.ProxyFor.Remote.Store(true)
 	}
 	stated := "local"
 	if err == nil {
 		stated = netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port()).String()
 	}
 	e.Session.Shared.Mu.Lock()
-	e.Session.Shared.OnBehalfOf = stated
+	e.Session.Shared.ProxyFor.Addr = stated
 	e.Session.Shared.Mu.Unlock()
 	w.Simple("OK")
 }
@@ -220,8 +220,8 @@ func (e Env) settle(w *wire.Writer, args [][]byte) {
 	}
 }
 
-// fence closes batches whose replies nobody wants. For each it logs an empty transaction as the link's next batch, which
-// ends all earlier ones. Unlike SETTLE it shows no reply, so every pop can still be put back.
+// fence closes batches whose replies nobody wants. For each it logs an empty transaction as the link's next batch,
+// which ends all earlier ones. Unlike SETTLE it shows no reply, so every pop can still be put back.
 func (e Env) fence(w *wire.Writer, pairs [][]byte) {
 	if !e.hasLinks() {
 		w.Error(errBehind)
