@@ -21,7 +21,10 @@ func (s *Server) Promoted() {
 }
 
 func (s *Server) dismissMisinformed() {
-	s.background(func() { s.roles.DismissMisinformed(s.ctx, s.closeClients) })
+	s.background(func() {
+		s.roles.DismissMisinformed(s.ctx, s.closeClients)
+		s.sentinels.AnnounceOwnRole()
+	})
 }
 
 // AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.

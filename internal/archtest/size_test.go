@@ -14,7 +14,7 @@ const structFieldsMax = 30
 // releasedStructs are plain records whose fields programs name, so they cannot be regrouped.
 var releasedStructs = []string{
 	"cluster.Config", "cluster/internal/api.MemberStatus", "cluster/internal/api.NodeStatus", "fsm/engine.State",
-	"fsm/engine.Tx", "resp/info.Node",
+	"fsm/engine.Command", "fsm/engine.Tx", "resp/info.Node",
 }
 
 // largeStructs are above structFieldsMax, and must not grow. Lower a number when a part has moved out. Regrouping

@@ -55,8 +55,8 @@ func (c *Confirmer) Mode(s *session.Session) (m Mode, leaderClock bool) {
 		}
 		// A client that took this node for the leader keeps linearizable reads until it reconnects.
 		led := (s.SawLeader || s.Shared.SawLeader.Load()) && !s.ReadOnly
-		if !led && !s.Shared.ReadAtFollower.Load() {
-			s.Shared.ReadAtFollower.Store(true)
+		if !led && !s.Shared.Role.ReadAtFollower.Load() {
+			s.Shared.Role.ReadAtFollower.Store(true)
 		}
 		if s.Consistency == "stale" || !led && c.cfg.String("follower-read-consistency") != "linearizable" {
 			return Local, false

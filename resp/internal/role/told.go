@@ -18,8 +18,8 @@ const readerGracePeriod = time.Second
 // NoteAsked must be called before a client that has asked for this node's role is told it.
 func (v *View) NoteAsked(s *session.Session) {
 	master := v.Master()
-	s.Shared.ToldMaster.Store(master)
-	s.Shared.ToldReplica.Store(!master)
+	s.Shared.Role.ToldMaster.Store(master)
+	s.Shared.Role.ToldReplica.Store(!master)
 }
 
 // NoteMentioned is NoteAsked for a reply that has the role among other things, as HELLO's does. That does not count
@@ -41,9 +41,9 @@ func (v *View) DismissMisinformed(ctx context.Context, closeClients CloseClients
 			return false
 		}
 		if v.Master() {
-			return s.Shared.ToldReplica.Load()
+			return s.Shared.Role.ToldReplica.Load()
 		}
-		return s.Shared.ToldMaster.Load()
+		return s.Shared.Role.ToldMaster.Load()
 	})
 }
 
@@ -52,7 +52,7 @@ func (v *View) DismissMisinformed(ctx context.Context, closeClients CloseClients
 func (v *View) DismissReaders(ctx context.Context, closeClients CloseClients) {
 	if tick.Sleep(ctx, readerGracePeriod) && !v.Forwards() {
 		v.dismissAtLeader(ctx, closeClients, func(s *session.Session) bool {
-			return s.Shared.ReadAtFollower.Load() && !s.OnlySubscribes()
+			return s.Shared.Role.ReadAtFollower.Load() && !s.OnlySubscribes()
 		})
 	}
 }

@@ -30,13 +30,11 @@ type Shared struct {
 
 	Buffers Buffers
 
-	Closed         atomic.Bool // the connection has ended
-	Closing        atomic.Bool // close after replying to what has arrived
-	Killed         atomic.Bool // execute nothing more
-	SawLeader      atomic.Bool // this node led at some time during the connection
-	ReadAtFollower atomic.Bool // the client has made a follower read
-	// ToldMaster and ToldReplica say which role the client was last told, if any.
-	ToldMaster, ToldReplica atomic.Bool
+	Closed    atomic.Bool // the connection has ended
+	Closing   atomic.Bool // close after replying to what has arrived
+	Killed    atomic.Bool // execute nothing more
+	SawLeader atomic.Bool // this node led at some time during the connection
+	Role      KnownRole
 
 	Blocked atomic.Bool
 	Timed   atomic.Bool // blocked with a timeout
@@ -54,6 +52,12 @@ type Application struct {
 	Addr string // Shared.Mu guards it.
 	// Remote is set for good if that client is on another machine.
 	Remote atomic.Bool
+}
+
+// KnownRole is what a client has learned of its node's role.
+type KnownRole struct {
+	ToldMaster, ToldReplica atomic.Bool // which role it was told last, if any
+	ReadAtFollower          atomic.Bool // it has made a follower read
 }
 
 // The ways in which CLIENT UNBLOCK ends a wait.
