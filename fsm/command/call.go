@@ -22,7 +22,7 @@ type Watch struct {
 	Key []byte
 	// Version is the key's version when it was watched, or 0 if it was absent.
 	Version uint64
-	// CreatedSeq is, for an absent key, the version at which a key was last created in its hash bucket. It detects a
+	// CreatedSeq is, for an absent key, a number that grows with each key created in its hash bucket. It detects a
 	// key that was created and deleted between WATCH and EXEC, as Redis does. For a hash it counts the expired fields
 	// that have not been removed yet.
 	CreatedSeq uint64

@@ -199,7 +199,7 @@ func (tx *Tx) set(key []byte, v store.Value, expireAt int64) (created bool) {
 	}
 	tx.modified(it)
 	if created {
-		tx.State.Created.Set(creationBucket(hash, tx.DB), it.Version)
+		tx.State.recordCreation(creationBucket(hash, tx.DB), fingerprintOf(hash))
 		tx.Event(command.EventNew, "new", key)
 	}
 	return created
@@ -233,7 +233,7 @@ func (tx *Tx) setExpired(key []byte) (created bool) {
 		return false
 	}
 	tx.State.Seq++
-	tx.State.Created.Set(creationBucket(tx.HashOf(key), tx.DB), tx.State.Seq)
+	tx.State.recordCreation(creationBucket(tx.HashOf(key), tx.DB), anyKey)
 	tx.Event(command.EventNew, "new", key)
 	return true
 }

@@ -24,7 +24,10 @@ func (m *State) WatchesHold(ws []command.Watch) bool {
 			return false
 		}
 		version, createdSeq := m.WatchState(w.DB, w.Key, m.Now)
-		if version != w.Version || createdSeq != w.CreatedSeq || version == versionElsewhere {
+		if version != w.Version || version == versionElsewhere {
+			return false
+		}
+		if createdSeq != w.CreatedSeq && !m.onlyOthersCreated(w, createdSeq-w.CreatedSeq) {
 			return false
 		}
 	}
@@ -53,7 +56,7 @@ func (m *State) WatchState(db int, key []byte, now int64) (version, createdSeq u
 	if it := m.DBs[db].Get(hash, key); it != nil && !it.Expired(now) {
 		return m.VersionOf(it), createdSeq + uint64(it.FieldsDue(now))
 	}
-	return 0, createdSeq + m.VersionBase + m.Created.Get(creationBucket(hash, db))
+	return 0, m.creationCount(creationBucket(hash, db), createdSeq+m.VersionBase)
 }
 
 // BreakWatches makes the watches on slots that the shard has just lost fail, even if the slots come back.
@@ -72,17 +75,17 @@ func creationBucket(hash uint64, db int) int {
 	return int((hash + uint64(db)*0x9e3779b97f4a7c15) % CreationBuckets)
 }
 
-// CreationTable records, per hash bucket, the version at which a key was last created. Pages are allocated on demand,
+// CreationTable records, per hash bucket, the creations of keys (see recordCreation). Pages are allocated on demand,
 // which keeps snapshots and digests of small datasets cheap.
 type CreationTable [CreationBuckets / creationPageLen]*[creationPageLen]uint64
 
-// CreationBuckets trades memory (8 bytes each) against spurious aborts: creating an unrelated key breaks the WATCH of
-// an absent key with probability 1/CreationBuckets.
+// CreationBuckets trades memory (8 bytes each) against spurious aborts: creating an unrelated key can break the WATCH
+// of an absent key only if they share a bucket.
 const CreationBuckets = 1 << 16
 
 const creationPageLen = 128
 
-// Get returns the version of a bucket, or 0 if it was never set.
+// Get returns the value of a bucket, or 0 if it was never set.
 func (t *CreationTable) Get(bucket int) uint64 {
 	if page := t[bucket/creationPageLen]; page != nil {
 		return page[bucket%creationPageLen]
@@ -90,7 +93,7 @@ func (t *CreationTable) Get(bucket int) uint64 {
 	return 0
 }
 
-// Set records the version of a bucket.
+// Set records the value of a bucket.
 func (t *CreationTable) Set(bucket int, seq uint64) {
 	page := t[bucket/creationPageLen]
 	if page == nil {

@@ -88,9 +88,7 @@ func swapdb(tx *engine.Tx, c *command.Call, r command.Reply) {
 	tx.State.Seq++
 	tx.State.DBs[a], tx.State.DBs[b] = tx.State.DBs[b], tx.State.DBs[a]
 	// Swaps can make a missing key appear and disappear again, so every WATCH on a missing key is invalidated.
-	for i := range engine.CreationBuckets {
-		tx.State.Created.Set(i, tx.State.Seq)
-	}
+	tx.State.BreakWatchesOfAbsentKeys()
 	tx.SelectDB(tx.DB)
 	tx.Propagate(c.Args...)
 	tx.State.Blocked.SignalDatabases(int(a), int(b))
