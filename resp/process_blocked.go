@@ -115,6 +115,7 @@ func (c *conn) endInOutage(b blockedWrite) {
 	if unknown {
 		c.srv.log.Warn("closing a blocked client that may have been served", "client", c.Addr, "err", why)
 		c.Quit = true
+		c.warnProxy()
 		c.clearPending()
 		return
 	}
@@ -153,6 +154,8 @@ func (c *conn) replyUnserved(how command.UnblockReason, millis int64) {
 	switch {
 	case how == command.UnblockError:
 		c.w.Error(commands.ErrUnblockedByClient)
+	case (c.Quit || how != command.UnblockTimeout) && c.warnProxy():
+		c.Quit = true
 	case how == command.UnblockTimeout, millis != 0:
 		c.w.NullArray()
 	default:
@@ -195,6 +198,7 @@ func (c *conn) detachProposal(b blockedWrite) {
 	c.w = wire.NewWriter()
 	c.prop = command.NewProposal(c.w)
 	c.pending = nil
+	c.warnProxy()
 }
 
 // beginBlocked marks the client as blocked. It wakes the client once, because pushes or a reason to unblock may have
