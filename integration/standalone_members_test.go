@@ -62,8 +62,24 @@ func TestStandaloneIsOneServer(t *testing.T) {
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
 	ids := subscribeEverywhere(t, c)
 	t.Run("subscriptions", func(t *testing.T) { testClusterSubscriptions(t, c, ids) })
+	t.Run("order of messages", func(t *testing.T) { testSubscriptionsFollowPublish(t, c) })
 	t.Run("ids", func(t *testing.T) { testClusterIDs(t, c) })
 	t.Run("logins", func(t *testing.T) { testClusterLogins(t, c) })
+}
+
+// A subscriber at a follower gets exactly the messages that were published between its SUBSCRIBE and UNSUBSCRIBE.
+func testSubscriptionsFollowPublish(t *testing.T, c *testcluster.Cluster) {
+	publisher := dialStandalone(t, c.Leader())
+	for _, n := range c.Nodes {
+		s := dialStandalone(t, n)
+		for range 20 {
+			publisher.text("PUBLISH news before")
+			s.expect("SUBSCRIBE news", "subscribe news 1")
+			publisher.text("PUBLISH news during")
+			s.expect("UNSUBSCRIBE", "message news during")
+			s.next("unsubscribe news 0")
+		}
+	}
 }
 
 func testClusterSubscriptions(t *testing.T, c *testcluster.Cluster, ids []string) {

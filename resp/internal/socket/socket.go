@@ -30,6 +30,8 @@ type Socket struct {
 	Reader *wire.Reader
 	// BytesIn and BytesOut count the traffic. Any goroutine may read them.
 	BytesIn, BytesOut atomic.Int64
+	// CaughtUpAt is BytesIn as of the last time that the node caught up with the leader for this client.
+	CaughtUpAt int64
 	// Refused is set if a request got an error before its end, and SkipRefused is to wait for that end.
 	Refused bool
 

@@ -30,6 +30,8 @@ type Client interface {
 	TakePushes()
 	// SendAll sends the earlier replies, and reports whether the connection is still open.
 	SendAll() bool
+	// CatchUp waits until this node has delivered the messages that were acknowledged before the command arrived.
+	CatchUp()
 	events.Listener
 }
 
@@ -107,7 +109,16 @@ func (e Env) ssubscribe(w *wire.Writer, args [][]byte) {
 	}
 }
 
+// catchUp orders a change of subscriptions at the standalone port after every acknowledged PUBLISH. A follower would
+// otherwise give a new subscriber an earlier message, and keep one from a subscriber that leaves.
+func (e Env) catchUp() {
+	if e.Session.Standalone() && !e.Session.Executing {
+		e.Client.CatchUp()
+	}
+}
+
 func (e Env) subscribeTo(w *wire.Writer, kind string, k pubsub.Kind, names [][]byte) {
+	e.catchUp()
 	switch {
 	case e.Events.Admits(e.Session, k, names):
 	case e.Session.Executing: // A transaction cannot wait, and needs a reply for each command.
@@ -128,6 +139,7 @@ func (e Env) subscribeTo(w *wire.Writer, kind string, k pubsub.Kind, names [][]b
 
 // unsubscribeFrom ends the named subscriptions, or all. No message of a subscription follows its confirmation.
 func (e Env) unsubscribeFrom(w *wire.Writer, kind string, k pubsub.Kind, names [][]byte) {
+	e.catchUp()
 	if len(names) == 0 {
 		for _, name := range e.Session.Subs.Names(k) {
 			names = append(names, []byte(name))

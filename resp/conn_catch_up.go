@@ -1,0 +1,12 @@
+package resp
+
+// CatchUp implements pubsubcmd.Client. One round covers all commands that had arrived when it began, so a library that
+// renews thousands of subscriptions in a pipeline does not wait for each.
+func (v connView) CatchUp() {
+	received := v.sock.BytesIn.Load()
+	if received == v.sock.CaughtUpAt || v.srv.backend.Leading() {
+		return
+	}
+	v.srv.users.CatchUp(&v.Session)
+	v.sock.CaughtUpAt = received
+}
