@@ -71,13 +71,12 @@ func TestPromotionClosesClientsBetweenTheirWrites(t *testing.T) {
 			t.Error("the client is never closed")
 		})
 	}
-	subscriber := standaloneClient{dial(t, next.RespAddr), t} // This is StackExchange.Redis in RESP3.
+	subscriber := standaloneClient{dial(t, next.RespAddr), t}
 	subscriber.expect("HELLO 3", "server redis...")
-	subscriber.expect("SUBSCRIBE __Booksleeve_MasterChanged", "subscribe...")
+	subscriber.expect("SUBSCRIBE news", "subscribe...")
 	next.Do("REPLICAOF", "NO", "ONE")
 	close(promoted)
 	clients.Wait()
-	subscriber.next("message __Booksleeve_MasterChanged *")
 	subscriber.expect("ROLE", "master...")
 	if got := c.Do("INCRBY", "n", "0").Int; got != acknowledged.Load() {
 		t.Errorf("%d writes have run, and whole pipelines had %d", got, acknowledged.Load())

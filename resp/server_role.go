@@ -21,10 +21,7 @@ func (s *Server) Promoted() {
 }
 
 func (s *Server) dismissMisinformed() {
-	s.background(func() {
-		s.roles.DismissMisinformed(s.ctx, s.closeClients)
-		s.sentinels.AnnounceOwnRole()
-	})
+	s.background(func() { s.roles.DismissMisinformed(s.ctx, s.closeClients) })
 }
 
 // AwaitDrained waits until the node has stopped forwarding commands after a leadership transfer.

@@ -92,17 +92,6 @@ func settledTopology(ctx context.Context, roles Roles, seen *topology.View) (_ *
 
 func hasSubscribers(h *pubsub.Hub) bool { return h.Len(pubsub.Channel)+h.Len(pubsub.Pattern) > 0 }
 
-// AnnounceOwnRole makes StackExchange.Redis ask for the roles again. It listens on this channel for that purpose. In
-// RESP3 it does so on its only connection, which is therefore not closed when this node's role changes.
-func (w *Watcher) AnnounceOwnRole() {
-	d := w.Events.Delivery()
-	d.Except = standaloneClients{}
-	batch := w.Events.Hub.Begin(&d)
-	defer batch.End()
-	everyPattern := func(string) bool { return true }
-	batch.Publish("__Booksleeve_MasterChanged", "*", everyPattern)
-}
-
 // publishEvent sends a Sentinel event to this node's subscribers. On a data port, patterns that start with * are meant
 // for application messages and are skipped. The exception is +switch-master, because lettuce listens to Sentinels only
 // with PSUBSCRIBE *.
