@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
@@ -18,6 +19,9 @@ var (
 	ErrRefusedOp = api.ErrRefusedOp
 	// ErrLogGap means that the log and the snapshot are each intact, but the log does not continue from the snapshot.
 	ErrLogGap = fmt.Errorf("%w: the log and the snapshot do not match", command.ErrFailed)
+	// ErrOldCopy is in the Node.Failed of a sole voter that has found out that it leads on an old copy. Config.OnFatal is
+	// not called, because a restart would not help, and the data are still good for a backup or a recovery.
+	ErrOldCopy = errors.New("this node runs on an old copy of its data")
 )
 
 type (

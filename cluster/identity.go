@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/former"
 	"github.com/redoubtdb/redoubt/cluster/internal/generation"
+	"github.com/redoubtdb/redoubt/cluster/internal/rollback"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -58,9 +59,7 @@ func (n *Node) VerifyPeer(peer transport.Identity) error {
 	if err := admission.CheckPeer(n.machine, n.cfg.NodeID, peer); err != nil {
 		return err
 	}
-	if own != "" && peer.ClusterID == own {
-		n.checkForgottenMember(peer)
-	}
+	n.checkForgottenMember(peer)
 	return n.clones.Check(peer)
 }
 
@@ -72,16 +71,39 @@ func (n *Node) noteOtherCluster(peer transport.Identity) {
 	n.NoteConflict(fmt.Sprintf("node %s of another cluster, %s, %s; clients may reach either", peer.NodeID, peer.ClusterID, what))
 }
 
-// checkForgottenMember notices that this node leads alone on an old copy. A leader has logged every directory that was
-// ever given the cluster's id, so one that it has never heard of joined in a part of the log that is gone here.
+// checkForgottenMember warns that this node may lead alone on an old copy. The peer's report then decides
+// (rollback.ForgottenMember).
 func (n *Node) checkForgottenMember(peer transport.Identity) {
-	if voters, _ := n.Suffrage(); voters != 1 || !n.Leading() {
-		return
-	}
-	if _, in := n.view.Server(peer.NodeID); !in && !n.machine.Retired(peer.Instance) {
+	m := rollback.ForgottenMember{ClusterID: peer.ClusterID, NodeID: peer.NodeID, Instance: peer.Instance}
+	if (raftHost{n}).LeadsAloneWithout(m) {
 		n.NoteConflict(fmt.Sprintf("node %s is a member of this cluster, but this leader has never heard of it, so it "+
-			"runs on an old copy of its data", peer.NodeID))
+			"may run on an old copy of its data", peer.NodeID))
 	}
+}
+
+func (h raftHost) LeadsAloneWithout(m rollback.ForgottenMember) bool {
+	if m.ClusterID == "" || m.ClusterID != h.cfg.Storage.ClusterID() {
+		return false
+	}
+	if voters, _ := h.Suffrage(); voters != 1 || h.raft.State() != raft.Leader {
+		return false
+	}
+	if h.machine.Cluster().LeadTerm != h.raft.CurrentTerm() { // It has yet to apply what it has heard.
+		return false
+	}
+	// A removal passes through these in this order.
+	_, configured := h.view.Server(m.NodeID)
+	_, recorded := h.machine.Member(m.NodeID)
+	return !configured && !recorded && !h.machine.Retired(m.Instance)
+}
+
+func (h raftHost) Withdraw(m rollback.ForgottenMember) {
+	h.fatalOnce.Do(func() {
+		err := fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/SPLIT_BRAIN.md",
+			ErrOldCopy, m.NodeID)
+		h.log.Error("TWO CLUSTERS: this node refuses all commands on data from now on", "err", err)
+		h.halt(err)
+	})
 }
 
 // noteForkedCaller is told of each Raft message from a node that has committed other entries. A member needs no note,
@@ -101,6 +123,9 @@ func (n *Node) NoteConflict(text string) {
 
 func (n *Node) currentConflicts() []string {
 	conflicts := n.health.Conflicts.Current()
+	if err := n.Failed(); errors.Is(err, ErrOldCopy) {
+		conflicts = append([]string{err.Error()}, conflicts...)
+	}
 	for _, s := range n.view.Servers() {
 		if n.rollback.Load().Forked(string(s.ID)) {
 			conflicts = append(conflicts, fmt.Sprintf("it has committed other entries than %s, because a node was started "+

@@ -20,7 +20,7 @@ type shutdown struct {
 	stopping chan struct{}      // closed when Raft's shutdown begins
 
 	fatalOnce sync.Once
-	failing   chan struct{} // closed by fatal
+	failing   chan struct{} // closed by halt
 	failed    atomic.Pointer[error]
 
 	closeOnce sync.Once
@@ -79,19 +79,24 @@ func (n *Node) shutdownRaft() error {
 	return nil
 }
 
-// fatal marks the node as failed, completes all proposals and calls OnFatal, once. watchLeadership then shuts Raft
-// down.
+// fatal halts the node and calls OnFatal, once.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
-		n.failed.Store(&err)
+		n.halt(err)
 		n.log.Error("this node stops", "err", err)
-		n.logs.Fail(err)
-		n.proposer.close(command.ErrFailed)
-		n.proposer.expireAll(err)
-		n.blocked.FailAll(err)
-		close(n.failing)
 		n.cfg.OnFatal(err)
 	})
+}
+
+// halt marks the node as failed and completes all proposals. watchLeadership then shuts Raft down. It must run under
+// fatalOnce.
+func (n *Node) halt(err error) {
+	n.failed.Store(&err)
+	n.logs.Fail(err)
+	n.proposer.close(command.ErrFailed)
+	n.proposer.expireAll(err)
+	n.blocked.FailAll(err)
+	close(n.failing)
 }
 
 // logFailed handles the failure of a background log write.

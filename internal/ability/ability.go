@@ -40,6 +40,7 @@ type Backend interface {
 	RollCaller
 	StartReporter
 	Versioned
+	Withdrawer
 }
 
 // BlockingReporter counts the keys that clients wait for; see fsm.Machine.BlockingKeys.
@@ -85,6 +86,9 @@ type KeyspaceNotifier interface {
 
 // Lagger returns why the node does not apply the cluster's entries as they are committed, or "". It must not block.
 type Lagger interface{ Lagging() string }
+
+// Withdrawer returns why the node refuses all commands on data until an operator acts, or nil. It must not block.
+type Withdrawer interface{ Withdrawn() error }
 
 // LeaderAsker returns the leader's answers to the questions of a script, or nil if this node leads.
 type LeaderAsker interface {

@@ -30,6 +30,8 @@ type server struct {
 	reportOf     func(id string) (Report, error)
 	answerOthers func(method byte) ([]byte, error) // the calls that are no reports
 	failure      error
+	stranger     ForgottenMember // the one without which it leads alone
+	withdrawn    bool
 
 	callsMu sync.Mutex
 	calls   map[string]int // the reports sent, by member
@@ -94,6 +96,9 @@ func (s *server) WaitApplied(context.Context, uint64) error { return s.catchUpEr
 func (s *server) SnapshotIndex() uint64                     { return s.snapshot }
 func (s *server) Abort(err error)                           { s.failure = err }
 func (s *server) Failed() error                             { return s.failure }
+
+func (s *server) LeadsAloneWithout(m ForgottenMember) bool { return m.NodeID != "" && m == s.stranger }
+func (s *server) Withdraw(ForgottenMember)                 { s.withdrawn = true }
 
 func (s *server) ConfirmOwnLeadership() (term, last uint64, leads bool, err error) {
 	return s.Term, s.Last, s.leads, s.confirmErr

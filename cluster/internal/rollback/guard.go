@@ -251,7 +251,7 @@ func (g *Guard) State() (s State, changed, urgent bool) {
 	s = g.state
 	s.Progress = maps.Clone(s.Progress)
 	delete(s.Progress, g.cfg.ID)
-	urgent = s.Epoch != g.saved.Epoch || s.Behind != g.saved.Behind ||
+	urgent = s.Epoch != g.saved.Epoch || s.Behind != g.saved.Behind || s.Forgotten != g.saved.Forgotten ||
 		!maps.EqualFunc(s.Progress, g.saved.Progress, func(p, q Progress) bool { return p.Epoch == q.Epoch })
 	return s, urgent || !maps.Equal(s.Progress, g.saved.Progress), urgent
 }

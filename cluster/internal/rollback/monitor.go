@@ -34,6 +34,10 @@ type Host interface {
 	// Abort keeps all further messages from Raft, and stops the node. Failed returns the node's fatal error, or nil.
 	Abort(err error)
 	Failed() error
+	// LeadsAloneWithout reports whether this node is the leader and only voter of m's cluster, and has never heard of m.
+	// Withdraw takes it out of service for good, but leaves its process alive.
+	LeadsAloneWithout(m ForgottenMember) bool
+	Withdraw(m ForgottenMember)
 }
 
 // MonitorConfig configures a Monitor. All fields but Store, AwaitsOthers and OnForkedCaller are required.
@@ -181,6 +185,7 @@ func (r *Monitor) HandleReport(peer transport.Identity, req []byte) ([]byte, err
 	if forked {
 		r.setForked(peer.NodeID, true)
 	}
+	r.checkForgotten(peer, theirs)
 	r.observe(peer.NodeID, theirs)
 	own := r.report()
 	own.Forked = forked

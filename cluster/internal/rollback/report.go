@@ -69,4 +69,6 @@ type State struct {
 	// Behind is the evidence of a rollback that the node has not recovered from yet.
 	Behind   string              `json:"behind,omitempty"`
 	Progress map[string]Progress `json:"progress,omitempty"`
+	// Forgotten has shown that the node led alone on an old copy.
+	Forgotten ForgottenMember `json:"forgotten,omitzero"`
 }

@@ -226,7 +226,17 @@ func (b *backend) Loading() bool {
 }
 
 // replaying reports that the node has not caught up with its cluster since it started.
-func (b *backend) replaying() bool { return b.s.warmUp.loading.Load() && !b.Node.Leading() }
+func (b *backend) replaying() bool {
+	return b.s.warmUp.loading.Load() && !b.Node.Leading() && b.Withdrawn() == nil
+}
+
+// Withdrawn is an optional part of a resp.Backend. Such a node has applied its whole log.
+func (b *backend) Withdrawn() error {
+	if err := b.Node.Failed(); errors.Is(err, cluster.ErrOldCopy) {
+		return err
+	}
+	return nil
+}
 
 // Lagging is an optional part of a resp.Backend. A node that is still catching up would deliver messages that are older
 // than their subscriptions, and one that has not joined yet none at all.

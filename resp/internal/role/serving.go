@@ -90,7 +90,7 @@ func (v *View) CheckWrite() string {
 		return v.CheckLoading()
 	}
 	if !v.backend.Leading() {
-		return "" // Only the leader can count replicas.
+		return v.checkWithdrawn() // Only the leader can count replicas.
 	}
 	if v.backend.Loading() { // A restore is replacing the data, and the write could only time out behind it.
 		return ErrLoading
@@ -129,6 +129,15 @@ func (v *View) CheckLoading() string {
 		return "CLUSTERDOWN this node was removed from its cluster"
 	case b.Loading():
 		return v.UnlessJoining(ErrLoading)
+	}
+	return v.checkWithdrawn()
+}
+
+func (v *View) checkWithdrawn() string {
+	if b, ok := v.backend.(ability.Withdrawer); ok {
+		if why := b.Withdrawn(); why != nil {
+			return "CLUSTERDOWN " + why.Error()
+		}
 	}
 	return ""
 }
