@@ -26,9 +26,10 @@ type queues struct {
 	// absent has, for each element, a read that did not find it after its push.
 	absent map[string]absence
 	moved  []string // the elements that BLMOVE has returned
-	// cleared is until when a DEL of unknown outcome may have removed elements, by kind.
-	cleared  map[int]time.Time
-	putBacks int
+	// Each DEL first copies its queue to a receipt, so one of unknown outcome excuses just what it has removed. Its
+	// receipt is then kept, while the others are used again. Both are by kind.
+	keptReceipts, freeReceipts map[int][]string
+	putBacks                   int
 }
 
 // element records one push and its deliveries.
@@ -89,7 +90,10 @@ var queueKinds = []struct {
 const farDeadline = "9000000000000"
 
 func newQueues(w *workload) *queues {
-	return &queues{w: w, made: map[string]*element{}, absent: map[string]absence{}, cleared: map[int]time.Time{}}
+	return &queues{
+		w: w, made: map[string]*element{}, absent: map[string]absence{},
+		keptReceipts: map[int][]string{}, freeReceipts: map[int][]string{},
+	}
 }
 
 func startQueues(w *workload, consumers int) *queues {
@@ -203,16 +207,41 @@ func (q *queues) look(kind int, m *simtest.Member) {
 		}
 		return
 	}
-	switch got := m.ProposeTxn(nil, simtest.Call(read...), simtest.Call("DEL", k.key)).Wait(); got.Outcome {
-	case command.Applied:
+	receipt := q.newReceipt(kind)
+	got := m.ProposeTxn(nil, simtest.Call(read...), simtest.Call("COPY", k.key, receipt, "REPLACE"), simtest.Call("DEL", k.key)).Wait()
+	if got.Outcome == command.Applied {
 		q.present("DEL", began, got.Replies)
 		q.take("DEL at "+m.ID, got.Replies)
 		q.noteAbsent("DEL at "+m.ID, kind, got.Index-1, nil)
-	case command.Unknown:
-		q.mu.Lock()
-		q.cleared[kind] = time.Now().Add(goneWithin)
-		q.mu.Unlock()
 	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if got.Outcome == command.Unknown {
+		q.keptReceipts[kind] = append(q.keptReceipts[kind], receipt)
+	} else {
+		q.freeReceipts[kind] = append(q.freeReceipts[kind], receipt)
+	}
+}
+
+func (q *queues) newReceipt(kind int) string {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	free := q.freeReceipts[kind]
+	if len(free) == 0 {
+		return fmt.Sprint("receipt:", q.serial.Add(1))
+	}
+	q.freeReceipts[kind] = free[1:]
+	return free[0]
+}
+
+// deletedUnseen returns the elements in the kept receipts.
+func (q *queues) deletedUnseen() (texts []string) {
+	for kind, receipts := range q.keptReceipts {
+		for _, receipt := range receipts {
+			texts = append(texts, elementsOf(q.final(queueKinds[kind].look, receipt))...)
+		}
+	}
+	return texts
 }
 
 func elementsOf(replies []string) (texts []string) {
@@ -314,6 +343,7 @@ func (q *queues) check() {
 			s.Violation("element %s is in the source and in the destination", q.made[text])
 		}
 	}
+	deleted := q.deletedUnseen()
 	var missing []*element
 	for _, e := range q.made {
 		switch {
@@ -323,7 +353,7 @@ func (q *queues) check() {
 			s.Violation("element %s was delivered to %s and is still there", e, e.taken[0])
 		case e.outcome == command.Refused && (len(e.taken) > 0 || left[e.text]):
 			s.Violation("element %s was refused, and there all the same", e)
-		case e.outcome == command.Applied && len(e.taken) == 0 && !left[e.text] && e.began.After(q.cleared[e.kind]):
+		case e.outcome == command.Applied && len(e.taken) == 0 && !left[e.text] && !slices.Contains(deleted, e.text):
 			missing = append(missing, e)
 		}
 	}

@@ -16,6 +16,8 @@ import (
 
 // checker verifies Raft's safety properties. The network, the disks and the monitor report leaders, entries and digests
 // to it, and it flags every observation that contradicts an earlier one. It is safe for concurrent use.
+//
+// It knows a process by the owner of its disk, so a clone has another name than the original.
 type checker struct {
 	violation func(format string, args ...any)
 	// beforeWrite is called before any disk changes, to check that all entries applied so far are already durable.
@@ -31,7 +33,9 @@ type checker struct {
 	applied map[uint64]observation // by index: the term
 	digests map[uint64]observation // by index: the digest
 	voters  map[entryID][]string   // cache of decoded configuration entries
-	counts  Counts
+	// elections has the votes and the configurations of each term, for reports.
+	elections map[uint64]election
+	counts    Counts
 	// lastTerm, if set, is the last term that may have a leader. See Sim.RequireStableLeader.
 	lastTerm  uint64
 	durableTo uint64 // highest index that Sim.checkDurable has checked
@@ -67,7 +71,7 @@ func newChecker(note func(string, ...any)) *checker {
 	return &checker{
 		violation: note, beforeWrite: func() {}, leaders: make(map[uint64]string), authors: make(map[uint64]string), entries: make(map[entryID]entryRecord),
 		applied: make(map[uint64]observation), digests: make(map[uint64]observation), voters: make(map[entryID][]string),
-		votes: make(map[ballot]string),
+		votes: make(map[ballot]string), elections: make(map[uint64]election),
 	}
 }
 
@@ -95,10 +99,10 @@ func (ck *checker) recordLeaderLocked(node string, term uint64) {
 			ck.lastTerm = term
 		}
 		if author := ck.authors[term]; author != "" && author != node {
-			ck.violation("%s leads term %d, of which %s has made entries", node, term, author)
+			ck.termViolationLocked(term, "%s leads term %d, of which %s has made entries", node, term, author)
 		}
 	default:
-		ck.violation("two leaders of term %d: %s and %s", term, other, node)
+		ck.termViolationLocked(term, "two leaders of term %d: %s and %s", term, other, node)
 	}
 }
 
@@ -108,7 +112,7 @@ func (ck *checker) recordVote(voter string, b ballot, candidate string) {
 	ck.mu.Lock()
 	defer ck.mu.Unlock()
 	if other, voted := ck.votes[b]; voted && other != candidate {
-		ck.violation("%s has voted twice in term %d: for %s and %s", voter, b.term, other, candidate)
+		ck.termViolationLocked(b.term, "%s has voted twice in term %d: for %s and %s", voter, b.term, other, candidate)
 	}
 	ck.votes[b] = candidate
 }
@@ -135,6 +139,7 @@ func (ck *checker) recordEntryLocked(node string, e *raft.Log, before uint64) {
 	if !known {
 		ck.entries[at] = now
 		ck.counts.Entries++
+		ck.noteConfigurationLocked(node, e)
 		ck.recordAuthorLocked(node, e)
 		if ck.onEntry != nil {
 			ck.onEntry(e)
@@ -142,7 +147,7 @@ func (ck *checker) recordEntryLocked(node string, e *raft.Log, before uint64) {
 		return
 	}
 	if old.sum != now.sum && !poison.IsStandIn(e) {
-		ck.violation("two entries at index %d of term %d: of %s and %s", e.Index, e.Term, old.node, node)
+		ck.termViolationLocked(e.Term, "two entries at index %d of term %d: of %s and %s", e.Index, e.Term, old.node, node)
 	}
 	if old.prevTerm != 0 && before != 0 && old.prevTerm != before {
 		ck.violation("the entry at index %d of term %d follows term %d at %s and term %d at %s",
@@ -164,7 +169,8 @@ func (ck *checker) recordAuthorLocked(node string, e *raft.Log) {
 	case node, "":
 		ck.authors[e.Term] = node
 	default:
-		ck.violation("the entry at index %d of term %d comes from %s; others of that term from %s", e.Index, e.Term, node, author)
+		ck.termViolationLocked(e.Term, "the entry at index %d of term %d comes from %s; others of that term from %s",
+			e.Index, e.Term, node, author)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 )
@@ -55,7 +56,8 @@ func (e *endpoint) checkResponse(cmd, response any) {
 		at = entryID{req.LastLogIndex, req.LastLogTerm}
 	case *raft.RequestVoteRequest:
 		if resp, _ := response.(*raft.RequestVoteResponse); resp != nil && resp.Granted {
-			e.checker.recordVote(e.id, ballot{e.disk.Instance(), req.Term}, serverid.Name(req.ID))
+			e.checker.noteVote(simdisk.Owner(e.disk), req)
+			e.checker.recordVote(simdisk.Owner(e.disk), ballot{e.disk.Instance(), req.Term}, serverid.Name(req.ID))
 		}
 		return
 	default:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 )
 
 // These faults are actions of an operator who does not check the cluster's health first.
@@ -148,7 +149,7 @@ func (s *Sim) allKnowAddress(m *Member) bool {
 }
 
 func (m *Member) clone() *Member {
-	disk := m.Disk().Copy()
+	disk := simdisk.CopyFor("the clone of "+m.ID, m.Disk())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return &Member{

@@ -98,8 +98,8 @@ func (t raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddre
 // recordSent shows a request to the checker, unless its process was killed and nothing will leave it.
 func (e *endpoint) recordSent(req *raft.AppendEntriesRequest) {
 	if !e.isStopped() {
-		e.checker.recordVote(e.id, ballot{e.disk.Instance(), req.Term}, e.id)
-		e.checker.recordSent(e.id, req)
+		e.checker.recordVote(simdisk.Owner(e.disk), ballot{e.disk.Instance(), req.Term}, e.id)
+		e.checker.recordSent(simdisk.Owner(e.disk), req)
 	}
 }
 

@@ -128,6 +128,8 @@ func (ck *checker) rewind(image Image) {
 	ck.entries, ck.durableTo = kept, 0
 	clear(ck.leaders)
 	clear(ck.authors)
+	clear(ck.votes)
+	clear(ck.elections)
 	clear(ck.applied)
 	clear(ck.digests)
 	clear(ck.voters)

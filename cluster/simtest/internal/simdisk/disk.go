@@ -131,6 +131,16 @@ func (d *Disk) Copy() *Disk {
 	return f
 }
 
+// CopyFor is Copy for another owner.
+func CopyFor(owner string, d *Disk) *Disk {
+	c := d.Copy()
+	c.owner = owner
+	return c
+}
+
+// Owner returns the name by which the Observer knows a disk.
+func Owner(d *Disk) string { return d.owner }
+
 // crashImageLocked returns a new disk with the data that would survive a crash.
 func (d *Disk) crashImageLocked() *Disk {
 	f := newDisk(d.owner, d.instance, d.rng, d.Observer)
