@@ -239,8 +239,7 @@ func (w *world) checkOneCluster() {
 	defer w.mu.Unlock()
 	for _, wr := range w.ledger.acked {
 		s := wr.machine.shard
-		if time.Since(wr.at) < time.Second && wr.clusterID != s.newest.clusterID && s.leaderLocked() != nil &&
-			s.excuse == nil && w.needsPerson == "" {
+		if time.Since(wr.at) < time.Second && wr.clusterID != s.newest.clusterID && s.leaderLocked() != nil && s.excuse == nil {
 			w.violatef("two clusters: %s still takes writes beside %s", wr.machine, s.newest.machine)
 			return
 		}

@@ -38,6 +38,7 @@ func (w *world) runClient(m *machine) {
 		}
 		w.noteCaughtUp(m, n)
 		w.noteCall(m, n)
+		w.watchSoleVoter(m, n)
 		if n.Leading() && !w.isSpare(m.shard) {
 			w.writeKeys(m, 1)
 			w.useRegister(m, m.respAddr(), n, round%2 == 1)

@@ -14,29 +14,53 @@ type beyondHelp string
 
 const (
 	// The survivor of a recovery lacked the write, or the old cluster took it while it could not reach the new one.
-	recoveredWithout beyondHelp = "a recovery went without it"
+	recoveredWithout beyondHelp = "A recovery goes without them"
 	// So many voters were put back from copies, or lost, that the intact ones were no majority.
-	majorityPutBack beyondHelp = "a majority was put back"
-	// A copy in which a node is the only voter was started, and nothing told the node that there are others.
-	soleVoterPutBack beyondHelp = "a sole voter was put back"
+	majorityPutBack beyondHelp = "A majority is put back"
+	// One voter was put back, and makes a majority with nodes that have not seen it go further.
+	putBackUnseen beyondHelp = "One node is put back unseen"
+	// A copy in which a node is the only voter was started, and nothing has told the node that there are others. See
+	// watchSoleVoter for when something has.
+	soleVoterPutBack beyondHelp = "A sole voter is put back"
+	// A clone makes a majority with nodes that cannot reach the original.
+	clonedInPartition beyondHelp = "A clone runs beside a partition"
 	// Empty nodes were told to begin a cluster, and no node that knew of the old one had ever reached them.
-	nobodyCalled beyondHelp = "nobody called the empty nodes"
+	nobodyCalled beyondHelp = "An empty node begins anew"
 )
+
+// situations are the only excuses, in the order of the page.
+var situations = []beyondHelp{recoveredWithout, majorityPutBack, putBackUnseen, soleVoterPutBack, clonedInPartition, nobodyCalled}
 
 // excuse is the time in which one shard is beyond help and may have two histories. It ends once the cluster is healthy.
 // The writes that are missing then stay excused, and everything else is checked again.
 type excuse struct {
 	// common has the keys that all those histories have, which no outcome may lose.
 	common keySet
+	// only is the reason, unless there are several.
+	only  beyondHelp
+	since time.Time
+	// withdrawn is the sole voter that was the only reason, and has found that out. Only its own writes stay excused.
+	withdrawn *machine
+}
+
+func (e *excuse) covers(wr *write) bool {
+	if e.withdrawn != nil {
+		return wr.machine == e.withdrawn && wr.at.After(e.since)
+	}
+	return !e.common[wr.key]
 }
 
 // excuseLocked declares a shard beyond help. common has the keys of the history that may replace the present one.
 func (w *world) excuseLocked(s *shard, why beyondHelp, common keySet) {
 	w.notef("beyond help: %s", why)
-	if s.excuse != nil {
-		common = common.and(s.excuse.common)
+	if !slices.Contains(situations, why) {
+		w.violatef("no excuse: the manual does not know that %q", why)
 	}
-	s.excuse = &excuse{common: common}
+	if s.excuse == nil {
+		s.excuse = &excuse{common: common, only: why, since: time.Now()}
+	} else {
+		s.excuse = &excuse{common: common.and(s.excuse.common)}
+	}
 	w.ledger.epoch++
 	w.ledger.reasons = append(w.ledger.reasons, why)
 }
@@ -102,7 +126,7 @@ func (w *world) isExcusedLocked(wr *write) bool {
 	}
 	for _, s := range w.shards {
 		touches := wr.machine.shard == s || s.held[wr.key]
-		if touches && s.excuse != nil && !s.excuse.common[wr.key] {
+		if touches && s.excuse != nil && s.excuse.covers(wr) {
 			return true
 		}
 	}

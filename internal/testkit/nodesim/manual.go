@@ -190,8 +190,10 @@ func (w *world) repair(s *shard) {
 		return
 	}
 	for _, m := range without(w.machinesOn(s), lead) {
-		if n := w.nodeOf(m); n != nil && n.Leading() && w.isMember(m, lead) && !w.isMember(lead, m) {
-			w.set("join", lead.respAddr(), m) // It leads alone, on a copy from before the others joined.
+		n := w.nodeOf(m)
+		leadsAlone := n != nil && n.Leading() && w.isMember(m, lead) && !w.isMember(lead, m)
+		if leadsAlone || isWithdrawn(n) {
+			w.set("join", lead.respAddr(), m) // It runs on a copy from before the others joined.
 			w.beginEmpty(m)
 		}
 	}

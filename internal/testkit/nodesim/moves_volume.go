@@ -170,8 +170,8 @@ func (w *world) putBackMajority(m *machine) {
 	w.start(all...)
 }
 
-// clone starts a copy of a running node on another machine, and switches that off again later.
-func (w *world) clone(m *machine) {
+// addClone adds a machine that is off, with a copy of another's volume.
+func (w *world) addClone(m *machine) *machine {
 	twin := w.addMachine(m.shard, "node-id", m.String(), "join", m.settings["join"], "witness", m.settings["witness"], "cluster-size", m.settings["cluster-size"],
 		"zone", m.settings["zone"], "auto-finalize-upgrade", m.settings["auto-finalize-upgrade"])
 	w.stopTheWorld(func() {
@@ -181,6 +181,12 @@ func (w *world) clone(m *machine) {
 			w.excuseLocked(m.shard, soleVoterPutBack, twin.volume.keys())
 		}
 	})
+	return twin
+}
+
+// clone starts a copy of a running node on another machine, and switches that off again later.
+func (w *world) clone(m *machine) {
+	twin := w.addClone(m)
 	time.Sleep(2 * time.Second)
 	w.start(twin)
 	time.Sleep(12 * time.Second)

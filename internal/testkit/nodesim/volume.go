@@ -26,6 +26,10 @@ type volume struct {
 	damaged bool
 	// calls counts the moments at which a cluster was calling the node while it was empty.
 	calls int
+	// reminders counts the moments in a row at which the node led alone while a member that it has forgotten called it.
+	reminders int
+	// withdrawnFrom is the cluster in which the node has found out that it is an old copy.
+	withdrawnFrom string
 }
 
 func (w *world) newPath() string { return filepath.Join(w.root, fmt.Sprint(w.volumesMade.Add(1))) }
