@@ -134,7 +134,7 @@ func (c *Collector) problemsOf(m *api.MemberStatus, clocks map[string]int64) (ou
 		}
 		return out
 	case "failed":
-		report("it has failed and is stopping; its log says why")
+		report("it has failed; its log says why")
 	case "removed":
 		report("it was removed from the cluster")
 	case "joining":

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
@@ -94,6 +95,8 @@ func (s *server) health() adminhttp.Health {
 	switch {
 	case state == "failed" && s.dir.Misplaced() != nil: // A restart would destroy what may be the only copy of the data.
 		h.Waiting = "the node's data directory was swapped, moved or deleted"
+	case errors.Is(s.node.Failed(), cluster.ErrOldCopy): // A restart would not help.
+		h.Waiting = "the node runs on an old copy of its data"
 	case state == "failed" || state == "shutdown":
 		h.Failed = "the node has failed: its log says why"
 	case s.stopping.Load():
