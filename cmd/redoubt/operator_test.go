@@ -97,11 +97,13 @@ func testRestartMarks(t *testing.T, n *node) {
 }
 
 func TestKeyMeansOneThing(t *testing.T) {
-	search, _, err := root().Find([]string{"archive", "search"})
+	args, err := translateHabits(root(), strings.Fields("archive search --key a* --keys b*"))
 	testenv.Must(t, err)
-	testenv.Must(t, search.ParseFlags([]string{"--key", "a*", "--keys", "b*"}))
-	if got := search.Flag("keys").Value.String(); got != "[a*,b*]" || strings.Contains(search.UsageString(), "--key ") {
-		t.Errorf("the patterns are %s, and the help is\n%s", got, search.UsageString())
+	search, args, err := root().Find(args)
+	testenv.Must(t, err)
+	testenv.Must(t, search.ParseFlags(args))
+	if got := search.Flag("keys").Value.String(); got != "[a*,b*]" {
+		t.Errorf("the patterns are %s", got)
 	}
 	runClusterFails(t, "--keys", "status", "--key", "user:*", "--addr", localAddr(freePorts(t, 1)))
 }

@@ -17,6 +17,7 @@ const (
 
 // ChooseAddr adds the default port to Addr. If Addr is a list, it picks the first that answers.
 func (a *Admin) ChooseAddr() error {
+	a.Options.tlsPorts = new(tlsPorts)
 	addrs := strings.FieldsFunc(a.Addr, func(r rune) bool { return r == ',' || r == ' ' })
 	for i := range addrs {
 		var err error

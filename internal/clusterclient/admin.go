@@ -113,6 +113,9 @@ func (a *Admin) Status(ctx context.Context, addr string, options ...string) (*cl
 	if a.shard != "" && st.ClusterID != "" && slots.ShardID(st.ClusterID) != a.shard {
 		return nil, fmt.Errorf("the node at %s no longer belongs to this shard", addr)
 	}
+	for _, m := range st.Members {
+		a.Options.tlsPorts.note(m.RespAddr, m.TLSPort)
+	}
 	return st, nil
 }
 

@@ -18,12 +18,14 @@ import (
 // Options are how the tools (and a joining node) connect to a node's RESP port.
 type Options struct {
 	User, Password string
-	OtherPassword  string // tried if Password is refused, while the nodes change theirs
+	OtherPassword  string // tried if Password is refused, as while the nodes change theirs
 	TLS            bool
 	ServerName     string           // TLS server name; defaults to the host of the address
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
 	Name           string           // the connection's name, if it needs one
 	Network        network.Network  // replaces TCP in simulations
+
+	tlsPorts *tlsPorts // set by ChooseAddr, and shared by copies
 }
 
 const dialTimeout = 5 * time.Second
@@ -32,7 +34,7 @@ var errRedis = errors.New(`this is a Redis server, not Redoubt; "redoubt import 
 
 // Dial connects to a RESP port, and logs in if there is a password.
 func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error) {
-	nc, err := network.Dial(ctx, o.Network, &net.Dialer{Timeout: dialTimeout}, addr)
+	nc, err := network.Dial(ctx, o.Network, &net.Dialer{Timeout: dialTimeout}, o.route(addr))
 	if err != nil {
 		return nil, err
 	}

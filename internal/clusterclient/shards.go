@@ -79,6 +79,11 @@ func (a *Admin) shardsAt(ctx context.Context, addr string) (*slots.Status, error
 		return nil, fmt.Errorf("node at %s: shards: %w", addr, err)
 	}
 	st.Shards = slices.DeleteFunc(st.Shards, func(s slots.ShardStatus) bool { return s.Removed })
+	for _, s := range st.Shards {
+		for _, n := range s.Nodes {
+			a.Options.tlsPorts.note(n.RespAddr, n.TLSPort)
+		}
+	}
 	return st, nil
 }
 
