@@ -54,8 +54,8 @@ func TestConsoleKeepsHealthInView(t *testing.T) {
 	t.Parallel()
 	s := testcluster.StartShards(t, 2, testcluster.Options{Nodes: 3, Unchecked: true})
 	here, there := s.All[0], s.All[1]
-	watcher := here.Followers()[0]
-	url := "http://127.0.0.1:" + serveConsole(t, watcher)
+	watcher, port := serveConsoles(t, here.Cluster)
+	url := "http://127.0.0.1:" + port
 	p := browser.Open(t, 1280, 800)
 	p.Visit(url)
 	expect := func(state, kind, words string, stale bool) {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,9 +21,22 @@ func serveConsole(t *testing.T, n *testcluster.Node) string {
 	t.Helper()
 	_, port := splitAddr(t, testcluster.FreeAddr(t))
 	n.Term()
-	n.Restart("--http-port", port)
+	n.Flags = append(slices.Clip(n.Flags), "--http-port", port)
+	n.Restart()
 	n.AwaitCaughtUp()
 	return port
+}
+
+// serveConsoles gives all nodes an HTTP port, since the status would name those that lack one. It returns a follower
+// and its port.
+func serveConsoles(t *testing.T, c *testcluster.Cluster) (follower *testcluster.Node, port string) {
+	t.Helper()
+	ports := map[*testcluster.Node]string{}
+	for _, n := range c.Nodes {
+		ports[n] = serveConsole(t, n)
+	}
+	follower = c.Followers()[0]
+	return follower, ports[follower]
 }
 
 // awaitShown waits until the element with the given ID contains text.
@@ -39,8 +53,7 @@ func lookAtKey(p *browser.Page, key, want string) {
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: "open sesame"})
-	watcher := c.Followers()[0]
-	port := serveConsole(t, watcher)
+	watcher, port := serveConsoles(t, c)
 	url := "http://127.0.0.1:" + port
 	p := browser.Open(t, 1200, 1000)
 	p.Visit(url)
@@ -132,7 +145,7 @@ func TestConsole(t *testing.T) {
 	p.Visit("about:blank")
 	watcher.Term()
 	victim.Kill9()
-	watcher.Restart("--http-port", port)
+	watcher.Restart()
 	watcher.AwaitCaughtUp()
 	p.Visit(url)
 	p.Await("the page asks for a password", `!document.getElementById("login").hidden`)
@@ -196,7 +209,8 @@ func TestConsoleUndo(t *testing.T) {
 // minutes of load, during which the leader is killed and restarted.
 func saveScreenshots(t *testing.T, p *browser.Page, dir string) {
 	c := startWithArchiveAndProxyPorts(t)
-	url := "http://127.0.0.1:" + serveConsole(t, c.Followers()[0])
+	_, port := serveConsoles(t, c)
+	url := "http://127.0.0.1:" + port
 	c.Do("HSET", "user:42", "name", "Ada", "plan", "team")
 	load := c.StartLoad(testcluster.LoadOptions{Writers: 4, Pause: 20 * time.Millisecond})
 	defer load.Stop()
@@ -218,9 +232,9 @@ func saveScreenshots(t *testing.T, p *browser.Page, dir string) {
 	awaitShown(p, "audit-rows", "FLUSHDB")
 	lookAtKey(p, "user:42", "Ada")
 	p.Screenshot(filepath.Join(dir, "console-phone.png"))
-	p.Resize(1200, 660)
+	p.Resize(1200, 560)
 	p.Screenshot(filepath.Join(dir, "console-top.png"))
-	p.Resize(1200, 2560)
+	p.Resize(1200, 2750)
 	p.Screenshot(filepath.Join(dir, "console.png"))
 	p.Resize(1200, 1000)
 	p.Dark(true)
