@@ -43,6 +43,7 @@ func TestUndoOfKeysThatWereWrittenSince(t *testing.T) {
 
 // A large value is built in parts, which must be in the slot of its new name.
 func TestLargeValueBesideTheNewOne(t *testing.T) {
+	testenv.FullOnly(t, "TestUndoOfKeysThatWereWrittenSince")
 	t.Parallel()
 	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--cluster-enabled", "yes", "--cluster-enforce-slots", "yes"}})
 	file, addr, large := filepath.Join(t.TempDir(), "backup.rdb"), c.Leader().RespAddr, incompressible(3<<20)

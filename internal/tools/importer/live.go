@@ -30,6 +30,12 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 	if err != nil {
 		return fmt.Errorf("the cluster at %s (--addr), not the source: %w", im.Addr, err)
 	}
+	if relayed && !im.opts.LeaveSentinels {
+		if watching, _ := collectHellos(ctx, s.addr(), s.opts); len(watching) > 0 { // The next step reports a failure.
+			im.ui.Warnf("the source has Sentinels, which cannot name several shards: after the cut-over their clients have NO " +
+				"MASTER until you switch them to cluster mode")
+		}
+	}
 	if im.opts.DryRun {
 		return im.checkSource(ctx, s, relayed)
 	}

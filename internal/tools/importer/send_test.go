@@ -3,6 +3,7 @@ package importer
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -52,6 +53,19 @@ func scriptedSender(t *testing.T, replies ...string) (s *sender, sent func() str
 func leaderAt(addr string) (m cluster.MemberStatus) {
 	m.ID, m.State, m.RespAddr = "n", "leader", addr
 	return m
+}
+
+func TestLoadTellsKeptKeysFromUnsureOnes(t *testing.T) {
+	s, _ := scriptedSender(t, "-BUSYKEY", "-UNKNOWN", "+OK", "-BUSYKEY")
+	l := &loader{sender: s}
+	s.onExisting = l.noteExisting
+	var err error
+	for _, key := range []string{"a", "b", "c"} {
+		err = errors.Join(err, l.take(&redisimport.Call{Key: []byte(key), Args: argsOf("RESTORE", key), Unordered: true}))
+	}
+	if err = errors.Join(err, s.finish()); err != nil || fmt.Sprint(l.kept, l.unsure) != "[{0 a}] [{0 b}]" {
+		t.Errorf("kept %v, unsure %v: %v", l.kept, l.unsure, err)
+	}
 }
 
 func TestSenderRepeatsWhatIsNotConfirmed(t *testing.T) {

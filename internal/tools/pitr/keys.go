@@ -81,8 +81,11 @@ func (r *Request) restoreKeys(ctx context.Context, a *clusterclient.Admin, ui *t
 		return err
 	}
 	if !r.Beside.wanted() {
-		ui.Printf("To put such a value beside the new one, replace --only-missing with --keys NAME --as 'old:*'. " +
-			"docs/operate/BACKUP.md shows how to join the two.")
+		how := "replace --only-missing with --keys NAME" // By now the restored keys exist too, and would be copied.
+		if r.DryRun {
+			how = "add"
+		}
+		ui.Printf("To put such a value beside the new one, %s --as 'old:*'.\ndocs/operate/BACKUP.md shows how to join the two.", how)
 		return nil
 	}
 	isLeftOut := make(map[importer.Key]bool, len(leftOut))
