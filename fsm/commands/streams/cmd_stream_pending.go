@@ -14,7 +14,7 @@ import (
 
 var streamPendingCommands = []engine.Command{
 	feed.Readable(engine.Command{Spec: command.Spec{
-		Syntax: "xreadgroup GROUP group consumer [COUNT count] [BLOCK milliseconds] " +
+		Syntax: "xreadgroup GROUP group consumer [COUNT count] [MAXCOUNT maxcount:integer]@8.10.0 [BLOCK milliseconds] " +
 			"[CLAIM min-idle-time:integer]@8.4.0 [NOACK] STREAMS streams(key... id...)",
 		Arity: -7, Flags: command.Write | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(4), KeysFunc: findStreamKeys,

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 var streamReadCommands = []engine.Command{
@@ -19,7 +20,7 @@ var streamReadCommands = []engine.Command{
 	feed.Readable(group.Read("xrevrange key end start [COUNT count]", -4, "5.0.0", 0, command.Access, xrevrange,
 		"Returns the entries of a stream from one ID to another, the last one first.", "O(log N + M) for N entries, M of which are returned")),
 	feed.Readable(engine.Command{Spec: command.Spec{
-		Syntax: "xread [COUNT count] [BLOCK milliseconds] STREAMS streams(key... id...)",
+		Syntax: "xread [COUNT count] [MAXCOUNT maxcount:integer]@8.10.0 [BLOCK milliseconds] STREAMS streams(key... id...)",
 		Arity:  -4, Flags: command.ReadOnly | command.Blocking | command.MovableKeys, Group: "stream", Since: "5.0.0",
 		Keys: streamsKeys(1), KeysFunc: findStreamKeys, Timeout: blockOption,
 		TimeoutPlace: effect.BlockOption(1),
@@ -128,9 +129,13 @@ func replyContent(tx *engine.Tx, e stream.Entry, r command.Reply) {
 	}
 }
 
+// levelMaxCount is the level from which XREAD and XREADGROUP have MAXCOUNT.
+const levelMaxCount = release.Level060
+
 // readOptions are the options of XREAD and XREADGROUP.
 type readOptions struct {
-	count           int // maximum number of entries per stream
+	count           int // maximum number of entries of the next stream
+	left            int // maximum number of entries of all remaining streams
 	block, noAck    bool
 	claim           bool
 	minIdle         int64  // CLAIM's min-idle-time, in milliseconds
@@ -139,8 +144,8 @@ type readOptions struct {
 }
 
 // parseReadOptions parses the arguments of XREADGROUP if ofGroup is set, and those of XREAD otherwise.
-func parseReadOptions(c *command.Call, ofGroup bool, r command.Reply) (o readOptions, ok bool) {
-	o.count = math.MaxInt
+func parseReadOptions(tx *engine.Tx, c *command.Call, ofGroup bool, r command.Reply) (o readOptions, ok bool) {
+	o.count, o.left = math.MaxInt, math.MaxInt
 	for i := 1; i < len(c.Args) && o.keys == nil; i++ {
 		opt, more := c.Args[i], len(c.Args)-1-i
 		ok = true
@@ -152,6 +157,9 @@ func parseReadOptions(c *command.Call, ofGroup bool, r command.Reply) (o readOpt
 		case engine.IsOption(opt, "count") && more > 0:
 			i++
 			o.count, ok = countArg(c.Args[i], r)
+		case engine.IsOption(opt, "maxcount") && more > 0 && tx.HasLevel(levelMaxCount):
+			i++
+			o.left, ok = maxCountArg(c.Args[i], r)
 		case engine.IsOption(opt, "claim") && more > 0 && ofGroup:
 			i++
 			o.claim = true
@@ -176,10 +184,27 @@ func parseReadOptions(c *command.Call, ofGroup bool, r command.Reply) (o readOpt
 		r.Error(command.ErrSyntax)
 	case ofGroup && o.group == nil:
 		r.Error("ERR Missing GROUP option for XREADGROUP")
+	case o.count != math.MaxInt && o.left < o.count:
+		r.Error("ERR MAXCOUNT must be greater than or equal to COUNT")
 	default:
+		o.count = min(o.count, o.left)
 		return o, true
 	}
 	return o, false
+}
+
+// took counts the entries of one stream against MAXCOUNT.
+func (o *readOptions) took(entries int) {
+	o.left -= entries
+	o.count = min(o.count, o.left)
+}
+
+func maxCountArg(arg []byte, r command.Reply) (n int, ok bool) {
+	count, ok := engine.IntArg(arg, r)
+	if ok && count <= 0 {
+		r.Error("ERR MAXCOUNT must be a positive integer")
+	}
+	return int(count), ok && count > 0
 }
 
 // rejectReadOption rejects an option that is unknown or valid only for XREADGROUP.
@@ -231,7 +256,7 @@ type readResult struct {
 }
 
 func xread(tx *engine.Tx, c *command.Call, r command.Reply) {
-	o, ok := parseReadOptions(c, false, r)
+	o, ok := parseReadOptions(tx, c, false, r)
 	if !ok {
 		return
 	}
@@ -249,11 +274,12 @@ func xread(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 		from, more := after.Next()
-		if s == nil || !more {
+		if s == nil || !more || o.left == 0 {
 			continue
 		}
 		if n := s.Log.Count(from, stream.Max, o.count); n > 0 {
 			parts = append(parts, readResult{key, s, from, n})
+			o.took(n)
 		}
 	}
 	switch {

@@ -28,7 +28,7 @@ type groupRead struct {
 }
 
 func xreadgroup(tx *engine.Tx, c *command.Call, r command.Reply) {
-	o, ok := parseReadOptions(c, true, r)
+	o, ok := parseReadOptions(tx, c, true, r)
 	if !ok {
 		return
 	}
@@ -50,8 +50,9 @@ func xreadgroup(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	served := 0
-	for i := range reads {
+	for i := 0; i < len(reads) && o.left > 0; i++ {
 		serveGroup(tx, &o, &reads[i])
+		o.took(len(reads[i].entries))
 		if reads[i].served {
 			served++
 		}
