@@ -77,7 +77,7 @@ type faultyConn struct {
 }
 
 func (c faultyConn) Write(words ...string) command.Outcome {
-	if slices.Contains([]string{"CMS.INITBYDIM", "TOPK.RESERVE", "TDIGEST.CREATE"}, words[0]) { // Without it no read works.
+	if slices.Contains([]string{"CMS.INITBYDIM", "TOPK.RESERVE", "TDIGEST.CREATE", "EVAL"}, words[0]) { // Without it no read works.
 		return c.typedConn.Write(words...)
 	}
 	return c.write(c.typedConn, words)
@@ -86,8 +86,8 @@ func (c faultyConn) Write(words ...string) command.Outcome {
 // Each type's check notices a write that is not what its outcome says.
 func TestHarnessFindsWrongValues(t *testing.T) {
 	all := []string{"string", "hash", "list", "set", "zset", "stream", "ReJSON-RL", "MBbloom--", "trietype0", "index on HASH", "index on JSON"}
-	sketches := []string{"MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE"}
-	removals := []string{"HDEL", "LREM", "SREM", "ZREM", "XDEL", "JSON.DEL", "CF.DEL", "FT.SUGDEL"}
+	sketches := []string{"MBbloomCF", "TSDB-TYPE", "compaction", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE"}
+	removals := []string{"HDEL", "LREM", "SREM", "ZREM", "XDEL", "JSON.DEL", "CF.DEL", "FT.SUGDEL", "TS.DEL"}
 	for _, control := range []struct {
 		name, finding string
 		types         []string
@@ -98,11 +98,11 @@ func TestHarnessFindsWrongValues(t *testing.T) {
 			c.Write(words...)
 			return command.Refused
 		}},
-		{"applied twice", "has an element twice", []string{"string", "list", "CMSk-TYPE", "TDIS-TYPE"}, func(c typedConn, words []string) command.Outcome {
+		{"applied twice", "has an element twice", []string{"string", "list", "TSDB-TYPE", "compaction", "CMSk-TYPE", "TDIS-TYPE"}, func(c typedConn, words []string) command.Outcome {
 			c.w.member().Write(words...)
 			return c.w.member().Write(words...).Outcome
 		}},
-		{"removal lost", "has an element that was refused or removed", slices.Concat(all[1:7], all[8:], sketches[:1]),
+		{"removal lost", "has an element that was refused or removed", slices.Concat(all[1:7], all[8:], sketches[:3]),
 			func(c typedConn, words []string) command.Outcome {
 				if slices.Contains(removals, words[0]) || strings.Contains(words[len(words)-1], "nobody") {
 					return command.Applied

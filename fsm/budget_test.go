@@ -97,7 +97,8 @@ const withinArguments = `
 	ft.hybrid ft.tagvals ft.sugadd ft.sugdel ft.suglen
 	json.debug|help bf.exists bf.mexists bf.card bf.info bf.debug
 	cf.del cf.compact cf.exists cf.mexists cf.count cf.info cf.debug cms.incrby cms.query cms.info
-	topk.query topk.count topk.info tdigest.create tdigest.reset tdigest.min tdigest.max tdigest.info`
+	topk.query topk.count topk.info tdigest.create tdigest.reset tdigest.min tdigest.max tdigest.info
+	ts.del ts.deleterule ts.get ts.info`
 
 // greedyCase is a set of calls that need much more memory than their arguments take, and the data that they work on.
 type greedyCase struct {
@@ -119,6 +120,7 @@ func greedyCases() []greedyCase {
 		return string(w.Payload())
 	}
 	long := strings.Repeat("x", 4<<20)
+	labels := " LABELS a " + long[:300_000]
 	packed := payload(func(w *rdb.Writer) { w.Type(rdb.String); w.String(long) })
 	packedList := payload(func(w *rdb.Writer) {
 		w.Type(rdb.ListListpacks)
@@ -164,6 +166,13 @@ func greedyCases() []greedyCase {
 		{[]string{"TOPK.RESERVE k 30000"}, append(lines(
 			"TOPK.RESERVE d 100000", "TOPK.LIST k", "TOPK.ADD k a", "TOPK.INCRBY k a 1"),
 			[]string{"TOPK._LOADCHUNK", "d", "1", "\x80\x80\x08\x01\x01\x01"})},
+		{append(manyRules(), "TS.CREATE "+long[:300_000], "TS.CREATE t", "TS.CREATE empty", "TS.MADD t 0 0 t 99999 0"), append(lines(
+			"TS.CREATE n"+labels, "TS.ALTER t"+labels, "TS.ADD n 1 1"+labels, "TS.INCRBY n 1"+labels, "TS.DECRBY n 1"+labels,
+			"TS.MADD"+numbered(100, "s # 1"), "TS.CREATERULE t "+long[:300_000]+" AGGREGATION sum 1",
+			"TS.RANGE t - + AGGREGATION sum 1 EMPTY", "TS.REVRANGE t - + AGGREGATION sum 1 EMPTY"),
+			[]string{"TS._LOADCHUNK", "empty", "0", strings.Join(steadyChunks(3000, 2), "")})},
+		{strings.Split("TS.CREATE t"+numbered(2000, ";TS.CREATE t# LABELS a b"), ";"), lines(
+			"TS.QUERYINDEX a=b", "TS.MGET FILTER a=b", "TS.MRANGE - + FILTER a=b", "TS.MREVRANGE - + FILTER a=b")},
 		{[]string{"TDIGEST.CREATE t COMPRESSION 2000", "TDIGEST.ADD t" + numbered(12_009, "#")}, lines(
 			"TDIGEST.ADD t 1", "TDIGEST.MERGE d 1 t", "TDIGEST.QUANTILE t 0", "TDIGEST.CDF t 0", "TDIGEST.RANK t 0",
 			"TDIGEST.REVRANK t 0", "TDIGEST.BYRANK t 0", "TDIGEST.BYREVRANK t 0", "TDIGEST.TRIMMED_MEAN t 0 1")},

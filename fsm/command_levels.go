@@ -69,6 +69,9 @@ var commandLevels = [...]string{
 		tdigest.rank tdigest.reset tdigest.revrank tdigest.trimmed_mean topk._loadchunk topk.add
 		topk.count topk.incrby topk.info topk.list topk.query topk.reserve`,
 	13: `feed|_inherit feed|read`,
+	14: `ts._loadchunk ts.add ts.alter ts.create ts.createrule ts.decrby
+		ts.del ts.deleterule ts.get ts.incrby ts.info ts.madd
+		ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange`,
 }
 
 const levelNewestCommand = Level(len(commandLevels) - 1)

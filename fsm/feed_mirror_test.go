@@ -233,10 +233,11 @@ var fillers = map[string][]string{
 	"cms":         {"CMS.INITBYDIM # 10 2", "CMS.INITBYDIM # 9000 2"},
 	"topk":        {"TOPK.RESERVE # 3"},
 	"tdigest":     {"TDIGEST.CREATE #"},
+	"timeseries":  {"TS.CREATE # CHUNK_SIZE 48 RETENTION 25 UNCOMPRESSED", "TS.ADD # 7 1", "TS.ADD # 21 2", "TS.CREATERULE a # AGGREGATION sum 10"},
 }
 
 // busyGroups lists the groups that programs take turns at, and those with many patches more often.
-var busyGroups = strings.Fields("list hash stream string sorted-set json set hyperloglog bitmap hash bloom list stream " +
+var busyGroups = strings.Fields("list hash timeseries stream string sorted-set json set hyperloglog bitmap hash bloom list stream " +
 	"geo cuckoo hash cms json topk tdigest")
 
 // writesOf returns a vocabulary with the writes of one group, and fewer of other commands that change keys.

@@ -21,7 +21,8 @@ const (
 	patchedValues = `SET s text; PFADD p a; PFADD p2 x y; RPUSH l a b c d e f g h i j k l m n o p q r s t u v w x y z; RPUSH l2 a;
 		HSET h a 1 b 2 c 3; SADD t a b c d e; SADD t2 a; ZADD z 1 a 2 b 3 c 4 d 5 e 6 f 7 g 8 h 9 i 10 j 11 k 12 l;
 		ZADD lex 0 a 0 b; GEOADD g 1 1 a; XADD x 1 a b; XADD x 2 a b; XADD x 3 a b; XADD x 4 a b; XGROUP CREATE x g 0;
-		XREADGROUP GROUP g c STREAMS x >; BF.ADD b a; JSON.SET j $ {"a":[1,2,3],"n":2,"s":"x","t":true,"u":1,"v":1}`
+		XREADGROUP GROUP g c STREAMS x >; BF.ADD b a; JSON.SET j $ {"a":[1,2,3],"n":2,"s":"x","t":true,"u":1,"v":1};
+		TS.CREATE ts; TS.CREATE sums`
 	patchingCalls = `APPEND s x; SETRANGE s 9 x; SETBIT s 99 1; BITFIELD s SET u8 0 1; PFADD p b; PFMERGE p p2;
 		LPUSH l a; RPUSH l a; LPUSHX l a; RPUSHX l a; LPOP l; RPOP l; LSET l 1 x; LINSERT l BEFORE m x; LREM l 1 x; LTRIM l 1 -2;
 		LMOVE l l2 LEFT LEFT; RPOPLPUSH l l2; LMPOP 1 l LEFT; LMOVEM l l2 LEFT LEFT; BLPOP l 0; BRPOP l 0; BLMOVE l l LEFT RIGHT 0;
@@ -36,7 +37,9 @@ const (
 		BF.ADD b b; BF.MADD b c; BF.INSERT b ITEMS d;
 		JSON.SET j $.n 3; JSON.MSET j $.n 4; JSON.MERGE j $.n 5; JSON.NUMINCRBY j $.n 1; JSON.NUMMULTBY j $.n 2;
 		JSON.NUMPOWBY j $.n 2; JSON.STRAPPEND j $.s "y"; JSON.TOGGLE j $.t; JSON.ARRAPPEND j $.a 4; JSON.ARRINSERT j $.a 0 0;
-		JSON.ARRPOP j $.a; JSON.ARRTRIM j $.a 1 2; JSON.CLEAR j $.a; JSON.DEL j $.u; JSON.FORGET j $.v`
+		JSON.ARRPOP j $.a; JSON.ARRTRIM j $.a 1 2; JSON.CLEAR j $.a; JSON.DEL j $.u; JSON.FORGET j $.v;
+		TS.CREATERULE ts sums AGGREGATION sum 2; TS.ADD ts 0 1; TS.MADD ts 5 1 ts 1 1; TS.DELETERULE ts sums;
+		TS.ALTER ts RETENTION 9 LABELS a b; TS.INCRBY ts 1; TS.DECRBY ts 1; TS.DEL ts 5 +`
 )
 
 // needingNoPatch has the other write commands, by the reason.
@@ -44,7 +47,7 @@ var needingNoPatch = map[string]string{
 	"replaces or removes whole values": `bitop copy decr decrby del delex delifeq flushall flushdb georadius georadiusbymember
 		geosearchstore getdel getset incr incrby incrbyfloat increx move mset msetex msetnx psetex rename renamenx restore
 		restore-asking sdiffstore set setex setnx sinterstore sort sunionstore swapdb unlink zdiffstore zinterstore zrangestore
-		zunionstore bf.reserve bf.loadchunk pfdebug`,
+		zunionstore bf.reserve bf.loadchunk pfdebug ts.create ts._loadchunk`,
 	"changes the deadline": "expire expireat getex persist pexpire pexpireat",
 	"leaves the entries alone": `xack xautoclaim xcfgset xclaim xgroup|create xgroup|createconsumer xgroup|delconsumer
 		xgroup|destroy xgroup|setid xidmprecord xnack xreadgroup xsetid`,

@@ -22,7 +22,7 @@ func TestPropagateRandomPrograms(t *testing.T) {
 	all := newVocabulary(t)
 	programs := append(scriptPrograms(all), randomProgram(1000))
 	for group := range strings.FieldsSeq("string generic list hash set sorted-set stream scripting geo json bloom " +
-		"cuckoo cms topk tdigest") {
+		"cuckoo cms topk tdigest timeseries") {
 		programs = append(programs, groupProgram(all, group, 0))
 	}
 	for _, p := range programs {

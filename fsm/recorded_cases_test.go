@@ -47,6 +47,7 @@ var recordedCases = []struct {
 	{"feeds of a shard", recordFeedOfShard},
 	{"messages between shards", recordMail},
 	{"links", recordLinks},
+	{"time series", recordSeries},
 }
 
 // oddRunes have unusual case mappings, or got a category, a script or a mapping in a version of Unicode after 15.0.

@@ -53,6 +53,9 @@ func largeMachine(t *testing.T) *machine {
 	each(1, "TOPK.RESERVE topk 3000")
 	each(1, "TDIGEST.CREATE td COMPRESSION 1000")
 	each(1, "TDIGEST.ADD td"+strings.Repeat(" 1 2", 1500))
+	each(1500, "TS.CREATE ts# CHUNK_SIZE 48 UNCOMPRESSED LABELS a b")
+	each(1, "TS.CREATERULE ts0 ts1 AGGREGATION sum 1")
+	each(3000, "TS.ADD ts0 # 1")
 	each(1, "FT.CREATE index PREFIX 1 doc SCHEMA t TEXT g TAG")
 	each(2000, "HSET doc# t w# g #")
 	each(1, "FT.SYNUPDATE index group"+numbered(3000, "s#"))
@@ -84,7 +87,7 @@ func changeEverything(round int) []byte {
 		"XREADGROUP GROUP g0 n# COUNT 1 STREAMS stream >;PFADD hll #;SETRANGE blob # y;APPEND text y;HSET wide n# v;"+
 		"JSON.ARRAPPEND j $[0] #;JSON.DEL j $[#];HSET doc# t new;FT.SUGADD suggestions n# 2;"+
 		"FT.SYNUPDATE index group n#;FT.DICTADD words n#;FT.DICTDEL words w#;BF.ADD bloom #;"+
-		"CF.ADD cuckoo #;CMS.INCRBY cms # 1;TOPK.ADD topk #;TDIGEST.ADD td -#;"+
+		"CF.ADD cuckoo #;CMS.INCRBY cms # 1;TOPK.ADD topk #;TDIGEST.ADD td -#;TS.ADD ts0 #000 1;TS.ALTER ts# LABELS;"+
 		"SCRIPT LOAD return(#)", ";") {
 		calls = append(calls, strings.Fields(strings.ReplaceAll(line, "#", strconv.Itoa(round+10))))
 	}
@@ -100,6 +103,8 @@ var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j IND
 	"CF.COUNT cuckoo "+strings.Repeat("x", 2<<20)+";CMS.QUERY cms"+numbered(2000, "#")+";TOPK.LIST topk WITHCOUNT;"+
 	"TOPK.QUERY topk"+numbered(100, "#")+";TOPK.COUNT topk"+numbered(100, "#")+";TDIGEST.QUANTILE td 0;TDIGEST.CDF td 1;"+
 	"TDIGEST.RANK td 1;TDIGEST.REVRANK td 1;TDIGEST.BYRANK td 0;TDIGEST.BYREVRANK td 0;TDIGEST.TRIMMED_MEAN td 0 1;"+
+	"TS.RANGE ts1 - + LATEST;TS.REVRANGE ts0 - +;TS.INFO ts1 DEBUG;TS.QUERYINDEX a=b;TS.MGET FILTER a=b;"+
+	"TS.MRANGE - + FILTER a=b;TS.MREVRANGE - + FILTER a=b GROUPBY a REDUCE sum;"+
 	"FEED GET feed blob;"+
 	"KEYS *;SCAN 0 COUNT 100000;SORT list LIMIT 0 9 BY nosort;SORT_RO set ALPHA GET k*;"+
 	"DUMP zset;GET blob;MGET blob text;DIGEST blob;GETRANGE blob 0 -1;SUBSTR blob 0 -1;BITCOUNT blob;BITPOS blob 1;"+
@@ -116,7 +121,7 @@ var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j IND
 	"EVAL_RO "+keysScript+" 0;EVALSHA "+script.SHA(keysScript)+" 0;EVALSHA_RO "+script.SHA(keysScript)+" 0", ";")
 
 // boundedReads take a time that depends on their arguments, or at most logarithmically on the data.
-const boundedReads = "feed|list feed|info " +
+const boundedReads = "feed|list feed|info ts.get " +
 	"clusterscan strlen getbit bitfield_ro hlen hstrlen hexists httl hpttl hexpiretime hpexpiretime llen " +
 	"sismember smismember scard zcard zscore zmscore zrank zrevrank zcount zlexcount xlen exists touch type ttl pttl " +
 	"expiretime pexpiretime geodist geohash geopos object|encoding object|freq object|idletime object|refcount " +

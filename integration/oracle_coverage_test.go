@@ -40,6 +40,10 @@ var notCompared = map[string]string{
 		tdigest.byrank tdigest.byrevrank tdigest.cdf tdigest.create tdigest.info tdigest.max tdigest.merge tdigest.min
 		tdigest.quantile tdigest.rank tdigest.reset tdigest.revrank tdigest.trimmed_mean`,
 
+	"no server that the tests can install has RedisTimeSeries": `
+		ts._loadchunk ts.add ts.alter ts.create ts.createrule ts.decrby ts.del ts.deleterule ts.get ts.incrby ts.info
+		ts.madd ts.mget ts.mrange ts.mrevrange ts.queryindex ts.range ts.revrange`,
+
 	"Redoubt refuses them": `cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|delslots
 		cluster|delslotsrange cluster|flushslots cluster|forget cluster|meet cluster|replicate cluster|reset
 		cluster|saveconfig cluster|set-config-epoch cluster|setslot

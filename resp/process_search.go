@@ -75,7 +75,7 @@ func (c *conn) askAllShards(spec *command.Spec, args [][]byte) {
 
 // asCaller describes the client to the shards. Each has users of its own, so they get its permissions and not its name.
 func (c *conn) asCaller() caller.Caller {
-	who := caller.Caller{Restricted: c.Rights != nil, Probe: c.sock.Presence}
+	who := caller.Caller{DB: c.DB, Restricted: c.Rights != nil, Probe: c.sock.Presence}
 	if who.Restricted {
 		who.Readable = c.Rights.ReadPatterns()
 	}
@@ -89,5 +89,9 @@ func (s *Server) ShareSearch(ctx context.Context, args [][]byte) (_ command.Sear
 	if spec == nil || !spec.AllShards || !spec.Is(command.ReadOnly) || !spec.ArityOK(len(args)) {
 		return command.SearchShare{}, "ERR the command is no search", nil
 	}
-	return searches.Share(ctx, s.backend, s.memory.LongReads, command.Call{Spec: spec, Args: args})
+	call := command.Call{Spec: spec, Args: args}
+	if spec.Module != command.SearchModule { // Indexes are always in database 0.
+		call.DB = max(caller.FromContext(ctx).DB, 0)
+	}
+	return searches.Share(ctx, s.backend, s.memory.LongReads, call)
 }

@@ -307,10 +307,10 @@ func TestDiscoveryNeedsNoRights(t *testing.T) {
 // Users of Redis 8 and Valkey load from both kinds of files, even with a byte order mark. Misspelled rules are
 // rejected, and those about the modules that are built in are kept.
 func TestForeignRules(t *testing.T) {
-	const described = "user a on nopass ~* alldbs +@all -module|load -@search -VADD -BF.add -ts.add " +
-		"(~k* alldbs +get +json.get +ts.get) (+@json -@topk -@timeseries)"
-	const want = "on nopass resetchannels allkeys +@all -@search -bf.add (resetchannels ~k* +get +json.get) " +
-		"(resetchannels +@json -@topk)"
+	const described = "user a on nopass ~* alldbs +@all -module|load -@search -VADD -BF.add -graph.query " +
+		"(~k* alldbs +get +json.get +ts.get) (+@json -@topk -@timeseries -@array)"
+	const want = "on nopass resetchannels allkeys +@all -@search -bf.add (resetchannels ~k* +get +json.get +ts.get) " +
+		"(resetchannels +@json -@topk -@timeseries)"
 	path := filepath.Join(t.TempDir(), "users.acl")
 	for _, conf := range []string{described, "aclfile " + path} {
 		testenv.Must(t, os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(described, "user a", "user  a")+"\r\n"), 0o600))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These internal commands appear only in the log. Clients cannot send them, because their command table lacks them.
@@ -93,11 +94,15 @@ const (
 	levelModuleCategories = 11
 	levelSketchCategories = 12
 	levelDatabases        = 12
+	levelSeriesCategory   = release.Level060
 )
 
 // LevelError returns the error for rules that some nodes of a cluster at the given level do not know, or "".
 func LevelError(level uint32, rules []string) string {
 	switch {
+	case level < levelSeriesCategory && slices.ContainsFunc(rules, namesSeriesCategory): // in the words of 0.5.0
+		rule := rules[slices.IndexFunc(rules, namesSeriesCategory)]
+		return "ERR Error in ACL SETUSER modifier '" + rule + "': " + errUnknown.Error()
 	case level < levelSketchCategories && slices.ContainsFunc(rules, namesSketchCategory):
 		return "ERR the categories cuckoo, cms, topk and tdigest exist once all nodes are upgraded"
 	case level < levelModuleCategories && slices.ContainsFunc(rules, NamesModuleCategory):

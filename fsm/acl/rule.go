@@ -213,6 +213,8 @@ func NamesModuleCategory(rule string) bool { return namesCategoryAfter(rule, com
 
 func namesSketchCategory(rule string) bool { return namesCategoryAfter(rule, command.CatBloom) }
 
+func namesSeriesCategory(rule string) bool { return namesCategoryAfter(rule, command.CatTDigest) }
+
 func namesCategoryAfter(rule string, last command.Categories) bool {
 	return anyWord(rule, func(word string) bool { return isCategoryAfter(word, last) })
 }

@@ -39,12 +39,13 @@ const (
 	CatCMS
 	CatTopK
 	CatTDigest
+	catTimeSeries
 )
 
 var categoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo", "stream",
 	"pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"json", "search", "bloom", "cuckoo", "cms", "topk", "tdigest",
+	"json", "search", "bloom", "cuckoo", "cms", "topk", "tdigest", "timeseries",
 }
 
 // Names lists the categories without the "@".
@@ -69,7 +70,7 @@ var groupCategories = map[string]Categories{
 	"bitmap": CatBitmap, "hyperloglog": CatHyperLogLog, "geo": CatGeo, "stream": CatStream, "connection": CatConnection,
 	"transactions": CatTransaction, "scripting": CatScripting,
 	"json": CatJSON, "search": CatSearch, "bloom": CatBloom, "cuckoo": CatCuckoo, "cms": CatCMS, "topk": CatTopK,
-	"tdigest": CatTDigest,
+	"tdigest": CatTDigest, "timeseries": catTimeSeries,
 }
 
 // flagCategories maps a command flag to its implied categories.

@@ -126,6 +126,9 @@ func (w *Writer) ModuleText(s string) {
 	w.text(s)
 }
 
+// ModuleKey writes the key of the value as a string, for a type that repeats it. In a payload it is empty.
+func (w *Writer) ModuleKey() { w.ModuleText(w.key) }
+
 // ModulePieces writes a string of size bytes that is given in pieces.
 func (w *Writer) ModulePieces(size int, pieces iter.Seq[[]byte]) {
 	w.length(moduleText)

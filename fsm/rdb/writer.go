@@ -23,6 +23,7 @@ type Writer struct {
 	compress bool
 	pack     []byte // the listpack being built
 	elements int    // number of elements in pack
+	key      string // of the value being written
 }
 
 // NewWriter begins a file.
@@ -61,6 +62,7 @@ func (w *Writer) Key(name string, t Type, deadline int64) {
 		w.millis(deadline)
 	}
 	w.buf = append(w.buf, byte(t))
+	w.key = name
 	w.text(name)
 }
 

@@ -54,6 +54,10 @@ func (f *fieldDeadlines) Clone() *fieldDeadlines {
 	return &fieldDeadlines{At: f.At.Copy(), Order: f.Order.Copy(), indexedAt: f.indexedAt}
 }
 
+// listedDeadlinesMax is the most deadlines that are searched one by one. Nothing depends on their order, so they may be
+// a tree while the fields are a listpack.
+const listedDeadlinesMax = 64
+
 func (f *fieldDeadlines) set(field string, at int64) {
 	if old, exists := f.At.Get(field); exists {
 		was, _ := f.Order.Delete(fieldDeadline{old, field})
@@ -61,6 +65,9 @@ func (f *fieldDeadlines) set(field string, at int64) {
 		f.At.Put(field, at)
 	} else {
 		field = strings.Clone(field)
+		if f.At.Len() == listedDeadlinesMax {
+			f.At.Grow()
+		}
 		f.At.Add(field, at)
 	}
 	f.Order.Set(fieldDeadline{at, field})
@@ -193,10 +200,14 @@ func (it *Item) FieldsDue(clock int64) int {
 // SetValue changes an item's value in place and reports whether that was possible.
 func (ks *Keyspace) SetValue(hash uint64, it *Item, v Value) bool {
 	was, held, modules := it.IndexedFieldDeadline(), it.counted(), it.moduleKeys()
+	formerLabels := it.labels()
 	if !it.SetValue(v) {
 		return false
 	}
-	ks.ModuleKeys += it.moduleKeys() - modules
+	if now := it.moduleKeys(); modules+now > 0 {
+		ks.ModuleKeys += now - modules
+		ks.labels.Update(it.Key(), formerLabels, it.labels())
+	}
 	ks.recount(hash, it, held)
 	ks.indexFields(hash, it, was)
 	return true

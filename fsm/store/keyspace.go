@@ -7,6 +7,7 @@ import (
 	"github.com/dchest/siphash"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/deadlines"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 )
 
@@ -32,6 +33,7 @@ type Keyspace struct {
 	owned  *slots.Set
 	bySlot *slotIndex
 
+	labels    labels.Index
 	segmented bool // see NewSegmentedKeyspace
 }
 
@@ -100,13 +102,24 @@ func (ks *Keyspace) enter(hash uint64, it, chain *Item) (entered, old *Item) {
 	was, fieldsWas, held := int64(0), int64(0), Counts{}
 	if old != nil {
 		was, fieldsWas, held = old.ExpireAt(), old.IndexedFieldDeadline(), old.counted()
-		ks.ModuleKeys -= old.moduleKeys()
 	}
-	ks.ModuleKeys += it.moduleKeys()
+	ks.noteModules(old, it)
 	ks.recount(hash, it, held)
 	ks.Deadlines.update(hash, it.Key(), was, it.ExpireAt())
 	ks.indexFields(hash, it, fieldsWas)
 	return it, old
+}
+
+// noteModules counts and indexes the values of modules, when an item replaces another or nil.
+func (ks *Keyspace) noteModules(old, it *Item) {
+	was, now := 0, it.moduleKeys()
+	if old != nil {
+		was = old.moduleKeys()
+	}
+	if was+now > 0 {
+		ks.ModuleKeys += now - was
+		ks.labels.Update(it.Key(), old.labels(), it.labels())
+	}
 }
 
 // indexFields reindexes a hash by its earliest field deadline. was is the previously indexed deadline, or 0.
@@ -147,7 +160,10 @@ func (ks *Keyspace) Remove(hash uint64, key string, gen uint32) {
 	if old == nil {
 		return
 	}
-	ks.ModuleKeys -= old.moduleKeys()
+	if old.Kind().InModule() {
+		ks.ModuleKeys--
+		ks.labels.Update(key, old.labels(), nil)
+	}
 	if ks.Watcher != nil {
 		ks.Watcher.Notice(hash, old)
 	}

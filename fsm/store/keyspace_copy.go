@@ -16,6 +16,7 @@ func Bytes(c Collection) int { return c.MemUsage() }
 func (ks *Keyspace) Copy() *Keyspace {
 	c := ks.Snapshot()
 	c.Bytes, c.Total = ks.Bytes, new(*ks.Total)
+	c.labels = ks.labels.Copy()
 	c.setIndexes(ks.Deadlines.entries.Copy(), ks.Fields.entries.Copy())
 	return c
 }

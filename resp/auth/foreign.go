@@ -10,7 +10,7 @@ import (
 // names them.
 var foreignRules = func() map[string]bool {
 	all := map[string]bool{}
-	for name := range strings.FieldsSeq(`@array @timeseries
+	for name := range strings.FieldsSeq(`@array
 		arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
 		trimslots
 		client|import-source module|load module|loadex module|unload cluster|flushslot cluster|syncslots

@@ -1,4 +1,4 @@
-// Package allshards carries out commands on every shard (docs/adr/0053): Search for searches, and Definer for those
+// Package allshards carries out commands on every shard (docs/adr/0053): Search for reads, and Definer for those
 // that define indexes or change feeds. Requests and answers travel as JSON, and builds that lack a field ignore it. A
 // refusal is the text of an error reply.
 package allshards

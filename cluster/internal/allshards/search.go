@@ -17,10 +17,11 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 )
 
-// Query is a search for the leader of a shard.
+// Query is a read for the leader of a shard: a search, or one of time series by their labels.
 type Query struct {
 	Args [][]byte `json:"args"`
-	// Restricted and Readable are those of caller.Caller. The patterns are bytes, because they need not be UTF-8.
+	// DB, Restricted and Readable are those of caller.Caller. The patterns are bytes, because they need not be UTF-8.
+	DB         int      `json:"db,omitempty"`
 	Restricted bool     `json:"restricted,omitempty"`
 	Readable   [][]byte `json:"readable,omitempty"`
 	// ID is random, and names the search in a Notice.
@@ -65,7 +66,7 @@ const changePatience = time.Second
 // when it is done with the shares, which frees the Room of large ones.
 func Search(ctx context.Context, s Searchers, args [][]byte) (shares []command.SearchShare, refusal string) {
 	who, began := caller.FromContext(ctx), time.Now()
-	q := Query{Args: args, Restricted: who.Restricted, Format: who.Format, Wanted: who.Wanted}
+	q := Query{Args: args, DB: who.DB, Restricted: who.Restricted, Format: who.Format, Wanted: who.Wanted}
 	for _, pattern := range who.Readable {
 		q.Readable = append(q.Readable, []byte(pattern))
 	}
@@ -242,7 +243,7 @@ func (r *Running) Run(ctx context.Context, q Query, search SearchFunc) (Answer, 
 		defer r.byID.CompareAndDelete(q.ID, presence)
 	}
 	who := caller.Caller{
-		Restricted: q.Restricted, Format: q.Format, Wanted: q.Wanted,
+		DB: q.DB, Restricted: q.Restricted, Format: q.Format, Wanted: q.Wanted,
 		Probe: func() caller.Presence { return caller.Presence(presence.Load()) },
 	}
 	for _, pattern := range q.Readable {

@@ -51,7 +51,7 @@ func dump(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	w := rdb.NewPayload()
-	it.Value().Dump(w, tx)
+	unlinkedValue(it).Dump(w, tx)
 	r.Bulk(w.Payload())
 }
 

@@ -4,7 +4,9 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -35,20 +37,23 @@ var genericCommands = []engine.Command{
 		Syntax: "rename key newkey", Arity: 3, Flags: command.Write, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Renames a key and overwrites the destination.", Complexity: "O(1)",
-	}, Run: rename, Propagate: propagateMoved, Amplifies: true},
+	}, Run: rename, CostAfter: engine.Spent, Propagate: propagateMoved, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "renamenx key newkey", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RW|command.Access|command.Delete), engine.KeyAt(2, command.OW|command.Insert)},
 		Summary: "Renames a key if the destination does not exist.", Complexity: "O(1)",
-	}, Run: renamenx, Propagate: propagateMoved, Amplifies: true},
+	}, Run: renamenx, CostAfter: engine.Spent, Propagate: propagateMoved, Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "copy source destination [DB destination-db] [REPLACE]",
 		Arity:  -3, Flags: command.Write | command.DenyOOM, Group: "generic", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.RO|command.Access), engine.KeyAt(2, command.OW|command.Update)},
 		Summary: "Copies a key's value to another key.", Complexity: "O(N) for a collection of N elements, O(1) for a short string",
-	}, Run: copyKey, Propagate: propagateMoved, Amplifies: true},
-	group.Write("move key db", 3, "1.0.0", command.Fast, command.Access|command.Update, move,
-		"Moves a key to another database.", "O(1)").WithPropagation(propagateMoved),
+	}, Run: copyKey, CostAfter: engine.Spent, Propagate: propagateMoved, Amplifies: true},
+	{Spec: command.Spec{
+		Syntax: "move key db", Arity: 3, Flags: command.Write | command.Fast, Group: "generic", Since: "1.0.0",
+		Keys:    engine.OneKey(command.RW | command.Access | command.Update),
+		Summary: "Moves a key to another database.", Complexity: "O(1)",
+	}, Run: move, CostAfter: engine.Spent, Propagate: propagateMoved},
 }
 
 func del(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -96,7 +101,7 @@ func rename(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(command.ErrNoSuchKey)
 		return
 	}
-	if !cmdutil.ReserveName(tx, c.Args[2], r) {
+	if !reserveRename(tx, it, c.Args[2], r) {
 		return
 	}
 	if it.Key() != string(c.Args[2]) {
@@ -112,14 +117,43 @@ func renamenx(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Error(command.ErrNoSuchKey)
 	case tx.Lookup(c.Args[2]) != nil: // includes renaming a key to itself
 		r.Int(0)
-	case cmdutil.ReserveName(tx, c.Args[2], r):
+	case reserveRename(tx, it, c.Args[2], r):
 		renameKey(tx, c.Args[1], it, c.Args[2])
 		r.Int(1)
 	}
 }
 
+// reserveRename asks the budget for the new name, which linked values hold too.
+func reserveRename(tx *engine.Tx, it *store.Item, name []byte, r command.Reply) bool {
+	if l, ok := datatype.LinkedOf(it); ok && !tx.Reserve(len(l.LinkedKeys())*(len(name)-len(it.Key())), r) {
+		return false
+	}
+	return cmdutil.ReserveName(tx, name, r)
+}
+
+// spendOnLabels charges a script for indexing the labels of a value under another key.
+func spendOnLabels(tx *engine.Tx, it *store.Item) {
+	if b := it.Big(); b != nil {
+		if v, ok := b.Obj.(labels.Labeled); ok {
+			tx.Spend(v.Labels().IndexSteps())
+		}
+	}
+}
+
+// unlinkedValue returns the value of an item as DUMP and COPY take it.
+func unlinkedValue(it *store.Item) store.Value {
+	if l, ok := datatype.LinkedOf(it); ok {
+		return store.Value{Obj: l.Unlinked()}
+	}
+	return it.Value()
+}
+
 // renameKey detaches the item, because under a long name the value is no longer packed, and keeps pointing into it.
 func renameKey(tx *engine.Tx, key []byte, it *store.Item, name []byte) {
+	if l, ok := datatype.LinkedOf(it); ok {
+		l.Renaming(tx, key, name)
+	}
+	spendOnLabels(tx, it)
 	tx.Delete(it)
 	overwrite := tx.Overwriting(name, it.Kind())
 	tx.Replace(name, it.Detached().Value(), it.ExpireAt())
@@ -142,6 +176,7 @@ func move(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Int(0)
 		return
 	}
+	spendOnLabels(tx, it)
 	tx.Delete(it)
 	tx.InDB(db, func() { tx.Replace(c.Args[1], it.Value(), it.ExpireAt()) })
 	tx.Event(command.EventGeneric, "move_from", c.Args[1])
@@ -183,9 +218,10 @@ func copyKey(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !tx.ReserveLazily(int(it.CountedSize()), r) { // The copy shares memory only until one of the two is changed.
 		return
 	}
+	spendOnLabels(tx, it)
 	tx.InDB(db, func() {
 		overwrite := tx.Overwriting(c.Args[2], it.Kind())
-		tx.Replace(c.Args[2], it.Detached().Value().Share(tx.State.Gen), it.ExpireAt())
+		tx.Replace(c.Args[2], unlinkedValue(it.Detached()).Share(tx.State.Gen), it.ExpireAt())
 		tx.Event(command.EventGeneric, "copy_to", c.Args[2])
 		overwrite.Notify(tx, c.Args[2])
 	})

@@ -25,6 +25,24 @@ type Type struct {
 	Import func(in *rdb.Reader, key string, to Sink) error
 }
 
+// Linked is a collection that refers to other keys of its database, as a time series does by its rules.
+type Linked interface {
+	// LinkedKeys returns the keys that a command on this value may reach without naming them.
+	LinkedKeys() []string
+	// Unlinked returns the value without its links, for DUMP and COPY. The result may only be read or cloned.
+	Unlinked() store.Collection
+	// Renaming lets the linked values follow, just before this one gets another key.
+	Renaming(tx *engine.Tx, from, to []byte)
+}
+
+// LinkedOf returns the value of an item if that is Linked.
+func LinkedOf(it *store.Item) (l Linked, ok bool) {
+	if b := it.Big(); b != nil {
+		l, ok = b.Obj.(Linked)
+	}
+	return l, ok
+}
+
 // Sink takes the commands of an import. After an unknown outcome they may be sent again from any earlier one on, and
 // that must lead to the same value. The arguments need to be valid only during the call.
 type Sink interface {

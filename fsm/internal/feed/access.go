@@ -40,6 +40,7 @@ var readCommands = map[string][]string{
 	"zset":      {"zrange", "zrevrange", "zrangebyscore", "zscan"},
 	"stream":    {"xrange", "xrevrange", "xread"},
 	"ReJSON-RL": {"json.get", "json.mget"},
+	"TSDB-TYPE": {"ts.range", "ts.revrange", "ts.mrange", "ts.mrevrange"},
 	"MBbloom--": {"bf.scandump"},
 	"MBbloomCF": {"cf.scandump"},
 }

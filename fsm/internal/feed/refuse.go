@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
@@ -63,10 +64,9 @@ var _ engine.FeedGuards = (*Set)(nil)
 
 // UnitRefusal implements engine.FeedGuards.
 func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
-	for i := range calls {
-		if text := s.Refusal(&calls[i]); text != "" {
-			return text
-		}
+	calls = withUnnamedWrites(tx, calls)
+	if text := s.firstRefusal(calls); text != "" {
+		return text
 	}
 	needs, text := s.roomFor(tx, calls)
 	s.unit.promised = needs
@@ -75,11 +75,33 @@ func (s *Set) UnitRefusal(tx *engine.Tx, calls []command.Call) string {
 
 // CallRefusal implements engine.FeedGuards.
 func (s *Set) CallRefusal(tx *engine.Tx, c *command.Call) string {
-	if text := s.Refusal(c); text != "" {
+	calls := withUnnamedWrites(tx, []command.Call{*c})
+	if text := s.firstRefusal(calls); text != "" {
 		return text
 	}
-	_, text := s.roomFor(tx, []command.Call{*c})
+	_, text := s.roomFor(tx, calls)
 	return text
+}
+
+// withUnnamedWrites adds a DEL for each key that the rules of time series may write, so that it counts like any other.
+func withUnnamedWrites(tx *engine.Tx, calls []command.Call) []command.Call {
+	all := slices.Clip(calls)
+	for i := range calls {
+		for _, key := range series.UnnamedKeys(tx.State, &calls[i]) {
+			args := [][]byte{[]byte("del"), store.UnsafeBytes(key)}
+			all = append(all, command.Call{Spec: engine.Table.Lookup(args), Args: args, DB: calls[i].DB})
+		}
+	}
+	return all
+}
+
+func (s *Set) firstRefusal(calls []command.Call) string {
+	for i := range calls {
+		if text := s.Refusal(&calls[i]); text != "" {
+			return text
+		}
+	}
+	return ""
 }
 
 // Refusal implements engine.Feeds. It applies the first rule.

@@ -57,6 +57,7 @@ func typed(group, setup, lines string) []measuredCase {
 func cases() (all []measuredCase) {
 	for _, group := range [][][]measuredCase{
 		stringCases(), collectionCases(), streamCases(), moduleCases(), sketchCases(), indexCases(), feedCases(),
+		seriesCases(),
 	} {
 		for _, cases := range group {
 			all = append(all, cases...)
@@ -325,6 +326,19 @@ func sketchCases() [][]measuredCase {
 			TDIGEST.ADD k «20000×# »
 			TDIGEST.MERGE d 3 k k k
 			TDIGEST.RESET k`)),
+	}
+}
+
+func seriesCases() [][]measuredCase {
+	return [][]measuredCase{
+		on("TSDB-TYPE", "", `
+			«TS.CREATE k# LABELS a b name §;»
+			«TS.ADD k# 1 1;TS.INCRBY k# 1;TS.DECRBY k# 1;TS.ALTER k# LABELS a §;»
+			«TS.CREATE k#;TS.CREATE d§;TS.CREATERULE k# d§ AGGREGATION avg 1;»TS.CREATE a;TS.CREATERULE k1 a AGGREGATION avg 1;TS.DELETERULE k1 a`),
+		in("tiny", typed("TSDB-TYPE", "TS.CREATE k CHUNK_SIZE 48;TS.MADD «k #0 0.# »", `
+			TS.MADD «k #5 0.# »
+			TS.ALTER k CHUNK_SIZE 4096;TS.MADD «200000×k #000000 0.# »
+			TS.DEL k 15 300000;TS._LOADCHUNK k 0 repeated`)),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 )
@@ -52,15 +53,32 @@ func planKeys(s *engine.State, calls []command.Call) (plan Plan) {
 			return everything
 		}
 		for _, ref := range refs {
-			hash := s.Hash.Sum(c.Args[ref.Pos])
-			if it := s.DBs[c.DB].Get(hash, c.Args[ref.Pos]); it != nil {
-				plan.keys = append(plan.keys, plannedKey{c.DB, hash})
-				plan.Bytes += it.CountedSize()
+			if it := plan.add(s, c.DB, c.Args[ref.Pos]); it != nil {
+				plan.addLinked(s, c.DB, it)
 			}
 		}
 	}
 	plan.Bytes = min(plan.Bytes, everything.Bytes) // A key may have been named many times.
 	return plan
+}
+
+// add plans a key if it exists, and returns its item.
+func (plan *Plan) add(s *engine.State, db int, key []byte) *store.Item {
+	hash := s.Hash.Sum(key)
+	it := s.DBs[db].Get(hash, key)
+	if it != nil {
+		plan.keys = append(plan.keys, plannedKey{db, hash})
+		plan.Bytes += it.CountedSize()
+	}
+	return it
+}
+
+func (plan *Plan) addLinked(s *engine.State, db int, it *store.Item) {
+	if l, ok := datatype.LinkedOf(it); ok {
+		for _, key := range l.LinkedKeys() {
+			plan.add(s, db, store.UnsafeBytes(key))
+		}
+	}
 }
 
 // Copy carries out the plan. It raises the generation of s, so the caller must exclude other calls.

@@ -19,6 +19,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/feed"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/ft"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/internal/suggest"
 	"github.com/redoubtdb/redoubt/fsm/internal/tdigest"
 	"github.com/redoubtdb/redoubt/fsm/internal/topk"
@@ -43,6 +44,7 @@ var All = []*datatype.Type{
 	countmin.Type,
 	topk.Type,
 	tdigest.Type,
+	series.Type,
 	feed.Type,
 }
 

@@ -17,6 +17,8 @@ const (
 
 // Caller is the client of a search that covers all shards. The zero Caller is unrestricted and always present.
 type Caller struct {
+	// DB is the database that the client has selected.
+	DB int
 	// If Restricted is set, the client may read only the keys that match one of the glob patterns in Readable.
 	Restricted bool
 	Readable   []string

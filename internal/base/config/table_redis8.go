@@ -12,7 +12,7 @@ const (
 )
 
 // redis8Settings are like compatSettings, for what Redis has added up to 8.8.
-var redis8Settings = []*Setting{
+var redis8Settings = append([]*Setting{
 	integer("aof-load-corrupt-tail-max-size", 0, 0, maxI64, "bytes", "damaged end of the append-only file to drop").noEffect(whyAOF),
 	integer("array-slice-size", 4096, 256, 65536, "", "elements in a slice of an array").noEffect(whyNoArrays),
 	integer("array-sparse-kmax", 10, 0, 256, "", "elements above which a slice becomes dense").noEffect(whyNoArrays),
@@ -38,7 +38,7 @@ var redis8Settings = []*Setting{
 	text("locale-collate", "", "locale for comparing strings").fixedAt("strings are compared byte by byte", "", "C", "POSIX"),
 	integer("stream-idmp-duration", 100, 1, 86400, "s", "how long streams remember idempotent IDs").fixedAt(whyIDMP, "100"),
 	integer("stream-idmp-maxsize", 100, 1, 10000, "", "idempotent IDs remembered per producer").fixedAt(whyIDMP, "100"),
-}
+}, seriesSettings()...)
 
 // fixedAt marks a setting without effect that CONFIG SET accepts only with values that describe what happens anyway.
 func (s *Setting) fixedAt(why string, values ...string) *Setting {

@@ -63,6 +63,20 @@ func (v Value) Strings() []string {
 	return out
 }
 
+// Flat returns the texts of all scalars in a reply, however they are nested. An error has none.
+func (v Value) Flat() (texts []string) {
+	switch v.Kind {
+	case Error:
+	case Array, Map, Set:
+		for _, e := range v.Elems {
+			texts = append(texts, e.Flat()...)
+		}
+	default:
+		texts = []string{v.Text()}
+	}
+	return texts
+}
+
 // Fields converts a reply of alternating names and values.
 func (v Value) Fields() map[string]string {
 	fields := map[string]string{}

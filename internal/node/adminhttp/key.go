@@ -168,7 +168,7 @@ func fetchByCursor(conn *respclient.Conn, t command.View, key, cursor string) ([
 
 func fetchAll(conn *respclient.Conn, t command.View, key, _ string) ([][]string, string, error) {
 	v, err := do(conn, withKey(t.Fetch, key)...)
-	return slices.Collect(slices.Chunk(v.Strings(), len(t.Columns))), "0", err
+	return slices.Collect(slices.Chunk(v.Flat(), len(t.Columns))), "0", err
 }
 
 func fetchByID(conn *respclient.Conn, t command.View, key, cursor string) (rows [][]string, next string, err error) {

@@ -38,6 +38,7 @@ func TestKeyViewer(t *testing.T) {
 		run("HSET", "huge hash", fmt.Sprint(i), huge)
 		run("SADD", "huge set", fmt.Sprint(i, huge))
 	}
+	run("TS.ADD", "series", "7", "1.5")
 	run("BF.ADD", "filter", "a")
 	run("TOPK.RESERVE", "top", "3", "8", "7", "0.5")
 	run("JSON.SET", "doc", "$", "[1,2.0]")
@@ -64,6 +65,7 @@ func TestKeyViewer(t *testing.T) {
 	look(0, `"open`, 400, 0, "redis-cli")
 	look(0, "huge", 200, 1, `€…"]],"partial":true`)
 	look(0, "filter", 200, 5, `["Number of items inserted","1"]`)
+	look(0, "series", 200, 1, `[["7","1.5"]]`)
 	look(0, "top", 200, 4, `["decay","0.5"]`)
 	look(0, "doc", 200, 1, `[["[1,2.0]"]],"partial":false,"tree":{"text":"[]","length":2`)
 	run("SET", "long json", "["+strings.Repeat(" ", 9000)+"7]")

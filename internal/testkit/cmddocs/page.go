@@ -167,6 +167,7 @@ func display(name string) string { return strings.ToUpper(strings.ReplaceAll(nam
 var titles = map[string]string{
 	"sorted-set": "Sorted sets", "hyperloglog": "HyperLogLog", "pubsub": "Pub/sub", "json": "JSON",
 	"feed": "Change feeds", "bloom": "Bloom filters", "cuckoo": "Cuckoo filters", "cms": "Count-min sketches", "topk": "Top-k", "tdigest": "T-digest",
+	"timeseries": "Time series",
 }
 
 func title(name string) string {

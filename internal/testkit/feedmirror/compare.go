@@ -108,7 +108,7 @@ func (r *reader) value() *value {
 	case "hash":
 		r.hash(v)
 	case "zset":
-		for pair := range slices.Chunk(flat(r.call("ZRANGE", "0", "-1", "WITHSCORES")), 2) {
+		for pair := range slices.Chunk(r.call("ZRANGE", "0", "-1", "WITHSCORES").Flat(), 2) {
 			v.members[pair[0]] = r.score(pair[len(pair)-1])
 		}
 	case "set":
@@ -119,8 +119,10 @@ func (r *reader) value() *value {
 		v.list = r.call("LRANGE", "0", "-1").Strings()
 	case "stream":
 		for _, entry := range r.call("XRANGE", "-", "+").Elems {
-			v.entries = append(v.entries, flat(entry))
+			v.entries = append(v.entries, entry.Flat())
 		}
+	case typeSeries:
+		r.series(v)
 	case typeJSON:
 		document, err := parseDocument(r.call("JSON.GET").Str)
 		v.document = document
@@ -148,16 +150,4 @@ func (r *reader) hash(v *value) {
 func (r *reader) filterHas(items []string) bool {
 	answers := r.call("BF.MEXISTS", items...).Strings()
 	return len(answers) == len(items) && !slices.Contains(answers, "0")
-}
-
-// flat returns the texts in a reply, however they are nested.
-func flat(v respclient.Value) (texts []string) {
-	for _, e := range v.Elems {
-		if e.Kind == respclient.Array {
-			texts = append(texts, flat(e)...)
-		} else {
-			texts = append(texts, e.Text())
-		}
-	}
-	return texts
 }

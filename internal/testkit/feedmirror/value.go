@@ -16,6 +16,7 @@ const (
 	typeJSON   = "ReJSON-RL"
 	typeBloom  = "MBbloom--"
 	typeDigest = "TDIS-TYPE"
+	typeSeries = "TSDB-TYPE"
 )
 
 // value is the value of a key. Only the fields of its kind are set.
@@ -58,6 +59,8 @@ func (v *value) contents() string {
 		return fmt.Sprintf("list %q", v.list)
 	case "stream":
 		return fmt.Sprintf("stream %q", v.entries)
+	case typeSeries:
+		return fmt.Sprintf("series %s %q %q", v.bytes, v.list, v.members)
 	case typeJSON:
 		return "JSON " + v.document.String()
 	}
@@ -133,6 +136,8 @@ func decode(kind, text string, inBase64 bool) (*value, error) {
 		err = v.patch(`{"add":`+text+"}", x)
 	case "list":
 		err = v.patch(`{"splices":[[0,0,`+text+"]]}", x)
+	case typeSeries:
+		err = v.patch(text, x)
 	case typeJSON:
 		v.document, err = parseDocument(text)
 	default:
@@ -168,6 +173,8 @@ func (v *value) patch(text string, x extra) error {
 		v.patchStream(d, text)
 	case typeJSON:
 		d.fail(v.document.patch(text))
+	case typeSeries:
+		v.patchSeries(d, text)
 	case typeBloom:
 		var p struct{ Add []string }
 		d.parse(text, &p)

@@ -59,7 +59,7 @@ func form(command string) func(v value, e *element) []string {
 		words := strings.Fields(command)
 		for i, w := range words {
 			w = strings.Replace(w, "NUMBER", strconv.Itoa(e.number), 1)
-			words[i] = strings.Replace(strings.Replace(w, "KEY", v.key(), 1), "TEXT", e.text, 1)
+			words[i] = strings.Replace(strings.ReplaceAll(w, "KEY", v.key()), "TEXT", e.text, 1)
 		}
 		return words
 	}
@@ -105,6 +105,12 @@ var types = []*valueType{
 		read: reading("TOPK.LIST KEY"),
 	},
 	{name: "TDIS-TYPE", create: reading("TDIGEST.CREATE KEY"), add: form("TDIGEST.ADD KEY NUMBER"), read: askRanks, parse: parseRanks},
+	{
+		// It is found by its label, and so on all shards.
+		name: "TSDB-TYPE", add: form("TS.ADD KEY NUMBER 1 DUPLICATE_POLICY SUM CHUNK_SIZE 48 UNCOMPRESSED LABELS of KEY"),
+		remove: form("TS.DEL KEY NUMBER NUMBER"), read: reading("TS.MRANGE - + FILTER of=KEY"), parse: parseSamples,
+	},
+	compaction(),
 	hybridIndex(),
 	index("HASH", "HASH", "owner TAG body TAG NOINDEX", "HSET KEY owner OWNER body TEXT", "HSET KEY owner nobody"),
 	index("JSON", "JSON", "$.owner AS owner TAG $.body AS body TAG NOINDEX",
@@ -149,6 +155,32 @@ func parseRanks(reply []string, sent []*element) []string {
 		below = max(rank, 0)
 	}
 	return parseCounts(counts, sent)
+}
+
+// parseSamples reads samples whose times are the numbers of elements, and whose values count them.
+func parseSamples(reply []string, sent []*element) (texts []string) {
+	isName := func(s string) bool { return strings.Trim(s, "0123456789") != "" || s == "" }
+	for sample := range slices.Chunk(slices.DeleteFunc(slices.Clone(reply), isName), 2) {
+		if number, _ := strconv.Atoi(sample[0]); 1 <= number && number <= len(sent) {
+			texts = append(texts, parseCounts(sample[1:], sent[number-1:])...)
+		} else {
+			texts = append(texts, fmt.Sprint(sample))
+		}
+	}
+	return texts
+}
+
+// compaction is a time series that is read only through the destination of its rule.
+func compaction() *valueType {
+	const script = `redis.call('TS.CREATE', KEYS[1], 'DUPLICATE_POLICY', 'SUM') redis.call('TS.CREATE', KEYS[2])
+		return redis.call('TS.CREATERULE', KEYS[1], KEYS[2], 'AGGREGATION', 'sum', 1)`
+	keys := reading("KEY{KEY} KEY{KEY}:sums") // A hash tag in the prefix comes first.
+	return &valueType{
+		name: "compaction", keys: keys, parse: parseSamples,
+		create: func(v value, _ []*element) []string { return append([]string{"EVAL", script, "2"}, keys(v, nil)...) },
+		add:    form("TS.ADD KEY{KEY} NUMBER 1"), remove: form("TS.DEL KEY{KEY} NUMBER NUMBER"),
+		read: reading("TS.RANGE KEY{KEY}:sums - + LATEST"),
+	}
 }
 
 // index returns the type whose values are the documents of one owner. Every second document leaves by an update and not

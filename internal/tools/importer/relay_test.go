@@ -28,7 +28,7 @@ func TestRecordChanges(t *testing.T) {
 		"CLUSTER SETSLOT 1 NODE id":         "map[]",
 		"CLUSTER FLUSHSLOT 1":               "resync",
 		"flushall":                          "resync",
-		"TS.ADD a 1 1":                      "stop",
+		"GRAPH.QUERY a q":                   "stop",
 		"JSON.SET a $ 1":                    "map[0:[a]]",
 		"EVAL script 1 a":                   "stop",
 		"RENAMED a":                         "stop",

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
@@ -81,8 +82,8 @@ func RevokedText(d acl.Denial) string {
 		"This command is no longer allowed for the following reason: " + revokedReasons[d.Reason]
 }
 
-// ArgsForLog returns the arguments to write to the log. Scripts, SORT, search and the readers of feeds carry their
-// user, because the state machine has to check what they access.
+// ArgsForLog returns the arguments to write to the log. Scripts, SORT, search, filters of time series and the readers
+// of feeds carry their user, because the state machine has to check what they access.
 func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]byte) [][]byte {
 	if user := r.FeedWaiter(s, spec, args); user != "" {
 		return acl.As(user, args)
@@ -91,7 +92,8 @@ func (r *Registry) ArgsForLog(s *session.Session, spec *command.Spec, args [][]b
 		return args
 	}
 	scripts := spec.RunsScript()
-	checked := scripts || spec.Name == "sort" || spec.Module == command.SearchModule && len(spec.Keys) == 0 ||
+	findsKeys := len(spec.Keys) == 0 && (spec.Module == command.SearchModule || spec.Module == seriesinfo.Module)
+	checked := scripts || spec.Name == "sort" || findsKeys ||
 		spec.Group == "stream" && changefeed.Mentioned(args)
 	if user := r.Caller(s, scripts); user != "" && checked {
 		return acl.As(user, args)

@@ -167,9 +167,11 @@ func (w *writer) quote(s string) {
 
 func (w *writer) integer(n int64) { w.buf = strconv.AppendInt(w.buf, n, 10) }
 
-// score writes the shortest number that reads back exactly. JSON has no infinity, so that is a string.
+// score writes the shortest number that reads back exactly. JSON has no infinity or NaN, so those are strings.
 func (w *writer) score(f float64) {
 	switch size := math.Abs(f); {
+	case math.IsNaN(f):
+		w.raw(`"nan"`)
 	case math.IsInf(f, 1):
 		w.raw(`"inf"`)
 	case math.IsInf(f, -1):

@@ -5,7 +5,6 @@ import (
 	"math"
 	"unicode/utf8"
 
-	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -28,7 +27,7 @@ func MeasuringBytes(it *store.Item) int {
 	if h, isHash := it.Value().Obj.(*store.Hash); isHash && h.FirstDeadline() != 0 {
 		return int(size / int64(h.Size()) * int64(h.Deadlines.At.Len()))
 	}
-	if it.Kind().InModule() {
+	if isBuilt(it) {
 		return int(size)
 	}
 	return 0
@@ -41,7 +40,7 @@ func Measure(it *store.Item, limit int, rules store.LogRules) (m Measured, fits 
 	if !isCollection {
 		return Measured{Len: v.Len(), AppendTo: v.AppendTo}, v.Len() <= limit
 	}
-	if _, isDocument := jsondoc.RootOf(it); isDocument || v.Kind().InModule() {
+	if isBuilt(it) {
 		built, fits := new(Encoder).Whole(it, limit, rules)
 		return Measured{Len: len(built.Data), AppendTo: func(dst []byte) []byte { return append(dst, built.Data...) }}, fits
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/feed/patch"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -30,6 +31,8 @@ func (e *Encoder) Patch(it *store.Item, p *patch.Patch, limit int) (_ Value, fit
 			e.out.listPatch(p.Splices)
 		case *store.Stream:
 			e.out.streamPatch(c, distinct(p))
+		case *series.Series:
+			e.out.seriesPatch(c, p)
 		case store.Collection: // Bloom filters are the only other type whose commands report patches.
 			e.out.raw(`{"add":`)
 			e.out.array(slices.Values(p.Members))

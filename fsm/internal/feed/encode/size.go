@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -21,7 +22,7 @@ func LeastBytes(it *store.Item) int {
 	switch {
 	case !isCollection:
 		return v.Len()
-	case v.Kind().InModule():
+	case isBuilt(it):
 		return store.Bytes(c)
 	}
 	return max(c.Size()*elementBytesMin, leastBytes(c))
@@ -34,6 +35,8 @@ func leastBytes(c store.Collection) int {
 			return c.Fields.ListpackBytes()
 		}
 		return c.Size() * 2 * elementBytesMin
+	case *series.Series:
+		return c.LeastSamples() * len("[0,0],")
 	case *store.List:
 		return c.Elems.Bytes() / 2
 	case *store.Set:

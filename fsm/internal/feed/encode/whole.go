@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/internal/stream"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -24,7 +25,7 @@ func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Valu
 	if root, isDocument := jsondoc.RootOf(it); isDocument {
 		return e.run(limit, func() { e.out.document(root) })
 	}
-	if v.Kind().InModule() {
+	if isBuilt(it) {
 		return dump(v, limit, rules)
 	}
 	return e.run(limit, func() {
@@ -32,6 +33,9 @@ func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Valu
 		e.collection(c)
 	})
 }
+
+// isBuilt reports whether a value is encoded in one piece, as a document or a dump, and not element by element.
+func isBuilt(it *store.Item) bool { return it.Kind().InModule() && series.Of(it) == nil }
 
 func (e *Encoder) wholeString(v store.Value, limit int) (_ Value, fits bool) {
 	if v.Enc != store.EncodingInt {
@@ -81,6 +85,8 @@ func (e *Encoder) collection(c store.Collection) {
 				}
 			}
 		})
+	case *series.Series:
+		e.out.series(c)
 	case *store.Stream:
 		e.out.entries(c.Log.Range(stream.ID{}, stream.Max))
 	}

@@ -13,6 +13,9 @@ type Patch struct {
 	Members []string
 	Splices []Splice
 	Ranges  []Range
+	// Added and Removed are the times at which a time series may have got and lost samples. It has a member if its
+	// settings have changed.
+	Added, Removed []Span
 	// Calls are for a value that has no parts. The feed itself reports them.
 	Calls []Call
 	// Lost is set by Lose, and once the changes have outgrown Room. The other fields are then incomplete.
@@ -29,6 +32,9 @@ type Splice struct {
 
 // Range is the bytes [From, To) of a string.
 type Range struct{ From, To int }
+
+// Span is a range of times that includes both ends.
+type Span struct{ From, To int64 }
 
 // Call is a command that has changed a value. Args are those after the key.
 type Call struct {
@@ -100,6 +106,20 @@ func (p *Patch) Bytes(from, to int) {
 	}
 }
 
+// AddSamples reports that the samples from one time to another may be new or changed.
+func (p *Patch) AddSamples(from, to int64) {
+	if p.takes(0) {
+		p.Added = append(p.Added, Span{from, to})
+	}
+}
+
+// RemoveSamples reports that the samples from one time to another have been removed.
+func (p *Patch) RemoveSamples(from, to int64) {
+	if p.takes(0) {
+		p.Removed = append(p.Removed, Span{from, to})
+	}
+}
+
 // Compare reports the differences between two versions of a string.
 func (p *Patch) Compare(was string, now []byte) {
 	for i := 0; p != nil && i < len(now); i++ {
@@ -131,6 +151,8 @@ func (p *Patch) Append(later *Patch) {
 	p.Members = append(p.Members, later.Members...)
 	p.Splices = append(p.Splices, later.Splices...)
 	p.Ranges = append(p.Ranges, later.Ranges...)
+	p.Added = append(p.Added, later.Added...)
+	p.Removed = append(p.Removed, later.Removed...)
 	p.Calls = append(p.Calls, later.Calls...)
 	p.Lost = p.Lost || later.Lost
 }

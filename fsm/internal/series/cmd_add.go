@@ -1,0 +1,174 @@
+package series
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
+	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
+	"github.com/redoubtdb/redoubt/fsm/store"
+)
+
+const (
+	errExpired   = errPrefix + "Timestamp is older than retention"
+	errDuplicate = errPrefix + "Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode"
+	errNotLatest = "TSDB: timestamp must be equal to or higher than the maximum existing timestamp"
+)
+
+// target is the series to which a call adds a sample. It is new if item is nil.
+type target struct {
+	*Series
+	key  []byte
+	item *store.Item
+}
+
+// findTarget looks up the key of a call, or makes a series from its options, and asks the budget for a sample.
+func findTarget(tx *engine.Tx, p *parser, errOtherType string, r command.Reply) (t target, ok bool) {
+	t.key = p.call.Args[1]
+	t.item = tx.Lookup(t.key)
+	if t.item == nil {
+		t.Series = newSeries(tx.State.Gen)
+		p.configure(t.Series)
+		return t, p.done(r) && reserveNew(tx, t.key, t.Series, r)
+	}
+	t.Series = Of(t.item)
+	if t.Series == nil {
+		return t, sketch.Refuse(r, errOtherType)
+	}
+	return t, reserveEdits(tx, p.call.Args[1:2], 1, r)
+}
+
+func (s *Series) ignores(added samples.Sample) bool {
+	last := s.samples.Last()
+	isSoon := s.samples.Len() > 0 && added.Time >= last.Time && added.Time-last.Time <= s.ignoredTime
+	return isSoon && math.Abs(added.Value-last.Value) <= s.ignoredDifference
+}
+
+// offer adds a sample if the series takes it, and replies in any case.
+func (t target) offer(tx *engine.Tx, s samples.Sample, onDuplicate policy, r command.Reply) (added bool) {
+	switch {
+	case s.Time < t.Horizon():
+		return sketch.Refuse(r, errExpired)
+	case onDuplicate == keepLast && t.ignores(s):
+		r.Int(t.samples.Last().Time)
+		return false
+	case t.endsBefore(s.Time):
+	case !t.canRefresh(tx, s.Time):
+		return sketch.Refuse(r, errLargeBuckets)
+	default:
+		if old, taken := t.first(tx, samples.Span{From: s.Time, To: s.Time}, samples.Ascending); taken {
+			value, allowed := onDuplicate.resolve(old.Value, s.Value)
+			if !allowed {
+				return sketch.Refuse(r, errDuplicate)
+			}
+			s.Value = value
+		}
+	}
+	e := beginEdit(tx, t.key, t.item, t.Series)
+	e.add(s)
+	e.save()
+	r.Int(s.Time)
+	return true
+}
+
+func hasReplicas(tx *engine.Tx) bool { return tx.State.Propagation.Listen != nil }
+
+func timeArg(s samples.Sample) []byte { return strconv.AppendInt(nil, s.Time, 10) }
+
+func add(tx *engine.Tx, c *command.Call, r command.Reply) {
+	p := newParser(c, 4)
+	s := p.sample(tx, c.Args[2], c.Args[3])
+	if !p.done(r) {
+		return
+	}
+	t, ok := findTarget(tx, &p, errNoSeries, r)
+	if !ok {
+		return
+	}
+	onDuplicate := t.policy
+	if t.item != nil {
+		onDuplicate = p.policy("on_duplicate", t.policy)
+	}
+	if !p.done(r) || !t.offer(tx, s, onDuplicate, r) {
+		return
+	}
+	tx.Event(command.EventModule, "ts.add", t.key)
+	if hasReplicas(tx) {
+		tx.Propagate(slices.Replace(slices.Clone(c.Args), 2, 3, timeArg(s))...)
+	}
+}
+
+func madd(tx *engine.Tx, c *command.Call, r command.Reply) {
+	if len(c.Args)%3 != 1 {
+		r.Error(errArity(c))
+		return
+	}
+	if !reserveEdits(tx, c.Args[1:], 3, r) {
+		return
+	}
+	forReplicas := c.Args[:1:1]
+	r.Array(len(c.Args) / 3)
+	for args := range slices.Chunk(c.Args[1:], 3) {
+		if s, added := addOne(tx, args, r); added && hasReplicas(tx) {
+			forReplicas = append(forReplicas, args[0], timeArg(s), args[2])
+		}
+	}
+	if len(forReplicas) > 1 {
+		tx.Propagate(forReplicas...)
+	}
+}
+
+// addOne handles a key, a time and a value of TS.MADD.
+func addOne(tx *engine.Tx, args [][]byte, r command.Reply) (s samples.Sample, added bool) {
+	var p parser
+	s = p.sample(tx, args[1], args[2])
+	it := tx.Lookup(args[0])
+	switch t := (target{Of(it), args[0], it}); {
+	case !p.done(r):
+	case t.Series == nil:
+		r.Error(errNoSeries)
+	case isOverworked(tx):
+		r.Error(sketch.ErrWork)
+	case t.offer(tx, s, t.policy, r):
+		tx.Event(command.EventModule, "ts.add", t.key)
+		return s, true
+	}
+	return s, false
+}
+
+// incrBy returns the executor of TS.INCRBY for the sign 1, and of TS.DECRBY for -1.
+func incrBy(sign float64) engine.Executor {
+	return func(tx *engine.Tx, c *command.Call, r command.Reply) {
+		p := newParser(c, 3)
+		t, ok := findTarget(tx, &p, errWrongType, r)
+		if !ok {
+			return
+		}
+		last := t.samples.Last()
+		change := float64(sign * p.float(c.Args[2], "invalid increase/decrease value"))
+		s := samples.Sample{Time: p.incrementTime(tx, last), Value: samples.Canonical(last.Value + change)}
+		switch {
+		case !p.done(r):
+		case s.Time < last.Time:
+			r.Error(errNotLatest)
+		case t.offer(tx, s, keepLast, r):
+			tx.Event(command.EventGeneric, c.Spec.Name, t.key)
+			if hasReplicas(tx) { // Redis reads the first TIMESTAMP.
+				tx.Propagate(slices.Concat(c.Args[:3], [][]byte{[]byte("TIMESTAMP"), timeArg(s)}, p.options)...)
+			}
+		}
+	}
+}
+
+func (p *parser) incrementTime(tx *engine.Tx, last samples.Sample) int64 {
+	if args, found := p.after("timestamp"); found && string(args.at(0)) != "*" {
+		return p.sampleTime(tx, args.at(0))
+	}
+	if tx.Imports { // Redis 8.4 does not send its time, and its clock may be ahead. The increment must not be lost.
+		return max(tx.Clock, last.Time)
+	}
+	return tx.Clock
+}

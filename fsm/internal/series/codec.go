@@ -1,0 +1,209 @@
+package series
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/bucket"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
+	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
+	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+)
+
+// The versions of Redis's encoding, which docs/internals/FORMATS.md describes.
+const (
+	versionOldest  = 6
+	versionWritten = 8
+	versionNewest  = 9
+)
+
+const (
+	encodingPlain      = 1
+	encodingCompressed = 2
+)
+
+var values = &store.Type{
+	Kind: kind, Name: seriesinfo.TypeName, Level: seriesinfo.Level, Modules: moduleIDs(), ReadRDB: readRDB, ReadPart: readPart,
+}
+
+func moduleIDs() (ids []rdb.ModuleID) {
+	for version := versionOldest; version <= versionNewest; version++ {
+		ids = append(ids, rdb.NewModuleID(seriesinfo.TypeName, version))
+	}
+	return ids
+}
+
+var writtenID = rdb.NewModuleID(seriesinfo.TypeName, versionWritten)
+
+// These are valid in Redis.
+var (
+	errManyLabels = errors.New(tooManyLabels)
+	errManyRules  = errors.New(tooManyRules)
+	errNewerRule  = errors.New("a rule has an aggregation that is newer than Redis 8.4")
+	errNaN        = errors.New("samples of NaN are newer than Redis 8.4")
+)
+
+// fieldWriter and fieldReader implement bucket.Fields.
+type (
+	fieldWriter struct{ *rdb.Writer }
+	fieldReader struct{ *rdb.Reader }
+)
+
+func (w fieldWriter) Int(n *int64)     { w.ModuleUnsigned(uint64(*n)) }
+func (w fieldWriter) Float(x *float64) { w.ModuleDouble(samples.Canonical(*x)) }
+func (w fieldWriter) Flag(set *bool)   { w.ModuleUnsigned(uint64(engine.BoolInt(*set))) }
+func (r fieldReader) Int(n *int64)     { *n = int64(r.ModuleUnsigned()) }
+func (r fieldReader) Float(x *float64) { *x = r.ModuleDouble() }
+func (r fieldReader) Flag(set *bool)   { *set = r.ModuleUnsigned() != 0 }
+
+func writeInts(w *rdb.Writer, all ...int64) {
+	for _, n := range all {
+		w.ModuleUnsigned(uint64(n))
+	}
+}
+
+func readInt(r *rdb.Reader) int64 { return int64(r.ModuleUnsigned()) }
+
+// WriteRDB implements store.Collection.
+func (s *Series) WriteRDB(w *rdb.Writer) {
+	encoding, last := int64(encodingCompressed), s.samples.Last()
+	if s.samples.Plain {
+		encoding = encodingPlain
+	}
+	w.BeginModule(writtenID)
+	w.ModuleKey()
+	writeInts(w, s.retention, int64(s.samples.ChunkBytes), encoding, last.Time)
+	w.ModuleDouble(last.Value)
+	writeInts(w, int64(s.samples.Len()), int64(s.policy), engine.BoolInt(s.source != nil))
+	if s.source != nil {
+		w.ModuleText(*s.source)
+	}
+	writeInts(w, s.ignoredTime)
+	w.ModuleDouble(s.ignoredDifference)
+	writeInts(w, int64(len(s.labels)))
+	for _, l := range s.labels {
+		w.ModuleText(l.Name)
+		w.ModuleText(l.Value)
+	}
+	writeInts(w, int64(len(s.rules)))
+	for _, u := range s.rules {
+		w.ModuleText(u.destination)
+		writeInts(w, u.Duration, u.Alignment, int64(u.summary.Func), u.open)
+		u.summary.Transfer(fieldWriter{w})
+	}
+	s.samples.WriteRDB(w)
+	w.EndModule()
+}
+
+func readRDB(r *rdb.Reader, gen uint32, _ store.SizeRule) store.Value {
+	s := newSeries(gen)
+	var err error
+	for _, read := range [...]func(*rdb.Reader) error{s.readSettings, s.readLabels, s.readRules, s.readSamples} {
+		if err == nil {
+			err = read(r)
+			r.CheckValueBytes(s.MemUsage())
+		}
+	}
+	sketch.EndRDB(r, "a time series", err)
+	return store.Value{Obj: s}
+}
+
+func (s *Series) readSettings(r *rdb.Reader) error {
+	r.ModuleText() // the key
+	s.retention = readInt(r)
+	chunkBytes, encoding := readInt(r), readInt(r)
+	_, _, _ = readInt(r), r.ModuleDouble(), readInt(r) // These follow from the chunks.
+	onDuplicate := r.ModuleUnsigned()
+	if readInt(r) != 0 {
+		s.source = new(string(r.ModuleText()))
+	}
+	if r.Module().Version() >= versionWritten {
+		s.ignoredTime, s.ignoredDifference = readInt(r), r.ModuleDouble()
+	}
+	canIgnore := s.ignoredTime >= 0 && s.ignoredDifference >= 0
+	if s.retention < 0 || onDuplicate > uint64(addUp) || !canIgnore {
+		return sketch.ErrMalformed
+	}
+	s.policy, s.samples.Plain = policy(onDuplicate), encoding&encodingPlain != 0
+	if isChunkSize(chunkBytes) { // Early versions of Redis took any.
+		s.samples.ChunkBytes = int(chunkBytes)
+	}
+	return nil
+}
+
+func (s *Series) readLabels(r *rdb.Reader) error {
+	n := r.ModuleUnsigned()
+	if n > labelsMax {
+		return errManyLabels
+	}
+	set, size := make(labels.Set, n), 0
+	for i := range set {
+		set[i].Name = string(r.ModuleText())
+		set[i].Value = string(r.ModuleText())
+		size += set[i : i+1].Bytes()
+		if size > labelBytesMax {
+			return errManyLabels
+		}
+	}
+	s.setLabels(set)
+	return nil
+}
+
+func (s *Series) readRules(r *rdb.Reader) error {
+	n := r.ModuleUnsigned()
+	if n > rulesMax {
+		return errManyRules
+	}
+	s.rules = make([]rule, 0, n)
+	for range n {
+		u, err := readRule(r)
+		if err != nil {
+			return err
+		}
+		if s.ruleTo(store.UnsafeBytes(u.destination)) == nil { // RENAME can leave Redis with two.
+			s.rules = append(s.rules, u)
+		}
+		r.CheckValueBytes(s.MemUsage())
+	}
+	return nil
+}
+
+func readRule(r *rdb.Reader) (rule, error) {
+	destination := string(r.ModuleText())
+	grid := bucket.Grid{Duration: readInt(r), Alignment: readInt(r)}
+	number, open := r.ModuleUnsigned(), readInt(r)
+	switch {
+	case number == 0, grid.Duration <= 0, grid.Alignment < 0, open < noBucket:
+		return rule{}, sketch.ErrMalformed
+	case number > uint64(bucket.TWA):
+		return rule{}, errNewerRule
+	}
+	f, version := bucket.Func(number), r.Module().Version()
+	if version > versionWritten {
+		readInt(r)
+	}
+	u := newRule(destination, f, grid)
+	u.open, u.summary = open, u.summary.Transfer(fieldReader{r})
+	if version == versionOldest && (f == bucket.Sum || f == bucket.Count || f == bucket.Last) {
+		readInt(r)
+	}
+	return u, nil
+}
+
+func (s *Series) readSamples(r *rdb.Reader) error {
+	if !s.samples.ReadRDB(r) {
+		return sketch.ErrMalformed
+	}
+	if r.Module().Version() > versionWritten { // There NaN marks a gap, which our aggregations would not skip.
+		for batch := range s.samples.Batches(samples.Always, samples.Ascending) {
+			if slices.ContainsFunc(batch, isNaN) {
+				return errNaN
+			}
+		}
+	}
+	return nil
+}
