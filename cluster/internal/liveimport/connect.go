@@ -1,6 +1,7 @@
 package liveimport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/psync"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
 
 func (im *Importer) dialSource(ctx context.Context, from fsm.ImportSource) (*psync.Link, error) {
@@ -31,6 +33,9 @@ func (im *Importer) openSource(ctx context.Context, from fsm.ImportSource) (*psy
 	}
 	if err == nil {
 		err = im.checkSourceSize(l)
+	}
+	if err == nil {
+		err = im.checkSourceSettings(l)
 	}
 	if err == nil {
 		err = l.RequestFullSync()
@@ -55,6 +60,23 @@ func (im *Importer) checkSourceSize(l *psync.Link) error {
 		return err
 	}
 	return im.cfg.Capacity.CheckImport("its data", psync.DataBytes(info))
+}
+
+// checkSourceSettings refuses a source whose time series have other defaults, since its commands are run again here.
+func (im *Importer) checkSourceSettings(l *psync.Link) error {
+	var broken error
+	ask := func(command ...string) []string {
+		words, err := l.DoFlat(command...)
+		if !errors.As(err, new(psync.ReplyError)) { // The user may run PSYNC and nothing else.
+			broken = cmp.Or(broken, err)
+		}
+		return words
+	}
+	if im.cfg.Machine.Level() < seriesinfo.Level || !seriesinfo.HasModule(ask) {
+		return broken
+	}
+	err := seriesinfo.CheckSource(ask)
+	return cmp.Or(broken, err)
 }
 
 // checkCapacity blocks an import that has filled the nodes. It can neither evict keys nor refuse a write.

@@ -175,6 +175,32 @@ func (l *Link) Do(words ...string) (string, error) {
 	return l.readReply()
 }
 
+// DoFlat is Do for a reply of nested arrays, whose scalars it returns.
+func (l *Link) DoFlat(words ...string) (scalars []string, err error) {
+	const elementsMax = 4096
+	if err := l.SendCommand(words...); err != nil {
+		return nil, err
+	}
+	for read, announced := 0, 1; read < announced; read++ {
+		mark, _ := l.Reader.Peek(1) // readReply gets the same error.
+		isArray := string(mark) == "*"
+		text, err := l.readReply()
+		if err != nil {
+			return nil, err
+		}
+		if !isArray {
+			scalars = append(scalars, text)
+			continue
+		}
+		n, err := strconv.Atoi(text)
+		if err != nil || n > elementsMax-announced {
+			return nil, fmt.Errorf("%w: an array of %.64q elements", ErrProtocol, text)
+		}
+		announced += max(n, 0)
+	}
+	return scalars, nil
+}
+
 func (l *Link) readReply() (string, error) {
 	text, err := l.readLine()
 	switch {

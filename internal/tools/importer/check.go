@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,12 @@ func (im *importer) checkSource(ctx context.Context, s *liveSource, relayed bool
 		}
 		im.printServer(c)
 		problems = append(problems, im.findProblems(ctx, c, leader)...)
+		if err := im.findForeignKeys(ctx, c); err != nil {
+			im.ui.Printf("the types of its keys could not be checked: %s", err.Error())
+		}
+	}
+	if err := cmp.Or(im.checkSourceSeries(ctx, source), im.checkUnsupported()); err != nil {
+		problems = append(problems, err.Error())
 	}
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		problems = append(problems, err.Error())

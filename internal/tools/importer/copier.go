@@ -30,6 +30,9 @@ type keyCopier struct {
 	bytes  int64
 	// onCopied, if set, is told the size of each value.
 	onCopied func(k dbKey, bytes int)
+	// dumped has the time series of the current pipeline. linked, if not nil, collects the other ends of their rules.
+	dumped []dumpedSeries
+	linked map[string]bool
 }
 
 // keyRead is a key to read from one server. asking is set if the key's slot is migrating there.
@@ -38,16 +41,63 @@ type keyRead struct {
 	asking bool
 }
 
+func (r keyRead) appendCommand(buf []byte, name string) []byte {
+	if r.asking {
+		buf = respclient.AppendCommand(buf, "ASKING")
+	}
+	return respclient.AppendCommand(buf, name, r.key)
+}
+
+// receive returns the reply to a command of appendCommand.
+func (r keyRead) receive(conn *sourceConn) (respclient.Value, error) {
+	v, err := conn.Receive()
+	if err == nil && r.asking {
+		return conn.Receive()
+	}
+	return v, err
+}
+
+// redirect adds the key to redirected if an error reply names another server, and reports whether it does.
+func (r keyRead) redirect(refusal string, from *sourceConn, redirected map[string][]keyRead) bool {
+	f := strings.Fields(refusal)
+	if len(f) != 3 || (f[0] != "MOVED" && f[0] != "ASK") {
+		return false
+	}
+	addr := dialAddr(f[2], from.addr)
+	redirected[addr] = append(redirected[addr], keyRead{r.key, f[0] == "ASK"})
+	return true
+}
+
 // copyChanged overwrites or deletes the given keys, and waits until the cluster has confirmed that.
 func (c *keyCopier) copyChanged(ctx context.Context, changed map[int][]string) (err error) {
 	for db, keys := range changed {
-		for batch := range slices.Chunk(keys, scanCount*len(c.source.masters)) {
-			if err == nil {
-				err = c.copyBatch(ctx, db, batch, true)
-			}
+		if err == nil {
+			err = c.copyWithLinked(ctx, db, keys)
 		}
 	}
 	return cmp.Or(c.im.sender.finish(), err)
+}
+
+// copyWithLinked also copies the time series that have a rule with one of the keys, since no command names them.
+func (c *keyCopier) copyWithLinked(ctx context.Context, db int, keys []string) error {
+	c.linked = map[string]bool{}
+	defer func() { c.linked = nil }()
+	if err := c.replaceKeys(ctx, db, keys); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		delete(c.linked, key)
+	}
+	return c.replaceKeys(ctx, db, slices.Sorted(maps.Keys(c.linked)))
+}
+
+func (c *keyCopier) replaceKeys(ctx context.Context, db int, keys []string) error {
+	for batch := range slices.Chunk(keys, scanCount*len(c.source.masters)) {
+		if err := c.copyBatch(ctx, db, batch, true); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copyBatch reads keys from all their masters at once. With replace it also deletes keys that are gone.
@@ -68,10 +118,8 @@ func (c *keyCopier) copyBatch(ctx context.Context, db int, keys []string, replac
 		}
 		redirected := map[string][]keyRead{}
 		for addr, list := range reads {
-			for _, r := range list {
-				if err := c.receive(c.source.conns[addr], r, replace, redirected); err != nil {
-					return err
-				}
+			if err := c.receiveAll(c.source.conns[addr], list, replace, redirected); err != nil {
+				return err
 			}
 		}
 		if reads = redirected; len(reads) == 0 {
@@ -96,23 +144,31 @@ func (c *keyCopier) request(ctx context.Context, addr string, db int, reads []ke
 	var buf []byte
 	for _, r := range reads {
 		for _, name := range names {
-			if r.asking {
-				buf = respclient.AppendCommand(buf, "ASKING")
-			}
-			buf = respclient.AppendCommand(buf, name, r.key)
+			buf = r.appendCommand(buf, name)
 		}
 	}
 	return conn.SendRaw(buf)
 }
 
-// receive reads the replies for one key, and either sends it to the cluster or adds it to redirected.
+func (c *keyCopier) receiveAll(conn *sourceConn, reads []keyRead, replace bool, redirected map[string][]keyRead) error {
+	defer func() { c.dumped = nil }()
+	for _, r := range reads {
+		if err := c.receive(conn, r, replace, redirected); err != nil {
+			return err
+		}
+	}
+	if len(c.dumped) == 0 {
+		return nil
+	}
+	return c.storeDumped(conn, replace, redirected)
+}
+
+// receive reads the replies for one key, and either sends it to the cluster or adds it to redirected or dumped.
 func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirected map[string][]keyRead) (err error) {
 	var deadline, value respclient.Value
 	refused := ""
 	for _, v := range []*respclient.Value{&deadline, &value} {
-		if *v, err = conn.Receive(); err == nil && r.asking {
-			*v, err = conn.Receive()
-		}
+		*v, err = r.receive(conn)
 		if err != nil {
 			return sourceError{fmt.Errorf("DUMP at %s: %w", conn.addr, err)}
 		}
@@ -120,23 +176,26 @@ func (c *keyCopier) receive(conn *sourceConn, r keyRead, replace bool, redirecte
 			refused = v.Str
 		}
 	}
-	switch f := strings.Fields(refused); {
-	case len(f) == 3 && (f[0] == "MOVED" || f[0] == "ASK"):
-		addr := dialAddr(f[2], conn.addr)
-		redirected[addr] = append(redirected[addr], keyRead{r.key, f[0] == "ASK"})
+	switch {
+	case r.redirect(refused, conn, redirected):
 		return nil
 	case refused != "":
 		return sourceError{fmt.Errorf("DUMP of the key %.100q at %s: %s", r.key, conn.addr, refused)}
 	case deadline.Int >= 0 && conn.major() < expireTimeSince:
 		deadline.Int += time.Now().UnixMilli()
 	}
-	return c.store(dbKey{conn.db, r.key}, []byte(value.Str), max(deadline.Int, 0), replace)
+	payload := []byte(value.Str)
+	if isSeries(payload) {
+		c.dumped = append(c.dumped, dumpedSeries{r, payload, max(deadline.Int, 0)})
+		return nil
+	}
+	return c.store(dbKey{conn.db, r.key}, payload, max(deadline.Int, 0), replace)
 }
 
 // store sends a key to the cluster. The payload is empty if the key no longer exists.
 func (c *keyCopier) store(k dbKey, payload []byte, deadline int64, replace bool) error {
 	im, name := c.im, []byte(k.key)
-	if redisimport.IsUnsupportedPayload(payload) {
+	if redisimport.IsUnsupportedPayload(payload) || (isSeries(payload) && !im.takesSeries()) {
 		im.unsupported.add(k.db, name, "a value of a module, or an array")
 		if !im.opts.SkipUnsupported {
 			return im.checkUnsupported()

@@ -34,7 +34,10 @@ type importer struct {
 	opts        Options
 	unsupported unsupportedItems
 	databases   int
-	sender      *sender
+	// sharded and level describe the cluster. The level is 0 if it does not tell.
+	sharded bool
+	level   uint32
+	sender  *sender
 }
 
 // Run imports a source, which is a path, "-" for standard input, or the address of a running Redis.
@@ -101,7 +104,7 @@ func (im *importer) checkTarget(ctx context.Context) error {
 	return err
 }
 
-// surveyTarget reads the cluster's number of databases, and describes the keys of all shards.
+// surveyTarget reads the cluster's number of databases and its level, and describes the keys of all shards.
 func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err error) {
 	leader, err := im.LeaderAddr(ctx)
 	if err != nil {
@@ -115,6 +118,9 @@ func (im *importer) surveyTarget(ctx context.Context) (keyspace string, err erro
 	if err != nil {
 		return "", err
 	}
+	if st, err := im.Status(ctx, leader); err == nil {
+		im.level = uint32(st.Level)
+	}
 	return im.keyspace(ctx)
 }
 
@@ -123,5 +129,6 @@ func (im *importer) keyspace(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	im.sharded = shards.Sharded()
 	return shards.Keyspace(ctx)
 }

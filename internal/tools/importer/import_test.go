@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
@@ -129,6 +130,18 @@ func TestTruncatedAOF(t *testing.T) {
 }
 
 // Unsupported commands and types are reported, and skipped only on request.
+func TestAOFKeepsTheValuesOfModules(t *testing.T) {
+	w := rdb.NewPayload()
+	w.Type(rdb.Module)
+	w.BeginModule(rdb.NewModuleID("ReJSON-RL", 3))
+	w.ModuleText("1")
+	w.EndModule()
+	files := map[string]string{"1.aof": string(respclient.AppendCommand(nil, "RESTORE", "doc", "0", string(w.Payload())))}
+	if keys, output, err := replayOf(t, false, files); keys != "doc " || err != nil {
+		t.Errorf("%q, %q, %v", keys, output, err)
+	}
+}
+
 func TestUnsupported(t *testing.T) {
 	files := map[string]string{"1.aof": string(respclient.AppendCommand(respclient.AppendCommand(nil, "VADD", "vs", "VALUES", "1", "1", "e"), "SET", "k", "v"))}
 	if _, _, err := replayOf(t, false, files); err == nil || !strings.Contains(err.Error(), `key "vs": the command "VADD"`) || !strings.Contains(err.Error(), "--skip-unsupported") {

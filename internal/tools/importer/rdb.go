@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
 )
 
 // unsupportedItems collects the source's values and commands that Redoubt does not support.
@@ -29,6 +30,12 @@ func (f *unsupportedItems) String() string {
 	text := strings.Join(f.first, "; ")
 	if more := f.n - len(f.first); more > 0 {
 		text += fmt.Sprintf("; and %d more", more)
+	}
+	if strings.Contains(text, "vectorset") || strings.Contains(text, `"VADD"`) {
+		text += "; in place of a vector set, a search index can hold vectors"
+	}
+	if strings.Contains(text, "crosses slots") {
+		text += "; to keep such a rule, " + seriesrules.Remedy
 	}
 	return text
 }
@@ -98,7 +105,8 @@ func (im *importer) checkDatabase(db int) error {
 func (im *importer) read(src io.Reader, leaveOut func(int, []byte, string), take redisimport.Sink) (*redisimport.File, error) {
 	o := sendOptions(im.opts.Replace)
 	o.Now, o.OnUnsupported = time.Now().UnixMilli(), leaveOut
-	return im.readWith(src, o, take)
+	o.Level = im.level
+	return im.readWith(src, o, im.noteCrossingRules(leaveOut, take))
 }
 
 func (im *importer) readWith(src io.Reader, o redisimport.Options, take redisimport.Sink) (*redisimport.File, error) {

@@ -69,6 +69,9 @@ func (im *importer) runRelay(ctx context.Context, s *liveSource) error {
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		return err
 	}
+	if err := im.checkSourceSeries(ctx, source); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer r.closeFeeds()

@@ -78,6 +78,7 @@ func (r *relay) fullSync(ctx context.Context) (err error) {
 	loaded := make(chan error, len(r.feeds))
 	for i, f := range r.feeds {
 		o := sendOptions(true)
+		o.Level = r.im.level
 		o.Temp += ":" + strconv.Itoa(i)
 		if r.im.opts.SkipUnsupported {
 			o.OnUnsupported = func(db int, key []byte, what string) {

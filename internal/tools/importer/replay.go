@@ -35,19 +35,33 @@ func (im *importer) importAOF(in *dump, room int64) (_ *redisimport.File, indexe
 	if err == nil {
 		err = checkRoom(machine.Memory(), room)
 	}
+	if err == nil && im.sharded {
+		_, err = readState(machine, func(src io.Reader) (*redisimport.File, error) {
+			return im.read(src, im.unsupported.add, discard)
+		})
+	}
+	if err == nil && im.sharded {
+		err = im.checkUnsupported()
+	}
 	if err != nil {
 		return nil, nil, err
 	}
+	f, err := readState(machine, func(src io.Reader) (*redisimport.File, error) { return im.send(src, 0) })
+	return f, machine.IndexCommands(), err
+}
+
+// readState passes the keys of a machine to read, as an RDB file.
+func readState(machine *fsm.Machine, read func(io.Reader) (*redisimport.File, error)) (*redisimport.File, error) {
 	from, to := io.Pipe()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		_ = to.CloseWithError(machine.WriteRDB(to)) // the reader gets the error
 	}()
-	f, err := im.send(from, 0)
+	f, err := read(from)
 	_ = from.Close()
 	<-written
-	return f, machine.IndexCommands(), err
+	return f, err
 }
 
 // replay returns the state that results from the AOF.
@@ -78,7 +92,8 @@ func (r *replay) apply(kind fsm.EntryKind, body []byte) error {
 }
 
 func (r *replay) begin(databases int) error {
-	genesis := fmt.Appendf(nil, `{"cluster_id":"import","hash_key_0":1,"hash_key_1":2,"databases":%d}`, databases)
+	genesis := fmt.Appendf(nil, `{"cluster_id":"import","hash_key_0":1,"hash_key_1":2,"databases":%d,"level":%d}`,
+		databases, fsm.LevelNewest)
 	if err := r.apply(fsm.EntryInit, genesis); err != nil {
 		return err
 	}

@@ -41,6 +41,9 @@ func (im *importer) copyKeys(ctx context.Context, s *liveSource) error {
 	if err := im.checkSourceFits(ctx, source); err != nil {
 		return err
 	}
+	if err := im.checkSourceSeries(ctx, source); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	changes, err := im.watchKeys(ctx, source)

@@ -73,6 +73,9 @@ func (o *Operation) Add(ctx context.Context, addrs []string, defaultPassword str
 	o.describeFarSites(ctx, st, chosen)
 	first := st.Cluster == ""
 	if first {
+		if err := o.checkRules(ctx, clusterclient.FindShard(st, st.Self)); err != nil {
+			return "", err
+		}
 		o.printf(firstShardNotice)
 		o.describeClients(ctx, clusterclient.FindShard(st, st.Self))
 	}

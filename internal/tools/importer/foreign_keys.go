@@ -1,0 +1,53 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
+)
+
+// findForeignKeys looks at the type of every key of a server, and notes those that cannot be imported. A server has one
+// encoding for each type, so it dumps only the first key of a type.
+func (im *importer) findForeignKeys(ctx context.Context, c *sourceConn) error {
+	const firstVersionWithArrays = 8
+	if modules, _ := c.ask("MODULE", "LIST"); len(modules.Elems) == 0 && c.major() < firstVersionWithArrays {
+		return nil
+	}
+	// problems has "" for the types that are supported.
+	problems := map[string]string{"none": "", "string": "", "hash": "", "list": "", "set": "", "zset": "", "stream": ""}
+	look := func(keys []string) error {
+		types, err := seriesrules.AskEach(c.Conn, "TYPE", keys)
+		for i := 0; i < len(keys) && err == nil; i++ {
+			name := types[i].Str
+			if _, seen := problems[name]; !seen && !types[i].IsError() {
+				problems[name], err = c.problemOf(keys[i], name)
+			}
+			if problems[name] != "" {
+				im.unsupported.add(c.db, []byte(keys[i]), problems[name])
+			}
+		}
+		return err
+	}
+	return c.eachDatabase(func() error { return seriesrules.Scan(ctx, c.Conn, look) })
+}
+
+// problemOf says why a key cannot be imported, or returns "".
+func (c *sourceConn) problemOf(key, typeName string) (string, error) {
+	const valkeyBloom = "bloomfltr"
+	isBuiltIn := slices.ContainsFunc(fsm.ValueTypes(), func(t command.ValueType) bool { return t.Name == typeName })
+	if !isBuiltIn && typeName != valkeyBloom {
+		return "a value of the type " + typeName, nil
+	}
+	v, err := c.ask("DUMP", key)
+	if payload := []byte(v.Str); err == nil && redisimport.IsUnsupportedPayload(payload) {
+		id, _ := rdb.PayloadModule(payload)
+		return fmt.Sprintf("a value of the type %s in encoding %d, which this release does not know", typeName, id.Version()), nil
+	}
+	return "", err
+}

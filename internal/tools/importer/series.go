@@ -1,0 +1,154 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/redisimport"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
+	"github.com/redoubtdb/redoubt/internal/tools/seriesrules"
+)
+
+func describeCrossing(destination string) string {
+	return fmt.Sprintf("its rule to %.100q, which crosses slots", destination)
+}
+
+// noteCrossingRules wraps a sink of a file's keys. If the cluster has shards, it passes the rules that cannot work
+// there to leaveOut, or fails if that is nil. The series themselves are imported.
+func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take redisimport.Sink) redisimport.Sink {
+	if !im.sharded {
+		return take
+	}
+	return func(c *redisimport.Call) error {
+		for _, destination := range redisimport.RuleDestinations(c) {
+			switch {
+			case !seriesrules.Crosses(string(c.Key), destination):
+			case leaveOut == nil:
+				return fmt.Errorf("key %.100q: %s; %s", c.Key, describeCrossing(destination), seriesrules.Remedy)
+			default:
+				leaveOut(c.DB, c.Key, describeCrossing(destination))
+			}
+		}
+		return take(c)
+	}
+}
+
+// checkSourceSeries refuses a running source whose time series would behave differently in the cluster.
+func (im *importer) checkSourceSeries(ctx context.Context, source *sourceMasters) error {
+	if _, err := im.surveyTarget(ctx); err != nil || !im.takesSeries() {
+		return err
+	}
+	for _, m := range source.masters {
+		c, err := source.conn(ctx, m.addr)
+		if err != nil {
+			return err
+		}
+		if !seriesinfo.HasModule(c.words) {
+			continue
+		}
+		if err := seriesinfo.CheckSource(c.words); err != nil {
+			return err
+		}
+		if im.sharded {
+			err = c.eachDatabase(func() error {
+				return seriesrules.FindCrossing(ctx, c.Conn, func(source, destination string) {
+					im.unsupported.add(c.db, []byte(source), describeCrossing(destination))
+				})
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("read the rules of time series at %s: %w", c.addr, err)
+		}
+	}
+	return im.checkUnsupported()
+}
+
+// takesSeries is false until the upgrade of the cluster is final.
+func (im *importer) takesSeries() bool { return im.level == 0 || im.level >= seriesinfo.Level }
+
+// words is a seriesinfo.Ask.
+func (c *sourceConn) words(command ...string) []string {
+	v, _ := c.ask(command...) // The next command meets a broken connection too.
+	return v.Flat()
+}
+
+func (c *sourceConn) eachDatabase(visit func() error) error {
+	for _, db := range c.databases() {
+		if err := c.selectDB(db); err != nil {
+			return err
+		}
+		if err := visit(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dumpedSeries is a time series that waits for its rules, since DUMP leaves them out.
+type dumpedSeries struct {
+	keyRead
+	payload  []byte
+	deadline int64
+}
+
+func isSeries(payload []byte) bool {
+	id, ofModule := rdb.PayloadModule(payload)
+	return ofModule && id.Name() == seriesinfo.TypeName
+}
+
+// storeDumped asks for the rules of the series that were just read from a server, and sends those to the cluster.
+func (c *keyCopier) storeDumped(conn *sourceConn, replace bool, redirected map[string][]keyRead) error {
+	var buf []byte
+	for _, d := range c.dumped {
+		buf = d.appendCommand(buf, "TS.INFO")
+	}
+	if err := conn.SendRaw(buf); err != nil {
+		return sourceError{err}
+	}
+	for _, d := range c.dumped {
+		info, err := d.receive(conn)
+		if err != nil {
+			return sourceError{fmt.Errorf("TS.INFO at %s: %w", conn.addr, err)}
+		}
+		if d.redirect(info.Str, conn, redirected) {
+			continue
+		}
+		links, err := seriesrules.ParseLinks(info)
+		if err != nil {
+			return sourceError{fmt.Errorf("the key %.100q at %s: %w", d.key, conn.addr, err)}
+		}
+		if err := c.storeSeries(dbKey{conn.db, d.key}, d, links, replace); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *keyCopier) storeSeries(k dbKey, d dumpedSeries, links seriesinfo.Links, replace bool) error {
+	im := c.im
+	if links.Source != nil {
+		c.noteLinked(*links.Source)
+	}
+	for _, rule := range links.Rules {
+		c.noteLinked(rule.Destination)
+		if im.sharded && seriesrules.Crosses(k.key, rule.Destination) {
+			im.unsupported.add(k.db, []byte(k.key), describeCrossing(rule.Destination))
+		}
+	}
+	payload, err := redisimport.WithLinks(d.payload, links)
+	if err != nil {
+		im.unsupported.add(k.db, []byte(k.key), err.Error())
+		payload = nil
+	}
+	if im.unsupported.n > 0 && !im.opts.SkipUnsupported {
+		return im.checkUnsupported()
+	}
+	return c.store(k, payload, d.deadline, replace)
+}
+
+func (c *keyCopier) noteLinked(key string) {
+	if c.linked != nil {
+		c.linked[key] = true
+	}
+}
