@@ -27,6 +27,7 @@ func (s *server) syncUsers(ctx context.Context, configured bool) {
 			wait = min(2*wait, tick.Idle)
 			continue
 		}
+		s.users.LimitTo(uint32(s.node.Machine().Level()))
 		switch err := s.users.Sync(ctx, s.resp); {
 		case errors.Is(err, aclsync.ErrNotSeeded) && configured:
 		case err == nil, errors.Is(err, aclsync.ErrNotSeeded):
