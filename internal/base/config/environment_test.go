@@ -69,7 +69,9 @@ func TestRewriteKeepsTheFileFitForAllNodes(t *testing.T) {
 			t.Errorf("%s is %q", name, got)
 		}
 	}
-	mustSet(t, c, "requirepass", "hush")
+	for _, password := range []string{"hush", "undone", "hush"} {
+		mustSet(t, c, "requirepass", password)
+	}
 	rewrite := func(want string) {
 		t.Helper()
 		testenv.Must(t, c.Rewrite())

@@ -74,9 +74,7 @@ func (c *Config) Set(pairs [][2]string, local bool) error {
 		if err != nil {
 			return setError(refs[i].name, err.Error(), ErrInvalidValue)
 		}
-		if v.text == before[index].text {
-			v.origin = before[index].origin // Some tools write back all that they have read.
-		}
+		v.succeed(before[index])
 		after[index] = v
 	}
 	if locksOutPeers(before, after) {

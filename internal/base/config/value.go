@@ -22,6 +22,8 @@ type value struct {
 	letters string
 
 	origin origin
+	// external is the last value from the environment that CONFIG SET has replaced, or nil.
+	external *value
 	// given is the value from which the node has derived this one, or nil.
 	given *value
 }
@@ -34,6 +36,18 @@ const (
 	fromFlag
 	fromEnvironment // or from config-dir
 )
+
+// succeed gives a value of CONFIG SET the origin of an earlier one that it only repeats. Some tools write back all that
+// they have read, and others undo a change.
+func (v *value) succeed(old *value) {
+	v.external = old.external
+	if old.origin == fromEnvironment {
+		v.external = &value{text: old.text}
+	}
+	if v.external != nil && v.external.text == v.text {
+		v.origin = fromEnvironment
+	}
+}
 
 const wrongArity = badValue("wrong number of arguments")
 
