@@ -45,6 +45,9 @@ func differences(nodes []*api.NodeStatus) (all []difference) {
 			if n.Witness && !slices.Contains(peerSettings, name) {
 				continue
 			}
+			if s.Secret && catchesUp(*n) { // It may lack the users, or the cluster's id, on which the hashes depend.
+				continue
+			}
 			groups := byName[name]
 			if i := slices.IndexFunc(groups, func(g group) bool { return g.Value == s.Value }); i >= 0 {
 				groups[i].nodes = append(groups[i].nodes, n.ID)
