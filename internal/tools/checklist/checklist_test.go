@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -73,6 +74,9 @@ func TestItems(t *testing.T) {
 		{"health=failed", func() { s.unhealthy = errors.New("no leader") }},
 		{"health=warning", func() { n.Problems = []string{"its clock is ahead"} }},
 		{"health=warning", func() { n.Drained = true }},
+		{"archive=failed", func() {
+			n.Problems, n.Findings = []string{"why"}, []finding.Finding{{Topic: finding.Archive, Text: "why"}}
+		}},
 		{"voters=failed", func() { n.Voter = false }},
 		{"voters=warning", func() { d := *n; d.RaftAddr = "d:7379"; sh.nodes = append(sh.nodes, &d) }},
 		{"hosts=failed", func() { n.RaftAddr = "a:7380" }},
@@ -191,6 +195,16 @@ func TestPageHasTheItems(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the page has %v, the checklist %v", got, want)
+		}
+	}
+}
+
+func TestEveryTopicIsAnItem(t *testing.T) {
+	for _, topic := range finding.Topics {
+		s := readyCluster()
+		s.shards[0].nodes[0].Findings = []finding.Finding{{Topic: topic}}
+		if got := amiss(judge(s, nil)); got != topic+"=failed" {
+			t.Errorf("%s: %q", topic, got)
 		}
 	}
 }

@@ -1,12 +1,18 @@
 package clusteradmin
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
 func TestNodesAtFaultComeFirst(t *testing.T) {
@@ -37,4 +43,21 @@ func TestStrictReasons(t *testing.T) {
 	if got := o.strictReasons([]string{finding.Archive}); len(got) != 1 {
 		t.Errorf("except the archive: %q", got)
 	}
+}
+
+func TestCheckDuringAnImport(t *testing.T) {
+	var addr atomic.Value
+	addr.Store(resptest.Fake(t, func(words []string) string {
+		text := []byte("role:slave\r\nmaster_host:redis\r\nmaster_port:6379\r\n")
+		switch words[0] {
+		case "DEL":
+			return "-READONLY\r\n"
+		case "REDOUBT":
+			n1 := cluster.MemberStatus{ID: "n1", RespAddr: addr.Load().(string), State: "leader", Voter: true}
+			text, _ = json.Marshal(cluster.ClusterStatus{LeaderID: "n1", Members: []cluster.MemberStatus{n1}})
+		}
+		return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
+	}))
+	_, err := Check{}.Run(t.Context(), &clusterclient.Admin{Addr: addr.Load().(string)})
+	testenv.Contains(t, fmt.Sprint(err), "n1 leads", "importing from the Redis at redis:6379")
 }
