@@ -26,6 +26,7 @@ type sidecar struct {
 	// These belong to tend while it runs.
 	nodes []string // the proxy was started with
 	err   error
+	harm  [3]int64 // as noteHarm has last logged it
 }
 
 func (r *run) startSidecar() (*sidecar, error) {
@@ -56,6 +57,7 @@ func (s *sidecar) start() {
 // restarts a proxy that asks for it, because a new cluster has replaced its own.
 func (s *sidecar) tend(ctx context.Context) {
 	for tick.Sleep(ctx, time.Second) {
+		s.noteHarm()
 		nodes := s.currentNodes()
 		status, reason := s.proxy.Load().Get("/readyz")
 		outdated := !slices.Equal(nodes, s.nodes) || strings.Contains(reason, "restart the proxy")
@@ -63,6 +65,16 @@ func (s *sidecar) tend(ctx context.Context) {
 			continue
 		}
 		s.err = errors.Join(s.err, s.program.Do(s.stop), s.program.Do(s.start))
+	}
+}
+
+// noteHarm logs what the proxy's clients have noticed, so that it stands beside the fault that has caused it.
+func (s *sidecar) noteHarm() {
+	p := s.proxy.Load()
+	harm := [...]int64{p.Metric("timeouts_total"), p.Metric("writes_unknown_total"), p.Metric("clients_dismissed_total")}
+	if harm != s.harm {
+		s.harm = harm
+		s.run.logf("proxy: so far %d timeouts, %d unknown writes, %d dismissed clients", harm[0], harm[1], harm[2])
 	}
 }
 

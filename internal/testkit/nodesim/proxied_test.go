@@ -1,11 +1,13 @@
 package nodesim
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -95,5 +97,52 @@ func TestChecksNoticeAProxyThatForgets(t *testing.T) {
 			return strings.Contains(strings.Join(w.violations, "\n"), violation)
 		})
 		testenv.Contains(t, strings.Join(r.Violations, "\n"), violation)
+	}
+}
+
+// dawdling delivers the writes that runImpatient abandons late, even if their connection was closed meanwhile. fence is
+// what it makes of the word FENCE.
+type dawdling struct {
+	network.Network
+	fence string
+}
+
+type dawdlingConn struct {
+	net.Conn
+	fence string
+	busy  chan struct{}
+}
+
+func (d dawdling) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	c, err := d.Network.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return dawdlingConn{c, d.fence, make(chan struct{}, 1)}, nil
+}
+
+func (c dawdlingConn) Write(b []byte) (int, error) {
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+	if bytes.Contains(b, []byte("p:rising")) && !bytes.Contains(b, []byte("LRANGE")) && !bytes.Contains(b, []byte("LTRIM")) {
+		time.Sleep(clerkPeriod * 3 / 4)
+	}
+	return c.Conn.Write(bytes.ReplaceAll(b, []byte("FENCE"), []byte(c.fence)))
+}
+
+func (c dawdlingConn) Close() error {
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+	return c.Conn.Close()
+}
+
+func TestOnlyTheFenceStopsALateWrite(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPauseBehindTheProxy")
+	for fence, wantLate := range map[string]bool{"FENCE": false, "FUDGE": true} {
+		tamper := func(n network.Network) network.Network { return dawdling{n, fence} }
+		r := runLeaderKills(t, 20, tamper, func(*world) bool { return false })
+		if strings.Contains(strings.Join(r.Violations, "\n"), "has run late") != wantLate {
+			t.Errorf("with %s: %q", fence, r.Violations)
+		}
 	}
 }

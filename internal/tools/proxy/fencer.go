@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -16,6 +17,8 @@ const (
 	// fenceTimeMax is how long a fence is tried. By then its link has expired, which fences it too.
 	fenceTimeMax    = 70 * time.Second
 	fenceRetryPause = 20 * time.Millisecond
+	// refusedLoginPause is how long a wrong password is not tried again.
+	refusedLoginPause = 30 * time.Second
 	// fencerIdleMax is how long the fencer keeps its connection.
 	fencerIdleMax = 10 * time.Second
 )
@@ -25,6 +28,9 @@ const (
 type fencer struct {
 	proxy  *Proxy
 	warned time.Time
+	// refused is the login that has last failed, at refusedAt. A node answers repeated failures ever more slowly.
+	refused   string
+	refusedAt time.Time
 	// conn is nil while there is no connection.
 	conn  *respclient.Conn
 	login string
@@ -51,6 +57,10 @@ func (f *fencer) run() {
 // insist tries until the batches are fenced, or cannot be.
 func (f *fencer) insist(fences []relay.Fence) {
 	p := f.proxy
+	if fences[0].Login == f.refused && time.Since(f.refusedAt) < refusedLoginPause {
+		p.counts.unfenced.Add(int64(len(fences)))
+		return
+	}
 	for began := time.Now(); time.Since(began) < fenceTimeMax; {
 		err := f.try(fences)
 		if err == nil {
@@ -60,7 +70,7 @@ func (f *fencer) insist(fences []relay.Fence) {
 		f.disconnect()
 		if reply, ok := errors.AsType[respclient.ReplyError](err); ok && !relay.Passing(string(reply)) {
 			p.counts.unfenced.Add(int64(len(fences)))
-			f.warn(err)
+			f.noteRefusal(reply)
 			return
 		}
 		if !tick.Sleep(p.running, fenceRetryPause) {
@@ -69,7 +79,11 @@ func (f *fencer) insist(fences []relay.Fence) {
 	}
 }
 
-func (f *fencer) warn(err error) {
+func (f *fencer) noteRefusal(err respclient.ReplyError) {
+	if strings.HasPrefix(string(err), "WRONGPASS ") {
+		f.refused = f.login
+		f.refusedAt = time.Now()
+	}
 	if time.Since(f.warned) > time.Minute {
 		f.warned = time.Now()
 		f.proxy.cfg.Log.Warn("a node refuses to fence writes that were given up, so they may still run; "+

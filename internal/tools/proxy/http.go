@@ -104,6 +104,7 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("writes_unknown", "Commands whose fate was not found out.", &c.Unknown)
 	counter("writes_unprotected", "Writes that were passed through, because the cluster could not protect them.", &c.Unprotected)
 	counter("clients_unprotected", "Connections that were passed through, as after CLIENT REPLY or MONITOR.", &c.Opaque)
+	counter("clients_dismissed", "Connections that a healthy node has closed, as CLIENT KILL does.", &c.Dismissed)
 	counter("timeouts", "Times that a connection found no node that would serve it.", &c.GivenUp)
 	counter("writes_hung_up", "Times that a client has hung up on an unanswered write.", &c.HungUp)
 	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.fenced)

@@ -13,8 +13,9 @@ const (
 	patience = time.Second
 	// queuedPatience replaces it while new connections wait in the kernel for the next process.
 	queuedPatience = 300 * time.Millisecond
-	// admitTimeMax is how long the handshakes that are under way may then take, and lastFencesTime the last fences.
-	admitTimeMax   = 200 * time.Millisecond
+	// admitTimeMax is how long the handshakes and HTTP requests that are under way get before the clients are closed.
+	admitTimeMax = 200 * time.Millisecond
+	// lastFencesTime is how long the last fences may take afterwards.
 	lastFencesTime = time.Second
 	stopPollPause  = 5 * time.Millisecond
 )
@@ -84,6 +85,7 @@ func (p *Proxy) stopListening() {
 	p.sockets.CloseAllBut(p.webListener)
 	defer time.AfterFunc(admitTimeMax, p.stopAccepting).Stop()
 	p.admitting.Wait()
+	poll(p.accepting, admitTimeMax, func() bool { return p.api.Server == nil || p.api.Connections() == 0 })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stopAccepting()

@@ -113,14 +113,17 @@ func (s *Session) idle(now time.Time) {
 // that has only just been accepted waits too.
 func (s *Session) pauseEnd() time.Time {
 	p := &s.pipeline
-	if p.answered.IsZero() || s.end.patientUntil.IsZero() || (s.served && !p.mayHaveWritten()) {
+	end := p.answered.Add(piecePauseMax)
+	long := p.bytes >= pieceBytesMin
+	switch {
+	case p.answered.IsZero(), s.served && !p.mayHaveWritten(), !long && s.end.patientUntil.IsZero():
 		return time.Time{}
+	case !long:
+		return earliest(end, s.end.patientUntil)
+	case s.end.latest.IsZero():
+		return end
 	}
-	limit := s.end.patientUntil
-	if p.bytes >= pieceBytesMin {
-		limit = s.end.latest
-	}
-	return earliest(p.answered.Add(piecePauseMax), limit)
+	return earliest(end, s.end.latest.Add(refusalTimeMax))
 }
 
 // deliver sends the reply to the first command, or holds it. An element that was popped is never held.

@@ -45,6 +45,7 @@ type Counters struct {
 	Recovered   atomic.Int64 // replies that settling has brought
 	Unknown     atomic.Int64 // commands whose fate was not found out
 	HungUp      atomic.Int64 // applications that have hung up on an unanswered write
+	Dismissed   atomic.Int64 // connections that a node has closed on purpose
 	GivenUp     atomic.Int64 // times that a Session has found no node
 }
 

@@ -80,6 +80,7 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 // fail leaves the node. reply is an error that the application should get if no other node does better, or nil.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
+		s.shared.Counters.Dismissed.Add(1)
 		s.end.reach(dismissed)
 	} else if s.state.pinned() {
 		s.end.reach(leaving)

@@ -449,6 +449,11 @@ var scripts = map[string]string{
 		app INCR c  => app :2; node NEXT 7 2 1, INCR c
 		node +OK :3 =>
 		after 200ms => app :3; close`,
+	"a client with a cache is not closed between two large pieces": `
+		app CLIENT TRACKING on, APPEND k LARGE => node CLIENT TRACKING on
+		node +OK +OK :1                        => app +OK :1; node NEXT 7 1 1, APPEND k LARGE
+		died                                   =>
+		after 200ms                            => close`,
 	"a drain closes a reader at once": `
 		app GET a => node GET a
 		drain     =>
