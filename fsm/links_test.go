@@ -331,6 +331,16 @@ func TestPutBackAndSettleExcludeEachOther(t *testing.T) {
 		putBack(l, p)
 		l.expectSettled(1, link.ErrReplyLost)
 	})
+	t.Run("a fence", func(t *testing.T) {
+		l, p := pop(t)
+		applyNext(t, l.m, rawEntry(EntryCalls, testTime, command.AppendTxn(l.stamp(nil, 2, 0), nil, nil)))
+		if !l.m.PopUnseen(p.Key, p.Index, 0) {
+			t.Error("the pop can no longer be put back")
+		}
+		putBack(l, p)
+		l.run(1, "INCR n", "BLPOP q 0") // a late copy
+		expectText(t, l.m, "LRANGE q 0 -1", "job")
+	})
 	t.Run("a later batch", func(t *testing.T) {
 		l, p := pop(t)
 		l.run(2, "INCR n", "INCR n")

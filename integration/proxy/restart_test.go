@@ -1,10 +1,13 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -48,7 +51,11 @@ func TestHandover(t *testing.T) {
 		p.Process = next
 		p.AwaitNodes(1)
 	}
-	a.expectExact()
+	// go-redis does not send a transaction again that has crossed the close. The counts show that it has not run.
+	wrong := a.finish()
+	if others := slices.DeleteFunc(a.errors, func(err error) bool { return errors.Is(err, io.EOF) }); wrong+len(others) > 0 {
+		t.Errorf("%d writes were doubled or lost; errors: %v", wrong, others)
+	}
 }
 
 // The test keeps the socket, as systemd does.

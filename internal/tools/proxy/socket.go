@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 	"syscall"
 	"time"
@@ -134,7 +135,11 @@ func (s *socket) flush() {
 	if s.sending > 0 || s.closed {
 		return
 	}
+	lingers := s.closing && s == s.conn.client && !s.peerClosed
 	if s.raw != nil && s.out.Len() > 0 {
+		if lingers {
+			s.cork()
+		}
 		n, err := sockio.WriteNow(s.raw, s.out.Bytes())
 		if err != nil && err != sockio.ErrWouldBlock {
 			n = s.out.Len()
@@ -143,11 +148,20 @@ func (s *socket) flush() {
 	}
 	if s.out.Len() > 0 {
 		s.sendLater()
-	} else if s.closing && s == s.conn.client && !s.peerClosed {
+	} else if lingers {
 		s.release()
 		s.conn.proxy.wg.Go(s.linger)
 	} else if s.closing {
 		s.close()
+	}
+}
+
+// cork makes the last reply arrive together with the end of the connection. A pool then sees that end before it sends
+// another command.
+func (s *socket) cork() {
+	const tcpCork = 3 // Package syscall has it only on Linux.
+	if runtime.GOOS == "linux" {
+		_ = s.raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpCork, 1) })
 	}
 }
 

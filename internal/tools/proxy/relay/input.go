@@ -1,6 +1,10 @@
 package relay
 
-import "github.com/redoubtdb/redoubt/fsm/command"
+import (
+	"time"
+
+	"github.com/redoubtdb/redoubt/fsm/command"
+)
 
 // A flight ends at the first of these limits, so the input is classified no further ahead.
 const (
@@ -16,6 +20,8 @@ type input struct {
 	all     []call
 	first   int
 	scanned int
+	// popArrivals has the time at which each blocking pop among them has come.
+	popArrivals []time.Time
 	// place is WithListeners for good after the first command that may have to do with them.
 	place Place
 }
@@ -28,7 +34,7 @@ func (in *input) head() []byte { return in.bytes.Bytes()[:in.all[in.first].size]
 
 // scan classifies the commands that have arrived. Malformed input counts as an opaque command, so that a node words
 // the error.
-func (in *input) scan(table *command.Table) {
+func (in *input) scan(now time.Time, table *command.Table) {
 	if in.first > 0 {
 		in.all = in.all[:copy(in.all, in.calls())]
 		in.first = 0
@@ -48,6 +54,9 @@ func (in *input) scan(table *command.Table) {
 		if in.place == AtLeader && meetsListeners(c) {
 			in.place = WithListeners
 		}
+		if c.kind == kindBlockingWrite {
+			in.popArrivals = append(in.popArrivals, now)
+		}
 		in.all = append(in.all, c)
 		in.scanned += c.size
 	}
@@ -65,6 +74,9 @@ const idleCallsMax = 128
 // pop removes the first command.
 func (in *input) pop() {
 	size := in.all[in.first].size
+	if in.all[in.first].kind == kindBlockingWrite {
+		in.popArrivals = in.popArrivals[1:]
+	}
 	in.first++
 	in.scanned -= size
 	in.bytes.Discard(size)

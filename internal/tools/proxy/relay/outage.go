@@ -61,9 +61,22 @@ func (s *Session) beginWait(now time.Time) {
 	if !s.headBlocks() {
 		return
 	}
-	if timeout, _ := timeoutOf(s.in.calls()[0].spec, s.in.head()); timeout > 0 {
-		s.wait.blockEnd = now.Add(timeout)
+	timeout, _ := timeoutOf(s.in.calls()[0].spec, s.in.head())
+	if timeout == 0 {
+		return
 	}
+	if s.pipeline.disrupted && s.headPops() { // Its library has been counting while it was queued.
+		s.wait.since = s.in.popArrivals[0]
+		s.wait.resent = true
+	}
+	s.wait.blockEnd = s.wait.since.Add(timeout)
+}
+
+// popExpired reports whether the first command is a pop whose time has run out in an outage. GLIDE gives such a pop up
+// without closing its connection, and would discard the element.
+func (s *Session) popExpired(now time.Time) bool {
+	w := &s.wait
+	return s.pipeline.disrupted && s.headPops() && !w.blockEnd.IsZero() && now.After(latest(w.blockEnd, w.since.Add(graceTime)))
 }
 
 // NodeLost reports the end of the node's connection.
@@ -120,6 +133,7 @@ func (s *Session) countFailure(now time.Time, how Loss, reply []byte) {
 	if how == Died && !innocent {
 		w.deaths++
 	}
+	s.pipeline.disrupted = true
 	w.failures++
 	w.busyUntil = time.Time{}
 	w.resent = true

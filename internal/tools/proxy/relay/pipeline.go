@@ -16,6 +16,7 @@ type pipeline struct {
 	// wrote is set if a write of this piece may have been applied, and wroteBefore for the pieces that lead up to it.
 	wrote, wroteBefore bool
 	answered           time.Time // is when this piece ended, or zero
+	disrupted          bool      // A node has been lost under this piece.
 	refuseUntil        time.Time
 }
 

@@ -128,7 +128,7 @@ func (s *Session) FromClient(now time.Time, b []byte) {
 		s.releaseReply()
 		s.pipeline.noteInput(now, len(b))
 		s.in.bytes.Append(b)
-		s.in.scan(s.shared.Table)
+		s.in.scan(now, s.shared.Table)
 		s.advance(now)
 	}
 }
@@ -188,7 +188,7 @@ func (s *Session) awaitsReplies() bool {
 // advance takes steps until the Session has to wait for an event.
 func (s *Session) advance(now time.Time) {
 	for s.phase < flying {
-		s.in.scan(s.shared.Table)
+		s.in.scan(now, s.shared.Table)
 		if len(s.in.calls()) == 0 {
 			s.idle(now)
 			return
@@ -216,6 +216,8 @@ func (s *Session) answerLocally(now time.Time) bool {
 	case head.kind == kindLink && !s.client.Own:
 		s.refuse(errorReply("ERR REDOUBT LINK is not allowed through the proxy"))
 	case head.kind == kindExec && s.state.txn.open && s.state.watchLost:
+		s.refuse(s.state.nullArray())
+	case s.popExpired(now):
 		s.refuse(s.state.nullArray())
 	case overdue, s.end.wanted() && lingers:
 		s.turnAway(errorReply("CLUSTERDOWN the proxy is closing this connection"))

@@ -290,6 +290,16 @@ var scripts = map[string]string{
 		died          => connect
 		after 5s      =>
 		after 2s      => close`,
+	"no pop is sent whose time has run out in an outage": `
+		app BRPOP q 1 => node NEXT 7 1 1, BRPOP q 1
+		died          => connect
+		after 1500ms  =>
+		app BRPOP q 1 =>
+		after 1500ms  =>
+		app BRPOP q 1 =>
+		after 400ms   =>
+		connected     => node greeting
+		node ours *0  => app *-1 *-1; node SETTLE 7 1, NEXT 7 2 1, BRPOP q 0.600`,
 	"a pop that was never sent times out as usual": `
 		died          =>
 		app BRPOP q 4 => connect
