@@ -66,7 +66,7 @@ var Commands = []commands.Entry[Env]{{
 	Extends: "redoubt",
 	Subs: []commands.Entry[Env]{commands.New("cluster",
 		Name+" (CLIENT address | HELLO | INFO | MEMBERS | OPEN | NEXT link batch count | SETTLE link batch | "+
-			"FENCE link batch [link batch ...])", -3,
+			"FENCE batches(link batch)...)", -3,
 		commands.Unscripted|command.AllowBusy|command.SkipSlowlog|command.SkipMonitor, "0.5.0", Env.link,
 		"Numbers the commands of redoubt proxy, and tells it which of them have run.").
 		WithComplexity("O(N) for N commands of a batch").As(effect.OwnProtocol)},
