@@ -201,29 +201,39 @@ fuzz: ## every fuzz target for FUZZTIME
 fuzz-short: ## the parser's, entries', calls' and snapshots' targets for FUZZTIME; the seeds of all run as unit tests
 	scripts/fuzz.sh $(FUZZTIME) ./resp ./resp/wire ./fsm ./fsm/engine ./fsm/rdb ./fsm/redisimport ./transport
 
-# SIM_SEEDS histories of SIM_MINUTES virtual minutes each, on all cores; how long that takes stands in docs/internals/TESTING.md. The last
-# lines say what was done and found. A bubble's memory is small and short-lived: collecting it less often saves a tenth.
+# These run on all cores, under a scheduler that follows the seed (docs/adr/0009). How long they take stands in
+# docs/internals/TESTING.md. Each failure prints the command that repeats it.
 SIM_SEEDS   ?= 200
 SIM_MINUTES ?= 10
 SIM_LIMIT   ?= 6h
 SIM_SHARD_ROUNDS ?= 10
 SIM_PERCENT ?= 100
-.PHONY: sim-one sim-shards sim-nodes
+SOAK = $(GO) run ./internal/testkit/soak -go '$(GO)' -sim-minutes $(SIM_MINUTES) -percent $(SIM_PERCENT) -sequences $(SIM_SEEDS)
+SIM_RUN = $(SOAK) -limit $(SIM_LIMIT) -rounds
+.PHONY: sim-one sim-shards sim-nodes sim-moves sim-race replay
 sim: sim-one sim-shards sim-nodes ## simulated clusters under virtual time: one shard, several, and whole nodes
 
 sim-one: ## one shard: SIM_SEEDS new seeds of SIM_MINUTES each
-	$(GO) test -c -o bin/sim.test ./cluster
-	cd cluster && GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SEEDS) REDOUBT_SIM_MINUTES=$(SIM_MINUTES) \
-	../bin/sim.test -test.timeout $(SIM_LIMIT) -test.run '^Test(Chaos$$|Workaround|Stuck)'
+	$(SIM_RUN) $(SIM_SEEDS) rounds $@
+	$(GO) test -vet=off -count=1 -timeout $(SIM_LIMIT) -run '^Test(Workaround|Stuck)' ./cluster
 
 sim-shards: ## several shards: SIM_SHARD_ROUNDS rounds of all scenarios, with new seeds
-	$(GO) test -c -o bin/sim-shards.test ./cluster/shard
-	cd cluster/shard && GOGC=400 REDOUBT_SIM_RUNS=$(SIM_SHARD_ROUNDS) ../../bin/sim-shards.test -test.timeout $(SIM_LIMIT) -test.run TestSim
+	$(SIM_RUN) $(SIM_SHARD_ROUNDS) rounds $@
 
 sim-nodes: ## whole nodes and their operator: SIM_PERCENT of all kills and pairs of moves, and SIM_SEEDS sequences
-	$(GO) test -c -o bin/sim-nodes.test ./internal/testkit/nodesim
-	GOGC=400 REDOUBT_SIM_PERCENT=$(SIM_PERCENT) REDOUBT_SIM_RUNS=$(SIM_SEEDS) \
-	bin/sim-nodes.test -test.timeout $(SIM_LIMIT) -test.run '^Test(SingleMoves|PairsOfMoves|Sequences)$$'
+	$(SIM_RUN) 1 rounds $@
+
+sim-moves: ## one shard and a cache whose items lie in segments and keep moving: SIM_SEEDS new seeds of a minute each
+	$(SIM_RUN) $(SIM_SEEDS) rounds $@
+
+# The seeded scheduler never switches between two atomic operations, and has no race detector.
+sim-race: ## one seed of each simulation under Go's own scheduler, with the race detector
+	REDOUBT_SIM_SEED=$(or $(SEED),$$$$) $(GO_RACE) -short=false -count=1 -v -run '^Test(Chaos|SimChaos|Soak)$$' \
+	./cluster ./cluster/shard ./internal/testkit/nodesim
+
+replay: SIM_MINUTES = 0.5
+replay: ## one simulation with its logs, the same each time: SEED=7, or what a failure has printed
+	@$(SOAK) -limit $(SIM_LIMIT) -sim '$(SIM)' -test "$$TEST" -seed $(or $(SEED),1) -scenario '$(SCENARIO)' replay
 
 # The packages whose decisions keep writes safe. For instance: make mutate MUTATED=./cluster/internal/former RUN=CheckHeld
 MUTATED ?= $(addprefix ./cluster/internal/,former membership election rollback readindex) ./internal/node/join
@@ -308,11 +318,21 @@ chaos-operator: ## CHAOS_OPERATOR_RUNS runs with only an operator's moves and ki
 PROOFS += sim-one
 PROOFS += sim-shards
 PROOFS += sim-nodes
+PROOFS += sim-moves
+PROOFS += sim-race
 PROOFS += chaos
 PROOFS += chaos-shards
 PROOFS += chaos-operator
-soak: ## all long proofs, ending with one table of operations, faults and violations; hours
+PROOFS += test-moves
+# Pieces keep their results here. PART=2/4 takes the second quarter of the runs, for pieces side by side.
+SOAK_DIR ?= .cache/soak
+PART     ?= 1/1
+soak: ## the long proofs: with MINUTES=20 a piece that goes on where the last one ended, and without it all, for many hours
+ifdef MINUTES
+	$(SOAK) -dir '$(SOAK_DIR)' -part $(PART) -minutes $(MINUTES) piece $(PROOFS)
+else
 	MAKE='$(MAKE)' scripts/soak.sh $(PROOFS)
+endif
 
 BENCHFLAGS ?=
 .PHONY: bench-deps bench-others bench-growth bench-compare bench-test

@@ -33,26 +33,14 @@ jobs:
   vulncheck:
     uses: ./.github/workflows/vulncheck.yml
 
-  # A job may run for six hours, so each proof of make soak has its own.
-  proofs:
-    runs-on: ubuntu-24.04
-    outputs:
-      names: ${{ steps.list.outputs.names }}
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - id: list
-        run: echo "names=$(sed -n 's/^PROOFS += //p' Makefile | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
-
+  # Each part goes on where it ended the night before.
   soak:
-    needs: proofs
     runs-on: ubuntu-24.04
     timeout-minutes: 355
     strategy:
       fail-fast: false
       matrix:
-        proof: ${{ fromJSON(needs.proofs.outputs.names) }}
+        part: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -62,12 +50,25 @@ jobs:
         with:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
+      - uses: actions/cache/restore@v4
+        with:
+          path: .cache/soak
+          key: soak-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: soak-${{ matrix.part }}-
       # Only root can cut power and links.
-      - run: sudo --preserve-env env "PATH=$PATH" make test-deps soak PROOFS="$PROOF"
+      - run: |
+          sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
+          sudo --preserve-env env "PATH=$PATH" make test-deps soak MINUTES=120 PART="$PART"
         env:
-          PROOF: ${{ matrix.proof }}
+          PART: ${{ matrix.part }}/${{ strategy.job-total }}
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: .cache/soak
+          key: soak-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: soak-${{ matrix.proof }}
-          path: bin/soak
+          name: soak-${{ matrix.part }}
+          path: .cache/soak
+          include-hidden-files: true

@@ -3,8 +3,8 @@
 //
 // A Sim lives in one testing/synctest bubble, which Run creates and cleans up. Call its methods from the test's
 // goroutine, unless they allow any goroutine of the bubble. Randomness comes from one seed, which a failing test prints
-// and REDOUBT_SIM_SEED sets. The seed controls neither the Go scheduler nor raft's random timeouts, so it reproduces a
-// similar history rather than the same one.
+// and REDOUBT_SIM_SEED sets. Under "make replay" and "make sim" the seed also controls the scheduler, so it repeats the
+// history exactly (docs/adr/0009).
 //
 // The model:
 //

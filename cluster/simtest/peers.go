@@ -103,6 +103,7 @@ func (p peers) exchange(to *endpoint, method byte, req []byte, limit <-chan time
 	self := p.e.identity()
 	p.e.net.spawn(func() {
 		resp, err := h(self, req)
+		noteCall(p.e, to, method, req, resp)
 		if err != nil {
 			err = &transport.RemoteError{Text: err.Error()}
 		}

@@ -187,6 +187,7 @@ func (e *endpoint) deliver(target transport.Target, cmd any, data []byte, sentAt
 
 // dispatch passes a request to the receiver's fast path, handler or consumer.
 func (e *endpoint) dispatch(to *endpoint, cmd any, data []byte, limit <-chan time.Time) (<-chan raft.RPCResponse, error) {
+	noteRequest(e, to, cmd)
 	responses := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: cmd, RespChan: responses}
 	switch req := cmd.(type) {

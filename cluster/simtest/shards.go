@@ -33,13 +33,13 @@ type Shard struct {
 	Name, ID string
 
 	all    *Shards
-	replay replay
+	replay slotReplay
 }
 
 // RunShards runs f on a cluster that has no shards yet, in its own bubble, and shuts it down afterwards.
 func RunShards(t *testing.T, seed uint64, opts Options, f func(c *Shards)) {
 	t.Helper()
-	runBubble(t, seed, opts, "./cluster/shard", func(t *testing.T) {
+	runBubble(t, seed, opts, "shards", func(t *testing.T) {
 		world := newSim(t, seed, opts, newTrace())
 		c := &Shards{T: t, Net: world.Net, world: world}
 		defer c.close()

@@ -19,8 +19,8 @@ import (
 // checker therefore applies each shard's committed log to a state machine of its own, one entry at a time. It catches
 // up on all shards before any disk changes. So it misses no entry, and sees a step before any step that it has caused.
 
-// replay is the checker's copy of a shard.
-type replay struct {
+// slotReplay is the checker's copy of a shard.
+type slotReplay struct {
 	machine *fsm.Machine
 	// trustedFrom is the index from which the claims of a shard that went back in time count again.
 	trustedFrom uint64
@@ -28,8 +28,8 @@ type replay struct {
 	expiries *map[string]int
 }
 
-func newReplay(trustedFrom uint64) replay {
-	r := replay{fsm.New(), trustedFrom, &map[string]int{}}
+func newReplay(trustedFrom uint64) slotReplay {
+	r := slotReplay{fsm.New(), trustedFrom, &map[string]int{}}
 	r.machine.OnEvents(command.EventExpired|command.EventHash, func(_ uint64, events []command.Event) {
 		for _, e := range events {
 			if e.Name == "expired" || e.Name == "hexpired" {
@@ -56,10 +56,12 @@ func (c *Shards) Expiries(key string) (n int, ok bool) {
 }
 
 // lastState returns the slot state, also if the cluster is a plain one again.
-func (r *replay) lastState() *slots.State { return cmp.Or(r.machine.Slots(), r.machine.FormerSlots()) }
+func (r *slotReplay) lastState() *slots.State {
+	return cmp.Or(r.machine.Slots(), r.machine.FormerSlots())
+}
 
 // claim returns the shard's state, or nil if it has none that counts.
-func (r *replay) claim() *slots.State {
+func (r *slotReplay) claim() *slots.State {
 	if r.machine.Index() < r.trustedFrom {
 		return nil
 	}
@@ -108,7 +110,7 @@ func (s *Shard) replayLogLocked(p *process) {
 }
 
 // next applies the next entry. The log of a shard that went back in time may begin with a snapshot instead.
-func (r *replay) next(d *Disk) (*raft.Log, error) {
+func (r *slotReplay) next(d *Disk) (*raft.Log, error) {
 	entry := &raft.Log{}
 	if index := r.machine.Index(); d.Log().GetLog(index+1, entry) != nil {
 		list, _ := d.Snapshots().List()

@@ -22,6 +22,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 )
 
 // SeedEnv is the environment variable that chooses the seed; LogEnv, if set, prints the nodes' logs.
@@ -114,20 +115,24 @@ func Run(t *testing.T, opts Options, f func(s *Sim)) {
 // RunSeed is like Run but uses the given seed.
 func RunSeed(t *testing.T, seed uint64, opts Options, f func(s *Sim)) {
 	t.Helper()
-	runBubble(t, seed, opts, "./cluster", func(t *testing.T) {
+	runBubble(t, seed, opts, "one", func(t *testing.T) {
 		s := newSim(t, seed, opts, newTrace())
 		defer s.close()
 		f(s)
 	})
 }
 
-// runBubble runs f in a bubble. On failure it logs how to run the test, which is in package pkg, again.
-func runBubble(t *testing.T, seed uint64, opts Options, pkg string, f func(t *testing.T)) {
+// runBubble runs f in a bubble. On failure it logs how to run the test, which belongs to the simulation sim, again.
+func runBubble(t *testing.T, seed uint64, opts Options, sim string, f func(t *testing.T)) {
 	t.Helper()
+	if replay.Listing {
+		fmt.Println(replay.ListLine + t.Name())
+		t.SkipNow()
+	}
+	defer replay.Report()
 	defer func() {
-		if t.Failed() {
-			name, _, _ := strings.Cut(t.Name(), "/")
-			t.Logf("run again with %s=%d go test -race -run '^%s$' %s", SeedEnv, seed, name, pkg)
+		if t.Failed() && !replay.Active {
+			t.Log(replay.Run{Sim: sim, Test: t.Name(), Seed: seed, Minutes: os.Getenv("REDOUBT_SIM_MINUTES")}.Hint())
 		}
 	}()
 	var bubble string
@@ -353,11 +358,12 @@ func (s *Sim) leaderNode() (best *Member, node *cluster.Node) {
 }
 
 func loggers(id string) (*slog.Logger, hclog.Logger) {
-	if os.Getenv(LogEnv) == "" {
+	out := logOutput()
+	if out == nil {
 		return nil, nil
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		hclog.New(&hclog.LoggerOptions{Name: id, Level: hclog.Debug, Output: os.Stderr})
+	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		hclog.New(&hclog.LoggerOptions{Name: id, Level: hclog.Debug, Output: out})
 }
 
 // load reads a field that mu guards.

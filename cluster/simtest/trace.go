@@ -50,6 +50,7 @@ func (t *trace) addLocked(format string, args ...any) event {
 	}
 	e := event{time.Since(vtime.Start), t.prefix + fmt.Sprintf(format, args...)}
 	t.events = append(t.events, e)
+	noteEvent(e)
 	return e
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 )
 
 // Each write travels for delayMin and up to as long again.
@@ -233,6 +235,7 @@ func (c *conn) sendLocked(data []byte) {
 		return
 	}
 	delay := delayMin * time.Duration(1+b.random.IntN(2))
+	replay.Notef("%d bytes on a connection to port %d", len(data), c.addr.(*net.TCPAddr).Port)
 	c.peer.inbox = append(c.peer.inbox, segment{data, time.Now().Add(delay)})
 	c.peer.wake()
 }

@@ -6,15 +6,19 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // Scenario is one history of a cluster.
@@ -95,14 +99,11 @@ func (s Scenario) abort() {
 	panic(fmt.Sprintf("REDOUBT_SIM_SCENARIO=%s has not ended after %v of real time", s, realTimeMax))
 }
 
-// Run runs the scenario. The same scenario may take another course each time (docs/adr/0009).
+// Run runs the scenario. Under Go's own scheduler it may take another course each time (docs/adr/0009).
 func (s Scenario) Run(t *testing.T) Result {
 	watchdog := time.AfterFunc(realTimeMax, s.abort)
 	defer watchdog.Stop()
-	root, err := os.MkdirTemp("/dev/shm", "redoubt-") // Syncs cost nothing there.
-	if err != nil {
-		root = t.TempDir()
-	}
+	root := newRoot(t)
 	defer os.RemoveAll(root)
 	// The tools catch Ctrl-C. The runtime's goroutines for signals must not be started inside the bubble.
 	_, stopCatching := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -112,12 +113,30 @@ func (s Scenario) Run(t *testing.T) Result {
 	w.ledger = newLedger()
 	var r Result
 	synctest.Test(t, func(*testing.T) { r.Kills = w.play(s) })
+	replay.Report()
 	if why := w.history.Verdict(); why != "" {
 		w.violations = append(w.violations, "not linearizable: "+why)
+	}
+	if len(w.violations) > 0 && !replay.Active {
+		t.Log(replay.Run{Scenario: s.String()}.Hint())
 	}
 	r.Violations, r.Trace, r.BeyondHelp = w.violations, w.trace, len(w.ledger.reasons) > 0
 	r.Operations = len(w.ledger.acked) + w.history.Len() + len(w.application.jobs)
 	return r
+}
+
+var rootsMade atomic.Int64
+
+// newRoot makes the directory of a scenario, in memory if it can, where syncs cost nothing. The path gets into
+// messages, so its length is fixed.
+func newRoot(t *testing.T) string {
+	name := fmt.Sprintf("redoubt-%08x-%016x-%08x", os.Getpid(), time.Now().UnixNano(), rootsMade.Add(1))
+	root := filepath.Join("/dev/shm", name)
+	if os.Mkdir(root, 0o700) != nil {
+		root = filepath.Join(os.TempDir(), name)
+		testenv.Must(t, os.Mkdir(root, 0o700))
+	}
+	return root
 }
 
 func (w *world) play(s Scenario) (kills []Kill) {

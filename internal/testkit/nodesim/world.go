@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 	"github.com/redoubtdb/redoubt/internal/tools/clusteradmin"
 )
 
@@ -78,11 +80,18 @@ func (w *world) must(err error) {
 	}
 }
 
+// printsTrace shows the trace as it grows, so that a panic does not take it along.
+var printsTrace = os.Getenv("REDOUBT_SIM_LOG") != ""
+
 func (w *world) notef(format string, args ...any) {
 	line := fmt.Sprintf("%8.3f ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
 	w.traceMu.Lock()
 	defer w.traceMu.Unlock()
 	w.trace = append(w.trace, line)
+	replay.Notef("%s", strings.ReplaceAll(line, w.root, ""))
+	if printsTrace {
+		_, _ = os.Stderr.WriteString(line + "\n")
+	}
 }
 
 // violatef records the first violation of each kind, which the words before the colon name.

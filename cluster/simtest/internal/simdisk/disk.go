@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 )
 
 // ErrDisk is an injected disk failure. As in package storage, every later write fails too.
@@ -233,6 +235,7 @@ func (d *Disk) run(c *diskWrite) error {
 	}
 	d.Observer.BeforeWrite()
 	fail, err := d.commit(c)
+	replay.Notef("%s disk: %s of %d: %v", d.owner, c.op, c.bytes, err)
 	if fail != nil {
 		fail(err)
 	}
