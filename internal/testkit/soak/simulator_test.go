@@ -29,12 +29,11 @@ func TestSeedRepeats(t *testing.T) {
 				testenv.Must(t, err)
 				r := runOf(round, strings.TrimPrefix(lines[replay.Draw(seed)%uint64(len(lines))], replay.SequelsOf))
 				var out bytes.Buffer
-				if err := s.execute(t.Context(), r, &out); err != nil {
-					t.Logf("%s: %v", r.Command(), err)
-				}
+				outcome := s.execute(t.Context(), r, &out)
 				if err := s.checkRepeats(t.Context(), r, out.String()); err != nil {
 					t.Errorf("%s: %v", r.Command(), err)
 				}
+				t.Logf("%s: error %v", r.Command(), outcome)
 			}
 		})
 	}
