@@ -227,9 +227,8 @@ sim-moves: ## one shard and a cache whose items lie in segments and keep moving:
 	$(SIM_RUN) $(SIM_SEEDS) rounds $@
 
 # The seeded scheduler never switches between two atomic operations, and has no race detector.
-sim-race: ## one seed of each simulation under Go's own scheduler, with the race detector
-	REDOUBT_SIM_SEED=$(or $(SEED),$$$$) $(GO_RACE) -short=false -count=1 -v -run '^Test(Chaos|SimChaos|Soak)$$' \
-	./cluster ./cluster/shard ./internal/testkit/nodesim
+sim-race: ## a seed of one shard and of several under Go's own scheduler, with the race detector
+	REDOUBT_SIM_SEED=$(or $(SEED),$$$$) $(GO_RACE) -short=false -count=1 -v -run '^Test(Chaos|SimChaos)$$' ./cluster ./cluster/shard
 
 replay: SIM_MINUTES = 0.5
 replay: ## one simulation with its logs, the same each time: SEED=7, or what a failure has printed

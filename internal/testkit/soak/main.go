@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -67,6 +68,7 @@ func run(ctx context.Context) error {
 	defer s.close()
 	s.limit = *limit
 	s.env = []string{fmt.Sprint("REDOUBT_SIM_PERCENT=", *percent), fmt.Sprint("REDOUBT_SIM_RUNS=", *sequences)}
+	s.env = append(s.env, "REDOUBT_SIM_LOG="+os.Getenv("REDOUBT_SIM_LOG"), inheritPath("REDOUBT_SIM_TRACES"))
 	switch flag.Arg(0) {
 	case "replay":
 		return runReplay(ctx, s)
@@ -76,6 +78,15 @@ func run(ctx context.Context) error {
 		return runPiece(ctx, s, flag.Args()[1:])
 	}
 	return errors.New("say replay, rounds or piece")
+}
+
+// inheritPath passes a variable on to a simulation, which runs in another directory.
+func inheritPath(name string) string {
+	path := os.Getenv(name)
+	if absolute, err := filepath.Abs(path); err == nil && path != "" {
+		path = absolute
+	}
+	return name + "=" + path
 }
 
 func runReplay(ctx context.Context, s *simulator) error {
@@ -94,7 +105,7 @@ func runReplay(ctx context.Context, s *simulator) error {
 		r = runOf(r, lines[0])
 	}
 	var out bytes.Buffer
-	err := s.execute(ctx, r, io.MultiWriter(os.Stdout, &out), withLogs, replay.EventsEnv+"="+os.Getenv(replay.EventsEnv))
+	err := s.execute(ctx, r, io.MultiWriter(os.Stdout, &out), withLogs, inheritPath(replay.EventsEnv))
 	fmt.Println(r.Command())
 	if s.overlay == "" {
 		fmt.Printf("no fingerprint: %v\n", s.unfit)
