@@ -44,7 +44,7 @@ func OpenFile(src io.Reader, o Options, take Sink) (*File, error) {
 	r.KnowsModule = o.knowsModule
 	r.ModuleAuxName, r.OnModuleAux = redisrdb.TypeName, f.indexes.takeModuleAux
 	if o.OnUnsupported != nil {
-		r.OnUnsupported = func(rec *rdb.Record, what string) { o.OnUnsupported(f.db, rec.Name, what) }
+		r.OnUnsupported = func(rec *rdb.Record, what string) { o.OnUnsupported(f.db, rec.Name, f.explain(what)) }
 	}
 	return f, nil
 }
@@ -123,6 +123,9 @@ func (f *File) key(rec *rdb.Record) error {
 	if rdb.IsEmptyCollection(value) {
 		f.Empty++
 		return nil
+	}
+	if skips, err := f.skipsSeries(name, value); skips {
+		return f.withKey(name, err)
 	}
 	f.Keys++
 	if value == nil {
