@@ -96,11 +96,11 @@ func TestOperatorRun(t *testing.T) {
 
 func TestSeedsDrawAllModes(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(4) {
+	for seed := range uint64(8) {
 		drawn[strings.Join(drawModes(seed), ",")] = true
 	}
-	if len(drawn) != 4 || !drawn[strings.Join(modeNames(), ",")] {
-		t.Errorf("four seeds have %v", drawn)
+	if len(drawn) != 8 || !drawn[strings.Join(modeNames(), ",")] {
+		t.Errorf("eight seeds have %v", drawn)
 	}
 }
 
@@ -273,7 +273,7 @@ func TestUninjectedKindIsAProblem(t *testing.T) {
 func TestHistoryRecordsAllTraffic(t *testing.T) {
 	addr := testenv.Serve(t, func(nc net.Conn) { _, _ = io.CopyN(nc, nc, 4) })
 	dir := t.TempDir()
-	h, err := newHistory(dir, "echo", time.Now())
+	h, err := newHistory(dir, "echo", time.Now(), new(fault.Shards).Dial)
 	testenv.Must(t, err)
 	nc, err := h.dial(t.Context(), addr)
 	testenv.Must(t, err)

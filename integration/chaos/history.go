@@ -22,6 +22,7 @@ const (
 // number, "<" for received or ">" for sent, and the bytes.
 type history struct {
 	started time.Time
+	connect dialer
 
 	mu    sync.Mutex // guards what follows
 	file  *os.File
@@ -32,7 +33,9 @@ type history struct {
 	err   error // the first error, after which nothing is written
 }
 
-func newHistory(dir, workload string, started time.Time) (*history, error) {
+type dialer func(ctx context.Context, addr string) (net.Conn, error)
+
+func newHistory(dir, workload string, started time.Time, connect dialer) (*history, error) {
 	f, err := os.Create(filepath.Join(dir, workload+historySuffix))
 	if err != nil {
 		return nil, err
@@ -41,13 +44,12 @@ func newHistory(dir, workload string, started time.Time) (*history, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &history{started: started, file: f, zip: zip}, nil
+	return &history{started: started, connect: connect, file: f, zip: zip}, nil
 }
 
 // dial opens a connection whose traffic is logged.
 func (h *history) dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", addr)
+	nc, err := h.connect(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +109,7 @@ func (c *recordedConn) Write(b []byte) (int, error) {
 // CloseWrite half-closes the connection.
 func (c *recordedConn) CloseWrite() error {
 	c.h.record(c.number, "end", []byte("of what the client sends"))
-	half, ok := c.Conn.(*net.TCPConn)
+	half, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {
 		return errors.ErrUnsupported
 	}

@@ -22,6 +22,7 @@ const (
 	modeStandalone = "standalone"
 	modeProxy      = "proxy"
 	modeZones      = "zones"
+	modeGuide      = "guide"
 )
 
 var modes = []mode{
@@ -30,13 +31,14 @@ var modes = []mode{
 	{name: modeStandalone}, // Some clients use the standalone port, whose flag differs from node to node.
 	{name: modeProxy},      // Some clients use "redoubt proxy".
 	{name: "lease", flags: []string{"--read-consistency", "lease"}},
+	{name: modeGuide, drawn: true}, // TLS, a password and an ACL user; see fault.Options.Secured.
 	{name: modeZones, flags: []string{"--leader-zones", "a,b"}, drawn: true},
 	{name: "small-entries", drawn: true, flags: []string{
 		"--raft-max-entry-bytes", strconv.Itoa(workload.SmallEntryBytes), "--batch-entry-bytes", strconv.Itoa(workload.SmallEntryBytes / 2),
 	}},
 }
 
-// drawModes returns the modes of a seed. Four seeds in a row have all combinations.
+// drawModes returns the modes of a seed. Eight seeds in a row have all combinations.
 func drawModes(seed uint64) (names []string) {
 	for _, m := range modes {
 		if !m.drawn || seed%2 == 1 {
@@ -88,3 +90,5 @@ func (o *options) standalone() bool {
 
 // proxied reports whether a proxy runs.
 func (o *options) proxied() bool { return slices.Contains(o.modes, modeProxy) && !o.sharded() }
+
+func (o *options) secured() bool { return slices.Contains(o.modes, modeGuide) }

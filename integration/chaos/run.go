@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,8 +85,8 @@ func (r *run) do(ctx, after context.Context) (err error) {
 	r.shards, err = fault.Start(after, fault.Options{
 		Binary: r.o.binary, Dir: r.o.dir, Nodes: r.o.nodes, Shards: r.o.shards, Tags: r.o.tags(), Flags: r.o.flags,
 		Zones:      r.o.zones(),
-		Standalone: r.o.standalone(),
-		Isolated:   fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
+		Standalone: r.o.standalone(), Secured: r.o.secured(),
+		Isolated: fault.Inside(), Disk: fault.DiskFor(r.kinds), MemoryLimit: r.o.memoryMiB << 20, Log: r.logf,
 	})
 	if err != nil {
 		return fmt.Errorf("start the cluster: %w", err)
@@ -117,7 +118,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 
 func (r *run) createWorkloads() error {
 	for i, name := range r.o.workloads {
-		h, err := newHistory(r.o.dir, name, r.started)
+		h, err := newHistory(r.o.dir, name, r.started, r.dial)
 		if err != nil {
 			return err
 		}
@@ -129,6 +130,9 @@ func (r *run) createWorkloads() error {
 		}
 		if r.o.sharded() {
 			o.Owners = r.shards.OwnerAddrs
+		}
+		if r.o.secured() {
+			o.User, o.Password = fault.AppUser, fault.AppPassword
 		}
 		if r.o.standalone() {
 			o.Standalone = r.shards.StandaloneAddr
@@ -149,6 +153,14 @@ func (r *run) createWorkloads() error {
 	return nil
 }
 
+// dial connects a client. The proxy runs on the clients' host, so it has no TLS.
+func (r *run) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if r.sidecar != nil && addr == r.sidecar.addr() {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	return r.shards.Dial(ctx, addr)
+}
+
 // runWorkloads runs the workloads and migrations for as long as faults are being injected.
 func (r *run) runWorkloads(ctx, after context.Context) {
 	loading, stop := context.WithCancel(after)
@@ -161,7 +173,7 @@ func (r *run) runWorkloads(ctx, after context.Context) {
 		wg.Go(func() { r.migrations = r.shards.Migrate(loading, rand.New(rand.NewPCG(r.o.seed, 0))) })
 	}
 	if r.sidecar != nil {
-		wg.Go(func() { r.sidecar.tend(loading) })
+		wg.Go(func() { r.sidecar.tendAndKill(loading, rand.New(rand.NewPCG(r.o.seed, 1))) })
 	}
 	timed, cancel := context.WithTimeout(ctx, r.o.duration())
 	defer cancel()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +15,7 @@ import (
 // AwaitTimeout is how long a healed cluster may take to settle before it counts as stuck.
 const AwaitTimeout = 60 * time.Second
 
-// secret authenticates the nodes to each other. Clients need no password.
+// secret authenticates the nodes to each other.
 const secret = "the nodes of one chaos run"
 
 // Options configure Start.
@@ -35,6 +34,8 @@ type Options struct {
 	Zones []string
 	// Standalone gives each node a standalone port and the HTTP API; see Shards.StandaloneAddr.
 	Standalone bool
+	// Secured gives the nodes TLS, a password and AppUser.
+	Secured bool
 	// Isolated gives each node its own network namespace. The program must have been started by Isolated.
 	Isolated bool
 	// Disk is the file system for the data directories.
@@ -192,18 +193,12 @@ func (c *Cluster) Close() error {
 var snapshotFlags = []string{"--snapshot-threshold", "2000", "--snapshot-interval", "5", "--trailing-logs", "1000"}
 
 func (n *Node) args() []string {
-	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--resp-addr", n.RespAddr, "--raft-addr", n.RaftAddr,
-		"--masterauth", secret, "--protected-mode", "no", "--enable-debug-command", "yes"}
+	args := []string{"server", "--node-id", n.ID, "--data-dir", n.dir, "--raft-addr", n.RaftAddr,
+		"--masterauth", secret, "--enable-debug-command", "yes"}
 	if n.zone != "" {
 		args = append(args, "--zone", n.zone)
 	}
-	if n.c.o.Standalone {
-		_, port, _ := net.SplitHostPort(n.c.shards.StandaloneAddr(n.RespAddr))
-		args = append(args, "--standalone-port", port)
-		_, port, _ = net.SplitHostPort(n.c.shards.HTTPAPIAddr(n.RespAddr))
-		args = append(args, "--http-api-port", port)
-	}
-	return slices.Concat(args, snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
+	return slices.Concat(args, n.portFlags(), snapshotFlags, n.c.archiveFlags(), n.c.o.Flags, n.flags, n.passingFlags)
 }
 
 func (n *Node) logPath() string { return filepath.Join(n.c.o.Dir, n.ID+".log") }

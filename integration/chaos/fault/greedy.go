@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -165,7 +164,7 @@ func greedy(recipes []func(appetite) commands) injection {
 // flood pipelines commands and discards the replies, which may be too large to keep. It reports whether it saw an OOM
 // error.
 func (n *Node) flood(all commands) bool {
-	conn, err := net.DialTimeout("tcp", n.RespAddr, time.Second)
+	conn, err := n.connect(pollTimeout)
 	if err != nil {
 		return false
 	}

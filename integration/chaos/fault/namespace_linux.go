@@ -9,7 +9,6 @@ import (
 
 const (
 	bridge  = "hub"
-	subnet  = "10.99.0"
 	hubHost = 254 // host number of this program; each node uses its own number
 	nodeMax = 250
 

@@ -21,7 +21,10 @@ type network interface {
 	heal(nodes []*Node) error
 }
 
-const clientsID = "clients"
+const (
+	clientsID = "clients"
+	subnet    = "10.99.0" // of the namespaces
+)
 
 // loopback is the fallback without namespaces. It cannot drop packets.
 type loopback struct{}

@@ -158,7 +158,7 @@ func (n *Node) startOverUnlessBack() error {
 
 // command runs the program beside a node, as an operator on its host would.
 func (n *Node) command(ctx context.Context, args ...string) error {
-	words := n.c.net.enter(n, append([]string{n.c.o.Binary}, args...))
+	words := n.c.net.enter(n, slices.Concat([]string{n.c.o.Binary}, args, n.c.shards.ToolFlags()))
 	out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%q: %w: %s", args, err, bytes.TrimSpace(out))

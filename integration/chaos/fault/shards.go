@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type Shards struct {
 	standalone sync.Map // StandaloneAddr by its argument, if the nodes share loopback
 
 	audit auditCheck
+	tls   *tls.Config // of the clients of a secured cluster
 
 	queued     chan route   // Migrate offers the route of each new migration to Aim.
 	aimed      route        // belongs to the goroutine that begins faults
@@ -42,7 +44,11 @@ func Start(ctx context.Context, o Options) (*Shards, error) {
 		o.Log = func(string, ...any) {}
 	}
 	s := &Shards{o: o, queued: make(chan route)}
-	if err := s.start(ctx); err != nil {
+	err := s.start(ctx)
+	if err == nil && o.Secured {
+		err = s.each(ctx, (*Cluster).addAppUser)
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -50,6 +56,9 @@ func Start(ctx context.Context, o Options) (*Shards, error) {
 
 func (s *Shards) start(ctx context.Context) error {
 	net, err := newNetwork(s.o.Isolated)
+	if err == nil && s.o.Secured {
+		err = s.makeCertificate()
+	}
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package fault
 import (
 	"context"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ const (
 func (n *Node) Do(args ...string) (respclient.Value, error) { return n.do(pollTimeout, args...) }
 
 func (n *Node) do(limit time.Duration, args ...string) (respclient.Value, error) {
-	nc, err := net.DialTimeout("tcp", n.RespAddr, min(limit, time.Second))
+	nc, err := n.connect(limit)
 	if err != nil {
 		return respclient.Value{}, err
 	}

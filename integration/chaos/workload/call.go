@@ -115,7 +115,7 @@ func (c *client) commit(cmds [][]string) (replies []respclient.Value, outcome ch
 		outcome = check.Unknown
 		if err == nil {
 			outcome = c.finishWrite(replies[len(replies)-1], cmds[len(cmds)-1])
-		} else if c.usesProxy() && endProvesRefusal(cmds, err) {
+		} else if c.proxyLives() && endProvesRefusal(cmds, err) {
 			outcome = check.Refused
 		}
 		if outcome != check.Unknown || !c.o.RetryUnknown {

@@ -2,7 +2,9 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
+	"net"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -31,6 +33,7 @@ type client struct {
 
 	turn  int    // index of the next node to try
 	addr  string // of conn
+	entry string // where conn was dialed, which may be the proxy
 	conn  *respclient.Conn
 	peers map[string]*respclient.Conn // connections for local reads, by address
 
@@ -64,13 +67,26 @@ func (c *client) close() {
 func (r *run) dial(ctx context.Context, addr string, timeout time.Duration) (*respclient.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	nc, err := r.o.Dial(ctx, addr)
+	nc, err := r.dialAndLogIn(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
 	conn := respclient.NewConn(nc)
 	conn.Timeout = timeout
 	return conn, nil
+}
+
+func (r *run) dialAndLogIn(ctx context.Context, addr string) (net.Conn, error) {
+	nc, err := r.o.Dial(ctx, addr)
+	if err != nil || r.o.User == "" {
+		return nc, err
+	}
+	conn := respclient.NewConn(nc)
+	conn.Timeout = dialTimeout
+	if _, err := respclient.Check(conn.Do("AUTH", r.o.User, r.o.Password)); err != nil {
+		return nil, errors.Join(err, nc.Close())
+	}
+	return nc, nil
 }
 
 // usesStandalonePort reports whether this client comes to the standalone port. The seed shifts which ones do, so that
@@ -83,6 +99,9 @@ func (c *client) usesStandalonePort() bool {
 func (c *client) usesProxy() bool {
 	return c.o.Proxy != nil && (uint64(c.id)+c.o.Seed)%standaloneEvery == 1
 }
+
+// proxyLives reports whether the client's last connection went to a proxy that has not been replaced.
+func (c *client) proxyLives() bool { return c.usesProxy() && c.entry == c.o.Proxy() }
 
 // portOf returns the address at which this client reaches a node.
 func (c *client) portOf(node string) string {
@@ -137,7 +156,7 @@ func (c *client) try(ctx context.Context, addr string, wanted func(*respclient.C
 		return
 	}
 	conn.Timeout = c.timeout()
-	c.conn, c.addr = conn, addr
+	c.conn, c.addr, c.entry = conn, addr, entry
 }
 
 // isLeader reports whether a node is the leader. A deposed leader closes its connections before it answers as a

@@ -36,6 +36,9 @@ func (c *client) exchangeHTTP(cmds [][]string) ([]respclient.Value, check.Span, 
 	if addr := c.o.HTTP(c.addr); c.web.Addr != addr {
 		c.web.Close()
 		c.web = httpcall.Client{Addr: addr, Token: "chaos", Timeout: c.timeout(), Dial: c.o.Dial}
+		if c.o.User != "" {
+			c.web.Token = c.o.User + ":" + c.o.Password
+		}
 	}
 	send := c.web.Pipeline
 	whole := isTransaction(cmds)

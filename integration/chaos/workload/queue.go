@@ -168,7 +168,7 @@ func (w *queue) hangUp(c *client, i int) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
 	defer cancel()
-	nc, err := c.o.Dial(ctx, c.portOf(c.addr))
+	nc, err := c.dialAndLogIn(ctx, c.portOf(c.addr))
 	if err != nil {
 		return
 	}

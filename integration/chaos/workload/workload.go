@@ -14,6 +14,8 @@ type Options struct {
 	// Owners must be set if there are several shards, and only then. Final calls it for the RESP addresses of the shard
 	// that owns a key.
 	Owners func(key string) []string
+	// User and Password, if set, are those with which the clients log in.
+	User, Password string
 	// Dial opens a connection, by default plain TCP. It must be safe for concurrent use.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Clients is the number of concurrent clients. 0 means clientsDefault.

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+)
+
+// A proxy lives long enough to see several faults of the nodes.
+const proxyLifeMin, proxyLifeMax = 10 * time.Second, 40 * time.Second
+
+// tendAndKill replaces the proxy now and then, whatever is happening to the nodes.
+func (s *sidecar) tendAndKill(ctx context.Context, random *rand.Rand) {
+	for {
+		life, cancel := context.WithTimeout(ctx, proxyLifeMin+time.Duration(random.Int64N(int64(proxyLifeMax-proxyLifeMin))))
+		s.tend(life)
+		cancel()
+		if ctx.Err() != nil {
+			return
+		}
+		if len(s.currentNodes()) > 0 {
+			s.err = errors.Join(s.err, s.program.Do(s.kill))
+		}
+	}
+}
+
+// kill starts the successor first. Its new address tells the clients that the end of their connections proves nothing.
+func (s *sidecar) kill() {
+	victim := s.proxy.Load()
+	s.start()
+	if !victim.Running() {
+		s.program.Fatal("it has crashed")
+	}
+	if n := victim.Metric("writes_unprotected_total"); n != 0 {
+		s.program.Errorf("it has passed %d writes through unprotected", n)
+	}
+	s.run.logf("proxy: killed after %d batches", victim.Metric("batches_total"))
+	victim.Kill9()
+}
