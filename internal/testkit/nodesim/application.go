@@ -67,31 +67,25 @@ func (w *world) runProducer() {
 		w.mu.Lock()
 		m, round := w.machines[i%len(w.machines)], i/len(w.machines)
 		w.mu.Unlock()
-		w.running.Go(func() { w.produce(m, round%2 == 1) }) // A node that hangs must not stop the others' jobs.
+		w.running.Go(func() { w.produce(m, round) }) // A node that hangs must not stop the others' jobs.
 	}
 }
 
 const produceScript = "redis.call('RPUSH', KEYS[1], ARGV[1]); redis.call('SET', KEYS[2], ARGV[1]); " +
 	"return redis.call('PUBLISH', 'jobs', ARGV[1])"
 
-func (w *world) produce(m *machine, overHTTP bool) {
+func (w *world) produce(m *machine, round int) {
 	c, n, history := w.dialApplication(m, m.standaloneAddr())
 	if c == nil {
 		return
 	}
 	defer c.Close()
-	do := c.Do
-	if overHTTP {
-		web := httpcall.Client{Addr: m.httpAPIAddr(), Token: "any", Timeout: patience, Dial: w.admin(m).Options.Network.Dial}
-		defer web.Close()
-		do = web.Do
-	}
 	j := &job{sent: time.Now()}
 	w.mu.Lock()
 	number := len(w.application.jobs)
 	w.application.jobs = append(w.application.jobs, j)
 	w.mu.Unlock()
-	reply, err := do("EVAL", produceScript, "2", "jobs:"+history, "last:"+history, strconv.Itoa(number))
+	reply, err := w.sendJob(m, c, round, history, strconv.Itoa(number))
 	w.checkReply(m, j.sent, reply)
 	if isUnknown(reply, err) || w.historyAt(m, n) != history {
 		return
@@ -105,6 +99,28 @@ func (w *world) produce(m *machine, overHTTP bool) {
 	} else if j.taken {
 		w.violatef("applied though refused: a worker has job %d, which got %q", number, reply.Str)
 	}
+}
+
+// sendJob uses the connection in every second round, and each kind of HTTP request in turn in the others.
+func (w *world) sendJob(m *machine, c *respclient.Conn, round int, history, number string) (respclient.Value, error) {
+	queue, last := "jobs:"+history, "last:"+history
+	script := []string{"EVAL", produceScript, "2", queue, last, number}
+	if round%2 == 0 {
+		return c.Do(script...)
+	}
+	web := httpcall.Client{Addr: m.httpAPIAddr(), Token: "any", Timeout: patience, Dial: w.outside.Dial}
+	defer web.Close()
+	switch (round/2 + m.number) % 3 {
+	case 0:
+		return web.Do(script...)
+	case 1:
+		return web.Transaction([]string{"RPUSH", queue, number}, []string{"SET", last, number}, []string{"PUBLISH", "jobs", number})
+	}
+	replies, err := web.Pipeline([]string{"GET", last}, script, []string{"INCR", "pipelines"})
+	if len(replies.Elems) == 3 {
+		return replies.Elems[1], err
+	}
+	return replies, err
 }
 
 // runWorker takes jobs. Workers die of any error but LOADING.

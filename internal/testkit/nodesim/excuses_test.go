@@ -25,12 +25,15 @@ func TestExcusesAreThoseOfTheManual(t *testing.T) {
 }
 
 // Each scenario must pass, and get as far as its text.
-func TestOldCopies(t *testing.T) {
+func TestMovesHaveTheirEffect(t *testing.T) {
 	for scenario, text := range map[string]string{
 		"package/false/keep-sole-copy:first/false/0/false/1/1":           "recover at n1: <nil>",
 		"chart/false/put-back-unseen:follower/false/0/false/1/1":         "WRITES THAT THE CLUSTER HAS LOST",
 		"chart/false/put-back-unseen-flagged:follower/false/0/false/1/1": "has caught up from its old copy",
 		"chart/false/clone-in-partition:follower/false/0/false/1/1":      "TWO HISTORIES",
+		"archived/true/cut-power-in-write:follower/false/0/false/1/1":    "loses power",
+		"archived/false/freeze:first/false/0/false/1/1":                  "the archive has the data",
+		"chart/false/read-slowly:first/false/0/false/1/1":                "the slow reader has all",
 	} {
 		s, err := Parse(scenario)
 		testenv.Must(t, err)

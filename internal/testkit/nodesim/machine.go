@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/redoubtdb/redoubt/cluster"
+	"github.com/redoubtdb/redoubt/internal/base/objstore"
 	"github.com/redoubtdb/redoubt/internal/node/server"
 )
 
@@ -67,6 +68,8 @@ type process struct {
 	newcomerDigest string
 	// stalled keeps the node from applying entries, and waitsToApply is set once that has held one back.
 	stalled, waitsToApply atomic.Bool
+	// losesPower ends the process in the middle of its next append to the log.
+	losesPower atomic.Bool
 }
 
 func (p *process) beforeApply() {
@@ -131,6 +134,9 @@ func (w *world) superviseLocked(m *machine) {
 	args = append(args, "--dir="+path, "--resp-addr="+m.respAddr(), "--raft-addr="+m.raftAddr(),
 		fmt.Sprint("--standalone-port=", m.standalonePort()), fmt.Sprint("--http-api-port=", m.httpAPIPort()),
 		"--follower-read-consistency=linearizable", "--disk-reserve-bytes=1mb")
+	if w.archiveDir != "" {
+		args = append(args, "--archive-url="+objstore.FolderURL(w.archiveDir))
+	}
 	p := &process{host: &host{board: w.board, machine: m}, signals: make(chan os.Signal, 2), gone: make(chan struct{})}
 	p.started = time.Now()
 	p.volume = m.volume
@@ -284,6 +290,9 @@ type watchedLog struct {
 }
 
 func (l watchedLog) StoreLogs(entries []*raft.Log) error {
+	if l.p.losesPower.Swap(false) {
+		return l.tear(entries)
+	}
 	err := l.LogStore.StoreLogs(entries)
 	for _, e := range slices.Backward(entries) {
 		if e.Type == raft.LogConfiguration && !l.p.host.isDead() {

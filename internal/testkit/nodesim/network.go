@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -37,6 +38,8 @@ type host struct {
 	board   *switchboard
 	machine *machine // nil for the operator and the clients, who reach everything
 	dead    bool
+	// frozenUntil holds back all that the process sends or is sent.
+	frozenUntil time.Time
 }
 
 func (b *switchboard) cutLocked(x, y *host) bool {
@@ -197,17 +200,20 @@ func (l *listener) closeLocked() {
 	}
 }
 
-// conn is one end of a connection. Writes never block, and one goroutine reads at a time.
+// conn is one end of a connection. Writes block only if the peer has a window, and one goroutine reads at a time.
 type conn struct {
 	host    *host
 	peer    *conn
 	addr    net.Addr
 	changed chan struct{} // wakes the reader
 
-	inbox    []segment
-	deadline time.Time // of reads
-	closed   bool
-	lossy    bool // the network has swallowed some of what this end sent
+	inbox         []segment
+	deadline      time.Time // of reads
+	writeDeadline time.Time
+	// window, if not 0, is the number of unread segments at which the peer has to wait.
+	window int
+	closed bool
+	lossy  bool // the network has swallowed some of what this end sent
 }
 
 // segment is the data of one write, or the end of the stream if it has none.
@@ -236,14 +242,30 @@ func (c *conn) sendLocked(data []byte) {
 	}
 	delay := delayMin * time.Duration(1+b.random.IntN(2))
 	replay.Notef("%d bytes on a connection to port %d", len(data), c.addr.(*net.TCPAddr).Port)
+	delay += max(0, time.Until(c.host.frozenUntil), time.Until(c.peer.host.frozenUntil))
 	c.peer.inbox = append(c.peer.inbox, segment{data, time.Now().Add(delay)})
 	c.peer.wake()
+}
+
+// awaitWindowLocked returns false if the deadline comes first. It releases the lock while it waits.
+func (c *conn) awaitWindowLocked() bool {
+	for c.peer.window > 0 && len(c.peer.inbox) >= c.peer.window && !c.closed && !c.peer.closed {
+		if !c.writeDeadline.IsZero() && time.Now().After(c.writeDeadline) {
+			return false
+		}
+		c.host.board.mu.Unlock()
+		time.Sleep(10 * delayMin)
+		c.host.board.mu.Lock()
+	}
+	return true
 }
 
 func (c *conn) Write(p []byte) (int, error) {
 	c.host.board.mu.Lock()
 	defer c.host.board.mu.Unlock()
 	switch {
+	case !c.awaitWindowLocked():
+		return 0, &net.OpError{Op: "write", Net: "tcp", Err: os.ErrDeadlineExceeded}
 	case c.closed:
 		return 0, net.ErrClosed
 	case c.peer.closed && !c.peer.lossy:
@@ -288,6 +310,8 @@ func (c *conn) readNow(p []byte) (n int, until time.Time, err error) {
 	}
 	next := &c.inbox[0]
 	switch {
+	case !c.deadline.IsZero() && c.deadline.Before(next.arrives):
+		return 0, c.deadline, nil
 	case now.Before(next.arrives):
 		return 0, next.arrives, nil
 	case next.data == nil:
@@ -330,7 +354,16 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-func (c *conn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
-func (c *conn) SetWriteDeadline(time.Time) error { return nil }
-func (c *conn) LocalAddr() net.Addr              { return c.addr }
-func (c *conn) RemoteAddr() net.Addr             { return c.addr }
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.host.board.mu.Lock()
+	defer c.host.board.mu.Unlock()
+	c.writeDeadline = t
+	return nil
+}
+
+func (c *conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+func (c *conn) LocalAddr() net.Addr  { return c.addr }
+func (c *conn) RemoteAddr() net.Addr { return c.addr }

@@ -182,6 +182,7 @@ func (w *world) play(s Scenario) (kills []Kill) {
 	w.settle()
 	w.stopTheWorld(func() { kills, w.steps = w.steps.kills, nil })
 	w.finish(len(s.Moves) == 1)
+	w.checkArchive()
 	if !s.Brief {
 		w.repairAll()
 		w.challengeOnce()

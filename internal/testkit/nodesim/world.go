@@ -32,6 +32,7 @@ type world struct {
 	history     *registers.History
 	shards      []*shard
 	hasSnapshot bool
+	archiveDir  string // is empty unless the nodes have an archive
 	// undisturbed is set if the scenario has one move and no kill. Then the operator's commands must succeed.
 	undisturbed bool
 	pauseLength time.Duration
