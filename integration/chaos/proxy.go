@@ -18,7 +18,7 @@ import (
 // proxiedWorkloads have clients that do not care which node serves them.
 var proxiedWorkloads = []string{"register", "counter", "append", "bank", "lock", "queue"}
 
-// sidecar is the "redoubt proxy" of a run. It lives where the clients do, and no fault strikes it.
+// sidecar is the "redoubt proxy" of a run. It lives where the clients do.
 type sidecar struct {
 	run     *run
 	program *testcluster.Program
@@ -49,7 +49,7 @@ func (s *sidecar) currentNodes() (addrs []string) {
 func (s *sidecar) start() {
 	s.nodes = s.currentNodes()
 	s.proxy.Store(testcluster.StartProxy(s.program, testcluster.ProxyOptions{
-		Nodes: s.nodes, Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
+		Nodes: s.nodes, Flags: s.run.shards.ToolFlags(), Binary: s.run.o.binary, Log: filepath.Join(s.run.o.dir, "proxy.log"),
 	}))
 }
 
