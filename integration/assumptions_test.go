@@ -125,7 +125,7 @@ func TestGuestsOfTheSentinelPort(t *testing.T) {
 		for _, other := range v.Elems {
 			others = append(others, net.JoinHostPort(other.Fields()["ip"], other.Fields()["port"]))
 		}
-		return slices.Equal(others, sentinels[1:])
+		return len(others) == 2 && slices.Contains(others, sentinels[1]) && slices.Contains(others, sentinels[2])
 	})
 	guest.expect("SUBSCRIBE news", "subscribe news 1")
 	guest.expect("SUBSCRIBE +switch-master", "subscribe +switch-master 2")

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -128,8 +129,8 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 		}
 		for i, w := range conns {
 			if i < 2 {
-				if v, err := w.Receive(); err != nil || !v.IsNull() {
-					t.Errorf("%s: %s, %v; want to be told that nothing was taken", waits[i][0], v.Text(), err)
+				if v, err := w.Receive(); !errors.Is(err, io.EOF) {
+					t.Errorf("%s: %s, %v; a wait without a timeout must only be closed", waits[i][0], v.Text(), err)
 				}
 			}
 			_ = w.Close()
