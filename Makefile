@@ -65,10 +65,11 @@ CORE := ScriptsOnRedoubt|FailoverUnderLoad|MajorityKilled|AllKilled|PausedLeader
 CORE := ^Test($(CORE)|GrowAndShrink|RestartFromSnapshots|WaitsAtATransfer|OldFormats)$$
 
 test: go-version ## unit tests, short simulations and failovers of real processes; needs only Go, git and make
-	@$(MAKE) unit-plain
+	@$(MAKE) compile
+	@$(MAKE) -j2 unit-state unit-servers
 	@$(MAKE) integration-core
 	@$(PASSED)
-	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser and the other tests of real processes"
+	@echo "make check adds the race detector, the linters, real Redis, real clients, the browser, and more simulations and tests of real processes"
 
 .PHONY: check check-rest check-processes check-race check-lint
 check: test ## make test and all else that CI runs; installs what that needs
@@ -95,7 +96,7 @@ compile-race-when-idle:
 	@nice -n 19 $(MAKE) compile-race
 
 lint-when-idle:
-	@nice -n 19 $(MAKE) -j1 check-lint
+	@nice -n 19 $(MAKE) check-lint
 
 test-full: SHORT :=
 # Alone, test-kubernetes fails if it can run nothing. Here its tests are counted among the skipped ones.
@@ -169,12 +170,18 @@ unit: ## unit tests with the race detector, fuzz seeds and simulated clusters am
 	$(GO_TEST) $(PLAIN)
 	@$(MAKE) unit-race SHORT=$(SHORT)
 
-.PHONY: unit-plain unit-race
-unit-plain:
-	$(GO_TEST) $(PLAIN)
-	$(GO_TEST) $(NORMAL_GC) $(filter-out ./fsm/store,$(RACED_PACKAGES))
+# make test runs these two side by side, because the first computes while the second mostly waits. It leaves the many
+# scenarios of REGRESSIONS to make check.
+REGRESSIONS := ^TestFaultsFound$$
+.PHONY: unit-state unit-servers unit-race
+unit-state:
+	$(GO_TEST) -skip '$(REGRESSIONS)' $(PLAIN)
+
+unit-servers:
+	@$(GO_TEST) $(NORMAL_GC) $(filter-out ./fsm/store,$(RACED_PACKAGES))
 
 check-race: test-deps
+	$(GO_TEST) -run '$(REGRESSIONS)' ./internal/testkit/nodesim
 	@$(MAKE) unit-race
 
 unit-race:
