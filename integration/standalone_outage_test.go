@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"strconv"
 	"strings"
 	"testing"
 
@@ -108,13 +107,11 @@ func TestStandalonePortWithoutLeader(t *testing.T) {
 	c.Leader().Kill9()
 	c.Await("the node misses the leader", func() bool { return last.Info("raft", "raft_leader_id") == "" })
 	var closed []standaloneClient
-	for _, line := range []string{"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "ACL SETUSER u"} {
+	for _, line := range []string{"SET k v", "GET k", "PUBLISH c m", "XREAD BLOCK 0 STREAMS s $", "BLPOP jobs 0", "ACL SETUSER u"} {
 		closed = append(closed, dialStandalone(t, last))
 		closed[len(closed)-1].send(line)
 	}
-	for seconds := range 2 {
-		dialStandalone(t, last).expect("BLPOP jobs "+strconv.Itoa(seconds), "nil")
-	}
+	dialStandalone(t, last).expect("BLPOP jobs 1", "nil")
 	for _, client := range closed {
 		client.expectClosed()
 	}
