@@ -54,6 +54,10 @@ var edits = []edit{
 	hashes("map.go", 5), hashes("table.go", 4), hashes("runtime.go", 3), hashes("runtime_fast32.go", 4), hashes("runtime_fast64.go", 4),
 	after("internal/runtime/maps/runtime.go", "func rand() uint64\n",
 		"//go:linkname replayHash\nfunc replayHash(*abi.MapType, unsafe.Pointer, uintptr) uintptr"),
+	replace("internal/sync/hashtriemap.go", "ht.keyHash = mapType.Hasher",
+		"ht.keyHash = func(key unsafe.Pointer, seed uintptr) uintptr { return replayHash(mapType, key, seed) }"),
+	after("internal/sync/hashtriemap.go", "func runtime_rand() uint64\n",
+		"//go:linkname replayHash\nfunc replayHash(*abi.MapType, unsafe.Pointer, uintptr) uintptr"),
 
 	// Nor must real time, by which a mutex starves, or a collection, which empties pools, clears weak pointers and runs
 	// cleanups.
