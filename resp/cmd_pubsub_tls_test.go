@@ -22,8 +22,13 @@ func serverTLS(t *testing.T) *tls.Config {
 
 // Waking a reader for pushes loses no input, even in the middle of a TLS record.
 func TestPushesOverTLS(t *testing.T) {
+	for _, noLoops := range []bool{false, true} {
+		pushOverTLS(t, resptest.StartWith(t, func(o *resp.Options) { o.TLS, o.NoEventLoops = serverTLS(t), noLoops }))
+	}
+}
+
+func pushOverTLS(t *testing.T, s *resptest.Server) {
 	const rounds = 200
-	s := resptest.StartWith(t, func(o *resp.Options) { o.TLS = serverTLS(t) })
 	raw := must(net.Dial("tcp", s.TLSAddr))
 	c := respclient.NewConn(tls.Client(pieces{raw}, &tls.Config{InsecureSkipVerify: true}))
 	defer c.Close()

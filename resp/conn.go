@@ -133,15 +133,10 @@ func newConn(s *Server, nc net.Conn) *conn {
 // serve is the goroutine of a connection that is not in an event loop. It runs until either side closes.
 func (c *conn) serve() {
 	defer c.release()
-	if c.Secure {
-		state, err := c.sock.Handshake(c.Ctx)
-		if err != nil {
-			c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
-			return
-		}
-		c.srv.users.LoginByCertificate(&c.Session, state)
-	}
 	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
+	if c.Secure && !c.handshake() {
+		return
+	}
 	for {
 		args, err := c.nextCommand()
 		if err != nil {
@@ -152,6 +147,17 @@ func (c *conn) serve() {
 			return
 		}
 	}
+}
+
+// handshake completes TLS, for which it waits for the client. It returns false if the connection must be closed.
+func (c *conn) handshake() bool {
+	state, err := c.sock.Handshake(c.Ctx)
+	if err != nil {
+		c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
+		return false
+	}
+	c.srv.users.LoginByCertificate(&c.Session, state)
+	return true
 }
 
 // processPipeline executes a command and those buffered after it, and sends the replies. It returns false if the

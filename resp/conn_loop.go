@@ -85,12 +85,13 @@ func startLoops(s *Server) (loops []*eventLoop) {
 	return loops
 }
 
-// attach assigns a new connection to this loop. It returns false if the connection needs a goroutine, as TLS does.
+// attach assigns a new connection to this loop. It returns false if the connection needs a goroutine.
 func (l *eventLoop) attach(c *conn) bool {
 	if !c.sock.Poll() {
 		return false
 	}
 	c.ev.loop, c.ev.idleSince = l, time.Now()
+	c.ev.busy = c.Secure // The handshake is its first owner.
 	c.ev.ended = func() { l.proposalEnded(c) }
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,12 +111,16 @@ func (l *eventLoop) lookup(id int64) *conn {
 	return l.conns[id]
 }
 
-// start begins to poll an attached connection.
+// start begins to serve an attached connection.
 func (l *eventLoop) start(c *conn) {
 	c.sock.KeepAlive(c.srv.cfg.Duration("tcp-keepalive"))
+	// Polling comes first, so that the loop also sees the end of a connection whose handshake fails.
 	if err := l.poller.Add(c.sock.Raw, c.ID()); err != nil { // perhaps it is closed already
 		l.srv.log.Debug("cannot poll a connection", "client", c.Addr, "err", err)
 		c.kill()
+	}
+	if c.Secure {
+		l.offload(c, c.handshake)
 	}
 }
 

@@ -2,6 +2,7 @@ package resp_test
 
 import (
 	"bytes"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -69,7 +71,7 @@ func talk(nc net.Conn, rng *rand.Rand, text string) (string, error) {
 			}
 			rest = rest[n:]
 		}
-		sent <- nc.(*net.TCPConn).CloseWrite()
+		sent <- nc.(interface{ CloseWrite() error }).CloseWrite()
 	}()
 	var got bytes.Buffer
 	_, err := io.Copy(&got, nc)
@@ -79,19 +81,23 @@ func talk(nc net.Conn, rng *rand.Rand, text string) (string, error) {
 	return got.String(), err
 }
 
-// Concurrent clients of event loops get the same replies as from a server that uses goroutines.
+// Concurrent clients of event loops, with and without TLS, get the same replies as from a server that uses goroutines.
 func TestLoopAnswersAsGoroutines(t *testing.T) {
 	seed := testenv.Size(1, rand.Uint64())
 	t.Logf("seed %d", seed)
 	loops := resptest.Start(t)
 	plain := resptest.StartWith(t, func(o *resp.Options) { o.NoEventLoops = true })
 	var all sync.WaitGroup
-	for client := range testenv.Size(3, 10) {
+	for client := range testenv.Size(4, 10) {
 		rng := rand.New(rand.NewPCG(seed, uint64(client)))
 		text := conversation(rng, client)
 		want, err := talk(plain.DialRaw(t), rng, text)
 		testenv.Must(t, err)
-		nc := loops.DialRaw(t)
+		var secure *tls.Config
+		if client%2 == 1 {
+			secure = serverTLS(t)
+		}
+		nc := dialSmall(t, loops, secure)
 		all.Go(func() {
 			got, err := talk(nc, rng, text)
 			if err != nil {
@@ -108,6 +114,28 @@ func TestLoopAnswersAsGoroutines(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+// Clients that stop in the middle of a handshake or of a record hold up nobody. Idle ones need no goroutine.
+func TestTLSInEventLoops(t *testing.T) {
+	const clients = 40
+	s := resptest.StartWith(t, func(o *resp.Options) { o.TLS = serverTLS(t) })
+	silent := must(net.Dial("tcp", s.TLSAddr))
+	defer silent.Close()
+	write(t, silent, "\x16\x03")
+	before := runtime.NumGoroutine()
+	for range clients {
+		nc := must(tls.Dial("tcp", s.TLSAddr, &tls.Config{InsecureSkipVerify: true}))
+		defer nc.Close()
+		expect(t, respclient.NewConn(nc), "OK", "SET", "k", "v")
+		write(t, nc.NetConn(), "\x17\x03\x03\x01\x00the beginning of a record")
+	}
+	if more := runtime.NumGoroutine() - before; runtime.GOOS == "linux" && more > clients/2 {
+		t.Errorf("%d more goroutines for %d connections", more, clients)
+	}
+	write(t, silent, "and the rest is no handshake")
+	testenv.Must(t, silent.Close())
+	testenv.Eventually(t, "the failed connection is released", func() bool { return s.OpenConns() == clients })
 }
 
 // Connections whose clients keep their end open linger without a goroutine each, and are released in the end.

@@ -127,5 +127,5 @@ func (c *conn) closeSlowClient(why string) {
 	}
 	c.srv.log.Warn(why, "client", c.Addr, "bytes", c.memory())
 	c.sock.Out.Close()
-	go c.kill() // Closing a TLS connection can block.
+	go c.kill() // Closing can block with TLS over a network that has no sockets.
 }

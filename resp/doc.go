@@ -2,7 +2,7 @@
 // node. The owner calls NewServer, Listen, Serve and Close in that order, and Promoted and Demoted when leadership
 // changes. Any goroutine may call a Server's methods.
 //
-// Event loops serve plain connections. TLS connections, and commands that block or take long, get a goroutine. Every
+// Event loops serve the connections. TLS handshakes, and commands that block or take long, get a goroutine. Every
 // command passes resp/internal/checks, and classify decides what becomes of it. Consecutive writes become one proposal
 // and consecutive reads one confirmed read, so a pipeline pays for one commit.
 //

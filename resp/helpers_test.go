@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
@@ -93,7 +94,7 @@ func dialSmall(t *testing.T, s *resptest.Server, secure *tls.Config) net.Conn {
 		s.Admit(server)
 		return client
 	}
-	s.Admit(tls.Server(server, secure))
+	s.Admit(tls.Server(sockio.UnderTLS(server), secure))
 	return tls.Client(client, &tls.Config{InsecureSkipVerify: true})
 }
 
@@ -214,17 +215,17 @@ func heap() int64 {
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// inAllModes runs a test with connections in an event loop, on a goroutine, and with TLS. dial uses small socket
-// buffers.
+// inAllModes runs a test with connections in an event loop and on a goroutine, with and without TLS. dial uses small
+// socket buffers.
 func inAllModes(t *testing.T, test func(t *testing.T, s *resptest.Server, dial func() net.Conn, log *testenv.Output), lines ...string) {
-	for _, way := range []string{"loop", "goroutine", "TLS"} {
+	for _, way := range []string{"loop", "goroutine", "TLS loop", "TLS goroutine"} {
 		t.Run(way, func(t *testing.T) {
 			log, secure := &testenv.Output{}, (*tls.Config)(nil)
-			if way == "TLS" {
+			if strings.HasPrefix(way, "TLS") {
 				secure = serverTLS(t)
 			}
 			s := resptest.StartWith(t, func(o *resp.Options) {
-				o.NoEventLoops, o.Logger = way == "goroutine", slog.New(slog.NewTextHandler(log, nil))
+				o.NoEventLoops, o.Logger = strings.HasSuffix(way, "goroutine"), slog.New(slog.NewTextHandler(log, nil))
 			}, lines...)
 			test(t, s, func() net.Conn { return dialSmall(t, s, secure) }, log)
 		})

@@ -63,7 +63,7 @@ type Options struct {
 	// TLS serves the client ports whose settings begin with tls.
 	TLS    *tls.Config
 	Logger *slog.Logger
-	// NoEventLoops gives every connection a goroutine, as TLS connections always have.
+	// NoEventLoops gives every connection a goroutine.
 	NoEventLoops bool
 	// Network, if set, replaces TCP. Simulations use it. Its connections cannot be polled, so it implies NoEventLoops.
 	Network network.Network

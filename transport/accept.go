@@ -10,8 +10,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // acceptLoop accepts connections until the transport is closed. It backs off on errors such as running out of file
@@ -92,7 +90,7 @@ func (t *Transport) serverHandshake(raw net.Conn, elem *list.Element) (*stream, 
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	_ = raw.SetDeadline(deadline) // fails only if the connection is closed
-	conn, binding, err := t.cfg.TLS.accept(ctx, sockio.Wrap(raw))
+	conn, binding, err := t.cfg.TLS.accept(ctx, raw)
 	if err != nil {
 		if errors.Is(err, ErrAuth) {
 			linger(raw)

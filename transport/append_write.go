@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // An append stream carries these messages, in little endian. The dialer sends requests, and the acceptor answers them
@@ -178,7 +180,7 @@ func (w *appendWriter) reset() {
 	}
 }
 
-// writeTo writes the encoded message. That takes one system call, unless it has splices and c does not support writev.
+// writeTo writes the encoded message.
 func (w *appendWriter) writeTo(c net.Conn) error {
 	if len(w.splices) == 0 {
 		_, err := c.Write(w.buf)
@@ -191,6 +193,5 @@ func (w *appendWriter) writeTo(c net.Conn) error {
 	if from < len(w.buf) {
 		parts = append(parts, w.buf[from:])
 	}
-	_, err := parts.WriteTo(c)
-	return err
+	return sockio.Writev(c, parts)
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"time"
-
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // dial establishes an authenticated connection. It gives up after timeout, or when ctx or the transport is done.
@@ -65,7 +63,7 @@ func (t *Transport) connect(ctx context.Context, to Target, purpose byte, secret
 
 // clientHandshake runs the dialing side of TLS and of our handshake.
 func (t *Transport) clientHandshake(ctx context.Context, s *stream, to Target, secret []byte) (*stream, error) {
-	conn, binding, err := t.cfg.TLS.dial(ctx, sockio.Wrap(s.raw), to.Addr)
+	conn, binding, err := t.cfg.TLS.dial(ctx, s.raw, to.Addr)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // bindingLabel names the keying material that ties a proof to its TLS session (RFC 5705, RFC 9266 in spirit).
@@ -56,30 +58,31 @@ func (c *TLSConfig) server() *tls.Config {
 }
 
 // accept and dial run the TLS handshake, bounded by ctx and raw's deadline. They return the TLS connection and its
-// channel binding, or raw itself if c is nil.
+// channel binding, or a plain connection if c is nil.
 func (c *TLSConfig) accept(ctx context.Context, raw net.Conn) (net.Conn, []byte, error) {
 	if c == nil {
-		return raw, nil, nil
+		return sockio.Wrap(raw), nil, nil
 	}
-	return secure(ctx, tls.Server(raw, c.server()))
+	return secure(ctx, tls.Server(sockio.UnderTLS(raw), c.server()))
 }
 
 func (c *TLSConfig) dial(ctx context.Context, raw net.Conn, addr string) (net.Conn, []byte, error) {
 	if c == nil {
-		return raw, nil, nil
+		return sockio.Wrap(raw), nil, nil
 	}
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrDial, err)
 	}
-	return secure(ctx, tls.Client(raw, c.client(host)))
+	return secure(ctx, tls.Client(sockio.UnderTLS(raw), c.client(host)))
 }
 
-func secure(ctx context.Context, conn *tls.Conn) (net.Conn, []byte, error) {
-	if err := conn.HandshakeContext(ctx); err != nil {
+func secure(ctx context.Context, tlsConn *tls.Conn) (net.Conn, []byte, error) {
+	conn := sockio.Wrap(tlsConn)
+	cs, err := sockio.Handshake(ctx, conn)
+	if err != nil {
 		return nil, nil, tlsError(err)
 	}
-	cs := conn.ConnectionState()
 	binding, err := cs.ExportKeyingMaterial(bindingLabel, nil, bindingBytes)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: TLS channel binding: %w", ErrAuth, err)

@@ -26,13 +26,13 @@ type writeQueue struct {
 	wake     chan struct{} // wakes run
 
 	mu      sync.Mutex
-	notFull sync.Cond    // signaled when buf shrinks or err is set
-	conn    net.Conn     // nil until attach
-	socket  *sockio.Conn // set if conn allows writes that never block, which TLS does not
-	buf     []byte       // not yet taken by a writer
-	spare   []byte       // the previous write's buffer, for reuse
-	writing bool         // a goroutine is in conn.Write with mu released
-	err     error        // once set, no more frames are accepted
+	notFull sync.Cond     // signaled when buf shrinks or err is set
+	conn    net.Conn      // nil until attach
+	socket  sockio.Stream // set if conn allows writes that never block
+	buf     []byte        // not yet taken by a writer
+	spare   []byte        // the previous write's buffer, for reuse
+	writing bool          // a goroutine is in conn.Write with mu released
+	err     error         // once set, no more frames are accepted
 }
 
 func newWriteQueue(bytesMax int) *writeQueue {
@@ -49,7 +49,7 @@ func (o *writeQueue) attach(conn net.Conn) {
 	o.mu.Lock()
 	o.conn = conn
 	if s, ok := conn.(*stream); ok {
-		o.socket, _ = s.Conn.(*sockio.Conn)
+		o.socket, _ = s.Conn.(sockio.Stream)
 	}
 	o.mu.Unlock()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // Open listens on every configured port of every address in bind. If it fails, no listener is left open.
@@ -37,7 +38,7 @@ func OpenOn(
 			Close(listeners)
 			return nil, &PortError{Setting: e.setting, Err: fmt.Errorf("serve clients at %s: %w", e.addr, err)}
 		case e.tls:
-			listeners = append(listeners, tls.NewListener(l, secure))
+			listeners = append(listeners, sockio.NewTLSListener(l, secure))
 		default:
 			listeners = append(listeners, l)
 		}

@@ -189,5 +189,7 @@ func (s Settings) serverConfig(keys *Keys) (*tls.Config, error) {
 	return &tls.Config{
 		Certificates: []tls.Certificate{*keys.Server}, ClientAuth: s.ClientAuth, ClientCAs: keys.CAs,
 		MinVersion: least, MaxVersion: most, CipherSuites: ciphers, SessionTicketsDisabled: s.NoTickets,
+		// Small first records help a browser. A Redis client can do nothing with a part of a reply.
+		DynamicRecordSizingDisabled: true,
 	}, nil
 }

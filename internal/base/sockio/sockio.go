@@ -1,10 +1,9 @@
 // Package sockio reads and writes non-blocking sockets at a lower cost than package net, which announces every system
 // call to the scheduler (docs/adr/0034). Its functions are safe for concurrent use, and they honor deadlines and Close.
+// It also lets event loops read and write TLS without waiting (docs/adr/0070).
 package sockio
 
 import (
-	"errors"
-	"io"
 	"net"
 	"os"
 	"sync"
@@ -14,16 +13,20 @@ import (
 )
 
 // ErrWouldBlock reports that a socket has no input, or no room for output, at the moment.
-var ErrWouldBlock = errors.New("the socket is not ready")
+var ErrWouldBlock error = wouldBlock{}
+
+// wouldBlock is a temporary net.Error, because crypto/tls resumes a read only after one of those.
+type wouldBlock struct{}
+
+func (wouldBlock) Error() string   { return "the socket is not ready" }
+func (wouldBlock) Timeout() bool   { return true }
+func (wouldBlock) Temporary() bool { return true }
 
 // ReadNow reads without waiting for input. It returns 0, nil at the end of the stream.
 func ReadNow(rc syscall.RawConn, b []byte) (int, error) { return transfer(rc, b, false, false) }
 
-// WriteNow writes as much of b as the socket accepts without waiting.
-func WriteNow(rc syscall.RawConn, b []byte) (int, error) { return transfer(rc, b, true, false) }
-
-// WritevNow is like WriteNow for the concatenation of several buffers.
-func WritevNow(rc syscall.RawConn, buffers ...[]byte) (n int, err error) {
+// writevNow writes as much of the buffers as the socket accepts without waiting.
+func writevNow(rc syscall.RawConn, buffers ...[]byte) (n int, err error) {
 	if closed := rc.Write(func(fd uintptr) bool {
 		for err = syscall.EINTR; err == syscall.EINTR; {
 			n, err = unix.SendmsgBuffers(int(fd), buffers, nil, nil, 0)
@@ -87,37 +90,3 @@ func transfer(rc syscall.RawConn, b []byte, write, wait bool) (int, error) {
 	}
 	return op.n, &net.OpError{Op: name, Net: "tcp", Err: os.NewSyscallError(name, op.err)}
 }
-
-// Conn is a TCP connection whose Read and Write use this package. Embedding keeps writev available to net.Buffers.
-type Conn struct {
-	*net.TCPConn
-	raw syscall.RawConn
-}
-
-// Wrap returns a Conn for a TCP connection, and any other connection unchanged.
-func Wrap(c net.Conn) net.Conn {
-	if tcp, ok := c.(*net.TCPConn); ok {
-		if raw, err := tcp.SyscallConn(); err == nil {
-			return &Conn{tcp, raw}
-		}
-	}
-	return c
-}
-
-// Read implements net.Conn.
-func (c *Conn) Read(b []byte) (int, error) {
-	if len(b) == 0 {
-		return 0, nil
-	}
-	n, err := transfer(c.raw, b, false, true)
-	if n == 0 && err == nil {
-		err = io.EOF
-	}
-	return n, err
-}
-
-// Write implements net.Conn.
-func (c *Conn) Write(b []byte) (int, error) { return transfer(c.raw, b, true, true) }
-
-// WriteNow writes as much of b as the socket accepts without waiting.
-func (c *Conn) WriteNow(b []byte) (int, error) { return WriteNow(c.raw, b) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
@@ -36,7 +37,7 @@ func (p *Proxy) openListeners() error {
 			return fmt.Errorf("serve applications at %s: %w", addr, err)
 		}
 		if secure != nil && !isPath(addr) {
-			l = tls.NewListener(l, secure)
+			l = sockio.NewTLSListener(l, secure)
 		}
 		p.listeners = append(p.listeners, l)
 		p.warnIfExposed(l, secure != nil)
@@ -107,12 +108,11 @@ func (p *Proxy) accept(l net.Listener) {
 			p.reject(nc)
 			return
 		}
-		secure, ok := nc.(*tls.Conn)
-		if !ok {
-			_ = p.serve(nc, clientAt(nc.RemoteAddr()))
+		if _, secure := nc.(*tls.Conn); !secure {
+			_ = p.serve(sockio.Wrap(nc), clientAt(nc.RemoteAddr()))
 			return
 		}
-		p.admitting.Go(func() { p.serveAfterHandshake(secure) })
+		p.admitting.Go(func() { p.serveAfterHandshake(sockio.Wrap(nc)) })
 	})
 }
 
@@ -128,10 +128,10 @@ func (p *Proxy) reject(nc net.Conn) {
 }
 
 // serveAfterHandshake keeps strangers from taking up connections of the nodes.
-func (p *Proxy) serveAfterHandshake(nc *tls.Conn) {
+func (p *Proxy) serveAfterHandshake(nc net.Conn) {
 	ctx, cancel := context.WithTimeout(p.accepting, handshakeTimeout)
 	defer cancel()
-	if nc.HandshakeContext(ctx) != nil {
+	if _, err := sockio.Handshake(ctx, nc); err != nil {
 		_ = nc.Close()
 		p.clients.Add(-1)
 		return

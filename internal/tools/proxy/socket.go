@@ -32,14 +32,13 @@ var readBuffers = sync.Pool{New: func() any { return new([polledReadBytes]byte) 
 
 // socket is one of the two connections of a conn, whose lock guards it.
 //
-// A plain socket is read by an event loop, and written by whoever has something to send, so an idle one has no
-// goroutine and no buffer. Any other, such as one with TLS, has a goroutine that reads. Writes that may block get one
-// as needed.
+// A socket is read by an event loop, and written by whoever has something to send, so an idle one has no goroutine. A
+// connection that cannot be polled has a goroutine that reads. Writes that may block get one as needed.
 type socket struct {
-	conn *conn
-	nc   net.Conn
-	raw  syscall.RawConn // is nil unless an event loop reads
-	id   int64
+	conn   *conn
+	nc     net.Conn
+	polled sockio.Stream // is nc, or nil unless an event loop reads
+	id     int64
 
 	out     relay.Buffer
 	sending int // is the size of what a goroutine is writing
@@ -56,7 +55,10 @@ type socket struct {
 func newSocket(c *conn, nc net.Conn) *socket {
 	s := &socket{conn: c, nc: nc}
 	s.resumed.L = &c.mu
-	if !c.loop.add(s) {
+	if c.loop.add(s) {
+		// No event tells of input that TLS has read together with its handshake.
+		c.proxy.wg.Go(func() { s.onReadable(false) })
+	} else {
 		c.proxy.wg.Go(s.readAlone)
 	}
 	return s
@@ -75,15 +77,11 @@ func (s *socket) onReadable(peerClosed bool) {
 		if s.ended || s.paused {
 			return
 		}
-		n, err := sockio.ReadNow(s.raw, buffer[:])
-		if err == sockio.ErrWouldBlock {
-			return
+		n, drained, err := s.polled.ReadNow(buffer[:])
+		if err != sockio.ErrWouldBlock {
+			s.conn.received(s, buffer[:n], err)
 		}
-		if n == 0 && err == nil {
-			err = io.EOF
-		}
-		s.conn.received(s, buffer[:n], err)
-		if n < len(buffer) && !s.peerClosed {
+		if drained && (n == 0 || !s.peerClosed) {
 			return
 		}
 	}
@@ -114,7 +112,7 @@ func (s *socket) resume() {
 		return
 	}
 	s.paused = false
-	if s.raw == nil {
+	if s.polled == nil {
 		s.resumed.Signal()
 	} else if !s.ended {
 		s.conn.proxy.wg.Go(func() { s.onReadable(false) })
@@ -136,12 +134,12 @@ func (s *socket) flush() {
 		return
 	}
 	lingers := s.closing && s == s.conn.client && !s.peerClosed
-	if s.raw != nil && s.out.Len() > 0 {
+	if s.polled != nil && s.out.Len() > 0 {
 		if lingers {
 			s.cork()
 		}
-		n, err := sockio.WriteNow(s.raw, s.out.Bytes())
-		if err != nil && err != sockio.ErrWouldBlock {
+		n, err := s.polled.WriteNow(s.out.Bytes())
+		if err != nil {
 			n = s.out.Len()
 		}
 		s.out.Discard(n)
@@ -160,8 +158,8 @@ func (s *socket) flush() {
 // another command.
 func (s *socket) cork() {
 	const tcpCork = 3 // Package syscall has it only on Linux.
-	if runtime.GOOS == "linux" {
-		_ = s.raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpCork, 1) })
+	if raw := netpoll.SocketOf(s.nc); raw != nil && runtime.GOOS == "linux" {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpCork, 1) })
 	}
 }
 
@@ -194,7 +192,7 @@ func (s *socket) close() {
 		return
 	}
 	s.release()
-	if s.raw != nil {
+	if s.polled != nil {
 		_ = s.nc.Close()
 	} else {
 		s.conn.proxy.wg.Go(func() { _ = s.nc.Close() }) // With TLS, even closing may block.
@@ -259,28 +257,24 @@ func (l *eventLoop) run() {
 }
 
 func (l *eventLoop) add(s *socket) bool {
-	plain, ok := s.nc.(syscall.Conn)
+	stream, ok := s.nc.(sockio.Stream)
 	if l == nil || !ok {
-		return false
-	}
-	raw, err := plain.SyscallConn()
-	if err != nil {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastID++
-	if l.poller.Add(raw, l.lastID) != nil {
+	if l.poller.Add(netpoll.SocketOf(stream), l.lastID) != nil {
 		return false
 	}
-	s.raw = raw
+	s.polled = stream
 	s.id = l.lastID
 	l.sockets[s.id] = s
 	return true
 }
 
 func (l *eventLoop) remove(s *socket) {
-	if s.raw != nil {
+	if s.polled != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.sockets, s.id)

@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"io"
 	"net"
 	"slices"
 	"time"
@@ -11,9 +10,9 @@ import (
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
-// Poll makes reads non-blocking, for an event loop. It returns false if the connection cannot be polled, as with TLS.
+// Poll makes reads non-blocking, for an event loop. It returns false if the connection cannot be polled.
 func (s *Socket) Poll() bool {
-	s.polled = !s.secure && s.Raw != nil
+	s.polled = s.stream != nil
 	return s.polled
 }
 
@@ -24,7 +23,7 @@ func (s *Socket) ReadThrough(wrapper net.Conn) { s.polled, s.source = false, wra
 func (s *Socket) BeginTurn(hungUp bool) { s.drained, s.toEnd = false, hungUp }
 
 // Drained reports whether a polled socket has been read empty in this turn.
-func (s *Socket) Drained() bool { return s.drained }
+func (s *Socket) Drained() bool { return s.drained && len(s.ahead) == 0 }
 
 // HasInput reports whether input has arrived that the Reader has not returned yet.
 func (s *Socket) HasInput() bool {
@@ -60,45 +59,48 @@ func (s *Socket) Read(p []byte) (n int, err error) {
 		return n, nil
 	case !s.polled:
 		n, err = s.source.Read(p)
+		s.countRead(n)
+		return n, err
 	case s.drained:
 		return 0, sockio.ErrWouldBlock
-	default:
-		if n, err = sockio.ReadNow(s.Raw, p); err == nil && n == 0 {
-			err = io.EOF
-		}
-		s.drained = err == sockio.ErrWouldBlock || (n < len(p) && !s.toEnd)
 	}
-	s.stats.Reads.Add(1)
-	s.stats.BytesIn.Add(int64(n))
-	s.BytesIn.Add(int64(n))
+	return s.readNow(p)
+}
+
+func (s *Socket) readNow(p []byte) (int, error) {
+	n, drained, err := s.stream.ReadNow(p)
+	s.drained = drained && (n == 0 || !s.toEnd)
+	s.countRead(n)
 	return n, err
 }
 
-// aheadBytesMax limits Socket.ahead.
-const aheadBytesMax = 1 << 20
+func (s *Socket) countRead(n int) {
+	s.stats.Reads.Add(1)
+	s.stats.BytesIn.Add(int64(n))
+	s.BytesIn.Add(int64(n))
+}
+
+const (
+	// aheadBytesMax limits Socket.ahead, and aheadStepBytes is the least room for one read into it.
+	aheadBytesMax  = 1 << 20
+	aheadStepBytes = 4 << 10
+)
 
 // readAhead buffers the input that has arrived. It returns false if there is too much, or if the amount is unknown.
 func (s *Socket) readAhead() (all bool) {
+	if s.stream == nil {
+		return false
+	}
+	_ = s.stream.SetReadDeadline(time.Time{}) // That of the last blocking read may have passed.
 	for len(s.ahead) < aheadBytesMax {
-		arrived := netpoll.Unread(s.Raw)
-		if arrived <= 0 {
-			return arrived == 0
-		}
-		s.ahead = slices.Grow(s.ahead, min(arrived, aheadBytesMax))
-		n, err, room := 0, error(nil), s.ahead[len(s.ahead):cap(s.ahead)]
-		if s.polled {
-			n, err = sockio.ReadNow(s.Raw, room)
-		} else {
-			_ = s.source.SetReadDeadline(time.Now().Add(stallTime)) // The TLS record may be incomplete.
-			n, err = s.source.Read(room)
-		}
-		s.ahead = s.ahead[:len(s.ahead)+n]
-		s.stats.Reads.Add(1)
-		s.stats.BytesIn.Add(int64(n))
-		s.BytesIn.Add(int64(n))
+		grown := slices.Grow(s.ahead, aheadStepBytes)
+		n, err := s.readNow(grown[len(grown):cap(grown)])
 		if err != nil {
-			return true // If the connection is broken, the sender will notice.
+			// An end or a failure is met again in the next turn, after the input that came before it.
+			s.drained = s.drained && err == sockio.ErrWouldBlock
+			return true
 		}
+		s.ahead = grown[:len(grown)+n]
 	}
 	return false
 }

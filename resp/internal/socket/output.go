@@ -6,9 +6,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/sockio"
-	"github.com/redoubtdb/redoubt/resp/netpoll"
-	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
 
@@ -89,42 +86,20 @@ func (s *Socket) AwaitClient(next ...[]byte) {
 	}
 }
 
-// WriteNow writes what the socket accepts without blocking. A TLS write cannot be partial, so it is attempted only if
-// the socket is known to have room.
+// WriteNow writes what the socket accepts without blocking. The caller must queue the rest, or close the connection.
 func (s *Socket) WriteNow(w *wire.Writer) (n int, err error) {
-	if w.Len() > writeNowBytesMax || s.Out.Active.Load() {
+	if s.stream == nil || w.Len() > writeNowBytesMax || s.Out.Active.Load() {
 		return 0, nil
 	}
-	switch head, shared, tail := w.Pieces(); {
-	case s.Raw == nil:
-		return 0, nil
-	case !s.secure && shared == nil:
-		n, err = sockio.WriteNow(s.Raw, head)
-	case !s.secure:
-		n, err = sockio.WritevNow(s.Raw, head, shared, tail)
-	case s.socketHasRoom(w.Len()):
-		n, err = s.Conn.Write(w.Bytes())
-	}
-	if err == sockio.ErrWouldBlock {
-		return 0, nil
+	if head, shared, tail := w.Pieces(); shared == nil {
+		n, err = s.stream.WriteNow(head)
+	} else {
+		n, err = s.stream.WritevNow(head, shared, tail)
 	}
 	s.stats.BytesOut.Add(int64(n))
 	s.BytesOut.Add(int64(n))
 	s.stats.Writes.Add(1)
 	return n, err
-}
-
-// socketHasRoom reports whether the socket will accept n bytes without blocking. An empty socket accepts ChunkBytes, so
-// the kernel is asked only once per ChunkBytes.
-func (s *Socket) socketHasRoom(n int) bool {
-	if s.tlsUncheckedBytes += n; s.tlsUncheckedBytes > output.ChunkBytes {
-		if n > output.ChunkBytes || netpoll.Unsent(s.Raw) != 0 {
-			s.tlsUncheckedBytes = output.ChunkBytes // Ask again next time.
-			return false
-		}
-		s.tlsUncheckedBytes = n
-	}
-	return true
 }
 
 // SendQueued empties Out, on the goroutine that Out.Put asks for. If a write fails, it closes Out and calls broken.

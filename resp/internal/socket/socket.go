@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/output"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -35,9 +36,10 @@ type Socket struct {
 	// Refused is set if a request got an error before its end, and SkipRefused is to wait for that end.
 	Refused bool
 
-	stats  *stats.Counters
-	table  *command.Table
-	secure bool
+	stats *stats.Counters
+	table *command.Table
+	// stream is Conn if that can be used without waiting, and nil for a connection in memory.
+	stream sockio.Stream
 
 	// source is where blocking reads go. polled is set in an event loop, and makes reads non-blocking.
 	source net.Conn
@@ -50,8 +52,6 @@ type Socket struct {
 	limits wire.Limits // of Reader
 
 	stall stall
-	// tlsUncheckedBytes counts the bytes written with TLS since the socket's send queue was last seen empty.
-	tlsUncheckedBytes int
 	// halfClosed is set once the sending side has been shut down.
 	halfClosed bool
 	// probing is set once Presence has made keep-alive probes frequent.
@@ -60,8 +60,9 @@ type Socket struct {
 
 // Init takes over nc. It counts traffic in counters, and queued output in queuedBytes, which all clients share.
 func (s *Socket) Init(nc net.Conn, table *command.Table, counters *stats.Counters, queuedBytes *atomic.Int64) {
+	nc = sockio.Wrap(nc)
 	s.Conn, s.source, s.Raw, s.table, s.stats = nc, nc, netpoll.SocketOf(nc), table, counters
-	_, s.secure = nc.(*tls.Conn)
+	s.stream, _ = nc.(sockio.Stream)
 	s.Reader = wire.NewReader(s, nil)
 	s.Out.Init(queuedBytes)
 }
@@ -72,18 +73,15 @@ const tlsHandshakeTimeout = 10 * time.Second
 func (s *Socket) Handshake(ctx context.Context) (tls.ConnectionState, error) {
 	ctx, cancel := context.WithTimeout(ctx, tlsHandshakeTimeout)
 	defer cancel()
-	t := s.Conn.(*tls.Conn)
-	err := t.HandshakeContext(ctx)
-	return t.ConnectionState(), err
+	return sockio.Handshake(ctx, s.Conn)
 }
 
 // KeepAlive applies tcp-keepalive. Go's listeners enable probes by default, so 0 has to disable them.
 func (s *Socket) KeepAlive(every time.Duration) {
-	nc := s.Conn
-	if secured, ok := nc.(*tls.Conn); ok {
-		nc = secured.NetConn()
+	if s.stream == nil {
+		return
 	}
-	if t, ok := nc.(*net.TCPConn); ok {
+	if t, ok := s.stream.NetConn().(*net.TCPConn); ok {
 		probes := net.KeepAliveConfig{Enable: every > 0, Idle: every, Interval: max(every/3, time.Second), Count: 3}
 		_ = t.SetKeepAliveConfig(probes)
 	}

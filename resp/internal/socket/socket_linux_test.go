@@ -13,6 +13,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 	"github.com/redoubtdb/redoubt/resp/stats"
@@ -23,10 +24,12 @@ func TestKeepAlive(t *testing.T) {
 	for _, seconds := range []time.Duration{0, 300} {
 		for _, secured := range []bool{false, true} {
 			_, accepted := pair(t)
-			s := &Socket{Conn: accepted}
+			nc := net.Conn(accepted)
 			if secured {
-				s.Conn = tls.Server(accepted, &tls.Config{})
+				nc = tls.Server(sockio.UnderTLS(accepted), &tls.Config{})
 			}
+			var s Socket
+			s.Init(nc, nil, nil, nil)
 			s.KeepAlive(seconds * time.Second)
 			on := socketOption(t, accepted, syscall.SOL_SOCKET, syscall.SO_KEEPALIVE)
 			idle := socketOption(t, accepted, syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE)

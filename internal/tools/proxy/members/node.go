@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/link"
 	"github.com/redoubtdb/redoubt/internal/base/network"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
@@ -139,14 +140,14 @@ func (n *Node) Dial(ctx context.Context) (net.Conn, error) {
 	defer cancel()
 	nc, err := network.Dial(ctx, n.dial.Network, new(net.Dialer), n.addr)
 	if err != nil || !n.dial.TLS {
-		return nc, err
+		return sockio.Wrap(nc), err
 	}
 	conf, err := n.dial.TLSConfig(n.addr)
 	if err != nil {
 		return nil, errors.Join(err, nc.Close())
 	}
-	secure := tls.Client(nc, conf)
-	if err := secure.HandshakeContext(ctx); err != nil {
+	secure := sockio.Wrap(tls.Client(sockio.UnderTLS(nc), conf))
+	if _, err := sockio.Handshake(ctx, secure); err != nil {
 		_ = nc.Close() // A cancelled handshake has closed it already.
 		return nil, err
 	}
