@@ -23,13 +23,18 @@ type archiving struct {
 	reader archive.Reader
 }
 
-func (b *bench) startArchiving(flags ...string) archiving {
+func (b *bench) startBucket() *s3test.Server {
 	for _, v := range s3test.Env() { // The nodes inherit it.
 		name, value, _ := strings.Cut(v, "=")
 		b.must(os.Setenv(name, value))
 	}
 	bucket := s3test.NewServer()
 	b.Cleanup(bucket.Close)
+	return bucket
+}
+
+func (b *bench) startArchiving(flags ...string) archiving {
+	bucket := b.startBucket()
 	store, err := connect.Open(bucket.URL("bench"))
 	b.must(err)
 	s := b.startRedoubt(b.nodes, append(flags, "--archive-url", bucket.URL("bench"))...)

@@ -38,6 +38,9 @@
 // servers to the next write. It compares with an almost empty cluster, with a Valkey with two replicas, and with the
 // program of -baseline. All of it takes hours and 20 GiB; -data, -keys, -run and -rounds narrow it.
 //
+// The mode "as-deployed" compares with a Valkey and its replicas, with TLS for clients and between nodes (deployed.go).
+// The mode "proxy" adds an archive and a proxy on Redoubt's side.
+//
 // The mode "valkey" compares with one Valkey, and with a Valkey whose two replicas it does not wait for: scripts,
 // PUBLISH and other commands from redis-benchmark, and jobs of BullMQ and Sidekiq (valkey.go). It runs in the module's
 // root after "make bench-deps", and takes about three minutes with -quick.

@@ -87,6 +87,8 @@ var modes = map[string]mode{
 	"big":         {(*bench).big, []int{10}, []int{1}, []int{100}, []int{10_000_000}, time.Second},
 	"move":        {(*bench).moves, []int{4}, []int{1}, []int{100}, []int{1_000_000}, 3 * time.Second},
 	"valkey":      {(*bench).besideValkey, []int{50}, []int{1}, []int{3}, []int{100_000}, 2 * time.Second},
+	"as-deployed": {measure: (*bench).asDeployed, cell: time.Second},
+	"proxy":       {measure: (*bench).throughProxy, cell: time.Second},
 	"modules":     {(*bench).besideModules, []int{50}, []int{1, 16}, []int{10}, []int{1_000_000}, 2 * time.Second},
 	"search":      {(*bench).searches, []int{50}, []int{1}, []int{3}, []int{1_000_000}, 3 * time.Second},
 	"archive":     {(*bench).archive, []int{50}, []int{1, 16}, []int{100}, []int{100_000}, 5 * time.Second},

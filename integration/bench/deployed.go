@@ -1,0 +1,125 @@
+//go:build linux
+
+package main
+
+import (
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/redoubtdb/redoubt/integration/testcluster"
+)
+
+// deployedLoads are those of the mode "as-deployed".
+var deployedLoads = []struct {
+	name             string
+	perSecond, conns int
+	args             string
+}{
+	{"SET, pipeline of 16", 150_000, 50, "-t set -P 16"},
+	{"SET", 25_000, 50, "-t set"},
+	{"SET, one connection", 1500, 1, "-t set"},
+	{"GET", 50_000, 50, "-t get"},
+	{"GET, pipeline of 16", 500_000, 50, "-t get -P 16"},
+	{"GET, 1,000 connections", 60_000, 1000, "-t get"},
+	{"GET, one connection", 10_000, 1, "-t get"},
+	{"GET, a new connection for each", 1000, 10, "-t get -k 0"},
+}
+
+// entrance is the address at which a system takes the load, and the flags that redis-benchmark needs there. This
+// program watches the system at its plain port.
+type entrance struct {
+	*system
+	addr  string
+	flags []string
+}
+
+// deployment starts systems that share a certificate.
+type deployment struct {
+	*bench
+	serverFlags, clientFlags []string
+}
+
+// asDeployed compares with Valkey and its replicas, with a login and with TLS for clients and between nodes.
+func (b *bench) asDeployed() {
+	d := b.newDeployment()
+	ours := d.startNodes("--tls-port", b.redoubtOptions(b.nodes))
+	d.compare(ours, d.startValkeys())
+}
+
+// throughProxy is asDeployed with an archive, and with a proxy beside the application.
+func (b *bench) throughProxy() {
+	d := b.newDeployment()
+	o := b.redoubtOptions(b.nodes, "--archive-url", b.startBucket().URL("bench"))
+	ours := d.startNodes("--tls-standalone-port", o)
+	proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Nodes: []string{ours.addr}, Flags: ours.flags})
+	proxy.AwaitNodes(b.nodes)
+	d.compare(entrance{system: ours.system, addr: proxy.Addr}, d.startValkeys())
+}
+
+func (b *bench) newDeployment() deployment {
+	dir := b.TempDir()
+	b.output(testcluster.Binary(b), "cert", "ca", "--dir", dir)
+	host, _, _ := net.SplitHostPort(testcluster.FreeAddr(b))
+	b.output(testcluster.Binary(b), "cert", "node", "node", "--dir", dir, "--host", host)
+	ca := filepath.Join(dir, "ca.crt")
+	return deployment{
+		bench: b,
+		serverFlags: []string{
+			"--tls-cert-file", filepath.Join(dir, "node.crt"), "--tls-key-file", filepath.Join(dir, "node.key"),
+			"--tls-ca-cert-file", ca, "--tls-auth-clients", "no",
+		},
+		clientFlags: []string{"--tls", "--cacert", ca},
+	}
+}
+
+// startNodes gives each node a port with TLS, and returns that of the leader.
+func (d deployment) startNodes(portFlag string, o testcluster.Options) entrance {
+	addrs := map[*testcluster.Node]string{}
+	o.Flags = slices.Concat(o.Flags, d.serverFlags, []string{"--node-tls", "yes"})
+	o.Prepare = func(n *testcluster.Node) {
+		addrs[n] = testcluster.FreeAddr(d)
+		_, port, _ := net.SplitHostPort(addrs[n])
+		n.Flags = append(n.Flags, portFlag, port)
+	}
+	s := d.startCluster(redoubt, o)
+	return entrance{s, addrs[s.cluster.Leader()], d.clientFlags}
+}
+
+func (d deployment) startValkeys() entrance {
+	program := d.valkeyProgram("valkey-server")
+	s := &system{bench: d.bench, name: valkeyTrio}
+	addr := testcluster.FreeAddr(d)
+	host, port, _ := net.SplitHostPort(addr)
+	s.launchRedis(program, append([]string{"--tls-port", port}, d.serverFlags...)...)
+	for range d.nodes - 1 {
+		s.launchRedis(program, append([]string{"--tls-replication", "yes", "--replicaof", host, port}, d.serverFlags...)...)
+	}
+	s.settle()
+	return entrance{s, addr, d.clientFlags}
+}
+
+func (d deployment) compare(entrances ...entrance) {
+	d.table = table{ratios: 2, columns: []string{"/s", "CPU µs", "CPU µs of each follower"}}
+	common := []string{"--user", "app", "-a", "secret", "-d", "256"}
+	for _, e := range entrances {
+		_, err := testcluster.Ask(e.members()[0].addr, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+		d.must(err)
+		fill := redisBenchmark(50, slices.Concat(e.flags, common, []string{"-t", "set", "-P", "64"})...)
+		fill(d.bench, e.addr, 300_000)
+		e.settle()
+	}
+	for _, l := range deployedLoads {
+		if !d.only.MatchString(l.name) {
+			continue
+		}
+		for range d.rounds {
+			for _, e := range entrances {
+				load := redisBenchmark(l.conns, slices.Concat(e.flags, common, strings.Fields(l.args))...)
+				run := func(b *bench, _ string, count int) float64 { return load(b, e.addr, count) }
+				e.measureApplication(application{name: l.name, perSecond: l.perSecond, run: run})
+			}
+		}
+	}
+}
