@@ -17,7 +17,7 @@ import (
 )
 
 // Directory is what the owner of a node knows of its data directory, and of the cluster that it is meant for
-// (docs/internals/MEMBERSHIP.md). All fields are optional. Any goroutine may call the functions.
+// (docs/adr/0055). All fields are optional. Any goroutine may call the functions.
 type Directory struct {
 	// ServerID is the id by which Raft knows the node: its NodeID, "#" and the Storage's instance. It defaults to the
 	// NodeID alone. It must be stored with the data, and changes only if Node.ConfiguredID names another.
@@ -99,7 +99,7 @@ func (h raftHost) LeadsAloneWithout(m rollback.ForgottenMember) bool {
 
 func (h raftHost) Withdraw(m rollback.ForgottenMember) {
 	h.fatalOnce.Do(func() {
-		err := fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/SPLIT_BRAIN.md",
+		err := fmt.Errorf("%w: it has never heard of node %s, which has writes that it lacks: see docs/operate/DISASTER.md",
 			ErrOldCopy, m.NodeID)
 		h.log.Error("TWO CLUSTERS: this node refuses all commands on data from now on", "err", err)
 		h.halt(err)

@@ -20,7 +20,7 @@ type (
 // EntryHeaderBytes is the length of an entry's fixed part.
 const EntryHeaderBytes = entry.HeaderBytes
 
-// The entry kinds. Package fsm/internal/entry and docs/internals/FORMATS.md describe their bodies.
+// The entry kinds. Package fsm/internal/entry describes their bodies.
 const (
 	EntryCalls     = entry.Calls
 	EntryTick      = entry.Tick

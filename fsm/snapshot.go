@@ -55,8 +55,7 @@ import (
 // A string is a uvarint length followed by the bytes. A field that exceeds snapfile.FieldBytesGoal continues in
 // another field of the same name.
 //
-// The bytes are a function of the state: replicas at one index write the same snapshot. docs/internals/FORMATS.md
-// repeats this.
+// The bytes are a function of the state: replicas at one index write the same snapshot.
 const (
 	snapshotVersion        = 5
 	snapshotVersionRestore = 6  // adds restore state, which older builds would silently drop

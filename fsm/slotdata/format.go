@@ -25,7 +25,7 @@ import (
 //	fields:  4  db  key  count  { field }*count
 //	count:   5  db  keys
 //
-// docs/internals/FORMATS.md repeats this. The numbers are stored in logs and must never change.
+// The numbers are stored in logs and must never change.
 const (
 	formatVersion = 1
 

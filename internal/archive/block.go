@@ -13,7 +13,7 @@ import (
 )
 
 // An object is a sequence of blocks, so that segments are merged by joining them, without a key. Numbers are little
-// endian, and docs/internals/FORMATS.md repeats this drawing:
+// endian:
 //
 //	offset  0  magic    "RDAR"
 //	        4  version  u8   blockVersion

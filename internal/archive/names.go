@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
 )
 
-// Names are the archive's index. docs/internals/FORMATS.md repeats this drawing:
+// Names are the archive's index. docs/internals/FORMATS.md explains the fields:
 //
 //	v1/SHARD/RUN/FIRST-LAST-FIRSTTIME-LASTTIME-MARK.seg
 //	v1/SHARD/RUN/INDEX-TIME-MARK-PART-PARTS.base

@@ -14,7 +14,7 @@ import (
 )
 
 // Notes say what somebody has seen. All of a note is in its name, no moment depends on one, and builds that do not know
-// them pass over their folder. docs/internals/FORMATS.md repeats this drawing:
+// them pass over their folder. docs/internals/FORMATS.md explains the fields:
 //
 //	v1/SHARD/0-notes/AT-RUN-TIMELINE-EVERY-INDEX-TIME-MARK-THROUGH.alive
 //	v1/SHARD/0-notes/RUN-INDEX-BYTES.read

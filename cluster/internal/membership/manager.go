@@ -1,5 +1,5 @@
 // Package membership changes who is in the cluster, and keeps Raft's configuration, the member records in the log and
-// the address book in agreement. docs/internals/MEMBERSHIP.md tells the whole life of a member.
+// the address book in agreement. docs/adr/0055 tells the whole life of a member.
 //
 // A member is a data directory. It goes through these states, each of which begins with one entry:
 //

@@ -12,7 +12,7 @@ import (
 )
 
 // A node that has lost its data asks to join under its old ID, with a new instance. It must not inherit the member's
-// vote, so the leader removes that member and adds the node like any other (docs/internals/MEMBERSHIP.md). The removal
+// vote, so the leader removes that member and adds the node like any other (docs/adr/0055). The removal
 // commits only on a majority of the other voters, which then has every acknowledged write.
 
 // replaceAfter is how long a node must have asked for a member's place while the member was silent. Two machines may

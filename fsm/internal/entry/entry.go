@@ -18,7 +18,7 @@ import (
 //	       26  serial   u64  sequence number in that process; with origin it identifies the waiting proposals
 //	       34  body          depends on the kind
 //
-// The log store checksums the whole entry. docs/internals/FORMATS.md repeats this drawing.
+// The log store checksums the whole entry.
 const (
 	version = 1
 	// HeaderBytes is the length of an entry's fixed part.

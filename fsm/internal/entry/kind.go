@@ -72,7 +72,7 @@ var kindNames = [...]string{
 // Known reports whether this build can apply the kind.
 func (k Kind) Known() bool { return int(k) < len(kindNames) && kindNames[k] != "" }
 
-// String returns the name used in docs/internals/FORMATS.md.
+// String returns the name that people see.
 func (k Kind) String() string {
 	if k.Known() {
 		return kindNames[k]

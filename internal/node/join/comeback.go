@@ -13,7 +13,7 @@ import (
 )
 
 // A node that was removed comes back as a new member if its settings say that the cluster wants it
-// (docs/internals/MEMBERSHIP.md). Otherwise a removal is final, and survives a reboot of the machine.
+// (docs/adr/0055). Otherwise a removal is final, and survives a reboot of the machine.
 
 // ErrComeback ends a node that is to start again as a new member, after Joiner.StartOver.
 var ErrComeback = errors.New("this node was removed from its cluster, and joins it again as a new member")

@@ -2,7 +2,7 @@
 // joins an existing one, finds members that have moved, and replaces unusable data with the cluster's. It asks other
 // nodes at their client ports, because those are the addresses that operators configure.
 //
-// docs/internals/MEMBERSHIP.md tells the life of a member, and docs/adr/0055 has the table of what a node decides from
+// docs/adr/0055 tells the life of a member, and has the table of what a node decides from
 // what it has and hears. Four rules hold throughout:
 //
 //   - A node begins no cluster once it has heard of one, so a failed join never leads to a bootstrap.
