@@ -22,7 +22,7 @@ jobs:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
       # Newer Redis and Valkey servers, an S3 server and Kubernetes come from conda-forge.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       # Only root can cut power and links. Git refuses a clone of another user unless it is told to trust it.
@@ -50,7 +50,7 @@ jobs:
         with:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: .cache/soak
           key: soak-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -61,12 +61,12 @@ jobs:
           sudo --preserve-env env "PATH=$PATH" make test-deps soak MINUTES=120 PART="$PART"
         env:
           PART: ${{ matrix.part }}/${{ strategy.job-total }}
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: always()
         with:
           path: .cache/soak
           key: soak-${{ matrix.part }}-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: soak-${{ matrix.part }}

@@ -34,8 +34,8 @@ jobs:
           go-version: 1.26.x # go.mod names the oldest release that works, which lacks the security fixes.
           check-latest: true
           cache: false
-      - uses: azure/setup-helm@v4
-      - uses: docker/setup-buildx-action@v3
+      - uses: azure/setup-helm@v5
+      - uses: docker/setup-buildx-action@v4
 
       - name: Check that the tag is the source's number
         run: |

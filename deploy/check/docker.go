@@ -55,10 +55,17 @@ func checkCompose(path string, nodes int) error {
 		return err
 	}
 	volumes := map[string]bool{}
+	builds := 0
 	for _, s := range project.Services {
+		if s.Build != nil {
+			builds++
+		}
 		for _, v := range s.Volumes {
 			volumes[v.Source] = true
 		}
+	}
+	if builds != 1 {
+		return fmt.Errorf("%d services build the image, want 1", builds)
 	}
 	if len(volumes) != nodes {
 		return fmt.Errorf("%d nodes have a volume of their own, want %d", len(volumes), nodes)

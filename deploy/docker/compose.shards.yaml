@@ -5,10 +5,9 @@
 name: redoubt-shards
 
 x-node: &node
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
+  # Only a1 builds the image, because several builds of one tag collide.
   image: redoubt
+  pull_policy: never
   restart: unless-stopped
   # Allow time to transfer leadership and answer in-flight commands.
   stop_grace_period: 30s
@@ -24,6 +23,9 @@ x-node: &node
 services:
   a1:
     <<: *node
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
     hostname: a1
     command: [server, --node-id, a1, --data-dir, /data, --bind, "*", --raft-addr, "0.0.0.0:7379", --raft-advertise, "a1:7379",
       --bootstrap-expect, "3", --join, "a1:6379,a2:6379,a3:6379"]

@@ -6,10 +6,9 @@
 name: redoubt
 
 x-node: &node
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
+  # Only n1 builds the image, because several builds of one tag collide.
   image: redoubt
+  pull_policy: never
   restart: unless-stopped
   # Allow time to transfer leadership and answer in-flight commands.
   stop_grace_period: 30s
@@ -26,6 +25,9 @@ x-node: &node
 services:
   n1:
     <<: *node
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
     hostname: n1
     command: [server, --node-id, n1, --data-dir, /data, --bind, "*", --raft-addr, "0.0.0.0:7379", --raft-advertise, "n1:7379",
       --bootstrap-expect, "3", --join, "n1:6379,n2:6379,n3:6379"]
