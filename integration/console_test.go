@@ -8,12 +8,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/redoubtdb/redoubt/integration/internal/browser"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/objstore"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // serveConsole restarts a node with an HTTP port, and returns the port.
@@ -50,8 +53,13 @@ func lookAtKey(p *browser.Page, key, want string) {
 }
 
 // TestConsole drives the web console in a browser, first on a healthy cluster and then after a node has failed.
+// With REDOUBT_SCREENSHOTS=docs/images it takes the pictures for the manual instead.
 func TestConsole(t *testing.T) {
 	t.Parallel()
+	if dir := os.Getenv("REDOUBT_SCREENSHOTS"); dir != "" {
+		saveScreenshots(t, filepath.Join("..", dir))
+		return
+	}
 	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Password: "open sesame"})
 	watcher, port := serveConsoles(t, c)
 	url := "http://127.0.0.1:" + port
@@ -166,10 +174,6 @@ func TestConsole(t *testing.T) {
 	p.Visit("http://127.0.0.1:" + serveConsole(t, alone.Nodes[0]))
 	awaitShown(p, "alert", "the only copy")
 	p.Await("without a password there is no logout", `document.getElementById("logout").hidden`)
-
-	if dir := os.Getenv("REDOUBT_SCREENSHOTS"); dir != "" {
-		saveScreenshots(t, p, filepath.Join("..", dir))
-	}
 }
 
 func startWithArchiveAndProxyPorts(t *testing.T) *testcluster.Cluster {
@@ -205,36 +209,57 @@ func TestConsoleUndo(t *testing.T) {
 	p.Await("and gets the rest without it", `window.reports?.length === 3 && !reports.some((r) => r.audit)`)
 }
 
-// saveScreenshots takes the screenshots for the documentation (REDOUBT_SCREENSHOTS=docs/images). It first runs three
-// minutes of load, during which the leader is killed and restarted.
-func saveScreenshots(t *testing.T, p *browser.Page, dir string) {
-	c := startWithArchiveAndProxyPorts(t)
+// useSessions is one client of a session store, until the test ends. It reads a session about 200 times a second, and
+// writes it if it is missing and on every fifth use.
+func useSessions(t *testing.T, conn *respclient.Conn) {
+	for t.Context().Err() == nil {
+		key := fmt.Sprint("session:", rand.IntN(20_000))
+		session, err := conn.Do("GET", key)
+		if err == nil && (session.Str == "" || rand.IntN(5) == 0) {
+			_, err = conn.Do("SET", key, strings.Repeat("x", 256), "EX", "3600")
+		}
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		time.Sleep(rand.N(8 * time.Millisecond))
+	}
+}
+
+// saveScreenshots first runs 20 clients through the proxy for a minute, in which the leader is killed and restarted.
+func saveScreenshots(t *testing.T, dir string) {
+	p := browser.Open(t, 1200, 560)
+	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true, DefaultTimeouts: true, Unchecked: true,
+		Flags: []string{"--archive-url", objstore.FolderURL(t.TempDir()), "--maxmemory", "1gb"}})
 	_, port := serveConsoles(t, c)
 	url := "http://127.0.0.1:" + port
 	c.Do("HSET", "user:42", "name", "Ada", "plan", "team")
-	load := c.StartLoad(testcluster.LoadOptions{Writers: 4, Pause: 20 * time.Millisecond})
-	defer load.Stop()
-	readForAMinute := func() {
-		for range 300 {
-			c.Do("EXISTS", []string{"user:0", "user:42"}[min(1, rand.IntN(10))])
-			time.Sleep(200 * time.Millisecond)
-		}
+	proxy := c.StartProxy()
+	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait)
+	for range 20 {
+		conn, err := respclient.Dial(proxy.Addr)
+		testenv.Must(t, err)
+		clients.Go(func() {
+			defer conn.Close()
+			useSessions(t, conn)
+		})
 	}
-	readForAMinute()
+	time.Sleep(20 * time.Second)
 	lead := c.Leader()
 	lead.Kill9()
-	readForAMinute()
+	time.Sleep(12 * time.Second)
 	lead.Restart()
-	readForAMinute()
 	p.Visit(url)
 	awaitShown(p, "events", "answers again")
-	sendAll(t, c.Leader().Dial(), []string{"CONFIG", "SET", "maxclients", "20000"}, []string{"SELECT", "2"}, []string{"FLUSHDB"})
+	sendAll(t, c.Leader().Dial(), []string{"ACL", "SETUSER", "reports", "+@read"}, []string{"SELECT", "2"}, []string{"FLUSHDB"})
 	awaitShown(p, "audit-rows", "FLUSHDB")
 	lookAtKey(p, "user:42", "Ada")
-	p.Screenshot(filepath.Join(dir, "console-phone.png"))
-	p.Resize(1200, 560)
+	time.Sleep(20 * time.Second)
 	p.Screenshot(filepath.Join(dir, "console-top.png"))
-	p.Resize(1200, 2750)
+	p.Resize(390, 844)
+	p.Screenshot(filepath.Join(dir, "console-phone.png"))
+	p.Resize(1200, 2600)
 	p.Screenshot(filepath.Join(dir, "console.png"))
 	p.Resize(1200, 1000)
 	p.Dark(true)

@@ -53,9 +53,9 @@ function showProxy(reports, members) {
     return port ? [shellWord(m.resp_addr.replace(/\d+$/, port))] : [];
   });
   $("proxying").hidden = !!ownShard;
-  update($("proxy"), nodes.length ? [copyRow(["Start it", ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls)].join(" ")])] : []);
-  $("proxy-hint").textContent = "Behind the proxy, the crash of a node is only a pause. " + (nodes.length
-    ? `Run it beside each application, which then connects to 127.0.0.1:6379. Links that proxies have open for writing: ${count(links)}.`
+  update($("proxy"), nodes.length ? [copyRow(["Proxy", ["redoubt proxy --nodes", nodes.join(","), ...loginFlags(tls)].join(" ")])] : []);
+  $("proxy-hint").textContent = "Connect through the proxy, which makes the crash of a node only a pause. " + (nodes.length
+    ? `Run it beside each application, which then connects to 127.0.0.1:6379. Write connections of proxies: ${count(links)}.`
     : "It needs a standalone-port on every node; see docs/build/PROXY.md.");
 }
 

@@ -24,7 +24,7 @@ function connectLines(members, user) {
 }
 
 function showConnect(members, user) {
-  $("connect-hint").textContent = ownShard ? "Use a Redis Cluster client, which finds all shards by itself." : "A client for Sentinel follows the leader by itself.";
+  $("connect-hint").textContent = ownShard ? "Use a Redis Cluster client, which finds all shards by itself." : "If you cannot run the proxy, give your library these Sentinels.";
   update($("connect"), connectLines(members, user).map(copyRow));
 }
 
