@@ -12,7 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
-var rewrite = flag.Bool("rewrite", false, "copy the release's number into the files that spell it out")
+var rewrite = flag.Bool("rewrite", false, "write the reference of the command line, and the copies of the release's number")
 
 func TestBuildMetadata(t *testing.T) {
 	for _, c := range []struct{ name, module, revision, modified, want string }{
@@ -52,7 +52,7 @@ func TestCopiesOfTheVersion(t *testing.T) {
 			t.Errorf("%s has another version than %s; run make rewrite", file, release)
 		}
 	}
-	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/reference/COMPATIBILITY.md": "\n| " + release + " |"} {
+	for file, entry := range map[string]string{"CHANGELOG.md": "\n## " + release + "\n", "docs/operate/UPGRADING.md": "\n| " + release + " |"} {
 		if !strings.Contains(testenv.ReadText(t, "../../"+file), entry) {
 			t.Errorf("%s lacks the release %s", file, release)
 		}

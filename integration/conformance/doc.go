@@ -21,4 +21,51 @@
 // may have left a password, a pause or a setting behind.
 //
 // The suite's output, and the tails of the node logs after a fault, are kept in a directory that is printed at the end.
+//
+// # What fails, and why
+//
+//   - XADD and XTRIM with LIMIT, encodings, and the order of a large hash: They change settings for encodings. Those
+//     have no effect here, because all nodes must encode values alike.
+//   - "trim on SET with big value": It needs jemalloc.
+//   - "key already expired", "lazy expire", "expires are skipped during client pause": Only a log entry removes an
+//     expired key, and DBSIZE counts the key until then.
+//   - "only increase dirty": rdb_changes_since_last_save counts log entries here.
+//   - "not enough good replicas": The check expects no replicas, but the cluster has two.
+//   - Blocking commands in scripts, and one check of consumer groups: Redoubt follows Redis 8 in these.
+//   - "cache invalidation": PFCOUNT is a pure read here, and caches nothing.
+//   - Lazy freeing: The garbage collector frees memory.
+//   - "rollback on apply error": A change of port needs a restart.
+//   - "CONFIG sanity": It sets every setting, and some of the newer ones cannot be changed.
+//   - "expire events": Its script exceeds the limit on steps.
+//   - "eviction keys should be before response": Eviction is a log entry of its own.
+//   - DEBUG RELOAD with options: The command does not replace the data.
+//   - SWAPDB with stale keys: WATCH of an absent key watches for a swap of its whole database. EXEC then answers nil,
+//     which is safe.
+//   - "BRPOPLPUSH does not affect WATCH": The check sends LPUSH without waiting for another connection's EXEC, which
+//     then answers nil.
+//   - The sizes of connection buffers: They are specific to Redis.
+//   - Six of the 28 checks of maxmemory: maxmemory counts only data here, and not unread replies.
+//
+// These also fail at a follower's standalone port:
+//
+//   - Two checks of scripts above maxmemory: They set maxmemory only on the follower, but the leader's value counts. A
+//     follower also runs a script that writes nothing.
+//   - "CLIENT KILL SKIPME": CLIENT KILL covers all nodes, but INFO counts the clients of one.
+//   - "Rewritten commands are logged": BLPOP is logged before the SLOWLOG RESET in the transaction that serves it.
+//
+// These also fail through the proxy:
+//
+//   - Two checks of "Blocking XREADGROUP": They change the key without waiting until the other connection blocks. The
+//     proxy keeps no order across connections.
+//   - Two checks of "Lazy-expire should not be wrapped": They fail at the leader too, which the proxy uses.
+//
+// These also fail in the suite of 8.6:
+//
+//   - Newer fields of XINFO, ACL LOG, CLIENT LIST and INFO keyspace: Only clients that send CLIENT SETINFO get them.
+//   - The texts of errors, the form of ACL LIST, stricter checks of arguments, and ENTRIESREAD beyond a stream's
+//     length: These stay as in Redis 7.0, so that existing programs keep working.
+//   - INFO keysizes, some newer counters, and newer settings and DEBUG subcommands: They are not supported.
+//   - WAIT and WAITAOF in scripts: Their replies would depend on the node.
+//   - The tracked keys of a script: Keys that a script declares are tracked too, as in Redis 7.0.
+//   - SUBSCRIBE above maxmemory: Only data count toward maxmemory.
 package main

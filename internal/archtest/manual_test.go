@@ -15,16 +15,17 @@ import (
 
 const (
 	manualIndex = "docs/README.md"
-	// threeNodeWordsMax bounds what someone with three nodes must read to install, run and recover them.
+	// pagesMax and wordsMax bound the manual without the ADRs. Words are counted as by wc, and those of cliPage are free.
+	pagesMax = 45
+	wordsMax = 58_000
+	cliPage  = "docs/reference/CLI.md"
+	// threeNodeWordsMax bounds what someone must read to install and run three nodes.
 	threeNodeWordsMax = 10_000
 )
 
-// releasedAddresses are the pages that a released binary, chart or configuration file names. Those are in use
-// somewhere, so each address stays, as a page that forwards the reader. A release adds to this list.
-var releasedAddresses = []string{
-	"docs/ARCHIVE.md", "docs/CLIENTS.md", "docs/CLIENT_DISCOVERY.md", "docs/DEPLOYMENT.md", "docs/DISASTER.md",
-	"docs/FEEDS.md", "docs/MIGRATION.md", "docs/OPERATING.md", "docs/PRODUCTION.md", "docs/SECURITY.md",
-	"docs/SHARDS.md",
+// listIn returns the lines of a file in testdata, without its comments.
+func listIn(t *testing.T, name string) []string {
+	return regexp.MustCompile(`(?m)^[^#\n].*`).FindAllString(testenv.ReadText(t, filepath.Join("testdata", name)), -1)
 }
 
 var (
@@ -112,7 +113,7 @@ func TestIndexNamesEveryPage(t *testing.T) {
 	named := linksOf(t, manualIndex)
 	for _, page := range pages(t) {
 		isRecord := strings.HasPrefix(page, "docs/adr/0")
-		inManual := strings.HasPrefix(page, "docs/") && page != manualIndex && !slices.Contains(releasedAddresses, page)
+		inManual := strings.HasPrefix(page, "docs/") && page != manualIndex
 		if inManual && !isRecord && !slices.Contains(named, page) {
 			t.Errorf("%s does not name %s", manualIndex, page)
 		}
@@ -134,12 +135,60 @@ func TestThreeNodesNeedLittleReading(t *testing.T) {
 	}
 }
 
+func TestManualIsShort(t *testing.T) {
+	count, words := 0, 0
+	for _, page := range pages(t) {
+		if !strings.HasPrefix(page, "docs/") || strings.HasPrefix(page, "docs/adr/") {
+			continue
+		}
+		count++
+		if page != cliPage {
+			words += len(strings.Fields(readPage(t, page)))
+		}
+	}
+	t.Logf("the manual has %d pages and %d words", count, words)
+	if count > pagesMax || words > wordsMax {
+		t.Errorf("want at most %d pages and %d words: merge or drop a topic, and do not compress", pagesMax, wordsMax)
+	}
+}
+
 func TestReleasedAddressesLeadSomewhere(t *testing.T) {
-	for _, address := range releasedAddresses {
+	for _, address := range listIn(t, "released_addresses.txt") {
 		if !leadsSomewhere(t, address) {
 			t.Errorf("a release names %s, which does not exist", address)
-		} else if linksOf(t, address) == nil {
-			t.Errorf("%s forwards to no page", address)
+		}
+	}
+}
+
+func TestIndexHasFormerPages(t *testing.T) {
+	_, table, _ := strings.Cut(readPage(t, manualIndex), "\n## Former names of pages\n")
+	for _, page := range listIn(t, "former_pages.txt") {
+		_, rest, _ := strings.Cut(table, "`"+path.Base(page)+"`")
+		row, _, _ := strings.Cut(rest, "\n")
+		if !link.MatchString(row) {
+			t.Errorf("%s does not say where %s went", manualIndex, page)
+		}
+	}
+}
+
+// The headings of Troubleshooting are messages of the program, in which "…" stands for a part that varies.
+func TestTroubleshootingQuotesMessages(t *testing.T) {
+	var source strings.Builder
+	collect := func(file string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") {
+			source.WriteString(readPage(t, file))
+		}
+		return err
+	}
+	for _, dir := range strings.Fields("cluster cmd fsm internal/node internal/tools resp transport") {
+		testenv.Must(t, fs.WalkDir(os.DirFS(root), dir, collect))
+	}
+	_, sections, _ := strings.Cut(readPage(t, "docs/operate/TROUBLESHOOTING.md"), "\n### ")
+	for section := range strings.SplitSeq(sections, "\n### ") {
+		title, _, _ := strings.Cut(section, "\n")
+		format := strings.ReplaceAll(strings.Trim(title, "`"), "…", "%s")
+		if format == "" || !strings.Contains(source.String(), format) {
+			t.Errorf("the program has no message %q", title)
 		}
 	}
 }

@@ -13,12 +13,12 @@ import (
 const intro = `# Commands
 
 Commands behave as in Redis 7.0.15, in RESP2 and RESP3, except as listed here. Newer ones follow Redis 8.8 or Valkey 9.1,
-though a malformed call may get a different error. Modules have [their own page](../build/JSON_AND_SEARCH.md).
+though a malformed call may get a different error. [JSON](../build/JSON.md), [search](../build/SEARCH.md),
+[filters](../build/FILTERS.md) and [time series](../build/TIME_SERIES.md) have their own pages.
 
 ## The version
 
-INFO, HELLO and Lua report Redis 8.4.0, or 7.0.15 until an [upgrade](../operate/UPGRADING.md) is
-final. ` + "`redis-version`" + ` changes only that number: set it on every node, and to ` + "`default`" + ` to undo it.
+INFO, HELLO and Lua report Redis 8.4.0. ` + "`redis-version`" + ` changes only that number: set it on every node, and to ` + "`default`" + ` to undo it.
 
 Older clients count the fields of replies. So what Redis has added since 7.0 goes only to connections that have sent
 CLIENT SETINFO, as current libraries do, and never to scripts:
@@ -43,7 +43,7 @@ The texts of errors stay those of Redis 7.0.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
 - SLOWLOG and INFO commandstats include a write's commit.
-- ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/OPERATING.md#disk-and-memory). Set it on every node: the
+- ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). Set it on every node: the
   leader uses its own value.
 
 ` + "`make rewrite`" + ` generates this page.
@@ -90,12 +90,23 @@ func moduleGroups(t *command.Table) (groups []string) {
 	return groups
 }
 
+// writeDifferences gives the commands that have the same note one row.
 func writeDifferences(b *strings.Builder, t *command.Table) {
 	b.WriteString("\n## What differs, by command\n\n| command | what differs |\n| --- | --- |\n")
+	var notes []string
+	commands := make(map[string][]string)
 	for _, name := range slices.Sorted(maps.Keys(differences)) {
-		if t.Get(name) != nil {
-			fmt.Fprintf(b, "| %s | %s |\n", display(name), differences[name])
+		if t.Get(name) == nil {
+			continue
 		}
+		note := differences[name]
+		if commands[note] == nil {
+			notes = append(notes, note)
+		}
+		commands[note] = append(commands[note], display(name))
+	}
+	for _, note := range notes {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(commands[note], ", "), note)
 	}
 }
 
@@ -138,13 +149,13 @@ func newerThanOracle(since string) bool {
 
 // writeOwn writes the commands that Redis does not have.
 func writeOwn(b *strings.Builder, t *command.Table, known map[string]bool) {
-	b.WriteString("\n## Redoubt's own, and Sentinel's\n\n| command | since | what it does |\n| --- | --- | --- |\n")
+	b.WriteString("\n## Redoubt's own, and Sentinel's\n\n| command | what it does |\n| --- | --- |\n")
 	for _, s := range t.All() {
 		if known[s.Name] || s.Module != "" || newerThanOracle(s.Since) {
 			continue
 		}
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
-			fmt.Fprintf(b, "| %s | %s | %s |\n", display(s.Name), s.Since, s.Summary)
+			fmt.Fprintf(b, "| %s | %s |\n", display(s.Name), s.Summary)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func TestPageOfATable(t *testing.T) {
 	for _, line := range []string{
 		"### String\n\n```\nGET key\n```", "```\nCLIENT ID\nCLIENT SETINFO (LIB-NAME name | LIB-VER version)  # 7.2.0\nCLIENT SETNAME connection-name\n```",
 		"| CLIENT SETINFO | " + differences["client|setinfo"] + " |",
-		"| OURS | 0.1.0 | Does much. |",
+		"| OURS | Does much. |",
 	} {
 		if !strings.Contains(page, line+"\n") {
 			t.Errorf("not on the page: %s", line)
