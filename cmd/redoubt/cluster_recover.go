@@ -43,9 +43,9 @@ that lose more than their latest writes.
 If the node of DIR is stopped, it becomes a single-node cluster, which the others join with "redoubt server
 --rejoin". That is refused if the cluster still has a majority, a reachable member has more data, or the
 cluster was already recovered elsewhere. --force overrides this, at the risk of two clusters taking writes, one
-of which must then be discarded. With running nodes, --force only passes over a node that an interrupted
-recovery has chosen and that no longer answers, and over a stranger at a lost member's address. Without it,
-whatever answers there but refuses the secret, password or certificate counts as that member, alive.
+of which must then be discarded. With running nodes, --force overrides only two refusals. One is that an
+interrupted recovery has chosen a node that no longer answers. The other is that a server at a lost member's
+address refuses the secret, password or certificate, and so might be that member.
 
 A recovered shard is fenced: it serves no keys until all other shards have told it which slots they own. Run
 this command also on a shard whose directories were put back from a copy, before any of its nodes starts.`,

@@ -70,7 +70,9 @@ var differences = map[string]string{
 	"geosearch":      "with BYPOLYGON of Valkey 9",
 	"geosearchstore": "with BYPOLYGON of Valkey 9",
 	"migrate":        "not inside MULTI or a script",
-	"eval": "as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; Upstash's flag allow-key-locking is ignored, also in functions; in a script that writes, INFO, PUBSUB and " +
+	"eval": "a script that runs for more than about a second, or three once it has written, is " +
+		"[stopped and undone](LIMITS.md#scripts-and-functions); " +
+		"as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; Upstash's flag allow-key-locking is ignored, also in functions; in a script that writes, INFO, PUBSUB and " +
 		"PUBLISH's count describe the moment before it ran",
 	"fcall":               "as EVAL; a library's local variables last for one call",
 	"script|load":         "loads on all nodes of the shard, also at a follower",
@@ -103,8 +105,8 @@ var differences = map[string]string{
 	"module|list":         "names the modules whose commands are built in",
 	"client|pause":        "even with ALL, administrative commands such as AUTH, INFO, CONFIG and CLIENT UNPAUSE still run",
 	"monitor":             "shows this node's clients; in a transaction, calls from scripts appear before the transaction's commands",
-	"object|freq":         "counts accesses on this node only; always an error in a script that goes through the log",
-	"object|idletime":     "counts accesses on this node only; 0 in a script that goes through the log",
+	"object|freq":         "counts accesses on this node only; always an error in a script that runs as a write",
+	"object|idletime":     "counts accesses on this node only; 0 in a script that runs as a write",
 	"object|refcount":     "returns the value that Redis would",
 	"pfcount":             "is a read, so it does not cache the count in bytes 8 to 15 of the value",
 	"pexpire":             byLogTime,

@@ -38,15 +38,16 @@ The texts of errors stay those of Redis 7.0.
 
 - Keys and fields expire by log time, which follows the clocks of a majority and never goes back. DBSIZE counts an
   expired key until the log removes it.
-- A failover pops nothing for blocked clients: they wait on, or time out and are disconnected. An element popped for a
-  client that has just left is put back, unless anyone can have seen it gone or its node dies first.
+- A failover pops nothing for blocked clients: they wait on, or time out and are disconnected. If a client
+  hangs up just as its pop is served, the element is put back. It is lost if another client may already have seen it
+  missing, or if the node dies first.
 - ` + "`appendfsync`" + ` and settings for encodings have no effect. A write is on a majority's disks before its reply, unless you set
   ` + "`lose-acknowledged-writes yes`" + `.
 - SLOWLOG and INFO commandstats include a write's commit.
 - ` + "`maxmemory`" + ` counts only data, so the process [needs more](../operate/SIZING.md). Set it on every node: the
   leader uses its own value.
 
-` + "`make rewrite`" + ` generates this page.
+<!-- make rewrite generates this page. -->
 `
 
 const allCommands = `
