@@ -10,11 +10,9 @@ const (
 	graceTime = 200 * time.Millisecond
 	// recheckPause is the time between two looks at something that causes no event.
 	recheckPause = 100 * time.Millisecond
-	// popDoubtTime is how long after its own timeout a blocking write is still being settled. An element that it has
-	// popped is lost with the connection.
-	popDoubtTime = 5 * time.Second
-	// endlessWaitTime stands for the timeout of a command that has none, while no node takes it. A link lasts longer.
-	endlessWaitTime = 50 * time.Second
+	// popWaitTime is how much longer than other commands a pop waits for the cluster, if it has no timeout or is in
+	// doubt. An element that it has popped is lost with the connection. A link lasts longer.
+	popWaitTime = 50 * time.Second
 	// shortPopTime is the timeout with which Celery's workers poll.
 	shortPopTime = time.Second
 	// refusalTimeMax ends the refusal of a pipeline whose application never pauses.
@@ -195,10 +193,8 @@ func (s *Session) commandDeadline() time.Time {
 	switch {
 	case !s.headPops(), s.end.wanted():
 		return limit
-	case w.blockEnd.IsZero():
-		return limit.Add(endlessWaitTime)
-	case s.flight.risk == inDoubt:
-		return latest(limit, w.blockEnd.Add(popDoubtTime))
+	case w.blockEnd.IsZero(), s.flight.risk == inDoubt:
+		return latest(limit, w.blockEnd).Add(popWaitTime)
 	}
 	return latest(w.blockEnd, w.since.Add(graceTime))
 }
