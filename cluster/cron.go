@@ -27,7 +27,7 @@ func (n *Node) writesInflight() bool { return n.proposer.InflightBytes() > 0 }
 // checkHangs detects hangs, so it must never wait for Raft or the disk.
 func (n *Node) checkHangs(dog *watchdog.Watchdog) {
 	dog.Check()
-	n.slowDisk.Check()
+	n.slowDisk.Check(n.cfg.WriteTimeout())
 	n.proposer.expireLate()
 	n.watchAbsence()
 	if _, err := n.updateBrake(); err != nil {

@@ -29,6 +29,9 @@ func writeSteadily(s *simtest.Sim, period time.Duration) {
 	}()
 }
 
+// defaultWriteTimeout also decides how long a disk may stall.
+var defaultWriteTimeout = simtest.Options{Tune: func(_ string, c *cluster.Config) { c.WriteTimeout = nil }}
+
 func namedSlow(s *simtest.Sim, m *simtest.Member) bool {
 	st := s.WaitLeader().Node().ClusterStatus(within(s, time.Second))
 	row, _ := st.Member(m.ID)
@@ -45,7 +48,7 @@ func TestSlowLeaderHandsOver(t *testing.T) {
 		{300 * time.Millisecond, time.Hour, 11 * time.Second},
 	} {
 		t.Run(fmt.Sprint(tt.latency, " a sync, a write every ", tt.writeEvery), func(t *testing.T) {
-			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
 				old := s.WaitLeader()
 				writeSteadily(s, tt.writeEvery)
 				old.Disk().SetLatency(tt.latency)
@@ -66,21 +69,39 @@ func TestSlowLeaderHandsOver(t *testing.T) {
 	}
 }
 
-// One stall is tolerated, but stalls that keep coming are not.
+// A short stall is tolerated, but stalls that keep coming are not.
 func TestLeaderWithStallsHandsOver(t *testing.T) {
-	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+	runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
 		old := s.WaitLeader()
-		writeSteadily(s, 300*time.Millisecond)
-		for stall := 1; stall <= 2; stall++ {
+		writeSteadily(s, 50*time.Millisecond)
+		for stall := 1; stall <= 3; stall++ {
 			old.Disk().Hang()
-			time.Sleep(2 * time.Second)
+			time.Sleep(1150 * time.Millisecond)
 			old.Disk().Unhang()
-			time.Sleep(10 * time.Second)
-			if moved := s.WaitLeader() != old; moved != (stall == 2) {
+			time.Sleep(5 * time.Second)
+			if moved := s.WaitLeader() != old; moved != (stall == 3) {
 				t.Errorf("after stall %d, leadership has moved: %t", stall, moved)
 			}
 		}
 	})
+}
+
+// A long stall ends a leadership before the proxy's timeout, but one of them does not make the node unhealthy.
+func TestStalledLeaderIsReplacedInTime(t *testing.T) {
+	for _, latency := range []time.Duration{900 * time.Millisecond, 2500 * time.Millisecond} {
+		runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
+			old := s.WaitLeader()
+			writeSteadily(s, 20*time.Millisecond)
+			old.Disk().SetLatency(latency)
+			s.WaitFor("the hand-over", 1750*time.Millisecond, func() bool { l := s.Leader(); return l != nil && l != old })
+			old.Disk().SetLatency(0)
+			s.RequireStableLeader()
+			time.Sleep(5 * time.Second)
+			if namedSlow(s, old) {
+				t.Error("one stall has made the disk count as slow")
+			}
+		})
+	}
 }
 
 // A slow leader stays if no other would do better.
@@ -100,7 +121,7 @@ func TestSlowLeaderWithoutASuccessor(t *testing.T) {
 	} {
 		for _, writeEvery := range []time.Duration{time.Second, time.Hour} {
 			t.Run(fmt.Sprint(name, ", a write every ", writeEvery), func(t *testing.T) {
-				runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+				runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
 					l := s.WaitLeader()
 					s.RequireStableLeader()
 					writeSteadily(s, writeEvery)
@@ -121,7 +142,7 @@ func TestSlowLeaderWithoutASuccessor(t *testing.T) {
 func TestSlowFollowerDoesNotWin(t *testing.T) {
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash ", crash), func(t *testing.T) {
-			runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+			runCluster(t, 3, defaultWriteTimeout, func(t testing.TB, s *simtest.Sim) {
 				l := s.WaitLeader()
 				slow := restOf(s, l)[0]
 				slow.Disk().SetLatency(200 * time.Millisecond)

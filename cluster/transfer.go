@@ -32,6 +32,9 @@ func (n *Node) WritesInFlight() bool {
 
 // drainInflight waits up to Profile.Suspicion for the entries in flight to complete.
 func (n *Node) drainInflight(ctx context.Context) {
+	if n.slowDisk.Stalled() { // They end sooner under the next leader.
+		return
+	}
 	deadline := time.NewTimer(n.cfg.Profile.Suspicion)
 	defer deadline.Stop()
 	for range cap(n.proposer.tokens) {

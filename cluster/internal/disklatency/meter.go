@@ -61,6 +61,7 @@ type Meter struct {
 	lastEnd  time.Duration
 	lastSlow bool
 	slow     bool
+	stalled  bool
 }
 
 // The kinds of writes. Those of one kind never overlap.
@@ -131,6 +132,23 @@ func (m *Meter) Poll() (changed bool) {
 	return m.slow != was
 }
 
+// pollStall notes whether a few long writes have taken the disk's last span, and no fast one has followed. Clients
+// would time out before such a disk counts as slow.
+func (m *Meter) pollStall(span time.Duration) {
+	m.lock()
+	defer m.mu.Unlock()
+	total, longest := m.sumLocked(span)
+	running, _ := m.sumLocked(0)
+	m.stalled = total >= span && longest >= span/2 && (running > 0 || m.lastSlow)
+}
+
+// Stalled reports whether writes were stuck at the disk when it was last checked.
+func (m *Meter) Stalled() bool {
+	m.lock()
+	defer m.mu.Unlock()
+	return m.stalled
+}
+
 // Report returns the verdict of the last Poll.
 func (m *Meter) Report() Report {
 	m.lock()
@@ -143,13 +161,13 @@ func (m *Meter) Report() Report {
 	return Report{m.slow, longest}
 }
 
-// WorseThan reports whether this disk is slow, has shown it just now, and the other is clearly better. The other must
-// have stored the entries that this one has.
+// WorseThan reports whether this disk is slow or stalled, has shown it just now, and the other is clearly better. The
+// other must have stored the entries that this one has.
 func (m *Meter) WorseThan(other Report) bool {
 	m.lock()
 	defer m.mu.Unlock()
 	_, longest := m.sumLocked(ownSpan)
-	return m.slow && longest > 0 && longest >= betterFactor*other.Longest
+	return (m.slow || m.stalled) && longest > 0 && longest >= betterFactor*other.Longest
 }
 
 // ProbeIfIdle measures probe, a small synced write, if nothing was written for a while. After a slow write it does so

@@ -22,6 +22,9 @@ const (
 	handOverBackoff = 5 * time.Second
 	// trialTimeout is how long the followers have to store the entry that tries their disks.
 	trialTimeout = time.Second
+	// stallDefault is how long a leader's disk may stall, unless the write timeout is long. It leaves time for a
+	// transfer before a write at the standalone port or the proxy times out.
+	stallDefault = 1250 * time.Millisecond
 	// slowCampaignFactor delays the campaign of a node with a slow disk, in multiples of Profile.Suspicion. That is
 	// longer than all others need for their turns.
 	slowCampaignFactor = 4
@@ -60,8 +63,10 @@ type Watcher struct {
 // NewWatcher returns a Watcher, whose Check must be called several times a second.
 func NewWatcher(cfg Config) *Watcher { return &Watcher{cfg: cfg} }
 
-// Check updates the verdict on this node's disk, and starts what follows from it. It never blocks.
-func (w *Watcher) Check() {
+// Check updates the verdict on this node's disk, and starts what follows from it. It never blocks. An operator who
+// lets writes wait for longer expects stalls, so one may last for half of writeTimeout.
+func (w *Watcher) Check(writeTimeout time.Duration) {
+	w.pollStall(max(stallDefault, writeTimeout/2))
 	changed := w.Poll()
 	own := w.Report()
 	switch {
@@ -71,7 +76,8 @@ func (w *Watcher) Check() {
 	case changed:
 		w.cfg.Log.Info("this node's disk is no longer slow")
 	}
-	if term := w.cfg.Host.Term(); term.Serving() && own.Slow && w.handingOver.CompareAndSwap(false, true) {
+	unfit := own.Slow || w.Stalled()
+	if term := w.cfg.Host.Term(); term.Serving() && unfit && w.handingOver.CompareAndSwap(false, true) {
 		w.cfg.Group.Go(func() {
 			defer w.handingOver.Store(false)
 			lifecycle.Sleep(w.seekFasterLeader(term), term.Ended, w.cfg.Group.Closing())

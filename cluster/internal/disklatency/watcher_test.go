@@ -47,7 +47,7 @@ func TestSlowLeaderHandsOverToAFasterMajority(t *testing.T) {
 				pass(&w.Meter, 2*time.Second)
 				w.end(kindLog)
 			}
-			w.Check()
+			w.Check(time.Second)
 			pass(&w.Meter, 2*trialTimeout)
 			h.Group.Wait()
 			if h.successor != c.want || w.CampaignDelay() == 0 {
