@@ -45,13 +45,21 @@ func (w *Walk) Add(batch []samples.Sample) {
 		} else if !w.bucket.Has(batch[0].Time) {
 			w.advance(batch[0])
 		}
-		n, bucket := 1, w.bucket
-		for n < len(batch) && bucket.Has(batch[n].Time) {
-			n++
-		}
+		n := leadingWithin(w.bucket, batch)
 		w.summary.Add(batch[:n])
 		w.latest, batch = batch[n-1], batch[n:]
 	}
+}
+
+// leadingWithin counts the ordered samples that lie in the bucket of the first one.
+func leadingWithin(bucket samples.Span, batch []samples.Sample) int {
+	n := 1
+	for _, stride := range [...]int{16, 1} {
+		for n+stride <= len(batch) && bucket.Has(batch[n+stride-1].Time) {
+			n += stride
+		}
+	}
+	return n
 }
 
 // ends returns the ends of a span in the order of the walk.
@@ -90,10 +98,16 @@ func (w *Walk) begin(first samples.Sample) {
 		w.summary.Precede(before)
 	}
 	if start, _ := w.ends(w.Span); w.Empty && start != near {
-		if before, found := w.Beyond(start, -w.Order); found {
+		if before, found := w.Beyond(start, -w.Order); found && w.continuesBeyond(start) {
 			w.fill(start, near-int64(w.Order), before, first)
 		}
 	}
+}
+
+// continuesBeyond reports whether a stored sample follows a time. As in Redis, that of LATEST does not count.
+func (w *Walk) continuesBeyond(t int64) bool {
+	_, found := w.Beyond(t, w.Order)
+	return found
 }
 
 func (w *Walk) advance(next samples.Sample) {

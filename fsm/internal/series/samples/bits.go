@@ -8,10 +8,11 @@ import (
 // This file has the stream of bits that docs/internals/FORMATS.md describes.
 
 // changeWidths has the number of bits of a change of the interval, by the number of ones that precede it.
-var changeWidths = [...]uint{0, 5, 8, 11, 15, 32, 64}
+var changeWidths = [...]uint{0, jitterBits, 8, 11, 15, 32, 64}
 
 const (
-	onesMax = 6
+	onesMax    = 6
+	jitterBits = 5
 	// A new window takes aboveBits for the zeros above it, and widthBits for its width.
 	aboveBits  = 5
 	widthBits  = 6
@@ -101,6 +102,10 @@ func (c *cursor) decode(words []uint64, out []Sample) {
 		if ahead&1 == 0 {
 			at++
 			ahead >>= 1
+		} else if ahead&2 == 0 { // The jitter of a clock is so common that it must not take another peek.
+			c.interval += signExtend(ahead>>2, jitterBits)
+			at += 2 + jitterBits
+			ahead >>= 2 + jitterBits
 		} else {
 			ones := min(uint(bits.TrailingZeros64(^ahead)), onesMax)
 			at += min(ones+1, onesMax)
