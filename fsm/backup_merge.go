@@ -7,6 +7,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/backup"
 	indexes "github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
+	"github.com/redoubtdb/redoubt/fsm/internal/series"
 	"github.com/redoubtdb/redoubt/fsm/internal/snapfile"
 	"github.com/redoubtdb/redoubt/fsm/script"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -138,4 +139,15 @@ func (r *BackupReader) Filter(dst io.Writer, match func(db int, key string) bool
 		return r.err
 	}
 	return w.close()
+}
+
+// FindCrossingRules reads all keys, and reports the rules of time series that lead into another slot.
+func (r *BackupReader) FindCrossingRules(report func(db int, source, destination string)) error {
+	for k := new(snapfile.RawKey); r.next(k); {
+		_, destinations := series.CutCrossingRules(k.Name, k.Payload())
+		for _, destination := range destinations {
+			report(k.DB(), string(k.Name), destination)
+		}
+	}
+	return r.err
 }

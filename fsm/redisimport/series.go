@@ -10,15 +10,13 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
 
-// RuleDestinations returns the keys to which the rules of a time series write, if the call creates one.
-func RuleDestinations(c *Call) []string {
-	if len(c.Args) < 4 || !is(c.Args[0], "restore") {
-		return nil
+// CutCrossingRules removes the rules that cross slots from a call that creates a time series, and returns their
+// destinations.
+func CutCrossingRules(c *Call) (destinations []string) {
+	if len(c.Args) >= 4 && is(c.Args[0], "restore") {
+		c.Args[3], destinations = series.CutCrossingRules(c.Key, c.Args[3])
 	}
-	if s, err := series.FromPayload(c.Args[3]); s != nil && err == nil {
-		return s.Destinations()
-	}
-	return nil
+	return destinations
 }
 
 // WithLinks completes the DUMP of a time series with what TS.INFO says of its rules, which DUMP leaves out.

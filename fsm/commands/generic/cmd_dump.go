@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
@@ -77,6 +78,9 @@ func restore(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	v, ok := decodePayload(tx, c.Args[3], r)
 	if !ok {
+		return
+	}
+	if l, linked := v.Obj.(datatype.Linked); linked && !l.CanRestore(tx, key, r) {
 		return
 	}
 	if ttl != 0 && !o.absolute {

@@ -31,6 +31,8 @@ type Linked interface {
 	LinkedKeys() []string
 	// Unlinked returns the value without its links, for DUMP and COPY. The result may only be read or cloned.
 	Unlinked() store.Collection
+	// CanRestore replies with an error if shards would keep a link from working under a key.
+	CanRestore(tx *engine.Tx, key []byte, r command.Reply) bool
 	// Renaming lets the linked values follow, just before this one gets another key.
 	Renaming(tx *engine.Tx, from, to []byte)
 }

@@ -17,8 +17,24 @@ import (
 
 // canLink reports whether a rule may join two keys. With shards they must always be on the same one.
 func canLink(tx *engine.Tx, key, other []byte) bool {
+	return !bytes.Equal(key, other) && !areApart(tx, key, other)
+}
+
+func areApart(tx *engine.Tx, key, other []byte) bool {
 	hasShards := tx.State.Slots != nil || tx.Confined != nil
-	return !bytes.Equal(key, other) && (!hasShards || slots.Of(key) == slots.Of(other))
+	return hasShards && slots.Of(key) != slots.Of(other)
+}
+
+const errCrossingRule = errPrefix + "a compaction rule would cross slots; its source and destination must be in the same slot"
+
+// CanRestore implements datatype.Linked. A live import has named such rules before its start.
+func (s *Series) CanRestore(tx *engine.Tx, key []byte, r command.Reply) bool {
+	for i := range s.rules {
+		if !tx.Imports && areApart(tx, key, store.UnsafeBytes(s.rules[i].destination)) {
+			return sketch.Refuse(r, errCrossingRule)
+		}
+	}
+	return true
 }
 
 // peek returns the item of a key that the call does not name, or nil. It counts neither as a hit nor as an access.
@@ -120,8 +136,8 @@ func (s *Series) Renaming(tx *engine.Tx, from, to []byte) {
 	}
 }
 
-func (e *edit) dropRuleTo(destination []byte) {
-	e.rules = slices.DeleteFunc(e.rules, func(u rule) bool { return u.destination == string(destination) })
+func (s *Series) dropRuleTo(destination []byte) {
+	s.rules = slices.DeleteFunc(s.rules, func(u rule) bool { return u.destination == string(destination) })
 }
 
 // UnnamedKeys returns the keys that a call may change besides those that it names.

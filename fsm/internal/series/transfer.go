@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
+	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
@@ -46,6 +47,25 @@ func FromPayload(payload []byte) (*Series, error) {
 	}
 	s := readRDB(&r, 0, store.ByRedisRules).Obj.(*Series)
 	return s, r.Err()
+}
+
+// CutCrossingRules returns the payload of a key without the rules that lead into other slots, and their destinations.
+// It leaves any other payload as it is.
+func CutCrossingRules(key, payload []byte) (rest []byte, destinations []string) {
+	s, err := FromPayload(payload)
+	if s == nil || err != nil {
+		return payload, nil
+	}
+	for _, destination := range s.Destinations() {
+		if slots.Of(key) != slots.Of([]byte(destination)) {
+			destinations = append(destinations, destination)
+			s.dropRuleTo([]byte(destination))
+		}
+	}
+	if destinations == nil {
+		return payload, nil
+	}
+	return s.payload(), destinations
 }
 
 // PayloadWith gives a decoded series the links that DUMP has left out, and encodes it again. The open buckets are

@@ -20,6 +20,9 @@ type RawKey struct {
 // DB returns the number of the key's database.
 func (k *RawKey) DB() int { return k.db }
 
+// Payload returns the value in the form of DUMP.
+func (k *RawKey) Payload() []byte { return k.payload }
+
 // rawGroupBytesGoal is the size at which a RawWriter ends a group of keys early.
 const rawGroupBytesGoal = 256 << 10
 

@@ -23,6 +23,7 @@ type Options struct {
 	DropFirst bool // Restore may pause the cluster, if the old and the new data do not fit together
 	DryRun    bool // Restore ends after its checks, before the upload
 	IfAwaited bool // Restore takes effect only while the shard at Admin.Addr awaits one (await-restore)
+	Planned   bool // Restore leaves WarnOfCrossingRules to its caller, which shows a plan
 }
 
 // Save writes a backup.

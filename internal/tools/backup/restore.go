@@ -92,6 +92,11 @@ func RestoreFile(
 		}
 		j.only = shards[0].Shard
 	}
+	if !o.Planned {
+		if err := WarnOfCrossingRules(ui, f, shards); err != nil {
+			return 0, fmt.Errorf("%s: %w; nothing was changed", path, err)
+		}
+	}
 	if err := j.confirm(ctx, ui, shards, path, o.Yes || o.DryRun); err != nil {
 		return 0, err
 	}

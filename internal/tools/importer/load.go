@@ -40,7 +40,8 @@ type Loaded struct {
 	Kept, Unsure []Key
 }
 
-// Load sends the keys of an RDB stream to a cluster that is in use.
+// Load sends the keys of an RDB stream to a cluster that is in use. With shards, it leaves out the rules of time series
+// that cross slots, which the caller must have named.
 func Load(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, src io.Reader, lo LoadOptions) (Loaded, error) {
 	im := &importer{Admin: a, ui: ui}
 	if _, err := im.surveyTarget(ctx); err != nil {
@@ -56,7 +57,7 @@ func Load(ctx context.Context, a *clusterclient.Admin, ui *terminal.UI, src io.R
 	if !lo.Replace {
 		o.Now = time.Now().UnixMilli()
 	}
-	l := &loader{LoadOptions: lo, sender: im.sender, temp: o.Temp}
+	l := &loader{LoadOptions: lo, sender: im.sender, temp: o.Temp, sharded: im.sharded}
 	im.sender.onExisting = l.noteExisting
 	done, err := im.readWith(src, o, l.take)
 	if err = cmp.Or(im.sender.finish(), err); err != nil {
@@ -71,6 +72,7 @@ type loader struct {
 	LoadOptions
 	sender       *sender
 	temp         string // the name under which large values are built
+	sharded      bool
 	sent, lapsed int
 	// These belong to the sender until it has finished. They are smaller than the data, which the caller holds.
 	kept, unsure []Key
@@ -95,6 +97,9 @@ func (l *loader) take(c *redisimport.Call) error {
 			return nil
 		}
 		c = l.redirect(*c, to)
+	}
+	if l.sharded {
+		redisimport.CutCrossingRules(c)
 	}
 	if createsKey(c) {
 		l.sent++

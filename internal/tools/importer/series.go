@@ -21,14 +21,11 @@ func (im *importer) noteCrossingRules(leaveOut func(int, []byte, string), take r
 		return take
 	}
 	return func(c *redisimport.Call) error {
-		for _, destination := range redisimport.RuleDestinations(c) {
-			switch {
-			case !seriesrules.Crosses(string(c.Key), destination):
-			case leaveOut == nil:
+		for _, destination := range redisimport.CutCrossingRules(c) {
+			if leaveOut == nil {
 				return fmt.Errorf("key %.100q: %s; %s", c.Key, describeCrossing(destination), seriesrules.Remedy)
-			default:
-				leaveOut(c.DB, c.Key, describeCrossing(destination))
 			}
+			leaveOut(c.DB, c.Key, describeCrossing(destination))
 		}
 		return take(c)
 	}
@@ -130,12 +127,16 @@ func (c *keyCopier) storeSeries(k dbKey, d dumpedSeries, links seriesinfo.Links,
 	if links.Source != nil {
 		c.noteLinked(*links.Source)
 	}
+	var kept []seriesinfo.Rule
 	for _, rule := range links.Rules {
 		c.noteLinked(rule.Destination)
 		if im.sharded && seriesrules.Crosses(k.key, rule.Destination) {
 			im.unsupported.add(k.db, []byte(k.key), describeCrossing(rule.Destination))
+		} else {
+			kept = append(kept, rule)
 		}
 	}
+	links.Rules = kept
 	payload, err := redisimport.WithLinks(d.payload, links)
 	if err != nil {
 		im.unsupported.add(k.db, []byte(k.key), err.Error())

@@ -70,6 +70,7 @@ func Restore(
 		r.Keys = []string{"*"}
 		r.Indexes = r.Indexes || r.OnlyMissing // That undoes a FLUSHALL, which removes the indexes too.
 	}
+	o.Planned = true
 	e, err := r.prepare(ctx, a, ui, o)
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
@@ -156,7 +157,10 @@ func (r *Request) prepare(
 		return nil, err
 	}
 	e.Plan.print(ui, true)
-	into, _, err = survey(ctx, a, o.ThisShard)
+	into, shards, err = survey(ctx, a, o.ThisShard)
+	if err == nil {
+		err = backup.WarnOfCrossingRules(ui, e.File, shards)
+	}
 	switch {
 	case !e.Plan.Missing.Empty() && !r.onlyKeys() && !o.ThisShard && r.File == "":
 		err = errOneShard
