@@ -70,7 +70,7 @@ var differences = map[string]string{
 	"geosearch":      "with BYPOLYGON of Valkey 9",
 	"geosearchstore": "with BYPOLYGON of Valkey 9",
 	"migrate":        "not inside MULTI or a script",
-	"eval": "a script that runs for more than about a second, or three once it has written, is " +
+	"eval": "a script that runs for more than one to three seconds is " +
 		"[stopped and undone](LIMITS.md#scripts-and-functions); " +
 		"as in Redis 7.4, TIME is frozen within a script, and 500 scripts stay cached; Upstash's flag allow-key-locking is ignored, also in functions; in a script that writes, INFO, PUBSUB and " +
 		"PUBLISH's count describe the moment before it ran",
