@@ -62,13 +62,16 @@ func TestDeployFilesUseKnownMetrics(t *testing.T) {
 
 func TestAlertsAreExplained(t *testing.T) {
 	rules, text := readFile(t, deploy, "prometheus/redoubt.rules.yml"), readFile(t, alertsPage)
-	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
+	alerts := regexp.MustCompile(`(?s)alert: (\w+).*?severity: (\w+)`).FindAllStringSubmatch(rules, -1)
 	if len(alerts) == 0 {
 		t.Error("no alert found")
 	}
 	for _, a := range alerts {
 		if !strings.Contains(text, "\n### "+a[1]+"\n") {
 			t.Errorf("docs/operate/ALERTS.md does not say what to do at %s", a[1])
+		}
+		if marked := strings.Contains(text, "\n### "+a[1]+"\n\n**Critical.**"); marked != (a[2] == "critical") {
+			t.Errorf("docs/operate/ALERTS.md does not give %s the severity %s", a[1], a[2])
 		}
 	}
 }
