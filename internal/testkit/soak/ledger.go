@@ -34,14 +34,16 @@ type counts struct {
 	Violations int `json:"violations"`
 	Operations int `json:"operations"`
 	Faults     int `json:"faults"`
-	// Seconds are counted for each core that the job has had.
+	// Repeated counts the runs that were made a second time, with the same fingerprint.
+	Repeated int `json:"repeated,omitempty"`
+	// Seconds are the CPU time of a simulation. A job that has the machine alone counts its real time for each core.
 	Seconds float64 `json:"seconds"`
 }
 
 func (c counts) plus(o counts) counts {
 	return counts{
 		c.Runs + o.Runs, c.Failed + o.Failed, c.Violations + o.Violations, c.Operations + o.Operations,
-		c.Faults + o.Faults, c.Seconds + o.Seconds,
+		c.Faults + o.Faults, c.Repeated + o.Repeated, c.Seconds + o.Seconds,
 	}
 }
 
@@ -62,6 +64,7 @@ func countsOf(output string, err error) (sum counts) {
 		sum = sum.plus(c)
 	}
 	sum.Runs = 1
+	sum.Repeated = len(linesAfter(output, repeatedLine))
 	if err != nil || sum.Failed+sum.Violations > 0 {
 		sum.Failed = 1
 	}
@@ -157,10 +160,11 @@ func (l *ledger) print(out io.Writer) error {
 		}
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "proof\truns\tfailed\toperations\tfaults\tviolations\tcore minutes\t")
+	fmt.Fprintln(table, "proof\truns\tfailed\toperations\tfaults\tviolations\trepeated\tcore minutes\t")
 	for _, proof := range slices.Sorted(maps.Keys(l.byProof)) {
 		c := l.byProof[proof]
-		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%.1f\t\n", proof, c.Runs, c.Failed, c.Operations, c.Faults, c.Violations, c.Seconds/60)
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%.1f\t\n",
+			proof, c.Runs, c.Failed, c.Operations, c.Faults, c.Violations, c.Repeated, c.Seconds/60)
 	}
 	return table.Flush()
 }

@@ -155,10 +155,11 @@ func (p *piece) perform(ctx context.Context, pr *proof, j job) error {
 		Proof: pr.name, Command: j.command, Commit: p.commit, counts: countsOf(output, err),
 		Fingerprint: fingerprintIn(output), Sequels: linesAfter(output, replay.SequelLine),
 	}
-	r.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
+	used := cpuTimeIn(output)
 	if pr.aloneFor > 0 {
-		r.Seconds *= float64(p.cores)
+		used = time.Since(began) * time.Duration(p.cores)
 	}
+	r.Seconds = used.Round(time.Millisecond).Seconds()
 	if r.Failed > 0 {
 		p.failed.Store(true)
 		fmt.Fprintln(p.out, p.ledger.describeFailure(r))

@@ -77,7 +77,9 @@ func (s *simulator) simulationJob(r replay.Run) job {
 		var out bytes.Buffer
 		err := s.execute(ctx, r, &out)
 		if err == nil && s.overlay != "" && replay.Draw("repeat", r)%repeatEvery == 0 {
-			err = s.checkRepeats(ctx, r, out.String())
+			if err = s.checkRepeats(ctx, r, out.String()); err == nil {
+				fmt.Fprintln(&out, repeatedLine)
+			}
 		}
 		return out.String(), err
 	}}

@@ -112,7 +112,26 @@ func (s *simulator) execute(ctx context.Context, r replay.Run, out io.Writer, en
 	if s.overlay != "" {
 		cmd.Env = append(cmd.Env, fmt.Sprint(replay.ScheduleEnv, "=", scheduleOf(r)))
 	}
-	return cmd.Run()
+	err := cmd.Run()
+	if state := cmd.ProcessState; state != nil {
+		fmt.Fprintf(out, "\n%s%v\n", cpuLine, state.UserTime()+state.SystemTime())
+	}
+	return err
+}
+
+// The simulator adds these lines to the output of a run.
+const (
+	cpuLine      = "CPU time: "
+	repeatedLine = "A second run had the same fingerprint."
+)
+
+// cpuTimeIn returns how long the simulation of an output has computed. On a busy machine it has taken far longer.
+func cpuTimeIn(output string) (sum time.Duration) {
+	for _, text := range linesAfter(output, cpuLine) {
+		used, _ := time.ParseDuration(text) // execute has written it.
+		sum += used
+	}
+	return sum
 }
 
 // scheduleOf returns the scheduler's seed. That of a scenario ignores the kill, so that the run is the same up to it.
