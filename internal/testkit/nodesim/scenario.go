@@ -101,8 +101,10 @@ func (s Scenario) abort() {
 
 // Run runs the scenario. Under Go's own scheduler it may take another course each time (docs/adr/0009).
 func (s Scenario) Run(t *testing.T) Result {
-	watchdog := time.AfterFunc(realTimeMax, s.abort)
-	defer watchdog.Stop()
+	if !replay.Active { // Such a run has a process of its own, with a limit that allows for a busy machine.
+		watchdog := time.AfterFunc(realTimeMax, s.abort)
+		defer watchdog.Stop()
+	}
 	root := newRoot(t)
 	defer os.RemoveAll(root)
 	// The tools catch Ctrl-C. The runtime's goroutines for signals must not be started inside the bubble.

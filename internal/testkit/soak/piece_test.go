@@ -32,7 +32,7 @@ func (s *stage) job(name string) job {
 		if name == "b2" {
 			return "panic: lost", errors.New("exit status 2")
 		}
-		return "x: " + counts{Runs: 1, Operations: 10}.summary() + "\n" + replay.SequelLine + name + "+\n", nil
+		return "x: " + counts{Runs: 1, Operations: 10}.summary() + "\n" + replay.SequelLine + name + "+\n" + cpuLine + "30s", nil
 	}}
 }
 
@@ -70,7 +70,7 @@ func TestPieceGoesOnWhereTheLastEnded(t *testing.T) {
 		if got := strings.Join(s.ran, " "); got != wholeStage {
 			t.Errorf("ran %s", got)
 		}
-		testenv.Contains(t, strings.Join(strings.Fields(report.String()), " "), "FAILED at abc", "b2", "x 9 1 80 0 0 9.0")
+		testenv.Contains(t, strings.Join(strings.Fields(report.String()), " "), "FAILED at abc", "b2", "x 9 1 80 0 0 0 4.0")
 	})
 }
 

@@ -36,6 +36,20 @@ var edits = []edit{
 	before("runtime/select.go", "\tgp := getg()\n\tif debugSelect {\n", "replayYield()"),
 	after("internal/sync/mutex.go", "func (m *Mutex) Lock() {\n", "runtime_replayYield()"),
 	after("internal/sync/runtime.go", "func runtime_nanotime() int64\n", "//go:linkname runtime_replayYield\nfunc runtime_replayYield()"),
+	after("sync/rwmutex.go", "func (rw *RWMutex) RLock() {\n", "runtime_replayYield()"),
+	after("sync/runtime.go", "func fatal(string)\n", "//go:linkname runtime_replayYield\nfunc runtime_replayYield()"),
+
+	// Time must pass for a stall to end: while others wait for its locks, and after the test's function has returned.
+	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{\n",
+		"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,"),
+	replace("runtime/synctest.go", "if bubble.done {\n\t\t\t//",
+		"if bubble.done && (bubble.replay == nil || next > bubble.replay.stalledUntil) {\n//"),
+	after("runtime/synctest.go", "func synctestWait() {\n", "if r := replayOf(getg()); r != nil { r.calm(getg().bubble.now) }"),
+
+	// The many short goroutines of a run would spend their time on growing their stacks.
+	replace("runtime/stack.go", "var startingStackSize uint32 = fixedStack", "var startingStackSize uint32 = 16 << 10"),
+	after("runtime/stack.go", "func gcComputeStartingStackSize() {\n", "return"),
+	after("runtime/stack.go", "func shrinkstack(gp *g) {\n", "return"),
 
 	// All chance comes from the seed: math/rand, crypto/rand, the order of maps and of select, and the ties of timers.
 	after("runtime/rand.go", "func rand() uint64 {\n",
