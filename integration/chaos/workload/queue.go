@@ -40,6 +40,8 @@ const (
 type queue struct {
 	*run
 	last atomic.Int64 // the last job number
+	// deletions numbers the receipts. Each DEL first copies its queue to one, which tells what it has removed.
+	deletions atomic.Int64
 
 	mu             sync.Mutex
 	pushes         [queues][]check.QueuePush
@@ -48,6 +50,13 @@ type queue struct {
 	moved          [queues][]int // seen in the destination
 	left, finished [queues][]int // the source and the destination at the end
 	read           bool          // Final has filled in left and finished
+	doubts         []deletion
+}
+
+// deletion is a DEL of the first queue whose outcome is unknown.
+type deletion struct {
+	receipt string
+	take    check.QueueTake
 }
 
 func newQueue(r *run) Workload { return &queue{run: r} }
@@ -95,19 +104,21 @@ func (w *queue) saw(i int, look check.QueueLook, moved ...int) {
 	w.looks[i], w.moved[i] = append(w.looks[i], look), append(w.moved[i], moved...)
 }
 
-// look reads a queue, its deadline and the newest moved jobs. It sometimes deletes the first queue, and only that,
-// because a DEL of unknown outcome excuses any loss before it.
+// look reads a queue, its deadline and the newest moved jobs. It sometimes deletes the first queue.
 func (w *queue) look(c *client, i int) {
 	cmds := [][]string{{"LRANGE", w.key(i), "0", "-1"}, {"PTTL", w.key(i)}, {"LRANGE", w.done(i), "-10", "-1"}}
 	deletes := i == 0 && c.rng.IntN(2) == 0
+	var receipt string
 	if deletes {
-		cmds = append(cmds, []string{"DEL", w.key(i)})
+		receipt = fmt.Sprint(w.key(i), ":receipt:", w.deletions.Add(1))
+		cmds = append(cmds, []string{"COPY", w.key(i), receipt}, []string{"DEL", w.key(i)})
 	}
 	replies, executed, outcome, span := c.txn(cmds...)
 	if !executed {
-		span.Return += int64(deadWorkerDelay)
 		if deletes && outcome == check.Unknown {
-			w.took(i, check.QueueTake{Client: c.id, InDoubt: true, All: true, Span: span})
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.doubts = append(w.doubts, deletion{receipt, check.QueueTake{Client: c.id, Span: span}})
 		}
 		return
 	}
@@ -119,6 +130,9 @@ func (w *queue) look(c *client, i int) {
 	w.saw(i, look, w.numbers(w.done(i), replies[2])...)
 	for n := 0; deletes && n < len(found); n++ {
 		w.took(i, check.QueueTake{Client: c.id, Element: found[n], Span: span})
+	}
+	if deletes && len(found) > 0 {
+		c.write("DEL", receipt)
 	}
 }
 
@@ -232,6 +246,15 @@ func (w *queue) Final(ctx context.Context) error {
 		w.saw(i, check.QueueLook{Client: c.id, Elements: w.left[i], Span: check.Span{Call: begin, Return: c.now()}})
 		if w.finished[i], err = w.list(c, w.done(i)); err != nil {
 			return err
+		}
+	}
+	for _, d := range w.doubts {
+		removed, err := w.list(c, d.receipt)
+		if err != nil {
+			return err
+		}
+		for _, d.take.Element = range removed {
+			w.took(0, d.take)
 		}
 	}
 	w.read = true

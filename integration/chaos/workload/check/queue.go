@@ -25,8 +25,6 @@ type QueueTake struct {
 	Element int
 	// InDoubt means that the reply was lost, so the pop may have consumed one element pushed during the span.
 	InDoubt bool
-	// All is set with InDoubt for a DEL, which may have removed every element pushed before the span ended.
-	All bool
 	Span
 }
 
@@ -68,8 +66,7 @@ func Queue(key string, pushes []QueuePush, takes []QueueTake, left []int) []stri
 	}
 	var missing []*QueuePush
 	for i := range pushes {
-		deleted := func(d QueueTake) bool { return d.All && !d.before(pushes[i].Span) }
-		if pushes[i].Outcome == Acked && found[pushes[i].Element] == "" && !slices.ContainsFunc(doubts, deleted) {
+		if pushes[i].Outcome == Acked && found[pushes[i].Element] == "" {
 			missing = append(missing, &pushes[i])
 		}
 	}

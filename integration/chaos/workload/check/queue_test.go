@@ -25,8 +25,6 @@ func TestQueue(t *testing.T) {
 		"a worker may have it":         {three, []QueueTake{got(1), doubt(15, 21)}, nil, ""},
 		"a worker had gone before":     {three, []QueueTake{got(1), doubt(15, 19)}, nil, "LOST"},
 		"one worker, two elements":     {three, []QueueTake{doubt(0, 40)}, nil, "LOST"},
-		"a DEL may have taken both":    {three, []QueueTake{{InDoubt: true, All: true, Span: Span{40, 41}}}, nil, ""},
-		"a DEL came before one":        {three, []QueueTake{{InDoubt: true, All: true, Span: Span{14, 15}}}, nil, "LOST"},
 		"two workers, each has one":    {three, []QueueTake{doubt(0, 40), doubt(0, 15)}, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) { wantViolation(t, Queue("q", tc.pushes, tc.takes, tc.left), tc.want) })
