@@ -99,7 +99,7 @@ func (a *proxied) runImpatient(random *rand.Rand) {
 		}
 		time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
 		c.close()
-		time.Sleep(delayMin)
+		a.w.stopTheWorld(func() {}) // Two connections have no order until the proxy has read the end of the first.
 		replies := c.exchange([][]string{
 			{"RPUSH", list, strconv.Itoa(n + 1)}, {"LTRIM", list, "-4", "-1"}, {"LRANGE", list, "0", "-1"},
 		}, func() {})
