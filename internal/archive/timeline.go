@@ -88,6 +88,20 @@ func (s *Shard) findTimelines() {
 		}
 		s.Timelines = append(s.Timelines, t)
 	}
+	s.preferSurvivor()
+}
+
+// preferSurvivor makes an earlier generation the current one if it has outlived the later ones. That happens when an
+// operator undoes a recovery, and keeps the original cluster.
+func (s *Shard) preferSurvivor() {
+	if len(s.Timelines) == 0 {
+		return
+	}
+	last := slices.MaxFunc(s.Timelines, func(a, b *Timeline) int { return cmp.Compare(a.Through, b.Through) })
+	if last.Head.generation() < s.Timelines[0].Head.generation() {
+		others := slices.DeleteFunc(s.Timelines, func(t *Timeline) bool { return t == last })
+		s.Timelines = slices.Insert(others, 0, last)
+	}
 }
 
 // TimelineOf returns the history that ends with a run, whether or not it has objects yet, and whatever other runs have
@@ -258,10 +272,13 @@ func (t *Timeline) path(from uint64, bad map[string]error) []piece {
 // ErrRivals means that two copies of one cluster have written at the same time, so the caller has to name a timeline.
 var ErrRivals = errors.New("two copies of this cluster have written to the archive at the same time")
 
-// Rival returns a timeline of the same generation that was written to beside the current one, or nil.
+// Rival returns a timeline of the same generation that was written to beside the current one, or nil. One of a later
+// generation is a rival too, since only the operator knows whether that cluster was given up or has been lost.
 func (s *Shard) Rival() *Timeline {
 	for i, t := range s.Timelines {
-		if now := s.Timelines[0]; i > 0 && t.Head.generation() == now.Head.generation() && t.overlaps(now) {
+		now := s.Timelines[0]
+		beside := i > 0 && t.Head.generation() == now.Head.generation() && t.overlaps(now)
+		if beside || t.Head.generation() > now.Head.generation() {
 			return t
 		}
 	}

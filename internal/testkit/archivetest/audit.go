@@ -20,6 +20,8 @@ type Audit struct {
 	Store objstore.Store
 	Keys  archive.Identities
 	Shard string
+	// Timeline is needed only if it has a rival.
+	Timeline string
 	// Digests are those that the cluster had, by index. The archive's own are checked too.
 	Digests map[uint64]string
 	// Recovered allows a timeline that began with a recovery.
@@ -48,7 +50,7 @@ func (a Audit) Run(ctx context.Context) (Findings, error) {
 	if err != nil {
 		return Findings{}, err
 	}
-	t, err := s.Timeline("", archive.Target{})
+	t, err := s.Timeline(a.Timeline, archive.Target{})
 	if err != nil {
 		return Findings{}, err
 	}

@@ -36,7 +36,14 @@ func (w *world) checkArchive() {
 	caughtUp := func() bool {
 		time.Sleep(time.Second)
 		s, err := archive.LoadShard(w.ctx, audit.Store, audit.Shard)
-		return err == nil && len(s.Timelines) > 0 && s.Timelines[0].Whole() && s.Timelines[0].End.Index >= index
+		if err != nil || len(s.Timelines) == 0 {
+			return false
+		}
+		current := s.Timelines[0]
+		if rival := s.Rival(); rival != nil && rival.Head.Generation != current.Head.Generation { // A recovery was undone.
+			audit.Timeline = current.ID
+		}
+		return current.Whole() && current.End.Index >= index
 	}
 	if !w.await(serviceLimit, caughtUp) {
 		w.violatef("no archive: it has not come to entry %d", index)

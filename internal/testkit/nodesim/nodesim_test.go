@@ -144,6 +144,7 @@ func TestFaultsFound(t *testing.T) {
 		"recover restarts a node with a damaged log":        "recovered/true/damage-needed-entry:first,recover-running:first/true/0/false/223167/8",
 		"removed nodes take a clone for the original":       "package/false/miss-two:follower,clone:first/false/0/false/101727/8",
 		"the proxy keeps the links of a lost history":       "chart/false/put-back-majority:follower,miss-two:follower/false/0/false/696757/45",
+		"the archive prefers a recovery that was undone":    "archived/true/recover-cut-off:follower/false/0/false/290158/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
