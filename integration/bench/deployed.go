@@ -44,22 +44,23 @@ type deployment struct {
 // asDeployed compares with Valkey and its replicas, with a login and with TLS for clients and between nodes.
 func (b *bench) asDeployed() {
 	d := b.newDeployment()
-	ours := d.startNodes("--tls-port", b.redoubtOptions(b.nodes))
-	d.compare(ours, d.startValkeys())
+	s, _ := d.startNodes()
+	ours := entrance{s, s.cluster.Leader().TLSAddr, d.clientFlags}
+	d.compare(ours, d.startValkeys(valkeyTrio, d.nodes), d.startValkeys("one Valkey without a log", 1, "--appendonly", "no"))
 }
 
 // throughProxy is asDeployed with an archive, and with a proxy beside the application.
 func (b *bench) throughProxy() {
 	d := b.newDeployment()
-	o := b.redoubtOptions(b.nodes, "--archive-url", b.startBucket().URL("bench"))
-	ours := d.startNodes("--tls-standalone-port", o)
-	proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Nodes: []string{ours.addr}, Flags: ours.flags})
+	s, standalone := d.startNodes("--archive-url", b.startBucket().URL("bench"))
+	proxy := testcluster.StartProxy(b, testcluster.ProxyOptions{Nodes: standalone, Flags: d.clientFlags})
 	proxy.AwaitNodes(b.nodes)
-	d.compare(entrance{system: ours.system, addr: proxy.Addr}, d.startValkeys())
+	d.compare(entrance{system: s, addr: proxy.Addr}, d.startValkeys(valkeyTrio, d.nodes))
 }
 
 func (b *bench) newDeployment() deployment {
-	dir := b.TempDir()
+	dir, err := filepath.Abs(b.TempDir()) // Valkey changes its directory.
+	b.must(err)
 	b.output(testcluster.Binary(b), "cert", "ca", "--dir", dir)
 	host, _, _ := net.SplitHostPort(testcluster.FreeAddr(b))
 	b.output(testcluster.Binary(b), "cert", "node", "node", "--dir", dir, "--host", host)
@@ -74,27 +75,32 @@ func (b *bench) newDeployment() deployment {
 	}
 }
 
-// startNodes gives each node a port with TLS, and returns that of the leader.
-func (d deployment) startNodes(portFlag string, o testcluster.Options) entrance {
-	addrs := map[*testcluster.Node]string{}
-	o.Flags = slices.Concat(o.Flags, d.serverFlags, []string{"--node-tls", "yes"})
+// startNodes also returns the standalone ports, which have TLS.
+func (d deployment) startNodes(flags ...string) (_ *system, standalone []string) {
+	o := d.redoubtOptions(d.nodes, slices.Concat(flags, d.serverFlags, []string{"--node-tls", "yes"})...)
 	o.Prepare = func(n *testcluster.Node) {
-		addrs[n] = testcluster.FreeAddr(d)
-		_, port, _ := net.SplitHostPort(addrs[n])
-		n.Flags = append(n.Flags, portFlag, port)
+		open := func(flag string) string {
+			addr := testcluster.FreeAddr(d)
+			_, port, _ := net.SplitHostPort(addr)
+			n.Flags = append(n.Flags, flag, port)
+			return addr
+		}
+		n.TLSAddr = open("--tls-port")
+		standalone = append(standalone, open("--tls-standalone-port"))
 	}
 	s := d.startCluster(redoubt, o)
-	return entrance{s, addrs[s.cluster.Leader()], d.clientFlags}
+	return s, standalone
 }
 
-func (d deployment) startValkeys() entrance {
+func (d deployment) startValkeys(name string, count int, flags ...string) entrance {
+	flags = append(flags, d.serverFlags...)
 	program := d.valkeyProgram("valkey-server")
-	s := &system{bench: d.bench, name: valkeyTrio}
+	s := &system{bench: d.bench, name: name}
 	addr := testcluster.FreeAddr(d)
 	host, port, _ := net.SplitHostPort(addr)
-	s.launchRedis(program, append([]string{"--tls-port", port}, d.serverFlags...)...)
-	for range d.nodes - 1 {
-		s.launchRedis(program, append([]string{"--tls-replication", "yes", "--replicaof", host, port}, d.serverFlags...)...)
+	s.launchRedis(program, append([]string{"--tls-port", port}, flags...)...)
+	for range count - 1 {
+		s.launchRedis(program, append([]string{"--tls-replication", "yes", "--replicaof", host, port}, flags...)...)
 	}
 	s.settle()
 	return entrance{s, addr, d.clientFlags}

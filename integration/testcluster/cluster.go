@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -60,6 +61,8 @@ type Node struct {
 	RespAddr, RaftAddr string
 	// SentinelAddr, StandaloneAddr and HTTPAPIAddr are empty unless the Options ask for such ports.
 	SentinelAddr, StandaloneAddr, HTTPAPIAddr string
+	// TLSAddr, if Options.Prepare sets it, is where others join through this node.
+	TLSAddr string
 	// Flags are passed to this node on every launch, after Options.Flags.
 	Flags []string
 	// Wrapper is a command, such as unshare, to which the node's command line is appended.
@@ -100,7 +103,7 @@ func Start(t T, o Options) *Cluster {
 func (c *Cluster) Join(via *Node) *Node {
 	c.t.Helper()
 	n := c.Add()
-	n.Flags = append(n.Flags, "--join", via.RespAddr)
+	n.Flags = append(n.Flags, "--join", cmp.Or(via.TLSAddr, via.RespAddr))
 	n.Launch()
 	return n
 }
