@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/fsm/internal/slotmove"
 	"github.com/redoubtdb/redoubt/fsm/internal/spool"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // Restores and snapshots replace the whole dataset. A node with a memory limit may have no room for both, so it drops
@@ -62,8 +63,8 @@ func PeakCapacity(limit int64) int64 { return limit / 100 * peakPercent }
 // Clean reclaims a little of the memory of replaced items, and reports whether there may be more. Writes do that as
 // they go, so it is for what remains when they pause. It holds the lock for a fraction of a millisecond.
 func (m *machine) Clean() (more bool) {
-	if m.usage.bytes.Load() < segment.Bytes { // An empty node need not disturb its readers.
-		return false
+	if m.usage.bytes.Load() < segment.Bytes && !heaproom.Defrag.Running.Load() {
+		return false // An empty node need not disturb its readers.
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -65,6 +65,20 @@ func TestGrownValuesKeepNoSegmentAlive(t *testing.T) {
 	}
 }
 
+// Without this, the other tests of this build would not reach strings that are too long for a segment.
+func TestLongStringsMove(t *testing.T) {
+	c := &machineConn{r: newReplicas(t), proto: 2}
+	address := func(args ...string) *byte {
+		_, err := c.Do(args...)
+		testenv.Must(t, err)
+		core, key := &c.r.m[0].core, []byte("k")
+		return &store.UnsafeBytes(core.DBs[0].Get(core.Hash.Sum(key), key).Value().Text())[0]
+	}
+	if address("SET", "k", strings.Repeat("v", 16<<10)) == address("SET", "other", "v") {
+		t.Error("the string has stayed where it was")
+	}
+}
+
 func cloneStrings(v *respclient.Value) {
 	v.Str = strings.Clone(v.Str)
 	for i := range v.Elems {

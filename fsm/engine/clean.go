@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"github.com/redoubtdb/redoubt/fsm/internal/defrag"
 	"github.com/redoubtdb/redoubt/fsm/internal/segment"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
@@ -65,7 +66,20 @@ func (m *State) CatchUp() bool {
 	}
 	m.Heap.caughtUpAt = m.Seq
 	p.ExtraBytes = catchUpBytes
-	return m.clean(p, cleanedDatabasesMax)
+	cleaned := m.clean(p, cleanedDatabasesMax)
+	m.noteMoved(m.Heap.defrag.CatchUp(m.dataset()))
+	return cleaned || m.Heap.defrag.Running()
+}
+
+func (m *State) dataset() defrag.Dataset {
+	database := func(index int) defrag.Database { return m.DBs[index].Movable() }
+	return defrag.Dataset{Bytes: m.DBs[0].Total.Bytes, Databases: len(m.DBs), Database: database}
+}
+
+func (m *State) noteMoved(bytes int64) {
+	if m.Heap.written += bytes; m.Heap.written >= relieveBytes {
+		m.relieve(0)
+	}
 }
 
 // cleanInCall makes room for a running executor. A snapshot that has just been given up has left dead space behind, and
@@ -79,15 +93,15 @@ func (m *State) cleanInCall(working int64) {
 func (m *State) clean(p segment.Policy, databases int) (cleaned bool) {
 	moved := func(bytes int64) {
 		cleaned = true
-		if m.Heap.written += bytes; m.Heap.written >= relieveBytes {
-			m.relieve(0)
-		}
+		m.noteMoved(bytes)
 	}
 	for range min(databases, len(m.DBs)) {
 		if m.Heap.cleanedDB++; m.Heap.cleanedDB >= len(m.DBs) {
 			m.Heap.cleanedDB = 0
 		}
-		m.DBs[m.Heap.cleanedDB].Clean(m.Hash, p, moved)
+		ks := m.DBs[m.Heap.cleanedDB]
+		ks.Clean(m.Hash, p, moved)
+		m.Heap.defrag.Note(ks.Movable().TakeTurnover())
 	}
 	return cleaned
 }

@@ -24,6 +24,7 @@ func (m *State) noteCall(c *command.Call) {
 	}
 	if m.noteWrite(bytes, 0) {
 		m.Clean()
+		m.noteMoved(m.Heap.defrag.Step(m.dataset()))
 	}
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"sync/atomic"
 
+	"github.com/redoubtdb/redoubt/fsm/internal/defrag"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
@@ -85,6 +86,7 @@ type Heap struct {
 	cleanedDB int
 	// caughtUpAt is Seq at the last CatchUp, by which the next one tells that writes have paused.
 	caughtUpAt uint64
+	defrag     defrag.Defragmenter
 }
 
 // NewDatabases returns n empty databases that share one store.Usage.

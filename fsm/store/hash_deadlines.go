@@ -204,6 +204,9 @@ func (ks *Keyspace) SetValue(hash uint64, it *Item, v Value) bool {
 	if !it.SetValue(v) {
 		return false
 	}
+	if it.Big() != nil { // The length of the old string would be a cache miss, so only the new one counts.
+		itemsOf(ks).noteTurnover(it)
+	}
 	if now := it.moduleKeys(); modules+now > 0 {
 		ks.ModuleKeys += now - modules
 		ks.labels.Update(it.Key(), formerLabels, it.labels())

@@ -17,6 +17,8 @@ type items struct {
 	arena   segment.Arena
 	// cleanings counts the segments that have been emptied, after which a walk must find its place again.
 	cleanings uint64
+	turnover  int64 // see TakeTurnover
+	renewal   renewal
 }
 
 func (t *items) record(ref segment.Ref) *Item { return (*Item)(t.arena.At(ref)) }
@@ -44,12 +46,13 @@ func (t *items) setRecord(hash uint64, ref segment.Ref) (was *Item) {
 	if old, replaced := t.records.Set(hash, ref); replaced {
 		return t.free(old)
 	}
-	was, _ = t.objects.Delete(hash)
-	return was
+	return t.deleteObject(hash)
 }
 
 func (t *items) setObject(hash uint64, it *Item) (was *Item) {
+	t.noteTurnover(it)
 	if was, replaced := t.objects.Set(hash, it); replaced {
+		t.noteTurnover(was)
 		return was
 	}
 	return t.deleteRecord(hash)
@@ -57,8 +60,14 @@ func (t *items) setObject(hash uint64, it *Item) (was *Item) {
 
 func (t *items) delete(hash uint64) (was *Item) {
 	if was = t.deleteRecord(hash); was == nil {
-		was, _ = t.objects.Delete(hash)
+		was = t.deleteObject(hash)
 	}
+	return was
+}
+
+func (t *items) deleteObject(hash uint64) (was *Item) {
+	was, _ = t.objects.Delete(hash)
+	t.noteTurnover(was)
 	return was
 }
 

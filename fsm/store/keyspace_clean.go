@@ -41,6 +41,9 @@ func (t *items) newRecord(words int, from segment.Origin) (*Item, segment.Ref) {
 // command can observe. A pointer from before stays readable, but a change through it would be lost, so the caller must
 // hold none that it will modify unless p.OnlyCopied is set. moved is told the bytes that each step has allocated.
 func (ks *Keyspace) Clean(key HashKey, p segment.Policy, moved func(bytes int64)) {
+	if !p.OnlyCopied && ks.renew() {
+		moved(renewedBytes)
+	}
 	t := itemsOf(ks)
 	if t.arena.Empty() {
 		return

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/resp/wire"
 )
@@ -75,7 +76,8 @@ func (t *Text) Memory(m Memory, clients int64, scripts Scripts, cfg *config.Conf
 	t.zeros("mem_cluster_links", "mem_aof_buffer")
 	t.Field("mem_feeds", m.Feeds)
 	t.Field("mem_allocator", "go")
-	t.zeros("active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects")
+	t.flag("active_defrag_running", heaproom.Defrag.Running.Load())
+	t.zeros("lazyfree_pending_objects", "lazyfreed_objects")
 }
 
 // scripts prints the memory of scripts and functions. Redis keeps an interpreter for each kind. This server keeps
@@ -132,6 +134,7 @@ func (m Memory) WriteStats(w *wire.Writer, clients, keys int64) {
 const (
 	doctorBytesMin    = 64 << 20 // smaller heaps are never reported
 	doctorPeakRatio   = 1.5
+	doctorHolesRatio  = 1.5
 	doctorRSSRatio    = 2.0
 	doctorClientBytes = 256 << 10 // average per client
 )
@@ -141,18 +144,24 @@ func (m Memory) Doctor(clients, count int64) string {
 	h, rss := m.heap, sysinfo.ProcessRSS()
 	var b strings.Builder
 	note := func(format string, args ...any) { fmt.Fprintf(&b, "- "+format+"\n", args...) }
-	if quotient(h.peak, h.used) > doctorPeakRatio {
+	if quotient(h.peak, h.active) > doctorPeakRatio {
 		note("At its peak the heap took %s, now it takes %s. The runtime gives memory back slowly; MEMORY PURGE does so at once.",
-			humanBytes(h.peak), humanBytes(h.used))
+			humanBytes(h.peak), humanBytes(h.active))
 	}
-	if quotient(rss, h.used) > doctorRSSRatio {
-		note("The process takes %s for %s of objects. Room for garbage is normal (GOGC); GOMEMLIMIT bounds it.",
-			humanBytes(rss), humanBytes(h.used))
+	if f := heaproom.Fragmented(); f.Short {
+		note("This node holds the cluster back: %s.", f.Advice())
+	} else if quotient(h.active, h.used) > doctorHolesRatio {
+		note("%s are gaps between objects, which only objects of the same size can fill. The node moves strings to close "+
+			"them. Those between the elements of large collections stay until it restarts.", humanBytes(h.active-h.used))
+	}
+	if quotient(rss, h.active) > doctorRSSRatio {
+		note("The process takes %s for a heap of %s. An idle node returns free memory within minutes, and MEMORY PURGE at once.",
+			humanBytes(rss), humanBytes(h.active))
 	}
 	if count > 0 && clients/count > doctorClientBytes {
 		note("Clients use %s on average: look for large queries, replies and transactions with CLIENT LIST.", humanBytes(clients/count))
 	}
-	if h.used < doctorBytesMin || b.Len() == 0 {
+	if h.resident < doctorBytesMin || b.Len() == 0 {
 		return "Nothing stands out: " + humanBytes(h.used) + " of objects, " + humanBytes(rss) + " for the process.\n"
 	}
 	return "Possible memory problems:\n\n" + b.String()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/resp/pubsub"
 	"github.com/redoubtdb/redoubt/resp/stats"
 	"github.com/redoubtdb/redoubt/resp/tracking"
@@ -95,9 +96,12 @@ func (t *Text) Stats(st *stats.Counters, rates Rates, replIn int64, hub *pubsub.
 	t.Field("pubsub_channels", hub.Len(pubsub.Channel))
 	t.Field("pubsub_patterns", hub.Len(pubsub.Pattern))
 	t.Field("pubsubshard_channels", hub.Len(pubsub.ShardChannel))
-	t.zeros("latest_fork_usec", "total_forks",
-		"migrate_cached_sockets", "slave_expires_tracked_keys", "active_defrag_hits", "active_defrag_misses",
-		"active_defrag_key_hits", "active_defrag_key_misses", "total_active_defrag_time", "current_active_defrag_time")
+	t.zeros("latest_fork_usec", "total_forks", "migrate_cached_sockets", "slave_expires_tracked_keys")
+	moves := heaproom.Defrag.Moves.Load()
+	t.Field("active_defrag_hits", moves)
+	t.zeros("active_defrag_misses")
+	t.Field("active_defrag_key_hits", moves)
+	t.zeros("active_defrag_key_misses", "total_active_defrag_time", "current_active_defrag_time")
 	tracked := tracker.Stats()
 	t.Field("tracking_total_keys", tracked.Keys)
 	t.Field("tracking_total_items", tracked.Items)

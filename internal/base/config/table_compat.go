@@ -7,6 +7,7 @@ const (
 	whyRaft       = "Raft manages replication"
 	whyNoBus      = "Redoubt does not use the Redis Cluster bus"
 	whyRuntime    = "the Go runtime manages memory"
+	whyDefrag     = "defragmentation is always on, and paces itself"
 	whyGoroutines = "the Go runtime schedules the server's work"
 	whyManager    = "this is left to the service manager"
 	whyCrash      = "the Go runtime writes the crash reports"
@@ -70,13 +71,13 @@ var compatSettings = []*Setting{
 		alias("cluster-slave-validity-factor").noEffect(whyRaft),
 	boolean("cluster-require-full-coverage", true, "stop when slots are missing").noEffect(whyNoBus),
 
-	boolean("activedefrag", false, "defragment memory").noEffect(whyRuntime),
-	integer("active-defrag-cycle-max", 25, 1, 99, "", "maximum defragmentation effort").noEffect(whyRuntime),
-	integer("active-defrag-cycle-min", 1, 1, 99, "", "minimum defragmentation effort").noEffect(whyRuntime),
-	memory("active-defrag-ignore-bytes", 100<<20, 1, maxI64, "fragmented bytes to ignore").noEffect(whyRuntime),
-	integer("active-defrag-max-scan-fields", 1000, 1, maxI64, "", "maximum fields scanned in one step").noEffect(whyRuntime),
-	integer("active-defrag-threshold-lower", 10, 0, 1000, "", "fragmentation at which defragmentation starts").noEffect(whyRuntime),
-	integer("active-defrag-threshold-upper", 100, 0, 1000, "", "fragmentation at which the effort is highest").noEffect(whyRuntime),
+	boolean("activedefrag", false, "defragment memory").noEffect(whyDefrag),
+	integer("active-defrag-cycle-max", 25, 1, 99, "", "maximum defragmentation effort").noEffect(whyDefrag),
+	integer("active-defrag-cycle-min", 1, 1, 99, "", "minimum defragmentation effort").noEffect(whyDefrag),
+	memory("active-defrag-ignore-bytes", 100<<20, 1, maxI64, "fragmented bytes to ignore").noEffect(whyDefrag),
+	integer("active-defrag-max-scan-fields", 1000, 1, maxI64, "", "maximum fields scanned in one step").noEffect(whyDefrag),
+	integer("active-defrag-threshold-lower", 10, 0, 1000, "", "fragmentation at which defragmentation starts").noEffect(whyDefrag),
+	integer("active-defrag-threshold-upper", 100, 0, 1000, "", "fragmentation at which the effort is highest").noEffect(whyDefrag),
 	boolean("activerehashing", true, "rehash in idle time").noEffect(whyRuntime),
 	boolean("jemalloc-bg-thread", true, "purge memory in the background").noEffect(whyRuntime),
 	boolean("lazyfree-lazy-eviction", false, "free evicted keys in the background").noEffect(whyRuntime),

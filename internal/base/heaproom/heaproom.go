@@ -25,6 +25,11 @@
 // The cleaner of segments (docs/adr/0063) learns from Watched how much room there is, and from a Lifetime when a copy
 // of the data is gone.
 //
+// # Holes
+//
+// A free slot in a span that is in use can only take an object of the same size (docs/adr/0071). The defragmenter asks
+// Holes how many there are. Fragmented tells the cluster when they fill the heap all the same.
+//
 // The heap belongs to the process, so the state of this package does too. Any goroutine may call it.
 package heaproom
 
@@ -35,8 +40,8 @@ import (
 
 // heapSizes are in bytes. live is as of the last of cycles collections, and objects includes the garbage since.
 type heapSizes struct {
-	goLimit, inUse, objects, live int64
-	cycles                        uint64
+	goLimit, inUse, objects, live, holes int64
+	cycles                               uint64
 }
 
 // readHeap takes about a microsecond.
@@ -45,10 +50,11 @@ func readHeap() heapSizes {
 		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/memory/classes/heap/unused:bytes"},
 	}
 	metrics.Read(s)
 	value := func(i int) int64 { return int64(s[i].Value.Uint64()) }
-	return heapSizes{value(0), value(1) - value(2) - value(3), value(4), value(5), s[6].Value.Uint64()}
+	return heapSizes{value(0), value(1) - value(2) - value(3), value(4), value(5), value(7), s[6].Value.Uint64()}
 }
 
 // limit returns GOMEMLIMIT, or the limit of Watch if that is lower.

@@ -61,6 +61,8 @@ type watch struct {
 	count   atomic.Int32 // the length of holds
 	mu      sync.Mutex
 	holds   []*Hold
+
+	shortage shortage
 }
 
 var current atomic.Pointer[watch]
@@ -123,7 +125,15 @@ func (h *Hold) End() {
 	}
 }
 
-func (w *watch) figures() figures { return figures{w.read(), w.dataBytes(), w.written.Load()} }
+// figures counts holes as live, beyond those that any collection leaves. Holds are then given up before writes are
+// refused.
+func (w *watch) figures() figures {
+	h := w.read()
+	excess := max(h.holes-w.limit/100*holesPercent, 0)
+	h.live += excess
+	h.objects += excess
+	return figures{h, w.dataBytes(), w.written.Load()}
+}
 
 // Relieve is called under the lock of writes, every megabyte or so. written is about how much they have allocated since
 // the last call, including the coming bytes that they are about to allocate. Without holds it costs two atomic loads.

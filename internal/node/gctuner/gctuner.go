@@ -14,6 +14,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 const (
@@ -114,6 +116,7 @@ func Run(ctx context.Context, node func() Node) {
 		case <-heapCheck:
 		case <-burstBegan:
 		case <-collected:
+			r.data = max(r.data, node().DataBytes)
 			r.allocated, idleCheck = sumMetrics(allocatedBytes), time.After(idleAfter)
 		case now := <-idleCheck:
 			if !r.shouldRelease(now, sumMetrics(allocatedBytes)) {
@@ -121,9 +124,13 @@ func Run(ctx context.Context, node func() Node) {
 				continue
 			}
 			idleCheck = nil
-			if live := liveBytes(); heldBytes() > live+max(headroomMin/2, live/8) {
+			data := node().DataBytes
+			if data > headroomMin { // Deletes could free much without causing a collection.
+				idleCheck = time.After(idleAfter)
+			}
+			if r.worthReleasing(data) {
 				debug.FreeOSMemory()
-				r.released = now
+				r.released, r.data, r.moves = now, data, heaproom.Defrag.Moves.Load()
 			}
 		}
 		heapCheck = t.tune(node)
@@ -196,12 +203,21 @@ const (
 type idleDetector struct {
 	allocated uint64 // bytes at the last check
 	released  time.Time
+	data      uint64 // the most bytes of data that have been seen since then
+	moves     int64  // the defragmenter's count at that time
 }
 
 func (r *idleDetector) shouldRelease(now time.Time, allocated uint64) bool {
 	quiet := allocated-r.allocated < idleBytesMax
 	r.allocated = allocated
 	return quiet && now.Sub(r.released) >= releaseIntervalMin
+}
+
+// worthReleasing reports whether the heap is well above what was last found alive, or whether keys have been deleted
+// or moved, which the collector may not have seen.
+func (r *idleDetector) worthReleasing(data uint64) bool {
+	exceeds := func(a, b uint64) bool { return a > b+max(headroomMin/2, b/8) }
+	return exceeds(heldBytes(), liveBytes()) || exceeds(r.data, data) || r.moves != heaproom.Defrag.Moves.Load()
 }
 
 // heldBytes returns the memory held by live objects, dead objects and free pages.

@@ -117,17 +117,22 @@ func (h *history) allKeys() []string {
 	return []string{h.key()}
 }
 
+// pieceBytesMax lets a string of elementsMax pieces reach about 16 KiB.
+const pieceBytesMax = 2 << 10
+
 func (c *Client) add(conn Conn, h *history) {
 	e, padding := &element{number: len(h.sent) + 1}, 0
 	if c.o.Rand(4*elementsMax) == 0 {
 		padding = c.o.LargeBytes + c.o.Rand(c.o.LargeBytes+1)
+	} else if h.valueType.name == "string" { // It grows through the sizes that the defragmenter moves.
+		padding = c.o.Rand(min(c.o.LargeBytes, pieceBytesMax) + 1)
 	}
 	e.text = textOf(e.number, padding)
 	h.sent = append(h.sent, e)
 	switch conn.Write(h.add(h.value, e)...) {
 	case command.Applied:
 		e.state = present
-		if padding > 0 {
+		if padding > 0 && padding >= c.o.LargeBytes {
 			c.Counts.Large++
 		}
 	case command.Unknown:
