@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,6 +24,10 @@ type dataSet struct {
 	// fill has the commands that are sent once for each key, in this order.
 	fill   []string
 	writes string
+	// cachedBytes, if not 0, makes it a cache under eviction whose maxmemory is that much for each key.
+	cachedBytes int
+	// pace, if not 0, takes the place of dataSetPace.
+	pace int
 }
 
 const (
@@ -34,6 +39,7 @@ const (
 	reportJob   = "XADD bull:mail:events MAXLEN ~ 10000 * event completed jobId {n} prev active"
 	touchHash   = "HINCRBY user:{id} visits 1"
 	extendHash  = "EXPIRE user:{id} {ttl}"
+	setPage     = "SET page:{id} {page} EX {ttl}"
 )
 
 var dataSets = []dataSet{
@@ -49,11 +55,14 @@ var dataSets = []dataSet{
 		fill:   []string{finishJob, completeJob},
 		writes: "LPUSH bull:mail:wait {n};LTRIM bull:mail:wait 0 999;" + finishJob + ";" + completeJob + ";" + reportJob,
 	},
+	{name: "pages", share: 0.1, fill: []string{setPage}, writes: setPage, cachedBytes: 2 << 10, pace: 1000},
 }
 
 const (
 	// dataSetPace is the default rate of writes. Three nodes sustain it on two slow cores.
 	dataSetPace = 8000
+	// cacheBytesMin is added to the maxmemory of a cache, for what an empty server and a change feed take.
+	cacheBytesMin = 80 << 20
 	// collectionsMin is how many garbage collections of the leader the period without an event must span.
 	collectionsMin = 3
 )
@@ -91,8 +100,17 @@ func (r *dataSetRun) measureSystems() {
 		r.scoped(func() { r.measure(r.startTraced("baseline", r.peers.baseline)) })
 	}
 	if !r.pausing.alone {
-		r.scoped(func() { r.measure(r.startValkey(valkeyTrio, r.nodes, "--auto-aof-rewrite-percentage", "0")) })
+		flags := append(r.cacheFlags(), "--auto-aof-rewrite-percentage", "0")
+		r.scoped(func() { r.measure(r.startValkey(valkeyTrio, r.nodes, flags...)) })
 	}
+}
+
+func (r *dataSetRun) cacheFlags() []string {
+	if r.data.cachedBytes == 0 {
+		return nil
+	}
+	maxmemory := cacheBytesMin + int64(r.at.keys)*int64(r.data.cachedBytes)
+	return []string{"--maxmemory", strconv.FormatInt(maxmemory, 10), "--maxmemory-policy", "allkeys-lru"}
 }
 
 // manualSnapshots keeps the number of entries from causing a snapshot.
@@ -104,7 +122,7 @@ func (r *dataSetRun) startTraced(name, binary string) *system {
 	o.Binary = binary
 	o.Prepare = func(n *testcluster.Node) {
 		n.Wrapper = []string{"env", "GODEBUG=gctrace=1"}
-		n.Flags = slices.Clone(manualSnapshots)
+		n.Flags = slices.Concat(manualSnapshots, r.cacheFlags())
 	}
 	return r.startCluster(name, o)
 }
@@ -144,10 +162,7 @@ func (r *dataSetRun) title(what string) string {
 }
 
 func (r *dataSetRun) pace() float64 {
-	if r.pausing.pace == 0 {
-		return dataSetPace
-	}
-	return float64(r.pausing.pace)
+	return float64(cmp.Or(r.pausing.pace, r.data.pace, dataSetPace))
 }
 
 // period adds a row for the writes that are made while do runs.

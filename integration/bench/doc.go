@@ -33,10 +33,11 @@
 // beside a Valkey with two replicas (pauses.go). -plot draws it over time. The modes "snapshot" and "long-read" are
 // parts of it.
 //
-// The mode "data-sets" fills the servers with strings, sessions, hashes under a TTL or a queue's jobs (datasets.go). At
-// a fixed pace of writes it measures latency and memory with no event and during each, and the time from a crash of all
-// servers to the next write. It compares with an almost empty cluster, with a Valkey with two replicas, and with the
-// program of -baseline. All of it takes hours and 20 GiB; -data, -keys, -run and -rounds narrow it.
+// The mode "data-sets" fills the servers with strings, sessions, hashes under a TTL, a queue's jobs, or a cache of
+// pages under eviction (datasets.go). At a fixed pace of writes it measures latency and memory with no event and during
+// each, and the time from a crash of all servers to the next write. It compares with an almost empty cluster, with a
+// Valkey with two replicas, and with the program of -baseline. All of it takes hours and 20 GiB; -data, -keys,
+// -run and -rounds narrow it.
 //
 // The mode "as-deployed" compares with a Valkey and its replicas, with TLS for clients and between nodes (deployed.go).
 // The mode "proxy" adds an archive and a proxy on Redoubt's side.

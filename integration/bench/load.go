@@ -28,7 +28,7 @@ const (
 
 // template is a command whose words may end in a number: {n} is a random key number (or the next one while keys are
 // filled), {id} the same with a fixed width, {any} a number that no key has, and {ttl} between an hour and a day in
-// seconds.
+// seconds. {page} is not a number, but a value of 1 to 16 KiB.
 type template []word
 
 type word struct {
@@ -44,9 +44,29 @@ const (
 	fixedNumber
 	anyNumber
 	ttlNumber
+	pageText
 )
 
-var numberKinds = map[string]numberKind{"n}": plainNumber, "id}": fixedNumber, "any}": anyNumber, "ttl}": ttlNumber}
+var numberKinds = map[string]numberKind{
+	"n}": plainNumber, "id}": fixedNumber, "any}": anyNumber, "ttl}": ttlNumber, "page}": pageText,
+}
+
+const (
+	pageBytesMin = 1 << 10
+	pageBytesMax = 16 << 10
+	// Pages differ by up to pageBytesSpread at any moment, and go through all sizes in pageSizesPeriod.
+	pageBytesSpread = 2 << 10
+	pageSizesPeriod = time.Minute
+)
+
+var longestPage = filler(pageBytesMax)
+
+// page returns a value whose size drifts, since that is what fragments a heap.
+func page(rng *rand.Rand) string {
+	phase := float64(time.Now().UnixNano()%int64(pageSizesPeriod)) / float64(pageSizesPeriod)
+	least := pageBytesMin + int(phase*(pageBytesMax-pageBytesMin-pageBytesSpread))
+	return longestPage[:least+rng.IntN(pageBytesSpread+1)]
+}
 
 // idBase gives ids 12 digits, so that key:{id} is as long as redis-benchmark's keys.
 const idBase = 100_000_000_000
@@ -91,6 +111,8 @@ func (t template) words(to []string, n int, rng *rand.Rand) []string {
 			w.text += strconv.FormatInt(2*idBase+rng.Int64N(1<<52), 10)
 		case ttlNumber:
 			w.text += strconv.Itoa(3600 + rng.IntN(23*3600))
+		case pageText:
+			w.text += page(rng)
 		}
 		to = append(to, w.text)
 	}
