@@ -137,6 +137,8 @@ func (n *Node) startServices() {
 	p.Handle(peerrpc.MethodUnblock, n.blocked.HandleUnblock)
 	p.Handle(peerrpc.MethodPresence, n.blocked.HandlePresence)
 	p.Handle(peerrpc.MethodDigest, n.checker.HandleDigest)
+	p.Handle(peerrpc.MethodCeiling, n.capacity.HandleCeiling)
+	n.everyTick(func() bool { return false }, func() { n.capacity.PollCeilings(n.rpc, n.view.Servers()) })
 	for _, run := range []func(){
 		n.blocked.Run, n.clock.Run, n.disk.Run, n.evictor.Run, n.compactor.Run, n.checker.Run, n.importer.Run,
 	} {

@@ -193,10 +193,12 @@ func (m *machine) WithIndexes(bytes int64) int64 {
 // lock.
 func (m *machine) OverMaxmemory() (over, evictable bool) {
 	e := m.eviction()
-	if e.Limit == 0 || m.Memory() <= e.Limit || m.Import() != nil { // An import must not lose keys.
-		return false, false
-	}
 	switch {
+	case e.Limit == 0 || m.Import() != nil: // An import must not lose keys.
+		return false, false
+	case m.Memory() <= e.Limit:
+		peak := m.Budget().Peak // It is below the limit while a member's memory is fragmented.
+		return peak > 0 && m.Memory() > peak, false
 	case e.Policy == 0:
 		return true, false
 	case e.Policy.Volatile():

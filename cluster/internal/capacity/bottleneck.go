@@ -16,7 +16,12 @@ const alikeShare = 8
 
 // Bottleneck names the members that hold the memory budget below what the others allow, or returns "".
 func (l *Limits) Bottleneck() string {
-	return bottleneck(l.machine.Cluster().Members, l.machine.Budget(), l.host.MaxMemory())
+	b := l.machine.Budget()
+	if lowered(b) && l.machine.Memory() > b.Peak-b.Peak/alikeShare {
+		return "a member's memory is fragmented, so writes that would take the data above " + MiB(b.Peak) +
+			" get OOM; MEMORY DOCTOR on each node tells more"
+	}
+	return bottleneck(l.machine.Cluster().Members, b, l.host.MaxMemory())
 }
 
 func bottleneck(members []fsm.Member, budget fsm.Budget, maxmemory int64) string {

@@ -78,6 +78,7 @@ func follow(logged, now, step int64) int64 {
 func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 	memory := l.machine.Memory()
 	b := holdData(budgetFor(limit, l.host.MaxMemory()), old, memory)
+	b.Peak = l.peakWithin(b.Peak, limit)
 	if l.machine.Level() < fsm.LevelMemory {
 		return b
 	}
@@ -108,7 +109,9 @@ func (l *Limits) SyncBudget() error {
 	}
 	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak, "machine_bytes", b.Machine)
 	switch {
-	case b.Data == old.Data && b.Peak == old.Peak && b.Machine == old.Machine:
+	case lowered(b) && !lowered(old):
+		log.Warn("a member's memory is fragmented, so the data may grow only to peak_bytes until it is back")
+	case b.Data == old.Data && lowered(b) == lowered(old) && b.Machine == old.Machine:
 	case b.Data > budgetFor(limit, l.host.MaxMemory()).Data:
 		log.Warn("the data exceed what the member with the least memory can hold; they may not grow, and no key is " +
 			"evicted for that member: give it more memory, remove it, or lower maxmemory")

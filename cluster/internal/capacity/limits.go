@@ -2,7 +2,7 @@
 //
 // Ordinary writes are held to a budget, which the leader derives here and logs (docs/adr/0041). Restores, snapshots,
 // imports and slot moves bring data in bulk, past that check, so each is compared with the capacity before it begins
-// (docs/adr/0042). Limits has no state of its own, and any goroutine may call it.
+// (docs/adr/0042). Any goroutine may call Limits.
 package capacity
 
 import (
@@ -32,14 +32,19 @@ type Limits struct {
 	host    Host
 	machine *fsm.Machine
 	own     int64
-	// liveHeap is heaproom.Live, except in tests.
-	liveHeap func() int64
-	log      *slog.Logger
+	// liveHeap and fragmented are those of package heaproom, except in tests.
+	liveHeap   func() int64
+	fragmented func() heaproom.Fragmentation
+	ceilings   ceilings
+	log        *slog.Logger
 }
 
 // New returns the limits as seen by a node whose process may use own bytes. Zero means that no limit is known.
 func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
-	return &Limits{host: h, machine: m, own: own, liveHeap: heaproom.Live, log: log}
+	return &Limits{
+		host: h, machine: m, own: own, liveHeap: heaproom.Live, fragmented: heaproom.Fragmented, log: log,
+		ceilings: ceilings{reports: map[string]report{}},
+	}
 }
 
 // Lowest returns the lowest memory limit of all members, in bytes, or 0 if none knows a limit. A member that is
@@ -78,8 +83,9 @@ func (l *Limits) Check(what string, memory int64) error {
 
 // CheckImport is stricter than Check, because the budget must have room for the source's next commands.
 func (l *Limits) CheckImport(what string, memory int64) error {
-	limit := l.Lowest()
-	return checkRoom(what, memory, "the smallest member", limit, cmp.Or(l.machine.Budget().Data, fsm.Capacity(limit)))
+	limit, b := l.Lowest(), l.machine.Budget()
+	room := cmp.Or(min(b.Data, b.Peak), fsm.Capacity(limit))
+	return checkRoom(what, memory, "the smallest member", limit, min(room, l.lowestCeiling()))
 }
 
 // CheckMember refuses to send data of the given size to a member that they would kill. One with as much memory

@@ -23,4 +23,5 @@ const (
 	MethodArchive   = 50 // from the leader: JSON upload.Status -> the id of the last run whose sign was found
 
 	MethodClusterStatus = 62 // for the leader: JSON true to include the dashboards, or false -> JSON ClusterStatus
+	MethodCeiling       = 63 // from the leader: nothing -> the bytes of data that the member has room for, u64
 )

@@ -20,7 +20,8 @@ const (
 	Connections  = "connections"
 	Certificates = "certificates"
 	Archive      = "archive"
+	Memory       = "memory"
 )
 
 // Topics lists them.
-var Topics = []string{Settings, Bootstrap, Connections, Certificates, Archive}
+var Topics = []string{Settings, Bootstrap, Connections, Certificates, Archive, Memory}

@@ -202,7 +202,7 @@ func (b *backend) Export() (replication.Export, error) { return b.Node.Export() 
 func (b *backend) MemoryInfo() info.Dataset {
 	used := b.Machine.Memory()
 	return info.Dataset{
-		Used: used, Empty: fsm.MemoryBase, Budget: b.Machine.Budget().Data,
+		Used: used, Empty: fsm.MemoryBase, Budget: min(b.Machine.Budget().Data, b.Machine.Budget().Peak),
 		Feeds: b.Machine.FeedMemory(), Unfilled: max(used-b.Machine.HeldMemory(), 0),
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 )
 
 // findings implements cluster.Config.Findings. The status, the console, the strict check, the checklist and the choice
@@ -13,6 +14,9 @@ func (s *server) findings() (all []finding.Finding) {
 		text := fmt.Sprintf("it has reached maxclients (%d), and turns new clients away: raise that, or close idle "+
 			"connections", s.cfg.Int("maxclients"))
 		all = append(all, finding.Finding{Topic: finding.Connections, Text: text})
+	}
+	if f := heaproom.Fragmented(); f.Short {
+		all = append(all, finding.Finding{Topic: finding.Memory, Text: f.Advice()})
 	}
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
