@@ -94,7 +94,10 @@ func (tx *Tx) touch(it *store.Item, counts bool) {
 // SetAccess sets the LFU counter of an item and dates its last access idle seconds before now.
 func SetAccess(it *store.Item, uses, idle, now int64) {
 	idle = min(idle, LRUClockMask-secondsDay) // the longest idle time that can be represented
-	it.Access.Store(uint32(uses)<<lruClockBits | uint32(now-idle)&LRUClockMask)
+	access := uint32(uses)<<lruClockBits | uint32(now-idle)&LRUClockMask
+	if it.Access.Load() != access { // An atomic store waits for all earlier stores, such as those of the last reply.
+		it.Access.Store(access)
+	}
 }
 
 // oneIn returns true with probability 1/n. It must not use the entry's generator, because the number of draws differs

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/internal/exthash"
 	"github.com/redoubtdb/redoubt/fsm/internal/segment"
+	"github.com/redoubtdb/redoubt/internal/base/vecmath"
 )
 
 // items maps each hash to the first item of its chain. An item is either a record in a segment or an object of its own,
@@ -153,6 +154,12 @@ type anyItems interface {
 
 func itemsOf(ks *Keyspace) *items { return ks.Items.anyItems.(*items) }
 
+const (
+	cacheLineBytes = 64
+	// prefetchedBytesMax is how much of an item is loaded ahead. The processor foresees the rest.
+	prefetchedBytesMax = 512
+)
+
 // Prefetch loads the buckets and items of up to exthash.GroupMax hashes into the processor's cache. The result only
 // keeps the compiler from removing the loads.
 //
@@ -163,10 +170,13 @@ func (ks *Keyspace) Prefetch(hashes []uint64) (sum uint64) {
 	var found [exthash.GroupMax]*Item
 	for i, hash := range hashes {
 		found[i] = t.first(hash)
+		vecmath.Prefetch(found[i], 2*cacheLineBytes) // Unlike a load, this takes nil, and does not hold up the next search.
 	}
 	for _, it := range found[:len(hashes)] {
 		if it != nil {
 			sum += it.Version
+			// A record begins anywhere in a cache line, so its end may lie in one more.
+			vecmath.Prefetch(it, min((it.words()-1)*segment.WordBytes+cacheLineBytes, prefetchedBytesMax))
 		}
 	}
 	for _, it := range found[:len(hashes)] {
