@@ -34,6 +34,7 @@ func (s *server) awaitOpen(ended <-chan error) error {
 			s.node = s.opened.Load()
 			return err
 		case err := <-s.fatal:
+			go s.closeOnceOpen(ended)
 			return err
 		case <-time.After(wait):
 		}
@@ -43,6 +44,15 @@ func (s *server) awaitOpen(ended <-chan error) error {
 			defer s.answerHealthChecks()()
 		}
 		s.logProgress(s.warmUp.tracker.Progress())
+	}
+}
+
+// closeOnceOpen stops a node that has failed while it was opening. The process may go on with another one, after
+// --rejoin. Nothing waits for this, because the disk may hang.
+func (s *server) closeOnceOpen(ended <-chan error) {
+	<-ended
+	if n := s.opened.Load(); n != nil {
+		_ = n.Close() // Its failure has been reported.
 	}
 }
 
