@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -15,6 +16,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/readahead"
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
@@ -74,6 +76,7 @@ type walFiles struct {
 	dir          dirfd.Path
 	guard        *guard
 	segmentBytes int64
+	reads        readahead.Cache
 
 	table atomic.Pointer[types.PersistentState] // the segment table that was last loaded or written
 
@@ -87,7 +90,8 @@ type walFiles struct {
 // walFile is a segment open for writing.
 type walFile struct {
 	types.WritableFile
-	files *walFiles
+	files  *walFiles
+	reader *readahead.File
 
 	// Only the appending goroutine uses these fields.
 	zeroed  int64 // the file has been written up to this offset
@@ -110,7 +114,7 @@ func (v *walFiles) Create(dir, name string, size uint64) (types.WritableFile, er
 	if err != nil {
 		return nil, v.check(opLogMeta, err)
 	}
-	return &walFile{WritableFile: f, files: v}, nil
+	return &walFile{WritableFile: f, files: v, reader: v.reads.Wrap(f)}, nil
 }
 
 func (v *walFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
@@ -118,7 +122,18 @@ func (v *walFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err // not a failure, since raft-wal recreates a missing tail segment
 	}
-	return &walFile{WritableFile: f, files: v}, nil
+	return &walFile{WritableFile: f, files: v, reader: v.reads.Wrap(f)}, nil
+}
+
+func (v *walFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
+	f, err := v.VFS.OpenReader(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.ReaderAt
+		io.Closer
+	}{v.reads.Wrap(f), f}, nil
 }
 
 func (v *walFiles) Delete(dir, name string) error {
@@ -152,8 +167,11 @@ func (v *walFiles) flush() error {
 	return v.guard.failure() // an earlier flush of these files may have failed
 }
 
+func (f *walFile) ReadAt(p []byte, off int64) (int, error) { return f.reader.ReadAt(p, off) }
+
 // WriteAt is called by raft-wal once per append, at increasing offsets.
 func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
+	defer f.reader.Invalidate()
 	n, err := f.WritableFile.WriteAt(p, off)
 	if err == nil {
 		err = f.zeroAhead(len(p), off+int64(len(p)))

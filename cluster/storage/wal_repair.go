@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/redoubtdb/redoubt/cluster/storage/internal/readahead"
 	"github.com/redoubtdb/redoubt/cluster/storage/internal/walformat"
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 )
@@ -45,7 +46,7 @@ func repairTail(dir dirfd.Path, durable uint64, segmentBytes int, logger *slog.L
 		return ignoreMissing(err) // a crash preceded its creation, and raft-wal will create it
 	}
 	defer f.Close()
-	tail, err := walformat.ScanTail(f)
+	tail, err := walformat.ScanTail(new(readahead.Cache).Wrap(f))
 	if err != nil {
 		return err
 	}

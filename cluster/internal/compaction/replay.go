@@ -19,7 +19,7 @@ const (
 	replayGoalDefault = 3 * time.Second
 	// replayPerSnapshotCost is how many times as long as its own work the replay must be that a snapshot saves.
 	replayPerSnapshotCost = 2
-	// A restart spends about this much on reading and checking an entry and each of its bytes, whatever the entry does.
+	// A restart spends up to this much on reading and checking an entry and each of its bytes, whatever the entry does.
 	entryReadCost = 10 * time.Microsecond
 	byteReadCost  = 3 * time.Nanosecond
 	// snapshotByteCost is assumed for each byte of memory that no snapshot of this process has measured.
