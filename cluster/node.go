@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/lifecycle"
 	"github.com/redoubtdb/redoubt/cluster/internal/logclock"
 	"github.com/redoubtdb/redoubt/cluster/internal/logtail"
+	"github.com/redoubtdb/redoubt/cluster/internal/outbound"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/cluster/internal/raftview"
@@ -135,8 +136,9 @@ func (n *Node) startRaft() (err error) {
 		}
 	}
 	n.roster.SetJoining(!has && !n.cfg.Bootstrap)
+	var promiseEnd time.Time // of any vote promise that the previous process gave
 	if has {
-		time.Sleep(n.cfg.Profile.VotePromise) // honor any vote promise that the previous process gave
+		promiseEnd = time.Now().Add(n.cfg.Profile.VotePromise)
 	}
 	n.logs = logtail.New(n.slowDisk.Measure(s.Log()), logtail.Hooks{
 		IsLeader: func() bool { r := n.running.Load(); return r != nil && r.State() == raft.Leader },
@@ -152,7 +154,7 @@ func (n *Node) startRaft() (err error) {
 		n.voter.Brake.Preset(rc)
 	}
 	snapshots := n.scrubber.Guard(n.compactor.Track(s.Snapshots()))
-	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), n.stable, snapshots, n.replication)
+	n.raft, err = raft.NewRaft(rc, n.applier, n.logs.Stubs(), n.stable, snapshots, delayedStart{n.replication, promiseEnd})
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
@@ -167,6 +169,20 @@ func (n *Node) startRaft() (err error) {
 	}
 	n.rollback.Store(n.newRollbackMonitor()) // before anything is applied, which may ask for the status
 	return n.electIfAlone()
+}
+
+// delayedStart keeps Raft from running before a given time, but lets it load the snapshot and read the log meanwhile.
+type delayedStart struct {
+	*outbound.Transport
+	until time.Time
+}
+
+var _ raft.WithPreVote = delayedStart{}
+
+// SetHeartbeatHandler is the last call of raft.NewRaft before it starts its goroutines (v1.7.3).
+func (t delayedStart) SetHeartbeatHandler(handle func(raft.RPC)) {
+	time.Sleep(time.Until(t.until))
+	t.Transport.SetHeartbeatHandler(handle)
 }
 
 // startPanic converts a panic in raft.NewRaft to an error. Raft panics if the log does not continue from the snapshot
