@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/capability"
+	"github.com/redoubtdb/redoubt/internal/base/workqueue"
 )
 
 // applier adapts the state machine to raft.FSM. Raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine.
@@ -286,12 +287,15 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 }
 
 // restoreReader counts the bytes of a snapshot. It fails once the node stops, so that shutdown does not wait for a long
-// restore.
+// restore. Its queue inserts the keys while the state machine decodes the next ones.
 type restoreReader struct {
 	io.Reader
+	workqueue.Background
 	n     *Node
 	bytes int64
 }
+
+var _ workqueue.Queue = (*restoreReader)(nil)
 
 func (r *restoreReader) Read(b []byte) (int, error) {
 	if r.n.isStopping() {

@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/rdb"
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/workqueue"
 )
 
 // Sentinel errors of Restore.
@@ -31,7 +32,8 @@ var (
 // Restore replaces the whole state with that of a snapshot. After an error the state is unchanged, unless Loading
 // reports that the old keys have already made room.
 func (m *machine) Restore(r io.Reader) error {
-	s, err := (&loader{resources: m.resources, accept: m.acceptSnapshot}).run(r)
+	queue, _ := r.(workqueue.Queue) // A node's reader lends a second core.
+	s, err := (&loader{resources: m.resources, accept: m.acceptSnapshot, queue: queue}).run(r)
 	if err != nil {
 		return err
 	}
@@ -85,6 +87,10 @@ func (m *machine) afterReplace() {
 
 // run reads a snapshot or backup.
 func (l *loader) run(r io.Reader) (_ state, err error) {
+	if l.queue == nil {
+		l.queue = workqueue.Inline{}
+	}
+	defer l.queue.Wait()
 	if l.in, err = rdb.NewReader(bufio.NewReader(r)); err == nil {
 		l.in.LimitValues(clampToInt(l.valueBytesMax))
 		l.in.KnowsModule = store.KnowsModule
@@ -116,12 +122,14 @@ type loader struct {
 	measures      bool               // counts the keys and their size, but does not keep them
 	valueBytesMax int64
 	resources     Resources
+	queue         workqueue.Queue // inserts the keys
 
 	in *rdb.Reader
 	s  state
 	ks *store.Keyspace // the selected database
 
 	keys    snapfile.KeyReader
+	batches keyBatches
 	sources []string // library sources that redoubt-functions has not consumed yet
 }
 
@@ -142,6 +150,9 @@ func (l *loader) load() error {
 	for {
 		if rec, err = l.in.Next(); err != nil {
 			return err
+		}
+		if !snapfile.BelongsToKeys(&rec) {
+			l.finishKeys()
 		}
 		switch rec.Op {
 		case rdb.Aux:
@@ -248,31 +259,33 @@ func (l *loader) loadKey(rec *rdb.Record) error {
 	if l.ks == nil {
 		return snapfile.Corrupt("a key that was not announced")
 	}
-	v, version, err := l.keys.Value(l.in)
+	if l.into != nil {
+		if slot := slots.Of(rec.Name); !l.into.Owns(slot) || !l.s.Slots.Owns(slot) {
+			_, _, err := l.keys.Value(l.in)
+			return err
+		}
+	}
+	if l.measures {
+		return l.measureKey(rec)
+	}
+	batch := l.batches.current()
+	err := batch.Read(&l.keys, l.in, rec)
+	if err == nil && batch.Full() {
+		l.submitKeys()
+	}
+	return err
+}
+
+func (l *loader) measureKey(rec *rdb.Record) error {
+	v, _, err := l.keys.Value(l.in)
 	if err != nil {
 		return err
 	}
-	if l.into != nil {
-		if slot := slots.Of(rec.Name); !l.into.Owns(slot) || !l.s.Slots.Owns(slot) {
-			return nil
-		}
-	}
-	key := store.UnsafeString(rec.Name)
-	if l.measures {
-		it := store.NewItem(key, v, rec.Deadline, 0)
-		l.ks.Keys++
-		l.ks.Total.Bytes += it.Size()
-		if l.s.indexMemory != nil && l.ks == l.s.DBs[0] {
-			l.s.indexMemory.Add(it)
-		}
-		return nil
-	}
-	it, _ := l.ks.PutNew(l.s.Hash.Sum(rec.Name), key, v, rec.Deadline, 0)
-	it.Version = version
-	engine.SetAccess(it, engine.LFUInitial, 0, l.s.Now/1000) // snapshots carry no access times
-	if r := &l.resources; r.OnOverCapacity != nil && r.MemoryLimit > 0 && l.ks.Total.Bytes > Capacity(r.MemoryLimit) {
-		r.OnOverCapacity(l.ks.Total.Bytes, l.in.Offset())
-		r.OnOverCapacity = nil
+	it := store.NewItem(store.UnsafeString(rec.Name), v, rec.Deadline, 0)
+	l.ks.Keys++
+	l.ks.Total.Bytes += it.Size()
+	if l.s.indexMemory != nil && l.ks == l.s.DBs[0] {
+		l.s.indexMemory.Add(it)
 	}
 	return nil
 }

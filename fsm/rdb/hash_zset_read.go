@@ -26,12 +26,12 @@ func (r *Reader) Fields() iter.Seq[Field] {
 		case HashFieldsValkey:
 			r.valkeyTable(yield)
 		case HashListpack:
-			r.fields(openListpack(r.text()), false, yield)
+			r.fields(r.fieldScratch.pack.openListpack(r.text()), false, yield)
 		case HashFieldsPack:
 			r.millis()
-			r.fields(openListpack(r.text()), true, yield)
+			r.fields(r.fieldScratch.pack.openListpack(r.text()), true, yield)
 		case HashFieldsPackOld:
-			r.fields(openListpack(r.text()), true, yield)
+			r.fields(r.fieldScratch.pack.openListpack(r.text()), true, yield)
 		case HashZiplist:
 			r.fields(openZiplist(r.text()), false, yield)
 		case HashZipmap:
@@ -65,7 +65,7 @@ func (r *Reader) table(deadline func() int64, yield func(Field) bool) {
 func (r *Reader) valkeyTable(yield func(Field) bool) {
 	for n := r.collectionSize(); n > 0; n-- {
 		f := Field{Name: retain(&r.name, r.text())}
-		f.Value = retain(&r.value, r.text())
+		f.Value = retain(&r.fieldScratch.value, r.text())
 		f.Deadline = max(r.millis(), 0)
 		if r.err != nil || !yield(f) {
 			return

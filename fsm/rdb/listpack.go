@@ -129,8 +129,11 @@ type pack struct {
 	turn   int
 }
 
-func openListpack(b []byte) *pack {
-	p := &pack{}
+func openListpack(b []byte) *pack { return new(pack).openListpack(b) }
+
+// openListpack starts p again on another listpack.
+func (p *pack) openListpack(b []byte) *pack {
+	*p = pack{}
 	n := len(b)
 	if n <= listpackHead || uint64(binary.LittleEndian.Uint32(b)) != uint64(n) || b[n-1] != packEnd {
 		p.bad = true

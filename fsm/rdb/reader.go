@@ -29,16 +29,22 @@ type Reader struct {
 	// KeepsActiveTimes tells the caller's decoder of streams to keep Consumer.Active. OpenPayload resets it.
 	KeepsActiveTimes bool
 
-	module     ModuleID // of the current value
-	version    int
-	valkey     bool // written by Valkey, whose types differ from Redis's from 22 up
-	newer      bool // opened by OpenNewerPayload
-	typ        Type
-	recordName []byte    // backs Record.Name
-	name       []byte    // holds a field name or member while its value is read
-	value      []byte    // holds a field value while its deadline is read
-	payload    []byte    // backs the last value that was returned as a payload
-	recording  recording // reused for each such value
+	module       ModuleID // of the current value
+	version      int
+	valkey       bool // written by Valkey, whose types differ from Redis's from 22 up
+	newer        bool // opened by OpenNewerPayload
+	typ          Type
+	recordName   []byte    // backs Record.Name
+	name         []byte    // holds a field name or member while its value is read
+	payload      []byte    // backs the last value that was returned as a payload
+	recording    recording // reused for each such value
+	fieldScratch fieldScratch
+}
+
+// fieldScratch is reused for each hash.
+type fieldScratch struct {
+	pack  pack
+	value []byte // holds a field value while its deadline is read
 }
 
 // Op is the kind of a Record.

@@ -22,6 +22,14 @@ const (
 	KeysPerField = 1024
 )
 
+// BelongsToKeys reports whether a record is a key or one of those fields.
+func BelongsToKeys(rec *rdb.Record) bool {
+	if rec.Op == rdb.Aux {
+		return string(rec.Name) == FieldKeys || string(rec.Name) == FieldValue
+	}
+	return rec.Op == rdb.Key
+}
+
 func appendMark(dst []byte, version uint64, hint byte) []byte {
 	if hint == 0 {
 		return binary.AppendUvarint(dst, version<<1)
@@ -117,22 +125,30 @@ func (r *KeyReader) nextMark() (version uint64, hint byte, ok bool) {
 func (r *KeyReader) Value(in *rdb.Reader) (v store.Value, version uint64, err error) {
 	version, hint, ok := r.nextMark()
 	if !ok {
-		return v, 0, Corrupt("a key that was not announced")
+		return v, 0, errUnannounced
 	}
+	v, err = r.decode(in, hint)
+	return v, version, err
+}
+
+var errUnannounced = Corrupt("a key that was not announced")
+
+func (r *KeyReader) decode(in *rdb.Reader, hint byte) (v store.Value, err error) {
 	v = store.ReadRDB(in, 0, store.HintedRule(in.Type(), hint))
 	if in.Err() != nil {
-		return v, 0, in.Err()
+		return v, in.Err()
 	}
 	if hint != 0 {
+		var ok bool
 		if v, ok = v.WithHint(hint); !ok {
-			return v, 0, Corrupt("hint %d of type %d", hint, in.Type())
+			return v, Corrupt("hint %d of type %d", hint, in.Type())
 		}
 	}
 	r.Level = max(r.Level, v.Kind().Type().Level)
 	if len(r.extra) > 0 {
 		err = r.readExtra(v)
 	}
-	return v, version, err
+	return v, err
 }
 
 func (r *KeyReader) readExtra(v store.Value) error {
