@@ -88,6 +88,9 @@ func (s *logStore) read(index uint64) (l raft.Log, err error) {
 	} else if !errors.Is(err, raft.ErrLogNotFound) {
 		err = fmt.Errorf("entry %d: %w", index, err)
 	}
+	if err != nil && s.wal != nil {
+		s.wal.files.reads.Drop() // A bad read must not be repeated from memory.
+	}
 	return l, err
 }
 

@@ -20,10 +20,15 @@ const (
 
 // Cache holds the buffers that some files share. The zero Cache is ready.
 type Cache struct {
+	drops atomic.Uint64
+
 	mu      sync.Mutex
 	windows [windowsMax]window
 	turn    int // the window that is replaced next
 }
+
+// Drop makes the next reads go to the files. It is for a caller who has found damage in what it has read.
+func (c *Cache) Drop() { c.drops.Add(1) }
 
 // window is a copy of part of a file, as of one of its versions.
 type window struct {
@@ -37,16 +42,18 @@ func (w *window) end() int64 { return w.offset + int64(len(w.data)) }
 
 // File is an io.ReaderAt that reads through a Cache.
 type File struct {
-	cache   *Cache
-	source  io.ReaderAt
-	version atomic.Uint64
+	cache  *Cache
+	source io.ReaderAt
+	writes atomic.Uint64
 }
 
 // Wrap returns a reader of source.
 func (c *Cache) Wrap(source io.ReaderAt) *File { return &File{cache: c, source: source} }
 
 // Invalidate must be called after each write to the file, before anybody relies on reading what was written.
-func (f *File) Invalidate() { f.version.Add(1) }
+func (f *File) Invalidate() { f.writes.Add(1) }
+
+func (f *File) version() uint64 { return f.writes.Load() + f.cache.drops.Load() }
 
 // ReadAt implements io.ReaderAt. Errors come only from reading exactly what was asked for, so a bad sector further on
 // fails no read.
@@ -79,7 +86,7 @@ func (c *Cache) read(f *File, p []byte, offset int64) bool {
 func (c *Cache) find(f *File, offset int64) *window {
 	for i := range c.windows {
 		w := &c.windows[i]
-		if w.file == f && w.version == f.version.Load() && w.offset <= offset && offset < w.end()+windowBytesMin {
+		if w.file == f && w.version == f.version() && w.offset <= offset && offset < w.end()+windowBytesMin {
 			return w
 		}
 	}
@@ -91,7 +98,7 @@ func (w *window) fill(f *File, offset int64, size int) {
 		w.data = make([]byte, size)
 	}
 	w.file, w.offset = f, offset
-	w.version = f.version.Load()                   // It comes first, so that a write during the read invalidates it.
+	w.version = f.version()                        // It comes first, so that a write during the read invalidates it.
 	n, _ := f.source.ReadAt(w.data[:size], offset) // If too little came, ReadAt asks again and gets the error.
 	w.data = w.data[:n]
 }

@@ -44,7 +44,7 @@ func TestReadsEqualThoseOfTheFiles(t *testing.T) {
 		offset = max(offset+rng.IntN(8000)-2000, 0) % (len(d.data) + readBytesMax)
 		if offset < len(d.data) && rng.IntN(20) == 0 {
 			d.data[offset]++
-			files[i].Invalidate()
+			[]func(){files[i].Invalidate, c.Drop}[rng.IntN(2)]()
 		}
 		got, want := make([]byte, size), make([]byte, size)
 		n, err := files[i].ReadAt(got, int64(offset))
