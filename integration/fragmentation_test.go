@@ -66,8 +66,8 @@ func TestFragmentedFollowerStopsGrowth(t *testing.T) {
 		t.Fatal("no write was refused")
 	}
 	c.Await("the status and MEMORY DOCTOR say why", func() bool {
-		status, _ := leader.Status()
-		return strings.Contains(fmt.Sprint(status), "fragmented") && strings.Contains(follower.Do("MEMORY", "DOCTOR").Str, "gaps")
+		status := leader.Do("REDOUBT", "STATUS").Str
+		return strings.Contains(status, "fragmented") && strings.Contains(follower.Do("MEMORY", "DOCTOR").Str, "gaps")
 	})
 	keys := leader.Do("KEYS", "*").Elems
 	refused := countRefused(t, leader.Dial(), len(keys), func(i int) []string { return []string{"DEL", keys[i].Str} })

@@ -150,7 +150,7 @@ func (m Memory) Doctor(clients, count int64) string {
 	}
 	if f := heaproom.Fragmented(); f.Short {
 		note("This node holds the cluster back: %s.", f.Advice())
-	} else if quotient(h.active, h.used) > doctorHolesRatio {
+	} else if f.Holes > f.Room || quotient(h.active, h.used) > doctorHolesRatio {
 		note("%s are gaps between objects, which only objects of the same size can fill. The node moves strings to close "+
 			"them. Those between the elements of large collections stay until it restarts.", humanBytes(h.active-h.used))
 	}

@@ -15,6 +15,8 @@ const (
 	// A shortage lasts from shortPercent, which garbage alone never reaches, until the heap is below relievedPercent.
 	shortPercent    = 98
 	relievedPercent = 90
+	// Deletes of shrunkPercent call for a recheck even without a shortage, because Room does not show them before that.
+	shrunkPercent = 3
 )
 
 // recheckPeriod is the time between collections during a shortage. A node that refuses writes would hardly have any,
@@ -66,6 +68,7 @@ func (f Fragmentation) Advice() string {
 type shortage struct {
 	mu         sync.Mutex
 	short      bool
+	dataPeak   int64 // in bytes, since the last recheck
 	rechecking atomic.Bool
 }
 
@@ -87,7 +90,11 @@ func (w *watch) fragmented() Fragmentation {
 		return Fragmentation{}
 	}
 	s.short = h.pinned() >= shortPercent*percent || (s.short && h.pinned() >= relievedPercent*percent)
-	if s.short && s.rechecking.CompareAndSwap(false, true) {
+	data := w.dataBytes()
+	s.dataPeak = max(s.dataPeak, data)
+	shrunk := s.dataPeak-data >= shrunkPercent*percent
+	if (s.short || shrunk) && s.rechecking.CompareAndSwap(false, true) {
+		s.dataPeak = data
 		time.AfterFunc(recheckPeriod, func() {
 			w.collect()
 			s.rechecking.Store(false)

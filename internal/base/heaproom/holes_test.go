@@ -31,3 +31,18 @@ func TestShortageBeginsAndEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestDeletesAreSeenWithoutAShortage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeHeap()
+		f.sizes = heapSizes{inUse: 950, objects: 500, live: 500, holes: 450}
+		for _, f.data = range []int64{500, 100, 100} {
+			f.fragmented()
+			time.Sleep(recheckPeriod)
+			synctest.Wait()
+		}
+		if f.sizes.cycles != 1 {
+			t.Errorf("%d collections", f.sizes.cycles)
+		}
+	})
+}
