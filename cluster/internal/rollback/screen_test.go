@@ -96,8 +96,13 @@ func TestMessagesFromAcrossAFork(t *testing.T) {
 		s.trust()
 		s.reportOf = func(string) (Report, error) { return c.answer, c.answerErr }
 		s.setForked("b", c.suspected)
+		var caller string
+		s.cfg.OnForkedCaller = func(id string) { caller = id }
 		if err := s.Screen(c.message); err != c.want || (s.failure != nil) != c.stops {
 			t.Errorf("%s: refused with %v, failed with %v", name, err, s.failure)
+		}
+		if (caller == "b") != (c.want == errForked) {
+			t.Errorf("%s: %q is reported as a forked caller", name, caller)
 		}
 	}
 }
