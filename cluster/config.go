@@ -21,6 +21,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/capability"
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/internal/base/finding"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/internal/base/serverid"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -191,6 +192,8 @@ type Config struct {
 	SharedSettings func() map[string]Setting
 	// Findings fills the field of NodeStatus of that name. Optional.
 	Findings func() []finding.Finding
+	// fragmented replaces heaproom.Fragmented in a simulation, whose nodes share one heap.
+	fragmented func() heaproom.Fragmentation
 
 	// OnLeadership is called when this node starts or stops serving as the leader. It must return quickly.
 	OnLeadership func(leading bool)

@@ -12,6 +12,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/heaproom"
 	"github.com/redoubtdb/redoubt/transport"
 )
 
@@ -74,3 +75,6 @@ func (n *Node) HandleJoining(m fsm.Member) error {
 func IsBlocked(n *Node, p *command.Proposal) bool {
 	return n != nil && n.blocked.Holds(p)
 }
+
+// SetFragmented gives a node a simulated heap.
+func (c *Config) SetFragmented(f func() heaproom.Fragmentation) { c.fragmented = f }

@@ -84,6 +84,9 @@ func (n *Node) newPathParts() {
 func (n *Node) newServices() {
 	c, h, m, pace := &n.cfg, dataHost{n}, n.machine, pacerHost{n}
 	n.capacity = capacity.New(h, m, c.MemoryLimit, n.log)
+	if c.fragmented != nil {
+		n.capacity.Fragmented = c.fragmented
+	}
 	resources := n.capacity.Resources(c.Storage)
 	resources.MachineMemory = c.MachineMemory
 	resources.NewYield = func() func() { return pacer.New(pace, pacer.Eager).Yield }

@@ -59,7 +59,7 @@ func (c *ceilings) lowest() int64 {
 }
 
 func (l *Limits) ownCeiling() int64 {
-	switch f := l.fragmented(); {
+	switch f := l.Fragmented(); {
 	case f.Holes == 0:
 		return noCeiling
 	case f.Short:

@@ -37,7 +37,7 @@ func TestAFragmentedMemberStopsGrowth(t *testing.T) {
 			id := string(s.ID)
 			h.Put(fsm.EntryMember, fsm.Member{ID: id, MemoryLimit: limit})
 			members[id] = New(h, h.Machine, limit, h.Log)
-			members[id].fragmented = func() heaproom.Fragmentation { return heaps[id] }
+			members[id].Fragmented = func() heaproom.Fragmentation { return heaps[id] }
 		}
 		fill(t, h, "k", 300)
 		leader := "a"
@@ -45,7 +45,9 @@ func TestAFragmentedMemberStopsGrowth(t *testing.T) {
 			for id, l := range members {
 				l.PollCeilings(&peerrpc.Client{
 					Network: members, Self: id, Now: time.Now, Resolve: func(raft.Server) string { return "" },
-					LeaderWithID: func() (raft.ServerAddress, raft.ServerID) { return "", raft.ServerID(leader + "#" + strings.Repeat("0", 32)) },
+					LeaderWithID: func() (raft.ServerAddress, raft.ServerID) {
+						return "", raft.ServerID(leader + "#" + strings.Repeat("0", 32))
+					},
 				}, servers)
 			}
 		}
@@ -91,7 +93,7 @@ func TestAFragmentedMemberBlocksAnImport(t *testing.T) {
 	begin, err := fsm.AppendImport(nil, &fsm.ImportStep{Begin: &fsm.ImportSource{}})
 	testenv.Must(t, err)
 	testenv.Must(t, h.Append(fsm.EntryImport, begin))
-	l.fragmented = func() heaproom.Fragmentation { return heaproom.Fragmentation{Holes: 1, Limit: l.own, Short: true} }
+	l.Fragmented = func() heaproom.Fragmentation { return heaproom.Fragmentation{Holes: 1, Limit: l.own, Short: true} }
 	testenv.Must(t, l.SyncBudget())
 	if err := l.CheckImport("it", h.Machine.Memory()); err == nil || lowered(h.Machine.Budget()) {
 		t.Errorf("%v, under %+v", err, h.Machine.Budget())

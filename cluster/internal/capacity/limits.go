@@ -29,20 +29,22 @@ type Host interface {
 
 // Limits compares data with the memory of a cluster's members.
 type Limits struct {
+	// Fragmented is heaproom.Fragmented. A simulation replaces it before the first call of a method.
+	Fragmented func() heaproom.Fragmentation
+
 	host    Host
 	machine *fsm.Machine
 	own     int64
-	// liveHeap and fragmented are those of package heaproom, except in tests.
-	liveHeap   func() int64
-	fragmented func() heaproom.Fragmentation
-	ceilings   ceilings
-	log        *slog.Logger
+	// liveHeap is heaproom.Live, except in tests.
+	liveHeap func() int64
+	ceilings ceilings
+	log      *slog.Logger
 }
 
 // New returns the limits as seen by a node whose process may use own bytes. Zero means that no limit is known.
 func New(h Host, m *fsm.Machine, own int64, log *slog.Logger) *Limits {
 	return &Limits{
-		host: h, machine: m, own: own, liveHeap: heaproom.Live, fragmented: heaproom.Fragmented, log: log,
+		host: h, machine: m, own: own, liveHeap: heaproom.Live, Fragmented: heaproom.Fragmented, log: log,
 		ceilings: ceilings{reports: map[string]report{}},
 	}
 }
