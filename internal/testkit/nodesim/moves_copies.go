@@ -104,7 +104,7 @@ func (w *world) watchSoleVoter(m *machine, n *cluster.Node) {
 		if e := m.shard.excuse; e != nil && e.only == soleVoterPutBack {
 			e.withdrawn = m
 		}
-	case voters != 1 || !n.Leading():
+	case voters != 1 || !n.Leading() || clusterID == "": // A new cluster may have got its id since that was read.
 		v.reminders = 0
 	case v.withdrawnFrom == clusterID, v.reminders > remindersMax:
 		w.violatef("a known old copy serves: %s leads alone, though a member that it has forgotten has called it", m)
