@@ -123,5 +123,59 @@ func with697(t *testing.T) {
 	})
 }
 
+// Once a follower has entries after an installed snapshot, Raft no longer knows the snapshot's last entry.
+func TestWorkaroundEntryBeforeTheLog(t *testing.T) {
+	withAndWithout(t, withoutEntryBeforeTheLog, TestFirstEntryAfterASnapshotIsReplaced)
+}
+
+func withoutEntryBeforeTheLog(t *testing.T) {
+	simtest.Run(t, simtest.Options{}, func(s *simtest.Sim) {
+		all := s.StartBare(simtest.BareConfig{Tune: func(c *raft.Config) { c.TrailingLogs = 0 }}, 3, 0)
+		l := bareLeader(s, all)
+		f := others(all, l)[0]
+		f.Crash()
+		mustApply(s, l, "before")
+		testenv.Must(s.T, l.Wait(l.Raft.Snapshot(), time.Second))
+		time.Sleep(30 * time.Second) // Messages that were made before the snapshot time out.
+		f.Start()
+		mustApply(s, l, "after")
+		s.WaitFor("the follower to catch up", time.Minute, func() bool { return f.Has("after") })
+		if l.SendCommit(f, l.SnapshotIndex(), l.Raft.CurrentTerm(), 0) {
+			s.T.Error("the message was accepted: the bug did not reproduce")
+		}
+	})
+}
+
+// The new leader's entries can be attached only to the snapshot.
+func TestFirstEntryAfterASnapshotIsReplaced(t *testing.T) {
+	tune := func(id string, c *cluster.Config) {
+		smallLogs(id, c)
+		c.TrailingLogs = 1
+	}
+	runCluster(t, 5, simtest.Options{Tune: tune}, func(t testing.TB, s *simtest.Sim) {
+		old, f := s.WaitLeader(), follower(s)
+		isolate(s, f)
+		fill(s, "before", 20)
+		time.Sleep(30 * time.Second) // The leader gives up the messages that were lost.
+		testenv.Must(t, old.Node().Snapshot())
+		snapshot := old.Node().Status().SnapshotIndex
+		s.Net.Heal()
+		s.WaitConverged()
+
+		for _, m := range others(s.Members(), old, f) {
+			s.Net.Partition([]string{old.ID, f.ID}, []string{m.ID})
+		}
+		old.Node().Raft().Apply(tick(), 0)
+		s.WaitOtherLeader(old)
+		first, _ := f.Disk().Log().FirstIndex()
+		if commit := old.Node().Raft().CommitIndex(); first != snapshot+1 || commit != snapshot {
+			t.Fatalf("the snapshot ends at %d, the log begins at %d, and %d is committed", snapshot, first, commit)
+		}
+		s.Net.Heal()
+		s.MustWrite("SET", "after", "v")
+		s.WaitConverged()
+	})
+}
+
 // tick is a log entry that changes nothing but the time.
 func tick() []byte { return fsm.AppendEntryHeader(nil, fsm.EntryHeader{Kind: fsm.EntryTick}) }

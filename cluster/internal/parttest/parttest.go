@@ -50,6 +50,8 @@ type Raft struct {
 	Leader         raft.ServerID
 	Term           uint64
 	Last, LastTerm uint64 // of the log
+	Snapshot       uint64
+	SnapshotTerm   uint64
 	Servers        []raft.Server
 }
 
@@ -77,7 +79,10 @@ func (r *Raft) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
 func (r *Raft) GetConfiguration() raft.ConfigurationFuture { return Future{slices.Clone(r.Servers)} }
 
 func (r *Raft) Stats() map[string]string {
-	return map[string]string{"last_log_index": fmt.Sprint(r.Last), "last_log_term": fmt.Sprint(r.LastTerm)}
+	return map[string]string{
+		"last_log_index": fmt.Sprint(r.Last), "last_log_term": fmt.Sprint(r.LastTerm),
+		"last_snapshot_index": fmt.Sprint(r.Snapshot), "last_snapshot_term": fmt.Sprint(r.SnapshotTerm),
+	}
 }
 
 // Future is a Raft future that has succeeded.

@@ -6,6 +6,9 @@
 // entries, which can lose a committed write. It would also keep a stale last index, and then panic with "log not found"
 // or reject entries forever (hashicorp/raft #697).
 //
+// It lets a message begin inside this node's snapshot. Raft looks for the previous entry only in the log, so it would
+// reject the message, and the leader would send a redundant snapshot and the same message forever.
+//
 // It caps a message's commit index at the message's last entry (Raft paper, figure 2). Raft caps it at the end of the
 // local log instead, and would apply a deposed leader's uncommitted entries. Leaders do send such messages, because
 // they choose the entries before they read the commit index.
@@ -256,10 +259,15 @@ func (f *Filter) Campaign(wanted func() bool) {
 	case <-f.cfg.Stopping:
 		return
 	}
-	// A message with term 0 changes nothing, and its response shows that the main loop is idle.
-	if f.inject(&raft.AppendEntriesRequest{RPCHeader: f.cfg.Header()}) && wanted() {
+	if f.awaitIdle() && wanted() {
 		f.inject(&raft.TimeoutNowRequest{RPCHeader: f.cfg.Header()})
 	}
+}
+
+// awaitIdle waits until Raft has handled all earlier messages, and returns false if it never will. The caller holds
+// deliverLock.
+func (f *Filter) awaitIdle() bool {
+	return f.inject(&raft.AppendEntriesRequest{RPCHeader: f.cfg.Header()}) // A message with term 0 changes nothing.
 }
 
 // inject delivers a locally made message to Raft and waits for the response. It returns false if none will come.
@@ -291,6 +299,11 @@ func (f *Filter) deliver(rpc raft.RPC) bool {
 		return false
 	case <-f.cfg.Life.Closing():
 		return true
+	}
+	// Raft must be idle, or it might replace the snapshot and the log before it gets to the trimmed message.
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && f.beginsBeforeLog(req) && f.awaitIdle() {
+		index, term := f.cfg.Raft.LastSnapshot()
+		rpc.Command = trimToSnapshot(req, index, term)
 	}
 	if f.broken.IsSet() {
 		return false

@@ -1,0 +1,38 @@
+package rpcfilter
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/redoubtdb/redoubt/transport"
+)
+
+// beginsBeforeLog reports whether Raft would look in vain for a message's previous entry, although the node is past it.
+// A leader sends such a message if responses were lost, or to replace the first entry after a snapshot.
+func (f *Filter) beginsBeforeLog(req *raft.AppendEntriesRequest) bool {
+	if transport.IsHeartbeat(req) || req.PrevLogEntry >= f.cfg.Raft.LastIndex() {
+		return false
+	}
+	first, err := f.cfg.Log.FirstIndex()
+	return err == nil && (first == 0 || req.PrevLogEntry < first)
+}
+
+// trimToSnapshot makes Raft's consistency check against a snapshot that ends at index and term. If the message passes,
+// the result has only the entries after the snapshot, and no previous entry for Raft to check. Otherwise it is req.
+func trimToSnapshot(req *raft.AppendEntriesRequest, index, term uint64) *raft.AppendEntriesRequest {
+	prevIndex, prevTerm, rest := req.PrevLogEntry, req.PrevLogTerm, req.Entries
+	for len(rest) > 0 && prevIndex < index {
+		prevIndex, prevTerm = rest[0].Index, rest[0].Term
+		rest = rest[1:]
+	}
+	matches := prevIndex == index && prevTerm == term
+	// The terms inside a snapshot are unknown. A message that ends there passes only if the leader has committed all of
+	// it, so that a leader on an old copy can commit nothing by the response.
+	committed := prevIndex < index && prevTerm <= term && prevIndex <= req.LeaderCommitIndex
+	if !matches && !committed {
+		return req
+	}
+	trimmed := *req
+	trimmed.PrevLogEntry, trimmed.PrevLogTerm = 0, 0
+	trimmed.Entries = rest
+	return &trimmed
+}
