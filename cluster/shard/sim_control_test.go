@@ -16,6 +16,7 @@ func expectViolations(t *testing.T, f func(s *scene), wanted ...string) {
 	eachSeed(t, "seed", 1, func(t *testing.T, seed uint64) {
 		opts := simOptions(seed)
 		opts.ExpectViolations = true
+		opts.TuneShard = nil // With small batches, a move over slow links would never catch up with the clients.
 		runScene(t, seed, opts, func(s *scene) {
 			f(s)
 			for _, want := range wanted {
@@ -29,6 +30,13 @@ func expectViolations(t *testing.T, f func(s *scene), wanted ...string) {
 
 // misleadSource cuts the source off at a point, and makes it observe a forged report of the target.
 func (s *scene) misleadSource(p cutPoint, forge func(*slots.Report)) {
+	// The scheduler may stall the checker and this goroutine between the point and the cut. No message may cross then.
+	for _, from := range s.source.Members() {
+		for _, to := range s.target.Members() {
+			s.Net.SetLinkDelay(from.Host(), to.Host(), 100*time.Millisecond)
+			s.Net.SetLinkDelay(to.Host(), from.Host(), 100*time.Millisecond)
+		}
+	}
 	s.migrateUntil(p)
 	for _, other := range s.All() {
 		s.Cut(s.source, other)

@@ -61,7 +61,8 @@ func eachPoint(t *testing.T, name string, f func(s *scene, p cutPoint), short ..
 func (s *scene) migrateUntil(p cutPoint) (accepted func()) {
 	total.Faults.Add("at a step of a move")
 	s.T.Helper()
-	reached := s.Watch(func(step *simtest.Step) bool { return step.Applied == p.applied && nameOfStep(step) == p.step })
+	// A stalled checker may first see an entry when it is applied.
+	reached := s.Watch(func(step *simtest.Step) bool { return (step.Applied || !p.applied) && nameOfStep(step) == p.step })
 	accepted = s.background(func() {
 		if err := s.TryAdmin(s.request, time.Minute); err != nil {
 			s.Violation("the migration was not accepted: %v", err)
