@@ -15,6 +15,8 @@ type fault struct {
 	what    string
 	// noticeBy ends the time that the manual gives the product to notice it.
 	noticeBy time.Time
+	// noticeWithin is the length of that time. A new process of the machine has it again.
+	noticeWithin time.Duration
 	// lasts is called while the world is stopped. Once it is false, the fault is forgotten.
 	lasts func() bool
 }
@@ -29,7 +31,7 @@ const (
 
 func (w *world) addFaultLocked(m *machine, what string, noticeWithin time.Duration, lasts func() bool) {
 	w.notef("FAULT: %s %s", m, what)
-	w.faults = append(w.faults, &fault{m, what, time.Now().Add(noticeWithin), lasts})
+	w.faults = append(w.faults, &fault{m, what, time.Now().Add(noticeWithin), noticeWithin, lasts})
 }
 
 func (w *world) forgetEndedFaultsLocked() {
@@ -96,6 +98,9 @@ func (w *world) checkHealthClaim(asked *machine) {
 	for _, m := range w.machines {
 		nodes[m.respAddr()] = m.nodeLocked()
 	}
+	overdue = slices.DeleteFunc(overdue, func(f *fault) bool {
+		return f.machine.process != nil && time.Since(f.machine.process.started) < f.noticeWithin
+	})
 	settled := w.settledWriteLocked(asked.shard)
 	mayLag := young || time.Now().Before(asked.shard.catchesUpBy)
 	w.mu.Unlock()
