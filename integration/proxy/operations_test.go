@@ -138,7 +138,7 @@ func slowDown(nodes []*testcluster.Node) {
 	}
 }
 
-// The last release has neither a standalone port nor links. So the proxy begins with the first node that is upgraded,
+// Release 0.4.0 has neither a standalone port nor links. So the proxy begins with the first node that is upgraded,
 // and protects writes once the level has risen.
 func TestUpgradeUnderProxy(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
@@ -177,4 +177,61 @@ func TestUpgradeUnderProxy(t *testing.T) {
 		t.Error("after the upgrade, a kill is more than a pause")
 	}
 	w.finish(c)
+}
+
+// Proxies of the last release and of this one serve side by side, while the nodes go from that release to this one,
+// back, and forward for good. No call may fail or run twice.
+func TestUpgradeAndRollbackUnderBothProxies(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	last, this := testenv.LastRelease(t), testcluster.Binary(t)
+	installed := filepath.Join(t.TempDir(), "redoubt")
+	testenv.Must(t, os.Symlink(last, installed))
+	c := startCluster(t, testcluster.Options{
+		Nodes: 3, Password: password, Binary: installed, Flags: []string{"--auto-finalize-upgrade", "no"},
+	})
+	var clients []*witnesses
+	for _, program := range []string{last, this} {
+		p := testcluster.StartProxy(t, testcluster.ProxyOptions{
+			Nodes: []string{c.Nodes[0].StandaloneAddr}, Flags: []string{"--password", password, "--timeout", "20s"},
+			Binary: program,
+		})
+		p.AwaitNodes(3)
+		clients = append(clients, startWitnesses(t, p.Addr))
+	}
+	restart := func(n *testcluster.Node) {
+		n.Restart()
+		c.AwaitVoters(3)
+		for _, w := range clients {
+			w.awaitAcks()
+		}
+	}
+	firstLevel := levelOf(t, c)
+	for _, program := range []string{this, last, this} {
+		testenv.Must(t, os.Remove(installed))
+		testenv.Must(t, os.Symlink(program, installed))
+		for _, n := range append(c.Followers(), c.Leader()) {
+			n.Term()
+			restart(n)
+		}
+	}
+	for _, n := range c.Nodes {
+		n.Do("CONFIG", "SET", "auto-finalize-upgrade", "yes")
+	}
+	c.Await("the upgrade is final", func() bool { return levelOf(t, c) > firstLevel })
+	leader := c.Leader()
+	leader.Kill9()
+	restart(leader)
+	for _, w := range clients {
+		if seen := w.finish(c); seen.refused+seen.unknown > 0 {
+			t.Errorf("calls have failed: %+v", seen)
+		}
+	}
+	c.CheckDigests()
+}
+
+func levelOf(t *testing.T, c *testcluster.Cluster) int {
+	t.Helper()
+	status, err := c.Leader().Status()
+	testenv.Must(t, err)
+	return int(status.Level)
 }

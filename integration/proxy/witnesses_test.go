@@ -53,7 +53,7 @@ func (w *witnesses) end() {
 	w.wg.Wait()
 }
 
-func listOf(witness int) string { return "witness" + strconv.Itoa(witness) }
+func (w *witnesses) listOf(witness int) string { return w.addr + "/witness" + strconv.Itoa(witness) }
 
 // count keeps its connection for as long as it can, except that the first client makes a new one for each call.
 func (w *witnesses) count(i int) {
@@ -83,7 +83,7 @@ func (w *witnesses) logIn(conn *respclient.Conn) bool {
 // call reports whether the connection is still open.
 func (w *witnesses) call(conn *respclient.Conn, i int) bool {
 	mayLose := w.mayLose.Load()
-	v, err := conn.Do("RPUSH", listOf(i), strconv.Itoa(len(w.calls[i])))
+	v, err := conn.Do("RPUSH", w.listOf(i), strconv.Itoa(len(w.calls[i])))
 	reply := testimony{length: v.Int, mayLose: mayLose || w.mayLose.Load()}
 	switch {
 	case v.Kind == respclient.Error:
@@ -118,7 +118,7 @@ func (w *witnesses) finish(c *testcluster.Cluster) (seen outcomes) {
 	failures := map[string]int{}
 	for i, calls := range w.calls {
 		places := map[string]int64{}
-		for place, number := range c.Do("LRANGE", listOf(i), "0", "-1").Strings() {
+		for place, number := range c.Do("LRANGE", w.listOf(i), "0", "-1").Strings() {
 			if places[number] != 0 {
 				w.t.Errorf("call %s of client %d has run twice", number, i)
 			}
