@@ -71,6 +71,9 @@ func TestExceptionsAreNarrow(t *testing.T) {
 		{"lan", "killed-leader", "bullmq", lost, "job", false},
 		{"lan", "killed-majority-3s", "go-redis", lost, "job", false},
 		{"lan", "rolling-restart", "go-redis", doubled, "job", false},
+		{"lan", "rolling-restart", "celery-5.6", doubled, "job, 2 times", false},
+		{"lan", "rolling-restart", "celery-5.6", doubled, "job, 2 times, unacked after ConnectionError", true},
+		{"lan-proxy", "rolling-restart", "celery-5.6", doubled, "job, 2 times, unacked after ConnectionError", false},
 		{"lan", "calm", "socket.io", miscounts, "1 of 3", false},
 	} {
 		faults, err := pick(c.fault, scenarios, func(s scenario) string { return s.name })

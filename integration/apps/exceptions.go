@@ -93,6 +93,10 @@ var exceptions = []exception{
 		why:     "Celery sends a task again after UNKNOWN, and both run a job again if they could not record its end.",
 	},
 	{
+		measures: []measure{doubled}, apps: []string{"celery"}, faults: scenario.harms, only: `unacked after ConnectionError`,
+		why: "Celery queues a job again if the connection on which it acknowledges the job has just been closed.",
+	},
+	{
 		measures: []measure{doubled}, faults: scenario.kills,
 		apps: []string{"celery", "rq-2", "sidekiq", "bullmq", "socket.io", "go-redis", "redis-py-7"},
 		why:  "These libraries send a write again if their own node dies before it has replied, as they do with Redis.",

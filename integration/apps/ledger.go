@@ -41,6 +41,7 @@ type job struct {
 	returned     bool
 	acknowledged bool
 	done         int
+	remark       string // is added to the description if the job was doubled
 }
 
 // ledger turns the events of one application into cells.
@@ -94,6 +95,8 @@ func (l *ledger) record(e event) error {
 		j := l.job(e.subject)
 		j.done++
 		l.newestDone = max(l.newestDone, j.number)
+	case "unacked":
+		l.job(e.subject).remark = ", unacked after " + e.text
 	case "miscount":
 		l.current.add(miscounts, e.subject+" "+e.text)
 	default:
@@ -150,7 +153,7 @@ func (l *ledger) close() {
 			j.cell.add(lost, name)
 		}
 		if j.done > 1 {
-			j.cell.add(doubled, fmt.Sprintf("%s, %d times", name, j.done))
+			j.cell.add(doubled, fmt.Sprintf("%s, %d times%s", name, j.done, j.remark))
 		}
 	}
 }

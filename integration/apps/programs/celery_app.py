@@ -4,6 +4,7 @@ import os
 import sys
 
 from celery import Celery
+from kombu.message import Message
 
 from report import NAME, URL, produce, report
 
@@ -17,7 +18,16 @@ def job(name):
     report("done", name)
 
 
+def ack_or_report(message, multiple=False, ack=Message.ack):
+    try:
+        ack(message, multiple)
+    except Exception as e:
+        report("unacked", message.payload[0][0], type(e).__name__)
+        raise
+
+
 if sys.argv[1] == "work":
+    Message.ack = ack_or_report
     # The default concurrency is the number of cores, and the default name is the same for all workers of a host.
     app.worker_main(["--quiet", "worker", "--concurrency=1", f"--hostname={os.getpid()}"])
 else:
