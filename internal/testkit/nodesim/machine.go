@@ -301,5 +301,8 @@ func (l watchedLog) StoreLogs(entries []*raft.Log) error {
 			break
 		}
 	}
+	if l.p.host.isDead() {
+		return errKilled // A killed sole voter would go on committing, and would archive what its volume lacks.
+	}
 	return err
 }
