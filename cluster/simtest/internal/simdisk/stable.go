@@ -14,8 +14,8 @@ import (
 // errNotFound has the text that raft compares with.
 var errNotFound = errors.New("not found")
 
-// diskStable implements raft.StableStore. Raft panics if it cannot write its term. The node recovers from that during
-// startup. Afterwards a failed write blocks until the process is killed, so that the panic does not end the test.
+// diskStable implements raft.StableStore. Raft panics if it cannot write its term, which would end the test. A server
+// exits before that. Here a failed write blocks until the process is killed, unless the node is still opening.
 type diskStable struct{ d *Disk }
 
 func (s diskStable) Set(key, val []byte) error {
@@ -56,6 +56,9 @@ func (d *Disk) stageStable(key string, val []byte) map[string][]byte {
 func (d *Disk) setStable(changes map[string][]byte) error {
 	err := d.write("a vote", func(d *Disk) error { maps.Copy(d.stable, changes); return nil })
 	if err != nil && d.Starting.Load() {
+		if changes["CurrentTerm"] != nil {
+			return nil // Raft may run already. It can store no vote or entry in that term, and the start fails.
+		}
 		return err
 	}
 	for err != nil && !d.isOrphan() {
