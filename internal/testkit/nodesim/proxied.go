@@ -29,6 +29,8 @@ type proxied struct {
 	proxy atomic.Pointer[proxy.Proxy]
 	// hurry makes the clerk send its next pipeline at once.
 	hurry chan struct{}
+	// broken is when the clerk last broke the proxy's connections. Only the clerk uses it.
+	broken time.Time
 	// books has the book of each history. world.mu guards them.
 	books map[string]*book
 }
@@ -223,6 +225,7 @@ func (a *proxied) runClerk(random *rand.Rand) {
 				meanwhile = func() {
 					time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
 					a.host.breakConnections()
+					a.broken = time.Now()
 				}
 			}
 		}
@@ -274,6 +277,10 @@ func (a *proxied) expectsNoErrors(sent time.Time) bool {
 		if n := m.nodeLocked(); !spared || n == nil || n.Machine().Level() < link.Level {
 			return false
 		}
+	}
+	const breakLasts = 100 * time.Millisecond // A death within this time is a second fault.
+	if sent.Before(a.broken.Add(breakLasts)) {
+		return false
 	}
 	return len(a.w.application.spared) > 0 && !sent.Before(a.w.application.sparedSince)
 }
