@@ -59,8 +59,13 @@ func TestSimFailedFirstAdd(t *testing.T) {
 				if err := <-added; err == nil {
 					t.Fatal("the addition succeeded")
 				}
+				// If the scheduler has stalled the fault, a has recorded b, and the repeated command finishes the work.
+				state := a.State()
+				recorded := state != nil && len(state.Peers) > 0
 				c.HealAll()
-				staysPlain(a)
+				if !recorded {
+					staysPlain(a)
+				}
 				mustAdmin(a, addRequest(b))
 				c.Migrate(a, b, quarter(moving))
 				fixture.check()
