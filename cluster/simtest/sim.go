@@ -9,10 +9,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,8 +18,8 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/shard"
 	"github.com/redoubtdb/redoubt/cluster/simtest/internal/simdisk"
-	"github.com/redoubtdb/redoubt/cluster/simtest/internal/vtime"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 )
 
@@ -135,16 +133,7 @@ func runBubble(t *testing.T, seed uint64, opts Options, sim string, f func(t *te
 			t.Log(replay.Run{Sim: sim, Test: t.Name(), Seed: seed, Minutes: os.Getenv("REDOUBT_SIM_MINUTES")}.Hint())
 		}
 	}()
-	var bubble string
-	defer func() {
-		if p := recover(); p != nil && !(strings.Contains(fmt.Sprint(p), vtime.LeakMessage) && vtime.OnlyRaftLeaks(bubble, opts.AllowStuckTransfers)) {
-			panic(p)
-		}
-	}()
-	synctest.Test(t, func(t *testing.T) {
-		bubble = vtime.BubbleName()
-		f(t)
-	})
+	bubble.Run(t, opts.AllowStuckTransfers, f)
 }
 
 func newSim(t testing.TB, seed uint64, opts Options, events *trace) *Sim {

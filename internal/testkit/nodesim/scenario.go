@@ -12,10 +12,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/testkit/bubble"
 	"github.com/redoubtdb/redoubt/internal/testkit/registers"
 	"github.com/redoubtdb/redoubt/internal/testkit/replay"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
@@ -114,7 +114,7 @@ func (s Scenario) Run(t *testing.T) Result {
 	w.random = rand.New(rand.NewPCG(s.Seed, 1))
 	w.ledger = newLedger()
 	var r Result
-	synctest.Test(t, func(*testing.T) { r.Kills = w.play(s) })
+	bubble.Run(t, false, func(*testing.T) { r.Kills = w.play(s) })
 	replay.Report()
 	if why := w.history.Verdict(); why != "" {
 		w.violations = append(w.violations, "not linearizable: "+why)

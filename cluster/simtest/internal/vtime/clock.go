@@ -1,5 +1,4 @@
-// Package vtime holds what package simtest must know about the inside of a testing/synctest bubble: how to give a node
-// a wall clock of its own there, and which goroutines are left when the bubble ends.
+// Package vtime gives a node a wall clock of its own inside a testing/synctest bubble.
 package vtime
 
 import (
