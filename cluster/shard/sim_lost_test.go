@@ -22,7 +22,7 @@ func TestSimOtherClusterAtAShardsAddress(t *testing.T) {
 			stranger.Crash()
 			stranger.MoveTo(gone.Self().RaftAddr, gone.Self().RespAddr)
 			stranger.Start()
-			time.Sleep(time.Second)
+			time.Sleep(2 * time.Second) // A check comes within a second, and the probes follow it.
 			for _, m := range first.Members() {
 				if p := m.Manager().RoutingTable().Shard(lost.ID); p.Leader() != nil || len(p.Foreign) != 1 {
 					t.Errorf("%s sends clients to the other cluster: %+v", m.ID, p)
