@@ -121,16 +121,14 @@ func (n *Node) NoteConflict(text string) {
 	n.health.Conflicts.Note(text + ": see docs/operate/DISASTER.md")
 }
 
-func (n *Node) currentConflicts() []string {
+func (n *Node) currentConflicts(forked []string) []string {
 	conflicts := n.health.Conflicts.Current()
 	if err := n.Failed(); errors.Is(err, ErrOldCopy) {
 		conflicts = append([]string{err.Error()}, conflicts...)
 	}
-	for _, s := range n.view.Servers() {
-		if n.rollback.Load().Forked(string(s.ID)) {
-			conflicts = append(conflicts, fmt.Sprintf("it has committed other entries than %s, because a node was started "+
-				"from an old copy: see docs/operate/DISASTER.md", s.ID))
-		}
+	for _, id := range forked {
+		conflicts = append(conflicts, fmt.Sprintf("it has committed other entries than %s, because a node was started "+
+			"from an old copy: see docs/operate/DISASTER.md", id))
 	}
 	return conflicts
 }

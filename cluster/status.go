@@ -44,7 +44,8 @@ func (n *Node) Status() NodeStatus {
 	guard := n.rollback.Load().Guard()
 	st.OldCopy, st.Rollback = guard.Behind(), guard.Notice()
 	st.Parked, st.Stopping = n.applier.guard.Parked(), n.health.Stopping()
-	st.Conflicts = n.currentConflicts()
+	st.Forked = n.rollback.Load().ForkedMembers()
+	st.Conflicts = n.currentConflicts(st.Forked)
 	if kept := n.cfg.Directory.Kept; kept != nil {
 		st.Kept = kept()
 	}

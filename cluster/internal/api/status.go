@@ -80,6 +80,8 @@ type NodeStatus struct {
 	Misplaced string `json:"misplaced,omitempty"`
 	// Indexing is set while the node builds its search indexes after its start, so that searches wait or are slow.
 	Indexing bool `json:"indexing,omitempty"`
+	// Forked names the members that have committed other entries than this node. It does not vote for them.
+	Forked []string `json:"forked,omitempty"`
 	// Conflicts are the current signs that another cluster serves in this one's place.
 	Conflicts []string `json:"conflicts,omitempty"`
 	// Kept lists the node's former data directories that only an operator may delete.
@@ -167,6 +169,8 @@ type MemberStatus struct {
 	StaleMillis int64 `json:"stale_ms,omitempty"`
 	// Diverged lists the members whose data differed from this one's at the last consistency check.
 	Diverged []string `json:"differs,omitempty"`
+	// Forked is NodeStatus.Forked.
+	Forked []string `json:"forked,omitempty"`
 	// Loading, Indexing, Conflicts and Kept are those of NodeStatus.
 	Indexing  bool       `json:"indexing,omitempty"`
 	Loading   bool       `json:"loading,omitempty"`

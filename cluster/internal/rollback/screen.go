@@ -25,6 +25,16 @@ func (r *Monitor) Screen(command any) error {
 // Forked reports whether a member is known to have committed other entries than this node.
 func (r *Monitor) Forked(id string) bool { return r.history.Forked(id) }
 
+// ForkedMembers returns the members of the latest configuration for which Forked is true.
+func (r *Monitor) ForkedMembers() (ids []string) {
+	for _, s := range r.cfg.Raft.Servers() {
+		if r.Forked(string(s.ID)) {
+			ids = append(ids, string(s.ID))
+		}
+	}
+	return ids
+}
+
 // CheckCampaign returns an error if this node may not send a voter a request for its vote or pre-vote. A candidate
 // counts its own vote, so it needs the guard's consent too. r may be nil, because Raft runs before the monitor exists.
 func (r *Monitor) CheckCampaign(voter raft.ServerID, request any) error {

@@ -146,6 +146,7 @@ func TestFaultsFound(t *testing.T) {
 		"the proxy keeps the links of a lost history":       "chart/false/put-back-majority:follower,miss-two:follower/false/0/false/696757/45",
 		"the archive prefers a recovery that was undone":    "archived/true/recover-cut-off:follower/false/0/false/290158/1",
 		"a follower stays stuck behind its own snapshot":    "package/true/put-back-majority:follower/false/14/false/430746/45",
+		"recover adds up the votes of two histories":        "package/true/clone-in-partition:follower/false/2/false/697496/8",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()

@@ -76,6 +76,7 @@ type Member struct {
 	// CanVote is set if it answers and counts toward a majority.
 	CanVote bool `json:"can_vote"`
 
+	forked  []string
 	witness bool
 	older   bool // its version knows no ballots
 }
@@ -345,19 +346,19 @@ func (p *Plan) decide(v views, zone string) error {
 				lead.ID, zone), lead.Zone}
 		}
 	}
-	var voters []string
+	var voters []voter
 	for _, m := range st.Members {
 		member, err := v.describe(st.ClusterID, m)
 		if err != nil {
 			return err
 		}
 		if member.CanVote {
-			voters = append(voters, m.ID)
+			voters = append(voters, voter{m.ID, member.forked})
 		}
 		p.Members = append(p.Members, member)
 	}
-	if len(voters) >= st.Quorum {
-		return fmt.Errorf("%s answer, a majority of the voters: the cluster is not lost", strings.Join(voters, " and "))
+	if votes := mostVotes(voters); len(votes) >= st.Quorum {
+		return fmt.Errorf("%s answer, a majority of the voters: the cluster is not lost", strings.Join(votes, " and "))
 	}
 	if err := checkRestarts(st.Members); err != nil {
 		return err
@@ -402,6 +403,7 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 	}
 	member.Zone, member.RespAddr, member.Log, member.older = self.Zone, addr, self.Log, !knowsBallots(self)
 	member.CanVote = canVote(self, m.Voter)
+	member.forked = self.Forked
 	return member, nil
 }
 

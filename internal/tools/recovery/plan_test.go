@@ -67,6 +67,8 @@ func TestDecideWithoutZone(t *testing.T) {
 		"an old copy":       {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why" }, "survivor n2<nil>"},
 		"it has the most":   {func(n1, _ *cluster.MemberStatus) { n1.OldCopy = "why"; n1.Log.Index++ }, "survivor n1<nil>"},
 		"a witness is left": {func(n1, n2 *cluster.MemberStatus) { lose(n1); n2.Witness = true }, "survivor n2<nil>"},
+		"two histories":     {func(n1, n2 *cluster.MemberStatus) { n1.Forked, n2.Forked = []string{"n2"}, []string{"n1"} }, "survivor n1<nil>"},
+		"one suspects that": {func(n1, _ *cluster.MemberStatus) { n1.Forked = []string{"n2"} }, "a majority"},
 		"a witness votes":   {func(_, n2 *cluster.MemberStatus) { n2.Witness = true }, "a majority"},
 	} {
 		all := cluster.ClusterStatus{ClusterID: "c", Quorum: 2}

@@ -49,7 +49,7 @@ func probeMembers(ctx context.Context, a *clusterclient.Admin, s *Survivor) {
 
 // checkSafety records a problem if the recovery would split the cluster or abandon data that another member has.
 func (s *Survivor) checkSafety(found []probeResult) {
-	var votes []string
+	var voters []voter
 	for i, p := range found {
 		m := &s.Members[i]
 		if m.ID == s.NodeID {
@@ -72,9 +72,11 @@ func (s *Survivor) checkSafety(found []probeResult) {
 			s.addProblem("%s has more than this directory (term %d, last entry %d): recover from its directory", m.ID, p.term, p.index)
 		}
 		if p.alive && !isOtherDirectory(p.status, m.instance) && canVote(p.status, m.Voter) {
-			votes = append(votes, m.ID)
+			voters = append(voters, voter{m.ID, p.status.Forked})
 		}
 	}
+	votes := mostVotes(voters)
+	allies := mostVotes(slices.DeleteFunc(voters, func(v voter) bool { return slices.Contains(v.forked, s.NodeID) }))
 	quorum := s.voters()/2 + 1
 	switch {
 	case s.self == nil:
@@ -85,8 +87,8 @@ func (s *Survivor) checkSafety(found []probeResult) {
 		s.addProblem("node %s is the only node of its cluster and needs no recovery; just start it", s.NodeID)
 	case len(votes) >= quorum:
 		s.addProblem("%s answer, a majority of the %d voters: the cluster is not lost; start this node", strings.Join(votes, " and "), s.voters())
-	case canVote(cluster.MemberStatus{OldCopy: s.oldCopy}, s.self.Suffrage == raft.Voter) && len(votes)+1 >= quorum:
-		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(votes, " and "), s.voters())
+	case canVote(cluster.MemberStatus{OldCopy: s.oldCopy}, s.self.Suffrage == raft.Voter) && len(allies)+1 >= quorum:
+		s.addProblem("%s and this node are a majority of the %d voters: start this node", strings.Join(allies, " and "), s.voters())
 	}
 }
 
