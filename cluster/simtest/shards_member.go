@@ -37,8 +37,9 @@ func (p *process) startManager() {
 	s := p.m.sim
 	log, _ := loggers(p.m.Host())
 	cfg := shard.Config{
-		Node: p.node, Peers: peers{p.ep}, Logger: cmp.Or(log, slog.New(slog.DiscardHandler)).With("node", p.m.Host()),
-		Saved: p.disk.RoutingTable(), Save: p.disk.SaveRoutingTable,
+		Node: p.node, Peers: checkedPeers{peers{p.ep}, p},
+		Logger: cmp.Or(log, slog.New(slog.DiscardHandler)).With("node", p.m.Host()),
+		Saved:  p.disk.RoutingTable(), Save: p.disk.SaveRoutingTable,
 	}
 	if s.opts.TuneShard != nil {
 		s.opts.TuneShard(&cfg)
@@ -47,8 +48,7 @@ func (p *process) startManager() {
 	s.Net.spawn(p.followSteps)
 }
 
-// followSteps shows each step to the checker before any virtual time has passed, and so before any message about it can
-// arrive.
+// followSteps shows each step to the checker before any virtual time has passed, unless the scheduler stalls it.
 func (p *process) followSteps() {
 	for {
 		changed := p.manager.Changed()
@@ -59,4 +59,25 @@ func (p *process) followSteps() {
 			return
 		}
 	}
+}
+
+// checkedPeers lets no response leave before the checker has seen what the process has applied. If the source of a move
+// died in between, the checker would miss its release, and take the target for a second owner.
+type checkedPeers struct {
+	peers
+	p *process
+}
+
+func (c checkedPeers) Handle(method byte, h func(peer transport.Identity, req []byte) ([]byte, error)) {
+	c.peers.Handle(method, func(peer transport.Identity, req []byte) ([]byte, error) {
+		resp, err := h(peer, req)
+		s := c.p.m.sim.shard
+		s.all.mu.Lock()
+		defer s.all.mu.Unlock()
+		s.replayLogLocked(c.p)
+		if c.p.killed() {
+			return nil, errRefused
+		}
+		return resp, err
+	})
 }
