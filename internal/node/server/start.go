@@ -276,8 +276,17 @@ func (s *server) openNode() error {
 	if cfg.Archive, err = archiveConfig(s.cfg); err != nil {
 		return err
 	}
+	raftTransport := transport.NewRaftTransport(s.transport, transport.RaftOptions{
+		Timeout: cfg.Profile.RPC, HeartbeatTimeout: cfg.Profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft,
+	})
+	cfg.Transport = raftTransport
 	ended := make(chan error, 1)
 	go func() {
+		defer func() {
+			if s.opened.Load() == nil {
+				_ = raftTransport.Close() // No node will, and with --rejoin the process goes on.
+			}
+		}()
 		n, err := cluster.Open(cfg)
 		if err == nil {
 			s.opened.Store(n)
@@ -313,8 +322,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		BatchInflight: int(s.cfg.Int("batch-inflight")), QueueBytesMax: int(s.cfg.Bytes("proposal-queue-bytes")),
 		WriteTimeout: s.cfg.Live("write-timeout-ms").Duration, SnapshotThreshold: uint64(s.cfg.Int("snapshot-threshold")),
 		SnapshotInterval: s.cfg.Duration("snapshot-interval"), TrailingLogs: uint64(s.cfg.Int("trailing-logs")), DiskReserve: diskReserve(s.cfg),
-		Transport: transport.NewRaftTransport(s.transport, transport.RaftOptions{Timeout: profile.RPC, HeartbeatTimeout: profile.LeaderLease / 2, AddressProvider: book, Logger: s.logs.raft}),
-		Peers:     s.transport, Storage: s.sim.storage(storageAdapter{s.dir, s.warmUp.tracker}), Clock: &s.clock, Book: book,
+		Peers: s.transport, Storage: s.sim.storage(storageAdapter{s.dir, s.warmUp.tracker}), Clock: &s.clock, Book: book,
 		MemoryLimit: gctuner.MemoryLimit(sysinfo.MemoryLimit()), MachineMemory: sysinfo.MachineMemory(),
 		Eviction: evictionConfig(s.cfg),
 		Directory: cluster.Directory{

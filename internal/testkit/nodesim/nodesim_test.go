@@ -147,6 +147,7 @@ func TestFaultsFound(t *testing.T) {
 		"the archive prefers a recovery that was undone":    "archived/true/recover-cut-off:follower/false/0/false/290158/1",
 		"a follower stays stuck behind its own snapshot":    "package/true/put-back-majority:follower/false/14/false/430746/45",
 		"recover adds up the votes of two histories":        "package/true/clone-in-partition:follower/false/2/false/697496/8",
+		"a start that fails leaves Raft's listener running": "package/true/delete-all-running:first/false/6/false/928357/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
