@@ -31,6 +31,8 @@ const (
 	period = time.Second
 	// answerTimeout keeps a member that is down from delaying the next round.
 	answerTimeout = 800 * time.Millisecond
+	// firstPacketBytes of a message are no progress, because they also cross a link that drops large packets.
+	firstPacketBytes = 9000
 )
 
 // Host is the node that is watched. No method may wait for Raft, the disk or the state machine.
@@ -231,7 +233,7 @@ func (w *Watcher) record(probed map[string]uint64, applied uint64) (still bool) 
 		w.arrived = 0
 	}
 	switch {
-	case applied != w.own.applied || arriving > w.arrived || replacing || settling:
+	case applied != w.own.applied || arriving > max(w.arrived, firstPacketBytes) || replacing || settling:
 		w.advancedLocked()
 	case applied >= furthest: // Otherwise confirm decides.
 		w.uninformed = len(probed) == 0

@@ -80,8 +80,9 @@ func TestWhoIsStuck(t *testing.T) {
 		"lacks one entry":           {func(w *world) { w.applied = 999 }, true, true},
 		"is up to date":             {func(w *world) { w.applied = 1000 }, false, false},
 		"advances slowly":           {func(w *world) { w.applied++ }, false, false},
-		"gets a large message":      {func(w *world) { w.arriving += 100 }, false, false},
-		"never gets all of it":      {func(w *world) { w.arriving = (w.arriving + 100) % 300 }, true, true},
+		"gets a large message":      {func(w *world) { w.arriving += 10_000 }, false, false},
+		"never gets all of it":      {func(w *world) { w.arriving = (w.arriving + 10_000) % 30_000 }, true, true},
+		"gets only small packets":   {func(w *world) { w.arriving += 100 }, true, true},
 		"all hang in one entry":     {func(w *world) { w.peers["n2"].AppliedIndex = 1 }, false, false},
 		"only a witness is further": {func(w *world) { w.peers["n2"].Witness = true }, true, false},
 	} {
@@ -153,7 +154,7 @@ func TestStillFor(t *testing.T) {
 		if d := w.StillFor(); d != 0 {
 			t.Errorf("it has just applied an entry, but is still for %s", d)
 		}
-		w.run(func() { w.arriving += 100 })
+		w.run(func() { w.arriving += 10_000 })
 		if d := w.StillFor(); d != 0 {
 			t.Errorf("a large message arrives, but it is still for %s", d)
 		}
