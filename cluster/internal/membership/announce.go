@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -74,6 +75,23 @@ func (r *reconciler) announceToAll(servers []raft.Server) (all bool) {
 		}
 	}
 	return all
+}
+
+// tryLoggedAddrs looks for members at their addresses in the log, if they have announced others that the log has not
+// taken over. A clone that is gone leaves such an address, which would slow down the next election.
+func (r *reconciler) tryLoggedAddrs(servers []raft.Server, now time.Time) {
+	if now.Sub(r.loggedTriedAt) < time.Second {
+		return
+	}
+	r.loggedTriedAt = now
+	known := r.cfg.Book.State().Nodes
+	for s := range api.Others(servers, r.cfg.Self.ID) {
+		e := known[string(s.ID)]
+		useless := []string{"", e.Addr, r.cfg.Self.RaftAddr, addrbook.Placeholder(string(s.ID))}
+		if !slices.Contains(useless, e.Logged) {
+			r.announce(e.Logged)
+		}
+	}
 }
 
 // announce sends this node's addresses to addr without waiting for the response. It returns false if nothing was sent,

@@ -209,6 +209,11 @@ func TestWhenAFollowerAnnouncesItself(t *testing.T) {
 			notified(n)
 			n.raft.Servers = servers
 		}), 0, ""},
+		"a clone has left its address": {nil, given(follower("n2"), func(n *node) {
+			n.cfg.Book.Load("n1", addrbook.State{Nodes: map[string]addrbook.Entry{
+				"n2": {Addr: "n2", Logged: "n2"}, "n3": {Addr: "clone", Logged: "n3"},
+			}})
+		}, callsFail(io.EOF)), time.Second, "announce n3; announce n3"},
 		"a member has moved": {nil, given(follower(""), edited("n2", at("x"))), 0, "announce n2; announce x; announce n3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

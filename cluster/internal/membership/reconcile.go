@@ -32,6 +32,7 @@ type reconciler struct {
 	hadLeader       bool                 // this process has known a leader
 	leaderlessSince time.Time
 	lastAnnounceAll time.Time
+	loggedTriedAt   time.Time // see tryLoggedAddrs
 	notMemberSince  time.Time // when a leader first denied this node's membership
 	refusalLoggedAt time.Time // when a refusal was last logged
 	// results receives the results of announcements, and inflight holds the addresses of pending ones.
@@ -109,6 +110,7 @@ func (r *reconciler) step() {
 		if to, other := r.cfg.RPC.Leader(); other && !r.selfRecorded() { // a new leader records itself in leaderStep
 			r.announce(to.Addr)
 		}
+		r.tryLoggedAddrs(servers, now)
 		return
 	}
 	if r.leaderlessSince.IsZero() {
