@@ -29,8 +29,8 @@ type proxied struct {
 	proxy atomic.Pointer[proxy.Proxy]
 	// hurry makes the clerk send its next pipeline at once.
 	hurry chan struct{}
-	// broken is when the clerk last broke the proxy's connections. Only the clerk uses it.
-	broken time.Time
+	// broken is when the proxy was last restarted, or its connections were broken, in Unix nanoseconds.
+	broken atomic.Int64
 	// books has the book of each history. world.mu guards them.
 	books map[string]*book
 }
@@ -82,6 +82,7 @@ func (a *proxied) start(cfg proxy.Config) {
 func (a *proxied) tend(cfg proxy.Config) {
 	for tick.Wait(a.w.ctx, time.Second) {
 		if p := a.proxy.Load(); p.Trouble() != "" && a.history() != "" {
+			a.broken.Store(time.Now().UnixNano())
 			p.Close()
 			a.start(cfg)
 		}
@@ -225,7 +226,7 @@ func (a *proxied) runClerk(random *rand.Rand) {
 				meanwhile = func() {
 					time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
 					a.host.breakConnections()
-					a.broken = time.Now()
+					a.broken.Store(time.Now().UnixNano())
 				}
 			}
 		}
@@ -279,7 +280,7 @@ func (a *proxied) expectsNoErrors(sent time.Time) bool {
 		}
 	}
 	const breakLasts = 100 * time.Millisecond // A death within this time is a second fault.
-	if sent.Before(a.broken.Add(breakLasts)) {
+	if sent.Before(time.Unix(0, a.broken.Load()).Add(breakLasts)) {
 		return false
 	}
 	return len(a.w.application.spared) > 0 && !sent.Before(a.w.application.sparedSince)
