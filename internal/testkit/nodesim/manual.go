@@ -204,6 +204,9 @@ func (w *world) repair(s *shard) {
 	for _, m := range w.outsiders(lead) {
 		w.beginEmpty(m)
 	}
+	if isWithdrawn(w.nodeOf(lead)) { // Their restart has shown it that it is an old copy.
+		w.recoverQuorum(s)
+	}
 }
 
 // beginEmpty starts a machine again with a new directory. The operator keeps the old one.
