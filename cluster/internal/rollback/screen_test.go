@@ -2,6 +2,7 @@ package rollback
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -171,5 +172,14 @@ func TestOnlyCommittedEntriesAfterTheSnapshotHaveMarks(t *testing.T) {
 	}
 	if m := MarkOf(&raft.Log{Type: raft.LogConfiguration, Data: []byte("servers")}); m.Sum != 0 {
 		t.Error("a configuration has a sum, which two histories could share")
+	}
+}
+
+func TestOnlyMembersAreListedAsForked(t *testing.T) {
+	s := newServer(t, nil)
+	s.history.SetForked("c", true)
+	s.history.SetForked("removed", true)
+	if got := s.ForkedMembers(); !slices.Equal(got, []string{"c"}) {
+		t.Errorf("it lists %q, want only c", got)
 	}
 }
