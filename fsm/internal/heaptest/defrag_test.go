@@ -17,7 +17,7 @@ import (
 func settledSpans() int64 { return settledHeap() + metric("/memory/classes/heap/unused:bytes") }
 
 // thin adds that many bytes of strings of one size, and deletes all but some percent of them.
-func (n *node) thin(bytes, size, keptPercent int) {
+func (n *node) thin(bytes, size, keptPercent int) (kept int64) {
 	rng, value := rand.New(rand.NewPCG(1, uint64(size))), strings.Repeat("v", size)
 	var sets, deletes [][]string
 	for i := range bytes / (size + 100) {
@@ -31,6 +31,7 @@ func (n *node) thin(bytes, size, keptPercent int) {
 		data, _ := n.encode(calls)
 		n.apply(data)
 	}
+	return int64(len(sets) - len(deletes))
 }
 
 // rest stands for some seconds without writes.
@@ -44,17 +45,19 @@ func (n *node) rest() {
 }
 
 func TestHeapFollowsTheDataAtRest(t *testing.T) {
+	// After a collection amid the deletes, the copies of buckets and deadlines keep old spans alive (docs/adr/0071).
+	const indexHolesPerKey = 128
 	cases := []struct{ size, keptPercent int }{{1100, 10}, {9400, 50}, {20, 10}, {1100, 2}, {1700, 30}, {3400, 60}, {14000, 10}}
 	for _, c := range cases[:testenv.Size(2, len(cases))] {
 		empty := settledSpans()
 		n := newNode(t)
-		n.thin(testenv.Size(32, 128)<<20, c.size, c.keptPercent)
+		keys := n.thin(testenv.Size(32, 128)<<20, c.size, c.keptPercent)
 		digest, memory := n.Digest(), n.Memory()
 		before := settledSpans() - empty
 		n.rest()
 		after := settledSpans() - empty
 		t.Logf("%+v: %s of data took %s, and take %s", c, mib(memory), mib(before), mib(after))
-		if after > memory*4/3+3<<20 || n.Digest() != digest || n.Memory() != memory {
+		if after > memory*4/3+keys*indexHolesPerKey+3<<20 || n.Digest() != digest || n.Memory() != memory {
 			t.Errorf("%+v: the heap is too large, or the data have changed", c)
 		}
 	}
