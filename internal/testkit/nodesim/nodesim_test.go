@@ -2,10 +2,8 @@ package nodesim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -79,17 +77,6 @@ func numberFromEnv(t *testing.T, name string, otherwise int) int {
 	n, err := strconv.Atoi(text)
 	testenv.Must(t, err)
 	return n
-}
-
-// share returns a function that says yes to the share of cases that REDOUBT_SIM_PERCENT asks for. Without that variable
-// a few are left.
-func share(t *testing.T, perMilleOtherwise int) func() bool {
-	perMille := 10 * numberFromEnv(t, "REDOUBT_SIM_PERCENT", 0)
-	if perMille == 0 {
-		testenv.FullOnly(t, "TestFaultsFound")
-		perMille = perMilleOtherwise
-	}
-	return func() bool { return rand.IntN(1000) < perMille }
 }
 
 // TestScenario runs the scenario that a failure has named, and prints its trace.
@@ -231,67 +218,3 @@ func TestChecksNoticeSabotage(t *testing.T) {
 		})
 	}
 }
-
-// TestSingleMoves makes every move after every beginning, and then again with a kill at each of its steps.
-func TestSingleMoves(t *testing.T) {
-	chosen, y := share(t, 5), newTally(t)
-	defer y.report()
-	for _, b := range beginnings {
-		for _, m := range movesAfter(b) {
-			for _, snapshot := range []bool{false, true} {
-				y.start(func() {
-					s := Scenario{Beginning: b.name, Snapshot: snapshot, Moves: []string{m}, Seed: rand.Uint64N(1e6), PauseSeconds: randomPause()}
-					for _, kill := range y.run(s).Kills {
-						s.Kill = kill
-						if chosen() && (!b.sampled || rand.IntN(8) == 0) {
-							y.run(s)
-						}
-					}
-				})
-			}
-		}
-	}
-}
-
-// TestPairsOfMoves makes every pair of moves after every beginning. Chance decides on a snapshot and on haste.
-func TestPairsOfMoves(t *testing.T) {
-	chosen, y := share(t, 5), newTally(t)
-	defer y.report()
-	for _, b := range beginnings {
-		for _, one := range movesAfter(b) {
-			for _, two := range movesAfter(b) {
-				if chosen() && !b.special && (!b.sampled || rand.IntN(8) == 0) {
-					s := randomScenario(b.name)
-					s.Moves = []string{one, two}
-					y.start(func() { y.run(s) })
-				}
-			}
-		}
-	}
-}
-
-// TestSequences makes up to ten random moves, with a kill in the last.
-func TestSequences(t *testing.T) {
-	testenv.FullOnly(t, "TestFaultsFound")
-	y := newTally(t)
-	defer y.report()
-	usual := slices.DeleteFunc(slices.Clone(beginnings), func(b beginning) bool { return b.special })
-	for range numberFromEnv(t, "REDOUBT_SIM_RUNS", 10) {
-		b := usual[rand.IntN(len(usual))]
-		s, all := randomScenario(b.name), movesAfter(b)
-		for range 3 + rand.IntN(8) {
-			s.Moves = append(s.Moves, all[rand.IntN(len(all))])
-		}
-		s.Kill = Kill{Step: 1 + rand.IntN(8), Leader: rand.IntN(2) == 0}
-		y.start(func() { y.run(s) })
-	}
-}
-
-func randomScenario(beginning string) Scenario {
-	return Scenario{
-		Beginning: beginning, Snapshot: rand.IntN(2) == 0, Hasty: rand.IntN(2) == 0, Seed: rand.Uint64N(1e6), PauseSeconds: randomPause(),
-	}
-}
-
-// randomPause is that of a script, of a quick person, or longer than the product's timeouts.
-func randomPause() (seconds int) { return []int{1, 8, 45}[rand.IntN(3)] }

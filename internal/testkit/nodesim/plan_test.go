@@ -37,15 +37,18 @@ func (b beginning) isShipped() bool {
 func (p plan) lines() []string {
 	others := slices.DeleteFunc(slices.Clone(beginnings), beginning.isShipped)
 	shipped := slices.DeleteFunc(slices.Clone(beginnings), func(b beginning) bool { return !b.isShipped() })
-	return slices.Concat(p.singles(shipped), p.singles(others), p.kills(shipped), p.pairs(shipped),
-		p.kills(others), p.pairs(others), p.longer())
+	// The sequences are few, and would otherwise wait many hours behind the pairs.
+	return slices.Concat(p.singles(shipped), p.singles(others), p.kills(shipped), p.longer(), p.pairs(shipped),
+		p.kills(others), p.pairs(others))
 }
 
 func (p plan) scenario(b beginning, moves ...string) Scenario {
 	random := rand.New(rand.NewPCG(replay.Draw(b.name, moves), uint64(p.round)))
 	return Scenario{
 		Beginning: b.name, Moves: moves, Snapshot: random.IntN(2) == 0, Hasty: random.IntN(2) == 0 && len(moves) > 1,
-		Seed: random.Uint64N(1e6), PauseSeconds: []int{1, 8, 45}[random.IntN(3)],
+		Seed: random.Uint64N(1e6),
+		// The pause is that of a script, of a quick person, or longer than the product's timeouts.
+		PauseSeconds: []int{1, 8, 45}[random.IntN(3)],
 	}
 }
 
@@ -143,6 +146,26 @@ func TestSoak(t *testing.T) {
 		if p.takes(s) {
 			fmt.Println(replay.SequelLine + s.String())
 		}
+	}
+}
+
+// TestSampleOfTheSoak tries each part of the plan under Go's own scheduler. The whole plan is left to the soak, where
+// a failure repeats exactly.
+func TestSampleOfTheSoak(t *testing.T) {
+	testenv.FullOnly(t, "TestFaultsFound")
+	p := plan{round: 1 + rand.IntN(1e6), percent: 100, sequences: 10}
+	sample := func(lines []string, n int) []string { return lines[rand.IntN(len(lines)-n):][:n] }
+	y := newTally(t)
+	defer y.report()
+	for _, line := range slices.Concat(p.longer(), sample(p.pairs(beginnings), 40), sample(p.singles(beginnings), 80)) {
+		s, err := Parse(line)
+		testenv.Must(t, err)
+		y.start(func() {
+			if kills := y.run(s).Kills; len(s.Moves) == 1 && len(kills) > 0 {
+				s.Kill = kills[rand.IntN(len(kills))]
+				y.run(s)
+			}
+		})
 	}
 }
 
