@@ -125,5 +125,9 @@ func (w *world) remindsLocked(caller, m *machine, n *cluster.Node) bool {
 	rec, _ := c.Machine().Member(n.ID())
 	calls := rec.Instance == n.Self().Instance && rec.RaftAddr == m.raftAddr() && c.Machine().Cluster().ID == n.Machine().Cluster().ID
 	_, known := n.Voters()[c.ID()]
-	return calls && !known && !n.Machine().Retired(c.Self().Instance)
+	if !calls || known || n.Machine().Retired(c.Self().Instance) {
+		return false
+	}
+	// After a restart the caller may not have applied its own recovery yet.
+	return !cluster.Supersedes(caller.process.volume.identity().ClusterID, n.Machine().Cluster().ID)
 }
