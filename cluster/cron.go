@@ -44,11 +44,13 @@ func (n *Node) saveClusterID() {
 	if n.cfg.Storage.ClusterID() != "" {
 		return
 	}
-	id := n.machine.Cluster().ID
-	if id == "" || n.generations.Superseded(id) {
+	c := n.machine.Cluster()
+	// A recovery begins a new term. So once the current term is applied, a later generation is a rival cluster.
+	mayChange := c.LeadTerm != n.raft.CurrentTerm() && n.generations.Superseded(c.ID)
+	if c.ID == "" || mayChange {
 		return
 	}
-	if err := n.cfg.Storage.SetClusterID(id); err != nil {
+	if err := n.cfg.Storage.SetClusterID(c.ID); err != nil {
 		n.fatal(fmt.Errorf("%w: record the cluster id: %w", command.ErrFailed, err))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster"
 	"github.com/redoubtdb/redoubt/cluster/simtest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
+	"github.com/redoubtdb/redoubt/transport"
 )
 
 // recoverFrom recovers the cluster from a stopped member, as the recover command does.
@@ -79,6 +80,22 @@ func TestMistakenRecovery(t *testing.T) {
 		time.Sleep(time.Minute)
 		if c.Node() == nil {
 			t.Errorf("without a majority it ended: %v", c.Fatal())
+		}
+	})
+}
+
+// A member without a cluster ID would accept the nodes of every cluster.
+func TestNewMemberLearnsItsClusterBesideARival(t *testing.T) {
+	runCluster(t, 3, simtest.Options{}, func(t testing.TB, s *simtest.Sim) {
+		own := s.WaitLeader().Disk().ClusterID()
+		rival := transport.Identity{NodeID: "rival", ClusterID: cluster.NextGeneration(own, time.Now(), 0, 0)}
+		m := s.NewMember("n4")
+		m.Start()
+		testenv.Must(t, m.Node().VerifyPeer(rival))
+		s.Admit(m)
+		s.WaitFor("it to store its cluster's ID", 10*time.Second, func() bool { return m.Disk().ClusterID() == own })
+		if m.Node().VerifyPeer(rival) == nil {
+			t.Error("it still accepts the rival")
 		}
 	})
 }
