@@ -139,19 +139,21 @@ type recovered struct {
 	clusterID string // the one that it has made
 	had       keySet // the keys on its survivor
 	held      keySet // shard.held at that time
+	at        time.Time
 }
 
 // noteRecoveryLocked records a recovery from a survivor that had some keys. The world must be stopped.
 func (w *world) noteRecoveryLocked(s *shard, clusterID string, had keySet) {
 	w.noteHeldLocked()
-	w.ledger.recoveries = append(w.ledger.recoveries, recovered{s, clusterID, had, maps.Clone(s.held)})
+	w.ledger.recoveries = append(w.ledger.recoveries, recovered{s, clusterID, had, maps.Clone(s.held), time.Now()})
 }
 
 // lacks reports whether a write belongs to a history that the recovery has replaced, and its survivor did not have it.
 func (r recovered) lacks(wr *write) bool {
 	replaced := r.held[wr.key] // It came from another shard with its slot.
 	if wr.machine.shard == r.shard {
-		replaced = cluster.Supersedes(r.clusterID, wr.clusterID)
+		// A survivor that was put back to before an earlier recovery does not supersede the cluster which that one made.
+		replaced = cluster.Supersedes(r.clusterID, wr.clusterID) || wr.at.Before(r.at)
 	}
 	return replaced && !r.had[wr.key]
 }
