@@ -386,6 +386,10 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 	member := Member{ID: m.ID, Zone: m.Zone, Voter: m.Voter, RespAddr: m.RespAddr, witness: m.Witness}
 	addr, view := v.of(clusterID, m.ID)
 	if view == nil {
+		// A node that has just been admitted has no entries, and so no view of the cluster and no vote.
+		if m.Log != nil && m.Log.Index == 0 {
+			return member, checkSilence(m)
+		}
 		if m.State != cluster.StateUnreachable {
 			return member, fmt.Errorf("node %s runs, but this command cannot reach it at %s", m.ID, m.RespAddr)
 		}
@@ -398,13 +402,21 @@ func (v views) describe(clusterID string, m cluster.MemberStatus) (Member, error
 	if self.Log == nil {
 		return member, errOlder(m.ID)
 	}
-	if ago := self.LastContactMillis; ago >= 0 && ago < clusterclient.LeaderSilenceMin.Milliseconds() {
-		return member, fmt.Errorf("node %s %w", m.ID, errRecentLeader)
+	if err := checkSilence(self); err != nil {
+		return member, err
 	}
 	member.Zone, member.RespAddr, member.Log, member.older = self.Zone, addr, self.Log, !knowsBallots(self)
 	member.CanVote = canVote(self, m.Voter)
 	member.forked = self.Forked
 	return member, nil
+}
+
+// checkSilence fails if a member has heard from a leader lately.
+func checkSilence(m cluster.MemberStatus) error {
+	if ago := m.LastContactMillis; ago >= 0 && ago < clusterclient.LeaderSilenceMin.Milliseconds() {
+		return fmt.Errorf("node %s %w", m.ID, errRecentLeader)
+	}
+	return nil
 }
 
 func errOlder(id string) error {

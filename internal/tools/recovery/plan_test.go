@@ -12,15 +12,17 @@ import (
 func TestDecide(t *testing.T) {
 	// Each node that answers is given as id@term.index. Those of zone a are the voters, and a1 is the last leader.
 	for running, want := range map[string]string{
-		"b1@2.90 b2@2.95":        "survivor b2",
-		"b1@3.90 b2@2.95":        "survivor b1",
-		"a2@2.95 b2@2.95":        "survivor b2",
-		"a2@2.96 b2@2.95":        "survivor a2",
-		"a2@2.96":                "no node of zone b answers",
-		"a2@2.9 a3@2.9 b1@2.9":   "a majority of the voters",
-		"b1@2.90 b2@2.95contact": "has just heard from a leader",
-		"a1@2.99leads b1@2.90":   "node a1 leads",
-		"b1@2.90 b2@2.95hidden":  "node b2 runs, but this command cannot reach it",
+		"b1@2.90 b2@2.95":              "survivor b2",
+		"b1@3.90 b2@2.95":              "survivor b1",
+		"a2@2.95 b2@2.95":              "survivor b2",
+		"a2@2.96 b2@2.95":              "survivor a2",
+		"a2@2.96":                      "no node of zone b answers",
+		"a2@2.9 a3@2.9 b1@2.9":         "a majority of the voters",
+		"b1@2.90 b2@2.95contact":       "has just heard from a leader",
+		"a1@2.99leads b1@2.90":         "node a1 leads",
+		"b1@2.90 b2@2.95hidden":        "node b2 runs, but this command cannot reach it",
+		"b1@2.90 b2@0.0hidden":         "survivor b1<nil>",
+		"b1@2.90 b2@0.0contact,hidden": "has just heard from a leader",
 	} {
 		all := cluster.ClusterStatus{ClusterID: "c", LeaderID: "a1", Quorum: 2}
 		var reached []string
@@ -30,7 +32,7 @@ func TestDecide(t *testing.T) {
 				text, _, _ = strings.Cut(text, " ")
 				m.State, m.Log = "follower", new(cluster.LogEnd)
 				_, _ = fmt.Sscanf(text, "%d.%d", &m.Log.Term, &m.Log.Index)
-				if strings.HasSuffix(text, "contact") {
+				if strings.Contains(text, "contact") {
 					m.LastContactMillis = 100
 				} else if strings.HasSuffix(text, "leads") {
 					m.State = "leader"
