@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster"
@@ -104,9 +105,23 @@ func (w *world) recoverBeside(survivor *machine) error {
 	p, err := recovery.PlanMajority(w.ctx, w.admin(survivor), o)
 	if err == nil {
 		err = w.runPlan(p, o)
+		if o.Force = w.isChosenNodeLost(survivor.shard, err); o.Force {
+			w.notef("recover at %s needs --force: %v", survivor, err)
+			err = w.runPlan(p, o)
+		}
 	}
 	w.notef("recover at %s: %v", survivor, err)
 	return err
+}
+
+// isChosenNodeLost reports whether a recovery was refused for the sake of an earlier survivor that has no data any more.
+func (w *world) isChosenNodeLost(s *shard, err error) (lost bool) {
+	for _, m := range s.main {
+		if err != nil && strings.Contains(err.Error(), "has chosen node "+m.String()+", which does not answer") {
+			w.stopTheWorld(func() { lost = !m.volume.identity().HasState })
+		}
+	}
+	return lost
 }
 
 func (w *world) votes(m *machine) bool {
