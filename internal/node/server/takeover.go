@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/storage"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/takeover"
 )
 
@@ -12,6 +13,9 @@ import (
 func (s *server) takeoverOp(op string, args []string) error {
 	if err := s.dir.Misplaced(); err != nil {
 		return fmt.Errorf("this node cannot take part, because it would have to restart: %w", err)
+	}
+	if op == clusterclient.OpPrepareTakeover {
+		s.readFilesBack()
 	}
 	if damaged := s.node.Status().Damaged; len(damaged) > 0 {
 		return fmt.Errorf("this node cannot take part, because it would have to restart: %s", damaged[0])
@@ -21,6 +25,13 @@ func (s *server) takeoverOp(op string, args []string) error {
 		s.fail(order)
 	}
 	return err
+}
+
+// readFilesBack looks at full speed for damage that the node has not come upon yet, because its memory may be the last
+// good copy. It gives up in time for the reply, and what it finds appears in the status.
+func (s *server) readFilesBack() {
+	deadline := time.Now().Add(clusterclient.ReplyTimeout / 2)
+	s.dir.CheckedFiles().ReadBack(func(int) bool { return time.Now().Before(deadline) })
 }
 
 // errOldCopyTookOver restarts a survivor without old-copy. With that setting a sole voter waits for the other nodes in
