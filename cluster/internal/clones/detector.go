@@ -162,6 +162,11 @@ func (d *Detector) AwaitVerified(nodeID string) bool {
 
 // IsOriginal waits until a peer's process is verified, and reports whether it is the accepted one.
 func (d *Detector) IsOriginal(peer transport.Identity) bool {
+	// Another process may have come and gone while the peer's connection stayed open.
+	return d.isAccepted(peer) || d.Check(peer) == nil && d.isAccepted(peer)
+}
+
+func (d *Detector) isAccepted(peer transport.Identity) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := d.byNode[peer.NodeID]

@@ -91,3 +91,18 @@ func TestOriginalThatRefusesStillRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginalOutlivesAnAcceptedClone(t *testing.T) {
+	at := &originalAt{}
+	d := New(Config{
+		Addr: func(string) string { return "the address" }, Drop: func(string) {},
+		RPC: new(parttest.Raft).Client("n1", at), Life: parttest.Life(t), Clock: parttest.Clock{}, Logger: parttest.Logger,
+	})
+	if err := d.Check(transport.Identity{NodeID: "n3", Process: "clone", DialedAt: "the address"}); err != nil {
+		t.Fatal(err)
+	}
+	at.err = parttest.ErrDown
+	if !d.IsOriginal(transport.Identity{NodeID: "n3", Process: "original"}) {
+		t.Error("it cannot take its address back")
+	}
+}

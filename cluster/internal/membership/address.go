@@ -9,6 +9,7 @@ import (
 	"github.com/redoubtdb/redoubt/cluster/internal/addrbook"
 	"github.com/redoubtdb/redoubt/cluster/internal/api"
 	"github.com/redoubtdb/redoubt/cluster/internal/peerrpc"
+	"github.com/redoubtdb/redoubt/cluster/internal/probe"
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/transport"
 )
@@ -54,6 +55,27 @@ func (m *Manager) takeAddressFrom(ctx context.Context, owner raft.Server, rec fs
 		}
 	}
 	return m.SetServer(owner, true, fsm.Member{ID: id, RaftAddr: addrbook.Placeholder(id)})
+}
+
+// checkMove keeps a join from moving a member that still answers at its address. The clone of a node that was waiting
+// to join asks for that, at the client port, where nothing tells it from the original.
+func (m *Manager) checkMove(ctx context.Context, rec fsm.Member) error {
+	from := m.cfg.Book.Addr(rec.ID)
+	if from == "" || from == rec.RaftAddr {
+		return nil
+	}
+	answersAt := func(addr string) bool {
+		ctx, cancel := context.WithTimeout(ctx, probe.AliveWithin)
+		defer cancel()
+		_, err := m.cfg.RPC.Call(ctx, transport.Target{NodeID: rec.ID, Instance: rec.Instance, Addr: addr}, peerrpc.MethodProbe, nil)
+		return err == nil
+	}
+	// One process may have both addresses. A second process fails the handshake (package clones).
+	if rec.ID == m.cfg.Self.ID || answersAt(from) && !answersAt(rec.RaftAddr) {
+		return fmt.Errorf("%w: node %s runs at %s; if the joining node is a copy of it, give that an empty data directory "+
+			"and a node-id of its own", api.ErrRefusedOp, rec.ID, from)
+	}
+	return nil
 }
 
 // demoteReplaced demotes unreachable voters whose address another node has taken, so that promoting the replacement

@@ -33,6 +33,11 @@ func (m *Manager) join(ctx context.Context, rec fsm.Member) error {
 	if !known { // Its leader has died before it could log the record.
 		old.Standby = rec.Standby
 	}
+	if old.Instance == rec.Instance {
+		if err := m.checkMove(ctx, rec); err != nil {
+			return err
+		}
+	}
 	otherData := old.Instance != "" && old.Instance != rec.Instance
 	// The leader itself is evidently not lost. addNonvoter refuses a node with other data that may not replace the member.
 	if !otherData || rec.ID == m.cfg.Self.ID || !m.mayReplace(rec, old) {

@@ -136,6 +136,7 @@ func TestFaultsFound(t *testing.T) {
 		"recover adds up the votes of two histories":        "package/true/clone-in-partition:follower/false/2/false/697496/8",
 		"a start that fails leaves Raft's listener running": "package/true/delete-all-running:first/false/6/false/928357/1",
 		"a recovery restarts a node with unnoticed damage":  "chart/false/damage-needed-entry:first,recover-running:first/true/0/false/986197/1",
+		"the clone of a joining node takes its address":     "package/true/delete-running:follower,clone:follower/true/0/false/781931/45",
 		"the head of a lost message passes for progress":    "compose/true/store-nothing:follower/false/0/false/605977/1",
 	} {
 		t.Run(fault, func(t *testing.T) {
