@@ -114,7 +114,7 @@ func (w *world) recoverBeside(survivor *machine) error {
 	return err
 }
 
-// isChosenNodeLost reports whether a recovery was refused for the sake of an earlier survivor that has no data any more.
+// isChosenNodeLost reports whether a recovery was refused for the sake of an earlier survivor that is empty now.
 func (w *world) isChosenNodeLost(s *shard, err error) (lost bool) {
 	for _, m := range s.main {
 		if err != nil && strings.Contains(err.Error(), "has chosen node "+m.String()+", which does not answer") {
