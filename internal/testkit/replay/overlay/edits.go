@@ -82,6 +82,9 @@ var edits = []edit{
 	after("runtime/mcleanup.go", "func AddCleanup[T, S any](ptr *T, cleanup func(S), arg S) Cleanup {\n",
 		"if getg().bubble != nil { return Cleanup{} }"),
 
+	// Package sparethread asks for a second processor. That has pools of its own, and chance would decide who gets it.
+	after("runtime/debug.go", "func GOMAXPROCS(n int) int {\n", "if replayOf(getg()) != nil { n = 0 }"),
+
 	// Package os/signal waits for a goroutine outside the bubble. The caller keeps its turn meanwhile.
 	after("runtime/signal_unix.go", "func sigenable(sig uint32) {\n", leaveBubble),
 	after("runtime/signal_unix.go", "func sigdisable(sig uint32) {\n", leaveBubble),
