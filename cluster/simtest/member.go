@@ -153,7 +153,7 @@ func (m *Member) TryStart() error {
 	node, err := cluster.Open(p.config())
 	p.disk.Starting.Store(false)
 	if err == nil && p.disk.HasFailed() {
-		_ = node.Close()
+		defer node.Close() // Raft may hang in the failed write until the disk is forked.
 		err = ErrDisk
 	}
 	if err != nil {
