@@ -256,6 +256,9 @@ func (s *fake) one(keys map[string]fakeValue, words []string) string {
 		n := number(was.text) + d
 		s.write(words[1], strconv.FormatInt(n, 10), was.expires)
 		return fmt.Sprintf(":%d\r\n", n)
+	case "COPY":
+		s.write(words[2], was.text, was.expires)
+		return ":1\r\n"
 	case "DEL":
 		delete(s.keys, words[1])
 		return ":1\r\n"
