@@ -65,7 +65,9 @@ func (c *consumer) read(at *cursor) []feedmirror.Record {
 	if strings.Contains(c.o.Definition, orderedOption) {
 		return fresh
 	}
-	if len(fresh) == 0 && (reply.IsError() || c.o.Rand(4) != 0) {
+	// A group fills up while its consumer waits for the source of a move. Only acknowledgements make room again.
+	full := strings.HasPrefix(reply.Str, changefeed.CodePending)
+	if !full && len(fresh) == 0 && (reply.IsError() || c.o.Rand(4) != 0) {
 		return nil
 	}
 	reply, _ = c.do(at, "XREADGROUP", "GROUP", c.group, "one", "COUNT", strconv.Itoa(2*batchMax), "STREAMS", at.stream, "0")
