@@ -134,7 +134,7 @@ cross: ## build and vet for macOS
 
 .PHONY: apidiff
 apidiff: ## check that Go programs written for earlier releases still compile
-	scripts/apidiff.sh $(if $(SHORT),,0.5.0 0.4.0 0.3.0 0.2.0)
+	scripts/apidiff.sh $(if $(SHORT),,0.6.0 0.5.0 0.4.0 0.3.0 0.2.0)
 
 staticcheck:
 	$(LAZY_GC) $(GO) run $(STATICCHECK) ./...

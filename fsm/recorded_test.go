@@ -33,6 +33,7 @@ var releasedRecordings = []recording{
 	{LevelFirst, LevelDocuments},     // 0.3.0
 	{LevelServerIDs, LevelServerIDs}, // 0.4.0
 	{release.Level050, release.Level050},
+	{release.Level060, release.Level060},
 }
 
 // unreleasedRecording covers the levels that may still change. It is empty if first is above last.

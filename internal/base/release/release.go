@@ -5,6 +5,8 @@ package release
 const (
 	// Level050 is the level of release 0.5.0. What an entry does at this level never changes.
 	Level050 = 13
-	// Level060 is the level of release 0.6.0, which is being built. New behaviour starts here.
+	// Level060 is the level of release 0.6.0. What an entry does at this level never changes.
 	Level060 = 14
+	// Level070 is the level of release 0.7.0, which is being built. New behaviour starts here.
+	Level070 = 15
 )
