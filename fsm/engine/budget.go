@@ -22,7 +22,8 @@ type budget struct {
 	// borrowed lasts until the current call ends, pinned until the current script does, and held until the unit does.
 	borrowed, pinned, held int64
 	refused                bool // the current call has been refused
-	spent                  int  // the steps of the current call; see Spend
+	spent                  int  // the steps of the current call; see Spend and Charge
+	bill                   bill
 	// readers is nil in an entry. Otherwise it sums up what concurrent reads take, of which posted is this one's part.
 	readers *atomic.Int64
 	posted  int64

@@ -23,6 +23,10 @@ type Command struct {
 	// Cost is set if the command scans much data for a small reply, because a script could stall every node for hours
 	// by calling it in a loop. CostAfter is for work that is known only once the call has run.
 	Cost, CostAfter Cost
+	// CostMax replaces Cost if a call often does far less than its worst case. The executor announces its work with
+	// Tx.Charge, and a script pays for that, up to CostMax. Below level 15 it pays all of CostMax in advance, so no
+	// script that has fitted its limit there is stopped after an upgrade.
+	CostMax Cost
 	// Amplifies is set for a write that can take more memory than its arguments do, or that takes memory although it
 	// lacks command.DenyOOM. Its executor must ask the budget first; see Tx.Reserve.
 	Amplifies bool
@@ -43,6 +47,12 @@ func (c Command) WithPropagation(rule PropagationRule) Command {
 // WithCost returns the command with Cost set.
 func (c Command) WithCost(cost Cost) Command {
 	c.Cost = cost
+	return c
+}
+
+// WithCostMax returns the command with CostMax set.
+func (c Command) WithCostMax(cost Cost) Command {
+	c.CostMax = cost
 	return c
 }
 
@@ -162,8 +172,12 @@ func (tx *Tx) Execute(c *command.Call, r command.Reply) {
 
 // CostBefore returns the steps to charge before a call runs. Its reply is charged separately.
 func (tx *Tx) CostBefore(c *command.Call) int {
-	if cmd, ok := c.Spec.Impl.(*Command); ok && cmd.Cost != nil {
+	switch cmd, ok := c.Spec.Impl.(*Command); {
+	case !ok:
+	case cmd.Cost != nil:
 		return cmd.Cost(tx, c)
+	case cmd.CostMax != nil && !tx.HasLevel(levelCharges):
+		return cmd.CostMax(tx, c)
 	}
 	return 0
 }

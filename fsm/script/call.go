@@ -86,8 +86,8 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	} else if isNodeLocal(spec) {
 		c.State().Spend(nodeCallSteps)
 		tx.Scripts.Node.Call(command.Call{Spec: spec, Args: copyArgs(args), DB: tx.DB}, reply)
-	} else {
-		tx.Execute(call, reply)
+	} else if !tx.ExecuteFor(c.State(), call, reply) && !tx.Abandoned() {
+		c.Abort(lua.ErrSteps)
 	}
 	if tx.Abandoned() {
 		c.Abort(errVoid)

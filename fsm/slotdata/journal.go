@@ -102,7 +102,9 @@ func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 		b = store.AppendString(b, store.UnsafeString(arg))
 	}
 	j.records, j.work = b, j.work+callWork
-	if c.Spec.Group != "stream" { // Their estimate is the stream's length, of which they rarely scan much.
+	if engine.CommandOf(c.Spec).CostMax != nil {
+		j.work += engine.Spent(tx, c) / stepsPerByte
+	} else if c.Spec.Group != "stream" { // Their estimate is the stream's length, of which they rarely scan much.
 		j.work += (tx.CostBefore(c) + tx.CostAfter(c)) / stepsPerByte
 	}
 }
