@@ -270,8 +270,17 @@ check-processes: test-deps under-test
 APPS_FLAGS ?=
 .PHONY: applications
 applications: SHORT :=
-applications: test-deps under-test ## real job queues and clients behind HAProxy through all faults, beside one Redis; about 7 minutes
+applications: test-deps under-test ## real job queues and clients behind HAProxy through all faults, beside one Redis, and then bad-day; about 10 minutes
 	$(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps $(APPS_FLAGS)
+	$(if $(APPS_FLAGS),,$(BAD_DAY))
+
+# For instance: make bad-day BAD_DAY_FLAGS="-jobs 1000000 -remedies bullmq". "-h" tells all.
+BAD_DAY_FLAGS ?=
+BAD_DAY = $(NEWER_SERVERS) REDOUBT_BIN="$${REDOUBT_BIN:-$(CURDIR)/bin/redoubt-under-test}" $(GO) run ./integration/apps/badday $(BAD_DAY_FLAGS)
+.PHONY: bad-day
+bad-day: SHORT :=
+bad-day: test-deps under-test ## job queues must recover from a backlog and a full memory as they do on Redis
+	$(BAD_DAY)
 
 # For instance: make test-kubernetes RUN=TestScale
 RUN ?= .

@@ -12,6 +12,8 @@
 //
 // As root on Linux each system has its own namespaces. Otherwise the faults that need them are left out.
 //
+// Without APPS_FLAGS, make goes on to the command in the directory badday, which tries backlogs and a full memory.
+//
 // # Programs
 //
 // The applications are in the directory programs. A producer has several lanes, each of which sends a job, waits for
