@@ -68,6 +68,8 @@ func (k noFlushConn) Do(args ...string) (respclient.Value, error) {
 // format-5 has the same files from the release with level 13, with a database in segments, and a proxy's link that
 // begins in the snapshot and goes on in the log.
 //
+// format-6 has the same files from the release with level 14, with time series, a rule with an open bucket, and late samples.
+//
 // These files never change. For a new release, copy the scripts into a new directory, name its binary in REDOUBT_BIN,
 // and run go test ./integration -run TestOldFormats -make-format N. Then compress the backup with gzip.
 func TestOldFormats(t *testing.T) {
@@ -145,7 +147,7 @@ func TestOldArchivesGoOn(t *testing.T) {
 // the writes after the upgrade. Backups carry no feeds, so read.txt cannot check this.
 func TestOldFeedsGoOn(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"format-4", "format-5"} {
+	for _, format := range []string{"format-4", "format-5", "format-6"} {
 		t.Run(format, func(t *testing.T) { checkFeedGoesOn(t, startFromDirectory(t, "testdata/"+format+"/data.tgz")) })
 	}
 }
