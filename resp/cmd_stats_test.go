@@ -12,6 +12,17 @@ import (
 )
 
 func TestWaitAOF(t *testing.T) {
+	expectAll(t, resptest.Start(t, "appendonly no", "appendfsync no").Dial(t), `
+		CONFIG GET appendonly => ["appendonly", "yes"]
+		SET k v => OK
+		WAITAOF 1 0 0 => [1, 0]
+		WAITAOF 0 1 1 => [1, 0]
+		WAITAOF 2 0 0 => (error) ERR value is out of range, value must between 0 and 1
+		WAITAOF 0 -1 0 => (error) ERR value is out of range, must be positive
+		WAITAOF 0 0 -1 => (error) ERR timeout is negative
+		MULTI => OK
+		WAITAOF 1 1 0 => QUEUED
+		EXEC => [[1, 0]]`)
 }
 
 func TestCommandLog(t *testing.T) {

@@ -69,6 +69,7 @@ func TestInfoAndWaitAOFAgree(t *testing.T) {
 		f.node.LogSync = policy
 		c := newRoleServer(t, f).dial()
 		testenv.Contains(t, do(t, c, "INFO", "persistence"), "aof_enabled:0")
+		testenv.Contains(t, do(t, c, "CONFIG", "GET", "appendonly"), "appendonly no")
 		testenv.Contains(t, do(t, c, "WAITAOF", "0", "0", "0"), "0 0")
 		testenv.Contains(t, do(t, c, "WAITAOF", "1", "0", "0"), "appendonly is disabled")
 	}

@@ -14,8 +14,10 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/redoubtdb/redoubt/internal/ability"
+	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 )
 
@@ -122,6 +124,27 @@ func (o Others) AskAll(ctx context.Context, q Question) (rows []Row) {
 		}
 	})
 	return rows
+}
+
+// askPauseMax is the longest pause of AskUntil between two questions to one member.
+const askPauseMax = 50 * time.Millisecond
+
+// AskUntil asks each member again and again, until accept takes its rows or ctx ends. No member waits for another, so
+// accept is called concurrently.
+func (o Others) AskUntil(ctx context.Context, q Question, accept func([]Row) bool) {
+	if o.backend == nil {
+		return
+	}
+	o.backend.EachMember(ctx, func(ask func([]byte) ([]byte, error)) {
+		for pause := time.Millisecond; ; pause = min(2*pause, askPauseMax) {
+			if rows, err := readPages(ask, q); err == nil && accept(rows) {
+				return
+			}
+			if !tick.Sleep(ctx, pause) {
+				return
+			}
+		}
+	})
 }
 
 // Total returns the sum of the counts.

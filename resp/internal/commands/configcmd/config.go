@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/effect"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
@@ -38,6 +39,7 @@ type Backend interface {
 	Sharded() bool
 	Loading() bool
 	Level() uint32
+	NodeInfo() info.Node
 }
 
 // Client is the caller's connection.
@@ -74,12 +76,24 @@ func (e Env) get(w *wire.Writer, args [][]byte) {
 		if value, ok := shardSettings[strings.ToLower(p[0])]; ok && e.Backend.Sharded() {
 			pairs[i][1] = value
 		}
+		if strings.EqualFold(p[0], "appendonly") {
+			pairs[i][1] = e.appendOnly()
+		}
 		if isKeyspace(p) {
 			e.Users.CatchUp(e.Session)
 			pairs[i][1] = KeyspaceInEffect(e.Keyspace, e.Config)
 		}
 	}
 	w.StringMap(pairs)
+}
+
+// appendOnly agrees with aof_enabled of INFO, whatever the configuration says. Services read it to learn whether their
+// writes are kept.
+func (e Env) appendOnly() string {
+	if e.Backend.NodeInfo().SyncsEveryWrite() {
+		return "yes"
+	}
+	return "no"
 }
 
 func (e Env) set(w *wire.Writer, args [][]byte) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/resp/info"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/cmdtest"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -27,6 +28,8 @@ func (n *node) ResetStats()   { n.resets++ }
 func (n *node) Loading() bool                 { return n.loading }
 func (n *node) Level() uint32                 { return n.level }
 func (n *node) CatchUp(*session.Session) bool { return false }
+
+func (n *node) NodeInfo() info.Node { return info.Node{} }
 
 func (n *node) Failure(text string) string { return text }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
-	"github.com/redoubtdb/redoubt/internal/base/release"
-	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
 	"github.com/redoubtdb/redoubt/resp/internal/members"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
@@ -58,7 +56,9 @@ func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 	case !synced && local > 0:
 		w.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 	default:
-		if n, ok = e.countReplicas(w, n, args[3], e.waitSynced); !ok {
+		poll := syncPoll{env: e}
+		defer poll.stop()
+		if n, ok = e.countReplicas(w, n, args[3], poll.count); !ok {
 			return
 		}
 		if synced {
@@ -69,32 +69,6 @@ func (e Env) waitAOF(w *wire.Writer, args [][]byte) {
 		w.Int(n)
 	}
 }
-
-// waitSynced is Backend.WaitReplicas for the other members that have an entry on their disks. Each one is asked, since
-// their settings may differ.
-func (e Env) waitSynced(ctx context.Context, index uint64, want int) int {
-	if e.Backend.Level() < levelSyncQuestion { // Some cannot answer, so they are taken to be set up like this node.
-		if !e.Backend.NodeInfo().SyncsEveryWrite() {
-			return 0
-		}
-		return e.Backend.WaitReplicas(ctx, index, want)
-	}
-	e.Backend.WaitReplicas(ctx, index, want)
-	for pause := time.Millisecond; ; pause *= 2 {
-		got := 0
-		for _, row := range e.Members.AskAll(e.Session.Ctx, members.Question{Topic: members.SyncedIndex}) {
-			if uint64(row.Count) >= index {
-				got++
-			}
-		}
-		if got >= want || !tick.Sleep(ctx, pause) {
-			return got
-		}
-	}
-}
-
-// levelSyncQuestion is the level from which every member answers members.SyncedIndex.
-const levelSyncQuestion = release.Level060
 
 // SyncedIndex answers members.SyncedIndex.
 func (e Env) SyncedIndex() []members.Row {
