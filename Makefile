@@ -197,7 +197,7 @@ rewrite: test-deps ## regenerate the methods of fsm's handles, the levels of com
 	$(GO) generate ./fsm
 	$(GO) test -vet=off ./fsm -run TestCommandLevelsAreFresh -rewrite
 	$(GO) test -vet=off ./internal/testkit/cmddocs ./internal/base/config ./internal/node/metrics -rewrite
-	$(GO) test -vet=off ./internal/httpapi ./internal/tools/proxy/relay -run ArePinned -pin
+	$(GO) test -vet=off ./fsm ./internal/httpapi ./internal/tools/proxy/relay -run ArePinned -pin
 	$(GO) test -vet=off ./cmd/redoubt -run 'TestCopiesOfTheVersion|TestPageIsFresh' -rewrite
 	$(NEWER_SERVERS) $(GO) test -vet=off ./integration -run 'TestScriptsOn(Redis|NewerServer)' -rewrite
 	$(GO) test -vet=off ./fsm -run TestRecordedLog -rewrite

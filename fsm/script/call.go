@@ -52,6 +52,7 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 		return run.askNode(c, args)
 	}
 	if errText == "" {
+		run.spellIntegers(c, spec, args)
 		errText = run.checkCall(spec, args)
 	}
 	if errText != "" {

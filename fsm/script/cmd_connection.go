@@ -13,15 +13,15 @@ var (
 
 func init() {
 	for _, c := range []struct {
-		name  string
-		arity int
-		group string
-		run   func(run *scriptRun, args [][]byte, r command.Reply)
+		syntax string
+		arity  int
+		group  string
+		run    func(run *scriptRun, args [][]byte, r command.Reply)
 	}{
 		{"ping", -1, "connection", scriptPing}, {"echo", 2, "connection", scriptEcho}, {"time", 1, "server", scriptTime},
-		{"select", 2, "connection", scriptSelect},
+		{"select index", 2, "connection", scriptSelect},
 	} {
-		spec := &command.Spec{Name: c.name, Arity: c.arity, Flags: command.Fast, Group: c.group}
+		spec := &command.Spec{Syntax: c.syntax, Arity: c.arity, Flags: command.Fast, Group: c.group}
 		ConnectionTable.Add(spec)
 		connectionCommands[spec] = c.run
 	}

@@ -32,7 +32,8 @@ CLIENT SETINFO, as current libraries do, and never to scripts:
 | INFO keyspace | subexpiry |
 | scores and other doubles | the fewest digits, such as 1.1 for 1.1000000000000001; not in ZSCAN |
 
-The texts of errors stay those of Redis 7.0.
+The texts of errors stay those of Redis 7.0. So does the text of a number that a script passes to a command, such as
+19.989999999999998 for 19.99, because stored names may depend on it. Where an integer is expected, -0 and 1e18 work as in Redis 8.
 
 ## What differs in general
 

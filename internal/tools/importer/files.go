@@ -141,18 +141,21 @@ func findManifest(dir string) (string, error) {
 }
 
 // isPreamble reports whether the aux fields of an RDB file mark it as the preamble of an AOF.
-func isPreamble(head []byte) bool {
+func isPreamble(head []byte) bool { return auxField(head, "aof-preamble", "aof-base") == "1" }
+
+// auxField returns the first of the named fields at the beginning of an RDB file, or "".
+func auxField(head []byte, names ...string) string {
 	r, err := rdb.NewReader(bytes.NewReader(head))
 	for err == nil {
 		var rec rdb.Record
 		if rec, err = r.Next(); rec.Op != rdb.Aux {
-			return false
+			break
 		}
-		if name := string(rec.Name); name == "aof-preamble" || name == "aof-base" {
-			return string(rec.Value) == "1"
+		if slices.Contains(names, string(rec.Name)) {
+			return string(rec.Value)
 		}
 	}
-	return false
+	return ""
 }
 
 // openListed opens the files that a manifest lists.

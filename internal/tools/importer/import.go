@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -63,6 +64,9 @@ func (im *importer) runFile(ctx context.Context, path string) error {
 	defer in.Close()
 	if err := im.checkTarget(ctx); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(in.files, (*dumpFile).writerPassesShortNumbers) {
+		im.warnScriptNumbers()
 	}
 	start, room := time.Now(), im.room(ctx)
 	im.sender = newSender(ctx, im.Admin, im.ui)

@@ -36,6 +36,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 				"MASTER until you switch them to cluster mode")
 		}
 	}
+	im.noteScriptNumbers(ctx, s)
 	if im.opts.DryRun {
 		return im.checkSource(ctx, s, relayed)
 	}
