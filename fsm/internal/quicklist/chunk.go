@@ -155,34 +155,45 @@ func (c *chunk) split(i int, o *owner) (left, right chunk) {
 
 // remove removes up to limit occurrences of s, starting from end e, and returns the number removed.
 func (c *chunk) remove(e End, limit int, s []byte, o *owner) int {
-	found := 0
-	for rest := c.packed.live(); len(rest) > 0; {
-		elem, size := first(rest)
+	found, rest := 0, c.packed.live()
+	for len(rest) > 0 && found < limit {
+		elem, size := at(rest, e)
 		if bytes.Equal(elem, s) {
 			found++
 		}
-		rest = rest[size:]
-	}
-	if found == 0 {
-		return 0
-	}
-	removed := min(found, limit)
-	spared := 0 // matches to keep before the first one that is removed
-	if e == Back {
-		spared = found - removed
-	}
-	kept := chunk{owner: o}
-	seen := 0
-	for rest := c.packed.live(); len(rest) > 0; {
-		elem, size := first(rest)
-		rest = rest[size:]
-		if bytes.Equal(elem, s) {
-			if seen++; seen > spared && seen <= spared+removed {
-				continue
-			}
+		if e == Front {
+			rest = rest[size:]
+		} else {
+			rest = rest[:len(rest)-size]
 		}
-		kept.push(Back, elem)
 	}
-	*c = kept
-	return removed
+	switch {
+	case found == 0:
+	case found == c.n:
+		*c = chunk{}
+	case e == Front:
+		c.removeWithin(0, c.packed.len()-len(rest), s, o)
+	default:
+		c.removeWithin(len(rest), c.packed.len(), s, o)
+	}
+	return found
+}
+
+// removeWithin removes all occurrences of s between two byte offsets.
+func (c *chunk) removeWithin(from, to int, s []byte, o *owner) {
+	c.makeWritable(o)
+	packed, end := c.packed.live(), from
+	for rest := packed[from:to]; len(rest) > 0; {
+		elem, size := first(rest)
+		if bytes.Equal(elem, s) {
+			c.n--
+		} else {
+			end += copy(packed[end:], rest[:size])
+		}
+		rest = rest[size:]
+	}
+	c.splice(end, to-end, nil)
+	if 2*c.packed.len() < cap(c.packed.all) {
+		c.packed.compact()
+	}
 }

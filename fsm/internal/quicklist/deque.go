@@ -57,6 +57,28 @@ func (d *deque[T]) drop(e End, n int) {
 	}
 }
 
+// replace replaces the elements in [from, to). It moves those on the shorter side, so a change near an end is quick.
+func (d *deque[T]) replace(from, to int, with ...T) {
+	growth := len(with) - (to - from)
+	switch nearFront := from < d.len()-to; {
+	case growth > 0 && nearFront:
+		d.grow(Front, growth)
+		copy(d.live(), d.live()[growth:growth+from])
+	case growth > 0:
+		d.grow(Back, growth)
+		copy(d.live()[to+growth:], d.live()[to:])
+	case growth < 0 && nearFront:
+		copy(d.live()[-growth:], d.live()[:from])
+		clear(d.live()[:-growth])
+		d.drop(Front, -growth)
+	case growth < 0:
+		copy(d.live()[to+growth:], d.live()[to:])
+		clear(d.live()[d.len()+growth:])
+		d.drop(Back, -growth)
+	}
+	copy(d.live()[from:], with)
+}
+
 // compact releases the spare capacity if it exceeds an eighth of the slice.
 func (d *deque[T]) compact() {
 	if room := cap(d.all) - d.len(); room > cap(d.all)/8 {

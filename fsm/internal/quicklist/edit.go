@@ -1,7 +1,5 @@
 package quicklist
 
-import "slices"
-
 // Set replaces element i, 0 <= i < Len, with a copy of s.
 func (l *List) Set(i int, s []byte) {
 	k, j := l.find(i)
@@ -52,7 +50,7 @@ func (l *List) Insert(i int, s []byte) {
 		chunks[k-1].makeWritable(l.owner)
 		chunks[k-1].push(Back, s)
 	default:
-		l.replace(k, k, l.chunkOf(s))
+		l.chunks.replace(k, k, l.chunkOf(s))
 	}
 }
 
@@ -65,16 +63,10 @@ func (l *List) insertSplit(k, j int, s []byte) {
 	case right.fits(1, size):
 		right.push(Front, s)
 	default:
-		l.replace(k, k+1, left, l.chunkOf(s), right)
+		l.chunks.replace(k, k+1, left, l.chunkOf(s), right)
 		return
 	}
-	l.replace(k, k+1, left, right)
-}
-
-// replace replaces the chunks in [from, to).
-func (l *List) replace(from, to int, chunks ...chunk) {
-	skip := l.chunks.from
-	l.chunks.all = slices.Replace(l.chunks.all, skip+from, skip+to, chunks...)
+	l.chunks.replace(k, k+1, left, right)
 }
 
 func (l *List) chunkOf(s []byte) chunk {
@@ -91,26 +83,30 @@ func packed(s []byte) []byte {
 
 // Remove removes up to limit occurrences of s, starting from end e, and returns the number removed.
 func (l *List) Remove(e End, limit int, s []byte) int {
-	removed := 0
+	removed, visited := 0, 0
 	chunks := l.chunks.live()
-	for i := 0; i < len(chunks) && removed < limit; i++ {
-		c := &chunks[i]
+	for ; visited < len(chunks) && removed < limit; visited++ {
+		c := &chunks[visited]
 		if e == Back {
-			c = &chunks[len(chunks)-1-i]
+			c = &chunks[len(chunks)-1-visited]
 		}
 		removed += c.remove(e, limit-removed, s, l.owner)
 	}
 	if removed > 0 {
 		l.n -= removed
 		l.bytes -= removed * packedBytes(s)
-		l.mergeChunks()
+		l.mergeChunks(e, min(visited+1, len(chunks)))
 	}
 	return removed
 }
 
-// mergeChunks removes empty chunks and merges small neighbors.
-func (l *List) mergeChunks() {
-	chunks := l.chunks.live()
+// mergeChunks removes empty chunks and merges small neighbors, among the n chunks at end e.
+func (l *List) mergeChunks(e End, n int) {
+	from := 0
+	if e == Back {
+		from = l.chunks.len() - n
+	}
+	chunks := l.chunks.live()[from : from+n]
 	kept := chunks[:0]
 	for _, c := range chunks {
 		var before *chunk
@@ -127,7 +123,5 @@ func (l *List) mergeChunks() {
 			kept = append(kept, c)
 		}
 	}
-	gone := len(chunks) - len(kept)
-	clear(chunks[len(kept):])
-	l.chunks.drop(Back, gone)
+	l.chunks.replace(from+len(kept), from+n)
 }

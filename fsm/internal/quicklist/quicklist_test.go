@@ -334,3 +334,23 @@ func BenchmarkPushAfterCopy(b *testing.B) {
 		l.Push(Back, []byte("x"))
 	}
 }
+
+// A change near one end must not take time in proportion to the length, as it would by moving the other chunks.
+func TestChangesNearAnEndMoveNoOtherChunks(t *testing.T) {
+	long := make([]byte, chunkBytesMax)
+	for _, e := range []End{Front, Back} {
+		var l List
+		for range 100 * chunkElementsMax {
+			l.Push(e, []byte("x"))
+		}
+		l.chunks.realloc(2, 2)
+		farEnd := l.end(1 - e)
+		l.Insert([]int{Front: 1, Back: l.Len() - 1}[e], long)
+		if l.end(1-e) != farEnd {
+			t.Errorf("Insert at end %d has moved the chunk at the other", e)
+		}
+		if l.Remove(e, 1, long) != 1 || l.end(1-e) != farEnd {
+			t.Errorf("Remove at end %d has moved the chunk at the other", e)
+		}
+	}
+}
