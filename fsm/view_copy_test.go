@@ -106,8 +106,8 @@ var longReads = strings.Split(strings.Join(jsonReadsOfAll, ";")+";JSON.GET j IND
 	"TS.RANGE ts1 - + LATEST;TS.REVRANGE ts0 - +;TS.INFO ts1 DEBUG;TS.QUERYINDEX a=b;TS.MGET FILTER a=b;"+
 	"TS.MRANGE - + FILTER a=b;TS.MREVRANGE - + FILTER a=b GROUPBY a REDUCE sum;"+
 	"FEED GET feed blob;"+
-	"KEYS *;SCAN 0 COUNT 100000;SORT list LIMIT 0 9 BY nosort;SORT_RO set ALPHA GET k*;"+
-	"DUMP zset;GET blob;MGET blob text;DIGEST blob;GETRANGE blob 0 -1;SUBSTR blob 0 -1;BITCOUNT blob;BITPOS blob 1;"+
+	"KEYS *;SCAN 0 COUNT 100000;SORT list LIMIT 0 2000 BY nosort;SORT_RO set ALPHA GET k*;"+
+	"DUMP zset;GET blob;MGET blob text;DIGEST blob;GETRANGE blob 0 -1;SUBSTR blob 0 -1;BITCOUNT blob;BITPOS blob 1 999;"+
 	"LCS text text;PFCOUNT"+strings.Repeat(" hll", 11)+";HGETALL hash;HKEYS hash;HVALS hash;HGET wide f;HMGET wide f;"+
 	"HSCAN hash 0 COUNT 100000;HRANDFIELD hash -5000;LRANGE list 0 12000;LPOS list none;LINDEX tall 0;SMEMBERS set;"+
 	"SSCAN set 0 COUNT 100000;SRANDMEMBER set 5000;SINTER set set;SUNION few set;SDIFF set few;SINTERCARD 1 set;"+

@@ -104,7 +104,7 @@ func (j *Journal) EndCall(tx *engine.Tx, c *command.Call) {
 	j.records, j.work = b, j.work+callWork
 	if engine.CommandOf(c.Spec).CostMax != nil {
 		j.work += engine.Spent(tx, c) / stepsPerByte
-	} else if c.Spec.Group != "stream" { // Their estimate is the stream's length, of which they rarely scan much.
+	} else {
 		j.work += (tx.CostBefore(c) + tx.CostAfter(c)) / stepsPerByte
 	}
 }

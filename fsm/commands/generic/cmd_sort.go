@@ -17,7 +17,7 @@ var sortCommands = []engine.Command{
 		OnlyReads: cmdutil.StoresNothing, Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set, and returns or stores them.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
-	}, Run: sortOrStore, Cost: cmdutil.PerElement(40), Amplifies: true},
+	}, Run: sortOrStore, CostMax: cmdutil.PerElement(40), Amplifies: true},
 	{Spec: command.Spec{
 		Syntax: "sort_ro key [BY pattern#1] [LIMIT offset count] [GET pattern#1]... order[ASC | DESC] sorting[ALPHA]",
 		Arity:  -2, Flags: command.ReadOnly | command.MovableKeys, Group: "generic", Since: "7.0.0",
@@ -25,7 +25,7 @@ var sortCommands = []engine.Command{
 		Categories: sortCategories,
 		Summary:    "Sorts the elements of a list, a set or a sorted set.",
 		Complexity: "O(N*log(N)) for N elements, O(N) where they are taken as they come",
-	}, Run: sortReadOnly, Cost: cmdutil.PerElement(40)},
+	}, Run: sortReadOnly, CostMax: cmdutil.PerElement(40)},
 }
 
 var sortCategories = []string{"set", "sortedset", "list", "dangerous"}
@@ -131,14 +131,14 @@ func sortValue(tx *engine.Tx, c *command.Call, readOnly bool, r command.Reply) (
 	if !ok || it == nil {
 		return nil, o, ok
 	}
-	if !tx.AffordElements(q, q.Size(), sortSteps*(1+len(o.gets))) {
-		return nil, o, false
-	}
 	if o.noSort && (o.stores || tx.Scripted) && q.Kind() == store.KindSet {
 		// Redis sorts in this case too, because its replicas do not share the iteration order of a set.
 		o.noSort, o.by, o.alpha = false, nil, true
 	}
 	s := sorter{tx: tx, sortOptions: &o, budget: sortWorkMax}
+	if !s.affordElements(q) {
+		return nil, o, false
+	}
 	elems, errText := s.elements(q)
 	if errText == "" {
 		rows, errText = s.rows(elems)

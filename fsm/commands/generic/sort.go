@@ -9,8 +9,10 @@ import (
 	"strings"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/fsm/internal/zset"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
@@ -106,7 +108,18 @@ type patternValue struct {
 // spend charges the budget and returns false once it is exhausted.
 func (s *sorter) spend(bytes int) bool {
 	s.budget -= bytes
-	return s.budget >= 0 && s.tx.AffordBytes(bytes)
+	return s.budget >= 0 && s.tx.AffordBytes(bytes) && s.tx.Charge(bytes/cmdutil.StringUnitBytes)
+}
+
+// affordElements announces the work on the elements of q to the meter of a read, and charges a script for it.
+func (s *sorter) affordElements(q sequence) bool {
+	from, to := s.window(q.Size())
+	visits := q.Size()
+	if s.noSort && q.Kind() != store.KindSet {
+		visits = to - from
+	}
+	visits += (to - from) * len(s.gets)
+	return s.tx.AffordElements(q, visits, sortSteps) && s.tx.Charge(visits*sortSteps)
 }
 
 // borrow charges the memory budget and returns false once it is exhausted.
@@ -204,27 +217,46 @@ func (s *sorter) window(n int) (from, to int) {
 
 // elementsBetween returns the elements with ranks [from, to), counted from the end if backwards is set.
 func (s *sorter) elementsBetween(q sequence, from, to int, backwards bool) (elems []string, errText string) {
+	if from == to {
+		return nil, ""
+	}
 	if backwards {
 		n := q.Size()
 		from, to = n-to, n-from
 	}
-	rank := 0
-	for elem := range q.Elements() {
-		if rank >= to {
+	for elem := range elementsFrom(q, from) {
+		if len(elems) == to-from {
 			break
 		}
-		if rank >= from {
-			if !s.borrow(elementBytes) || !s.borrowCopy(q, elem) {
-				return nil, s.exhausted()
-			}
-			elems = append(elems, elem)
+		if !s.borrow(elementBytes) || !s.borrowCopy(q, elem) {
+			return nil, s.exhausted()
 		}
-		rank++
+		elems = append(elems, elem)
 	}
 	if backwards {
 		slices.Reverse(elems)
 	}
 	return elems, ""
+}
+
+// elementsFrom yields the elements from a rank on. Only in a set does it have to pass over those before it.
+func elementsFrom(q sequence, from int) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		switch q := q.(type) {
+		case *store.List:
+			q.Elems.From(from)(func(_ int, elem []byte) bool { return yield(string(elem)) })
+		case *store.ZSet:
+			q.Members.Ascend(from)(func(e zset.Entry) bool { return yield(e.Member) })
+		default:
+			rank := 0
+			for elem := range q.Elements() {
+				if rank >= from && !yield(elem) {
+					return
+				}
+				rank++
+			}
+		}
+	}
 }
 
 // loadSortKey fills in the sort key of an element.

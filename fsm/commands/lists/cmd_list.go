@@ -43,10 +43,10 @@ var listCommands = []engine.Command{
 		WithPropagation(engine.Verbatim),
 	group.Write("lrem key count element", 4, "1.0.0", 0, command.Delete, lrem,
 		"Removes elements of a list by their value.", "O(N) for a list of N elements").
-		WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
+		WithCostMax(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
 	group.Write("linsert key where(BEFORE | AFTER) pivot element", 5, "2.2.0", command.DenyOOM, command.Insert, linsert,
 		"Inserts an element before or after another element in a list.", "O(N) for N elements up to the other one").
-		WithCost(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
+		WithCostMax(cmdutil.PerElement(2)).WithPropagation(engine.Verbatim),
 }
 
 // These are the keyspace event names for each end of a list.
@@ -249,7 +249,7 @@ func lrem(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !ok {
 		return
 	}
-	if l == nil || !l.Has(c.Args[3]) {
+	if l == nil {
 		r.Int(0)
 		return
 	}
@@ -260,11 +260,19 @@ func lrem(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if count <= 0 { // zero, or MinInt64, which cannot be negated
 		count = math.MaxInt64
 	}
-	l = engine.Writable(tx, l, store.NewList)
-	reportRemoval(tx.Patch(c.Args[1]), l, e, count, c.Args[3])
-	removed := l.Elems.Remove(e, int(count), c.Args[3])
-	tx.StoreAfterRemove(c.Args[1], it, l, command.EventList, "lrem")
-	r.Int(int64(removed))
+	found := int64(0)
+	for range matches(tx, l, e, c.Args[3], 0) {
+		if found++; found == count {
+			break
+		}
+	}
+	if found > 0 {
+		l = engine.Writable(tx, l, store.NewList)
+		reportRemoval(tx.Patch(c.Args[1]), l, e, found, c.Args[3])
+		l.Elems.Remove(e, int(found), c.Args[3])
+		tx.StoreAfterRemove(c.Args[1], it, l, command.EventList, "lrem")
+	}
+	r.Int(found)
 }
 
 func linsert(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -284,8 +292,11 @@ func linsert(tx *engine.Tx, c *command.Call, r command.Reply) {
 		r.Int(0)
 		return
 	}
-	at, ok := l.FirstOf(c.Args[3])
-	if !ok {
+	at := -1
+	for at = range matches(tx, l, quicklist.Front, c.Args[3], 0) {
+		break
+	}
+	if at < 0 {
 		r.Int(-1)
 		return
 	}

@@ -2,17 +2,19 @@ package lists
 
 import (
 	"bytes"
+	"iter"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/quicklist"
 	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 var listPosCommands = []engine.Command{
 	group.Read("lpos key element [RANK rank] [COUNT num-matches] [MAXLEN len]", -3, "6.0.6", 0, command.Access, lpos,
 		"Returns the indexes of elements of a list by their value.", "O(N) for N elements that are compared").
-		WithCost(cmdutil.PerElement(2)),
+		WithCostMax(cmdutil.PerElement(2)),
 }
 
 // posOptions are the options of LPOS.
@@ -87,20 +89,13 @@ func lpos(tx *engine.Tx, c *command.Call, r command.Reply) {
 // positionsOf returns the indexes of the elements that equal s.
 func positionsOf(tx *engine.Tx, l *store.List, s []byte, o posOptions, r command.Reply) (found []int, ok bool) {
 	const positionBytes = 16 // with an allowance for the growth of the slice
-	elems, rank := l.Elems.From(0), o.rank
+	e, rank := quicklist.Front, o.rank
 	if rank < 0 {
-		elems, rank = l.Elems.Backward(), -rank
+		e, rank = quicklist.Back, -rank
 	}
-	compared, matches := int64(0), int64(0)
-	for i, elem := range elems {
-		if o.maxLen > 0 && compared == o.maxLen || !tx.Afford(1) {
-			break
-		}
-		compared++
-		if !bytes.Equal(elem, s) {
-			continue
-		}
-		if matches++; matches < rank {
+	seen := int64(0)
+	for i := range matches(tx, l, e, s, o.maxLen) {
+		if seen++; seen < rank {
 			continue
 		}
 		if !tx.Borrow(positionBytes, r) {
@@ -111,4 +106,39 @@ func positionsOf(tx *engine.Tx, l *store.List, s []byte, o posOptions, r command
 		}
 	}
 	return found, true
+}
+
+// matches yields the indexes of the elements that equal s, from one end, and charges for the comparisons. maxLen limits
+// their number, unless it is 0. The search ends early if its read or its script is stopped.
+func matches(tx *engine.Tx, l *store.List, e quicklist.End, s []byte, maxLen int64) iter.Seq[int] {
+	// A comparison takes less time than paying for it would, so the steps are paid in portions.
+	const elementSteps, portionSteps = 2, 256
+	pay := func(steps int) bool { return tx.Afford(steps/elementSteps) && tx.Charge(steps) }
+	return func(yield func(int) bool) {
+		compared, owed := int64(0), 0
+		visit := func(i int, elem []byte) (more bool) {
+			if owed >= portionSteps {
+				paid := pay(owed)
+				owed = 0
+				if !paid {
+					return false
+				}
+			}
+			compared++
+			owed += elementSteps
+			if len(elem) == len(s) {
+				owed += len(s) / cmdutil.StringUnitBytes
+				if bytes.Equal(elem, s) && !yield(i) {
+					return false
+				}
+			}
+			return compared != maxLen
+		}
+		if e == quicklist.Front {
+			l.Elems.From(0)(visit)
+		} else {
+			l.Elems.Backward()(visit)
+		}
+		pay(owed)
+	}
 }

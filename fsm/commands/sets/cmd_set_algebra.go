@@ -41,12 +41,17 @@ const memberSteps = 15
 
 var setOperationCost = cmdutil.PerElement(memberSteps)
 
+// chargeLookups charges for that many lookups of a member. If it returns false, the operation ends early.
+func chargeLookups(tx *engine.Tx, member string, lookups int) bool {
+	return tx.Charge(lookups * (memberSteps + len(member)/cmdutil.StringUnitBytes))
+}
+
 func setCount(syntax, since, summary, complexity string, of setOperation) engine.Command {
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "set", Since: since,
 		Keys:    cmdutil.CountedKeys(1, command.RO|command.Access),
 		Summary: summary, Complexity: complexity,
-	}, Run: of.count, Cost: setOperationCost}
+	}, Run: of.count, CostMax: setOperationCost}
 }
 
 func setAlgebra(syntax, summary, complexity string, of setOperation) engine.Command {
@@ -54,7 +59,7 @@ func setAlgebra(syntax, summary, complexity string, of setOperation) engine.Comm
 		Syntax: syntax, Arity: -2, Flags: command.ReadOnly, Group: "set", Since: "1.0.0",
 		Keys: engine.ManyKeys(1, command.RO|command.Access), Tips: engine.TipsUnordered,
 		Summary: summary, Complexity: complexity,
-	}, Run: of.reply, Cost: setOperationCost}
+	}, Run: of.reply, CostMax: setOperationCost}
 }
 
 // setStore describes a STORE variant. use exists because Redis 7.0 flags the destination of SINTERSTORE as RW, although
@@ -67,12 +72,15 @@ func setStore(syntax string, use command.KeyFlags, summary, complexity string, o
 			{Flags: command.RO | command.Access, Index: 2, Last: -1, Step: 1},
 		},
 		Summary: summary, Complexity: complexity,
-	}, Run: of.store, Cost: setOperationCost, Amplifies: true}
+	}, Run: of.store, CostMax: setOperationCost, Amplifies: true}
 }
 
 // setOperands looks up the sets, with nil for each missing key. A key that is repeated gives the same pointer.
 func setOperands(tx *engine.Tx, keys [][]byte, r command.Reply) (sets []*store.Set, ok bool) {
 	defer tx.AsRead()()
+	if !tx.Charge(memberSteps * len(keys)) {
+		return nil, false
+	}
 	unpacked := map[*store.Item]*store.Set{}
 	for _, key := range keys {
 		it, s, ok := engine.Find[*store.Set](tx, key, r)
@@ -114,6 +122,9 @@ func intersectSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 			return
 		}
 		for m := range bySize[0].Elements() {
+			if !chargeLookups(tx, m, len(bySize)) {
+				return
+			}
 			lacks := func(s *store.Set) bool { return !s.Has(m) }
 			if !slices.ContainsFunc(bySize[1:], lacks) && !yield(m) {
 				return
@@ -130,6 +141,9 @@ func unionSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 				return
 			}
 			for m := range s.Elements() {
+				if !chargeLookups(tx, m, 1) {
+					return
+				}
 				if seen[m] {
 					continue
 				}
@@ -153,6 +167,7 @@ func diffSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 	for _, s := range others {
 		otherMembers += s.Size()
 	}
+	lookups := 1 + len(others)
 	taken := func(m string) bool {
 		return slices.ContainsFunc(others, func(s *store.Set) bool { return s.Has(m) })
 	}
@@ -160,16 +175,20 @@ func diffSets(tx *engine.Tx, sets []*store.Set) iter.Seq[string] {
 		gone := map[string]bool{}
 		for _, s := range others {
 			for m := range s.Elements() {
+				if !chargeLookups(tx, m, 1) {
+					return func(func(string) bool) {}
+				}
 				if first.Has(m) {
 					gone[m] = true
 				}
 			}
 		}
+		lookups = 1
 		taken = func(m string) bool { return gone[m] }
 	}
 	return func(yield func(string) bool) {
 		for m := range first.Elements() {
-			if !taken(m) && !yield(m) {
+			if !chargeLookups(tx, m, lookups) || !taken(m) && !yield(m) {
 				return
 			}
 		}
@@ -215,7 +234,8 @@ func (of setOperation) store(tx *engine.Tx, c *command.Call, r command.Reply) {
 	for _, m := range members {
 		bytes += store.SetMemberSize(len(m))
 	}
-	if !ok || !tx.Reserve(bytes, r) {
+	const insertSteps = 2 * memberSteps
+	if !ok || !tx.Charge(insertSteps*len(members)) || !tx.Reserve(bytes, r) {
 		return
 	}
 	key := c.Args[1]

@@ -19,7 +19,7 @@ var streamCommands = []engine.Command{
 		"id_or_auto(auto_id(*) | id) (field value)...",
 		-5, "5.0.0", command.DenyOOM|command.Fast, command.Update, xadd,
 		"Appends an entry to a stream.", "O(1), and O(N) for N entries that are trimmed", engine.TipsVaries...).
-		WithCost(trimCost).WithPropagation(engine.AlreadyPropagated),
+		WithCostMax(trimCost).WithPropagation(engine.AlreadyPropagated),
 	group.Write("xdel key id...", -3, "5.0.0", command.Fast, command.Delete, xdel,
 		"Removes entries from a stream.", "O(log N) for each of them, for N entries in the stream").
 		WithPropagation(engine.Verbatim),
@@ -27,7 +27,7 @@ var streamCommands = []engine.Command{
 		"[LIMIT count]@6.2.0) condition[KEEPREF | DELREF | ACKED]@8.2.0",
 		-4, "5.0.0", 0, command.Delete, xtrim,
 		"Removes the oldest entries of a stream.", "O(N) for N entries that are removed", engine.TipsVaries...).
-		WithCost(trimCost).WithPropagation(propagateTrimmed),
+		WithCostMax(trimCost).WithPropagation(propagateTrimmed),
 	group.Write("xsetid key last-id [ENTRIESADDED entries_added]@7.0.0 [MAXDELETEDID max_deleted_entry_id]@7.0.0",
 		-3, "5.0.0", command.DenyOOM|command.Fast, command.Update, xsetid,
 		"Sets the last ID of a stream. For internal use.", "O(1)").WithPropagation(engine.Verbatim),

@@ -22,7 +22,7 @@ var streamClaimCommands = []engine.Command{
 		-6, "6.2.0", command.Fast, command.Delete, xautoclaim,
 		"Transfers idle pending entries of a group to another consumer.",
 		"O(log N) for each that is looked at, for N that are pending", engine.TipsVaries...).
-		WithCost(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated).Amplifying()),
+		WithCostMax(cmdutil.PerElement(pendingSteps)).WithPropagation(engine.AlreadyPropagated).Amplifying()),
 }
 
 // claim holds the arguments and the result that XCLAIM and XAUTOCLAIM share.
@@ -233,7 +233,10 @@ func xautoclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !tx.Borrow(2*deliveryBytes*int(min(o.count, int64(g.Len()))), r) || !tx.Reserve(g.GrowthBy(o.consumer, 0), r) {
 		return
 	}
-	found := scanIdlePending(s, g, &o, tx.Clock)
+	found := scanIdlePending(tx, s, g, &o)
+	if !tx.Charge(transferSteps * (len(found.pending) + len(found.deleted))) {
+		return
+	}
 	s = engine.Writable(tx, s, store.NewStream)
 	g = s.WritableGroup(g)
 	o.attempt(tx, g)
@@ -263,10 +266,10 @@ type autoClaimScan struct {
 }
 
 // scanIdlePending looks for pending entries that have been idle for long enough.
-func scanIdlePending(s *store.Stream, g *store.Group, o *autoClaimOptions, now int64) (found autoClaimScan) {
+func scanIdlePending(tx *engine.Tx, s *store.Stream, g *store.Group, o *autoClaimOptions) (found autoClaimScan) {
 	wanted, attempts := o.count, o.count*autoClaimScanFactor
 	for p := range g.Pending(o.from) {
-		if wanted == 0 || attempts == 0 {
+		if wanted == 0 || attempts == 0 || !tx.Charge(entryLookupSteps) {
 			found.next = p.ID
 			break
 		}
@@ -275,7 +278,7 @@ func scanIdlePending(s *store.Stream, g *store.Group, o *autoClaimOptions, now i
 		switch {
 		case !exists:
 			found.deleted = append(found.deleted, p.ID)
-		case now-p.Delivered < o.minIdle && !p.Released():
+		case tx.Clock-p.Delivered < o.minIdle && !p.Released():
 			continue
 		default:
 			found.pending = append(found.pending, p)

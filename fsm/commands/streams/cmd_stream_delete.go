@@ -214,7 +214,7 @@ func (o *xaddOptions) trimStream(tx *engine.Tx, key []byte, s *store.Stream) (re
 	case !o.trims:
 		return 0, nil
 	case o.references == ackedOnly:
-		return s.Log.TrimIf(o.boundedTrim(s), s.DeliveredToAll(), func(id stream.ID) bool { return !s.PendingSomewhere(id) })
+		return trimAcked(tx, s, o.boundedTrim(s))
 	case o.references == delRef:
 		return s.Log.TrimIf(o.boundedTrim(s), stream.Max, func(id stream.ID) bool {
 			for _, g := range s.DropPending(id) {
@@ -226,6 +226,20 @@ func (o *xaddOptions) trimStream(tx *engine.Tx, key []byte, s *store.Stream) (re
 	return s.Log.Trim(o.trim), nil
 }
 
+// trimAcked trims the entries that all groups have acknowledged. It charges for those that it keeps, because the next
+// call has to pass over them again.
+func trimAcked(tx *engine.Tx, s *store.Stream, t stream.Trim) (removed int, holes []stream.ID) {
+	if !tx.Charge(s.Groups.Len()) {
+		return 0, nil
+	}
+	return s.Log.TrimWhile(t, s.DeliveredToAll(), func(id stream.ID) (remove, more bool) {
+		if s.PendingSomewhere(id) {
+			return false, tx.Charge(pendingLookupSteps * s.Groups.Len())
+		}
+		return true, true
+	})
+}
+
 // boundedTrim returns the trim with its limit lowered to satisfy referencesWorkMax.
 func (o *xaddOptions) boundedTrim(s *store.Stream) stream.Trim {
 	t, most := o.trim, int64(max(referencesWorkMax/max(1, s.Groups.Len()), stream.NodeEntriesMax))
@@ -235,8 +249,13 @@ func (o *xaddOptions) boundedTrim(s *store.Stream) stream.Trim {
 	return t
 }
 
-// pendingSteps is the cost of looking at one pending entry.
-const pendingSteps = 5
+// These are the steps that a script is charged.
+const (
+	pendingSteps       = 5   // for passing over a pending entry or a consumer
+	pendingLookupSteps = 30  // for finding a pending entry by its ID
+	entryLookupSteps   = 150 // for finding an entry of the stream
+	transferSteps      = 100 // for giving a pending entry to a consumer, or dropping it
+)
 
 // trimCost charges for the pending entries that an XADD or XTRIM call may scan without removing them.
 func trimCost(tx *engine.Tx, c *command.Call) (steps int) {

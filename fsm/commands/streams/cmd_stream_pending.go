@@ -29,7 +29,7 @@ var streamPendingCommands = []engine.Command{
 	feed.Readable(group.Read("xpending key group filters[[IDLE min-idle-time:integer]@6.2.0 start end count [consumer]]",
 		-3, "5.0.0", 0, command.Access, xpending,
 		"Returns which entries are pending in a group.", "O(log N + M) for N pending entries, M of which are returned; O(C) for C consumers where none are", engine.TipsVaries...).
-		WithCost(cmdutil.PerElement(pendingSteps))),
+		WithCostMax(cmdutil.PerElement(pendingSteps))),
 }
 
 func xack(tx *engine.Tx, c *command.Call, r command.Reply) {
@@ -121,7 +121,8 @@ func parsePending(args [][]byte, r command.Reply) (o pendingOptions, ok bool) {
 
 func xpending(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if len(c.Args) == 3 {
-		if _, _, g, ok := findPending(tx, c, r); ok && tx.Afford(itemSteps*g.ConsumerCount()) {
+		_, _, g, ok := findPending(tx, c, r)
+		if ok && tx.Afford(itemSteps*g.ConsumerCount()) && tx.Charge(pendingSteps*g.ConsumerCount()) {
 			replyPendingSummary(tx, g, r)
 		}
 		return
@@ -169,13 +170,13 @@ func replyPendingSummary(tx *engine.Tx, g *store.Group, r command.Reply) {
 
 // replyPending writes the extended form of XPENDING.
 func replyPending(tx *engine.Tx, g *store.Group, o *pendingOptions, r command.Reply) {
-	walk := g.Pending(o.from)
+	walk, steps := g.Pending(o.from), pendingSteps
 	if o.consumer != nil {
-		walk = g.Owned(string(o.consumer), o.from)
+		walk, steps = g.Owned(string(o.consumer), o.from), pendingLookupSteps
 	}
 	var found []stream.Pending
 	for p := range walk {
-		if p.ID.Compare(o.to) > 0 || int64(len(found)) >= o.count || !tx.Afford(itemSteps) {
+		if p.ID.Compare(o.to) > 0 || int64(len(found)) >= o.count || !tx.Afford(itemSteps) || !tx.Charge(steps) {
 			break
 		}
 		if p.Released() || idleSince(tx, p.Delivered) >= o.minIdle {

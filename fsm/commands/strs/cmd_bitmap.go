@@ -17,11 +17,11 @@ var bitmapCommands = []engine.Command{
 	bitmapGroup.Read("bitcount key index[start:integer end:integer index_unit[BYTE | BIT]@7.0.0]",
 		-2, "2.6.0", 0, command.Access, bitcount,
 		"Counts the bits that are set in a string or a part of it.", "O(N) for N bytes").
-		WithCost(cmdutil.PerElement(1)),
+		WithCostMax(cmdutil.PerElement(1)),
 	bitmapGroup.Read("bitpos key bit index[start:integer end_index[end:integer index_unit[BYTE | BIT]@7.0.0]]",
 		-3, "2.8.7", 0, command.Access, bitpos,
 		"Finds the first bit that is set, or clear, in a string or a part of it.", "O(N) for N bytes").
-		WithCost(cmdutil.PerElement(1)),
+		WithCostMax(cmdutil.PerElement(1)),
 	{Spec: command.Spec{
 		Syntax: "bitop operation(AND | OR | XOR | NOT | DIFF@8.2.0 | DIFF1@8.2.0 | ANDOR@8.2.0 | ONE@8.2.0) " +
 			"destkey key...",
@@ -29,7 +29,7 @@ var bitmapCommands = []engine.Command{
 		Keys: []command.KeySpec{engine.KeyAt(2, command.OW|command.Update),
 			{Flags: command.RO | command.Access, Index: 3, Last: -1, Step: 1}},
 		Summary: "Stores the bitwise AND, OR, XOR or NOT of strings.", Complexity: "O(N) for N bytes of all strings",
-	}, Run: bitop, Cost: cmdutil.PerElement(2), Amplifies: true},
+	}, Run: bitop, CostMax: cmdutil.PerElement(2), Amplifies: true},
 	bitmapGroup.Write("bitfield key operation[GET encoding offset | "+
 		"write([OVERFLOW (WRAP | SAT | FAIL)] write_operation(SET encoding offset value:integer | "+
 		"INCRBY encoding offset increment:integer))]...",
@@ -157,9 +157,15 @@ func bitcount(tx *engine.Tx, c *command.Call, r command.Reply) {
 			return
 		}
 	}
-	if tx.AffordBytes((to - from) / 8) {
+	if affordBits(tx, to-from) {
 		r.Int(int64(v.CountBits(from, to)))
 	}
+}
+
+// affordBits announces a scan of n bits to the meter of a read, and charges a script for it.
+func affordBits(tx *engine.Tx, n int) bool {
+	bytes := max(n, 0) / 8
+	return tx.AffordBytes(bytes) && tx.Charge(bytes/cmdutil.StringUnitBytes)
 }
 
 // bitcountRange parses the range of BITCOUNT in a string of n bytes, as bits [from, to).
@@ -199,10 +205,18 @@ func bitpos(tx *engine.Tx, c *command.Call, r command.Reply) {
 	}
 	v := it.Value()
 	from, to, ok := bitposRange(c.Args[3:], v.Len(), r)
-	if !ok || !tx.AffordBytes(max(to-from, 0)/8) {
+	if !ok {
 		return
 	}
-	at := v.FindBit(byte(bit), from, to)
+	const portionBits = 8 * 4096 // The search is paid for in portions, because it may end at any bit.
+	at := -1
+	for start := from; start < to && at < 0; start += portionBits {
+		end := min(start+portionBits, to)
+		if !affordBits(tx, end-start) {
+			return
+		}
+		at = v.FindBit(byte(bit), start, end)
+	}
 	if at < 0 && bit == 0 && from < to && len(c.Args) < 5 {
 		at = to // without an explicit end, the string counts as zero-padded
 	}

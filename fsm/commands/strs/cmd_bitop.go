@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
 	"github.com/redoubtdb/redoubt/fsm/store"
@@ -47,7 +48,7 @@ func bitop(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	o, ok := newBitop(tx, bitOperation(op), c.Args[3:], r)
-	if !ok || !tx.Reserve(o.n, r) {
+	if !ok || !tx.Charge(o.steps()+cmdutil.KeySteps*len(c.Args[3:])) || !tx.Reserve(o.n, r) {
 		return
 	}
 	key := c.Args[2]
@@ -95,6 +96,15 @@ func newBitop(tx *engine.Tx, op bitOperation, keys [][]byte, r command.Reply) (o
 	}
 	slices.SortStableFunc(o.sources, func(a, b store.Value) int { return b.Len() - a.Len() })
 	return o, true
+}
+
+// steps returns the work of reading the sources and writing the result. Holes count, because nodes may differ in them.
+func (o *bitopRun) steps() int {
+	bytes := o.n + o.first.Len()
+	for _, v := range o.sources {
+		bytes += v.Len()
+	}
+	return 2 * bytes / cmdutil.StringUnitBytes
 }
 
 // effectiveCopies returns the fewest copies of a source that have the same effect as n copies.

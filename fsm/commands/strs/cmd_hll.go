@@ -16,7 +16,7 @@ var hllCommands = []engine.Command{
 		Arity:  -2, Flags: command.ReadOnly | command.MayReplicate, Group: "hyperloglog", Since: "2.8.9",
 		Keys:    engine.ManyKeys(1, command.RW|command.Access),
 		Summary: "Estimates how many different elements were added to HyperLogLogs.", Complexity: "O(N) for N keys",
-	}, Run: pfcount, Cost: hllCost},
+	}, Run: pfcount, CostMax: hllCost},
 	{Spec: command.Spec{
 		Syntax: "pfmerge destkey sourcekey...",
 		Arity:  -2, Flags: command.Write | command.DenyOOM, Group: "hyperloglog", Since: "2.8.9",
@@ -109,7 +109,7 @@ func pfcount(tx *engine.Tx, c *command.Call, r command.Reply) {
 		countHLL(tx, c.Args[1], r)
 		return
 	}
-	if !tx.Afford(hllCost(tx, c)) {
+	if steps := hllCost(tx, c); !tx.Afford(steps) || !tx.Charge(steps) {
 		return
 	}
 	if set, _, ok := mergeHLLs(tx, c.Args[1:], r); ok {
@@ -130,7 +130,13 @@ func countHLL(tx *engine.Tx, key []byte, r command.Reply) {
 	}
 	if n, ok := hll.CachedCount(p); ok {
 		r.Int(int64(n))
-	} else if n, ok := hll.Count(p); ok {
+		return
+	}
+	const stepBytes = 4
+	if !tx.Charge(len(p) / stepBytes) {
+		return
+	}
+	if n, ok := hll.Count(p); ok {
 		r.Int(n)
 	} else {
 		r.Error(errCorruptHLL)

@@ -29,7 +29,7 @@ var stringRangeCommands = []engine.Command{
 		Arity:  -3, Flags: command.ReadOnly, Group: "string", Since: "7.0.0",
 		Keys:    []command.KeySpec{{Flags: command.RO | command.Access, Index: 1, Last: 1, Step: 1}},
 		Summary: "Finds the longest common subsequence of two strings.", Complexity: "O(N*M) for strings of N and M bytes",
-	}, Run: lcs, Cost: lcsCost},
+	}, Run: lcs, CostMax: lcsCost},
 }
 
 // appendTo implements APPEND.

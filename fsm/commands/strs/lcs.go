@@ -61,7 +61,8 @@ func lcs(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	const stepCells = 4
-	if !tx.Afford(va.Len()*vb.Len()/stepCells) || !tx.Borrow(lcsBytes(va.Len(), vb.Len()), r) {
+	steps := (va.Len() + 1) * (vb.Len() + 1) / stepCells
+	if !tx.Afford(steps) || !tx.Charge(steps) || !tx.Borrow(lcsBytes(va.Len(), vb.Len()), r) {
 		return
 	}
 	t := newLCSTable(va.Text(), vb.Text())

@@ -28,7 +28,7 @@ var geoCommands = []engine.Command{
 		"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | "+
 		"polygon((BYPOLYGON num-vertices:integer) vertices(longitude latitude)...)@9.0.0) order[ASC | DESC] "+
 		"count[COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
-		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", complexitySearch).WithCost(geoSearchCost),
+		-7, "6.2.0", geosearch, "Returns the members in a circle or a box.", complexitySearch).WithCostMax(geoSearchCost),
 	{Spec: command.Spec{
 		Syntax: "geosearchstore destination source from[FROMMEMBER member | FROMLONLAT longitude latitude] " +
 			"by(circle(BYRADIUS radius unit(M | KM | FT | MI)) | box((BYBOX width) height unit(M | KM | FT | MI)) | " +
@@ -37,25 +37,25 @@ var geoCommands = []engine.Command{
 		Arity: -8, Flags: command.Write | command.DenyOOM, Group: "geo", Since: "6.2.0",
 		Keys:    []command.KeySpec{engine.KeyAt(1, command.OW|command.Update), engine.KeyAt(2, command.RO|command.Access)},
 		Summary: "Stores the members in a circle or a box.", Complexity: complexitySearch,
-	}, Run: geosearchstore, Cost: geoSearchCost, Amplifies: true},
+	}, Run: geosearchstore, CostMax: geoSearchCost, Amplifies: true},
 	engine.Deprecated(radiusCommand("georadius key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC] [STORE key] [STOREDIST key]",
-		-6, georadius, "Returns or stores the members in a radius around a position.").WithCost(geoSearchCost),
+		-6, georadius, "Returns or stores the members in a radius around a position.").WithCostMax(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS`"),
 	engine.Deprecated(radiusCommand("georadiusbymember key member radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]] order[ASC | DESC] [STORE key] [STOREDIST key]",
-		-5, georadiusbymember, "Returns or stores the members in a radius around a member.").WithCost(geoSearchCost),
+		-5, georadiusbymember, "Returns or stores the members in a radius around a member.").WithCostMax(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` and `GEOSEARCHSTORE` with `BYRADIUS` and `FROMMEMBER`"),
 	engine.Deprecated(geoRead("georadius_ro key longitude latitude radius unit(M | KM | FT | MI) [WITHCOORD] "+
 		"[WITHDIST] [WITHHASH] count[COUNT count [ANY]@6.2.0] order[ASC | DESC]",
 		-6, "3.2.10", georadius, "Returns the members in a radius around a position.", complexitySearch).
-		WithCost(geoSearchCost),
+		WithCostMax(geoSearchCost),
 		"6.2.0", "`GEOSEARCH` with `BYRADIUS`"),
 	engine.Deprecated(geoRead("georadiusbymember_ro key member radius unit(M | KM | FT | MI) [WITHCOORD] [WITHDIST] "+
 		"[WITHHASH] count[COUNT count [ANY]] order[ASC | DESC]",
 		-5, "3.2.10", georadiusbymember,
 		"Returns the members in a radius around a member.", complexitySearch).
-		WithCost(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
+		WithCostMax(geoSearchCost), "6.2.0", "`GEOSEARCH` with `BYRADIUS` and `FROMMEMBER`"),
 }
 
 const (

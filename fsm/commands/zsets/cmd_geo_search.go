@@ -80,7 +80,7 @@ func runGeoQuery(tx *engine.Tx, c *command.Call, z *store.ZSet, q *geoQuery, opt
 			r.Error("ERR too many vertices for an area of so many members")
 			return
 		}
-		found = q.search(tx, z, func() bool { return tx.Borrow(geoMatchBytes, r) })
+		found = q.search(tx, z, func() bool { return tx.Charge(sortSteps) && tx.Borrow(geoMatchBytes, r) })
 		if tx.Refused() {
 			return
 		}
@@ -93,7 +93,9 @@ func runGeoQuery(tx *engine.Tx, c *command.Call, z *store.ZSet, q *geoQuery, opt
 	if q.searchSyntax {
 		event = "geosearchstore"
 	}
-	storeEntries(tx, q.store, q.entries(found), event, r)
+	if tx.Charge(insertSteps * len(found)) {
+		storeEntries(tx, q.store, q.entries(found), event, r)
+	}
 }
 
 func (q *geoQuery) setCenter(args [][]byte, r command.Reply) (ok bool) {
@@ -291,7 +293,13 @@ func (q *geoQuery) search(tx *engine.Tx, z *store.ZSet, grow func() bool) []geoM
 // walk collects the matches from the geohash cells that cover the area.
 func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found []geoMatch) {
 	const candidateSteps = 60 // includes sorting it and replying with it
+	// A script pays for finding each cell, and for testing each member in it.
+	const cellSteps, distanceSteps, edgesPerStep = 100, 20, 4
+	testSteps := distanceSteps + len(q.area.Vertices)/edgesPerStep
 	for _, cell := range q.area.Scores() {
+		if !tx.Charge(cellSteps) {
+			return nil
+		}
 		from := z.Members.SearchForward(0, func(e zset.Entry) bool { return e.Score >= cell.From })
 		for e := range z.Members.Ascend(from) {
 			if e.Score >= cell.To {
@@ -300,7 +308,7 @@ func (q *geoQuery) walk(tx *engine.Tx, z *store.ZSet, grow func() bool) (found [
 			if q.anyMatch && int64(len(found)) >= q.count {
 				return found
 			}
-			if !tx.Afford(candidateSteps + len(q.area.Vertices)) {
+			if !tx.Afford(candidateSteps+len(q.area.Vertices)) || !tx.Charge(testSteps) {
 				return nil
 			}
 			at := decodePoint(e.Score)

@@ -47,7 +47,7 @@ func zsetAlgebra(syntax, since string, run engine.Executor, summary, complexity 
 	return engine.Command{Spec: command.Spec{
 		Syntax: syntax, Arity: -3, Flags: command.ReadOnly | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys: cmdutil.CountedKeys(1, command.RO|command.Access), Summary: summary, Complexity: complexity,
-	}, Run: run, Cost: zsetOperationCost}
+	}, Run: run, CostMax: zsetOperationCost}
 }
 
 func zsetStore(syntax, since string, run engine.Executor, summary, complexity string) engine.Command {
@@ -55,7 +55,7 @@ func zsetStore(syntax, since string, run engine.Executor, summary, complexity st
 		Syntax: syntax, Arity: -4, Flags: command.Write | command.DenyOOM | command.MovableKeys, Group: "sorted-set", Since: since,
 		Keys:    append(engine.OneKey(command.OW|command.Update), cmdutil.CountedKeys(2, command.RO|command.Access)...),
 		Summary: summary, Complexity: complexity,
-	}, Run: run, Cost: zsetOperationCost, Amplifies: true}
+	}, Run: run, CostMax: zsetOperationCost, Amplifies: true}
 }
 
 // scored is the common view of a set and a sorted set.
@@ -175,7 +175,7 @@ func (op mergeOperation) store(tx *engine.Tx, c *command.Call, r command.Reply) 
 	if !ok {
 		return
 	}
-	if entries, ok := op.run(tx, &q, r); ok {
+	if entries, ok := op.run(tx, &q, r); ok && tx.Charge(insertSteps*len(entries)) {
 		storeEntries(tx, c.Args[1], entries, c.Spec.Name, r)
 	}
 }
@@ -185,7 +185,7 @@ const resultEntryBytes = 88
 
 // run returns the sorted result.
 func (op mergeOperation) run(tx *engine.Tx, q *mergeQuery, r command.Reply) (entries []zset.Entry, ok bool) {
-	entries = op.compute(q, func() bool { return tx.Borrow(resultEntryBytes, r) })
+	entries = op.compute(q, func() bool { return tx.Charge(sortSteps) && tx.Borrow(resultEntryBytes, r) })
 	return sorted(entries), !tx.Refused()
 }
 
@@ -225,6 +225,9 @@ func parseMerge(tx *engine.Tx, c *command.Call, at int, o mergeOptions, r comman
 // addInputs looks up the sources. A missing key counts as an empty set.
 func addInputs(tx *engine.Tx, q *mergeQuery, keys [][]byte, r command.Reply) bool {
 	defer tx.AsRead()()
+	if !tx.Charge(lookupSteps * len(keys)) {
+		return false
+	}
 	q.inputs = make([]input, 0, len(keys))
 	for _, key := range keys {
 		var s scored = &store.ZSet{}
@@ -295,9 +298,16 @@ func (q *mergeQuery) sortBySize() {
 	slices.SortStableFunc(q.inputs, func(a, b input) int { return cmp.Compare(a.Size(), b.Size()) })
 }
 
+// These are the steps of looking a member up in one input, of its share of a sort, and of storing it.
+const lookupSteps, sortSteps, insertSteps = 15, 30, 30
+
+// charge charges for that many lookups of a member. If it returns false, the operation ends early.
+func (q *mergeQuery) charge(member string, lookups int) bool {
+	return q.tx.Charge(lookups * (lookupSteps + len(member)/cmdutil.StringUnitBytes))
+}
+
 // afford announces a walk over an input, with some lookups for each member and the sorting of the result.
 func (q *mergeQuery) afford(in *input, lookups int) bool {
-	const lookupSteps, sortSteps = 15, 30
 	return q.tx.AffordElements(in.scored, in.Size(), sortSteps+lookups*lookupSteps)
 }
 
@@ -315,6 +325,9 @@ func union(q *mergeQuery, grow func() bool) []zset.Entry {
 			return nil
 		}
 		for e := range in.Entries() {
+			if !q.charge(e.Member, 1) {
+				return nil
+			}
 			score := nanToZero(q.weighted(&in, e.Score))
 			if i, exists := at[e.Member]; exists {
 				out[i].Score = q.aggregate(out[i].Score, score)
@@ -350,6 +363,9 @@ func (q *mergeQuery) intersect() iter.Seq[zset.Entry] {
 			return
 		}
 		for e := range first.Entries() {
+			if !q.charge(e.Member, len(q.inputs)) {
+				return
+			}
 			score, exists := nanToZero(q.weighted(first, e.Score)), true
 			for i := 0; i < len(others) && exists; i++ {
 				var other float64
@@ -369,6 +385,9 @@ func difference(q *mergeQuery, grow func() bool) []zset.Entry {
 	}
 	var out []zset.Entry
 	for e := range q.inputs[0].Entries() {
+		if !q.charge(e.Member, len(q.inputs)) {
+			return nil
+		}
 		elsewhere := func(in input) bool {
 			_, exists := in.ScoreOf(e.Member)
 			return exists

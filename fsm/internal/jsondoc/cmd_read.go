@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonpath"
 	"github.com/redoubtdb/redoubt/fsm/internal/jsondoc/jsonval"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const errFormatRESP2 replyError = "ERR FORMAT argument is not supported on RESP2"
@@ -180,6 +181,9 @@ type inspection struct {
 	reply func(q *request, v jsonval.Value)
 	// stepsPerByte is not 0 if reply goes through the value.
 	stepsPerByte int
+	// charge replaces stepsPerByte from levelCharges on, if reply needs only a part of the value. It runs for every
+	// match before the reply begins, because the call may still fail.
+	charge func(q *request, v jsonval.Value) error
 	// noKey is the error for a JSONPath. The others are for a legacy path.
 	noKey, legacyNoKey, noPath, otherKind error
 }
@@ -199,7 +203,7 @@ func (q *request) inspect(at int, in *inspection) error {
 	if err := q.read(path); err != nil {
 		return err
 	}
-	if err := q.visitMatches(in.stepsPerByte); err != nil {
+	if err := q.chargeInspection(in); err != nil {
 		return err
 	}
 	switch {
@@ -219,6 +223,22 @@ func (q *request) inspect(at int, in *inspection) error {
 		}
 	}
 	return nil
+}
+
+// levelCharges is the level from which an inspection pays only for the parts of a value that it looks at.
+const levelCharges = release.Level070
+
+func (q *request) chargeInspection(in *inspection) error {
+	if in.charge == nil || !q.tx.HasLevel(levelCharges) {
+		return q.visitMatches(in.stepsPerByte)
+	}
+	err := q.visitMatches(0)
+	for i := 0; i < len(q.matches) && err == nil; i++ {
+		if v := q.matches[i].Value; v.Kind() == in.kind {
+			err = in.charge(q, v)
+		}
+	}
+	return err
 }
 
 func (q *request) nullOr(err error) error {
@@ -242,9 +262,19 @@ var (
 	resp   = inspection{reply: (*request).replyRESP, stepsPerByte: 2, noPath: errNoPath}
 
 	objkeys = inspection{
-		kind: jsonval.Object, reply: replyNames, stepsPerByte: 1, noKey: errNoKey, otherKind: errNoObject,
+		kind: jsonval.Object, reply: replyNames, stepsPerByte: 1, charge: chargeNames,
+		noKey: errNoKey, otherKind: errNoObject,
 	}
 )
+
+func chargeNames(q *request, v jsonval.Value) error {
+	for name := range v.All() {
+		if err := q.work(1 + len(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func replyNames(q *request, v jsonval.Value) {
 	q.r.Array(v.Len())
@@ -309,30 +339,61 @@ func arrindex(q *request) error {
 	if err != nil {
 		return err
 	}
+	s := arraySearch{sought: sought.Value, start: bounds[0], stop: bounds[1]}
 	return q.inspect(1, &inspection{
-		kind: jsonval.Array, stepsPerByte: 2,
-		reply: func(q *request, v jsonval.Value) { q.r.Int(indexOf(v, sought.Value, bounds[0], bounds[1])) },
+		kind: jsonval.Array, stepsPerByte: compareSteps, charge: s.charge, reply: s.reply,
 		noKey: errNoPath, legacyNoKey: errNoPath, noPath: errNoPath, otherKind: errExpected + "array",
 	})
 }
 
-// indexOf searches from start up to stop, which is excluded, and stands for the end if it is 0.
-func indexOf(array, sought jsonval.Value, start, stop int64) int64 {
-	n := int64(array.Len())
-	if stop <= 0 {
-		stop += n
+// compareSteps is the work of comparing two values, for each byte. Values of different sizes count as one byte.
+const compareSteps = 2
+
+// arraySearch looks for a value from start up to stop, which is excluded, and stands for the end if it is 0.
+type arraySearch struct {
+	sought      jsonval.Value
+	start, stop int64
+	// found has the results that charge has come upon and that reply has yet to write.
+	found []int64
+}
+
+func (s *arraySearch) charge(q *request, array jsonval.Value) error {
+	rank, err := s.indexIn(array, q.work)
+	s.found = append(s.found, rank)
+	return err
+}
+
+func (s *arraySearch) reply(q *request, array jsonval.Value) {
+	if len(s.found) == 0 { // Below levelCharges the whole array has been paid for, and not searched yet.
+		rank, _ := s.indexIn(array, func(int) error { return nil })
+		q.r.Int(rank)
+		return
 	}
-	rank := int64(clampIndex(start, array.Len()))
+	q.r.Int(s.found[0])
+	s.found = s.found[1:]
+}
+
+// indexIn returns the rank of the value, or -1. It calls work before each comparison.
+func (s *arraySearch) indexIn(array jsonval.Value, work func(steps int) error) (int64, error) {
+	stop := s.stop
+	if stop <= 0 {
+		stop += int64(array.Len())
+	}
+	rank := int64(clampIndex(s.start, array.Len()))
 	for _, v := range array.From(int(rank)) {
 		if rank >= stop {
 			break
 		}
-		if jsonval.Equal(v, sought) {
-			return rank
+		steps := compareSteps
+		if v.Size() == s.sought.Size() {
+			steps *= v.Size()
+		}
+		if err := work(steps); err != nil || jsonval.Equal(v, s.sought) {
+			return rank, err
 		}
 		rank++
 	}
-	return -1
+	return -1, nil
 }
 
 // clampIndex returns the rank that is nearest to an index, which counts from the end if it is negative.

@@ -35,6 +35,11 @@ func (l *Log) Trim(t Trim) (removed int) {
 // stops after the first node that t does not cover entirely. It returns the number of entries removed, and the IDs of
 // those that came after a kept entry.
 func (l *Log) TrimIf(t Trim, upTo ID, removable func(ID) bool) (removed int, holes []ID) {
+	return l.TrimWhile(t, upTo, func(id ID) (remove, more bool) { return removable(id), true })
+}
+
+// TrimWhile is like TrimIf, but decide can also end the trim before an entry.
+func (l *Log) TrimWhile(t Trim, upTo ID, decide func(ID) (remove, more bool)) (removed int, holes []ID) {
 	kept := false
 	l.ascend(ID{}, func(n *Node) bool {
 		if t.Limit > 0 && int64(removed+n.Count) > t.Limit {
@@ -42,10 +47,13 @@ func (l *Log) TrimIf(t Trim, upTo ID, removable func(ID) bool) (removed int, hol
 		}
 		whole := t.coversNode(n, l.n-removed)
 		for e := range n.Entries() {
-			switch {
-			case t.satisfied(l.n - removed), t.ByID && e.ID.Compare(t.MinID) >= 0, e.ID.Compare(upTo) > 0:
+			if t.satisfied(l.n-removed) || t.ByID && e.ID.Compare(t.MinID) >= 0 || e.ID.Compare(upTo) > 0 {
 				return false
-			case removable(e.ID):
+			}
+			switch remove, more := decide(e.ID); {
+			case !more:
+				return false
+			case remove:
 				removed++
 				if kept {
 					holes = append(holes, e.ID)

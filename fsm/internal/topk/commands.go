@@ -10,6 +10,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/datatype"
 	"github.com/redoubtdb/redoubt/fsm/internal/paged"
 	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Type describes top-k sketches to the state machine.
@@ -135,7 +136,10 @@ func addAll(tx *engine.Tx, key []byte, all []addition, thenInvalid bool, r comma
 	if len(all) > 0 {
 		s = engine.Writable(tx, s, nil)
 		for _, a := range all {
-			if expelled := s.add(a.item, a.n, tx.Rand); expelled.used {
+			if estimate := s.add(a.item, a.n, tx.Rand); s.belowRoot(estimate) {
+				refund(tx, int(s.k/stepEntries))
+				r.Null()
+			} else if expelled := s.promote(a.item, estimate); expelled.used {
 				r.BulkString(expelled.item)
 			} else {
 				r.Null()
@@ -146,6 +150,20 @@ func addAll(tx *engine.Tx, key []byte, all []addition, thenInvalid bool, r comma
 	if thenInvalid {
 		r.Error(errIncrement)
 	}
+}
+
+// refund gives a script back steps that a call has not needed. A call is bounded by charging for its worst case first.
+func refund(tx *engine.Tx, steps int) {
+	if tx.HasLevel(release.Level070) {
+		tx.Spend(-steps)
+	}
+}
+
+// inHeap searches the heap from its end, and refunds the part that it has not reached.
+func (s *keeper) inHeap(tx *engine.Tx, item []byte) bool {
+	at := s.find(item, fingerprintOf(item))
+	refund(tx, max(at, 0)/stepEntries)
+	return at >= 0
 }
 
 // affordAdditions charges for the most work that the additions can take, and for the memory that they may copy.
@@ -182,7 +200,7 @@ func findForLookups(tx *engine.Tx, c *command.Call, r command.Reply) (*keeper, b
 func query(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if s, ok := findForLookups(tx, c, r); ok {
 		for _, item := range c.Args[2:] {
-			r.Bool(s.find(item, fingerprintOf(item)) >= 0)
+			r.Bool(s.inHeap(tx, item))
 		}
 	}
 }
@@ -190,7 +208,13 @@ func query(tx *engine.Tx, c *command.Call, r command.Reply) {
 func count(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if s, ok := findForLookups(tx, c, r); ok {
 		for _, item := range c.Args[2:] {
-			r.Int(int64(s.estimate(item)))
+			n := s.estimate(item)
+			if !s.belowRoot(n) {
+				refund(tx, int(s.k/stepEntries))
+			} else if s.inHeap(tx, item) {
+				n = 0 // As in RedisBloom, the cells of an item in the heap count only if they are as high as the root.
+			}
+			r.Int(int64(n))
 		}
 	}
 }
@@ -216,6 +240,7 @@ func list(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	top := slices.DeleteFunc(slices.Clone(s.heap), func(e entry) bool { return e.count == 0 })
+	refund(tx, (int(s.k)-len(top))*(entrySteps-1)) // A free place is only passed over.
 	slices.SortStableFunc(top, func(a, b entry) int { return cmp.Compare(b.count, a.count) })
 	r.Array(len(top) * (1 + int(engine.BoolInt(withCount))))
 	for _, e := range top {

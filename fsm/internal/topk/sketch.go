@@ -150,8 +150,7 @@ func (s *keeper) find(item []byte, fingerprint uint32) int {
 	return -1
 }
 
-// estimate returns an item's count. As in RedisBloom, the cells of an item in the heap count only if they are as high
-// as the root.
+// estimate returns the highest count that the cells have for an item.
 func (s *keeper) estimate(item []byte) (highest uint32) {
 	own := fingerprintOf(item)
 	for row := range uint32(s.depth) {
@@ -159,21 +158,24 @@ func (s *keeper) estimate(item []byte) (highest uint32) {
 			highest = max(highest, count)
 		}
 	}
-	if highest < s.entry(0).count && s.find(item, own) >= 0 {
-		return 0
-	}
 	return highest
 }
 
-// add counts an item n times. It returns the entry that has left the heap for it, or a free one.
-func (s *keeper) add(item []byte, n uint32, random func() uint64) (expelled entry) {
-	own, estimate := fingerprintOf(item), uint32(0)
+// add counts an item n times. It returns the count that the cells then have for it.
+func (s *keeper) add(item []byte, n uint32, random func() uint64) (estimate uint32) {
+	own := fingerprintOf(item)
 	for row := range uint32(s.depth) {
 		estimate = max(estimate, s.addToCell(s.cellAt(item, row), own, n, random))
 	}
-	if estimate < s.entry(0).count {
-		return entry{}
-	}
+	return estimate
+}
+
+// belowRoot reports whether a count is too low for the heap.
+func (s *keeper) belowRoot(count uint32) bool { return count < s.entry(0).count }
+
+// promote puts an item into the heap, or updates it there. It returns the entry that has left for it, or a free one.
+func (s *keeper) promote(item []byte, estimate uint32) (expelled entry) {
+	own := fingerprintOf(item)
 	if i := s.find(item, own); i >= 0 {
 		s.ownHeap()
 		s.heap[i].count = estimate
