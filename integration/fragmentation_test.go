@@ -4,7 +4,9 @@ package integration
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,4 +80,48 @@ func TestFragmentedFollowerStopsGrowth(t *testing.T) {
 	if v := leader.Do("SETRANGE", "k", "80000000", "x"); v.IsError() {
 		t.Error(v.Str)
 	}
+}
+
+func TestWritesResumeAfterABurstOnAFragmentedHeap(t *testing.T) {
+	testenv.FullOnly(t, "TestRoomComesBackAfterABurst")
+	const (
+		heapGoal, batch = 200 << 20, 2000
+		fill            = "local v = ('v'):rep(ARGV[2]) for i = ARGV[1], ARGV[1] + 1999 do redis.call('HSET', KEYS[1], i, v) end"
+		thin            = "for i = ARGV[1], ARGV[1] + 1999 do if i % 7 > 0 then redis.call('HDEL', KEYS[1], i) end end"
+	)
+	c, node := startWithOneLimited(t, 1)
+	client := node.Dial()
+	hasRoom := func() bool {
+		if node.InfoInt("memory", "allocator_active") >= heapGoal {
+			mustDo(t, client, "MEMORY", "PURGE")
+		}
+		return node.InfoInt("memory", "allocator_active") < heapGoal && node.InfoInt("memory", "used_memory") < 90<<20
+	}
+	mustDo(t, client, append([]string{"RPUSH", "report"}, slices.Repeat([]string{strings.Repeat("r", 1000)}, 2000)...)...)
+	for _, size := range []string{"300", "400", "500", "600", "740", "860", "340", "460"} {
+		fields := 0
+		for ; hasRoom(); fields += batch {
+			mustDo(t, client, "EVAL", fill, "1", size, fmt.Sprint(fields), size)
+		}
+		for i := 0; i < fields; i += batch {
+			mustDo(t, client, "EVAL", thin, "1", size, fmt.Sprint(i))
+		}
+		mustDo(t, client, "SAVE")
+	}
+	writes := func() bool {
+		v, err := client.Do("SET", "k", "v")
+		return err == nil && v.Str == "OK"
+	}
+	c.Await("the node takes writes", writes)
+	var readers []io.Closer
+	for range 40 {
+		slow := node.Dial()
+		testenv.Must(t, slow.SendRaw([]byte(strings.Repeat("LRANGE report 0 -1\r\n", 6))))
+		readers = append(readers, slow)
+	}
+	c.Await("the replies fill the heap", func() bool { return !writes() })
+	for _, slow := range readers {
+		testenv.Must(t, slow.Close())
+	}
+	c.Await("the node takes writes again", writes)
 }

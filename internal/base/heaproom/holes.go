@@ -12,16 +12,23 @@ import (
 const (
 	// From holesPercent on, holes count as a reason why the heap is full.
 	holesPercent = 10
-	// A shortage lasts from shortPercent, which garbage alone never reaches, until the heap is below relievedPercent.
+	// A shortage lasts from shortPercent, which garbage alone never reaches, until the heap is below relievedPercent. It ends
+	// earlier if it was not the data that filled the heap; see hasPassed.
 	shortPercent    = 98
 	relievedPercent = 90
 	// Deletes of shrunkPercent call for a recheck even without a shortage, because Room does not show them before that.
 	shrunkPercent = 3
+	// With less room than tightPercent, the heap is rechecked whatever seems to fill it.
+	tightPercent = 10
 )
 
-// recheckPeriod is the time between collections during a shortage. A node that refuses writes would hardly have any,
-// and would not see that deletes have brought memory back.
-const recheckPeriod = 2 * time.Second
+const (
+	// recheckPeriod is the time between collections during a shortage. A node that refuses writes would hardly have any,
+	// and would not see that memory has come back.
+	recheckPeriod = 2 * time.Second
+	// Rechecks of a heap that is not short take at most 1/recheckTimeShare of the time.
+	recheckTimeShare = 20
+)
 
 // Defrag is what the defragmenter reports to INFO.
 var Defrag struct {
@@ -49,6 +56,9 @@ func SizeClasses() (sizes []int) {
 // pinned returns the memory that a collection would not free.
 func (h heapSizes) pinned() int64 { return h.inUse - max(h.objects-h.live, 0) }
 
+// occupied returns the part of pinned that is not holes.
+func (h heapSizes) occupied() int64 { return h.pinned() - h.holes }
+
 // Fragmentation describes a heap with many holes, in bytes. It is the zero value for any other heap.
 type Fragmentation struct {
 	Holes, Limit int64
@@ -66,10 +76,16 @@ func (f Fragmentation) Advice() string {
 
 // shortage is the state of Fragmented.
 type shortage struct {
-	mu         sync.Mutex
-	short      bool
-	dataPeak   int64 // in bytes, since the last recheck
-	rechecking atomic.Bool
+	mu       sync.Mutex
+	short    bool
+	dataPeak int64 // in bytes, since the last recheck
+	// occupiedMax and dataMax are the most bytes that were occupied, and that were data, during this shortage.
+	occupiedMax, dataMax int64
+	rechecking           bool
+	recheckTook          time.Duration
+	// cycles is the number of collections, which was first seen at cyclesSince.
+	cycles      uint64
+	cyclesSince time.Time
 }
 
 // Fragmented returns the state of a heap that has a GOMEMLIMIT.
@@ -89,16 +105,53 @@ func (w *watch) fragmented() Fragmentation {
 		s.short = false
 		return Fragmentation{}
 	}
-	s.short = h.pinned() >= shortPercent*percent || (s.short && h.pinned() >= relievedPercent*percent)
 	data := w.dataBytes()
+	if !s.short {
+		s.occupiedMax, s.dataMax = 0, 0
+	}
+	s.short = h.pinned() >= shortPercent*percent || (s.short && h.pinned() >= relievedPercent*percent)
+	s.occupiedMax = max(s.occupiedMax, h.occupied())
+	s.dataMax = max(s.dataMax, data)
 	s.dataPeak = max(s.dataPeak, data)
 	shrunk := s.dataPeak-data >= shrunkPercent*percent
-	if (s.short || shrunk) && s.rechecking.CompareAndSwap(false, true) {
+	room := w.limit - h.pinned()
+	// What was alive besides the data, such as the buffers of clients, may be gone without a collection to show it.
+	inDoubt := s.isStale(h) && (room < tightPercent*percent || h.live-data > room/2)
+	if (s.short || shrunk || inDoubt) && !s.rechecking {
+		s.rechecking = true
 		s.dataPeak = data
-		time.AfterFunc(recheckPeriod, func() {
-			w.collect()
-			s.rechecking.Store(false)
-		})
+		time.AfterFunc(recheckPeriod, w.recheck)
 	}
-	return Fragmentation{Holes: h.holes, Limit: w.limit, Room: w.limit - h.pinned(), Short: s.short}
+	return Fragmentation{Holes: h.holes, Limit: w.limit, Room: room, Short: s.short}
+}
+
+// isStale reports whether the last collection is so long ago that another is affordable.
+func (s *shortage) isStale(h heapSizes) bool {
+	if h.cycles != s.cycles || s.cyclesSince.IsZero() {
+		s.cycles = h.cycles
+		s.cyclesSince = time.Now()
+	}
+	return time.Since(s.cyclesSince) > max(recheckPeriod/2, s.recheckTook*recheckTimeShare)
+}
+
+// recheck collects, and ends a shortage whose cause is gone. Only now can that be told, because garbage fills holes and
+// so makes the heap look emptier than it is.
+func (w *watch) recheck() {
+	began := time.Now()
+	w.collect()
+	s := &w.shortage
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rechecking = false
+	s.recheckTook = time.Since(began)
+	s.short = s.short && !s.hasPassed(w.read(), w.dataBytes(), w.limit/100)
+}
+
+// hasPassed reports whether something other than deletes has brought the heap below shortPercent. Deletes must bring it
+// down to relievedPercent, or writes would fill it again at once.
+func (s *shortage) hasPassed(h heapSizes, data, percent int64) bool {
+	room := shortPercent*percent - h.pinned()
+	deleted := max(s.dataMax-data, 0)
+	released := s.occupiedMax - h.occupied() - deleted
+	return room > deleted || (room > 0 && released > percent)
 }
