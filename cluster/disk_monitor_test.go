@@ -127,7 +127,7 @@ func TestFullFollower(t *testing.T) {
 			t.Errorf("a node without room is %s at %d, after %d: %v", st.State, st.LastIndex, at, m.Fatal())
 		}
 		m.Disk().SetFree(0)
-		s.WaitFor("the node to catch up", 30*time.Second, func() bool {
+		s.WaitFor("the node to catch up", 3*time.Second, func() bool {
 			return m.Node().Status().AppliedIndex >= l.Node().Status().CommitIndex
 		})
 		s.WaitConverged()

@@ -114,13 +114,32 @@ func (h raftHost) PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest)
 }
 
 func (h raftHost) SendSnapshot(to raft.ServerID, send func() error) error {
-	member, _ := h.machine.Member(serverid.Name(to))
-	if err := h.capacity.CheckMember(member, h.disk.Snapshots.NewestMemory()); err != nil {
+	if err := h.checkMemoryOf(to, h.disk.Snapshots.NewestMemory()); err != nil {
 		return err
 	}
 	defer h.disk.Sending()()
 	return send()
 }
+
+func (h raftHost) checkMemoryOf(id raft.ServerID, dataBytes int64) error {
+	member, _ := h.machine.Member(serverid.Name(id))
+	return h.capacity.CheckMember(member, dataBytes)
+}
+
+func (h raftHost) LacksRoom(id raft.ServerID, snapshotBytes int64) bool {
+	return h.checkMemoryOf(id, h.disk.Snapshots.NewestMemory()) != nil ||
+		h.disk.PeerLacksRoom(serverid.Name(id), snapshotBytes)
+}
+
+func (h raftHost) ShrinkSnapshot(id raft.ServerID) {
+	memory := h.machine.HeldMemory()
+	fits := h.checkMemoryOf(id, memory) == nil && !h.disk.PeerLacksRoom(serverid.Name(id), h.disk.NextSnapshotSize())
+	if fits && memory < h.disk.Snapshots.NewestMemory() {
+		h.compactor.Renew()
+	}
+}
+
+func (h raftHost) NewestSnapshot() uint64 { return h.compactor.Index() }
 
 // For packages clones and generation.
 

@@ -79,7 +79,9 @@ type Compactor struct {
 	loaded atomic.Pointer[raft.SnapshotMeta]
 	// givenUp is set from a snapshot that the node had no memory for until one has been written.
 	givenUp atomic.Bool
-	costs   costs
+	// unwanted is the index of the last snapshot that Renew was called for.
+	unwanted atomic.Uint64
+	costs    costs
 
 	mu    sync.Mutex
 	stats Stats
@@ -97,6 +99,9 @@ func New(cfg Config) *Compactor { return &Compactor{cfg: cfg} }
 
 // Index returns the index of the newest snapshot, or 0.
 func (c *Compactor) Index() uint64 { return c.newest.Load() }
+
+// Renew asks for the newest snapshot to be replaced soon, however short the log is.
+func (c *Compactor) Renew() { c.unwanted.Store(c.Index()) }
 
 func (c *Compactor) noteNewest(index uint64) {
 	c.newest.Store(index)

@@ -23,7 +23,16 @@ type host struct {
 	trailing            atomic.Uint64
 	failure             error
 	prunings            int
+	data                dataset
 }
+
+// dataset tells the monitor how large the next snapshot is.
+type dataset struct {
+	diskspace.Host
+	bytes atomic.Int64
+}
+
+func (d *dataset) DataSize() (int64, uint64) { return fsm.MemoryBase + d.bytes.Load(), 1 << 40 }
 
 func (h *host) TakeSnapshot() error                   { h.snapshots.Add(1); return h.failure }
 func (*host) DispatchedIndex() uint64                 { return 1000 }
@@ -40,8 +49,9 @@ func (h *host) LogBytes() int64                       { return h.logBytes.Load()
 func newCompactor(t *testing.T) (*Compactor, *host) {
 	h := &host{Node: parttest.New(t, fsm.LevelGuards), store: raft.NewInmemStore()}
 	testenv.Must(t, h.store.StoreLogs([]*raft.Log{{Index: 1, Term: 1}, {Index: 1000, Term: 2}}))
+	disk := diskspace.New(diskspace.Config{Host: &h.data})
 	return New(Config{
-		Raft: h, Storage: h, Machine: h.Machine, Disk: diskspace.New(diskspace.Config{}), Pacer: parttest.Unpaced{},
+		Raft: h, Storage: h, Machine: h.Machine, Disk: disk, Pacer: parttest.Unpaced{},
 		Self: "n1", Clock: h.Clock, Group: h.Group, Log: h.Node.Log, SnapshotThreshold: 8192, TrailingLogs: 10240,
 	}), h
 }
@@ -60,6 +70,23 @@ func TestLargeLogTriggersSnapshotsWithBackoff(t *testing.T) {
 		time.Sleep(time.Minute)
 		if got := h.snapshots.Load(); got < 2 || got > 7 || h.trailing.Load() != trailingMin {
 			t.Errorf("%d attempts in a minute; %d entries are kept", got, h.trailing.Load())
+		}
+	})
+}
+
+func TestFailedSnapshotIsRepeatedOnceItHasMoreRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, h := newCompactor(t)
+		h.failure = errors.New("no space")
+		h.logBytes.Store(4 * logBytesGoal)
+		h.data.bytes.Store(100 << 20)
+		h.Group.Go(c.Run)
+		time.Sleep(80 * time.Second)
+		before := h.snapshots.Load()
+		h.data.bytes.Store(50 << 20)
+		time.Sleep(5 * time.Second)
+		if got := h.snapshots.Load() - before; got != 1 {
+			t.Errorf("%d attempts after the data have shrunk", got)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,6 +59,7 @@ type trigger struct {
 	dropped      uint64        // the value of seen when the older snapshots were last dropped
 	backoff      time.Duration // the delay after the last failed snapshot
 	failedAt     time.Time
+	roomLeast    int64  // the lowest result of room since the last snapshot began
 	applied      uint64 // the index that saveApplied last persisted
 	savedAt      time.Time
 	noticed      time.Duration // of the replay; see replayDue
@@ -75,7 +77,7 @@ func (t *trigger) check(bytes int64) {
 	}
 	first, err1 := t.cfg.Storage.Log().FirstIndex()
 	last, err2 := t.cfg.Storage.Log().LastIndex()
-	if err1 != nil || err2 != nil || last <= first {
+	if err1 != nil || err2 != nil || last == 0 || last < first {
 		return
 	}
 	size, logged := t.cfg.Disk.Snapshots.Newest()
@@ -103,7 +105,7 @@ func (t *trigger) check(bytes int64) {
 	if loading && budget > bulkGrowthMax*goal {
 		goal *= bulkGrowthMax
 	}
-	if t.cfg.Clock.Now().Sub(t.failedAt) < t.backoff {
+	if t.backsOff() {
 		return
 	}
 	var due bool
@@ -113,9 +115,36 @@ func (t *trigger) check(bytes int64) {
 		largeLog := bytes >= goal && t.cfg.Raft.DispatchedIndex() > t.Index()+trailing
 		due = t.replayDue(loading) || largeLog
 	}
-	if due {
+	if due || t.renewalDue() {
 		t.snapshot()
 	}
+}
+
+// backsOff reports whether it is too early to repeat a failed snapshot. Writes may be refused until one succeeds, so the
+// delay is cut short once there is clearly more room for it than there has been since.
+func (t *trigger) backsOff() bool {
+	waited := t.cfg.Clock.Now().Sub(t.failedAt)
+	if waited >= t.backoff {
+		return false
+	}
+	if waited < snapshotBackoffMin { // The monitor may not have seen yet that the failed snapshot is gone.
+		return true
+	}
+	room := t.room()
+	t.roomLeast = min(t.roomLeast, room)
+	return room-t.roomLeast < max(t.cfg.Disk.NextSnapshotSize()/snapshotGainShare, snapshotGainMin)
+}
+
+// room returns the free bytes that the next snapshot would leave.
+func (t *trigger) room() int64 {
+	free, _ := t.cfg.Disk.Space()
+	return int64(min(free, math.MaxInt64)) - t.cfg.Disk.NextSnapshotSize()
+}
+
+// renewalDue reports whether Renew was called for the newest snapshot, and a later one can be taken.
+func (t *trigger) renewalDue() bool {
+	newest := t.Index()
+	return newest != 0 && newest == t.unwanted.Load() && t.cfg.Raft.DispatchedIndex() > newest && !t.cfg.Disk.Low()
 }
 
 // dueOnSmallDisk reports whether to snapshot now, given the sizes of the snapshot and the log that it would replace.
@@ -143,6 +172,7 @@ func (t *trigger) dueOnSmallDisk(size, log, spare int64) bool {
 
 func (t *trigger) snapshot() {
 	s := t.cfg.Disk
+	t.roomLeast = t.room()
 	s.SetCompacting(true)
 	defer s.SetCompacting(false)
 	switch err := t.Snapshot(); {

@@ -22,8 +22,9 @@ const (
 
 // Report is the part of a peer's status that concerns its disk.
 type Report struct {
-	Low       bool // it refuses writes for lack of space
-	Critical  bool // it does not even accept a leader's entries
+	Low       bool   // it refuses writes for lack of space
+	Critical  bool   // it does not even accept a leader's entries
+	Free      uint64 // in bytes, or 0 if it is not monitored
 	Slow      bool
 	Longest   time.Duration // its longest recent slow write, or 0
 	MayLead   bool          // it is not parked, an old copy or stopping
@@ -74,7 +75,7 @@ func (t *Table) poll(s raft.Server, limit time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.reports[st.ID] = Report{
-		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries,
+		Low: st.DiskLow, Critical: st.DiskLow && !st.TakesEntries, Free: st.DiskFreeBytes,
 		Slow: st.DiskSlow, Longest: time.Duration(st.DiskStallMillis) * time.Millisecond,
 		MayLead:   st.Parked == nil && st.OldCopy == "" && st.Stopping == "",
 		LastIndex: st.LastIndex, Applied: st.AppliedIndex, At: t.rpc.Now(), status: &st,

@@ -54,6 +54,12 @@ func (d *Monitor) checkQuorum(lack func(id string) bool) error {
 func (d *Monitor) peerLow(id string) bool      { r, _ := d.cfg.Peers.Get(id); return r.Low }
 func (d *Monitor) peerCritical(id string) bool { r, _ := d.cfg.Peers.Get(id); return r.Critical }
 
+// PeerLacksRoom reports whether a peer is sure to decline a snapshot of the given size, by its last report.
+func (d *Monitor) PeerLacksRoom(id string, snapshotBytes int64) bool {
+	r, _ := d.cfg.Peers.Get(id)
+	return r.Critical || r.Free != 0 && r.Free < uint64(snapshotBytes)
+}
+
 // transferLeadership moves leadership to a voter with free space. If there is none, this node keeps leading and serves
 // reads.
 func (d *Monitor) transferLeadership() {

@@ -10,7 +10,8 @@
 //     FLUSHALL as the way out, and transfers leadership to a voter with space, if there is one.
 //   - Below half of the reserve, space is critical. The node also rejects the leader's entries and snapshots, before
 //     its log can fail. It keeps what it has acknowledged, and still votes, answers heartbeats and serves reads.
-//   - It resumes by itself once there is space, with a margin of a quarter of the reserve to avoid flapping.
+//   - It resumes by itself once there is space. To avoid flapping, that space must either include a margin of a quarter
+//     of the reserve, or last for a few seconds.
 //
 // A leader also refuses writes that need memory while no quorum has space, and all writes while no quorum accepts
 // entries, because their outcome would be unknown.
@@ -43,6 +44,7 @@ const (
 	transferPeriod = 2 * time.Second        // between attempts to transfer leadership
 	successorWait  = time.Second            // how long a leader refuses scripts too, while it expects to be replaced
 	warnPeriod     = 10 * time.Second       // between warnings about rejected entries
+	settleTime     = 3 * time.Second        // how long space within the margin must last to clear an alarm
 	lowChecksMin   = 3                      // consecutive checks without space or a running snapshot
 	writeWaitMax   = 3 * time.Second        // how long client writes wait for a snapshot to free space
 	appendWaitMax  = 2 * time.Second        // the same for a leader's entries; below Profile.RPC
@@ -124,7 +126,7 @@ type Monitor struct {
 	sending          atomic.Int32 // snapshots being sent to followers
 	compactionWanted atomic.Bool  // the log must be compacted to fit the leader's snapshot
 
-	low, critical atomic.Bool
+	low, critical alarm
 	transferring  atomic.Bool  // a leadership transfer for lack of space is running
 	warnedAt      atomic.Int64 // when rejected entries were last logged, in Unix nanoseconds
 
@@ -206,7 +208,7 @@ func (d *Monitor) check() {
 	}
 }
 
-// watermarks holds the free space, the level below which an alarm is raised, and the level at which it is cleared.
+// watermarks holds the free space, the level below which an alarm is raised, and the level that clears it at once.
 type watermarks struct{ free, raiseBelow, clearAt uint64 }
 
 // lowWatermarks returns the space that client writes need: the reserve plus the next snapshot. A shortage only counts
@@ -247,16 +249,27 @@ func (d *Monitor) fullError() error {
 		command.ErrDiskFull, d.cfg.Self, free/mib, reserve/mib)
 }
 
-// updateAlarm raises or clears an alarm, and reports whether it has just been raised.
-func (d *Monitor) updateAlarm(on *atomic.Bool, r watermarks, what string) bool {
-	switch was := on.Load(); {
-	case !was && r.free < r.raiseBelow:
-		on.Store(true)
+// alarm is a state of too little space. Any goroutine may load it.
+type alarm struct {
+	atomic.Bool
+	lackedAt time.Time // the last check that found too little space
+}
+
+// updateAlarm raises or clears an alarm, and reports whether it has just been raised. The margin cannot be required for
+// good: a disk that worked within it before another program's file came and went would never work again.
+func (d *Monitor) updateAlarm(a *alarm, r watermarks, what string) bool {
+	now, lacks := d.cfg.Clock.Now(), r.free < r.raiseBelow
+	if lacks {
+		a.lackedAt = now
+	}
+	switch was := a.Load(); {
+	case !was && lacks:
+		a.Store(true)
 		d.cfg.Log.Warn("the disk is nearly full; "+what+" until space is freed",
 			"free_bytes", r.free, "wanted_bytes", r.clearAt)
 		return true
-	case was && r.free >= r.clearAt:
-		on.Store(false)
+	case was && (r.free >= r.clearAt || now.Sub(a.lackedAt) >= settleTime):
+		a.Store(false)
 		d.cfg.Log.Info("disk space has recovered; cleared: "+what, "free_bytes", r.free)
 	}
 	return false

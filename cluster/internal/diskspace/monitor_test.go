@@ -72,6 +72,9 @@ func TestStagesOfAFullDisk(t *testing.T) {
 			{reserve/2 - 1, true, true},
 			{reserve, true, false}, // within the margin
 			{reserve + reserve/4, false, false},
+			{reserve - 1, true, false},
+			{reserve, true, false},
+			{reserve, false, false}, // The space has lasted.
 		} {
 			h.free.Store(c.free)
 			time.Sleep(2 * time.Second)

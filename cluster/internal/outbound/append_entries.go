@@ -31,7 +31,9 @@ func (t *Transport) AppendEntries(
 	if err := t.cfg.Guard.Rewrite(args); err != nil {
 		return err
 	}
-	return t.pipelines.paced(id, args, func() error { return t.Base.AppendEntries(id, target, args, resp) })
+	return t.pipelines.offerEntries(args, func() error {
+		return t.pipelines.paced(id, args, func() error { return t.Base.AppendEntries(id, target, args, resp) })
+	})
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -67,9 +69,10 @@ type pipelines struct {
 	stopping  <-chan struct{}
 	guard     *poison.Guard // replaces void entries
 	// awake suspends the sleep during a leadership transfer, in which Raft waits for the replication goroutine.
-	awake    atomic.Bool
-	thrift   thrifty.Group
-	catchUps catchUps
+	awake        atomic.Bool
+	awakeChanges atomic.Uint64
+	thrift       thrifty.Group
+	catchUps     catchUps
 
 	mu   sync.Mutex
 	byID map[raft.ServerID]*pipeline

@@ -102,6 +102,7 @@ func (p *pipeline) sleep(index uint64) bool {
 
 func (ps *pipelines) keepAwake(on bool) {
 	ps.awake.Store(on)
+	ps.awakeChanges.Add(1)
 	ps.thrift.Hurry("")
 	ps.wake()
 }

@@ -43,6 +43,12 @@ type Host interface {
 	PrepareVote(voter raft.ServerID, req *raft.RequestVoteRequest) (*raft.RequestVoteRequest, error)
 	// SendSnapshot calls send, unless the member could not hold the snapshot.
 	SendSnapshot(to raft.ServerID, send func() error) error
+	// LacksRoom reports whether a member is known to lack the memory or the disk space for the newest snapshot.
+	LacksRoom(member raft.ServerID, snapshotBytes int64) bool
+	// ShrinkSnapshot asks for a new snapshot if the data have shrunk so far that the member may have room for that.
+	ShrinkSnapshot(member raft.ServerID)
+	// NewestSnapshot returns the index of the newest snapshot.
+	NewestSnapshot() uint64
 }
 
 // Config configures a Transport. All fields are required.
@@ -60,9 +66,10 @@ type Config struct {
 // Transport implements Base on top of another.
 type Transport struct {
 	Base
-	cfg       Config
-	host      Host
-	pipelines *pipelines
+	cfg          Config
+	host         Host
+	pipelines    *pipelines
+	failedOffers failedOffers
 }
 
 // New wraps a transport.
@@ -120,8 +127,9 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	data = pacer.NewReader(data, t.cfg.Pacer)
-	return t.host.SendSnapshot(id, func() error { return t.Base.InstallSnapshot(id, target, args, resp, data) })
+	return t.offerSnapshot(id, args, func() error {
+		return t.Base.InstallSnapshot(id, target, args, resp, pacer.NewReader(data, t.cfg.Pacer))
+	})
 }
 
 var errTransferTimeout = errors.New("the target of the leadership transfer did not answer in time")

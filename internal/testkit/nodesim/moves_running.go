@@ -162,9 +162,6 @@ func (w *world) fillAllDisks(m *machine) {
 	for _, other := range others {
 		other.diskFull.Store(false)
 	}
-	// No node falls behind until Raft tries the first follower again, so the status begins to count only then.
-	const backoffMax = 10500 * time.Millisecond
-	w.stopTheWorld(func() { m.shard.catchesUpBy = time.Now().Add(backoffMax) })
 }
 
 // allowCatchingUp gives a node whose fault has ended the time that the status allows any node to make progress. It
