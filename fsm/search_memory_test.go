@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -96,5 +97,34 @@ func TestPlansCountIndexes(t *testing.T) {
 		prepared, err := target.PrepareBackup(1)
 		testenv.Must(t, err)
 		near("the leader of a restore", prepared)
+	}
+}
+
+// Each cause is far smaller than the data, so that its end frees only a little of the memory.
+func TestIndexComesBackWhenItsCauseIsGone(t *testing.T) {
+	more := eachNumbered(1000, "HSET e# f e#")
+	for name, c := range map[string]struct{ cause, cure []string }{
+		"more documents":   {more, []string{"DEL" + numbered(1000, "e#")}},
+		"a large document": {[]string{"HSET e f " + strings.ReplaceAll(numbered(5000, "e#"), " ", ",")}, []string{"DEL e"}},
+		"another key":      {[]string{"SETRANGE s 200000 x", "HSET d1 f a,b,c"}, []string{"DEL s"}},
+		"another database": {[]string{"SETRANGE s 200000 x", "MOVE s 1", "HSET d1 f a,b,c"}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := withCapacity(t, 1<<30, append(eachNumbered(500, "HSET d# f #"), "SETRANGE pad 8000000 x", "FT.CREATE i SCHEMA f TAG")...)
+			m.SetResources(Resources{MemoryLimit: 2 * (m.Memory() - MemoryBase + 100_000)})
+			applyLines(t, m, c.cause...)
+			wantView(t, m, "FT.SEARCH i *", "OOM the index does not fit")
+			m.Begin().End()
+			woken := false
+			m.OnIndexWork(func() { woken = true })
+			if c.cure == nil {
+				applyUnit(t, m, command.AppendCall(nil, 1, [][]byte{[]byte("FLUSHDB")}))
+			} else {
+				applyLines(t, m, c.cure...)
+			}
+			for woken && m.BuildIndexes() {
+			}
+			wantView(t, m, "FT.SEARCH i * LIMIT 0 0", "[500]")
+		})
 	}
 }

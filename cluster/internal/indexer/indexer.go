@@ -33,6 +33,10 @@ type Indexer struct {
 	node    pacer.Host
 	cache   capability.Cacher // may be nil
 	pacer   *pacer.Pacer      // of the jobs since the indexer last woke up
+	// rebuildBegan is when those jobs began to include an index that did not fit before, or zero.
+	rebuildBegan time.Time
+	// rested is nil unless the pause after such jobs is running.
+	rested <-chan time.Time
 }
 
 // New must be called before the machine applies entries, which leave all indexing to Run until that has begun. cache
@@ -63,9 +67,12 @@ func (x *Indexer) Run(inherited uint64) {
 			default:
 			}
 		}
+		x.restAfterRebuild()
 		select {
 		case <-x.group.Closing():
 			return
+		case <-x.rested:
+			x.rested = nil
 		case now := <-sweep.C:
 			x.machine.IndexStats(now.UnixMilli()) // It frees the cursors that clients have left open.
 		case <-x.wake:
@@ -83,6 +90,30 @@ func pace() pacer.Pace {
 
 // Yield implements indexwork.Host.
 func (x *Indexer) Yield() { x.pacer.Yield() }
+
+// An attempt to build an index that did not fit may fail again. The pause after it is restFactor times as long as the
+// attempt, within these bounds.
+const (
+	restFactor = 4
+	restMin    = time.Second
+	restMax    = time.Minute
+)
+
+// MayRebuild implements indexwork.Host.
+func (x *Indexer) MayRebuild() bool {
+	if x.rested != nil || !x.rebuildBegan.IsZero() {
+		return false
+	}
+	x.rebuildBegan = time.Now()
+	return true
+}
+
+func (x *Indexer) restAfterRebuild() {
+	if !x.rebuildBegan.IsZero() {
+		x.rested = time.After(min(max(restFactor*time.Since(x.rebuildBegan), restMin), restMax))
+		x.rebuildBegan = time.Time{}
+	}
+}
 
 // OpenGraph implements indexwork.Host.
 func (x *Indexer) OpenGraph(name string) io.ReadCloser {

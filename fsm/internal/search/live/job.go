@@ -47,6 +47,7 @@ func (e *entry) hasJob() bool { return e.updater != nil && (e.Index == nil || e.
 // NextJob returns a job, or nil. Indexes that searches wait for come first, then others that lack keys, and graphs
 // last. Within each class indexes take turns, except that they are built one after the other.
 func (s *Set) NextJob(state *engine.State) *Job {
+	s.retryNearFit(state)
 	s.hurry.Store(s.filling())
 	j := s.mostUrgentJob(state)
 	if j == nil {
@@ -105,6 +106,7 @@ func (s *Set) keysJob(e *entry, state *engine.State) *Job {
 		j.past.Keys = ks.Snapshot()
 	}
 	e.lent, e.taken, e.queue = true, e.queue.load, queue{}
+	e.retry.dataMax = max(e.retry.dataMax, s.data(state))
 	j.bytesMax = held(e.Stats) + s.room(state)
 	e.updater.index.SetRoom(s.room(state))
 	if e.scanned {

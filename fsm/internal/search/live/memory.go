@@ -21,6 +21,9 @@ const (
 	// The indexes make room for data once both exceed the capacity by 1/graceShare. The leader's figure of them lags by
 	// less than that, and smaller indexes are not worth giving up.
 	graceShare = 16
+	// An index that has once been built as far as nearProgress may lack very little. It is tried again whenever the node has
+	// more room than at its last failure, as often as the Host allows.
+	nearProgress = 0.75
 )
 
 // count adds an index to the sums, or takes it out of them if sign is -1.
@@ -30,9 +33,11 @@ func (s *Set) count(stats index.Stats, sign int64) {
 }
 
 // used returns the memory of the data and the indexes.
-func (s *Set) used(state *engine.State) int64 {
+func (s *Set) used(state *engine.State) int64 { return s.data(state) + s.bytes + s.spare }
+
+func (s *Set) data(state *engine.State) int64 {
 	data := state.DBs[0].Total.Bytes
-	return min(data, cmp.Or(s.DataBytesMax, data)) + s.bytes + s.spare
+	return min(data, cmp.Or(s.DataBytesMax, data))
 }
 
 // room returns by how much the indexes may grow.
@@ -62,26 +67,64 @@ func (s *Set) measure(e *entry, state *engine.State) (fits bool) {
 
 // giveUp frees an index that cannot grow, until the node has more room.
 func (s *Set) giveUp(e *entry, state *engine.State) {
-	s.free(e)
+	s.free(e, state)
 	used := s.used(state)
 	e.retryBelow = max(used-used/retryShare, 1)
 	// Those that have lost most of their documents are smaller when they are built again, which may make room.
 	for _, other := range s.entries {
 		if other.Stats.SpareBytes > max(other.Stats.Bytes(), used/retryShare) {
-			s.evict(other)
+			s.evict(other, state)
 		}
 	}
 }
 
-func (s *Set) free(e *entry) {
+func (s *Set) free(e *entry, state *engine.State) {
 	bytes := max(e.Stats.Bytes(), 1)
+	near := e.retry.near || e.Progress >= nearProgress
+	// A job sees the keys as they were at its start, so what has been deleted since then is new room.
+	deleted := max(e.retry.dataMax-s.data(state), 0)
 	s.abandon(e, "OOM the index does not fit into the memory of this node")
 	e.forgone, s.stale = bytes, true
+	e.retry = retry{near: near, room: s.room(state) - deleted}
+}
+
+// retry says when an index that has nearly fitted is built again.
+type retry struct {
+	near bool
+	// dataMax is the most bytes of data that a job of this build has seen.
+	dataMax int64
+	// room is how many bytes were too few for the index. announced is set once OnWork has been told that there are more.
+	room      int64
+	announced bool
+}
+
+func (s *Set) worthRetrying(e *entry, state *engine.State) bool {
+	return e.retryBelow != 0 && e.retry.near && s.room(state) > e.retry.room
+}
+
+// reconsider looks at an index that did not fit, and reports whether NextJob has something new to decide about it.
+func (s *Set) reconsider(e *entry, state *engine.State) bool {
+	if s.used(state) < e.retryBelow {
+		s.reset(e, state)
+		return true
+	}
+	s.stale = true // Room also comes from other databases and from the budget, which Notice does not see.
+	was := e.retry.announced
+	e.retry.announced = s.worthRetrying(e, state)
+	return e.retry.announced && !was
+}
+
+// retryNearFit begins to build one index again that may fit by now.
+func (s *Set) retryNearFit(state *engine.State) {
+	e := s.nextWhere(func(e *entry) bool { return s.worthRetrying(e, state) }, &s.retryTurn)
+	if e != nil && (s.Host == nil || s.Host.MayRebuild()) {
+		s.reset(e, state)
+	}
 }
 
 // evict frees an index whose size is known, until that fits again.
-func (s *Set) evict(e *entry) {
-	s.free(e)
+func (s *Set) evict(e *entry, state *engine.State) {
+	s.free(e, state)
 	e.retryBelow = max(s.Capacity-e.forgone, 1)
 }
 
@@ -89,7 +132,8 @@ func (s *Set) evict(e *entry) {
 func (s *Set) MakeRoom(state *engine.State, bytes int64) {
 	grace := s.Capacity / graceShare
 	for s.Capacity != 0 && s.bytes+s.spare > grace && s.used(state)+bytes > s.Capacity+grace {
-		s.evict(slices.MaxFunc(s.entries, func(a, b *entry) int { return cmp.Compare(held(a.Stats), held(b.Stats)) }))
+		largest := slices.MaxFunc(s.entries, func(a, b *entry) int { return cmp.Compare(held(a.Stats), held(b.Stats)) })
+		s.evict(largest, state)
 	}
 }
 

@@ -77,6 +77,7 @@ type entry struct {
 	pastUntil int64
 	// retryBelow is the memory use under which an index that did not fit is built again, or 0.
 	retryBelow int64
+	retry      retry
 	// forgone is what an index that did not fit had taken by then.
 	forgone int64
 	// frozen is a copy of Index that is still current, or nil.
@@ -112,6 +113,8 @@ type Set struct {
 	bytes, spare int64
 	// The search for the next job begins after the entry at turn, or at wantedTurn for those that searches wait for.
 	turn, wantedTurn int
+	// retryTurn is the same for indexes that did not fit.
+	retryTurn int
 	// hurry is set if somebody has begun to wait for an index since the running job began, or soon will.
 	hurry atomic.Bool
 	// spent is the work of indexing in this batch.
@@ -197,8 +200,8 @@ func (s *Set) sync(state *engine.State) {
 	s.stale, s.due = false, math.MaxInt64
 	work := false
 	for _, e := range s.entries {
-		if e.retryBelow != 0 && s.used(state) < e.retryBelow {
-			s.reset(e, state)
+		if e.retryBelow != 0 && s.reconsider(e, state) {
+			work = true
 		}
 		if e.Index != nil && (len(e.changed) > 0 || e.FieldDeadline != 0 && e.FieldDeadline <= state.Now) {
 			s.catchUp(e, state, s.StepsMax)
@@ -269,7 +272,7 @@ func (s *Set) reset(e *entry, state *engine.State) {
 		return
 	}
 	st := Status{Def: e.Def, Schema: parsed, wanted: new(atomic.Bool), hurry: &s.hurry}
-	*e = entry{Status: st, updater: newUpdater(e.Def, parsed)}
+	*e = entry{Status: st, updater: newUpdater(e.Def, parsed), retry: retry{near: e.retry.near}}
 	s.measure(e, state)
 }
 
@@ -285,7 +288,6 @@ func (s *Set) Notice(hash uint64, it *store.Item) {
 	for _, e := range s.entries {
 		switch {
 		case e.updater == nil:
-			s.stale = s.stale || e.retryBelow != 0
 		case !e.scanned && hash >= e.reach, !e.Schema.HasPrefixOf(key):
 		case !isDocument && e.Index != nil && !e.Index.Has(key) && e.FieldDeadline == 0: // Nor was it one.
 		default:
