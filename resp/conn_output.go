@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/bufpool"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/output"
@@ -18,6 +19,9 @@ func (c *conn) send() bool {
 		c.w.Truncate(keepBytes)
 	}
 	if c.w.Len() == 0 {
+		if c.w.Cap() > bufpool.KeepBytes { // A reply was dropped, and its buffer counts against those of other clients.
+			c.w.Reset()
+		}
 		return !last
 	}
 	c.publishBuffers() // CLIENT LIST must be current once the client has its reply.

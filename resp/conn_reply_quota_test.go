@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -30,4 +31,30 @@ func TestReplyTooLargeForTheNode(t *testing.T) {
 		}
 	}
 	expect(t, c, "0", "EXISTS", "long")
+}
+
+// The node has room for one large reply at a time.
+func TestRoomForRepliesComesBack(t *testing.T) {
+	s := resptest.StartWith(t, func(o *resp.Options) { o.MemoryLimit = 64 << 20 })
+	c := s.Dial(t)
+	text(t, c, "SETRANGE", "k", "14000000", "x")
+	served := func() bool {
+		v, err := c.Do("GETRANGE", "k", "1", "-1")
+		return err == nil && !v.IsError()
+	}
+	slow := s.Dial(t)
+	send(t, slow, "GETRANGE", "k", "1", "-1")
+	testenv.Eventually(t, "the slow client has its reply", func() bool {
+		return strings.Contains(text(t, c, "INFO", "commandstats"), "getrange")
+	})
+	if served() {
+		t.Fatal("a second reply fits")
+	}
+	testenv.Must(t, slow.Close())
+	testenv.Eventually(t, "the reply of a client that has left is freed", served)
+
+	muted := s.Dial(t)
+	sendRaw(t, muted, "CLIENT REPLY OFF\r\nGETRANGE k 1 -1\r\nSET done 1\r\n")
+	testenv.Eventually(t, "the muted client is done", func() bool { return text(t, c, "EXISTS", "done") == "1" })
+	testenv.Eventually(t, "a reply that was never sent is freed", served)
 }
