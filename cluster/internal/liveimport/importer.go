@@ -240,6 +240,7 @@ func (im *Importer) endRequest() *ending {
 // Run starts sessions and serves end requests until the node closes.
 func (im *Importer) Run() {
 	var after time.Time // the earliest time to reconnect
+	full := false       // the last session has left no room, so there is no need to wait once there is some
 	for {
 		select {
 		case <-tick.After(pollPeriod):
@@ -261,8 +262,9 @@ func (im *Importer) Run() {
 			after = time.Time{}
 		case end != nil:
 			im.completeEnd(im.end(end))
-		case time.Now().After(after):
+		case time.Now().After(after), full && im.checkCapacity() == nil:
 			err := im.runSession(term)
+			full = errors.Is(err, capacity.ErrNoMemory) && im.checkCapacity() != nil
 			after = time.Now().Add(retryDelay)
 			if isBlocked(err) {
 				after = time.Now().Add(blockedRetryDelay)

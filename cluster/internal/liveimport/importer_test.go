@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/redoubtdb/redoubt/cluster/internal/capacity"
 	"github.com/redoubtdb/redoubt/cluster/internal/parttest"
@@ -93,4 +95,24 @@ func TestOwnReplicaIsNoSource(t *testing.T) {
 	from := source(t, "master_host:127.0.0.1\r\nmaster_port:1\r\n", "")
 	im, _ := start(t)
 	testenv.Contains(t, fmt.Sprint(im.Start(t.Context(), from, false)), "replica of this cluster")
+}
+
+func TestImportResumesWhenItHasRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		im, h := start(t)
+		h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MemoryLimit: 1000})
+		// No socket can be opened to this port, so an attempt shows as another problem.
+		begin, err := fsm.AppendImport(nil, &fsm.ImportStep{Begin: &fsm.ImportSource{Host: "127.0.0.1", Port: 1 << 16}})
+		testenv.Must(t, err)
+		testenv.Must(t, h.Append(fsm.EntryImport, begin))
+		time.Sleep(time.Second)
+		if _, link := im.State(); !link.Blocked {
+			t.Fatalf("without room: %+v", link)
+		}
+		h.Put(fsm.EntryMember, fsm.Member{ID: "n2", MemoryLimit: 1 << 30})
+		time.Sleep(time.Second)
+		if _, link := im.State(); link.Blocked {
+			t.Errorf("with room: %+v", link)
+		}
+	})
 }
