@@ -134,6 +134,26 @@ func TestProposerRefusals(t *testing.T) {
 	}
 }
 
+func TestFullQueueTakesWritesAgain(t *testing.T) {
+	n, pr := idleProposer()
+	pr.start()
+	refuses := func() bool {
+		p := proposalOf(1900)
+		n.Propose(p)
+		return hasEnded(p)
+	}
+	if refuses() {
+		t.Fatal("an empty queue refuses a write")
+	}
+	if !refuses() {
+		t.Fatal("the queue is not full")
+	}
+	pr.nextEntry()
+	if refuses() {
+		t.Error("the queue has drained, and still refuses a write")
+	}
+}
+
 func TestProposerHoldAndStop(t *testing.T) {
 	n, pr := idleProposer()
 	pr.start()

@@ -134,6 +134,10 @@ func TestCallsMaxOnBothSides(t *testing.T) {
 			if len(b.entered) != 0 {
 				t.Error("more ran than allowed")
 			}
+			testenv.Eventually(t, "calls are taken again", func() bool {
+				a.Go(Target{Addr: b.Addr()}, methodBlock, nil, time.Time{}, func(_ []byte, _ Identity, err error) { errs <- err })
+				return <-errs == nil
+			})
 		})
 	}
 }

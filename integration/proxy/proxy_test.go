@@ -238,6 +238,10 @@ func TestMemoryIsBounded(t *testing.T) {
 	dial(t, p.Addr).expect("PING", "PONG")
 	dial(t, p.Addr).expect("PING", "PONG")
 	dial(t, p.Addr).next("ERR max number of clients reached")
+
+	testenv.Must(t, slow.Close())
+	c.Await("a client has left", func() bool { return p.Metric("clients") == 3 })
+	dial(t, p.Addr).expect("SET big "+strings.Repeat("y", valueBytes), "OK")
 }
 
 // A client may send a whole pipeline before it reads, and close its sending side.

@@ -328,6 +328,11 @@ func TestMaxClients(t *testing.T) {
 	}
 	stranger.token = "any"
 	stranger.expect("GET /info/stats", "", "200 ...rejected_connections:2...")
+	testenv.Must(t, stranger.Close())
+	testenv.Eventually(t, "there is room for another", func() bool {
+		v, err := a.Dial(t).Do("PING")
+		return err == nil && v.Str == "PONG"
+	})
 }
 
 func TestSlowClients(t *testing.T) {
