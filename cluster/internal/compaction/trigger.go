@@ -120,8 +120,8 @@ func (t *trigger) check(bytes int64) {
 	}
 }
 
-// backsOff reports whether it is too early to repeat a failed snapshot. Writes may be refused until one succeeds, so the
-// delay is cut short once there is clearly more room for it than there has been since.
+// backsOff reports whether it is too early to repeat a failed snapshot. Writes may be refused until one succeeds, so
+// the delay is cut short once there is clearly more room for it than there has been since.
 func (t *trigger) backsOff() bool {
 	waited := t.cfg.Clock.Now().Sub(t.failedAt)
 	if waited >= t.backoff {

@@ -13,8 +13,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 )
 
-// Raft backs off for up to ten seconds from a follower that keeps declining its messages, and nothing wakes it when that
-// follower has room again. The waiting is therefore done here (docs/adr/0074).
+// Raft backs off for up to ten seconds from a follower that keeps declining its messages, and nothing wakes it when
+// that follower has room again. The waiting is therefore done here (docs/adr/0074).
 
 const (
 	// roomPoll is the time between two looks at a follower that has no room.

@@ -12,8 +12,8 @@ import (
 const (
 	// From holesPercent on, holes count as a reason why the heap is full.
 	holesPercent = 10
-	// A shortage lasts from shortPercent, which garbage alone never reaches, until the heap is below relievedPercent. It ends
-	// earlier if it was not the data that filled the heap; see hasPassed.
+	// A shortage lasts from shortPercent, which garbage alone never reaches, until the heap is below relievedPercent.
+	// It ends earlier if it was not the data that filled the heap; see hasPassed.
 	shortPercent    = 98
 	relievedPercent = 90
 	// Deletes of shrunkPercent call for a recheck even without a shortage, because Room does not show them before that.

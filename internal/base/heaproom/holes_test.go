@@ -94,7 +94,8 @@ func TestARoomyHeapIsNotRechecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeHeap()
 		f.sizes = heapSizes{inUse: 1000, objects: 800, live: 550, holes: 200}
-		if f.poll(time.Minute); f.sizes.cycles != 0 {
+		f.poll(time.Minute)
+		if f.sizes.cycles != 0 {
 			t.Errorf("%d collections", f.sizes.cycles)
 		}
 	})

@@ -21,8 +21,8 @@ const (
 	// The indexes make room for data once both exceed the capacity by 1/graceShare. The leader's figure of them lags by
 	// less than that, and smaller indexes are not worth giving up.
 	graceShare = 16
-	// An index that has once been built as far as nearProgress may lack very little. It is tried again whenever the node has
-	// more room than at its last failure, as often as the Host allows.
+	// An index that has once been built as far as nearProgress may lack very little. It is tried again whenever the node
+	// has more room than at its last failure, as often as the Host allows.
 	nearProgress = 0.75
 )
 
