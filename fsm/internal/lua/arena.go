@@ -1,6 +1,9 @@
 package lua
 
-import "sync"
+import (
+	"sync"
+	"unsafe"
+)
 
 // Most runs are short, and would spend more time in the allocator and the garbage collector than on their instructions.
 // So a run takes its first objects from memory that earlier runs have used. It is charged as if all were new, and a
@@ -26,6 +29,7 @@ type slab[T any] struct {
 	items  []T
 	used   int
 	missed bool
+	kept   []bool // by item; see keep
 }
 
 // take returns n items, with no capacity beyond them.
@@ -48,10 +52,46 @@ func (s *slab[T]) growForAppend(items []T) []T {
 	return grown[:copy(grown, items)]
 }
 
+// keep exempts items from the next sweep, if they are in the slab.
+func (s *slab[T]) keep(items []T) {
+	if len(items) == 0 || s.used == 0 {
+		return
+	}
+	offset := uintptr(unsafe.Pointer(&items[0])) - uintptr(unsafe.Pointer(&s.items[0]))
+	if first := offset / unsafe.Sizeof(items[0]); first < uintptr(s.used) {
+		for i := range items {
+			s.kept[int(first)+i] = true
+		}
+	}
+}
+
+func (s *slab[T]) keepOne(item *T) { s.keep(unsafe.Slice(item, 1)) }
+
+// sweep zeroes the other items. To Go a slab is one object, so they would keep alive whatever they point to.
+func (s *slab[T]) sweep() {
+	for i, kept := range s.kept[:s.used] {
+		if !kept {
+			clear(s.items[i : i+1])
+		}
+	}
+	clear(s.kept)
+}
+
+func (a *arena) sweep() {
+	a.tables.sweep()
+	a.entries.sweep()
+	a.values.sweep()
+	a.frames.sweep()
+	a.functions.sweep()
+	a.cells.sweep()
+	a.upvalues.sweep()
+}
+
 func (s *slab[T]) reset() {
 	const least = 16
 	if s.missed && len(s.items) < slabItemsMax {
 		s.items = make([]T, max(least, 2*len(s.items)))
+		s.kept = make([]bool, len(s.items))
 	} else {
 		clear(s.items[:s.used])
 	}

@@ -10,8 +10,9 @@ const (
 
 func (c *Call) compile(source, chunk string) {
 	c.st.Charge(CompileBytes * len(source))
+	c.st.heap.code += int64(CompileBytes * len(source))
 	c.st.Spend(compileSteps * len(source))
-	p, err := Compile(source, chunk)
+	p, err := Compile(source, strings.Clone(chunk))
 	if err != nil {
 		c.Push(Nil, String(err.Error()))
 		return

@@ -23,6 +23,9 @@ func (t *Coroutine) growStack(n int) {
 	t.st.Charge((size - len(t.stack)) * valueBytes)
 	grown := t.st.values.take(size)
 	copy(grown, t.stack)
+	if t == t.st.main && t.stack != nil {
+		t.st.heap.oldStacks = append(t.st.heap.oldStacks, t.stack)
+	}
 	t.stack = grown
 }
 
@@ -61,7 +64,10 @@ func (t *Coroutine) call(f Value, args ...Value) []Value {
 
 // call1 calls f and returns its first result.
 func (t *Coroutine) call1(f Value, args ...Value) Value {
-	if rets := t.call(f, args...); len(rets) > 0 {
+	t.st.heap.callbacks++
+	rets := t.call(f, args...)
+	t.st.heap.callbacks--
+	if len(rets) > 0 {
 		return rets[0]
 	}
 	return Nil
@@ -156,6 +162,7 @@ func (t *Coroutine) callBuiltin(fn *Function, at, n, want int, f *frame) bool {
 // try calls f and catches any error that is not fatal.
 func (t *Coroutine) try(f Value, args []Value) (rets []Value, err *Error) {
 	st, depth, frames, limit, host := t.st, t.st.depth, len(t.frames), t.limit, t.inBuiltin
+	callbacks := st.heap.callbacks
 	defer func() {
 		if r := recover(); r != nil {
 			th, ok := r.(*thrown)
@@ -163,6 +170,7 @@ func (t *Coroutine) try(f Value, args []Value) (rets []Value, err *Error) {
 				panic(r)
 			}
 			st.cur, st.depth, t.frames, t.limit, t.inBuiltin = t, depth, t.frames[:frames], limit, host
+			st.heap.callbacks = callbacks
 			st.Spend(caughtSteps)
 			rets, err = nil, &th.Error
 		}

@@ -11,6 +11,7 @@ type Coroutine struct {
 	limit, top int
 	status     status
 	id         uint64
+	epoch      uint32   // see heap
 	fn         Value    // the body; nil once it has started
 	depth      int      // State.depth while it runs
 	yielding   bool     // yield was called, and execute is about to return
@@ -52,7 +53,7 @@ func (l *Library) openCoroutine() {
 		"create": func(c *Call) { c.Push(Value{o: c.newCoroutine()}) },
 		"wrap": func(c *Call) {
 			co := c.newCoroutine()
-			c.Push(FunctionValue(&Function{builtin: func(c *Call) { c.wrapped(co) }}))
+			c.Push(closureOver(func(c *Call) { c.wrapped(co) }, Value{o: co}))
 		},
 		"resume": coResume, "yield": coYield, "status": coStatus,
 		"running": func(c *Call) {
@@ -114,7 +115,9 @@ func (c *Call) resume(co *Coroutine, args []Value) (rets []Value, err *Error) {
 	}
 	st, from, depth := c.st, c.t, c.st.depth
 	from.status, co.status, st.cur = normal, running, co
+	callbacks := st.heap.callbacks
 	defer func() {
+		st.heap.callbacks = callbacks
 		st.cur, st.depth, from.status = from, depth, running
 		if r := recover(); r != nil {
 			co.status = dead

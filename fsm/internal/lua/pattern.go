@@ -263,7 +263,7 @@ func (m *matcher) capture(l, at, end int) Value {
 		if l != 0 {
 			m.c.Errorf("invalid capture index")
 		}
-		return m.c.st.NewString(m.s[at:end])
+		return m.c.st.NewSubstring(m.s[at:end])
 	}
 	switch s := m.spans[l]; s.n {
 	case capOpen:
@@ -272,6 +272,6 @@ func (m *matcher) capture(l, at, end int) Value {
 	case capPosition:
 		return Int(s.at + 1)
 	default:
-		return m.c.st.NewString(m.s[s.at : s.at+s.n])
+		return m.c.st.NewSubstring(m.s[s.at : s.at+s.n])
 	}
 }

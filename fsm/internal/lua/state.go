@@ -3,13 +3,14 @@ package lua
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Limits bound a run. Nodes must agree on them.
 type Limits struct {
 	// Steps limits the instructions executed. Slow operations count as several.
 	Steps int64
-	// Bytes limits the total allocation, including garbage.
+	// Bytes limits the total allocation, including garbage unless the host calls Collect.
 	Bytes int64
 	// StringBytes limits the length of a string.
 	StringBytes int
@@ -115,6 +116,7 @@ type State struct {
 	steps   int64 // remaining
 	extra   int64 // the steps that MoreSteps has granted
 	bytes   int64 // remaining
+	heap    heap
 	ids     uint64
 	random  uint64
 	main    *Coroutine
@@ -214,7 +216,9 @@ func (st *State) SpendOnCopy(bytes int) { st.Spend(allocSteps + bytes/allocStepB
 // hasBytes reports whether n bytes are left, after asking for more if necessary.
 func (st *State) hasBytes(n int64) bool {
 	if st.bytes < n && st.MoreBytes != nil {
-		st.bytes += st.MoreBytes(n - st.bytes)
+		more := st.MoreBytes(n - st.bytes)
+		st.bytes += more
+		st.heap.granted += more
 	}
 	return st.bytes >= n
 }
@@ -236,6 +240,12 @@ const stringBytes = 32 // overhead per string
 func (st *State) NewString(s string) Value {
 	st.ChargeString(len(s))
 	return String(s)
+}
+
+// NewSubstring is NewString for a part of another string. It makes a copy, or the part would keep all of that alive.
+func (st *State) NewSubstring(s string) Value {
+	st.ChargeString(len(s))
+	return String(strings.Clone(s))
 }
 
 // ChargeString charges for a new string of n bytes.

@@ -52,7 +52,7 @@ func stringSub(c *Call) {
 		c.Push(String(""))
 		return
 	}
-	c.PushString(s[i-1 : j])
+	c.Push(c.st.NewSubstring(s[i-1 : j]))
 }
 
 func stringByte(c *Call) {
@@ -146,7 +146,7 @@ func find(c *Call, positions bool) {
 func stringGmatch(c *Call) {
 	s, pat := c.String(0), c.String(1)
 	at := 0
-	c.Push(FunctionValue(&Function{builtin: func(c *Call) {
+	c.Push(closureOver(func(c *Call) {
 		m := newMatcher(c, s, pat)
 		for ; at <= len(s); at++ {
 			end := m.matchAt(at)
@@ -161,7 +161,7 @@ func stringGmatch(c *Call) {
 			return
 		}
 		c.Push(Nil)
-	}}))
+	}, String(s), String(pat)))
 }
 
 func stringGsub(c *Call) {

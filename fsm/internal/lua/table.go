@@ -14,6 +14,7 @@ type Table struct {
 	dead     int    // deleted entries, which stay until the table grows so that next can find them
 	meta     *Table
 	readonly bool
+	epoch    uint32 // see heap
 	id       uint64
 }
 

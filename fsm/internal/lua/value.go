@@ -177,6 +177,7 @@ type Function struct {
 	cells   []*cell
 	builtin func(c *Call)
 	id      uint64
+	epoch   uint32 // see heap
 }
 
 // NewBuiltin wraps a Go function. Its printed address is derived from the qualified name, such as "string.rep".
@@ -185,7 +186,10 @@ func NewBuiltin(name string, f func(c *Call)) *Function {
 }
 
 // cell is a local variable that closures share.
-type cell struct{ v Value }
+type cell struct {
+	v     Value
+	epoch uint32 // see heap
+}
 
 // fixedID derives the ID of a library object from its name, so that it does not depend on earlier runs.
 func fixedID(name string) uint64 {

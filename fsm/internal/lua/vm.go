@@ -194,6 +194,14 @@ func (st *State) Put(t *Table, k, v Value) { st.chargeGrowth(t, t.set(k, v, &st.
 // NewTableDeferred and PutDeferred are like NewTable and Put, for callers that charge with ChargeDeferred.
 func (st *State) NewTableDeferred() *Table { return &st.tables.take(1)[0] }
 
+// NewArrayDeferred returns a table with room for n elements, which it charges for like ChargeDeferred.
+func (st *State) NewArrayDeferred(n int) (t *Table, ok bool) {
+	if !st.ChargeDeferred(n*valueBytes, 0) {
+		return nil, false
+	}
+	return &Table{arr: make([]Value, 0, n)}, true
+}
+
 // PutDeferred returns the growth in bytes.
 func (st *State) PutDeferred(t *Table, k, v Value) (grown int) { return t.set(k, v, &st.arena) }
 

@@ -110,7 +110,7 @@ func (u *unpacker) tagged(tag byte, depth int) lua.Value {
 	return lua.Nil
 }
 
-func (u *unpacker) string(n int) lua.Value { return u.c.State().NewString(u.take(n)) }
+func (u *unpacker) string(n int) lua.Value { return u.c.State().NewSubstring(u.take(n)) }
 
 func (u *unpacker) enterTable(depth int) *lua.Table {
 	if depth == unpackDepthMax {

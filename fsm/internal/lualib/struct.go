@@ -230,14 +230,14 @@ func structUnpack(c *lua.Call) {
 					c.ArgError(1, "data string too short")
 				}
 			}
-			c.PushString(data[at : at+it.size])
+			c.Push(c.State().NewSubstring(data[at : at+it.size]))
 			n++
 		case 's':
 			end := strings.IndexByte(data[at:], 0)
 			if end < 0 {
 				c.Errorf("unfinished string in data")
 			}
-			c.PushString(data[at : at+end])
+			c.Push(c.State().NewSubstring(data[at : at+end]))
 			it.size = end + 1
 			n++
 		case 'x':
