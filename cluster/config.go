@@ -90,6 +90,9 @@ type Config struct {
 	// RedisVersion returns the version, such as "7.2.4" or "default", that the cluster is to report to clients and
 	// scripts. The node logs it while it leads. By default it returns "", which keeps what the log has.
 	RedisVersion func() string
+	// ScriptSteps returns the step limit of scripts, which the node logs while it leads. The default and minimum is 100
+	// million.
+	ScriptSteps func() int64
 	// Bootstrap creates a single-node cluster if the storage is empty.
 	Bootstrap bool
 	// OldCopy says that the storage was put back from an older copy. The node then neither votes nor counts toward a

@@ -84,6 +84,7 @@ func (n *Node) newPathParts() {
 func (n *Node) newServices() {
 	c, h, m, pace := &n.cfg, dataHost{n}, n.machine, pacerHost{n}
 	n.capacity = capacity.New(h, m, c.MemoryLimit, n.log)
+	n.capacity.ScriptSteps = c.ScriptSteps
 	if c.fragmented != nil {
 		n.capacity.Fragmented = c.fragmented
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // Budget bounds the memory of the state machine, so that no entry can exhaust the smallest member (docs/adr/0041). It
@@ -24,6 +25,9 @@ type Budget struct {
 	// about how much of it the leader's data and indexes really take. The rest bounds what an entry allocates.
 	Machine int64 `json:"machine,omitempty"`
 	InUse   int64 `json:"in_use,omitempty"`
+
+	// ScriptSteps raises the step limit of scripts, from level 15 on. It is 0 for the default.
+	ScriptSteps int64 `json:"script_steps,omitempty"`
 }
 
 // Budget returns the budget that is in force. It takes no lock.
@@ -35,11 +39,14 @@ func (m *machine) Budget() Budget {
 }
 
 func (m *machine) applyBudget(b Budget) error {
-	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse) < 0 {
+	if min(b.Data, b.Peak, b.Indexes, b.Machine, b.InUse, b.ScriptSteps) < 0 {
 		return ErrEntryCorrupt
 	}
 	if m.cluster.Level < LevelMemory {
 		b = Budget{Data: b.Data, Peak: b.Peak}
+	}
+	if m.cluster.Level < release.Level070 {
+		b.ScriptSteps = 0
 	}
 	m.setBudget(b)
 	return nil

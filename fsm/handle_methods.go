@@ -14,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/indexwork"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // End unlocks the machine.
@@ -445,6 +446,14 @@ func (m *Machine) PopUnseen(key []byte, index, after uint64) bool {
 //
 //go:noinline
 func (m *Machine) ScriptStats() ScriptStats { return m.hidden.(*machine).ScriptStats() }
+
+// StoppedScripts returns the scripts that this node is stopping again and again. now is in Unix milliseconds. It does
+// not take the machine's lock.
+//
+//go:noinline
+func (m *Machine) StoppedScripts(now int64) []scriptlimit.Stopped {
+	return m.hidden.(*machine).StoppedScripts(now)
+}
 
 // ScriptState implements script.Owner. Only executors may call it: they run under the lock.
 //

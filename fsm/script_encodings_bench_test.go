@@ -48,7 +48,7 @@ func BenchmarkRunawayScripts(b *testing.B) {
 				call(b, m, "EVAL", fillCollections, "0", e.elements, e.firstBytes, e.prefix)
 				source := "local c = redis.call local all = c('hkeys','h') c('incr','n') while true do " + body + " end"
 				for b.Loop() {
-					if got := call(b, m, "EVAL", source, "0").Str; !strings.HasPrefix(got, errScriptSteps) {
+					if got := call(b, m, "EVAL", source, "0").Str; !strings.HasPrefix(got, "ERR Script stopped: it took more than") {
 						b.Fatal(got)
 					}
 				}

@@ -381,7 +381,7 @@ func TestLoggedScriptsSeeNoLocalState(t *testing.T) {
 const (
 	scriptCacheBytesMax  = 64 << 20
 	replyDepthMax        = 1000
-	errScriptSteps       = "ERR Script stopped: it took more than 100000000 steps"
+	errScriptSteps       = "ERR Script stopped: it took more than 30000000 steps (the setting script-max-steps raises this limit)"
 	errScriptBytes       = "ERR Script stopped: it used more than 320 MiB of memory"
 	errUndone            = ", and nothing stays of what it has written"
 	errScriptCacheIsFull = "ERR the script cache is full (10000 scripts or 64 MiB); SCRIPT FLUSH empties it"

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/script"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // ScriptStats are the statistics of scripts and functions.
@@ -27,6 +28,7 @@ type scriptStats struct {
 	scripts, scriptBytes                atomic.Int64
 	libraries, functions, functionBytes atomic.Int64
 	version                             atomic.Uint64
+	stops                               scriptlimit.Stops
 }
 
 // ScriptStats returns the script statistics. It does not take the machine's lock.
@@ -37,6 +39,12 @@ func (m *machine) ScriptStats() ScriptStats {
 		Libraries: int(f.libraries.Load()), Functions: int(f.functions.Load()), FunctionBytes: int(f.functionBytes.Load()),
 		CompiledBytes: m.compiler.Bytes(), Version: f.version.Load(), Logged: f.logged.Load(),
 	}
+}
+
+// StoppedScripts returns the scripts that this node is stopping again and again. now is in Unix milliseconds. It does
+// not take the machine's lock.
+func (m *machine) StoppedScripts(now int64) []scriptlimit.Stopped {
+	return m.scriptStats.stops.Repeated(now)
 }
 
 // runScripting executes a scripting command and updates the statistics.
@@ -65,5 +73,8 @@ func (m *machine) countScripts() {
 
 // ScriptState implements script.Owner. Only executors may call it: they run under the lock.
 func (m *machine) ScriptState() script.State {
-	return script.State{Cache: &m.scripts, Functions: &m.functions, Compiler: &m.compiler}
+	return script.State{
+		Cache: &m.scripts, Functions: &m.functions, Compiler: &m.compiler,
+		Steps: m.cluster.budget.ScriptSteps, Stops: &m.scriptStats.stops,
+	}
 }

@@ -169,7 +169,9 @@ func (m *machine) copyState(plan readcopy.Plan) *engine.State {
 		return state
 	}
 	state.Search = m.search.Copy()
-	state.Owner = scriptsCopy{Cache: m.scripts.Copy(), Functions: new(m.functions), Compiler: &m.compiler}
+	scripts := m.ScriptState()
+	scripts.Cache, scripts.Functions = m.scripts.Copy(), new(m.functions)
+	state.Owner = scriptsCopy(scripts)
 	return state
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/search/catalog"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // undoLog rolls back the writes of a script that hits a limit (docs/adr/0019), or of a transaction that exceeds the
@@ -19,6 +20,10 @@ type undoLog struct {
 	// from is the modification counter when the script began. Items with a higher version belong to the script.
 	from  uint64
 	steps []undoStep
+	// created has the keys of the steps that have no item, in the same order.
+	created []string
+	// itemStepBytes is what the other steps are charged for.
+	itemStepBytes int64
 	// owned holds the stored collections and blobs that the script created or copied, and may thus modify in place. A
 	// missing entry only costs another copy. latest is the collection that the current command has not stored yet.
 	owned  map[store.Object]struct{}
@@ -38,12 +43,10 @@ type undoLog struct {
 	mailSent                     uint64
 }
 
-// undoStep records the previous item of a key. If the key did not exist, was is nil and key is set.
+// undoStep records the previous item of a key. If the key did not exist, was is nil.
 type undoStep struct {
-	ks   *store.Keyspace
-	hash uint64
-	key  string
-	was  *store.Item
+	ks  *store.Keyspace
+	was *store.Item
 }
 
 const undoRetainMax = 1024 // larger buffers are released after use
@@ -54,6 +57,10 @@ func (u *undoLog) Begin(tx *Tx) {
 	e := &m.Propagation
 	u.On, u.from, u.all, u.tally = true, m.Seq, *m.DBs[0].Total, tx.txCounters
 	u.indexes = m.Indexes
+	u.itemStepBytes = undoStepBytes
+	if tx.HasLevel(release.Level070) {
+		u.itemStepBytes = undoItemStepBytes
+	}
 	u.mailSent = m.Mail.Sent
 	u.events, u.ready, u.effects = len(m.Events.pending), len(m.Blocked.ready), len(e.stream)
 	u.effectsDB, u.multiAt, u.commands, u.effectsFailed = e.DB, e.multiAt, e.commands, e.Failed
@@ -69,8 +76,10 @@ func (u *undoLog) Begin(tx *Tx) {
 func (u *undoLog) End() {
 	u.On, u.dbs, u.indexes, u.latest, u.touched, u.released = false, nil, nil, nil, 0, 0
 	clear(u.steps)
+	clear(u.created)
+	u.created = u.created[:0]
 	if u.steps = u.steps[:0]; cap(u.steps) > undoRetainMax {
-		u.steps = nil
+		u.steps, u.created = nil, nil
 	}
 	if len(u.owned) > undoRetainMax {
 		u.owned = nil
@@ -78,13 +87,20 @@ func (u *undoLog) End() {
 	clear(u.owned)
 }
 
-// undoStepBytes is the size of an undoStep, with the spare capacity of its slice.
-const undoStepBytes = 64
+// These are the sizes of an undoStep with a key and of one with an item, with the spare capacity of their slices.
+const (
+	undoStepBytes     = 64
+	undoItemStepBytes = 24
+)
+
+func (u *undoLog) recordBytes() int64 {
+	return undoStepBytes*int64(len(u.created)) + u.itemStepBytes*int64(len(u.steps)-len(u.created))
+}
 
 // retained estimates the memory that has left the data but is kept for a rollback. An item shares with its copy what
 // the script has not changed, and a key that the script has made is not kept, so both sums are upper bounds.
 func (u *undoLog) retained() int64 {
-	return min(u.touched, u.released) + undoStepBytes*int64(len(u.steps))
+	return min(u.touched, u.released) + u.recordBytes()
 }
 
 // beginCall and endCall bracket a write, to learn how much it has removed or overwritten.
@@ -114,11 +130,15 @@ func (tx *Tx) Overwrite(bytes int, r command.Reply) bool {
 // CreationTable are not rewound, because a version must never denote two states.
 func (u *undoLog) Rollback(tx *Tx) {
 	m := tx.State
+	created := len(u.created)
 	for _, s := range slices.Backward(u.steps) {
 		if s.was == nil {
-			s.ks.Remove(s.hash, s.key, m.Gen)
+			created--
+			key := u.created[created]
+			s.ks.Remove(m.Hash.Sum(store.UnsafeBytes(key)), key, m.Gen)
 		} else {
-			s.ks.Put(s.hash, s.was.Clone(m.Gen)) // Put may relink the item, which a snapshot may share
+			hash := m.Hash.Sum(store.UnsafeBytes(s.was.Key()))
+			s.ks.Put(hash, s.was.Clone(m.Gen)) // Put may relink the item, which a snapshot may share
 		}
 	}
 	if u.dbs != nil {
@@ -160,15 +180,16 @@ func (u *undoLog) ownsItem(it *store.Item) bool {
 
 // BeforeChange must be called before a key's item (nil if absent) is modified, replaced or removed. It records an undo
 // step if needed and reports whether the item may be modified in place.
-func (tx *Tx) BeforeChange(hash uint64, key string, it *store.Item) bool {
+func (tx *Tx) BeforeChange(_ uint64, key string, it *store.Item) bool {
 	tx.journalChange(key)
 	u := &tx.State.Undo
 	switch {
 	case !u.On, tx.Keyspace.FlushedAt > u.from: // a keyspace created by the script's flush is dropped as a whole
 	case it == nil:
-		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, key: strings.Clone(key)})
+		u.steps = append(u.steps, undoStep{ks: tx.Keyspace})
+		u.created = append(u.created, strings.Clone(key))
 	case !u.ownsItem(it):
-		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, hash: hash, was: it.Detached()})
+		u.steps = append(u.steps, undoStep{ks: tx.Keyspace, was: it.Detached()})
 		u.touched += it.CountedSize()
 	}
 	return tx.mutableInPlace(it)

@@ -64,7 +64,9 @@ func (run *scriptRun) askNode(c *lua.Call, args [][]byte) (v lua.Value, failed b
 		}
 		return run.reject(c, nil, errUnanswered), true
 	}
-	run.tx.NotifyScriptCall(&command.Call{Args: args})
+	if run.monitored(c.State()) {
+		run.tx.NotifyScriptCall(&command.Call{Args: args})
+	}
 	c.State().Spend(0) // aborts the run if the reply has used up the steps
 	if reply.full {
 		c.State().Exhaust()

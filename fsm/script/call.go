@@ -43,6 +43,8 @@ func errorTable(c *lua.Call, text string) lua.Value {
 
 // call runs a command for the script, within the script's own log entry or read, using the ordinary executor.
 func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
+	run.collectGarbage(c)
+	run.countAhead(c.State())
 	args, errText := run.callArgs(c)
 	if errText != "" {
 		return errorTable(c, errText), true
@@ -82,6 +84,9 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	tx.Meter.Steps -= cost // A cost is a worst case, and the executor tells the meter what it really does.
 	c.State().Spend(callSteps + cost)
 	*reply = luaReply{st: c.State(), open: reply.open[:0], resp3: run.resp3, guarded: tx.HasLevel(engine.LevelGuards)}
+	reply.presizes = tx.HasLevel(levelCredit)
+	seq := tx.State.Seq
+	run.steps.inCall = true
 	if own := connectionCommands[spec]; own != nil {
 		own(run, args, reply)
 	} else if isNodeLocal(spec) {
@@ -90,17 +95,22 @@ func (run *scriptRun) call(c *lua.Call) (v lua.Value, failed bool) {
 	} else if !tx.ExecuteFor(c.State(), call, reply) && !tx.Abandoned() {
 		c.Abort(lua.ErrSteps)
 	}
+	run.steps.inCall = false
+	run.steps.stale = run.steps.stale || spec.Is(command.Write)
+	run.garbage.noteArgs(spec, args)
 	if tx.Abandoned() {
 		c.Abort(errVoid)
 	}
-	if tx.Refused() {
+	if tx.Refused() || tx.State.Seq != seq && !holdChange(tx, spec, args) {
 		c.State().Exhaust()
 	}
 	if spec.Is(command.PubSub) && spec.MayLog() && !reply.failed && !c.Discarded() && run.usesAnswers() {
 		reply.value = lua.Int(run.receivers(c, args))
 	}
 	run.recordCall(spec, args, reply)
-	tx.NotifyScriptCall(call)
+	if run.monitored(c.State()) {
+		tx.NotifyScriptCall(call)
+	}
 	c.State().Spend(tx.CostAfter(call)) // also aborts the run if the reply has used up the steps
 	if reply.full && reply.guarded {
 		c.State().Exhaust()

@@ -7,6 +7,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // A run's memory is limited by the cluster's budget (docs/adr/0041), or by Limits.Bytes if there is none.
@@ -71,6 +72,11 @@ func (run *scriptRun) chargeCopy(st *lua.State, total *int64, bytes int) {
 		return
 	}
 	*total += int64(bytes)
+	if run.argBytes > run.copyBytesMax && run.extended() {
+		run.argBytes -= run.garbage.argBytes
+		run.garbage.argBytes = 0
+		run.garbage.dropped = true
+	}
 	if *total > run.copyBytesMax {
 		st.Exhaust()
 	}
@@ -93,10 +99,67 @@ func (run *scriptRun) checkBudget(st *lua.State, spec *command.Spec, args [][]by
 		return
 	case spec.Is(command.PubSub) && spec.MayLog():
 		events = int(engine.StoredBytes(args))
-	case spec.Is(command.Write) && len(args) > 1:
+	case spec.Is(command.Write) && len(args) > 1 && !paysAfter(tx, spec):
 		events = len(args[1])
 	}
 	if events > 0 && !tx.Hold(events) || spec.Is(command.DenyOOM) && engine.StoredBytes(args) > tx.Room() {
 		st.Exhaust()
 	}
+}
+
+// paysAfter reports whether a write is charged for its event only if it changes something. Scripts that remove jobs
+// delete many keys that do not exist.
+func paysAfter(tx *engine.Tx, spec *command.Spec) bool {
+	return tx.HasLevel(levelCredit) && spec.Is(command.Write) && !spec.Is(command.DenyOOM)
+}
+
+// holdChange reports whether the budget has room for the event and the undo records of a call that has changed data.
+func holdChange(tx *engine.Tx, spec *command.Spec, args [][]byte) bool {
+	if !tx.Limited() || !paysAfter(tx, spec) || len(args) < 2 {
+		return true
+	}
+	return tx.Hold(len(args[1])) && tx.State.Undo.Fits(tx)
+}
+
+// garbage tracks the memory that an extended run need not be charged for.
+type garbage struct {
+	// checkedAt is the run's memory after the last attempt to collect.
+	checkedAt int64
+	// argBytes is the part of scriptRun.argBytes that went to commands which store nothing.
+	argBytes int64
+	// dropped is set once the run has been relieved of any.
+	dropped bool
+}
+
+// noteArgs follows a call.
+func (g *garbage) noteArgs(spec *command.Spec, args [][]byte) {
+	if spec.Is(command.DenyOOM | command.PubSub) {
+		return
+	}
+	for _, arg := range args {
+		g.argBytes += int64(len(arg))
+	}
+}
+
+// collectGarbage precedes a call. It collects whenever an extended run has used up half of the memory that it had left.
+func (run *scriptRun) collectGarbage(c *lua.Call) {
+	st, tx := c.State(), run.tx
+	fresh := st.BytesUsed() - run.garbage.checkedAt
+	if fresh < max(pinBytes, st.BytesLeft()) || tx.Limited() && fresh < tx.PinRoom() || !c.CanCollect() {
+		return
+	}
+	if run.extended() {
+		run.args, run.current, run.reply = nil, command.Call{}, luaReply{}
+		run.garbage.dropped = true
+		if freed := c.Collect(); tx.Limited() {
+			tx.UnpinGarbage(freed)
+		}
+	}
+	run.garbage.checkedAt = st.BytesUsed()
+}
+
+// monitored reports whether MONITOR is shown the next call. Calls are queued with their arguments until the entry ends,
+// and only the usual limits keep that queue small.
+func (run *scriptRun) monitored(st *lua.State) bool {
+	return !run.garbage.dropped && st.StepsTaken() <= writerStepFactor*scriptlimit.DefaultSteps
 }

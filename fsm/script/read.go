@@ -26,23 +26,12 @@ func (run *scriptRun) pollForInterrupt(st *lua.State, slice int64) {
 	st.MoreSteps = func() int64 {
 		taken += slice
 		slow := taken >= min(scriptSliceSteps, Limits.Steps)
-		if !run.tx.Afford(int(slice)) || slow && !reads.ShouldContinue(taken >= Limits.Steps) {
+		if !run.tx.Afford(int(slice)) || slow && !reads.ShouldContinue(taken >= run.steps.base) {
 			return 0
 		}
 		slice = min(taken, scriptSliceSteps)
 		return slice
 	}
-}
-
-// errScriptKilled is the reply to a script stopped by SCRIPT KILL or FUNCTION KILL.
-const errScriptKilled = "ERR Script killed by user with SCRIPT KILL..."
-
-// stepLimitError returns the error for a script that was denied further steps.
-func (run *scriptRun) stepLimitError() string {
-	if reads := run.tx.Scripts; reads != nil && reads.Killed {
-		return errScriptKilled
-	}
-	return errScriptSteps
 }
 
 // needsLog reports whether a call is available only to scripts that run in the log. A node that refuses writes also

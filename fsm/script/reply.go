@@ -26,6 +26,8 @@ type luaReply struct {
 	failed, full bool
 	// guarded is set from engine.LevelGuards on. Below it, a script goes on with a reply that has exhausted its memory.
 	guarded bool
+	// presizes is set from levelCredit on, and long once it has taken effect. See begin.
+	presizes, long bool
 }
 
 var _ command.Reply = (*luaReply)(nil)
@@ -52,6 +54,14 @@ func (r *luaReply) Protocol() int { return 2 + int(engine.BoolInt(r.resp3)) }
 
 func (r *luaReply) charge(bytes int) {
 	r.full = !r.st.ChargeDeferred(bytes, elementSteps) || r.full
+}
+
+func (r *luaReply) chargeText(bytes int) {
+	if r.long {
+		r.charge(lua.LiveStringBytes + bytes)
+	} else {
+		r.charge(textBytes + bytes)
+	}
 }
 
 func (r *luaReply) put(v lua.Value) {
@@ -107,19 +117,30 @@ func (r *luaReply) field(name string, v lua.Value) lua.Value {
 }
 
 func (r *luaReply) text(s string) lua.Value {
-	r.charge(textBytes + len(s))
+	r.chargeText(len(s))
 	if len(s) <= segment.RecordWordsMax*segment.WordBytes { // It may keep a segment alive, for which nobody is charged.
 		s = strings.Clone(s)
 	}
 	return lua.String(s)
 }
 
+// longArrayMin is the length from which an array is allocated at once and charged for without slack. The ids of a whole
+// backlog must fit into the working memory of a full cluster.
+const longArrayMin = 1024
+
 func (r *luaReply) begin(wrap string, n int) {
 	if r.full {
 		return
 	}
 	r.charge(tableBytes)
-	r.open = append(r.open, openTable{t: r.st.NewTableDeferred(), wrap: wrap, left: n})
+	t := r.st.NewTableDeferred()
+	if r.presizes && wrap == "" && n >= longArrayMin {
+		if t, r.long = r.st.NewArrayDeferred(n); !r.long {
+			r.full = true
+			return
+		}
+	}
+	r.open = append(r.open, openTable{t: t, wrap: wrap, left: n})
 	if n == 0 {
 		r.put(r.close())
 	}
@@ -140,7 +161,7 @@ func (r *luaReply) Int(n int64)         { r.put(lua.Number(float64(n))) }
 func (r *luaReply) BulkString(s string) { r.put(r.text(s)) }
 
 func (r *luaReply) Bulk(b []byte) {
-	r.charge(textBytes + len(b))
+	r.chargeText(len(b))
 	if !r.full {
 		r.put(lua.String(string(b)))
 	}
@@ -149,7 +170,7 @@ func (r *luaReply) Bulk(b []byte) {
 // BulkAppend implements command.Appender. It must charge exactly what BulkString does, because nodes may hold one
 // string in different forms.
 func (r *luaReply) BulkAppend(n int, appendTo func([]byte) []byte) {
-	r.charge(textBytes + n)
+	r.chargeText(n)
 	if !r.full || !r.guarded {
 		r.put(lua.String(store.UnsafeString(appendTo(make([]byte, 0, n)))))
 	}

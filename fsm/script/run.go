@@ -14,17 +14,14 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
-// A logged script runs on every node. Its limits are counted rather than timed, and are not configurable, so that all
+// A logged script runs on every node. Its limits are counted rather than timed, and come from the log, so that all
 // nodes stop it at the same instruction.
 const (
-	scriptStepsMax = 100_000_000 // about a second
-	// writerStepFactor multiplies the step limit once a script has written, because stopping it then discards more
-	// work. Other clients then wait for up to about three seconds, which exceeds the default write-timeout-ms.
-	writerStepFactor = 3
-	scriptBytesMax   = 256 << 20
-	scriptStringMax  = 64 << 20
+	scriptBytesMax  = 256 << 20
+	scriptStringMax = 64 << 20
 	// callSteps is the cost of a redis.call, excluding its reply.
 	callSteps = 250
 	// replyDepthMax is how deep tables may be nested in a reply.
@@ -36,11 +33,10 @@ const (
 const levelLimitsRollBack = release.Level060
 
 // Limits applies to every run. Only tests may change it.
-var Limits = lua.Limits{Steps: scriptStepsMax, Bytes: scriptBytesMax, StringBytes: scriptStringMax}
+var Limits = lua.Limits{Steps: scriptlimit.DefaultSteps, Bytes: scriptBytesMax, StringBytes: scriptStringMax}
 
 // These are the errors for a script that exceeds its limits.
 var (
-	errScriptSteps  = "ERR Script stopped: it took more than " + strconv.Itoa(scriptStepsMax) + " steps"
 	errScriptString = "ERR Script stopped: a string is too long, with more than " + strconv.Itoa(scriptStringMax>>20) + " MiB"
 	errUndone       = ", and nothing stays of what it has written"
 )
@@ -70,6 +66,8 @@ type scriptRun struct {
 	reply   luaReply
 	// argBytes and resultBytes are the totals of chargeCopy, each of which may reach copyBytesMax.
 	argBytes, resultBytes, copyBytesMax int64
+	steps                               stepAccount
+	garbage                             garbage
 }
 
 func runOf(c *lua.Call) *scriptRun { return c.State().Host.(*scriptRun) }
@@ -86,6 +84,8 @@ func SHA[S ~string | ~[]byte](s S) string {
 // the run has ended.
 func newRun(tx *engine.Tx, lib *lua.Library, run *scriptRun, r command.Reply) *lua.State {
 	limits := Limits
+	limits.Steps = min(max(limits.Steps, stateOf(tx).Steps), stepCeiling())
+	run.steps = stepAccount{base: limits.Steps, granted: limits.Steps}
 	if tx.Scripts != nil && tx.Scripts.ShouldContinue != nil {
 		limits.Steps = min(limits.Steps, firstSliceSteps)
 	}
@@ -136,6 +136,7 @@ func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r co
 		return
 	}
 	if err != nil {
+		run.noteStop(err)
 		run.replyError(err.Value.Table(), run.errorText(err), r)
 		return
 	}
@@ -197,21 +198,14 @@ func describeThrown(v lua.Value) string {
 	return v.Type()
 }
 
-// beginUndo starts the undo log, and extends the step limit once if the script has written by the time it runs out.
+// beginUndo starts the undo log, and lets the step limit grow with what the script does.
 func (run *scriptRun) beginUndo(st *lua.State) {
 	tx := run.tx
 	if !tx.Write || run.readOnly || tx.State.Level < engine.LevelScriptRollback {
 		return
 	}
 	tx.State.Undo.Begin(tx)
-	granted := false
-	st.MoreSteps = func() int64 {
-		if granted || !run.wrote {
-			return 0
-		}
-		granted = true
-		return (writerStepFactor - 1) * Limits.Steps
-	}
+	st.MoreSteps = run.moreSteps
 }
 
 // endUndo closes the undo log. It keeps the writes if the script returned or raised an error itself, and rolls them

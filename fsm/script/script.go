@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/commands/cmdutil"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 const group cmdutil.Group = "scripting"
@@ -30,6 +31,10 @@ type State struct {
 	Cache     *Cache
 	Functions *Functions
 	Compiler  *Compiler
+	// Steps is the logged limit of a run, or 0 for the default.
+	Steps int64
+	// Stops is node-local, and may be nil.
+	Stops *scriptlimit.Stops
 }
 
 // Owner must be implemented by engine.State.Owner for scripts to run.

@@ -25,6 +25,7 @@ func (l *Limits) Bottleneck() string {
 }
 
 func bottleneck(members []fsm.Member, budget fsm.Budget, maxmemory int64) string {
+	budget.ScriptSteps = 0 // It says nothing about memory.
 	if len(members) == 0 || budget == (fsm.Budget{}) {
 		return ""
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/redoubtdb/redoubt/fsm"
+	"github.com/redoubtdb/redoubt/internal/base/release"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // These are shares of the smallest member's memory limit, in percent (docs/adr/0041).
@@ -90,10 +92,22 @@ func (l *Limits) nextBudget(old fsm.Budget, limit int64) fsm.Budget {
 	if bound := cmp.Or(b.Peak, b.Machine); bound > 0 {
 		b.Indexes = follow(old.Indexes, l.machine.IndexMemory(), bound/stepShare)
 	}
+	b.ScriptSteps = l.scriptSteps()
 	return b
 }
 
-// SyncBudget logs the budget if the members' memory, this leader's maxmemory or its indexes call for another one.
+// scriptSteps returns Budget.ScriptSteps as this node would log it.
+func (l *Limits) scriptSteps() int64 {
+	if l.ScriptSteps == nil || l.machine.Level() < release.Level070 {
+		return 0
+	}
+	if steps := l.ScriptSteps(); steps > scriptlimit.DefaultSteps {
+		return steps
+	}
+	return 0
+}
+
+// SyncBudget logs the budget if the members' memory, this leader's settings or its indexes call for another one.
 func (l *Limits) SyncBudget() error {
 	limit, old := l.Lowest(), l.machine.Budget()
 	b := l.nextBudget(old, limit)
@@ -106,6 +120,9 @@ func (l *Limits) SyncBudget() error {
 	}
 	if err := l.host.Append(fsm.EntryBudget, body); err != nil {
 		return err
+	}
+	if b.ScriptSteps != old.ScriptSteps {
+		l.log.Info("set the step limit of scripts", "steps", cmp.Or(b.ScriptSteps, scriptlimit.DefaultSteps))
 	}
 	log := l.log.With("lowest_memory_limit", limit, "data_bytes", b.Data, "peak_bytes", b.Peak, "machine_bytes", b.Machine)
 	switch {

@@ -31,6 +31,8 @@ type Host interface {
 type Limits struct {
 	// Fragmented is heaproom.Fragmented. A simulation replaces it before the first call of a method.
 	Fragmented func() heaproom.Fragmentation
+	// ScriptSteps, if not nil, returns the setting script-max-steps.
+	ScriptSteps func() int64
 
 	host    Host
 	machine *fsm.Machine

@@ -3,6 +3,7 @@ package config
 import (
 	"github.com/redoubtdb/redoubt/internal/base/defaults"
 	"github.com/redoubtdb/redoubt/internal/base/redisversion"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
 
 // The bounds of settings that size buffers and entries.
@@ -67,6 +68,8 @@ var redoubtSettings = []*Setting{
 	text("redis-version", "", "the Redis version that the cluster reports, or default for "+redisversion.Current.String()+
 		"; the leader logs it for all nodes, and if it is empty the last choice stays").compared().
 		checked("a version such as 7.2.4, or default", checkRedisVersion),
+	integer(scriptlimit.Setting, scriptlimit.DefaultSteps, scriptlimit.DefaultSteps, scriptlimit.CeilingSteps, "steps",
+		"work after which a script is stopped, tripled once it has written; the leader logs it for all nodes").compared(),
 	integer("compare-interval", 3600, 0, maxI32, "s", "interval between checks that all nodes hold the same data; 0 disables them").compared(),
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm"
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/base/sysinfo"
 	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/internal/node/aclsync"
@@ -346,6 +347,7 @@ func (s *server) nodeConfig(book *cluster.AddressBook) cluster.Config {
 		Certificates: s.certificates, IgnoredSettings: func() []string { return s.users.Problems(s.resp.Users()) },
 		SharedSettings: s.sharedSettings, Findings: s.findings,
 		AutoFinalize:   s.cfg.Live("auto-finalize-upgrade").Bool,
+		ScriptSteps:    func() int64 { return s.cfg.Int(scriptlimit.Setting) },
 		RedisVersion:   func() string { return s.cfg.String("redis-version") },
 		AnswerScript:   func(questions []byte) ([]byte, error) { return s.resp.AnswerScript(questions) },
 		HasSubscribers: func() bool { return s.resp.HasSubscribers() },
