@@ -25,6 +25,7 @@ func TestChaosOfFragmentedHeaps(t *testing.T) {
 			policy, _ := fsm.PolicyByName("allkeys-lru")
 			tune := func(id string, c *cluster.Config) {
 				c.MemoryLimit = limit
+				c.EntryBytesMax, c.BatchBytesGoal = smallEntryBytes, smallEntryBytes/2
 				c.Eviction = fsm.Eviction{Limit: limit / 4, Policy: policy, Samples: 5}
 				c.SetFragmented(func() heaproom.Fragmentation {
 					if short.Load() != id {
@@ -37,16 +38,19 @@ func TestChaosOfFragmentedHeaps(t *testing.T) {
 				s.Start(3)
 				expect := func(want string, args ...string) {
 					if got := s.MustWrite(args...).Replies[0]; !strings.HasPrefix(got, want) {
-						t.Errorf("%q got %q while %q is short, want %q", args, got, short.Load(), want)
+						t.Errorf("%.40q got %q while %q is short, want %q", args, got, short.Load(), want)
 					}
 				}
 				expect(":8000001", "SETRANGE", "ballast", "8000000", "x") // The data must exceed the lowest ceiling.
 				for _, m := range s.Members() {
 					expect("+OK", "SET", "k", "v")
+					expect("+OK", "MSET", "in parts", "v", "job", strings.Repeat("v", 1000))
 					short.Store(m.ID)
 					disturb(s)
 					expect("-OOM", "SET", "more", "v")
 					expect(":1", "DEL", "k")
+					expect(":1", "DEL", spanning(3), "in parts")
+					expect(":", "EVAL", "redis.call('DEL', 'job') return redis.call('INCR', 'removed')", "0")
 					short.Store("")
 					disturb(s)
 				}

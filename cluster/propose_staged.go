@@ -78,11 +78,11 @@ func (pr *proposer) stageParts(p *command.Proposal, id string) error {
 		return err
 	}
 	size := min(partBytesMax, pr.n.cfg.EntryBytesMax-partOverhead)
-	for offset := 0; offset < len(p.Body); offset += size {
+	for call := range fsm.StageCalls(pr.n.machine.Level(), id, p.Body, size) {
 		reply := errorReply{Reply: command.Discard}
 		part := command.NewProposal(&reply)
 		part.Forward, part.ForwardAfterTransfer = p.Forward, p.ForwardAfterTransfer
-		part.AddCall(0, fsm.StageCall(id, p.Body, offset, min(offset+size, len(p.Body))))
+		part.AddCall(0, call)
 		pr.n.propose(part)
 		<-part.Done
 		switch {

@@ -111,6 +111,27 @@ func TestStagingKeepsToTheBudget(t *testing.T) {
 	})
 }
 
+func TestLongDeleteWorksWhenMemoryIsFull(t *testing.T) {
+	runCluster(t, 3, simtest.Options{Tune: entriesOf64K, Forward: true}, func(t testing.TB, s *simtest.Sim) {
+		for _, m := range s.Members() {
+			s.MustWrite("SET", m.ID, "v")
+		}
+		for _, m := range s.Members() {
+			m.Node().SetEviction(fsm.Eviction{Limit: 1})
+		}
+		for _, m := range s.Members() {
+			if w := m.Write("SET", "k", spanning(3)); w.Outcome != command.Refused || w.Err.Error() != command.ErrOOM {
+				t.Errorf("SET at %s: %v: %v", m.ID, w.Outcome, w.Err)
+			}
+			w := m.Propose(simtest.Call("SET", "k", "v"), simtest.Call("DEL", spanning(3), m.ID)).Wait()
+			if w.Err != nil || fmt.Sprint(w.Replies) != "[-"+command.ErrOOM+" :1]" {
+				t.Errorf("SET and DEL at %s: %v, %v", m.ID, w.Replies, w.Err)
+			}
+		}
+		s.WaitConverged()
+	})
+}
+
 func TestStagingWaitsForItsLevel(t *testing.T) {
 	older := func(id string, c *cluster.Config) {
 		entriesOf64K(id, c)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
 	"github.com/redoubtdb/redoubt/fsm/internal/units"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 )
@@ -94,6 +95,9 @@ func (m *machine) memoryLimit() int64 {
 // memory thus never stops the data from growing.
 const machineShareMin = 8
 
+// consumerShare is the fraction of Budget.Data by which the pending entries of streams may exceed the budget.
+const consumerShare = 64
+
 // bounds returns the rest of the budget. The leader's figures lag, so they count only while the data can explain them.
 func (m *machine) bounds() (out engine.Bounds) {
 	b := &m.cluster.budget
@@ -103,6 +107,10 @@ func (m *machine) bounds() (out engine.Bounds) {
 	_, records := m.feeds().Memory()
 	inUse := min(b.InUse, m.core.DBs[0].Total.Bytes+out.Indexes+records)
 	out.Machine = max(b.Machine-inUse, b.Machine/machineShareMin)
+	if m.cluster.Level >= oom.LevelReserves {
+		// Peak is below Data while a member's heap is fragmented, and the data may then be anywhere between them.
+		out.Consumers = max(b.Data-b.Peak, 0) + b.Data/consumerShare
+	}
 	return out
 }
 

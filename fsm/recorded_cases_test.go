@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/internal/evict"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -104,6 +105,10 @@ func recordInternalCalls(rec *logRecorder) {
 	log(LevelGuards, UnstageCall("dropped"))
 	log(LevelGuards, StageCall("kept", large, 100, len(large)))
 	log(LevelGuards, StagedCall("kept"))
+	for part := range StageCalls(oom.LevelReserves, "freeing", command.AppendCall(nil, 0, words("DEL", "large")), 8) {
+		log(oom.LevelReserves, part)
+	}
+	log(oom.LevelReserves, StagedCall("freeing"))
 
 	txn := []command.Call{callOf("INCR", "n"), callOf("LPUSH", "n", "x"), callOf("GET", "n")}
 	watches := rec.m.Watch(0, words("n"), 0)

@@ -1,11 +1,14 @@
 package fsm
 
 import (
+	"iter"
 	"strconv"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
 	"github.com/redoubtdb/redoubt/fsm/internal/staging"
+	"github.com/redoubtdb/redoubt/fsm/internal/units"
 )
 
 // WriteBytesMax limits the encoded units of a write that is too large for one entry, and is staged in several. It is
@@ -16,6 +19,24 @@ const WriteBytesMax = staging.WriteBytesMax
 func StageCall(id string, body []byte, offset, end int) [][]byte {
 	total, from := strconv.Itoa(len(body)), strconv.Itoa(offset)
 	return [][]byte{[]byte(staging.CallStage), []byte(id), []byte(total), []byte(from), body[offset:end]}
+}
+
+// StageCalls returns the calls that stage all of body in a cluster of the given level, with up to partBytes in each.
+// If body may free memory, they work while that is full. Each of its units is still checked when it is applied.
+func StageCalls(level Level, id string, body []byte, partBytes int) iter.Seq[[][]byte] {
+	name := staging.CallStage
+	if level >= oom.LevelReserves && units.MayFreeMemory(body, lookupLogged) {
+		name = staging.CallStageFreeing
+	}
+	return func(yield func([][]byte) bool) {
+		for offset := 0; offset < len(body); offset += partBytes {
+			call := StageCall(id, body, offset, min(offset+partBytes, len(body)))
+			call[0] = []byte(name)
+			if !yield(call) {
+				return
+			}
+		}
+	}
 }
 
 // StagedCall returns the call that stands for one unit of the staged write id.
@@ -30,6 +51,7 @@ func init() {
 			Spec: command.Spec{Name: staging.CallStage, Arity: 5, Flags: command.NoScript | command.DenyOOM},
 			Run:  execStage,
 		},
+		{Spec: command.Spec{Name: staging.CallStageFreeing, Arity: 5, Flags: command.NoScript}, Run: execStage},
 		{Spec: command.Spec{Name: staging.CallStaged, Arity: 2, Flags: command.NoScript}, Run: execStagedLost},
 		{Spec: command.Spec{Name: staging.CallUnstage, Arity: 2, Flags: command.NoScript}, Run: execUnstage},
 	} {
@@ -39,7 +61,11 @@ func init() {
 
 func execStage(tx *engine.Tx, c *command.Call, r command.Reply) {
 	m := machineOf(tx)
-	if m.staging.Stage(tx, c, r) {
+	reserve := int64(0)
+	if c.Spec.Name == staging.CallStageFreeing {
+		reserve = staging.Reserve(m.cluster.budget.Data)
+	}
+	if m.staging.Stage(tx, c, reserve, r) {
 		tx.LimitMemory(m.memoryLimit(), nil)
 	}
 }

@@ -225,7 +225,7 @@ func TestOutOfMemory(t *testing.T) {
 	for _, step := range []struct{ want, line string }{
 		{command.ErrOOM, "SET x v"}, {command.ErrOOM, "RPUSH l v"},
 		{"0", "EXISTS x"}, {"0", "DEL x"}, {"PONG", "PING"}, {"OK", "CONFIG SET slowlog-max-len 128"},
-		{"OK", "MULTI"}, {command.ErrOOM, "GET x"}, {command.ErrOOM, "PING"}, {aborted, "EXEC"},
+		{"OK", "MULTI"}, {"QUEUED", "GET x"}, {command.ErrOOM, "SET x v"}, {"QUEUED", "DEL k"}, {aborted, "EXEC"},
 		{"OK", "MULTI"}, {command.ErrOOM, "SET x v"}, {"OK", "DISCARD"},
 		{"ERR wrong number of arguments for 'set' command", "SET x"},
 	} {
@@ -235,6 +235,14 @@ func TestOutOfMemory(t *testing.T) {
 	}
 	expect(t, queued, "-EXECABORT Transaction discarded because of: "+command.ErrOOM, "EXEC")
 	expect(t, queued, "-ERR EXEC without MULTI", "EXEC")
+
+	expect(t, c, "OK", "MULTI")
+	for _, line := range []string{"STRLEN k", "PING", "DEL x", "EVAL return(1) 0"} {
+		expect(t, c, "QUEUED", strings.Fields(line)...)
+	}
+	if v, err := c.Do("EXEC"); err != nil || len(v.Strings()) != 4 {
+		t.Errorf("a transaction that needs no memory: %+v, %v", v, err)
+	}
 
 	// An earlier command of a pipeline can free memory for a later one.
 	sendRaw(t, c, "DEL k\r\nSET k v\r\n")

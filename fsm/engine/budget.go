@@ -38,6 +38,8 @@ type Bounds struct {
 	// Machine is what the smallest machine has free, or 0. It bounds what the calls of one entry allocate together, or
 	// the reads in progress. Unlike the limit it ignores the size of the data, which may overstate their memory.
 	Machine int64
+	// Consumers is how far ReserveForConsumer may exceed the limit.
+	Consumers int64
 }
 
 const (
@@ -132,6 +134,15 @@ func (tx *Tx) prepareHeap(bytes int64) {
 func (tx *Tx) Reserve(bytes int, r command.Reply) bool {
 	n := int64(bytes)
 	return !tx.MayRefuse() || n <= 0 || tx.charge(n, n <= tx.Room() && n <= tx.machineRoom(), r)
+}
+
+// ReserveForConsumer is like Reserve, for the pending entries of a stream. Consumers are how a full stream drains, so
+// they have some room that producers cannot take.
+func (tx *Tx) ReserveForConsumer(bytes int, r command.Reply) bool {
+	if n := int64(bytes); n > max(tx.Room(), 0) && n-tx.budget.Consumers <= tx.Room() {
+		return tx.Borrow(bytes, r)
+	}
+	return tx.Reserve(bytes, r)
 }
 
 // ReserveLazily is like Reserve, for growth that takes no memory until later writes change it, such as padding or a

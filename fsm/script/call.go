@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
 	"github.com/redoubtdb/redoubt/fsm/store"
 	"github.com/redoubtdb/redoubt/internal/base/callnotes"
 )
@@ -235,7 +236,7 @@ func (run *scriptRun) checkCall(spec *command.Spec, args [][]byte) string {
 	case !run.tx.Write && needsLog(run.tx, spec, args):
 		return rejectWrite(run.tx)
 	// Once a script has written, it may finish despite maxmemory, so that it is not applied halfway.
-	case run.tx.OOM && spec.Is(command.DenyOOM) && run.flags&flagAllowOOM == 0 && !run.wrote:
+	case oom.Denies(run.tx, spec) && run.flags&flagAllowOOM == 0 && !run.wrote:
 		return command.ErrOOM
 	case run.tx.State.Slots != nil:
 		return run.slotError(spec, args)

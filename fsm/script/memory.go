@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/lua"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
 	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 )
@@ -102,7 +103,7 @@ func (run *scriptRun) checkBudget(st *lua.State, spec *command.Spec, args [][]by
 	case spec.Is(command.Write) && len(args) > 1 && !paysAfter(tx, spec):
 		events = len(args[1])
 	}
-	if events > 0 && !tx.Hold(events) || spec.Is(command.DenyOOM) && engine.StoredBytes(args) > tx.Room() {
+	if events > 0 && !tx.Hold(events) || oom.Stores(spec) && !run.overdraft.admits(tx, engine.StoredBytes(args)) {
 		st.Exhaust()
 	}
 }

@@ -58,6 +58,7 @@ type scriptRun struct {
 	keys       [][]byte // the declared keys
 	slot       int      // the slot to which a shard confines the script, if hasSlot is set
 	hasSlot    bool
+	overdraft  overdraft
 	wrote      bool
 	rolledBack bool // the writes were rolled back
 	// These belong to the redis.call in progress. They are here to save allocations for each.
@@ -123,6 +124,7 @@ func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r co
 	}()
 	tx.Attempt, tx.Deterministic, tx.Scripted = engine.AttemptNone, tx.Write || !run.readOnly, true
 	run.beginUndo(st)
+	run.overdraft.dataBefore = dataBytes(tx)
 	rets, err := st.Call(f, args...)
 	var v lua.Value
 	if len(rets) > 0 {
@@ -131,6 +133,7 @@ func (run *scriptRun) execute(st *lua.State, f lua.Value, args []lua.Value, r co
 	if err == nil {
 		err = st.Protect(func() { run.measure(st, v, 0) })
 	}
+	err = run.overdraft.settle(tx, st, err)
 	run.endUndo(err == nil || !err.Fatal)
 	if tx.Stopped {
 		return

@@ -9,18 +9,18 @@ import (
 
 var hashExpireCommands = []engine.Command{
 	group.Write("hexpire key seconds condition[NX | XX | GT | LT] FIELDS fields(numfields field...)",
-		-6, "7.4.0", command.DenyOOM|command.Fast, command.Update, hexpire,
+		-6, "7.4.0", command.Fast, command.Update, hexpire,
 		"Sets the time to live of hash fields, in seconds.", "O(N) for N fields").WithPropagation(propagateFieldsGone),
 	group.Write("hpexpire key milliseconds condition[NX | XX | GT | LT] FIELDS fields(numfields field...)",
-		-6, "7.4.0", command.DenyOOM|command.Fast, command.Update, hpexpire,
+		-6, "7.4.0", command.Fast, command.Update, hpexpire,
 		"Sets the time to live of hash fields, in milliseconds.", "O(N) for N fields").
 		WithPropagation(propagateFieldsGone),
 	group.Write("hexpireat key unix-time-seconds condition[NX | XX | GT | LT] FIELDS fields(numfields field...)",
-		-6, "7.4.0", command.DenyOOM|command.Fast, command.Update, hexpireat,
+		-6, "7.4.0", command.Fast, command.Update, hexpireat,
 		"Sets the expiration time of hash fields as a Unix timestamp in seconds.", "O(N) for N fields").
 		WithPropagation(propagateFieldsGone),
 	group.Write("hpexpireat key unix-time-milliseconds condition[NX | XX | GT | LT] FIELDS fields(numfields field...)",
-		-6, "7.4.0", command.DenyOOM|command.Fast, command.Update, hpexpireat,
+		-6, "7.4.0", command.Fast, command.Update, hpexpireat,
 		"Sets the expiration time of hash fields as a Unix timestamp in milliseconds.", "O(N) for N fields").
 		WithPropagation(propagateFieldsGone),
 	group.Read("httl key FIELDS fields(numfields field...)", -5, "7.4.0", command.Fast, command.Access, httl,

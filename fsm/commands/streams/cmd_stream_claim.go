@@ -152,7 +152,7 @@ func xclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if !feed.AdmitConsumer(tx, o.key, g, o.consumer, forced, r) {
 		return
 	}
-	if !tx.Borrow(deliveryBytes*len(o.ids), r) || !tx.Reserve(g.GrowthBy(o.consumer, forced), r) {
+	if !tx.Borrow(deliveryBytes*len(o.ids), r) || !tx.ReserveForConsumer(g.GrowthBy(o.consumer, forced), r) {
 		return
 	}
 	s = engine.Writable(tx, s, store.NewStream)
@@ -230,7 +230,7 @@ func xautoclaim(tx *engine.Tx, c *command.Call, r command.Reply) {
 		return
 	}
 	// Each entry is collected twice, by the scan and by the transfer.
-	if !tx.Borrow(2*deliveryBytes*int(min(o.count, int64(g.Len()))), r) || !tx.Reserve(g.GrowthBy(o.consumer, 0), r) {
+	if !tx.Borrow(2*deliveryBytes*int(min(o.count, int64(g.Len()))), r) || !tx.ReserveForConsumer(g.GrowthBy(o.consumer, 0), r) {
 		return
 	}
 	found := scanIdlePending(tx, s, g, &o)

@@ -131,7 +131,7 @@ func reserveGroupReads(tx *engine.Tx, o *readOptions, reads []groupRead, r comma
 		if o.noAck {
 			pending = 0
 		}
-		if !tx.Borrow(deliveryBytes*min(fresh+again, o.count), r) || !tx.Reserve(g.GrowthBy(o.consumer, pending), r) {
+		if !tx.Borrow(deliveryBytes*min(fresh+again, o.count), r) || !tx.ReserveForConsumer(g.GrowthBy(o.consumer, pending), r) {
 			return false
 		}
 	}

@@ -3,6 +3,7 @@
 // answered like any write, and only the last one can have an unknown outcome (ADR 49).
 //
 //	stage ID TOTAL OFFSET BYTES   adds a part
+//	stage-freeing ...             does the same for a write that may free memory, and so works when that is full
 //	staged ID                     stands for the next unit of a complete write; one entry has them all
 //	unstage ID                    drops a write that will not be applied
 //
@@ -24,9 +25,10 @@ import (
 
 // The calls, their limits and errors, and the field of a snapshot.
 const (
-	CallStage   = "stage"
-	CallStaged  = "staged"
-	CallUnstage = "unstage"
+	CallStage        = "stage"
+	CallStageFreeing = "stage-freeing"
+	CallStaged       = "staged"
+	CallUnstage      = "unstage"
 
 	// WriteBytesMax limits the encoded units of a staged write. It is Redis's default client-query-buffer-limit.
 	WriteBytesMax = 1 << 30
@@ -37,6 +39,10 @@ const (
 	idleMillis = 60_000
 	// copies is how often a write is in the memory of its client's node: read, encoded, staged and stored.
 	copies = 4
+	// reserveShare keeps the copies of the reserve within half of what the data may take.
+	reserveShare = 2 * copies
+	// reserveBytesMax is what a leader takes in one entry without asking the budget.
+	reserveBytesMax = 32 << 20
 
 	Field = "redoubt-staging"
 
@@ -91,8 +97,13 @@ func (s *Writes) DropIdle(now int64) {
 	*s = slices.DeleteFunc(*s, func(w write) bool { return now-w.touched > idleMillis })
 }
 
-// Stage executes a call of stage, and reports whether it has begun a write, which takes memory from the budget.
-func (s *Writes) Stage(tx *engine.Tx, c *command.Call, r command.Reply) (begun bool) {
+// Reserve returns how many bytes of writes that may free memory are staged although the budget has no room. dataBound
+// is the budget's bound for the data.
+func Reserve(dataBound int64) int64 { return min(dataBound/reserveShare, reserveBytesMax) }
+
+// Stage executes a call of stage, and reports whether it has begun a write, which takes memory from the budget. If that
+// has no room, all staged writes together must fit into reserve.
+func (s *Writes) Stage(tx *engine.Tx, c *command.Call, reserve int64, r command.Reply) (begun bool) {
 	id := c.Args[1]
 	total, err1 := strconv.Atoi(string(c.Args[2]))
 	offset, err2 := strconv.Atoi(string(c.Args[3]))
@@ -105,8 +116,12 @@ func (s *Writes) Stage(tx *engine.Tx, c *command.Call, r command.Reply) (begun b
 		case !s.hasRoom(total):
 			r.Error(errFull)
 			return begun
-		case int64(total)*copies > tx.Room():
+		case int64(total)*copies <= tx.Room():
+		case int64(total) > reserve:
 			tx.Refuse(r)
+			return begun
+		case s.Bytes()+int64(total) > reserve:
+			r.Error(errFull)
 			return begun
 		}
 		*s = append(*s, write{id: string(id), body: make([]byte, 0, total)})

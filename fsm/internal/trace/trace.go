@@ -137,7 +137,7 @@ func (t *Tracer) endCall(r *tracedUnit) {
 	}
 	call.Keys, call.Flushed = t.own.Keys, t.own.Flushed
 	switch string(call.Args[0]) {
-	case staging.CallStage, staging.CallStaged, staging.CallUnstage:
+	case staging.CallStage, staging.CallStageFreeing, staging.CallStaged, staging.CallUnstage:
 	default:
 		t.Show(call)
 	}

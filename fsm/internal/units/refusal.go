@@ -6,6 +6,8 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
+	"github.com/redoubtdb/redoubt/fsm/internal/oom"
+	"github.com/redoubtdb/redoubt/fsm/script"
 )
 
 const errTxnDiscarded = "EXECABORT Transaction discarded because of: "
@@ -20,18 +22,44 @@ func bare(c command.Call, lookup Lookup) command.Call {
 	return c
 }
 
-// NeedsMemory reports whether a unit is refused while the dataset is over maxmemory.
-func NeedsMemory(u *command.Unit, lookup Lookup) bool {
+// hasCall reports whether f holds for a call of a unit that the state machine executes.
+func hasCall(u *command.Unit, lookup Lookup, f func(command.Call) bool) bool {
 	return slices.ContainsFunc(u.Calls, func(c command.Call) bool {
-		spec := bare(c, lookup).Spec
-		return spec != nil && spec.Is(command.DenyOOM)
+		c = bare(c, lookup)
+		return c.Spec != nil && f(c)
+	})
+}
+
+// NeedsMemory reports whether the budget must have room for the arguments of a unit.
+func NeedsMemory(u *command.Unit, lookup Lookup) bool {
+	return hasCall(u, lookup, func(c command.Call) bool { return oom.Stores(c.Spec) })
+}
+
+// MayFreeMemory reports whether any unit in body may write while memory is full.
+func MayFreeMemory(body []byte, lookup Lookup) bool {
+	writes := func(c command.Call) bool { return c.Spec.Is(command.Write) || c.Spec.RunsScript() }
+	var r command.UnitReader
+	r.Reset(body)
+	for u := r.Next(); u != nil; u = r.Next() {
+		if !NeedsMemory(u, lookup) && hasCall(u, lookup, writes) {
+			return true
+		}
+	}
+	return false
+}
+
+// overMaxmemory reports whether maxmemory refuses a unit. As in Redis, a script that could not start discards its whole
+// transaction, whose other commands may rely on it.
+func overMaxmemory(tx *engine.Tx, u *command.Unit, lookup Lookup) bool {
+	return tx.OOM && hasCall(u, lookup, func(c command.Call) bool {
+		return oom.Denies(tx, c.Spec) || u.Txn && tx.HasLevel(oom.LevelReserves) && script.NeedsMemory(tx, &c)
 	})
 }
 
 // Refuse answers a unit with an error if memory or a feed is too full for it, and reports whether it did.
 func Refuse(tx *engine.Tx, u *command.Unit, lookup Lookup, r command.Reply) bool {
 	text := ""
-	if (tx.OOM || !Fits(tx, u)) && NeedsMemory(u, lookup) {
+	if overMaxmemory(tx, u, lookup) || !Fits(tx, u) && NeedsMemory(u, lookup) {
 		text = command.ErrOOM
 	} else if feeds := tx.State.Feeds; feeds != nil && !tx.Imports && feeds.Refusing() {
 		text = feeds.(engine.FeedGuards).UnitRefusal(tx, bareCalls(u, lookup))

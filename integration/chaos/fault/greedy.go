@@ -30,7 +30,6 @@ const (
 	greedyScale   = 32 << 20
 	greedyGap     = 100 * time.Millisecond
 	greedyTimeout = 5 * time.Second
-	cleanupKeys   = 500 // of one DEL
 )
 
 // appetite builds commands that make about as many bytes as n documents have, from keys of one slot.
@@ -61,16 +60,12 @@ func (a appetite) sources() commands {
 		append([]string{"RPUSH", a.key("list")}, slices.Repeat([]string{"doc"}, a.n)...)}
 }
 
-// cleanup deletes all keys, with commands that also fit the entries of the mode small-entries.
-func (a appetite) cleanup() (out commands) {
-	keys := []string{a.doc(), a.key("set"), a.key("list")}
+func (a appetite) cleanup() []string {
+	del := []string{"DEL", a.doc(), a.key("set"), a.key("list")}
 	for i := range a.n {
-		keys = append(keys, a.result(i))
+		del = append(del, a.result(i))
 	}
-	for some := range slices.Chunk(keys, cleanupKeys) {
-		out = append(out, append([]string{"DEL"}, some...))
-	}
-	return out
+	return del
 }
 
 func (a appetite) sort(name string, more ...string) commands {
@@ -150,7 +145,7 @@ func greedy(recipes []func(appetite) commands) injection {
 				if err != nil {
 					continue
 				}
-				all := slices.Concat(a.sources(), recipes[r.IntN(len(recipes))](a), a.cleanup())
+				all := slices.Concat(a.sources(), recipes[r.IntN(len(recipes))](a), commands{a.cleanup()})
 				sent++
 				if victims[0].flood(all) {
 					refused++
@@ -158,13 +153,7 @@ func greedy(recipes []func(appetite) commands) injection {
 			}
 			// A connection that the node has closed leaves its results behind. If this fails too, the next greedy
 			// fault removes them.
-			largest := appetite{"{" + c.fillerKey + "}", slices.Max(sizes)}
-			for _, del := range largest.cleanup() {
-				if err := c.doAnywhere(c.ctx, pollTimeout, del...); err != nil {
-					c.o.Log("greedy: results may be left behind: %v", err)
-					break
-				}
-			}
+			_ = c.doAnywhere(c.ctx, pollTimeout, appetite{"{" + c.fillerKey + "}", slices.Max(sizes)}.cleanup()...)
 			c.o.Log("greedy: %d attempts, of which %d met an OOM error", sent, refused)
 		})
 		f.onEnd(func() error { cancel(); wg.Wait(); return nil })

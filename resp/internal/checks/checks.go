@@ -11,6 +11,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
@@ -92,7 +93,7 @@ func (k *Checker) Check(
 	if roles.HoldsWrites() && mayWrite(spec) {
 		return route, role.ErrNoLeader
 	}
-	if (spec.Is(command.DenyOOM) || s.Txn.Open && queuesMemory(s, spec)) && k.Backend.OutOfMemory() {
+	if k.needsMemory(s, spec) && k.Backend.OutOfMemory() {
 		return route, command.ErrOOM
 	}
 	if spec.Is(command.Write) {
@@ -167,16 +168,17 @@ var allowedWhileSubscribed = map[string]bool{
 	"sunsubscribe": true, "ping": true, "quit": true, "reset": true,
 }
 
-// queuesMemory reports whether a command inside MULTI is refused above maxmemory. That applies to everything that would
-// be queued, and to an EXEC of a command that may grow the dataset.
-func queuesMemory(s *session.Session, spec *command.Spec) bool {
-	switch spec.Name {
-	case "discard", "quit", "reset", "redoubt|link":
-		return false
-	case "exec":
+// needsMemory reports whether a command is refused above maxmemory. As in Redis 8, a transaction may still read and
+// delete.
+func (k *Checker) needsMemory(s *session.Session, spec *command.Spec) bool {
+	switch {
+	case s.Txn.Open && spec.Name == "exec":
 		return s.Txn.Has(command.DenyOOM)
+	case s.Txn.Open && spec.RunsScript():
+		// Below this level the state machine would run the rest of a transaction whose script cannot start.
+		return k.Backend.Level() < release.Level070
 	}
-	return true
+	return spec.Is(command.DenyOOM)
 }
 
 // mayWrite reports whether a command may end in a proposal.
