@@ -31,6 +31,9 @@ func checkVerdicts(t *testing.T, p *browser.Page) {
 		`{ value: { ...well.value, problems: ["a disk is slow"] } }, {}`:     "warn Needs attention: 3 of 3 nodes",
 		`{ value: { members: [{ state: "leader", differs: ["n2"] }] } }, {}`: "bad The data of nodes differ",
 
+		`{ value: { ...short.value, write_refusal: "OOM" } }, {}`: "bad Writes are refused",
+		`sharded(well), other({ write_refusal: "OOM" })`:          "bad A shard refuses writes",
+
 		`sharded(well), other()`:                           "good Healthy: 2 shards",
 		`sharded(well), {}`:                                "quiet Asking the other shards",
 		`sharded(well), { ...other(), failure: "late" }`:   "warn Other shards unknown",

@@ -31,6 +31,8 @@ type Config struct {
 	BatchBytes int
 	// Users returns the lines of ACL LIST. If it is nil, a migration does not compare users.
 	Users func() []string
+	// WriteRefusal fills the field of slots.ShardStatus of that name. Optional.
+	WriteRefusal func() string
 	// Search runs this shard's part of a search, after a read has been confirmed. refusal is an error reply, and after
 	// err the call may be repeated. If it is nil, searches of all shards fail.
 	Search func(ctx context.Context, args [][]byte) (share command.SearchShare, refusal string, err error)

@@ -86,6 +86,9 @@ func (m *Manager) localStatus() slots.ShardStatus {
 		Migrations: slices.Clone(s.Migrations), WaitingFor: s.WaitingFor(), Lost: s.Lost, Time: m.node.UpcomingLogTime(),
 	}
 	st.FarSiteLacks, st.AwaitsFarSite = m.checkFarSite(m.machine.Slots())
+	if m.cfg.WriteRefusal != nil {
+		st.WriteRefusal = m.cfg.WriteRefusal()
+	}
 	st.EvictsAnyKey = m.machine.EvictsAnyKey()
 	if written := m.dir.info(s.Shard); written != nil {
 		st.Serial = written.Serial

@@ -232,8 +232,11 @@ func lastContact(m cluster.MemberStatus) string {
 }
 
 func printOverview(w io.Writer, o *clusteradmin.Overview) (err error) {
+	for _, refusal := range o.WriteRefusals() {
+		err = cmp.Or(err, terminal.PrintText(w, "CRITICAL: %s\n\n", refusal))
+	}
 	if len(o.Shards) == 0 {
-		err = printStatus(w, o.ClusterStatus)
+		err = cmp.Or(err, printStatus(w, o.ClusterStatus))
 	}
 	for i, s := range o.Shards {
 		if i > 0 {

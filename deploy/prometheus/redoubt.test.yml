@@ -25,6 +25,23 @@ tests:
       - {eval_time: 10m, alertname: RedoubtFollowerDown}
       - {eval_time: 10m, alertname: RedoubtAllDown}
       - {eval_time: 10m, alertname: RedoubtUnknownOutcomes}
+  - name: writes are refused for a moment, and later for most of the time
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_writes_refused{job="redoubt", instance="n1"}', values: "0x3 1 0x6 1 1 0 1 1 1 0 1 1 0x10"}
+    alert_rule_test:
+      - {eval_time: 105s, alertname: RedoubtWritesRefused}
+      - {eval_time: 7m, alertname: RedoubtWritesRefused}
+      - eval_time: 270s
+        alertname: RedoubtWritesRefused
+        exp_alerts:
+          - exp_labels: {job: redoubt, severity: critical}
+            exp_annotations:
+              summary: the cluster refuses writes
+              description: >-
+                The cluster has a leader, but writes fail, usually because memory is full. The first line of
+                redoubt cluster status gives the cause and the way out.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtwritesrefused
   - name: one of three is gone, nobody leads, and data differ
     interval: 15s
     input_series:

@@ -66,6 +66,8 @@ type ShardStatus struct {
 	// IndexMemory is the part of Memory that search indexes take, and FeedMemory the part set aside for change feeds.
 	IndexMemory int64 `json:"index_memory,omitempty"`
 	FeedMemory  int64 `json:"feed_memory,omitempty"`
+	// WriteRefusal, if not empty, says why the shard refuses ordinary writes.
+	WriteRefusal string `json:"write_refusal,omitempty"`
 	// EvictsAnyKey is set if the shard has one of the allkeys policies.
 	EvictsAnyKey bool `json:"evicts_any_key,omitempty"`
 	// Time is the shard's time in Unix milliseconds, or 0 if it is unknown. TimeOffset is by how many milliseconds it

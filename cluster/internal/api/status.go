@@ -200,6 +200,8 @@ type ClusterStatus struct {
 	Level uint32 `json:"level"`
 	// CanLose is how many more voters may fail before writes are refused. It counts only those that keep up.
 	CanLose int `json:"can_lose"`
+	// WriteRefusal, if not empty, says why the leader refuses ordinary writes. It is also the first of the Problems.
+	WriteRefusal string `json:"write_refusal,omitempty"`
 	// Problems lists those of the cluster as a whole.
 	Problems []string `json:"problems,omitempty"`
 	// Archive is the status of the archive, or nil if no member has one.

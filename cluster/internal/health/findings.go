@@ -24,7 +24,12 @@ func evaluateFindings(out *api.ClusterStatus, answers []*api.NodeStatus) {
 		m := &out.Members[i]
 		m.Findings = found[m.ID]
 		for _, f := range m.Findings {
-			m.Problems = append(m.Problems, f.Text)
+			if f.Topic != finding.Health {
+				m.Problems = append(m.Problems, f.Text)
+			} else if m.ID == out.LeaderID {
+				out.WriteRefusal = f.Text
+				out.Problems = slices.Insert(out.Problems, 0, f.Text)
+			}
 		}
 	}
 }

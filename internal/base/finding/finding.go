@@ -15,6 +15,9 @@ type Finding struct {
 
 // The topics.
 const (
+	// Health is the topic of a Refusal. The leader reports it, but it is a problem of the whole cluster.
+	Health = "health"
+
 	Settings     = "settings"
 	Bootstrap    = "bootstrap"
 	Connections  = "connections"
@@ -24,4 +27,7 @@ const (
 )
 
 // Topics lists them.
-var Topics = []string{Settings, Bootstrap, Connections, Certificates, Archive, Memory}
+var Topics = []string{Health, Settings, Bootstrap, Connections, Certificates, Archive, Memory}
+
+// Refusal returns the text for a leader that answers ordinary writes with an error code.
+func Refusal(code, why string) string { return "writes are refused with " + code + ": " + why }

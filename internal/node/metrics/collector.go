@@ -30,6 +30,8 @@ type Sources struct {
 	Indexes  func() command.IndexStats
 	Feeds    func() []changefeed.Status
 	Links    func() link.Stats
+	// WriteRefusal returns why the node leads but refuses ordinary writes, or "".
+	WriteRefusal func() string
 	// Ready reports that the node serves clients.
 	Ready func() bool
 	// Shard and RoutingTable return nil in a cluster without other shards.
@@ -46,6 +48,7 @@ type snapshot struct {
 	compared cluster.CheckResult
 	disk     []storage.Timing
 	ready    bool
+	refusal  string
 	shard    *slots.State
 	table    *slots.RoutingTable
 	zones    []cluster.ZoneStatus
@@ -56,7 +59,7 @@ type snapshot struct {
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
-		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.Shard(), s.RoutingTable(),
+		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.WriteRefusal(), s.Shard(), s.RoutingTable(),
 		s.Zones(), s.Indexes(), s.Feeds(), s.Links(),
 	}
 }

@@ -22,6 +22,7 @@ import (
 // testSources has a value for every label.
 func testSources() Sources {
 	return Sources{
+		WriteRefusal: func() string { return "" },
 		Clients: func() info.Stats {
 			return info.Stats{
 				Commands: []info.CommandStats{{Name: "get", Calls: 9, Timed: 7, Seconds: 0.5, Latency: [info.LatencyBounds]int64{3, 4, 5}}},

@@ -80,6 +80,7 @@ var families = []family{
 		func(p *snapshot) float64 { return boolValue(len(p.status.Damaged) > 0) }),
 	scalar("redoubt_damaged_files_total", Counter, "damaged files that the node has found, repaired or not",
 		func(p *snapshot) float64 { return float64(p.status.DamageFound) }),
+	scalar("redoubt_writes_refused", Gauge, "1 while the node leads and refuses ordinary writes", func(p *snapshot) float64 { return boolValue(p.refusal != "") }),
 	scalar("redoubt_disk_short", Gauge, "1 while writes are refused because the disk is nearly full", func(p *snapshot) float64 { return boolValue(p.status.DiskLow) }),
 	scalar("redoubt_disk_slow", Gauge, "1 while the disk is so slow that the node avoids leading",
 		func(p *snapshot) float64 { return boolValue(p.status.DiskSlow) }),

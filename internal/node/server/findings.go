@@ -5,11 +5,15 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/node/writable"
 )
 
 // findings implements cluster.Config.Findings. The status, the console, the strict check, the checklist and the choice
 // of a transfer's target all follow from what is added here. The leader asks about once a second.
 func (s *server) findings() (all []finding.Finding) {
+	if text := s.writeRefusal(); text != "" {
+		all = append(all, finding.Finding{Topic: finding.Health, Text: text, Advisory: true})
+	}
 	if s.resp.Full() && !s.cfg.Bool("witness") {
 		text := fmt.Sprintf("it has reached maxclients (%d), and turns new clients away: raise that, or close idle "+
 			"connections", s.cfg.Int("maxclients"))
@@ -32,4 +36,12 @@ func (s *server) findings() (all []finding.Finding) {
 		all = append(all, finding.Finding{Topic: finding.Certificates, Text: text, Advisory: true})
 	}
 	return all
+}
+
+// writeRefusal returns why this node leads but refuses ordinary writes, or "".
+func (s *server) writeRefusal() string {
+	if node := s.opened.Load(); node != nil {
+		return writable.Refusal(node, s.cfg)
+	}
+	return ""
 }

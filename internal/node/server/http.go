@@ -28,10 +28,11 @@ func (s *server) startHTTP() error {
 	handler, err := metrics.Handler(metrics.Sources{
 		Clients: s.resp.Stats, Status: s.node.Status, Node: s.node.Stats, Replicas: s.node.Replicas, Compared: s.node.CheckResult,
 		Disk: s.dir.Timings, Shard: s.node.Machine().Slots, RoutingTable: s.shards.RoutingTable, Zones: s.node.Zones,
-		Indexes: func() command.IndexStats { return s.node.Machine().IndexStats(0) }, // Time 0 closes no cursor.
-		Links:   s.node.Machine().LinkStats,
-		Feeds:   func() []changefeed.Status { return s.node.Machine().FeedStatus(s.clock.Now().UnixMilli()) },
-		Ready:   func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
+		Indexes:      func() command.IndexStats { return s.node.Machine().IndexStats(0) }, // Time 0 closes no cursor.
+		WriteRefusal: s.writeRefusal,
+		Links:        s.node.Machine().LinkStats,
+		Feeds:        func() []changefeed.Status { return s.node.Machine().FeedStatus(s.clock.Now().UnixMilli()) },
+		Ready:        func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)
 	if err != nil {
 		return fmt.Errorf("metrics: %w", err)

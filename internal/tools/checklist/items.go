@@ -106,7 +106,9 @@ func checkHealth(s *survey, f *findings) {
 	}
 	eachShard(func(s *shard, f *findings) {
 		for _, problem := range s.status.Problems {
-			f.add(Warning, "%s", problem)
+			if problem != s.status.WriteRefusal { // That fails the item as a finding.
+				f.add(Warning, "%s", problem)
+			}
 		}
 		for _, n := range s.nodes {
 			f.subject = n.name

@@ -120,6 +120,9 @@ func (c Check) judge(o *Overview) error {
 	if c.Shards > 0 && len(shards) != c.Shards {
 		reasons = append(reasons, fmt.Sprintf("the cluster has %d shards instead of %d", len(shards), c.Shards))
 	}
+	if c.Strict && len(reasons) > 0 {
+		reasons = append(o.WriteRefusals(), reasons...)
+	}
 	return joinReasons(reasons)
 }
 

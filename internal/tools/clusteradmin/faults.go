@@ -60,13 +60,27 @@ func LockoutReason(st *cluster.ClusterStatus) string {
 		strings.Join(few, " and "), strings.Join(many, " and "), cause)
 }
 
-// Findings returns a line for each finding of each node, except for those of some topics.
+// WriteRefusals returns a line for each shard whose leader refuses ordinary writes.
+func (o *Overview) WriteRefusals() (lines []string) {
+	statuses := o.statuses()
+	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
+		leader, _ := statuses[shard].Leader()
+		for _, f := range leader.Findings { // An older node passes these on, but sets no WriteRefusal.
+			if f.Topic == finding.Health {
+				lines = append(lines, inShard(shard, f.Text).Error())
+			}
+		}
+	}
+	return lines
+}
+
+// Findings returns a line for each finding of each node, except for the WriteRefusals and those of some topics.
 func (o *Overview) Findings(except ...string) (lines []string) {
 	statuses := o.statuses()
 	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
 		for _, m := range statuses[shard].Members {
 			for _, f := range m.Findings {
-				if !slices.Contains(except, f.Topic) {
+				if f.Topic != finding.Health && !slices.Contains(except, f.Topic) {
 					lines = append(lines, NodeName(shard, m.ID)+": "+f.Text)
 				}
 			}
@@ -78,6 +92,9 @@ func (o *Overview) Findings(except ...string) (lines []string) {
 // strictReasons returns what fails the strict check of a cluster that passes the plain one.
 func (o *Overview) strictReasons(except []string) []string {
 	lines, statuses := o.Findings(except...), o.statuses()
+	if !slices.Contains(except, finding.Health) {
+		lines = append(o.WriteRefusals(), lines...)
+	}
 	for _, shard := range slices.Sorted(maps.Keys(statuses)) {
 		st := statuses[shard]
 		if a := st.Archive; a != nil && a.Problem() != "" && !slices.Contains(except, finding.Archive) {

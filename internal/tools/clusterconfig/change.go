@@ -63,6 +63,11 @@ func (c *Change) Run(ctx context.Context, a *clusterclient.Admin) error {
 	if c.Rewrite {
 		failures = errors.Join(failures, rewriteFiles(ctx, changed))
 	}
+	if o, err := clusteradmin.FetchOverview(ctx, a); err == nil {
+		for _, refusal := range o.WriteRefusals() {
+			c.UI.Printf("warning: %s", refusal)
+		}
+	}
 	return failures
 }
 
@@ -92,6 +97,10 @@ func (c *Change) apply(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
+	old, err := s.readMemory(ctx)
+	if err != nil && !c.Force {
+		return err
+	}
 	_, err = s.config(ctx, "SET", c.Pairs...)
 	if !errors.As(err, new(*clusterclient.Refusal)) { // Without a reply the node may have the values.
 		s.before = before.Strings()
@@ -99,8 +108,14 @@ func (c *Change) apply(ctx context.Context, s *session) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.admin.Status(ctx, s.addr); err != nil && !c.Force {
+	if c.Force {
+		return ctx.Err()
+	}
+	if _, err := s.admin.Status(ctx, s.addr); err != nil {
 		return fmt.Errorf("it takes no new client: %w", err)
+	}
+	if err := c.checkRoom(ctx, s, old); err != nil {
+		return err
 	}
 	return c.checkHealth(ctx, s.admin)
 }

@@ -189,6 +189,17 @@ groups:
             A node has found a damaged file within the last hour. Check its disk even if the node has replaced the file,
             because the disk has changed or lost data.
           runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtdamagefound
+      - alert: RedoubtWritesRefused
+        # A full queue whose workers free a little room now and then must not reset the alert.
+        expr: max by (job, shard) (avg_over_time(redoubt_writes_refused[1m])) >= 0.5
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "the cluster refuses writes"
+          description: >-
+            The cluster has a leader, but writes fail, usually because memory is full. The first line of
+            redoubt cluster status gives the cause and the way out.
+          runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtwritesrefused
       - alert: RedoubtDiskFull
         expr: redoubt_disk_short == 1
         labels: {severity: critical}

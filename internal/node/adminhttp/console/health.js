@@ -21,9 +21,10 @@ function clusterProblems(st) {
 function shardsVerdict(shards) {
   if (shards.failure) return ["warn", "Other shards unknown"];
   if (!shards.value) return ["quiet", "Asking the other shards"];
-  const members = shards.value.filter((s) => !s.removed), down = members.filter((s) => shardState(s)[0] === "bad");
+  const members = shards.value.filter((s) => !s.removed), down = members.filter((s) => s.error || s.fenced);
   if (down.length > 0) return ["bad", `${down.length} of ${members.length} shards down`];
   if (orphanSlots(shards.value) > 0) return ["bad", "Slots without an owner"];
+  if (members.some((s) => s.write_refusal)) return ["bad", "A shard refuses writes"];
   if (members.some((s) => shardState(s)[0] === "warn")) return ["warn", "A shard is degraded"];
   if (shardProblems(shards.value).length > 0) return ["warn", "Shards need attention"];
 }
@@ -38,6 +39,7 @@ function verdict(cluster, shards) {
   const up = members.filter(reachable).length, nodes = `${up} of ${members.length} nodes`;
   if (members.some((m) => m.differs)) return ["bad", "The data of nodes differ"];
   if (!members.some((m) => m.state === "leader")) return ["bad", `No leader: ${nodes}`];
+  if (st.write_refusal) return ["bad", "Writes are refused"];
   const others = st.sharded ? shardsVerdict(shards) : undefined;
   if (others?.[0] === "bad") return others;
   if (up < members.length) return ["warn", `Degraded: ${nodes}`];

@@ -27,6 +27,7 @@ function shardState(s) {
   if (s.error) return ["bad", "unavailable"];
   if (s.removed) return ["warn", "removed"];
   if (s.fenced) return ["bad", "fenced"];
+  if (s.write_refusal) return ["bad", "refuses writes"];
   return s.nodes.every((n) => n.online) ? ["good", "ok"] : ["warn", "degraded"];
 }
 
@@ -43,6 +44,7 @@ function shardProblems(shards) {
     if (s.error) out.push(`${name} is unavailable: ${s.error.split(": ").at(-1)}.`);
     else if (s.removed) out.push(`${name} was removed from the cluster. Its nodes can be stopped.`);
     else if (s.fenced) out.push(`${name} is fenced and serves no keys until it hears from ${awaited}. See docs/operate/DISASTER.md.`);
+    else if (s.write_refusal) out.unshift(`${name}: ${s.write_refusal}.`);
     if (s.lost_slots) out.push(`${name} took over slots ${briefRanges(s.lost_slots)} without their keys, which were lost.`);
   }
   const orphans = orphanSlots(shards);
