@@ -593,3 +593,19 @@ tests:
                 Writes to the keys of a feed get the error FEEDFULL, because a group has left too many records
                 unacknowledged. Start its consumer, raise the feed's MAXBYTES, or destroy the group.
               runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtfeedrefuseswrites
+  - name: all nodes keep stopping a script
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_script_stops{instance="n1", script="trim", limit="steps"}', values: "3+1x20"}
+      - {series: 'redoubt_script_stops{instance="n2", script="trim", limit="steps"}', values: "3+1x20"}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: RedoubtScriptStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, script: trim, limit: steps}
+            exp_annotations:
+              summary: "script trim keeps being stopped for lack of steps"
+              description: >-
+                A script keeps reaching a limit and is undone each time, so its application may be stuck. Let it do less in
+                one call, or raise script-max-steps or the memory limit.
+              runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtscriptstopped

@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
 
@@ -30,6 +31,7 @@ type Sources struct {
 	Indexes  func() command.IndexStats
 	Feeds    func() []changefeed.Status
 	Links    func() link.Stats
+	Scripts  func() []scriptlimit.Stopped
 	// WriteRefusal returns why the node leads but refuses ordinary writes, or "".
 	WriteRefusal func() string
 	// Ready reports that the node serves clients.
@@ -55,12 +57,13 @@ type snapshot struct {
 	indexes  command.IndexStats
 	feeds    []changefeed.Status
 	links    link.Stats
+	scripts  []scriptlimit.Stopped
 }
 
 func (s *Sources) read() *snapshot {
 	return &snapshot{
 		s.Clients(), s.Status(), s.Node(), s.Replicas(), s.Compared(), s.Disk(), s.Ready(), s.WriteRefusal(), s.Shard(), s.RoutingTable(),
-		s.Zones(), s.Indexes(), s.Feeds(), s.Links(),
+		s.Zones(), s.Indexes(), s.Feeds(), s.Links(), s.Scripts(),
 	}
 }
 

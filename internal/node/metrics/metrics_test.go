@@ -15,6 +15,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/slots"
 	"github.com/redoubtdb/redoubt/internal/base/changefeed"
 	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/info"
 )
@@ -45,6 +46,9 @@ func testSources() Sources {
 			return command.IndexStats{Indexes: 5, Building: 1, Refused: 2, Docs: 70, Failures: 3, Bytes: 900}
 		},
 		Links: func() link.Stats { return link.Stats{} },
+		Scripts: func() []scriptlimit.Stopped {
+			return []scriptlimit.Stopped{{Name: "trim", Limit: scriptlimit.Steps, Times: 3}}
+		},
 		Feeds: func() []changefeed.Status {
 			return []changefeed.Status{{Name: "orders", Added: 12, Refusing: true, Groups: []changefeed.GroupStatus{
 				{Name: "sql", BehindMillis: 1500, Slow: true}, {Name: "lost", Gap: true},

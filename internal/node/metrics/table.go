@@ -126,6 +126,12 @@ var families = []family{
 	scalar("redoubt_keyspace_misses_total", Counter, "reads that did not find their key", func(p *snapshot) float64 { return float64(p.clients.Keys.Misses) }),
 	scalar("redoubt_keys_expired_total", Counter, "keys removed by expiry", func(p *snapshot) float64 { return float64(p.clients.Keys.Expired) }),
 	scalar("redoubt_keys_evicted_total", Counter, "keys evicted because of maxmemory", func(p *snapshot) float64 { return float64(p.clients.Keys.Evicted) }),
+	{Name: "redoubt_script_stops", Type: Gauge, Help: "recent stops of a script that keeps reaching a limit", Labels: []string{"script", "limit"},
+		write: func(p *snapshot, put func(float64, ...string)) {
+			for _, s := range p.scripts {
+				put(float64(s.Times), s.Name, string(s.Limit))
+			}
+		}},
 	scalar("redoubt_memory_data_bytes", Gauge, "size of the dataset, which maxmemory limits", func(p *snapshot) float64 { return float64(p.clients.Memory) }),
 	scalar("redoubt_memory_max_bytes", Gauge, "value of maxmemory; 0 for no limit", func(p *snapshot) float64 { return float64(p.clients.MaxMemory) }),
 	scalar("redoubt_memory_resident_bytes", Gauge, "resident memory of the process", func(p *snapshot) float64 { return float64(p.clients.RSS) }),

@@ -5,6 +5,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/finding"
 	"github.com/redoubtdb/redoubt/internal/base/heaproom"
+	"github.com/redoubtdb/redoubt/internal/base/scriptlimit"
 	"github.com/redoubtdb/redoubt/internal/node/writable"
 )
 
@@ -21,6 +22,9 @@ func (s *server) findings() (all []finding.Finding) {
 	}
 	if f := heaproom.Fragmented(); f.Short {
 		all = append(all, finding.Finding{Topic: finding.Memory, Text: f.Advice()})
+	}
+	for _, script := range s.stoppedScripts() {
+		all = append(all, scriptFinding(script))
 	}
 	for _, text := range s.cfg.Leftovers() {
 		all = append(all, finding.Finding{Topic: finding.Bootstrap, Text: text, Advisory: true})
@@ -44,4 +48,22 @@ func (s *server) writeRefusal() string {
 		return writable.Refusal(node, s.cfg)
 	}
 	return ""
+}
+
+func (s *server) stoppedScripts() []scriptlimit.Stopped {
+	if node := s.opened.Load(); node != nil {
+		return node.Machine().StoppedScripts(s.clock.Now().UnixMilli())
+	}
+	return nil
+}
+
+// scriptFinding files a script under the topic of its remedy.
+func scriptFinding(script scriptlimit.Stopped) finding.Finding {
+	topic, remedy := finding.Settings, "raise "+scriptlimit.Setting
+	if script.Limit == scriptlimit.Memory {
+		topic, remedy = finding.Memory, "give the nodes a higher memory limit"
+	}
+	text := fmt.Sprintf("it keeps stopping the script %s for lack of %s: let the script do less in one call, or %s",
+		script.Name, script.Limit, remedy)
+	return finding.Finding{Topic: topic, Text: text, Advisory: true}
 }

@@ -31,6 +31,7 @@ func (s *server) startHTTP() error {
 		Indexes:      func() command.IndexStats { return s.node.Machine().IndexStats(0) }, // Time 0 closes no cursor.
 		WriteRefusal: s.writeRefusal,
 		Links:        s.node.Machine().LinkStats,
+		Scripts:      s.stoppedScripts,
 		Feeds:        func() []changefeed.Status { return s.node.Machine().FeedStatus(s.clock.Now().UnixMilli()) },
 		Ready:        func() bool { h := s.health(); return h.Failed == "" && h.Waiting == "" },
 	}, s.raftMetrics)

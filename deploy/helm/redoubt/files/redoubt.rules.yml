@@ -229,6 +229,16 @@ groups:
             The data take more than 90 % of maxmemory. At the limit, writes get an OOM error, or keys are evicted if
             your maxmemory-policy allows that.
           runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtmemorynearlyfull
+      - alert: RedoubtScriptStopped
+        expr: max by (job, shard, script, limit) (redoubt_script_stops) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "script {{ $labels.script }} keeps being stopped for lack of {{ $labels.limit }}"
+          description: >-
+            A script keeps reaching a limit and is undone each time, so its application may be stuck. Let it do less in
+            one call, or raise script-max-steps or the memory limit.
+          runbook_url: https://github.com/redoubtdb/redoubt/blob/main/docs/operate/ALERTS.md#redoubtscriptstopped
       - alert: RedoubtIndexFailed
         expr: redoubt_search_indexes{state="failed"} > 0
         for: 5m
