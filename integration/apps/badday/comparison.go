@@ -34,6 +34,7 @@ func (c *comparison) onRedis(t testcluster.T) string {
 		recovered, err = tr.applyRemedy()
 	}
 	must(t, err)
+	tr.makeRoom() // Redis counts the garbage of a long script until further scripts have run.
 	tr.checkService()
 	return fmt.Sprintf("%s, %s (%d MiB of jobs)", recovered, condition, c.backlogBytes>>20)
 }
