@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Poller reports only hang-ups on this platform. Each Poll passes all its sockets to poll(2).
+// Poller serves only to find hang-ups on this platform. Each Poll passes all its sockets to poll(2).
 type Poller struct {
 	mu      sync.Mutex
 	sockets []watchedSocket
@@ -23,8 +23,9 @@ type Poller struct {
 }
 
 type watchedSocket struct {
-	rc syscall.RawConn
-	id int64
+	rc    syscall.RawConn
+	id    int64
+	input bool // Input is reported too.
 }
 
 // hangupPollPeriod is how long a hang-up may stay unnoticed if nothing else calls Poll.
@@ -42,10 +43,19 @@ func NewForHangups() (*Poller, error) {
 
 // AddHangup reports once that the peer has closed or half-closed a socket, even if it has done so already.
 func (p *Poller) AddHangup(rc syscall.RawConn, id int64) error {
-	return rc.Control(func(fd uintptr) {
+	return p.add(watchedSocket{rc: rc, id: id})
+}
+
+// Add is AddHangup, but Poll also reports the socket whenever it has input.
+func (p *Poller) Add(rc syscall.RawConn, id int64) error {
+	return p.add(watchedSocket{rc: rc, id: id, input: true})
+}
+
+func (p *Poller) add(s watchedSocket) error {
+	return s.rc.Control(func(fd uintptr) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.sockets = append(p.sockets, watchedSocket{rc, id})
+		p.sockets = append(p.sockets, s)
 		p.fds = append(p.fds, unix.PollFd{Fd: int32(fd), Events: unix.POLLIN | pollPeerClosed})
 		select {
 		case p.added <- struct{}{}:
@@ -109,7 +119,7 @@ func (p *Poller) takeHangups() (ids []int64) {
 		// A socket that this process has closed is dropped, since its descriptor may have been reused.
 		hungUp := p.fds[i].Revents&(pollPeerClosed|unix.POLLHUP|unix.POLLERR) != 0
 		err := p.sockets[i].rc.Control(func(fd uintptr) { hungUp = hungUp || atEOF(int(fd)) })
-		if hungUp && err == nil {
+		if (hungUp || p.sockets[i].input) && err == nil {
 			ids = append(ids, p.sockets[i].id)
 		}
 		if hungUp || err != nil {
@@ -140,7 +150,6 @@ func (p *Poller) Close() error {
 	return nil
 }
 
-func (*Poller) Add(syscall.RawConn, int64) error             { return errNoPoller }
 func (*Poller) Wait(bool, func(id int64, hungUp bool)) error { return errNoPoller }
 func (*Poller) Wake()                                        {}
 func Delivered(syscall.RawConn, time.Duration) bool          { return true }

@@ -265,3 +265,50 @@ func TestABrokenSocketIsANetworkError(t *testing.T) {
 		}
 	})
 }
+
+func TestPeekSeesEachByteAndLosesNone(t *testing.T) {
+	s, socket, records := heldRecords(t, func(peer *tls.Conn) {
+		send(t, peer, []byte("PI"))
+		send(t, peer, []byte("NG"))
+		testenv.Must(t, peer.CloseWrite())
+	})
+	p := s.(Peeker)
+	testenv.Must(t, s.SetReadDeadline(time.Unix(1, 0)))
+	for i := range records {
+		if got := p.Peek(); got != (Input{Waiting: i > 0}) {
+			t.Fatalf("after %d bytes: %+v", i, got)
+		}
+		send(t, socket, records[i:i+1])
+	}
+	if got := p.Peek(); got != (Input{Waiting: true, Ended: true}) {
+		t.Errorf("after the alert: %+v", got)
+	}
+	if _, due := p.Peeked(); !due {
+		t.Error("no read is due")
+	}
+	if got, err := io.ReadAll(s); string(got) != "PING" || err != nil {
+		t.Errorf("read %q, %v", got, err)
+	}
+	if got := p.Peek(); got != (Input{Ended: true}) {
+		t.Errorf("after the read: %+v", got)
+	}
+}
+
+func TestPeekIsBounded(t *testing.T) {
+	ours, theirs := socketPair(t)
+	s, peer := secure(t, ours, theirs, tls.VersionTLS13)
+	want := randomBytes(peekBytesMax + 4*peekStepBytes)
+	for b := range slices.Chunk(want, 10_000) {
+		send(t, peer, b)
+		s.(Peeker).Peek()
+	}
+	if kept := len(s.(*tlsStream).in.peeked); kept > peekBytesMax+peekStepBytes {
+		t.Errorf("%d bytes are kept", kept)
+	}
+	if got := drain(t, s, 1000); !bytes.Equal(got, want) {
+		t.Errorf("read %d of %d bytes", len(got), len(want))
+	}
+	if kept, due := s.(Peeker).Peeked(); kept != 0 || due {
+		t.Errorf("%d bytes are left, and a read is due: %v", kept, due)
+	}
+}

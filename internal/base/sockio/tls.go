@@ -56,6 +56,7 @@ type tlsStream struct {
 	net.Conn // the socket, for addresses and deadlines
 	secure   *tls.Conn
 	records  *recordConn
+	in       tlsInput
 
 	writing sync.Mutex
 	// unsent holds the records that the socket has not accepted, or is nil. The last byte that went into them has been
@@ -64,28 +65,6 @@ type tlsStream struct {
 }
 
 var _ Stream = (*tlsStream)(nil)
-
-func (s *tlsStream) Read(b []byte) (int, error) { return s.secure.Read(b) }
-
-func (s *tlsStream) ReadNow(b []byte) (n int, drained bool, err error) {
-	r := s.records
-	r.polling, r.drained = true, false
-	r.allowance = len(b) + recordBytesMax // Records that carry next to nothing must not keep the caller here.
-	for n < len(b) && err == nil {
-		var read int
-		read, err = s.secure.Read(b[n:])
-		n += read
-		if r.drained {
-			r.allowance = 0 // Only crypto/tls can have more.
-		}
-	}
-	r.polling = false
-	drained = r.drained && err == ErrWouldBlock
-	if n > 0 {
-		return n, drained, nil // crypto/tls repeats an error that lasts.
-	}
-	return 0, drained, err
-}
 
 func (s *tlsStream) Write(b []byte) (int, error)    { return s.write((*plainStream).Write, b) }
 func (s *tlsStream) WriteNow(b []byte) (int, error) { return s.write((*plainStream).WriteNow, b) }

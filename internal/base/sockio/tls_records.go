@@ -2,6 +2,7 @@ package sockio
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"net"
 	"sync"
@@ -16,9 +17,11 @@ type recordConn struct {
 	net.Conn
 	socket *plainStream
 
-	// While polling is set, reads do not wait, and take at most allowance bytes. drained is that of the last one.
-	polling, drained bool
-	allowance        int
+	// While polled is set, reads go there, do not wait, and take at most allowance bytes. drained is that of the last one.
+	polled    *plainStream
+	drained   bool
+	allowance int
+	position  recordPosition
 
 	collecting atomic.Bool
 	mu         sync.Mutex
@@ -34,14 +37,16 @@ var errTooManyRecords = errors.New("too many TLS records wait to be sent")
 var recordBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (r *recordConn) Read(b []byte) (n int, err error) {
-	if !r.polling {
-		return r.socket.Read(b)
+	switch {
+	case r.polled == nil:
+		n, err = r.socket.Read(b)
+	case r.allowance <= 0:
+		err = ErrWouldBlock
+	default:
+		n, r.drained, err = r.polled.ReadNow(b)
+		r.allowance -= n
 	}
-	if r.allowance <= 0 {
-		return 0, ErrWouldBlock
-	}
-	n, r.drained, err = r.socket.ReadNow(b)
-	r.allowance -= n
+	r.position.advance(b[:n])
 	return n, err
 }
 
@@ -79,3 +84,26 @@ func (r *recordConn) SetWriteDeadline(t time.Time) error {
 
 // NetConn returns the socket as package net has made it.
 func (r *recordConn) NetConn() net.Conn { return r.Conn }
+
+// recordPosition follows the lengths of incoming records, because crypto/tls does not tell that it holds a part of one.
+type recordPosition struct {
+	header     [5]byte // type, version and length
+	headerRead int
+	bodyLeft   int
+}
+
+func (p *recordPosition) advance(b []byte) {
+	for len(b) > p.bodyLeft {
+		n := copy(p.header[p.headerRead:], b[p.bodyLeft:])
+		b = b[p.bodyLeft+n:]
+		p.bodyLeft = 0
+		p.headerRead += n
+		if p.headerRead == len(p.header) {
+			p.headerRead = 0
+			p.bodyLeft = int(binary.BigEndian.Uint16(p.header[3:]))
+		}
+	}
+	p.bodyLeft -= len(b)
+}
+
+func (p *recordPosition) inRecord() bool { return p.headerRead > 0 || p.bodyLeft > 0 }

@@ -74,6 +74,10 @@ func (s *socket) onReadable(peerClosed bool) {
 	for range readsPerTurn {
 		// What a closed peer has left is bounded, and its hang-up must be seen at once.
 		s.paused = !s.ended && !s.peerClosed && s.conn.throttles(s)
+		if p, ok := s.nc.(sockio.Peeker); ok && s.paused && p.Peek().Ended {
+			s.peerClosed = true
+			s.paused = false
+		}
 		if s.ended || s.paused {
 			return
 		}

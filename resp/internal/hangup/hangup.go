@@ -1,5 +1,5 @@
 // Package hangup detects blocked clients that close or half-close their connection, and keeps later writes from giving
-// their elements to those clients. It never reads from a socket, so pending input and TLS do not matter.
+// their elements to those clients. It sees a hang-up behind pending input too.
 //
 // The owner calls Start and Close once each. Any goroutine may call the other methods, also before and after those.
 package hangup
@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/caller"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
 )
 
@@ -25,6 +26,8 @@ type Backend interface {
 type Client struct {
 	ID     int64
 	Socket syscall.RawConn // nil if the client cannot be watched
+	// Probe, if not nil, is asked whenever input arrives. A client with TLS can hang up and keep its socket open.
+	Probe func() caller.Presence
 	// HungUp is set when the client hangs up. Wake is called once its write has been asked to end, and must not block.
 	HungUp *atomic.Bool
 	Wake   func()
@@ -97,7 +100,13 @@ func (h *Watcher) Watch(c Client) {
 	}
 	h.blocked[c.ID] = c
 	h.count.Store(int32(len(h.blocked)))
-	_ = h.poller.AddHangup(c.Socket, c.ID) // This fails only if the client was killed, which also ends its wait.
+	// Adding fails only if the client was killed, which also ends its wait.
+	if c.Probe == nil {
+		_ = h.poller.AddHangup(c.Socket, c.ID)
+		return
+	}
+	_ = h.poller.Add(c.Socket, c.ID)
+	h.onEvent(c.ID) // The hang-up may have left the socket together with the command.
 }
 
 // Unwatch must be called when a client's wait has ended.
@@ -141,15 +150,26 @@ func (h *Watcher) poll() {
 	if h.poller == nil {
 		return
 	}
-	h.poller.Poll(func(id int64) {
-		if c, watched := h.blocked[id]; watched {
-			c.HungUp.Store(true)
-			if c.Write != nil {
-				h.depart(c)
-			}
-			c.Wake()
+	h.poller.Poll(h.onEvent)
+}
+
+// onEvent unblocks a client if the event of its socket is a hang-up.
+func (h *Watcher) onEvent(id int64) {
+	c, watched := h.blocked[id]
+	if !watched {
+		return
+	}
+	if c.Probe != nil {
+		if c.Probe() == caller.Present {
+			return
 		}
-	})
+		_ = h.poller.Remove(c.Socket) // A hang-up is reported once.
+	}
+	c.HungUp.Store(true)
+	if c.Write != nil {
+		h.depart(c)
+	}
+	c.Wake()
 }
 
 // depart asks for the end of a client's blocking write, and makes later writes to its keys wait for that.

@@ -23,18 +23,37 @@ func (s *Socket) ReadThrough(wrapper net.Conn) { s.polled, s.source = false, wra
 func (s *Socket) BeginTurn(hungUp bool) { s.drained, s.toEnd = false, hungUp }
 
 // Drained reports whether a polled socket has been read empty in this turn.
-func (s *Socket) Drained() bool { return s.drained && len(s.ahead) == 0 }
+func (s *Socket) Drained() bool {
+	_, due := s.peeked()
+	return s.drained && len(s.ahead) == 0 && !due
+}
+
+func (s *Socket) peeked() (bytes int, due bool) {
+	if p, ok := s.Conn.(sockio.Peeker); ok {
+		return p.Peeked()
+	}
+	return 0, false
+}
 
 // HasInput reports whether input has arrived that the Reader has not returned yet.
 func (s *Socket) HasInput() bool {
-	if p, ok := s.Conn.(*Pipe); ok && p.unread.Load() > 0 {
+	if s.Reader.Pending() > 0 || len(s.ahead) > 0 {
 		return true
 	}
-	return s.Reader.Pending() > 0 || netpoll.Unread(s.Raw) > 0
+	switch c := s.Conn.(type) {
+	case *Pipe:
+		return c.unread.Load() > 0
+	case sockio.Peeker:
+		return c.Peek().Waiting
+	}
+	return netpoll.Unread(s.Raw) > 0
 }
 
 // AheadBytes returns the memory of the input that was read ahead.
-func (s *Socket) AheadBytes() int { return cap(s.ahead) }
+func (s *Socket) AheadBytes() int {
+	bytes, _ := s.peeked()
+	return cap(s.ahead) + bytes
+}
 
 // SetLimits gives the Reader its limits. It is cheap if they are unchanged.
 func (s *Socket) SetLimits(bulkBytesMax, queryBytesMax, memoryMax int64) {

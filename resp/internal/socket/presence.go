@@ -6,10 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
-// Presence asks the kernel whether the client is still there. It reads nothing, so pending input and TLS do not matter.
-// Any goroutine may call it.
+// Presence reports whether the client is still there, even if input is pending. Any goroutine may call it, but only
+// while a command of the client runs, because the owner has to find the input that it peeks at.
 //
 // Over TCP, a client that has closed its socket looks like one that has closed only its sending side, until something
 // is sent to it. A byte would spoil the reply, so frequent keep-alive probes are sent instead. The client's kernel
@@ -30,13 +31,27 @@ func (s *Socket) Presence() caller.Presence {
 	switch {
 	case err != nil, events&pollClosed != 0:
 		return caller.Gone
-	case events&pollInputEnded == 0:
+	case events&pollInputEnded == 0 && !s.endedInBand():
 		return caller.Present
 	}
 	if !s.probing.Swap(true) {
 		s.KeepAlive(silentKeepAlive)
 	}
 	return caller.Silent
+}
+
+// endedInBand reports whether the client has sent the closing alert of TLS, which counts as closing its sending side.
+func (s *Socket) endedInBand() bool {
+	p, ok := s.Conn.(sockio.Peeker)
+	return ok && p.Peek().Ended
+}
+
+// HangUpProbe returns Presence if any input may be a hang-up, as with TLS. It returns nil if the kernel reports them all.
+func (s *Socket) HangUpProbe() func() caller.Presence {
+	if _, ok := s.Conn.(sockio.Peeker); ok {
+		return s.Presence
+	}
+	return nil
 }
 
 // silentKeepAlive is the time between probes. Three that go unanswered end the connection, so a client that is still
