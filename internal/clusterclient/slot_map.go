@@ -16,7 +16,10 @@ import (
 
 // Shard is the status of a shard and the way to reach it. Its id is empty in a cluster without other shards.
 type Shard struct {
-	slots.ShardStatus
+	slots.ShardInfo
+	// Error and Busy are those of slots.ShardStatus.
+	Error string
+	Busy  bool
 	Admin *Admin
 	// Asked is set for the shard of the node that supplied the map.
 	Asked bool
@@ -43,7 +46,7 @@ func FetchSlotMap(ctx context.Context, a *Admin) (SlotMap, error) {
 	var m SlotMap
 	for i := range st.Shards {
 		s := &st.Shards[i]
-		m = append(m, &Shard{*s, a.ForShard(s), s.Shard == st.Self})
+		m = append(m, &Shard{ShardInfo: s.ShardInfo, Error: s.Error, Busy: s.Busy, Admin: a.ForShard(s), Asked: s.Shard == st.Self})
 	}
 	if len(m) == 0 {
 		return nil, fmt.Errorf("the node at %s knows no shards", a.Addr)
