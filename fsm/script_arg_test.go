@@ -18,3 +18,10 @@ func TestScriptArgFollowsTheLevel(t *testing.T) {
 		t.Errorf("at the next level: %q", got)
 	}
 }
+
+func TestScriptsMayNotWaitAtTheLevelOf060(t *testing.T) {
+	got := call(t, atLevel(t, release.Level060), "EVAL", "return redis.pcall('wait', 0, 0).err", "0").Str
+	if got != errCallNoScript {
+		t.Errorf("got %q", got)
+	}
+}

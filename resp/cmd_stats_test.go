@@ -20,6 +20,8 @@ func TestWaitAOF(t *testing.T) {
 		WAITAOF 2 0 0 => (error) ERR value is out of range, value must between 0 and 1
 		WAITAOF 0 -1 0 => (error) ERR value is out of range, must be positive
 		WAITAOF 0 0 -1 => (error) ERR timeout is negative
+		EVAL return(redis.call('waitaof',1,1,0)) 0 => [1, 0]
+		EVAL redis.call('incr','n')return{redis.call('wait',1,0),redis.call('incr','n')} 0 => [0, 2]
 		MULTI => OK
 		WAITAOF 1 1 0 => QUEUED
 		EXEC => [[1, 0]]`)

@@ -3,6 +3,7 @@ package resp
 import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/resp/internal/commands"
+	"github.com/redoubtdb/redoubt/resp/internal/nodecall"
 	"github.com/redoubtdb/redoubt/resp/internal/session"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/wire"
@@ -94,6 +95,11 @@ func (n nodeCommands) Run(client *session.Session, call command.Call) []byte {
 	own.Ctx, own.SawLeader, own.Secure, own.Port = client.Ctx, client.SawLeader, client.Secure, client.Port
 	own.Access, own.Consistency, own.DB = client.Access, client.Consistency, call.DB
 	own.copies = n.srv.memory.LongReads.NewPass(longReader{own})
+	if nodecall.IsWait([]byte(call.Spec.Name)) {
+		// They answer at once, as in a transaction. The applied index covers the caller's writes at whichever node.
+		own.Executing = true
+		own.LastIndex = n.srv.backend.NodeInfo().AppliedIndex
+	}
 	own.w.SetProtocol(wire.RESP3)
 	handlers[call.Spec](own, own.w, call.Args)
 	n.srv.calls.Audit.RecordScripted(client, call, own.w)

@@ -29,6 +29,8 @@ func TestScriptsCallWhatRedisAllows(t *testing.T) {
 			want, got := scriptVerdict(text(t, redis, call...)), scriptVerdict(text(t, ours, call...))
 			switch {
 			case top.Name == "sentinel" || top.Name == "redoubt": // unknown to scripts of both
+			case spec.Name == "wait", spec.Name == "waitaof": // Redis allows them since 7.2.
+				want = "allowed"
 			case spec.Name == "migrate", want == "unknown" && spec.Is(command.NoScript):
 				want = "refused"
 			case want == "unknown", spec.Is(command.Blocking) && spec.InFSM(): // Redis allows those since 7.2.

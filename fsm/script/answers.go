@@ -77,7 +77,7 @@ func (run *scriptRun) askNode(c *lua.Call, args [][]byte) (v lua.Value, failed b
 // nodeCommandName returns the name of a node-local command for the ACL log.
 func nodeCommandName(args [][]byte) string {
 	name := lower(args[0])
-	if len(args) == 1 || name == "info" || name == "lolwut" {
+	if len(args) == 1 || name == "info" || name == "lolwut" || name == "wait" || name == "waitaof" {
 		return name
 	}
 	return name + "|" + lower(args[1])

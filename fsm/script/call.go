@@ -222,7 +222,7 @@ func (run *scriptRun) checkCall(spec *command.Spec, args [][]byte) string {
 		return errCallUnknown
 	case !spec.ArityOK(len(args)):
 		return errCallArity
-	case spec.Is(command.NoScript) && !(spec.Is(command.Blocking) && run.mayCallBlocking()):
+	case spec.Is(command.NoScript) && !run.allowedSinceRedis72(spec):
 		return errCallNoScript
 	}
 	if text := run.aclError(spec, args); text != "" {

@@ -6,6 +6,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/unicode15"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 // These lists name the node-local commands, which bypass the state machine. A script can store the error that it gets
@@ -32,6 +33,9 @@ const (
 // nodeCommandError returns the error that a logged script gets for a node-local command, or "" for any other command.
 func (run *scriptRun) nodeCommandError(args [][]byte) string {
 	name := lower(args[0])
+	if run.mayCountReplicas(name) {
+		return errCallNode
+	}
 	readable, container := slices.Contains(nodeCommands, name), slices.Contains(helpOnlyCommands, name)
 	known := readable || container || slices.Contains(noScriptCommands, name)
 	if run.tx.State.Level >= engine.LevelCommands {
@@ -45,6 +49,19 @@ func (run *scriptRun) nodeCommandError(args [][]byte) string {
 		return errCallNoScript
 	}
 	return ""
+}
+
+// levelWaitInScripts is the level from which scripts may call WAIT and WAITAOF, as in Redis 7.2.
+const levelWaitInScripts = release.Level070
+
+// mayCountReplicas reports whether name is WAIT or WAITAOF, and allowed. The node answers them at once.
+func (run *scriptRun) mayCountReplicas(name string) bool {
+	return (name == "wait" || name == "waitaof") && run.tx.HasLevel(levelWaitInScripts)
+}
+
+// allowedSinceRedis72 reports whether a script may call a command although it has the flag NoScript of Redis 7.0.
+func (run *scriptRun) allowedSinceRedis72(spec *command.Spec) bool {
+	return run.mayCountReplicas(spec.Name) || (spec.Is(command.Blocking) && run.mayCallBlocking())
 }
 
 // isNodeLocal reports whether a command returned by lookup is node-local.

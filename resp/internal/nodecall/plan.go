@@ -51,6 +51,12 @@ func IsPublish(name []byte) bool {
 	return command.IsWord(name, "publish") || command.IsWord(name, "spublish")
 }
 
+// IsWait reports whether a command's name is that of WAIT or WAITAOF. They are not among nodeCommands, because the
+// scripts of job queues are full of the word "wait", and must not be taken to ask the node.
+func IsWait(name []byte) bool {
+	return command.IsWord(name, "wait") || command.IsWord(name, "waitaof")
+}
+
 // nodeCommands are the commands of which a node answers at least some calls.
 var nodeCommands = strings.Fields(`info pubsub cluster command memory lastsave slowlog commandlog lolwut asking readonly
 	readwrite acl client config latency module hotkeys`)
@@ -106,7 +112,8 @@ func (p *Plan) MayAsk(call [][]byte) bool {
 	in := inputOf(call)
 	return len(p.learned) > 0 || slices.ContainsFunc(p.sites, func(s site) bool {
 		if len(s.args) > 0 {
-			return s.asks(s.args[:1].fill(in))
+			name := s.args[:1].fill(in)
+			return s.asks(name) || IsWait(name[0])
 		}
 		return s.used || p.named || s.inArgs(in) >= 0
 	})

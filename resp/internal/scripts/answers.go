@@ -185,6 +185,7 @@ func (n *Node) lookupForScript(args [][]byte) (spec *command.Spec, errText strin
 		return nil, command.ErrScriptUnknown
 	case !spec.ArityOK(len(args)):
 		return nil, command.ErrScriptArity
+	case nodecall.IsWait(args[0]):
 	case spec.Is(command.NoScript), spec.InFSM(), !n.commands.Handles(spec), !nodecall.IsNodeCommand(args[0]):
 		return nil, command.ErrScriptNoScript
 	}

@@ -110,8 +110,10 @@ func (e Env) countReplicas(w *wire.Writer, want int64, timeout []byte, count cou
 // after the timeout (0 means none), a disconnect or a shutdown. Losing leadership is an error, as it is for a Redis
 // master that becomes a replica.
 func (e Env) waitReplicas(want int, timeout time.Duration, count counter) (got int, errText string) {
-	e.Client.BeginBlocked(timeout.Milliseconds())
-	defer e.Client.EndBlocked()
+	if !e.Session.Executing {
+		e.Client.BeginBlocked(timeout.Milliseconds())
+		defer e.Client.EndBlocked()
+	}
 	forever, over := timeout == 0, time.Now().Add(timeout)
 	for {
 		slice := waitPollPeriod
