@@ -24,8 +24,8 @@ const (
 )
 
 // spellIntegers rewrites the whole numbers among args that do not look like integers, such as "-0" and "1e+18".
-// Redis 8 does so for all arguments. Here it is done only where the command expects an integer, because keys and members
-// may have been stored with the other text, and the script must go on finding them.
+// Redis 8 does so for all arguments. Here it is done only where the command expects an integer, because keys and
+// members may have been stored with the other text, and the script must go on finding them.
 func (run *scriptRun) spellIntegers(c *lua.Call, spec *command.Spec, args [][]byte) {
 	values := c.Args()
 	if spec == nil || !slices.ContainsFunc(values, isDisguisedInteger) || !run.tx.HasLevel(levelWholeNumbers) {

@@ -1,5 +1,5 @@
-// Package intargs finds the arguments of a call that its command reads as integers. It follows the command's syntax from
-// left to right, in time that is linear in the call. Its functions are pure.
+// Package intargs finds the arguments of a call that its command reads as integers. It follows the command's syntax
+// from left to right, in time that is linear in the call. Its functions are pure.
 //
 // The results of scripts depend on the answer, so a test of package fsm pins the integers of each command.
 package intargs
