@@ -52,8 +52,9 @@ func (s *slab[T]) growForAppend(items []T) []T {
 	return grown[:copy(grown, items)]
 }
 
-// keep exempts items from the next sweep, if they are in the slab.
-func (s *slab[T]) keep(items []T) {
+// keep exempts items from the next sweep, if they are in the slab. It and sweep are not methods, because every
+// package that can reach the arena would compile those again.
+func keep[T any](s *slab[T], items []T) {
 	if len(items) == 0 || s.used == 0 {
 		return
 	}
@@ -65,10 +66,10 @@ func (s *slab[T]) keep(items []T) {
 	}
 }
 
-func (s *slab[T]) keepOne(item *T) { s.keep(unsafe.Slice(item, 1)) }
+func keepOne[T any](s *slab[T], item *T) { keep(s, unsafe.Slice(item, 1)) }
 
 // sweep zeroes the other items. To Go a slab is one object, so they would keep alive whatever they point to.
-func (s *slab[T]) sweep() {
+func sweep[T any](s *slab[T]) {
 	for i, kept := range s.kept[:s.used] {
 		if !kept {
 			clear(s.items[i : i+1])
@@ -78,13 +79,13 @@ func (s *slab[T]) sweep() {
 }
 
 func (a *arena) sweep() {
-	a.tables.sweep()
-	a.entries.sweep()
-	a.values.sweep()
-	a.frames.sweep()
-	a.functions.sweep()
-	a.cells.sweep()
-	a.upvalues.sweep()
+	sweep(&a.tables)
+	sweep(&a.entries)
+	sweep(&a.values)
+	sweep(&a.frames)
+	sweep(&a.functions)
+	sweep(&a.cells)
+	sweep(&a.upvalues)
 }
 
 func (s *slab[T]) reset() {

@@ -89,8 +89,8 @@ func (m *marker) visit(v Value) {
 		m.bytes += LiveStringBytes + int64(v.n)
 	case *Table:
 		if o.readonly { // Runs share it, unless it is a copy of a library's globals.
-			m.tables.keepOne(o)
-			m.entries.keep(o.ents)
+			keepOne(&m.tables, o)
+			keep(&m.entries, o.ents)
 			return
 		}
 		m.mark(o, &o.epoch)
@@ -128,7 +128,7 @@ func (m *marker) drain() {
 		case *Coroutine:
 			m.scanCoroutine(o)
 		case *cell:
-			m.cells.keepOne(o)
+			keepOne(&m.cells, o)
 			m.bytes += cellBytes
 			m.visit(o.v)
 		}
@@ -136,7 +136,7 @@ func (m *marker) drain() {
 }
 
 func (m *marker) scanValues(values []Value) {
-	m.values.keep(values)
+	keep(&m.values, values)
 	m.bytes += int64(len(values)) * valueBytes
 	for _, v := range values {
 		m.visit(v)
@@ -144,8 +144,8 @@ func (m *marker) scanValues(values []Value) {
 }
 
 func (m *marker) scanTable(t *Table) {
-	m.tables.keepOne(t)
-	m.entries.keep(t.ents)
+	keepOne(&m.tables, t)
+	keep(&m.entries, t.ents)
 	m.bytes += tableBytes + int64(max(len(t.ents)*entryBytes, cap(t.ents)*entrySlotBytes))
 	m.scanValues(t.arr[:cap(t.arr)])
 	for _, e := range t.ents {
@@ -158,8 +158,8 @@ func (m *marker) scanTable(t *Table) {
 }
 
 func (m *marker) scanFunction(f *Function) {
-	m.functions.keepOne(f)
-	m.upvalues.keep(f.cells)
+	keepOne(&m.functions, f)
+	keep(&m.upvalues, f.cells)
 	m.bytes += functionBytes + 8*int64(len(f.cells))
 	for _, c := range f.cells {
 		m.visit(Value{o: c})
@@ -175,7 +175,7 @@ func (m *marker) scanCoroutine(t *Coroutine) {
 		if f == nil {
 			break
 		}
-		m.frames.keepOne(f)
+		keepOne(&m.frames, f)
 		m.bytes += frameBytes
 		m.visit(FunctionValue(f.fn))
 		m.scanValues(f.varargs)
