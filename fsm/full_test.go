@@ -78,6 +78,17 @@ func TestWhatWorksWhenMemoryIsFull(t *testing.T) {
 	}
 }
 
+func TestScriptWithoutRoomCopiesLittle(t *testing.T) {
+	m := withRoom(t, -1, "CMS.INITBYDIM cms 200000 5", "SETRANGE job 500 x")
+	const source = "redis.call('del', 'job') for i = 1, ARGV[1] do redis.call('CMS.INCRBY', 'cms', i, 1) end"
+	if got := call(t, m, "EVAL", source, "0", "500"); !isOOM(got) {
+		t.Errorf("many pages: %s", replytest.Render(got))
+	}
+	if got := call(t, m, "EVAL", source, "0", "1"); got.IsError() {
+		t.Errorf("few pages: %s", got.Str)
+	}
+}
+
 func TestReserveForStagedWrites(t *testing.T) {
 	m := fullMachine(t, oom.LevelReserves, 1)
 	name := strings.Repeat("n", 600_000) // The reserve is an eighth of 8 MB.

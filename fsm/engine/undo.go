@@ -122,6 +122,10 @@ func (tx *Tx) Overwrite(bytes int, r command.Reply) bool {
 	fits := tx.Borrow(bytes, r)
 	if fits {
 		tx.State.Undo.released += int64(bytes)
+		// A script may go on storing without room, so only its working memory bounds these copies.
+		if tx.Scripted && tx.Room() < 0 && tx.HasLevel(release.Level070) {
+			tx.budget.held += int64(bytes)
+		}
 	}
 	return fits
 }

@@ -12,7 +12,7 @@ import (
 // overdraftBytesMax is how far a run that has no room may grow the data before it has removed as much.
 const overdraftBytesMax = 64 << 10
 
-// overdraft lets a script store although the budget has no room, if it leaves the data no larger in the end. A script
+// overdraft lets a script store although the budget has no room, if it leaves the data smaller in the end. A script
 // that removes jobs usually also counts them, or adds an event.
 type overdraft struct {
 	dataBefore int64
@@ -37,7 +37,7 @@ func (o *overdraft) admits(tx *engine.Tx, bytes int64) bool {
 // settle returns the error of a run that has ended with err. That is a fatal one if the run has not paid back.
 func (o *overdraft) settle(tx *engine.Tx, st *lua.State, err *lua.Error) *lua.Error {
 	commits := err == nil || !err.Fatal
-	if commits && o.used && dataBytes(tx) > o.dataBefore {
+	if commits && o.used && dataBytes(tx) >= o.dataBefore {
 		return st.Protect(st.Exhaust)
 	}
 	return err
