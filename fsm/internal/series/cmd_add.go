@@ -21,8 +21,9 @@ const (
 // target is the series to which a call adds a sample. It is new if item is nil.
 type target struct {
 	*Series
-	key  []byte
-	item *store.Item
+	key      []byte
+	item     *store.Item
+	backfill *backfill
 }
 
 // findTarget looks up the key of a call, or makes a series from its options, and asks the budget for a sample.
@@ -47,36 +48,53 @@ func (s *Series) ignores(added samples.Sample) bool {
 	return isSoon && math.Abs(added.Value-last.Value) <= s.ignoredDifference
 }
 
-// offer adds a sample if the series takes it, and replies in any case.
-func (t target) offer(tx *engine.Tx, s samples.Sample, onDuplicate policy, r command.Reply) (added bool) {
+// outcome is what has become of a sample. Its reply is the error, or else the time.
+type outcome struct {
+	err   string
+	time  int64
+	added bool
+}
+
+func (o outcome) answer(r command.Reply) (added bool) {
+	if o.err != "" {
+		return sketch.Refuse(r, o.err)
+	}
+	r.Int(o.time)
+	return o.added
+}
+
+// offer adds a sample if the series takes it.
+func (t target) offer(tx *engine.Tx, s samples.Sample, onDuplicate policy) outcome {
 	switch {
 	case s.Time < t.Horizon():
-		return sketch.Refuse(r, errExpired)
+		return outcome{err: errExpired}
 	case onDuplicate == keepLast && t.ignores(s):
-		r.Int(t.samples.Last().Time)
-		return false
+		return outcome{time: t.samples.Last().Time}
 	case t.endsBefore(s.Time):
-	case !t.canRefresh(tx, s.Time):
-		return sketch.Refuse(r, errLargeBuckets)
+	case t.backfill != nil && s.Time < t.samples.Last().Time:
+		t.backfill.hold(store.UnsafeString(t.key), s, t.Horizon(), len(t.backfill.outcomes))
+		return outcome{time: s.Time, added: true}
+	case t.backfill == nil && !t.canRefresh(tx, s.Time):
+		return outcome{err: errLargeBuckets}
 	default:
 		if old, taken := t.first(tx, samples.Span{From: s.Time, To: s.Time}, samples.Ascending); taken {
 			value, allowed := onDuplicate.resolve(old.Value, s.Value)
 			if !allowed {
-				return sketch.Refuse(r, errDuplicate)
+				return outcome{err: errDuplicate}
 			}
 			s.Value = value
 		}
 	}
 	e := beginEdit(tx, t.key, t.item, t.Series)
+	e.backfill = t.backfill
 	e.add(s)
 	e.save()
-	r.Int(s.Time)
-	return true
+	return outcome{time: s.Time, added: true}
 }
 
 func hasReplicas(tx *engine.Tx) bool { return tx.State.Propagation.Listen != nil }
 
-func timeArg(s samples.Sample) []byte { return strconv.AppendInt(nil, s.Time, 10) }
+func timeArg(t int64) []byte { return strconv.AppendInt(nil, t, 10) }
 
 func add(tx *engine.Tx, c *command.Call, r command.Reply) {
 	p := newParser(c, 4)
@@ -92,51 +110,13 @@ func add(tx *engine.Tx, c *command.Call, r command.Reply) {
 	if t.item != nil {
 		onDuplicate = p.policy("on_duplicate", t.policy)
 	}
-	if !p.done(r) || !t.offer(tx, s, onDuplicate, r) {
+	if !p.done(r) || !t.offer(tx, s, onDuplicate).answer(r) {
 		return
 	}
 	tx.Event(command.EventModule, "ts.add", t.key)
 	if hasReplicas(tx) {
-		tx.Propagate(slices.Replace(slices.Clone(c.Args), 2, 3, timeArg(s))...)
+		tx.Propagate(slices.Replace(slices.Clone(c.Args), 2, 3, timeArg(s.Time))...)
 	}
-}
-
-func madd(tx *engine.Tx, c *command.Call, r command.Reply) {
-	if len(c.Args)%3 != 1 {
-		r.Error(errArity(c))
-		return
-	}
-	if !reserveEdits(tx, c.Args[1:], 3, r) {
-		return
-	}
-	forReplicas := c.Args[:1:1]
-	r.Array(len(c.Args) / 3)
-	for args := range slices.Chunk(c.Args[1:], 3) {
-		if s, added := addOne(tx, args, r); added && hasReplicas(tx) {
-			forReplicas = append(forReplicas, args[0], timeArg(s), args[2])
-		}
-	}
-	if len(forReplicas) > 1 {
-		tx.Propagate(forReplicas...)
-	}
-}
-
-// addOne handles a key, a time and a value of TS.MADD.
-func addOne(tx *engine.Tx, args [][]byte, r command.Reply) (s samples.Sample, added bool) {
-	var p parser
-	s = p.sample(tx, args[1], args[2])
-	it := tx.Lookup(args[0])
-	switch t := (target{Of(it), args[0], it}); {
-	case !p.done(r):
-	case t.Series == nil:
-		r.Error(errNoSeries)
-	case isOverworked(tx):
-		r.Error(sketch.ErrWork)
-	case t.offer(tx, s, t.policy, r):
-		tx.Event(command.EventModule, "ts.add", t.key)
-		return s, true
-	}
-	return s, false
 }
 
 // incrBy returns the executor of TS.INCRBY for the sign 1, and of TS.DECRBY for -1.
@@ -154,10 +134,10 @@ func incrBy(sign float64) engine.Executor {
 		case !p.done(r):
 		case s.Time < last.Time:
 			r.Error(errNotLatest)
-		case t.offer(tx, s, keepLast, r):
+		case t.offer(tx, s, keepLast).answer(r):
 			tx.Event(command.EventGeneric, c.Spec.Name, t.key)
 			if hasReplicas(tx) { // Redis reads the first TIMESTAMP.
-				tx.Propagate(slices.Concat(c.Args[:3], [][]byte{[]byte("TIMESTAMP"), timeArg(s)}, p.options)...)
+				tx.Propagate(slices.Concat(c.Args[:3], [][]byte{[]byte("TIMESTAMP"), timeArg(s.Time)}, p.options)...)
 			}
 		}
 	}

@@ -17,6 +17,7 @@ type edit struct {
 	patch *patch.Patch
 	// formerHorizon is the horizon before the edit.
 	formerHorizon int64
+	backfill      *backfill
 }
 
 // beginEdit takes the series of an item, or a new one without an item.
@@ -33,6 +34,9 @@ func (e *edit) save() {
 	if horizon := e.Horizon(); horizon < e.formerHorizon { // Hidden samples may have come back.
 		e.patch.AddSamples(horizon, e.formerHorizon-1)
 	}
+	if e.patch != nil && e.Horizon() > 0 { // After each change a feed asks for the samples that have not expired.
+		e.samples.Bookmark(e.Horizon())
+	}
 	e.tx.Store(e.key, e.item, e.Series)
 }
 
@@ -43,33 +47,48 @@ func (e *edit) saveAndNotify(event string) {
 
 // put adds or replaces a sample. It does not run the rules.
 func (e *edit) put(s samples.Sample) {
-	if !e.endsBefore(s.Time) {
+	chunks, horizon, appends := e.samples.ChunkCount(), e.Horizon(), e.endsBefore(s.Time)
+	if appends {
+		e.patch.AppendSample(e.samples.Last().Time, patch.Sample(s))
+		e.samples.Append(s)
+	} else {
 		e.patch.AddSamples(s.Time, s.Time)
 		e.tx.Spend(e.samples.Put(s) * (decodeSteps + encodeSteps))
+	}
+	if e.samples.ChunkCount() > chunks && (appends || e.tx.HasLevel(levelBatches)) {
+		// With the former horizon, one sample with a wrong time removes nothing, and TS.DEL can undo it.
+		e.trim(horizon)
+	}
+}
+
+// trim removes the chunks that end before a horizon. It is due whenever the series has got another chunk.
+func (e *edit) trim(horizon int64) {
+	if p := e.backfill.find(store.UnsafeString(e.key)); p != nil {
+		p.trimBefore = horizon
 		return
 	}
-	// Beginning after the last sample lets the patch join a run of new ones.
-	e.patch.AddSamples(min(e.samples.Last().Time+1, s.Time), s.Time)
-	chunks, horizon := e.samples.ChunkCount(), e.Horizon()
-	e.samples.Append(s)
-	if e.samples.ChunkCount() > chunks {
-		// With the former horizon, one sample with a wrong time removes nothing, and TS.DEL can undo it.
-		e.samples.Trim(horizon)
-		e.tx.Spend((chunks + 1 - e.samples.ChunkCount()) * lookupSteps)
-		if e.samples.ChunkCount() <= chunks {
-			e.patch.RemoveSamples(0, horizon-1)
-		}
+	chunks := e.samples.ChunkCount()
+	e.samples.Trim(horizon)
+	if removed := chunks - e.samples.ChunkCount(); removed > 0 {
+		e.tx.Spend(removed * lookupSteps)
+		e.patch.RemoveSamples(0, horizon-1)
 	}
 }
 
 // remove deletes the samples of a span, and returns their number. It does not run the rules.
 func (e *edit) remove(span samples.Span) int {
 	count, chunks := e.samples.Len(), e.samples.ChunkCount()
-	encoded := e.samples.Delete(span)
-	e.tx.Spend(encoded*(decodeSteps+encodeSteps) + max(chunks-e.samples.ChunkCount(), 0)*lookupSteps)
+	kept, steps := e.samples.Delete(span), decodeSteps+encodeSteps
+	if e.samples.Len() == count && e.tx.HasLevel(levelBatches) {
+		steps = decodeSteps
+	}
+	e.tx.Spend(kept*steps + max(chunks-e.samples.ChunkCount(), 0)*lookupSteps)
 	e.patch.RemoveSamples(span.From, span.To)
 	return count - e.samples.Len()
 }
+
+// stored returns the series at a key or nil, for an estimate. It has no effects, and the key may have expired.
+func stored(tx *engine.Tx, key []byte) *Series { return Of(tx.Keyspace.Get(tx.HashOf(key), key)) }
 
 // sampleBytes is the most that a sample takes on average, with its share of the smallest chunk.
 const sampleBytes = 64
@@ -86,7 +105,7 @@ func reserveEdits(tx *engine.Tx, keys [][]byte, stride int, r command.Reply) boo
 	growth, copies := 0, 0
 	copied := map[*Series]bool{}
 	for i := 0; i < len(keys); i += stride {
-		s := Of(tx.Keyspace.Get(tx.HashOf(keys[i]), keys[i]))
+		s := stored(tx, keys[i])
 		if s == nil {
 			continue
 		}

@@ -21,6 +21,7 @@ type row struct {
 	key     string
 	labels  labels.Set
 	samples []samples.Sample
+	cells   []cell   // what a reduction has made of the samples of this row and of others in its group
 	sources []string // the keys of a group
 }
 
@@ -67,6 +68,9 @@ func (rd *reading) localRows(f labels.Filter, rowOf rowFunc) (rows []row) {
 		}
 		if f.Accepts(s.labels) && rd.afford(replySteps, rowBytes) {
 			rows = append(rows, rowOf(key, s))
+			if rd.afterRow != nil {
+				rd.afterRow(rows)
+			}
 		}
 	}
 	return rows
@@ -92,13 +96,17 @@ func (rd *reading) candidates(f labels.Filter) []string {
 	}
 }
 
+// hasCells is added to the number of labels of a row in a share that ends with cells.
+const hasCells = 1 << 20
+
 // A share is a sequence of rows, in uvarints and strings:
 //
 //	key  labels { name  value }*  samples { time  the bits of the value }*
+//	[ cells { time  count  the bits of A and B }* ]
 func (rd *reading) sendShare(rows []row) {
 	size := 0
 	for _, w := range rows {
-		size += keyBytes + len(w.key) + w.labels.Bytes() + len(w.samples)*2*binary.MaxVarintLen64
+		size += keyBytes + len(w.key) + w.labels.Bytes() + (2*len(w.samples)+4*len(w.cells))*binary.MaxVarintLen64
 	}
 	if !rd.afford(size/sketch.StepBytes, size) {
 		return
@@ -115,13 +123,23 @@ func (rd *reading) sendShare(rows []row) {
 }
 
 func (w row) appendTo(dst []byte) []byte {
-	dst = store.AppendNumbers(store.AppendString(dst, w.key), uint64(len(w.labels)))
+	header := uint64(len(w.labels))
+	if len(w.cells) > 0 {
+		header |= hasCells
+	}
+	dst = store.AppendNumbers(store.AppendString(dst, w.key), header)
 	for _, l := range w.labels {
 		dst = store.AppendString(store.AppendString(dst, l.Name), l.Value)
 	}
 	dst = store.AppendNumbers(dst, uint64(len(w.samples)))
 	for _, s := range w.samples {
 		dst = store.AppendNumbers(dst, uint64(s.Time), math.Float64bits(s.Value))
+	}
+	if len(w.cells) > 0 {
+		dst = store.AppendNumbers(dst, uint64(len(w.cells)))
+	}
+	for _, c := range w.cells {
+		dst = store.AppendNumbers(dst, uint64(c.time), uint64(c.Count), math.Float64bits(c.A), math.Float64bits(c.B))
 	}
 	return dst
 }
@@ -142,7 +160,8 @@ func (rd *reading) mergeShares(shares []command.SearchShare) (rows []row) {
 
 func (rd *reading) readRow(d *store.Decoder) (w row) {
 	w.key = store.UnsafeString(d.Bytes())
-	w.labels = make(labels.Set, min(d.Count(), labelsMax))
+	header := d.Uvarint()
+	w.labels = make(labels.Set, min(header&^hasCells, labelsMax))
 	for i := range w.labels {
 		w.labels[i] = labels.Label{Name: store.UnsafeString(d.Bytes()), Value: store.UnsafeString(d.Bytes())}
 	}
@@ -152,5 +171,20 @@ func (rd *reading) readRow(d *store.Decoder) (w row) {
 	for i := range w.samples {
 		w.samples[i] = samples.Sample{Time: int64(d.Uvarint()), Value: math.Float64frombits(d.Uvarint())}
 	}
+	if header&hasCells != 0 {
+		w.cells = rd.readCells(d)
+	}
 	return w
+}
+
+func (rd *reading) readCells(d *store.Decoder) (cells []cell) {
+	if n := d.Count(); rd.afford(n*encodeSteps, n*cellBytes) {
+		cells = make([]cell, n)
+	}
+	for i := range cells {
+		c := &cells[i]
+		c.time, c.Count = int64(d.Uvarint()), int64(d.Uvarint())
+		c.A, c.B = math.Float64frombits(d.Uvarint()), math.Float64frombits(d.Uvarint())
+	}
+	return cells
 }

@@ -10,26 +10,52 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/series/labels"
 	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 )
 
-// answerGroups implements GROUPBY. As in Redis, each series is read in ascending order, whatever the reply's.
+// answerGroups implements GROUPBY.
 func (m *multiRange) answerGroups(rd *reading, c *command.Call) {
+	if rd.tx.Logged() && !rd.tx.HasLevel(levelBatches) {
+		m.answerGroupsUnfolded(rd, c)
+		return
+	}
+	x := reduction{multiRange: m, rd: rd, heads: map[string]int{}}
+	rd.reduces = true
+	if shards := rd.tx.Searches; shards == nil || shards.Share == nil || shards.Format >= seriesinfo.ShareFormatCells {
+		rd.afterRow = x.foldIfDue
+	}
+	if rows, ok := m.gatherMembers(rd, c, x.read); ok {
+		x.fold(rows)
+		m.replyGroups(rd, m.group(rd, rows, x.results))
+	}
+}
+
+// answerGroupsUnfolded holds the samples of all series at once. Below levelBatches, an entry must be charged for that.
+func (m *multiRange) answerGroupsUnfolded(rd *reading, c *command.Call) {
 	each := m.query
 	if each.order == samples.Descending {
 		each.order, each.count = samples.Ascending, math.MaxInt64
 	}
-	rows, ok := rd.gatherAll(c, m.filter, func(key string, s *Series) row {
+	read := func(key []byte, s *Series) []samples.Sample { return rd.run(&each, key, s) }
+	results := func(members []row) []samples.Sample { return reduce(m.reducer, rd.interleave(members)) }
+	if rows, ok := m.gatherMembers(rd, c, read); ok {
+		m.replyGroups(rd, m.group(rd, rows, results))
+	}
+}
+
+// gatherMembers returns rows that have the label of their group, or none.
+func (m *multiRange) gatherMembers(rd *reading, c *command.Call, read func([]byte, *Series) []samples.Sample) ([]row, bool) {
+	return rd.gatherAll(c, m.filter, func(key string, s *Series) row {
 		w := rd.newRow(key, s, shownLabels{})
 		if value, found := s.labels.Get(m.groupBy); found {
 			w.labels = labels.Set{{Name: m.groupBy, Value: value}}
-			w.samples = rd.run(&each, store.UnsafeBytes(key), s)
+			w.samples = read(store.UnsafeBytes(key), s)
 		}
 		return w
 	})
-	if !ok {
-		return
-	}
-	groups := m.group(rd, rows)
+}
+
+func (m *multiRange) replyGroups(rd *reading, groups []row) {
 	if rd.failed {
 		return
 	}
@@ -41,7 +67,7 @@ func (m *multiRange) answerGroups(rd *reading, c *command.Call) {
 }
 
 // group reduces the rows that have the same label, and leaves out those that have none.
-func (m *multiRange) group(rd *reading, rows []row) (groups []row) {
+func (m *multiRange) group(rd *reading, rows []row, results func(members []row) []samples.Sample) (groups []row) {
 	rows = slices.DeleteFunc(rows, func(w row) bool { return len(w.labels) == 0 })
 	slices.SortStableFunc(rows, func(a, b row) int { return strings.Compare(a.labels[0].Value, b.labels[0].Value) })
 	for len(rows) > 0 && !rd.failed {
@@ -49,7 +75,7 @@ func (m *multiRange) group(rd *reading, rows []row) (groups []row) {
 		for i := 0; i < len(rows) && rows[i].labels[0] == g.labels[0]; i++ {
 			g.sources = append(g.sources, rows[i].key)
 		}
-		g.samples = reduce(m.reducer, rd.interleave(rows[:len(g.sources)]))
+		g.samples = results(rows[:len(g.sources)])
 		if m.order == samples.Descending {
 			slices.Reverse(g.samples)
 		}
@@ -86,15 +112,11 @@ func (rd *reading) interleave(rows []row) (all []samples.Sample) {
 func reduce(f bucket.Func, all []samples.Sample) []samples.Sample {
 	results := all[:0]
 	for len(all) > 0 {
-		n, result := 1, samples.Sample{Time: all[0].Time, Value: samples.NaN}
+		n, result := 1, samples.Sample{Time: all[0].Time}
 		for n < len(all) && all[n].Time == result.Time {
 			n++
 		}
-		if numbers := slices.DeleteFunc(all[:n], isNaN); len(numbers) > 0 {
-			summary := bucket.NewSummary(f, samples.Span{})
-			summary.Add(numbers)
-			result.Value = summary.Result()
-		}
+		result.Value = bucket.Partial{}.Add(f, slices.DeleteFunc(all[:n], isNaN)).Result(f)
 		results, all = append(results, result), all[n:]
 	}
 	return results

@@ -28,6 +28,12 @@ type reading struct {
 	// results are those of the current series, which may have wanted more.
 	results []samples.Sample
 	wanted  int64
+	// keepsLast, unless it is 0, is how many of the last results are needed.
+	keepsLast int64
+	// reduces is set if the results go into a reduction, and not into the reply.
+	reduces bool
+	// afterRow, unless it is nil, is given the local rows so far whenever there is a new one.
+	afterRow func([]row)
 }
 
 func (rd *reading) fail(text string) {
@@ -53,21 +59,36 @@ func (rd *reading) afford(steps, bytes int) bool {
 
 func (rd *reading) wantsMore() bool { return rd.wanted > 0 && !rd.failed }
 
-// Emit implements bucket.Output. It grows the results itself, so that all builds charge the same.
+// Emit implements bucket.Output.
 func (rd *reading) Emit(s samples.Sample) bool {
 	if !rd.wantsMore() {
 		return false
 	}
-	if n := len(rd.results); n == cap(rd.results) {
-		more := int(min(int64(n+4), rd.wanted))
-		if !rd.afford(more*replySteps, (n+more)*resultBytes) {
-			return false
-		}
-		rd.results = append(make([]samples.Sample, 0, n+more), rd.results...)
-		rd.tx.Repay(n * resultBytes)
+	if len(rd.results) == cap(rd.results) && !rd.makeRoom() {
+		return false
 	}
 	rd.results = append(rd.results, s)
 	rd.wanted--
+	return true
+}
+
+// makeRoom drops results or grows their slice. It does not leave that to append, so that all builds charge the same.
+func (rd *reading) makeRoom() bool {
+	n, steps := len(rd.results), replySteps
+	if rd.reduces {
+		steps = encodeSteps
+	}
+	if 0 < rd.keepsLast && rd.keepsLast <= int64(n/2) {
+		dropped := n - int(rd.keepsLast)
+		rd.results = slices.Delete(rd.results, 0, dropped)
+		return rd.afford(dropped*steps, 0)
+	}
+	more := int(min(int64(n+4), rd.wanted))
+	if !rd.afford(more*steps, (n+more)*resultBytes) {
+		return false
+	}
+	rd.results = append(make([]samples.Sample, 0, n+more), rd.results...)
+	rd.tx.Repay(n * resultBytes)
 	return true
 }
 

@@ -3,10 +3,12 @@ package series
 import (
 	"slices"
 
+	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/fsm/internal/series/bucket"
 	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
+	"github.com/redoubtdb/redoubt/fsm/store"
 )
 
 // rule writes one sample to its destination for each bucket of its source. The bucket of the source's last sample is
@@ -34,6 +36,11 @@ func (u *rule) openSample() samples.Sample {
 func (e *edit) add(s samples.Sample) {
 	appends, previous := e.endsBefore(s.Time), e.samples.Last()
 	e.put(s)
+	if !appends && e.backfill != nil && len(e.rules) > 0 {
+		p := e.backfill.pendingFor(store.UnsafeString(e.key))
+		p.changes = append(p.changes, change{s.Time, e.Horizon()})
+		return
+	}
 	e.tx.Spend(len(e.rules) * encodeSteps)
 	for i := 0; i < len(e.rules); {
 		u := &e.rules[i]
@@ -66,8 +73,15 @@ func (e *edit) openBucket(u *rule, previous, s samples.Sample) {
 }
 
 func (e *edit) writeResult(u *rule, result samples.Sample) {
-	if it := u.destinationItem(e.tx, e.key); result.Time >= Of(it).Horizon() {
+	it := u.destinationItem(e.tx, e.key)
+	switch destination := Of(it); {
+	case result.Time < destination.Horizon():
+	case e.backfill != nil && result.Time < destination.samples.Last().Time:
+		e.backfill.hold(u.destination, result, destination.Horizon(), ruleResult)
+		e.tx.Event(command.EventModule, "ts.add:dest", store.UnsafeBytes(u.destination))
+	default:
 		d := editLinked(e.tx, it)
+		d.backfill = e.backfill
 		d.put(result)
 		d.saveAndNotify("ts.add:dest")
 	}
@@ -105,11 +119,16 @@ func (s *Series) canRefresh(tx *engine.Tx, t int64) bool {
 
 // refresh computes a bucket again, unless it is empty.
 func (e *edit) refresh(u *rule, span samples.Span) {
-	switch summary, found := e.summarize(e.tx, u.summary.Func, span); {
-	case !found:
-	case span.Has(e.samples.Last().Time):
+	if summary, found := e.summarize(e.tx, u.summary.Func, span); found {
+		e.setBucket(u, span, summary)
+	}
+}
+
+// setBucket keeps the summary of the open bucket, and writes that of any other.
+func (e *edit) setBucket(u *rule, span samples.Span, summary bucket.Summary) {
+	if span.Has(e.samples.Last().Time) {
 		u.open, u.summary = span.From, summary
-	default:
+	} else {
 		e.writeResult(u, samples.Sample{Time: span.From, Value: summary.Result()})
 	}
 }

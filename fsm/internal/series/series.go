@@ -16,9 +16,13 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/internal/series/samples"
 	"github.com/redoubtdb/redoubt/fsm/internal/sketch"
 	"github.com/redoubtdb/redoubt/fsm/store"
+	"github.com/redoubtdb/redoubt/internal/base/release"
 )
 
 const kind store.Kind = 13
+
+// levelBatches is the level from which TS.MADD has a backfill, GROUPBY has a reduction, and late samples cause trims.
+const levelBatches = release.Level070
 
 // The limits of one series.
 const (
@@ -162,6 +166,14 @@ func (s *Series) LeastSamples() int {
 	return n
 }
 
+// KnownSamples is samples.List.KnownSince for the samples that have not expired.
+func (s *Series) KnownSamples(enough int) (n int, earliest int64) {
+	return s.samples.KnownSince(s.Horizon(), enough)
+}
+
+// NewReader returns a reader that sees expired samples too.
+func (s *Series) NewReader() *samples.Reader { return s.samples.NewReader() }
+
 // Batches is samples.List.Batches without the expired samples.
 func (s *Series) Batches(span samples.Span, order samples.Order) iter.Seq2[[]samples.Sample, int] {
 	span.From = max(span.From, s.Horizon())
@@ -198,6 +210,7 @@ const (
 	decodeSteps = 1  // for a sample
 	encodeSteps = 3  // for a sample
 	replySteps  = 20 // for a sample or a label
+	lateSteps   = 40 // for holding back and sorting a sample
 	lookupSteps = 30 // for a key or a chunk
 )
 

@@ -74,3 +74,7 @@ func CheckSource(ask Ask) error {
 	}
 	return nil
 }
+
+// ShareFormatCells follows command.SearchFormatPaged. A node that asks other shards with it can read the partial
+// aggregates of GROUPBY. Shares mark those themselves and keep their format, so the shards may run different builds.
+const ShareFormatCells = 2

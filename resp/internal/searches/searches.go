@@ -11,6 +11,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/caller"
+	"github.com/redoubtdb/redoubt/internal/base/seriesinfo"
 	"github.com/redoubtdb/redoubt/internal/base/tick"
 	"github.com/redoubtdb/redoubt/resp/internal/longread"
 )
@@ -85,7 +86,7 @@ func (r *Reads) endWait() {
 func (r *Reads) AwaitShares(ctx context.Context, who caller.Caller, ask AskFunc) (refusal string) {
 	r.began = time.Now()
 	r.askShards = func() (refusal string) {
-		who.Format, who.Wanted = command.SearchFormatPaged, r.Wanted
+		who.Format, who.Wanted = seriesinfo.ShareFormatCells, r.Wanted
 		ctx, cancel := context.WithCancel(caller.NewContext(ctx, who))
 		r.releaseShares = cancel
 		r.Shares, refusal = ask(ctx)

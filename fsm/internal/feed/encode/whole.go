@@ -17,6 +17,9 @@ func (e *Encoder) Whole(it *store.Item, limit int, rules store.LogRules) (_ Valu
 	if LeastBytes(it) > limit {
 		return Value{}, false
 	}
+	if s := series.Of(it); s != nil && surelyExceeds(s, limit) {
+		return Value{}, false
+	}
 	v := it.Value()
 	c, isCollection := v.Obj.(store.Collection)
 	if !isCollection {

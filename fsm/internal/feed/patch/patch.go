@@ -16,6 +16,8 @@ type Patch struct {
 	// Added and Removed are the times at which a time series may have got and lost samples. It has a member if its
 	// settings have changed.
 	Added, Removed []Span
+	// Appended has the sample of each span of Added that stands for an append.
+	Appended []Sample
 	// Calls are for a value that has no parts. The feed itself reports them.
 	Calls []Call
 	// Lost is set by Lose, and once the changes have outgrown Room. The other fields are then incomplete.
@@ -35,6 +37,12 @@ type Range struct{ From, To int }
 
 // Span is a range of times that includes both ends.
 type Span struct{ From, To int64 }
+
+// Sample is a value of a time series.
+type Sample struct {
+	Time  int64
+	Value float64
+}
 
 // Call is a command that has changed a value. Args are those after the key.
 type Call struct {
@@ -113,6 +121,14 @@ func (p *Patch) AddSamples(from, to int64) {
 	}
 }
 
+// AppendSample reports a new last sample. Its span begins after the former one, so that a run of them can be joined.
+func (p *Patch) AppendSample(formerLast int64, s Sample) {
+	if p.takes(0) {
+		p.Added = append(p.Added, Span{min(formerLast+1, s.Time), s.Time})
+		p.Appended = append(p.Appended, s)
+	}
+}
+
 // RemoveSamples reports that the samples from one time to another have been removed.
 func (p *Patch) RemoveSamples(from, to int64) {
 	if p.takes(0) {
@@ -152,6 +168,7 @@ func (p *Patch) Append(later *Patch) {
 	p.Splices = append(p.Splices, later.Splices...)
 	p.Ranges = append(p.Ranges, later.Ranges...)
 	p.Added = append(p.Added, later.Added...)
+	p.Appended = append(p.Appended, later.Appended...)
 	p.Removed = append(p.Removed, later.Removed...)
 	p.Calls = append(p.Calls, later.Calls...)
 	p.Lost = p.Lost || later.Lost

@@ -120,18 +120,20 @@ func (c *Chunk) decode(n int, buf *buffer) ([]Sample, cursor) {
 	return buf[:n], end
 }
 
-// decodeSpan returns the samples within a span that overlaps the chunk's.
-func (c *Chunk) decodeSpan(span Span, buf *buffer) []Sample {
+// decodeSpan returns the samples within a span that overlaps the chunk's. Their place in buf does not depend on start.
+func (c *Chunk) decodeSpan(span Span, start bookmark, buf *buffer) []Sample {
 	if span.From == c.end.time {
 		return append(buf[:0], c.end.sample())
 	}
 	const stride = 128
-	all, end := c.decode(1, buf)
-	for len(all) < c.count && end.time < span.To {
-		n := min(len(all)+stride, c.count)
-		end.decode(c.words, buf[len(all):n])
-		all = buf[:n]
+	done, end := start.count, start.cursor
+	buf[done-1] = end.sample()
+	for done < c.count && end.time < span.To {
+		n := min(done+stride, c.count)
+		end.decode(c.words, buf[done:n])
+		done = n
 	}
+	all := buf[start.count-1 : done]
 	from, to := span.indexes(all)
 	return all[from:to]
 }

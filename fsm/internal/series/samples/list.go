@@ -72,6 +72,7 @@ type List struct {
 	// beforeLast caches the tail's cursor before its last sample, which counters replace again and again. It is zero
 	// if that is not known.
 	beforeLast cursor
+	bookmark   *bookmark // may be nil
 }
 
 type sealedChunk struct {
@@ -110,6 +111,9 @@ func (l *List) ChunkCount() int {
 func (l *List) Clone() List {
 	own := *l
 	own.tail = l.tail.clone()
+	if l.bookmark != nil {
+		own.bookmark = new(*l.bookmark)
+	}
 	if l.sealed != nil {
 		own.sealed = l.sealed.Copy()
 	}
@@ -153,6 +157,7 @@ func (l *List) dropSealed(c *Chunk) {
 
 // replace puts any number of chunks in the place of one.
 func (l *List) replace(old *Chunk, chunks []*Chunk) {
+	l.bookmark = nil
 	if old != &l.tail {
 		l.dropSealed(old)
 		for _, c := range chunks {
@@ -285,7 +290,7 @@ func (l *List) Batches(span Span, order Order) iter.Seq2[[]Sample, int] {
 		buf := buffers.Get().(*buffer)
 		defer buffers.Put(buf)
 		for c := range l.Chunks(span, order) {
-			batch := c.decodeSpan(span, buf)
+			batch := c.decodeSpan(span, l.startFor(c, span.From), buf)
 			skipped := len(buf) - cap(batch)
 			if order == Descending {
 				slices.Reverse(batch)

@@ -59,12 +59,21 @@ func TestListEqualsASlice(t *testing.T) {
 				checkReload(t, &l)
 				held, heldModel = l, slices.Clone(model)
 				l = held.Clone()
+			case 2, 3, 4, 5, 6, 7:
+				l.Bookmark(span.From)
+				if n, _ := l.KnownSince(span.From, l.Len()); n != len(collect(&l, Span{span.From, Always.To}, Ascending)) {
+					t.Fatalf("seed %d, step %d: %d samples are known after the bookmark", seed, step, n)
+				}
 			default:
 				l.Put(s)
 				from, to := Span{s.Time, s.Time}.indexes(model)
 				model = slices.Replace(model, from, to, s)
 			}
 			want := slices.DeleteFunc(slices.Clone(model), func(s Sample) bool { return !span.Has(s.Time) })
+			expired, _ := search(model, span.From)
+			if n, _ := l.KnownSince(span.From, l.Len()); n > len(model)-expired {
+				t.Fatalf("seed %d, step %d: %d samples are known, of %d", seed, step, n, len(model)-expired)
+			}
 			backward := collect(&l, span, Descending)
 			slices.Reverse(backward)
 			if l.Len() != len(model) || !slices.Equal(collect(&l, span, Ascending), want) || !slices.Equal(backward, want) {
