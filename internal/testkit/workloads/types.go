@@ -15,6 +15,9 @@ type element struct {
 	state  state
 }
 
+// time places an element in a time series. The elements of a value have distinct times, and most of them come late.
+func (e *element) time() string { return strconv.Itoa(e.number * 7 % (elementsMax + 1)) }
+
 // value names a key, or for an index a group of documents.
 type value struct {
 	// prefix is the client's Options.Prefix, and name has only letters and digits.
@@ -53,12 +56,13 @@ func (t *valueType) found(reply []string, sent []*element) (texts []string) {
 	return texts
 }
 
-// form returns a function that fills in the words KEY, NUMBER and TEXT of a command.
+// form returns a function that fills in the words KEY, NUMBER, WHEN and TEXT of a command.
 func form(command string) func(v value, e *element) []string {
 	return func(v value, e *element) []string {
 		words := strings.Fields(command)
 		for i, w := range words {
 			w = strings.Replace(w, "NUMBER", strconv.Itoa(e.number), 1)
+			w = strings.Replace(w, "WHEN", e.time(), 1)
 			words[i] = strings.Replace(strings.ReplaceAll(w, "KEY", v.key()), "TEXT", e.text, 1)
 		}
 		return words
@@ -107,8 +111,8 @@ var types = []*valueType{
 	{name: "TDIS-TYPE", create: reading("TDIGEST.CREATE KEY"), add: form("TDIGEST.ADD KEY NUMBER"), read: askRanks, parse: parseRanks},
 	{
 		// It is found by its label, and so on all shards.
-		name: "TSDB-TYPE", add: form("TS.ADD KEY NUMBER 1 DUPLICATE_POLICY SUM CHUNK_SIZE 48 UNCOMPRESSED LABELS of KEY"),
-		remove: form("TS.DEL KEY NUMBER NUMBER"), read: reading("TS.MRANGE - + FILTER of=KEY"), parse: parseSamples,
+		name: "TSDB-TYPE", add: form("TS.ADD KEY WHEN 1 DUPLICATE_POLICY SUM CHUNK_SIZE 48 UNCOMPRESSED LABELS of KEY"),
+		remove: form("TS.DEL KEY WHEN WHEN"), read: reading("TS.MRANGE - + FILTER of=KEY GROUPBY of REDUCE sum"), parse: parseSamples,
 	},
 	compaction(),
 	hybridIndex(),
@@ -157,12 +161,12 @@ func parseRanks(reply []string, sent []*element) []string {
 	return parseCounts(counts, sent)
 }
 
-// parseSamples reads samples whose times are the numbers of elements, and whose values count them.
+// parseSamples reads samples whose times are those of elements, and whose values count them.
 func parseSamples(reply []string, sent []*element) (texts []string) {
 	isName := func(s string) bool { return strings.Trim(s, "0123456789") != "" || s == "" }
 	for sample := range slices.Chunk(slices.DeleteFunc(slices.Clone(reply), isName), 2) {
-		if number, _ := strconv.Atoi(sample[0]); 1 <= number && number <= len(sent) {
-			texts = append(texts, parseCounts(sample[1:], sent[number-1:])...)
+		if i := slices.IndexFunc(sent, func(e *element) bool { return e.time() == sample[0] }); i >= 0 {
+			texts = append(texts, parseCounts(sample[1:], sent[i:])...)
 		} else {
 			texts = append(texts, fmt.Sprint(sample))
 		}
@@ -170,7 +174,8 @@ func parseSamples(reply []string, sent []*element) (texts []string) {
 	return texts
 }
 
-// compaction is a time series that is read only through the destination of its rule.
+// compaction is a time series that is read only through the destination of its rule. An element is two samples
+// whose sum is 1, so a batch that is half stored shows.
 func compaction() *valueType {
 	const script = `redis.call('TS.CREATE', KEYS[1], 'DUPLICATE_POLICY', 'SUM') redis.call('TS.CREATE', KEYS[2])
 		return redis.call('TS.CREATERULE', KEYS[1], KEYS[2], 'AGGREGATION', 'sum', 1)`
@@ -178,7 +183,7 @@ func compaction() *valueType {
 	return &valueType{
 		name: "compaction", keys: keys, parse: parseSamples,
 		create: func(v value, _ []*element) []string { return append([]string{"EVAL", script, "2"}, keys(v, nil)...) },
-		add:    form("TS.ADD KEY{KEY} NUMBER 1"), remove: form("TS.DEL KEY{KEY} NUMBER NUMBER"),
+		add:    form("TS.MADD KEY{KEY} WHEN 0.5 KEY{KEY} WHEN 0.5"), remove: form("TS.DEL KEY{KEY} WHEN WHEN"),
 		read: reading("TS.RANGE KEY{KEY}:sums - + LATEST"),
 	}
 }
