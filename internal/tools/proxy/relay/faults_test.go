@@ -1,0 +1,327 @@
+package relay
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/link"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+)
+
+// fault is something that happens just before a node would run a command.
+type fault struct {
+	name   string
+	at     func(w *trial) bool // reports whether it can happen now
+	happen func(w *trial)
+}
+
+func anyCommand(*trial) bool { return true }
+func logged(w *trial) bool   { return w.node.needsCluster() }
+func settling(w *trial) bool { return w.node.input[0][0] == "SETTLE" }
+func present(w *trial) bool  { return !w.hungUp }
+
+// hiddenFaults are those that the application must not notice.
+var hiddenFaults = []*fault{
+	{"the node dies", anyCommand, (*trial).die},
+	{"the node runs it and dies within the reply", logged, func(w *trial) { w.reply(w.node.run()[:2]); w.die() }},
+	{"the node runs all and the network resets", logged, func(w *trial) { w.node.runAll(); w.lose(Closed) }},
+	{"the node refuses it", logged, func(w *trial) { w.node.skip(); w.reply(sealed("TRYAGAIN later")) }},
+	{"the node says UNKNOWN and runs it late", logged, (*trial).postpone},
+	{"the node has lost the replies", settling, func(w *trial) { w.node.forgetful = true }},
+}
+
+var faults = slices.Concat(hiddenFaults, []*fault{
+	{"the node hangs and no other answers in time", anyCommand, func(w *trial) { w.outage = true; w.lose(Abandoned) }},
+	{"the node dismisses the client", anyCommand, func(w *trial) { w.lose(Dismissed) }},
+	{"the links are dropped", logged, func(w *trial) { clear(w.log.links) }},
+	{"the application hangs up", present, func(w *trial) { w.hungUp = true; w.session.ClientHungUp(w.now) }},
+	{"the proxy stops", anyCommand, func(w *trial) { w.session.Drain(w.now, time.Second) }},
+})
+
+// strike places a fault before the command that comes at a moment. Moments count from the start of a trial.
+type strike struct {
+	moment  int
+	command string
+	fault   *fault
+}
+
+func (s strike) String() string { return fmt.Sprintf("\nat %s, %s", s.command, s.fault.name) }
+
+// trial is one run of a pipeline. It is the Session's Ports.
+type trial struct {
+	session *Session
+	now     time.Time
+	log     modelLog
+	node    *modelConn
+	// left has the connections that the Session has left, whose commands may still run.
+	left []*modelConn
+
+	strikes []strike // are yet to come
+	moment  int
+	further []strike // has every strike that could follow the last one
+
+	replies                         []string
+	deaths                          int
+	dialing, outage, hungUp, closed bool
+}
+
+func (w *trial) Connect(Route)           { w.dialing = true }
+func (w *trial) Misplaced(Place) bool    { return false }
+func (w *trial) Admits(*link.Hello) bool { return true }
+func (w *trial) Blame()                  {}
+func (w *trial) Led() bool               { return !w.outage }
+func (w *trial) Wake()                   {}
+
+func (w *trial) ToClient(b []byte) {
+	if len(b) > 0 {
+		w.replies = append(w.replies, string(b))
+	}
+}
+
+// parsed spares the trials most of their work, because they send the same few things again and again.
+var parsed = map[string][][]string{}
+
+func parseCommands(b []byte) [][]string {
+	commands, known := parsed[string(b)]
+	for rest := b; !known && len(rest) > 0; {
+		size, _ := new(commandScanner).scan(rest)
+		var words []string
+		for _, arg := range argsOf(rest[:size]) {
+			words = append(words, string(arg))
+		}
+		if words[0] == "REDOUBT" {
+			words = words[2:]
+		}
+		commands = append(commands, words)
+		parsed[string(b)] = commands
+		rest = rest[size:]
+	}
+	return commands
+}
+
+func (w *trial) ToNode(b []byte) { w.node.input = append(w.node.input, parseCommands(b)...) }
+
+func (w *trial) Disconnect() {
+	if w.node != nil {
+		w.left = append(w.left, w.node)
+	}
+	w.node = nil
+	w.dialing = false
+}
+
+func (w *trial) Close() {
+	w.Disconnect()
+	w.closed = true
+}
+
+func (w *trial) reply(text string) { w.session.FromNode(w.now, []byte(text)) }
+func (w *trial) lose(how Loss)     { w.session.NodeLost(w.now, how) }
+
+func (w *trial) die() {
+	w.deaths++
+	w.node = nil
+	w.lose(Died)
+}
+
+func (w *trial) postpone() {
+	late := *w.node
+	late.input = late.input[:1]
+	w.left = append(w.left, &late)
+	w.node.skip()
+	w.reply(sealed("UNKNOWN so far"))
+}
+
+// step lets the next thing happen, and reports whether there was one.
+func (w *trial) step() bool {
+	switch deadline := w.session.Deadline(); {
+	case w.dialing && !w.outage:
+		w.dialing = false
+		w.node = &modelConn{log: &w.log}
+		w.session.Connected(true)
+	case w.node != nil && len(w.node.input) > 0:
+		w.serve()
+	case w.fence():
+		w.session.Tick(w.now)
+	case !deadline.IsZero():
+		w.now = latest(w.now, deadline)
+		w.session.Tick(w.now)
+		w.outage = false
+	default:
+		return false
+	}
+	return true
+}
+
+// serve lets the node run a command, unless a fault comes first.
+func (w *trial) serve() {
+	w.moment++
+	if len(w.strikes) > 0 && w.strikes[0].moment == w.moment {
+		w.strikes[0].fault.happen(w)
+		w.strikes = w.strikes[1:]
+		return
+	}
+	if len(w.strikes) == 0 && w.further != nil {
+		w.noteFurtherStrikes()
+	}
+	overtakes := logged(w)
+	w.reply(w.node.run())
+	if overtakes {
+		w.runLate()
+	}
+}
+
+func (w *trial) noteFurtherStrikes() {
+	command := w.node.input[0][0]
+	if command == "CLIENT" || command == "INFO" || command == "NEXT" { // The command beside it stands for it.
+		return
+	}
+	for _, f := range faults {
+		if f.at(w) {
+			w.further = append(w.further, strike{w.moment, command, f})
+		}
+	}
+}
+
+func (w *trial) runLate() {
+	for _, c := range w.left {
+		c.runAll()
+	}
+	w.left = nil
+}
+
+func (w *trial) fence() bool {
+	fences, done := w.session.shared.Fences.Next()
+	for _, f := range fences {
+		if l := w.log.links[f.Link]; l != nil && l.user == f.User() {
+			l.reach(int(f.Batch) + 1)
+		}
+	}
+	done()
+	return len(fences) > 0
+}
+
+// explorer tries one pipeline with every sequence of faults.
+type explorer struct {
+	t        *testing.T
+	pipeline []byte
+	// replies are what one healthy node answers, and writes has the keys that each command then writes.
+	replies []string
+	writes  [][]string
+	trials  int
+}
+
+func newExplorer(t *testing.T, pipeline string) *explorer {
+	e := &explorer{t: t}
+	for words := range strings.SplitSeq(pipeline, ",") {
+		e.pipeline = respclient.AppendCommand(e.pipeline, strings.Fields(words)...)
+	}
+	for c := (modelConn{log: new(modelLog), input: parseCommands(e.pipeline)}); len(c.input) > 0; {
+		before := len(c.log.applied)
+		e.replies = append(e.replies, c.run())
+		e.writes = append(e.writes, c.log.applied[before:])
+	}
+	return e
+}
+
+func (e *explorer) explore(strikes []strike, more int) {
+	e.trials++
+	w := &trial{now: time.Unix(1e9, 0), log: modelLog{links: map[string]*modelLink{}}, strikes: strikes}
+	if more > 0 {
+		w.further = []strike{}
+	}
+	if err := errors.Join(e.run(w), e.checkOutcomes(w), e.checkHidden(w, strikes)); err != nil {
+		e.t.Fatalf("%v: %v\nreplies %q, applied %q, closed %v", err, strikes, w.replies, w.log.applied, w.closed)
+	}
+	for _, s := range w.further {
+		e.explore(append(strikes, s), more-1)
+	}
+}
+
+func (e *explorer) run(w *trial) error {
+	const stepsMax = 500
+	w.session = New(newShared(), w, Client{})
+	w.session.FromClient(w.now, e.pipeline)
+	for steps := 0; w.step(); steps++ {
+		if steps > stepsMax {
+			return errors.New("the Session never rests")
+		}
+	}
+	applied := len(w.log.applied)
+	w.runLate()
+	switch {
+	case len(w.log.applied) > applied:
+		return errors.New("a write runs after the fences")
+	case w.session.shared.Fences.Standing() > 0:
+		return errors.New("a barrier stays")
+	case len(w.replies) > len(e.replies), len(w.replies) < len(e.replies) && !w.closed:
+		return errors.New("the replies do not match the commands")
+	}
+	return nil
+}
+
+// checkOutcomes requires that the writes which ran are a prefix of the pipeline, and that each reply tells the truth.
+func (e *explorer) checkOutcomes(w *trial) error {
+	all, applied := slices.Concat(e.writes...), w.log.applied
+	if len(applied) > len(all) || !slices.Equal(applied, all[:len(applied)]) {
+		return errors.New("a write runs twice, or out of its order")
+	}
+	for i, reply := range w.replies[:min(len(w.replies), len(e.replies))] {
+		writes := len(e.writes[i]) > 0
+		ran := writes && slices.Contains(applied, e.writes[i][0])
+		switch {
+		case strings.HasPrefix(reply, "-UNKNOWN "):
+		case reply[0] == '-', reply == "*-1\r\n":
+			if ran {
+				return fmt.Errorf("command %d is refused, but runs", i)
+			}
+		case reply != e.replies[i], writes && !ran:
+			return fmt.Errorf("command %d has a wrong reply", i)
+		}
+	}
+	// A worker is closed in place of UNKNOWN, and sending its pop again doubles nothing.
+	onlyPopped := slices.Equal(applied, []string{"jobs"})
+	if len(w.replies) < len(e.replies) && !w.hungUp && len(applied) > 0 && !onlyPopped {
+		return errors.New("a pipeline that has written is closed, so its library would send it again")
+	}
+	return nil
+}
+
+// checkHidden requires that faults are only a pause, as far as the manual promises it.
+func (e *explorer) checkHidden(w *trial, strikes []strike) error {
+	shows := func(s strike) bool { return !slices.Contains(hiddenFaults, s.fault) }
+	noticeable := w.deaths >= deathsMax || slices.ContainsFunc(strikes, shows)
+	watchLost := len(strikes) > 0 && parseCommands(e.pipeline)[0][0] == "WATCH" && slices.Contains(w.replies, "*-1\r\n")
+	if !noticeable && !watchLost && (w.closed || !slices.Equal(w.replies, e.replies)) {
+		return errors.New("the application notices the faults")
+	}
+	return nil
+}
+
+func TestEverySequenceOfFaults(t *testing.T) {
+	for i, pipeline := range []string{
+		"INCR a, INCR b",
+		"INCR a, GET a, INCR b, GET b",
+		"INCR a, MULTI, INCR b, EXEC",
+		"WATCH a, MULTI, INCR a, EXEC",
+		"AUTH u p, INCR a, SELECT 1, INCR b",
+		"BLPOP jobs 0, INCR a",
+		"INCR a, BLPOP jobs 5",
+	} {
+		t.Run(pipeline, func(t *testing.T) {
+			faultsMax := 3
+			if testing.Short() && i > 0 {
+				faultsMax = 2
+			}
+			e := newExplorer(t, pipeline)
+			for depth := range faultsMax + 1 { // The shortest sequence that fails is the easiest to understand.
+				e.trials = 0
+				e.explore(nil, depth)
+			}
+			t.Logf("%d sequences", e.trials)
+		})
+	}
+}
