@@ -1,7 +1,9 @@
 package main
 
 import (
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
@@ -29,15 +31,60 @@ func TestAbandonedWriteIsFencedAtTheSameNode(t *testing.T) {
 	second.expect("INCR n", "2")
 	testenv.Contains(t, c.Nodes[0].Log(), "proxy_says_client=127.0.0.1:")
 
-	// A fence that cannot be had does not hold up the others.
-	worker := dial(t, p.Addr)
-	c.Do("ACL", "SETUSER", "app", ">old", "+blpop")
-	worker.expect("AUTH app old; BLPOP q 0", "OK")
-	awaitBlocked(t, c.Nodes[0], 1)
-	c.Do("ACL", "SETUSER", "app", "<old")
-	testenv.Must(t, worker.Close())
-	c.Await("the fence is refused", func() bool { return p.Metric("batches_unfenced_total") == 1 })
+	// A fence that cannot be had does not hold up the others, and no password is tried twice. The fencer is still logged in
+	// as app, so it needs no password of that user.
+	for i, user := range []string{"app", "ann", "bob", "ann", "bob"} {
+		worker := dial(t, p.Addr)
+		c.Do("ACL", "SETUSER", user, "on", ">old", "~*", "+blpop")
+		worker.expect("AUTH "+user+" old; BLPOP q 0", "OK")
+		awaitBlocked(t, c.Nodes[0], 1)
+		c.Do("ACL", "SETUSER", user, "<old")
+		testenv.Must(t, worker.Close())
+		c.Await("the fence has ended", func() bool {
+			return p.Metric("batches_fenced_total") == 2 && p.Metric("batches_unfenced_total") == int64(i)
+		})
+		awaitBlocked(t, c.Nodes[0], 0)
+	}
 	second.expect("INCR n", "3")
+	testenv.Contains(t, c.Do("INFO", "errorstats").Text(), "errorstat_WRONGPASS:count=2\r")
+}
+
+func TestFencesWithoutNewConnections(t *testing.T) {
+	testenv.FullOnly(t, "TestSession of package relay")
+	c := startCluster(t, testcluster.Options{Nodes: 1})
+	c.Do("ACL", "SETUSER", "ann", "on", ">pass", "~*", "+blpop")
+	p := c.StartProxy("--timeout", "2s")
+	admin, writer := dial(t, c.Nodes[0].StandaloneAddr), dial(t, p.Addr)
+	writer.expect("INCR n", "1")
+	workers := []client{dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr)}
+	for i := 0; i < len(workers); i += 2 {
+		workers[i].expect("AUTH ann pass; BLPOP q 0", "OK")
+		workers[i+1].send("BLPOP q 0")
+	}
+	awaitBlocked(t, c.Nodes[0], 4)
+	admin.expect("CONFIG SET maxclients 1", "OK")
+	for i, worker := range workers[:3] {
+		testenv.Must(t, worker.Close())
+		c.Await("the pop is fenced", func() bool { return p.Metric("batches_fenced_total") == int64(i+1) })
+	}
+	writer.expect("INCR n", "2")
+
+	admin.expect("CLIENT KILL USER ann", "...") // That is the fencer's login by now.
+	testenv.Must(t, workers[3].Close())
+	c.Await("the proxy is not ready", func() bool {
+		status, reason := p.Get("/readyz")
+		return status == http.StatusServiceUnavailable && strings.Contains(reason, "fenced")
+	})
+	writer.expect("INCR n", "CLUSTERDOWN the command was not executed...")
+	writer.expect("GET n", "2")
+	testenv.Contains(t, p.Log(), "the node has reached maxclients")
+	if p.Metric("dials_failed_total") < 1 {
+		t.Error("no failed dial is counted")
+	}
+
+	admin.expect("CONFIG SET maxclients 100", "OK")
+	c.Await("the proxy is ready", func() bool { return p.Metric("ready") == 1 && p.Metric("batches_fenced_total") == 4 })
+	writer.expect("INCR n", "3")
 }
 
 func TestErrorsOfScriptsArePassedOn(t *testing.T) {

@@ -234,17 +234,32 @@ func (u *upstream) connect(r relay.Route) {
 		if r.Failures > 1 && !tick.Sleep(u.ctx, members.Jitter(min(dialPauseMin<<min(r.Failures-2, 16), dialPauseMax))) {
 			return
 		}
-		node, err := u.conn.proxy.nodes.Pick(u.ctx, r)
-		if err != nil {
+		if u.attempt(r) || u.ctx.Err() != nil {
 			return
 		}
-		u.conn.handle(func(time.Time) { u.turnTo(node) })
-		if nc, err := u.conn.proxy.dial(u.ctx, node); err == nil {
-			u.conn.handle(func(now time.Time) { u.adopt(now, nc) })
-			return
-		}
-		node.Detach(u)
 	}
+}
+
+// attempt reports whether it has connected. It picks the node only when its turn has come, so a crowd does not watch an
+// election, and does not dial a node that was chosen long ago.
+func (u *upstream) attempt(r relay.Route) bool {
+	p := u.conn.proxy
+	if !p.dials.enter(u.ctx, r.Urgency) {
+		return false
+	}
+	defer p.dials.leave()
+	node, err := p.nodes.Pick(u.ctx, r)
+	if err != nil {
+		return false
+	}
+	u.conn.handle(func(time.Time) { u.turnTo(node) })
+	nc, err := p.dial(u.ctx, node)
+	if err != nil {
+		node.Detach(u)
+		return false
+	}
+	u.conn.handle(func(now time.Time) { u.adopt(now, nc) })
+	return true
 }
 
 // turnTo registers before the dial, so that one which hangs is abandoned with its node.

@@ -1,11 +1,10 @@
 package proxy
 
 import (
-	"context"
 	"errors"
-	"net"
-	"strconv"
+	"maps"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
@@ -14,31 +13,44 @@ import (
 )
 
 const (
-	// fenceTimeMax is how long a fence is tried. By then its link has expired, which fences it too.
-	fenceTimeMax    = 70 * time.Second
 	fenceRetryPause = 20 * time.Millisecond
 	// refusedLoginPause is how long a wrong password is not tried again.
 	refusedLoginPause = 30 * time.Second
-	// fencerIdleMax is how long the fencer keeps its connection.
-	fencerIdleMax = 10 * time.Second
+	// keepAlivePause is less than the shortest time after which a node can close idle clients.
+	keepAlivePause = 750 * time.Millisecond
+	// fenceLogPause is the time between two equal warnings.
+	fenceLogPause = time.Minute
 )
 
-// fencer closes the batches that Sessions have given up (relay.Fences). It is a client of the proxy, so it follows the
-// cluster as applications do. A link exists only for its user, so it logs in as the application had.
+// fencer closes the batches that Sessions have given up (relay.Fences). All writes wait for it, so it keeps its
+// connection open: a new one may not be had when it is needed.
 type fencer struct {
-	proxy  *Proxy
-	warned time.Time
-	// refused is the login that has last failed, at refusedAt. A node answers repeated failures ever more slowly.
-	refused   string
-	refusedAt time.Time
-	// conn is nil while there is no connection.
-	conn  *respclient.Conn
-	login string
-	abort func()
+	proxy *Proxy
+	// conns has one connection that changes its login. If the proxy's certificate logs applications in, a second one
+	// keeps that login, because no command returns to it.
+	conns []*fenceConn
+	// refused says when logins have failed. A node answers repeated failures ever more slowly, which also bounds the map.
+	refused map[string]time.Time
+	warned  map[string]time.Time
+	// busySince is when the oldest fences were first tried, or nil. Any goroutine may read it.
+	busySince atomic.Pointer[time.Time]
+}
+
+func newFencer(p *Proxy) *fencer {
+	f := &fencer{proxy: p, conns: []*fenceConn{{proxy: p}}, refused: map[string]time.Time{}, warned: map[string]time.Time{}}
+	if p.cfg.ShareCert == ShareLogin {
+		f.conns = append(f.conns, &fenceConn{proxy: p})
+	}
+	return f
 }
 
 func (f *fencer) run() {
-	defer f.disconnect()
+	for _, c := range f.conns {
+		c.open()
+		defer c.close()
+	}
+	keepAlive := time.NewTicker(keepAlivePause)
+	defer keepAlive.Stop()
 	for p := f.proxy; p.running.Err() == nil; {
 		if fences, done := p.shared.Fences.Next(); len(fences) > 0 {
 			f.insist(fences)
@@ -48,30 +60,42 @@ func (f *fencer) run() {
 		select {
 		case <-p.shared.Fences.Ordered:
 		case <-p.running.Done():
-		case <-time.After(fencerIdleMax):
-			f.disconnect()
+		case <-keepAlive.C:
+			for _, c := range f.conns {
+				c.keepAlive()
+			}
 		}
 	}
 }
 
-// insist tries until the batches are fenced, or cannot be.
+// overdue reports whether a fence has stood for so long that writes are refused. Any goroutine may call it.
+func (f *fencer) overdue() bool {
+	since := f.busySince.Load()
+	return since != nil && time.Since(*since) >= f.proxy.cfg.Timeout
+}
+
+const fenceOverdue = "writes are refused, because one that was given up cannot be fenced yet"
+
+// insist tries until the batches are fenced, or never can be. Time alone proves nothing, because a link does not expire
+// while its pop waits.
 func (f *fencer) insist(fences []relay.Fence) {
 	p := f.proxy
-	if fences[0].Login == f.refused && time.Since(f.refusedAt) < refusedLoginPause {
-		p.counts.unfenced.Add(int64(len(fences)))
-		return
-	}
-	for began := time.Now(); time.Since(began) < fenceTimeMax; {
+	f.busySince.Store(new(time.Now()))
+	defer f.busySince.Store(nil)
+	for {
 		err := f.try(fences)
-		if err == nil {
+		reply, isReply := errors.AsType[respclient.ReplyError](err)
+		switch {
+		case err == nil:
 			p.counts.fenced.Add(int64(len(fences)))
 			return
-		}
-		f.disconnect()
-		if reply, ok := errors.AsType[respclient.ReplyError](err); ok && !relay.Passing(string(reply)) {
+		case isReply && relay.Lasting(string(reply)), !p.Protected():
 			p.counts.unfenced.Add(int64(len(fences)))
-			f.noteRefusal(reply)
+			f.warn("a node refuses to fence writes that were given up, so they may still run; "+
+				"it may be older than 0.6.0, or their password may have changed", err)
 			return
+		case f.overdue():
+			f.warn(fenceOverdue, err)
 		}
 		if !tick.Sleep(p.running, fenceRetryPause) {
 			return
@@ -79,65 +103,41 @@ func (f *fencer) insist(fences []relay.Fence) {
 	}
 }
 
-func (f *fencer) noteRefusal(err respclient.ReplyError) {
-	if strings.HasPrefix(string(err), "WRONGPASS ") {
-		f.refused = f.login
-		f.refusedAt = time.Now()
-	}
-	if time.Since(f.warned) > time.Minute {
-		f.warned = time.Now()
-		f.proxy.cfg.Log.Warn("a node refuses to fence writes that were given up, so they may still run; "+
-			"it may be older than 0.6.0, or their password may have changed", "err", err)
-	}
-}
-
+// try sends fences that have one login. A link exists only for its user, but any password of that user will do.
 func (f *fencer) try(fences []relay.Fence) error {
-	if f.conn == nil || f.login != fences[0].Login {
-		if err := f.connect(fences[0].Login); err != nil {
+	c := f.conns[0]
+	if fences[0].Login == "" {
+		c = f.conns[len(f.conns)-1]
+	}
+	// RESET names no user, but is needed all the same, because it drops the login of a certificate.
+	if user := fences[0].User(); c.user != user || (user == "" && fences[0].Login != "") {
+		if err := f.logIn(c, fences[0]); err != nil {
 			return err
 		}
 	}
-	args := []string{"REDOUBT", "LINK", "FENCE"}
-	for _, fence := range fences {
-		args = append(args, fence.Link, strconv.FormatUint(fence.Batch, 10))
-	}
-	return f.exchange(respclient.AppendCommand(nil, args...))
+	return c.fence(fences)
 }
 
-func (f *fencer) exchange(command []byte) error {
-	if err := f.conn.SendRaw(command); err != nil {
-		return err
+func (f *fencer) logIn(c *fenceConn, fence relay.Fence) error {
+	maps.DeleteFunc(f.refused, func(_ string, at time.Time) bool { return time.Since(at) >= refusedLoginPause })
+	if _, refused := f.refused[fence.Login]; refused {
+		return respclient.ReplyError("WRONGPASS the password was refused a moment ago")
 	}
-	reply, err := f.conn.Receive()
-	if err == nil && reply.IsError() {
-		return respclient.ReplyError(reply.Str)
+	err := c.logIn(fence)
+	if isReplyOf(err, "WRONGPASS ") {
+		f.refused[fence.Login] = time.Now()
 	}
 	return err
 }
 
-func (f *fencer) connect(login string) error {
-	f.disconnect()
-	near, far := net.Pipe()
-	c := &conn{proxy: f.proxy, removed: true} // It does not count as a client.
-	c.handle(func(time.Time) { c.begin(far, relay.Client{Own: true, AlwaysAnswered: true}) })
-	stop := context.AfterFunc(f.proxy.running, func() { _ = near.Close() })
-	f.abort = func() {
-		stop()
-		c.abort()
-	}
-	f.conn = respclient.NewConn(near)
-	f.conn.Timeout = fenceTimeMax
-	f.login = login
-	if login == "" {
-		return nil
-	}
-	return f.exchange([]byte(login))
+func isReplyOf(err error, prefix string) bool {
+	reply, ok := errors.AsType[respclient.ReplyError](err)
+	return ok && strings.HasPrefix(string(reply), prefix)
 }
 
-func (f *fencer) disconnect() {
-	if f.conn != nil {
-		f.abort()
-		_ = f.conn.Close()
-		f.conn = nil
+func (f *fencer) warn(text string, err error) {
+	if time.Since(f.warned[text]) > fenceLogPause {
+		f.warned[text] = time.Now()
+		f.proxy.cfg.Log.Warn(text, "err", err)
 	}
 }

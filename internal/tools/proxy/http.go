@@ -38,9 +38,11 @@ func (p *Proxy) Handler() http.Handler {
 		switch {
 		case p.accepting.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
-		case !p.Ready():
+		case !p.nodes.Status().Ready:
 			reason := cmp.Or(p.Trouble(), "no node with a leader serves the proxy")
 			http.Error(w, reason, http.StatusServiceUnavailable)
+		case p.fencer.overdue():
+			http.Error(w, fenceOverdue, http.StatusServiceUnavailable)
 		case !p.Protected():
 			fmt.Fprintln(w, "ok, but writes are not known to be protected")
 		default:
@@ -50,8 +52,10 @@ func (p *Proxy) Handler() http.Handler {
 	return mux
 }
 
-// Ready reports whether the proxy takes new clients, and reaches a node that can serve them.
-func (p *Proxy) Ready() bool { return p.accepting.Err() == nil && p.nodes.Status().Ready }
+// Ready reports whether the proxy takes new clients, reaches a node that can serve them, and lets writes pass.
+func (p *Proxy) Ready() bool {
+	return p.accepting.Err() == nil && p.nodes.Status().Ready && !p.fencer.overdue()
+}
 
 // Trouble says why the proxy can use none of the clusters that it reaches, or is empty.
 func (p *Proxy) Trouble() string { return p.nodes.Status().Trouble }
@@ -78,7 +82,7 @@ func (p *Proxy) metrics() *prometheus.Registry {
 		opts := prometheus.CounterOpts{Name: "redoubt_proxy_" + name + "_total", Help: help}
 		r.MustRegister(prometheus.NewCounterFunc(opts, func() float64 { return float64(value.Load()) }))
 	}
-	flag("ready", "1 if a node with a leader serves the proxy.", p.Ready)
+	flag("ready", "1 if a node with a leader serves the proxy, and no fence is overdue.", p.Ready)
 	flag("protected", "1 if the cluster can tell what became of a write.", p.Protected)
 	flag("leader_reachable", "1 if the leader answers the proxy.", func() bool { return p.nodes.Status().Led })
 	gauge("nodes_known", "Addresses of nodes that are known.", func() int64 { return int64(p.nodes.Status().Known) })
@@ -105,10 +109,11 @@ func (p *Proxy) metrics() *prometheus.Registry {
 	counter("writes_unprotected", "Writes that were passed through, because the cluster could not protect them.", &c.Unprotected)
 	counter("clients_unprotected", "Connections that were passed through, as after CLIENT REPLY or MONITOR.", &c.Opaque)
 	counter("clients_dismissed", "Connections that a healthy node has closed, as CLIENT KILL does.", &c.Dismissed)
-	counter("timeouts", "Times that a connection found no node that would serve it.", &c.GivenUp)
+	counter("timeouts", "Times that a connection found no node that would serve it, or waited too long for a fence.", &c.GivenUp)
 	counter("writes_hung_up", "Times that a client has hung up on an unanswered write.", &c.HungUp)
 	counter("batches_fenced", "Abandoned batches that were closed.", &p.counts.fenced)
 	counter("batches_unfenced", "Abandoned batches that a node refused to close.", &p.counts.unfenced)
+	counter("dials_failed", "Connections to nodes that could not be opened.", &c.FailedDials)
 	counter("links_opened", "Links that were opened.", &c.LinksOpened)
 	return r
 }

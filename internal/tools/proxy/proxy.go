@@ -25,8 +25,6 @@ import (
 )
 
 const (
-	// dialsMax limits the connections that are being opened, so that a restart does not flood a node with handshakes.
-	dialsMax = 64
 	// loopsMax limits the event loops. There is one for every two cores.
 	loopsMax = 8
 	// silenceMargin is how much of the timeout is left when the only node is given up, so that the application hears of
@@ -51,7 +49,8 @@ type Proxy struct {
 	webListener net.Listener
 	api         httpAPI
 	loops       []*eventLoop
-	dials       chan struct{}
+	dials       dialQueue
+	fencer      *fencer
 	// lastPopHold has the time of the last hold of pops. Whoever has taken it out makes the next one.
 	lastPopHold chan time.Time
 	// accepting ends with Shutdown or Close, and running with Close.
@@ -82,7 +81,7 @@ func Start(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{
-		cfg: cfg, sockets: sockets, dials: make(chan struct{}, dialsMax), conns: make(map[*conn]struct{}),
+		cfg: cfg, sockets: sockets, conns: make(map[*conn]struct{}),
 		replaced: make(chan struct{}),
 	}
 	p.lastPopHold = make(chan time.Time, 1)
@@ -91,6 +90,7 @@ func Start(cfg Config) (*Proxy, error) {
 		Table: cfg.Table, Timeout: cfg.Timeout, Log: cfg.Log,
 		DropCertificateLogin: cfg.Dial.Files.Cert != "" && cfg.ShareCert != ShareLogin,
 	}
+	p.fencer = newFencer(p)
 	p.shared.Fences.Ordered = make(chan struct{}, 1)
 	p.running, p.stopRunning = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(context.Background())
@@ -103,7 +103,7 @@ func Start(cfg Config) (*Proxy, error) {
 		return nil, err
 	}
 	p.startLoops()
-	p.wg.Go((&fencer{proxy: p}).run)
+	p.wg.Go(p.fencer.run)
 	for _, l := range p.listeners {
 		cfg.Log.Info("serving applications", "addr", l.Addr().String())
 		p.admitting.Go(func() { p.accept(l) })
@@ -204,13 +204,11 @@ func (p *Proxy) allConns() []*conn {
 }
 
 func (p *Proxy) dial(ctx context.Context, node *members.Node) (net.Conn, error) {
-	select {
-	case p.dials <- struct{}{}:
-		defer func() { <-p.dials }()
-		return node.Dial(ctx)
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	nc, err := node.Dial(ctx)
+	if err != nil && ctx.Err() == nil {
+		p.shared.NoteFailedDial(time.Now(), err)
 	}
+	return nc, err
 }
 
 // account follows the size of the buffers.

@@ -10,9 +10,10 @@ import (
 // outageCodes begin the errors that another attempt, or another node, may not give.
 var outageCodes = []string{"UNKNOWN ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING "}
 
-// Passing reports whether an error that a Session has answered with may be gone at the next attempt.
-func Passing(text string) bool {
-	return text == errDeadly || isErrorOf(errorReply(text), outageCodes...)
+// Lasting reports whether an error rejects a login or a command as such, so that another attempt would get it too.
+func Lasting(text string) bool {
+	reply := errorReply(text)
+	return isErrorOf(reply, "WRONGPASS ", "NOAUTH ", "NOPERM ", "ERR ") && !isErrorOf(reply, errMaxClients, errDeadly)
 }
 
 // unseal returns a reply without the node's seal, and whether it had it.

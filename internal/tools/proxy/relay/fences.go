@@ -33,6 +33,15 @@ type Fence struct {
 	Batch uint64
 }
 
+// User returns the user whose password Login has, or "" if it has none.
+func (f Fence) User() string {
+	var st state
+	if f.Login != "" && f.Login != string(resetCommand) {
+		st.logIn(argsOf([]byte(f.Login))[1:])
+	}
+	return st.user
+}
+
 type barrier struct {
 	number uint64
 	fence  *Fence // is nil while the Session itself is finishing its writes

@@ -29,8 +29,9 @@ type Shared struct {
 	// askAgain is when a cluster without links is next asked for one. deniedSince is when it first refused one since
 	// any node has shown links, or zero. Both are nanoseconds of Unix time.
 	askAgain, deniedSince atomic.Int64
-	// hangUpLogged is when a hang-up was last logged, in the same unit.
-	hangUpLogged atomic.Int64
+	// greeted is when a node of the cluster has last taken a new connection, in the same unit.
+	greeted            atomic.Int64
+	hangUpLog, dialLog logLimit
 	// warnedOf has the names of the opaque commands that have been logged.
 	warnedOf sync.Map
 }
@@ -46,7 +47,8 @@ type Counters struct {
 	Unknown     atomic.Int64 // commands whose fate was not found out
 	HungUp      atomic.Int64 // applications that have hung up on an unanswered write
 	Dismissed   atomic.Int64 // connections that a node has closed on purpose
-	GivenUp     atomic.Int64 // times that a Session has found no node
+	GivenUp     atomic.Int64 // times that a Session has found no node, or has waited too long for a fence
+	FailedDials atomic.Int64
 }
 
 // These are the values of Shared.protection.
@@ -114,13 +116,25 @@ func (sh *Shared) warnOpaque(name string) {
 	}
 }
 
-// hangUpLogPause is the time between two warnings about applications that hang up.
-const hangUpLogPause = time.Minute
+// logLimit lets one warning of a kind pass in each minute.
+type logLimit struct{ last atomic.Int64 }
+
+func (l *logLimit) allows(now time.Time) bool {
+	last := l.last.Load()
+	return now.Sub(time.Unix(0, last)) >= time.Minute && l.last.CompareAndSwap(last, now.UnixNano())
+}
+
+// NoteFailedDial counts and logs a connection to a node that could not be opened.
+func (sh *Shared) NoteFailedDial(now time.Time, err error) {
+	total := sh.Counters.FailedDials.Add(1)
+	if sh.dialLog.allows(now) {
+		sh.Log.Warn("a new connection to a node has failed", "err", err, "total", total)
+	}
+}
 
 func (sh *Shared) noteHangUp(now time.Time, c Client, waited time.Duration) {
 	total := sh.Counters.HungUp.Add(1)
-	last := sh.hangUpLogged.Load()
-	if now.Sub(time.Unix(0, last)) >= hangUpLogPause && sh.hangUpLogged.CompareAndSwap(last, now.UnixNano()) {
+	if sh.hangUpLog.allows(now) {
 		sh.Log.Warn("a client has hung up on an unanswered write, which can run twice if it is sent again; "+
 			"set the timeout of its library above --timeout", "client", cmp.Or(c.Addr, "local"),
 			"waited", waited.Round(time.Millisecond), "timeout", sh.Timeout, "total", total)

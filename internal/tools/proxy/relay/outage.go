@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,8 @@ const (
 	shortPopTime = time.Second
 	// refusalTimeMax ends the refusal of a pipeline whose application never pauses.
 	refusalTimeMax = time.Second
+	// queueStallsAfter is the time without a new connection from which the Sessions that wait for one are in an outage.
+	queueStallsAfter = time.Second
 	// deathsMax is the number of nodes that may die under a command, which could be the cause (docs/adr/0043).
 	deathsMax = 2
 	// waitIsInnocentAfter is the time after which a blocked command is not the cause of a node's death.
@@ -26,6 +29,7 @@ const (
 const (
 	errInDoubt = "UNKNOWN the write may or may not have been applied: the proxy found no node that could tell"
 	errNotSent = "CLUSTERDOWN the command was not executed: the proxy could not reach the cluster"
+	errFenced  = "CLUSTERDOWN the command was not executed: the proxy could not yet cancel an earlier write that was given up"
 	errDeadly  = "ERR the command was not executed: the proxy does not send it again, because two nodes failed under it"
 )
 
@@ -91,7 +95,7 @@ func (s *Session) NodeLost(now time.Time, how Loss) {
 // fail leaves the node. reply is an error that the application should get if no other node does better, or nil.
 func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 	if how == Dismissed && !s.restoring() {
-		s.shared.Counters.Dismissed.Add(1)
+		s.countHarm(&s.shared.Counters.Dismissed)
 		s.end.reach(dismissed)
 	} else if s.state.pinned() {
 		s.end.reach(leaving)
@@ -117,6 +121,13 @@ func (s *Session) fail(now time.Time, how Loss, reply []byte) {
 		} else {
 			s.giveUp(now, nil)
 		}
+	}
+}
+
+// countHarm counts what an application notices. The proxy's own connections just try again.
+func (s *Session) countHarm(counter *atomic.Int64) {
+	if !s.client.Own {
+		counter.Add(1)
 	}
 }
 
@@ -210,8 +221,10 @@ func (s *Session) Tick(now time.Time) {
 	case !due(s.commandDeadline()):
 	case unsent && due(s.wait.blockEnd):
 		s.refuse(s.state.nullArray())
-	case unsent && s.phase.conversing() && s.ports.Led():
-		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login, a link or a fence like any command.
+	case unsent && s.ports.Led() && s.behindFence() && !s.headBlocks():
+		s.refuseBehindFence(now)
+	case unsent && s.ports.Led() && (s.phase.conversing() || s.inCrowd(now)):
+		s.wait.busyUntil = now.Add(recheckPause) // A long script holds up a login or a link like any command.
 	default:
 		s.giveUp(now, s.wait.lastError)
 	}
@@ -219,10 +232,29 @@ func (s *Session) Tick(now time.Time) {
 	s.advance(now)
 }
 
+// inCrowd reports whether the Session only waits for its turn to connect: it has at most lost its node, and others get
+// their connections.
+func (s *Session) inCrowd(now time.Time) bool {
+	return s.phase == connecting && s.wait.failures <= 1 && now.Sub(time.Unix(0, s.shared.greeted.Load())) < queueStallsAfter
+}
+
+// behindFence reports whether only a barrier keeps the next batch from leaving.
+func (s *Session) behindFence() bool {
+	return s.phase == ready && s.wait.ticket.upTo != 0 && !s.shared.Fences.pass(&s.wait.ticket, s.ports)
+}
+
+// refuseBehindFence refuses the rest of the pipeline. Both connections stay, because they work, and new ones may not.
+func (s *Session) refuseBehindFence(now time.Time) {
+	s.shared.Fences.forget(s.ports)
+	s.countHarm(&s.shared.Counters.GivenUp)
+	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
+	s.refuse(errorReply(errFenced))
+}
+
 // giveUp tells the application that its commands have failed. reason is a node's error, or nil.
 func (s *Session) giveUp(now time.Time, reason []byte) {
 	s.disconnect()
-	s.shared.Counters.GivenUp.Add(1)
+	s.countHarm(&s.shared.Counters.GivenUp)
 	s.pipeline.refuseUntil = now.Add(refusalTimeMax)
 	switch {
 	case s.flight.calls == 0:

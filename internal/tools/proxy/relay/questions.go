@@ -3,6 +3,7 @@ package relay
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -55,6 +56,7 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 		return
 	}
 	s.phase = ready
+	s.shared.greeted.Store(now.UnixNano())
 	if s.state.login != nil {
 		s.ask(askRestore, s.state.login)
 	}
@@ -66,6 +68,9 @@ func (s *Session) takeHello(now time.Time, reply []byte) {
 func (s *Session) takeAnswer(now time.Time, reply []byte) {
 	q := s.node.questions[0]
 	s.node.questions = s.node.questions[:copy(s.node.questions, s.node.questions[1:])]
+	if isErrorOf(reply, errMaxClients) {
+		s.shared.NoteFailedDial(now, errors.New("the node has reached maxclients"))
+	}
 	switch {
 	case q == askIgnored:
 	case q == askHello:
@@ -80,7 +85,7 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 		s.ports.ToNode(s.state.txn.queue.Bytes())
 		s.node.unwanted = s.state.txn.count
 		s.state.txn.atNode = true
-	case !isError(reply), isErrorOf(reply, errNoPassword):
+	case !isError(reply), isErrorOf(reply, ErrNoPassword):
 		s.node.knowsLinks = s.node.knowsLinks || q == askGreeting
 	case q == askNext:
 		s.takeUnnumbered()
@@ -102,8 +107,8 @@ func (s *Session) takeAnswer(now time.Time, reply []byte) {
 
 const (
 	errMaxClients = "ERR max number of clients"
-	// errNoPassword answers a login whose password has been removed since.
-	errNoPassword = "ERR AUTH <password> called without any password"
+	// ErrNoPassword answers a login whose password has been removed since.
+	ErrNoPassword = "ERR AUTH <password> called without any password"
 )
 
 // takeUnknownGreeting is for a node that cannot be told where the application is. Its protected mode, and its settings

@@ -136,6 +136,10 @@ func play(t *testing.T, script string) {
 			}
 		case "led":
 			r.led = true
+		case "greeted": // Another Session is.
+			newcomer := New(shared, other, Client{})
+			newcomer.Connected(true)
+			newcomer.FromNode(now, encodeReplies("ours"))
 		case "abandons": // Another Session does.
 			shared.Fences.order(nil, Fence{Login: rest, Link: rest, Batch: 1})
 		case "writes": // Another Session wants to.

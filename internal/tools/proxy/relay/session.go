@@ -38,9 +38,24 @@ const (
 	WithListeners
 )
 
+// Urgency orders the Sessions that need a connection at the same time. The lowest value goes first.
+type Urgency uint8
+
+const (
+	// Settling is for a write that ends as unknown unless it is settled in time, and for fences, which hold up all writes.
+	Settling Urgency = iota
+	// Commanding is for any other command of an application that has been served before.
+	Commanding
+	// Arriving is for a new application.
+	Arriving
+	// Waiting is for a blocking command.
+	Waiting
+)
+
 // Route says which node a new connection is for.
 type Route struct {
-	Place Place
+	Place   Place
+	Urgency Urgency
 	// Failures counts the connections that were of no use since the last reply, and calls for a pause.
 	Failures int
 	// Turn counts up from 1 while the Session asks one node after the other, and is 0 otherwise.
@@ -251,7 +266,19 @@ func (s *Session) step(now time.Time) bool {
 
 func (s *Session) connect() {
 	s.phase = connecting
-	s.ports.Connect(Route{Place: s.in.place, Failures: s.wait.failures, Turn: s.flight.turn})
+	s.ports.Connect(Route{Place: s.in.place, Urgency: s.urgency(), Failures: s.wait.failures, Turn: s.flight.turn})
+}
+
+func (s *Session) urgency() Urgency {
+	switch {
+	case len(s.in.calls()) > 0 && s.headBlocks():
+		return Waiting
+	case s.client.Own, s.flight.risk == inDoubt:
+		return Settling
+	case s.served:
+		return Commanding
+	}
+	return Arriving
 }
 
 func (s *Session) disconnect() {

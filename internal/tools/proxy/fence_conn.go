@@ -1,0 +1,94 @@
+package proxy
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
+)
+
+// fenceReplyTimeout replaces a connection that has fallen silent although its node answers probes.
+const fenceReplyTimeout = 10 * time.Second
+
+// fenceConn is a connection of the fencer. It is a client of the proxy, so it follows the cluster as applications do.
+type fenceConn struct {
+	proxy *Proxy
+	conn  *respclient.Conn // is nil while it is closed
+	user  string           // is whom a password has logged in, or empty
+	abort func()
+}
+
+func (f *fenceConn) open() {
+	near, far := net.Pipe()
+	c := &conn{proxy: f.proxy, removed: true} // It does not count as a client.
+	c.handle(func(time.Time) { c.begin(far, relay.Client{Own: true, AlwaysAnswered: true}) })
+	stop := context.AfterFunc(f.proxy.running, func() { _ = near.Close() })
+	f.abort = func() {
+		stop()
+		c.abort()
+	}
+	f.conn = respclient.NewConn(near)
+	f.conn.Timeout = f.proxy.cfg.Timeout + fenceReplyTimeout
+}
+
+func (f *fenceConn) close() {
+	if f.conn != nil {
+		f.abort()
+		_ = f.conn.Close()
+	}
+	*f = fenceConn{proxy: f.proxy}
+}
+
+// keepAlive also brings the connection to a new leader. Any reply will do.
+func (f *fenceConn) keepAlive() {
+	if f.proxy.Protected() && f.proxy.nodes.Led() {
+		_ = f.exchange(respclient.AppendCommand(nil, "REDOUBT", "LINK", "INFO"))
+	}
+}
+
+// logIn becomes the user of a fence's link. If a node refuses that, the former login stays.
+func (f *fenceConn) logIn(fence relay.Fence) error {
+	command := []byte(fence.Login)
+	if fence.Login == "" {
+		command = respclient.AppendCommand(nil, "RESET")
+	}
+	err := f.exchange(command)
+	if isReplyOf(err, relay.ErrNoPassword) {
+		return f.logIn(relay.Fence{})
+	}
+	if err == nil {
+		f.user = fence.User()
+	}
+	return err
+}
+
+func (f *fenceConn) fence(fences []relay.Fence) error {
+	args := []string{"REDOUBT", "LINK", "FENCE"}
+	for _, fence := range fences {
+		args = append(args, fence.Link, strconv.FormatUint(fence.Batch, 10))
+	}
+	return f.exchange(respclient.AppendCommand(nil, args...))
+}
+
+// exchange sends a command and waits for its reply. An error reply leaves the connection open.
+func (f *fenceConn) exchange(command []byte) error {
+	if f.conn == nil {
+		f.open()
+	}
+	var reply respclient.Value
+	err := f.conn.SendRaw(command)
+	if err == nil {
+		reply, err = f.conn.Receive()
+	}
+	if err != nil {
+		f.close()
+		return err
+	}
+	if reply.IsError() {
+		return respclient.ReplyError(reply.Str)
+	}
+	return nil
+}
