@@ -45,7 +45,7 @@ func (c *conn) recordCalls(took time.Duration) {
 			continue
 		}
 		c.srv.calls.Record(&c.Session, p.spec, p.args, each, result)
-		if !p.monitored {
+		if !p.monitored && !p.skippedByLog(result.Code) {
 			c.feedMonitors(p.spec, p.args, c.DB)
 		}
 	}

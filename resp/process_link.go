@@ -51,6 +51,10 @@ func (c *conn) classify(spec *command.Spec, args [][]byte) action {
 	if !c.link.Active() {
 		return act
 	}
+	// Monitors see a script before it is tried as a read. If it then wrote, it would be sent and shown again.
+	if act == actRead && spec.RunsScript() && c.link.Broken() && c.srv.events.Monitors.Active() {
+		return actSkip
+	}
 	switch c.link.Judge(spec, places[act], c.Txn.Open) {
 	case linkcmd.Log:
 		return actWrite
@@ -76,6 +80,11 @@ func (c *conn) skipCommand() {
 	}
 	c.w.Error(c.link.Refusal() + c.w.Notes().Seal)
 	c.results = c.w.TakeCalls(c.results[:0])
+}
+
+// skippedByLog reports whether a call has not run because its batch or its link had ended. A script may return any code.
+func (p *pendingCall) skippedByLog(code string) bool {
+	return p.number != 0 && (code == "SKIPPED" || code == "NOLINK") && !p.spec.RunsScript()
 }
 
 // warnProxy must be called when a fault ends a wait and its connection. It reports whether the client is a proxy, which

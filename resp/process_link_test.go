@@ -154,6 +154,23 @@ func TestSettleEndsAWait(t *testing.T) {
 	l.expect(1, "BLPOP q 0", "[q job]")
 }
 
+// The proxy sends a skipped command again, so whoever looks for doubled writes would see it twice.
+func TestMonitorShowsNoSkippedCommand(t *testing.T) {
+	_, dial := startStandalone(t, sameBackend)
+	l, monitor := openLink(t, dial()), dial()
+	expect(t, monitor, "OK", "MONITOR")
+	l.expect(3, "EVAL return(1) 0, EVAL return(redis.call('incr','skipped')) 0, INCR skipped", "1 -SKIPPED -SKIPPED")
+	l.id = "1"
+	l.expect(1, "INCR skipped", "-NOLINK")
+	l.expect(1, "MULTI, INCR skipped, EXEC", "OK QUEUED -NOLINK")
+	expect(t, l.Conn, "PONG", "PING")
+	for line := ""; !strings.Contains(line, "PING"); {
+		if line = receive(t, monitor).Str; strings.Contains(line, "skipped") {
+			t.Error(line)
+		}
+	}
+}
+
 // An application must not notice what the proxy sends between its commands.
 func TestLinkCommandsLeaveNoTrace(t *testing.T) {
 	s, dial := startStandalone(t, sameBackend)

@@ -48,6 +48,9 @@ const (
 // Active reports whether the current command belongs to a batch.
 func (b *Batch) Active() bool { return b.position < b.size }
 
+// Broken reports whether an earlier command of an active batch has stayed outside the log, so that no write can follow.
+func (b *Batch) Broken() bool { return b.logged != b.position }
+
 // Judge decides about the current command of an active batch, which has passed the checks.
 func (b *Batch) Judge(spec *command.Spec, place Place, txnOpen bool) Verdict {
 	switch {
@@ -56,7 +59,7 @@ func (b *Batch) Judge(spec *command.Spec, place Place, txnOpen bool) Verdict {
 	case b.noLinks, b.queuing && !txnOpen: // In the second case MULTI was refused.
 		return Skip
 	}
-	unbroken := b.logged == b.position
+	unbroken := !b.Broken()
 	switch {
 	case place == OnState && unbroken && b.size > 1 && isShortRead(spec):
 		return Log
