@@ -213,6 +213,7 @@ type conn struct {
 	// window, if not 0, is the number of unread segments at which the peer has to wait.
 	window int
 	closed bool
+	reset  bool // the stream that this end reads ends with ECONNRESET
 	lossy  bool // the network has swallowed some of what this end sent
 }
 
@@ -314,6 +315,8 @@ func (c *conn) readNow(p []byte) (n int, until time.Time, err error) {
 		return 0, c.deadline, nil
 	case now.Before(next.arrives):
 		return 0, next.arrives, nil
+	case next.data == nil && c.reset:
+		return 0, until, &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET}
 	case next.data == nil:
 		return 0, until, io.EOF
 	}

@@ -2,6 +2,7 @@ package nodesim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -29,8 +30,8 @@ type proxied struct {
 	proxy atomic.Pointer[proxy.Proxy]
 	// hurry makes the clerk send its next pipeline at once.
 	hurry chan struct{}
-	// broken is when the proxy was last restarted, or its connections were broken, in Unix nanoseconds.
-	broken atomic.Int64
+	// restarted is when the last restart of the proxy ends, in Unix nanoseconds. It closes what was sent until then.
+	restarted atomic.Int64
 	// books has the book of each history. world.mu guards them.
 	books map[string]*book
 }
@@ -82,9 +83,10 @@ func (a *proxied) start(cfg proxy.Config) {
 func (a *proxied) tend(cfg proxy.Config) {
 	for tick.Wait(a.w.ctx, time.Second) {
 		if p := a.proxy.Load(); p.Trouble() != "" && a.history() != "" {
-			a.broken.Store(time.Now().UnixNano())
+			a.restarted.Store(math.MaxInt64)
 			p.Close()
 			a.start(cfg)
+			a.restarted.Store(time.Now().UnixNano())
 		}
 	}
 	a.proxy.Load().Close()
@@ -222,11 +224,10 @@ func (a *proxied) runClerk(random *rand.Rand) {
 			return
 		case <-a.hurry:
 		case <-time.After(clerkPeriod):
-			if random.IntN(3) == 0 && !a.expectsNoErrors(time.Now()) {
+			if random.IntN(3) == 0 {
 				meanwhile = func() {
 					time.Sleep(time.Duration(random.Int64N(int64(flightTimeMax))))
 					a.host.breakConnections()
-					a.broken.Store(time.Now().UnixNano())
 				}
 			}
 		}
@@ -279,8 +280,7 @@ func (a *proxied) expectsNoErrors(sent time.Time) bool {
 			return false
 		}
 	}
-	const breakLasts = 100 * time.Millisecond // A death within this time is a second fault.
-	if sent.Before(time.Unix(0, a.broken.Load()).Add(breakLasts)) {
+	if sent.UnixNano() <= a.restarted.Load() {
 		return false
 	}
 	return len(a.w.application.spared) > 0 && !sent.Before(a.w.application.sparedSince)
@@ -364,12 +364,14 @@ func (a *proxied) notePop(history string, reply respclient.Value) {
 	}
 }
 
-// breakConnections resets the connections of a process, which stays alive.
+// breakConnections resets the connections of a process, which stays alive. An orderly close would stand for CLIENT KILL,
+// which the proxy passes on to its client.
 func (h *host) breakConnections() {
 	h.board.mu.Lock()
 	defer h.board.mu.Unlock()
 	for c := range h.board.conns {
 		if c.host == h {
+			c.reset = true
 			c.peer.closeLocked()
 		}
 	}

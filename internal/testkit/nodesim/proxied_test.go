@@ -55,6 +55,29 @@ func TestKilledLeaderIsOnlyAPauseBehindTheProxy(t *testing.T) {
 	t.Logf("%d SETTLEs, %d jobs", settles, len(known.taken))
 }
 
+func TestBrokenConnectionsBeforeADeathCauseNoError(t *testing.T) {
+	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPauseBehindTheProxy")
+	moves = append(moves, move{name: "break-and-kill", make: func(w *world, m *machine) {
+		for range 30 {
+			lead := w.leader(m.shard)
+			w.expectNoErrors(without(w.machinesOn(m.shard), lead)...)
+			w.proxied.host.breakConnections()
+			time.Sleep(time.Duration(w.random.Int64N(int64(flightTimeMax / 2))))
+			w.provokeProxied()
+			w.kill(lead)
+			time.Sleep(3 * clerkPeriod)
+			w.expectNoErrors()
+			w.start(lead)
+			w.settle()
+		}
+	}})
+	defer func() { moves = moves[:len(moves)-1] }()
+	r := Scenario{Beginning: "chart", Moves: []string{"break-and-kill:first"}, Brief: true, proxied: true}.Run(t)
+	if len(r.Violations) > 0 {
+		t.Errorf("%q:\n%s", r.Violations, strings.Join(r.Trace, "\n"))
+	}
+}
+
 // forgetful makes some replies to SETTLE say that nothing has run. The proxy then sends those commands again, as
 // libraries do.
 type forgetful struct {
