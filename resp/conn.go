@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/linkcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/commands/sentinelcmd"
 	"github.com/redoubtdb/redoubt/resp/internal/events"
@@ -151,7 +152,8 @@ func (c *conn) serve() {
 
 // handshake completes TLS, for which it waits for the client. It returns false if the connection must be closed.
 func (c *conn) handshake() bool {
-	state, err := c.sock.Handshake(c.Ctx)
+	state, err := sockio.HandshakeWithClient(c.Ctx, c.sock.Conn)
+	c.setWriteTimeout(0) // This restores the deadline of a shutdown.
 	if err != nil {
 		c.srv.log.Debug("TLS handshake failed", "client", c.Addr, "err", err)
 		return false

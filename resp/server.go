@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/reject"
 	"github.com/redoubtdb/redoubt/resp/internal/audit"
 	"github.com/redoubtdb/redoubt/resp/internal/callstats"
 	"github.com/redoubtdb/redoubt/resp/internal/catchup"
@@ -30,7 +31,6 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
 	"github.com/redoubtdb/redoubt/resp/internal/scripts"
-	"github.com/redoubtdb/redoubt/resp/internal/socket"
 	"github.com/redoubtdb/redoubt/resp/internal/users"
 	"github.com/redoubtdb/redoubt/resp/internal/writes"
 	"github.com/redoubtdb/redoubt/resp/listen"
@@ -110,7 +110,7 @@ type lifeCycle struct {
 	network  network.Network
 	noLoops  bool
 	ids      *clientid.Source
-	rejecter socket.Rejecter
+	rejecter reject.Rejecter
 	http     *httpport.Port
 	cancel   context.CancelFunc // ends Server.ctx
 	// closeDeadline is the deadline for all writes to clients once Close has begun.
@@ -149,7 +149,7 @@ func NewServer(o Options) *Server {
 		s.now = time.Now
 	}
 	s.started = s.now()
-	s.timeouts = timeouts{closeGracePeriod, socket.RejectTimeout, replcmd.AbortTimeout, slotHoldTimeout}
+	s.timeouts = timeouts{closeGracePeriod, reject.Timeout, replcmd.AbortTimeout, slotHoldTimeout}
 	s.live = liveSettings{
 		timeout: s.cfg.Live("timeout"), maxclients: s.cfg.Live("maxclients"),
 		bulkMax: s.cfg.Live("proto-max-bulk-len"), queryMax: s.cfg.Live("client-query-buffer-limit"),

@@ -60,7 +60,7 @@ func (s *Server) deniedByProtectedMode(nc net.Conn) bool {
 // rejectConn sends an error and closes the connection.
 func (s *Server) rejectConn(nc net.Conn, text string) {
 	s.stats.Rejected.Add(1)
-	s.life.rejecter.Reject(nc, text, s.timeouts.reject)
+	s.life.rejecter.Reject(nc, []byte("-"+text+"\r\n"), s.timeouts.reject)
 }
 
 // ErrClosed is returned by Connect after Close.

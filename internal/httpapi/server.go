@@ -19,6 +19,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
+	"github.com/redoubtdb/redoubt/internal/base/reject"
 )
 
 // The limits, which docs/build/HTTP.md lists.
@@ -113,7 +114,7 @@ func newServer(o Options, t timeouts) *Server {
 
 // Serve serves a listener until it is closed. From then on, connections end after their current request.
 func (s *Server) Serve(l net.Listener) {
-	_ = s.http.Serve(limitedListener{l, s.o.Full})
+	_ = s.http.Serve(&limitedListener{Listener: l, full: s.o.Full})
 	s.http.SetKeepAlivesEnabled(false)
 }
 
@@ -169,20 +170,16 @@ func (s *Server) removeClient(nc net.Conn, state http.ConnState) {
 // limitedListener turns connections away while the owner is full.
 type limitedListener struct {
 	net.Listener
-	full func() bool
+	full     func() bool
+	rejecter reject.Rejecter
 }
 
-func (l limitedListener) Accept() (net.Conn, error) {
+func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()
 		if err != nil || !l.full() {
 			return nc, err
 		}
-		if secure, ok := nc.(*tls.Conn); ok { // A handshake could hold up the listener.
-			nc = secure.NetConn()
-		} else {
-			_, _ = nc.Write(Unavailable("ERR max number of clients reached")) // It fits into any socket's buffer.
-		}
-		_ = nc.Close()
+		l.rejecter.Reject(nc, Unavailable("ERR max number of clients reached"), reject.Timeout)
 	}
 }

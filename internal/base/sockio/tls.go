@@ -17,22 +17,11 @@ func UnderTLS(c net.Conn) net.Conn {
 	return c
 }
 
-// NewTLSListener is tls.NewListener with UnderTLS for each connection.
-func NewTLSListener(l net.Listener, config *tls.Config) net.Listener {
-	return tls.NewListener(recordListener{l}, config)
-}
-
-type recordListener struct{ net.Listener }
-
-func (l recordListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	return UnderTLS(c), err
-}
-
 // Handshake completes TLS on what Wrap has returned for a *tls.Conn. It must succeed before the first read or write.
 func Handshake(ctx context.Context, c net.Conn) (tls.ConnectionState, error) {
 	if s, ok := c.(*tlsStream); ok {
 		state, err := Handshake(ctx, s.secure)
+		s.records.handshake.Load().finish()
 		s.records.collecting.Store(err == nil)
 		// Nothing answers the last message of TLS 1.3. A client without TCP_NODELAY keeps its first command until that
 		// message is acknowledged, which TCP would put off for 40 ms.
@@ -150,7 +139,7 @@ func (s *tlsStream) CloseWrite() error {
 
 func (s *tlsStream) Close() error {
 	s.notifyClose()
-	return s.Conn.Close()
+	return s.records.Close()
 }
 
 func (s *tlsStream) NetConn() net.Conn { return s.Conn }

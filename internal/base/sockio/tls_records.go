@@ -16,6 +16,8 @@ import (
 type recordConn struct {
 	net.Conn
 	socket *plainStream
+	// handshake is nil unless the connection comes from NewTLSListener, and its handshake has not ended.
+	handshake atomic.Pointer[pacedHandshake]
 
 	// While polled is set, reads go there, do not wait, and take at most allowance bytes. drained is that of the last one.
 	polled    *plainStream
@@ -37,6 +39,10 @@ var errTooManyRecords = errors.New("too many TLS records wait to be sent")
 var recordBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (r *recordConn) Read(b []byte) (n int, err error) {
+	h := r.handshake.Load()
+	if h != nil {
+		h.yield()
+	}
 	switch {
 	case r.polled == nil:
 		n, err = r.socket.Read(b)
@@ -46,7 +52,11 @@ func (r *recordConn) Read(b []byte) (n int, err error) {
 		n, r.drained, err = r.polled.ReadNow(b)
 		r.allowance -= n
 	}
-	r.position.advance(b[:n])
+	if completed := r.position.advance(b[:n]); completed && h != nil {
+		if err := h.awaitTurn(); err != nil {
+			return 0, err
+		}
+	}
 	return n, err
 }
 
@@ -79,7 +89,26 @@ func (r *recordConn) SetWriteDeadline(t time.Time) error {
 	if r.collecting.Load() {
 		return nil
 	}
+	if h := r.handshake.Load(); h != nil {
+		h.noteDeadline(&h.writeBy, t)
+	}
 	return r.socket.SetWriteDeadline(t)
+}
+
+func (r *recordConn) SetReadDeadline(t time.Time) error {
+	if h := r.handshake.Load(); h != nil {
+		h.noteDeadline(&h.readBy, t)
+	}
+	return r.socket.SetReadDeadline(t)
+}
+
+func (r *recordConn) SetDeadline(t time.Time) error {
+	return errors.Join(r.SetReadDeadline(t), r.SetWriteDeadline(t))
+}
+
+func (r *recordConn) Close() error {
+	defer r.handshake.Load().finish()
+	return r.Conn.Close()
 }
 
 // NetConn returns the socket as package net has made it.
@@ -92,8 +121,10 @@ type recordPosition struct {
 	bodyLeft   int
 }
 
-func (p *recordPosition) advance(b []byte) {
+// advance reports whether b holds the end of a record that is not empty.
+func (p *recordPosition) advance(b []byte) (completed bool) {
 	for len(b) > p.bodyLeft {
+		completed = completed || p.bodyLeft > 0
 		n := copy(p.header[p.headerRead:], b[p.bodyLeft:])
 		b = b[p.bodyLeft+n:]
 		p.bodyLeft = 0
@@ -104,6 +135,7 @@ func (p *recordPosition) advance(b []byte) {
 		}
 	}
 	p.bodyLeft -= len(b)
+	return completed || len(b) > 0 && p.bodyLeft == 0
 }
 
 func (p *recordPosition) inRecord() bool { return p.headerRead > 0 || p.bodyLeft > 0 }

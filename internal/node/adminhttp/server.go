@@ -9,9 +9,9 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/node/activity"
 )
 
@@ -57,7 +57,7 @@ type Server struct {
 	o           Options
 	http        http.Server
 	listener    net.Listener
-	conns       atomic.Int64
+	conns       connections
 	running     sync.WaitGroup
 	stopHistory context.CancelFunc
 	sessions    sessions
@@ -79,11 +79,11 @@ func Listen(o Options) (*Server, error) {
 		sessions: sessions{open: make(map[string]*session)}, backups: backups{waiting: make(map[string]*download)},
 	}
 	if o.TLS != nil {
-		l = tls.NewListener(l, o.TLS)
+		l = sockio.NewTLSListener(l, o.TLS)
 	}
 	s.http = http.Server{
 		Handler: s.handler(), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderBytes: headerBytesMax, ConnState: s.limitConns, ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
+		MaxHeaderBytes: headerBytesMax, ConnState: s.conns.track, ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}
 	s.running.Go(func() { o.History.Run(ctx) })
 	s.running.Go(func() {
@@ -108,16 +108,4 @@ func (s *Server) Close() error {
 	s.stopHistory()
 	s.running.Wait()
 	return err
-}
-
-// limitConns enforces connectionsMax.
-func (s *Server) limitConns(nc net.Conn, now http.ConnState) {
-	switch now {
-	case http.StateNew:
-		if s.conns.Add(1) > connectionsMax {
-			_ = nc.Close()
-		}
-	case http.StateClosed, http.StateHijacked:
-		s.conns.Add(-1)
-	}
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 )
 
 // AnswerWhileStarting holds the port of a node that cannot serve it yet, until end is called. Every request gets 503
@@ -15,11 +17,11 @@ func AnswerWhileStarting(addr string, secure *tls.Config, reason func() string) 
 		return nil, err
 	}
 	if secure != nil {
-		l = tls.NewListener(l, secure)
+		l = sockio.NewTLSListener(l, secure)
 	}
 	s := new(Server)
 	s.http = http.Server{
-		ReadTimeout: readTimeout, WriteTimeout: readTimeout, MaxHeaderBytes: headerBytesMax, ConnState: s.limitConns,
+		ReadTimeout: readTimeout, WriteTimeout: readTimeout, MaxHeaderBytes: headerBytesMax, ConnState: s.conns.track,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Cache-Control", "no-store")

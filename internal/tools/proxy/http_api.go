@@ -1,10 +1,10 @@
 package proxy
 
 import (
-	"crypto/tls"
 	"fmt"
 	"net"
 
+	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
 )
 
@@ -26,7 +26,7 @@ func (p *Proxy) openAPI() error {
 	}
 	p.warnIfExposed(l, secure != nil)
 	if secure != nil {
-		l = tls.NewListener(l, secure)
+		l = sockio.NewTLSListener(l, secure)
 	}
 	p.api.listener = l
 	p.api.Server = httpapi.New(httpapi.Options{

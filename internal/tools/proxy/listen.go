@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,17 +10,14 @@ import (
 	"os"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/certreload"
 	"github.com/redoubtdb/redoubt/internal/base/network"
+	"github.com/redoubtdb/redoubt/internal/base/reject"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
-
-// handshakeTimeout bounds the TLS handshake of an application, and the error that rejects one.
-const handshakeTimeout = 10 * time.Second
 
 func isPath(addr string) bool { return strings.Contains(addr, "/") }
 
@@ -103,9 +99,10 @@ func removeStaleSocket(path string) {
 }
 
 func (p *Proxy) accept(l net.Listener) {
+	var rejecter reject.Rejecter
 	listen.Accept(l, p.cfg.Log, func(nc net.Conn) {
 		if !p.reserve() {
-			p.reject(nc)
+			rejecter.Reject(nc, []byte("-"+ErrFull.Error()+"\r\n"), reject.Timeout)
 			return
 		}
 		if _, secure := nc.(*tls.Conn); !secure {
@@ -116,22 +113,9 @@ func (p *Proxy) accept(l net.Listener) {
 	})
 }
 
-// reject tells a plain client why it is closed. The error fits into any socket's buffer.
-func (p *Proxy) reject(nc net.Conn) {
-	if secure, ok := nc.(*tls.Conn); ok {
-		nc = secure.NetConn()
-	} else {
-		_ = nc.SetWriteDeadline(time.Now().Add(handshakeTimeout))
-		_, _ = nc.Write([]byte("-" + ErrFull.Error() + "\r\n"))
-	}
-	_ = nc.Close()
-}
-
 // serveAfterHandshake keeps strangers from taking up connections of the nodes.
 func (p *Proxy) serveAfterHandshake(nc net.Conn) {
-	ctx, cancel := context.WithTimeout(p.accepting, handshakeTimeout)
-	defer cancel()
-	if _, err := sockio.Handshake(ctx, nc); err != nil {
+	if _, err := sockio.HandshakeWithClient(p.accepting, nc); err != nil {
 		_ = nc.Close()
 		p.clients.Add(-1)
 		return

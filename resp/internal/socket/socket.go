@@ -7,7 +7,6 @@ package socket
 
 import (
 	"context"
-	"crypto/tls"
 	"io"
 	"net"
 	"sync/atomic"
@@ -65,15 +64,6 @@ func (s *Socket) Init(nc net.Conn, table *command.Table, counters *stats.Counter
 	s.stream, _ = nc.(sockio.Stream)
 	s.Reader = wire.NewReader(s, nil)
 	s.Out.Init(queuedBytes)
-}
-
-const tlsHandshakeTimeout = 10 * time.Second
-
-// Handshake completes TLS under a deadline. The connection must use TLS.
-func (s *Socket) Handshake(ctx context.Context) (tls.ConnectionState, error) {
-	ctx, cancel := context.WithTimeout(ctx, tlsHandshakeTimeout)
-	defer cancel()
-	return sockio.Handshake(ctx, s.Conn)
 }
 
 // KeepAlive applies tcp-keepalive. Go's listeners enable probes by default, so 0 has to disable them.
