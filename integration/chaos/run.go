@@ -105,6 +105,7 @@ func (r *run) do(ctx, after context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("start the proxy: %w", err)
 		}
+		r.shards.ProxyAddr = r.sidecar.addr
 	}
 	defer r.closeHistories()
 	if err := r.createWorkloads(); err != nil {

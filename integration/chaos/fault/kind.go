@@ -84,7 +84,7 @@ func (k *Kind) New(c *Cluster, r *rand.Rand) *Fault { return &Fault{kind: k, c: 
 // kinds lists every kind except "mixed", which is composed from them.
 var kinds = slices.Concat(
 	processKinds, networkKinds, clusterKinds, operatorKinds, diskKinds, damageKinds, stuckKinds, greedyKinds, clockKinds,
-	backlogKinds, shardKinds,
+	backlogKinds, shardKinds, crowdKinds,
 )
 
 // Kinds lists the names of all kinds.

@@ -18,6 +18,9 @@ import (
 
 // Shards is the system under test: one Cluster, or several that share the slots and a network.
 type Shards struct {
+	// ProxyAddr, if the run has a proxy, returns its current address. It must be set before the first fault.
+	ProxyAddr func() string
+
 	o        Options
 	clusters []*Cluster
 	created  atomic.Int32 // nodes ever created

@@ -93,6 +93,7 @@ var moves = []move{
 	{name: "takeover-remove-rebuild", make: takeover{remove: true, rebuild: true}.make, roles: farNode, needs: "sites"},
 	{name: "rebuild-then-takeover", make: (*world).rebuildThenTakeOver, roles: farNode, needs: "sites"},
 	{name: "takeover-after-move", make: (*world).takeOverAfterMove, roles: farNode, needs: "shard-sites"},
+	{name: "crowd", make: (*world).crowd, roles: theFirst},
 	{name: "wrong-secret", make: (*world).startWithWrongSecret, roles: both},
 	{name: "lose-shard", make: (*world).loseShard, roles: theFirst, needs: "shards"},
 }
