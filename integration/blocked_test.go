@@ -3,33 +3,32 @@ package integration
 import (
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // disconnects lists the ways in which the connection of a blocked client can end.
-var disconnects = map[string]func(t *testing.T, worker *net.TCPConn, other *respclient.Conn){
-	"closes": func(t *testing.T, worker *net.TCPConn, _ *respclient.Conn) { _ = worker.Close() },
-	"resets": func(t *testing.T, worker *net.TCPConn, _ *respclient.Conn) {
-		_ = worker.SetLinger(0)
-		_ = worker.Close()
+var disconnects = map[string]func(t *testing.T, worker bothways.Conn, other *respclient.Conn){
+	"closes": func(t *testing.T, worker bothways.Conn, _ *respclient.Conn) { _ = worker.Close() },
+	"resets": func(t *testing.T, worker bothways.Conn, _ *respclient.Conn) {
+		bothways.Reset(worker)
 	},
-	"closes its half": func(t *testing.T, worker *net.TCPConn, _ *respclient.Conn) { _ = worker.CloseWrite() },
-	"sends more and closes": func(t *testing.T, worker *net.TCPConn, _ *respclient.Conn) {
+	"closes its half": func(t *testing.T, worker bothways.Conn, _ *respclient.Conn) { _ = worker.CloseWrite() },
+	"sends more and closes": func(t *testing.T, worker bothways.Conn, _ *respclient.Conn) {
 		_, _ = worker.Write(respclient.AppendCommand(nil, "SET", "executed", "1"))
 		_ = worker.Close()
 	},
-	"sends QUIT": func(t *testing.T, worker *net.TCPConn, _ *respclient.Conn) { // queued behind the blocked command
+	"sends QUIT": func(t *testing.T, worker bothways.Conn, _ *respclient.Conn) { // queued behind the blocked command
 		_, _ = worker.Write(respclient.AppendCommand(nil, "QUIT"))
 		_ = worker.CloseWrite()
 	},
-	"is killed": func(t *testing.T, worker *net.TCPConn, other *respclient.Conn) {
+	"is killed": func(t *testing.T, worker bothways.Conn, other *respclient.Conn) {
 		if v := mustDo(t, other, "CLIENT", "KILL", "ADDR", worker.LocalAddr().String()); v.Text() != "1" {
 			t.Errorf("CLIENT KILL: %s", v.Text())
 		}
@@ -56,9 +55,7 @@ func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
 		for _, call := range calls {
 			mustDo(t, c, "FLUSHALL")
 			mustDo(t, c, "XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
-			nc, err := net.Dial("tcp", workersAt)
-			testenv.Must(t, err)
-			worker := nc.(*net.TCPConn)
+			worker := bothways.Dial(t, workersAt)
 			if _, err := worker.Write(respclient.AppendCommand(nil, call...)); err != nil {
 				t.Fatal(err)
 			}
@@ -94,13 +91,12 @@ func checkDisconnects(t *testing.T, workersAt, addr string, isRedis bool) {
 // TestBlockedClientDisconnects checks that, as in Redis, a blocked client that has disconnected consumes nothing. It
 // deliberately does not wait for the server to notice the disconnect.
 func TestBlockedClientDisconnects(t *testing.T) {
+	bothways.RunParallel(t, testBlockedClientDisconnects)
+}
+
+func testBlockedClientDisconnects(t *testing.T) {
 	t.Parallel()
-	t.Run("redis", func(t *testing.T) {
-		testenv.FullOnly(t, "TestBlockedClientDisconnects/leader")
-		addr := startRedis(t)
-		checkDisconnects(t, addr, addr, true)
-	})
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward", "--shutdown-timeout", "120"}})
+	c := startEitherWay(t, testcluster.Options{Nodes: 3, Flags: []string{"--follower-writes", "forward", "--shutdown-timeout", "120"}})
 	t.Run("leader", func(t *testing.T) { checkDisconnects(t, c.Leader().RespAddr, c.Leader().RespAddr, false) })
 	t.Run("follower", func(t *testing.T) { checkDisconnects(t, c.Followers()[0].RespAddr, c.Leader().RespAddr, false) })
 	t.Run("stop", func(t *testing.T) { stopWhileClientsWait(t, c) })
@@ -119,7 +115,7 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 	for _, n := range []*testcluster.Node{c.Followers()[0], c.Leader()} {
 		var conns []*respclient.Conn
 		for _, call := range waits {
-			w := n.Dial()
+			w := dialEitherWay(t, n.RespAddr)
 			testenv.Must(t, w.Send(call...))
 			conns = append(conns, w)
 		}
@@ -142,4 +138,11 @@ func stopWhileClientsWait(t *testing.T, c *testcluster.Cluster) {
 	if v := c.Do("LLEN", "q"); v.Text() != "1" {
 		t.Errorf("the clients of nodes that were stopped have taken the job")
 	}
+}
+
+func TestBlockedClientDisconnectsFromRedis(t *testing.T) {
+	testenv.FullOnly(t, "TestBlockedClientDisconnects")
+	t.Parallel()
+	addr := startRedis(t)
+	checkDisconnects(t, addr, addr, true)
 }

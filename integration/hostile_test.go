@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -22,7 +23,7 @@ const hostileTimeout = 20 * time.Second
 
 func dialRaw(t *testing.T, n *testcluster.Node) net.Conn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", n.RespAddr, hostileTimeout)
+	c, err := bothways.Connect(t, n.RespAddr)
 	testenv.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	_ = c.SetDeadline(time.Now().Add(hostileTimeout))
@@ -94,7 +95,7 @@ func attackAll(t *testing.T, c *testcluster.Cluster, rounds int) {
 
 // attackOnce sends an input on a new connection and checks everything that the server replies.
 func attackOnce(t *testing.T, n *testcluster.Node, head, body string, bodyBytes int, want string) {
-	conn, err := net.DialTimeout("tcp", n.RespAddr, hostileTimeout)
+	conn, err := bothways.Connect(t, n.RespAddr)
 	if err != nil {
 		t.Error(err)
 		return
@@ -254,9 +255,13 @@ func TestDeclaredLengthsAllocateNothing(t *testing.T) {
 
 // TestPipelineSharesEntries checks that pipelined writes are batched into few log entries.
 func TestPipelineSharesEntries(t *testing.T) {
+	bothways.RunParallel(t, testPipelineSharesEntries)
+}
+
+func testPipelineSharesEntries(t *testing.T) {
 	t.Parallel()
 	const sets = 1000
-	n := testcluster.Start(t, testcluster.Options{Nodes: 1}).Leader()
+	n := startEitherWay(t, testcluster.Options{Nodes: 1}).Leader()
 	before := n.InfoInt("raft", "raft_last_index")
 	conn := dialRaw(t, n)
 	if _, err := conn.Write(bytes.Repeat(respclient.AppendCommand(nil, "SET", "k", "v"), sets)); err != nil {
@@ -276,8 +281,12 @@ func TestPipelineSharesEntries(t *testing.T) {
 
 // TestHalfOpen checks that the idle timeout also closes clients that stop in the middle of a command.
 func TestHalfOpen(t *testing.T) {
+	bothways.RunParallel(t, testHalfOpen)
+}
+
+func testHalfOpen(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1, Flags: []string{"--timeout", "1"}})
+	c := startEitherWay(t, testcluster.Options{Nodes: 1, Flags: []string{"--timeout", "1"}})
 	var wg sync.WaitGroup
 	for _, half := range []string{"", "*2\r\n$3\r\nGET\r\n", "PIN"} {
 		wg.Go(func() {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -132,13 +134,17 @@ func TestReplicaOfJoins(t *testing.T) {
 
 // TestWaitEndsOnDisconnect checks that a WAIT without a timeout ends when its client disconnects.
 func TestWaitEndsOnDisconnect(t *testing.T) {
+	bothways.RunParallel(t, testWaitEndsOnDisconnect)
+}
+
+func testWaitEndsOnDisconnect(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 1})
+	c := startEitherWay(t, testcluster.Options{Nodes: 1})
 	lead := c.Nodes[0]
-	conn := lead.Dial()
-	testenv.Must(t, conn.Send("WAIT", "1", "0"))
+	conn := bothways.Dial(t, lead.RespAddr)
+	testenv.Must(t, respclient.NewConn(conn).Send("WAIT", "1", "0"))
 	c.Await("the client is blocked", func() bool { return lead.Info("clients", "blocked_clients") == "1" })
-	_ = conn.Close()
+	_ = conn.CloseWrite()
 	c.Await("the connection ends", func() bool { return lead.Info("clients", "blocked_clients") == "0" })
 }
 

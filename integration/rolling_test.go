@@ -15,6 +15,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -142,10 +143,14 @@ func TestHandOverUnderLoad(t *testing.T) {
 // clients' counts are exact. Commands that the old leader has not read when it closes the connection are neither
 // executed nor answered.
 func TestPipelinesAtHandOver(t *testing.T) {
+	bothways.RunParallel(t, testPipelinesAtHandOver)
+}
+
+func testPipelinesAtHandOver(t *testing.T) {
 	t.Parallel()
 	const depth = 100
 	clients, handOvers := testenv.Size(2, 4), testenv.Size(2, 5)
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3})
+	c := startEitherWay(t, testcluster.Options{Nodes: 3})
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	counts := make([]int, clients)
@@ -155,7 +160,7 @@ func TestPipelinesAtHandOver(t *testing.T) {
 		wg.Go(func() {
 			pipeline := bytes.Repeat(respclient.AppendCommand(nil, "INCR", fmt.Sprintf("pipelined:%d", i)), depth)
 			for at := 0; ; at = (at + 1) % len(addrs) {
-				counted, partly := countUntilRefused(addrs[at], pipeline, depth, stop)
+				counted, partly := countUntilRefused(t, addrs[at], pipeline, depth, stop)
 				counts[i] += counted
 				if partly {
 					torn[i]++
@@ -188,11 +193,12 @@ func TestPipelinesAtHandOver(t *testing.T) {
 
 // countUntilRefused sends pipelines to addr until a write fails, and counts the acknowledged writes. It also reports
 // whether the last pipeline was only partly answered.
-func countUntilRefused(addr string, pipeline []byte, depth int, stop <-chan struct{}) (count int, partly bool) {
-	conn, err := respclient.Dial(addr)
+func countUntilRefused(t *testing.T, addr string, pipeline []byte, depth int, stop <-chan struct{}) (count int, partly bool) {
+	nc, err := bothways.Connect(t, addr)
 	if err != nil {
 		return 0, false
 	}
+	conn := respclient.NewConn(nc)
 	defer conn.Close()
 	for {
 		if conn.SendRaw(pipeline) != nil {

@@ -5,16 +5,21 @@ import (
 	"testing"
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
 // Every kind of command that is on its way to a leader which hangs gets its ordinary reply, at the default timeouts.
 func TestHungLeaderIsOnlyAPause(t *testing.T) {
+	bothways.Run(t, testHungLeaderIsOnlyAPause)
+}
+
+func testHungLeaderIsOnlyAPause(t *testing.T) {
 	for _, profile := range []string{"lan", "wan"} {
 		t.Run(profile, func(t *testing.T) {
 			// The default timeouts leave a second for an election, which a crowded test run may not.
 			testenv.FullOnly(t, "TestLeaderIsReplacedWithinTheStandaloneTimeout")
-			c := testcluster.Start(t, testcluster.Options{
+			c := startEitherWay(t, testcluster.Options{
 				Nodes: 3, StandalonePorts: true, DefaultTimeouts: true, Flags: []string{"--raft-profile", profile},
 			})
 			leader := c.Leader()
@@ -84,8 +89,12 @@ func (c standaloneClient) nextAll(replies string) {
 // A client that has timed out sends its write again on a new connection, so the first one must not reach the next leader.
 func TestAbandonedWriteIsNotRepeated(t *testing.T) {
 	testenv.FullOnly(t, "TestVoidProposalGoesBackToItsSubmitter")
+	bothways.RunParallel(t, testAbandonedWriteIsNotRepeated)
+}
+
+func testAbandonedWriteIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
+	c := startEitherWay(t, testcluster.Options{Nodes: 3, StandalonePorts: true})
 	leader, n := c.Leader(), c.Followers()[0]
 	first, second := dialStandalone(t, n), dialStandalone(t, n)
 	leader.Pause()
@@ -100,8 +109,12 @@ func TestAbandonedWriteIsNotRepeated(t *testing.T) {
 // Without a leader, what has not run gets no error reply, and is never applied.
 func TestStandalonePortWithoutLeader(t *testing.T) {
 	testenv.FullOnly(t, "TestPipelinesInAnOutage")
+	bothways.RunParallel(t, testStandalonePortWithoutLeader)
+}
+
+func testStandalonePortWithoutLeader(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
+	c := startEitherWay(t, testcluster.Options{Nodes: 2, StandalonePorts: true, DefaultTimeouts: true})
 	last := c.Followers()[0]
 	c.Leader().Do("RPUSH", "jobs", "job")
 	c.Leader().Kill9()

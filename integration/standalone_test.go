@@ -20,7 +20,7 @@ type standaloneClient struct {
 }
 
 func dialStandalone(t *testing.T, n *testcluster.Node) standaloneClient {
-	return standaloneClient{dial(t, n.StandaloneAddr), t}
+	return standaloneClient{dialEitherWay(t, n.StandaloneAddr), t}
 }
 
 // flatText returns the scalars of a reply, separated by spaces.

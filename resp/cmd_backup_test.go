@@ -4,13 +4,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
 
 // A backup keeps its position in a pipeline, and ends with an empty string.
 func TestBackupInPipeline(t *testing.T) {
+	bothways.Run(t, testBackupInPipeline)
+}
+
+func testBackupInPipeline(t *testing.T) {
 	s := resptest.Start(t)
-	c := s.Dial(t)
+	c := respclient.NewConn(dialEitherWay(t, s))
 	value := strings.Repeat("long ", 100_000)
 	expect(t, c, "OK", "SET", "k", value)
 	sendRaw(t, c, "ECHO before\r\nREDOUBT BACKUP\r\nECHO behind\r\n")

@@ -18,6 +18,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/base/sockio"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/replytest"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
@@ -230,4 +231,9 @@ func inAllModes(t *testing.T, test func(t *testing.T, s *resptest.Server, dial f
 			test(t, s, func() net.Conn { return dialSmall(t, s, secure) }, log)
 		})
 	}
+}
+
+// dialEitherWay connects with TLS if package bothways says so.
+func dialEitherWay(t *testing.T, s *resptest.Server) bothways.Conn {
+	return dialSmall(t, s, bothways.ServerConfig(t)).(bothways.Conn)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/fsm/engine"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/netpoll"
@@ -34,7 +35,11 @@ func TestBlockedClientDisconnects(t *testing.T) {
 			if round%2 == 1 { // Unread input must not hide the hang-up.
 				write(t, worker, "PING\r\n")
 			}
-			_ = worker.Close()
+			if round%4 < 2 {
+				_ = worker.Close()
+			} else {
+				_ = worker.(bothways.Conn).CloseWrite()
+			}
 			text(t, c, "RPUSH", "q", "job")
 			if text(t, c, "LLEN", "q") != "1" {
 				lost++
@@ -166,6 +171,10 @@ const poppedA = "*2\r\n$1\r\nq\r\n$1\r\na\r\n"
 
 // A pop that finds its element is put back only for a client that cannot have read it.
 func TestPutBackOfImmediatePop(t *testing.T) {
+	bothways.Run(t, testPutBackOfImmediatePop)
+}
+
+func testPutBackOfImmediatePop(t *testing.T) {
 	if _, err := netpoll.New(); err != nil {
 		t.Skip("this platform cannot tell a closed connection from a half-closed one")
 	}
@@ -173,7 +182,7 @@ func TestPutBackOfImmediatePop(t *testing.T) {
 	c := s.Dial(t)
 	for _, half := range []bool{false, true} {
 		text(t, c, "RPUSH", "q", "a")
-		worker := s.DialRaw(t).(*net.TCPConn)
+		worker := dialEitherWay(t, s)
 		awaitClients(t, c, 2)
 		b.meanwhile.Store(new(func(*command.Proposal) bool {
 			if half {
@@ -190,7 +199,8 @@ func TestPutBackOfImmediatePop(t *testing.T) {
 			if _, err := io.ReadFull(worker, said); string(said) != poppedA {
 				t.Errorf("half a connection was told %q, %v", said, err)
 			}
-			_, _, want = worker.SetLinger(0), worker.Close(), ""
+			bothways.Reset(worker)
+			want = ""
 		}
 		awaitClients(t, c, 1)
 		if got := b.takePutBack(); got != want {
@@ -201,6 +211,10 @@ func TestPutBackOfImmediatePop(t *testing.T) {
 
 // A waiting client that is served while it hangs up is sent the element only if that is certainly not put back.
 func TestPutBackOfServedWait(t *testing.T) {
+	bothways.Run(t, testPutBackOfServedWait)
+}
+
+func testPutBackOfServedWait(t *testing.T) {
 	s, b, log := startHooked(t)
 	for _, tc := range []struct {
 		wait          string
@@ -218,7 +232,7 @@ func TestPutBackOfServedWait(t *testing.T) {
 			push.AddCall(0, bytes.Fields([]byte("RPUSH q a")))
 			b.Backend.Propose(push)
 		}))
-		worker := s.DialRaw(t).(*net.TCPConn)
+		worker := dialEitherWay(t, s)
 		write(t, worker, tc.wait+"\r\n")
 		testenv.Eventually(t, "the worker is blocked", func() bool { return b.Blocked() == 1 })
 		_ = worker.CloseWrite()
@@ -232,13 +246,17 @@ func TestPutBackOfServedWait(t *testing.T) {
 
 // A push must not serve a client that has hung up while its call was still on the way into the log.
 func TestPushWaitsForDeparture(t *testing.T) {
+	bothways.Run(t, testPushWaitsForDeparture)
+}
+
+func testPushWaitsForDeparture(t *testing.T) {
 	t.Run("hung up", func(t *testing.T) { checkPushWaitsForDeparture(t, false) })
 	t.Run("killed", func(t *testing.T) { checkPushWaitsForDeparture(t, true) })
 }
 
 func checkPushWaitsForDeparture(t *testing.T, killed bool) {
 	s, b, _ := startHooked(t)
-	c, other, worker := s.Dial(t), s.Dial(t), s.DialRaw(t)
+	c, other, worker := s.Dial(t), s.Dial(t), dialEitherWay(t, s)
 	inFlight := make(chan *command.Proposal)
 	b.meanwhile.Store(new(func(p *command.Proposal) bool { inFlight <- p; return true }))
 	write(t, worker, "BLPOP jobs 0\r\n")
@@ -267,6 +285,10 @@ func checkPushWaitsForDeparture(t *testing.T, killed bool) {
 
 // A wait that a new term has ended goes on if the client can stay. Otherwise it ends as a timeout does.
 func TestWaitOutlastsNewTerm(t *testing.T) {
+	bothways.Run(t, testWaitOutlastsNewTerm)
+}
+
+func testWaitOutlastsNewTerm(t *testing.T) {
 	s, b, _ := startHooked(t)
 	newTerm := func(follows bool) {
 		b.meanwhile.Store(new(func(p *command.Proposal) bool {
@@ -276,7 +298,7 @@ func TestWaitOutlastsNewTerm(t *testing.T) {
 			return true
 		}))
 	}
-	worker := s.DialRaw(t)
+	worker := dialEitherWay(t, s)
 	newTerm(false)
 	write(t, worker, "BLPOP q 0\r\n")
 	testenv.Eventually(t, "the worker is blocked again", func() bool { return b.Blocked() == 1 })
@@ -360,4 +382,33 @@ func nested(v respclient.Value) string {
 		words[i] = nested(e)
 	}
 	return "[" + strings.Join(words, " ") + "]"
+}
+
+// The end may be read together with the command, so that no event tells of it.
+func TestHalfCloseRightBehindAWait(t *testing.T) {
+	inAllModes(t, func(t *testing.T, _ *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
+		for _, wait := range []string{"BLPOP q 0", "XREAD BLOCK 0 STREAMS s $"} {
+			worker := dial().(bothways.Conn)
+			write(t, worker, encode(wait))
+			testenv.Must(t, worker.CloseWrite())
+			testenv.Must(t, worker.SetReadDeadline(time.Now().Add(testTimeout)))
+			if said, err := io.ReadAll(worker); len(said) > 0 || err != nil {
+				t.Errorf("%s: %q, %v", wait, said, err)
+			}
+		}
+	})
+}
+
+// Looking for a hang-up takes TLS records out of the socket, after which no event tells of them.
+func TestInputDuringAWaitIsAnswered(t *testing.T) {
+	inAllModes(t, func(t *testing.T, s *resptest.Server, dial func() net.Conn, _ *testenv.Output) {
+		c, worker := s.Dial(t), respclient.NewConn(dial())
+		for range 10 {
+			send(t, worker, "BLMOVE", "q", "done", "LEFT", "LEFT", "0")
+			testenv.Eventually(t, "the worker is blocked", func() bool { return s.Backend.Blocked() == 1 })
+			send(t, worker, "PING")
+			text(t, c, "RPUSH", "q", "job")
+			expectReplies(t, worker, `"job"`, "PONG")
+		}
+	})
 }

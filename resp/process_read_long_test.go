@@ -2,7 +2,6 @@ package resp_test
 
 import (
 	"io"
-	"net"
 	"runtime"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -23,9 +23,13 @@ func pushLongList(t *testing.T, s *resptest.Server) {
 }
 
 func TestLongReadsBetweenWritesSeeTheirPlaceInThePipeline(t *testing.T) {
+	bothways.Run(t, testLongReadsBetweenWritesSeeTheirPlaceInThePipeline)
+}
+
+func testLongReadsBetweenWritesSeeTheirPlaceInThePipeline(t *testing.T) {
 	inBothModes(t, func(t *testing.T, s *resptest.Server) {
 		pushLongList(t, s)
-		c := s.Dial(t)
+		c := respclient.NewConn(dialEitherWay(t, s))
 		expect(t, c, "3000000", "SETRANGE", "blob", "2999999", "x")
 		before := s.Backend.Entries()
 		sendRaw(t, c, encode("RPUSH list 2", "LRANGE list 0 -1", "RPUSH list 3", "LLEN list",
@@ -110,18 +114,19 @@ func endlessSearch(t *testing.T, s *resptest.Server) (endless, large []string) {
 }
 
 func TestLongSearchGivesWayAndEndsWithItsClient(t *testing.T) {
+	bothways.Run(t, testLongSearchGivesWayAndEndsWithItsClient)
+}
+
+func testLongSearchGivesWayAndEndsWithItsClient(t *testing.T) {
 	s := resptest.Start(t)
 	endless, large := endlessSearch(t, s)
 	seats := max(runtime.GOMAXPROCS(0)/2, 1)
-	dial := func(args ...string) *net.TCPConn {
-		nc, err := net.Dial("tcp", s.Addr)
-		testenv.Must(t, err)
-		t.Cleanup(func() { nc.Close() })
-		_, err = nc.Write(respclient.AppendCommand(nil, args...))
-		testenv.Must(t, err)
-		return nc.(*net.TCPConn)
+	dial := func(args ...string) bothways.Conn {
+		nc := dialEitherWay(t, s)
+		write(t, nc, respclient.AppendCommand(nil, args...))
+		return nc
 	}
-	var leaving []*net.TCPConn
+	var leaving []bothways.Conn
 	for range seats {
 		leaving = append(leaving, dial(endless...))
 	}
@@ -136,8 +141,7 @@ func TestLongSearchGivesWayAndEndsWithItsClient(t *testing.T) {
 		t.Errorf("a shorter search: %v", v)
 	}
 	for _, nc := range leaving {
-		testenv.Must(t, nc.SetLinger(0))
-		nc.Close()
+		bothways.Reset(nc)
 	}
 	if reply, _ := io.ReadAll(halfClosed); string(reply) != "*1\r\n:3000\r\n" {
 		t.Errorf("a client that has only half-closed gets %q", reply)

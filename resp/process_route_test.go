@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/fsm/slots"
+	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp/resptest"
 )
@@ -140,9 +142,13 @@ func TestHoldTimesOut(t *testing.T) {
 }
 
 func TestPipelineIsHeldOnce(t *testing.T) {
+	bothways.Run(t, testPipelineIsHeldOnce)
+}
+
+func testPipelineIsHeldOnce(t *testing.T) {
 	s := startTwoShards(t)
 	s.importA()
-	c := s.Dial(t)
+	c := respclient.NewConn(dialEitherWay(t, s.Server))
 	id := text(t, c, "CLIENT", "ID")
 	for range 2 { // A retry is held again.
 		sendRaw(t, c, encode(slices.Repeat([]string{"INCR a"}, 500)...))

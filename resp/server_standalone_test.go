@@ -12,6 +12,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/resptest"
@@ -36,18 +37,20 @@ func startStandaloneWith(
 	testenv.Must(t, err)
 	testenv.Must(t, l.Close())
 	_, port, _ := net.SplitHostPort(l.Addr().String())
+	setting := "standalone-port "
+	if bothways.Secure(t) {
+		setting = "tls-" + setting
+	}
 	s := resptest.StartWith(t, func(o *resp.Options) {
 		write := command.NewProposal(command.Discard)
 		write.AddCall(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 		o.Backend.Propose(write)
 		<-write.Done
+		o.TLS = bothways.ServerConfig(t)
 		o.Backend = wrap(o.Backend)
-	}, append(lines, "standalone-port "+port, "write-timeout-ms 20")...)
+	}, append(lines, setting+port, "write-timeout-ms 20")...)
 	return s, func() *respclient.Conn {
-		c, err := respclient.Dial(l.Addr().String())
-		testenv.Must(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		return c
+		return respclient.NewConn(bothways.Dial(t, l.Addr().String()))
 	}
 }
 
@@ -58,6 +61,10 @@ func (deposedBackend) Restore(string, uint64, int64, []byte) (command.Outcome, e
 }
 
 func TestStandalonePortNeverSaysReadOnly(t *testing.T) {
+	bothways.Run(t, testStandalonePortNeverSaysReadOnly)
+}
+
+func testStandalonePortNeverSaysReadOnly(t *testing.T) {
 	s, dial := startStandalone(t, func(b resp.Backend) resp.Backend { return deposedBackend{refusingBackend{b}} })
 	for _, line := range []string{"SET k w", "ACL SETUSER u on", "SCRIPT LOAD return", "SCRIPT FLUSH", "PUBLISH c m"} {
 		if v, err := dial().Do(strings.Fields(line)...); !errors.Is(err, io.EOF) {
@@ -98,6 +105,10 @@ func (fickleBackend) Unblock(p *command.Proposal, how command.UnblockReason) {
 }
 
 func TestPipelinesInAnOutage(t *testing.T) {
+	bothways.Run(t, testPipelinesInAnOutage)
+}
+
+func testPipelinesInAnOutage(t *testing.T) {
 	// ECHO ends a batch, so the commands around it are proposed apart. n counts the writes that were applied.
 	for _, c := range []struct{ pipeline, replies, n string }{
 		{"INCR refused; ECHO x; INCR n", "closed", ""},
@@ -151,10 +162,14 @@ func (b slowBackend) Propose(ps ...*command.Proposal) { b.proposed <- ps[0] }
 
 // A client that is closed without a reply sends its write again, so the reply must outlast the time for a shutdown.
 func TestUnknownOutlastsAShutdown(t *testing.T) {
+	bothways.RunParallel(t, testUnknownOutlastsAShutdown)
+}
+
+func testUnknownOutlastsAShutdown(t *testing.T) {
 	t.Parallel()
 	proposed := make(chan *command.Proposal, 1)
 	s := resptest.StartWith(t, func(o *resp.Options) { o.Backend = slowBackend{o.Backend, proposed} })
-	c, idle := s.Dial(t), s.Dial(t)
+	c, idle := respclient.NewConn(dialEitherWay(t, s)), s.Dial(t)
 	testenv.Must(t, c.Send("INCR", "n"))
 	p := <-proposed
 	go s.Server.Close(0)

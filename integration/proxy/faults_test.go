@@ -17,6 +17,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/chaos/fault"
 	"github.com/redoubtdb/redoubt/integration/testcluster"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
 
@@ -73,6 +74,9 @@ type application struct {
 const counters, pushers, workers = 8, 4, 16
 
 func startApplication(t *testing.T, dial func(ctx context.Context, network, addr string) (net.Conn, error), addr string) *application {
+	if bothways.Secure(t) {
+		dial = func(context.Context, string, string) (net.Conn, error) { return bothways.Connect(t, addr) }
+	}
 	// Only the timeout is not the default. It must be above the proxy's, which is long for the sake of busy machines.
 	a := &application{t: t, redis: redis.NewClient(&redis.Options{Addr: addr, Dialer: dial, PoolSize: workers, ReadTimeout: time.Minute})}
 	t.Cleanup(func() {
@@ -172,8 +176,12 @@ func startCluster(t *testing.T, o testcluster.Options) *testcluster.Cluster {
 }
 
 func TestKilledLeaderIsOnlyAPause(t *testing.T) {
+	bothways.RunParallel(t, testKilledLeaderIsOnlyAPause)
+}
+
+func testKilledLeaderIsOnlyAPause(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3})
-	p := c.StartProxy()
+	p := startEitherWay(t, c)
 	a := startApplication(t, nil, p.Addr)
 	// A kill proves most if it comes between the commit of a write and its reply.
 	for kills := 0; kills < testenv.Size(1, 5) || (p.Metric("replies_recovered_total") == 0 && kills < 20); kills++ {
@@ -209,8 +217,12 @@ func TestKilledLeaderIsNoticedWithoutProxy(t *testing.T) {
 
 func TestFrozenOrStoppedLeaderIsOnlyAPause(t *testing.T) {
 	testenv.FullOnly(t, "TestKilledLeaderIsOnlyAPause")
+	bothways.RunParallel(t, testFrozenOrStoppedLeaderIsOnlyAPause)
+}
+
+func testFrozenOrStoppedLeaderIsOnlyAPause(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3})
-	a := startApplication(t, nil, c.StartProxy().Addr)
+	a := startApplication(t, nil, startEitherWay(t, c).Addr)
 	for range 2 {
 		a.awaitProgress()
 		leader := c.Leader()

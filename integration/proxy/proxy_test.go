@@ -19,6 +19,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/integration/testcluster"
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -29,7 +30,11 @@ type client struct {
 	t *testing.T
 }
 
-func dial(t *testing.T, addr string) client { return client{connect(t, addr), t} }
+func dial(t *testing.T, addr string) client {
+	conn := respclient.NewConn(bothways.Dial(t, addr))
+	conn.Timeout = testcluster.AwaitTimeout
+	return client{conn, t}
+}
 
 func wrap(t *testing.T, nc net.Conn, err error) client {
 	t.Helper()
@@ -91,9 +96,13 @@ func awaitBlocked(t *testing.T, n *testcluster.Node, want uint64) {
 }
 
 func TestConnectionsOutliveTheirNode(t *testing.T) {
+	bothways.RunParallel(t, testConnectionsOutliveTheirNode)
+}
+
+func testConnectionsOutliveTheirNode(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3, Password: "secret"})
 	c.Do("ACL", "SETUSER", "app", "on", ">pass", "~*", "&*", "+@all", "-del")
-	p := c.StartProxy()
+	p := startEitherWay(t, c)
 	dial(t, p.Addr).expect("GET k; SET k v", "NOAUTH...; NOAUTH...") // The proxy's own login is not lent.
 	login := func() client {
 		conn := dial(t, p.Addr)
@@ -124,8 +133,12 @@ func TestConnectionsOutliveTheirNode(t *testing.T) {
 
 // A worker of Celery hangs up when its subscription ends. No pop of its may wait at a node by then, even at a healthy one.
 func TestSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
+	bothways.RunParallel(t, testSubscriberIsClosedWhileNoPopWaits)
+}
+
+func testSubscriberIsClosedWhileNoPopWaits(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 3})
-	p := c.StartProxy()
+	p := startEitherWay(t, c)
 	subscriber, worker := dial(t, p.Addr), dial(t, p.Addr)
 	id, err := subscriber.Do("CLIENT", "ID")
 	testenv.Must(t, err)
@@ -160,8 +173,12 @@ func (c client) isAt(n *testcluster.Node) bool {
 
 func TestWithoutMajority(t *testing.T) {
 	testenv.FullOnly(t, "TestSession of package relay")
+	bothways.RunParallel(t, testWithoutMajority)
+}
+
+func testWithoutMajority(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 2})
-	p := c.StartProxy("--timeout", "1s")
+	p := startEitherWay(t, c, "--timeout", "1s")
 	writer := dial(t, p.Addr)
 	writer.expect("INCR n", "1")
 	c.Followers()[0].Kill9()
@@ -179,9 +196,13 @@ func TestWithoutMajority(t *testing.T) {
 }
 
 func TestTerminationAnswersWhatIsInFlight(t *testing.T) {
+	bothways.RunParallel(t, testTerminationAnswersWhatIsInFlight)
+}
+
+func testTerminationAnswersWhatIsInFlight(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1})
 	socket := filepath.Join(t.TempDir(), "s")
-	p := c.StartProxy("--listen", socket)
+	p := startEitherWay(t, c, "--listen", socket)
 	nc, err := net.Dial("unix", socket)
 	idle, worker, writer := wrap(t, nc, err), dial(t, p.Addr), dial(t, p.Addr)
 	idle.expect("SET n 0", "OK")
@@ -208,9 +229,13 @@ func TestTerminationAnswersWhatIsInFlight(t *testing.T) {
 }
 
 func TestMemoryIsBounded(t *testing.T) {
+	bothways.RunParallel(t, testMemoryIsBounded)
+}
+
+func testMemoryIsBounded(t *testing.T) {
 	const limitMiB, valueBytes = 48, 1 << 20
 	c := startCluster(t, testcluster.Options{Nodes: 1})
-	p := c.StartProxy("--max-memory-mb", strconv.Itoa(limitMiB), "--max-clients", "4")
+	p := startEitherWay(t, c, "--max-memory-mb", strconv.Itoa(limitMiB), "--max-clients", "4")
 	modest, slow, greedy := dial(t, p.Addr), dial(t, p.Addr), dial(t, p.Addr)
 	modest.expect("SET big "+strings.Repeat("x", valueBytes), "OK")
 
@@ -246,16 +271,20 @@ func TestMemoryIsBounded(t *testing.T) {
 
 // A client may send a whole pipeline before it reads, and close its sending side.
 func TestLongPipeline(t *testing.T) {
+	bothways.RunParallel(t, testLongPipeline)
+}
+
+func testLongPipeline(t *testing.T) {
 	const commands = 20000
 	c := startCluster(t, testcluster.Options{Nodes: 1})
-	nc, err := net.Dial("tcp", c.StartProxy().Addr)
+	nc, err := bothways.Connect(t, startEitherWay(t, c).Addr)
 	conn := wrap(t, nc, err)
 	testenv.Must(t, conn.SendRaw(bytes.Repeat([]byte("INCR n\r\nGET n\r\n"), commands)))
 	for n := 1; n <= commands && !t.Failed(); n++ {
 		conn.next(strconv.Itoa(n) + "; " + strconv.Itoa(n))
 	}
 	conn.send("INCR n; PING")
-	testenv.Must(t, nc.(*net.TCPConn).CloseWrite())
+	testenv.Must(t, nc.CloseWrite())
 	conn.next(strconv.Itoa(commands+1) + "; PONG")
 	conn.expectClosed()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redoubtdb/redoubt/internal/base/respclient"
 	"github.com/redoubtdb/redoubt/internal/httpapi"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
@@ -37,7 +38,9 @@ func listen(t *testing.T) net.Listener {
 }
 
 // startNode serves the API as a node does.
-func startNode(t *testing.T, settings ...string) api { return startNodeWith(t, nil, settings...) }
+func startNode(t *testing.T, settings ...string) api {
+	return startNodeWith(t, bothways.ServerConfig(t), settings...)
+}
 
 func startNodeWith(t *testing.T, secure *tls.Config, settings ...string) api {
 	name := "http-api-port "
@@ -94,7 +97,7 @@ type client struct {
 }
 
 func (a api) dial(t *testing.T, token string) *client {
-	nc, err := net.Dial("tcp", a.addr)
+	nc, err := bothways.Connect(t, a.addr)
 	testenv.Must(t, err)
 	return newClient(t, nc, token)
 }

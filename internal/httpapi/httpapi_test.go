@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redoubtdb/redoubt/internal/httpapi"
+	"github.com/redoubtdb/redoubt/internal/testkit/bothways"
 	"github.com/redoubtdb/redoubt/internal/testkit/testcert"
 	"github.com/redoubtdb/redoubt/internal/testkit/testenv"
 )
@@ -239,12 +240,16 @@ func TestEndedSessionIsReplaced(t *testing.T) {
 
 // A request whose client hangs up ends its session, so that nobody gets its replies.
 func TestCancelledRequest(t *testing.T) {
+	bothways.Run(t, testCancelledRequest)
+}
+
+func testCancelledRequest(t *testing.T) {
 	a := startNode(t)
 	admin, c := a.Dial(t), a.dial(t, "any")
 	c.expect("GET /ping", "", "200 ...")
 	do(t, admin, "CLIENT", "PAUSE", "60000", "WRITE")
 	c.send("POST /pipeline", `[["GET","k"],["INCR","k"],["GET","k"]]`)
-	testenv.Must(t, c.Conn.(*net.TCPConn).CloseWrite())
+	testenv.Must(t, c.Conn.(bothways.Conn).CloseWrite())
 	c.next(`200 [{"result":null},{"error":"UNKNOWN ..."},{"error":"CLUSTERDOWN ..."}]`)
 	do(t, admin, "CLIENT", "UNPAUSE")
 	testenv.Eventually(t, "the session ends", func() bool {
@@ -254,12 +259,16 @@ func TestCancelledRequest(t *testing.T) {
 	cut := a.dial(t, "any")
 	cut.begin("POST /set/cut", 10)
 	_, _ = io.WriteString(cut, "half")
-	testenv.Must(t, cut.Conn.(*net.TCPConn).CloseWrite())
+	testenv.Must(t, cut.Conn.(bothways.Conn).CloseWrite())
 	cut.next("400 ...incomplete...")
 	a.dial(t, "any").expect("GET /get/cut", "", `200 {"result":null}`)
 }
 
 func TestOutageIsAnswered(t *testing.T) {
+	bothways.Run(t, testOutageIsAnswered)
+}
+
+func testOutageIsAnswered(t *testing.T) {
 	a := startNode(t, "write-timeout-ms 20")
 	c := a.dial(t, "any")
 	c.expect("GET /ping", "", "200 ...")
@@ -318,6 +327,10 @@ func TestLargeRequestsShareMemory(t *testing.T) {
 }
 
 func TestMaxClients(t *testing.T) {
+	bothways.Run(t, testMaxClients)
+}
+
+func testMaxClients(t *testing.T) {
 	a := startNode(t, "maxclients 2")
 	a.dial(t, "any").expect("GET /ping", "", "200 ...")
 	stranger := a.dial(t, "")
