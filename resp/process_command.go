@@ -122,7 +122,7 @@ func (c *conn) processCommand(args [][]byte) bool {
 			c.Quit = true
 			break
 		}
-		c.execute(spec, args, now)
+		c.executeInTurn(spec, args)
 	}
 	return c.afterCommand(spec)
 }
@@ -332,4 +332,15 @@ func isHTTP(name []byte) bool {
 // UNPAUSE. Here operators and nodes can still log in, inspect the server and end the pause.
 func pausable(spec *command.Spec) bool {
 	return (spec.Group == "connection" || spec.Group == "pubsub") && !spec.Is(command.Admin) && !spec.Is(command.NoAuth)
+}
+
+// executeInTurn is execute outside of an event loop. The wait for the turn is no part of the command's duration.
+func (c *conn) executeInTurn(spec *command.Spec, args [][]byte) {
+	endTurn := c.srv.pacer.Command(c.Ctx, spec)
+	if endTurn == nil {
+		c.Quit = true
+		return
+	}
+	defer endTurn()
+	c.execute(spec, args, c.srv.now())
 }

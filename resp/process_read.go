@@ -132,12 +132,21 @@ func (c *conn) readOptions(leaderClock bool) command.ReadOptions {
 
 // viewWithRetry runs a confirmed read until its result is valid.
 func (c *conn) viewWithRetry(leaderClock bool, view func(command.ReadOptions) bool) error {
+	endTurn := c.srv.pacer.Read(c.Ctx)
+	if endTurn == nil {
+		return longread.ErrGone
+	}
+	if c.scripts != nil {
+		c.scripts.RestartClock()
+	}
 	mark := c.w.Len()
 	c.searches.Begin()
 	o := c.readOptions(leaderClock)
 	defer c.copies.Leave()
 	for waited := time.Duration(0); ; {
-		if view(o) {
+		valid := view(o)
+		endTurn() // Further attempts follow a wait, which must hold no turn.
+		if valid {
 			return nil
 		}
 		c.dropReplies(mark)

@@ -27,6 +27,7 @@ import (
 	"github.com/redoubtdb/redoubt/resp/internal/events"
 	"github.com/redoubtdb/redoubt/resp/internal/hangup"
 	"github.com/redoubtdb/redoubt/resp/internal/httpport"
+	"github.com/redoubtdb/redoubt/resp/internal/pacing"
 	"github.com/redoubtdb/redoubt/resp/internal/reads"
 	"github.com/redoubtdb/redoubt/resp/internal/role"
 	"github.com/redoubtdb/redoubt/resp/internal/routing"
@@ -95,6 +96,7 @@ type Server struct {
 	reads   *reads.Confirmer
 	scripts *scripts.Node
 	pauses  pause.State
+	pacer   *pacing.Pacer
 	hangups *hangup.Watcher
 	events  *events.Router
 	backlog *replication.Backlog
@@ -158,6 +160,7 @@ func NewServer(o Options) *Server {
 		Settings: s.cfg, MemoryLimit: o.MemoryLimit, EntryBytesMax: o.EntryBytesMax, OnLargeRead: o.OnLargeRead,
 		DatasetBytes: func() int64 { return s.backend.MemoryInfo().Used }, Clients: s.evictable,
 	})
+	s.pacer = pacing.New()
 	s.hangups = hangup.NewWatcher(s.backend, s.background)
 	peers := sentinel.NewPeers()
 	s.events = events.NewRouter(s.backend, s.cfg, s.log, peers.HandleHello)
