@@ -82,7 +82,7 @@ func (c *conn) skipCommand() {
 	c.results = c.w.TakeCalls(c.results[:0])
 }
 
-// skippedByLog reports whether a call has not run because its batch or its link had ended. A script may return any code.
+// skippedByLog reports whether a call has not run because its batch or link had ended. A script may return any code.
 func (p *pendingCall) skippedByLog(code string) bool {
 	return p.number != 0 && (code == "SKIPPED" || code == "NOLINK") && !p.spec.RunsScript()
 }

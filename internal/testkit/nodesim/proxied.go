@@ -364,7 +364,7 @@ func (a *proxied) notePop(history string, reply respclient.Value) {
 	}
 }
 
-// breakConnections resets the connections of a process, which stays alive. An orderly close would stand for CLIENT KILL,
+// breakConnections resets the connections of a process, which stays alive. An orderly close would mean CLIENT KILL,
 // which the proxy passes on to its client.
 func (h *host) breakConnections() {
 	h.board.mu.Lock()

@@ -8,12 +8,12 @@ import (
 	"github.com/redoubtdb/redoubt/internal/tools/proxy/relay"
 )
 
-// dialsMax says how many connections may be being opened when one of each urgency has begun. The limit keeps a crowd from
+// dialsMax has, for each urgency, the number of running dials at which a further one must wait. That keeps a crowd from
 // flooding a node with handshakes, and its steps leave room for what is more urgent.
 var dialsMax = [...]int{relay.Settling: 64, relay.Commanding: 48, relay.Arriving: 40, relay.Waiting: 24}
 
-// dialQueue lets dials begin in the order of their urgency, and otherwise in that of their arrival. It holds at most one
-// for each client. The zero value is ready, and its methods are safe for concurrent use.
+// dialQueue lets dials begin in the order of their urgency, and otherwise in that of their arrival. It holds at most
+// one for each client. The zero value is ready, and its methods are safe for concurrent use.
 type dialQueue struct {
 	mu      sync.Mutex
 	running int
