@@ -37,3 +37,11 @@ func TestOldArchives(t *testing.T) {
 		}
 	}
 }
+
+func TestIdentityAsPeopleSaveIt(t *testing.T) {
+	text := "\ufeff" + strings.ReplaceAll(testenv.ReadText(t, "testdata/key.txt"), "\n", " \r\n  ")
+	keys, err := archive.ReadIdentities(testenv.WriteFile(t, filepath.Join(t.TempDir(), "key"), text))
+	if err != nil || len(keys) != 1 {
+		t.Errorf("%d keys, %v", len(keys), err)
+	}
+}

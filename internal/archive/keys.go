@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
+
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
 
 // Recipients are the public keys for which a Writer encrypts. The zero value encrypts nothing.
@@ -57,7 +60,7 @@ func ReadIdentities(paths ...string) (Identities, error) {
 		if err != nil {
 			return nil, err
 		}
-		keys, err := age.ParseIdentities(strings.NewReader(string(text)))
+		keys, err := age.ParseIdentities(bytes.NewReader(textfile.TrimLines(text)))
 		if err != nil {
 			return nil, fmt.Errorf("%s must hold private keys that start with AGE-SECRET-KEY-, and nothing else", path)
 		}

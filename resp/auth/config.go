@@ -8,6 +8,7 @@ import (
 	"github.com/redoubtdb/redoubt/fsm/acl"
 	"github.com/redoubtdb/redoubt/fsm/command"
 	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
 
 // ConfiguredUsers returns the users that "user" lines or the aclfile declare, or nil if there are none.
@@ -55,7 +56,7 @@ func ReadUsers(file string, d acl.Defaults) (*acl.Users, error) {
 	if err != nil {
 		return nil, errors.New("Error loading ACLs, opening file '" + file + "': " + err.Error())
 	}
-	lines := strings.Split(string(config.DecodeText(data)), "\n")
+	lines := strings.Split(string(textfile.Decode(data)), "\n")
 	for i, l := range lines {
 		lines[i] = strings.Join(withoutForeign(strings.Fields(l), d), " ")
 	}

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
 
 // Paths name the files, all in PEM.
@@ -93,7 +95,8 @@ func readFile(path string) ([]byte, error) {
 	if !info.Mode().IsRegular() || info.Size() > fileBytesMax {
 		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", path, fileBytesMax)
 	}
-	return os.ReadFile(path)
+	data, err := os.ReadFile(path)
+	return textfile.PEM(data), err
 }
 
 func (p Paths) authorityFiles() ([]string, error) {

@@ -162,3 +162,23 @@ func TestSettingsChange(t *testing.T) {
 		t.Errorf("log: %s", &kt.log)
 	}
 }
+
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	kt := startReloader(t)
+	for name, save := range map[string]func(string) string{
+		"Notepad":            func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") },
+		"PowerShell":         func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" },
+		"indented":           func(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\n  ") },
+		"no last line break": strings.TrimSpace,
+	} {
+		saved := func(file string) string { return save(testenv.ReadText(t, kt.file(file))) }
+		keys, err := Paths{
+			Cert: testenv.WriteFile(t, kt.file("c2"), saved("c")),
+			Key:  testenv.WriteFile(t, kt.file("k2"), saved("k")),
+			CA:   testenv.WriteFile(t, kt.file("bundle"), saved("ca")+saved("c")),
+		}.Load()
+		if err != nil || len(keys.authorities) != 2 {
+			t.Errorf("%s: %v, %v", name, keys, err)
+		}
+	}
+}

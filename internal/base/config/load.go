@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,11 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/redoubtdb/redoubt/internal/base/dirfd"
 	"github.com/redoubtdb/redoubt/internal/base/glob"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
 
 // Limits of configuration files.
@@ -109,33 +108,7 @@ func readLimited(name string, r io.Reader) ([]byte, error) {
 	if len(data) > fileBytesMax {
 		return nil, fmt.Errorf("%w: %s is larger than %d bytes", ErrLimit, name, fileBytesMax)
 	}
-	return DecodeText(data), nil
-}
-
-// DecodeText normalizes a text file. It strips a byte order mark, converts UTF-16 as saved by Windows editors to UTF-8,
-// and converts classic Mac line endings.
-func DecodeText(data []byte) []byte {
-	data = decodeBOM(data)
-	if !bytes.ContainsRune(data, '\n') {
-		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
-	}
-	return data
-}
-
-func decodeBOM(data []byte) []byte {
-	var order binary.ByteOrder = binary.LittleEndian
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	default:
-		return bytes.TrimPrefix(data, []byte("\ufeff"))
-	}
-	units := make([]uint16, 0, len(data)/2)
-	for b := data[2:]; len(b) > 1; b = b[2:] {
-		units = append(units, order.Uint16(b))
-	}
-	return []byte(string(utf16.Decode(units)))
+	return textfile.Decode(data), nil
 }
 
 // loader stages the values from files or flags, so that nothing changes if loading fails.

@@ -16,7 +16,7 @@ import (
 	"os"
 
 	"github.com/redoubtdb/redoubt/internal/base/atomicfile"
-	"github.com/redoubtdb/redoubt/internal/base/config"
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 	"github.com/redoubtdb/redoubt/internal/tools/feedtail/follow"
 )
 
@@ -79,7 +79,7 @@ func load(path, feed string) (none follow.Position, _ error) {
 		return none, fmt.Errorf("%s is not a regular file", path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, fileBytesMax))
-	text = bytes.TrimSpace(config.DecodeText(text))
+	text = bytes.TrimSpace(textfile.Decode(text))
 	if err != nil || len(text) == 0 {
 		return none, err
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/redoubtdb/redoubt/internal/base/textfile"
 )
 
 // globalHost is the name of Amazon S3 that stands for the bucket's region.
@@ -57,7 +59,7 @@ func newTransport(secure bool) (*http.Transport, error) {
 		system, _ := x509.SystemCertPool() // A machine may have none.
 		tls.RootCAs = cmp.Or(system, x509.NewCertPool())
 	}
-	if !tls.RootCAs.AppendCertsFromPEM(pem) {
+	if !tls.RootCAs.AppendCertsFromPEM(textfile.PEM(pem)) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE or the profile's ca_bundle: %s has no certificate in PEM form", file)
 	}
 	return t, nil
