@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -70,9 +69,6 @@ func checkAccess(o *clusterclient.Options) error {
 	var err error
 	if o.Password, err = findPassword(o.Password); err != nil {
 		return err
-	}
-	if line := strings.TrimRight(o.Password, "\r\n"); line != o.Password {
-		o.OtherPassword = line // A node drops the line break of REDOUBT_REQUIREPASS_FILE, but keeps that of config-dir.
 	}
 	if o.User != "" && o.Password == "" {
 		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)

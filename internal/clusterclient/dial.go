@@ -19,6 +19,7 @@ import (
 type Options struct {
 	User, Password string
 	OtherPassword  string // tried if Password is refused, as while the nodes change theirs
+	ExactPassword  bool   // only Password is tried, and none of its other forms
 	TLS            bool
 	ServerName     string           // TLS server name; defaults to the host of the address
 	Files          certreload.Paths // optional client certificate and CAs; defaults to the system's CAs
@@ -55,10 +56,10 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	}
 	c := respclient.NewConn(nc)
 	defer closeOnCancel(ctx, c)()
-	err = o.logIn(ctx, c, addr)
-	if o.OtherPassword != "" && (o.Password == "" || as[LoginError](err)) {
-		o.Password = o.OtherPassword
-		err = o.logIn(ctx, c, addr)
+	for _, password := range o.Passwords() {
+		if err = o.logIn(ctx, c, addr, password); !as[LoginError](err) {
+			break
+		}
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("authenticate at %s: %w", addr, err), c.Close())
@@ -71,15 +72,8 @@ func Dial(ctx context.Context, addr string, o Options) (*respclient.Conn, error)
 	return c, nil
 }
 
-func (o Options) logIn(ctx context.Context, c *respclient.Conn, addr string) error {
-	if o.Password == "" {
-		return nil
-	}
-	args := []string{"AUTH", o.Password}
-	if o.User != "" {
-		args = []string{"AUTH", o.User, o.Password}
-	}
-	reply, err := c.Do(args...)
+func (o Options) logIn(ctx context.Context, c *respclient.Conn, addr, password string) error {
+	reply, err := c.Do(o.AuthCommand(password)...)
 	if err != nil {
 		return o.DiagnoseNoReply(ctx, addr, err)
 	}
@@ -138,10 +132,7 @@ func authError(err error, password string) error {
 	if err == nil || strings.Contains(err.Error(), "without any password configured") {
 		return nil
 	}
-	if strings.HasSuffix(password, "\n") {
-		err = fmt.Errorf("%w (the password ends with a line break; write its file with printf, not echo)", err)
-	}
-	return LoginError{err}
+	return LoginError{ExplainPassword(err, password)}
 }
 
 // TLSConfig returns the configuration for a connection to addr.

@@ -26,6 +26,7 @@ func (im *importer) runLive(ctx context.Context, text string) error {
 		return err
 	}
 	s.opts.Files = im.opts.SourceFiles
+	s.opts.Password = s.opts.AcceptedPassword(ctx, s.addr())
 	relayed, err := im.needsRelay(ctx, s)
 	if err != nil {
 		return fmt.Errorf("the cluster at %s (--addr), not the source: %w", im.Addr, err)

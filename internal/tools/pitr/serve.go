@@ -2,6 +2,7 @@ package pitr
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/redoubtdb/redoubt/internal/base/config"
 	"github.com/redoubtdb/redoubt/internal/base/splitargs"
 	"github.com/redoubtdb/redoubt/internal/base/terminal"
+	"github.com/redoubtdb/redoubt/internal/clusterclient"
 	"github.com/redoubtdb/redoubt/resp"
 	"github.com/redoubtdb/redoubt/resp/auth"
 )
@@ -35,7 +37,12 @@ const (
 func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func(*Plan) error) error {
 	addr, cfg := net.JoinHostPort(l.Bind, strconv.Itoa(l.Port)), config.New()
 	settings := splitargs.AppendQuoted([]byte("resp-addr "), []byte(addr))
-	settings = splitargs.AppendQuoted(append(settings, "\nrequirepass "...), []byte(l.Password))
+	if l.Password != "" {
+		settings = append(settings, "\nuser default on ~* &* +@all"...)
+	}
+	for _, form := range clusterclient.PasswordForms(l.Password) { // Clients send what the nodes have made of the same file.
+		settings = fmt.Appendf(settings, " #%x", sha256.Sum256([]byte(form)))
+	}
 	if _, err := cfg.ParseReader("--bind and --port", strings.NewReader(string(settings))); err != nil {
 		return err
 	}
@@ -66,8 +73,6 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 	ui.Printf("Serving it read-only at %s, with the clock stopped. Ctrl-C ends it", addr)
 	if l.Password == "" {
 		ui.Printf("It has no password, so every client on this machine can read all keys, and others are refused")
-	} else if strings.HasSuffix(l.Password, "\n") {
-		ui.Warnf("the password ends with a line break, which clients must send too")
 	}
 	if err := ready(plan); err != nil {
 		return err
