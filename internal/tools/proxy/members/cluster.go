@@ -16,6 +16,9 @@ import (
 const (
 	// ballotTime is how long the first contact waits for the addresses that have not answered.
 	ballotTime = time.Second
+	// minorityWait replaces it while only a minority of the addresses names a cluster. The others may be starting too,
+	// as after a power cut, or be lost for good.
+	minorityWait = 5 * time.Second
 	// recoveryAfter is how long the present generation must lack a leader before a later one is followed. It outlasts
 	// an election.
 	recoveryAfter = 5 * time.Second
@@ -27,8 +30,10 @@ const (
 type identity struct {
 	link.Hello
 	// old is set for a node of 0.5.0. It names its cluster only after a login, and only to a user that may call INFO.
-	old  bool
-	told time.Time // is zero if the node has never said anything
+	old bool
+	// notRedoubt is set for another kind of server, such as Redis.
+	notRedoubt bool
+	told       time.Time // is zero if the node has never said anything
 }
 
 func (id *identity) unnamed() bool { return id.old && id.Cluster == "" }
@@ -40,6 +45,9 @@ type allegiance struct {
 	// id is that of the generation. It is empty before the choice, and if the nodes that were chosen are unnamed.
 	id     string
 	chosen bool
+	// provisional is set while only a minority of the seeds has named the cluster. If most of them then name another,
+	// outvoted is set for good. Changing over would hide that writes have gone to the wrong cluster.
+	provisional, outvoted bool
 	// These are when any node first spoke, when the generation last had a leader, and when it last had a node.
 	firstContact, led, seen time.Time
 	// rivalSince is since when only another generation has had a leader, or zero.
@@ -52,6 +60,8 @@ const (
 	troubleTie      = "the addresses of --nodes name several clusters equally often; correct them, or choose one with --cluster"
 	troubleReplaced = "only nodes of another cluster answer; if that is meant to replace the proxy's cluster, " +
 		"restart the proxy, and change --cluster if it has that flag"
+	troubleOutvoted = "most addresses of --nodes name another cluster than the one that answered at the start, which has " +
+		"got this proxy's writes so far; stop the proxy, correct --nodes or give --cluster, and start it again"
 )
 
 // originOf returns the part of a cluster's id that recoveries keep.
@@ -60,9 +70,15 @@ func originOf(clusterID string) string { return slots.ShardID(clusterID) }
 // reviewCluster decides which cluster is followed, and which nodes are therefore foreign.
 func (d *Directory) reviewCluster(now time.Time) {
 	trouble := ""
-	if d.cluster.id == "" {
+	if d.cluster.provisional {
+		d.reviewChoice()
+	}
+	switch {
+	case d.cluster.outvoted:
+		trouble = troubleOutvoted
+	case d.cluster.id == "":
 		trouble = d.chooseCluster(now)
-	} else {
+	default:
 		d.followRecovery(now)
 	}
 	strangers, own := 0, 0
@@ -81,7 +97,7 @@ func (d *Directory) reviewCluster(now time.Time) {
 		}
 	}
 	if strangers > 0 && own == 0 && now.Sub(d.cluster.firstContact) > ballotTime {
-		trouble = troubleReplaced
+		trouble = cmp.Or(trouble, troubleReplaced)
 	}
 	if trouble != "" && trouble != d.cluster.trouble {
 		d.cfg.Log.Error(trouble, "cluster", d.cluster.id)
@@ -90,6 +106,9 @@ func (d *Directory) reviewCluster(now time.Time) {
 }
 
 func (d *Directory) owns(id identity) bool {
+	if d.cluster.outvoted {
+		return false
+	}
 	if id.unnamed() {
 		return d.cluster.chosen && !d.upgraded(originOf(d.cluster.id))
 	}
@@ -105,47 +124,92 @@ func (d *Directory) upgraded(origin string) bool {
 
 // chooseCluster takes the cluster that most addresses name, once the missing answers cannot change that or are overdue.
 func (d *Directory) chooseCluster(now time.Time) (trouble string) {
-	votes, missing := d.countVotes()
-	winner, most, second := "", 0, 0
-	for origin, count := range votes {
+	b := d.countVotes()
+	winner, most, second := b.lead()
+	waited := now.Sub(d.cluster.firstContact)
+	switch {
+	case most == 0, b.missing > 0 && most <= second+b.missing && waited < ballotTime:
+	case d.cluster.chosen: // Its nodes were unnamed, and may have been upgraded since.
+		if most > second {
+			d.follow(now, d.bestGeneration(now, winner).Cluster)
+		}
+	case most == second:
+		return troubleTie
+	case !b.isMinority(winner):
+		d.follow(now, d.bestGeneration(now, winner).Cluster)
+	case waited >= minorityWait:
+		d.follow(now, d.bestGeneration(now, winner).Cluster)
+		d.cluster.provisional = true
+		d.cfg.Log.Warn("only a minority of the addresses of --nodes names this cluster; to be certain, give --cluster",
+			"cluster", d.cluster.id, "named_by", most, "addresses", b.voters)
+	}
+	return ""
+}
+
+// reviewChoice confirms or overturns a provisional choice, once most seeds name one cluster.
+func (d *Directory) reviewChoice() {
+	b := d.countVotes()
+	winner, most, _ := b.lead()
+	if 2*most <= b.voters {
+		return
+	}
+	own := originOf(d.cluster.id)
+	mayBeOwn := own == "" && (b.votes[own] == 0 || !d.upgraded(winner)) // The unnamed nodes may be of that cluster.
+	d.cluster.provisional = false
+	d.cluster.outvoted = winner != own && !mayBeOwn
+}
+
+// ballot is what the seeds have said.
+type ballot struct {
+	votes map[string]int // by origin
+	// voters counts the seeds that name a cluster or may yet do so, and missing those whose first probe is under way.
+	voters, missing int
+}
+
+// lead returns the origin with the most votes, their number, and that of the runner-up.
+func (b ballot) lead() (winner string, most, second int) {
+	for origin, count := range b.votes {
 		second = max(second, min(most, count))
 		if count > most {
 			winner = origin
 			most = count
 		}
 	}
-	switch {
-	case most == 0, missing > 0 && most <= second+missing && now.Sub(d.cluster.firstContact) < ballotTime:
-	case most == second && !d.cluster.chosen:
-		return troubleTie
-	case most > second:
-		d.follow(now, d.bestGeneration(now, winner).Cluster)
-	}
-	return ""
+	return winner, most, second
 }
+
+// isMinority is false for exactly half, because a name often has an IPv6 address at which its node does not listen.
+func (b ballot) isMinority(origin string) bool { return 2*b.votes[origin] < b.voters }
 
 // countVotes counts the seeds by their origin. One that is unnamed may belong to any cluster that is not upgraded,
 // or to one of its own, whose origin is empty.
-func (d *Directory) countVotes() (votes map[string]int, missing int) {
-	votes = make(map[string]int)
+func (d *Directory) countVotes() ballot {
+	b := ballot{votes: make(map[string]int)}
 	for _, n := range d.nodes {
-		switch {
-		case !n.seed:
-		case n.identity.Cluster != "", n.identity.old:
-			votes[originOf(n.identity.Cluster)]++
-		case n.probed == 0:
-			missing++
+		if !n.seed || n.identity.notRedoubt {
+			continue
+		}
+		b.voters++
+		if n.identity.Cluster != "" || n.identity.old {
+			b.votes[originOf(n.identity.Cluster)]++
+		} else if n.probed == 0 {
+			b.missing++
 		}
 	}
-	for origin := range votes {
+	for origin := range b.votes {
 		if origin != "" && !d.upgraded(origin) {
-			votes[origin] += votes[""]
+			b.votes[origin] += b.votes[""]
 		}
 	}
-	if slices.ContainsFunc(d.sources, func(s *source) bool { return !s.tried }) {
-		missing = nodesMax
+	for _, s := range d.sources {
+		if s.member == "" && len(s.nodes) == 0 { // The name of a container that is down has no address.
+			b.voters++
+		}
+		if !s.tried {
+			b.missing = nodesMax
+		}
 	}
-	return votes, missing
+	return b
 }
 
 // bestGeneration prefers a generation that has a leader, and then a later one.
@@ -204,6 +268,9 @@ func (d *Directory) follow(now time.Time, id string) {
 
 // isStranger reports whether a node of another cluster answers. One that belongs to none yet is only foreign.
 func (n *Node) isStranger(now time.Time) bool {
+	if n.dir.cluster.outvoted && n.isRelated(now) {
+		return false
+	}
 	return n.foreign && n.dir.cluster.chosen && n.identity.current(now) && (n.identity.Cluster != "" || n.identity.old)
 }
 

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,14 +44,14 @@ func (s *scene) expectCluster(after time.Duration, cluster string, ready bool) S
 func TestFirstContact(t *testing.T) {
 	for name, tc := range map[string]struct {
 		clusters, old, frozen, flag, want string
-		upgraded, tie                     bool
+		upgraded, tie, waits              bool
 	}{
 		"the most addresses win":          {clusters: "y,x,x", want: "x"},
 		"a tie is refused":                {clusters: "x,y", tie: true},
 		"the flag decides":                {clusters: "y,x,x", flag: "y", want: "y"},
 		"the flag outlasts a recovery":    {clusters: "x.2.5", flag: "x", want: "x.2.5"},
 		"generations count together":      {clusters: "x,y,x.2.5", want: "x.2.5"},
-		"empty nodes do not count":        {clusters: ",,x", want: "x"},
+		"empty nodes do not count":        {clusters: ",,x", want: "x", waits: true},
 		"a frozen node is not waited for": {clusters: "x,y", frozen: "b", want: "x"},
 		"old nodes agree":                 {clusters: "x,x,x", old: "ab", want: "x"},
 		"old nodes alone will do":         {clusters: "x,x", old: "ab"},
@@ -68,12 +69,118 @@ func TestFirstContact(t *testing.T) {
 					cfg.Seeds = append(cfg.Seeds, id+":1")
 				}
 				s.start(cfg)
+				if tc.waits {
+					s.expectCluster(4*time.Second, "", false)
+				}
 				if status := s.expectCluster(2*time.Second, tc.want, !tc.tie); tc.tie != (status.Trouble == troubleTie) {
 					t.Errorf("trouble: %q", status.Trouble)
 				}
 			})
 		})
 	}
+}
+
+// inMinority starts a Directory while only the last of its three seeds is up, which has a cluster of its own.
+func inMinority(t *testing.T, name string, cfg Config, play func(s *scene)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScene(t)
+			s.clusters["c"] = "lone"
+			s.set("c", "c", 1)
+			cfg.Seeds = []string{"a:1", "b:1", "c:1"}
+			s.start(cfg)
+			play(s)
+		})
+	})
+}
+
+func (s *scene) expectNoLoginAt(id string) {
+	s.change(func() {
+		if strings.Contains(s.logins, id) {
+			s.t.Errorf("%s has got the password", id)
+		}
+	})
+}
+
+func TestMinority(t *testing.T) {
+	inMinority(t, "the others come in time", Config{}, func(s *scene) {
+		s.expectCluster(4*time.Second, "", false)
+		s.set("ab", "a", 1)
+		s.expectCluster(time.Second, "ours", true)
+		s.expectNoLoginAt("c")
+	})
+	inMinority(t, "the others come late", Config{}, func(s *scene) {
+		s.expectCluster(6*time.Second, "lone", true)
+		lone := s.expectPick("c")
+		lone.Attach(&s.user)
+		s.set("a", "", 1)
+		s.expectCluster(time.Second, "lone", true)
+		s.set("ab", "a", 1)
+		s.expectAbandoned(time.Second, true)
+		s.kill("ab")
+		status := s.expectCluster(time.Minute, "lone", false)
+		if status.Trouble != troubleOutvoted || len(status.Strangers) > 0 || lone.Admits(&link.Hello{Cluster: "lone"}) {
+			s.t.Errorf("%+v", status)
+		}
+	})
+	inMinority(t, "a confirmed choice stands", Config{}, func(s *scene) {
+		s.expectCluster(6*time.Second, "lone", true)
+		s.change(func() { s.clusters["a"] = "lone" })
+		s.set("a", "c", 1)
+		s.replace("b", "theirs")
+		s.replace("a", "theirs")
+		s.expectCluster(time.Minute, "lone", true)
+	})
+	inMinority(t, "the flag neither waits nor yields", Config{Cluster: "lone"}, func(s *scene) {
+		s.expectCluster(time.Second, "lone", true)
+		s.set("ab", "a", 1)
+		s.expectCluster(time.Minute, "lone", true)
+	})
+	onlyC := func(_ context.Context, host string) ([]string, error) {
+		if host != "c" {
+			return nil, &net.DNSError{IsNotFound: true}
+		}
+		return []string{host}, nil
+	}
+	inMinority(t, "names without an address count", Config{LookUp: onlyC}, func(s *scene) {
+		s.expectCluster(4*time.Second, "", false)
+		s.expectCluster(2*time.Second, "lone", true)
+	})
+}
+
+func TestRedisIsNeverUsed(t *testing.T) {
+	for _, reply := range []string{"ERR unknown command 'REDOUBT'", "NOAUTH Authentication required."} {
+		for _, flag := range []string{"", "ours"} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene(t)
+				s.redis = map[string]string{"c": reply}
+				s.set("c", "", 0)
+				s.start(Config{Seeds: []string{"a:1", "c:1"}, Cluster: flag})
+				if status := s.expectCluster(10*time.Second, flag, false); status.Answering > 0 {
+					t.Errorf("%s: %+v", reply, status)
+				}
+				s.set("a", "a", 1)
+				s.expectCluster(time.Second, "ours", true)
+				s.expectNoLoginAt("c")
+			})
+		}
+	}
+}
+
+func TestFormOfPasswordIsRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		s.set("abc", "a", 1)
+		cfg := Config{Seeds: []string{"a:1"}}
+		cfg.Dial.Password = "secret\n"
+		s.start(cfg)
+		s.expectCluster(time.Minute, "ours", true)
+		s.change(func() {
+			if strings.Count(s.logins, "!") != 1 || !strings.Contains(s.logins, "c") {
+				t.Errorf("logins, with ! for a refused one: %s", s.logins)
+			}
+		})
+	})
 }
 
 func TestStrangerIsNeverUsed(t *testing.T) {

@@ -67,6 +67,8 @@ type Directory struct {
 	// leader is nil unless a node that answers leads in the newest term.
 	leader atomic.Pointer[Node]
 	home   atomic.Pointer[Node] // see findHome
+	// passwordForm is the index among Dial.Passwords that was last accepted. Nodes count and delay failed logins.
+	passwordForm atomic.Int32
 
 	// mu guards what follows, and the Nodes.
 	mu      sync.Mutex
@@ -276,6 +278,8 @@ type Status struct {
 	Led              bool
 	// Ready is set if a node answers that has a leader, as far as it tells.
 	Ready bool
+	// LoggedIn is set if a node answers the proxy's own questions, or is too old for them, without asking for a login.
+	LoggedIn bool
 	// Cluster is the id of the cluster that is followed, if that is known. Trouble says why none can be used.
 	Cluster, Trouble string
 	// Strangers has the cluster of each address at which another one answers.
@@ -295,6 +299,7 @@ func (d *Directory) Status() Status {
 		}
 		if n.answers(now) {
 			s.Answering++
+			s.LoggedIn = s.LoggedIn || (!n.needsLogin && !n.refuses)
 			s.Ready = s.Ready || n.rank() <= rankUntold
 		}
 	}

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,8 @@ type fakeCluster struct {
 	clusters    map[string]string
 	old, logins string
 	upgraded    bool
+	// redis has the error with which a server of another kind answers everything but AUTH.
+	redis map[string]string
 }
 
 // set gives the nodes, whose ids are letters, a view.
@@ -90,6 +93,13 @@ func (f *fakeCluster) answer(id, word string) (reply any, alive bool) {
 	view, alive := f.views[id]
 	switch {
 	case f.frozen[id]:
+	case f.redis[id] != "" && word != "secret":
+		return errors.New(f.redis[id]), alive
+	case word == "REDOUBT-PROXY-PROBE":
+		return errors.New("ERR unknown command"), alive
+	case word == "secret\n":
+		f.logins += "!"
+		return errors.New("WRONGPASS invalid"), alive
 	case word == "HELLO" && strings.Contains(f.old, id), word == "raft":
 		return errors.New("NOAUTH or the like"), alive
 	case word == "HELLO":
@@ -132,7 +142,7 @@ func newScene(t *testing.T) *scene {
 }
 
 func (s *scene) start(cfg Config) {
-	cfg.Dial = clusterclient.Options{Network: s.fakeCluster, Password: "secret"}
+	cfg.Dial = clusterclient.Options{Network: s.fakeCluster, Password: cmp.Or(cfg.Dial.Password, "secret")}
 	cfg.SilenceMax = 10 * time.Second
 	cfg.NoteLinks = func(bool) {}
 	cfg.Log = slog.New(slog.DiscardHandler)

@@ -46,6 +46,7 @@ type Node struct {
 	up          bool
 	info        link.Info // is the zero value if the node does not tell
 	refuses     bool      // It answers with an error that applications would get too.
+	needsLogin  bool      // It tells nothing, because the proxy is not logged in.
 	trouble     string    // is the last problem that was logged
 	behindSince time.Time // is zero unless others know a newer leader
 	identity    identity
@@ -218,9 +219,12 @@ func (n *Node) record(number uint64, info link.Info, err error) {
 	if n.up {
 		n.heard = time.Now()
 		n.info = info
+		n.needsLogin = needsLogin
 		n.refuses = err != nil && !tooOld && !needsLogin
 	}
 	switch {
+	case err == errForeign && n.identity.notRedoubt:
+		n.warn("a server that is not Redoubt answers, and is not used")
 	case err == errForeign, n.up && n.foreign:
 	case err == nil:
 		n.trouble = ""

@@ -109,13 +109,12 @@ func (s *sideConn) call(subcommand string, result any) error {
 
 // greet finds out whose node it is, and logs in unless it is a stranger.
 func (s *sideConn) greet() error {
-	var hello link.Hello
-	err := s.decode("HELLO", &hello)
-	old := isReplyOf(err, "NOAUTH ", "ERR syntax", "ERR unknown ")
-	if err != nil && !old {
+	id, err := s.askIdentity()
+	if err != nil {
 		return err
 	}
-	s.identity = identity{Hello: hello, old: old, told: time.Now()}
+	s.identity = id
+	s.identity.told = time.Now()
 	s.namedIn = 0
 	if !s.node.mayLogIn(s.identity) {
 		return errForeign
@@ -123,24 +122,49 @@ func (s *sideConn) greet() error {
 	return s.logIn()
 }
 
+// askIdentity needs no login.
+func (s *sideConn) askIdentity() (id identity, err error) {
+	const unknownCommand = "ERR unknown command"
+	err = s.decode("HELLO", &id.Hello)
+	switch {
+	case isReplyOf(err, unknownCommand):
+		return identity{notRedoubt: true}, nil
+	case isReplyOf(err, "ERR syntax", "ERR unknown "):
+		return identity{old: true}, nil
+	case !isReplyOf(err, "NOAUTH "):
+		return id, err
+	}
+	// An old node asks for a login only if it knows the command. Valkey 9 does so for any word.
+	if _, err = s.do("REDOUBT-PROXY-PROBE"); s.conn == nil {
+		return id, err
+	}
+	old := isReplyOf(err, unknownCommand)
+	return identity{old: old, notRedoubt: !old}, nil
+}
+
 func (s *sideConn) logIn() error {
 	o := s.node.dial
 	if o.Password == "" || time.Since(s.wrongPass) < loginPause {
 		return nil
 	}
-	args := []string{"AUTH", o.Password}
-	if o.User != "" {
-		args = []string{"AUTH", o.User, o.Password}
+	passwords := o.Passwords()
+	first := int(s.node.dir.passwordForm.Load())
+	var err error
+	for i := range passwords {
+		form := (first + i) % len(passwords)
+		if _, err = s.do(o.AuthCommand(passwords[form])...); s.conn == nil {
+			return err
+		}
+		if err == nil {
+			s.node.dir.passwordForm.Store(int32(form))
+		}
+		if !isReplyOf(err, "WRONGPASS ") {
+			return nil // The next command shows whether a login is needed.
+		}
 	}
-	_, err := s.do(args...)
-	if isReplyOf(err, "WRONGPASS ") {
-		s.node.dir.cfg.Log.Warn("the proxy's own login is refused", "addr", s.node.addr, "err", err)
-		s.wrongPass = time.Now()
-	}
-	if s.conn == nil {
-		return err
-	}
-	return nil // The next command shows whether a login is needed.
+	s.node.dir.cfg.Log.Warn("the proxy's own login is refused", "addr", s.node.addr, "err", clusterclient.ExplainPassword(err, o.Password))
+	s.wrongPass = time.Now()
+	return nil
 }
 
 func (s *sideConn) decode(subcommand string, result any) error {
