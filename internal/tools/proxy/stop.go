@@ -40,7 +40,9 @@ func (p *Proxy) Shutdown(ctx context.Context) {
 // finishLaggards closes the clients that would delay a Shutdown, while all others are still accepted and served. A
 // service manager starts the next process only when this one has ended.
 func (p *Proxy) finishLaggards(limit time.Duration) {
-	laggards := p.connsWhere(func(c *conn, now time.Time) bool { return c.client.unsent() > 0 || c.session.Lags(now) })
+	laggards := p.connsWhere(func(c *conn, now time.Time) bool {
+		return c.client.unsent() > 0 || c.session.Lags(now) || c.session.InTransaction()
+	})
 	drain(laggards, patience)
 	poll(p.running, limit, func() bool {
 		p.mu.Lock()

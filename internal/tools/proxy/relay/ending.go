@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -14,8 +15,12 @@ const (
 	lastFlightsMax = 8
 	// closingTimeMax ends a Session whose node is gone for good, but whose application never pauses.
 	closingTimeMax = time.Second
-	// longPipelineFactor multiplies the patience of Drain for a pipeline that comes in large pieces.
+	// longPipelineFactor multiplies the patience of Drain for a pipeline that comes in large pieces, and for a transaction.
 	longPipelineFactor = 4
+	// requestAgeMax is the age up to which a connection is taken for that of one web request, as PHP opens them. Such an
+	// application does not connect again, but soon closes by itself. requestFactor multiplies the patience for it.
+	requestAgeMax = 5 * time.Second
+	requestFactor = 2
 )
 
 // ending is what a Session needs to come to its end.
@@ -23,6 +28,10 @@ type ending struct {
 	stage stage
 	// A pause of the application is awaited until patientUntil, and no flight begins after latest. Each may be zero.
 	patientUntil, latest time.Time
+	// opened is when the Session was first idle. A young one is served as usual until requestUntil.
+	opened, requestUntil time.Time
+	// worker is set once a blocking command has been answered during a Drain. Further ones would only be turned away.
+	worker bool
 	// held is the last reply. An application that waits for it pauses, and one that goes on is still in its pipeline.
 	held Buffer
 	// barrier, unless it is nil, holds back the writes of others since the application hung up, lastFlights ago.
@@ -80,11 +89,14 @@ func (s *Session) abandonBatch() {
 	s.end.barrier = nil
 }
 
-// Drain asks the Session to close once its pipeline has ended. An application that never pauses is given patience.
+// Drain asks the Session to close once its pipeline, transaction or web request has ended. An application that never
+// pauses is given patience.
 func (s *Session) Drain(now time.Time, patience time.Duration) {
 	if s.end.stage == serving && !s.client.AlwaysAnswered {
-		s.end.patientUntil = now.Add(patience)
-		s.end.latest = now.Add(longPipelineFactor * patience)
+		s.end.requestUntil = earliest(cmp.Or(s.end.opened, now).Add(requestAgeMax), now.Add(requestFactor*patience))
+		start := latest(now, s.end.requestUntil)
+		s.end.patientUntil = start.Add(patience)
+		s.end.latest = start.Add(longPipelineFactor * patience)
 	}
 	s.end.reach(leaving)
 	if s.phase == passing {
@@ -101,17 +113,51 @@ func (s *Session) idle(now time.Time) {
 	if between && s.pipeline.answered.IsZero() {
 		s.pipeline.answered = now
 	}
+	if s.end.opened.IsZero() {
+		s.end.opened = now
+	}
 	s.limitStranger()
 	switch {
 	case s.end.stage == serving:
-	case s.end.stage >= hungUp, between && !now.Before(s.pauseEnd()), !between && !s.pipeline.mayHaveWritten():
+	case now.Before(s.workEnd()):
+		s.releaseReply()
+	case s.end.stage >= hungUp, between && !now.Before(s.pipelineEnd()), !between && !s.pipeline.mayHaveWritten():
 		s.close()
 	}
 }
 
-// pauseEnd returns until when a Session that is to close waits for more input, or zero if it does not. A connection
-// that has only just been accepted waits too.
+// InTransaction reports whether the application has sent WATCH or MULTI, and has yet to end that.
+func (s *Session) InTransaction() bool { return s.state.watching || s.state.txn.open }
+
+// draining reports whether Drain is the only reason for the Session to close.
+func (e *ending) draining() bool { return e.stage == leaving && !e.patientUntil.IsZero() }
+
+// workEnd returns until when a Drain lets the application go on with work that takes several round trips, or zero.
+func (s *Session) workEnd() time.Time {
+	switch {
+	case !s.end.draining(), s.end.worker:
+	case s.state.pinned() && (!s.state.watching || s.state.watchLost): // Its messages may have ended with its node.
+	case s.InTransaction(): // ioredis would connect again in silence, and send the rest without its beginning.
+		return s.end.latest
+	case s.pipeline.mayHaveWritten(), s.pipeline.answered.IsZero():
+		return s.end.requestUntil
+	default: // A request on a persistent connection may have only read so far.
+		return latest(s.end.requestUntil, earliest(s.pipeline.answered.Add(piecePauseMax), s.end.patientUntil))
+	}
+	return time.Time{}
+}
+
+// pauseEnd returns until when a Session that is to close waits for more input, or zero if no time ends its wait.
 func (s *Session) pauseEnd() time.Time {
+	if len(s.in.calls()) > 0 || (s.in.bytes.Len() > 0 && s.pipeline.mayHaveWritten()) {
+		return time.Time{}
+	}
+	return latest(s.workEnd(), s.pipelineEnd())
+}
+
+// pipelineEnd returns until when the next piece of a pipeline is awaited, or zero if it is not. A connection that has
+// only just been accepted waits too.
+func (s *Session) pipelineEnd() time.Time {
 	p := &s.pipeline
 	end := p.answered.Add(piecePauseMax)
 	long := p.bytes >= pieceBytesMin
@@ -128,6 +174,9 @@ func (s *Session) pauseEnd() time.Time {
 
 // deliver sends the reply to the first command, or holds it. An element that was popped is never held.
 func (s *Session) deliver(reply []byte) {
+	if s.end.draining() && s.headBlocks() {
+		s.end.worker = true
+	}
 	if !s.end.patientUntil.IsZero() && s.in.bytes.Len() == len(s.in.head()) && !s.headBlocks() {
 		s.end.held.Append(reply)
 		return
@@ -163,6 +212,10 @@ func (s *Session) Reject(text string) bool {
 func (s *Session) close() {
 	if s.phase == closed {
 		return
+	}
+	if s.end.draining() && s.state.watching {
+		s.shared.Log.Warn("closing a client that has not ended its WATCH; a library that connects again in silence "+
+			"may run the transaction without it", "client", s.client.Addr)
 	}
 	s.phase = closed
 	s.abandonBatch()
