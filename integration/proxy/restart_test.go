@@ -35,7 +35,7 @@ func TestHandover(t *testing.T) {
 	}
 
 	a := startApplication(t, nil, p.Addr)
-	for range 2 {
+	for range testenv.Size(1, 2) {
 		a.awaitProgress()
 		idle, laggard := dial(t, p.Addr), dial(t, p.Addr)
 		idle.expect("PING", "PONG")
@@ -56,6 +56,30 @@ func TestHandover(t *testing.T) {
 	if others := slices.DeleteFunc(a.errors, func(err error) bool { return errors.Is(err, io.EOF) }); wrong+len(others) > 0 {
 		t.Errorf("%d writes were doubled or lost; errors: %v", wrong, others)
 	}
+}
+
+func TestSuccessorNeedsLogin(t *testing.T) {
+	c := startCluster(t, testcluster.Options{Nodes: 1, Password: password})
+	dir := t.TempDir()
+	handover := filepath.Join(dir, "h")
+	p := c.StartProxy("--handover", handover)
+	command := []string{
+		testcluster.Binary(t), "proxy", "--listen", p.Addr, "--http", p.HTTPAddr, "--handover", handover,
+		"--nodes", c.Nodes[0].StandaloneAddr,
+	}
+	start := func(name, variable string) *testcluster.Process {
+		return testcluster.Execute(t, name, filepath.Join(dir, name), slices.Concat([]string{"env", variable}, command)...)
+	}
+	for given, want := range map[string]string{"wrong": "refuse this proxy's user or password", "": "has no password"} {
+		next := start("refused"+given, "REDOUBT_PASSWORD="+given)
+		c.Await("one proxy exits", func() bool { return !next.Running() || !p.Running() })
+		testenv.Contains(t, testenv.ReadText(t, filepath.Join(dir, "refused"+given)), want)
+	}
+	file := testenv.WriteFile(t, filepath.Join(dir, "password"), "\ufeff"+password+"\r\n")
+	next := start("accepted", "REDOUBT_PASSWORD_FILE="+file)
+	c.Await("the old proxy exits", func() bool { return !p.Running() })
+	p.Process = next
+	p.AwaitNodes(1)
 }
 
 // The test keeps the socket, as systemd does.
@@ -85,6 +109,7 @@ func TestSocketActivation(t *testing.T) {
 		}
 		testenv.Must(t, laggard.SendRaw([]byte(" k\r\n")))
 		laggard.next("2")
+		testenv.Must(t, laggard.Close())
 		testenv.Must(t, cmd.Wait())
 	}
 }

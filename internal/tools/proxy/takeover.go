@@ -6,11 +6,15 @@ import (
 	"net"
 	"time"
 
+	"github.com/redoubtdb/redoubt/internal/tools/proxy/handover"
 	"github.com/redoubtdb/redoubt/resp/listen"
 )
 
 // takeOverWait is how long a new proxy looks for its cluster before it leaves the old one in place.
 const takeOverWait = 10 * time.Second
+
+// loginWait is how long it then looks for a node that takes its login. Nodes differ while their password is changed.
+const loginWait = time.Second
 
 // openSockets opens all addresses, or takes them over. If it fails, a proxy that has them goes on as before.
 func (p *Proxy) openSockets() error {
@@ -33,19 +37,33 @@ func (p *Proxy) openSockets() error {
 }
 
 // checkCluster waits until this proxy can serve the cluster that the running one follows.
-func (p *Proxy) checkCluster(theirs string) error {
+func (p *Proxy) checkCluster(theirs handover.Label) error {
 	if !poll(p.running, takeOverWait, p.Ready) {
 		return errors.New("this proxy reaches no node with a leader, so the running one stays")
 	}
-	if own := p.nodes.Status().Cluster; own != theirs {
+	if own := p.nodes.Status().Cluster; own != theirs.Cluster {
 		return fmt.Errorf("the running proxy follows the cluster %q and this one %q; to change the cluster, stop it first",
-			theirs, own)
+			theirs.Cluster, own)
 	}
-	return nil
+	return p.checkLogin(theirs)
+}
+
+// checkLogin lets a proxy without a login take over only if it was given none, and the running one does without too.
+func (p *Proxy) checkLogin(theirs handover.Label) error {
+	hasPassword := p.cfg.Dial.Password != ""
+	switch {
+	case !hasPassword && !theirs.LoggedIn, poll(p.running, loginWait, func() bool { return p.nodes.Status().LoggedIn }):
+		return nil
+	case hasPassword:
+		return errors.New("the nodes refuse this proxy's user or password, so the running one stays")
+	}
+	return errors.New("the nodes ask for a login, and this proxy has no password, so the running one stays")
 }
 
 func (p *Proxy) handOver(successor net.Conn) {
-	if err := p.sockets.HandOver(p.accepting, successor, p.nodes.Status().Cluster); err != nil {
+	status := p.nodes.Status()
+	label := handover.Label{Cluster: status.Cluster, LoggedIn: status.LoggedIn}
+	if err := p.sockets.HandOver(p.accepting, successor, label); err != nil {
 		p.cfg.Log.Warn("another proxy has not taken over, so this one goes on", "err", err)
 		return
 	}

@@ -17,19 +17,41 @@ import (
 // The new process connects to a Unix socket of the old one, which serves on until the last line:
 //
 //	old  one byte 'L' with each listener's descriptor, then 'E'
-//	old  a line with its label, which says what it serves
+//	old  a line with its cluster, and in the same write 'A' if it is logged in there (0.6.0 neither sends nor needs that)
 //	new  one byte 'Y', once it has all that it needs
 const (
 	markListener = 'L'
 	markEnd      = 'E'
+	markLoggedIn = 'A'
 	markTaken    = 'Y'
 
 	exchangeTimeout = 30 * time.Second
 	labelBytesMax   = 1 << 10
 )
 
+// Label says what a process serves.
+type Label struct {
+	Cluster  string
+	LoggedIn bool
+}
+
+func (l Label) appendTo(b []byte) []byte {
+	b = fmt.Appendln(b, l.Cluster)
+	if l.LoggedIn {
+		b = append(b, markLoggedIn)
+	}
+	return b
+}
+
+func readLabel(from io.Reader) (Label, error) {
+	r := bufio.NewReader(io.LimitReader(from, labelBytesMax))
+	line, err := r.ReadString('\n')
+	marks, _ := r.Peek(r.Buffered())
+	return Label{Cluster: strings.TrimSpace(line), LoggedIn: slices.Contains(marks, markLoggedIn)}, err
+}
+
 // HandOver offers the listeners to a process that has connected, and closes them if it takes them.
-func (s *Sockets) HandOver(ctx context.Context, successor net.Conn, label string) error {
+func (s *Sockets) HandOver(ctx context.Context, successor net.Conn, label Label) error {
 	defer successor.Close()
 	defer context.AfterFunc(ctx, func() { _ = successor.Close() })()
 	_ = successor.SetDeadline(time.Now().Add(exchangeTimeout))
@@ -41,7 +63,7 @@ func (s *Sockets) HandOver(ctx context.Context, successor net.Conn, label string
 			return err
 		}
 	}
-	if _, err := fmt.Fprintf(successor, "%c%s\n", markEnd, label); err != nil {
+	if _, err := successor.Write(label.appendTo([]byte{markEnd})); err != nil {
 		return err
 	}
 	if answer, _ := bufio.NewReader(successor).ReadByte(); answer != markTaken {
@@ -69,7 +91,7 @@ func send(to *net.UnixConn, l syscall.Conn) error {
 
 // TakeOver calls open, which asks for all listeners. If a process is at path, they are inherited from it, provided that
 // check accepts its label. That process stops listening only when open has succeeded.
-func (s *Sockets) TakeOver(path string, check func(label string) error, open func() error) error {
+func (s *Sockets) TakeOver(path string, check func(Label) error, open func() error) error {
 	old, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) {
 		return open()
@@ -98,7 +120,7 @@ func (s *Sockets) TakeOver(path string, check func(label string) error, open fun
 	return nil
 }
 
-func (s *Sockets) receive(from *net.UnixConn) (label string, err error) {
+func (s *Sockets) receive(from *net.UnixConn) (Label, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	mark := make([]byte, 1)
@@ -106,15 +128,14 @@ func (s *Sockets) receive(from *net.UnixConn) (label string, err error) {
 	for {
 		_, size, _, _, err := from.ReadMsgUnix(mark, control)
 		if err != nil {
-			return "", err
+			return Label{}, err
 		}
 		if mark[0] == markEnd {
-			label, err = bufio.NewReader(io.LimitReader(from, labelBytesMax)).ReadString('\n')
-			return strings.TrimSpace(label), err
+			return readLabel(from)
 		}
 		l, err := listenerIn(control[:size])
 		if err != nil {
-			return "", err
+			return Label{}, err
 		}
 		s.spare = append(s.spare, l)
 	}
