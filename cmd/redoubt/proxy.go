@@ -2,12 +2,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -48,7 +52,12 @@ On SIGTERM the proxy answers what it has received, and exits. To restart it with
 socket activation of systemd, or --handover.`,
 		Example: `  redoubt proxy --nodes 10.0.0.1:6390,10.0.0.2:6390,10.0.0.3:6390
   redoubt proxy --nodes db.example.com:6390 --listen /run/proxy.sock --http 127.0.0.1:9122`,
-		Args: noArgs,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && strings.HasPrefix(args[0], "#") {
+				return errors.New("a comment is among the flags; in proxy.env, it needs a line of its own")
+			}
+			return noArgs(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.complete(cmd.Flags()); err != nil {
 				return err
@@ -69,6 +78,11 @@ socket activation of systemd, or --handover.`,
 func (p *proxyFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&p.Nodes, "nodes", nil, "standalone ports of one or more nodes, as comma-separated `host:port`; a name may stand for several")
 	f.StringSliceVar(&p.Listen, "listen", []string{"127.0.0.1:6379"}, "`addresses` for applications, each host:port or the path of a Unix socket")
+	for _, name := range []string{"nodes", "listen"} {
+		flag := f.Lookup(name)
+		flag.Value = addressList{flag.Value}
+		flag.DefValue = flag.Value.String()
+	}
 	f.StringVar(&p.Cluster, "cluster", "", "`id` of the cluster, as cluster status prints it (default: the one that most of --nodes name at the start)")
 	f.StringVar(&p.Handover, "handover", "", "`path` of a Unix socket; a new proxy with the same path and cluster takes over the addresses, and the old one exits")
 	f.StringVar(&p.socketMode, "socket-mode", fmt.Sprintf("%o", proxy.SocketModeDefault), "permissions of a Unix socket, in `octal`")
@@ -97,7 +111,42 @@ func (p *proxyFlags) complete(given *pflag.FlagSet) error {
 	if len(p.Activated) > 0 && !given.Changed("listen") {
 		p.Listen = nil
 	}
+	p.Nodes = trimAddresses(p.Nodes)
+	p.Listen = trimAddresses(p.Listen)
+	if len(p.Listen) == 0 && len(p.Activated) == 0 && p.HTTPAPI == "" {
+		return errors.New("--listen is empty, so no application could connect; " +
+			"give it an address such as 127.0.0.1:6379, or set LISTEN in proxy.env")
+	}
+	if i := slices.IndexFunc(p.Listen, twoAddresses.MatchString); i >= 0 {
+		return fmt.Errorf("--listen takes commas between its addresses, but got %q", p.Listen[i])
+	}
 	p.SocketMode = fs.FileMode(mode)
 	p.MemoryMax = p.memoryMaxMB << 20
 	return checkAccess(&p.Dial)
+}
+
+var (
+	trailingComment = regexp.MustCompile(`(^#|\s#|#\s).*`)
+	// twoAddresses matches what could otherwise become the name of one Unix socket.
+	twoAddresses = regexp.MustCompile(`[\s;](/|\S*:\d+$)`)
+)
+
+// addressList is a list flag that drops a comment. In an EnvironmentFile, systemd takes one for a part of the value.
+type addressList struct{ pflag.Value }
+
+func (l addressList) Set(text string) error {
+	return l.Value.Set(trailingComment.ReplaceAllString(text, ""))
+}
+
+// String is empty for an empty list, for which the help then shows no default.
+func (l addressList) String() string { return strings.TrimPrefix(l.Value.String(), "[]") }
+
+// trimAddresses drops blanks and empty items. To listen at an empty address would open a port on every interface.
+func trimAddresses(addrs []string) (trimmed []string) {
+	for _, addr := range addrs {
+		if addr = strings.TrimSpace(addr); addr != "" {
+			trimmed = append(trimmed, addr)
+		}
+	}
+	return trimmed
 }
