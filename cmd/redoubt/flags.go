@@ -71,7 +71,8 @@ func checkAccess(o *clusterclient.Options) error {
 		return err
 	}
 	if o.User != "" && o.Password == "" {
-		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv)
+		return errors.New("--user needs a password: --password or the environment variable " + clusterclient.PasswordEnv +
+			", or a file in " + passwordFileEnv + " that is not empty")
 	}
 	return nil
 }

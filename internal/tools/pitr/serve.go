@@ -40,7 +40,7 @@ func Serve(ctx context.Context, ui *terminal.UI, r Request, l Listen, ready func
 	if l.Password != "" {
 		settings = append(settings, "\nuser default on ~* &* +@all"...)
 	}
-	for _, form := range clusterclient.PasswordForms(l.Password) { // Clients send what the nodes have made of the same file.
+	for _, form := range clusterclient.PasswordForms(l.Password) { // Clients send what the nodes make of its file.
 		settings = fmt.Appendf(settings, " #%x", sha256.Sum256([]byte(form)))
 	}
 	if _, err := cfg.ParseReader("--bind and --port", strings.NewReader(string(settings))); err != nil {

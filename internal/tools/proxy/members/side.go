@@ -135,7 +135,8 @@ func (s *sideConn) askIdentity() (id identity, err error) {
 		return id, err
 	}
 	// An old node asks for a login only if it knows the command. Valkey 9 does so for any word.
-	if _, err = s.do("REDOUBT-PROXY-PROBE"); s.conn == nil {
+	_, err = s.do("REDOUBT-PROXY-PROBE")
+	if s.conn == nil {
 		return id, err
 	}
 	old := isReplyOf(err, unknownCommand)
@@ -152,7 +153,8 @@ func (s *sideConn) logIn() error {
 	var err error
 	for i := range passwords {
 		form := (first + i) % len(passwords)
-		if _, err = s.do(o.AuthCommand(passwords[form])...); s.conn == nil {
+		_, err = s.do(o.AuthCommand(passwords[form])...)
+		if s.conn == nil {
 			return err
 		}
 		if err == nil {

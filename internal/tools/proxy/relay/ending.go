@@ -17,7 +17,7 @@ const (
 	closingTimeMax = time.Second
 	// longPipelineFactor multiplies the patience of Drain for a pipeline that comes in large pieces, and for a transaction.
 	longPipelineFactor = 4
-	// requestAgeMax is the age up to which a connection is taken for that of one web request, as PHP opens them. Such an
+	// requestAgeMax is the age up to which a connection is taken for that of one web request, as PHP opens them. The
 	// application does not connect again, but soon closes by itself. requestFactor multiplies the patience for it.
 	requestAgeMax = 5 * time.Second
 	requestFactor = 2
