@@ -99,7 +99,9 @@ const (
 	restMax    = time.Minute
 )
 
-// MayRebuild implements indexwork.Host.
+var _ indexwork.RebuildPacer = (*Indexer)(nil)
+
+// MayRebuild implements indexwork.RebuildPacer.
 func (x *Indexer) MayRebuild() bool {
 	if x.rested != nil || !x.rebuildBegan.IsZero() {
 		return false

@@ -10,8 +10,12 @@ type Host interface {
 	Yield()
 	// OpenGraph returns what Graph.Save has last written under a name, or nil. The content may be damaged.
 	OpenGraph(name string) io.ReadCloser
-	// MayRebuild reports whether an index that did not fit into memory may be tried again now. If not, the node looks for
-	// jobs again when it may. Unlike the others, this method is called under the lock, and must not block.
+}
+
+// RebuildPacer is an optional ability of a Host.
+type RebuildPacer interface {
+	// MayRebuild reports whether an index that did not fit into memory may be tried again now. If not, the node looks
+	// for jobs again when it may. It is called under the lock, and must not block.
 	MayRebuild() bool
 }
 
