@@ -15,7 +15,7 @@ const (
 	lastFlightsMax = 8
 	// closingTimeMax ends a Session whose node is gone for good, but whose application never pauses.
 	closingTimeMax = time.Second
-	// longPipelineFactor multiplies the patience of Drain for a pipeline that comes in large pieces, and for a transaction.
+	// longPipelineFactor multiplies the patience of Drain for a pipeline in large pieces, and for a transaction.
 	longPipelineFactor = 4
 	// requestAgeMax is the age up to which a connection is taken for that of one web request, as PHP opens them. The
 	// application does not connect again, but soon closes by itself. requestFactor multiplies the patience for it.
